@@ -3,9 +3,9 @@
  * them by ordinary scans, page by page. BR asks again for whatever no response has covered.
  */
 import { EMPTY_KEY, type Key, keyAfter } from "../base/bytes.ts";
-import { idKey } from "../base/big-endian.ts";
 import { isEmptyRange, type KeyRange, within } from "../base/range.ts";
 import { MAX_TIMESTAMP } from "../base/timestamp.ts";
+import * as idMap from "../base/id-map.ts";
 import * as tree from "../base/tree.ts";
 import type { Signal } from "../client/ports.ts";
 import { encodeBound } from "../mvcc/keys.ts";
@@ -258,7 +258,7 @@ function rangesOf(request: BackupRequest): readonly KeyRange[] {
 function firstReplicaIn({ replicas }: StoreState, range: KeyRange): Replica | undefined {
   if (isEmptyRange(range)) return undefined;
   const replicaOf = (id: number | undefined): Replica | undefined =>
-    id === undefined ? undefined : tree.get(replicas.byId, idKey(id));
+    id === undefined ? undefined : idMap.get(replicas.byId, id);
   const before = replicaOf(tree.floor(replicas.byStart, range.start));
   const end = before?.region.endKey;
   if (end !== undefined && (end === EMPTY_KEY || end > range.start)) return before;

@@ -5,9 +5,8 @@
  * `br restore txn` ingests the two files in separate calls, in either order. The call for the
  * `write` file therefore finds the other by its name, and the call for that one does nothing.
  */
-import { idKey } from "../base/big-endian.ts";
 import { EMPTY_BYTES, EMPTY_KEY } from "../base/bytes.ts";
-import * as tree from "../base/tree.ts";
+import * as idMap from "../base/id-map.ts";
 import type { Signal } from "../client/ports.ts";
 import type { Error as RegionError } from "../protocol/gen/errorpb.ts";
 import {
@@ -97,7 +96,7 @@ export class RestoreService {
     { regionId, regionEpoch }: rpc.Context,
     files: readonly Download[],
   ): Region | RegionError {
-    const replica = tree.get(this.#ports.store.state().replicas.byId, idKey(regionId));
+    const replica = idMap.get(this.#ports.store.state().replicas.byId, regionId);
     if (replica === undefined) return regionNotFound(regionId);
     const { region, raft } = replica;
     if (!isLeader(raft)) {

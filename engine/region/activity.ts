@@ -1,19 +1,17 @@
 /** Which replicas of a store are ticked, which hibernate and which wait. Times are monotonic. */
-import { idKey } from "../base/big-endian.ts";
 import type { RegionId, StoreId } from "../base/ids.ts";
-import type * as idMap from "../base/id-map.ts";
-import * as tree from "../base/tree.ts";
+import * as idMap from "../base/id-map.ts";
 
 /**
  * Every replica is awake, hibernating, or queued for an election. A hibernating replica may also be
- * queued for another reason. The trees are keyed by `idKey` of the region.
+ * queued for another reason.
  */
 export interface Activity {
-  readonly awake: tree.Tree<Awake>;
+  readonly awake: idMap.IdMap<Awake>;
   /** When hibernation began or, on a follower, when its leader last confirmed it. */
-  readonly hibernating: tree.Tree<number>;
+  readonly hibernating: idMap.IdMap<number>;
   /** Replicas that are not ticked until they get a slot (`store/hibernation/wake-queue.ts`). */
-  readonly queued: tree.Tree<Queued>;
+  readonly queued: idMap.IdMap<Queued>;
   /** The stores that share a hibernating region with this one. */
   readonly contacts: ReadonlyMap<StoreId, Contact>;
 }
@@ -79,48 +77,46 @@ export interface ReceivedSupport {
 }
 
 export const noActivity = (): Activity => ({
-  awake: tree.empty(),
-  hibernating: tree.empty(),
-  queued: tree.empty(),
+  awake: idMap.empty(),
+  hibernating: idMap.empty(),
+  queued: idMap.empty(),
   contacts: new Map(),
 });
 
 export function withAwake(activity: Activity, entry: Awake): Activity {
-  const key = idKey(entry.region);
+  const { region } = entry;
   return {
-    awake: tree.set(activity.awake, key, entry),
-    hibernating: tree.remove(activity.hibernating, key),
-    queued: tree.remove(activity.queued, key),
+    awake: idMap.set(activity.awake, region, entry),
+    hibernating: idMap.remove(activity.hibernating, region),
+    queued: idMap.remove(activity.queued, region),
     contacts: activity.contacts,
   };
 }
 
 export function withHibernating(activity: Activity, region: RegionId, nowMs: number): Activity {
-  const key = idKey(region);
   return {
-    awake: tree.remove(activity.awake, key),
-    hibernating: tree.set(activity.hibernating, key, nowMs),
-    queued: tree.remove(activity.queued, key),
+    awake: idMap.remove(activity.awake, region),
+    hibernating: idMap.set(activity.hibernating, region, nowMs),
+    queued: idMap.remove(activity.queued, region),
     contacts: activity.contacts,
   };
 }
 
 export function withQueued(activity: Activity, entry: Queued): Activity {
-  const key = idKey(entry.region);
+  const { region } = entry;
   return {
-    awake: tree.remove(activity.awake, key),
+    awake: idMap.remove(activity.awake, region),
     hibernating: activity.hibernating,
-    queued: tree.set(activity.queued, key, entry),
+    queued: idMap.set(activity.queued, region, entry),
     contacts: activity.contacts,
   };
 }
 
 export function withoutRegion(activity: Activity, region: RegionId): Activity {
-  const key = idKey(region);
   return {
-    awake: tree.remove(activity.awake, key),
-    hibernating: tree.remove(activity.hibernating, key),
-    queued: tree.remove(activity.queued, key),
+    awake: idMap.remove(activity.awake, region),
+    hibernating: idMap.remove(activity.hibernating, region),
+    queued: idMap.remove(activity.queued, region),
     contacts: activity.contacts,
   };
 }

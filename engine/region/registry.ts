@@ -29,7 +29,7 @@ export interface Replicas {
   readonly unsettled: idMap.IdMap<RegionId>;
   /** The greatest region or peer id; undefined if it must be searched again. */
   readonly maxId: number | undefined;
-  readonly byId: tree.Tree<Replica>;
+  readonly byId: idMap.IdMap<Replica>;
   /** Start keys of known ranges. */
   readonly byStart: tree.Tree<RegionId>;
   /** Of destroyed replicas: what must be remembered of them. */
@@ -62,7 +62,7 @@ export const noReplicas = (): Replicas => ({
   pendingWrites: 0,
   unsettled: idMap.empty(),
   maxId: undefined,
-  byId: tree.empty(),
+  byId: idMap.empty(),
   byStart: tree.empty(),
   tombstones: tree.empty(),
   sleeping: tree.empty(),
@@ -129,14 +129,14 @@ export class Registry {
     if (touched !== undefined) return touched;
     const { lookedUp } = this;
     if (lookedUp !== undefined && regionId(lookedUp) === region) return lookedUp;
-    return (this.lookedUp = tree.get(this.byId, idKey(region)));
+    return (this.lookedUp = idMap.get(this.byId, region));
   }
 
   awakeEntry(region: RegionId): Awake | undefined {
     const { awake } = this.activity;
     if (this.lastAwakeIn === awake && this.lastAwake?.region === region) return this.lastAwake;
     this.lastAwakeIn = awake;
-    return (this.lastAwake = tree.get(awake, idKey(region)));
+    return (this.lastAwake = idMap.get(awake, region));
   }
 
   /** Adds or replaces. */
@@ -202,7 +202,7 @@ export class Registry {
     this.knownMaxId = undefined;
     this.activity = withoutRegion(this.activity, regionId(replica));
     this.write();
-    this.byId = tree.remove(this.byId, idKey(regionId(replica)));
+    this.byId = idMap.remove(this.byId, regionId(replica));
     this.lookedUp = undefined;
     this.unindex(replica);
   }
@@ -264,11 +264,7 @@ export class Registry {
   /** All of them as they are now, in order of region. */
   all(): readonly Replica[] {
     this.write();
-    const list: Replica[] = [];
-    for (const cursor = tree.first(this.byId); cursor.valid; cursor.next()) {
-      list.push(cursor.value);
-    }
-    return list;
+    return idMap.values(this.byId);
   }
 
   count(): number {
@@ -296,15 +292,13 @@ export class Registry {
   active(): readonly Replica[] {
     const { awake, hibernating, queued } = this.activity;
     if (hibernating.size + queued.size === 0) return this.all();
-    return Array.from(tree.entries(awake), ([, { region }]) => this.found(region));
+    return idMap.values(awake).map(({ region }) => this.found(region));
   }
 
   /** Those with a greater region id, in order, as they were at the call. */
   *after(region: number): IterableIterator<Replica> {
     this.write();
-    for (const cursor = tree.seek(this.byId, idKey(region + 1)); cursor.valid; cursor.next()) {
-      yield cursor.value;
-    }
+    for (const [, replica] of idMap.entries(this.byId, region + 1)) yield replica;
   }
 
   /** The replicas as a value, between steps. */
@@ -329,11 +323,11 @@ export class Registry {
     const { latest, touched } = this;
     if (latest === undefined) return;
     if (touched === undefined) {
-      this.byId = tree.set(this.byId, idKey(regionId(latest)), latest);
+      this.byId = idMap.set(this.byId, regionId(latest), latest);
     } else {
       touched.set(regionId(latest), latest);
-      const edit = tree.edit(this.byId);
-      for (const [region, replica] of touched) edit.set(idKey(region), replica);
+      const edit = idMap.edit(this.byId);
+      for (const [region, replica] of touched) edit.set(region, replica);
       this.byId = edit.done();
       this.touched = undefined;
     }

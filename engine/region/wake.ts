@@ -1,8 +1,7 @@
 /** Wakes hibernating and queued replicas (docs/design/020-hibernation.md). */
-import { idKey } from "../base/big-endian.ts";
 import { allows } from "../base/features.ts";
 import type { PeerId } from "../base/ids.ts";
-import * as tree from "../base/tree.ts";
+import * as idMap from "../base/id-map.ts";
 import { NEVER_MS } from "../raft/progress.ts";
 import { isLeader } from "../raft/query.ts";
 import { withElectionAt, withHeartbeatAt } from "../raft/quiescence.ts";
@@ -20,12 +19,12 @@ const REQUEST_TIMEOUTS = 3;
 
 export function isHibernating({ replicas }: Turn, replica: Replica): boolean {
   const { hibernating } = replicas.activity;
-  return hibernating.size > 0 && tree.has(hibernating, idKey(regionId(replica)));
+  return hibernating.size > 0 && idMap.has(hibernating, regionId(replica));
 }
 
 export function isQueued({ replicas }: Turn, replica: Replica): boolean {
   const { queued } = replicas.activity;
-  return queued.size > 0 && tree.has(queued, idKey(regionId(replica)));
+  return queued.size > 0 && idMap.has(queued, regionId(replica));
 }
 
 const awakeEntry = ({ replicas }: Turn, replica: Replica): Awake | undefined =>

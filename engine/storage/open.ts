@@ -9,6 +9,7 @@
 import { LogIndex, Ticket } from "../base/ids.ts";
 import { idKey } from "../base/big-endian.ts";
 import type { LogEffect } from "../base/log.ts";
+import * as idMap from "../base/id-map.ts";
 import * as tree from "../base/tree.ts";
 import type { Wire } from "../base/wire.ts";
 import { corrupt, unreadable } from "./damage.ts";
@@ -232,10 +233,10 @@ function checkGroup(group: ReplayedGroup, applied: LogIndex): string | undefined
 
 function logOf(replay: Replay): LogState {
   const holders = new Map<number, number>();
-  const groups = tree.edit(tree.empty<GroupLog>());
+  const groups = idMap.edit(idMap.empty<GroupLog>());
   for (const { log } of replay.groups.values()) {
     for (const segment of heldSegments(log)) holders.set(segment, (holders.get(segment) ?? 0) + 1);
-    groups.set(idKey(log.region), { ...log, anchored: true });
+    groups.set(log.region, { ...log, anchored: true });
   }
   return {
     ...emptyLog(),

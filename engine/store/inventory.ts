@@ -3,10 +3,12 @@
  * letter and a key: `r` for replicas, then `l` and `w` for the timestamps in `lock` and `write`.
  * Timestamps move from the Raft log to locks and on to versions, so this order misses none.
  */
-import { EMPTY_KEY, type Key } from "../base/bytes.ts";
+import { idKey, readSafeU64 } from "../base/big-endian.ts";
+import { EMPTY_KEY, type Key, keyToBytes } from "../base/bytes.ts";
 import { nextIndex } from "../base/ids.ts";
 import type { Now } from "../base/time.ts";
 import { type Timestamp, ZERO_TIMESTAMP, maxTimestamp, physicalOf } from "../base/timestamp.ts";
+import * as idMap from "../base/id-map.ts";
 import * as tree from "../base/tree.ts";
 import { decodeLock, holdersOf } from "../mvcc/record/lock.ts";
 import type { Region } from "../protocol/gen/metapb.ts";
@@ -80,15 +82,21 @@ function replicaPage({ replicas, wire }: StoreState, from: Key): StoreInventory 
   let maxId = 0;
   let latestMs = 0;
   let work = 0;
-  for (const [key, { region, peer, raft, applied }] of tree.entries(replicas.byId, from)) {
+  const first = from.length === 8 ? readSafeU64(keyToBytes(from), 0) : undefined;
+  for (const [id, { region, peer, raft, applied }] of idMap.entries(replicas.byId, first)) {
     if (regions.length === REPLICAS_PER_PAGE || work > PAGE_WORK)
-      return StoreInventory.make({ regions, maxId, latestMs, next: (REPLICAS_START + key) as Key });
+      return StoreInventory.make({
+        regions,
+        maxId,
+        latestMs,
+        next: (REPLICAS_START + idKey(id)) as Key,
+      });
     if (isInitialized(region)) regions.push(region);
     maxId = Math.max(
       maxId,
       region.id,
       peer.id,
-      ...region.peers.flatMap(({ id, storeId }) => [id, storeId]),
+      ...region.peers.flatMap((other) => [other.id, other.storeId]),
     );
     for (const { type, data } of slice(raft.log, nextIndex(applied), raft.log.last)) {
       work += data.length;

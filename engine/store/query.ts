@@ -1,5 +1,5 @@
 /** Queries on a store's state, for the status page, checkers and tests. */
-import * as tree from "../base/tree.ts";
+import * as idMap from "../base/id-map.ts";
 import type { RegionId, StoreId } from "../base/ids.ts";
 import { members } from "../raft/configuration.ts";
 import { configuration, isLeader } from "../raft/query.ts";
@@ -17,7 +17,7 @@ import { isSynced } from "./timestamps/max-ts.ts";
 
 /** All replicas, in ascending order of region. */
 export const replicas = (state: StoreState): readonly Replica[] =>
-  [...tree.entries(state.replicas.byId)].map(([, replica]) => replica);
+  idMap.values(state.replicas.byId);
 
 /** The applied data of all regions. Corrupt blocks read as empty. */
 export const view = (state: StoreState, tables: TableReader): KvView =>

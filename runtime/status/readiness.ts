@@ -3,8 +3,7 @@
  * not know its leader's commit index, so it is checked with a follower read of no keys, which
  * succeeds once a read index is applied. As in TiKV, a store catches up only once per start.
  */
-import { idKey } from "../../engine/base/big-endian.ts";
-import * as tree from "../../engine/base/tree.ts";
+import * as idMap from "../../engine/base/id-map.ts";
 import {
   APIVersion,
   Context,
@@ -84,8 +83,8 @@ export class Readiness {
     const pending: Replica[] = [];
     for (const [id, hasCaughtUp] of this.#regions) {
       if (hasCaughtUp) continue;
-      const replica = tree.get(byId, idKey(id));
-      if (tree.has(activity.hibernating, idKey(id))) this.#regions.set(id, true);
+      const replica = idMap.get(byId, id);
+      if (idMap.has(activity.hibernating, id)) this.#regions.set(id, true);
       else if (replica !== undefined) pending.push(replica);
     }
     return pending;

@@ -9,7 +9,7 @@ import { isDetached } from "../../engine/region/detached.ts";
 import type { StoreEffect } from "../../engine/store/types.ts";
 import type { Replica } from "../../engine/region/replica.ts";
 import type { PlacementMachine, StoreMachine, World } from "../model.ts";
-import * as tree from "../../engine/base/tree.ts";
+import * as idMap from "../../engine/base/id-map.ts";
 import { isInitialized } from "../../engine/region/descriptor.ts";
 import { view as viewOf } from "../../engine/store/query.ts";
 import { coverReplica } from "../search/store-coverage.ts";
@@ -28,10 +28,7 @@ import type { ReplicaChange } from "./published/observe.ts";
 
 /** The replicas of a store that is up, in order of region. */
 export function replicasOf(machine: StoreMachine): Replica[] {
-  if (machine.state === undefined) return [];
-  const replicas: Replica[] = [];
-  for (const [, replica] of tree.entries(machine.state.replicas.byId)) replicas.push(replica);
-  return replicas;
+  return machine.state === undefined ? [] : idMap.values(machine.state.replicas.byId);
 }
 
 export interface Placed {
@@ -82,9 +79,7 @@ export function lookAtStore(world: World, machine: StoreMachine, changes?: Repli
   if (state.replicas.byId === machine.seenReplicas) return;
   machine.seenReplicas = state.replicas.byId;
   checkRetainedLog(world, machine, state);
-  const cursor = tree.first(state.replicas.byId);
-  for (; cursor.valid; cursor.next()) {
-    const replica = cursor.value;
+  for (const replica of idMap.values(state.replicas.byId)) {
     const region = replica.region.id;
     const before = seen.get(region);
     if (before === replica) continue;

@@ -9,6 +9,7 @@
  * - A peer that a running store has destroyed is not created again.
  */
 import { idKey } from "../../engine/base/big-endian.ts";
+import * as idMap from "../../engine/base/id-map.ts";
 import * as tree from "../../engine/base/tree.ts";
 import { DENIED } from "../../engine/protocol/status.ts";
 import { epochOf, isInitialized, overlaps } from "../../engine/region/descriptor.ts";
@@ -186,7 +187,7 @@ function checkNotRolledBack(world: World, { name }: StoreMachine, region: number
 }
 
 function checkDisjoint(world: World, { state, name }: StoreMachine, { region }: Replica): void {
-  for (const [, { region: other }] of tree.entries(state!.replicas.byId)) {
+  for (const { region: other } of idMap.values(state!.replicas.byId)) {
     if (other.id === region.id || !isInitialized(other) || !overlaps(other, region)) continue;
     const text = `regions ${region.id} and ${other.id} overlap on ${name}`;
     violated(world, "merges", text, { nodes: [name], group: region.id });

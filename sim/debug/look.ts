@@ -1,5 +1,5 @@
 /** What a server was at a moment, in fields for people: what is shown, and what is compared. */
-import * as tree from "../../engine/base/tree.ts";
+import * as idMap from "../../engine/base/id-map.ts";
 import { leaseValid } from "../../engine/raft/lease.ts";
 import type { RaftState } from "../../engine/raft/state.ts";
 import { type Clock, readClock, wallErrorUs } from "../clock/clock.ts";
@@ -37,7 +37,7 @@ export function lookAt(moment: Moment, timeUs: number): Look {
     groups.set("members", new Map(raftFields(state.raft, nowMs)));
     return { server, groups };
   }
-  for (const [, { region, raft, applied }] of tree.entries(state.replicas.byId)) {
+  for (const { region, raft, applied } of idMap.values(state.replicas.byId)) {
     const fields = new Map([
       ["done", String(applied)],
       ...raftFields(raft, nowMs),

@@ -4,6 +4,7 @@
  */
 import { readSafeU64 } from "../../engine/base/big-endian.ts";
 import { escaped, type Key, keyToBytes } from "../../engine/base/bytes.ts";
+import * as idMap from "../../engine/base/id-map.ts";
 import * as tree from "../../engine/base/tree.ts";
 import { Node } from "../../engine/base/tree-node.ts";
 
@@ -15,6 +16,8 @@ export function* partsOf(value: unknown): Generator<readonly [name: string, part
   if (typeof value !== "object" || value === null || value instanceof Uint8Array) return;
   if (isTree(value)) {
     for (const [key, part] of tree.entries(value)) yield [keyText(key), part];
+  } else if (isIdMap(value)) {
+    for (const [id, part] of idMap.entries(value)) yield [String(id), part];
   } else if (value instanceof Map) {
     for (const [key, part] of value) yield [String(key), part];
   } else {
@@ -25,6 +28,9 @@ export function* partsOf(value: unknown): Generator<readonly [name: string, part
 
 const isTree = (value: object): value is tree.Tree<unknown> =>
   "root" in value && value.root instanceof Node;
+
+const isIdMap = (value: object): value is idMap.IdMap<unknown> =>
+  "root" in value && value.root instanceof Object && "ids" in value.root;
 
 /** An id where the key may be one (`idKey`). */
 function keyText(key: Key): string {

@@ -6,7 +6,7 @@ import type { RaftState } from "../../engine/raft/state.ts";
 import { leaseValid } from "../../engine/raft/lease.ts";
 import type { StoreMessage } from "../../engine/store/types.ts";
 import type { PlacementMessage } from "../../engine/placement/types.ts";
-import * as tree from "../../engine/base/tree.ts";
+import * as idMap from "../../engine/base/id-map.ts";
 import { EPOCH_MS, readClock } from "../clock/clock.ts";
 import type { Call, Client, Machine, Outcome, StoreMachine, World, WorldEvent } from "../model.ts";
 import type { Packet } from "../network/network.ts";
@@ -254,13 +254,13 @@ function noteReplicas(
   if (replicas === undefined || timeline.lastReplicas[machine.node] === replicas) return;
   timeline.lastReplicas[machine.node] = replicas;
   let count = 0;
-  for (const [, replica] of tree.entries(replicas)) {
+  for (const replica of idMap.values(replicas)) {
     count += 1;
     const { region, raft, applied } = replica;
     noteMember(timeline, world, machine, members, region.id, raft, applied);
   }
   if (members.size <= count) return;
-  const present = new Set<number>([...tree.entries(replicas)].map(([, { region }]) => region.id));
+  const present = new Set<number>(idMap.values(replicas).map(({ region }) => region.id));
   for (const [group, { row }] of members) {
     if (present.has(group)) continue;
     members.delete(group);

@@ -18,13 +18,17 @@ test("every version of a map keeps the entries of a Map, in order of id", () => 
       let map = idMap.empty<number>();
       const model = new Map<number, number>();
       const versions = runs.map(({ isRemoval, from, count, stride }) => {
+        const edit = count % 2 === 0 ? idMap.edit(map) : undefined;
         for (let i = 0; i < count; i++) {
           const id = base + ((from + i * stride) % 3000);
-          assert.is(idMap.get(map, id), model.get(id));
-          map = isRemoval ? idMap.remove(map, id) : idMap.set(map, id, i);
+          assert.is(edit === undefined ? idMap.get(map, id) : edit.get(id), model.get(id));
+          if (edit === undefined) map = isRemoval ? idMap.remove(map, id) : idMap.set(map, id, i);
+          else if (isRemoval) edit.remove(id);
+          else edit.set(id, i);
           if (isRemoval) model.delete(id);
           else model.set(id, i);
         }
+        map = edit?.done() ?? map;
         return { version: map, entries: [...model].sort(([a], [b]) => a - b), from: base + from };
       });
       for (const { version, entries, from } of versions) {
@@ -33,12 +37,16 @@ test("every version of a map keeps the entries of a Map, in order of id", () => 
           idMap.values(version),
           entries.map(([, value]) => value),
         );
+        assert.equal(
+          [...idMap.entries(version, from)],
+          entries.filter(([id]) => id >= from),
+        );
         assert.is(
           idMap.findId(version, from, (value) => value % 50 === 0),
           entries.find(([id, value]) => id >= from && value % 50 === 0)?.[0],
         );
         const emptied = entries.reduce((rest, [id]) => idMap.remove(rest, id), version);
-        assert.equal(emptied, idMap.empty());
+        assert.equal([emptied.size, emptied.root.isLeaf, emptied.root.ids], [0, true, []]);
       }
     }),
     { numRuns: 30 },

@@ -1,8 +1,7 @@
 /** What must be so in the end, and what a look at it finds where it is not. */
 import * as assert from "uvu/assert";
-import { idKey } from "../../engine/base/big-endian.ts";
 import type { LogIndex } from "../../engine/base/ids.ts";
-import * as tree from "../../engine/base/tree.ts";
+import * as idMap from "../../engine/base/id-map.ts";
 import type { PlacementState } from "../../engine/placement/index.ts";
 import { type Peer, PeerRole, type Region, StoreState } from "../../engine/protocol/gen/metapb.ts";
 import { withReplica } from "../../engine/region/replica.ts";
@@ -71,10 +70,10 @@ test("replicas are compared although the first one lags behind", async () => {
     const { state } = machine;
     if (state === undefined) throw new Error("the store is up");
     let { byId } = state.replicas;
-    for (const [, replica] of tree.entries(byId)) {
+    for (const replica of idMap.values(byId)) {
       const region = startKey === undefined ? replica.region : { ...replica.region, startKey };
       const other = withReplica(replica, { applied: applied as LogIndex, region } as never);
-      byId = tree.set(byId, idKey(replica.region.id), other);
+      byId = idMap.set(byId, replica.region.id, other);
     }
     machine.state = { ...state, replicas: { ...state.replicas, byId } };
   };

@@ -1,15 +1,14 @@
 /** What counts as an excuse for who has not recovered. */
 import { setImmediate as drain } from "node:timers/promises";
 import * as assert from "uvu/assert";
-import { idKey } from "../../engine/base/big-endian.ts";
 import { EMPTY_KEY } from "../../engine/base/bytes.ts";
 import type { LogIndex, PeerId } from "../../engine/base/ids.ts";
-import * as tree from "../../engine/base/tree.ts";
+import * as idMap from "../../engine/base/id-map.ts";
 import { inForce } from "../../engine/raft/configuration.ts";
 import { withReplica } from "../../engine/region/replica.ts";
 import { lostQuorums } from "../../scenarios/lost-quorums.ts";
 import { lacks } from "../../sim/checkers/convergence.ts";
-import { placedReplicas, replicasOf } from "../../sim/checkers/look.ts";
+import { type Placed, placedReplicas, replicasOf } from "../../sim/checkers/look.ts";
 import { build } from "../../sim/build.ts";
 import { exemptionOf } from "../../sim/exemptions/exemption.ts";
 import { lostData } from "../../sim/exemptions/lost-data.ts";
@@ -58,11 +57,11 @@ test("followers whose election timers never fire are no excuse", async () => {
     const { state } = store;
     if (store === leading || state === undefined) continue;
     let { byId } = state.replicas;
-    for (const [, replica] of tree.entries(byId)) {
+    for (const replica of idMap.values(byId)) {
       // A hibernating follower sets its timer when it wakes.
       const never = Number.MAX_SAFE_INTEGER;
       const raft = { ...replica.raft, electionAtMs: never, timeoutMs: never };
-      byId = tree.set(byId, idKey(replica.region.id), withReplica(replica, { raft }));
+      byId = idMap.set(byId, replica.region.id, withReplica(replica, { raft }));
     }
     store.state = { ...state, replicas: { ...state.replicas, byId } };
   }
@@ -96,11 +95,11 @@ test("what is not lost must go on, and is read by the auditor", async () => {
   await runUntil(world, 8_000_000);
   const [first, ...others] = [...placedReplicas(world).keys()];
   assert.ok(first !== undefined && others.length > 0, "there are several regions");
-  const votersOf = (region) =>
+  const votersOf = (region: number) =>
     region === first ? ["store 1", "store 2", "store 3"] : ["store 2", "store 3", "store 4"];
   for (const region of [first, ...others])
     rearrange(world, { type: "rearrange_region", region, voters: votersOf(region), learners: [] });
-  const isMoved = ([region, placed]) =>
+  const isMoved = ([region, placed]: [number, readonly Placed[]]) =>
     placed.map(({ machine }) => machine.name).join() === votersOf(region).join();
   // Afterwards PD balances the regions again.
   while (![...placedReplicas(world)].every(isMoved)) {

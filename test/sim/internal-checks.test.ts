@@ -1,11 +1,10 @@
 /** Shows each internal check a falsified step of a healthy leader. */
 import { readFileSync } from "node:fs";
 import * as assert from "uvu/assert";
-import { idKey } from "../../engine/base/big-endian.ts";
 import type { Key } from "../../engine/base/bytes.ts";
 import { LogIndex, RegionId, StoreId, Term, Ticket } from "../../engine/base/ids.ts";
 import { Timestamp } from "../../engine/base/timestamp.ts";
-import * as tree from "../../engine/base/tree.ts";
+import * as idMap from "../../engine/base/id-map.ts";
 import { acquire } from "../../engine/concurrency/latches.ts";
 import { Context, RawGetRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { RaftState } from "../../engine/raft/state.ts";
@@ -45,7 +44,7 @@ function checkOf({ message, ...forged }: Forgery): string | undefined {
   world.checks.violation = undefined;
   world.checks.published.processes.get(machine)!.auditedMs = 0;
   const changed = { ...replica, raft: { ...raft, ...forged.raft }, ...forged.replica };
-  const byId = tree.set(healthy.replicas.byId, idKey(region), changed);
+  const byId = idMap.set(healthy.replicas.byId, region, changed);
   const state = { ...healthy, replicas: { ...healthy.replicas, byId }, ...forged.state };
   const effects = message === undefined ? [] : [{ type: "send", to: StoreId(9), message } as const];
   observeStore(world, machine, healthy, [{ type: "tick" }], { state, effects }, [

@@ -1,8 +1,7 @@
 import * as assert from "uvu/assert";
 import { Key } from "../../engine/base/bytes.ts";
-import { idKey } from "../../engine/base/big-endian.ts";
 import { Ticket } from "../../engine/base/ids.ts";
-import * as tree from "../../engine/base/tree.ts";
+import * as idMap from "../../engine/base/id-map.ts";
 import { RawGetRequest, RawPutRequest, RawScanRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
 import { healthFeedback } from "../../engine/store/load/health.ts";
@@ -47,7 +46,7 @@ test("each request of a step is counted once, whether it is answered in that ste
   });
   const scan: TikvCall = { method: "RawScan", request: RawScanRequest.make({ context, limit: 1 }) };
   const flowOf = ({ state }: Node): readonly number[] => {
-    const flow = tree.get(state!.load.window.regions, idKey(replica.region.id))!;
+    const flow = idMap.get(state!.load.window.regions, replica.region.id)!;
     return [flow.reads, flow.readKeys, flow.readBytes, flow.writes, flow.writtenBytes];
   };
   cluster.call(node, put("a", "12345"));

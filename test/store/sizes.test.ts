@@ -1,8 +1,7 @@
 import * as assert from "uvu/assert";
-import { idKey } from "../../engine/base/big-endian.ts";
 import { EMPTY_KEY, type Key } from "../../engine/base/bytes.ts";
 import type { LogIndex, PeerId } from "../../engine/base/ids.ts";
-import * as tree from "../../engine/base/tree.ts";
+import * as idMap from "../../engine/base/id-map.ts";
 import { decodeKey, encodeKey } from "../../engine/mvcc/keys.ts";
 import { RawGetRequest, RawPutRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { Region } from "../../engine/protocol/gen/metapb.ts";
@@ -170,7 +169,7 @@ test("a split waits for a follower that needs a snapshot, though not for ever", 
     if (state === undefined) throw new Error("the leader is up");
     const never = { to, atLeast: 1e9 as LogIndex, since: 0, sending: undefined };
     const waited = withReplica(replica, { outgoing: isWanted ? [never] : [] });
-    const byId = tree.set(state.replicas.byId, idKey(replica.region.id), waited);
+    const byId = idMap.set(state.replicas.byId, replica.region.id, waited);
     node.state = { ...state, replicas: { ...state.replicas, byId } };
     for (let i = 0; i < 3; i++) put(cluster, name(i), "x".repeat(2500));
     cluster.run(ms);

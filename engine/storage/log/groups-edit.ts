@@ -3,25 +3,23 @@
  * groups that still need it. It edits copies, and leaves its input unchanged.
  */
 import { assert } from "../../base/assert.ts";
-import { idKey } from "../../base/big-endian.ts";
 import type { LogIndex, RegionId } from "../../base/ids.ts";
-import * as tree from "../../base/tree.ts";
-import type { Edit, Tree } from "../../base/tree.ts";
+import * as idMap from "../../base/id-map.ts";
 import { heldSegments, rewriteRecords, unknownGroup, withRecord, dropsGroup } from "./group.ts";
 import type { GroupLog } from "./group.ts";
 import type { Segment } from "./state.ts";
 import type { LogRecord } from "../types.ts";
 
 export class GroupsEdit {
-  readonly #before: Tree<GroupLog>;
-  readonly #edit: Edit<GroupLog>;
+  readonly #before: idMap.IdMap<GroupLog>;
+  readonly #edit: idMap.Edit<GroupLog>;
   readonly #segments: readonly Segment[];
   /** The change in each segment's number of holders. Most batches change none. */
   #change: Map<number, number> | undefined;
 
-  constructor(groups: Tree<GroupLog>, segments: readonly Segment[]) {
+  constructor(groups: idMap.IdMap<GroupLog>, segments: readonly Segment[]) {
     this.#before = groups;
-    this.#edit = tree.edit(groups);
+    this.#edit = idMap.edit(groups);
     this.#segments = segments;
   }
 
@@ -38,8 +36,8 @@ export class GroupsEdit {
       this.#count(group, -1);
       this.#count(validated.group, 1);
     }
-    if (dropsGroup(record)) this.#edit.remove(idKey(record.region));
-    else this.#edit.set(idKey(record.region), validated.group);
+    if (dropsGroup(record)) this.#edit.remove(record.region);
+    else this.#edit.set(record.region, validated.group);
   }
 
   /** The group's truncated index. */
@@ -58,8 +56,8 @@ export class GroupsEdit {
   /** Returns and enters records that rewrite the metadata in the segments before `oldest`. */
   rewrite(oldest: number): readonly LogRecord[] {
     const records: LogRecord[] = [];
-    for (const [key] of tree.entries(this.#before)) {
-      const group = this.#edit.get(key);
+    for (const [region] of idMap.entries(this.#before)) {
+      const group = this.#edit.get(region);
       if (group !== undefined) records.push(...rewriteRecords(group, oldest));
     }
     for (const record of records) this.enter(record);
@@ -78,7 +76,7 @@ export class GroupsEdit {
   }
 
   /** The groups after this batch. The edit must not be used afterwards. */
-  groups(): Tree<GroupLog> {
+  groups(): idMap.IdMap<GroupLog> {
     return this.#edit.done();
   }
 
@@ -87,7 +85,7 @@ export class GroupsEdit {
   }
 
   #group(region: RegionId): GroupLog {
-    return this.#edit.get(idKey(region)) ?? unknownGroup(region, true);
+    return this.#edit.get(region) ?? unknownGroup(region, true);
   }
 
   #count(group: GroupLog, by: number): void {

@@ -1,7 +1,6 @@
 /** The state of the log: pending records, the write in flight, the segments and the groups. */
 import type { Ticket } from "../../base/ids.ts";
-import * as tree from "../../base/tree.ts";
-import type { Tree } from "../../base/tree.ts";
+import * as idMap from "../../base/id-map.ts";
 import type { DiskOperation, FileName } from "../disk.ts";
 import type { LogRecord } from "../types.ts";
 import type { GroupLog } from "./group.ts";
@@ -28,8 +27,8 @@ export interface LogState {
   /** The feature level of this node. The next batch starts a segment if the last one's is lower. */
   readonly level: FeatureLevel;
   readonly segmentLevel: FeatureLevel;
-  /** By `idKey` of the region. */
-  readonly groups: Tree<GroupLog>;
+  /** By region. */
+  readonly groups: idMap.IdMap<GroupLog>;
 }
 
 export interface Segment {
@@ -85,7 +84,7 @@ export const emptyLog = (): LogState => ({
   seed: 0,
   level: BASE_LEVEL,
   segmentLevel: BASE_LEVEL,
-  groups: tree.empty(),
+  groups: idMap.empty(),
 });
 
 /** The sequence number of the batch that holds, or will hold, the last record logged so far. */

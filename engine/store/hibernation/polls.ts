@@ -2,11 +2,10 @@
  * The exchange in which a leader and its followers agree to hibernate. Repeated with a timestamp,
  * it proves what a lease would: no later leader was elected before that timestamp was drawn.
  */
-import { idKey } from "../../base/big-endian.ts";
 import { allows } from "../../base/features.ts";
 import type { PeerId, RegionId, StoreId } from "../../base/ids.ts";
 import { type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
-import * as tree from "../../base/tree.ts";
+import * as idMap from "../../base/id-map.ts";
 import { configuration, isLeader } from "../../raft/query.ts";
 import { isQuiescent, withCommitSent } from "../../raft/quiescence.ts";
 import { quorumValue } from "../../raft/quorum.ts";
@@ -35,7 +34,7 @@ import { assert } from "../../base/assert.ts";
 
 /** With leader leases, a request for an earlier index does not count: writes do not wait for it. */
 export function isPolled(turn: HibernationTurn, replica: Replica): boolean {
-  const poll = tree.get(turn.hibernation.polls, idKey(regionId(replica)));
+  const poll = idMap.get(turn.hibernation.polls, regionId(replica));
   if (poll === undefined) return false;
   return poll.index === replica.raft.log.last || !allows(turn.level, "leader_leases");
 }
@@ -48,13 +47,13 @@ export function pollFollowers(
 ): void {
   if (leaders.length === 0) return;
   const byStore = new Map<StoreId, IdleRegion[]>();
-  const polls = tree.edit(turn.hibernation.polls);
+  const polls = idMap.edit(turn.hibernation.polls);
   const sentAt = turn.now.monotonicMs;
   for (const replica of leaders) {
     assert(isLeader(replica.raft), "only a leader polls its followers");
     assert(isQuiescent(replica.raft), "a request says that the leader's log is committed");
     const [region, term, index] = [regionId(replica), replica.raft.term, replica.raft.log.last];
-    polls.set(idKey(region), { region, term, index, ts, sentAt, accepted: [] });
+    polls.set(region, { region, term, index, ts, sentAt, accepted: [] });
     const idle = { region, term, index };
     if (allows(turn.level, "leader_leases")) {
       const raft = withCommitSent(replica.raft);
@@ -81,9 +80,9 @@ export function pollFollowers(
 export function expirePolls(turn: HibernationTurn): void {
   const { polls } = turn.hibernation;
   if (polls.size === 0) return;
-  const left = tree.edit(polls);
-  for (const [key, { sentAt }] of tree.entries(polls)) {
-    if (turn.now.monotonicMs - sentAt >= turn.config.raft.electionMs) left.remove(key);
+  const left = idMap.edit(polls);
+  for (const [region, { sentAt }] of idMap.entries(polls)) {
+    if (turn.now.monotonicMs - sentAt >= turn.config.raft.electionMs) left.remove(region);
   }
   setHibernation(turn, { polls: left.done() });
 }
@@ -150,11 +149,10 @@ function onResponse(
   from: StoreId,
   { ts, regions, rejected, support }: HibernateResponse,
 ): void {
-  const polls = tree.edit(turn.hibernation.polls);
+  const polls = idMap.edit(turn.hibernation.polls);
   const confirmed: Replica[] = [];
   for (const { region, term, index } of regions) {
-    const key = idKey(region);
-    const known = polls.get(key);
+    const known = polls.get(region);
     if (known?.ts !== ts || known.term !== term || known.index !== index) continue;
     const replica = matching(turn, known);
     if (replica === undefined || !isLeader(replica.raft)) continue;
@@ -167,16 +165,16 @@ function onResponse(
       accepted: [...known.accepted, from],
     };
     if (!isComplete(turn, replica, poll)) {
-      polls.set(key, poll);
+      polls.set(region, poll);
       continue;
     }
-    polls.remove(key);
+    polls.remove(region);
     if (ts !== ZERO_TIMESTAMP) confirmed.push(replica);
     else if (!isHibernating(turn, replica)) hibernateLeader(turn, replica, poll);
   }
   // A follower that has accepted and woken since must be asked again.
-  for (const key of support === undefined ? [] : rejected.map(idKey)) {
-    if (polls.get(key)?.accepted.includes(from) === true) polls.remove(key);
+  for (const region of support === undefined ? [] : rejected) {
+    if (polls.get(region)?.accepted.includes(from) === true) polls.remove(region);
   }
   setHibernation(turn, { polls: polls.done() });
   for (const replica of confirmed)
@@ -199,7 +197,7 @@ function isComplete(turn: HibernationTurn, replica: Replica, { ts, accepted }: P
 }
 
 function hibernateLeader(turn: HibernationTurn, replica: Replica, { region, sentAt }: Poll): void {
-  const awake = tree.get(turn.replicas.activity.awake, idKey(region));
+  const awake = idMap.get(turn.replicas.activity.awake, region);
   if (awake !== undefined && awake.busyAt > sentAt) return;
   // The split checker's round and the periodic heartbeat follow single writes.
   const isBrief = isBrieflyAwake(turn, replica);

@@ -1,12 +1,12 @@
 /** The settings and state of hibernation (docs/design/020-hibernation.md). Times are monotonic. */
 import type { RegionId, StoreId } from "../../base/ids.ts";
 import { type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
-import * as tree from "../../base/tree.ts";
+import * as idMap from "../../base/id-map.ts";
 import type { IdleRegion } from "../../region/hibernation-messages.ts";
 
 export interface HibernationState {
-  /** Requests that wait for responses, by `idKey` of the region. */
-  readonly polls: tree.Tree<Poll>;
+  /** Requests that wait for responses, by region. */
+  readonly polls: idMap.IdMap<Poll>;
   readonly keepaliveAt: number;
   /** The last number given to a response, or to an epoch of support. */
   readonly serial: number;
@@ -24,8 +24,8 @@ export interface HibernationState {
   readonly report: Pass;
   /** When PD last asked for the heartbeats of all regions. */
   readonly fullReportAt: number;
-  /** The elections and wake-ups in progress, by `idKey` of the region. */
-  readonly slots: tree.Tree<Slot>;
+  /** The elections and wake-ups in progress, by region. */
+  readonly slots: idMap.IdMap<Slot>;
   /** The order in which queued replicas get slots, and the position in it. */
   readonly round: readonly RegionId[];
   readonly roundAt: number;
@@ -54,7 +54,7 @@ export interface Pass {
 const NO_PASS: Pass = { startedAt: Number.NEGATIVE_INFINITY, after: undefined };
 
 export const initialHibernation = (): HibernationState => ({
-  polls: tree.empty(),
+  polls: idMap.empty(),
   keepaliveAt: Number.NEGATIVE_INFINITY,
   serial: 0,
   silent: [],
@@ -64,7 +64,7 @@ export const initialHibernation = (): HibernationState => ({
   checkedTs: ZERO_TIMESTAMP,
   report: NO_PASS,
   fullReportAt: Number.NEGATIVE_INFINITY,
-  slots: tree.empty(),
+  slots: idMap.empty(),
   round: [],
   roundAt: 0,
   tickedAt: undefined,

@@ -2,10 +2,9 @@
  * The periodic work of hibernation. A tick visits the replicas that are awake and a bounded number
  * of the others.
  */
-import { idKey } from "../../base/big-endian.ts";
 import { allows } from "../../base/features.ts";
 import { ZERO_TIMESTAMP } from "../../base/timestamp.ts";
-import * as tree from "../../base/tree.ts";
+import * as idMap from "../../base/id-map.ts";
 import { isLeader } from "../../raft/query.ts";
 import { regionId, type Replica } from "../../region/replica.ts";
 import { isHibernating, isRequested, markBusy } from "../../region/wake.ts";
@@ -70,7 +69,7 @@ export function pollSettledLeaders(turn: HibernationTurn): void {
 function pollIdleLeaders(turn: HibernationTurn, { idleMs }: HibernationConfig): void {
   const idle: Replica[] = [];
   const paced = isPaced(turn);
-  for (const [, { region, busyAt, lastIndex }] of tree.entries(turn.replicas.activity.awake)) {
+  for (const { region, busyAt, lastIndex } of idMap.values(turn.replicas.activity.awake)) {
     const replica = turn.replicas.get(region);
     if (replica === undefined || !isLeader(replica.raft)) continue;
     // Without clients, the region may hold a slot: it stays only for its next tick's heartbeat.
@@ -116,7 +115,7 @@ function checkRegions(
     pass,
     ts !== checkedTs || now - pass.startedAt >= checkMs,
     (replica) => {
-      const asleepAt = tree.get(turn.replicas.activity.hibernating, idKey(regionId(replica)));
+      const asleepAt = idMap.get(turn.replicas.activity.hibernating, regionId(replica));
       // A leader may be awake now, and have hibernated when the timestamp was drawn.
       if (hasLeases && safeTsOf(turn, replica) < ts && hasLease(turn, replica))
         leased.push(replica);

@@ -3,11 +3,10 @@
  * Each takes a slot until its region hibernates again. Replicas without a slot wait in a queue and
  * are not ticked. A store with no more replicas than slots needs neither.
  */
-import { idKey } from "../../base/big-endian.ts";
 import { allows } from "../../base/features.ts";
 import type { RegionId } from "../../base/ids.ts";
 import { below, seeded } from "../../base/prng.ts";
-import * as tree from "../../base/tree.ts";
+import * as idMap from "../../base/id-map.ts";
 import { isApplyDue } from "../../raft/applying.ts";
 import { isLeader, leader } from "../../raft/query.ts";
 import { type Queued, withHibernating, withQueued } from "../../region/activity.ts";
@@ -60,10 +59,10 @@ export function deferElection(turn: HibernationTurn, replica: Replica): boolean 
   const { raft } = replica;
   if (isLeader(raft) || turn.now.monotonicMs < raft.electionAtMs) return false;
   if (!isPaced(turn) || !canWait(replica)) return false;
-  const key = idKey(regionId(replica));
-  const slot = tree.get(turn.hibernation.slots, key);
+  const region = regionId(replica);
+  const slot = idMap.get(turn.hibernation.slots, region);
   // A slot is good for one attempt, so that regions without a quorum cannot block the others.
-  const others = tree.remove(turn.hibernation.slots, key);
+  const others = idMap.remove(turn.hibernation.slots, region);
   const mayCampaign =
     slot?.hasCampaigned === false ||
     (isRequested(turn, replica)
@@ -102,7 +101,7 @@ export function tickWakeQueue(turn: HibernationTurn, sinceTickMs: number): void 
 
 /** True if a region with a request is electing its leader. Other elections would delay it. */
 function isRequestWaiting(turn: HibernationTurn): boolean {
-  for (const [, { region }] of tree.entries(turn.hibernation.slots)) {
+  for (const { region } of idMap.values(turn.hibernation.slots)) {
     const replica = turn.replicas.get(region);
     if (replica === undefined || leader(replica.raft) !== undefined) continue;
     if (isRequested(turn, replica)) return true;
@@ -123,7 +122,7 @@ function enqueue({ replicas }: HibernationTurn, replica: Replica, reason: Queued
 /** False if the replica has left the queue or no longer needs to wake. */
 function dequeue(turn: HibernationTurn, region: RegionId): boolean {
   const { replicas } = turn;
-  const queued = tree.get(replicas.activity.queued, idKey(region));
+  const queued = idMap.get(replicas.activity.queued, region);
   const replica = replicas.get(region);
   if (queued === undefined || replica === undefined) return false;
   if (queued.reason === "failover" && !mustWake(turn, replica)) {
@@ -139,7 +138,7 @@ function dequeue(turn: HibernationTurn, region: RegionId): boolean {
 
 /** Each store has its own order, so that two peers seldom campaign at the same time. */
 function shuffledQueue({ replicas, seed, store, now }: HibernationTurn): readonly RegionId[] {
-  const regions = Array.from(tree.entries(replicas.activity.queued), ([, { region }]) => region);
+  const regions = idMap.values(replicas.activity.queued).map(({ region }) => region);
   let prng = seeded((seed ^ Math.imul(store, 0x9e3779b1) ^ Math.floor(now.monotonicMs)) >>> 0);
   for (let i = regions.length - 1; i > 0; i--) {
     const drawn = below(prng, i + 1);
@@ -151,15 +150,15 @@ function shuffledQueue({ replicas, seed, store, now }: HibernationTurn): readonl
 
 function takeSlot(turn: HibernationTurn, replica: Replica, hasCampaigned: boolean): void {
   const slot = { region: regionId(replica), since: turn.now.monotonicMs, hasCampaigned };
-  setHibernation(turn, { slots: tree.set(turn.hibernation.slots, idKey(slot.region), slot) });
+  setHibernation(turn, { slots: idMap.set(turn.hibernation.slots, slot.region, slot) });
 }
 
 function releaseSlots(turn: HibernationTurn): void {
   const { slots } = turn.hibernation;
   if (slots.size === 0) return;
-  const left = tree.edit(slots);
-  for (const [key, slot] of tree.entries(slots)) {
-    if (!tree.has(turn.replicas.activity.awake, key) || isDone(turn, slot)) left.remove(key);
+  const left = idMap.edit(slots);
+  for (const [region, slot] of idMap.entries(slots)) {
+    if (!idMap.has(turn.replicas.activity.awake, region) || isDone(turn, slot)) left.remove(region);
   }
   setHibernation(turn, { slots: left.done() });
 }

@@ -1,8 +1,7 @@
 /** Sums the flow by region at each tick, and reports it with the store heartbeat. */
-import { idKey } from "../../base/big-endian.ts";
 import { allows } from "../../base/features.ts";
 import type { RegionId } from "../../base/ids.ts";
-import * as tree from "../../base/tree.ts";
+import * as idMap from "../../base/id-map.ts";
 import { PeerStat, QueryStats, type StoreStats } from "../../protocol/gen/pdpb.ts";
 import { splitByLoad, withSamples } from "./split.ts";
 import type { Counters, FlowEvent } from "./state.ts";
@@ -26,16 +25,7 @@ export function sumFlow(turn: LoadTurn): void {
     if (counters === undefined) {
       if (!Number.isSafeInteger(region) || turn.replicas.get(region as RegionId) === undefined)
         continue;
-      counters = {
-        region,
-        reads: 0,
-        readKeys: 0,
-        readBytes: 0,
-        writes: 0,
-        writtenKeys: 0,
-        writtenBytes: 0,
-        ...tree.get(window.regions, idKey(region)),
-      };
+      counters = copyOf(region, idMap.get(window.regions, region));
       changed.set(region, counters);
     }
     if (type === "write") {
@@ -50,8 +40,8 @@ export function sumFlow(turn: LoadTurn): void {
       counters.readBytes += bytes;
     }
   }
-  const regions = tree.edit(window.regions);
-  for (const [region, counters] of changed) regions.set(idKey(region), counters);
+  const regions = idMap.edit(window.regions);
+  for (const [region, counters] of changed) regions.set(region, counters);
   const candidates = withSamples(window.candidates, events);
   turn.load = {
     events: undefined,
@@ -59,6 +49,16 @@ export function sumFlow(turn: LoadTurn): void {
     health,
   };
 }
+
+const copyOf = (region: number, old: Readonly<Counters> | undefined): Counters => ({
+  region,
+  reads: old?.reads ?? 0,
+  readKeys: old?.readKeys ?? 0,
+  readBytes: old?.readBytes ?? 0,
+  writes: old?.writes ?? 0,
+  writtenKeys: old?.writtenKeys ?? 0,
+  writtenBytes: old?.writtenBytes ?? 0,
+});
 
 /**
  * The load fields of a store heartbeat. Once a heartbeat interval has passed, they include the
@@ -72,14 +72,12 @@ export function takeLoadStats(turn: LoadTurn): Partial<StoreStats> {
   const intervalMs = Math.max(turn.settings.storeHeartbeatMs, 1000);
   const elapsedMs = window.sinceMs === undefined ? intervalMs : nowMs - window.sinceMs;
   if (elapsedMs < intervalMs) return { slowScore };
-  const all = Array.from(tree.entries(window.regions), ([, counters]) => counters).sort(
-    (a, b) => weigh(b) - weigh(a),
-  );
+  const all = idMap.values(window.regions).sort((a, b) => weigh(b) - weigh(a));
   const busiest = all.slice(0, MAX_REPORTED_REGIONS);
   const candidates = splitByLoad(turn, busiest, elapsedMs);
   turn.load = {
     events,
-    window: { sinceMs: nowMs, regions: tree.empty(), openReads: window.openReads, candidates },
+    window: { sinceMs: nowMs, regions: idMap.empty(), openReads: window.openReads, candidates },
     health,
   };
   const total = (field: keyof Counters): number =>

@@ -1,8 +1,7 @@
 /** What a store measures for the placement driver's schedulers: request flow and disk latency. */
 import type { Key } from "../../base/bytes.ts";
 import type { Ticket } from "../../base/ids.ts";
-import * as tree from "../../base/tree.ts";
-import type { Tree } from "../../base/tree.ts";
+import * as idMap from "../../base/id-map.ts";
 
 export interface Load {
   /** Since the last tick, newest first. */
@@ -39,7 +38,7 @@ export interface Counters {
 /** The flow since it was last reported. */
 export interface FlowWindow {
   readonly sinceMs: number | undefined;
-  readonly regions: Tree<Readonly<Counters>>;
+  readonly regions: idMap.IdMap<Readonly<Counters>>;
   /** The regions of reads that are not answered yet. */
   readonly openReads: ReadonlyMap<Ticket, number>;
   /** By region: those whose reads exceed a split threshold. */
@@ -67,7 +66,7 @@ export const noLoad = (): Load => ({
   events: undefined,
   window: {
     sinceMs: undefined,
-    regions: tree.empty(),
+    regions: idMap.empty(),
     openReads: new Map(),
     candidates: new Map(),
   },

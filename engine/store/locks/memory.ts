@@ -2,8 +2,8 @@
  * In-memory pessimistic locks. The leader grants them without replication and overlays them on its
  * reads. They are replicated before a leader transfer.
  */
-import { idKey } from "../../base/big-endian.ts";
 import { nextTerm, type RegionId } from "../../base/ids.ts";
+import * as idMap from "../../base/id-map.ts";
 import * as tree from "../../base/tree.ts";
 import type { Tree } from "../../base/tree.ts";
 import type { MvccWrite } from "../../mvcc/calls.ts";
@@ -31,7 +31,7 @@ import { assert } from "../../base/assert.ts";
 export function heldBy(turn: LocksTurn, replica: Replica): HeldLocks | undefined {
   const { tables } = turn.locks.held;
   if (tables.size === 0 || !isLeader(replica.raft)) return undefined;
-  const held = tree.get(tables, idKey(regionId(replica)));
+  const held = idMap.get(tables, regionId(replica));
   return held?.term === term(replica.raft) ? held : undefined;
 }
 
@@ -51,7 +51,7 @@ export function dropReplacedLocks(turn: LocksTurn): void {
   for (; turn.lockEventCount < events.length; turn.lockEventCount++) {
     const event = events[turn.lockEventCount]!;
     if (event.type !== "written" || !event.hasRequests) continue;
-    const held = tree.get(turn.locks.held.tables, idKey(event.region));
+    const held = idMap.get(turn.locks.held.tables, event.region);
     if (held !== undefined) setHeld(turn, event.region, supersede(held, event.operations));
   }
 }
@@ -145,11 +145,11 @@ export function tickMemoryLocks(turn: LocksTurn): void {
   const all = turn.locks.held.tables;
   if (all.size === 0) return;
   const { byId } = turn.replicas.done();
-  for (const [key, held] of tree.entries(all)) {
-    const replica = tree.get(byId, key);
+  for (const [region, held] of idMap.entries(all)) {
+    const replica = idMap.get(byId, region);
     if (replica !== undefined && mayLead(replica, held)) continue;
     const { tables, bytes } = turn.locks.held;
-    turn.locks.held = { tables: tree.remove(tables, key), bytes: bytes - held.bytes };
+    turn.locks.held = { tables: idMap.remove(tables, region), bytes: bytes - held.bytes };
   }
 }
 
@@ -161,9 +161,9 @@ function mayLead({ raft }: Replica, held: HeldLocks): boolean {
 
 function setHeld(turn: LocksTurn, region: RegionId, held: HeldLocks): void {
   const { tables, bytes } = turn.locks.held;
-  const key = idKey(region);
-  const before = tree.get(tables, key)?.bytes ?? 0;
+  const before = idMap.get(tables, region)?.bytes ?? 0;
   assert(before <= bytes, "a region's in-memory locks count towards the store's");
-  const left = held.locks.size === 0 ? tree.remove(tables, key) : tree.set(tables, key, held);
+  const left =
+    held.locks.size === 0 ? idMap.remove(tables, region) : idMap.set(tables, region, held);
   turn.locks.held = { tables: left, bytes: bytes - before + held.bytes };
 }

@@ -1,6 +1,5 @@
 /** The latches and the in-memory pessimistic locks of a store. */
-import * as tree from "../../base/tree.ts";
-import type { Tree } from "../../base/tree.ts";
+import * as idMap from "../../base/id-map.ts";
 import type { HeldLocks } from "../../concurrency/held.ts";
 import { type Latches, noLatches } from "../../concurrency/latches.ts";
 
@@ -10,13 +9,13 @@ export interface Locks {
 }
 
 export interface MemoryLocks {
-  /** By `idKey` of the region; no empty ones. */
-  readonly tables: Tree<HeldLocks>;
+  /** By region; no empty ones. */
+  readonly tables: idMap.IdMap<HeldLocks>;
   /** The total size of all tables. */
   readonly bytes: number;
 }
 
 export const noLocks = (): Locks => ({
   latches: noLatches(),
-  held: { tables: tree.empty(), bytes: 0 },
+  held: { tables: idMap.empty(), bytes: 0 },
 });

@@ -6,7 +6,7 @@
  */
 import type { StoreId } from "../../base/ids.ts";
 import { composeTimestamp, type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
-import * as tree from "../../base/tree.ts";
+import * as idMap from "../../base/id-map.ts";
 import { ReportMinResolvedTsRequest, type TsoResponse } from "../../protocol/gen/pdpb.ts";
 import { committed, isLeader } from "../../raft/query.ts";
 import { isSound } from "../../region/damage.ts";
@@ -57,12 +57,9 @@ const reportsAsFollower = (turn: ResolverTurn): boolean =>
   allows(turn.level, "hibernation") && turn.pd.registration.type === "joined";
 
 function withoutGone(turn: ResolverTurn, resolved: Resolver["resolved"]): Resolver["resolved"] {
-  const replica = tree.first(turn.replicas.done().byId);
-  const left = tree.edit(resolved);
-  for (const known = tree.first(resolved); known.valid; known.next()) {
-    while (replica.valid && replica.key < known.key) replica.next();
-    if (!replica.valid || replica.key !== known.key) left.remove(known.key);
-  }
+  const { byId } = turn.replicas.done();
+  const left = idMap.edit(resolved);
+  for (const [region] of idMap.entries(resolved)) if (!idMap.has(byId, region)) left.remove(region);
   return left.done();
 }
 

@@ -3,9 +3,8 @@
  * leader or inherited. They are kept only in memory. A replica has none after a restart, or after a
  * snapshot of another region version, until its leader's next round (`rounds.ts`).
  */
-import { idKey } from "../../base/big-endian.ts";
 import { type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
-import * as tree from "../../base/tree.ts";
+import * as idMap from "../../base/id-map.ts";
 import { remember, type ResolvedTs, safeTs } from "../../concurrency/resolved-ts.ts";
 import { PeerRole } from "../../protocol/gen/metapb.ts";
 import { isLeader } from "../../raft/query.ts";
@@ -17,7 +16,7 @@ import type { Resolver } from "./state.ts";
 
 /** The greatest timestamp at which `replica` serves stale reads, or 0. */
 export function safeTsOf(turn: ResolverTurn, replica: Replica): Timestamp {
-  const known = tree.get(turn.resolver.resolved, idKey(regionId(replica))) ?? [];
+  const known = idMap.get(turn.resolver.resolved, regionId(replica)) ?? [];
   return safeTs(known, epochOf(replica.region).version, replica.applied);
 }
 
@@ -47,13 +46,15 @@ export function inheritSafeTs(turn: ResolverTurn, heir: Replica, from: readonly 
 
 /** Records resolved timestamps of a leader, which may be this store. */
 export function onSafeTimestamps(turn: ResolverTurn, regions: readonly SafeTimestamp[]): void {
-  const resolved = tree.edit(turn.resolver.resolved);
+  const resolved = idMap.edit(turn.resolver.resolved);
   let isChanged = false;
   for (const { region, version, index, ts } of regions) {
     const replica = turn.replicas.get(region);
     if (replica === undefined) continue;
-    const key = idKey(region);
-    resolved.set(key, remember(resolved.get(key) ?? [], { version, index, ts }, replica.applied));
+    resolved.set(
+      region,
+      remember(resolved.get(region) ?? [], { version, index, ts }, replica.applied),
+    );
     isChanged = true;
   }
   if (isChanged) setResolver(turn, { resolved: resolved.done(), reportAt: nextReportAt(turn) });
@@ -61,9 +62,9 @@ export function onSafeTimestamps(turn: ResolverTurn, regions: readonly SafeTimes
 
 export function learn(turn: ResolverTurn, replica: Replica, update: ResolvedTs): void {
   const { resolved } = turn.resolver;
-  const key = idKey(regionId(replica));
-  const known = remember(tree.get(resolved, key) ?? [], update, replica.applied);
-  setResolver(turn, { resolved: tree.set(resolved, key, known), reportAt: nextReportAt(turn) });
+  const region = regionId(replica);
+  const known = remember(idMap.get(resolved, region) ?? [], update, replica.applied);
+  setResolver(turn, { resolved: idMap.set(resolved, region, known), reportAt: nextReportAt(turn) });
 }
 
 /** When a change is reported to PD. A report visits all regions, so changes are collected. */

@@ -2,8 +2,7 @@
 import type { Key } from "../../base/bytes.ts";
 import type { LogIndex, RegionId } from "../../base/ids.ts";
 import { type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
-import * as tree from "../../base/tree.ts";
-import type { Tree } from "../../base/tree.ts";
+import * as idMap from "../../base/id-map.ts";
 import type { ResolvedTs } from "../../concurrency/resolved-ts.ts";
 
 export interface Resolver {
@@ -15,8 +14,8 @@ export interface Resolver {
   readonly askedAt: number;
   /** Monotonic time at which changes are reported to PD; infinity if there are none. */
   readonly reportAt: number;
-  /** By `idKey` of the region. */
-  readonly resolved: Tree<readonly ResolvedTs[]>;
+  /** By region. */
+  readonly resolved: idMap.IdMap<readonly ResolvedTs[]>;
 }
 
 export interface LockScan {
@@ -34,5 +33,5 @@ export const newResolver = (): Resolver => ({
   ts: ZERO_TIMESTAMP,
   askedAt: Number.NEGATIVE_INFINITY,
   reportAt: Number.POSITIVE_INFINITY,
-  resolved: tree.empty(),
+  resolved: idMap.empty(),
 });

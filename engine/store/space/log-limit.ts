@@ -3,9 +3,8 @@
  * entries in old segments are truncated, or rewritten at the log's end. Every entry in memory is
  * also in a segment, so this bounds memory too.
  */
-import { idKey } from "../../base/big-endian.ts";
 import { LogIndex } from "../../base/ids.ts";
-import * as tree from "../../base/tree.ts";
+import * as idMap from "../../base/id-map.ts";
 import { slice } from "../../raft/log.ts";
 import { firstIndex, logBytes, progress } from "../../raft/query.ts";
 import { peerById, storeIdOf } from "../../region/descriptor.ts";
@@ -39,7 +38,7 @@ export function limitLog(turn: SpaceTurn): void {
   );
   const replicas = turn.replicas.all();
   for (const replica of replicas) {
-    const group = tree.get(groups, idKey(regionId(replica)));
+    const group = idMap.get(groups, regionId(replica));
     if (group === undefined) continue;
     const lag = followerLag(turn, replica);
     const stale = lastEntryBefore(group, lag === "catching_up" ? oldestForCatchUp : oldest);

@@ -2,9 +2,8 @@
  * The split checker. It estimates the size of one leader's region per tick, since that may read
  * table indexes, and splits oversized regions. Heartbeats report the sizes.
  */
-import { idKey } from "../../base/big-endian.ts";
 import type { Key } from "../../base/bytes.ts";
-import * as tree from "../../base/tree.ts";
+import * as idMap from "../../base/id-map.ts";
 import { isLeader } from "../../raft/query.ts";
 import { isSound } from "../../region/damage.ts";
 import { epochOf, isInitialized } from "../../region/descriptor.ts";
@@ -30,7 +29,7 @@ const MOST_DELAYS = 3;
 
 /** The estimate for the region's current range, if there is one. */
 export function sizeOf({ sizes }: SplitTurn, replica: Replica): RegionSize | undefined {
-  const size = tree.get(sizes.known, idKey(regionId(replica)));
+  const size = idMap.get(sizes.known, regionId(replica));
   return size?.version === epochOf(replica.region).version ? size : undefined;
 }
 
@@ -78,10 +77,10 @@ export function refreshSize(turn: SplitTurn, replica: Replica): void {
 /** Keeps only the regions that this store leads. */
 function led({ replicas }: SplitTurn, known: Sizes["known"]): Sizes["known"] {
   const { byId } = replicas.done();
-  const kept = tree.edit(known);
-  for (const size = tree.first(known); size.valid; size.next()) {
-    const replica = tree.get(byId, size.key);
-    if (replica === undefined || !isLeader(replica.raft)) kept.remove(size.key);
+  const kept = idMap.edit(known);
+  for (const [region] of idMap.entries(known)) {
+    const replica = idMap.get(byId, region);
+    if (replica === undefined || !isLeader(replica.raft)) kept.remove(region);
   }
   return kept.done();
 }
@@ -157,7 +156,7 @@ function keep(turn: SplitTurn, replica: Replica, size: RegionSize): void {
   const { known, begunAt, done } = turn.sizes;
   turn.sizes = {
     ...turn.sizes,
-    known: tree.set(known, idKey(regionId(replica)), size),
+    known: idMap.set(known, regionId(replica), size),
     begunAt,
     done,
   };

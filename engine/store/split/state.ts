@@ -1,11 +1,10 @@
 /** The size estimates of the split checker. */
 import type { LogIndex } from "../../base/ids.ts";
-import * as tree from "../../base/tree.ts";
-import type { Tree } from "../../base/tree.ts";
+import * as idMap from "../../base/id-map.ts";
 
 export interface Sizes {
-  /** By `idKey` of the region. */
-  readonly known: Tree<RegionSize>;
+  /** By region. */
+  readonly known: idMap.IdMap<RegionSize>;
   /** Monotonic time at which the last round began. */
   readonly begunAt: number;
   /** In a round: regions up to this one are done. Undefined between rounds. */
@@ -28,7 +27,7 @@ export interface RegionSize {
 }
 
 export const noSizes = (): Sizes => ({
-  known: tree.empty(),
+  known: idMap.empty(),
   begunAt: Number.NEGATIVE_INFINITY,
   done: undefined,
   rechecked: 0,

@@ -3,10 +3,9 @@
  * one, which is above them all, before it calculates any commit timestamp. So does the target
  * of a merge, for the reads that the source has served.
  */
-import { idKey } from "../../base/big-endian.ts";
 import type { RegionId } from "../../base/ids.ts";
 import { composeTimestamp, Timestamp } from "../../base/timestamp.ts";
-import * as tree from "../../base/tree.ts";
+import * as idMap from "../../base/id-map.ts";
 import type { TsoResponse } from "../../protocol/gen/pdpb.ts";
 import { isLeader, term } from "../../raft/query.ts";
 import { type Replica, regionId } from "../../region/replica.ts";
@@ -20,11 +19,11 @@ const isCurrent = (point: SyncPoint | undefined, replica: Replica): boolean =>
   point?.term === term(replica.raft) && point.mergedAt === replica.mergedAt;
 
 export const isSynced = (turn: Pick<TimestampsTurn, "timestamps">, replica: Replica): boolean =>
-  isCurrent(tree.get(turn.timestamps.synced, idKey(regionId(replica))), replica);
+  isCurrent(idMap.get(turn.timestamps.synced, regionId(replica)), replica);
 
 /** The region has left this store. */
 export function forgetSync(turn: TimestampsTurn, region: RegionId): void {
-  turn.timestamps.synced = tree.remove(turn.timestamps.synced, idKey(region));
+  turn.timestamps.synced = idMap.remove(turn.timestamps.synced, region);
 }
 
 /** Requests a timestamp if `replica` leads and is not synced. */
@@ -54,7 +53,7 @@ export function onMaxTs(
   if (!isCurrent(requested, replica)) return;
   const { physical, logical } = timestamp;
   raiseMaxTs(turn, composeTimestamp(physical, logical));
-  turn.timestamps.synced = tree.set(turn.timestamps.synced, idKey(region), requested);
+  turn.timestamps.synced = idMap.set(turn.timestamps.synced, region, requested);
 }
 
 /** `ts` must come from a TSO response. */

@@ -4,14 +4,14 @@
 import type { Timestamp } from "../../base/timestamp.ts";
 import type { LogIndex, Term, Ticket } from "../../base/ids.ts";
 import { type Concurrency, noConcurrency } from "../../concurrency/concurrency.ts";
-import * as tree from "../../base/tree.ts";
+import * as idMap from "../../base/id-map.ts";
 import { type Queue, queueOf } from "../../base/queue.ts";
 import type { RecentReads } from "./recent-reads.ts";
 
 export interface Timestamps {
   readonly concurrency: Concurrency;
   /** By `idKey` of the region: when its leader last synced `max_ts`. */
-  readonly synced: tree.Tree<SyncPoint>;
+  readonly synced: idMap.IdMap<SyncPoint>;
   readonly oracle: Oracle;
   readonly reads: RecentReads;
   /** The writes that wait for a TSO response, oldest first. */
@@ -65,7 +65,7 @@ export interface SyncPoint {
 
 export const noTimestamps = (): Timestamps => ({
   concurrency: noConcurrency(),
-  synced: tree.empty(),
+  synced: idMap.empty(),
   oracle: newOracle(),
   reads: undefined,
   waiters: queueOf(),

@@ -1,6 +1,5 @@
 /** Persisted, flushed and truncated indexes never run ahead of what the disk has completed. */
-import * as tree from "../../../engine/base/tree.ts";
-import { idKey } from "../../../engine/base/big-endian.ts";
+import * as idMap from "../../../engine/base/id-map.ts";
 import { termAt } from "../../../engine/raft/log.ts";
 import type { Replica } from "../../../engine/region/replica.ts";
 import {
@@ -39,7 +38,7 @@ export function checkDurableIndexes(peer: PeerStep): void {
 }
 
 function persistedProblem({ step: { record }, region, before, after }: PeerStep): Problem {
-  const synced = record.synced && tree.get(record.synced, idKey(region));
+  const synced = record.synced && idMap.get(record.synced, region);
   if (after.durable > Math.max(before.durable, synced?.last ?? 0)) {
     return `takes entry ${after.durable} for durable; the disk has ${synced?.last ?? 0}`;
   }

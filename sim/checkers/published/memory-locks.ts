@@ -4,7 +4,6 @@
  */
 import * as idMap from "../../../engine/base/id-map.ts";
 import * as tree from "../../../engine/base/tree.ts";
-import { idKey } from "../../../engine/base/big-endian.ts";
 import type { Key } from "../../../engine/base/bytes.ts";
 import type { LogIndex } from "../../../engine/base/ids.ts";
 import { entryAt } from "../../../engine/raft/log.ts";
@@ -16,12 +15,12 @@ import { type StoreStep, type Problem, verify } from "./step.ts";
 export function checkMemoryLocks(step: StoreStep): void {
   const [before, after] = [step.before.locks.held.tables, step.after.locks.held.tables];
   if (before.size + after.size === 0) return;
-  for (const key of new Set(
-    [...tree.entries(before), ...tree.entries(after)].map(([region]) => region),
+  for (const id of new Set(
+    [...idMap.entries(before), ...idMap.entries(after)].map(([region]) => region),
   )) {
     const [old, replica] = [
-      tree.get(step.before.replicas.byId, key),
-      tree.get(step.after.replicas.byId, key),
+      idMap.get(step.before.replicas.byId, id),
+      idMap.get(step.after.replicas.byId, id),
     ];
     if (
       old?.raft.role !== "leader" ||
@@ -39,7 +38,7 @@ export function checkMemoryLocks(step: StoreStep): void {
 }
 
 function lockedKeys({ locks }: StoreState, { region, raft }: Replica): readonly Key[] {
-  const held = tree.get(locks.held.tables, idKey(region.id));
+  const held = idMap.get(locks.held.tables, region.id);
   return held === undefined || held.term < raft.term
     ? []
     : Array.from(tree.entries(held.locks), ([key]) => key);
@@ -66,7 +65,7 @@ function lossProblem({ before, after }: StoreStep, old: Replica, replica: Replic
 
 /** The new region with `key`, unless another peer may have led it. */
 function splitOffAt({ replicas }: StoreState, key: Key): Replica | undefined {
-  for (const [, replica] of tree.entries(replicas.byId)) {
+  for (const replica of idMap.values(replicas.byId)) {
     const { region, raft } = replica;
     if (
       region.startKey <= key &&

@@ -2,7 +2,7 @@
  * What a store reports, and PD shows as `min-resolved-ts`, holds for all keys. A lock that it has
  * wrongly passed shows when its transaction commits at or below it.
  */
-import * as tree from "../../../engine/base/tree.ts";
+import * as idMap from "../../../engine/base/id-map.ts";
 import { resolved } from "../../../engine/placement/index.ts";
 import { isRecovering } from "../../../engine/placement/recovery/state.ts";
 import { PeerRole } from "../../../engine/protocol/gen/metapb.ts";
@@ -11,10 +11,10 @@ import { type PlacementStep, type StoreStep, verify } from "./step.ts";
 
 /** The report is at or below each replica's safe ts. Only a new member may lack one. */
 export function checkMinResolvedTs(step: StoreStep, reported: bigint): void {
-  for (const [key, replica] of tree.entries(step.after.replicas.byId)) {
+  for (const [id, replica] of idMap.entries(step.after.replicas.byId)) {
     const safe = safeTsIn(step.after, replica);
     // The report may have been made at any point of the step.
-    const old = tree.get(step.before.replicas.byId, key);
+    const old = idMap.get(step.before.replicas.byId, id);
     if (reported <= safe || old?.region !== replica.region) continue;
     const isNew = old.region.peers.length === 0 || old.peer.role === PeerRole.Learner;
     if (isNew && safeTsIn(step.before, old) === 0n) continue;

@@ -1,6 +1,5 @@
 /** The indexes, votes and permissions in a Raft message are true when it is sent. */
-import * as tree from "../../../engine/base/tree.ts";
-import { idKey } from "../../../engine/base/big-endian.ts";
+import * as idMap from "../../../engine/base/id-map.ts";
 import type { PeerId } from "../../../engine/base/ids.ts";
 import { entrySize } from "../../../engine/raft/log.ts";
 import type { RaftState } from "../../../engine/raft/state.ts";
@@ -103,7 +102,7 @@ function leaderMessageProblem(
 
 function acknowledgementProblem({ step, region, before, after }: PeerStep, index: number): Problem {
   const { synced } = step.record;
-  const onDisk = (synced && tree.get(synced, idKey(region))?.last) ?? 0;
+  const onDisk = (synced && idMap.get(synced, region)?.last) ?? 0;
   // A snapshot that arrives later in the step lowers `durable`.
   const durable = Math.max(before.durable, after.durable, after.restoring ? onDisk : 0);
   return index > durable

@@ -1,8 +1,7 @@
 /**
  * A resolved timestamp is below every pending commit, and no later entry commits at or below it.
  */
-import * as tree from "../../../engine/base/tree.ts";
-import { idKey } from "../../../engine/base/big-endian.ts";
+import * as idMap from "../../../engine/base/id-map.ts";
 import { inRange, type Key } from "../../../engine/base/bytes.ts";
 import type { KeyRange } from "../../../engine/base/range.ts";
 import type { LogIndex } from "../../../engine/base/ids.ts";
@@ -155,7 +154,7 @@ function leastCommit(world: World, raft: RaftState, index: LogIndex): CommitAt |
 /** The greatest timestamp that the replica may serve stale reads at, or 0. */
 export function safeTsIn({ resolver }: StoreState, { region, applied }: Replica): bigint {
   let safe = 0n;
-  for (const { version, index, ts } of tree.get(resolver.resolved, idKey(region.id)) ?? []) {
+  for (const { version, index, ts } of idMap.get(resolver.resolved, region.id) ?? []) {
     if (version === epochOf(region).version && index <= applied && ts > safe) safe = ts;
   }
   return safe;

@@ -2,6 +2,7 @@
  * A server's step as the checkers see it, before its effects are performed. A step handles many
  * inputs, so a rule must hold wherever between `before` and `after` a value was published.
  */
+import * as idMap from "../../../engine/base/id-map.ts";
 import * as tree from "../../../engine/base/tree.ts";
 import { idKey } from "../../../engine/base/big-endian.ts";
 import type { PeerId } from "../../../engine/base/ids.ts";
@@ -62,7 +63,7 @@ export function verify(
 }
 
 export const replicaIn = ({ replicas }: StoreState, region: number): Replica | undefined =>
-  tree.get(replicas.byId, idKey(region));
+  idMap.get(replicas.byId, region);
 
 /** The applied index that the manifest holds. */
 export const flushedIndex = ({ storage }: Step["after"], region: number): number =>

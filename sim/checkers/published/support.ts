@@ -1,6 +1,5 @@
 /** A store's support renews a lease only for the followers that hibernate when it responds. */
-import { idKey } from "../../../engine/base/big-endian.ts";
-import * as tree from "../../../engine/base/tree.ts";
+import * as idMap from "../../../engine/base/id-map.ts";
 import type { HibernateResponse } from "../../../engine/region/hibernation-messages.ts";
 import { storeOf } from "../../../engine/region/replica.ts";
 import { groupRecord, responsesOf } from "./state.ts";
@@ -16,14 +15,14 @@ export function recordSupport(step: StoreStep, to: number, response: HibernateRe
   };
   // Other inputs of the step may come before or after the request.
   for (const { replicas } of [step.before, step.after]) {
-    for (const [key] of tree.entries(replicas.activity.hibernating)) {
-      const replica = tree.get(replicas.byId, key)!;
+    for (const [id] of idMap.entries(replicas.activity.hibernating)) {
+      const replica = idMap.get(replicas.byId, id)!;
       if (storeOf(replica, replica.raft.leader) === to)
         record(replica.region.id, replica.peer.id, replica.raft.term);
     }
   }
   for (const { region, term } of regions) {
-    const replica = tree.get(step.before.replicas.byId, idKey(region));
+    const replica = idMap.get(step.before.replicas.byId, region);
     if (replica !== undefined) record(region, replica.peer.id, term);
   }
 }

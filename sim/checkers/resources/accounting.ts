@@ -4,7 +4,6 @@
 import * as idMap from "../../../engine/base/id-map.ts";
 import { isUnsettled } from "../../../engine/region/registry.ts";
 import * as tree from "../../../engine/base/tree.ts";
-import { idKey } from "../../../engine/base/big-endian.ts";
 import type { Key } from "../../../engine/base/bytes.ts";
 import { itemsOf } from "../../../engine/base/queue.ts";
 import { isInitialized } from "../../../engine/region/descriptor.ts";
@@ -25,19 +24,20 @@ function registryProblem({ replicas }: StoreState): Problem {
   const { byId, byStart, activity } = replicas;
   let [logBytes, initialized, leaderless, sending] = [0, 0, 0, 0];
   let pendingWrites = 0;
-  for (const [key, replica] of tree.entries(byId)) {
+  for (const replica of idMap.values(byId)) {
+    const { id } = replica.region;
     const { raft, region, generation, outgoing, pending } = replica;
     if (isUnsettled(replica) !== idMap.has(replicas.unsettled, region.id))
       return `indexes region ${region.id} wrongly as settled or unsettled`;
     logBytes += raft.log.bytes;
     if (raft.role === "leader") for (const { parts } of pending) pendingWrites += parts.length;
     if (isInitialized(region)) initialized += 1;
-    const isLeaderless = tree.get(activity.queued, key)?.reason === "election";
+    const isLeaderless = idMap.get(activity.queued, id)?.reason === "election";
     if (isLeaderless) leaderless += 1;
     if (generation !== undefined && outgoing.length > 0) sending += 1;
     const states = [
-      tree.has(activity.awake, key),
-      tree.has(activity.hibernating, key),
+      idMap.has(activity.awake, id),
+      idMap.has(activity.hibernating, id),
       isLeaderless,
     ];
     if (states.filter(Boolean).length !== 1) {
@@ -58,7 +58,7 @@ function registryProblem({ replicas }: StoreState): Problem {
     return `indexes ${byStart.size} ranges for ${initialized} regions`;
   let end: Key | undefined;
   for (const [start, id] of tree.entries(byStart)) {
-    const region = tree.get(byId, idKey(id))?.region;
+    const region = idMap.get(byId, id)?.region;
     if (region?.startKey !== start) return `indexes region ${id} under the wrong key`;
     if (end !== undefined && (end === "" || end > start))
       return `has a region that overlaps region ${id}`;
@@ -94,7 +94,7 @@ function ownerProblem({
 
 function heldLocksProblem({ locks: { held }, config: { pessimistic } }: StoreState): Problem {
   let total = 0;
-  for (const [, { locks, bytes: counted }] of tree.entries(held.tables)) {
+  for (const { locks, bytes: counted } of idMap.values(held.tables)) {
     let bytes = 0;
     for (const [key, value] of tree.entries(locks)) bytes += key.length + value.length;
     if (bytes !== counted || bytes === 0 || bytes > pessimistic.regionBytes) {

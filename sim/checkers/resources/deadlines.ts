@@ -56,11 +56,12 @@ export function* overdueOnStore(step: StoreStep): Overdue {
   if (pd.registration.type !== "joined") return;
   if (nowMs > pd.heartbeatAt + config.storeHeartbeatMs)
     yield `no store heartbeat since ${pd.heartbeatAt}`;
-  for (const [key, replica] of tree.entries(replicas.byId)) {
+  for (const replica of idMap.values(replicas.byId)) {
+    const { id } = replica.region;
     if (isDetached(replica)) continue;
     // Its timers wait for its turn. The liveness checks require that the turn comes.
-    if (tree.get(replicas.activity.queued, key)?.reason === "election") continue;
-    const isAwake = !tree.has(replicas.activity.hibernating, key);
+    if (idMap.get(replicas.activity.queued, id)?.reason === "election") continue;
+    const isAwake = !idMap.has(replicas.activity.hibernating, id);
     for (const item of overdueInReplica(step, replica, isAwake))
       yield `${item} in region ${replica.region.id}`;
   }
@@ -160,8 +161,8 @@ function* overdueInScheduler({ after, nowMs }: StoreStep): Overdue {
       if (raft !== undefined && raft.role !== "leader") yield `lock waiter ${ticket} on a follower`;
     }
   }
-  for (const [key, { term }] of tree.entries(held.tables)) {
-    const current = tree.get(after.replicas.byId, key)?.raft.term ?? Infinity;
+  for (const [id, { term }] of idMap.entries(held.tables)) {
+    const current = idMap.get(after.replicas.byId, id)?.raft.term ?? Infinity;
     if (term < current) yield `in-memory locks of past term ${term}, in term ${current}`;
   }
   for (const { expiresAt } of detector.suspicions) {

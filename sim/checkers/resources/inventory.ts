@@ -58,9 +58,9 @@ function* storeItems(world: World, machine: StoreMachine, state: StoreState): It
     "resolved ts": resolver.resolved,
     "in-memory locks": locks.held.tables,
   };
-  for (const [name, table] of Object.entries<tree.Tree<unknown>>(perRegion)) {
-    for (const [key] of tree.entries(table))
-      if (!tree.has(state.replicas.byId, key)) yield `the ${name} of a removed replica`;
+  for (const [name, table] of Object.entries<idMap.IdMap<unknown>>(perRegion)) {
+    for (const [id] of idMap.entries(table))
+      if (!idMap.has(state.replicas.byId, id)) yield `the ${name} of a removed replica`;
   }
   // Uploads and generated snapshots are kept on purpose, until a timeout.
   const tables = [
@@ -68,7 +68,7 @@ function* storeItems(world: World, machine: StoreMachine, state: StoreState): It
     ...imports.uploads.flatMap(({ file }) => file ?? []),
   ];
   const extractions = new Set(storage.tree.extractions.map(({ ticket }) => ticket));
-  for (const [, replica] of tree.entries(state.replicas.byId)) {
+  for (const replica of idMap.values(state.replicas.byId)) {
     for (const item of replicaItems(replica)) yield `${item} in region ${replica.region.id}`;
     const { ticket, made } = replica.generation ?? {};
     if (ticket === undefined || made === undefined) continue;
@@ -95,12 +95,12 @@ function* unsettledRegions(
     !knobs.upgrades &&
     allows(knobs.featureLevel, "hibernation") &&
     configs.every(({ hibernation }) => (hibernation?.idleMs ?? Infinity) <= MAX_WAIT_MS);
-  for (const [key, replica] of tree.entries(state.replicas.byId)) {
+  for (const replica of idMap.values(state.replicas.byId)) {
     const { id, startKey: lower, endKey: upper } = replica.region;
     if (
       hibernates &&
       replica.raft.role === "leader" &&
-      tree.has(state.replicas.activity.awake, key)
+      idMap.has(state.replicas.activity.awake, id)
     )
       yield `region ${id} awake`;
     if (!resolves) continue;

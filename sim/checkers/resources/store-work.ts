@@ -1,4 +1,5 @@
 /** A store repeats no PD call early, and neither restarts nor stalls a snapshot without cause. */
+import * as idMap from "../../../engine/base/id-map.ts";
 import * as tree from "../../../engine/base/tree.ts";
 import { idKey } from "../../../engine/base/big-endian.ts";
 import type { Ticket } from "../../../engine/base/ids.ts";
@@ -26,7 +27,7 @@ function isNeedless(
     case "resolved_timestamp": {
       // A leader can step down later in the same tick.
       const leads = [before, after].some(({ replicas }) =>
-        [...tree.entries(replicas.byId)].some(([, { raft }]) => raft.role === "leader"),
+        idMap.values(replicas.byId).some(({ raft }) => raft.role === "leader"),
       );
       return !leads || nowMs - resolver.askedAt < after.config.resolveMs;
     }
@@ -36,7 +37,7 @@ function isNeedless(
       if (waiters.length > 0 || after.timestamps.waiters.length > 0) return false;
       return nowMs - (oracle.sample?.askedAt ?? -Infinity) < after.config.maxTs.syncMs;
     case "max_timestamp": {
-      const point = tree.get(synced, idKey(purpose.region));
+      const point = idMap.get(synced, purpose.region);
       const isSynced = point?.term === purpose.term && point.mergedAt === purpose.mergedAt;
       const follows = (state: StoreStep["after"]): boolean =>
         replicaIn(state, purpose.region)?.raft.role === "follower";

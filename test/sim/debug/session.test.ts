@@ -2,8 +2,7 @@ import { readFileSync } from "node:fs";
 import { setImmediate as drain } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import { SCENARIOS } from "../../../scenarios/index.ts";
-import { idKey } from "../../../engine/base/big-endian.ts";
-import * as tree from "../../../engine/base/tree.ts";
+import * as idMap from "../../../engine/base/id-map.ts";
 import type { RaftState } from "../../../engine/raft/state.ts";
 import type { Violation } from "../../../sim/checkers/verdict.ts";
 import { momentAt, timeAt } from "../../../sim/debug/event-log.ts";
@@ -133,7 +132,7 @@ test("every part of a server's state can be looked at, and compared", async () =
   const raftAt = (event: number): RaftState | undefined => {
     const state = momentAt(eventLog, node, event)?.state;
     if (state === undefined || !("replicas" in state)) return undefined;
-    return tree.get(state.replicas.byId, idKey(id))?.raft;
+    return idMap.get(state.replicas.byId, id)?.raft;
   };
   const { electionAtMs, term } = raftAt(at) as RaftState;
   assert.is(

@@ -1,8 +1,7 @@
 /** Requests at the limits of a store: entry size, deadlines, API version and in-memory locks. */
-import { idKey } from "../../../../engine/base/big-endian.ts";
 import { Key } from "../../../../engine/base/bytes.ts";
 import { encodeMemcomparable } from "../../../../engine/base/memcomparable.ts";
-import * as tree from "../../../../engine/base/tree.ts";
+import * as idMap from "../../../../engine/base/id-map.ts";
 import { APIVersion, Mutation, Op } from "../../../../engine/protocol/gen/kvrpcpb.ts";
 import { ANY } from "../../../checkers/protocol/match.ts";
 import { peersOf, useZones } from "./leaders.ts";
@@ -88,7 +87,7 @@ export async function memoryLockRound(round: TxnRound): Promise<void> {
   const [{ machine, replica }] = peersOf(round, first);
   const { inMemory, regionBytes } = machine.config.pessimistic;
   const inMemoryLocks = (): number =>
-    tree.get(machine.state!.locks.held.tables, idKey(replica.region.id))?.locks.size ?? 0;
+    idMap.get(machine.state!.locks.held.tables, replica.region.id)?.locks.size ?? 0;
   round.keys = Array.from({ length: 9 }, (_, i) => Key(`${first}/${i}`.padEnd(regionBytes / 8)));
   const txn = await round.begin(first);
   const counts: number[] = [];
