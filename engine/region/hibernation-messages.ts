@@ -5,6 +5,8 @@
  *     support           [start, sentAt, isHeard, acknowledged start, acknowledged number]
  *   hibernate_response  [7, timestamp, [[region, term, index], …], [rejected region, …], support?]
  *     support           [requester's start, sentAt, start, epoch, number]
+ *
+ * With support, the regions are one flat list: [region, term, index, region, …].
  */
 import type { LogIndex, RegionId, Term } from "../base/ids.ts";
 import type { Timestamp } from "../base/timestamp.ts";
@@ -71,7 +73,11 @@ export interface HibernateResponse {
 export type HibernationMessage = HibernateRequest | HibernateResponse;
 
 export function hibernationToTuple(m: HibernationMessage): readonly unknown[] {
-  const regions = m.regions.map(({ region, term, index }) => [region, term, index]);
+  const regions: unknown[] = [];
+  for (const { region, term, index } of m.regions) {
+    if (m.support === undefined) regions.push([region, term, index]);
+    else regions.push(region, term, index);
+  }
   if (m.type === "hibernate_request") {
     if (m.support === undefined) return [HIBERNATE_REQUEST, m.ts, regions];
     const { start, sentAt, isHeard, ackedStart, ackedNumber } = m.support;
@@ -85,18 +91,21 @@ export function hibernationToTuple(m: HibernationMessage): readonly unknown[] {
 
 export function hibernationFromTuple(tuple: readonly unknown[]): HibernationMessage {
   const ts = expectTimestamp(tuple[1], "timestamp");
-  const regions = expectList(tuple[2], idleRegion, "regions");
+  const hasSupport = tuple.length > (tuple[0] === HIBERNATE_REQUEST ? 3 : 4);
+  const regions = hasSupport ? flatRegions(tuple[2]) : expectList(tuple[2], idleRegion, "regions");
   if (tuple[0] === HIBERNATE_REQUEST) {
-    const request = { type: "hibernate_request", ts, regions } as const;
-    return tuple.length > 3 ? { ...request, support: supportRequest(tuple[3]) } : request;
+    return hasSupport
+      ? { type: "hibernate_request", ts, regions, support: supportRequest(tuple[3]) }
+      : { type: "hibernate_request", ts, regions };
   }
   const rejected = expectList(
     tuple[3],
     (id, what) => expectCount(id, what) as RegionId,
     "rejected",
   );
-  const response = { type: "hibernate_response", ts, regions, rejected } as const;
-  return tuple.length > 4 ? { ...response, support: supportResponse(tuple[4]) } : response;
+  return hasSupport
+    ? { type: "hibernate_response", ts, regions, rejected, support: supportResponse(tuple[4]) }
+    : { type: "hibernate_response", ts, regions, rejected };
 }
 
 function supportRequest(value: unknown): SupportRequest {
@@ -124,11 +133,18 @@ function supportResponse(value: unknown): SupportResponse {
 const expectTime = (value: unknown): number =>
   Number.isFinite(value) ? (value as number) : malformed("sentAt: not a time");
 
-function idleRegion(value: unknown, what: string): IdleRegion {
-  const [region, term, index] = expectTuple(value, 3, what);
-  return {
-    region: expectCount(region, "region") as RegionId,
-    term: expectCount(term, "term") as Term,
-    index: expectCount(index, "index") as LogIndex,
-  };
+const idleRegion = (value: unknown, what: string): IdleRegion =>
+  regionAt(expectTuple(value, 3, what), 0);
+
+function flatRegions(value: unknown): readonly IdleRegion[] {
+  if (!Array.isArray(value)) return malformed("regions: not a list");
+  const regions: IdleRegion[] = [];
+  for (let at = 0; at < value.length; at += 3) regions.push(regionAt(value, at));
+  return regions;
 }
+
+const regionAt = (items: readonly unknown[], at: number): IdleRegion => ({
+  region: expectCount(items[at], "region") as RegionId,
+  term: expectCount(items[at + 1], "term") as Term,
+  index: expectCount(items[at + 2], "index") as LogIndex,
+});

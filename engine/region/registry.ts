@@ -9,12 +9,13 @@ import type { RegionId } from "../base/ids.ts";
 import * as idMap from "../base/id-map.ts";
 import * as tree from "../base/tree.ts";
 import { NEVER_MS } from "../raft/progress.ts";
-import { firstIndex, isLeader, leader } from "../raft/query.ts";
+import { isLeader } from "../raft/query.ts";
 import { promisedUntil } from "../raft/start.ts";
 import type { RecoveredGroup } from "../storage/types.ts";
 import { isInitialized, overlaps } from "./descriptor.ts";
 import { regionId, type Replica } from "./replica.ts";
 import { type Activity, type Awake, noActivity, withAwake, withoutRegion } from "./activity.ts";
+import { noWorklists, withChange, type Worklists } from "./worklists.ts";
 
 /** As a value, between steps. */
 export interface Replicas {
@@ -25,8 +26,7 @@ export interface Replicas {
   readonly sendingCount: number;
   /** Requests whose entries leaders have proposed and not applied yet. */
   readonly pendingWrites: number;
-  /** The regions for which `isUnsettled` holds, so that a store heartbeat visits no others. */
-  readonly unsettled: idMap.IdMap<RegionId>;
+  readonly worklists: Worklists;
   /** The greatest region or peer id; undefined if it must be searched again. */
   readonly maxId: number | undefined;
   readonly byId: idMap.IdMap<Replica>;
@@ -60,7 +60,7 @@ export const noReplicas = (): Replicas => ({
   logBytes: 0,
   sendingCount: 0,
   pendingWrites: 0,
-  unsettled: idMap.empty(),
+  worklists: noWorklists(),
   maxId: undefined,
   byId: idMap.empty(),
   byStart: tree.empty(),
@@ -70,13 +70,6 @@ export const noReplicas = (): Replicas => ({
 
 const sendsOf = (replica: Replica | undefined): number =>
   replica?.generation !== undefined && replica.outgoing.length > 0 ? 1 : 0;
-
-/** True during a snapshot, repair or merge, without a leader, or with a peer behind the log. */
-export const isUnsettled = ({ raft, outgoing, incoming, damaged, merge }: Replica): boolean =>
-  outgoing.length > 0 ||
-  (incoming ?? damaged ?? merge) !== undefined ||
-  leader(raft) === undefined ||
-  raft.peers.some(({ matched }) => matched + 1 < firstIndex(raft));
 
 function pendingWritesOf(replica: Replica | undefined): number {
   if (replica === undefined || !isLeader(replica.raft)) return 0;
@@ -93,8 +86,8 @@ export class Registry {
   activity: Activity;
   logBytes: number;
   sendingCount: number;
+  worklists: Worklists;
   private pendingWrites: number;
-  private unsettledIds: Replicas["unsettled"];
   private knownMaxId: number | undefined;
   private byId: Replicas["byId"];
   private byStart: Replicas["byStart"];
@@ -114,7 +107,7 @@ export class Registry {
     this.logBytes = start.logBytes;
     this.sendingCount = start.sendingCount;
     this.pendingWrites = start.pendingWrites;
-    this.unsettledIds = start.unsettled;
+    this.worklists = start.worklists;
     this.knownMaxId = start.maxId;
     this.byId = start.byId;
     this.byStart = start.byStart;
@@ -158,9 +151,7 @@ export class Registry {
     this.logBytes += replica.raft.log.bytes - (before?.raft.log.bytes ?? 0);
     this.sendingCount += sendsOf(replica) - sendsOf(before);
     this.pendingWrites += pendingWritesOf(replica) - pendingWritesOf(before);
-    if (!isUnsettled(replica)) this.unsettledIds = idMap.remove(this.unsettledIds, region);
-    else if (!idMap.has(this.unsettledIds, region))
-      this.unsettledIds = idMap.set(this.unsettledIds, region, region);
+    this.worklists = withChange(this.worklists, region, before, replica);
     if (before?.region !== replica.region || before.peer !== replica.peer)
       this.knownMaxId = undefined;
     this.index(before, replica);
@@ -195,10 +186,11 @@ export class Registry {
   }
 
   private drop(replica: Replica): void {
-    this.logBytes -= this.get(regionId(replica))?.raft.log.bytes ?? 0;
-    this.sendingCount -= sendsOf(this.get(regionId(replica)));
-    this.pendingWrites -= pendingWritesOf(this.get(regionId(replica)));
-    this.unsettledIds = idMap.remove(this.unsettledIds, regionId(replica));
+    const before = this.get(regionId(replica));
+    this.logBytes -= before?.raft.log.bytes ?? 0;
+    this.sendingCount -= sendsOf(before);
+    this.pendingWrites -= pendingWritesOf(before);
+    this.worklists = withChange(this.worklists, regionId(replica), before, undefined);
     this.knownMaxId = undefined;
     this.activity = withoutRegion(this.activity, regionId(replica));
     this.write();
@@ -274,7 +266,7 @@ export class Registry {
 
   /** In order of region. */
   unsettled(): readonly Replica[] {
-    return idMap.values(this.unsettledIds).map((region) => this.found(region));
+    return idMap.values(this.worklists.unsettled).map((region) => this.found(region));
   }
 
   /** The greatest region or peer id that any replica knows; 0 without replicas. */
@@ -310,7 +302,7 @@ export class Registry {
       logBytes: this.logBytes,
       sendingCount: this.sendingCount,
       pendingWrites: this.pendingWrites,
-      unsettled: this.unsettledIds,
+      worklists: this.worklists,
       maxId: this.knownMaxId,
       byId,
       byStart,

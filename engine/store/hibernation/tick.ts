@@ -149,15 +149,29 @@ function sendHeartbeats(turn: HibernationTurn): void {
   const now = turn.now.monotonicMs;
   const { regionHeartbeatMs } = turn.settings;
   const { report: pass, fullReportAt } = turn.hibernation;
-  const staleBefore = Math.max(now - HEARTBEAT_INTERVALS * regionHeartbeatMs, fullReportAt);
-  const isDue = now - pass.startedAt >= regionHeartbeatMs || pass.startedAt < fullReportAt;
-  let sent = 0;
+  const periodMs = HEARTBEAT_INTERVALS * regionHeartbeatMs;
+  // With leases, changes are reported by themselves, and one pass in each period repeats the rest.
+  const hasLeases = allows(turn.level, "leader_leases");
+  let sent = hasLeases ? reportChanges(turn) : 0;
+  const staleBefore = Math.max(now - (hasLeases ? periodMs / 2 : periodMs), fullReportAt);
+  const passMs = hasLeases ? periodMs : regionHeartbeatMs;
+  const isDue = now - pass.startedAt >= passMs || pass.startedAt < fullReportAt;
   const report = advance(turn, pass, isDue, (replica) => {
     if (!isLeader(replica.raft) || replica.reportedAt >= staleBefore) return true;
     reportRegion(turn, replica);
     return ++sent < MAX_HEARTBEATS;
   });
   setHibernation(turn, { report });
+}
+
+/** Returns how many regions it has visited. */
+function reportChanges(turn: HibernationTurn): number {
+  let count = 0;
+  for (const [, region] of idMap.entries(turn.replicas.worklists.unreported)) {
+    reportRegion(turn, turn.replicas.get(region)!);
+    if (++count === MAX_HEARTBEATS) break;
+  }
+  return count;
 }
 
 /** Continues a pass, or starts one if it is due. `visit` returns false to end this tick's part. */

@@ -19,7 +19,7 @@ import { splitKeys } from "../../region/split.ts";
 import { reportSoon } from "../pd/report-soon.ts";
 import { allows } from "../../base/features.ts";
 import type { SplitTurn } from "./turn.ts";
-import type { RegionSize, Sizes } from "./state.ts";
+import type { RegionSize } from "./state.ts";
 
 /**
  * A split invalidates a snapshot, so it waits up to this many rounds for one, as in TiKV. A region
@@ -42,14 +42,10 @@ export function measureRegions(turn: SplitTurn): void {
     if (now - turn.sizes.begunAt < checkMs) return recheckNext(turn);
     turn.sizes = { ...turn.sizes, begunAt: now, done: 0, rechecked: turn.sizes.rechecked ?? 0 };
   }
-  const { known, begunAt, done = 0 } = turn.sizes;
-  const next = nextToMeasure(turn, done);
-  if (next === undefined) {
-    turn.sizes = { ...turn.sizes, known: led(turn, known), begunAt, done: undefined };
-  } else {
-    turn.sizes = { ...turn.sizes, known, begunAt, done: next.region.id };
-    measure(turn, next);
-  }
+  const next = nextToMeasure(turn, turn.sizes.done ?? 0);
+  if (next === undefined) return endRound(turn);
+  turn.sizes = { ...turn.sizes, done: next.region.id };
+  measure(turn, next);
 }
 
 /** GC and compactions shrink a region without a write to it. PD needs to know, to merge it. */
@@ -65,7 +61,10 @@ function recheckNext(turn: SplitTurn): void {
 }
 
 function nextToMeasure(turn: SplitTurn, done: number): Replica | undefined {
-  for (const replica of turn.replicas.after(done)) if (isToMeasure(turn, replica)) return replica;
+  for (const [, region] of idMap.entries(turn.replicas.worklists.unmeasured, done + 1)) {
+    const replica = turn.replicas.get(region);
+    if (replica !== undefined && isToMeasure(turn, replica)) return replica;
+  }
   return undefined;
 }
 
@@ -74,15 +73,21 @@ export function refreshSize(turn: SplitTurn, replica: Replica): void {
   if (turn.settings.split.checkMs > 0 && isToMeasure(turn, replica)) measure(turn, replica);
 }
 
-/** Keeps only the regions that this store leads. */
-function led({ replicas }: SplitTurn, known: Sizes["known"]): Sizes["known"] {
-  const { byId } = replicas.done();
-  const kept = idMap.edit(known);
-  for (const [region] of idMap.entries(known)) {
-    const replica = idMap.get(byId, region);
-    if (replica === undefined || !isLeader(replica.raft)) kept.remove(region);
+/**
+ * Forgets the sizes of regions that this store no longer leads, and the changes it has measured.
+ */
+function endRound(turn: SplitTurn): void {
+  const { replicas } = turn;
+  const known = idMap.edit(turn.sizes.known);
+  const unmeasured = idMap.edit(replicas.worklists.unmeasured);
+  for (const region of idMap.values(replicas.worklists.unmeasured)) {
+    const replica = replicas.get(region);
+    if (replica === undefined || !isLeader(replica.raft)) known.remove(region);
+    if (replica === undefined || !isToMeasure(turn, replica)) unmeasured.remove(region);
   }
-  return kept.done();
+  const { unsettled, unreported } = replicas.worklists;
+  replicas.worklists = { unsettled, unreported, unmeasured: unmeasured.done() };
+  turn.sizes = { ...turn.sizes, known: known.done(), done: undefined };
 }
 
 /** Whether the region may have grown since, or waits for a split. */
