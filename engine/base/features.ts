@@ -51,6 +51,7 @@ const FEATURES = {
   removed_stores: 4,
   leader_leases: 4,
   append_batches: 4,
+  expiry: 4,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -9,10 +9,11 @@ import { UNKNOWN_CHANGE } from "../mvcc/record/last-change.ts";
 import { encodeWrite } from "../mvcc/record/write.ts";
 import { type BackupRequest, File } from "../protocol/gen/brpb.ts";
 import type { KvPair } from "../protocol/gen/kvrpcpb.ts";
+import { INVALID_ARGUMENT } from "../protocol/status.ts";
 import { encodeValue } from "../raw/value.ts";
 import { cipherOf, IV_BYTES } from "./cipher.ts";
-import { fileKey } from "./keys.ts";
-import type { BrPorts, ExternalStorage } from "./ports.ts";
+import { fileKey, shown } from "./keys.ts";
+import { BrError, type BrPorts, type ExternalStorage } from "./ports.ts";
 import { Extremes, type Properties, versionCounts } from "./sst/properties.ts";
 import { SstWriter } from "./sst/writer.ts";
 
@@ -40,7 +41,11 @@ export class FileSet {
   }
 
   /** Fences, rollback flags and pointers describe other records, which a backup does not hold. */
-  addVersion({ key, value, startTs, commitTs, isDeleted }: KvPair): void {
+  addVersion({ key, value, startTs, commitTs, isDeleted, expiresAtMs }: KvPair): void {
+    if (expiresAtMs !== 0) {
+      const problem = `key ${shown(key)} has an expiry (expireInMs), which BR's files cannot hold`;
+      throw new BrError(INVALID_ARGUMENT, `${problem}: use \`rutile backup\``);
+    }
     const encoded = encodeKey(key);
     const isLong = value.length > SHORT_VALUE_BYTES;
     const { default: values, write: writes } = this.#files;
@@ -53,6 +58,7 @@ export class FileSet {
       gcFence: undefined,
       lastChange: UNKNOWN_CHANGE,
       txnSource: 0n,
+      expiresAtMs: 0,
     });
     writes.writer.add(fileKey(versionKey(encoded, commitTs as Timestamp)), record);
     (isLong ? values : writes).count(key, value);

@@ -1,5 +1,5 @@
 /** How keys in TiKV's files and region borders relate to user keys. */
-import { EMPTY_KEY, type Key } from "../base/bytes.ts";
+import { EMPTY_KEY, hex, type Key } from "../base/bytes.ts";
 import { keyspaceOf } from "../base/keyspace.ts";
 import { ceilMemcomparable } from "../base/memcomparable.ts";
 import type { KeyRange } from "../base/range.ts";
@@ -10,6 +10,11 @@ import type { StoreState } from "../store/state.ts";
 
 /** TiKV puts it before every key of its RocksDB. */
 export const DATA_PREFIX = "z" as Key;
+
+const SHOWN_KEY_BYTES = 64;
+
+/** For messages. */
+export const shown = (key: Key): string => hex(key.slice(0, SHOWN_KEY_BYTES) as Key);
 
 export const fileKey = (stored: Key): Key => (DATA_PREFIX + stored) as Key;
 

@@ -1,5 +1,5 @@
 /** The pairs that a download selects from TiKV's files, under their new keys. */
-import { EMPTY_BYTES, EMPTY_KEY, hex, type Key, keyAfter } from "../base/bytes.ts";
+import { EMPTY_BYTES, EMPTY_KEY, type Key, keyAfter } from "../base/bytes.ts";
 import { SUFFIX_BYTES } from "../base/memcomparable.ts";
 import { type KeyRange, within } from "../base/range.ts";
 import { MAX_TIMESTAMP } from "../base/timestamp.ts";
@@ -21,13 +21,12 @@ import {
 import { KvPair } from "../protocol/gen/kvrpcpb.ts";
 import type { Region } from "../protocol/gen/metapb.ts";
 import { expiryOf, userValue } from "../raw/value.ts";
-import { DATA_PREFIX, fileKey, userBound, userRangeOf } from "./keys.ts";
+import { DATA_PREFIX, fileKey, shown, userBound, userRangeOf } from "./keys.ts";
 import type { SstReader } from "./sst/reader.ts";
 
 /** BR puts it after a prefix to mean all keys with that prefix. */
 const OPEN_END = "\xff".repeat(10);
 const EXPIRY_BYTES = 8;
-const SHOWN_KEY_BYTES = 64;
 
 /** It is ingested with equal start and commit timestamps, as the change feed expects. */
 export type Version = Pair & { readonly commitTs: bigint };
@@ -67,6 +66,7 @@ export async function* versionsOf(
     }
     const { write } = decoded;
     if (!isChange(write)) continue;
+    if (write.expiresAtMs !== 0) writes.unsupported(`an expiry on key ${shown(original)}`);
     if (key === previous) writes.unsupported(`several versions of key ${shown(original)}`);
     previous = key;
     const isDelete = write.type === "delete";
@@ -128,5 +128,3 @@ const rewritten = ({ oldKeyPrefix, newKeyPrefix }: RewriteRule, key: Key): Key |
 /** No key below it is rewritten to `start` or above. */
 const originalOf = ({ oldKeyPrefix, newKeyPrefix }: RewriteRule, start: Key): Key =>
   (oldKeyPrefix + (start.startsWith(newKeyPrefix) ? start.slice(newKeyPrefix.length) : "")) as Key;
-
-const shown = (key: Key): string => hex(key.slice(0, SHOWN_KEY_BYTES) as Key);

@@ -48,6 +48,7 @@ export function checkLocks(concurrency: Concurrency, checks: LockChecks): FoundL
       isolation: IsolationLevel.SI,
       resolved: NO_LOCKS,
       committed: NO_LOCKS,
+      oracleMs: 0,
     };
     const refusal = conflictWith(concurrency, snapshot, footprint, true);
     return refusal?.type === "locked" ? refusal.info : undefined;

@@ -166,7 +166,7 @@ export function maxTsOf(call: MvccCall): Timestamp {
       return greatest([call.request.maxVersion]);
     case "KvPrewrite": {
       const reads = call.request.mutations.some(
-        ({ op }) => op === Op.Insert || op === Op.CheckNotExists,
+        ({ op }) => op === Op.Insert || op === Op.ExpiringInsert || op === Op.CheckNotExists,
       );
       return reads ? greatest([call.request.startVersion]) : ZERO_TIMESTAMP;
     }

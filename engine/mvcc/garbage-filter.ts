@@ -4,8 +4,8 @@
  * whatever other tables hold.
  *
  * Two kinds of garbage are left to the sweep (`sweep.ts`), which sees all versions. The newest
- * delete may hide versions in lower levels. A put with a value in `default` must be removed
- * together with that value.
+ * delete or expired put may hide versions in lower levels. A put with a value in `default` must be
+ * removed together with that value.
  */
 import { EMPTY_KEY, type Key } from "../base/bytes.ts";
 import { Timestamp } from "../base/timestamp.ts";

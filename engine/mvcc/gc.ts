@@ -1,15 +1,16 @@
 /**
  * The GC rule: a version is garbage if no read at or above the safe point can see it.
  *
- * At or below the safe point, only the newest put or delete matters. A put is kept. A delete is
- * removed after all older versions. Lock and rollback records there concern only transactions that
- * started before the safe point, which have all ended.
+ * At or below the safe point, only the newest put or delete matters. A put is kept. A delete, or
+ * a put that has expired at the safe point, is removed after all older versions. Lock and rollback
+ * records there concern only transactions that started before the safe point, which have all ended.
  */
 import type { Key } from "../base/bytes.ts";
 import type { Timestamp } from "../base/timestamp.ts";
 import type { KvOperation } from "../storage/types.ts";
 import type { KvView } from "../storage/view.ts";
 import { Draft } from "./draft.ts";
+import { isExpiredAt } from "./expiry.ts";
 import { MvccReader, type RecordDamage } from "./read/reader.ts";
 import type { Version } from "./read/versions.ts";
 import { hasLongValue } from "./record/fields.ts";
@@ -23,7 +24,7 @@ export type GcVerdict =
   | "drop_last";
 
 /** The fields of a write record that GC depends on. */
-export type Judged = Pick<Write, "type" | "gcFence">;
+export type Judged = Pick<Write, "type" | "gcFence" | "expiresAtMs">;
 
 /**
  * Classifies the versions of one key, which must be passed newest first. Versions above the safe
@@ -51,7 +52,8 @@ export class GcJudge {
     this.phase = "older";
     // The version at its GC fence is gone, so this one was rewritten after GC had removed it.
     const isFenced = isBehindFence(write, this.safePoint);
-    return write.type === "put" && !isFenced ? "keep" : "drop_last";
+    const isLive = write.type === "put" && !isExpiredAt(write, this.safePoint);
+    return isLive && !isFenced ? "keep" : "drop_last";
   }
 }
 
@@ -62,6 +64,8 @@ export interface Collected {
   readonly dropped: number;
   /** If false, call again once the operations are applied. */
   readonly complete: boolean;
+  /** When the put that stays expires; 0 for never. */
+  readonly expiresAtMs: number;
   /** A damaged record. If set, no version of the key is removed. */
   readonly damage: RecordDamage | undefined;
 }
@@ -79,13 +83,14 @@ export function collectGarbage(
   const versions = reader.versions(key);
   let found = 0;
   let dropped = 0;
+  let expiresAtMs = 0;
   let last: Version | undefined;
   let version = versions.atOrBefore(safePoint);
   for (; version !== undefined && dropped < limit; version = versions.older()) {
     found += 1;
     const verdict = judge.judge(version.commitTs, version.write);
-    if (verdict === "keep") continue;
-    if (verdict === "drop_last") last = version;
+    if (verdict === "keep") ({ expiresAtMs } = version.write);
+    else if (verdict === "drop_last") last = version;
     else {
       drop(draft, key, version);
       dropped += 1;
@@ -97,8 +102,9 @@ export function collectGarbage(
     dropped += 1;
   }
   const { damage } = reader;
-  if (damage !== undefined) return { operations: [], found, dropped: 0, complete: true, damage };
-  return { operations: draft.operations, found, dropped, complete, damage };
+  if (damage !== undefined)
+    return { operations: [], found, dropped: 0, complete: true, expiresAtMs, damage };
+  return { operations: draft.operations, found, dropped, complete, expiresAtMs, damage };
 }
 
 export function drop(draft: Draft, key: Key, { commitTs, write }: Version): void {

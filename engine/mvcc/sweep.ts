@@ -9,6 +9,7 @@ import type { KvOperation } from "../storage/types.ts";
 import type { KvCursor, KvView } from "../storage/view.ts";
 import type { ReadBudget } from "../storage/read-budget.ts";
 import { Draft } from "./draft.ts";
+import { earlierExpiry } from "./expiry.ts";
 import { collectGarbage, drop, GcJudge } from "./gc.ts";
 import { afterVersions, decodeKey, keyOfVersion, timestampOfVersion, versionKey } from "./keys.ts";
 import { decodeWrite } from "./record/write.ts";
@@ -34,6 +35,8 @@ export interface Swept {
   readonly looked: number;
   /** Whether there are versions above the safe point, which may become garbage without a write. */
   readonly newer: boolean;
+  /** The earliest expiry among the puts that stay; absent or 0 if none expires. */
+  readonly expiresAtMs?: number;
 }
 
 export interface SweepOptions {
@@ -58,16 +61,18 @@ export function sweep(
   const operations: KvOperation[] = [];
   let looked = 0;
   let newer = false;
+  let expiresAtMs = 0;
+  const upTo = (next: Key | undefined): Swept => ({ operations, next, looked, newer, expiresAtMs });
   const outOfBudgetAt = (key: Key): Swept => {
-    if (key > start) return { operations, next: key, looked, newer };
+    if (key > start) return upTo(key);
     // Starting at this key again would never end.
     const from = versionKey(key, safePointOf(key, unified, keyspaces));
-    return { operations, next: key, within: { from, isOlder: false }, looked, newer };
+    return { ...upTo(key), within: { from, isOlder: false } };
   };
   for (cursor.seek(start); cursor.valid;) {
     const stored = cursor.key;
     const key = keyOfVersion(stored);
-    if (looked >= limit) return { operations, next: key, looked, newer };
+    if (looked >= limit) return upTo(key);
     if (decodeKey(key) === undefined) {
       looked += 1;
       cursor.next();
@@ -77,18 +82,20 @@ export function sweep(
     const seen = findGarbage(cursor, key, safePoint);
     looked += seen.looked;
     newer ||= seen.newer;
+    expiresAtMs = earlierExpiry(expiresAtMs, seen.expiresAtMs);
     if (!seen.garbage) continue;
     const collected = collectGarbage(view, key, safePoint, Math.max(limit - looked, 1));
     if (budget?.interrupted === true) return outOfBudgetAt(key);
     for (const operation of collected.operations) operations.push(operation);
     looked += collected.found;
+    expiresAtMs = earlierExpiry(expiresAtMs, collected.expiresAtMs);
     // The next batch starts at the same key, after these deletes have been applied.
-    if (!collected.complete) return { operations, next: key, looked, newer };
+    if (!collected.complete) return upTo(key);
     cursor.seek(afterVersions(key));
   }
-  if (cursor.stoppedAt === undefined) return { operations, next: undefined, looked, newer };
+  if (cursor.stoppedAt === undefined) return upTo(undefined);
   const key = keyOfVersion(cursor.stoppedAt);
-  if (decodeKey(key) === undefined) return { operations, next: cursor.stoppedAt, looked, newer };
+  if (decodeKey(key) === undefined) return upTo(cursor.stoppedAt);
   return outOfBudgetAt(key);
 }
 
@@ -125,18 +132,23 @@ function sweepKey(
   return { operations, next: key, within, looked, newer: true };
 }
 
+interface Seen {
+  readonly looked: number;
+  readonly newer: boolean;
+  readonly garbage: boolean;
+  /** Of the put that stays at the safe point, if there is no garbage. */
+  readonly expiresAtMs: number;
+}
+
 /**
  * Checks whether `key` has garbage. `cursor` starts at its newest version. If there is no garbage,
  * or a record is damaged, the cursor ends after the key's versions.
  */
-function findGarbage(
-  cursor: KvCursor,
-  key: Key,
-  safePoint: Timestamp,
-): { readonly looked: number; readonly newer: boolean; readonly garbage: boolean } {
+function findGarbage(cursor: KvCursor, key: Key, safePoint: Timestamp): Seen {
   const judge = new GcJudge(safePoint);
   let looked = 0;
   let above = 0;
+  let expiresAtMs = 0;
   while (cursor.valid && cursor.key.startsWith(key)) {
     looked += 1;
     const commitTs = timestampOfVersion(cursor.key);
@@ -147,10 +159,11 @@ function findGarbage(
     }
     if (commitTs > safePoint) above += 1;
     if (judge.judge(commitTs, decoded.write) !== "keep") {
-      return { looked, newer: above > 0, garbage: true };
+      return { looked, newer: above > 0, garbage: true, expiresAtMs: 0 };
     }
+    if (commitTs <= safePoint) ({ expiresAtMs } = decoded.write);
     if (above === NEAR_STEPS && commitTs > safePoint) cursor.seek(versionKey(key, safePoint));
     else cursor.next();
   }
-  return { looked, newer: above > 0, garbage: false };
+  return { looked, newer: above > 0, garbage: false, expiresAtMs };
 }

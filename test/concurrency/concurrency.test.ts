@@ -38,6 +38,7 @@ function lockOn(key: string, startTs: number, minCommitTs: number, onePhase = fa
       rollbackTs: [],
       lastChange: UNKNOWN_CHANGE,
       txnSource: 0n,
+      expiresAtMs: 0,
       lockedWithConflict: false,
       generation: 0,
     },

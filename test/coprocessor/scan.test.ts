@@ -2,7 +2,7 @@ import seedrandom from "seedrandom";
 import * as assert from "uvu/assert";
 import { keyToBytes } from "../../engine/base/bytes.ts";
 import { Ticket } from "../../engine/base/ids.ts";
-import { Timestamp } from "../../engine/base/timestamp.ts";
+import { composeTimestamp, physicalOf, Timestamp } from "../../engine/base/timestamp.ts";
 import { encodeKey, versionKey } from "../../engine/mvcc/keys.ts";
 import * as kv from "../../engine/protocol/gen/kvrpcpb.ts";
 import { step } from "../../engine/store/index.ts";
@@ -115,6 +115,23 @@ test("a scan over deleted rows yields, and no step exceeds its budget by much", 
   assert.ok(steps > 10, `${steps} steps`);
   const reply = next.effects.find((effect) => effect.type === "reply")?.reply;
   assert.equal(rowsOf(decodeResult(responseOf(reply).data), 3), [[999, 0, 0]]);
+});
+
+test("a query leaves out the rows that have expired at its timestamp", () => {
+  const cluster = new TableCluster(1, {}, 4);
+  const expiresAtMs = physicalOf(Timestamp(LATE)) + 1;
+  const expiring = (row: kv.Mutation): kv.Mutation => ({
+    ...row,
+    op: kv.Op.ExpiringPut,
+    expiresAtMs,
+  });
+  cluster.commit([1, 2, 3].map((id) => putRow([id, 0, 0])));
+  cluster.commit([putRow([2, 0, 0]), putRow([4, 0, 0], 300)].map(expiring));
+  const startTs = composeTimestamp(expiresAtMs, 0);
+  assert.is(cluster.ids([tableScan(false)], { startTs }), "1,3");
+  assert.is(cluster.ids([tableScan(true)], { startTs }), "3,1");
+  assert.is(cluster.ids([tableScan(false)], { startTs: startTs - 1n }), "1,2,3,4");
+  assert.is(cluster.ids([tableScan(true)], { startTs: startTs - 1n }), "4,3,2,1");
 });
 
 test("a lock blocks only scans that reach it and do not know its outcome", () => {

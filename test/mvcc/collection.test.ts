@@ -50,6 +50,7 @@ function recordOf(at: number, kind: Kind): Write {
     gcFence: undefined,
     lastChange: UNKNOWN_CHANGE,
     txnSource: 0n,
+    expiresAtMs: 0,
   };
 }
 

@@ -30,6 +30,7 @@ const put = (startTs: number, value: string): Write => ({
   gcFence: undefined,
   lastChange: UNKNOWN_CHANGE,
   txnSource: 0n,
+  expiresAtMs: 0,
 });
 
 /** A store whose write records are inserted directly. */
@@ -274,7 +275,7 @@ test("collecting garbage changes no read at or above the safe point, however oft
   );
 });
 
-const recordOf = (type: WriteType): Judged => ({ type, gcFence: undefined });
+const recordOf = (type: WriteType): Judged => ({ type, gcFence: undefined, expiresAtMs: 0 });
 
 test("GC keeps at most one put at or below the safe point", () => {
   const judge = new GcJudge(Timestamp(10n));

@@ -40,6 +40,7 @@ const PLAIN_LOCK: Lock = {
   rollbackTs: [],
   lastChange: UNKNOWN_CHANGE,
   txnSource: 0n,
+  expiresAtMs: 0,
   lockedWithConflict: false,
   generation: 0,
 };
@@ -57,6 +58,7 @@ const FULL_LOCK: Lock = {
   rollbackTs: [at(7), at(8)],
   lastChange: { type: "at", commitTs: at(4), versions: 2 },
   txnSource: 0x85n,
+  expiresAtMs: 0,
   lockedWithConflict: true,
   generation: 3,
 };
@@ -69,6 +71,7 @@ const PLAIN_WRITE: Write = {
   gcFence: undefined,
   lastChange: UNKNOWN_CHANGE,
   txnSource: 0n,
+  expiresAtMs: 0,
 };
 
 test("a version's key is the memcomparable key, then the inverted timestamp", () => {
@@ -112,6 +115,7 @@ test("write records encode to their golden bytes", () => {
     gcFence: at(0),
     lastChange: NO_CHANGE,
     txnSource: 1n,
+    expiresAtMs: 0,
   };
   assert.is(
     hex(encodeWrite(full)),
@@ -154,6 +158,7 @@ const anyLock: fc.Arbitrary<Lock> = plain({
   rollbackTs: fc.array(anyTs, { maxLength: 3 }),
   lastChange: anyChange,
   txnSource: timestamps,
+  expiresAtMs: fc.oneof(fc.constant(0), fc.maxSafeNat()),
   lockedWithConflict: fc.boolean(),
   generation: fc.maxSafeNat(),
 });
@@ -165,6 +170,7 @@ const anyWrite: fc.Arbitrary<Write> = plain({
   gcFence: fc.option(anyTs, { nil: undefined }),
   lastChange: anyChange,
   txnSource: timestamps,
+  expiresAtMs: fc.oneof(fc.constant(0), fc.maxSafeNat()),
 });
 
 test("records survive encoding and decoding", () => {

@@ -5,6 +5,7 @@
  *
  * Timestamps are plain, or milliseconds with a count ("100ms", "100ms+3"), or "max". `x*300` is a
  * value of 300 bytes. A mutation may end in ":exist" or ":absent": the client's assertion.
+ * `put:a=1~50` expires at millisecond 50.
  */
 import { type Key, keyFromBytes } from "../../engine/base/bytes.ts";
 import {
@@ -79,7 +80,8 @@ const OPS: Readonly<Record<string, Op>> = {
 /** "put:a=1:absent" */
 function parseMutation(token: string): Mutation {
   const [op = "", pair = "", belief] = token.split(":");
-  const [key = "", value = ""] = pair.split("=");
+  const [key = "", value = "", expiry] = pair.split(/[=~]/);
+  const expiringOp = op === "put" ? Op.ExpiringPut : Op.ExpiringInsert;
   const assertion =
     belief === undefined
       ? Assertion.None
@@ -87,7 +89,8 @@ function parseMutation(token: string): Mutation {
         ? Assertion.Exist
         : Assertion.NotExist;
   return Mutation.make({
-    op: OPS[op] ?? Op.Rollback,
+    op: expiry === undefined ? (OPS[op] ?? Op.Rollback) : expiringOp,
+    expiresAtMs: Number(expiry ?? 0),
     key: key as Key,
     value: bytesOf(value),
     assertion,

@@ -36,6 +36,7 @@ function record(commitTs: bigint, startTs: bigint, change: Partial<Write> = {}):
     gcFence: undefined,
     lastChange: UNKNOWN_CHANGE,
     txnSource: 0n,
+    expiresAtMs: 0,
     ...change,
   };
   return { commitTs, write, value: write.shortValue };

@@ -34,6 +34,7 @@ function judged(commitTs: bigint, change: Partial<Write>): string {
     gcFence: undefined,
     lastChange: UNKNOWN_CHANGE,
     txnSource: 0n,
+    expiresAtMs: 0,
     ...change,
   };
   const key = versionKey(encodeKey("k" as Key), commitTs as Timestamp);

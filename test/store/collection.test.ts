@@ -1,5 +1,6 @@
 import * as assert from "uvu/assert";
 import { EMPTY_KEY, type Key } from "../../engine/base/bytes.ts";
+import { composeTimestamp, MAX_TIMESTAMP } from "../../engine/base/timestamp.ts";
 import * as tree from "../../engine/base/tree.ts";
 import { encodeKey } from "../../engine/mvcc/keys.ts";
 import {
@@ -17,6 +18,7 @@ import type { TikvCall, TikvReply } from "../../engine/protocol/services.ts";
 import { view } from "../../engine/store/query.ts";
 import type { StoreConfig } from "../../engine/store/index.ts";
 import { suite } from "../harness.ts";
+import { RunningCluster } from "./clients.ts";
 import { Cluster, type Node, testConfig } from "./harness.ts";
 
 const test = suite("store: collection");
@@ -28,8 +30,9 @@ class Story {
   readonly cluster: Cluster;
   node: Node;
 
-  constructor(change: Partial<StoreConfig> = {}) {
-    this.cluster = new Cluster(3, change);
+  constructor(change: Partial<StoreConfig> = {}, level?: number) {
+    this.cluster =
+      level === undefined ? new Cluster(3, change) : new RunningCluster(3, change, level);
     this.cluster.run(8000);
     this.node = this.cluster.leaderAt("").node;
   }
@@ -48,9 +51,9 @@ class Story {
     return this.call({ method: "KvGet", request });
   }
 
-  prewrite(key: string, startVersion: bigint, value: string | undefined): string {
-    const op = value === undefined ? Op.Del : Op.Put;
-    const mutation = Mutation.make({ op, key: key as Key, value: bytes(value ?? "") });
+  prewrite(key: string, startVersion: bigint, value: string | undefined, expiresAtMs = 0): string {
+    const op = value === undefined ? Op.Del : expiresAtMs === 0 ? Op.Put : Op.ExpiringPut;
+    const mutation = Mutation.make({ op, key: key as Key, value: bytes(value ?? ""), expiresAtMs });
     const request = PrewriteRequest.make({
       context: this.context,
       mutations: [mutation],
@@ -62,8 +65,8 @@ class Story {
   }
 
   /** Writes from `at` to `at` + 5. */
-  write(key: string, at: bigint, value: string | undefined): void {
-    assert.is(this.prewrite(key, at, value), "done");
+  write(key: string, at: bigint, value: string | undefined, expiresAtMs = 0): void {
+    assert.is(this.prewrite(key, at, value, expiresAtMs), "done");
     const request = CommitRequest.make({
       context: this.context,
       startVersion: at,
@@ -205,6 +208,32 @@ test("a region that has not changed since it was swept clean is not looked at ag
   story.write("k", 500n, "newest");
   story.collect(600n);
   assert.equal(story.counts("k"), ["1 0", "1 0", "1 0"]);
+});
+
+test("an expired value is removed from a region that gets no more writes", () => {
+  const story = new Story({}, 4);
+  story.write("k", 100n, LONG, 50);
+  story.write("later", 100n, "v", 2 ** 45);
+  story.collect(300n);
+  const { scanned } = story.node.state!.gc;
+  story.collect(composeTimestamp(49, 9));
+  assert.is(story.node.state!.gc.scanned, scanned, "no scan before the first expiry");
+  assert.equal(story.counts("k"), ["1 1", "1 1", "1 1"]);
+  assert.is(story.get("k", composeTimestamp(49, 9)), LONG);
+  story.collect(composeTimestamp(50, 0));
+  assert.equal(story.counts("k"), ["0 0", "0 0", "0 0"]);
+  assert.equal(story.counts("later"), ["1 0", "1 0", "1 0"]);
+});
+
+test("a read at the maximum timestamp judges expiry by the oracle's time", () => {
+  const story = new Story({}, 4);
+  const { placement } = story.cluster;
+  const expiresAtMs = placement.oracleMs! + 60_000;
+  story.write("k", 100n, "v", expiresAtMs);
+  assert.is(story.get("k", MAX_TIMESTAMP), "v");
+  placement.oracleMs = expiresAtMs;
+  story.cluster.run(story.node.config.maxTs.syncMs + 1000);
+  assert.is(story.get("k", MAX_TIMESTAMP), story.get("absent", MAX_TIMESTAMP));
 });
 
 test("compactions leave garbage out where no sweep has been", () => {

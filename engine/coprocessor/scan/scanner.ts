@@ -287,7 +287,7 @@ export class Scanner {
 
   /** Takes the value from the lock of a transaction that the client knows to have committed. */
   #readCommitted(key: Key, { user, lock }: BlockingLock): void {
-    const found = foundInLock(this.#reader, key, lock, this.#options);
+    const found = foundInLock(this.#reader, this.#snapshot, key, lock, this.#options);
     if (found !== undefined) {
       this.pairs.keys.text(user);
       this.pairs.add(found.value, 0, found.value.length);

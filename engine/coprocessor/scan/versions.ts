@@ -7,7 +7,7 @@ import { SUFFIX_BYTES } from "../../base/memcomparable.ts";
 import { keyOfVersion, timestampOfVersion } from "../../mvcc/keys.ts";
 import type { ReadOptions } from "../../mvcc/read/point.ts";
 import type { MvccReader } from "../../mvcc/read/reader.ts";
-import { newerVersion, type Snapshot } from "../../mvcc/read/snapshot.ts";
+import { hasExpired, newerVersion, type Snapshot } from "../../mvcc/read/snapshot.ts";
 import { isBehindFence, isChange } from "../../mvcc/record/write.ts";
 import { IsolationLevel } from "../../protocol/gen/kvrpcpb.ts";
 import { LOOKUP_WORK } from "../../storage/read-budget.ts";
@@ -115,7 +115,7 @@ export class VersionFilter extends EntrySink {
     if (write === undefined) return;
     const isGarbage = isBehindFence(write, this.#snapshot.readTs);
     if (isGarbage || isChange(write) || write.lastChange.type === "none") this.#older = 0;
-    if (isGarbage || write.type !== "put") return;
+    if (isGarbage || write.type !== "put" || hasExpired(this.#snapshot, write)) return;
     const value = this.#options.keyOnly
       ? EMPTY_BYTES
       : this.#reader.value(keyOfVersion(stored), write);

@@ -5,7 +5,8 @@
  *   prepare     rolls back all locks, and locks the first key of the range as the primary
  *   flashback   rewrites each changed key's old value, in parts; then commits the first key
  *
- * Existing versions are kept. Both calls can be retried, also after partial progress.
+ * Existing versions are kept, and a value keeps its expiry. Both calls can be retried, also after
+ * partial progress.
  */
 import type { Key } from "../../base/bytes.ts";
 import { isEmptyRange, type KeyRange, within } from "../../base/range.ts";
@@ -19,6 +20,7 @@ import {
 import type { KvView } from "../../storage/view.ts";
 import { type Evaluation, type Work, evaluate } from "../evaluation.ts";
 import { commitKey } from "../key/commit.ts";
+import { unexpired } from "../key/constraint.ts";
 import { txnStatusOf } from "../key/txn-status.ts";
 import { rollbackLock } from "../key/rollback.ts";
 import { afterVersions, decodeKey, keyOfVersion, rangeOf } from "../keys.ts";
@@ -132,6 +134,7 @@ function lockFirst(
     txnSource: 0n,
     lockedWithConflict: false,
     generation: 0,
+    expiresAtMs: old.expiresAtMs,
   };
   draft.putLock(key, lock);
   return undefined;
@@ -231,11 +234,12 @@ function rewrite({ reader, draft }: Work, key: Key, startTs: Timestamp, version:
     gcFence: undefined,
     lastChange: UNKNOWN_CHANGE,
     txnSource: 0n,
+    expiresAtMs: old?.write.expiresAtMs ?? 0,
   };
 }
 
 const visible = (reader: MvccReader, key: Key, version: Timestamp): Version | undefined =>
-  reader.versions(key).visibleAt(version, version);
+  unexpired(reader.versions(key).visibleAt(version, version), version);
 
 /** True if the newest put or delete of `key` is after the version, and not the flashback's own. */
 function isChanged(reader: MvccReader, key: Key, request: FlashbackToVersionRequest): boolean {

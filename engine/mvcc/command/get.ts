@@ -22,15 +22,16 @@ import { snapshotOf } from "../read/snapshot.ts";
 import { keyErrorOf } from "../refusal.ts";
 import { REFUSE } from "./refuse.ts";
 
-export const get = (view: KvView, request: GetRequest): Answer<GetResponse> =>
+/** `oracleMs`: see `Snapshot`. */
+export const get = (view: KvView, request: GetRequest, oracleMs?: number): Answer<GetResponse> =>
   answer(view, REFUSE.KvGet, (reader) => {
     const { context, key, version, needCommitTs } = request;
     const options = { keyOnly: false, needCommitTs };
-    const found = readKey(reader, snapshotOf(context, version), key, options);
+    const found = readKey(reader, snapshotOf(context, version, oracleMs), key, options);
     if (!found.ok) return found;
     if (found.value === undefined) return done(GetResponse.make({ notFound: true }));
-    const { value, commitTs } = found.value;
-    return done(GetResponse.make(needCommitTs ? { value, commitTs } : { value }));
+    const { value, commitTs, expiresAtMs } = found.value;
+    return done(GetResponse.make({ value, commitTs: needCommitTs ? commitTs : 0n, expiresAtMs }));
   });
 
 /** Keys without a value are omitted. A locked key yields a pair with an error. */
@@ -38,18 +39,21 @@ export const batchGet = (
   view: KvView,
   request: BatchGetRequest,
   keys: Iterable<Key> = request.keys,
+  oracleMs?: number,
 ): Answer<BatchGetResponse> =>
   answer(view, REFUSE.KvBatchGet, (reader) => {
     const { context, version, needCommitTs } = request;
-    const snapshot = snapshotOf(context, version);
+    const snapshot = snapshotOf(context, version, oracleMs);
     const options = { keyOnly: false, needCommitTs };
     const pairs: KvPair[] = [];
     for (const key of keys) {
       const found = readKey(reader, snapshot, key, options);
       if (!found.ok) pairs.push(KvPair.make({ error: keyErrorOf(found.refusal) }));
       else if (found.value !== undefined) {
-        const { value, commitTs } = found.value;
-        pairs.push(KvPair.make(needCommitTs ? { key, value, commitTs } : { key, value }));
+        const { value, commitTs, expiresAtMs } = found.value;
+        pairs.push(
+          KvPair.make({ key, value, commitTs: needCommitTs ? commitTs : 0n, expiresAtMs }),
+        );
       }
     }
     return done(BatchGetResponse.make({ pairs }));

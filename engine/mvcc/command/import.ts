@@ -22,6 +22,7 @@ interface ImportedVersion {
   readonly commitTs: Timestamp;
   /** Undefined for a delete. */
   readonly value: Uint8Array | undefined;
+  readonly expiresAtMs: number;
 }
 
 /** `keys` are the encoded keys of the mutations. */
@@ -31,9 +32,9 @@ export const importVersions = (
   keys: readonly Key[],
 ): Evaluation<ImportResponse> =>
   evaluate(view, REFUSE.KvImport, (work) => {
-    const versions = request.mutations.map(({ op, value }, i): ImportedVersion => {
+    const versions = request.mutations.map(({ op, value, expiresAtMs }, i): ImportedVersion => {
       const commitTs = Timestamp(request.commitVersions[i] ?? request.commitVersion);
-      return { key: keys[i]!, commitTs, value: op === Op.Del ? undefined : value };
+      return { key: keys[i]!, commitTs, value: op === Op.Del ? undefined : value, expiresAtMs };
     });
     const isEmpty = hasNoVersions(work.reader, versions);
     for (const version of versions) {
@@ -91,11 +92,14 @@ function importVersion(work: Work, version: ImportedVersion, isEmpty: boolean): 
     gcFence: at === newest ? undefined : nextChangeTs,
     lastChange: UNKNOWN_CHANGE,
     txnSource: 0n,
+    expiresAtMs: version.expiresAtMs,
   });
   return undefined;
 }
 
-function isSame({ reader }: Work, { key, value }: ImportedVersion, write: Write): boolean {
+function isSame({ reader }: Work, version: ImportedVersion, write: Write): boolean {
+  const { key, value, expiresAtMs } = version;
+  if (expiresAtMs !== write.expiresAtMs) return false;
   if (value === undefined) return write.type === "delete";
   const stored = write.type === "put" ? reader.value(key, write) : undefined;
   return stored !== undefined && equalBytes(stored, value);

@@ -129,6 +129,7 @@ const writeInfo = ({ commitTs, write }: Version): MvccWrite =>
     hasOverlappedRollback: write.overlappedRollback,
     hasGcFence: write.gcFence !== undefined,
     gcFence: write.gcFence ?? 0n,
+    expiresAtMs: write.expiresAtMs,
     ...changeInfo(write.lastChange),
   });
 

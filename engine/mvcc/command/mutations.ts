@@ -13,10 +13,12 @@ import { type Outcome, done, refused } from "../outcome.ts";
 
 const TYPES: ReadonlyMap<Op, MutationType> = new Map([
   [Op.Put, "put"],
+  [Op.ExpiringPut, "put"],
   [Op.Del, "delete"],
   [Op.Lock, "lock"],
   [Op.SharedLock, "lock"],
   [Op.Insert, "insert"],
+  [Op.ExpiringInsert, "insert"],
   [Op.CheckNotExists, "check_not_exists"],
 ]);
 
@@ -48,7 +50,7 @@ export function mutationsOf(
   const translated: KeyMutation[] = [];
   let ascends = true;
   for (let i = 0; i < mutations.length; i++) {
-    const { op, key: user, value, assertion } = mutations[i]!;
+    const { op, key: user, value, expiresAtMs, assertion } = mutations[i]!;
     ascends &&= i === 0 || mutations[i - 1]!.key < user;
     const type = TYPES.get(op);
     if (type === undefined) {
@@ -60,6 +62,7 @@ export function mutationsOf(
       user,
       key: keys?.[i] ?? encodeKey(user),
       value,
+      expiresAtMs,
       assertion,
       action: checks.actions[i] ?? PrewriteRequest_PessimisticAction.SKIP_PESSIMISTIC_CHECK,
       expectedForUpdateTs: expected?.get(i),

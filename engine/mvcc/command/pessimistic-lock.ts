@@ -19,6 +19,7 @@ import {
 } from "../../protocol/gen/kvrpcpb.ts";
 import type { KvView } from "../../storage/view.ts";
 import { type Evaluation, type Work, evaluate } from "../evaluation.ts";
+import { earlierExpiry } from "../expiry.ts";
 import { type KeyLocked, type Locking, lockKey } from "../key/lock.ts";
 import { encodeKey } from "../keys.ts";
 import { type Outcome, done, refused } from "../outcome.ts";
@@ -137,6 +138,7 @@ function responseOf(
     return PessimisticLockResponse.make({
       values: results.map(({ value }) => value ?? new Uint8Array(0)),
       notFounds: results.map(({ value }) => value === undefined),
+      expiresAtMs: results.reduce((first, { expiresAtMs }) => earlierExpiry(first, expiresAtMs), 0),
     });
   }
   if (!request.checkExistence) return PessimisticLockResponse.make();

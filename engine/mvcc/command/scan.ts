@@ -32,6 +32,7 @@ export const scanData = (
   request: ScanRequest,
   bounds: KeyRange,
   progress?: ScanProgress,
+  oracleMs?: number,
 ): Answer<ScanResponse> =>
   answer(view, REFUSE.KvScan, (reader) => {
     const { context, version, limit, keyOnly, reverse, sampleStep } = request;
@@ -41,18 +42,18 @@ export const scanData = (
     }
     const changedAfter = request.withTimestamps ? Timestamp(request.changedAfter) : undefined;
     const range = { lower, upper, limit, keyOnly, reverse, sampleStep, changedAfter };
-    const items = scan(reader, snapshotOf(context, version), range, progress);
+    const items = scan(reader, snapshotOf(context, version, oracleMs), range, progress);
     if (!items.ok) return items;
     return done(ScanResponse.make({ pairs: items.value.map(pairOf) }));
   });
 
 function pairOf(item: ScanItem): KvPair {
   if (!item.ok) return KvPair.make({ error: keyErrorOf(item.refusal) });
-  const { key, value, version } = item;
-  if (version === undefined) return KvPair.make({ key, value });
+  const { key, value, expiresAtMs, version } = item;
+  if (version === undefined) return KvPair.make({ key, value, expiresAtMs });
   const { commitTs, write } = version;
   const isDeleted = write.type === "delete";
-  return KvPair.make({ key, value, commitTs, startTs: write.startTs, isDeleted });
+  return KvPair.make({ key, value, commitTs, startTs: write.startTs, isDeleted, expiresAtMs });
 }
 
 /** The locks of transactions that started at or before `max_version`, of every type. */

@@ -49,4 +49,5 @@ export const committedWrite = (lock: Lock, type: WriteType, commitTs: Timestamp)
   gcFence: undefined,
   lastChange: lock.lastChange,
   txnSource: lock.txnSource,
+  expiresAtMs: lock.expiresAtMs,
 });

@@ -2,13 +2,14 @@
  * The checks of a prewrite against a key's write records: write conflicts, an earlier rollback of
  * the transaction, and the client's assertions that the key exists or does not.
  */
-import { MAX_TIMESTAMP, Timestamp } from "../../base/timestamp.ts";
+import { MAX_TIMESTAMP, maxTimestamp, Timestamp } from "../../base/timestamp.ts";
 import {
   Assertion,
   AssertionLevel,
   PrewriteRequest_PessimisticAction,
   WriteConflict_Reason,
 } from "../../protocol/gen/kvrpcpb.ts";
+import { isExpiredAt } from "../expiry.ts";
 import { type Outcome, done, refused } from "../outcome.ts";
 import type { Version, Versions } from "../read/versions.ts";
 import { isBehindFence, isChange } from "../record/write.ts";
@@ -66,8 +67,21 @@ function judge(
     : "passes";
 }
 
-/** The put that holds the key's current value, if any. `newest` is its newest write record. */
-export function existing(versions: Versions, newest: Version | undefined): Version | undefined {
+/** The key's newest put, unless it is deleted, or has expired at `at`. */
+export const existing = (
+  versions: Versions,
+  newest: Version | undefined,
+  at: Timestamp,
+): Version | undefined => unexpired(newestPut(versions, newest), at);
+
+export const unexpired = (put: Version | undefined, at: Timestamp): Version | undefined =>
+  put === undefined || isExpiredAt(put.write, at) ? undefined : put;
+
+/** The latest timestamp at which the transaction has read. */
+const lastReadTs = (txn: Prewriting): Timestamp => maxTimestamp(txn.startTs, txn.forUpdateTs);
+
+/** `newest` is the key's newest write record. */
+function newestPut(versions: Versions, newest: Version | undefined): Version | undefined {
   if (newest === undefined) return undefined;
   // `newest` has no newer version, so if it has a GC fence, the fence's version was collected.
   if (isBehindFence(newest.write, MAX_TIMESTAMP)) return undefined;
@@ -78,7 +92,8 @@ export function existing(versions: Versions, newest: Version | undefined): Versi
 
 /**
  * Refuses a failed existence assertion. `newest` is undefined if the write records have not been
- * read; only the strict level reads them for this check.
+ * read; only the strict level reads them for this check. A value that expires between the start ts
+ * and the for-update ts satisfies both assertions, because the transaction may have seen either.
  */
 export function checkAssertion(
   versions: Versions,
@@ -90,7 +105,8 @@ export function checkAssertion(
   if (assertion === Assertion.None || txn.assertionLevel === AssertionLevel.Off) return undefined;
   if (newest === undefined && txn.assertionLevel !== AssertionLevel.Strict) return undefined;
   const latest = newest === undefined ? versions.newest() : newest.version;
-  const data = existing(versions, latest);
+  const at = assertion === Assertion.Exist ? txn.startTs : lastReadTs(txn);
+  const data = existing(versions, latest, at);
   const holds = assertion === Assertion.Exist ? data !== undefined : data === undefined;
   if (holds) return undefined;
   const reported = data ?? (latest !== undefined && isChange(latest.write) ? latest : undefined);
@@ -107,11 +123,12 @@ export function checkAssertion(
 /** Refuses an insert or a `check_not_exists` if the key has a value. */
 export function checkAbsence(
   versions: Versions,
+  txn: Prewriting,
   mutation: KeyMutation,
   newest: Version | undefined,
 ): Refusal | undefined {
   if (!mustNotExist(mutation)) return undefined;
-  const data = existing(versions, newest);
+  const data = existing(versions, newest, lastReadTs(txn));
   if (data === undefined) return undefined;
   return { type: "already_exists", key: mutation.user, existingStartTs: data.write.startTs };
 }

@@ -10,7 +10,7 @@ import type { Version, Versions } from "../read/versions.ts";
 import { canShare, holdersOf, type Lock } from "../record/lock.ts";
 import { conflictWithVersion, type Refusal, holdersInfoOf } from "../refusal.ts";
 import { lastChangeOf } from "./change.ts";
-import { existing } from "./constraint.ts";
+import { existing, unexpired } from "./constraint.ts";
 import { recordsRollback } from "./txn-status.ts";
 
 export interface Locking {
@@ -35,6 +35,8 @@ export interface KeyLocked {
   /** The key's value, if the request asked for it or there was a conflict. */
   readonly value: Uint8Array | undefined;
   readonly exists: boolean;
+  /** When the value expires; 0 for never. */
+  readonly expiresAtMs: number;
   /** The commit ts of the newer version, if the key was locked with a conflict. */
   readonly conflictTs: Timestamp | undefined;
 }
@@ -86,14 +88,15 @@ function lockFree(
   }
   const isRead = txn.returnsValue || isNewer;
   const needsData = isRead || txn.checksExistence || mustNotExist || txn.onlyIfExists;
-  const data = needsData ? existing(versions, newest) : undefined;
+  const readTs = isNewer ? newest.commitTs : txn.forUpdateTs;
+  const data = needsData ? existing(versions, newest, readTs) : undefined;
   if (mustNotExist && data !== undefined) {
     // A write conflict takes precedence over `already_exists`: the client's snapshot is stale.
     return refused(isNewer ? conflict(txn, user, newest) : alreadyExists(user, data));
   }
   if (txn.onlyIfExists && data === undefined) {
     if (isNewer) return refused(conflict(txn, user, newest));
-    return done({ value: undefined, exists: false, conflictTs: undefined });
+    return done({ value: undefined, exists: false, expiresAtMs: 0, conflictTs: undefined });
   }
   const conflictTs = isNewer ? newest.commitTs : undefined;
   draft.putLock(key, {
@@ -128,7 +131,8 @@ function lockAgain(
   const isBehind = txn.allowsConflict && txn.forUpdateTs < held.forUpdateTs;
   const forUpdateTs = isBehind ? held.forUpdateTs : txn.forUpdateTs;
   const isRead = txn.returnsValue || txn.checksExistence || mustNotExist || isBehind;
-  const data = isRead ? reader.versions(key).visibleAt(forUpdateTs, forUpdateTs) : undefined;
+  const put = isRead ? reader.versions(key).visibleAt(forUpdateTs, forUpdateTs) : undefined;
+  const data = unexpired(put, forUpdateTs);
   if (mustNotExist && data !== undefined) {
     const isNewer = data.commitTs > txn.forUpdateTs;
     return refused(isNewer ? conflict(txn, user, data) : alreadyExists(user, data));
@@ -162,6 +166,7 @@ const newLock = (txn: Locking, lastChange: Lock["lastChange"]): Lock => ({
   txnSource: 0n,
   lockedWithConflict: false,
   generation: 0,
+  expiresAtMs: 0,
   sharedWith: undefined,
 });
 
@@ -174,6 +179,7 @@ const keyLocked = (
 ): KeyLocked => ({
   value: isRead && data !== undefined ? reader.value(key, data.write) : undefined,
   exists: data !== undefined,
+  expiresAtMs: data?.write.expiresAtMs ?? 0,
   conflictTs,
 });
 

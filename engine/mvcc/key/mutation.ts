@@ -22,6 +22,8 @@ export interface KeyMutation {
   readonly key: Key;
   /** For a put or an insert. */
   readonly value: Uint8Array;
+  /** When that value expires; 0 for never. */
+  readonly expiresAtMs: number;
   readonly assertion: Assertion;
   /** The check to run in a pessimistic transaction. */
   readonly action: PrewriteRequest_PessimisticAction;

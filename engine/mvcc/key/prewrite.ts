@@ -148,7 +148,7 @@ function checkVersions(
     if (!newest.ok) return newest;
     // An earlier flush of the key has already checked that it does not exist.
     const absent =
-      held.type === "prewritten" ? undefined : checkAbsence(versions, mutation, newest.value);
+      held.type === "prewritten" ? undefined : checkAbsence(versions, txn, mutation, newest.value);
     if (absent !== undefined) return refused(absent);
     looked = { version: newest.value };
   }
@@ -220,6 +220,7 @@ function newLock(txn: Prewriting, mutation: KeyMutation, held: Held, change: Las
     txnSource: txn.txnSource,
     lockedWithConflict: false,
     generation: txn.generation,
+    expiresAtMs: mutation.expiresAtMs,
   };
 }
 

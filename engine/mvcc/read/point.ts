@@ -6,13 +6,15 @@ import { encodeKey } from "../keys.ts";
 import { type Outcome, done, refused } from "../outcome.ts";
 import type { Lock } from "../record/lock.ts";
 import type { MvccReader } from "./reader.ts";
-import { type Snapshot, checksLocks, conflictOf, newerVersion } from "./snapshot.ts";
+import { type Snapshot, checksLocks, conflictOf, hasExpired, newerVersion } from "./snapshot.ts";
 
 export interface Found {
   /** A view of the stored bytes; empty for a key-only read. */
   readonly value: Uint8Array;
   /** 0 if the value was read from a lock. */
   readonly commitTs: Timestamp;
+  /** 0 for never. */
+  readonly expiresAtMs: number;
 }
 
 export interface ReadOptions {
@@ -33,7 +35,7 @@ export function readKey(
   const conflict = lock === undefined ? undefined : conflictOf(snapshot, user, lock);
   if (lock !== undefined && conflict !== undefined) {
     return isReadable(snapshot, lock, options)
-      ? done(foundInLock(reader, key, lock, options))
+      ? done(foundInLock(reader, snapshot, key, lock, options))
       : refused(conflict);
   }
   const { readTs } = snapshot;
@@ -45,24 +47,28 @@ export function readKey(
     }
   }
   const version = versions.visibleAt(readTs, readTs);
-  if (version === undefined) return done(undefined);
+  if (version === undefined || hasExpired(snapshot, version.write)) return done(undefined);
   const { commitTs, write } = version;
   const value = options.keyOnly ? EMPTY_BYTES : reader.value(key, write);
-  return done(value === undefined ? undefined : { value, commitTs });
+  return done(
+    value === undefined ? undefined : { value, commitTs, expiresAtMs: write.expiresAtMs },
+  );
 }
 
 /** True if the client reported the lock's transaction as committed, so its value can be read. */
 export const isReadable = (snapshot: Snapshot, lock: Lock, options: ReadOptions): boolean =>
   !options.needCommitTs && snapshot.committed.has(lock.startTs);
 
-/** The value in the lock of a committed transaction; undefined unless the lock is a put. */
+/** The value in the lock of a committed transaction; undefined unless it is an unexpired put. */
 export function foundInLock(
   reader: MvccReader,
+  snapshot: Snapshot,
   key: Key,
   lock: Lock,
   options: ReadOptions,
 ): Found | undefined {
-  if (lock.type !== "put") return undefined;
+  if (lock.type !== "put" || hasExpired(snapshot, lock)) return undefined;
   const value = options.keyOnly ? EMPTY_BYTES : reader.value(key, lock);
-  return value === undefined ? undefined : { value, commitTs: ZERO_TIMESTAMP };
+  if (value === undefined) return undefined;
+  return { value, commitTs: ZERO_TIMESTAMP, expiresAtMs: lock.expiresAtMs };
 }

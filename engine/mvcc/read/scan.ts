@@ -13,8 +13,8 @@ import { OldestFirst } from "./downwards.ts";
 import { NearCursor } from "./near-cursor.ts";
 import { type Found, foundInLock, isReadable } from "./point.ts";
 import type { MvccReader } from "./reader.ts";
-import { type Snapshot, checksLocks, conflictOf, newerVersion } from "./snapshot.ts";
-import { type Version, Versions } from "./versions.ts";
+import { type Snapshot, checksLocks, conflictOf, hasExpired, newerVersion } from "./snapshot.ts";
+import { deleteOfExpired, type Version, Versions } from "./versions.ts";
 import type { KeyRange } from "../../base/range.ts";
 import type { ReadBudget } from "../../storage/read-budget.ts";
 import type { KvCursor } from "../../storage/view.ts";
@@ -33,14 +33,20 @@ export interface ScanRange {
   readonly sampleStep: number;
   /**
    * If set, items have their versions. Above 0, only the keys that changed after it are found,
-   * deleted ones too. Not for reverse scans.
+   * deleted and expired ones too. Not for reverse scans.
    */
   readonly changedAfter?: Timestamp | undefined;
 }
 
 /** A key's value, or the conflict with its lock. The scan continues after either. */
 export type ScanItem =
-  | { readonly ok: true; readonly key: Key; readonly value: Uint8Array; readonly version?: Version }
+  | {
+      readonly ok: true;
+      readonly key: Key;
+      readonly value: Uint8Array;
+      readonly expiresAtMs: number;
+      readonly version?: Version;
+    }
   | { readonly ok: false; readonly refusal: Refusal };
 
 /** Makes a scan resumable. The reader's view charges `budget`, whose scan family is "lock". */
@@ -192,13 +198,15 @@ class Walk {
     if (conflict === undefined) return "free";
     const options = { keyOnly: range.keyOnly, needCommitTs: range.changedAfter !== undefined };
     return isReadable(snapshot, lock, options)
-      ? itemOf(user, foundInLock(reader, key, lock, options))
+      ? itemOf(user, foundInLock(reader, snapshot, key, lock, options))
       : { ok: false, refusal: conflict };
   }
 }
 
 const itemOf = (user: Key, found: Found | undefined): ScanItem | undefined =>
-  found === undefined ? undefined : { ok: true, key: user, value: found.value };
+  found === undefined
+    ? undefined
+    : { ok: true, key: user, value: found.value, expiresAtMs: found.expiresAtMs };
 
 /** Iterates over the visible versions of the range, ignoring locks. */
 class Data {
@@ -258,7 +266,7 @@ class Data {
       const found = new OldestFirst(reader, key, writes).visibleAt(readTs);
       return snapshot.isolation === IsolationLevel.RCCheckTS && found.newerTs !== undefined
         ? refused(newerVersion(snapshot, user, found.newerTs))
-        : done(found.version);
+        : done(this.unexpired(found.version));
     }
     const versions = new Versions(reader, key, writes);
     if (snapshot.isolation === IsolationLevel.RCCheckTS && writes.key < versionKey(key, readTs)) {
@@ -266,17 +274,21 @@ class Data {
       return refused(newerVersion(snapshot, user, newest));
     }
     const { changedAfter = ZERO_TIMESTAMP } = range;
-    if (changedAfter > 0n) return done(versions.changeBetween(changedAfter, readTs));
-    return done(versions.visibleAt(readTs, readTs));
+    if (changedAfter === 0n) return done(this.unexpired(versions.visibleAt(readTs, readTs)));
+    const change = versions.changeBetween(changedAfter, readTs);
+    return done(change && (this.unexpired(change) ?? deleteOfExpired(change)));
+  }
+
+  private unexpired(version: Version | undefined): Version | undefined {
+    return version === undefined || hasExpired(this.snapshot, version.write) ? undefined : version;
   }
 
   private found(key: Key, version: Version | undefined): Found | undefined {
     if (version === undefined) return undefined;
-    if (this.range.keyOnly || version.write.type === "delete") {
-      return { value: EMPTY_BYTES, commitTs: version.commitTs };
-    }
-    const value = this.reader.value(key, version.write);
-    return value === undefined ? undefined : { value, commitTs: version.commitTs };
+    const { commitTs, write } = version;
+    const isEmpty = this.range.keyOnly || write.type === "delete";
+    const value = isEmpty ? EMPTY_BYTES : this.reader.value(key, write);
+    return value === undefined ? undefined : { value, commitTs, expiresAtMs: write.expiresAtMs };
   }
 
   /** Moves the cursor from any record of `key` to the next key in scan order. */

@@ -1,7 +1,8 @@
 /** A read's timestamp and isolation level, and the rule for when a lock conflicts with it. */
 import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
-import { MAX_TIMESTAMP, Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
+import { MAX_TIMESTAMP, physicalOf, Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import { type Context, IsolationLevel, WriteConflict_Reason } from "../../protocol/gen/kvrpcpb.ts";
+import type { Expiring } from "../expiry.ts";
 import type { Lock } from "../record/lock.ts";
 import { conflictWithVersion, type Refusal, lockInfoOf } from "../refusal.ts";
 
@@ -17,21 +18,32 @@ export interface Snapshot {
   readonly resolved: ReadonlySet<bigint>;
   /** Transactions that have committed at or below `readTs`, so their locks' values may be read. */
   readonly committed: ReadonlySet<bigint>;
+  /** The store's estimate of the oracle's time. It decides expiry only at `MAX_TIMESTAMP`. */
+  readonly oracleMs: number;
 }
 
 const NONE: ReadonlySet<bigint> = new Set();
 
-export function snapshotOf(context: Context | undefined, version: bigint): Snapshot {
+export function snapshotOf(
+  context: Context | undefined,
+  version: bigint,
+  oracleMs: number = 0,
+): Snapshot {
   return {
     readTs: Timestamp(version),
     isolation: context?.isolationLevel ?? IsolationLevel.SI,
     resolved: setOf(context?.resolvedLocks),
     committed: setOf(context?.committedLocks),
+    oracleMs,
   };
 }
 
 const setOf = (list: readonly bigint[] | undefined): ReadonlySet<bigint> =>
   list === undefined || list.length === 0 ? NONE : new Set(list);
+
+/** True if the put has expired for a read at `snapshot`. */
+export const hasExpired = ({ readTs, oracleMs }: Snapshot, { expiresAtMs }: Expiring): boolean =>
+  expiresAtMs !== 0 && expiresAtMs <= (readTs === MAX_TIMESTAMP ? oracleMs : physicalOf(readTs));
 
 /** True unless the isolation level ignores locks. */
 export const checksLocks = (snapshot: Snapshot): boolean =>

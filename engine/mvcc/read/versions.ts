@@ -3,7 +3,8 @@
  */
 import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
 import { descendingSuffix } from "../../base/memcomparable.ts";
-import type { Timestamp } from "../../base/timestamp.ts";
+import { composeTimestamp, maxTimestamp, type Timestamp } from "../../base/timestamp.ts";
+import { isExpiredAt } from "../expiry.ts";
 import { timestampOfVersion, versionKey, versionsOf } from "../keys.ts";
 import { type Write, isBehindFence, isChange, isRewritten } from "../record/write.ts";
 import { NEAR_STEPS, NearCursor } from "./near-cursor.ts";
@@ -14,6 +15,12 @@ export interface Version {
   readonly commitTs: Timestamp;
   readonly write: Write;
 }
+
+/** The delete that an expired put stands for. */
+export const deleteOfExpired = ({ commitTs, write }: Version): Version => ({
+  commitTs: maxTimestamp(commitTs, composeTimestamp(write.expiresAtMs, 0)),
+  write: { ...write, type: "delete", shortValue: undefined, expiresAtMs: 0 },
+});
 
 export class Versions {
   private readonly reader: MvccReader;
@@ -67,7 +74,8 @@ export class Versions {
 
   /**
    * The put that a read at `timestamp` sees; undefined if the key is deleted or has no version.
-   * `fence` is the snapshot's read ts, against which GC fences are checked (`isBehindFence`).
+   * `fence` is the snapshot's read ts, against which GC fences are checked (`isBehindFence`). The
+   * caller checks whether the put has expired.
    */
   visibleAt(timestamp: Timestamp, fence: Timestamp): Version | undefined {
     const newest =
@@ -89,7 +97,10 @@ export class Versions {
     return undefined;
   }
 
-  /** The newest put or delete at or below `timestamp`, if it was committed after `after`. */
+  /**
+   * The newest put or delete at or below `timestamp`, if it was committed after `after`, or is a
+   * put that has expired since.
+   */
   changeBetween(after: Timestamp, timestamp: Timestamp): Version | undefined {
     let candidate = this.atOrBefore(timestamp);
     while (candidate !== undefined && candidate.commitTs > after) {
@@ -99,7 +110,9 @@ export class Versions {
       // A record also says "none" if a delete is below it.
       candidate = write.lastChange.type === "none" ? this.older() : this.beyond(write);
     }
-    return undefined;
+    const put = this.visibleFrom(candidate, timestamp);
+    if (put === undefined || isExpiredAt(put.write, after)) return undefined;
+    return isExpiredAt(put.write, timestamp) ? put : undefined;
   }
 
   /** The next candidate after a lock or rollback record, using its `lastChange` if that helps. */

@@ -15,6 +15,7 @@
  *   s             varint: the transaction's source, for change capture
  *   F             no payload: locked with a conflict (fair locking)
  *   g             u64: generation of the flush that wrote it
+ *   E             u64: when the value of a put expires (`../expiry.ts`); not in TiKV
  *
  * The format is TiKV's. Tagged fields come in this order, each at most once, and are omitted at
  * their default. Any other tag is from a later release, and is reported as `unknown_field`.
@@ -59,6 +60,8 @@ export interface Lock {
   readonly lockedWithConflict: boolean;
   /** The generation of the flush that wrote it, in a pipelined transaction; 0 otherwise. */
   readonly generation: number;
+  /** For a put: when its value expires, in Unix milliseconds, or 0 for never. */
+  readonly expiresAtMs: number;
   /** Set in a shared lock: the other holders. Their own `sharedWith` is ignored. */
   readonly sharedWith?: readonly Lock[] | undefined;
 }
@@ -75,9 +78,9 @@ const TYPES: readonly LockType[] = ["put", "delete", "lock", "pessimistic"];
 const TYPE_TAGS = "PDLS";
 const SHARED_TAG = "H";
 /** The tags, in record order. */
-const FIELDS = `vftcar${LAST_CHANGE_TAG}sFg`;
+const FIELDS = `vftcar${LAST_CHANGE_TAG}sFgE`;
 /** The maximum size of the type, two varints, and the fixed-size fields with their tags. */
-const FIXED_BYTES = 1 + 2 * MAX_VARINT64_BYTES + 5 * 9 + 6 * (1 + MAX_VARINT64_BYTES) + 2;
+const FIXED_BYTES = 1 + 2 * MAX_VARINT64_BYTES + 6 * 9 + 6 * (1 + MAX_VARINT64_BYTES) + 2;
 
 /** Whether its transaction takes pessimistic locks. */
 export const isPessimisticTransaction = (lock: Lock): boolean => lock.forUpdateTs !== 0n;
@@ -141,6 +144,7 @@ function encodeHolder(lock: Lock): Uint8Array {
   }
   if (lock.lockedWithConflict) to.tag("F");
   writeU64(to, "g", BigInt(lock.generation));
+  if (lock.expiresAtMs !== 0) writeU64(to, "E", BigInt(lock.expiresAtMs));
   return to.done();
 }
 
@@ -196,6 +200,7 @@ function decodeHolder(bytes: Uint8Array): DecodedLock {
   let txnSource = 0n;
   let lockedWithConflict = false;
   let generation = 0;
+  let expiresAtMs = 0;
   let last = -1;
   while (from.more) {
     const offset = from.offset;
@@ -213,7 +218,8 @@ function decodeHolder(bytes: Uint8Array): DecodedLock {
     else if (tag === LAST_CHANGE_TAG) lastChange = readLastChange(from);
     else if (tag === "s") txnSource = from.varint();
     else if (tag === "F") lockedWithConflict = true;
-    else generation = from.size();
+    else if (tag === "g") generation = from.size();
+    else expiresAtMs = from.size();
   }
   if (from.failedAt !== undefined) return { ok: false, reason: "corrupt", offset: from.failedAt };
   return {
@@ -233,6 +239,7 @@ function decodeHolder(bytes: Uint8Array): DecodedLock {
       txnSource,
       lockedWithConflict,
       generation,
+      expiresAtMs,
     },
   };
 }

@@ -9,6 +9,7 @@
  *   F             u64: gc fence, see `Write.gcFence`
  *   l             last change (`last-change.ts`)
  *   S             varint: the transaction's source, for change capture
+ *   E             u64: when a put expires (`../expiry.ts`); not in TiKV
  *
  * The format is TiKV's. Tagged fields come in this order, each at most once, and are omitted at
  * their default. Any other tag is from a later release, and is reported as `unknown_field`.
@@ -44,6 +45,8 @@ export interface Write {
   readonly gcFence: Timestamp | undefined;
   readonly lastChange: LastChange;
   readonly txnSource: bigint;
+  /** For a put: Unix milliseconds, or 0 for never. */
+  readonly expiresAtMs: number;
 }
 
 export type DecodedWrite =
@@ -57,8 +60,8 @@ export type DecodedWrite =
 const TYPES: readonly WriteType[] = ["put", "delete", "lock", "rollback"];
 const TYPE_TAGS = "PDLR";
 /** The tags, in record order. */
-const FIELDS = `vRF${LAST_CHANGE_TAG}S`;
-const FIXED_BYTES = 1 + 3 * (1 + MAX_VARINT64_BYTES) + 2 * 9 + 3;
+const FIELDS = `vRF${LAST_CHANGE_TAG}SE`;
+const FIXED_BYTES = 1 + 3 * (1 + MAX_VARINT64_BYTES) + 3 * 9 + 3;
 
 const PROTECTED = Uint8Array.of("p".charCodeAt(0));
 
@@ -71,6 +74,7 @@ export const rollbackWrite = (startTs: Timestamp, isProtected: boolean): Write =
   gcFence: undefined,
   lastChange: UNKNOWN_CHANGE,
   txnSource: 0n,
+  expiresAtMs: 0,
 });
 
 /** True if `write` is a rollback record that must not be collapsed. */
@@ -107,6 +111,10 @@ export function encodeWrite(write: Write): Uint8Array {
     to.tag("S");
     to.varint(write.txnSource);
   }
+  if (write.expiresAtMs !== 0) {
+    to.tag("E");
+    to.u64(BigInt(write.expiresAtMs));
+  }
   return to.done();
 }
 
@@ -132,6 +140,7 @@ export function decodeWrite(bytes: Uint8Array): DecodedWrite {
   let gcFence: Timestamp | undefined;
   let lastChange = UNKNOWN_CHANGE;
   let txnSource = 0n;
+  let expiresAtMs = 0;
   let last = -1;
   while (from.more) {
     const offset = from.offset;
@@ -144,11 +153,21 @@ export function decodeWrite(bytes: Uint8Array): DecodedWrite {
     else if (tag === "R") overlappedRollback = true;
     else if (tag === "F") gcFence = from.timestamp();
     else if (tag === LAST_CHANGE_TAG) lastChange = readLastChange(from);
-    else txnSource = from.varint();
+    else if (tag === "S") txnSource = from.varint();
+    else expiresAtMs = from.size();
   }
   if (from.failedAt !== undefined) return { ok: false, reason: "corrupt", offset: from.failedAt };
   return {
     ok: true,
-    write: { type, startTs, shortValue, overlappedRollback, gcFence, lastChange, txnSource },
+    write: {
+      type,
+      startTs,
+      shortValue,
+      overlappedRollback,
+      gcFence,
+      lastChange,
+      txnSource,
+      expiresAtMs,
+    },
   };
 }

@@ -849,6 +849,9 @@ export interface Event_Row {
   readonly isOldValueEmpty: boolean;
   /** Not in TiKV. Set in a row of type `UNKNOWN`. */
   readonly gap: metapb.FeedGap | undefined;
+  /** Not in TiKV. When the value and the old value expire, in Unix milliseconds; 0 for never. */
+  readonly expiresAtMs: number;
+  readonly oldExpiresAtMs: number;
 }
 
 export const Event_Row: MessageCodec<Event_Row> = messageCodec(
@@ -871,6 +874,8 @@ function makeEvent_Row(partial: Partial<Event_Row> = {}): Event_Row {
     generation: partial.generation ?? 0,
     isOldValueEmpty: partial.isOldValueEmpty ?? false,
     gap: partial.gap,
+    expiresAtMs: partial.expiresAtMs ?? 0,
+    oldExpiresAtMs: partial.oldExpiresAtMs ?? 0,
   };
 }
 
@@ -886,6 +891,8 @@ export function readEvent_Row(r: Reader, end: number): Event_Row {
   let generation: number = 0;
   let isOldValueEmpty: boolean = false;
   let gap: metapb.FeedGap | undefined;
+  let expiresAtMs: number = 0;
+  let oldExpiresAtMs: number = 0;
   while (r.at < end) {
     const tag = reader.tag(r);
     switch (tag) {
@@ -922,6 +929,12 @@ export function readEvent_Row(r: Reader, end: number): Event_Row {
       case 8010:
         gap = metapb.readFeedGap(r, reader.nestedEnd(r));
         break;
+      case 8016:
+        expiresAtMs = reader.safeUint64(r);
+        break;
+      case 8024:
+        oldExpiresAtMs = reader.safeUint64(r);
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -939,10 +952,18 @@ export function readEvent_Row(r: Reader, end: number): Event_Row {
     generation,
     isOldValueEmpty,
     gap,
+    expiresAtMs,
+    oldExpiresAtMs,
   };
 }
 
 export function writeEvent_Row(w: Writer, m: Event_Row): void {
+  if (m.oldExpiresAtMs !== 0) {
+    writer.safe64Field(w, 8024, m.oldExpiresAtMs);
+  }
+  if (m.expiresAtMs !== 0) {
+    writer.safe64Field(w, 8016, m.expiresAtMs);
+  }
   if (m.gap !== undefined) {
     const before = w.size;
     metapb.writeFeedGap(w, m.gap);

@@ -134,6 +134,9 @@ export const Op = {
   CheckNotExists: 6,
   SharedLock: 7,
   SharedPessimisticLock: 8,
+  /** Not in TiKV. `Put` and `Insert` with `expires_at_ms`. */
+  ExpiringPut: 1000,
+  ExpiringInsert: 1001,
 } as const;
 /** Open: values that are not listed may come from newer peers. */
 export type Op = number;
@@ -264,6 +267,8 @@ export interface GetResponse {
   readonly notFound: boolean;
   readonly execDetailsV2: ExecDetailsV2 | undefined;
   readonly commitTs: bigint;
+  /** Not in TiKV. As in `KvPair`. */
+  readonly expiresAtMs: number;
 }
 
 export const GetResponse: MessageCodec<GetResponse> = messageCodec(
@@ -281,6 +286,7 @@ function makeGetResponse(partial: Partial<GetResponse> = {}): GetResponse {
     notFound: partial.notFound ?? false,
     execDetailsV2: partial.execDetailsV2,
     commitTs: partial.commitTs ?? 0n,
+    expiresAtMs: partial.expiresAtMs ?? 0,
   };
 }
 
@@ -291,6 +297,7 @@ export function readGetResponse(r: Reader, end: number): GetResponse {
   let notFound: boolean = false;
   let execDetailsV2: ExecDetailsV2 | undefined;
   let commitTs: bigint = 0n;
+  let expiresAtMs: number = 0;
   while (r.at < end) {
     const tag = reader.tag(r);
     switch (tag) {
@@ -312,6 +319,9 @@ export function readGetResponse(r: Reader, end: number): GetResponse {
       case 56:
         commitTs = reader.uint64(r);
         break;
+      case 8000:
+        expiresAtMs = reader.safeUint64(r);
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -324,10 +334,14 @@ export function readGetResponse(r: Reader, end: number): GetResponse {
     notFound,
     execDetailsV2,
     commitTs,
+    expiresAtMs,
   };
 }
 
 export function writeGetResponse(w: Writer, m: GetResponse): void {
+  if (m.expiresAtMs !== 0) {
+    writer.safe64Field(w, 8000, m.expiresAtMs);
+  }
   if (m.commitTs !== 0n) {
     writer.big64Field(w, 56, m.commitTs);
   }
@@ -1235,6 +1249,8 @@ export interface PessimisticLockResponse {
   readonly notFounds: readonly boolean[];
   readonly execDetailsV2: ExecDetailsV2 | undefined;
   readonly results: readonly PessimisticLockKeyResult[];
+  /** Not in TiKV. The earliest expiry among `values`, in Unix milliseconds; 0 if none expires. */
+  readonly expiresAtMs: number;
 }
 
 export const PessimisticLockResponse: MessageCodec<PessimisticLockResponse> = messageCodec(
@@ -1256,6 +1272,7 @@ function makePessimisticLockResponse(
     notFounds: partial.notFounds ?? NO_ITEMS,
     execDetailsV2: partial.execDetailsV2,
     results: partial.results ?? NO_ITEMS,
+    expiresAtMs: partial.expiresAtMs ?? 0,
   };
 }
 
@@ -1268,6 +1285,7 @@ export function readPessimisticLockResponse(r: Reader, end: number): Pessimistic
   let notFounds: boolean[] | undefined;
   let execDetailsV2: ExecDetailsV2 | undefined;
   let results: PessimisticLockKeyResult[] | undefined;
+  let expiresAtMs: number = 0;
   while (r.at < end) {
     const tag = reader.tag(r);
     switch (tag) {
@@ -1300,6 +1318,9 @@ export function readPessimisticLockResponse(r: Reader, end: number): Pessimistic
       case 66:
         (results ??= []).push(readPessimisticLockKeyResult(r, reader.nestedEnd(r)));
         break;
+      case 8000:
+        expiresAtMs = reader.safeUint64(r);
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -1314,10 +1335,14 @@ export function readPessimisticLockResponse(r: Reader, end: number): Pessimistic
     notFounds: notFounds ?? NO_ITEMS,
     execDetailsV2,
     results: results ?? NO_ITEMS,
+    expiresAtMs,
   };
 }
 
 export function writePessimisticLockResponse(w: Writer, m: PessimisticLockResponse): void {
+  if (m.expiresAtMs !== 0) {
+    writer.safe64Field(w, 8000, m.expiresAtMs);
+  }
   for (let i = m.results.length - 1; i >= 0; i--) {
     const before = w.size;
     writePessimisticLockKeyResult(w, m.results[i]!);
@@ -7881,6 +7906,8 @@ export interface KvPair {
   /** Not in TiKV. For a scan `with_timestamps`. */
   readonly startTs: bigint;
   readonly isDeleted: boolean;
+  /** Not in TiKV. Expiry of a transactional pair in Unix milliseconds; 0 for never. */
+  readonly expiresAtMs: number;
 }
 
 export const KvPair: MessageCodec<KvPair> = messageCodec(
@@ -7899,6 +7926,7 @@ function makeKvPair(partial: Partial<KvPair> = {}): KvPair {
     expiresAt: partial.expiresAt ?? 0,
     startTs: partial.startTs ?? 0n,
     isDeleted: partial.isDeleted ?? false,
+    expiresAtMs: partial.expiresAtMs ?? 0,
   };
 }
 
@@ -7910,6 +7938,7 @@ export function readKvPair(r: Reader, end: number): KvPair {
   let expiresAt: number = 0;
   let startTs: bigint = 0n;
   let isDeleted: boolean = false;
+  let expiresAtMs: number = 0;
   while (r.at < end) {
     const tag = reader.tag(r);
     switch (tag) {
@@ -7934,6 +7963,9 @@ export function readKvPair(r: Reader, end: number): KvPair {
       case 8016:
         isDeleted = reader.bool(r);
         break;
+      case 8024:
+        expiresAtMs = reader.safeUint64(r);
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -7947,10 +7979,14 @@ export function readKvPair(r: Reader, end: number): KvPair {
     expiresAt,
     startTs,
     isDeleted,
+    expiresAtMs,
   };
 }
 
 export function writeKvPair(w: Writer, m: KvPair): void {
+  if (m.expiresAtMs !== 0) {
+    writer.safe64Field(w, 8024, m.expiresAtMs);
+  }
   if (m.isDeleted) {
     writer.boolField(w, 8016, m.isDeleted);
   }
@@ -7982,6 +8018,8 @@ export interface Mutation {
   readonly key: Key;
   readonly value: Uint8Array;
   readonly assertion: Assertion;
+  /** Not in TiKV. Unix milliseconds, for `ExpiringPut` and `ExpiringInsert` only. */
+  readonly expiresAtMs: number;
 }
 
 export const Mutation: MessageCodec<Mutation> = messageCodec(
@@ -7997,6 +8035,7 @@ function makeMutation(partial: Partial<Mutation> = {}): Mutation {
     key: partial.key ?? EMPTY_KEY,
     value: partial.value ?? EMPTY_BYTES,
     assertion: partial.assertion ?? 0,
+    expiresAtMs: partial.expiresAtMs ?? 0,
   };
 }
 
@@ -8005,6 +8044,7 @@ export function readMutation(r: Reader, end: number): Mutation {
   let key: Key = EMPTY_KEY;
   let value: Uint8Array = EMPTY_BYTES;
   let assertion: Assertion = 0;
+  let expiresAtMs: number = 0;
   while (r.at < end) {
     const tag = reader.tag(r);
     switch (tag) {
@@ -8020,6 +8060,9 @@ export function readMutation(r: Reader, end: number): Mutation {
       case 32:
         assertion = reader.int32(r);
         break;
+      case 8000:
+        expiresAtMs = reader.safeUint64(r);
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -8030,10 +8073,14 @@ export function readMutation(r: Reader, end: number): Mutation {
     key,
     value,
     assertion,
+    expiresAtMs,
   };
 }
 
 export function writeMutation(w: Writer, m: Mutation): void {
+  if (m.expiresAtMs !== 0) {
+    writer.safe64Field(w, 8000, m.expiresAtMs);
+  }
   if (m.assertion !== 0) {
     writer.int32Field(w, 32, m.assertion);
   }
@@ -8059,6 +8106,8 @@ export interface MvccWrite {
   readonly gcFence: bigint;
   readonly lastChangeTs: bigint;
   readonly versionsToLastChange: number;
+  /** Not in TiKV. As in `KvPair`. */
+  readonly expiresAtMs: number;
 }
 
 export const MvccWrite: MessageCodec<MvccWrite> = messageCodec(
@@ -8079,6 +8128,7 @@ function makeMvccWrite(partial: Partial<MvccWrite> = {}): MvccWrite {
     gcFence: partial.gcFence ?? 0n,
     lastChangeTs: partial.lastChangeTs ?? 0n,
     versionsToLastChange: partial.versionsToLastChange ?? 0,
+    expiresAtMs: partial.expiresAtMs ?? 0,
   };
 }
 
@@ -8092,6 +8142,7 @@ export function readMvccWrite(r: Reader, end: number): MvccWrite {
   let gcFence: bigint = 0n;
   let lastChangeTs: bigint = 0n;
   let versionsToLastChange: number = 0;
+  let expiresAtMs: number = 0;
   while (r.at < end) {
     const tag = reader.tag(r);
     switch (tag) {
@@ -8122,6 +8173,9 @@ export function readMvccWrite(r: Reader, end: number): MvccWrite {
       case 72:
         versionsToLastChange = reader.safeUint64(r);
         break;
+      case 8000:
+        expiresAtMs = reader.safeUint64(r);
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -8137,10 +8191,14 @@ export function readMvccWrite(r: Reader, end: number): MvccWrite {
     gcFence,
     lastChangeTs,
     versionsToLastChange,
+    expiresAtMs,
   };
 }
 
 export function writeMvccWrite(w: Writer, m: MvccWrite): void {
+  if (m.expiresAtMs !== 0) {
+    writer.safe64Field(w, 8000, m.expiresAtMs);
+  }
   if (m.versionsToLastChange !== 0) {
     writer.safe64Field(w, 72, m.versionsToLastChange);
   }

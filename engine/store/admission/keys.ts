@@ -7,6 +7,7 @@ import {
   type MvccWrite,
   refuseCall,
 } from "../../mvcc/calls.ts";
+import { expiryProblem } from "../../mvcc/expiry.ts";
 import type { TikvReply } from "../../protocol/services.ts";
 import { containsKey } from "../../region/descriptor.ts";
 import { keyNotInRegion } from "../../region/errors.ts";
@@ -73,6 +74,9 @@ export function refuseInvalid(
     const detail = "shared locks need feature level 2: upgrade all nodes";
     return refuseCall(method, { type: "invalid_request", detail });
   }
+  const problem = expiryProblem(turn.level, call.request.mutations);
+  if (problem !== undefined)
+    return refuseCall(method, { type: "invalid_request", detail: problem });
   const { maxKeyBytes } = turn.config;
   const key = footprint.keys.find(({ length }) => length > maxKeyBytes);
   if (key === undefined) return undefined;

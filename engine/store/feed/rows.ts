@@ -146,6 +146,7 @@ export class Rows {
       value: value === undefined ? EMPTY_BYTES : new Uint8Array(value),
       txnSource: record.txnSource,
       generation,
+      expiresAtMs: record.expiresAtMs,
     });
     const oldValue =
       readTs === undefined || request.omitOldValues

@@ -6,6 +6,7 @@ import { EMPTY_BYTES } from "../../base/bytes.ts";
 import * as idMap from "../../base/id-map.ts";
 import type { Ticket } from "../../base/ids.ts";
 import { itemsOf, queueOf } from "../../base/queue.ts";
+import { isExpiredAt } from "../../mvcc/expiry.ts";
 import { MvccReader } from "../../mvcc/read/reader.ts";
 import { ChangeDataEvent, Event, Event_Row } from "../../protocol/gen/cdcpb.ts";
 import { sendStream } from "../../protocol/stream.ts";
@@ -178,12 +179,14 @@ function continueScan(turn: FeedTurn, ref: SubscriptionRef): void {
 }
 
 function withOldValue(reader: MvccReader, row: Event_Row, read: OldValueRead): Event_Row {
-  const version = reader.versions(read.key).visibleAt(read.readTs, read.readTs);
-  const value = version && reader.value(read.key, version.write);
+  const write = reader.versions(read.key).visibleAt(read.readTs, read.readTs)?.write;
+  // GC may have removed a value that expired before `bound`, which lies below the commit ts.
+  if (write === undefined || isExpiredAt(write, read.bound)) return row;
+  const value = reader.value(read.key, write);
   if (value === undefined) return row;
   const isOldValueEmpty = value.length === 0;
   const oldValue = isOldValueEmpty ? EMPTY_BYTES : new Uint8Array(value);
-  return Event_Row.make({ ...row, oldValue, isOldValueEmpty });
+  return Event_Row.make({ ...row, oldValue, isOldValueEmpty, oldExpiresAtMs: write.expiresAtMs });
 }
 
 /** Groups of one request id, each with its least timestamp first. */

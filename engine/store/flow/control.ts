@@ -3,7 +3,8 @@
  * (docs/design/009-lsm.md).
  */
 import { unreachable, assert } from "../../base/assert.ts";
-import { DiskFullOpt, Op } from "../../protocol/gen/kvrpcpb.ts";
+import { isPutOp } from "../../mvcc/expiry.ts";
+import { DiskFullOpt } from "../../protocol/gen/kvrpcpb.ts";
 import {
   diskFull,
   type RegionError,
@@ -125,7 +126,7 @@ function makesRoom(write: IncomingWrite): boolean {
   }
   const { context, mutations } = write.call.request;
   if ((context?.diskFullOpt ?? 0) !== DiskFullOpt.NotAllowedOnFull) return true;
-  return mutations.every(({ op }) => op !== Op.Put && op !== Op.Insert);
+  return mutations.every(({ op }) => !isPutOp(op));
 }
 
 /** The error for a write that adds data to a region whose followers' disks are full. */

@@ -41,6 +41,8 @@ export interface RegionScan {
   readonly applied: LogIndex;
   /** The scan saw versions above the safe point, which may become garbage without a write. */
   readonly hasNewer: boolean;
+  /** The earliest expiry among the values that the scan kept; 0 if none expires. */
+  readonly expiresAtMs: number;
 }
 
 /** A copy with the same hidden class as all others (`docs/design/001-base-and-tree.md`). */

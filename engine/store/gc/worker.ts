@@ -7,6 +7,7 @@
 import { idKey } from "../../base/big-endian.ts";
 import * as tree from "../../base/tree.ts";
 import { inRange } from "../../base/bytes.ts";
+import { earlierExpiry, isExpiredAt } from "../../mvcc/expiry.ts";
 import { sweep, type Swept } from "../../mvcc/sweep.ts";
 import { isSound } from "../../region/damage.ts";
 import { isInitialized } from "../../region/descriptor.ts";
@@ -76,7 +77,8 @@ function scanRegion(turn: GcTurn, round: GcRound, replica: Replica, limit: numbe
   for (const operation of batch.operations) turn.data.perform(operation);
   const removed = turn.gc.removed + batch.operations.length;
   const applied = resumed?.applied ?? replica.applied;
-  const scan = { applied, hasNewer: batch.newer || resumed?.hasNewer === true };
+  const expiresAtMs = earlierExpiry(batch.expiresAtMs ?? 0, resumed?.expiresAtMs ?? 0);
+  const scan = { applied, hasNewer: batch.newer || resumed?.hasNewer === true, expiresAtMs };
   if (batch.next === undefined) {
     turn.gc = { ...turn.gc, removed, scanned: tree.set(turn.gc.scanned, idKey(region), scan) };
     // An empty region also has a cost.
@@ -101,7 +103,9 @@ const continuesIn = ({ from, within }: PartialScan, { region }: Replica): boolea
 /** True if nothing was applied since the last scan, and nothing can have become garbage. */
 function hasNoGarbage({ gc }: GcTurn, replica: Replica): boolean {
   const scan = tree.get(gc.scanned, idKey(regionId(replica)));
-  return scan !== undefined && !scan.hasNewer && scan.applied === replica.applied;
+  if (scan === undefined || scan.hasNewer || scan.applied !== replica.applied) return false;
+  if (scan.expiresAtMs === 0) return true;
+  return ![gc.safePoint, ...gc.keyspaces.values()].some((point) => isExpiredAt(scan, point));
 }
 
 /** Starts the next round at once if the safe point has advanced. */

@@ -3,6 +3,7 @@ import { Key } from "../../base/bytes.ts";
 import { allows } from "../../base/features.ts";
 import type { Ticket } from "../../base/ids.ts";
 import { refuseCall } from "../../mvcc/calls.ts";
+import { expiryProblem } from "../../mvcc/expiry.ts";
 import { SSTMeta } from "../../protocol/gen/import_sstpb.ts";
 import { type ImportRequest, Op, type UploadPart } from "../../protocol/gen/kvrpcpb.ts";
 import { readIndexNotReady } from "../../region/errors.ts";
@@ -41,8 +42,8 @@ export function onImportCall(turn: ImportTurn, ticket: Ticket, request: ImportRe
   } else {
     const caller = { ticket, method: call.method, context: context!, isLast: part.last };
     const job = continueUpload(turn, caller, part, mutations.length);
-    const versions = mutations.map(({ op, key, value }): UploadedVersion => {
-      return { key, value: op === Op.Del ? undefined : value, commitTs };
+    const versions = mutations.map(({ op, key, value, expiresAtMs }): UploadedVersion => {
+      return { key, value: op === Op.Del ? undefined : value, commitTs, expiresAtMs };
     });
     if (job !== undefined) appendVersions(turn, job, versions);
   }
@@ -88,9 +89,11 @@ function problemOf(turn: ImportTurn, request: ImportRequest): string | undefined
   const tooOld = safePointProblem(turn, request.context, commitVersion);
   if (tooOld !== undefined) return tooOld;
   if (mutations.length > MAX_MUTATIONS) return `a batch has at most ${MAX_MUTATIONS} mutations`;
-  if (mutations.some(({ op }) => op !== Op.Put && op !== Op.Del)) {
+  if (mutations.some(({ op }) => op !== Op.Put && op !== Op.ExpiringPut && op !== Op.Del)) {
     return "only puts and deletes can be ingested";
   }
   const isSorted = mutations.every(({ key }, i) => i === 0 || mutations[i - 1]!.key < key);
-  return isSorted ? undefined : "keys must be in strictly ascending order";
+  return isSorted
+    ? expiryProblem(turn.level, mutations)
+    : "keys must be in strictly ascending order";
 }

@@ -27,6 +27,8 @@ export interface UploadedVersion {
   /** Undefined for a delete. */
   readonly value: Uint8Array | undefined;
   readonly commitTs: bigint;
+  /** Of a transactional put; 0 for never. */
+  readonly expiresAtMs: number;
 }
 
 /** A frame has at most `frameBytes` of keys and values, or a single pair. */
@@ -51,12 +53,13 @@ function encodeFrame(versions: readonly UploadedVersion[], offset: number): Uint
   const values: StagedRecord[] = [];
   const writes: StagedRecord[] = [];
   // Most pairs share their timestamp, and those with long values their whole record.
-  let [lastTs, suffix, longRecord] = [0n, "", EMPTY_BYTES];
+  let [lastTs, lastExpiry, suffix, longRecord] = [0n, 0, "", EMPTY_BYTES];
   for (const version of versions) {
-    const { value, commitTs } = version;
+    const { value, commitTs, expiresAtMs } = version;
     if (commitTs !== lastTs) {
       [lastTs, suffix, longRecord] = [commitTs, descendingSuffix(commitTs), EMPTY_BYTES];
     }
+    if (expiresAtMs !== lastExpiry) [lastExpiry, longRecord] = [expiresAtMs, EMPTY_BYTES];
     const key = encodeKey(version.key);
     const isLong = value !== undefined && value.length > SHORT_VALUE_BYTES;
     if (isLong) values.push({ key: (key + suffix) as Key, value });
@@ -80,6 +83,7 @@ const recordOf = (version: UploadedVersion, shortValue: Uint8Array | undefined):
     gcFence: undefined,
     lastChange: UNKNOWN_CHANGE,
     txnSource: 0n,
+    expiresAtMs: version.expiresAtMs,
   });
 
 /** The first frame that has not been ingested; undefined if it is unreadable or corrupt. */
@@ -102,7 +106,9 @@ export function readFrame(
     if (key === undefined || commitTs === undefined || !decoded.ok) return undefined;
     const { write } = decoded;
     const value = (hasLongValue(write) ? values[next++]?.value : write.shortValue) ?? EMPTY_BYTES;
-    mutations.push(Mutation.make({ op: write.type === "delete" ? Op.Del : Op.Put, key, value }));
+    const { type, expiresAtMs } = write;
+    const op = type === "delete" ? Op.Del : expiresAtMs === 0 ? Op.Put : Op.ExpiringPut;
+    mutations.push(Mutation.make({ op, key, value, expiresAtMs }));
     commitVersions.push(commitTs);
   }
   const commitVersion = commitVersions.reduce((a, b) => maxTimestamp(a, b), ZERO_TIMESTAMP);

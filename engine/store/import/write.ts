@@ -73,6 +73,7 @@ export function onWriteMessage(turn: ImportTurn, job: WriteJob, { chunk }: Write
     key,
     value: op === Pair_OP.Delete ? undefined : value,
     commitTs: commitTs === 0n ? batchTs : commitTs,
+    expiresAtMs: 0,
   }));
   appendVersions(turn, job, versions);
 }

@@ -40,7 +40,7 @@ function startJob(turn: ReadsTurn, task: ReadTask, request: Request, isNew: bool
   const { region } = task;
   const { concurrency } = turn.timestamps;
   const { config, ports } = turn.work;
-  const snapshot = snapshotOf(context, startTs);
+  const snapshot = snapshotOf(context, startTs, task.snapshot.oracleMs);
   // Admission has checked in-memory locks only for the request's ranges. Other keys need the
   // leader's locks as they were when the snapshot was taken.
   const hasLocks = isNew && context?.replicaRead !== true && isLeading(turn, task);

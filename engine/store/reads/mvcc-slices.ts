@@ -29,17 +29,18 @@ export function mvccSlice(
   input: SliceInput,
 ): Slice {
   const { at, view, budget } = input;
+  const { oracleMs } = input.snapshot;
   const { method, request } = call;
   switch (method) {
     case "KvGet": {
-      const { response } = get(view, request);
+      const { response } = get(view, request, oracleMs);
       if (budget.interrupted) return { part: undefined, next: at };
       return { part: { method, response }, next: undefined };
     }
     case "KvBatchGet":
       return sliceOfKeys(input, request.keys, (keys) => ({
         method,
-        response: batchGet(view, request, keys).response,
+        response: batchGet(view, request, keys, oracleMs).response,
       }));
     case "KvBufferBatchGet":
       return sliceOfKeys(input, at.keys ?? sortedKeys([...new Set(request.keys)]), (keys) => ({
@@ -49,7 +50,13 @@ export function mvccSlice(
     case "KvScan": {
       const progress: ScanProgress = { budget, seen: at.seen, rest: undefined };
       const limit = request.limit - at.count;
-      const { response } = scanData(view, { ...request, limit }, boundsOf(input), progress);
+      const { response } = scanData(
+        view,
+        { ...request, limit },
+        boundsOf(input),
+        progress,
+        oracleMs,
+      );
       const { rest, seen } = progress;
       const count = at.count + response.pairs.length;
       const next = rest === undefined ? undefined : { ...at, rest, seen, count };

@@ -10,6 +10,7 @@ import type { Stack } from "../../storage/lsm/types.ts";
 import type { ReadBudget } from "../../storage/read-budget.ts";
 import type { KvView } from "../../storage/view.ts";
 import { locksForRead } from "../locks/memory.ts";
+import { oracleTimeMs } from "../timestamps/oracle.ts";
 import type { ReadsTurn } from "./turn.ts";
 import { assert } from "../../base/assert.ts";
 import { isInitialized } from "../../region/descriptor.ts";
@@ -23,6 +24,8 @@ export interface RegionSnapshot {
   readonly mode: RawMode;
   /** The time by which raw values expire. */
   readonly nowSeconds: number;
+  /** The time by which transactional values expire for a read at `MAX_TIMESTAMP`. */
+  readonly oracleMs: number;
 }
 
 export function takeSnapshot(turn: ReadsTurn, replica: Replica, isMvcc: boolean): RegionSnapshot {
@@ -33,6 +36,7 @@ export function takeSnapshot(turn: ReadsTurn, replica: Replica, isMvcc: boolean)
     bounds: { start: replica.region.startKey, end: replica.region.endKey },
     mode: turn.config.raw,
     nowSeconds: Math.floor(turn.now.wallMs / 1000),
+    oracleMs: oracleTimeMs(turn),
   };
 }
 

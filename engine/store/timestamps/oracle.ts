@@ -181,7 +181,11 @@ function limitMs(turn: TimestampsTurn): number {
   return Math.max(-1, estimateMs(turn) + toleranceMs);
 }
 
-function estimateMs({ timestamps, now }: TimestampsTurn): number {
+/** The oracle's estimated physical time; the store's own before the first sample. */
+export const oracleTimeMs = (turn: Pick<TimestampsTurn, "timestamps" | "now">): number =>
+  turn.timestamps.oracle.sample === undefined ? turn.now.wallMs : estimateMs(turn);
+
+function estimateMs({ timestamps, now }: Pick<TimestampsTurn, "timestamps" | "now">): number {
   const { sample } = timestamps.oracle;
   if (sample === undefined) return Number.NEGATIVE_INFINITY;
   return sample.ms + Math.ceil(now.monotonicMs - sample.askedAt);

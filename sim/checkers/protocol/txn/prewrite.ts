@@ -79,6 +79,7 @@ export function modelPrewrite(
       key,
       value,
       assertion,
+      expiresAtMs: 0,
       request,
       generation,
       action,

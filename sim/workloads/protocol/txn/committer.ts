@@ -43,6 +43,7 @@ export function drawMutation(round: TxnRound, txn: Txn, key: Key): Mutation {
     key,
     value: op === Op.Put || op === Op.Insert ? round.value() : EMPTY_BYTES,
     assertion,
+    expiresAtMs: 0,
   };
 }
 
