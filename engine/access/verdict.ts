@@ -1,6 +1,7 @@
 /** The outcome of a permission check, and how a client is told of a refusal. */
 import { EMPTY_KEY, escaped, type Key } from "../base/bytes.ts";
 import type { KeyRange } from "../base/range.ts";
+import { likelyTupleText } from "../base/tuple-text.ts";
 import { isMvccRead, isMvccWrite, REFUSE } from "../mvcc/command/refuse.ts";
 import { Error as RegionError, RaftEntryTooLarge } from "../protocol/gen/errorpb.ts";
 import { KeyError } from "../protocol/gen/kvrpcpb.ts";
@@ -29,12 +30,16 @@ const BACKOFF_MS = 200;
 const SHOWN_KEY_BYTES = 64;
 
 const quoted = (key: Key): string =>
+  (key.length <= SHOWN_KEY_BYTES ? likelyTupleText(key) : undefined) ??
   `"${escaped(key.slice(0, SHOWN_KEY_BYTES) as Key)}${key.length > SHOWN_KEY_BYTES ? "..." : ""}"`;
 
 export const describeKey = (key: Key): string => `key ${quoted(key)}`;
 
-export const describeRange = ({ start, end }: KeyRange): string =>
-  `keys from ${quoted(start)} to ${end === EMPTY_KEY ? "the end" : quoted(end)}`;
+export function describeRange({ start, end }: KeyRange): string {
+  if (end === `${start}\xff` && likelyTupleText(start) !== undefined)
+    return `keys that begin with ${quoted(start)}`;
+  return `keys from ${quoted(start)} to ${end === EMPTY_KEY ? "the end" : quoted(end)}`;
+}
 
 /** As a gRPC status. */
 export function statusOf(refusal: Refusal): { readonly code: number; readonly message: string } {

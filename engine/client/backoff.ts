@@ -9,6 +9,9 @@ import type { Ports, Signal } from "./ports.ts";
 /** What an operation may take where its caller gives it no other time. */
 export const TIMEOUT_MS = 20_000;
 
+/** With less time than this, an attempt would probably end with an unknown outcome. */
+const LAST_ATTEMPT_MS = 500;
+
 export type BackoffClass =
   /** A store did not answer. */
   | "store_rpc"
@@ -155,8 +158,18 @@ export class Backoff {
     this.check();
     const attempt = this.#attempts.get(kind) ?? 0;
     this.#attempts.set(kind, attempt + 1);
-    const ms = Math.max(atLeastMs, this.#draw(CLASSES[kind], attempt));
-    if (this.#ports.clock.nowMs() + ms >= this.#deadlineMs) throw this.#timeout();
+    let ms = Math.max(atLeastMs, this.#draw(CLASSES[kind], attempt));
+    const leftMs = this.#deadlineMs - this.#ports.clock.nowMs();
+    if (ms >= leftMs) {
+      if (this.#ports.replaysLevel3 === true) throw this.#timeout();
+      // The caller has granted the time, so a shorter pause leaves room for another attempt.
+      ms = leftMs / 2;
+      if (ms < Math.max(atLeastMs, LAST_ATTEMPT_MS)) {
+        await this.#ports.clock.sleep(leftMs, this.#signal);
+        this.check();
+        throw this.#timeout();
+      }
+    }
     this.#ports.log?.({ message: "back off", class: kind, ms, because, attempt });
     await this.#ports.clock.sleep(ms, this.#signal);
     this.check();

@@ -4,6 +4,7 @@
 import type { Key } from "../base/bytes.ts";
 import * as tree from "../base/tree.ts";
 import type { Tree } from "../base/tree.ts";
+import { type KeyValue, keyValue } from "./bytes.ts";
 import type { PageRequest } from "./paging.ts";
 
 export type Write =
@@ -31,6 +32,19 @@ export class Buffer {
 
   get(key: Key): Write | undefined {
     return tree.get(this.#writes, key);
+  }
+
+  /** The pairs that the writes give, and the `rest` of the keys, which the snapshot decides. */
+  lookUp(keys: Iterable<Key>): { readonly pairs: KeyValue[]; readonly rest: readonly Key[] } {
+    const pairs: KeyValue[] = [];
+    const rest: Key[] = [];
+    for (const key of keys) {
+      const own = this.get(key);
+      const value = own && valueOf(own);
+      if (value !== undefined) pairs.push(keyValue(key, value));
+      else if (own === undefined || own.type === "lock") rest.push(key);
+    }
+    return { pairs, rest };
   }
 
   /** In ascending order of keys. */

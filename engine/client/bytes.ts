@@ -1,5 +1,6 @@
 /** Keys and values as users give and get them. */
 import { escaped, type Key, keyFromBytes, keyToBytes } from "../base/bytes.ts";
+import { likelyTupleText } from "../base/tuple-text.ts";
 import { readUtf8, utf8Size, writeUtf8 } from "../protocol/utf8.ts";
 import { misuse } from "./arguments.ts";
 
@@ -13,8 +14,10 @@ export const bytesOf = (value: BytesLike): Uint8Array =>
 export const keyOf = (key: BytesLike): Key =>
   keyFromBytes(typeof key === "string" ? utf8(key) : given(key));
 
-/** For messages to people: the text that a key was given as, or its bytes where it is none. */
+/** For messages to people: the text that a key was given as, its tuple, or else its bytes. */
 export function keyText(key: Key): string {
+  const tuple = likelyTupleText(key);
+  if (tuple !== undefined) return tuple;
   const bytes = keyToBytes(key);
   const text = readUtf8(bytes, 0, bytes.length);
   return text === undefined || /\p{C}/u.test(text) ? escaped(key) : text;

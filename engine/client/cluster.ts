@@ -13,7 +13,7 @@ import { finalFailure, isFinal, tooLargeFailure } from "./call-errors.ts";
 import { ClientError } from "./errors.ts";
 import { OptionChecker, RAW_CLIENT_RULES, TXN_CLIENT_RULES } from "./options.ts";
 import { type Endpoints, Placement } from "./placement.ts";
-import type { CallFailure, Ports } from "./ports.ts";
+import type { CallFailure, Observer, Ports } from "./ports.ts";
 import { nearestReader, type ReadFrom, readerOf } from "./reading.ts";
 import { RegionCache, type Route } from "./regions.ts";
 import { MessageTooLarge } from "./reply-size.ts";
@@ -78,15 +78,15 @@ export class Cluster {
   readonly keys: KeyFormat;
   readonly regions: RegionCache = new RegionCache();
   readonly stores: StoreCache;
+  readonly trace: Observer["trace"];
 
   /** With the name of a `keyspace`, requests use API version 2. */
   constructor(ports: Ports, endpoints: Endpoints, space: KeySpace, keyspace?: string) {
     this.ports = ports;
     this.placement = new Placement(ports, endpoints, keyspace);
-    this.options = new OptionChecker(
-      space === "raw" ? RAW_CLIENT_RULES : TXN_CLIENT_RULES,
-      ports.warn,
-    );
+    const rules = space === "raw" ? RAW_CLIENT_RULES : TXN_CLIENT_RULES;
+    this.options = new OptionChecker(rules, ports.warn, ports.observer?.useSignal);
+    this.trace = ports.observer?.trace ?? ((_operation, _key, run) => run());
     this.stores = new StoreCache(ports, this.placement);
     this.keys = new KeyFormat(space, this.placement);
   }

@@ -5,7 +5,6 @@
  * reads always takes two phases, because it needs its commit timestamp before the commit point.
  */
 import type { Key } from "../base/bytes.ts";
-import { EMPTY_BYTES } from "../base/bytes.ts";
 import {
   type Timestamp,
   maxTimestamp,
@@ -14,14 +13,11 @@ import {
   ZERO_TIMESTAMP,
 } from "../base/timestamp.ts";
 import {
-  Assertion,
   AssertionLevel,
   BatchRollbackRequest,
   CommitRequest,
   type KeyError,
   type LockInfo,
-  Mutation,
-  Op,
   PrewriteRequest,
   PrewriteRequest_PessimisticAction as PessimisticAction,
 } from "../protocol/gen/kvrpcpb.ts";
@@ -29,7 +25,7 @@ import type { Backoff } from "./backoff.ts";
 import type { Write } from "./buffer.ts";
 import { type Cluster, type Located, REPEATABLE } from "./cluster.ts";
 import type { CommitMode } from "./events.ts";
-import { describeLock, keyFailure, lockConflict } from "./key-errors.ts";
+import { describeLock, keyFailure, lockConflict, prewriteFailure } from "./key-errors.ts";
 import {
   splitBatches,
   forEachBatch,
@@ -38,14 +34,12 @@ import {
   sendAll,
   sizeOfKey,
 } from "./batches.ts";
+import { isOneRequest, isSmall, mutationOf, sizeOf } from "./mutations.ts";
 import type { LockResolver } from "./resolver.ts";
 import { Verdict } from "./verdict.ts";
 
-/** Asynchronous commit lists all keys in the primary's lock: not too many, not too long. */
-const ASYNC_KEYS = 256;
-const ASYNC_BYTES = 4096;
-/** One phase is one entry of a region's log, which must not be too large. */
-const ONE_PHASE_BYTES = 1 << 20;
+/** Pauses of a partly locked transaction for the locks of others. */
+const MAX_WAITS = 2;
 
 export interface CommitPlan {
   readonly startTs: Timestamp;
@@ -91,12 +85,16 @@ export class Committer {
   readonly #resolver: LockResolver;
   readonly #plan: CommitPlan;
   readonly #verdict: Verdict;
+  /** It may give up at a lock, and a delayed prewrite must not commit it then: two phases. */
+  readonly #isPartlyLocked: boolean;
+  #waits = 0;
 
   constructor(cluster: Cluster, resolver: LockResolver, plan: CommitPlan) {
     this.#cluster = cluster;
     this.#resolver = resolver;
     this.#plan = plan;
     this.#verdict = new Verdict(cluster, plan.startTs, plan.primary);
+    this.#isPartlyLocked = plan.forUpdateTs > 0n && !plan.writes.every(([k]) => plan.isLocked(k));
   }
 
   /**
@@ -106,7 +104,7 @@ export class Committer {
   async commit(backoff: Backoff): Promise<Committed> {
     const { writes, validate } = this.#plan;
     const keys = writes.map(([key]) => key);
-    const mayCalculate = validate === undefined && isSmall(keys);
+    const mayCalculate = validate === undefined && !this.#isPartlyLocked && isSmall(keys);
     const groups = await this.#cluster.group(backoff, writes, ([key]) => key);
     const onePhase =
       this.#plan.onePhase && groups.length === 1 && mayCalculate && isOneRequest(writes);
@@ -196,7 +194,11 @@ export class Committer {
     for (;;) {
       const sent = await this.#cluster.sendTo(backoff, located, REPEATABLE, (context) => ({
         method: "KvPrewrite",
-        request: PrewriteRequest.make({ context, ...this.#prewriteOf(items, kind) }),
+        request: PrewriteRequest.make({
+          // Without the flag, TiKV would not check the unlocked keys for conflicts.
+          context: this.#isPartlyLocked ? { ...context, isRetryRequest: true } : context,
+          ...this.#prewriteOf(items, kind),
+        }),
       }));
       if (sent.type === "moved") return false;
       const { errors, minCommitTs, onePcCommitTs } = sent.response;
@@ -251,12 +253,22 @@ export class Committer {
   async #onErrors(backoff: Backoff, errors: readonly KeyError[]): Promise<void> {
     const locks: LockInfo[] = [];
     for (const error of errors) {
-      if (error.locked === undefined) throw keyFailure(error);
+      if (error.locked === undefined)
+        throw prewriteFailure(error, (key) => this.#cluster.keys.withoutPrefix(key));
       locks.push(error.locked);
     }
+    if (this.#isPartlyLocked) return this.#waitBriefly(backoff, locks);
     if (this.#plan.validate !== undefined) return this.#waitOrDie(backoff, locks);
     const waitMs = await this.#resolver.resolve(backoff, locks, this.#plan.startTs);
     if (waitMs > 0) await backoff.wait("lock", describeLock(locks[0]));
+  }
+
+  /** The holder of one of `locks` may be waiting for this transaction, and no detector knows it. */
+  async #waitBriefly(backoff: Backoff, locks: readonly LockInfo[]): Promise<void> {
+    const [live] = await this.#resolver.liveLocks(backoff, locks, this.#plan.startTs);
+    if (live === undefined) return;
+    if (++this.#waits > MAX_WAITS) throw lockConflict(live.lock);
+    await backoff.wait("lock_fast", describeLock(live.lock));
   }
 
   /**
@@ -345,34 +357,5 @@ export class Committer {
       }
     });
     if (failures[0] !== undefined) throw failures[0];
-  }
-}
-
-function isSmall(keys: readonly Key[]): boolean {
-  if (keys.length > ASYNC_KEYS) return false;
-  return keys.reduce((bytes, key) => bytes + key.length, 0) <= ASYNC_BYTES;
-}
-
-export const bytesOfWrites = (writes: CommitPlan["writes"]): number =>
-  writes.reduce((bytes, write) => bytes + sizeOf(write), 0);
-
-const isOneRequest = (writes: CommitPlan["writes"]): boolean =>
-  bytesOfWrites(writes) <= ONE_PHASE_BYTES;
-
-const sizeOf = ([key, write]: readonly [Key, Write]): number =>
-  key.length + ("value" in write ? write.value.length : 0);
-
-function mutationOf(key: Key, write: Write): Mutation {
-  switch (write.type) {
-    case "put":
-      return Mutation.make({ op: Op.Put, key, value: write.value });
-    case "insert":
-      return Mutation.make({ op: Op.Insert, key, value: write.value });
-    case "delete":
-      return Mutation.make({ op: Op.Del, key, value: EMPTY_BYTES });
-    case "absent":
-      return Mutation.make({ op: Op.Del, key, value: EMPTY_BYTES, assertion: Assertion.NotExist });
-    default:
-      return Mutation.make({ op: Op.Lock, key, value: EMPTY_BYTES });
   }
 }

@@ -36,10 +36,10 @@ export class Heartbeat {
     return age + lockTtlOf(this.#options, this.#keys, this.#bytes);
   }
 
-  /** Starts heartbeats for a primary that is locked. */
-  start(primary: Key): void {
+  /** Starts heartbeats for a primary that is locked. With `cancelsTimer`, `stop` ends the pause. */
+  start(primary: Key, cancelsTimer: boolean = false): void {
     this.onPrimaryLocked();
-    void this.#run(primary, undefined);
+    void this.#run(primary, cancelsTimer ? this.#stopped : undefined);
   }
 
   /** Starts heartbeats before the prewrite, and returns the time to live for its requests. */

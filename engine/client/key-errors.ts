@@ -36,6 +36,14 @@ export function keyFailure(error: KeyError): ClientError {
   return new ClientError("refused", "the store returned an unknown key error");
 }
 
+/** As `keyFailure`, with the key that a store names only in its text. That key has its prefix. */
+export function prewriteFailure(error: KeyError, withoutPrefix: (key: Key) => Key): ClientError {
+  const digits = /^PessimisticLockNotFound .* key: ([\da-f]+),/i.exec(error.abort)?.[1];
+  if (digits === undefined) return keyFailure(error);
+  const key = digits.replaceAll(/../g, (byte) => String.fromCharCode(Number.parseInt(byte, 16)));
+  return errorAt(withoutPrefix(key as Key), "conflict", error.abort);
+}
+
 const errorAt = (key: Key, reason: FailureReason, message: string): ClientError =>
   new ClientError(reason, message, keyToBytes(key));
 

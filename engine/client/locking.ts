@@ -30,7 +30,7 @@ export interface Holder {
   readonly startTs: Timestamp;
   readonly primary: Key;
   /** Milliseconds since `startTs` that the locks live unless they are kept alive. */
-  readonly ttlMs: number;
+  readonly ttlMs: () => number;
   /** Whether readers may raise its commit timestamp. The prewritten lock inherits this. */
   readonly isPushable: boolean;
 }
@@ -116,7 +116,7 @@ export class PessimisticLocks {
           mutations: [Mutation.make({ op: Op.PessimisticLock, key })],
           primaryLock: primary,
           startVersion: startTs,
-          lockTtl: ttlMs,
+          lockTtl: ttlMs(),
           forUpdateTs,
           isFirstLock: this.#held.size === 0,
           waitTimeout: BigInt(WAIT_MS),

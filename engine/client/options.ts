@@ -5,6 +5,7 @@
 import { nearestName } from "../base/spelling.ts";
 import { isAbsent, isObject, misuse } from "./arguments.ts";
 import { ClientError } from "./errors.ts";
+import type { Observer, Signal } from "./ports.ts";
 
 export interface OptionRule {
   /** Completes "NAME must be ...". */
@@ -140,6 +141,8 @@ export const RETRY_RULES: OptionRules = {
   attempts: number("retry retries maxRetries maxAttempts"),
 };
 
+export const DELETE_RANGE_RULES: OptionRules = { ...RETRY_RULES, ...RANGE_RULES };
+
 /** All options of a client. Programs share one object among its calls, which needs no warning. */
 export const RAW_CLIENT_RULES: OptionRules = { ...RAW_PUT_RULES, ...SCAN_RULES };
 export const TXN_CLIENT_RULES: OptionRules = { ...RETRY_RULES, ...SCAN_RULES };
@@ -150,8 +153,14 @@ export class OptionChecker {
   readonly #known: OptionRules;
   readonly #warn: ((message: string) => void) | undefined;
   readonly #warned = new Set<string>();
+  readonly #useSignal: Observer["useSignal"] | undefined;
 
-  constructor(known: OptionRules, warn: ((message: string) => void) | undefined) {
+  constructor(
+    known: OptionRules,
+    warn: ((message: string) => void) | undefined,
+    useSignal?: Observer["useSignal"],
+  ) {
+    this.#useSignal = useSignal;
     this.#known = known;
     this.#warn = warn;
   }
@@ -165,6 +174,7 @@ export class OptionChecker {
       const found = Object.hasOwn(rules, name) ? rules[name] : undefined;
       if (found !== undefined) {
         if (!found.accepts(value)) misuse(name, found.expected, value);
+        if (name === "signal") this.#useSignal?.(value as Signal);
       } else if (!Object.hasOwn(this.#known, name) || (name === "after" && "start" in rules)) {
         // A watch or a plugin call must not ignore a scan's `after`.
         const meant = intendedOption(name, rules);

@@ -79,7 +79,8 @@ export async function* scan(
   const keysOnly = options.keysOnly === true;
   let rest: Omit<PageRequest, "limit"> = { ...range, sizer: new ReplySizer(), reverse, keysOnly };
   while (left > 0 && !isEmptyRange(rest)) {
-    const { pairs, next } = await ask({ ...rest, limit: Math.min(left, page) });
+    const request = { ...rest, limit: Math.min(left, page) };
+    const { pairs, next } = await cluster.trace("scan", undefined, () => ask(request));
     for (const [key, value] of pairs.slice(0, left)) {
       observe?.(reverse ? { ...range, start: key } : { ...range, end: keyAfter(key) });
       yield keyValue(key, value);

@@ -3,6 +3,7 @@
  * chance; the simulator gives it a world of its own. This room alone of the engine is asynchronous,
  * so that the code of its users reads as it always does.
  */
+import type { BytesLike } from "./bytes.ts";
 import type { ClientEvent } from "./events.ts";
 import type { PdCall, PdReply, TikvCall, TikvReply } from "../protocol/services.ts";
 import type { ChangeDataEvent, ChangeDataRequest } from "../protocol/gen/cdcpb.ts";
@@ -13,9 +14,10 @@ export interface Ports {
   readonly random: Random;
   /** Told what the client does; undefined for nobody. */
   readonly log: ((event: ClientEvent) => void) | undefined;
+  readonly observer?: Observer | undefined;
   /** Leaves the check of a snapshot's timestamp to the stores, to replay earlier releases. */
   readonly trustsTimestamps?: boolean;
-  /** For the simulator's older schedules: commits and watches make the calls of release 0.3.0. */
+  /** For the simulator's older schedules: the library makes the calls of release 0.3.0. */
   readonly replaysLevel3?: boolean;
   /** Reports a harmless mistake of the caller. */
   readonly warn?: (message: string) => void;
@@ -24,6 +26,18 @@ export interface Ports {
    * `reason` if that is a `ClientError`.
    */
   readonly closed?: Pick<Signal, "aborted"> & { readonly reason?: unknown };
+}
+
+/** Connects the user's calls to the host's tools. */
+export interface Observer {
+  /** Runs one operation of the public API. */
+  readonly trace: <T>(
+    operation: string,
+    key: BytesLike | undefined,
+    run: () => Promise<T>,
+  ) => Promise<T>;
+  /** Told of a caller's signal before the library listens to it. */
+  readonly useSignal: (signal: Signal) => void;
 }
 
 export interface Transport {

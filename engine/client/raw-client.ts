@@ -69,180 +69,200 @@ export class RawClient {
   }
 
   /** The value, or undefined where there is none. */
-  async get(key: BytesLike, options: RawOptions = {}): Promise<Uint8Array | undefined> {
-    const at = keyOf(key);
-    const response = await this.#one(at, options, (context) => ({
-      method: "RawGet",
-      request: RawGetRequest.make({ context, key: at, cf: cfOf(options) }),
-    }));
-    succeed(response.error);
-    return response.notFound ? undefined : response.value;
+  get(key: BytesLike, options: RawOptions = {}): Promise<Uint8Array | undefined> {
+    return this.#cluster.trace("get", key, async () => {
+      const at = keyOf(key);
+      const response = await this.#one(at, options, (context) => ({
+        method: "RawGet",
+        request: RawGetRequest.make({ context, key: at, cf: cfOf(options) }),
+      }));
+      succeed(response.error);
+      return response.notFound ? undefined : response.value;
+    });
   }
 
   /** The pairs that there are of these keys, in no particular order. */
-  async batchGet(
-    keys: readonly BytesLike[],
-    options: RawOptions = {},
-  ): Promise<readonly KeyValue[]> {
-    const found: KeyValue[] = [];
-    await this.#each(keys, options, (backoff, { located, items }) =>
-      readInPages(items, async (page) => {
-        const sent = await this.#cluster.sendTo(backoff, located, REPEATABLE, (context) => ({
-          method: "RawBatchGet",
-          request: RawBatchGetRequest.make({ context, keys: page, cf: cfOf(options) }),
-        }));
-        if (sent.type === "moved") return undefined;
-        for (const { key, value } of readable(sent.response.pairs))
-          found.push(keyValue(key, value));
-        return sent.response.pairs;
-      }),
-    );
-    return found;
+  batchGet(keys: readonly BytesLike[], options: RawOptions = {}): Promise<readonly KeyValue[]> {
+    return this.#cluster.trace("batchGet", undefined, async () => {
+      const found: KeyValue[] = [];
+      await this.#each(keys, options, (backoff, { located, items }) =>
+        readInPages(items, async (page) => {
+          const sent = await this.#cluster.sendTo(backoff, located, REPEATABLE, (context) => ({
+            method: "RawBatchGet",
+            request: RawBatchGetRequest.make({ context, keys: page, cf: cfOf(options) }),
+          }));
+          if (sent.type === "moved") return undefined;
+          for (const { key, value } of readable(sent.response.pairs))
+            found.push(keyValue(key, value));
+          return sent.response.pairs;
+        }),
+      );
+      return found;
+    });
   }
 
   /**
    * Puts the value, whatever was there. Repeated until time runs out: one that ends in `timeout`
    * may have happened.
    */
-  async put(key: BytesLike, value: BytesLike, options: RawPutOptions = {}): Promise<void> {
-    const at = keyOf(key);
-    const bytes = bytesOf(value);
-    const ttl = this.#ttlOf(options);
-    const response = await this.#one(at, options, (context) => ({
-      method: "RawPut",
-      request: RawPutRequest.make({
-        context,
-        key: at,
-        value: bytes,
-        ...ATOMIC,
-        cf: cfOf(options),
-        ttl,
-      }),
-    }));
-    succeed(response.error);
+  put(key: BytesLike, value: BytesLike, options: RawPutOptions = {}): Promise<void> {
+    return this.#cluster.trace("put", key, async () => {
+      const at = keyOf(key);
+      const bytes = bytesOf(value);
+      const ttl = this.#ttlOf(options);
+      const response = await this.#one(at, options, (context) => ({
+        method: "RawPut",
+        request: RawPutRequest.make({
+          context,
+          key: at,
+          value: bytes,
+          ...ATOMIC,
+          cf: cfOf(options),
+          ttl,
+        }),
+      }));
+      succeed(response.error);
+    });
   }
 
   /** Of a key that occurs twice the last value stays. */
-  async batchPut(
+  batchPut(
     pairs: readonly (readonly [BytesLike, BytesLike])[] | ReadonlyMap<BytesLike, BytesLike>,
     options: RawPutOptions = {},
   ): Promise<void> {
-    const unique = new Map(pairsOf(pairs).map(([key, value]) => [keyOf(key), bytesOf(value)]));
-    const ttls = [this.#ttlOf(options)];
-    const all = [...unique].map(([key, value]) => KvPair.make({ key, value }));
-    const sizeOf = ({ key, value }: KvPair): number => key.length + value.length;
-    const keyOfPair = ({ key }: KvPair): Key => key;
-    const backoff = this.#backoff(options);
-    await forEachBatch(this.#cluster, backoff, all, keyOfPair, sizeOf, async (own, batch) => {
-      const { located, items } = batch;
-      const sent = await this.#cluster.sendTo(own, located, REPEATABLE, (context) => ({
-        method: "RawBatchPut",
-        request: RawBatchPutRequest.make({
-          context,
-          pairs: items,
-          cf: cfOf(options),
-          ttls,
-          ...ATOMIC,
-        }),
-      }));
-      if (sent.type === "moved") return items;
-      succeed(sent.response.error);
-      return [];
+    return this.#cluster.trace("batchPut", undefined, async () => {
+      const unique = new Map(pairsOf(pairs).map(([key, value]) => [keyOf(key), bytesOf(value)]));
+      const ttls = [this.#ttlOf(options)];
+      const all = [...unique].map(([key, value]) => KvPair.make({ key, value }));
+      const sizeOf = ({ key, value }: KvPair): number => key.length + value.length;
+      const keyOfPair = ({ key }: KvPair): Key => key;
+      const backoff = this.#backoff(options);
+      await forEachBatch(this.#cluster, backoff, all, keyOfPair, sizeOf, async (own, batch) => {
+        const { located, items } = batch;
+        const sent = await this.#cluster.sendTo(own, located, REPEATABLE, (context) => ({
+          method: "RawBatchPut",
+          request: RawBatchPutRequest.make({
+            context,
+            pairs: items,
+            cf: cfOf(options),
+            ttls,
+            ...ATOMIC,
+          }),
+        }));
+        if (sent.type === "moved") return items;
+        succeed(sent.response.error);
+        return [];
+      });
     });
   }
 
   /** Removes the key; one that is not there is no error. As `put` it is repeated. */
-  async delete(key: BytesLike, options: RawOptions = {}): Promise<void> {
-    const at = keyOf(key);
-    const response = await this.#one(at, options, (context) => ({
-      method: "RawDelete",
-      request: RawDeleteRequest.make({ context, ...ATOMIC, key: at, cf: cfOf(options) }),
-    }));
-    succeed(response.error);
+  delete(key: BytesLike, options: RawOptions = {}): Promise<void> {
+    return this.#cluster.trace("delete", key, async () => {
+      const at = keyOf(key);
+      const response = await this.#one(at, options, (context) => ({
+        method: "RawDelete",
+        request: RawDeleteRequest.make({ context, ...ATOMIC, key: at, cf: cfOf(options) }),
+      }));
+      succeed(response.error);
+    });
   }
 
   /** Removes these keys; atomic within a region only. */
-  async batchDelete(keys: readonly BytesLike[], options: RawOptions = {}): Promise<void> {
-    await this.#each(keys, options, async (backoff, { located, items }) => {
-      const sent = await this.#cluster.sendTo(backoff, located, REPEATABLE, (context) => ({
-        method: "RawBatchDelete",
-        request: RawBatchDeleteRequest.make({ context, ...ATOMIC, keys: items, cf: cfOf(options) }),
-      }));
-      if (sent.type === "moved") return items;
-      succeed(sent.response.error);
-      return [];
+  batchDelete(keys: readonly BytesLike[], options: RawOptions = {}): Promise<void> {
+    return this.#cluster.trace("batchDelete", undefined, async () => {
+      await this.#each(keys, options, async (backoff, { located, items }) => {
+        const sent = await this.#cluster.sendTo(backoff, located, REPEATABLE, (context) => ({
+          method: "RawBatchDelete",
+          request: RawBatchDeleteRequest.make({
+            context,
+            ...ATOMIC,
+            keys: items,
+            cf: cfOf(options),
+          }),
+        }));
+        if (sent.type === "moved") return items;
+        succeed(sent.response.error);
+        return [];
+      });
     });
   }
 
   /** Removes [start, end); with `undefined` as the end, everything from `start` on. */
-  async deleteRange(
+  deleteRange(
     start: BytesLike,
     end: BytesLike | undefined,
     options: RawOptions = {},
   ): Promise<void> {
-    const backoff = this.#backoff(options);
-    if (arguments.length < 2) {
-      throw new ClientError(
-        "misuse",
-        "deleteRange needs an end; pass undefined to delete all keys from the start on",
-      );
-    }
-    let rest: KeyRange = { start: keyOf(start), end: end === undefined ? EMPTY_KEY : keyOf(end) };
-    while (!isEmptyRange(rest)) {
-      const located = await this.#cluster.locate(backoff, rest.start);
-      const { start: startKey, end: endKey } = within(rest, located);
-      const sent = await this.#cluster.sendTo(backoff, located, REPEATABLE, (context) => ({
-        method: "RawDeleteRange",
-        request: RawDeleteRangeRequest.make({ context, startKey, endKey, cf: cfOf(options) }),
-      }));
-      if (sent.type === "moved") continue;
-      succeed(sent.response.error);
-      if (endKey === rest.end) return;
-      rest = { ...rest, start: endKey };
-    }
+    return this.#cluster.trace("deleteRange", undefined, async () => {
+      const backoff = this.#backoff(options);
+      if (arguments.length < 2) {
+        throw new ClientError(
+          "misuse",
+          "deleteRange needs an end; pass undefined to delete all keys from the start on",
+        );
+      }
+      let rest: KeyRange = { start: keyOf(start), end: end === undefined ? EMPTY_KEY : keyOf(end) };
+      while (!isEmptyRange(rest)) {
+        const located = await this.#cluster.locate(backoff, rest.start);
+        const { start: startKey, end: endKey } = within(rest, located);
+        const sent = await this.#cluster.sendTo(backoff, located, REPEATABLE, (context) => ({
+          method: "RawDeleteRange",
+          request: RawDeleteRangeRequest.make({ context, startKey, endKey, cf: cfOf(options) }),
+        }));
+        if (sent.type === "moved") continue;
+        succeed(sent.response.error);
+        if (endKey === rest.end) return;
+        rest = { ...rest, start: endKey };
+      }
+    });
   }
 
   /**
    * Puts `value` where `expected` is now; undefined expects that there is nothing. Ends
    * `undetermined` where the answer was lost.
    */
-  async compareAndSwap(
+  compareAndSwap(
     key: BytesLike,
     expected: BytesLike | undefined,
     value: BytesLike,
     options: RawPutOptions = {},
   ): Promise<Swap> {
-    const at = keyOf(key);
-    const bytes = bytesOf(value);
-    const previousValue = expected === undefined ? EMPTY_BYTES : bytesOf(expected);
-    const ttl = this.#ttlOf(options);
-    const backoff = this.#backoff(options);
-    const response = await this.#cluster.send(backoff, at, ONCE, (context) => ({
-      method: "RawCompareAndSwap",
-      request: RawCASRequest.make({
-        context,
-        key: at,
-        value: bytes,
-        previousNotExist: expected === undefined,
-        previousValue,
-        cf: cfOf(options),
-        ttl,
-      }),
-    }));
-    succeed(response.error);
-    const previous = response.previousNotExist ? undefined : response.previousValue;
-    return { swapped: response.succeed, previous };
+    return this.#cluster.trace("compareAndSwap", key, async () => {
+      const at = keyOf(key);
+      const bytes = bytesOf(value);
+      const previousValue = expected === undefined ? EMPTY_BYTES : bytesOf(expected);
+      const ttl = this.#ttlOf(options);
+      const backoff = this.#backoff(options);
+      const response = await this.#cluster.send(backoff, at, ONCE, (context) => ({
+        method: "RawCompareAndSwap",
+        request: RawCASRequest.make({
+          context,
+          key: at,
+          value: bytes,
+          previousNotExist: expected === undefined,
+          previousValue,
+          cf: cfOf(options),
+          ttl,
+        }),
+      }));
+      succeed(response.error);
+      const previous = response.previousNotExist ? undefined : response.previousValue;
+      return { swapped: response.succeed, previous };
+    });
   }
 
   /** Seconds that the key has left, 0 for no end; undefined where there is no such key. */
-  async ttl(key: BytesLike, options: RawOptions = {}): Promise<number | undefined> {
-    const at = keyOf(key);
-    const response = await this.#one(at, options, (context) => ({
-      method: "RawGetKeyTTL",
-      request: RawGetKeyTTLRequest.make({ context, key: at, cf: cfOf(options) }),
-    }));
-    succeed(response.error);
-    return response.notFound ? undefined : Number(response.ttl);
+  ttl(key: BytesLike, options: RawOptions = {}): Promise<number | undefined> {
+    return this.#cluster.trace("ttl", key, async () => {
+      const at = keyOf(key);
+      const response = await this.#one(at, options, (context) => ({
+        method: "RawGetKeyTTL",
+        request: RawGetKeyTTLRequest.make({ context, key: at, cf: cfOf(options) }),
+      }));
+      succeed(response.error);
+      return response.notFound ? undefined : Number(response.ttl);
+    });
   }
 
   /**

@@ -31,8 +31,12 @@ export class ReadSet {
   }
 
   has(key: Key): boolean {
+    return this.rangeOf(key) !== undefined;
+  }
+
+  rangeOf(key: Key): KeyRange | undefined {
     const range = tree.floor(this.#ranges, key);
-    return range !== undefined && (range.end === EMPTY_KEY || key < range.end);
+    return range !== undefined && (range.end === EMPTY_KEY || key < range.end) ? range : undefined;
   }
 
   add(range: KeyRange): void {

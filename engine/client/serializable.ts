@@ -6,7 +6,7 @@
  * The check is a read at the commit timestamp. It meets the lock of any transaction that may still
  * commit at or below it, and raises the stores' `max_ts`, so later prewrites commit above it.
  */
-import { type Key, keyAfter } from "../base/bytes.ts";
+import { EMPTY_KEY, type Key, keyAfter } from "../base/bytes.ts";
 import { type KeyRange, within } from "../base/range.ts";
 import type { Timestamp } from "../base/timestamp.ts";
 import {
@@ -51,8 +51,17 @@ export class SerializableReads {
 
   readonly addRange = (range: KeyRange): void => this.#read.add(range);
 
-  /** Undefined if nothing but keys that are `protectedByLock` was read. */
-  validation(protectedByLock: (key: Key) => boolean): Validate | undefined {
+  /** The first key of the read range that holds `key`, or else `key`. */
+  startOfRange(key: Key): Key {
+    const start = this.#read.rangeOf(key)?.start ?? key;
+    return start === EMPTY_KEY ? keyAfter(start) : start;
+  }
+
+  /**
+   * Undefined if nothing but keys that are `protectedByLock` was read. `lockTs` is the start ts in
+   * the transaction's own locks.
+   */
+  validation(lockTs: Timestamp, protectedByLock: (key: Key) => boolean): Validate | undefined {
     const all = this.#read.ranges();
     const keys = all
       .filter(isOneKey)
@@ -61,7 +70,7 @@ export class SerializableReads {
     const ranges = all.filter((range) => !isOneKey(range));
     if (keys.length + ranges.length === 0) return undefined;
     return (backoff, commitTs) =>
-      new Validator(this.#cluster, this.#resolver, this.#startTs, commitTs).check(
+      new Validator(this.#cluster, this.#resolver, this.#startTs, lockTs, commitTs).check(
         backoff,
         keys,
         ranges,
@@ -76,16 +85,24 @@ class Validator {
   readonly #cluster: Cluster;
   readonly #resolver: LockResolver;
   readonly #startTs: Timestamp;
+  readonly #lockTs: Timestamp;
   readonly #commitTs: Timestamp;
   /** The transaction itself, and those that were pushed above its commit timestamp. */
   readonly #ignored: Set<bigint>;
 
-  constructor(cluster: Cluster, resolver: LockResolver, startTs: Timestamp, commitTs: Timestamp) {
+  constructor(
+    cluster: Cluster,
+    resolver: LockResolver,
+    startTs: Timestamp,
+    lockTs: Timestamp,
+    commitTs: Timestamp,
+  ) {
     this.#cluster = cluster;
     this.#resolver = resolver;
     this.#startTs = startTs;
     this.#commitTs = commitTs;
-    this.#ignored = new Set([startTs]);
+    this.#lockTs = lockTs;
+    this.#ignored = new Set([lockTs]);
   }
 
   /** Throws `conflict` if there is such a version, or a lock that may become one. */
@@ -131,7 +148,7 @@ class Validator {
       if (blocking === undefined) continue;
       // Wait-die: only the older of two waits. The wait is bounded all the same, because a holder
       // that does not validate may be waiting for this transaction in its prewrite.
-      if (blocking.lockVersion < this.#startTs || waits === MAX_WAITS) throw lockConflict(blocking);
+      if (blocking.lockVersion < this.#lockTs || waits === MAX_WAITS) throw lockConflict(blocking);
       waits += 1;
       await backoff.wait("lock_fast", describeLock(blocking));
     }

@@ -37,6 +37,10 @@ export const eitherOf = (one: Signal, other: Signal | undefined): Signal =>
         },
       };
 
+export function whenAborted(signal: Signal): Promise<void> {
+  return endOrAbort(new Promise(() => undefined), signal);
+}
+
 /** Resolves when `work` has ended, which never rejects, or `signal` is aborted. */
 export function endOrAbort(work: Promise<void>, signal: Signal): Promise<void> {
   return new Promise((resolve) => {

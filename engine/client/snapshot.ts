@@ -2,7 +2,7 @@
  * Reads of one instant: everything that was committed at or below its timestamp, wherever it lies.
  */
 import type { Key } from "../base/bytes.ts";
-import type { Timestamp } from "../base/timestamp.ts";
+import { MAX_TIMESTAMP, Timestamp } from "../base/timestamp.ts";
 import {
   BatchGetRequest,
   type Context,
@@ -52,6 +52,19 @@ export interface SnapshotOptions extends ReplicaOptions {
   readonly isolation?: Isolation;
 }
 
+/** A value and its version. */
+export interface Versioned<Value = Uint8Array> {
+  /** As `get` returns it. */
+  readonly value: Value;
+  /**
+   * Of the transaction that wrote it. In a transaction, 0 for a value that it has written itself.
+   */
+  readonly commitTs: bigint;
+}
+
+export const versionedOf = ({ notFound, value, commitTs }: GetResponse): Versioned | undefined =>
+  notFound ? undefined : { value, commitTs };
+
 /** The data as of one timestamp. Made by `TxnClient.snapshot`. */
 export class Snapshot {
   /** Everything committed at or below it is seen, and nothing above. */
@@ -73,9 +86,9 @@ export class Snapshot {
     resolver: LockResolver,
     timestamp: Timestamp,
     options: SnapshotOptions,
-    mayBeFuture: boolean = false,
+    isUnconfirmed: boolean = false,
   ) {
-    this.#mayBeFuture = mayBeFuture;
+    this.#mayBeFuture = isUnconfirmed;
     this.timestamp = timestamp;
     this.#cluster = cluster;
     this.#resolver = resolver;
@@ -84,19 +97,27 @@ export class Snapshot {
   }
 
   /** The value, or undefined where there is none. */
-  async get(key: BytesLike, options: ReadOptions = {}): Promise<Uint8Array | undefined> {
-    return this.getKey(this.backoff(options), keyOf(key));
+  get(key: BytesLike, options: ReadOptions = {}): Promise<Uint8Array | undefined> {
+    return this.#cluster.trace("get", key, async () => {
+      return this.getKey(this.backoff(options), keyOf(key));
+    });
+  }
+
+  /** The value and the timestamp of the commit that wrote it, or undefined if there is none. */
+  getWithCommitTs(key: BytesLike, options: ReadOptions = {}): Promise<Versioned | undefined> {
+    return this.#cluster.trace("get", key, async () =>
+      versionedOf(await this.getVersion(this.backoff(options), keyOf(key), true)),
+    );
   }
 
   /** The pairs that there are of these keys, in no particular order. */
-  async batchGet(
-    keys: readonly BytesLike[],
-    options: ReadOptions = {},
-  ): Promise<readonly KeyValue[]> {
-    const found = await this.getKeys(this.backoff(options), [
-      ...new Set(listOf("keys", keys).map(keyOf)),
-    ]);
-    return [...found].map(([key, value]) => keyValue(key, value));
+  batchGet(keys: readonly BytesLike[], options: ReadOptions = {}): Promise<readonly KeyValue[]> {
+    return this.#cluster.trace("batchGet", undefined, async () => {
+      const found = await this.getKeys(this.backoff(options), [
+        ...new Set(listOf("keys", keys).map(keyOf)),
+      ]);
+      return [...found].map(([key, value]) => keyValue(key, value));
+    });
   }
 
   /** The pairs of a range: `for await (const { key, value } of snapshot.scan(…))`. */
@@ -107,8 +128,9 @@ export class Snapshot {
   }
 
   /** The snapshot of another timestamp, read from the leaders. */
-  at(timestamp: Timestamp): Snapshot {
-    return new Snapshot(this.#cluster, this.#resolver, timestamp, {});
+  at(timestamp: bigint): Snapshot {
+    const at = checkedTimestamp(timestamp);
+    return new Snapshot(this.#cluster, this.#resolver, at, {}, mayBeFuture(this.#cluster, at));
   }
 
   /** The waits of one read: for those who put several calls together. */
@@ -264,6 +286,15 @@ export class Snapshot {
     if (passage.waitMs > 0) await backoff.wait("lock_fast", describeLock(locks[0]));
   }
 }
+
+export function checkedTimestamp(value: unknown): Timestamp {
+  if (typeof value === "bigint" && value > 0n && value <= MAX_TIMESTAMP) return Timestamp(value);
+  return misuse("the timestamp", "a positive 64-bit bigint, as client.timestamp() returns", value);
+}
+
+/** True if the oracle must confirm that it has reached `at`. */
+export const mayBeFuture = ({ ports, placement }: Cluster, at: Timestamp): boolean =>
+  ports.trustsTimestamps !== true && at > placement.latest && at !== MAX_TIMESTAMP;
 
 const errorsOf = (pairs: readonly KvPair[]): readonly KeyError[] =>
   pairs.flatMap(({ error }) => (error === undefined ? [] : [error]));

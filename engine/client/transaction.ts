@@ -2,15 +2,16 @@
  * One transaction: reads of its snapshot through its own writes, which go to the stores when it
  * commits. A pessimistic one locks what it writes at once.
  */
-import { assert } from "../base/assert.ts";
-import type { Key } from "../base/bytes.ts";
+/// <reference lib="esnext.disposable" preserve="true" />
+import { type Key, keyToBytes } from "../base/bytes.ts";
 import type { Timestamp } from "../base/timestamp.ts";
 import { isObject, listOf, whole } from "./arguments.ts";
 import { Backoff, TIMEOUT_MS } from "./backoff.ts";
 import { Buffer, coveredBy, valueOf, type Write } from "./buffer.ts";
 import { type BytesLike, bytesOf, type KeyValue, keyOf, keyValue } from "./bytes.ts";
 import type { Cluster } from "./cluster.ts";
-import { bytesOfWrites, Committer, type Validate } from "./commit.ts";
+import { Committer } from "./commit.ts";
+import { planOf } from "./commit-plan.ts";
 import { ClientError } from "./errors.ts";
 import { Heartbeat } from "./heartbeat.ts";
 import { existsError } from "./key-errors.ts";
@@ -21,12 +22,21 @@ import type { Signal } from "./ports.ts";
 import { ReadValidation } from "./read-validation.ts";
 import type { ReplicaOptions } from "./reading.ts";
 import type { LockResolver } from "./resolver.ts";
+import type { RetryLocks } from "./retry-locks.ts";
 import { SerializableReads } from "./serializable.ts";
 import { endOrAbort } from "./signals.ts";
-import { type ReadOptions, type ScanOptions, Snapshot } from "./snapshot.ts";
+import {
+  type ReadOptions,
+  type ScanOptions,
+  Snapshot,
+  type Versioned,
+  versionedOf,
+} from "./snapshot.ts";
 import type { TransactionOptions } from "./transaction-options.ts";
+import { WriteLocks } from "./write-locks.ts";
 
 const COMMIT_TIMEOUT_MS = 40_000;
+const NEEDS_PESSIMISTIC = "getForUpdate needs a transaction begun with { pessimistic: true }";
 
 /**
  * A transaction under way. Made by `TxnClient.begin` or given to the body of
@@ -48,11 +58,11 @@ export class Transaction {
   readonly #reads: ReadValidation | undefined;
   readonly #serializable: SerializableReads | undefined;
   readonly #heartbeat: Heartbeat;
-  /** Of a pessimistic transaction the key that it locked first, once it is locked. */
-  #primary: Key | undefined;
-  /** Settles when the first lock is there, or is not to be had. */
-  #choosing: Promise<unknown> | undefined;
-  #state: "open" | "committing" | "committed" | "over" = "open";
+  /** Only in a pessimistic transaction. */
+  readonly #writeLocks: WriteLocks | undefined;
+  /** Only in an optimistic transaction that is run again after a conflict. */
+  readonly #retryLocks: RetryLocks | undefined;
+  #isOpen = true;
   #commit: Promise<Timestamp | undefined> | undefined;
   /** What still goes on in the background. */
   #background: Promise<void> = Promise.resolve();
@@ -63,6 +73,7 @@ export class Transaction {
     snapshot: Snapshot,
     options: TransactionOptions & ReplicaOptions,
     signal?: Signal,
+    retryLocks?: RetryLocks,
   ) {
     this.#cluster = cluster;
     this.#resolver = resolver;
@@ -77,23 +88,59 @@ export class Transaction {
     if (options.isolation === "serializable")
       this.#serializable = new SerializableReads(cluster, resolver, this.startTs);
     this.#heartbeat = new Heartbeat(cluster, this.startTs, options);
+    this.#retryLocks = retryLocks;
+    if (options.pessimistic !== true) return;
+    this.#writeLocks = new WriteLocks({
+      startTs: this.startTs,
+      locks: this.#locks,
+      heartbeat: this.#heartbeat,
+      buffer: this.#buffer,
+      isPushable: this.#serializable === undefined,
+      signal: this.#signal,
+      checkOpen: () => this.#check(),
+    });
   }
 
   /** The result of the transaction's commit, if one was begun. For `TxnClient.transaction`. */
-  static commitOf(transaction: Transaction): Promise<unknown> | undefined {
+  static commitOf(transaction: Transaction): Promise<Timestamp | undefined> | undefined {
     return transaction.#commit;
   }
 
+  /** The key to lock after a conflict on `key`. All readers of a range agree on its first key. */
+  static contendedKey(transaction: Transaction, key: Key): Key {
+    if (transaction.#buffer.get(key) !== undefined) return key;
+    return transaction.#serializable?.startOfRange(key) ?? key;
+  }
+
   /** The value as the transaction sees it: its own write, or the snapshot's. */
-  async get(key: BytesLike, options: ReadOptions = {}): Promise<Uint8Array | undefined> {
-    this.#check();
-    const at = keyOf(key);
-    const own = this.#buffer.get(at);
-    if (own !== undefined && own.type !== "lock") return valueOf(own);
-    const backoff = this.#backoff(options);
-    const snapshot = this.#isFixed ? this.#snapshot : await this.#snapshotNow(backoff);
-    this.#noteRead(at);
-    return snapshot.getKey(backoff, at);
+  get(key: BytesLike, options: ReadOptions = {}): Promise<Uint8Array | undefined> {
+    return this.#cluster.trace("get", key, async () => {
+      this.#check();
+      const at = keyOf(key);
+      const own = this.#buffer.get(at);
+      if (own !== undefined && own.type !== "lock") return valueOf(own);
+      const backoff = this.#backoff(options);
+      const snapshot = this.#isFixed ? this.#snapshot : await this.#snapshotNow(backoff);
+      this.#noteRead(at);
+      return snapshot.getKey(backoff, at);
+    });
+  }
+
+  /** As `get`, with the timestamp of the commit that wrote the value. */
+  getWithCommitTs(key: BytesLike, options: ReadOptions = {}): Promise<Versioned | undefined> {
+    return this.#cluster.trace("get", key, async () => {
+      this.#check();
+      const at = keyOf(key);
+      const own = this.#buffer.get(at);
+      if (own !== undefined && own.type !== "lock") {
+        const value = valueOf(own);
+        return value && { value, commitTs: 0n };
+      }
+      const backoff = this.#backoff(options);
+      const snapshot = this.#isFixed ? this.#snapshot : await this.#snapshotNow(backoff);
+      this.#noteRead(at);
+      return versionedOf(await snapshot.getVersion(backoff, at, true));
+    });
   }
 
   /**
@@ -110,28 +157,17 @@ export class Transaction {
   }
 
   /** The pairs that there are of these keys, as the transaction sees them, in no order. */
-  async batchGet(
-    keys: readonly BytesLike[],
-    options: ReadOptions = {},
-  ): Promise<readonly KeyValue[]> {
-    this.#check();
-    const pairs: KeyValue[] = [];
-    const rest: Key[] = [];
-    for (const key of new Set(listOf("keys", keys).map(keyOf))) {
-      const own = this.#buffer.get(key);
-      if (own === undefined || own.type === "lock") {
-        rest.push(key);
-        continue;
-      }
-      const value = valueOf(own);
-      if (value !== undefined) pairs.push(keyValue(key, value));
-    }
-    const backoff = this.#backoff(options);
-    const snapshot = this.#isFixed ? this.#snapshot : await this.#snapshotNow(backoff);
-    for (const key of rest) this.#noteRead(key);
-    const found = await snapshot.getKeys(backoff, rest);
-    for (const [key, value] of found) pairs.push(keyValue(key, value));
-    return pairs;
+  batchGet(keys: readonly BytesLike[], options: ReadOptions = {}): Promise<readonly KeyValue[]> {
+    return this.#cluster.trace("batchGet", undefined, async () => {
+      this.#check();
+      const { pairs, rest } = this.#buffer.lookUp(new Set(listOf("keys", keys).map(keyOf)));
+      const backoff = this.#backoff(options);
+      const snapshot = this.#isFixed ? this.#snapshot : await this.#snapshotNow(backoff);
+      for (const key of rest) this.#noteRead(key);
+      const found = await snapshot.getKeys(backoff, rest);
+      for (const [key, value] of found) pairs.push(keyValue(key, value));
+      return pairs;
+    });
   }
 
   /** The pairs of a range as the transaction sees them. */
@@ -180,44 +216,45 @@ export class Transaction {
    * written. Rejects with `conflict`, `exists` or another reason where nothing has happened, and
    * with `undetermined` if the outcome is unknown.
    */
-  async commit(options: ReadOptions = {}): Promise<Timestamp | undefined> {
-    this.#check();
-    const backoff = this.#backoff(options, COMMIT_TIMEOUT_MS);
-    this.#state = "committing";
-    this.#commit = this.#runCommit(backoff).finally(() => this.#heartbeat.stop());
-    return await this.#commit;
+  commit(options: ReadOptions = {}): Promise<Timestamp | undefined> {
+    return this.#cluster.trace("commit", undefined, async () => {
+      this.#check();
+      const backoff = this.#backoff(options, COMMIT_TIMEOUT_MS);
+      this.#isOpen = false;
+      this.#commit = this.#runCommit(backoff).finally(() => {
+        this.#heartbeat.stop();
+        this.#retryLocks?.heartbeat.stop();
+      });
+      return await this.#commit;
+    });
   }
 
   async #runCommit(backoff: Backoff): Promise<Timestamp | undefined> {
     await this.#locks.end();
-    const writes = [...this.#buffer.entries()];
-    const [first] = writes;
-    if (first === undefined) {
-      this.#state = "committed";
-      this.#goOn((later) => this.#releaseUnwritten(later));
+    if (this.#buffer.size === 0) {
+      this.#goOn((later) => this.#retryLocks?.release() ?? this.#releaseUnwritten(later));
       return undefined;
     }
-    const primary = this.#primary ?? first[0];
-    assert(this.#buffer.get(primary) !== undefined, "the primary is one of the keys");
-    const committer = new Committer(this.#cluster, this.#resolver, {
+    const held = this.#retryLocks?.takeOver() === true ? this.#retryLocks : undefined;
+    const plan = planOf({
       startTs: this.startTs,
-      primary,
-      writes,
-      ttlMs: this.#heartbeat.startCommit(primary, writes.length, bytesOfWrites(writes)),
-      asyncCommit: this.#options.asyncCommit ?? true,
-      onePhase: this.#options.onePC ?? true,
-      forUpdateTs: this.#locks.forUpdateTs,
-      isLocked: (key) => this.#locks.has(key),
-      primaryLocked: () => this.#heartbeat.onPrimaryLocked(),
-      validate: this.#validation(primary),
+      options: this.#options,
+      buffer: this.#buffer,
+      locks: this.#locks,
+      heartbeat: this.#heartbeat,
+      primary: this.#writeLocks?.primary,
+      reads: this.#reads,
+      serializable: this.#serializable,
+      held,
     });
+    const { startTs, writes } = plan;
+    const committer = new Committer(this.#cluster, this.#resolver, plan);
     const { clock, log } = this.#cluster.ports;
-    const { startTs } = this;
     const begunMs = clock.nowMs();
     try {
+      held?.checkInserts(this.#buffer);
       if (this.#reads !== undefined) await this.#reads.checkCommit(backoff);
       const { commitTs, how, rest } = await committer.commit(backoff);
-      this.#state = "committed";
       const [keys, ms] = [writes.length, clock.nowMs() - begunMs];
       log?.({ message: "committed", startTs, commitTs, how, keys, ms });
       this.#goOn(async (later) => {
@@ -226,7 +263,6 @@ export class Transaction {
       });
       return commitTs;
     } catch (error) {
-      this.#state = "over";
       if (error instanceof ClientError) {
         const { reason, message: because } = error;
         log?.({ message: "not committed", startTs, reason, because, ms: clock.nowMs() - begunMs });
@@ -247,16 +283,21 @@ export class Transaction {
    * continues in the background. Never rejects.
    */
   async rollback(options: Pick<ReadOptions, "signal"> = {}): Promise<void> {
-    if (this.#state !== "open") return;
-    this.#state = "over";
+    if (!this.#isOpen) return;
+    this.#isOpen = false;
     this.#heartbeat.stop();
     this.#goOn(async (backoff) => {
       await this.#locks.end();
-      await this.#locks.release(backoff, this.startTs);
+      await (this.#retryLocks?.release() ?? this.#locks.release(backoff, this.startTs));
     });
     const signal = isObject(options) && isSignal(options.signal) ? options.signal : undefined;
     if (signal === undefined) await this.#background;
     else await endOrAbort(this.#background, signal);
+  }
+
+  /** For `await using`: rolls back unless the transaction has ended. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.rollback();
   }
 
   /** Resolves when nothing goes on in the background any more. */
@@ -265,26 +306,12 @@ export class Transaction {
   }
 
   #check(): void {
-    if (this.#state !== "open") {
-      throw new ClientError("misuse", "the transaction has already ended");
-    }
+    if (!this.#isOpen) throw new ClientError("misuse", "the transaction has already ended");
   }
 
   #noteRead(key: Key): void {
     this.#reads?.addKey(key);
     this.#serializable?.addKey(key);
-  }
-
-  /** Undefined if the prewrite itself fails on any change of what was read. */
-  #validation(primary: Key): Validate | undefined {
-    const validate = this.#serializable?.validation(
-      (key) => this.#reads?.isCurrent(key) ?? this.#buffer.get(key) !== undefined,
-    );
-    if (validate === undefined) return undefined;
-    return (backoff, commitTs) => {
-      this.#heartbeat.start(primary);
-      return validate(backoff, commitTs);
-    };
   }
 
   async #write(key: Key, write: Write, options: ReadOptions): Promise<void> {
@@ -305,43 +332,10 @@ export class Transaction {
     this.#buffer.set(key, isPessimistic ? { type: "put", value: write.value } : write);
   }
 
-  /** The value of `key`, which stays locked, and so becomes part of what is committed. */
-  async #lock(key: Key, options: ReadOptions): Promise<Uint8Array | undefined> {
-    if (this.#options.pessimistic !== true) {
-      throw new ClientError(
-        "misuse",
-        "getForUpdate needs a transaction begun with { pessimistic: true }",
-      );
-    }
-    // All locks name the first key: it has to be locked before any other.
-    while (this.#choosing !== undefined) await this.#choosing;
-    this.#check();
-    if (this.#primary !== undefined) return this.#lockFor(this.#primary, key, options);
-    const first = this.#lockFirst(key, options);
-    this.#choosing = first.catch(() => undefined);
-    return first;
-  }
-
-  async #lockFirst(key: Key, options: ReadOptions): Promise<Uint8Array | undefined> {
-    try {
-      const value = await this.#lockFor(key, key, options);
-      this.#primary = key;
-      this.#heartbeat.start(key);
-      return value;
-    } finally {
-      this.#choosing = undefined;
-    }
-  }
-
-  async #lockFor(primary: Key, key: Key, options: ReadOptions): Promise<Uint8Array | undefined> {
-    const isPushable = this.#serializable === undefined;
-    const holder = { startTs: this.startTs, primary, ttlMs: this.#heartbeat.ttlMs(), isPushable };
-    const signal = options.signal ?? this.#signal;
-    const waiting = this.#locks.lock(holder, key, options.timeoutMs ?? TIMEOUT_MS, signal);
-    // Whoever commits or rolls back meanwhile does so without it.
-    const { value } = await waiting.finally(() => this.#check());
-    this.#buffer.set(key, { type: "lock" });
-    return value;
+  #lock(key: Key, options: ReadOptions): Promise<Uint8Array | undefined> {
+    const locks = this.#writeLocks;
+    if (locks === undefined) throw new ClientError("misuse", NEEDS_PESSIMISTIC);
+    return this.#cluster.trace("lock", keyToBytes(key), () => locks.lock(key, options));
   }
 
   /** Gives back the locks of keys that the commit had nothing to do with. */

@@ -1,64 +1,69 @@
 /**
  * The transactional API: snapshots of any instant, and transactions.
  */
-import { MAX_TIMESTAMP, Timestamp } from "../base/timestamp.ts";
-import { listOf, misuse } from "./arguments.ts";
+import type { Timestamp } from "../base/timestamp.ts";
+import { listOf } from "./arguments.ts";
 import { Backoff, TIMEOUT_MS } from "./backoff.ts";
-import { type BytesLike, bytesOf, type KeyValue } from "./bytes.ts";
+import { type BytesLike, bytesOf, type KeyValue, keyOf, keyValue } from "./bytes.ts";
 import type { Cluster } from "./cluster.ts";
-import { ClientError, type FailureReason } from "./errors.ts";
-import { BEGIN_RULES, CALL_RULES, RETRY_RULES, SCAN_RULES, SNAPSHOT_RULES } from "./options.ts";
+import { deleteRange, type DeleteRangeOptions } from "./delete-range.ts";
+import { type WatchEvent, Watches, type WatchOptions } from "./feed/watch.ts";
+import { BEGIN_RULES, CALL_RULES, SCAN_RULES, SNAPSHOT_RULES } from "./options.ts";
 import { scan } from "./paging.ts";
 import type { Signal } from "./ports.ts";
 import type { ReplicaOptions } from "./reading.ts";
 import { LockResolver } from "./resolver.ts";
-import { type ReadOptions, type ScanOptions, Snapshot, type SnapshotOptions } from "./snapshot.ts";
+import { Retrier, type RetryOptions } from "./retries.ts";
+import {
+  checkedTimestamp,
+  mayBeFuture,
+  type ReadOptions,
+  type ScanOptions,
+  Snapshot,
+  type SnapshotOptions,
+  type Versioned,
+  versionedOf,
+} from "./snapshot.ts";
 import { Transaction } from "./transaction.ts";
 import type { TransactionOptions } from "./transaction-options.ts";
-import { type WatchEvent, Watches, type WatchOptions } from "./feed/watch.ts";
 
-/** Options of a transaction that is run again after a conflict. */
-export interface RetryOptions extends TransactionOptions, ReplicaOptions {
-  /**
-   * The time for each beginning (default 20,000) and each commit (default 40,000). The calls of the
-   * body have their own limits.
-   */
-  readonly timeoutMs?: number;
-  /** An `AbortSignal`: ends the transaction and the body's database calls as `cancelled`. */
-  readonly signal?: Signal;
-  /** How often the body is run before the call rejects with its last error. Default: 16. */
-  readonly attempts?: number;
+export type { RetryOptions };
+
+/** The result of a transaction's body, and when the transaction took effect. */
+export interface Committed<T> {
+  /** What the body has returned. */
+  readonly result: T;
+  /** Undefined if the transaction wrote nothing. */
+  readonly commitTs: Timestamp | undefined;
 }
 
-const ATTEMPTS = 16;
-/** The first pause before another attempt; it doubles. */
-const PAUSE_MS = 2;
-const MAX_PAUSE_MS = 500;
-
-const COMMITTED_BY_BODY =
-  "commits when the body of transaction() returns: remove the body's commit()";
+const resultOf = <T>(result: T): T => result;
 
 /** Snapshots and transactions. Made by `connectTxn`. */
 export class TxnClient {
   readonly #cluster: Cluster;
   readonly #resolver: LockResolver;
   readonly #watches: Watches;
+  readonly #retrier: Retrier;
 
   /** `cluster` must be one of transactional keys. */
   constructor(cluster: Cluster, watches: Watches = new Watches(cluster)) {
     this.#watches = watches;
     this.#cluster = cluster;
     this.#resolver = new LockResolver(cluster);
+    this.#retrier = new Retrier(cluster, this.#resolver, (options) =>
+      this.#begin(options, options.signal),
+    );
   }
 
   /** A timestamp greater than every one that was given before it was asked for. */
-  async timestamp(options: ReadOptions = {}): Promise<Timestamp> {
-    return this.#cluster.placement.timestamp(this.#backoff(options));
+  timestamp(options: ReadOptions = {}): Promise<Timestamp> {
+    return this.#cluster.trace("timestamp", undefined, () => this.#timestamp(options));
   }
 
   /** A transaction that reads as of now; `replicaRead` says whom its reads ask, locks aside. */
   begin(options: TransactionOptions & ReadOptions & ReplicaOptions = {}): Promise<Transaction> {
-    return this.#begin(options, undefined);
+    return this.#cluster.trace("begin", undefined, () => this.#begin(options, undefined));
   }
 
   /**
@@ -66,58 +71,81 @@ export class TxnClient {
    * regions the work, and change nothing of what is read. Reads fail while `timestamp` is in the
    * future.
    */
-  async snapshot(
-    timestamp?: bigint,
-    options: ReadOptions & SnapshotOptions = {},
-  ): Promise<Snapshot> {
-    this.#cluster.options.check(options, SNAPSHOT_RULES);
-    if (timestamp !== undefined && !isTimestamp(timestamp)) {
-      misuse("the timestamp", "a positive 64-bit bigint, as client.timestamp() returns", timestamp);
-    }
-    const at = timestamp === undefined ? await this.timestamp(options) : Timestamp(timestamp);
-    // A stale read needs no PD: a replica serves it only up to its safe timestamp.
-    const isChecked = options.staleRead !== true && this.#cluster.ports.trustsTimestamps !== true;
-    const mayBeFuture = isChecked && at > this.#cluster.placement.latest && at !== MAX_TIMESTAMP;
-    return new Snapshot(this.#cluster, this.#resolver, at, options, mayBeFuture);
+  snapshot(timestamp?: bigint, options: ReadOptions & SnapshotOptions = {}): Promise<Snapshot> {
+    return this.#cluster.trace("snapshot", undefined, () => this.#snapshot(timestamp, options));
   }
 
   /** The newest committed value, or undefined if there is none. */
-  async get(
+  get(
     key: BytesLike,
     options: ReadOptions & SnapshotOptions = {},
   ): Promise<Uint8Array | undefined> {
-    const fixed = bytesOf(key);
-    return (await this.snapshot(undefined, options)).get(fixed, options);
+    return this.#cluster.trace("get", key, async () => {
+      const at = keyOf(key);
+      return (await this.#snapshot(undefined, options)).getKey(this.#backoff(options), at);
+    });
+  }
+
+  /** As `get`, with the timestamp of the commit that wrote the value. */
+  getWithCommitTs(
+    key: BytesLike,
+    options: ReadOptions & SnapshotOptions = {},
+  ): Promise<Versioned | undefined> {
+    return this.#cluster.trace("get", key, async () => {
+      const at = keyOf(key);
+      const snapshot = await this.#snapshot(undefined, options);
+      return versionedOf(await snapshot.getVersion(this.#backoff(options), at, true));
+    });
   }
 
   /** The pairs that exist of these keys, from one new snapshot and in no particular order. */
-  async batchGet(
+  batchGet(
     keys: readonly BytesLike[],
     options: ReadOptions & SnapshotOptions = {},
   ): Promise<readonly KeyValue[]> {
-    const fixed = listOf("keys", keys).map(bytesOf);
-    return (await this.snapshot(undefined, options)).batchGet(fixed, options);
+    return this.#cluster.trace("batchGet", undefined, async () => {
+      const unique = [...new Set(listOf("keys", keys).map(keyOf))];
+      const snapshot = await this.#snapshot(undefined, options);
+      const found = await snapshot.getKeys(this.#backoff(options), unique);
+      return Array.from(found, ([key, value]) => keyValue(key, value));
+    });
   }
 
   /** The pairs of a range, from one snapshot that is taken when the loop begins. */
   scan(options: ScanOptions & SnapshotOptions = {}): AsyncGenerator<KeyValue, void, undefined> {
     let snapshot: Snapshot | undefined;
     return scan(this.#cluster, SCAN_RULES, options, async (request) => {
-      snapshot ??= await this.snapshot(undefined, options);
+      snapshot ??= await this.#snapshot(undefined, options);
       return snapshot.page(this.#backoff(options), request);
     });
   }
 
   /** Writes one key in a transaction of its own. */
-  async put(key: BytesLike, value: BytesLike, options: RetryOptions = {}): Promise<void> {
-    const pair = [bytesOf(key), bytesOf(value)] as const;
-    await this.transaction((t) => t.put(...pair, options), options);
+  put(key: BytesLike, value: BytesLike, options: RetryOptions = {}): Promise<void> {
+    return this.#cluster.trace("put", key, async () => {
+      const pair = [bytesOf(key), bytesOf(value)] as const;
+      await this.#retrier.run((t) => t.put(...pair, options), options, resultOf);
+    });
   }
 
   /** Deletes one key in a transaction of its own. A key that does not exist is no error. */
-  async delete(key: BytesLike, options: RetryOptions = {}): Promise<void> {
-    const fixed = bytesOf(key);
-    await this.transaction((t) => t.delete(fixed, options), options);
+  delete(key: BytesLike, options: RetryOptions = {}): Promise<void> {
+    return this.#cluster.trace("delete", key, async () => {
+      const fixed = bytesOf(key);
+      await this.#retrier.run((t) => t.delete(fixed, options), options, resultOf);
+    });
+  }
+
+  /**
+   * Deletes the keys of a range in ascending order, in transactions of at most 256 keys, and
+   * returns their number. After an error, the earlier transactions stay committed: call it again.
+   */
+  deleteRange(options: DeleteRangeOptions): Promise<number> {
+    return this.#cluster.trace("deleteRange", undefined, () =>
+      deleteRange(this.#cluster.options, options, (body) =>
+        this.#retrier.run(body, options, resultOf),
+      ),
+    );
   }
 
   /**
@@ -132,27 +160,39 @@ export class TxnClient {
    * Runs `body` in a transaction and commits it; after a conflict, runs it again. Returns the
    * result of `body`. An error of `body` rolls back and is passed on.
    */
-  async transaction<T>(
+  transaction<T>(
     body: (transaction: Transaction) => Promise<T>,
     options: RetryOptions = {},
   ): Promise<T> {
-    if (typeof body !== "function") misuse("the body of a transaction", "a function", body);
-    this.#cluster.options.check(options, RETRY_RULES);
-    for (let attempt = 1; ; attempt++) {
-      const transaction = await this.#begin(options, options.signal);
-      try {
-        const result = await body(transaction);
-        const byBody = Transaction.commitOf(transaction);
-        if (byBody !== undefined) this.#cluster.options.warnOnce(COMMITTED_BY_BODY);
-        await (byBody ?? transaction.commit(options));
-        return result;
-      } catch (error) {
-        await transaction.rollback(options);
-        if (!mayPass(error) || (await mayHaveCommitted(transaction))) throw error;
-        if (attempt >= (options.attempts ?? ATTEMPTS)) throw exhausted(error, attempt);
-        await this.#pause(attempt, options);
-      }
-    }
+    return this.#cluster.trace("transaction", undefined, () =>
+      this.#retrier.run(body, options, resultOf),
+    );
+  }
+
+  /** As `transaction`, and also returns the commit timestamp. */
+  transactionWithCommitTs<T>(
+    body: (transaction: Transaction) => Promise<T>,
+    options: RetryOptions = {},
+  ): Promise<Committed<T>> {
+    return this.#cluster.trace("transaction", undefined, () =>
+      this.#retrier.run(body, options, (result, commitTs) => ({ result, commitTs })),
+    );
+  }
+
+  async #timestamp(options: ReadOptions): Promise<Timestamp> {
+    return this.#cluster.placement.timestamp(this.#backoff(options));
+  }
+
+  async #snapshot(
+    timestamp: bigint | undefined,
+    options: ReadOptions & SnapshotOptions,
+  ): Promise<Snapshot> {
+    this.#cluster.options.check(options, SNAPSHOT_RULES);
+    const at =
+      timestamp === undefined ? await this.#timestamp(options) : checkedTimestamp(timestamp);
+    // A stale read needs no PD: a replica serves it only up to its safe timestamp.
+    const isUnconfirmed = options.staleRead !== true && mayBeFuture(this.#cluster, at);
+    return new Snapshot(this.#cluster, this.#resolver, at, options, isUnconfirmed);
   }
 
   /** `signal` ends what the transaction does, and not only its beginning. */
@@ -162,14 +202,8 @@ export class TxnClient {
   ): Promise<Transaction> {
     this.#cluster.options.check(options, BEGIN_RULES);
     // Whatever its isolation, no read of a transaction passes by locks.
-    const snapshot = await this.snapshot(undefined, { ...options, isolation: "snapshot" });
+    const snapshot = await this.#snapshot(undefined, { ...options, isolation: "snapshot" });
     return new Transaction(this.#cluster, this.#resolver, snapshot, options, signal);
-  }
-
-  async #pause(attempt: number, { signal }: ReadOptions): Promise<void> {
-    const { clock, random } = this.#cluster.ports;
-    const ms = Math.min(MAX_PAUSE_MS, PAUSE_MS * 2 ** attempt);
-    await clock.sleep(ms * random.next(), signal);
   }
 
   #backoff(options: ReadOptions): Backoff {
@@ -177,30 +211,4 @@ export class TxnClient {
     const { timeoutMs, signal } = options;
     return new Backoff(this.#cluster.ports, timeoutMs ?? TIMEOUT_MS, signal);
   }
-}
-
-const isTimestamp = (value: unknown): boolean =>
-  typeof value === "bigint" && value > 0n && value <= MAX_TIMESTAMP;
-
-/** What another attempt may not meet again, as it begins later. */
-const PASSING: ReadonlySet<FailureReason> = new Set(["conflict", "deadlock", "expired"]);
-
-const mayPass = (error: unknown): error is ClientError =>
-  error instanceof ClientError && PASSING.has(error.reason);
-
-/** A body that has committed by itself and fails afterwards must not run again. */
-async function mayHaveCommitted(transaction: Transaction): Promise<boolean> {
-  try {
-    const commit = Transaction.commitOf(transaction);
-    await commit;
-    return commit !== undefined;
-  } catch (error) {
-    return !mayPass(error);
-  }
-}
-
-function exhausted(error: ClientError, attempts: number): ClientError {
-  if (attempts === 1) return error;
-  const hint = `gave up after ${attempts} attempts: raise the option attempts, or lock contended keys with getForUpdate`;
-  return new ClientError(error.reason, `${error.message} (${hint})`, error.key);
 }

@@ -1,6 +1,7 @@
 /**
  * `rutile/client`: the client library over real sockets. See docs/build/client.md.
  */
+/// <reference lib="esnext.disposable" preserve="true" />
 import { Cluster, type KeySpace } from "../../engine/client/cluster.ts";
 import type { ClientEvent } from "../../engine/client/events.ts";
 import { ClientError } from "../../engine/client/errors.ts";
@@ -15,6 +16,7 @@ import type { TlsOptions } from "../grpc/client.ts";
 import { ClientMetrics } from "./metrics.ts";
 import { overriddenClients } from "./override.ts";
 import { TlsTransport } from "./tls-checks.ts";
+import { observer } from "./tracing.ts";
 import { chance, GrpcTransport, MonotonicClock } from "./transport.ts";
 import { isKeyspaceName, KEYSPACE_NAME_RULE } from "../../engine/base/keyspace.ts";
 
@@ -30,7 +32,10 @@ export type {
   Swap,
 } from "../../engine/client/raw-client.ts";
 
-export type { RetryOptions } from "../../engine/client/txn-client.ts";
+export type { Committed, RetryOptions } from "../../engine/client/txn-client.ts";
+export type { DeleteRangeOptions } from "../../engine/client/delete-range.ts";
+export type { Timestamp } from "../../engine/base/timestamp.ts";
+export type { TraceMessage } from "./tracing.ts";
 export type { Change, WatchEvent, WatchOptions } from "../../engine/client/feed/watch.ts";
 export type { Transaction } from "../../engine/client/transaction.ts";
 export type { TransactionOptions } from "../../engine/client/transaction-options.ts";
@@ -41,6 +46,7 @@ export type {
   Entry,
   Subspace,
   SubspaceChange,
+  SubspaceClearOptions,
   SubspaceEvent,
   SubspaceRange,
   SubspaceScanOptions,
@@ -53,6 +59,7 @@ export type {
   ScanOptions,
   Snapshot,
   SnapshotOptions,
+  Versioned,
 } from "../../engine/client/snapshot.ts";
 export type { CoprocessorOptions, RegionResult } from "../../engine/client/coprocessor.ts";
 export type {
@@ -101,24 +108,33 @@ export interface Connected<Client> {
 export function connectRaw(
   endpoints: string | readonly string[],
   options: ConnectOptions = {},
-): Connected<RawClient> {
+): Connected<RawClient> & Disposable & AsyncDisposable {
   const simulated = overriddenClients(keyspaceOf(options));
-  if (simulated !== undefined) return lent(simulated.raw);
+  if (simulated !== undefined) return disposable(lent(simulated.raw));
   const { cluster, close } = connect(endpoints, "raw", options);
-  return { client: new RawClient(cluster), close: () => close(undefined) };
+  return disposable({ client: new RawClient(cluster), close: () => close(undefined) });
 }
 
 /** A transactional client of the cluster, as `connectRaw`. */
 export function connectTxn(
   endpoints: string | readonly string[],
   options: ConnectOptions = {},
-): Connected<TxnClient> {
+): Connected<TxnClient> & Disposable & AsyncDisposable {
   const simulated = overriddenClients(keyspaceOf(options));
-  if (simulated !== undefined) return lent(simulated.txn);
+  if (simulated !== undefined) return disposable(lent(simulated.txn));
   const { cluster, close } = connect(endpoints, "transactional", options);
   const watches = new Watches(cluster);
-  return { client: new TxnClient(cluster, watches), close: () => close(watches) };
+  return disposable({ client: new TxnClient(cluster, watches), close: () => close(watches) });
 }
+
+/** For `using` and `await using`. */
+const disposable = <Client>(
+  connected: Connected<Client>,
+): Connected<Client> & Disposable & AsyncDisposable => ({
+  ...connected,
+  [Symbol.dispose]: connected.close,
+  [Symbol.asyncDispose]: () => Promise.resolve(connected.close()),
+});
 
 const keyspaceOf = (options: ConnectOptions | undefined): string | undefined =>
   options?.keyspace ?? undefined;
@@ -166,6 +182,7 @@ function connect(
     random: chance,
     log: metrics === undefined ? log : tell,
     warn,
+    observer,
     closed: ending.signal,
   };
   const cluster = new Cluster(ports, addresses, space, keyspaceOf(options));

@@ -120,7 +120,7 @@ test("a timeout names the elapsed time, the address and the cause", async () => 
   const raw = rawOf(new ScriptedCluster().ports, ["pd2:1"]);
   assert.match(
     await outcome(() => raw.get("k")),
-    /^timeout: timed out after 1\d\.\d s: .*pd2:1: connection refused/,
+    /^timeout: timed out after 20\.0 s: .*pd2:1: connection refused/,
   );
 });
 

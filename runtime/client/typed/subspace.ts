@@ -8,6 +8,7 @@ import { keyText } from "../../../engine/client/bytes.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
 import type { WatchEvent, WatchOptions } from "../../../engine/client/feed/watch.ts";
 import {
+  DELETE_RANGE_RULES,
   isRecord,
   OptionChecker,
   type OptionRules,
@@ -15,9 +16,15 @@ import {
   TXN_CLIENT_RULES,
   WATCH_RULES,
 } from "../../../engine/client/options.ts";
-import type { ReadOptions, ScanOptions, Snapshot } from "../../../engine/client/snapshot.ts";
+import type {
+  ReadOptions,
+  ScanOptions,
+  Snapshot,
+  SnapshotOptions,
+  Versioned,
+} from "../../../engine/client/snapshot.ts";
 import type { Transaction } from "../../../engine/client/transaction.ts";
-import type { TxnClient } from "../../../engine/client/txn-client.ts";
+import type { RetryOptions, TxnClient } from "../../../engine/client/txn-client.ts";
 import type { Codec } from "./codecs.ts";
 import {
   afterTuple,
@@ -48,6 +55,9 @@ export interface SubspaceScanOptions<Key>
 /** The options of a watch, with typed bounds. */
 export interface SubspaceWatchOptions<Key>
   extends SubspaceRange<Key>, Omit<WatchOptions, "prefix" | "start" | "end"> {}
+
+/** The options of `deleteRange`, with typed bounds. */
+export interface SubspaceClearOptions<Key> extends SubspaceRange<Key>, RetryOptions {}
 
 /** A key of a subspace and its value. */
 export interface Entry<Key, Value> {
@@ -116,18 +126,30 @@ export class Subspace<Key, Value> {
   async get(
     from: Transaction | Snapshot | TxnClient,
     key: Key,
-    options: ReadOptions = {},
+    options: ReadOptions & SnapshotOptions = {},
   ): Promise<Value | undefined> {
     const reader = checked(from, "get");
     const packed = this.pack(key);
     return this.#decodeIfAny(packed, await reader.get(packed, options));
   }
 
+  /** As `get`, with the timestamp of the commit that wrote the value. */
+  async getWithCommitTs(
+    from: Transaction | Snapshot | TxnClient,
+    key: Key,
+    options: ReadOptions & SnapshotOptions = {},
+  ): Promise<Versioned<Value> | undefined> {
+    const reader = checked(from, "getWithCommitTs");
+    const packed = this.pack(key);
+    const found = await reader.getWithCommitTs(packed, options);
+    return found && { ...found, value: this.#decode(packed, found.value) };
+  }
+
   /** Whether the key exists. */
   async has(
     from: Transaction | Snapshot | TxnClient,
     key: Key,
-    options: ReadOptions = {},
+    options: ReadOptions & SnapshotOptions = {},
   ): Promise<boolean> {
     return (await checked(from, "get").get(this.pack(key), options)) !== undefined;
   }
@@ -147,7 +169,7 @@ export class Subspace<Key, Value> {
   async batchGet(
     from: Transaction | Snapshot | TxnClient,
     keys: readonly Key[],
-    options: ReadOptions = {},
+    options: ReadOptions & SnapshotOptions = {},
   ): Promise<(Value | undefined)[]> {
     const reader = checked(from, "batchGet");
     const packed = listOf("keys", keys).map((key) => this.pack(key));
@@ -159,7 +181,7 @@ export class Subspace<Key, Value> {
   /** The entries of a range, in key order or its reverse. */
   async *scan(
     from: Transaction | Snapshot | TxnClient,
-    options: SubspaceScanOptions<Key> = {},
+    options: SubspaceScanOptions<Key> & SnapshotOptions = {},
   ): AsyncGenerator<Entry<Key, Value>, void, undefined> {
     const reader = checked(from, "scan");
     const range = this.#rangeOf(options, SCAN_RULES);
@@ -179,7 +201,7 @@ export class Subspace<Key, Value> {
     to: Transaction | TxnClient,
     key: Key,
     value: Value,
-    options: ReadOptions = {},
+    options: RetryOptions = {},
   ): Promise<void> {
     await checked(to, "put").put(...this.#encode(key, value), options);
   }
@@ -190,8 +212,29 @@ export class Subspace<Key, Value> {
   }
 
   /** As `put`. A key that does not exist is no error. */
-  async delete(to: Transaction | TxnClient, key: Key, options: ReadOptions = {}): Promise<void> {
+  async delete(to: Transaction | TxnClient, key: Key, options: RetryOptions = {}): Promise<void> {
     await checked(to, "delete").delete(this.pack(key), options);
+  }
+
+  /**
+   * Deletes a range, by default the whole subspace, and returns the number of keys. A client uses
+   * several transactions, as in `deleteRange`. A transaction deletes all of them at its commit.
+   */
+  async clear(
+    to: Transaction | TxnClient,
+    options: SubspaceClearOptions<Key> = {},
+  ): Promise<number> {
+    const range = { ...options, ...this.#rangeOf(options, DELETE_RANGE_RULES) };
+    for (const name of ["after", "limit"]) {
+      const value = (options as Record<string, unknown>)[name];
+      if (!isAbsent(value)) misuse(name, "left out: clear deletes the whole range", value);
+    }
+    checked(to, "delete");
+    if ("deleteRange" in to) return await to.deleteRange(range);
+    const keys: Uint8Array[] = [];
+    for await (const { key } of to.scan({ ...range, keysOnly: true })) keys.push(key);
+    for (const key of keys) await to.delete(key, options as ReadOptions);
+    return keys.length;
   }
 
   /** The transactions that change a range, as `TxnClient.watch`. */

@@ -1,0 +1,83 @@
+/**
+ * Shows a key in FoundationDB's tuple encoding as the array that an application wrote, such as
+ * `["links","x",5]`. A float always has a point or an exponent, and bytes are shown as `0x0aff`.
+ */
+import { hex, type Key, keyToBytes } from "./bytes.ts";
+
+const BYTES = 0x01;
+const STRING = 0x02;
+const NEGATIVE_LONG = 0x0b;
+const ZERO = 0x14;
+const POSITIVE_LONG = 0x1d;
+const DOUBLE = 0x21;
+const FALSE = 0x26;
+const TRUE = 0x27;
+
+type Part = readonly [text: string, end: number];
+
+/** Undefined unless `key` is exactly the encoding of one or more parts. */
+export function tupleText(key: Key): string | undefined {
+  const parts: string[] = [];
+  for (let at = 0; at < key.length;) {
+    const part = partAt(key, at);
+    if (part === undefined || part[1] > key.length) return undefined;
+    parts.push(part[0]);
+    at = part[1];
+  }
+  return parts.length === 0 ? undefined : `[${parts.join(",")}]`;
+}
+
+/** As `tupleText`, only for a key that begins with a string. Other bytes match too easily. */
+export const likelyTupleText = (key: Key): string | undefined =>
+  key.charCodeAt(0) === STRING ? tupleText(key) : undefined;
+
+function partAt(key: Key, at: number): Part | undefined {
+  const code = key.charCodeAt(at);
+  if (code === BYTES || code === STRING) return stringAt(key, at);
+  if (code >= NEGATIVE_LONG && code <= POSITIVE_LONG) return integerAt(key, at);
+  if (code === DOUBLE) return doubleAt(key, at);
+  return code === FALSE || code === TRUE ? [String(code === TRUE), at + 1] : undefined;
+}
+
+/** It ends at a zero byte. A zero within it is followed by 0xff. */
+function stringAt(key: Key, at: number): Part | undefined {
+  let end = key.indexOf("\x00", at + 1);
+  while (end >= 0 && key[end + 1] === "\xff") end = key.indexOf("\x00", end + 2);
+  if (end < 0) return undefined;
+  const digits = hex(key.slice(at + 1, end).replaceAll("\x00\xff", "\x00") as Key);
+  if (key.charCodeAt(at) === BYTES) return [`0x${digits}`, end + 1];
+  try {
+    const text = JSON.stringify(decodeURIComponent(digits.replaceAll(/../g, "%$&")));
+    return [text.replaceAll(/[\p{C}\p{Zl}\p{Zp}]/gu, unicodeEscapes), end + 1];
+  } catch {
+    return undefined;
+  }
+}
+
+const unicodeEscapes = (text: string): string =>
+  text.replaceAll(/[^]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`);
+
+/** A negative integer is stored as the one's complement of its magnitude. */
+function integerAt(key: Key, at: number): Part | undefined {
+  const code = key.charCodeAt(at);
+  const mask = code < ZERO ? 0xff : 0;
+  const isLong = code === NEGATIVE_LONG || code === POSITIVE_LONG;
+  const start = at + (isLong ? 2 : 1);
+  const length = isLong ? key.charCodeAt(at + 1) ^ mask : Math.abs(code - ZERO);
+  const bytes = keyToBytes(key.slice(start, start + length) as Key).map((byte) => byte ^ mask);
+  if (bytes[0] === 0 || (isLong && length <= 8)) return undefined;
+  const magnitude = bytes.reduce((sum, byte) => (sum << 8n) | BigInt(byte), 0n);
+  return [String(code < ZERO ? -magnitude : magnitude), start + length];
+}
+
+/** The sign bit is inverted, and so are all other bits of a negative number. */
+function doubleAt(key: Key, at: number): Part | undefined {
+  if (at + 9 > key.length) return undefined;
+  const isNegative = key.charCodeAt(at + 1) < 0x80;
+  const bytes = keyToBytes(key.slice(at + 1, at + 9) as Key).map(
+    (byte, i) => byte ^ (isNegative ? 0xff : i === 0 ? 0x80 : 0),
+  );
+  const value = new DataView(bytes.buffer).getFloat64(0);
+  if (Number.isNaN(value) || Object.is(value, -0)) return undefined;
+  return [/^-?\d+$/.test(String(value)) ? `${value}.0` : String(value), at + 9];
+}

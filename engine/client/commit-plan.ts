@@ -1,0 +1,60 @@
+/** Decides under which start ts, primary and locks a transaction's writes are committed. */
+import { assert } from "../base/assert.ts";
+import type { Key } from "../base/bytes.ts";
+import type { Timestamp } from "../base/timestamp.ts";
+import type { Buffer } from "./buffer.ts";
+import type { CommitPlan } from "./commit.ts";
+import type { Heartbeat } from "./heartbeat.ts";
+import type { PessimisticLocks } from "./locking.ts";
+import { bytesOfWrites } from "./mutations.ts";
+import type { ReadValidation } from "./read-validation.ts";
+import type { RetryLocks } from "./retry-locks.ts";
+import type { SerializableReads } from "./serializable.ts";
+import type { TransactionOptions } from "./transaction-options.ts";
+
+/** The parts of a transaction that has writes. */
+export interface Committing {
+  readonly startTs: Timestamp;
+  readonly options: TransactionOptions;
+  readonly buffer: Buffer;
+  readonly locks: PessimisticLocks;
+  readonly heartbeat: Heartbeat;
+  /** Of a pessimistic transaction. */
+  readonly primary: Key | undefined;
+  readonly reads: ReadValidation | undefined;
+  readonly serializable: SerializableReads | undefined;
+  /** Undefined also if they have expired: the transaction is then an ordinary optimistic one. */
+  readonly held: RetryLocks | undefined;
+}
+
+/** Starts the heartbeats of the commit. */
+export function planOf(parts: Committing): CommitPlan {
+  const { options, buffer, reads, serializable, held } = parts;
+  const { startTs, locks, heartbeat } = held ?? parts;
+  for (const key of held?.keys ?? []) buffer.set(key, { type: "lock" });
+  const writes = [...buffer.entries()];
+  const primary = held?.keys[0] ?? parts.primary ?? writes[0]?.[0];
+  assert(primary !== undefined && buffer.get(primary) !== undefined, "the primary is written");
+  // Undefined if the prewrite itself fails on any change of what was read.
+  const validate = serializable?.validation(
+    startTs,
+    (key) => reads?.isCurrent(key) ?? buffer.get(key) !== undefined,
+  );
+  return {
+    startTs,
+    primary,
+    writes,
+    ttlMs: heartbeat.startCommit(primary, writes.length, bytesOfWrites(writes)),
+    asyncCommit: options.asyncCommit ?? true,
+    onePhase: options.onePC ?? true,
+    forUpdateTs: locks.forUpdateTs,
+    isLocked: (key) => locks.has(key),
+    primaryLocked: () => heartbeat.onPrimaryLocked(),
+    validate:
+      validate &&
+      ((backoff, commitTs) => {
+        heartbeat.start(primary);
+        return validate(backoff, commitTs);
+      }),
+  };
+}

@@ -1,0 +1,184 @@
+/**
+ * Runs the body of a transaction until it commits. After a conflict the next attempt does not race
+ * again: it waits for its turn in this client, and then locks the contended keys in the stores.
+ */
+import type { Key } from "../base/bytes.ts";
+import type { Timestamp } from "../base/timestamp.ts";
+import { misuse } from "./arguments.ts";
+import { Backoff, TIMEOUT_MS } from "./backoff.ts";
+import { keyOf } from "./bytes.ts";
+import type { Cluster } from "./cluster.ts";
+import { ClientError, type FailureReason } from "./errors.ts";
+import { RETRY_RULES } from "./options.ts";
+import type { Signal } from "./ports.ts";
+import type { ReplicaOptions } from "./reading.ts";
+import type { LockResolver } from "./resolver.ts";
+import { RetryLocks } from "./retry-locks.ts";
+import { RetryQueues } from "./retry-queue.ts";
+import { Snapshot } from "./snapshot.ts";
+import { Transaction } from "./transaction.ts";
+import type { TransactionOptions } from "./transaction-options.ts";
+
+/** Options of a transaction that is run again after a conflict. */
+export interface RetryOptions extends TransactionOptions, ReplicaOptions {
+  /**
+   * The time for each beginning (default 20,000) and each commit (default 40,000). The calls of the
+   * body have their own limits.
+   */
+  readonly timeoutMs?: number;
+  /** An `AbortSignal`: ends the transaction and the body's database calls as `cancelled`. */
+  readonly signal?: Signal;
+  /** How often the body is run before the call rejects with its last error. Default: 16. */
+  readonly attempts?: number;
+}
+
+export type Body<T> = (transaction: Transaction) => Promise<T>;
+
+const ATTEMPTS = 16;
+/** The first pause before another attempt; it doubles. */
+const PAUSE_MS = 2;
+const MAX_PAUSE_MS = 500;
+/** A turn and its locks last this long, plus twice the time of the body's first run. */
+const HOLD_MS = 1000;
+const MAX_HOLD_MS = 20_000;
+const MAX_LOCKED_KEYS = 16;
+/** A call takes no more locks after they have expired or could not be had this often. */
+const MAX_LOCK_FAILURES = 3;
+
+const COMMITTED_BY_BODY =
+  "commits when the body of transaction() returns: remove the body's commit()";
+
+/** What one call has learned from its conflicts. */
+interface Contention {
+  /** The newest last. */
+  keys: readonly Key[];
+  readonly holdMs: number;
+  readonly leaveQueue: () => void;
+  lockFailures: number;
+}
+
+export class Retrier {
+  readonly #cluster: Cluster;
+  readonly #resolver: LockResolver;
+  readonly #begin: (options: RetryOptions) => Promise<Transaction>;
+  readonly #queues: RetryQueues;
+
+  constructor(
+    cluster: Cluster,
+    resolver: LockResolver,
+    begin: (options: RetryOptions) => Promise<Transaction>,
+  ) {
+    this.#cluster = cluster;
+    this.#resolver = resolver;
+    this.#begin = begin;
+    this.#queues = new RetryQueues(cluster.ports.clock);
+  }
+
+  /** Resolves with what `finish` makes of the attempt that has committed. */
+  async run<T, Result>(
+    body: Body<T>,
+    options: RetryOptions,
+    finish: (result: T, commitTs: Timestamp | undefined) => Result,
+  ): Promise<Result> {
+    if (typeof body !== "function") misuse("the body of a transaction", "a function", body);
+    this.#cluster.options.check(options, RETRY_RULES);
+    const { clock } = this.#cluster.ports;
+    let contention: Contention | undefined;
+    try {
+      for (let attempt = 1; ; attempt++) {
+        const locks = contention && (await this.#lock(contention, options));
+        const transaction = locks ? this.#beginAt(locks, options) : await this.#begin(options);
+        const begunMs = clock.nowMs();
+        let bodyMs: number | undefined;
+        try {
+          const result = await body(transaction);
+          bodyMs = clock.nowMs() - begunMs;
+          const byBody = Transaction.commitOf(transaction);
+          if (byBody !== undefined) this.#cluster.options.warnOnce(COMMITTED_BY_BODY);
+          return finish(result, await (byBody ?? transaction.commit(options)));
+        } catch (error) {
+          bodyMs ??= clock.nowMs() - begunMs;
+          await transaction.rollback(options);
+          if (!mayPass(error) || (await mayHaveCommitted(transaction))) throw error;
+          if (attempt >= (options.attempts ?? ATTEMPTS)) throw exhausted(error, attempt);
+          await this.#pause(attempt, options);
+          if (contention !== undefined && locks?.hasExpired === true) contention.lockFailures += 1;
+          if (error.key === undefined || this.#cluster.ports.replaysLevel3 === true) continue;
+          const key = Transaction.contendedKey(transaction, keyOf(error.key));
+          contention ??= await this.#enterQueue(key, bodyMs, options);
+          contention.keys = [...new Set([...contention.keys, key])].slice(-MAX_LOCKED_KEYS);
+        }
+      }
+    } finally {
+      contention?.leaveQueue();
+    }
+  }
+
+  /** A call stays in the queue of its first conflict. */
+  async #enterQueue(key: Key, bodyMs: number, options: RetryOptions): Promise<Contention> {
+    const holdMs = Math.min(MAX_HOLD_MS, HOLD_MS + 2 * bodyMs);
+    const { timeoutMs, signal } = options;
+    const leaveQueue = await this.#queues.enter(
+      key,
+      holdMs,
+      timeoutMs ?? undefined,
+      signal ?? undefined,
+    );
+    return { keys: [], holdMs, leaveQueue, lockFailures: 0 };
+  }
+
+  /** Undefined if the attempt runs without locks, such as on a key that the user may only read. */
+  async #lock(contention: Contention, options: RetryOptions): Promise<RetryLocks | undefined> {
+    // A pessimistic transaction takes its own locks.
+    if (options.pessimistic === true || contention.lockFailures >= MAX_LOCK_FAILURES)
+      return undefined;
+    const { ports, placement } = this.#cluster;
+    const backoff = new Backoff(ports, options.timeoutMs ?? TIMEOUT_MS, options.signal);
+    const startTs = await placement.timestamp(backoff);
+    const locks = new RetryLocks(this.#cluster, this.#resolver, startTs, contention.keys, options);
+    try {
+      await locks.acquire(contention.holdMs);
+      return locks;
+    } catch (error) {
+      void locks.release();
+      if (!(error instanceof ClientError)) throw error;
+      contention.lockFailures += error.reason === "refused" ? MAX_LOCK_FAILURES : 1;
+      return undefined;
+    }
+  }
+
+  #beginAt(locks: RetryLocks, options: RetryOptions): Transaction {
+    const reading = { ...options, isolation: "snapshot" } as const;
+    const snapshot = new Snapshot(this.#cluster, this.#resolver, locks.readTs, reading);
+    return new Transaction(this.#cluster, this.#resolver, snapshot, options, options.signal, locks);
+  }
+
+  async #pause(attempt: number, { signal }: RetryOptions): Promise<void> {
+    const { clock, random } = this.#cluster.ports;
+    const ms = Math.min(MAX_PAUSE_MS, PAUSE_MS * 2 ** attempt);
+    await clock.sleep(ms * random.next(), signal);
+  }
+}
+
+/** What another attempt may not meet again, as it begins later. */
+const PASSING: ReadonlySet<FailureReason> = new Set(["conflict", "deadlock", "expired"]);
+
+const mayPass = (error: unknown): error is ClientError =>
+  error instanceof ClientError && PASSING.has(error.reason);
+
+/** A body that has committed by itself and fails afterwards must not run again. */
+async function mayHaveCommitted(transaction: Transaction): Promise<boolean> {
+  try {
+    const commit = Transaction.commitOf(transaction);
+    await commit;
+    return commit !== undefined;
+  } catch (error) {
+    return !mayPass(error);
+  }
+}
+
+function exhausted(error: ClientError, attempts: number): ClientError {
+  if (attempts === 1) return error;
+  const hint = `gave up after ${attempts} attempts: raise the option attempts, or lock contended keys with getForUpdate`;
+  return new ClientError(error.reason, `${error.message} (${hint})`, error.key);
+}

@@ -1,0 +1,56 @@
+/**
+ * What a client does for Node's tools: it publishes its operations on a tracing channel, and gives
+ * its errors the stack of their caller.
+ */
+import { tracingChannel } from "node:diagnostics_channel";
+import events from "node:events";
+import type { BytesLike } from "../../engine/client/bytes.ts";
+import { ClientError } from "../../engine/client/errors.ts";
+import type { Observer } from "../../engine/client/ports.ts";
+
+/** The message of the tracing channel `rutile`. All events of an operation get the same object. */
+export interface TraceMessage {
+  /** The method, such as `get` or `commit`. `scan` is one page, and `lock` a pessimistic lock. */
+  readonly operation: string;
+  /** The key of an operation on a single key. */
+  readonly key: BytesLike | undefined;
+  /** Set from `asyncStart` on, if the operation has succeeded. */
+  readonly result?: unknown;
+  /** Set from `error` on. */
+  readonly error?: unknown;
+}
+
+const channel = tracingChannel<unknown, TraceMessage>("rutile");
+const { start, end, asyncStart, asyncEnd, error: failure } = channel;
+const EVENTS = [start, end, asyncStart, asyncEnd, failure];
+
+/** Errors that have the stack of the innermost operation's caller. */
+const restacked = new WeakSet<Error>();
+
+async function trace<T>(
+  operation: string,
+  key: BytesLike | undefined,
+  run: () => Promise<T>,
+): Promise<T> {
+  try {
+    if (!EVENTS.some((one) => one.hasSubscribers)) return await run();
+    // Node's types give `tracePromise` no result.
+    return await (channel.tracePromise(run, { operation, key }) as unknown as Promise<T>);
+  } catch (error) {
+    if (error instanceof ClientError && !restacked.has(error)) {
+      restacked.add(error);
+      Error.captureStackTrace(error);
+    }
+    throw error;
+  }
+}
+
+export const observer: Observer = {
+  trace,
+  // Each call in progress has one listener, which Node would report as a leak.
+  useSignal(signal) {
+    if (!(signal instanceof EventTarget)) return;
+    if (events.getMaxListeners(signal) === events.defaultMaxListeners)
+      events.setMaxListeners(0, signal);
+  },
+};
