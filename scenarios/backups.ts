@@ -26,8 +26,6 @@ export const logBackups: Scenario = {
   summary:
     "logs of backups are interrupted, resumed and restored, also across imports and deletions",
   workload: { ...backups.workload, bank: 1, backups: 0, logBackups: 3, thinkMs: 250 },
-  // Without it no leader has a lease, and the feed does not advance.
-  knobs: { ...backups.knobs, checkQuorum: true },
   safetyMs: 12_000,
 };
 

@@ -50,6 +50,15 @@ export function leaseValid(state: RaftState, now: number): boolean {
 }
 
 /**
+ * True if a quorum has followed this leader after `sinceMs`, so no later leader was elected before
+ * that time. It needs no promise, and so holds without check-quorum too.
+ */
+export const hasLedSince = (state: RaftState, sinceMs: number, now: number): boolean =>
+  state.role === "leader" &&
+  state.applied >= state.termStart &&
+  quorumEchoedMs(state, now) > sinceMs;
+
+/**
  * Under a valid lease, the commit index is a read index. A read that arrived before `now` is
  * linearizable once that index is applied. Undefined without a lease.
  */

@@ -83,15 +83,13 @@ export class FeedWorkload {
     if (world.checks.violation === undefined) await converge(world, withinMs, "the watches ended");
   }
 
-  /**
-   * Leaders without check-quorum have no lease. A store that is left out can hold the level back.
-   */
+  /** A store that is left out can hold the level back. */
   #canAdvance(): boolean {
-    const { knobs, checks, stores, leftOut } = this.#world;
+    const { checks, stores, leftOut } = this.#world;
     const hasFeed = stores.every(
       (store) => leftOut.has(store) || allows(store.state?.storage.log.level ?? 0, "change_feed"),
     );
-    return knobs.checkQuorum && checks.exemptions.size === 0 && hasFeed;
+    return checks.exemptions.size === 0 && hasFeed;
   }
 
   async #timestamp(withinMs: number): Promise<bigint> {
