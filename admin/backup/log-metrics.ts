@@ -21,7 +21,7 @@ export async function serveLogMetrics(
   const metrics = createMetrics();
   const add = (name: string, help: string, read: Family["read"]): void => {
     const type = name.endsWith("_total") ? "counter" : "gauge";
-    metrics.add({ name: `rutile_log_backup_${name}`, help, type, labelNames: ["clock"], read });
+    metrics.add({ name: `rutile_log_backup_${name}`, help, type, read });
   };
   const of = (read: (latest: LogReport) => readonly Sample[]) => (): readonly Sample[] => {
     const latest = report();

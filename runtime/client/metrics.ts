@@ -4,8 +4,8 @@ import type { ClientEvent } from "../../engine/client/events.ts";
 import type { Answer, CallOptions, Transport } from "../../engine/client/ports.ts";
 import type { PdCall, PdReply, TikvCall, TikvReply } from "../../engine/protocol/services.ts";
 import { LatencyTable } from "../metrics/latency.ts";
-import { familiesIn } from "../metrics/registry.ts";
-import type { Sample } from "../metrics/registry.ts";
+import { familiesIn } from "../metrics/families.ts";
+import type { Sample } from "../metrics/families.ts";
 
 /** Counters of one or more clients, in the registry that the program scrapes anyway. */
 export class ClientMetrics {

@@ -77,7 +77,6 @@ function placementMetrics({ driver, grpc, transport, calls }: Observed): Metrics
     name: "pd_schedule_operators_count",
     help: "Operators that have ended under this leader",
     type: "counter",
-    labelNames: ["type", "event"],
     read() {
       const { leadership } = state();
       return (leadership === undefined ? [] : operatorTotals({ leadership })).map((total) => ({

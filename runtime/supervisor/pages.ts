@@ -1,7 +1,7 @@
 /** The status port of a node with several stores: their pages, joined. */
 import { Registry } from "prom-client";
 import { type Answer, json, type Page, type Routes, text } from "../http/server.ts";
-import { familiesIn } from "../metrics/registry.ts";
+import { familiesIn } from "../metrics/families.ts";
 import { RUTILE_VERSION } from "../version.ts";
 import type { StoreProcess } from "./store-process.ts";
 

@@ -1,0 +1,77 @@
+/**
+ * Metrics that are read at each scrape, in the shape that prom-client's registry takes. The client
+ * library uses them, so prom-client itself is not loaded: it does not run in an ES module bundle.
+ */
+import type { Metric, Registry } from "prom-client";
+import { BUCKETS, type LatencyTable } from "./latency.ts";
+
+/** One sample of a family: its labels and value. */
+export interface Sample {
+  readonly labels?: Readonly<Record<string, string>>;
+  readonly value: number;
+}
+
+/** A family of samples that is asked for at each scrape. */
+export interface Family {
+  readonly name: string;
+  readonly help: string;
+  readonly type: "counter" | "gauge";
+  readonly read: () => readonly Sample[];
+}
+
+export interface Families {
+  add(family: Family): void;
+  /** A histogram by `type` of what `table` has seen, and beside it a counter of failures. */
+  addLatency(name: string, help: string, table: LatencyTable): void;
+}
+
+/** Families in a registry of somebody else's. */
+export function familiesIn(registry: Registry): Families {
+  return {
+    add: (family) => addFamily(registry, family),
+    addLatency(name, help, table) {
+      registry.registerMetric(histogram(name, help, table));
+      addFamily(registry, {
+        name: name.replace(/_duration_seconds$/, "_fail_total"),
+        help: `${help}: those that failed`,
+        type: "counter",
+        read: () =>
+          [...table.entries()].map(([type, { failed }]) => ({ labels: { type }, value: failed })),
+      });
+    },
+  };
+}
+
+function addFamily(registry: Registry, { name, help, type, read }: Family): void {
+  const metric = {
+    name,
+    help,
+    type,
+    reset: () => undefined,
+    // A registry in the OpenMetrics format renames counters.
+    get: (): Promise<object> => {
+      const values = read().map(({ labels, value }) => ({ labels: { ...labels }, value }));
+      return Promise.resolve({ name: metric.name, help, type, values, aggregator: "sum" });
+    },
+  };
+  registry.registerMetric(metric as unknown as Metric);
+}
+
+/** prom-client's histogram counts by itself at each observation: this one is only its shape. */
+function histogram(name: string, help: string, table: LatencyTable): Metric {
+  const get = (): Promise<object> => {
+    const values: object[] = [];
+    for (const [type, { buckets, sumSeconds, count }] of table.entries()) {
+      let total = 0;
+      for (const [i, bound] of [...BUCKETS, Number.POSITIVE_INFINITY].entries()) {
+        total += buckets[i] ?? 0;
+        const le = bound === Number.POSITIVE_INFINITY ? "+Inf" : bound;
+        values.push({ metricName: `${name}_bucket`, labels: { type, le }, value: total });
+      }
+      values.push({ metricName: `${name}_sum`, labels: { type }, value: sumSeconds });
+      values.push({ metricName: `${name}_count`, labels: { type }, value: count });
+    }
+    return Promise.resolve({ name, help, type: "histogram", values, aggregator: "sum" });
+  };
+  return { name, help, get, reset: () => undefined } as unknown as Metric;
+}
