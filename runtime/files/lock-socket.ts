@@ -10,7 +10,7 @@ import { join, resolve } from "node:path";
 
 const PROBE_TIMEOUT_MS = 60_000;
 const ENDED = ["ECONNREFUSED", "ENOENT", "ENOTSOCK"];
-const PROBE = `require("node:net").connect(process.argv[1], () => process.exit())
+const PROBE = `require("node:net").connect(process.argv.at(-1), () => process.exit())
   .on("error", (error) => console.log(error.code));`;
 
 /**
@@ -22,9 +22,12 @@ export function listenIn(directory: string, draft: string, name: string): (() =>
   const server = createServer((connection) => connection.destroy()).unref();
   // A failed bind shows in `listening`; a failed accept does not affect the lock.
   server.on("error", () => undefined);
-  withShortPath(directory, (short) =>
-    server.listen({ path: join(short, draft), exclusive: true, writableAll: true }),
-  );
+  const short = shortPathTo(directory);
+  try {
+    server.listen({ path: join(short.path, draft), exclusive: true, writableAll: true });
+  } finally {
+    short.release();
+  }
   if (!server.listening) return undefined;
   try {
     renameSync(join(directory, draft), join(directory, name));
@@ -54,30 +57,29 @@ export function isListening(directory: string, name: string): boolean {
 }
 
 /** As `isListening`, without a child process. */
-export function probeSocket(directory: string, name: string): Promise<boolean> {
-  return new Promise((resolve) =>
-    withShortPath(directory, (short) => {
-      const socket = connect(join(short, name), () => {
+export async function probeSocket(directory: string, name: string): Promise<boolean> {
+  const short = shortPathTo(directory);
+  try {
+    // Deno reads the path only after `connect` has returned.
+    return await new Promise((resolve) => {
+      const socket = connect(join(short.path, name), () => {
         socket.destroy();
         resolve(true);
       });
       socket.on("error", ({ code = "" }: NodeJS.ErrnoException) => resolve(!ENDED.includes(code)));
-    }),
-  );
+    });
+  } finally {
+    short.release();
+  }
 }
 
 /** A socket address has about 100 bytes, which the directory's path may exceed. */
-function withShortPath(directory: string, use: (path: string) => unknown): void {
+function shortPathTo(directory: string): { readonly path: string; readonly release: () => void } {
   const fd = openSync(directory, "r");
   const byDescriptor = `/proc/self/fd/${fd}`;
-  const link = existsSync(byDescriptor)
-    ? undefined
-    : `/tmp/rutile-${randomBytes(6).toString("hex")}`;
-  try {
-    if (link !== undefined) symlinkSync(resolve(directory), link);
-    use(link ?? byDescriptor);
-  } finally {
-    closeSync(fd);
-    if (link !== undefined) rmSync(link, { force: true });
-  }
+  if (existsSync(byDescriptor)) return { path: byDescriptor, release: () => closeSync(fd) };
+  closeSync(fd);
+  const link = `/tmp/rutile-${randomBytes(6).toString("hex")}`;
+  symlinkSync(resolve(directory), link);
+  return { path: link, release: () => rmSync(link, { force: true }) };
 }

@@ -22,7 +22,8 @@ export interface OperationFailure {
 /** Called once, perhaps before the function that takes it has returned. */
 export type OperationsDone = (failure: OperationFailure | undefined) => void;
 
-type Failed = NodeJS.ErrnoException | null;
+/** For success Node passes null, and Deno sometimes undefined. */
+type Failed = NodeJS.ErrnoException | null | undefined;
 type After = (error: Failed) => void;
 
 /** The calls of the system that may take long, in the form that Node gives them. */
@@ -66,7 +67,7 @@ export function performOperations(
     if (operation === undefined) return done(undefined);
     const parts = operation.type === "append" ? consecutive(operations, at) : [];
     const after: After = (error) => {
-      if (error === null) return next(at + Math.max(1, parts.length));
+      if (!error) return next(at + Math.max(1, parts.length));
       // Only opening a file fails this way, so the operation has had no effect.
       if (isOutOfDescriptors(error) && calls.later) return calls.later(() => next(at));
       const file = operation.type === "sync_directory" ? "." : operation.file;
@@ -97,7 +98,7 @@ function start(
       const file = pool.get(operation.file, "write");
       const ended = holding(pool, file, after);
       return calls.ftruncate(file.fd, size, (error) => {
-        if (error === null) Object.assign(file, { size, cut: true });
+        if (!error) Object.assign(file, { size, cut: true });
         ended(error);
       });
     }
@@ -111,13 +112,13 @@ function start(
     }
     case "rename":
       return calls.rename(pool.path(operation.file), pool.path(operation.to), (error) => {
-        if (error === null) pool.renamed(operation.file, operation.to);
+        if (!error) pool.renamed(operation.file, operation.to);
         after(error);
       });
     case "remove":
       if (fileNumber("log", operation.file) !== undefined) openIfPossible(pool, operation.file);
       return calls.unlink(pool.path(operation.file), (error) => {
-        if (error === null) pool.drop(operation.file);
+        if (!error) pool.drop(operation.file);
         after(error);
       });
     case "sync_directory":
@@ -147,7 +148,7 @@ function create(pool: FilePool, file: FileName, after: After, calls: FileCalls):
   pool.drop(file);
   calls.open(pool.path(file), CREATE_FLAGS, CREATE_MODE, (error, fd) => {
     if (isOutOfDescriptors(error) && pool.closeSome()) return create(pool, file, after, calls);
-    if (error === null) pool.add(file, fd);
+    if (!error) pool.add(file, fd);
     return after(error);
   });
 }
@@ -177,7 +178,7 @@ function append(
   const next = (): void => {
     if (rest.length === 0) return ended(null);
     calls.writev(file.fd, rest, position, (error, written) => {
-      if (error !== null) return ended(error);
+      if (error) return ended(error);
       advance(written);
       next();
     });

@@ -27,7 +27,7 @@ export function readOnPool(pool: FilePool, range: ReadRange, done: ReadDone): vo
   };
   const readFrom = (at: number): void =>
     read(file.fd, bytes, at, length - at, range.offset + at, (error, count) => {
-      if (error !== null) end(error);
+      if (error) end(error);
       else if (at + count === length) end(bytes);
       else if (count === 0) end(bytes.subarray(0, at));
       else readFrom(at + count);
