@@ -59,6 +59,22 @@ test("the README lists every page of the manual", () => {
   );
 });
 
+test("the manual links only to files of the package", () => {
+  const { files } = JSON.parse(read("package.json")) as { files: string[] };
+  // A later entry overrides an earlier one. npm always packs the README.
+  const isPacked = (path: string): boolean =>
+    ["README.md", ...files]
+      .findLast((entry) => `${path}/`.startsWith(`${entry.replace("!", "")}/`))
+      ?.startsWith("!") === false;
+  const manual = [...filesIn("docs", ".md").filter(isPacked), "SECURITY.md"];
+  const broken = manual.flatMap((page) =>
+    linksOf(page)
+      .filter(({ path }) => !isPacked(path))
+      .map(({ path }) => `${page}: ${path}`),
+  );
+  assert.equal(broken, []);
+});
+
 test("the pages that the sources name exist", () => {
   const folders = ["engine", "sim", "scenarios", "runtime", "admin", "simhost", "cli", "web"];
   const missing = folders

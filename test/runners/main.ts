@@ -6,6 +6,7 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { readdir } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -98,6 +99,7 @@ const wanted = process.argv.slice(2);
 const project = mkdtempSync(join(tmpdir(), "rutile-runners-"));
 try {
   await install();
+  await check("the package has its examples, and no source maps or design notes", checkFiles);
   await check("the programs of docs/simulate/testing.md pass TypeScript", checkGuide);
   for (const runner of RUNNERS) await check(`simulations run in ${runner.name}`, () => run(runner));
   await check("rutile/embedded has strict types, and runs from both module systems", checkEmbedded);
@@ -123,6 +125,13 @@ async function install(): Promise<void> {
   writeFileSync(join(project, "package.json"), JSON.stringify({ type: "module" }));
   const flags = ["--save-dev", "--no-audit", "--no-fund"];
   await exec("npm", ["install", ...flags, `./${filename}`, ...PACKAGES], { cwd: project });
+}
+
+async function checkFiles(): Promise<void> {
+  const files = await readdir(join(project, "node_modules/rutile"), { recursive: true });
+  assert.ok(files.includes("SECURITY.md") && files.includes("examples/job-queue/main.ts"));
+  const unwanted = files.filter((file) => /^dist\/.*\.map$|^docs\/design/.test(file));
+  assert.deepEqual(unwanted, []);
 }
 
 async function run({ head, tail = "", args }: Runner): Promise<void> {
