@@ -29,8 +29,8 @@ import {
   type PlacementState,
   readClusterFile,
   writeClusterFile,
-} from "./cluster-file.ts";
-import type { BackupDirectory } from "./directory.ts";
+} from "../../runtime/backup/cluster-file.ts";
+import type { BackupDirectory } from "../../runtime/backup/directory.ts";
 import { type HostOptions, withRun } from "./host.ts";
 import { directoryAt, type LocationFlags } from "./locations.ts";
 import {

@@ -9,7 +9,7 @@ import { Ending } from "../../engine/client/signals.ts";
 import type { Connection } from "../cli/connection.ts";
 import { CommandError, EXIT } from "../cli/failure.ts";
 import { chance, GrpcTransport, MonotonicClock } from "../../runtime/client/transport.ts";
-import { sha256 } from "./directory.ts";
+import { sha256 } from "../../runtime/backup/directory.ts";
 import { ProgressPrinter } from "./progress.ts";
 
 export interface HostOptions {

@@ -4,9 +4,9 @@ import { S3Storage } from "../../runtime/objects/s3.ts";
 import { StorageError } from "../../runtime/objects/storage.ts";
 import type { ConnectionFlags } from "../cli/connection.ts";
 import { CommandError, EXIT } from "../cli/failure.ts";
-import { BackupDirectory, type OpenBucket, S3_URL } from "./directory.ts";
+import { BackupDirectory, type OpenBucket, S3_URL } from "../../runtime/backup/directory.ts";
 import { readKeyFile } from "../../runtime/encryption/key-file.ts";
-import { BackupKey } from "./encryption.ts";
+import { BackupKey } from "../../runtime/backup/encryption.ts";
 import { warn } from "./progress.ts";
 
 export interface LocationFlags extends Pick<ConnectionFlags, "timeout"> {

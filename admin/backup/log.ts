@@ -19,7 +19,7 @@ import { BackupError, refuse, type Run } from "../../engine/client/backup/ports.
 import { printableJson } from "../../runtime/cli/printable.ts";
 import type { Address } from "../../runtime/network/address.ts";
 import { problemOf } from "../../runtime/problem.ts";
-import { BackupDirectory } from "./directory.ts";
+import { BackupDirectory } from "../../runtime/backup/directory.ts";
 import { type LogReport, serveLogMetrics } from "./log-metrics.ts";
 import { formatSize, plural, warn } from "./progress.ts";
 

@@ -7,7 +7,7 @@ import { BUILT_IN_ROLES } from "../../engine/access/policy.ts";
 import { allows, BASE_LEVEL } from "../../engine/base/features.ts";
 import type { ChangeJson, PermissionsJson } from "../../runtime/pd-api/permissions.ts";
 import { CommandError, EXIT } from "../cli/failure.ts";
-import type { SavedPermissions } from "./cluster-file.ts";
+import type { SavedPermissions } from "../../runtime/backup/cluster-file.ts";
 import type { PdAccess } from "./pd-access.ts";
 import { restoreItems } from "./placement.ts";
 import { plural } from "./progress.ts";

@@ -13,7 +13,7 @@ import type {
   LabelRule,
   PlacementState,
   ResourceGroup,
-} from "./cluster-file.ts";
+} from "../../runtime/backup/cluster-file.ts";
 import type { PdAccess } from "./pd-access.ts";
 import { plural } from "./progress.ts";
 

@@ -6,6 +6,7 @@ import { DEFAULT_CONFIG, type PlacementConfig } from "../../engine/placement/con
 import type { StoreConfig } from "../../engine/store/types.ts";
 import { DEFAULT_NAME, memberId } from "../config/pd.ts";
 import { storeSettings } from "../config/store.ts";
+import { MEMORY_DISK_BYTES } from "../files/memory-disk.ts";
 
 /**
  * The catalog keeps it until a server registers the store's real address. It is no valid address,
@@ -15,6 +16,9 @@ export const NO_ADDRESS = "embedded:none";
 
 /** A group's only voter campaigns one heartbeat interval after its start, and sends none. */
 const HEARTBEAT_MS = 1;
+
+/** The default would be more than a small machine has. */
+const MEMORY_RESERVE_BYTES = 64 << 20;
 
 export function memberConfig(): PlacementConfig {
   // A member's id is a digest of its name, so `pd-server` needs no flag to adopt the directory.
@@ -32,7 +36,11 @@ export function memberConfig(): PlacementConfig {
   };
 }
 
-export function storeConfig(directory: string, memoryBytes: number, gcMs: number): StoreConfig {
+export function storeConfig(
+  directory: string | undefined,
+  memoryBytes: number,
+  gcMs: number,
+): StoreConfig {
   const settings = storeSettings({
     "memory-usage-limit": memoryBytes,
     // A start reads the whole log, and applies what was not flushed.
@@ -45,9 +53,9 @@ export function storeConfig(directory: string, memoryBytes: number, gcMs: number
     // There is no other store to take a part of the load.
     "split.qps-threshold": 0,
     "split.byte-threshold": 0,
+    ...(directory === undefined && { "storage.reserve-space": MEMORY_RESERVE_BYTES }),
   });
   const { region, collection } = settings;
-  const { bsize, blocks } = statfsSync(directory);
   return {
     ...settings,
     region: { ...region, raft: { ...region.raft, heartbeatMs: HEARTBEAT_MS } },
@@ -55,9 +63,14 @@ export function storeConfig(directory: string, memoryBytes: number, gcMs: number
     address: NO_ADDRESS,
     statusAddress: "",
     labels: [],
-    capacityBytes: bsize * blocks,
+    capacityBytes: directory === undefined ? MEMORY_DISK_BYTES : capacityOf(directory),
     seed: randomInt(2 ** 32),
   };
+}
+
+function capacityOf(directory: string): number {
+  const { bsize, blocks } = statfsSync(directory);
+  return bsize * blocks;
 }
 
 export const collectionPlan = (lifeTimeMs: number): CollectionPlan => ({

@@ -8,12 +8,15 @@ import { Cluster } from "../../engine/client/cluster.ts";
 import { ClientError } from "../../engine/client/errors.ts";
 import { Watches } from "../../engine/client/feed/watch.ts";
 import { OptionChecker, type OptionRules, rule } from "../../engine/client/options.ts";
+import type { Signal } from "../../engine/client/ports.ts";
 import { TxnClient } from "../../engine/client/txn-client.ts";
-import { chance, MonotonicClock } from "../client/clock.ts";
-import { overriddenClients } from "../client/override.ts";
-import { startNodes } from "./nodes.ts";
+import { chance } from "../client/clock.ts";
+import { type ClosablePorts, simulatedHost, simulatedPorts } from "../client/override.ts";
+import { backUp, backUpToNowhere, type BackupSummary } from "./backup.ts";
+import { MonotonicClock, startNodes } from "./nodes.ts";
 
 export { ClientError, TxnClient };
+export type { BackupSummary };
 
 /** How much a database may keep, and who gets its log. */
 export interface OpenOptions {
@@ -39,12 +42,20 @@ export interface Database {
   /** The same client as that of `connectTxn`. */
   readonly client: TxnClient;
   /**
+   * Writes a snapshot of all keys into a new or empty directory, for `rutile restore`. Reads and
+   * writes go on meanwhile.
+   */
+  readonly backup: (directory: string) => Promise<BackupSummary>;
+  /**
    * Gives calls in progress up to a second, ends the rest as `cancelled` or `undetermined`,
    * gives flushes and compactions two more, and releases the directory. It may be called again.
    */
   readonly close: () => Promise<void>;
 }
 
+const IN_MEMORY = ":memory:";
+/** How long a close waits for calls. */
+const DRAIN_MS = 1000;
 const MIB = 2 ** 20;
 const isNumber = (value: unknown): boolean => typeof value === "number";
 
@@ -57,30 +68,35 @@ const OPEN_RULES: OptionRules = {
 const warn = (message: string): void => process.emitWarning(message, "RutileWarning");
 
 /**
- * Opens the database in `directory`, or creates one if that is missing or empty. Rejects with a
- * `ClientError`. Code that runs in a simulation (`rutile/sim`) gets the client of its simulated
- * process, and no directory is touched.
+ * Opens the database in `directory`, or creates one if that is missing or empty. `":memory:"` makes
+ * a new database that keeps its files in memory. Rejects with a `ClientError`. Code that runs in a
+ * simulation (`rutile/sim`) gets a client of the simulated cluster, and no directory is touched.
  */
 export async function open(directory: string, options: OpenOptions = {}): Promise<Database> {
-  if (typeof directory !== "string" || directory === "" || directory === ":memory:")
-    misuse("the directory", "a path on a disk", directory);
+  if (typeof directory !== "string" || directory === "")
+    misuse("the directory", `a path or "${IN_MEMORY}"`, directory);
   new OptionChecker(OPEN_RULES, warn).check(options, OPEN_RULES);
   const memoryBytes = options.memoryBytes ?? 256 * MIB;
   const gcLifeTimeMs = options.gcLifeTimeMs ?? 600_000;
   whole("memoryBytes", memoryBytes, 16 * MIB);
   whole("gcLifeTimeMs", gcLifeTimeMs, 1000);
-  const simulated = overriddenClients(undefined);
-  if (simulated !== undefined) return { client: simulated.txn, close: () => Promise.resolve() };
-
-  const path = resolve(directory);
-  const clock = new MonotonicClock();
+  const inMemory = directory === IN_MEMORY;
+  const path = inMemory ? directory : resolve(directory);
   const ending = new AbortController();
-  const end = (error: ClientError): void => {
-    ending.abort(error);
-    clock.close();
-  };
+
+  const host = simulatedHost();
+  if (host !== undefined) {
+    const keyspace = host.keyspaceOfDatabase(inMemory ? undefined : path);
+    const ports = simulatedPorts(host);
+    const stop = (): Promise<void> => Promise.resolve(ports.transport.close());
+    const { endpoints } = host;
+    return databaseOf({ ports, endpoints, keyspace, ending, backUp: backUpToNowhere, stop });
+  }
+
+  const clock = new MonotonicClock();
   const nodes = await startNodes({
     directory: path,
+    inMemory,
     memoryBytes,
     gcLifeTimeMs,
     // Outside the engine's step, which an error of the callback must not end.
@@ -88,23 +104,66 @@ export async function open(directory: string, options: OpenOptions = {}): Promis
       if (options.log) queueMicrotask(() => options.log?.({ level, message, fields }));
     },
     warn: options.log ? () => undefined : warn,
-    failed: (cause) =>
-      end(new ClientError("refused", `the database in ${path} has stopped: ${cause}`)),
+    failed: (cause) => {
+      ending.abort(new ClientError("refused", `the database in ${path} has stopped: ${cause}`));
+      clock.close();
+    },
   });
   if (typeof nodes === "string") throw new ClientError("refused", nodes);
   const { transport, endpoints } = nodes;
-  const ports = { transport, clock, random: chance, log: undefined, warn, closed: ending.signal };
-  const cluster = new Cluster(ports, endpoints, "transactional");
+  const ports = { transport, clock, random: chance, log: undefined, warn };
+  const stop = (): Promise<void> => nodes.stop();
+  return databaseOf({ ports, endpoints, keyspace: undefined, ending, backUp, stop });
+}
+
+/** Real nodes or simulated ones. */
+interface Backend {
+  readonly ports: ClosablePorts;
+  readonly endpoints: readonly string[];
+  readonly keyspace: string | undefined;
+  /** Ends the client's operations. */
+  readonly ending: AbortController;
+  readonly backUp: typeof backUp;
+  readonly stop: () => Promise<void>;
+}
+
+function databaseOf({ ports, endpoints, keyspace, ending, backUp, stop }: Backend): Database {
+  const closable = { ...ports, closed: ending.signal };
+  const cluster = new Cluster(closable, endpoints, "transactional", keyspace);
   const watches = new Watches(cluster);
+  const backups = new Set<Promise<unknown>>();
   let closing: Promise<void> | undefined;
   const close = async (): Promise<void> => {
-    await nodes.drain();
-    end(new ClientError("cancelled", "the database was closed"));
+    await drain(ports, ending.signal);
+    ending.abort(new ClientError("cancelled", "the database was closed"));
+    ports.clock.close();
     await watches.close();
-    await nodes.stop();
+    await stop();
+    await Promise.allSettled(backups);
   };
   return {
     client: new TxnClient(cluster, watches),
+    async backup(directory) {
+      if (
+        typeof directory !== "string" ||
+        /^$|^\w+:\/\//.test(directory) ||
+        directory === IN_MEMORY
+      )
+        misuse("the directory of a backup", "a path on a disk", directory);
+      const running = backUp(cluster, endpoints, resolve(directory));
+      backups.add(running);
+      return running.finally(() => backups.delete(running));
+    },
     close: () => (closing ??= close()),
   };
+}
+
+/** Waits for a pause in the client's calls, for a limited time. */
+async function drain({ transport: { calls }, clock }: ClosablePorts, ended: Signal): Promise<void> {
+  const deadline = clock.nowMs() + DRAIN_MS;
+  for (let seen = -1; seen !== calls.made || calls.pending > 0;) {
+    if (ended.aborted || clock.nowMs() >= deadline) return;
+    seen = calls.made;
+    await clock.sleep(1, undefined);
+  }
 }

@@ -3,9 +3,8 @@
  * stop. They are the hosts that the servers run, and call each other directly. The build
  * bundles this module (`tools/bundle-embedded.mjs`), so it shares no class with `index.ts`.
  */
+import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
-import type { Transport } from "../../engine/client/ports.ts";
 import * as placement from "../../engine/placement/index.ts";
 import type { PdCall, PdReply } from "../../engine/protocol/services.ts";
 import { NO_ENCRYPTION } from "../../engine/storage/encryption/keys.ts";
@@ -13,7 +12,8 @@ import { pressure } from "../../engine/storage/lsm/pressure.ts";
 import { TAIL_CUT } from "../../engine/storage/open.ts";
 import * as store from "../../engine/store/index.ts";
 import { openNodeDisk } from "../encryption/node-keys.ts";
-import type { FileDisk } from "../files/disk.ts";
+import { MemoryDisk } from "../files/memory-disk.ts";
+import type { NodeDisk } from "../files/node-disk.ts";
 import { describeError, type Logger } from "../log.ts";
 import { type Collector, startCollector } from "../node/collector.ts";
 import { MemberHost, type OpenedMember, openMember } from "../node/member-host.ts";
@@ -22,9 +22,13 @@ import { collectionPlan, memberConfig, NO_ADDRESS, storeConfig } from "./config.
 import { layoutProblem, MEMBER_DIRECTORY, STORE_DIRECTORY } from "./directory.ts";
 import { LocalTransport } from "./transport.ts";
 
+/** The client takes its clock from here, where fake timers do not reach: see `real-timers.ts`. */
+export { MonotonicClock } from "../client/clock.ts";
+
 export interface NodesOptions {
-  /** An absolute path. */
+  /** An absolute path, or only a name for messages if the files are in memory. */
   readonly directory: string;
+  readonly inMemory: boolean;
   readonly memoryBytes: number;
   readonly gcLifeTimeMs: number;
   readonly log: Logger["log"];
@@ -35,16 +39,13 @@ export interface NodesOptions {
 }
 
 export interface Nodes {
-  readonly transport: Transport;
+  readonly transport: LocalTransport;
   readonly endpoints: readonly string[];
-  /** Waits for a pause in the client's calls, for a limited time. */
-  drain(): Promise<void>;
   /** Ends all calls, and releases the directory. */
   stop(): Promise<void>;
 }
 
-/** How long a close waits for calls, and then for flushes and compactions. */
-const DRAIN_MS = 1000;
+/** How long a close waits for flushes and compactions. */
 const JOBS_MS = 2000;
 /** How long the nodes run on so that a quarantine reaches the disk. */
 const QUARANTINE_MS = 10_000;
@@ -53,11 +54,13 @@ const START_TICKS = 20_000;
 /** Enough to remove the placeholder file and to retry a write. */
 const FULL_DISK_TICKS = 2000;
 
+const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
+
 /** A string says why the database cannot be opened. Nothing is left open then. */
 export async function startNodes(options: NodesOptions): Promise<Nodes | string> {
   if (process.platform === "win32")
     return "rutile/embedded runs on Linux and macOS. On Windows, run it in WSL 2 or in a container";
-  const disks: FileDisk[] = [];
+  const disks: NodeDisk[] = [];
   const nodes = await openNodes(options, disks).catch(describeError);
   if (typeof nodes === "string") {
     await Promise.all(disks.map((disk) => disk.close()));
@@ -70,11 +73,15 @@ export async function startNodes(options: NodesOptions): Promise<Nodes | string>
 }
 
 /** Adds the disks that it opens to `disks`. */
-async function openNodes(options: NodesOptions, disks: FileDisk[]): Promise<LocalNodes | string> {
-  const { directory, memoryBytes, gcLifeTimeMs, log } = options;
-  const problem = layoutProblem(directory);
+async function openNodes(options: NodesOptions, disks: NodeDisk[]): Promise<LocalNodes | string> {
+  const { directory, inMemory, memoryBytes, gcLifeTimeMs, log } = options;
+  const problem = inMemory ? undefined : layoutProblem(directory);
   if (problem !== undefined) return problem;
   for (const name of [MEMBER_DIRECTORY, STORE_DIRECTORY]) {
+    if (inMemory) {
+      disks.push(new MemoryDisk(join(directory, name)));
+      continue;
+    }
     const logger = { log, close: () => undefined };
     const opened = await openNodeDisk(join(directory, name), NO_ENCRYPTION, logger);
     if (!opened.ok) return opened.detail;
@@ -83,16 +90,25 @@ async function openNodes(options: NodesOptions, disks: FileDisk[]): Promise<Loca
   }
   const openedMember = openMember(disks[0]!, memberConfig());
   if (typeof openedMember === "string") return openedMember;
-  const openedStore = openStore(disks[1]!, storeConfig(directory, memoryBytes, gcLifeTimeMs));
+  const config = storeConfig(inMemory ? undefined : directory, memoryBytes, gcLifeTimeMs);
+  const openedStore = openStore(disks[1]!, config);
   if (typeof openedStore === "string") return openedStore;
   return new LocalNodes(options, openedMember, openedStore);
+}
+
+/** Undefined in an application's bundle, which has only this module's code. */
+function jobWorker(): URL | undefined {
+  const url = import.meta.url as string | undefined;
+  if (url === undefined || !/^file:.*\/runtime\/embedded\/nodes\.js$/.test(url)) return undefined;
+  const worker = new URL(url.replace(/nodes\.js$/, "job-worker.js"));
+  return existsSync(worker) ? worker : undefined;
 }
 
 class LocalNodes implements Nodes {
   readonly transport: LocalTransport;
   readonly endpoints = [NO_ADDRESS];
   readonly #options: NodesOptions;
-  readonly #disks: readonly FileDisk[];
+  readonly #disks: readonly NodeDisk[];
   readonly #logger: Logger;
   readonly #member: MemberHost;
   readonly #store: StoreHost;
@@ -117,7 +133,7 @@ class LocalNodes implements Nodes {
       ...shared,
       logger: this.#logger,
       askPlacement: (call) => this.#askPlacement(call),
-      worker: new URL("job-worker.js", import.meta.url),
+      worker: options.inMemory ? undefined : jobWorker(),
       // The application's loaders and preloaded modules are not for this thread.
       workerArguments: [],
     });
@@ -139,16 +155,6 @@ class LocalNodes implements Nodes {
     );
   }
 
-  async drain(): Promise<void> {
-    const { calls } = this.transport;
-    const deadline = performance.now() + DRAIN_MS;
-    for (let seen = -1; seen !== calls.made || calls.pending > 0;) {
-      if (performance.now() >= deadline) return;
-      seen = calls.made;
-      await (calls.pending > 0 ? sleep(1) : nextTurn());
-    }
-  }
-
   stop(): Promise<void> {
     return (this.#stopping ??= this.#stop());
   }
@@ -156,7 +162,7 @@ class LocalNodes implements Nodes {
   async #stop(): Promise<void> {
     this.transport.close();
     const hasServed = this.#collector !== undefined;
-    if (hasServed) await this.#finishJobs();
+    if (hasServed && !this.#options.inMemory) await this.#finishJobs();
     await this.#reporting;
     await Promise.all([this.#member.stop(), this.#store.stop(), this.#collector?.stop()]);
     await Promise.all(this.#disks.map((disk) => disk.close()));

@@ -10,7 +10,7 @@ import { Worker } from "node:worker_threads";
 import { assert } from "../../engine/base/assert.ts";
 import type { Ticket } from "../../engine/base/ids.ts";
 import type { Job } from "../../engine/storage/lsm/types.ts";
-import type { FileDisk } from "../files/disk.ts";
+import type { NodeDisk } from "../files/node-disk.ts";
 import type { Logger } from "../log.ts";
 import { endedWith, failed, refused } from "./code.ts";
 import type { JobCode, JobOrder, JobEnded, JobSlices } from "./code.ts";
@@ -18,16 +18,19 @@ import { Pace, bytesOf } from "./pace.ts";
 import { describeError } from "../log.ts";
 
 export interface JobRunnerOptions {
-  readonly disk: FileDisk;
-  /** Runs on this thread, for flushes. */
+  readonly disk: NodeDisk;
+  /** Runs on this thread. */
   readonly code: JobCode;
-  /** The module that serves jobs on a worker's thread with the same code. */
-  readonly worker: URL;
+  /**
+   * The module that serves jobs on a worker's thread with the same code. Without it all jobs run as
+   * flushes do.
+   */
+  readonly worker: URL | undefined;
   /** Node's options for that thread; by default those of the process. */
   readonly workerArguments?: string[] | undefined;
   /** Called once for each job, never before `run` has returned. */
   readonly ended: (outcome: JobEnded) => void;
-  /** A flush threw: an assertion failed, or a file cannot be opened. */
+  /** A job on this thread threw: an assertion failed, or a file cannot be opened. */
   readonly failed: (error: unknown) => void;
   readonly logger: Logger;
 }
@@ -82,12 +85,13 @@ export class JobRunner {
     assert(!this.#running.has(ticket), "a job is begun once");
     this.#running.set(ticket, { job, begun: performance.now() });
     this.counts[job.type].running += 1;
-    if (job.type === "flush") {
+    const { worker } = this.#options;
+    if (job.type === "flush" || worker === undefined) {
       const pace = new Pace(job.bytesPerSecond, performance.now());
       const slices = this.#options.code(job, this.#options.disk);
       setImmediate(() => this.#nextSlice(ticket, slices, pace));
     } else {
-      this.#worker ??= this.#startWorker();
+      this.#worker ??= this.#startWorker(worker);
       this.#worker.postMessage({ ticket, job, keys: this.#options.disk.keys } satisfies JobOrder);
     }
   }
@@ -143,8 +147,8 @@ export class JobRunner {
     this.#options.ended(outcome);
   }
 
-  #startWorker(): Worker {
-    const worker = new Worker(this.#options.worker, {
+  #startWorker(module: URL): Worker {
+    const worker = new Worker(module, {
       name: "rutile-jobs",
       execArgv: this.#options.workerArguments,
       workerData: this.#options.disk.pinned,

@@ -14,7 +14,7 @@ import { methodOfPath } from "../../engine/placement/methods.ts";
 import { UNKNOWN } from "../../engine/protocol/status.ts";
 import { readClocks } from "../clock.ts";
 import { createDriver, type Driver } from "../driver.ts";
-import type { FileDisk } from "../files/disk.ts";
+import type { NodeDisk } from "../files/node-disk.ts";
 import { describeError, type Logger } from "../log.ts";
 import { Requests } from "../service/requests.ts";
 import { Streams } from "../service/streams.ts";
@@ -24,7 +24,7 @@ import { MEMBER_RESERVE_BYTES } from "./reserved-space.ts";
 
 /** A member as read from its directory. Nothing is written before its host starts. */
 export interface OpenedMember {
-  readonly disk: FileDisk;
+  readonly disk: NodeDisk;
   readonly state: PlacementState;
   readonly effects: readonly PlacementEffect[];
 }
@@ -39,7 +39,7 @@ export interface MemberHostOptions {
 }
 
 /** A string says why the directory cannot be used. */
-export function openMember(disk: FileDisk, config: engine.PlacementConfig): OpenedMember | string {
+export function openMember(disk: NodeDisk, config: engine.PlacementConfig): OpenedMember | string {
   const machine = engine.open(disk, config, readClocks());
   if (machine.ok) return { disk, state: machine.state, effects: machine.effects };
   const { reason, file, offset, detail } = machine;
@@ -55,7 +55,7 @@ export class MemberHost {
     (input) => this.driver.push(input),
     methodOfPath,
   );
-  readonly #disk: FileDisk;
+  readonly #disk: NodeDisk;
   readonly #options: MemberHostOptions;
   #hasFailed = false;
   /** The log is closed once, however often the host is stopped. */

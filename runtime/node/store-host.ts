@@ -12,7 +12,7 @@ import * as engine from "../../engine/store/index.ts";
 import type { StoreConfig, StoreEffect, StoreInput, StoreState } from "../../engine/store/index.ts";
 import { readClocks } from "../clock.ts";
 import { createDriver, type Driver } from "../driver.ts";
-import type { FileDisk } from "../files/disk.ts";
+import type { NodeDisk } from "../files/node-disk.ts";
 import { apiVersionProblem, ttlProblem } from "../files/raw-ttl.ts";
 import { JobRunner, type JobRunnerOptions } from "../jobs/jobs.ts";
 import { describeError, type Logger } from "../log.ts";
@@ -26,7 +26,7 @@ type EffectOf<Type> = Extract<StoreEffect, { readonly type: Type }>;
 
 /** A store as read from its directory. Nothing is written before its host starts. */
 export interface OpenedStore {
-  readonly disk: FileDisk;
+  readonly disk: NodeDisk;
   readonly tables: TableCache;
   readonly state: StoreState;
   readonly effects: readonly StoreEffect[];
@@ -46,10 +46,10 @@ export interface StoreHostOptions extends Pick<JobRunnerOptions, "worker" | "wor
 }
 
 /** A string says why the directory cannot be used. */
-export function openStore(disk: FileDisk, config: StoreConfig): OpenedStore | string {
-  const problem =
-    apiVersionProblem(disk.pinned, config.region.raw.apiV2 === true) ??
-    ttlProblem(disk.pinned, config.region.raw.ttlEnabled);
+export function openStore(disk: NodeDisk, config: StoreConfig): OpenedStore | string {
+  const { apiV2 = false, ttlEnabled } = config.region.raw;
+  const { pinned } = disk;
+  const problem = pinned && (apiVersionProblem(pinned, apiV2) ?? ttlProblem(pinned, ttlEnabled));
   if (problem !== undefined) return problem;
   const tables = new TableCache(disk, config.cacheBytes, () => disk.lastReadUs);
   const machine = engine.open(tables, config, readClocks());
@@ -62,7 +62,7 @@ export class StoreHost {
   readonly requests: Requests;
   readonly streams: Streams<StoreStreamCall> = new Streams((input) => this.driver.push(input));
   readonly jobs: JobRunner;
-  readonly #disk: FileDisk;
+  readonly #disk: NodeDisk;
   readonly #options: StoreHostOptions;
   #hasFailed = false;
   /** The log is closed once, however often the host is stopped. */

@@ -46,6 +46,21 @@ export interface SimulatedProcess {
   readonly split: (key: BytesLike) => Promise<void>;
 }
 
+/** The key under which a `SimulatedProcess` has its `Connection`. Users do not see it. */
+export const CONNECTION: unique symbol = Symbol("connection");
+
+/** What `connectTxn`, `connectRaw` and `open` make their clients of. */
+export interface Connection {
+  readonly ports: Ports;
+  readonly endpoints: readonly string[];
+  /** None with API version 1. */
+  readonly keyspaces: readonly string[];
+}
+
+export interface ConnectedProcess extends SimulatedProcess {
+  readonly [CONNECTION]: Connection;
+}
+
 /** Where a process runs, one life after another. */
 export interface Seat {
   readonly name: string;
@@ -56,7 +71,7 @@ export interface Seat {
 const SPLIT_WITHIN_MS = 20_000;
 
 /** The process joins the network of `world` for its `life`th life; the first is 1. */
-export function processOf(world: World, seat: Seat, life: number, guest: Guest): SimulatedProcess {
+export function processOf(world: World, seat: Seat, life: number, guest: Guest): ConnectedProcess {
   const { name, place } = seat;
   const joined = join(world, name, place);
   const client = world.clients[place] as Client;
@@ -68,6 +83,7 @@ export function processOf(world: World, seat: Seat, life: number, guest: Guest):
   const series = life === 1 ? `program/${name}` : `program/${name}/${life}`;
   const random = seededDraws(world.decisions, series);
   return {
+    [CONNECTION]: { ports, endpoints, keyspaces: world.members[0]?.config.keyspaces ?? [] },
     name,
     raw: new RawClient(new Cluster(ports, endpoints, "raw", firstKeyspace(world))),
     txn: new TxnClient(cluster),

@@ -3,8 +3,13 @@
  * same process.
  */
 import { AsyncLocalStorage } from "node:async_hooks";
-import { overrideClients } from "../../runtime/client/override.ts";
-import type { SimulatedProcess } from "../../sim/simulation/process.ts";
+import { ClientError } from "../../engine/client/errors.ts";
+import { overrideHost } from "../../runtime/client/override.ts";
+import {
+  type ConnectedProcess,
+  CONNECTION,
+  type SimulatedProcess,
+} from "../../sim/simulation/process.ts";
 import type { Asked } from "./ambience.ts";
 
 export interface Inside {
@@ -19,7 +24,22 @@ export interface Inside {
 /** Holds nothing outside of simulations. */
 export const inside: AsyncLocalStorage<Inside> = new AsyncLocalStorage();
 
-overrideClients((keyspace) => {
-  const process = inside.getStore()?.process;
-  return keyspace === undefined ? process : process?.keyspace(keyspace);
+/** For each simulation, the embedded databases in the order in which they were first opened. */
+const databases = new WeakMap<object, (string | undefined)[]>();
+
+overrideHost(() => {
+  const here = inside.getStore();
+  if (here === undefined) return undefined;
+  const { ports, endpoints, keyspaces } = (here.process as ConnectedProcess)[CONNECTION];
+  const keyspaceOfDatabase = (name: string | undefined): string | undefined => {
+    const opened = databases.get(here.simulation) ?? [];
+    databases.set(here.simulation, opened);
+    if (name !== undefined && opened.includes(name)) return keyspaces[opened.indexOf(name)];
+    if (opened.length >= Math.max(1, keyspaces.length)) {
+      const hint = `give simulate() the option keyspace with ${opened.length + 1} names`;
+      throw new ClientError("refused", `each simulated database needs its own keyspace: ${hint}`);
+    }
+    return keyspaces[opened.push(name) - 1];
+  };
+  return { ports, endpoints, keyspace: keyspaces[0], keyspaceOfDatabase };
 });

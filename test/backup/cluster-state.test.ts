@@ -12,7 +12,7 @@ import {
   restore,
   type RestoreFlags,
 } from "../../admin/backup/commands.ts";
-import { BackupDirectory } from "../../admin/backup/directory.ts";
+import { BackupDirectory } from "../../runtime/backup/directory.ts";
 import { withRun } from "../../admin/backup/host.ts";
 import { connectRaw, connectTxn } from "../../runtime/client/index.ts";
 import { afterRun, suite } from "../harness.ts";

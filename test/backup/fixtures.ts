@@ -16,7 +16,7 @@ import {
   type Manifest,
 } from "../../engine/client/backup/manifest.ts";
 import type { Directory } from "../../engine/client/backup/ports.ts";
-import { sha256 } from "../../admin/backup/directory.ts";
+import { sha256 } from "../../runtime/backup/directory.ts";
 import type { KeyValue } from "../../runtime/client/index.ts";
 
 /** Format 1. Never rewrite these files: every later release must restore them. */

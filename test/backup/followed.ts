@@ -1,5 +1,5 @@
 /** A followed backup of a simulated cluster, with very small files and buffers. */
-import { sha256 } from "../../admin/backup/directory.ts";
+import { sha256 } from "../../runtime/backup/directory.ts";
 import { keyFromBytes } from "../../engine/base/bytes.ts";
 import { Timestamp } from "../../engine/base/timestamp.ts";
 import { Backoff } from "../../engine/client/backoff.ts";

@@ -8,7 +8,7 @@ import { checkFiles, MAX_CHAIN, openChain, readChain } from "../../engine/client
 import { changesBetween, type Entries, type Entry } from "../../engine/client/backup/entries.ts";
 import { type Backup, MANIFEST } from "../../engine/client/backup/manifest.ts";
 import { withRun } from "../../admin/backup/host.ts";
-import { sha256 } from "../../admin/backup/directory.ts";
+import { sha256 } from "../../runtime/backup/directory.ts";
 import { Volume } from "../../sim/workloads/backup/directory.ts";
 import { suite } from "../harness.ts";
 import { entry, GOLDEN, messageOf, writeBackup, writeGolden } from "./fixtures.ts";

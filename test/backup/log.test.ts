@@ -1,7 +1,7 @@
 /** The log of a backup: its format, and what it gives for each time. No cluster takes part. */
 import fc from "fast-check";
 import * as assert from "uvu/assert";
-import { sha256 } from "../../admin/backup/directory.ts";
+import { sha256 } from "../../runtime/backup/directory.ts";
 import { EMPTY_KEY, inRange, Key, keyFromBytes, keyToBytes } from "../../engine/base/bytes.ts";
 import { EVERYWHERE, type KeyRange } from "../../engine/base/range.ts";
 import { Timestamp } from "../../engine/base/timestamp.ts";

@@ -7,7 +7,8 @@ import { type Chain, openChain, readChain } from "../../engine/client/backup/cha
 import { ClusterData } from "../../engine/client/backup/cluster-data.ts";
 import { verifyRanges } from "../../engine/client/backup/verify.ts";
 import { Mutation, Op } from "../../engine/protocol/gen/kvrpcpb.ts";
-import { BackupDirectory, sha256 } from "../../admin/backup/directory.ts";
+import { BackupDirectory, sha256 } from "../../runtime/backup/directory.ts";
+import { scratch, using } from "../embedded/databases.ts";
 import { suite } from "../harness.ts";
 import { DELETED, fixtureOf, PAIRS } from "../upgrade/fixture.ts";
 import { entry, GOLDEN, messageOf, pairsOf, writeBackup, YEAR_2200 } from "./fixtures.ts";
@@ -210,6 +211,21 @@ test("another API version, a missing keyspace and a target without TTL are refus
     mode: "raw",
   });
   assert.match(await messageOf(v1.restore([raw])), "needs storage.enable-ttl");
+});
+
+test("the backup of an embedded database is restored, also into a keyspace", async () => {
+  const path = scratch();
+  await using(":memory:", async ({ client, backup }) => {
+    await client.put("embedded/key", "value");
+    await backup(path);
+  });
+  const chain = await openChain(new BackupDirectory(path), [], sha256);
+  const range = prefixed("embedded/");
+  await v1.restore(chain, { range });
+  assert.match(await messageOf(v2.restore(chain)), "name a keyspace with --keyspace");
+  await v2.restore(chain, { range, keyspace: "DEFAULT" });
+  assert.equal(await v1.read("embedded/"), ["key=value"]);
+  assert.equal(await v2.read("embedded/", "DEFAULT"), ["key=value"]);
 });
 
 test("a store refuses an invalid batch", async () => {

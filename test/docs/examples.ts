@@ -32,8 +32,13 @@ export interface Outcome {
   readonly output: string;
 }
 
-export function runNode(folder: string, args: readonly string[]): Promise<Outcome> {
-  const child = spawn(process.execPath, args, { cwd: folder, timeout: 600_000 });
+export function runNode(
+  folder: string,
+  args: readonly string[],
+  variables: Readonly<Record<string, string>> = {},
+): Promise<Outcome> {
+  const env = { ...process.env, ...variables };
+  const child = spawn(process.execPath, args, { cwd: folder, env, timeout: 600_000 });
   let output = "";
   for (const stream of [child.stdout, child.stderr])
     stream.setEncoding("utf8").on("data", (text: string) => void (output += text));

@@ -3,6 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { suite } from "../harness.ts";
+import { startSmallCluster } from "../runtime/small-cluster.ts";
 import { blocksOf, makeFolder, promisedBy, runNode } from "./examples.ts";
 import { ROOT } from "./pages.ts";
 
@@ -34,9 +35,22 @@ test("each program passes strict TypeScript, and prints what its comments say", 
   const compiled = await runNode(ROOT, [tsc, ...COMPILE, ...TARGET, ...files]);
   assert.equal(compiled, { status: 0, output: "" });
   for (const { name, text, folder } of programs) {
+    if (text.includes('"node:test"')) {
+      await passesInAllModes(name, folder);
+      continue;
+    }
     const outcome = await runNode(folder, ["example.js"]);
     assert.equal(outcome, { status: 0, output: promisedBy(text).join("\n") }, name);
   }
 });
+
+/** A test file with a test in memory, one on the cluster at `PD`, and a simulated one. */
+async function passesInAllModes(name: string, folder: string): Promise<void> {
+  const cluster = await startSmallCluster();
+  const args = ["--test-reporter=tap", "example.js"];
+  const run = runNode(folder, args, { PD: cluster.pd });
+  const { status, output } = await run.finally(() => cluster.stop());
+  assert.ok(status === 0 && /^# pass 3$/m.test(output), `${name}: ${output}`);
+}
 
 test.run();

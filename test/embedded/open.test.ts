@@ -54,7 +54,9 @@ test("calls beyond those that run at once wait, and cancelled ones free their pl
     const stop = new AbortController();
     setMaxListeners(0, stop.signal);
     const cancelled = read({ signal: stop.signal }).map(failureOf);
-    setImmediate(() => stop.abort());
+    // Once the calls have reached the transport, which takes them fewer microtasks than an answer.
+    for (let i = 0; i < 10; i++) await Promise.resolve();
+    stop.abort();
     assert.equal(new Set(await Promise.all(cancelled)), new Set(["cancelled: cancelled"]));
     assert.equal(new Set(await Promise.all(read())), new Set(["value"]));
   }));
@@ -247,7 +249,7 @@ test("in a simulation, open gives the simulated client and touches no directory"
 test("wrong arguments are misuse, and create nothing", async () => {
   const parent = scratch();
   const directory = join(parent, "db");
-  for (const path of ["", ":memory:", undefined, 7])
+  for (const path of ["", undefined, 7])
     assert.match(await failureOf(open(path as string)), /^misuse: the directory must be/);
   const wrong = [{ memoryBytes: 256 }, { memoryBytes: "1GB" }, { gcLifeTimeMs: 0 }, { log: true }];
   for (const options of wrong) {

@@ -91,15 +91,15 @@ test("ticks and microtasks are no real world", async () => {
   assert.is(value, 50);
 });
 
-test("code that connects by itself is given the clients of its process", async () => {
+test("code that connects by itself reaches the simulated cluster", async () => {
   const { value } = await simulate(async ({ process, txn, raw }) => {
-    await process(async (own) => {
+    await process(async () => {
       const { client, close } = connectTxn(["pd.example:2379"]);
-      assert.is(client, own.txn);
       await client.transaction((t) => t.put("t/key", "value"));
       close();
     });
-    assert.is(connectRaw(["pd.example:2379"]).client, raw);
+    await raw.put("r/key", "r");
+    assert.is(String(await connectRaw(["pd.example:2379"]).client.get("r/key")), "114");
     return txn.transaction(async (t) => String(await t.get("t/key")));
   }, CALM);
   assert.is(value, "118,97,108,117,101");

@@ -29,7 +29,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Ticket } from "../../engine/base/ids.ts";
 import { openDisk } from "../../runtime/files/disk.ts";
-import { BackupKey } from "../../admin/backup/encryption.ts";
+import { BackupKey } from "../../runtime/backup/encryption.ts";
 
 const test = suite("encryption at rest");
 

@@ -100,12 +100,14 @@ class Restore {
     const [run, data, { chain }] = [this.#run, this.#data, this.#request];
     const info = await clusterInfo(run, data.cluster);
     const { apiVersion, isUpgraded } = info;
-    if (apiVersion !== chain[0].apiVersion) {
+    const keyspace = data.cluster.placement.keyspaceName;
+    // A keyspace's prefix is added to transactional keys as for any client.
+    const fitsKeyspace = apiVersion === 2 && !data.isRaw;
+    if (apiVersion !== chain[0].apiVersion && !(fitsKeyspace && keyspace !== undefined)) {
       refuse(
-        `API version mismatch: the backup is of API V${chain[0].apiVersion}, but the target uses API V${apiVersion}`,
+        `API version mismatch: the backup is of API V${chain[0].apiVersion}, but the target uses API V${apiVersion}${fitsKeyspace ? ": name a keyspace with --keyspace" : ""}`,
       );
     }
-    const keyspace = data.cluster.placement.keyspaceName;
     checkKeyspace(info, { ...chain[0], ...hullOf(this.#parts), keyspace });
     if (!isUpgraded) refuse("a restore needs feature level 2: upgrade all nodes");
     if (chain.some((backup) => filesIn(backup, this.#range).some(({ expiring }) => expiring > 0))) {

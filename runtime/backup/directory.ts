@@ -11,10 +11,10 @@ import {
   type Directory,
   refuse,
 } from "../../engine/client/backup/ports.ts";
-import { lockDirectory } from "../../runtime/files/lock.ts";
-import { createDirectory, LocalStorage } from "../../runtime/objects/local.ts";
-import { type ObjectStorage, StorageError } from "../../runtime/objects/storage.ts";
-import { problemOf } from "../../runtime/problem.ts";
+import { lockDirectory } from "../files/lock.ts";
+import { createDirectory, LocalStorage } from "../objects/local.ts";
+import { type ObjectStorage, StorageError } from "../objects/storage.ts";
+import { problemOf } from "../problem.ts";
 import { BACKUP_HEADER_BYTES, type BackupKey, isEncryptedFile } from "./encryption.ts";
 
 export type OpenBucket = (bucket: string, prefix: string) => ObjectStorage;

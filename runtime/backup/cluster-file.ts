@@ -5,7 +5,7 @@
  */
 import type { Stored } from "../../engine/client/backup/chain.ts";
 import { damaged, refuse } from "../../engine/client/backup/ports.ts";
-import type { PermissionsJson } from "../../runtime/pd-api/permissions.ts";
+import type { PermissionsJson } from "../pd-api/permissions.ts";
 import { sha256 } from "./directory.ts";
 
 export const CLUSTER_FILE = "cluster.json";

@@ -11,7 +11,7 @@
  */
 import { createHmac, hkdfSync, timingSafeEqual } from "node:crypto";
 import type { CipherKey } from "../../engine/storage/encryption/cipher.ts";
-import { NODE_CIPHER } from "../../runtime/encryption/cipher.ts";
+import { NODE_CIPHER } from "../encryption/cipher.ts";
 
 export const BACKUP_HEADER_BYTES = 32;
 const MAGIC = Buffer.from("RUTILEX\x01", "latin1");
