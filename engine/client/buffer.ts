@@ -4,13 +4,13 @@
 import type { Key } from "../base/bytes.ts";
 import * as tree from "../base/tree.ts";
 import type { Tree } from "../base/tree.ts";
-import { type KeyValue, keyValue } from "./bytes.ts";
+import { type KeyValue, type Pair, userPair } from "./bytes.ts";
 import type { PageRequest } from "./paging.ts";
 
 export type Write =
-  | { readonly type: "put"; readonly value: Uint8Array }
+  | { readonly type: "put"; readonly value: Uint8Array; readonly expiresAtMs: number }
   /** A put that fails the transaction where the key exists. */
-  | { readonly type: "insert"; readonly value: Uint8Array }
+  | { readonly type: "insert"; readonly value: Uint8Array; readonly expiresAtMs: number }
   | { readonly type: "delete" }
   /** Inserted and deleted again: nothing stays of it, and the key must not exist all the same. */
   | { readonly type: "absent" }
@@ -41,7 +41,7 @@ export class Buffer {
     for (const key of keys) {
       const own = this.get(key);
       const value = own && valueOf(own);
-      if (value !== undefined) pairs.push(keyValue(key, value));
+      if (value !== undefined) pairs.push(userPair({ key, value, expiresAtMs: expiryOf(own) }));
       else if (own === undefined || own.type === "lock") rest.push(key);
     }
     return { pairs, rest };
@@ -53,18 +53,15 @@ export class Buffer {
   }
 
   /** The snapshot's pairs of a range as they look through the buffer, in the scan's order. */
-  over(
-    pairs: readonly (readonly [Key, Uint8Array])[],
-    { start, end, reverse, keysOnly }: PageRequest,
-  ): readonly (readonly [Key, Uint8Array])[] {
-    const merged = new Map(pairs);
+  over(pairs: readonly Pair[], { start, end, reverse, keysOnly }: PageRequest): readonly Pair[] {
+    const merged = new Map(pairs.map((pair) => [pair.key, pair]));
     for (const [key, write] of tree.entries(this.#writes, start, end)) {
       if (write.type === "lock") continue;
       const value = valueOf(write);
       if (value === undefined) merged.delete(key);
-      else merged.set(key, keysOnly ? EMPTY : value);
+      else merged.set(key, { key, value: keysOnly ? EMPTY : value, expiresAtMs: expiryOf(write) });
     }
-    const sorted = [...merged].sort(([a], [b]) => (a < b ? -1 : 1));
+    const sorted = [...merged.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
     return reverse ? sorted.reverse() : sorted;
   }
 }
@@ -77,10 +74,10 @@ const EMPTY = new Uint8Array(0);
  */
 function after(before: Write, write: Write): Write {
   const isNew = before.type === "insert" || before.type === "absent";
-  if (isNew && write.type === "put") return { type: "insert", value: write.value };
+  if (isNew && write.type === "put") return { ...write, type: "insert" };
   if (isNew && write.type === "delete") return { type: "absent" };
   const isFree = before.type === "delete" && write.type === "insert";
-  return isFree ? { type: "put", value: write.value } : write;
+  return isFree ? { ...write, type: "put" } : write;
 }
 
 /**
@@ -88,6 +85,10 @@ function after(before: Write, write: Write): Write {
  */
 export const valueOf = (write: Write): Uint8Array | undefined =>
   write.type === "put" || write.type === "insert" ? write.value.slice() : undefined;
+
+/** When the value of `write` expires; 0 for never. */
+export const expiryOf = (write: Write | undefined): number =>
+  write?.type === "put" || write?.type === "insert" ? write.expiresAtMs : 0;
 
 /** The range that a page of a scan has looked at. */
 export function coveredBy(request: PageRequest, next: Key | undefined): PageRequest {

@@ -48,9 +48,26 @@ export interface KeyValue {
   readonly key: Uint8Array;
   /** Empty where only keys were asked for. */
   readonly value: Uint8Array;
+  /** Set if the value was written with `expireInMs`: when it expires, in Unix milliseconds. */
+  readonly expiresAtMs?: number;
+}
+
+/** A pair inside the library. */
+export interface Pair {
+  readonly key: Key;
+  readonly value: Uint8Array;
+  /** 0 for never. */
+  readonly expiresAtMs: number;
 }
 
 export const keyValue = (key: Key, value: Uint8Array): KeyValue => ({
   key: keyToBytes(key),
   value,
 });
+
+export const userPair = ({ key, value, expiresAtMs }: Pair): KeyValue =>
+  withExpiry(keyValue(key, value), expiresAtMs);
+
+/** Results have the field only if the value expires. */
+export const withExpiry = <T extends object>(result: T, expiresAtMs: number = 0): T =>
+  expiresAtMs === 0 ? result : { ...result, expiresAtMs };

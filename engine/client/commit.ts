@@ -12,6 +12,7 @@ import {
   Timestamp as toTimestamp,
   ZERO_TIMESTAMP,
 } from "../base/timestamp.ts";
+import { NEEDS_LEVEL } from "../mvcc/expiry.ts";
 import {
   AssertionLevel,
   BatchRollbackRequest,
@@ -22,8 +23,9 @@ import {
   PrewriteRequest_PessimisticAction as PessimisticAction,
 } from "../protocol/gen/kvrpcpb.ts";
 import type { Backoff } from "./backoff.ts";
-import type { Write } from "./buffer.ts";
+import { expiryOf, type Write } from "./buffer.ts";
 import { type Cluster, type Located, REPEATABLE } from "./cluster.ts";
+import { ClientError } from "./errors.ts";
 import type { CommitMode } from "./events.ts";
 import { describeLock, keyFailure, lockConflict, prewriteFailure } from "./key-errors.ts";
 import {
@@ -191,6 +193,12 @@ export class Committer {
     kind: { readonly onePhase: boolean; readonly asyncCommit: boolean; readonly floor: Timestamp },
     state: Prewritten,
   ): Promise<boolean> {
+    if (items.some(([, write]) => expiryOf(write) !== 0)) {
+      // TiKV would take the unknown operation for a put that never expires.
+      const { storeId } = located.route.peer;
+      if (await this.#cluster.stores.lacks(backoff, storeId, "expiry"))
+        throw new ClientError("refused", `${NEEDS_LEVEL} (store ${storeId} is older)`);
+    }
     for (;;) {
       const sent = await this.#cluster.sendTo(backoff, located, REPEATABLE, (context) => ({
         method: "KvPrewrite",

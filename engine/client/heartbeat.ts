@@ -32,8 +32,12 @@ export class Heartbeat {
 
   /** For a lock that is written now. It counts from the start timestamp, as stores do. */
   ttlMs(): number {
-    const age = Math.round(this.#cluster.ports.clock.nowMs() - this.#bornMs);
-    return age + lockTtlOf(this.#options, this.#keys, this.#bytes);
+    return this.ageMs() + lockTtlOf(this.#options, this.#keys, this.#bytes);
+  }
+
+  /** The time since the start timestamp was received. */
+  ageMs(): number {
+    return Math.round(this.#cluster.ports.clock.nowMs() - this.#bornMs);
   }
 
   /** Starts heartbeats for a primary that is locked. With `cancelsTimer`, `stop` ends the pause. */

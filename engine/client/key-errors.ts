@@ -59,6 +59,9 @@ export function changedError(kind: "read" | "write", key: Key, startTs: bigint):
   return errorAt(key, "conflict", `${kind} conflict: ${text}`);
 }
 
+export const expiredReadError = (key: Key): ClientError =>
+  errorAt(key, "conflict", `read conflict: key ${keyText(key)} has expired since it was read`);
+
 export const describeLock = (lock: LockInfo | undefined): string =>
   lock === undefined
     ? "a key is locked"

@@ -24,6 +24,8 @@ const WAIT_MS = 1000;
 export interface LockedValue {
   /** Undefined where there was nothing. */
   readonly value: Uint8Array | undefined;
+  /** 0 for never. */
+  readonly expiresAtMs: number;
 }
 
 export interface Holder {
@@ -66,6 +68,11 @@ export class PessimisticLocks {
   /** What a held key had when it was locked. */
   lockedValue(key: Key): Uint8Array | undefined {
     return this.#held.get(key)?.value;
+  }
+
+  /** When that value expires; 0 for never. */
+  lockedExpiry(key: Key): number {
+    return this.#held.get(key)?.expiresAtMs ?? 0;
   }
 
   /**
@@ -127,7 +134,10 @@ export class PessimisticLocks {
       const [error] = response.errors;
       if (error === undefined) {
         const missing = response.notFounds[0] ?? true;
-        const locked = { value: missing ? undefined : response.values[0] };
+        const locked = {
+          value: missing ? undefined : response.values[0],
+          expiresAtMs: response.expiresAtMs,
+        };
         this.#held.set(key, locked);
         this.#doubtful.delete(key);
         this.#forUpdateTs = maxTimestamp(this.#forUpdateTs, forUpdateTs);

@@ -24,12 +24,17 @@ export const isOneRequest = (writes: Writes): boolean => bytesOfWrites(writes) <
 export const sizeOf = ([key, write]: readonly [Key, Write]): number =>
   key.length + ("value" in write ? write.value.length : 0);
 
+const OPS = { put: Op.Put, insert: Op.Insert } as const;
+const EXPIRING_OPS = { put: Op.ExpiringPut, insert: Op.ExpiringInsert } as const;
+
 export function mutationOf(key: Key, write: Write): Mutation {
   switch (write.type) {
     case "put":
-      return Mutation.make({ op: Op.Put, key, value: write.value });
-    case "insert":
-      return Mutation.make({ op: Op.Insert, key, value: write.value });
+    case "insert": {
+      const { type, value, expiresAtMs } = write;
+      const op = (expiresAtMs === 0 ? OPS : EXPIRING_OPS)[type];
+      return Mutation.make({ op, key, value, expiresAtMs });
+    }
     case "delete":
       return Mutation.make({ op: Op.Del, key, value: EMPTY_BYTES });
     case "absent":

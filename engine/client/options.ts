@@ -53,6 +53,18 @@ export const CALL_RULES: OptionRules = {
   signal: rule("an AbortSignal", isSignal, "abortSignal"),
 };
 
+/** Ten years. A larger number is more likely a time than a duration. */
+const MAX_EXPIRE_IN_MS = 315_576_000_000;
+
+/** `expireInMs` has no aliases, because calls that name `ttlSeconds` must keep working. */
+export const PUT_RULES: OptionRules = {
+  ...CALL_RULES,
+  expireInMs: rule(
+    `a duration in milliseconds above 0 and up to ${MAX_EXPIRE_IN_MS} (10 years)`,
+    (value) => typeof value === "number" && value > 0 && value <= MAX_EXPIRE_IN_MS,
+  ),
+};
+
 const RANGE_RULES: OptionRules = {
   ...CALL_RULES,
   prefix: key("keyPrefix startsWith match pattern"),
@@ -180,8 +192,11 @@ export class OptionChecker {
         const meant = intendedOption(name, rules);
         // Beside the real option it is the caller's own field.
         const isHarmless =
-          meant === undefined || meant in options || (meant === "after" && "start" in options);
-        if (isHarmless) this.warnOnce(ignoredOption(name));
+          meant === undefined ||
+          meant === "expireInMs" ||
+          meant in options ||
+          (meant === "after" && "start" in options);
+        if (isHarmless) this.warnOnce(ignoredOption(name, this.#known));
         else
           throw new ClientError("misuse", `unknown option ${JSON.stringify(name)}: use ${meant}`);
       }
@@ -196,12 +211,16 @@ export class OptionChecker {
   }
 }
 
-function ignoredOption(name: string): string {
+function ignoredOption(name: string, known: OptionRules): string {
   const text = `ignores the unknown option ${JSON.stringify(name)}`;
-  const isExpiry = intendedOption(name, RAW_PUT_RULES) === "ttlSeconds";
-  return isExpiry
-    ? `${text}: only a raw put can set a time to live, so the key will not expire`
-    : text;
+  const isExpiry =
+    intendedOption(name, RAW_PUT_RULES) === "ttlSeconds" ||
+    intendedOption(name, PUT_RULES) === "expireInMs";
+  if (!isExpiry) return text;
+  const option = Object.hasOwn(known, "ttlSeconds")
+    ? "ttlSeconds to a raw put"
+    : "expireInMs to put or insert";
+  return `${text}, so the key will not expire: pass ${option}`;
 }
 
 function intendedOption(name: string, rules: OptionRules): string | undefined {

@@ -4,7 +4,7 @@ import { hullOf, isEmptyRange, type KeyRange, within } from "../base/range.ts";
 import type { KvPair } from "../protocol/gen/kvrpcpb.ts";
 import { isAbsent, whole } from "./arguments.ts";
 import type { Backoff } from "./backoff.ts";
-import { type BytesLike, type KeyValue, keyOf, keyValue } from "./bytes.ts";
+import { type BytesLike, type KeyValue, keyOf, type Pair, userPair } from "./bytes.ts";
 import { type Cluster, LAST_KEY, type Located } from "./cluster.ts";
 import type { OptionRules } from "./options.ts";
 import { ReplySizer } from "./reply-size.ts";
@@ -43,7 +43,7 @@ export interface PageRequest extends KeyRange {
 }
 
 export interface Page {
-  readonly pairs: readonly (readonly [Key, Uint8Array])[];
+  readonly pairs: readonly Pair[];
   /** Where the next page begins (forwards) or ends (in reverse); undefined after the last. */
   readonly next: Key | undefined;
 }
@@ -81,9 +81,10 @@ export async function* scan(
   while (left > 0 && !isEmptyRange(rest)) {
     const request = { ...rest, limit: Math.min(left, page) };
     const { pairs, next } = await cluster.trace("scan", undefined, () => ask(request));
-    for (const [key, value] of pairs.slice(0, left)) {
+    for (const pair of pairs.slice(0, left)) {
+      const { key } = pair;
       observe?.(reverse ? { ...range, start: key } : { ...range, end: keyAfter(key) });
-      yield keyValue(key, value);
+      yield userPair(pair);
     }
     left -= pairs.length;
     if (next === undefined) break;
@@ -143,11 +144,10 @@ export async function pageOf(
       sizer.shrinkOrThrow(error, limit);
     }
     if (reply === undefined) continue;
-    const { pairs: found, hasMore } = reply;
-    sizer.observe(found);
-    const pairs = found.map(({ key, value }) => [key, value] as const);
-    const last = found.at(-1);
-    if (last !== undefined && (hasMore || found.length >= limit)) {
+    const { pairs, hasMore } = reply;
+    sizer.observe(pairs);
+    const last = pairs.at(-1);
+    if (last !== undefined && (hasMore || pairs.length >= limit)) {
       if (!reverse) return { pairs, next: keyAfter(last.key) };
       // Below the start there is nothing; an empty one must not come to mean "no bound".
       return { pairs, next: last.key === request.start ? undefined : last.key };

@@ -6,6 +6,7 @@
  */
 import type { Key } from "../base/bytes.ts";
 import type { Timestamp } from "../base/timestamp.ts";
+import { isExpiredAt } from "../mvcc/expiry.ts";
 import { Backoff, TIMEOUT_MS } from "./backoff.ts";
 import type { Buffer } from "./buffer.ts";
 import type { Cluster } from "./cluster.ts";
@@ -82,7 +83,9 @@ export class RetryLocks {
     for (const key of this.keys) {
       const type = buffer.get(key)?.type;
       const isInserted = type === "insert" || type === "absent";
-      if (isInserted && this.locks.lockedValue(key) !== undefined) throw existsError(key);
+      if (!isInserted || this.locks.lockedValue(key) === undefined) continue;
+      const expiresAtMs = this.locks.lockedExpiry(key);
+      if (!isExpiredAt({ expiresAtMs }, this.readTs)) throw existsError(key);
     }
   }
 

@@ -1,7 +1,7 @@
 /**
  * Serializable isolation. When its writes are prewritten, a transaction checks that nothing that it
  * read has a version between its start and commit timestamps. It has then read and written at the
- * commit timestamp, and commit timestamps give the serial order.
+ * commit timestamp, and commit timestamps give the serial order. An expiry counts as a delete.
  *
  * The check is a read at the commit timestamp. It meets the lock of any transaction that may still
  * commit at or below it, and raises the stores' `max_ts`, so later prewrites commit above it.
@@ -9,6 +9,7 @@
 import { EMPTY_KEY, type Key, keyAfter } from "../base/bytes.ts";
 import { type KeyRange, within } from "../base/range.ts";
 import type { Timestamp } from "../base/timestamp.ts";
+import { isExpiredAt } from "../mvcc/expiry.ts";
 import {
   BatchGetRequest,
   type Context,
@@ -20,7 +21,13 @@ import { forEachBatch, itself, mapConcurrently, sizeOfKey } from "./batches.ts";
 import { type Cluster, type Located, REPEATABLE } from "./cluster.ts";
 import type { Validate } from "./commit.ts";
 import { ClientError } from "./errors.ts";
-import { changedError, describeLock, keyFailure, lockConflict } from "./key-errors.ts";
+import {
+  changedError,
+  describeLock,
+  expiredReadError,
+  keyFailure,
+  lockConflict,
+} from "./key-errors.ts";
 import { ReadSet } from "./read-set.ts";
 import { readInPages } from "./reply-size.ts";
 import type { LockResolver } from "./resolver.ts";
@@ -38,6 +45,8 @@ export class SerializableReads {
   readonly #resolver: LockResolver;
   readonly #startTs: Timestamp;
   readonly #read = new ReadSet();
+  /** Of the values read by key. No lock keeps a value from expiring. */
+  #firstExpiry: { readonly key: Key; readonly expiresAtMs: number } | undefined;
 
   constructor(cluster: Cluster, resolver: LockResolver, startTs: Timestamp) {
     this.#cluster = cluster;
@@ -51,6 +60,11 @@ export class SerializableReads {
 
   readonly addRange = (range: KeyRange): void => this.#read.add(range);
 
+  readonly addExpiry = (key: Key, expiresAtMs: number): void => {
+    if (expiresAtMs !== 0 && expiresAtMs < (this.#firstExpiry?.expiresAtMs ?? Infinity))
+      this.#firstExpiry = { key, expiresAtMs };
+  };
+
   /** The first key of the read range that holds `key`, or else `key`. */
   startOfRange(key: Key): Key {
     const start = this.#read.rangeOf(key)?.start ?? key;
@@ -58,8 +72,8 @@ export class SerializableReads {
   }
 
   /**
-   * Undefined if nothing but keys that are `protectedByLock` was read. `lockTs` is the start ts in
-   * the transaction's own locks.
+   * Undefined if nothing but keys that are `protectedByLock` was read, and none expires. `lockTs`
+   * is the start ts in the transaction's own locks.
    */
   validation(lockTs: Timestamp, protectedByLock: (key: Key) => boolean): Validate | undefined {
     const all = this.#read.ranges();
@@ -68,13 +82,19 @@ export class SerializableReads {
       .map(({ start }) => start)
       .filter((key) => !protectedByLock(key));
     const ranges = all.filter((range) => !isOneKey(range));
-    if (keys.length + ranges.length === 0) return undefined;
-    return (backoff, commitTs) =>
-      new Validator(this.#cluster, this.#resolver, this.#startTs, lockTs, commitTs).check(
-        backoff,
-        keys,
-        ranges,
+    const first = this.#firstExpiry;
+    if (keys.length + ranges.length === 0 && first === undefined) return undefined;
+    return (backoff, commitTs) => {
+      if (first !== undefined && isExpiredAt(first, commitTs)) throw expiredReadError(first.key);
+      const validator = new Validator(
+        this.#cluster,
+        this.#resolver,
+        this.#startTs,
+        lockTs,
+        commitTs,
       );
+      return validator.check(backoff, keys, ranges);
+    };
   }
 }
 

@@ -16,7 +16,7 @@ import {
 } from "../protocol/gen/kvrpcpb.ts";
 import { listOf, misuse } from "./arguments.ts";
 import { Backoff, TIMEOUT_MS } from "./backoff.ts";
-import { type BytesLike, type KeyValue, keyOf, keyValue } from "./bytes.ts";
+import { type BytesLike, type KeyValue, keyOf, type Pair, userPair, withExpiry } from "./bytes.ts";
 import { type Cluster, type SendOptions, REPEATABLE } from "./cluster.ts";
 import { ClientError } from "./errors.ts";
 import { describeLock, keyFailure } from "./key-errors.ts";
@@ -60,10 +60,17 @@ export interface Versioned<Value = Uint8Array> {
    * Of the transaction that wrote it. In a transaction, 0 for a value that it has written itself.
    */
   readonly commitTs: bigint;
+  /** Set if it was written with `expireInMs`: when it expires, in Unix milliseconds. */
+  readonly expiresAtMs?: number;
 }
 
-export const versionedOf = ({ notFound, value, commitTs }: GetResponse): Versioned | undefined =>
-  notFound ? undefined : { value, commitTs };
+export const versionedOf = ({
+  notFound,
+  value,
+  commitTs,
+  expiresAtMs,
+}: GetResponse): Versioned | undefined =>
+  notFound ? undefined : withExpiry({ value, commitTs }, expiresAtMs);
 
 /** The data as of one timestamp. Made by `TxnClient.snapshot`. */
 export class Snapshot {
@@ -80,6 +87,7 @@ export class Snapshot {
   readonly #resolved = new Set<bigint>();
   readonly #committed = new Set<bigint>();
   #mayBeFuture: boolean;
+  #onExpiry: ((key: Key, expiresAtMs: number) => void) | undefined;
 
   constructor(
     cluster: Cluster,
@@ -94,6 +102,11 @@ export class Snapshot {
     this.#resolver = resolver;
     this.#isolation = options.isolation ?? "snapshot";
     this.#first = { ...REPEATABLE, readFrom: readFromOf(options) };
+  }
+
+  /** Reports the expiry of each value that is read by key. For a serializable transaction. */
+  static reportExpiries(snapshot: Snapshot, to: (key: Key, expiresAtMs: number) => void): void {
+    snapshot.#onExpiry = to;
   }
 
   /** The value, or undefined where there is none. */
@@ -116,7 +129,7 @@ export class Snapshot {
       const found = await this.getKeys(this.backoff(options), [
         ...new Set(listOf("keys", keys).map(keyOf)),
       ]);
-      return [...found].map(([key, value]) => keyValue(key, value));
+      return Array.from(found.values(), userPair);
     });
   }
 
@@ -157,6 +170,7 @@ export class Snapshot {
       }));
       if (response.error === undefined) {
         if (!this.#isYoung) await this.#checkKept(backoff);
+        this.#onExpiry?.(key, response.expiresAtMs);
         return response;
       }
       await this.#clear(backoff, [response.error]);
@@ -164,9 +178,9 @@ export class Snapshot {
   }
 
   /** As `batchGet`, in the engine's keys. */
-  async getKeys(backoff: Backoff, keys: readonly Key[]): Promise<Map<Key, Uint8Array>> {
+  async getKeys(backoff: Backoff, keys: readonly Key[]): Promise<Map<Key, Pair>> {
     if (this.#mayBeFuture) await this.#checkPast(backoff);
-    const found = new Map<Key, Uint8Array>();
+    const found = new Map<Key, Pair>();
     let options = this.#first;
     for (let rest = keys; rest.length > 0;) {
       const errors: KeyError[] = [];
@@ -189,8 +203,9 @@ export class Snapshot {
             return undefined;
           }
           for (const pair of pairs) {
-            if (pair.error === undefined) found.set(pair.key, pair.value);
+            if (pair.error === undefined) found.set(pair.key, pair);
             else errors.push(pair.error);
+            this.#onExpiry?.(pair.key, pair.expiresAtMs);
           }
           // The store does not always name the key beside the error; the lock does.
           locked.push(...pairs.flatMap((pair) => pair.error?.locked?.key ?? []));

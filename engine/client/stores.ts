@@ -60,6 +60,13 @@ export class StoreCache {
     return allows(this.#levels.get(id) ?? BASE_LEVEL, feature);
   }
 
+  /** As of now, because the store may have been upgraded. False if it was removed. */
+  async lacks(backoff: Backoff, id: number, feature: Feature): Promise<boolean> {
+    if (this.supports(id, feature)) return false;
+    this.forgetAddress(id);
+    return (await this.addressOf(backoff, id)) !== undefined && !this.supports(id, feature);
+  }
+
   noteReply(id: number): void {
     this.#silences.delete(id);
   }

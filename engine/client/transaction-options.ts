@@ -1,5 +1,14 @@
 /** The options of a transaction. */
-import type { Isolation } from "./snapshot.ts";
+import type { Isolation, ReadOptions } from "./snapshot.ts";
+
+/** For one `put` or `insert`. */
+export interface PutOptions extends ReadOptions {
+  /**
+   * The value expires this long after the call, in at most 10 years. By default it never does, even
+   * if it replaces one that would.
+   */
+  readonly expireInMs?: number | undefined;
+}
 
 /** How a transaction locks and commits. */
 export interface TransactionOptions {

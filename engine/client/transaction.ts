@@ -4,11 +4,11 @@
  */
 /// <reference lib="esnext.disposable" preserve="true" />
 import { type Key, keyToBytes } from "../base/bytes.ts";
-import type { Timestamp } from "../base/timestamp.ts";
-import { isObject, listOf, whole } from "./arguments.ts";
+import { physicalOf, type Timestamp } from "../base/timestamp.ts";
+import { isAbsent, isObject, listOf, whole } from "./arguments.ts";
 import { Backoff, TIMEOUT_MS } from "./backoff.ts";
-import { Buffer, coveredBy, valueOf, type Write } from "./buffer.ts";
-import { type BytesLike, bytesOf, type KeyValue, keyOf, keyValue } from "./bytes.ts";
+import { Buffer, coveredBy, expiryOf, valueOf, type Write } from "./buffer.ts";
+import { type BytesLike, bytesOf, type KeyValue, keyOf, userPair, withExpiry } from "./bytes.ts";
 import type { Cluster } from "./cluster.ts";
 import { Committer } from "./commit.ts";
 import { planOf } from "./commit-plan.ts";
@@ -16,7 +16,7 @@ import { ClientError } from "./errors.ts";
 import { Heartbeat } from "./heartbeat.ts";
 import { existsError } from "./key-errors.ts";
 import { PessimisticLocks } from "./locking.ts";
-import { CALL_RULES, isSignal, SCAN_RULES } from "./options.ts";
+import { CALL_RULES, isSignal, PUT_RULES, SCAN_RULES } from "./options.ts";
 import { PAGE, type Page, type PageRequest, scan } from "./paging.ts";
 import type { Signal } from "./ports.ts";
 import { ReadValidation } from "./read-validation.ts";
@@ -32,7 +32,7 @@ import {
   type Versioned,
   versionedOf,
 } from "./snapshot.ts";
-import type { TransactionOptions } from "./transaction-options.ts";
+import type { PutOptions, TransactionOptions } from "./transaction-options.ts";
 import { WriteLocks } from "./write-locks.ts";
 
 const COMMIT_TIMEOUT_MS = 40_000;
@@ -85,8 +85,10 @@ export class Transaction {
     this.#locks = new PessimisticLocks(cluster, resolver);
     if (options.pessimistic === true && this.#isFixed)
       this.#reads = new ReadValidation(snapshot, this.#locks, this.#buffer);
-    if (options.isolation === "serializable")
+    if (options.isolation === "serializable") {
       this.#serializable = new SerializableReads(cluster, resolver, this.startTs);
+      Snapshot.reportExpiries(snapshot, this.#serializable.addExpiry);
+    }
     this.#heartbeat = new Heartbeat(cluster, this.startTs, options);
     this.#retryLocks = retryLocks;
     if (options.pessimistic !== true) return;
@@ -134,7 +136,7 @@ export class Transaction {
       const own = this.#buffer.get(at);
       if (own !== undefined && own.type !== "lock") {
         const value = valueOf(own);
-        return value && { value, commitTs: 0n };
+        return value && withExpiry({ value, commitTs: 0n }, expiryOf(own));
       }
       const backoff = this.#backoff(options);
       const snapshot = this.#isFixed ? this.#snapshot : await this.#snapshotNow(backoff);
@@ -153,7 +155,9 @@ export class Transaction {
     this.#cluster.options.check(options, CALL_RULES);
     const value = await this.#lock(at, options);
     const own = this.#buffer.get(at);
-    return own !== undefined && own.type !== "lock" ? valueOf(own) : value?.slice();
+    if (own !== undefined && own.type !== "lock") return valueOf(own);
+    this.#serializable?.addExpiry(at, this.#locks.lockedExpiry(at));
+    return value?.slice();
   }
 
   /** The pairs that there are of these keys, as the transaction sees them, in no order. */
@@ -165,7 +169,7 @@ export class Transaction {
       const snapshot = this.#isFixed ? this.#snapshot : await this.#snapshotNow(backoff);
       for (const key of rest) this.#noteRead(key);
       const found = await snapshot.getKeys(backoff, rest);
-      for (const [key, value] of found) pairs.push(keyValue(key, value));
+      for (const pair of found.values()) pairs.push(userPair(pair));
       return pairs;
     });
   }
@@ -188,16 +192,20 @@ export class Transaction {
   }
 
   /** Writes when it commits. A pessimistic one locks now: `deadlock`, `timeout`, `conflict`. */
-  async put(key: BytesLike, value: BytesLike, options: ReadOptions = {}): Promise<void> {
-    await this.#write(keyOf(key), { type: "put", value: bytesOf(value) }, options);
+  async put(key: BytesLike, value: BytesLike, options: PutOptions = {}): Promise<void> {
+    await this.#write(keyOf(key), { type: "put", value: bytesOf(value), expiresAtMs: 0 }, options);
   }
 
   /**
    * A put of a key that must not exist as the transaction sees it. Ends with `exists` where it
    * does: at once where the transaction has put it or is pessimistic, otherwise when it commits.
    */
-  async insert(key: BytesLike, value: BytesLike, options: ReadOptions = {}): Promise<void> {
-    await this.#write(keyOf(key), { type: "insert", value: bytesOf(value) }, options);
+  async insert(key: BytesLike, value: BytesLike, options: PutOptions = {}): Promise<void> {
+    await this.#write(
+      keyOf(key),
+      { type: "insert", value: bytesOf(value), expiresAtMs: 0 },
+      options,
+    );
   }
 
   /** As `put`; a key that is not there is no error. */
@@ -314,13 +322,21 @@ export class Transaction {
     this.#serializable?.addKey(key);
   }
 
-  async #write(key: Key, write: Write, options: ReadOptions): Promise<void> {
-    this.#cluster.options.check(options, CALL_RULES);
+  async #write(key: Key, given: Write, options: PutOptions): Promise<void> {
+    const rules = "value" in given ? PUT_RULES : CALL_RULES;
+    this.#cluster.options.check(options, rules);
     const isPessimistic = this.#options.pessimistic === true;
     const locked = isPessimistic ? await this.#lock(key, options) : undefined;
     if (this.#reads !== undefined)
-      await this.#reads.checkWrite(this.#backoff(options), key, write.type === "lock");
+      await this.#reads.checkWrite(
+        this.#backoff(options, TIMEOUT_MS, rules),
+        key,
+        given.type === "lock",
+      );
     this.#check();
+    const { expireInMs } = options;
+    const isExpiring = "value" in given && !isAbsent(expireInMs);
+    const write = isExpiring ? { ...given, expiresAtMs: this.#timeIn(expireInMs!) } : given;
     if (write.type !== "insert") {
       this.#buffer.set(key, write);
       return;
@@ -329,7 +345,12 @@ export class Transaction {
     const there = own === undefined || own.type === "lock" ? locked : valueOf(own);
     if (there !== undefined) throw existsError(key);
     // What is locked cannot change any more: whether it exists is known now.
-    this.#buffer.set(key, isPessimistic ? { type: "put", value: write.value } : write);
+    this.#buffer.set(key, isPessimistic ? { ...write, type: "put" } : write);
+  }
+
+  /** By the oracle's time. The client's wall clock plays no part. */
+  #timeIn(ms: number): number {
+    return physicalOf(this.startTs) + Math.max(0, this.#heartbeat.ageMs()) + Math.ceil(ms);
   }
 
   #lock(key: Key, options: ReadOptions): Promise<Uint8Array | undefined> {
@@ -353,8 +374,8 @@ export class Transaction {
     });
   }
 
-  #backoff(options: ReadOptions, budgetMs: number = TIMEOUT_MS): Backoff {
-    this.#cluster.options.check(options, CALL_RULES);
+  #backoff(options: ReadOptions, budgetMs: number = TIMEOUT_MS, rules = CALL_RULES): Backoff {
+    this.#cluster.options.check(options, rules);
     const { timeoutMs, signal } = options;
     return new Backoff(this.#cluster.ports, timeoutMs ?? budgetMs, signal ?? this.#signal);
   }

@@ -4,11 +4,11 @@
 import type { Timestamp } from "../base/timestamp.ts";
 import { listOf } from "./arguments.ts";
 import { Backoff, TIMEOUT_MS } from "./backoff.ts";
-import { type BytesLike, bytesOf, type KeyValue, keyOf, keyValue } from "./bytes.ts";
+import { type BytesLike, bytesOf, type KeyValue, keyOf, userPair } from "./bytes.ts";
 import type { Cluster } from "./cluster.ts";
 import { deleteRange, type DeleteRangeOptions } from "./delete-range.ts";
 import { type WatchEvent, Watches, type WatchOptions } from "./feed/watch.ts";
-import { BEGIN_RULES, CALL_RULES, SCAN_RULES, SNAPSHOT_RULES } from "./options.ts";
+import { BEGIN_RULES, CALL_RULES, isRecord, SCAN_RULES, SNAPSHOT_RULES } from "./options.ts";
 import { scan } from "./paging.ts";
 import type { Signal } from "./ports.ts";
 import type { ReplicaOptions } from "./reading.ts";
@@ -25,7 +25,7 @@ import {
   versionedOf,
 } from "./snapshot.ts";
 import { Transaction } from "./transaction.ts";
-import type { TransactionOptions } from "./transaction-options.ts";
+import type { PutOptions, TransactionOptions } from "./transaction-options.ts";
 
 export type { RetryOptions };
 
@@ -38,6 +38,10 @@ export interface Committed<T> {
 }
 
 const resultOf = <T>(result: T): T => result;
+
+/** A transaction would warn that it ignores the option. */
+const withoutExpiry = (options: RetryOptions & PutOptions): RetryOptions & PutOptions =>
+  isRecord(options) && "expireInMs" in options ? { ...options, expireInMs: undefined } : options;
 
 /** Snapshots and transactions. Made by `connectTxn`. */
 export class TxnClient {
@@ -107,7 +111,7 @@ export class TxnClient {
       const unique = [...new Set(listOf("keys", keys).map(keyOf))];
       const snapshot = await this.#snapshot(undefined, options);
       const found = await snapshot.getKeys(this.#backoff(options), unique);
-      return Array.from(found, ([key, value]) => keyValue(key, value));
+      return Array.from(found.values(), userPair);
     });
   }
 
@@ -121,10 +125,11 @@ export class TxnClient {
   }
 
   /** Writes one key in a transaction of its own. */
-  put(key: BytesLike, value: BytesLike, options: RetryOptions = {}): Promise<void> {
+  put(key: BytesLike, value: BytesLike, options: RetryOptions & PutOptions = {}): Promise<void> {
     return this.#cluster.trace("put", key, async () => {
       const pair = [bytesOf(key), bytesOf(value)] as const;
-      await this.#retrier.run((t) => t.put(...pair, options), options, resultOf);
+      const retry = withoutExpiry(options);
+      await this.#retrier.run((t) => t.put(...pair, options), retry, resultOf);
     });
   }
 

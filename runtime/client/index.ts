@@ -38,7 +38,7 @@ export type { Timestamp } from "../../engine/base/timestamp.ts";
 export type { TraceMessage } from "./tracing.ts";
 export type { Change, WatchEvent, WatchOptions } from "../../engine/client/feed/watch.ts";
 export type { Transaction } from "../../engine/client/transaction.ts";
-export type { TransactionOptions } from "../../engine/client/transaction-options.ts";
+export type { PutOptions, TransactionOptions } from "../../engine/client/transaction-options.ts";
 export { codecs } from "./typed/codecs.ts";
 export type { Codec, Codecs } from "./typed/codecs.ts";
 export { subspace } from "./typed/subspace.ts";

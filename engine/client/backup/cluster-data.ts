@@ -158,9 +158,10 @@ export class ClusterData {
         request: kvrpcpb.RawBatchPutRequest.make({ context, pairs, cf: this.#cf, upload }),
       }));
     }
-    const mutations = batch.map(({ key, value = EMPTY_BYTES }) =>
-      kvrpcpb.Mutation.make({ key, value }),
-    );
+    const mutations = batch.map(({ key, value = EMPTY_BYTES, expiresAt: expiresAtMs }) => {
+      const op = expiresAtMs === 0 ? kvrpcpb.Op.Put : kvrpcpb.Op.ExpiringPut;
+      return kvrpcpb.Mutation.make({ op, key, value, expiresAtMs });
+    });
     return this.cluster.sendTo(backoff, located, REPEATABLE, (context) => ({
       method: "KvImport",
       request: kvrpcpb.ImportRequest.make({ mutations, commitVersion, context, upload }),
@@ -169,7 +170,12 @@ export class ClusterData {
 
   async #snapshotPage(snapshot: Snapshot, request: PageRequest): Promise<EntryPage> {
     const { pairs, next } = await snapshot.page(this.backoff(), request);
-    return { entries: pairs.map(([key, value]) => ({ key, value, expiresAt: 0 })), next };
+    const entries = pairs.map(({ key, value, expiresAtMs }) => ({
+      key,
+      value,
+      expiresAt: expiresAtMs,
+    }));
+    return { entries, next };
   }
 
   async #rawPage(request: PageRequest): Promise<EntryPage> {

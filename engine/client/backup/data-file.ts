@@ -56,6 +56,10 @@ export class DataFileWriter {
   #segment = new Uint8Array(0);
   #at = 0;
 
+  get hasExpiring(): boolean {
+    return this.#counts.expiring > 0;
+  }
+
   add(entry: Entry): void {
     const { key, value, expiresAt } = entry;
     const room = sizeOf(entry) + 4 * MAX_VARINT_BYTES;

@@ -6,7 +6,7 @@ export interface Entry {
   readonly key: Key;
   /** Undefined for a delete. It may be a view of a whole page or file. */
   readonly value: Uint8Array | undefined;
-  /** Unix seconds; 0 for never. */
+  /** Unix seconds for raw data, milliseconds for transactional data; 0 for never. */
   readonly expiresAt: number;
 }
 

@@ -15,8 +15,8 @@ import { Fields, fileOf, gapsOf, hexRange, parseJson, utf8 } from "./manifest.ts
 import { damaged, type Digest, type Directory, refuse } from "./ports.ts";
 
 export const LOG_FOLDER = "log";
-/** Release 0.3.0 reads only the first, and would miss parts. */
-const [VERSION, VERSION_WITH_PARTS] = [1, 2];
+/** Release 0.3.0 reads only the first, and would miss parts and expiry times. */
+const [VERSION, VERSION_WITH_PARTS, VERSION_WITH_EXPIRY] = [1, 2, 3];
 const SEGMENT = /^\d{10}\.log$/;
 const LISTED_FILE = /^\d{1,20}-\d{6,12}\.data$/;
 const TIMESTAMP_BYTES = 8;
@@ -75,12 +75,14 @@ export const userKeyOf = ({ key }: Entry): Key => key.slice(TIMESTAMP_BYTES) as 
 /** `changes` has got its entries in ascending order. Returns the size of the file. */
 export async function writeSegment(
   backup: Stored,
-  { number, from, to, gaps, parts, lastWithFiles }: Segment,
+  segment: Segment,
   changes: DataFileWriter,
   digest: Digest,
 ): Promise<number> {
+  const { number, from, to, gaps, parts, lastWithFiles } = segment;
+  const hasExpiry = changes.hasExpiring || filesOf(segment).some(({ expiring }) => expiring > 0);
   const description = {
-    version: parts.length > 0 ? VERSION_WITH_PARTS : VERSION,
+    version: hasExpiry ? VERSION_WITH_EXPIRY : parts.length > 0 ? VERSION_WITH_PARTS : VERSION,
     from: String(from),
     to: String(to),
     gaps: gaps.map((gap) => ({
@@ -89,7 +91,7 @@ export async function writeSegment(
       after: String(gap.after),
       files: gap.files.map(describeFile),
     })),
-    parts: parts.length > 0 ? parts.map(describeFile) : undefined,
+    parts: parts.length > 0 || hasExpiry ? parts.map(describeFile) : undefined,
     lastWithFiles: lastWithFiles === number - 1 ? undefined : lastWithFiles,
   };
   changes.add({ key: DESCRIPTION_KEY, value: utf8(JSON.stringify(description)), expiresAt: 0 });
@@ -129,8 +131,8 @@ export async function readSegment(
   if (last?.key !== DESCRIPTION_KEY || last.value === undefined) return fail("has no description");
   const fields = new Fields(parseJson(last.value), fail);
   const version = fields.number("version");
-  if (version !== VERSION && version !== VERSION_WITH_PARTS) {
-    refuse(`${log.path} has log format ${version}; this release reads formats 1 and 2`);
+  if (version < VERSION || version > VERSION_WITH_EXPIRY) {
+    refuse(`${log.path} has log format ${version}; this release reads formats 1 to 3`);
   }
   const [from, to] = [Timestamp(fields.u64("from")), Timestamp(fields.u64("to"))];
   const isInside = (change: Entry | undefined): boolean =>

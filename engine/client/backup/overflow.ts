@@ -111,7 +111,11 @@ async function* entriesOf(commits: readonly FeedCommit[]): Entries {
     for (let at = 0; at < changes.length; at += CHUNK_ENTRIES) {
       yield changes
         .slice(at, at + CHUNK_ENTRIES)
-        .map(({ key, value }) => ({ key: (prefix + key) as Key, value, expiresAt: 0 }));
+        .map(({ key, value, expiresAtMs: expiresAt = 0 }) => ({
+          key: (prefix + key) as Key,
+          value,
+          expiresAt,
+        }));
     }
   }
 }

@@ -24,6 +24,7 @@ export interface ClusterInfo {
   readonly isUpgraded: boolean;
   readonly hasChangeFeed: boolean;
   readonly ingestsTables: boolean;
+  readonly hasExpiry: boolean;
 }
 
 export async function clusterInfo(run: Run, cluster: Cluster): Promise<ClusterInfo> {
@@ -38,6 +39,7 @@ export async function clusterInfo(run: Run, cluster: Cluster): Promise<ClusterIn
     isUpgraded: stores.every(({ gitHash }) => allows(levelOfTag(gitHash), "ingestion")),
     hasChangeFeed: stores.every(({ gitHash }) => allows(levelOfTag(gitHash), "change_feed")),
     ingestsTables: stores.every(({ gitHash }) => allows(levelOfTag(gitHash), "table_ingestion")),
+    hasExpiry: stores.every(({ gitHash }) => allows(levelOfTag(gitHash), "expiry")),
   };
 }
 

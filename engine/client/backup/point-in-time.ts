@@ -92,8 +92,7 @@ export async function chainAt(run: Run, request: PointRequest): Promise<PointInT
       checkRunning(run);
       for (const change of chunk) {
         const key = userKeyOf(change);
-        if (inRange(key, range.start, range.end) && sorter.add(key, change.value))
-          await sorter.spill();
+        if (inRange(key, range.start, range.end) && sorter.add(key, change)) await sorter.spill();
       }
     }
     gaps = segment.gaps.filter((gap) => !isEmptyRange(within(gap, range)));
@@ -159,7 +158,7 @@ async function* segmentsOf(
 class ChangeSorter {
   readonly #run: Run;
   readonly #request: PointRequest;
-  readonly #memory = new Map<Key, Uint8Array | undefined>();
+  readonly #memory = new Map<Key, Entry>();
   #memoryBytes = 0;
   /** Newest first, so their levels ascend. */
   #runs: { readonly level: number; readonly backup: Stored }[] = [];
@@ -177,13 +176,13 @@ class ChangeSorter {
   }
 
   /** Returns true if it is time to spill. */
-  add(key: Key, value: Uint8Array | undefined): boolean {
+  add(key: Key, { value, expiresAt }: Entry): boolean {
     const old = this.#memory.get(key);
     // A view would retain its whole segment.
-    this.#memory.set(key, value?.slice());
-    const size = (one: Uint8Array | undefined): number =>
-      sizeOf({ key, value: one, expiresAt: 0 }) + ENTRY_OVERHEAD_BYTES;
-    this.#memoryBytes += size(value) - (old === undefined ? 0 : size(old));
+    const entry = { key, value: value?.slice(), expiresAt };
+    this.#memory.set(key, entry);
+    const size = (one: Entry): number => sizeOf(one) + ENTRY_OVERHEAD_BYTES;
+    this.#memoryBytes += size(entry) - (old?.value === undefined ? 0 : size(old));
     return this.#memoryBytes >= FILES_IN_MEMORY * this.#run.sizes.fileBytes;
   }
 
@@ -233,10 +232,8 @@ class ChangeSorter {
   }
 }
 
-async function* sorted(values: ReadonlyMap<Key, Uint8Array | undefined>): Entries {
-  const keys = [...values.keys()].sort((a, b) => (a < b ? -1 : 1));
-  for (let at = 0; at < keys.length; at += CHUNK_ENTRIES) {
-    const entryOf = (key: Key): Entry => ({ key, value: values.get(key), expiresAt: 0 });
-    yield keys.slice(at, at + CHUNK_ENTRIES).map(entryOf);
-  }
+async function* sorted(changes: ReadonlyMap<Key, Entry>): Entries {
+  const entries = [...changes.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
+  for (let at = 0; at < entries.length; at += CHUNK_ENTRIES)
+    yield entries.slice(at, at + CHUNK_ENTRIES);
 }

@@ -6,7 +6,7 @@ import { counted, type Entries, isSame, join, quoted } from "./entries.ts";
 import { runPhase } from "./phase.ts";
 import { BackupError } from "./ports.ts";
 
-/** Values expire by a store's clock, which may be ahead of the oracle. */
+/** Raw values expire by a store's clock, which may be ahead of the oracle. */
 const CLOCK_SKEW_SECONDS = 10;
 
 export async function verifyRanges(
@@ -17,8 +17,10 @@ export async function verifyRanges(
 ): Promise<void> {
   const { clock } = data.cluster.ports;
   const offsetMs = physicalOf(timestamp) - clock.nowMs();
+  const expiredUpTo = (): number =>
+    data.isRaw ? (offsetMs + clock.nowMs()) / 1000 + CLOCK_SKEW_SECONDS : physicalOf(timestamp);
   const mayBeExpired = (expiresAt: number): boolean =>
-    expiresAt !== 0 && expiresAt <= (offsetMs + clock.nowMs()) / 1000 + CLOCK_SKEW_SECONDS;
+    expiresAt !== 0 && expiresAt <= expiredUpTo();
   await runPhase(data.run, "verifying", ranges, async (range, progress) => {
     const actual = counted(data.scan(range, timestamp), progress);
     await join(read(range), actual, (saved, found) => {

@@ -215,9 +215,15 @@ export class Assembler {
 }
 
 /** Copies the values, which are views of a whole message. */
-const changeOf = (key: Key, row: Event_Row): FeedChange => ({
-  key,
-  value: row.opType === Event_Row_OpType.PUT ? new Uint8Array(row.value) : undefined,
-  previous:
-    row.oldValue.length > 0 || row.isOldValueEmpty ? new Uint8Array(row.oldValue) : undefined,
-});
+function changeOf(key: Key, row: Event_Row): FeedChange {
+  const { expiresAtMs, oldExpiresAtMs: previousExpiresAtMs } = row;
+  const change = {
+    key,
+    value: row.opType === Event_Row_OpType.PUT ? new Uint8Array(row.value) : undefined,
+    previous:
+      row.oldValue.length > 0 || row.isOldValueEmpty ? new Uint8Array(row.oldValue) : undefined,
+  };
+  return expiresAtMs + previousExpiresAtMs === 0
+    ? change
+    : { ...change, expiresAtMs, previousExpiresAtMs };
+}

@@ -13,6 +13,9 @@ export interface FeedChange {
   readonly value: Uint8Array | undefined;
   /** Undefined if the key was absent, or if old values are not asked for. */
   readonly previous: Uint8Array | undefined;
+  /** When `value` and `previous` expire; 0 or absent for never. */
+  readonly expiresAtMs?: number;
+  readonly previousExpiresAtMs?: number;
 }
 
 /** Transactions whose commit timestamps were calculated may share one. */

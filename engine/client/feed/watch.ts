@@ -3,9 +3,10 @@ import { assert } from "../../base/assert.ts";
 import { keyToBytes, prefixEnd } from "../../base/bytes.ts";
 import { isEmptyRange, type KeyRange, within } from "../../base/range.ts";
 import { MAX_TIMESTAMP, Timestamp } from "../../base/timestamp.ts";
+import { isExpiredAt } from "../../mvcc/expiry.ts";
 import { misuse, whole } from "../arguments.ts";
 import { Backoff, TIMEOUT_MS } from "../backoff.ts";
-import { type BytesLike, keyOf, keyText } from "../bytes.ts";
+import { type BytesLike, keyOf, keyText, withExpiry } from "../bytes.ts";
 import type { Cluster } from "../cluster.ts";
 import { ClientError } from "../errors.ts";
 import { WATCH_RULES } from "../options.ts";
@@ -13,6 +14,7 @@ import type { Signal } from "../ports.ts";
 import type { LockResolver } from "../resolver.ts";
 import { Snapshot } from "../snapshot.ts";
 import type { GapEvent } from "./assembler.ts";
+import type { FeedChange } from "./backlog.ts";
 import { followChanges } from "./consumer.ts";
 import { GcHolds } from "./gc-hold.ts";
 import { SharedFeed } from "./shared-feed.ts";
@@ -57,8 +59,10 @@ export interface Change {
   readonly key: Uint8Array;
   /** Undefined if the key was deleted. */
   readonly value: Uint8Array | undefined;
-  /** Undefined if the key did not exist, and in a snapshot. */
+  /** Undefined if the key did not exist or had expired, and in a snapshot. */
   readonly previous: Uint8Array | undefined;
+  /** Set if `value` expires: when, in Unix milliseconds. The expiry itself is no event. */
+  readonly expiresAtMs?: number;
 }
 
 type Events = AsyncGenerator<WatchEvent, void, undefined>;
@@ -173,7 +177,7 @@ async function* eventsOf(
       assert(event.type === "resolved", "only a log backup gets an overflow");
       for (const { commitTs, changes } of event.commits) {
         running.check();
-        yield { commitTs, changes: changes.map((one) => ({ ...one, key: keyToBytes(one.key) })) };
+        yield { commitTs, changes: changes.map((one) => changeAt(commitTs, one)) };
         await holds.move(hold, commitTs);
       }
       position = event.resolvedTs;
@@ -184,6 +188,15 @@ async function* eventsOf(
   } finally {
     await holds.release(hold);
   }
+}
+
+/** A store reads the old value of a prewrite before the commit timestamp is known. */
+function changeAt(commitTs: Timestamp, change: FeedChange): Change {
+  const { key, value, previousExpiresAtMs: expiresAtMs } = change;
+  const isGone =
+    expiresAtMs !== undefined && isExpiredAt({ expiresAtMs }, Timestamp(commitTs - 1n));
+  const previous = isGone ? undefined : change.previous;
+  return withExpiry({ key: keyToBytes(key), value, previous }, change.expiresAtMs);
 }
 
 async function* pagesOf(snapshot: Snapshot, range: KeyRange, options: WatchOptions): Events {

@@ -20,10 +20,13 @@ export function withExecDetails(reply: TikvReply, task: ReadTask, nowMs: number)
   const { call } = task;
   if (method === "KvGet" && call.method === method) {
     if ((response.regionError ?? response.error) !== undefined) return reply;
-    const { value, notFound, commitTs } = response;
+    const { value, notFound, commitTs, expiresAtMs } = response;
     const bytes = notFound ? 0 : call.request.key.length + value.length;
     const execDetailsV2 = detailsOf(1, notFound ? 0 : 1, bytes, timeOf(task, nowMs));
-    return { method, response: GetResponse.make({ value, notFound, commitTs, execDetailsV2 }) };
+    return {
+      method,
+      response: GetResponse.make({ value, notFound, commitTs, expiresAtMs, execDetailsV2 }),
+    };
   }
   if (method !== "KvBatchGet" && method !== "KvBufferBatchGet") return reply;
   if ((response.regionError ?? response.error) !== undefined || call.method !== method)

@@ -4,7 +4,7 @@
  */
 import { compareBytes, keyFromBytes } from "../../../engine/base/bytes.ts";
 import { isAbsent, isObject, listOf, misuse } from "../../../engine/client/arguments.ts";
-import { keyText } from "../../../engine/client/bytes.ts";
+import { keyText, withExpiry } from "../../../engine/client/bytes.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
 import type { WatchEvent, WatchOptions } from "../../../engine/client/feed/watch.ts";
 import {
@@ -24,6 +24,7 @@ import type {
   Versioned,
 } from "../../../engine/client/snapshot.ts";
 import type { Transaction } from "../../../engine/client/transaction.ts";
+import type { PutOptions } from "../../../engine/client/transaction-options.ts";
 import type { RetryOptions, TxnClient } from "../../../engine/client/txn-client.ts";
 import type { Codec } from "./codecs.ts";
 import {
@@ -65,6 +66,8 @@ export interface Entry<Key, Value> {
   readonly key: Key;
   /** Decoded. */
   readonly value: Value;
+  /** Set if the value was written with `expireInMs`: when it expires, in Unix milliseconds. */
+  readonly expiresAtMs?: number;
 }
 
 /** What a transaction did to one key of a subspace. */
@@ -77,6 +80,8 @@ export interface SubspaceChange<Key, Value> {
   readonly previous: Value | undefined;
   /** Tells a delete from a put where the value itself is undefined, as with `codecs.none`. */
   readonly deleted: boolean;
+  /** Set if `value` expires: when, in Unix milliseconds. The expiry itself is no event. */
+  readonly expiresAtMs?: number;
 }
 
 /** What was committed to a subspace at one timestamp. */
@@ -191,8 +196,8 @@ export class Subspace<Key, Value> {
       ? undefined
       : this.#format.packPrefix(options.after, "after");
     const after = last === undefined || options.reverse === true ? last : afterTuple(last);
-    for await (const { key, value } of reader.scan({ ...options, ...range, after })) {
-      yield { key: this.#keyOf(key), value: this.#decode(key, value) };
+    for await (const { key, value, expiresAtMs } of reader.scan({ ...options, ...range, after })) {
+      yield withExpiry({ key: this.#keyOf(key), value: this.#decode(key, value) }, expiresAtMs);
     }
   }
 
@@ -201,13 +206,13 @@ export class Subspace<Key, Value> {
     to: Transaction | TxnClient,
     key: Key,
     value: Value,
-    options: RetryOptions = {},
+    options: RetryOptions & PutOptions = {},
   ): Promise<void> {
     await checked(to, "put").put(...this.#encode(key, value), options);
   }
 
   /** An existing key fails with `exists`, at the latest in the commit. */
-  async insert(to: Transaction, key: Key, value: Value, options: ReadOptions = {}): Promise<void> {
+  async insert(to: Transaction, key: Key, value: Value, options: PutOptions = {}): Promise<void> {
     await checked(to, "insert").insert(...this.#encode(key, value), options);
   }
 
@@ -252,12 +257,17 @@ export class Subspace<Key, Value> {
     events: AsyncIterable<WatchEvent>,
   ): AsyncGenerator<SubspaceEvent<Key, Value>, void, undefined> {
     for await (const event of events) {
-      const changes = event.changes.map(({ key, value, previous }) => ({
-        key: this.#keyOf(key),
-        value: this.#decodeIfAny(key, value),
-        previous: this.#decodePrevious(previous),
-        deleted: value === undefined,
-      }));
+      const changes = event.changes.map(({ key, value, previous, expiresAtMs }) =>
+        withExpiry(
+          {
+            key: this.#keyOf(key),
+            value: this.#decodeIfAny(key, value),
+            previous: this.#decodePrevious(previous),
+            deleted: value === undefined,
+          },
+          expiresAtMs,
+        ),
+      );
       yield { ...event, changes };
     }
   }
