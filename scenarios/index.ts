@@ -44,6 +44,7 @@ import { swarmKeyspaces } from "./swarm-keyspaces.ts";
 import { merges, mergesTransactions, missedMerges } from "./merges.ts";
 import { emptiedQueue } from "./emptied-queue.ts";
 import { hibernation } from "./hibernation.ts";
+import { leaseSupport } from "./lease-support.ts";
 import { joiningMembers } from "./joining-members.ts";
 import { mixedLevels, rollingUpgrade } from "./rolling-upgrade.ts";
 import { etcdWatches } from "./etcd-watches.ts";
@@ -81,6 +82,7 @@ export const SCENARIOS: readonly Scenario[] = [
   emptiedQueue,
   steadyReads,
   hibernation,
+  leaseSupport,
   churn,
   churnTransactions,
   rottingDisks,

@@ -8,6 +8,7 @@
 import type { RaftState } from "../../engine/raft/state.ts";
 import type { World } from "../model.ts";
 import type { Group, Member } from "./group.ts";
+import { inForce, isSoleVoter } from "../../engine/raft/configuration.ts";
 import { leaseValid } from "../../engine/raft/lease.ts";
 import { creditedRaft } from "../../engine/region/support.ts";
 import { readClock } from "../clock/clock.ts";
@@ -25,6 +26,8 @@ export function checkLeases(
   const { raft } = member;
   if (raft !== undefined && before !== undefined) checkPromise(world, group, member, before, raft);
   if (raft === undefined || raft.role !== "leader") return;
+  if (before?.transfer !== undefined && raft.transfer === undefined)
+    checkAbortedTransfer(world, group, member);
   const isNew = before?.role !== "leader" || before.term !== raft.term;
   if (!isNew && before.commit === raft.commit) return;
   passed(world, "disjoint leases");
@@ -45,8 +48,23 @@ export function checkLeases(
   }
 }
 
+/** Voters obey a delayed `TimeoutNow` until they hear of the abort, so none counts before that. */
+function checkAbortedTransfer(world: World, group: Group, leader: Member): void {
+  const held = creditedState(world, group, leader);
+  if (held === undefined || isSoleVoter(inForce(held.raft.history).configuration, leader.peer))
+    return;
+  if (!leaseValid(held.raft, held.nowMs)) return passed(world, "disjoint leases");
+  violated(
+    world,
+    "disjoint leases",
+    `${nameOf(group, leader)} has a lease before any voter knows that its transfer is aborted`,
+    aboutMembers(group, leader),
+  );
+}
+
 /**
- * A member that votes, or asks for votes, does not count towards the lease of its term's leader.
+ * A member that votes, or asks for votes, does not count towards the lease of its term's leader,
+ * even if a restart has made it forget that leader.
  */
 function checkPromise(
   world: World,
@@ -57,7 +75,8 @@ function checkPromise(
 ): void {
   const hasVoted = raft.term === before.term + 1 && raft.vote !== 0;
   if (!raft.config.checkQuorum || !(hasVoted || raft.campaigns > before.campaigns)) return;
-  const leader = group.members.get(before.leader);
+  const elected = group.leaders.get(before.term);
+  const leader = elected === undefined ? undefined : group.members.get(elected);
   const held = leader && creditedState(world, group, leader);
   if (leader === undefined || held?.raft.term !== before.term) return;
   const { peers, transfer, config } = held.raft;

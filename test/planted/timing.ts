@@ -74,4 +74,60 @@ export const TIMING_BUGS: readonly PlantedBug[] = [
     ],
     scenarios: ["swarm"],
   },
+  {
+    id: "D06",
+    name: "a follower that wakes still counts towards its leader's lease",
+    source: "the guarantees of leader leases",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/region/wake.ts",
+        find: "    withdrawSupport(turn, replica);",
+        replace: "    if (turn.level < 0) withdrawSupport(turn, replica);",
+      },
+    ],
+    scenarios: ["lease-support"],
+  },
+  {
+    id: "D07",
+    name: "a leader keeps the support of a store that has restarted",
+    source: "the guarantees of leader leases",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/store/hibernation/support.ts",
+        find: "id: old?.start === start && old.epoch === epoch ? old.id : nextSerial(turn),",
+        replace: "id: old?.id ?? nextSerial(turn),",
+      },
+    ],
+    scenarios: ["lease-support"],
+  },
+  {
+    id: "D08",
+    name: "a follower that wakes forgets the keepalives by which it has renewed the lease",
+    source: "the guarantees of leader leases",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/raft/quiescence.ts",
+        find: "    draft.heardMs = Math.max(state.heardMs, contactMs(state.leader));",
+        replace: "",
+      },
+    ],
+    scenarios: ["lease-support"],
+  },
+  {
+    id: "D09",
+    name: "a leader keeps the support of its followers through a transfer",
+    source: "the guarantees of leader leases",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/raft/transfer.ts",
+        find: "  for (let at = 0; at < draft.peers.length; at++) editPeer(turn, at).supportEpoch = 0;",
+        replace: "  for (let at = 0; at < draft.peers.length; at++) editPeer(turn, at);",
+      },
+    ],
+    scenarios: ["lease-support"],
+  },
 ];
