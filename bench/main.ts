@@ -27,6 +27,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<{ readonly declare: Decl
   feed: () => import("./feed.ts"),
   scale: () => import("./scale.ts"),
   sql: () => import("./sql.ts"),
+  tpcc: () => import("./tpcc.ts"),
   txn: () => import("./txn.ts"),
   embedded: () => import("./embedded.ts"),
 };

@@ -1,14 +1,10 @@
 /** TiDB on one Rutile store beside TiDB on unistore, by the CPU time of all their servers. */
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Connection } from "mysql2/promise";
-import { cpuSeconds, quiet } from "./cluster/cpu.ts";
-import { startCluster } from "./cluster/rutile.ts";
-import { connect, query, startTidb } from "./cluster/tidb.ts";
+import { quiet } from "./cluster/cpu.ts";
+import { query } from "./cluster/tidb.ts";
 import { median, printTable } from "./measure.ts";
 import type { Declare } from "./options.ts";
+import { type Side, totalCpuSeconds, withSides } from "./sql/sides.ts";
 import { latencyDuringScans, load, pointSelects, SCANS } from "./sql/workloads.ts";
 
 interface Options {
@@ -16,11 +12,6 @@ interface Options {
   readonly rounds: number;
   readonly selects: number;
   readonly connections: number;
-}
-
-interface Side {
-  readonly pids: readonly number[];
-  readonly connections: readonly Connection[];
 }
 
 /** With the cache, TiDB would answer a repeated scan without running it. */
@@ -43,46 +34,10 @@ export const declare: Declare = (program) =>
           program.error(`error: --${name} must be an integer of at least ${least}`);
       }
       const binary = process.env["TIDB_SERVER"];
-      if (binary) await run(binary, options);
-      else console.log("skipped: set TIDB_SERVER to the path of tidb-server");
+      if (!binary) return console.log("skipped: set TIDB_SERVER to the path of tidb-server");
+      const plan = { binary, stores: 1, connections: options.connections, config: CONFIG };
+      await withSides(plan, (sides) => compare(sides, options));
     });
-
-async function run(binary: string, options: Options): Promise<void> {
-  const directory = mkdtempSync(join(tmpdir(), "rutile-bench-sql-"));
-  const cleanups: (() => unknown)[] = [() => rmSync(directory, { recursive: true, force: true })];
-  const start = async (
-    name: string,
-    others: readonly number[],
-    store: { endpoints?: string },
-  ): Promise<Side> => {
-    const tidb = await startTidb({
-      binary,
-      directory: join(directory, name),
-      config: CONFIG,
-      ...store,
-    });
-    cleanups.push(() => tidb.stop());
-    const connections = await Promise.all(
-      Array.from({ length: options.connections }, () => connect(tidb)),
-    );
-    cleanups.push(() => connections.forEach((connection) => connection.destroy()));
-    return { pids: [tidb.pid, ...others], connections };
-  };
-  try {
-    const cluster = await startCluster({ directory, pds: 1, stores: 1 });
-    cleanups.push(() => cluster.stop());
-    const pids = [...cluster.pds, ...cluster.stores].map((node) => node.pid()!);
-    await compare(
-      [
-        await start("tidb", pids, { endpoints: cluster.endpoints }),
-        await start("unistore", [], {}),
-      ],
-      options,
-    );
-  } finally {
-    for (const cleanup of cleanups.reverse()) await cleanup();
-  }
-}
 
 async function compare(sides: readonly Side[], { rows, rounds, selects }: Options): Promise<void> {
   const table: string[][] = [];
@@ -133,10 +88,9 @@ async function cpuOf(
 ): Promise<number[]> {
   const seconds: number[] = [];
   for (const side of sides) {
-    const total = (): number => side.pids.reduce((sum, pid) => sum + cpuSeconds(pid), 0);
-    const before = total();
+    const before = totalCpuSeconds(side.pids);
     await work(side);
-    seconds.push(total() - before);
+    seconds.push(totalCpuSeconds(side.pids) - before);
   }
   return seconds;
 }
