@@ -1,4 +1,5 @@
 /** The settings that a store uses, defaults included, under the keys of its configuration file. */
+import { DEFAULT_LOAD } from "../../engine/store/defaults.ts";
 import type { StoreConfig } from "../../engine/store/index.ts";
 import { formatAddress } from "../network/address.ts";
 import { type BrSettings, brSettings } from "./br.ts";
@@ -37,6 +38,7 @@ export function effectiveValues(settings: TikvSettings, config: StoreConfig): Ta
     ...brValues(brSettings(file)),
     ...transactionValues(config),
     ...regionValues(file, config),
+    ...loadValues(config),
   };
   return Object.fromEntries(
     Object.entries(values).map(([key, value]) => [key, written(KINDS.get(key), value)]),
@@ -163,6 +165,14 @@ const transactionValues = ({
   "storage.max-ts.action-on-invalid-update": maxTs.action,
   "storage.max-ts.cache-sync-interval": maxTs.syncMs,
   "storage.max-ts.max-drift": maxTs.driftMs,
+});
+
+const loadValues = ({ load = DEFAULT_LOAD }: StoreConfig): KeyValues => ({
+  "split.qps-threshold": load.splitQps,
+  "split.byte-threshold": load.splitBytesPerSecond,
+  "split.detect-times": load.detectMs / 1000,
+  "split.split-balance-score": load.splitBalance,
+  "raftstore.inspect-interval": load.inspectMs,
 });
 
 function regionValues(file: TikvFile, config: StoreConfig): KeyValues {

@@ -100,4 +100,15 @@ test("printed settings read back as the same configuration", () => {
   assert.equal(settingsOf(stringify(nested(effectiveValues(settings, config))))[1], config);
 });
 
+test("the settings of load-based splits are reported when the file omits them", () => {
+  const values = Object.entries(effectiveValues(...settingsOf("")));
+  assert.equal(Object.fromEntries(values.filter(([key]) => /^split\.|inspect/.test(key))), {
+    "split.qps-threshold": 3000,
+    "split.byte-threshold": "30MiB",
+    "split.detect-times": 10,
+    "split.split-balance-score": 0.25,
+    "raftstore.inspect-interval": "100ms",
+  });
+});
+
 test.run();
