@@ -1,9 +1,6 @@
 /** Calls PD's HTTP API for a command, and explains why a connection failed. */
-import { request as requestPlain } from "node:http";
-import type { IncomingMessage } from "node:http";
-import { request as requestSecure } from "node:https";
+import { fetchText } from "../../runtime/http/client.ts";
 import { describeExpiry, expiryOf, hasExpired } from "../../runtime/network/certificate-expiry.ts";
-import { lookup, withLookupDelay } from "../../runtime/network/lookup.ts";
 import type { Connection } from "./connection.ts";
 import { CommandError, EXIT } from "./failure.ts";
 
@@ -74,37 +71,15 @@ function exchange(
   path: string,
   { method = "GET", body, signal }: PdRequest,
 ): Promise<{ readonly status: number; readonly text: string }> {
-  return new Promise((resolve, reject) => {
-    const options = { method, path, signal, agent: false, lookup };
-    const outgoing =
-      tls === undefined
-        ? requestPlain(`http://${endpoint}`, options)
-        : requestSecure(`https://${endpoint}`, { ...options, ...tls });
-    const fail = (error: Error): void => {
-      reject(error);
-      outgoing.destroy();
-    };
-    const timer = setTimeout(
-      () => fail(new Error(withLookupDelay(`no reply in ${timeoutMs} ms`, endpoint))),
-      timeoutMs,
-    );
-    outgoing.once("close", () => clearTimeout(timer)).on("error", fail);
-    outgoing.once("response", (response: IncomingMessage) => {
-      readText(response).then((text) => resolve({ status: response.statusCode ?? 0, text }), fail);
-    });
-    outgoing.end(body === undefined ? undefined : JSON.stringify(body));
+  return fetchText(`${tls === undefined ? "http" : "https"}://${endpoint}`, {
+    method,
+    path,
+    body: body === undefined ? undefined : JSON.stringify(body),
+    tls,
+    signal,
+    timeoutMs,
+    maxBytes: MAX_REPLY_BYTES,
   });
-}
-
-async function readText(response: AsyncIterable<Buffer>): Promise<string> {
-  const chunks: Buffer[] = [];
-  let bytes = 0;
-  for await (const chunk of response) {
-    bytes += chunk.length;
-    if (bytes > MAX_REPLY_BYTES) throw new Error(`the reply exceeds ${MAX_REPLY_BYTES} bytes`);
-    chunks.push(chunk);
-  }
-  return Buffer.concat(chunks).toString();
 }
 
 function parseExact(text: string): unknown {

@@ -3,10 +3,7 @@
  * with its data and log below one directory, which is kept between runs.
  */
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
-import { get as getPlain, type IncomingMessage } from "node:http";
-import { get as getSecure } from "node:https";
 import { join, resolve as resolvePath } from "node:path";
-import { json } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { startNode } from "./node-process.ts";
 import type { NodeProcess } from "./node-process.ts";
@@ -14,6 +11,7 @@ import { TIDB_SUPERVISOR, tidbArguments, type TidbPlan } from "./tidb.ts";
 import { DEFAULT_KEYSPACE } from "../../engine/base/keyspace.ts";
 import { machineBytes } from "../../runtime/config/memory.ts";
 import { isApiV2Directory } from "../../runtime/files/raw-ttl.ts";
+import { fetchText } from "../../runtime/http/client.ts";
 import type { Certificates } from "../../runtime/network/tls.ts";
 import { problemOf } from "../../runtime/problem.ts";
 import {
@@ -246,13 +244,9 @@ export class Playground {
   async #get(path: string, address = this.pdAddress): Promise<unknown> {
     try {
       // `fetch` refuses the ports that browsers block, and TiDB's status port is one of them.
-      const response = await new Promise<IncomingMessage>((resolve, reject) => {
-        const options = { signal: AbortSignal.timeout(1000), agent: false, ...this.tls };
-        const get = this.tls === undefined ? getPlain : getSecure;
-        get(`${this.scheme}://${address}${path}`, options, resolve).on("error", reject);
-      });
-      const page = await json(response);
-      return response.statusCode === 200 ? page : undefined;
+      const call = { path, tls: this.tls, timeoutMs: 1000, maxBytes: 64 << 20 };
+      const { status, text } = await fetchText(`${this.scheme}://${address}`, call);
+      return status === 200 ? (JSON.parse(text) as unknown) : undefined;
     } catch {
       // It is starting.
       return undefined;

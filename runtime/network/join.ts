@@ -18,7 +18,7 @@ export function startJoining(
 ): () => void {
   const reported = new Map<string, string>();
   const ask = async (url: string): Promise<void> => {
-    const { level, members } = parseMembers(await pageAt(`${url}/pd/api/v1/members`, tls));
+    const { level, members } = parseMembers(await pageAt(url, "/pd/api/v1/members", tls));
     if (!allows(level, "placement_membership")) {
       throw new Error(
         `the cluster is at feature level ${level}: start or upgrade all its nodes first`,

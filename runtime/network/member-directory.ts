@@ -2,11 +2,9 @@
  * Where clients reach the other members of the placement driver. Members are configured with each
  * other's peer URLs alone; each tells its client URLs on its peer port, and is asked until it did.
  */
-import { request as requestPlain } from "node:http";
-import { request as requestSecure } from "node:https";
+import { fetchText } from "../http/client.ts";
 import { json } from "../http/server.ts";
 import type { Answer } from "../http/server.ts";
-import { lookup, withLookupDelay } from "./lookup.ts";
 import { clientTls } from "./tls.ts";
 import type { NodeTls } from "./tls.ts";
 
@@ -30,6 +28,7 @@ interface Known {
 const ASK_EVERY_MS = 500;
 const REFRESH_EVERY_MS = 3000;
 const ASK_WITHIN_MS = 1000;
+const MAX_PAGE_BYTES = 1 << 20;
 
 export const memberAnswer =
   (name: string, clientUrls: readonly string[]): Answer =>
@@ -89,7 +88,7 @@ async function askMember(
   tls: NodeTls | undefined,
 ): Promise<readonly string[] | undefined> {
   try {
-    const said = JSON.parse(await pageAt(`${url}${MEMBER_PATH}`, tls)) as {
+    const said = JSON.parse(await pageAt(url, MEMBER_PATH, tls)) as {
       name?: unknown;
       client_urls?: unknown;
     };
@@ -101,24 +100,13 @@ async function askMember(
   }
 }
 
-/** What is answered there, whatever its status. */
-export function pageAt(url: string, tls: NodeTls | undefined): Promise<string> {
-  const options = { signal: AbortSignal.timeout(ASK_WITHIN_MS), agent: false, lookup } as const;
-  return new Promise((resolve, reject) => {
-    const asked =
-      tls === undefined
-        ? requestPlain(url, options)
-        : requestSecure(url, { ...options, ...clientTls(tls) });
-    asked.once("error", ({ message }) => {
-      reject(new Error(withLookupDelay(message, new URL(url).host)));
-    });
-    asked.once("response", (response) => {
-      let body = "";
-      response.setEncoding("utf8");
-      response.on("data", (chunk: string) => (body += chunk));
-      response.once("end", () => resolve(body));
-      response.once("error", reject);
-    });
-    asked.end();
-  });
+/** The body of a member's reply, whatever its status. */
+export async function pageAt(
+  url: string,
+  path: string,
+  tls: NodeTls | undefined,
+  timeoutMs: number = ASK_WITHIN_MS,
+): Promise<string> {
+  const call = { path, tls: tls && clientTls(tls), timeoutMs, maxBytes: MAX_PAGE_BYTES };
+  return (await fetchText(url, call)).text;
 }

@@ -1,11 +1,9 @@
 /** Followers forward HTTP requests to the leader, as PD's do. A request is forwarded only once. */
-import { request as requestPlain } from "node:http";
-import { request as requestSecure } from "node:https";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as engine from "../../engine/placement/index.ts";
+import { sendHttp } from "../http/client.ts";
 import { json, JSON_TYPE } from "../http/server.ts";
 import type { Answer, HttpRequest, Page } from "../http/server.ts";
-import { lookup } from "../network/lookup.ts";
 import { clientTls } from "../network/tls.ts";
 import type { NodeTls } from "../network/tls.ts";
 import type { ApiContext } from "./context.ts";
@@ -17,7 +15,9 @@ const ALLOW_FOLLOWER = "pd-allow-follower-handle";
 /** Long enough for an election. */
 const LEADER_WAIT_MS = 3000;
 /** Longer than the slowest command, a split at many keys. */
-const TIMEOUT_MS = 70_000;
+const IDLE_MS = 70_000;
+/** The reply is passed on as it arrives. The longest is the listing of all regions. */
+const MAX_REPLY_BYTES = 4 * 2 ** 30;
 
 export function onLeader(
   { driver, members, tls }: ApiContext,
@@ -45,7 +45,7 @@ export function onLeader(
   };
 }
 
-function forward(url: string, request: HttpRequest, tls: NodeTls | undefined): Promise<Page> {
+async function forward(url: string, request: HttpRequest, tls: NodeTls | undefined): Promise<Page> {
   const { method, target: path, body } = request;
   const headers = {
     ...withCaller(request.headers[CALLERS_HEADER], request.client?.name),
@@ -53,22 +53,14 @@ function forward(url: string, request: HttpRequest, tls: NodeTls | undefined): P
     [CALLER]: request.headers[CALLER] ?? "",
     "content-length": Buffer.byteLength(body),
   };
-  const options = { method, path, headers, agent: false, lookup, timeout: TIMEOUT_MS };
-  return new Promise((resolve) => {
-    const outgoing =
-      tls === undefined
-        ? requestPlain(url, options)
-        : requestSecure(url, { ...options, ...clientTls(tls) });
-    outgoing.once("timeout", () => outgoing.destroy(new Error("timed out")));
-    outgoing.on("error", ({ message }) => {
-      resolve(json(`cannot forward to the PD leader at ${url}: ${message}`, 503));
-    });
-    outgoing.once("response", (response) => {
-      const type = response.headers["content-type"] ?? JSON_TYPE;
-      const { warning } = response.headers;
-      const page = { status: response.statusCode ?? 502, type, body: "", chunks: response };
-      resolve(warning === undefined ? page : { ...page, headers: { warning } });
-    });
-    outgoing.end(body);
-  });
+  const limits = { idleMs: IDLE_MS, maxBytes: MAX_REPLY_BYTES };
+  try {
+    const call = { method, path, headers, body, tls: tls && clientTls(tls), ...limits };
+    const reply = await sendHttp(url, call);
+    const { "content-type": type = JSON_TYPE, warning } = reply.headers;
+    const page = { status: reply.status, type, body: "", chunks: reply.body };
+    return warning === undefined ? page : { ...page, headers: { warning } };
+  } catch (error) {
+    return json(`cannot forward to the PD leader at ${url}: ${(error as Error).message}`, 503);
+  }
 }
