@@ -20,6 +20,10 @@ export interface Command {
   readonly user?: User;
   /** Signals that ask it to end, and end it at once: SIGTERM and SIGKILL where not given. */
   readonly signals?: { readonly stop: NodeJS.Signals; readonly kill: NodeJS.Signals };
+  /** After this time `stop` kills it. Default: ten seconds. */
+  readonly stopWithinMs?: number;
+  /** Opens the IPC channel on which a node reports that it listens. */
+  readonly hasChannel?: boolean;
 }
 
 /** A user of the system, by numbers. */
@@ -32,11 +36,13 @@ export interface User {
 export interface ServerProcess {
   readonly name: string;
   readonly pid: number;
+  /** Resolves at its first IPC message, or when it ends. */
+  readonly listening: Promise<void>;
   /** False once it has ended for whatever reason. */
   alive(): boolean;
   /** Ends it at once, as a power cut would for everything but the page cache. */
   kill(): Promise<void>;
-  /** Asks it to end, and kills it after ten seconds. */
+  /** Asks it to end, and kills it if that takes too long. */
   stop(): Promise<void>;
 }
 
@@ -51,7 +57,7 @@ export function startProcess(command: Command): ServerProcess {
   const log = openSync(command.log, "a");
   const signals = command.signals ?? { stop: "SIGTERM", kill: "SIGKILL" };
   const child = spawn(command.file, command.args, {
-    stdio: ["ignore", log, log],
+    stdio: ["ignore", log, log, ...(command.hasChannel === true ? ["ipc" as const] : [])],
     env: { ...process.env, ...command.env },
     ...command.user,
   });
@@ -64,6 +70,8 @@ export function startProcess(command: Command): ServerProcess {
       resolve();
     });
   });
+  const reported = new Promise<void>((resolve) => child.once("message", () => resolve()));
+  const listening = Promise.race([reported, ended]);
   const alive = (): boolean => child.exitCode === null && child.signalCode === null;
   const kill = async (): Promise<void> => {
     if (alive()) child.kill(signals.kill);
@@ -72,12 +80,14 @@ export function startProcess(command: Command): ServerProcess {
   const stop = async (): Promise<void> => {
     if (alive()) child.kill(signals.stop);
     const patience = new AbortController();
-    const slow = sleep(10_000, true, { signal: patience.signal }).catch(() => false);
+    const slow = sleep(command.stopWithinMs ?? 10_000, true, { signal: patience.signal }).catch(
+      () => false,
+    );
     const late = await Promise.race([ended.then(() => false), slow]);
     patience.abort();
     if (late) await kill();
   };
-  return { name: command.name, pid: child.pid, alive, kill, stop };
+  return { name: command.name, pid: child.pid, listening, alive, kill, stop };
 }
 
 /**

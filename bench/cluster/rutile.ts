@@ -2,16 +2,15 @@
  * A Rutile cluster of separate processes on loopback: placement drivers, stores, and the means to
  * kill and restart each. Data and logs lie below one directory, so a restart finds what it left.
  */
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { EMPTY_KEY } from "../../engine/base/bytes.ts";
-import { freePortRange, freePorts } from "./ports.ts";
-import { answersOk, flags, startProcess, waitFor } from "./processes.ts";
-import type { ServerProcess } from "./processes.ts";
+import { type Node, Nodes } from "./nodes.ts";
+import { waitFor } from "./processes.ts";
 import { regionOf } from "./region.ts";
 
-const cli = fileURLToPath(new URL("../../runtime/cli.js", import.meta.url));
+export type { Node };
+
 const patienceMs = 120_000;
 /** What the placement driver aims for unless told otherwise. */
 const MAX_REPLICAS = 3;
@@ -38,24 +37,6 @@ export interface ClusterPlan {
   readonly env?: Readonly<Record<string, string>>;
 }
 
-/** One node of the cluster, running or not. */
-export interface Node {
-  readonly name: string;
-  /** Where clients reach it, as host and port. */
-  readonly address: string;
-  /** An HTTP address that answers 200 once the node serves. */
-  readonly statusUrl: string;
-  readonly log: string;
-  /** The process id of the running process; undefined while it is down. */
-  pid(): number | undefined;
-  /** Starts the process and waits until it serves. */
-  start(): Promise<void>;
-  /** Ends the process with SIGKILL. */
-  kill(): Promise<void>;
-  /** Ends the process as an operator would. */
-  stop(): Promise<void>;
-}
-
 /** A started cluster. */
 export interface Cluster {
   readonly pds: readonly Node[];
@@ -70,50 +51,18 @@ export interface Cluster {
 
 /** Starts a cluster; waits until every node serves and the first region is replicated. */
 export async function startCluster(plan: ClusterPlan): Promise<Cluster> {
-  const storeCount = plan.stores + (plan.spareStores ?? 0);
-  const ports = await freePorts(2 * plan.pds + 2 * storeCount);
-  const take = (): string => `127.0.0.1:${ports.pop()}`;
-  const members = numbered("pd", plan.pds).map((name) => ({ name, client: take(), peer: take() }));
-  const initial = members.map(({ name, peer }) => `${name}=http://${peer}`).join(",");
-  const endpoints = members.map(({ client }) => client).join(",");
-
-  const configFlag = (name: string, text: string | undefined): { config?: string } => {
-    if (text === undefined) return {};
-    writeFileSync(join(plan.directory, name), text);
-    return { config: join(plan.directory, name) };
+  const { directory, storesPerNode, startsAlone = false } = plan;
+  const nodes = new Nodes(directory, plan.env);
+  const pds = await nodes.founders(numbered("pd", plan.pds), plan.pdConfig);
+  const endpoints = pds.map(({ address }) => address).join(",");
+  const stores: Node[] = [];
+  for (const name of numbered("store", plan.stores + (plan.spareStores ?? 0)))
+    stores.push(await nodes.store(name, pds, plan.storeConfig, storesPerNode));
+  for (const { name } of nodes.all) mkdirSync(join(directory, name), { recursive: true });
+  const addStoresFlag = (): void => {
+    if (storesPerNode !== undefined)
+      for (const { args } of stores) args.push(`--stores=${storesPerNode}`);
   };
-  const pds = members.map(({ name, client, peer }) =>
-    node(plan, name, client, `http://${client}/health`, [
-      "pd-server",
-      ...flags({
-        name,
-        "data-dir": join(plan.directory, name),
-        "client-urls": `http://${client}`,
-        "peer-urls": `http://${peer}`,
-        "initial-cluster": initial,
-        ...configFlag("pd.toml", plan.pdConfig),
-      }),
-    ]),
-  );
-  const config = configFlag("store.toml", plan.storeConfig);
-  const { storesPerNode = 0 } = plan;
-  const span = 2 * storesPerNode + 1;
-  const first = storesPerNode === 0 ? 0 : await freePortRange(storeCount * span);
-  const stores = numbered("store", storeCount).map((name, i) => {
-    const at = (offset: number): string =>
-      storesPerNode === 0 ? take() : `127.0.0.1:${first + i * span + offset}`;
-    const [address, status] = [at(0), at(storesPerNode)];
-    return node(plan, name, address, `http://${status}/status`, [
-      "tikv-server",
-      ...flags({
-        "pd-endpoints": endpoints,
-        addr: address,
-        "status-addr": status,
-        "data-dir": join(plan.directory, name),
-        ...config,
-      }),
-    ]);
-  });
   const stop = async (): Promise<void> => {
     await Promise.all(stores.map((store) => store.stop()));
     await Promise.all(pds.map((pd) => pd.stop()));
@@ -124,11 +73,13 @@ export async function startCluster(plan: ClusterPlan): Promise<Cluster> {
     return found;
   };
   try {
-    await Promise.all(pds.map((pd) => pd.start()));
-    await Promise.all(stores.slice(0, plan.stores).map((store) => store.start()));
+    if (!startsAlone) addStoresFlag();
+    await Promise.all(pds.map((pd) => pd.start(plan.firstCli)));
+    await Promise.all(stores.slice(0, plan.stores).map((store) => store.start(plan.firstCli)));
+    if (startsAlone) addStoresFlag();
     await waitFor("the first region has all its replicas", patienceMs, async () => {
       // Only the leader answers.
-      const views = await Promise.all(members.map(({ client }) => regionOf(client, EMPTY_KEY)));
+      const views = await Promise.all(pds.map(({ address }) => regionOf(address, EMPTY_KEY)));
       const region = views.find((view) => view !== undefined);
       return region?.leader !== undefined && region.voters === Math.min(plan.stores, MAX_REPLICAS);
     });
@@ -141,49 +92,4 @@ export async function startCluster(plan: ClusterPlan): Promise<Cluster> {
 
 function numbered(prefix: string, count: number): string[] {
   return Array.from({ length: count }, (_, index) => `${prefix}${index + 1}`);
-}
-
-function node(
-  plan: ClusterPlan,
-  name: string,
-  address: string,
-  statusUrl: string,
-  args: readonly string[],
-): Node {
-  const log = join(plan.directory, `${name}.log`);
-  let program = plan.firstCli ?? cli;
-  const { storesPerNode } = plan;
-  const several =
-    storesPerNode !== undefined && args[0] === "tikv-server" ? [`--stores=${storesPerNode}`] : [];
-  let more = plan.startsAlone === true ? [] : several;
-  let running: ServerProcess | undefined;
-  const end = async (how: "kill" | "stop"): Promise<void> => {
-    const ending = running;
-    running = undefined;
-    await ending?.[how]();
-  };
-  return {
-    name,
-    address,
-    statusUrl,
-    log,
-    pid: () => running?.pid,
-    start: async () => {
-      mkdirSync(join(plan.directory, name), { recursive: true });
-      running = startProcess({
-        name,
-        file: process.execPath,
-        args: [program, ...args, ...more],
-        log,
-        ...(plan.env === undefined ? {} : { env: plan.env }),
-      });
-      program = cli;
-      more = several;
-      await waitFor(`${name} serves`, patienceMs, () => answersOk(statusUrl), [
-        { process: running, log },
-      ]);
-    },
-    kill: () => end("kill"),
-    stop: () => end("stop"),
-  };
 }

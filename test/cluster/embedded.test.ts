@@ -8,7 +8,8 @@ import * as assert from "uvu/assert";
 import { connectTxn, type TxnClient } from "../../runtime/client/index.ts";
 import { open } from "../../runtime/embedded/index.ts";
 import { suite } from "../harness.ts";
-import { type Node, until, withNodes } from "../upgrade/nodes.ts";
+import { type Node, withNodes } from "../../bench/cluster/nodes.ts";
+import { eventually } from "../runtime/eventually.ts";
 
 const test = suite("cluster/embedded");
 
@@ -113,15 +114,15 @@ test("servers adopt the directory and give it back, until it has grown to three 
     for (const { name, args } of [pd, store]) args.push(`--data-dir=${join(directory, name)}`);
 
     await appendEmbedded(1);
-    await Promise.all([pd.start(), store.start()]);
+    await Promise.all([pd.launch(), store.launch()]);
     await appendServed(pd, 2);
     assert.match(await refusalOf(directory), "is in use by another process");
     await Promise.all([pd.stop(), store.stop()]);
     await appendEmbedded(3);
 
     const stores = [await nodes.store("store2", [pd]), await nodes.store("store3", [pd])];
-    await Promise.all([pd, store, ...stores].map((node) => node.start()));
-    await until("the region has three voters", async () => {
+    await Promise.all([pd, store, ...stores].map((node) => node.launch()));
+    await eventually("the region has three voters", async () => {
       type Regions = { regions?: { peers: { role_name: string }[]; pending_peers?: [] }[] };
       const [region] = (await pd.api<Regions>("regions")).regions ?? [];
       const voters = region?.peers.filter((peer) => peer.role_name === "Voter");
@@ -134,8 +135,8 @@ test("servers adopt the directory and give it back, until it has grown to three 
 
     const joining = await nodes.member("pd2");
     joining.args.push(`--join=http://${pd.address}`);
-    await Promise.all([pd.start(), joining.start()]);
-    await until("the second member leads", async () => {
+    await Promise.all([pd.launch(), joining.launch()]);
+    await eventually("the second member leads", async () => {
       await pd.api("leader/transfer/pd2", "POST");
       return (await joining.api<{ name?: string }>("leader")).name === "pd2";
     });

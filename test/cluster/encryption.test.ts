@@ -81,8 +81,8 @@ const nodes = (): Cluster["stores"] => [...cluster.stores, ...cluster.pds];
 const killAll = (): Promise<unknown> => Promise.all(nodes().map((node) => node.kill()));
 
 async function startWith(settings: string): Promise<void> {
-  fs.writeFileSync(join(root, "pd.toml"), settings);
-  fs.writeFileSync(join(root, "store.toml"), SMALL_TABLES + settings);
+  fs.writeFileSync(join(root, "pd1.toml"), settings);
+  fs.writeFileSync(join(root, "store1.toml"), SMALL_TABLES + settings);
   await Promise.all(nodes().map((node) => node.start()));
 }
 

@@ -21,7 +21,8 @@ import { createGrpcClient, type GrpcClient } from "../../runtime/grpc/client.ts"
 import { below, pick, type Random, randomOf } from "../../sim/random.ts";
 import { skip, suite } from "../harness.ts";
 import { freePort } from "../../bench/cluster/ports.ts";
-import { until, withNodes } from "../upgrade/nodes.ts";
+import { withNodes } from "../../bench/cluster/nodes.ts";
+import { eventually } from "../runtime/eventually.ts";
 
 const test = suite("cluster/etcd differential");
 const binary = process.env["ETCD"];
@@ -85,7 +86,7 @@ const textOf = (value: unknown): string =>
   });
 
 async function transcriptOf(client: GrpcClient): Promise<string[]> {
-  await until(
+  await eventually(
     "the server serves",
     async () => (await client.unary(LeaseGrant, { id: 1n, ttl: 600 })).ok,
   );
@@ -114,7 +115,7 @@ async function transcriptOf(client: GrpcClient): Promise<string[]> {
     lines.push(textOf([request, revision, result]));
   }
   assert.ok(revision > ROUNDS / 2);
-  await until("the watch is complete", () => events.at(-1)?.kv?.modRevision === revision);
+  await eventually("the watch is complete", () => events.at(-1)?.kv?.modRevision === revision);
   return [...lines, ...events.map(textOf)];
 }
 
@@ -122,7 +123,7 @@ test("transactions, errors and watch events equal etcd's", () =>
   withNodes(async (nodes) => {
     if (binary === undefined) skip("ETCD is not set");
     const member = await nodes.member("pd");
-    await member.start();
+    await member.launch();
     const [address, peer] = [
       `127.0.0.1:${await freePort()}`,
       `http://127.0.0.1:${await freePort()}`,

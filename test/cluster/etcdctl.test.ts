@@ -4,7 +4,8 @@ import { once } from "node:events";
 import * as assert from "uvu/assert";
 import { LATEST_LEVEL } from "../../engine/base/features.ts";
 import { skip, suite } from "../harness.ts";
-import { type Node, until, withNodes } from "../upgrade/nodes.ts";
+import { type Node, withNodes } from "../../bench/cluster/nodes.ts";
+import { eventually } from "../runtime/eventually.ts";
 
 const test = suite("cluster/etcdctl");
 const binary = process.env["ETCDCTL"];
@@ -47,17 +48,17 @@ async function checkKeysAndLeases(a: Node, b: Node): Promise<void> {
 async function checkFailover(leader: Node, a: Node, b: Node): Promise<void> {
   const watch = start(a, "watch --prefix --rev=3 k/");
   const holders = [start(a, "lock --ttl=60 c/mutex"), start(a, "elect c/owner first")];
-  await until("lock and election are won", () =>
+  await eventually("lock and election are won", () =>
     holders.every(({ output }) => output.startsWith("c/")),
   );
   const waiters = [start(b, "lock --ttl=60 c/mutex"), start(b, "elect c/owner second")];
-  await until("two clients wait", async () =>
+  await eventually("two clients wait", async () =>
     (await run(a, "get --prefix -w json c/")).includes('"count":4'),
   );
-  await leader.stop("SIGKILL");
-  await until("a new leader serves", async () => (await run(b, "get k/1")) === "k/1\ntwo");
+  await leader.kill();
+  await eventually("a new leader serves", async () => (await run(b, "get k/1")) === "k/1\ntwo");
   assert.is(await run(b, "put k/3 after"), "OK");
-  await until("the watch has the last write", () => watch.output.endsWith("after\n"));
+  await eventually("the watch has the last write", () => watch.output.endsWith("after\n"));
   assert.is(
     watch.output.split(/\n+/).join(" "),
     "PUT k/1 two PUT k/2 leased DELETE k/2 PUT k/3 after ",
@@ -67,7 +68,7 @@ async function checkFailover(leader: Node, a: Node, b: Node): Promise<void> {
     ["", ""],
   );
   for (const { child } of holders) child.kill("SIGINT");
-  await until("the waiters win", () => waiters.every(({ output }) => output.startsWith("c/")));
+  await eventually("the waiters win", () => waiters.every(({ output }) => output.startsWith("c/")));
   assert.is(await run(a, "compaction 4"), "compacted revision 4");
   assert.match(await run(a, "get --rev=3 k/1"), "has been compacted");
 }
@@ -76,8 +77,8 @@ test("put, get, watch, lease, lock and elect work, also after the leader is kill
   withNodes(async (nodes) => {
     if (binary === undefined) skip("ETCDCTL is not set");
     const members = await nodes.founders(["a", "b", "c"]);
-    await Promise.all(members.map((member) => member.start()));
-    await until(
+    await Promise.all(members.map((member) => member.launch()));
+    await eventually(
       "the feature level has risen",
       async () => (await members[0]?.level()) === LATEST_LEVEL,
     );

@@ -2,7 +2,8 @@
 import * as assert from "uvu/assert";
 import { suite } from "../harness.ts";
 import { withBank } from "../upgrade/bank.ts";
-import { type Node, until, withNodes } from "../upgrade/nodes.ts";
+import { type Node, withNodes } from "../../bench/cluster/nodes.ts";
+import { eventually } from "../runtime/eventually.ts";
 
 const test = suite("cluster/placement members");
 
@@ -10,7 +11,7 @@ const leaderAt = async (member: Node): Promise<string | undefined> =>
   (await member.api<{ name?: string }>("leader")).name;
 
 const transfer = (from: Node, to: Node): Promise<void> =>
-  until(`${to.name} leads`, async () => {
+  eventually(`${to.name} leads`, async () => {
     await from.api(`leader/transfer/${to.name}`, "POST");
     return (await leaderAt(to)) === to.name;
   });
@@ -21,29 +22,31 @@ test("members join, take over, and go on without the founder", () =>
     const pd2 = await nodes.member("pd2");
     const pd3 = await nodes.member("pd3");
     const store = await nodes.store("store", [pd1]);
-    await Promise.all([pd1.start(), store.start()]);
+    await Promise.all([pd1.launch(), store.launch()]);
     await withBank([pd1.address], async (audit) => {
       await audit();
       assert.is(await pd1.api("leader/resign", "POST"), "no other voter is reachable");
       assert.is(await pd1.api("members/name/pd1", "DELETE"), "no other voter would remain");
       for (const { args } of [pd2, pd3]) args.push(`--join=http://${pd1.address}`);
-      await Promise.all([pd2.start(), pd3.start()]);
+      await Promise.all([pd2.launch(), pd3.launch()]);
       await transfer(pd1, pd2);
       await transfer(pd1, pd3);
       await audit();
 
       await pd3.stop();
-      assert.match(pd3.log, "lost PD leadership", "a clean stop transfers leadership");
-      await pd3.start();
+      assert.match(pd3.output, "lost PD leadership", "a clean stop transfers leadership");
+      await pd3.launch();
       await transfer(pd2, pd1);
-      await until("pd3 is back", async () => (await leaderAt(pd3)) === "pd1");
+      await eventually("pd3 is back", async () => (await leaderAt(pd3)) === "pd1");
       assert.is(await pd2.api("members/name/pd1", "DELETE"), "removed, pd: pd1");
-      await until("pd1 reports its removal", () => pd1.log.includes("this member was removed"));
+      await eventually("pd1 reports its removal", () =>
+        pd1.output.includes("this member was removed"),
+      );
       await audit();
 
       // The URL given with --join no longer answers.
-      await Promise.all([pd1, pd2, pd3].map((node) => node.stop("SIGKILL")));
-      await Promise.all([pd2.start(), pd3.start()]);
+      await Promise.all([pd1, pd2, pd3].map((node) => node.kill()));
+      await Promise.all([pd2.launch(), pd3.launch()]);
       await audit();
       const { members } = await pd3.api<{ members: { name: string }[] }>("members");
       assert.equal(

@@ -6,7 +6,8 @@ import { connectTxn } from "../../runtime/client/index.ts";
 import { suite } from "../harness.ts";
 import { withBank } from "../upgrade/bank.ts";
 import { fixtureOf, storeToml } from "../upgrade/fixture.ts";
-import { type Node, until, withNodes } from "../upgrade/nodes.ts";
+import { type Node, withNodes } from "../../bench/cluster/nodes.ts";
+import { eventually } from "../runtime/eventually.ts";
 import {
   FAST_STORE,
   flagOf,
@@ -45,7 +46,7 @@ test("three members are rebuilt under load from a running and a restarted store"
       ["a", "b", "c"].map((name) => nodes.store(name, members, FAST_STORE)),
     );
     const named = stores.slice(0, 2);
-    await Promise.all(nodes.all.map((node) => node.start()));
+    await Promise.all(nodes.all.map((node) => node.launch()));
     await untilVoters(pd, [3]);
     const cluster = await pd.api("cluster");
     await withBank(
@@ -54,9 +55,9 @@ test("three members are rebuilt under load from a running and a restarted store"
         await audit();
         assert.match(await recoverPd(pd, stores), /^4 .*is not empty/);
         await restartEmpty(members);
-        await named[0]!.stop("SIGKILL");
-        await named[0]!.start();
-        await until("all stores name the command", () =>
+        await named[0]!.kill();
+        await named[0]!.launch();
+        await eventually("all stores name the command", () =>
           stores.every(({ log }) => log.includes("rutile ctl recover-pd")),
         );
         assert.match(await recoverPd(pd, named), /^4 .*stores that were not named: \d+\./);
@@ -66,12 +67,12 @@ test("three members are rebuilt under load from a running and a restarted store"
           await recoverPd(pd, named, "--allow-missing-stores"),
           /^0 .*next id +1000000/s,
         );
-        await Promise.all([members[2]!.start(), members[1]!.stop("SIGKILL")]);
+        await Promise.all([members[2]!.launch(), members[1]!.kill()]);
         await audit();
       },
     );
     assert.equal(await pd.api("cluster"), cluster);
-    await until("the store that was not named registers", async () =>
+    await eventually("the store that was not named registers", async () =>
       JSON.stringify(await pd.api("stores")).includes(stores[2]!.address),
     );
   }));
@@ -98,12 +99,12 @@ test("directories of release 0.1.0 are recovered, also when timestamps are ahead
       await recoverPd(pd, [store], "--raise-feature-level", `--min-timestamp=${tomorrow}`),
       /^0 /,
     );
-    await store.start();
+    await store.launch();
     assert.is(await swap(pd, "lock/secondary", "2"), "1");
-    await store.stop("SIGKILL");
+    await store.kill();
     await restartEmpty([pd]);
     assert.match(await recoverPd(pd, [store]), /^0 .*144\d minutes ahead/s);
-    await store.start();
+    await store.launch();
     assert.is(await swap(pd, "lock/secondary", "3"), "2");
   }));
 
@@ -112,12 +113,12 @@ test("a keyspace that is created again has its data", () =>
     const pd = await nodes.member("pd", '[keyspace]\npre-alloc = ["shop"]\n');
     const store = await nodes.store("store", [pd], "[storage]\napi-version = 2\n");
     const write = async (value: string): Promise<string | undefined> => {
-      await until("the keyspace exists", async () =>
+      await eventually("the keyspace exists", async () =>
         JSON.stringify(await pd.api("../v2/keyspaces")).includes("shop"),
       );
       return swap(pd, "key", value, { keyspace: "shop" });
     };
-    await Promise.all([pd.start(), store.start()]);
+    await Promise.all([pd.launch(), store.launch()]);
     await write("1");
     await restartEmpty([pd]);
     assert.match(
@@ -128,9 +129,9 @@ test("a keyspace that is created again has its data", () =>
       await recoverPd(pd, [store], "--dry-run", "--json"),
       /^0 \{"recovered":false.*"txn_safe_point":"\d+"/,
     );
-    await store.stop("SIGKILL");
+    await store.kill();
     assert.match(await recoverPd(pd, [store]), /^0 /);
-    await store.start();
+    await store.launch();
     assert.is(await write("2"), "1");
     assert.match(JSON.stringify(await pd.api("gc/safepoint")), "recover-pd");
     await pd.api("gc/safepoint/recover-pd", "DELETE");

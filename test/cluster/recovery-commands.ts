@@ -3,7 +3,8 @@ import { execFile } from "node:child_process";
 import { rmSync } from "node:fs";
 import { CURRENT_CLI } from "../../bench/released.ts";
 import { LATEST_LEVEL } from "../../engine/base/features.ts";
-import { type Node, until } from "../upgrade/nodes.ts";
+import type { Node } from "../../bench/cluster/nodes.ts";
+import { eventually } from "../runtime/eventually.ts";
 import type { RegionJson } from "./pd-api-cluster.ts";
 
 export const FAST_STORE =
@@ -45,10 +46,10 @@ export function recoverPd(
 }
 
 export async function restartEmpty(members: readonly Node[]): Promise<void> {
-  await Promise.all(members.map((member) => member.stop("SIGKILL")));
+  await Promise.all(members.map((member) => member.kill()));
   for (const member of members) rmSync(flagOf(member, "data-dir"), { recursive: true });
-  await Promise.all(members.map((member) => member.start()));
-  await until(
+  await Promise.all(members.map((member) => member.launch()));
+  await eventually(
     "the members have a leader",
     async () => (await members[0]!.level()) === LATEST_LEVEL,
   );
@@ -62,7 +63,7 @@ export async function post(member: Node, path: string, body: unknown): Promise<s
 
 /** Waits until the regions, in key order, have so many voters with data and no other peers. */
 export const untilVoters = (member: Node, counts: readonly number[]): Promise<void> =>
-  until(`regions have ${counts.join()} voters`, async () => {
+  eventually(`regions have ${counts.join()} voters`, async () => {
     const { regions = [] } = await member.api<{ regions?: RegionJson[] }>("regions");
     const isSettled = regions.every(
       ({ peers, pending_peers }) =>

@@ -4,7 +4,8 @@ import { hex, Key } from "../../engine/base/bytes.ts";
 import { encodeKey } from "../../engine/mvcc/keys.ts";
 import { connectRaw } from "../../runtime/client/index.ts";
 import { suite } from "../harness.ts";
-import { type Node, until, withNodes } from "../upgrade/nodes.ts";
+import { type Node, withNodes } from "../../bench/cluster/nodes.ts";
+import { eventually } from "../runtime/eventually.ts";
 import { FAST_STORE, post, run, textOf, untilVoters } from "./recovery-commands.ts";
 
 const test = suite("cluster/unsafe recovery");
@@ -57,7 +58,7 @@ test("ranges without a quorum serve again, and exactly these are reported", () =
       ["a", "b", "c"].map((name) => nodes.store(name, [pd], FAST_STORE)),
     );
     for (const { name, args } of stores) args.push(`--labels=host=${name}`);
-    await Promise.all(nodes.all.map((node) => node.start()));
+    await Promise.all(nodes.all.map((node) => node.launch()));
     await untilVoters(pd, [3]);
     const listed = await pd.api<{ stores: { store: { id: number; address: string } }[] }>("stores");
     const failed = stores
@@ -77,11 +78,11 @@ test("ranges without a quorum serve again, and exactly these are reported", () =
       for (const body of [{}, { stores: "1" }, { stores: [-1] }, { store: [1] }])
         assert.match(await post(pd, PATH, body), /^400 .*stores/);
 
-      await Promise.all(stores.slice(1).map((store) => store.stop("SIGKILL")));
-      await until("the stores count as failed", async () =>
+      await Promise.all(stores.slice(1).map((store) => store.kill()));
+      await eventually("the stores count as failed", async () =>
         (await post(pd, PATH, { stores: [failed[0]], timeout: 1 })).startsWith("200"),
       );
-      await until("the run times out", async () => (await show(pd)).info.includes("Failed"));
+      await eventually("the run times out", async () => (await show(pd)).info.includes("Failed"));
       assert.match(
         (await show(pd)).info,
         new RegExp(`exceeds timeout.*not reported:.* ${failed[1]}\\b`),
@@ -91,10 +92,10 @@ test("ranges without a quorum serve again, and exactly these are reported", () =
       assert.match(await (pdCtl(pd, "abort") ?? post(pd, `${PATH}/abort`, {})), "accepted");
 
       assert.match(await remove(pd, failed), "accepted");
-      await pd.stop("SIGKILL");
-      await pd.start();
-      await until("PD has a leader", () => pd.log.includes("became PD leader"));
-      await until(
+      await pd.kill();
+      await pd.launch();
+      await eventually("PD has a leader", () => pd.output.includes("became PD leader"));
+      await eventually(
         "recovery finishes",
         async () => (await show(pd)).info === "Unsafe recovery Finished",
       );
@@ -111,12 +112,12 @@ test("ranges without a quorum serve again, and exactly these are reported", () =
       );
       assert.equal(await values(), ["old", undefined, "old"]);
 
-      await stores[1]!.start();
-      await until("the returning store exits", () => !stores[1]!.running);
-      assert.match(stores[1]!.log, "was removed from the cluster");
+      await stores[1]!.launch();
+      await eventually("the returning store exits", () => !stores[1]!.running);
+      assert.match(stores[1]!.output, "was removed from the cluster");
       for (const key of keys) await client.put(key, "new");
-      await stores[0]!.stop("SIGKILL");
-      await Promise.all([stores[0]!.start(), (await nodes.store("d", [pd], FAST_STORE)).start()]);
+      await stores[0]!.kill();
+      await Promise.all([stores[0]!.launch(), (await nodes.store("d", [pd], FAST_STORE)).launch()]);
       await untilVoters(pd, [2, 1, 1]);
       assert.equal(await values(), ["new", "new", "new"]);
     } finally {

@@ -9,7 +9,8 @@ import { connectTxn } from "../../runtime/client/index.ts";
 import { addPlacement } from "../backup/placement.ts";
 import { skip, suite } from "../harness.ts";
 import { withBank } from "../upgrade/bank.ts";
-import { type Node, until, withNodes } from "../upgrade/nodes.ts";
+import { type Node, withNodes } from "../../bench/cluster/nodes.ts";
+import { eventually } from "../runtime/eventually.ts";
 
 const test = suite("cluster/upgrade");
 
@@ -38,9 +39,9 @@ async function upgradeFrom(release: Release): Promise<void> {
     const stores = await Promise.all(["s1", "s2", "s3"].map((name) => nodes.store(name, members)));
     const [pd1, pd2, pd3] = members as [Node, Node, Node];
     const [s1, s2, s3] = stores as [Node, Node, Node];
-    await Promise.all(nodes.all.map((node) => node.start(released)));
-    await until("the region has three voters", () => isReplicated(pd1));
-    await until(
+    await Promise.all(nodes.all.map((node) => node.launch(released)));
+    await eventually("the region has three voters", () => isReplicated(pd1));
+    await eventually(
       "the cluster has the level of the release",
       async () => ((await pd1.level()) ?? 1) === level,
     );
@@ -48,8 +49,8 @@ async function upgradeFrom(release: Release): Promise<void> {
       members.map(({ address }) => address),
       async (audit) => {
         const restart = async (node: Node, cli: string): Promise<void> => {
-          await node.stop(cli === released ? "SIGKILL" : "SIGTERM");
-          await node.start(cli);
+          await (cli === released ? node.kill() : node.stop());
+          await node.launch(cli);
           await audit();
           for (const { name, running, log } of nodes.all) {
             assert.ok(running, name);
@@ -58,7 +59,7 @@ async function upgradeFrom(release: Release): Promise<void> {
         };
         await audit();
         for (const node of [s1, pd1, pd2, s2, s3]) await restart(node, CURRENT_CLI);
-        await until("a new member leads", async () => {
+        await eventually("a new member leads", async () => {
           if ((await pd1.api<{ name?: string }>("leader")).name === "pd3")
             await restart(pd3, released);
           return ["pd1", "pd2"].includes((await pd1.api<{ name?: string }>("leader")).name ?? "");
@@ -68,20 +69,20 @@ async function upgradeFrom(release: Release): Promise<void> {
         for (const node of [pd1, pd3]) await restart(node, CURRENT_CLI);
         assert.is(await pd1.level(), level, "an old store holds the level back");
         await restart(s1, CURRENT_CLI);
-        await until("all nodes know the level", () =>
+        await eventually("all nodes know the level", () =>
           nodes.all.every(({ log }) => RISEN.test(log)),
         );
         assert.is(await pd1.level(), LATEST_LEVEL);
         for (const node of [s2, pd2]) {
           await node.stop();
-          await node.start(released);
-          assert.match(node.log, `version ${LATEST_LEVEL + 1} of the log format is unknown`);
+          await node.launch(released);
+          assert.match(node.output, `version ${LATEST_LEVEL + 1} of the log format is unknown`);
           await restart(node, CURRENT_CLI);
         }
         const late = await nodes.store("s4", members);
-        await late.start(released);
-        await until("the old store exits", () => !late.running);
-        assert.match(late.log, `this store supports only level ${level}`);
+        await late.launch(released);
+        await eventually("the old store exits", () => !late.running);
+        assert.match(late.output, `this store supports only level ${level}`);
       },
     );
   });
@@ -97,7 +98,7 @@ test("this build backs up a cluster of 0.2.0, and 0.2.0 restores that backup", a
   await withNodes(async (nodes) => {
     const member = await nodes.member("pd");
     await nodes.store("store", [member]);
-    await Promise.all(nodes.all.map((node) => node.start(released)));
+    await Promise.all(nodes.all.map((node) => node.launch(released)));
     const { client, close } = connectTxn(member.address);
     await client.transaction((t) => t.put("row", "1")).finally(close);
     await addPlacement(member.address);

@@ -3,10 +3,10 @@ import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import * as assert from "uvu/assert";
 import { suite } from "../harness.ts";
+import { eventually } from "./eventually.ts";
 
 const test = suite("campaigns of several processes");
 
@@ -27,10 +27,6 @@ async function inFolder(body: (folder: string) => Promise<void>): Promise<void> 
 const ended = (child: ChildProcess): Promise<string | number | null> =>
   new Promise((resolve) => child.once("exit", (code, signal) => resolve(signal ?? code)));
 
-async function until(isSo: () => boolean): Promise<void> {
-  while (!isSo()) await sleep(10);
-}
-
 const read = (path: string): string => (existsSync(path) ? readFileSync(path, "utf8") : "");
 
 /** A report without what depends on the clock, and on who has run what. */
@@ -48,7 +44,10 @@ test("shards, one of them killed and begun again, make the undivided campaign", 
     const first = ended(sim(...CAMPAIGN, "--dir", "a", "--shard", "0/2"));
     const second = sim(...CAMPAIGN, "--dir", "b", "--shard", "1/2");
     const journal = join(folder, "b", "runs.jsonl");
-    await until(() => read(journal).includes('"type":"run"') || second.exitCode !== null);
+    await eventually(
+      "a run is in the journal",
+      () => read(journal).includes('"type":"run"') || second.exitCode !== null,
+    );
     const killed = ended(second);
     second.kill("SIGKILL");
     assert.is(await killed, "SIGKILL");
@@ -95,7 +94,7 @@ test("a pod that is told to stop waits for the report, and does not succeed", ()
         "while :; do sleep 0.05; done",
     );
     const pod = spawn("sh", ["-c", script], { env, stdio: "ignore" });
-    await until(() => existsSync(join(folder, "begun")));
+    await eventually("the campaign has begun", () => existsSync(join(folder, "begun")));
     const end = ended(pod);
     pod.kill("SIGTERM");
     assert.is(await end, 143);

@@ -6,6 +6,7 @@ import * as assert from "uvu/assert";
 import { createGrpcClient } from "../../runtime/grpc/client.ts";
 import type { Method } from "../../runtime/grpc/method.ts";
 import { suite } from "../harness.ts";
+import { eventually } from "./eventually.ts";
 import { ECHO_SERVICE, startEchoServer } from "./echo-service.ts";
 import type { EchoServer } from "./echo-service.ts";
 
@@ -67,14 +68,6 @@ function drain(
     stream.on("status", (end: grpc.StatusObject) => resolve({ messages, code: end.code }));
   });
 }
-
-const until = async (condition: () => boolean): Promise<void> => {
-  const deadline = Date.now() + 2000;
-  while (!condition()) {
-    if (Date.now() > deadline) throw new Error("the condition did not come true in two seconds");
-    await new Promise((resolve) => setTimeout(resolve, 5));
-  }
-};
 
 test("a unary call is answered with its one message", () =>
   withServer(async (client) => {
@@ -142,7 +135,7 @@ test("a server may end a stream before the client has half-closed it", () =>
     stream.write("one");
     stream.write("bye");
     assert.equal(await end, { messages: ["ONE"], code: 0 });
-    await until(() => server.grpc.load().calls === 0);
+    await eventually("no call is open", () => server.grpc.load().calls === 0);
     assert.is((await unary(client, Unary, "alive")).answer, "ALIVE");
   }));
 
@@ -191,7 +184,9 @@ test("a deadline ends the call at the server, which tells the handler", () =>
   withServer(async (client, server) => {
     const outcome = await unary(client, Unary, "never", { deadline: Date.now() + 40 });
     assert.is(outcome.code, grpc.status.DEADLINE_EXCEEDED);
-    await until(() => server.events.includes("cancelled /test.Echo/Unary"));
+    await eventually("the cancellation", () =>
+      server.events.includes("cancelled /test.Echo/Unary"),
+    );
     assert.is(server.grpc.load().calls, 0);
   }));
 
@@ -201,10 +196,12 @@ test("a call that the client cancels is told to the handler once", () =>
       const call = client.makeUnaryRequest(Unary.path, encode, decode, "never", (error) =>
         resolve(error?.code ?? 0),
       );
-      void until(() => server.grpc.load().calls === 1).then(() => call.cancel());
+      void eventually("one call is open", () => server.grpc.load().calls === 1).then(() =>
+        call.cancel(),
+      );
     });
     assert.is(code, grpc.status.CANCELLED);
-    await until(() => server.events.length === 2);
+    await eventually("two events", () => server.events.length === 2);
     assert.equal(server.events, ["ended /test.Echo/Unary 1", "cancelled /test.Echo/Unary"]);
   }));
 
@@ -212,12 +209,12 @@ test("a broken connection cancels every call on it", async () => {
   const server = await startEchoServer();
   const client = createGrpcClient(server.address);
   const calls = [client.unary(Unary, "never"), client.unary(Unary, "never")];
-  await until(() => server.grpc.load().calls === 2);
+  await eventually("two calls are open", () => server.grpc.load().calls === 2);
   client.close();
   for (const outcome of await Promise.all(calls)) {
     assert.is(outcome.ok ? 0 : outcome.code, grpc.status.UNAVAILABLE);
   }
-  await until(() => server.grpc.load().calls === 0);
+  await eventually("no call is open", () => server.grpc.load().calls === 0);
   assert.is(server.events.filter((event) => event.startsWith("cancelled")).length, 2);
   await server.close();
 });
@@ -272,7 +269,7 @@ test("closing waits until the last answers have arrived, however long they are",
   const client = createGrpcClient(server.address);
   const short = client.unary(Unary, "late:short");
   const long = client.unary(Unary, `late:${"m".repeat(7 << 20)}`);
-  await until(() => server.grpc.load().calls === 2);
+  await eventually("two calls are open", () => server.grpc.load().calls === 2);
   const closed = server.grpc.close(5000);
   assert.equal(await short, { ok: true, response: "SHORT" });
   const answer = await long;

@@ -4,12 +4,12 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import { pdSettings } from "../../runtime/config/pd.ts";
 import type { RunningNode } from "../../runtime/node/node.ts";
 import { startPdServer } from "../../runtime/node/pd-server.ts";
 import { suite } from "../harness.ts";
+import { eventually } from "./eventually.ts";
 import { freePort } from "../../bench/cluster/ports.ts";
 
 const test = suite("runtime/lost member");
@@ -46,12 +46,6 @@ test("an empty member waits until the old one is removed, and then serves again"
     if (!started.ok) throw new Error(started.detail);
     nodes.set(name, started.node);
   };
-  const until = async (what: string, holds: () => Promise<boolean>): Promise<void> => {
-    for (let tries = 0; !(await holds()); tries++) {
-      assert.ok(tries < 300, `not within thirty seconds: ${what}\n${lines.join("\n")}`);
-      await sleep(100);
-    }
-  };
   // A connection that is kept would go on with the server that has stopped: it is this process.
   const headers = { connection: "close" };
   const isHealthy = async (name: string): Promise<boolean> =>
@@ -62,18 +56,18 @@ test("an empty member waits until the old one is removed, and then serves again"
   };
   try {
     for (const name of NAMES) await start(name);
-    for (const name of NAMES) await until(`${name} has a leader`, () => isHealthy(name));
+    for (const name of NAMES) await eventually(`${name} has a leader`, () => isHealthy(name));
     await nodes.get("pd2")?.stop();
     nodes.delete("pd2");
     rmSync(join(directory, "pd2"), { recursive: true });
     await start("pd2");
     const isTold = (): Promise<boolean> =>
       Promise.resolve(lines.some((line) => /^pd2: .*DELETE .*members\/name\/pd2/.test(line)));
-    await until("the operator is told what to do", isTold);
+    await eventually("the operator is told what to do", isTold);
     assert.not(await isHealthy("pd2"));
     assert.match(await remove("pd4"), "not found, pd: pd4");
-    await until("pd2 is removed", async () => (await remove("pd2")) === "removed, pd: pd2");
-    await until("pd2 has a leader", () => isHealthy("pd2"));
+    await eventually("pd2 is removed", async () => (await remove("pd2")) === "removed, pd: pd2");
+    await eventually("pd2 has a leader", () => isHealthy("pd2"));
   } finally {
     for (const node of nodes.values()) await node.stop();
     rmSync(directory, { recursive: true });

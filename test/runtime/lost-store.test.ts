@@ -1,8 +1,8 @@
 /** A store whose disk is lost is removed, and another takes its place at the same address. */
-import { setTimeout as sleep } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import { connectRaw } from "../../runtime/client/index.ts";
 import { suite } from "../harness.ts";
+import { eventually } from "./eventually.ts";
 import { startSmallCluster } from "./small-cluster.ts";
 
 const test = suite("runtime/lost store");
@@ -27,26 +27,22 @@ test("a lost store is removed by force, and a new one at its address gets its re
     ((await ask("stores")) as Stores).stores
       .filter(({ status }) => status.region_count === 1)
       .map(({ store }) => [store.id, store.address] as const);
-  const until = async (holds: () => Promise<boolean>): Promise<void> => {
-    for (let tries = 0; !(await holds()); tries++) {
-      assert.ok(tries < 300, "not within thirty seconds");
-      await sleep(100);
-    }
-  };
   const { client, close } = connectRaw([cluster.pd]);
   try {
     const lost = await cluster.add("second");
     await cluster.add("third");
     await client.put("key", "value");
-    await until(async () => (await holders()).length === 3);
+    await eventually("three replicas", async () => (await holders()).length === 3);
     await lost.stop();
     const address = lost.endpoints["addr"] ?? "";
     const [id] = (await holders()).find(([, at]) => at === address) ?? [0];
     assert.is(await ask(`store/${id}?force=true`, "DELETE"), "The store is set as Offline.");
     await cluster.add("fourth", Number(address.split(":")[1]));
-    await until(async () => (await holders()).every(([other]) => other !== id));
-    await until(async () => (await holders()).length === 3);
-    await until(async () => {
+    await eventually("the lost store has no replica", async () =>
+      (await holders()).every(([other]) => other !== id),
+    );
+    await eventually("three replicas again", async () => (await holders()).length === 3);
+    await eventually("the lost store is removed", async () => {
       const { store } = (await ask(`store/${id}`)) as { store: { state_name: string } };
       return store.state_name === "Tombstone";
     });

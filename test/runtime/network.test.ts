@@ -16,6 +16,7 @@ import { checkPreamble, createTransport, encodePreamble } from "../../runtime/ne
 import type { Self, Transport } from "../../runtime/network/network.ts";
 import type { NodeTls } from "../../runtime/network/tls.ts";
 import { suite } from "../harness.ts";
+import { eventually } from "./eventually.ts";
 import { makeCertificates } from "./certificates.ts";
 import { ECHO_SERVICE, startEchoServer } from "./echo-service.ts";
 
@@ -28,14 +29,6 @@ interface Node {
   readonly unreachable: number[];
   close(): void;
 }
-
-const until = async (condition: () => boolean, what: string): Promise<void> => {
-  const deadline = Date.now() + 2000;
-  while (!condition()) {
-    if (Date.now() > deadline) throw new Error(`not within two seconds: ${what}`);
-    await new Promise((resolve) => setTimeout(resolve, 5));
-  }
-};
 
 async function startNode(
   id: number,
@@ -80,10 +73,10 @@ const bytes = (text: string): Uint8Array => Buffer.from(text);
 
 /** Sends until one arrives, as a node does that repeats its heartbeats. */
 async function sendUntilReceived(from: Node, to: number, text: string, at: Node): Promise<void> {
-  await until(() => {
+  await eventually(`${text} arrives`, () => {
     from.transport.send(to, bytes(text));
     return at.received.some((line) => line.endsWith(text));
-  }, `${text} arrives`);
+  });
 }
 
 test("messages arrive in order, whatever their size", async () => {
@@ -92,7 +85,7 @@ test("messages arrive in order, whatever their size", async () => {
   const b = await startNode(2, addresses);
   const large = "x".repeat(300_000);
   for (const text of ["one", "", large, "two"]) a.transport.send(2, bytes(text));
-  await until(() => b.received.length === 4, "four messages");
+  await eventually("four messages", () => b.received.length === 4);
   assert.equal(b.received, ["1:one", "1:", `1:${large}`, "1:two"]);
   a.close();
   b.close();
@@ -105,10 +98,10 @@ test("a node that comes back on its port is reached again", async () => {
   await sendUntilReceived(a, 2, "before", b);
   const { port } = b.listener.address;
   b.close();
-  await until(() => {
+  await eventually("the break is reported", () => {
     a.transport.send(2, bytes("lost"));
     return a.unreachable.includes(2);
-  }, "the break is reported");
+  });
   const again = await startNode(2, addresses, { port });
   await sendUntilReceived(a, 2, "after", again);
   a.close();
@@ -118,14 +111,14 @@ test("a node that comes back on its port is reached again", async () => {
 test("the first answer to a node that returns is not lost to the backoff", async () => {
   const addresses = new Map<number, Address>();
   const a = await startNode(1, addresses);
-  await until(() => {
+  await eventually("four attempts fail", () => {
     if (a.unreachable.length < 4) a.transport.send(2, bytes("lost"));
     return a.unreachable.length >= 4;
-  }, "four attempts fail");
+  });
   const b = await startNode(2, addresses);
   await sendUntilReceived(b, 1, "vote?", a);
   a.transport.send(2, bytes("granted"));
-  await until(() => b.received.includes("1:granted"), "the answer arrives");
+  await eventually("the answer arrives", () => b.received.includes("1:granted"));
   a.close();
   b.close();
 });
@@ -144,7 +137,7 @@ test("a connection on which nothing comes back is given up, one without traffic 
   const client = createGrpcClient(`127.0.0.1:${port}`, {});
   const outcome = await client.unary(ECHO_SERVICE.methods.Unary, "x", { timeoutMs: 20_000 });
   assert.is(outcome.ok, false);
-  await until(() => a.unreachable.length > 0, "the silent peer is reported");
+  await eventually("the silent peer is reported", () => a.unreachable.length > 0);
   assert.equal(a.unreachable, [9]);
   client.close();
   mute.close();
@@ -155,7 +148,7 @@ test("a connection on which nothing comes back is given up, one without traffic 
 test("a node whose address nobody knows is reported as unreachable", async () => {
   const a = await startNode(1, new Map());
   a.transport.send(9, bytes("x"));
-  await until(() => a.unreachable.length === 1, "the report");
+  await eventually("the report", () => a.unreachable.length === 1);
   assert.equal(a.unreachable, [9]);
   assert.is(a.transport.load().dropped, 1);
   a.close();
@@ -171,7 +164,7 @@ test("a node of another cluster is refused and named in the log", async () => {
   const stranger = await startNode(1, addresses, { cluster: 8n });
   const b = await startNode(2, addresses, { logger });
   stranger.transport.send(2, bytes("x"));
-  await until(() => lines.length > 0, "the log line");
+  await eventually("the log line", () => lines.length > 0);
   assert.is(lines[0], "the peer is of cluster 8, not 7");
   assert.equal(b.received, []);
   stranger.close();
@@ -183,7 +176,7 @@ test("a message that does not decode closes the connection", async () => {
   const a = await startNode(1, addresses);
   const b = await startNode(2, addresses);
   a.transport.send(2, bytes("garbage"));
-  await until(() => a.unreachable.includes(2), "the connection closes");
+  await eventually("the connection closes", () => a.unreachable.includes(2));
   await sendUntilReceived(a, 2, "good", b);
   a.close();
   b.close();
@@ -197,7 +190,7 @@ test("messages beyond the bound of a queue are dropped and reported once", async
   const chunk = new Uint8Array(16 << 20);
   for (let i = 0; i < 8; i++) a.transport.send(2, chunk);
   assert.is(a.transport.load().dropped, 4);
-  await until(() => a.unreachable.length >= 1, "the report");
+  await eventually("the report", () => a.unreachable.length >= 1);
   assert.is(a.unreachable[0], 2);
   a.close();
 });
@@ -292,9 +285,9 @@ test("one port serves gRPC, HTTP/1.1 and the transport", async () => {
   };
   // The first bytes may come one by one.
   await speak(["R", "U", "TILE", "rest"]);
-  await until(() => peers.join("") === "RUTILErest", "the transport's bytes");
+  await eventually("the transport's bytes", () => peers.join("") === "RUTILErest");
   await speak(["\x16\x03\x01\x00"]);
-  await until(() => rejected.length === 1, "a rejection");
+  await eventually("a rejection", () => rejected.length === 1);
   assert.match(rejected[0] ?? "", /TLS/);
 
   for (const socket of opened) socket.destroy();
@@ -327,12 +320,12 @@ test("nodes with certificates talk to each other, and not to one without", async
   const two = await startNode(2, addresses, { tls });
   const plain = await startNode(3, addresses);
   one.transport.send(2, Buffer.from("hello"));
-  await until(() => two.received.length > 0, "the message");
+  await eventually("the message", () => two.received.length > 0);
   assert.equal(two.received, ["1:hello"]);
   plain.transport.send(2, Buffer.from("hello"));
   one.transport.send(3, Buffer.from("hello"));
-  await until(() => one.unreachable.length > 0, "a plain node is reported");
-  await until(() => plain.unreachable.length > 0, "an encrypted node is reported");
+  await eventually("a plain node is reported", () => one.unreachable.length > 0);
+  await eventually("an encrypted node is reported", () => plain.unreachable.length > 0);
   assert.equal([two.received.length, plain.received.length], [1, 0]);
   for (const node of [one, two, plain]) node.close();
   certificates.remove();

@@ -27,6 +27,7 @@ import { createHealth } from "../../runtime/service/health.ts";
 import { Requests } from "../../runtime/service/requests.ts";
 import { createServiceHandler } from "../../runtime/service/handler.ts";
 import { suite } from "../harness.ts";
+import { eventually } from "./eventually.ts";
 
 const test = suite("runtime/requests");
 
@@ -68,14 +69,6 @@ async function start(service: Service, handlerOf: (requests: Requests) => Handle
   return { requests, asked, cancelled, client, grpc, close };
 }
 
-const until = async (condition: () => boolean, what: string): Promise<void> => {
-  const deadline = Date.now() + 2000;
-  while (!condition()) {
-    if (Date.now() > deadline) throw new Error(`not within two seconds: ${what}`);
-    await new Promise((resolve) => setTimeout(resolve, 2));
-  }
-};
-
 const get = (key: string): RawGetRequest => RawGetRequest.make({ key: Key(key) });
 const { RawGet, BatchCommands } = TIKV_SERVICE.methods;
 
@@ -89,7 +82,7 @@ test("answers find their calls, in whatever order they come", async () => {
   const bench = await start(TIKV_SERVICE, createServiceHandler);
   const first = bench.client.unary(RawGet, get("a"));
   const second = bench.client.unary(RawGet, get("b"));
-  await until(() => bench.asked.length === 2, "two requests");
+  await eventually("two requests", () => bench.asked.length === 2);
   assert.equal(
     bench.asked.map(({ method }) => method),
     ["RawGet", "RawGet"],
@@ -107,7 +100,7 @@ test("a call whose client is gone is cancelled once, and its answer finds nobody
   const bench = await start(TIKV_SERVICE, createServiceHandler);
   const call = bench.client.unary(RawGet, get("a"), { timeoutMs: 30 });
   await call;
-  await until(() => bench.cancelled.length === 1, "the cancellation");
+  await eventually("the cancellation", () => bench.cancelled.length === 1);
   assert.equal(bench.cancelled, [ticketOf(bench, 0)]);
   bench.requests.answer(ticketOf(bench, 0), RawGetResponse.make());
   assert.is(bench.requests.size, 0);
@@ -125,12 +118,12 @@ test("each message of a stream is a request, and the stream ends when all are an
   stream.send(TsoRequest.make({ count: 1 }));
   stream.send(TsoRequest.make({ count: 2 }));
   stream.halfClose();
-  await until(() => bench.asked.length === 2, "two requests");
+  await eventually("two requests", () => bench.asked.length === 2);
   bench.requests.answer(ticketOf(bench, 0), TsoResponse.make({ count: 1 }));
-  await until(() => counts.length === 1, "the first answer");
+  await eventually("the first answer", () => counts.length === 1);
   assert.is(code, -1);
   bench.requests.answer(ticketOf(bench, 1), TsoResponse.make({ count: 2 }));
-  await until(() => code !== -1, "the end");
+  await eventually("the end", () => code !== -1);
   assert.equal([counts, code], [[1, 2], 0]);
   await bench.close();
 });
@@ -162,12 +155,12 @@ test("commands of a batch are requests, and the answers of a turn leave as one m
   const bench = await startBatch();
   const requests = ["a", "b", "c"].map(command);
   bench.stream.send(BatchCommandsRequest.make({ requests, requestIds: [7, 8, 9] }));
-  await until(() => bench.asked.length === 3, "three requests");
+  await eventually("three requests", () => bench.asked.length === 3);
   bench.requests.answer(ticketOf(bench, 2), RawGetResponse.make({ error: "c" }));
   bench.requests.answer(ticketOf(bench, 0), RawGetResponse.make({ error: "a" }));
-  await until(() => bench.answers.length === 1, "the first message");
+  await eventually("the first message", () => bench.answers.length === 1);
   bench.requests.answer(ticketOf(bench, 1), RawGetResponse.make({ error: "b" }));
-  await until(() => bench.answers.length === 2, "the second message");
+  await eventually("the second message", () => bench.answers.length === 2);
   assert.equal(
     bench.answers.map(({ requestIds }) => [...requestIds]),
     [[9, 7], [8]],
@@ -212,9 +205,9 @@ test("an empty command is answered at once, and a refused one without content", 
   const empty = { case: "empty", value: BatchCommandsEmptyRequest.make({ testId: 5 }) } as const;
   const requests = [{ cmd: empty }, command("a")];
   bench.stream.send(BatchCommandsRequest.make({ requests, requestIds: [1, 2] }));
-  await until(() => bench.answers.length === 1, "the empty answer");
+  await eventually("the empty answer", () => bench.answers.length === 1);
   bench.requests.refuse(ticketOf(bench, 0), 12, "not served");
-  await until(() => bench.answers.length === 2, "the refusal");
+  await eventually("the refusal", () => bench.answers.length === 2);
   const [first, second] = bench.answers.map(({ responses }) => responses[0]?.cmd);
   assert.equal(first?.case === "empty" ? first.value.testId : undefined, 5);
   assert.is(second, undefined);
@@ -226,13 +219,13 @@ test("a stream ends with UNAVAILABLE when the server closes and nothing waits in
   const bench = await startBatch();
   const requests = [command("a")];
   bench.stream.send(BatchCommandsRequest.make({ requests, requestIds: [1] }));
-  await until(() => bench.asked.length === 1, "the request");
+  await eventually("the request", () => bench.asked.length === 1);
   const closing = bench.grpc.close(2000);
   await new Promise((resolve) => setTimeout(resolve, 20));
   assert.equal(bench.ends, []);
   bench.requests.answer(ticketOf(bench, 0), RawGetResponse.make({ value: EMPTY_BYTES }));
   await closing;
-  await until(() => bench.ends.length === 1, "the end");
+  await eventually("the end", () => bench.ends.length === 1);
   assert.is(bench.answers.length, 1);
   assert.equal(bench.ends, [14]);
   await bench.close();
@@ -241,16 +234,16 @@ test("a stream ends with UNAVAILABLE when the server closes and nothing waits in
 test("a server that closes takes no more commands, and says where to ask", async () => {
   const bench = await startBatch();
   bench.stream.send(BatchCommandsRequest.make({ requests: [command("a")], requestIds: [1] }));
-  await until(() => bench.asked.length === 1, "the request");
+  await eventually("the request", () => bench.asked.length === 1);
   const closing = bench.grpc.close(2000);
   bench.stream.send(BatchCommandsRequest.make({ requests: [command("b")], requestIds: [2] }));
-  await until(() => bench.answers.length === 1, "the refusal");
+  await eventually("the refusal", () => bench.answers.length === 1);
   const cmd = bench.answers[0]?.responses[0]?.cmd;
   assert.ok(cmd?.case === "rawGet" && cmd.value.regionError?.notLeader !== undefined);
   assert.is(bench.asked.length, 1);
   bench.requests.answer(ticketOf(bench, 0), RawGetResponse.make({ value: EMPTY_BYTES }));
   await closing;
-  await until(() => bench.ends.length === 1, "the end");
+  await eventually("the end", () => bench.ends.length === 1);
   await bench.close();
 });
 
@@ -269,9 +262,9 @@ test("health is asked and watched, of the node and of its services by name", asy
     ended: () => undefined,
   });
   watching.send(Watch.request.make({ service: "tikvpb.Tikv" }));
-  await until(() => watched.length === 1, "the first status");
+  await eventually("the first status", () => watched.length === 1);
   health.set(true);
-  await until(() => watched.length === 2, "the change");
+  await eventually("the change", () => watched.length === 2);
   assert.equal(watched, [2, 1]);
   assert.is(await check("tikvpb.Tikv"), 1);
   await bench.close();

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import { ClientError } from "../../engine/client/errors.ts";
 import { connectTxn } from "../../runtime/client/index.ts";
-import { until } from "./nodes.ts";
+import { eventually } from "../runtime/eventually.ts";
 
 const ACCOUNTS = 7;
 const PATIENCE = { timeoutMs: 60_000 };
@@ -51,7 +51,7 @@ export async function withBank(
   };
   const audit = async (): Promise<void> => {
     const wanted = acknowledged.length + 5;
-    await until("transfers are acknowledged", () => acknowledged.length >= wanted);
+    await eventually("transfers are acknowledged", () => acknowledged.length >= wanted);
     const expected = [...acknowledged];
     const rows = new Map<string, number>();
     const snapshot = await client.snapshot(undefined, PATIENCE);

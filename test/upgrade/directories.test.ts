@@ -26,7 +26,8 @@ import {
   storeToml,
   TTL_SECONDS,
 } from "./fixture.ts";
-import { type Node, until, withNodes } from "./nodes.ts";
+import { type Node, withNodes } from "../../bench/cluster/nodes.ts";
+import { eventually } from "../runtime/eventually.ts";
 
 const test = suite("upgrade/directories");
 
@@ -49,8 +50,8 @@ const withFixture = (
     const facts = JSON.parse(readFileSync(join(nodes.directory, "facts.json"), "utf8")) as Facts;
     const member = await nodes.member("pd", memberToml(kind));
     const store = await nodes.store("store", [member], storeToml(kind));
-    await Promise.all([member.start(), store.start()]);
-    await until("the level rises", async () => (await member.level()) === LATEST_LEVEL);
+    await Promise.all([member.launch(), store.launch()]);
+    await eventually("the level rises", async () => (await member.level()) === LATEST_LEVEL);
     assert.is((await member.api<{ id: number }>("cluster")).id, facts.clusterId);
     if (release !== "0.1.0") {
       assert.equal(await placementOf(member.address), facts.placement);
@@ -96,16 +97,16 @@ for (const release of releasesWith("ttl")) {
     withFixture(release, "ttl", async (member, store, facts) => {
       const { client, close } = connectRaw([member.address]);
       try {
-        await until("the store knows the level", () =>
-          store.log.includes("the feature level has risen"),
+        await eventually("the store knows the level", () =>
+          store.output.includes("the feature level has risen"),
         );
         await client.put("new", "1");
-        await store.stop("SIGKILL");
-        await store.start();
+        await store.kill();
+        await store.launch();
         assert.equal(await pairsOf(client.scan()), [...PAIRS.slice(DELETED), ["new", "1"]]);
         const expiry = Date.now() / 1000 + ((await client.ttl("key/1020")) ?? 0);
         assert.ok(Math.abs(expiry - facts.writtenSeconds - TTL_SECONDS) < 120);
-        assert.not.match(store.log, "the feature level has risen");
+        assert.not.match(store.output, "the feature level has risen");
       } finally {
         close();
       }
@@ -161,7 +162,7 @@ test("0.3.0: a followed backup is continued, and restored to times of both relea
     try {
       await client.put("key/new", "1");
       const now = await client.timestamp();
-      await until("the log has caught up", () => {
+      await eventually("the log has caught up", () => {
         assert.is(follower.exitCode, null, output);
         const ends = [...output.matchAll(/"timestamp":"(\d+)".*"gaps":0/g)];
         return BigInt(ends.at(-1)?.[1] ?? 0) > now;

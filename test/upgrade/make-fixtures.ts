@@ -30,7 +30,8 @@ import {
   storeToml,
   TTL_SECONDS,
 } from "./fixture.ts";
-import { type Node, until, withNodes } from "./nodes.ts";
+import { type Node, withNodes } from "../../bench/cluster/nodes.ts";
+import { eventually } from "../runtime/eventually.ts";
 
 const release = process.argv[2] as Release;
 const isFirst = release === "0.1.0";
@@ -85,13 +86,16 @@ async function splitAndMerge(cluster: Cluster, member: Node): Promise<void> {
   }));
   const [source, target] = regions.map(({ id }) => id);
   const operator = { name: "merge-region", source_region_id: source, target_region_id: target };
-  await until("the merge is accepted", () =>
+  await eventually("the merge is accepted", () =>
     api(member.address, "operators", operator).then(
       () => true,
       () => false,
     ),
   );
-  await until("the regions have merged", async () => (await member.regionStarts()).length === 2);
+  await eventually(
+    "the regions have merged",
+    async () => (await member.regionStarts()).length === 2,
+  );
 }
 
 function backUp({ address }: Node, name: string, ...flags: string[]): void {
@@ -110,9 +114,9 @@ async function follow({ address }: Node): Promise<(ts: bigint) => Promise<void>>
   for (const stream of [child.stdout, child.stderr]) stream.on("data", (data) => (output += data));
   const end = (): bigint =>
     BigInt([...output.matchAll(/"timestamp":"(\d+)".*"gaps":0/g)].at(-1)?.[1] ?? 0);
-  await until("the log has begun", () => end() > 0n);
+  await eventually("the log has begun", () => end() > 0n);
   return async (ts) => {
-    await until("the log has caught up", () => end() > ts);
+    await eventually("the log has caught up", () => end() > ts);
     child.kill();
     await once(child, "close");
   };
@@ -149,7 +153,7 @@ for (const kind of KINDS[release]) {
     const keyspaces = keyspace === undefined ? "" : `[keyspace]\npre-alloc = ["${keyspace}"]\n`;
     const member = await nodes.member("pd", memberToml(kind) + keyspaces);
     const store = await nodes.store("store", [member], storeToml(kind));
-    await Promise.all([member.start(cli), store.start(cli)]);
+    await Promise.all([member.launch(cli), store.launch(cli)]);
     const cluster = new Cluster(ports, [member.address], "transactional", keyspace);
     const txn = new TxnClient(cluster);
     const raw = new RawClient(new Cluster(ports, [member.address], "raw", keyspace));
@@ -192,7 +196,7 @@ for (const kind of KINDS[release]) {
       ...(afterDeletes !== undefined && { afterDeletes: `${afterDeletes}` }),
       ...(!isFirst && { placement: await placementOf(member.address) }),
     };
-    await Promise.all(nodes.all.map((node) => node.stop("SIGKILL")));
+    await Promise.all(nodes.all.map((node) => node.kill()));
     const target = fixtureOf(release, kind);
     rmSync(target, { recursive: true, force: true });
     cpSync(nodes.directory, target, {

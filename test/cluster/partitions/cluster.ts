@@ -1,13 +1,11 @@
 /** Three placement members and three stores with TLS, each on its own host. */
-import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
-import type { IncomingMessage } from "node:http";
-import { request } from "node:https";
 import { join } from "node:path";
-import { text } from "node:stream/consumers";
-import { flags, type ServerProcess, waitFor } from "../../../bench/cluster/processes.ts";
+import { memberArgs, storeArgs } from "../../../bench/cluster/node.ts";
+import { type ServerProcess, waitFor } from "../../../bench/cluster/processes.ts";
 import type { Key } from "../../../engine/base/bytes.ts";
 import { encodeMemcomparable } from "../../../engine/base/memcomparable.ts";
+import { fetchText } from "../../../runtime/http/client.ts";
 import type { Certificates } from "../../runtime/certificates.ts";
 import { Network } from "../namespaces/network.ts";
 import type { RegionJson } from "../pd-api-cluster.ts";
@@ -16,6 +14,9 @@ export const MEMBERS: readonly string[] = ["pd1", "pd2", "pd3"];
 export const STORES: readonly string[] = ["store1", "store2", "store3"];
 export const HOSTS: readonly string[] = [...MEMBERS, ...STORES];
 export const ENDPOINTS: string = MEMBERS.map((host) => `${host}:2379`).join(",");
+
+const peerUrl = (host: string): string => `https://${host}:2380`;
+const FOUNDERS = new Map(MEMBERS.map((host) => [host, peerUrl(host)]));
 
 /** What differs from the default settings. */
 export interface Additions {
@@ -55,24 +56,12 @@ export class TlsCluster {
 
   start(host: string): void {
     const isMember = MEMBERS.includes(host);
-    const addresses = isMember
-      ? {
-          name: host,
-          "client-urls": `https://${host}:2379`,
-          "peer-urls": `https://${host}:2380`,
-          "initial-cluster": MEMBERS.map((name) => `${name}=https://${name}:2380`).join(","),
-        }
-      : { "pd-endpoints": ENDPOINTS, addr: `${host}:20160`, ...this.#additions.storeFlags?.(host) };
     const config = join(this.#directory, isMember ? "pd.toml" : "store.toml");
-    const args = flags({ ...addresses, config, "data-dir": join(this.#directory, host) });
-    this.processes.set(
-      host,
-      this.network.start(
-        host,
-        [isMember ? "pd-server" : "tikv-server", ...args],
-        this.#additions.env?.(host),
-      ),
-    );
+    const files = { config, "data-dir": join(this.#directory, host) };
+    const args = isMember
+      ? memberArgs(host, { client: `https://${host}:2379`, peer: peerUrl(host) }, files, FOUNDERS)
+      : storeArgs(`${host}:20160`, ENDPOINTS, files, this.#additions.storeFlags?.(host));
+    this.processes.set(host, this.network.start(host, args, this.#additions.env?.(host)));
   }
 
   async split(keys: readonly string[]): Promise<void> {
@@ -111,15 +100,17 @@ export class TlsCluster {
     let reply = "";
     let attempt = 0;
     await waitFor(`${path} answers`, 120_000, async () => {
-      const sent = request(`https://${MEMBERS[attempt++ % 3]}:2379/pd/api/v${version}${path}`, {
-        ...this.tls,
+      const { status, text } = await fetchText(`https://${MEMBERS[attempt++ % 3]}:2379`, {
         method: body === undefined ? "GET" : "POST",
-        signal: AbortSignal.timeout(20_000),
-      }).end(JSON.stringify(body));
-      const [response] = (await once(sent, "response")) as [IncomingMessage];
-      reply = await text(response);
+        path: `/pd/api/v${version}${path}`,
+        body: JSON.stringify(body),
+        tls: this.tls,
+        timeoutMs: 20_000,
+        maxBytes: 64 << 20,
+      });
+      reply = text;
       // An earlier attempt may have created it.
-      return response.statusCode === 200 || (attempt > 1 && reply.includes("exists"));
+      return status === 200 || (attempt > 1 && reply.includes("exists"));
     });
     return JSON.parse(reply) as T;
   }
