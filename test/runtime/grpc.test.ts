@@ -182,7 +182,9 @@ test("a refusal of any length arrives, cut, and the connection lives", () =>
 
 test("a deadline ends the call at the server, which tells the handler", () =>
   withServer(async (client, server) => {
-    const outcome = await unary(client, Unary, "never", { deadline: Date.now() + 40 });
+    // The deadline must not pass while the client still connects.
+    await unary(client, Unary, "connect");
+    const outcome = await unary(client, Unary, "never", { deadline: Date.now() + 500 });
     assert.is(outcome.code, grpc.status.DEADLINE_EXCEEDED);
     await eventually("the cancellation", () =>
       server.events.includes("cancelled /test.Echo/Unary"),
