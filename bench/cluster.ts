@@ -17,16 +17,18 @@ import { randomBytes } from "node:crypto";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { type Command, Option } from "commander";
+import type { Key } from "../engine/base/bytes.ts";
 import { time, whole } from "../runtime/cli/numbers.ts";
 import { quiet } from "./cluster/cpu.ts";
 import { etcdVersion, startEtcd } from "./cluster/etcd.ts";
-import { measure, preload, SHAPES } from "./cluster/loadgen.ts";
+import { bordersOf, measure, preload, SHAPES } from "./cluster/loadgen.ts";
 import type { CpuGroups, KeySpace, RawLoad, Report, Target } from "./cluster/loadgen.ts";
 import { startCluster } from "./cluster/rutile.ts";
 import { describeSizes, type SizeFlags, sizesOf } from "./cluster/sizes.ts";
+import { spreadRegions } from "./cluster/spread.ts";
 import { ENCRYPTED, printSamples, RUTILE } from "./cluster/table.ts";
 import { buildGo } from "./go.ts";
-import { type Declare, listOption } from "./options.ts";
+import { type Declare, listOption, regionsOption } from "./options.ts";
 import { peakMemory, spaceBelow } from "./storage/resources.ts";
 
 const MIB = 1024 * 1024;
@@ -64,6 +66,7 @@ const SYSTEMS = ["etcd", "rutile"] as const;
 interface Options extends SizeFlags {
   readonly seconds: number;
   readonly rounds: number;
+  readonly regions: number;
   readonly directory: string;
   readonly only: readonly (typeof SYSTEMS)[number][];
   readonly etcd?: readonly string[];
@@ -88,6 +91,7 @@ export const declare: Declare = (program) =>
     .addOption(
       new Option("--keys <n>", "keys, all of them present (default: 100000)").argParser(whole(1)),
     )
+    .addOption(regionsOption(1))
     .option("--value <bytes>", "size of a value (default: 128, or 512 with --spill)", whole(1))
     .option("--encryption", "also run Rutile with encryption at rest, and compare the two")
     .option("--memory <mb>", "budget of each store of ours", whole(1))
@@ -103,11 +107,12 @@ async function run(options: Options, command: Command): Promise<void> {
   const sizes = sizesOf(options);
   const contestants = only.includes("etcd") ? await etcdPeers(options.etcd, command) : [];
   if (only.includes("rutile")) {
-    const start = (directory: string): Promise<System> => rutile(directory, sizes.memory);
+    const borders = bordersOf(sizes.space.keys, options.regions);
+    const start = (directory: string): Promise<System> => rutile(directory, borders, sizes.memory);
     contestants.push({ name: RUTILE, course: rutileCourse, start });
     if (options.encryption === true) {
       const encrypted = (directory: string): Promise<System> =>
-        rutile(directory, sizes.memory, encryptionIn(directory));
+        rutile(directory, borders, sizes.memory, encryptionIn(directory));
       contestants.push({ name: ENCRYPTED, course: rutileCourse, start: encrypted });
     }
   }
@@ -119,7 +124,7 @@ async function run(options: Options, command: Command): Promise<void> {
   const root = resolve(options.directory);
   mkdirSync(root, { recursive: true });
   const samples = new Map(contestants.map(({ name }) => [name, new Map<string, Report[]>()]));
-  console.log(describeSizes(sizes));
+  console.log(`${describeSizes(sizes)}; regions: ${Math.min(options.regions, sizes.space.keys)}`);
   for (let round = 1; round <= rounds; round += 1) {
     for (const contestant of contestants) {
       const { name: system, course } = contestant;
@@ -217,10 +222,19 @@ data-encryption-method = "aes256-ctr"
 master-key = { type = "file", path = ${JSON.stringify(path)} }`;
 }
 
-async function rutile(directory: string, memory: number | undefined, shared = ""): Promise<System> {
+async function rutile(
+  directory: string,
+  borders: readonly Key[],
+  memory: number | undefined,
+  shared = "",
+): Promise<System> {
   const limit = memory === undefined ? "" : `memory-usage-limit = "${memory}MB"\n`;
   const config = { storeConfig: limit + shared, pdConfig: shared };
   const cluster = await startCluster({ directory, pds: 1, stores: 3, ...config });
+  await spreadRegions(cluster, borders).catch(async (error: unknown) => {
+    await cluster.stop();
+    throw error;
+  });
   const nodes = [...cluster.pds, ...cluster.stores];
   const pids = (of: typeof nodes): number[] => of.flatMap((node) => node.pid() ?? []);
   return {

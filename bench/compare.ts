@@ -4,17 +4,18 @@
  */
 import type { Command } from "commander";
 import { Key } from "../engine/base/bytes.ts";
+import { encodeKey } from "../engine/mvcc/keys.ts";
 import { time, whole } from "../runtime/cli/numbers.ts";
 import { connectTxn } from "../runtime/client/index.ts";
 import { cpuSeconds } from "./cluster/cpu.ts";
-import { measure, preload, type RawLoad, SHAPES } from "./cluster/loadgen.ts";
+import { bordersOf, measure, preload, type RawLoad, SHAPES } from "./cluster/loadgen.ts";
 import { startCluster } from "./cluster/rutile.ts";
-import { splitAt } from "./cluster/split.ts";
+import { spreadRegions } from "./cluster/spread.ts";
 import { buildGo } from "./go.ts";
 import { median, printTable } from "./measure.ts";
-import { type Declare, listOption } from "./options.ts";
+import { type Declare, listOption, regionsOption } from "./options.ts";
 import { builtCli, CURRENT_CLI, resolveCommit } from "./released.ts";
-import { accountKey, drawOf, middleOf } from "./txn/accounts.ts";
+import { accountBorders, drawOf } from "./txn/accounts.ts";
 import { READS } from "./txn/bank.ts";
 import { drive } from "./txn/load.ts";
 import { fillRutile, rutileLoads } from "./txn/rutile-loads.ts";
@@ -38,6 +39,7 @@ interface Options {
   readonly seconds: number;
   readonly rounds: number;
   readonly keys: number;
+  readonly regions: number;
   readonly directory: string;
 }
 
@@ -59,6 +61,7 @@ export const declare: Declare = (program) =>
     .option("--seconds <n>", "length of a window", time(1), 3)
     .option("--rounds <n>", "windows of each load that count, after a warm-up", whole(1), 3)
     .option("--keys <n>", "raw keys, and accounts", whole(4), 100_000)
+    .addOption(regionsOption(1))
     .option("--directory <dir>", "where servers keep their data while they run", "rutile-data")
     .action(run);
 
@@ -109,7 +112,7 @@ async function compare(load: string, ours: Side, theirs: Side, rounds: number): 
 async function openSide(
   cli: string,
   loadgen: string | undefined,
-  { only, keys, seconds, directory }: Options,
+  { only, keys, regions, seconds, directory }: Options,
   cleanups: (() => unknown)[],
 ): Promise<Side> {
   const scratch = scratchDirectory(directory, "bench-compare-");
@@ -121,12 +124,15 @@ async function openSide(
   cleanups.push(close);
   const target = { system: "rutile", endpoints: cluster.endpoints } as const;
   const space = { keys, valueBytes: VALUE_BYTES };
+  const draw = drawOf(keys, regions);
+  const wantsTxn = only.some((load) => load in TXN_LOADS);
+  const raw = loadgen === undefined ? [] : bordersOf(keys, regions);
+  // A transactional client cannot decode raw borders, so two encoded ones enclose them.
+  const enclosed = raw.length === 0 ? [] : [encodeKey(Key("k")), ...raw, encodeKey(Key("l"))];
+  await spreadRegions(cluster, wantsTxn ? [...accountBorders(draw), ...enclosed] : raw);
   if (loadgen !== undefined) await preload(loadgen, target, space);
-  if (only.some((load) => load in TXN_LOADS)) {
-    await splitAt(cluster, [Key(accountKey(middleOf(keys)))], false);
-    await fillRutile(client, keys);
-  }
-  const { transfers, reads } = rutileLoads(client, drawOf(keys), READS);
+  if (wantsTxn) await fillRutile(client, keys);
+  const { transfers, reads } = rutileLoads(client, draw, READS);
   return async (name) => {
     const shape = RAW_LOADS.get(name);
     if (shape !== undefined) {

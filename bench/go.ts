@@ -15,7 +15,11 @@ const binaries = join(root, "dist", "go");
  * and no reason to skip. `modfile` selects other versions of the dependencies than `go.mod` does;
  * its name, without the ending, is then a build tag.
  */
-export async function buildGo(directory: string, modfile = "go.mod"): Promise<string | undefined> {
+export async function buildGo(
+  directory: string,
+  modfile = "go.mod",
+  flags: readonly string[] = [],
+): Promise<string | undefined> {
   try {
     await exec("go", ["version"]);
   } catch {
@@ -25,7 +29,7 @@ export async function buildGo(directory: string, modfile = "go.mod"): Promise<st
   const variant = modfile === "go.mod" ? "" : modfile.replace(".mod", "");
   const name = directory.replaceAll("/", "-");
   const binary = join(binaries, variant === "" ? name : `${name}-${variant}`);
-  const args = ["build", `-modfile=${modfile}`, `-tags=${variant}`, "-o", binary, "."];
+  const args = ["build", `-modfile=${modfile}`, `-tags=${variant}`, ...flags, "-o", binary, "."];
   await exec("go", args, { cwd: join(root, directory) });
   return binary;
 }

@@ -2,10 +2,18 @@
  * How benchmarks read what stands behind their flags, besides what `runtime/cli/numbers.ts` reads.
  */
 import { type Command, Option } from "commander";
-import { refuse } from "../runtime/cli/numbers.ts";
+import { refuse, whole } from "../runtime/cli/numbers.ts";
 
 /** What a file of this folder exports to be a benchmark: adds its command. */
 export type Declare = (program: Command) => Command;
+
+/** A store of 256 GB has about this many regions. */
+const REGIONS = 1000;
+
+export const regionsOption = (least: number): Option =>
+  new Option("--regions <n>", "regions over which the keys are spread evenly")
+    .argParser(whole(least))
+    .default(REGIONS);
 
 /** A flag for some of `known`, separated by commas. */
 export const listOption = (flag: string, known: readonly string[]): Option =>

@@ -5,10 +5,9 @@
  */
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { Key } from "../engine/base/bytes.ts";
 import { time, whole } from "../runtime/cli/numbers.ts";
 import { childrenOf, cpuSeconds } from "./cluster/cpu.ts";
-import { measure, preload, type KeySpace, type Target } from "./cluster/loadgen.ts";
+import { bordersOf, measure, preload, type KeySpace, type Target } from "./cluster/loadgen.ts";
 import { type Cluster, startCluster } from "./cluster/rutile.ts";
 import { splitBatch } from "./cluster/split.ts";
 import { buildGo } from "./go.ts";
@@ -114,7 +113,7 @@ async function compare(
         ...perNode,
       });
       clusters[i] = cluster;
-      await splitBatch(cluster, bordersOf(options.keys));
+      await splitBatch(cluster, bordersOf(options.keys, REGIONS));
       await awaitBalance(cluster, REGIONS, nodes * count);
       await haltScheduling(cluster);
       await preload(loadgen, targetOf(cluster), spaceOf(options));
@@ -145,10 +144,3 @@ async function compare(
     rmSync(root, { recursive: true });
   }
 }
-
-/** The load generator's keys are numbered like this. */
-const bordersOf = (keys: number): readonly Key[] =>
-  Array.from({ length: REGIONS - 1 }, (_, i) => {
-    const number = String(Math.floor(((i + 1) * keys) / REGIONS));
-    return Key(`key-${number.padStart(12, "0")}`);
-  });

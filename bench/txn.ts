@@ -8,6 +8,7 @@
 import { loadavg } from "node:os";
 import { measure, printTable } from "./measure.ts";
 import type { Declare } from "./options.ts";
+import { drawOf } from "./txn/accounts.ts";
 import { measureBanks, READS } from "./txn/bank.ts";
 import { contestants } from "./txn/commands.ts";
 import { declareOptions, type Options } from "./txn/options.ts";
@@ -62,9 +63,10 @@ async function run(options: Options): Promise<void> {
   if (options.only.some((part) => part !== "commands")) {
     const samples = new Samples();
     await measureBanks(options, samples);
-    const { rounds, seconds, clients, keys } = options;
+    const { rounds, seconds, clients, keys, regions } = options;
     console.log(
-      `\nmedians of ${rounds} rounds of ${seconds} s, ${clients} callers, ${keys} accounts; ` +
+      `\nmedians of ${rounds} rounds of ${seconds} s, ${clients} callers, ${keys} accounts ` +
+        `in ${drawOf(keys, regions).starts.length} regions; ` +
         `CPU of all servers with PD or all backends; load average ${loadavg()[0]?.toFixed(1)}`,
     );
     printSamples(samples);

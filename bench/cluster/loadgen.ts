@@ -1,7 +1,9 @@
 /** Runs the load generator: one shape of load against one system. */
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
+import { Key } from "../../engine/base/bytes.ts";
 import { flags } from "./processes.ts";
+import { partStarts } from "./spread.ts";
 
 const exec = promisify(execFile);
 
@@ -60,6 +62,12 @@ export interface KeySpace {
   readonly keys: number;
   readonly valueBytes: number;
 }
+
+/** Raw keys that divide the generator's keys into equal regions. */
+export const bordersOf = (keys: number, regions: number): readonly Key[] =>
+  partStarts(keys, Math.min(keys, regions)).map((first) =>
+    Key(`key-${String(first).padStart(12, "0")}`),
+  );
 
 /** Writes every key once, in the fastest way that the system has. */
 export async function preload(binary: string, target: Target, space: KeySpace): Promise<void> {

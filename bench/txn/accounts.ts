@@ -1,4 +1,7 @@
 /** The accounts of the bank that all systems keep, and which of them a transfer moves between. */
+import { Key } from "../../engine/base/bytes.ts";
+import { encodeKey } from "../../engine/mvcc/keys.ts";
+import { partStarts } from "../cluster/spread.ts";
 
 /** What an account has at first. */
 export const OPENING_BALANCE = 1_000_000;
@@ -6,37 +9,49 @@ export const OPENING_BALANCE = 1_000_000;
 /** Two accounts, the first with the smaller number. */
 export type Pair = readonly [number, number];
 
-/** Draws pairs of accounts; a half of them may be a region of its own. */
+/** Draws accounts, which lie in regions of equal size. */
 export interface Draw {
   /** Any account. */
   one(): number;
-  /** Two accounts of the same half. */
+  /** Two accounts of the same region. */
   within(): Pair;
-  /** One account of each half. */
+  /** Two accounts of different regions. */
   across(): Pair;
+  /** The number of an account's region. */
+  regionOf(account: number): number;
+  /** The first account of each region. */
+  readonly starts: readonly number[];
 }
-
-/** Where the second half begins. */
-export const middleOf = (accounts: number): number => accounts >>> 1;
 
 /** The key of an account: as long as a key of TiDB's. */
 export const accountKey = (account: number): string =>
   `account/${String(account).padStart(8, "0")}`;
 
-export function drawOf(accounts: number): Draw {
-  const middle = middleOf(accounts);
+export const accountBorders = ({ starts }: Draw): readonly Key[] =>
+  starts.slice(1).map((account) => encodeKey(Key(accountKey(account))));
+
+/** There are at least two regions, and at most as many as give each two accounts. */
+export function drawOf(accounts: number, wantedRegions: number): Draw {
+  const regions = Math.max(2, Math.min(wantedRegions, accounts >>> 1));
+  const starts = [0, ...partStarts(accounts, regions)];
   const below = (end: number): number => Math.floor(Math.random() * end);
-  const first = (): number => below(middle);
-  const second = (): number => middle + below(accounts - middle);
+  const regionOf = (account: number): number => Math.floor((account * regions) / accounts);
+  const inRegion = (region: number): number =>
+    starts[region]! + below((starts[region + 1] ?? accounts) - starts[region]!);
+  const ordered = (a: number, b: number): Pair => (a < b ? [a, b] : [b, a]);
   return {
+    starts,
+    regionOf,
     one: () => below(accounts),
     within: () => {
-      const half = Math.random() < 0.5 ? first : second;
-      const a = half();
-      let b = half();
-      while (b === a) b = half();
-      return a < b ? [a, b] : [b, a];
+      const a = below(accounts);
+      let b = a;
+      while (b === a) b = inRegion(regionOf(a));
+      return ordered(a, b);
     },
-    across: () => [first(), second()],
+    across: () => {
+      const a = below(accounts);
+      return ordered(a, inRegion((regionOf(a) + 1 + below(regions - 1)) % regions));
+    },
   };
 }

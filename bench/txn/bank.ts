@@ -2,12 +2,11 @@
  * The bank on its systems: each with the same accounts, all up at the same time, and every load in
  * turn, round by round. At the end no system may have made or lost money.
  */
-import { Key } from "../../engine/base/bytes.ts";
 import { connectTxn } from "../../runtime/client/index.ts";
 import { cpuSeconds } from "../cluster/cpu.ts";
 import { startCluster } from "../cluster/rutile.ts";
-import { splitAt } from "../cluster/split.ts";
-import { accountKey, drawOf, middleOf, OPENING_BALANCE } from "./accounts.ts";
+import { spreadRegions } from "../cluster/spread.ts";
+import { accountBorders, drawOf, OPENING_BALANCE } from "./accounts.ts";
 import type { Draw } from "./accounts.ts";
 import { drive } from "./load.ts";
 import type { Load } from "./load.ts";
@@ -42,7 +41,7 @@ interface Bank {
 
 /** Runs the parts that need servers and gives all reports. */
 export async function measureBanks(options: Options, samples: Samples): Promise<void> {
-  const draw = drawOf(options.keys);
+  const draw = drawOf(options.keys, options.regions);
   const scratch = scratchDirectory(options.directory, "bench-txn-");
   const banks: Bank[] = [];
   try {
@@ -128,12 +127,12 @@ async function openRutile({ keys }: Options, directory: string, draw: Draw): Pro
     await cluster.stop();
   };
   try {
-    await splitAt(cluster, [Key(accountKey(middleOf(keys)))], false);
+    await spreadRegions(cluster, accountBorders(draw));
     await fillRutile(client, keys);
     const { transfers, isolation, reads } = rutileLoads(client, draw, READS);
     const bare = await Promise.all(
       stubs.map(async (stub) => {
-        const routes = new Routes(stub, cluster.endpoints, keys);
+        const routes = new Routes(stub, cluster.endpoints, draw);
         await routes.find();
         return stubLoads(stub, routes, draw, READS.turnsPerSnapshot);
       }),

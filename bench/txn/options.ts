@@ -1,6 +1,6 @@
 /** What `npm run bench -- txn` can be told. */
 import { time, whole } from "../../runtime/cli/numbers.ts";
-import { type Declare, listOption } from "../options.ts";
+import { type Declare, listOption, regionsOption } from "../options.ts";
 
 export const PARTS = ["commands", "transfers", "isolation", "reads", "client"] as const;
 export type Part = (typeof PARTS)[number];
@@ -15,6 +15,7 @@ export interface Options {
   readonly clients: number;
   /** Keys of the commands in memory, accounts of the bank. */
   readonly keys: number;
+  readonly regions: number;
   readonly directory: string;
   /** PostgreSQL is left out. */
   readonly alone?: true;
@@ -26,6 +27,7 @@ export const declareOptions: Declare = (command) =>
     .option("--rounds <n>", "windows of each load that count, after a warm-up", whole(1), 3)
     .option("--seconds <n>", "length of a window", time(1), 3)
     .option("--clients <n>", "operations under way at any time", whole(1), 64)
-    .option("--keys <n>", "keys in memory, and accounts of the bank", whole(1), 100_000)
+    .option("--keys <n>", "keys in memory, and accounts of the bank", whole(4), 100_000)
+    .addOption(regionsOption(2))
     .option("--directory <dir>", "where servers keep their data while they run", "rutile-data")
     .option("--alone", "leave out PostgreSQL");

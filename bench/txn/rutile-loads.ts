@@ -1,4 +1,4 @@
-/** The bank on Rutile by its client: accounts in two regions, transfers, reads of one instant. */
+/** The bank on Rutile by its client: its accounts, transfers, and reads of one instant. */
 import type {
   Snapshot,
   Transaction,

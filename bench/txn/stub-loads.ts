@@ -14,8 +14,8 @@ import {
   PrewriteRequest,
 } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { PD_SERVICE, TIKV_SERVICE } from "../../engine/protocol/services.ts";
-import { accountKey, middleOf } from "./accounts.ts";
-import type { Draw } from "./accounts.ts";
+import { accountKey } from "./accounts.ts";
+import type { Draw, Pair } from "./accounts.ts";
 import type { Load } from "./load.ts";
 import type { Stub } from "./stub.ts";
 
@@ -24,7 +24,7 @@ const { KvBatchGet, KvGet, KvPrewrite } = TIKV_SERVICE.methods;
 /** As the client's, for a small transaction. */
 const LOCK_TTL_MS = 3000;
 
-/** Where one half of the accounts is, and what every request to it carries. */
+/** Where a region is, and what every request to it carries. */
 interface Route {
   readonly address: string;
   readonly context: Context;
@@ -34,27 +34,30 @@ interface Route {
 export class Routes {
   readonly #stub: Stub;
   readonly #pd: string;
-  readonly #accounts: number;
+  readonly #draw: Draw;
   #clusterId = 0n;
-  #halves: readonly [Route, Route] | undefined;
+  readonly #routes: Route[] = [];
 
-  constructor(stub: Stub, pd: string, accounts: number) {
+  constructor(stub: Stub, pd: string, draw: Draw) {
     this.#stub = stub;
     this.#pd = pd;
-    this.#accounts = accounts;
+    this.#draw = draw;
   }
 
-  /** Asks for everything, at first and when a region has moved. */
+  /** Asks for all regions. */
   async find(): Promise<void> {
     const { header } = await this.#stub.call(this.#pd, GetMembers, GetMembers.request.make());
     this.#clusterId = header?.clusterId ?? 0n;
-    this.#halves = [await this.#routeOf(0), await this.#routeOf(middleOf(this.#accounts))];
+    for (const account of this.#draw.starts) await this.refresh(account);
   }
 
-  /** Throws before anything was found. */
+  async refresh(account: number): Promise<void> {
+    this.#routes[this.#draw.regionOf(account)] = await this.#routeOf(account);
+  }
+
+  /** Call `find` first. */
   of(account: number): Route {
-    if (this.#halves === undefined) throw new Error("no region has been asked for");
-    return this.#halves[account < middleOf(this.#accounts) ? 0 : 1];
+    return this.#routes[this.#draw.regionOf(account)]!;
   }
 
   async timestamp(): Promise<bigint> {
@@ -90,8 +93,7 @@ async function get(stub: Stub, routes: Routes, account: number, version: bigint)
 }
 
 /** As `get`. */
-async function transfer(stub: Stub, routes: Routes, draw: Draw): Promise<boolean> {
-  const [a, b] = draw.within();
+async function transfer(stub: Stub, routes: Routes, [a, b]: Pair): Promise<boolean> {
   const keys = [Key(accountKey(a)), Key(accountKey(b))] as const;
   const { address, context } = routes.of(a);
   const startVersion = await routes.timestamp();
@@ -135,9 +137,9 @@ export function stubLoads(
   turnsPerSnapshot: number,
 ): { readonly get: Load; readonly transfer: Load } {
   const end = (): Promise<void> => Promise.resolve();
-  const counted = async (happened: boolean): Promise<number> => {
+  const counted = async (account: number, happened: boolean): Promise<number> => {
     if (happened) return 1;
-    await routes.find();
+    await routes.refresh(account);
     return 0;
   };
   return {
@@ -150,7 +152,8 @@ export function stubLoads(
         const turn = async (): Promise<number> => {
           if (left === 0) version = await routes.timestamp();
           left = left === 0 ? turnsPerSnapshot - 1 : left - 1;
-          return counted(await get(stub, routes, draw.one(), version));
+          const account = draw.one();
+          return counted(account, await get(stub, routes, account, version));
         };
         return { turn, end };
       },
@@ -159,7 +162,10 @@ export function stubLoads(
       system: stub.name,
       label: "transfer, one phase",
       caller: () => ({
-        turn: async () => counted(await transfer(stub, routes, draw)),
+        turn: async () => {
+          const pair = draw.within();
+          return counted(pair[0], await transfer(stub, routes, pair));
+        },
         end,
       }),
     },

@@ -44,6 +44,10 @@ in-memory = false
 pipelined = false
 `;
 
+/** The tests wait for servers, not for the clients: compiling them well would cost more. */
+const QUICK_GO_BUILD = ["-gcflags=all=-N -l -dwarf=false", "-ldflags=-s -w"];
+const QUICK_JVM = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"];
+
 /** A client, or why this machine cannot run it. */
 export type Found =
   | { readonly name: string; readonly client: RealClient }
@@ -67,7 +71,7 @@ export async function findClients(
 
 /** The program of `go/` with the dependencies of one module file. */
 export async function goClient(name: string, modfile: string): Promise<Found> {
-  const file = await buildGo("test/clients/go", modfile);
+  const file = await buildGo("test/clients/go", modfile, QUICK_GO_BUILD);
   if (file === undefined) return { name, missing: "no go on this machine" };
   return {
     name,
@@ -143,7 +147,7 @@ async function pythonClient(name: string): Promise<Found> {
 async function javaClient(name: string): Promise<Found> {
   const path = await buildJava("java");
   if (path === undefined) return { name, missing: NO_JAVA };
-  const args = ["-cp", path, "rutile.Main"];
+  const args = [...QUICK_JVM, "-cp", path, "rutile.Main"];
   return {
     name,
     client: { name, file: "java", args, transactions: "splitting", bank: false, storeConfig: "" },
@@ -156,7 +160,10 @@ export const NO_JAVA = "no JDK 17 with Maven on this machine";
 export async function buildJava(folder: string): Promise<string | undefined> {
   if (!(await hasJava())) return undefined;
   const directory = join(root, "test", "clients", folder);
-  await exec("mvn", ["--quiet", "--batch-mode", "compile"], { cwd: directory });
+  await exec("mvn", ["--quiet", "--batch-mode", "compile"], {
+    cwd: directory,
+    env: { ...process.env, MAVEN_OPTS: [process.env["MAVEN_OPTS"] ?? "", ...QUICK_JVM].join(" ") },
+  });
   const built = join(root, "dist", folder);
   return [join(built, "classes"), join(built, "dependency", "*")].join(delimiter);
 }

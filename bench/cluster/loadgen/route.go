@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"slices"
+	"sort"
 	"sync"
 	"time"
 
@@ -32,7 +34,7 @@ type routes struct {
 	cluster uint64
 
 	lock  sync.RWMutex
-	known []*route
+	known []*route // by start key
 }
 
 // dial opens one plaintext connection for kvproto messages; windows as TiKV's Go client sets them.
@@ -79,26 +81,42 @@ func stripScheme(url string) string {
 
 func (routes *routes) find(ctx context.Context, key []byte) (*route, error) {
 	routes.lock.RLock()
-	for _, route := range routes.known {
-		if route.holds(key) {
-			routes.lock.RUnlock()
-			return route, nil
-		}
+	at := routes.after(key)
+	if at > 0 && routes.known[at-1].holds(key) {
+		defer routes.lock.RUnlock()
+		return routes.known[at-1], nil
 	}
 	routes.lock.RUnlock()
 
+	found, err := routes.load(ctx, key)
+	if err != nil {
+		return nil, err
+	}
 	routes.lock.Lock()
 	defer routes.lock.Unlock()
-	for _, route := range routes.known {
-		if route.holds(key) {
-			return route, nil
+	routes.known = slices.DeleteFunc(routes.known, func(old *route) bool {
+		return found.holds(old.region.StartKey)
+	})
+	routes.known = slices.Insert(routes.known, routes.after(found.region.StartKey), found)
+	return found, nil
+}
+
+// loadAll fills the cache, so that a short measurement does not include PD's work for it.
+func (routes *routes) loadAll(ctx context.Context) error {
+	for key := []byte{}; ; {
+		route, err := routes.find(ctx, key)
+		if err != nil || len(route.region.EndKey) == 0 {
+			return err
 		}
+		key = route.region.EndKey
 	}
-	found, err := routes.load(ctx, key)
-	if err == nil {
-		routes.known = append(routes.known, found)
-	}
-	return found, err
+}
+
+// after is the position of the first known region that starts after key.
+func (routes *routes) after(key []byte) int {
+	return sort.Search(len(routes.known), func(i int) bool {
+		return bytes.Compare(routes.known[i].region.StartKey, key) > 0
+	})
 }
 
 // load asks PD until the key's region has a leader, for at most ten seconds.

@@ -39,6 +39,9 @@ func OpenRutile(ctx context.Context, endpoints []string, connections int, batche
 	if err != nil {
 		return nil, err
 	}
+	if err := routes.loadAll(ctx); err != nil {
+		return nil, err
+	}
 	return &rutile{routes: routes, connections: connections, batched: batched, stores: map[string]*server{}}, nil
 }
 
