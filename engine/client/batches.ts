@@ -34,8 +34,21 @@ export function splitBySize<T>(
   return batches;
 }
 
-/** As the Rust client's. */
+/** Full batches in flight, as in the Rust client. */
 const CONCURRENCY = 16;
+/** Small batches in flight. Those for one store share a message. */
+const MAX_CONCURRENCY = 512;
+
+/** As many batches as hold the bytes and items of `CONCURRENCY` full ones. */
+function concurrencyFor<T>(batches: readonly Batch<T>[], sizeOf: (item: T) => number): number {
+  if (batches.length <= CONCURRENCY) return CONCURRENCY;
+  let share = CONCURRENCY / MAX_CONCURRENCY;
+  for (const { items } of batches) {
+    const bytes = items.reduce((sum, item) => sum + sizeOf(item), 0);
+    share = Math.max(share, bytes / BATCH_BYTES, items.length / BATCH_ITEMS);
+  }
+  return Math.max(CONCURRENCY, Math.floor(CONCURRENCY / share));
+}
 
 /**
  * Does `work` for all `items`, some at a time, each with pauses of its own, and gives what came of
@@ -45,6 +58,7 @@ export async function mapConcurrently<T, R>(
   backoff: Backoff,
   items: readonly T[],
   work: (backoff: Backoff, item: T) => Promise<R>,
+  concurrency: number = CONCURRENCY,
 ): Promise<readonly R[]> {
   const results: R[] = [];
   const siblings: Siblings = { failed: false };
@@ -60,9 +74,17 @@ export async function mapConcurrently<T, R>(
       }
     }
   };
-  await Promise.all(Array.from({ length: Math.min(CONCURRENCY, items.length) }, worker));
+  await Promise.all(Array.from({ length: Math.min(concurrency, items.length) }, worker));
   return results;
 }
+
+export const mapBatches = <T, R>(
+  backoff: Backoff,
+  batches: readonly Batch<T>[],
+  sizeOf: (item: T) => number,
+  work: (backoff: Backoff, batch: Batch<T>) => Promise<R>,
+): Promise<readonly R[]> =>
+  mapConcurrently(backoff, batches, work, concurrencyFor(batches, sizeOf));
 
 /** `batches`, each no larger than a request should be. */
 export const splitBatches = <T>(
@@ -87,7 +109,7 @@ export async function forEachBatch<T>(
 ): Promise<void> {
   for (let rest = items; rest.length > 0;) {
     const batches = splitBatches(await cluster.group(backoff, rest, keyOf), sizeOf);
-    rest = (await mapConcurrently(backoff, batches, act)).flat();
+    rest = (await mapBatches(backoff, batches, sizeOf, act)).flat();
   }
 }
 

@@ -28,14 +28,7 @@ import { type Cluster, type Located, REPEATABLE } from "./cluster.ts";
 import { ClientError } from "./errors.ts";
 import type { CommitMode } from "./events.ts";
 import { describeLock, keyFailure, lockConflict, prewriteFailure } from "./key-errors.ts";
-import {
-  splitBatches,
-  forEachBatch,
-  mapConcurrently,
-  itself,
-  sendAll,
-  sizeOfKey,
-} from "./batches.ts";
+import { splitBatches, forEachBatch, mapBatches, itself, sendAll, sizeOfKey } from "./batches.ts";
 import { isOneRequest, isSmall, mutationOf, sizeOf } from "./mutations.ts";
 import type { LockResolver } from "./resolver.ts";
 import { Verdict } from "./verdict.ts";
@@ -168,7 +161,7 @@ export class Committer {
         // One phase needs all keys in one request.
         const batches = onePhase ? groups : splitBatches(groups, sizeOf);
         const how = { ...kind, onePhase, floor };
-        const done = await mapConcurrently(backoff, batches, (own, { located, items }) =>
+        const done = await mapBatches(backoff, batches, sizeOf, (own, { located, items }) =>
           this.#prewriteBatch(own, located, items, how, state),
         );
         rest = batches.flatMap(({ items }, i) => (done[i] === true ? [] : items));

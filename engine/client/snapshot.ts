@@ -23,7 +23,7 @@ import { describeLock, keyFailure } from "./key-errors.ts";
 import { CALL_RULES, SCAN_RULES } from "./options.ts";
 import { type Page, pageOf, type PageRequest, type RangeOptions, scan } from "./paging.ts";
 import type { Signal } from "./ports.ts";
-import { splitBatches, mapConcurrently, itself, sizeOfKey } from "./batches.ts";
+import { splitBatches, mapBatches, itself, sizeOfKey } from "./batches.ts";
 import { readFromOf, type ReplicaOptions } from "./reading.ts";
 import { readInPages, TARGET_BYTES } from "./reply-size.ts";
 import type { LockResolver } from "./resolver.ts";
@@ -185,34 +185,39 @@ export class Snapshot {
     for (let rest = keys; rest.length > 0;) {
       const errors: KeyError[] = [];
       const batches = splitBatches(await this.#cluster.group(backoff, rest, itself), sizeOfKey);
-      const left = await mapConcurrently(backoff, batches, async (own, { located, items }) => {
-        const locked: Key[] = [];
-        const unread = await readInPages(items, async (page) => {
-          const sent = await this.#cluster.sendTo(own, located, options, (context) => ({
-            method: "KvBatchGet",
-            request: BatchGetRequest.make({
-              context: this.#seen(context),
-              keys: page,
-              version: this.timestamp,
-            }),
-          }));
-          if (sent.type === "moved") return undefined;
-          const { pairs, error } = sent.response;
-          if (error !== undefined) {
-            errors.push(error);
-            return undefined;
-          }
-          for (const pair of pairs) {
-            if (pair.error === undefined) found.set(pair.key, pair);
-            else errors.push(pair.error);
-            this.#onExpiry?.(pair.key, pair.expiresAtMs);
-          }
-          // The store does not always name the key beside the error; the lock does.
-          locked.push(...pairs.flatMap((pair) => pair.error?.locked?.key ?? []));
-          return pairs;
-        });
-        return [...locked, ...unread];
-      });
+      const left = await mapBatches(
+        backoff,
+        batches,
+        sizeOfKey,
+        async (own, { located, items }) => {
+          const locked: Key[] = [];
+          const unread = await readInPages(items, async (page) => {
+            const sent = await this.#cluster.sendTo(own, located, options, (context) => ({
+              method: "KvBatchGet",
+              request: BatchGetRequest.make({
+                context: this.#seen(context),
+                keys: page,
+                version: this.timestamp,
+              }),
+            }));
+            if (sent.type === "moved") return undefined;
+            const { pairs, error } = sent.response;
+            if (error !== undefined) {
+              errors.push(error);
+              return undefined;
+            }
+            for (const pair of pairs) {
+              if (pair.error === undefined) found.set(pair.key, pair);
+              else errors.push(pair.error);
+              this.#onExpiry?.(pair.key, pair.expiresAtMs);
+            }
+            // The store does not always name the key beside the error; the lock does.
+            locked.push(...pairs.flatMap((pair) => pair.error?.locked?.key ?? []));
+            return pairs;
+          });
+          return [...locked, ...unread];
+        },
+      );
       if (errors.length > 0) {
         await this.#clear(backoff, errors);
         // Only the leader knows locks in memory, and which of them this client need not mind.

@@ -2,6 +2,7 @@
 import { setImmediate as turn } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import type { Key } from "../../engine/base/bytes.ts";
+import { encodeMemcomparable } from "../../engine/base/memcomparable.ts";
 import { Cluster } from "../../engine/client/cluster.ts";
 import type { Answer, Transport } from "../../engine/client/ports.ts";
 import { TxnClient } from "../../engine/client/txn-client.ts";
@@ -26,15 +27,17 @@ const test = suite("client: many keys");
 const AT_ONCE = 16;
 
 class Story {
-  readonly cluster = new ScriptedCluster();
+  readonly cluster: ScriptedCluster;
   readonly calls: TikvCall[] = [];
   /** Calls that were under way at the same time. */
   most = 0;
+  mostPrewrites = 0;
   /** Lets the timers of the client run during each prewrite. */
   isSlow = false;
   readonly client: TxnClient;
 
-  constructor(sleep?: () => Promise<void>) {
+  constructor(sleep?: () => Promise<void>, borders: readonly string[] = []) {
+    this.cluster = new ScriptedCluster(borders);
     const { ports: jumping, script } = this.cluster;
     const clock = sleep === undefined ? jumping.clock : { ...jumping.clock, sleep };
     const ports = { ...jumping, clock };
@@ -47,6 +50,7 @@ class Story {
       this.calls.push(call);
       now += 1;
       this.most = Math.max(this.most, now);
+      if (call.method === "KvPrewrite") this.mostPrewrites = Math.max(this.mostPrewrites, now);
       for (let i = 0; i < 5; i++) await Promise.resolve();
       if (this.isSlow && call.method === "KvPrewrite") await turn();
       now -= 1;
@@ -74,6 +78,21 @@ test("a store is asked for some portions at a time, so that others are served be
   await story.write(100, 20_000);
   assert.is(story.count("KvPrewrite"), 100);
   assert.is(story.most, AT_ONCE);
+});
+
+test("small batches for many regions are sent together, up to a limit", async () => {
+  for (const [regions, bytes, most] of [
+    [200, 10, 200],
+    [600, 10, 512],
+    [200, 4000, 65],
+  ] as const) {
+    const keys = Array.from({ length: regions }, (_, i) => `key ${i}` as Key).sort();
+    const story = new Story(undefined, keys.slice(1).map(encodeMemcomparable));
+    story.isSlow = true;
+    await story.write(regions, bytes);
+    assert.is(story.count("KvPrewrite"), regions);
+    assert.is(story.mostPrewrites, most);
+  }
 });
 
 test("a first portion that is refused keeps the others at home", async () => {
