@@ -149,13 +149,18 @@ test("a node loads neither the operator's tools nor the simulator", async () => 
       assert.is((await runIn({ NODE_V8_COVERAGE: directory }, command, "--help")).status, 0);
       const text = readFileSync(join(directory, readdirSync(directory)[0]!), "utf8");
       const dist = new URL("../../", import.meta.url).href;
-      for (const { url } of (JSON.parse(text) as { result: { url: string }[] }).result)
-        if (url.startsWith(dist)) folders.add(url.slice(dist.length).split("/")[0]!);
+      for (const { url } of (JSON.parse(text) as { result: { url: string }[] }).result) {
+        if (!url.startsWith(dist)) continue;
+        folders.add(url.slice(dist.length).split("/")[0]!);
+        // A bundle names each of its sources in a comment.
+        const sources = readFileSync(new URL(url), "utf8").matchAll(/^\/\/ (\w+)\/\S+\.ts$/gm);
+        for (const [, folder] of sources) folders.add(folder!);
+      }
     });
     return folders;
   };
   for (const command of ["pd-server", "tikv-server"])
-    assert.equal([...(await foldersLoadedBy(command))].sort(), ["engine", "runtime"]);
+    assert.equal([...(await foldersLoadedBy(command))].sort(), ["cli", "engine", "runtime"]);
   assert.ok((await foldersLoadedBy("ctl")).has("admin"));
 });
 
