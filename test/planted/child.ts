@@ -8,17 +8,12 @@ export interface Helper<Task extends object, Answer> {
   end(): void;
 }
 
-interface Launch {
-  readonly args?: readonly string[];
-  readonly flags?: readonly string[];
-}
-
 /** Starts a script that calls `answer`. By default it runs as the simulator's own workers do. */
 export function startHelper<Task extends object, Answer>(
   script: string,
-  { args = [], flags = WORKER_FLAGS }: Launch = {},
+  flags: readonly string[] = WORKER_FLAGS,
 ): Helper<Task, Answer> {
-  const child = fork(script, args, { serialization: "advanced", execArgv: [...flags] });
+  const child = fork(script, { serialization: "advanced", execArgv: [...flags] });
   /** Who has asked. */
   let resolve: (made: Answer) => void = () => undefined;
   let reject: (error: Error) => void = () => undefined;
@@ -35,16 +30,6 @@ export function startHelper<Task extends object, Answer>(
       if (child.connected) child.disconnect();
     },
   };
-}
-
-/** Has one task done. */
-export async function ask<Answer>(script: string, task: object, launch?: Launch): Promise<Answer> {
-  const helper = startHelper<object, Answer>(script, launch);
-  try {
-    return await helper.ask(task);
-  } finally {
-    helper.end();
-  }
 }
 
 /** Does the tasks that this process was made for, and answers with what comes of each. */

@@ -7,10 +7,12 @@ import { sizeOf } from "../../sim/shrink/shrink.ts";
 import { testFlags } from "../flags.ts";
 import { play, scheduleIn } from "../sim/playing.ts";
 import type { PlantedBug } from "./bug.ts";
-import { ask, run } from "./child.ts";
+import { type Helper, run, startHelper } from "./child.ts";
 import type { Failure } from "./hunt.ts";
-import { editedCode } from "./plant.ts";
+import { editedCode, originalCode } from "./plant.ts";
 import type { Replayed } from "./replay.ts";
+import { type Files, withSwitches } from "./switches.ts";
+import type { Load, Replay } from "./with-edits.ts";
 
 export const fileOf = (root: string, { id }: PlantedBug): string =>
   join(root, "scenarios/regressions", `${id}.schedule`);
@@ -21,20 +23,76 @@ export function keptOf(root: string, bug: PlantedBug): ScheduleFile | undefined 
   return existsSync(file) ? scheduleIn(readFileSync(file)) : undefined;
 }
 
-/** Why the kept schedule no longer shows the bug; undefined where it does. */
-export async function replayKept(root: string, bug: PlantedBug): Promise<string | undefined> {
+/** A process whose engine has edited files. */
+interface Engine {
+  readonly helper: Helper<object, unknown>;
+  /** Bugs in code that runs while the modules load. Their switches would come too late. */
+  readonly askedEarly: ReadonlySet<string>;
+}
+
+async function startEngine(root: string, files: Files): Promise<Engine> {
+  const flags = [...testFlags(), "--experimental-vm-modules", "--no-warnings"];
+  const helper = startHelper<object, unknown>(join(root, "dist/test/planted/with-edits.js"), flags);
+  const load: Load = new Map([...files].map(([file, code]) => [join(root, file), code]));
+  return { helper, askedEarly: (await helper.ask(load)) as ReadonlySet<string> };
+}
+
+async function replayIn(
+  { helper }: Engine,
+  root: string,
+  bug: PlantedBug,
+): Promise<string | undefined> {
   const kept = keptOf(root, bug);
   if (kept === undefined) return "no schedule is kept";
-  const folder = join(root, "dist/test/planted");
-  const edited = (await editedCode(root, bug)).map(([file, code]) => [join(root, file), code]);
-  const { check } = await ask<Replayed>(join(folder, "with-edits.js"), kept, {
-    args: [join(folder, "replay.js"), JSON.stringify(Object.fromEntries(edited))],
-    flags: [...testFlags(), "--experimental-vm-modules", "--no-warnings"],
-  });
+  const { check } = (await helper.ask({ ...kept, id: bug.id } satisfies Replay)) as Replayed;
   if (check === kept.check) return undefined;
   return check === undefined
     ? `${kept.check} is not violated`
     : `${check} is violated, not ${kept.check}`;
+}
+
+/** Why the kept schedule no longer shows the bug; undefined where it does. */
+export async function replayKept(root: string, bug: PlantedBug): Promise<string | undefined> {
+  const engine = await startEngine(root, await editedCode(root, bug));
+  return replayIn(engine, root, bug).finally(() => engine.helper.end());
+}
+
+/** Does what `replayKept` does, in processes that are shared by the bugs that have a switch. */
+export interface Replayer {
+  replay(bug: PlantedBug): Promise<string | undefined>;
+  end(): void;
+}
+
+export async function replayerOf(root: string, bugs: readonly PlantedBug[]): Promise<Replayer> {
+  const edited = new Map<string, Files>();
+  for (const bug of bugs) {
+    try {
+      edited.set(bug.id, await editedCode(root, bug));
+    } catch {
+      // The bug gets no switch, and `replayKept` reports why its edits do not apply.
+    }
+  }
+  const applying = bugs.filter(({ id }) => edited.has(id));
+  const { files, ids } = withSwitches(await originalCode(root, applying), edited);
+  const idle: Engine[] = [];
+  return {
+    async replay(bug) {
+      if (!ids.has(bug.id)) return replayKept(root, bug);
+      const engine = idle.pop() ?? (await startEngine(root, files));
+      const isEarly = engine.askedEarly.has(bug.id);
+      try {
+        const problem = await (isEarly ? replayKept(root, bug) : replayIn(engine, root, bug));
+        idle.push(engine);
+        return problem;
+      } catch (error) {
+        engine.helper.end();
+        throw error;
+      }
+    },
+    end() {
+      for (const { helper } of idle.splice(0)) helper.end();
+    },
+  };
 }
 
 /** Enough for most: a run that fails only at its end takes seconds. */

@@ -10,7 +10,7 @@ import { BUDGETS, type PlantedBug } from "./bug.ts";
 import { BUGS } from "./bugs.ts";
 import { inTurns } from "./child.ts";
 import { startHunter, startsOf } from "./hunting.ts";
-import { keep, replayKept } from "./kept.ts";
+import { keep, replayerOf } from "./kept.ts";
 import { type Options, run } from "./options.ts";
 import { writePages } from "./pages.ts";
 import { planting } from "./plant.ts";
@@ -59,13 +59,16 @@ async function hunt(bugs: readonly PlantedBug[], options: Options): Promise<numb
 
 /** Ends as the tests do, whose numbers `.ci/run` adds up. */
 async function replay(bugs: readonly PlantedBug[], options: Options): Promise<number> {
+  const replayer = await replayerOf(root, bugs);
   const replays = bugs.map((bug) => async () => {
-    const result = options.refresh ? refresh(root, bug, options) : replayKept(root, bug);
-    const problem = await result.catch(String);
+    let problem = await replayer.replay(bug).catch(String);
+    if (problem !== undefined && options.refresh)
+      problem = await refresh(root, bug, options).catch(String);
     console.log(`${bug.id} ${problem ?? "still fails"}`);
     return problem;
   });
   const problems = await inTurns(replays, options.jobs);
+  replayer.end();
   if (options.refresh) writePages(root);
   const failed = problems.filter((problem) => problem !== undefined).length;
   console.log(`${bugs.length - failed} passed, ${failed} failed`);

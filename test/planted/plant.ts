@@ -17,6 +17,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { transform } from "esbuild";
 import type { Edit, PlantedBug } from "./bug.ts";
+import type { Files } from "./switches.ts";
 
 /** What it takes to run the simulator. */
 const BUILT = [
@@ -91,17 +92,30 @@ function copyFolder(from: string, to: string, isBuilt: boolean): void {
 }
 
 /** The path from the root, and the code with the bug, of each built file that the bug changes. */
-export const editedCode = (root: string, bug: PlantedBug): Promise<(readonly [string, string])[]> =>
-  Promise.all(
-    [...editedFiles(root, bug)].map(async ([file, text]) => {
-      const { code } = await transform(text, { loader: "ts", target: "es2023" });
-      const path = join("dist", file.replace(/\.ts$/, ".js"));
-      return [path, code.replace(/(from "\.[^"]*)\.ts"/g, '$1.js"')] as const;
-    }),
+export const editedCode = (root: string, bug: PlantedBug): Promise<Files> =>
+  transpiled(editedFiles(root, bug));
+
+/** The same without any bug, of each file that one of `bugs` changes. */
+export function originalCode(root: string, bugs: readonly PlantedBug[]): Promise<Files> {
+  const files = new Set(bugs.flatMap(({ edits }) => edits.map(({ file }) => file)));
+  return transpiled(
+    new Map([...files].map((file) => [file, readFileSync(join(root, file), "utf8")])),
   );
+}
+
+async function transpiled(sources: Files): Promise<Files> {
+  const files = [...sources].map(async ([file, text]) => {
+    // Keeps the imports that an edit leaves unused, as the compiler does.
+    const tsconfigRaw = { compilerOptions: { verbatimModuleSyntax: true } };
+    const { code } = await transform(text, { loader: "ts", target: "es2023", tsconfigRaw });
+    const path = join("dist", file.replace(/\.ts$/, ".js"));
+    return [path, code.replace(/((?:from|import) "\.[^"]*)\.ts"/g, '$1.js"')] as const;
+  });
+  return new Map(await Promise.all(files));
+}
 
 /** The source text, with the bug, of each file that the bug changes. */
-function editedFiles(root: string, { id, edits }: PlantedBug): ReadonlyMap<string, string> {
+function editedFiles(root: string, { id, edits }: PlantedBug): Files {
   const files = new Map<string, string>();
   for (const edit of edits) {
     const text = files.get(edit.file) ?? readFileSync(join(root, edit.file), "utf8");

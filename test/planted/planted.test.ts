@@ -3,12 +3,12 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import * as assert from "uvu/assert";
 import { LATEST_LEVEL } from "../../engine/base/features.ts";
-import { suite } from "../harness.ts";
+import { afterRun, suite } from "../harness.ts";
 import { BUGS } from "./bugs.ts";
 import { FOUND_BUGS } from "./found.ts";
 import { bugCalled } from "./entries.ts";
 import { candidatesOf, COMPATIBILITY, levelOf } from "./raise-level.ts";
-import { keptOf, replayKept } from "./kept.ts";
+import { keptOf, replayerOf } from "./kept.ts";
 import { problemOf } from "./plant.ts";
 
 const test = suite("planted bugs");
@@ -45,11 +45,17 @@ const CANARIES: readonly (readonly [check: string, id: string])[] = [
   ["convergence", "R06"],
 ];
 
+const replayer = await replayerOf(
+  root,
+  CANARIES.map(([, id]) => bugCalled(id)),
+);
+afterRun(() => replayer.end());
+
 for (const [check, id] of CANARIES) {
   test(`a bug that violates ${check} is caught by that check`, async () => {
     const bug = bugCalled(id);
     assert.is(keptOf(root, bug)?.check, check);
-    assert.is(await replayKept(root, bug), undefined, bug.name);
+    assert.is(await replayer.replay(bug), undefined, bug.name);
   });
 }
 

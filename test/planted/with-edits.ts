@@ -1,19 +1,27 @@
 /**
- * `with-edits SCRIPT EDITED`: runs a built script in which the files of EDITED, a JSON object from
- * path to code, are replaced. It needs no copy of the project, and loads the engine in a third of
- * the time that Node's loader takes. Needs `--experimental-vm-modules`.
+ * Runs `replay.js` in an engine with other code for some files. It needs no copy of the project,
+ * and loads the engine in a third of the time that Node's loader takes. Needs
+ * `--experimental-vm-modules`. The first message is a `Load`, and each later one a `Replay`.
  */
+import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { pathToFileURL } from "node:url";
+import { fileURLToPath, pathToFileURL } from "node:url";
 import { type Module, SourceTextModule, SyntheticModule } from "node:vm";
+import type { ScheduleFile } from "../../sim/decisions/file.ts";
+import { type Files, SWITCH } from "./switches.ts";
 
-const [script, editedJson] = process.argv.slice(2) as [string, string];
-const edited = JSON.parse(editedJson) as Readonly<Record<string, string>>;
+/** By absolute path. The answer lists the switches that were asked while the modules loaded. */
+export type Load = Files;
+
+/** `id` is the bug to switch on. */
+export type Replay = ScheduleFile & { readonly id: string };
+
+const [edited] = (await once(process, "message")) as [Load];
 const modules = new Map<string, Module | Promise<Module>>();
 
 function projectFile(path: string): Module {
-  return new SourceTextModule(edited[path] ?? readFileSync(path, "utf8"), {
+  return new SourceTextModule(edited.get(path) ?? readFileSync(path, "utf8"), {
     identifier: path,
     initializeImportMeta: (meta) => void (meta.url = pathToFileURL(path).href),
   });
@@ -26,7 +34,16 @@ async function library(name: string): Promise<Module> {
   });
 }
 
-const entry = projectFile(script);
+const askedEarly = new Set<string>();
+let planted: string | undefined;
+Reflect.set(globalThis, SWITCH, (id: string): boolean => {
+  if (planted === undefined) askedEarly.add(id);
+  return id === planted;
+});
+process.on("message", ({ id }: Replay) => (planted = id));
+process.once("disconnect", () => process.exit());
+
+const entry = projectFile(fileURLToPath(new URL("replay.js", import.meta.url)));
 await entry.link((specifier, { identifier }) => {
   const isFile = specifier.startsWith(".");
   const name = isFile ? join(dirname(identifier), specifier) : specifier;
@@ -34,3 +51,4 @@ await entry.link((specifier, { identifier }) => {
   return modules.get(name)!;
 });
 await entry.evaluate();
+process.send?.(askedEarly);
