@@ -86,8 +86,14 @@ export function turn(world: World, machine: StoreMachine): void {
   observeStore(world, machine, state, inbox, result, changes);
   coverStore(world, state, result.state, result.effects);
   const { effects, readWork } = result;
-  const work = { inputs: inbox.length, effects, replicas: changes.length, readWork };
-  chargeStep(world, machine, { ...work, blockedUs: takeBlockedUs(machine) });
+  const blockedUs = takeBlockedUs(machine);
+  chargeStep(world, machine, {
+    inputs: inbox.length,
+    effects,
+    replicas: changes.length,
+    readWork,
+    blockedUs,
+  });
   perform(world, machine, effects);
   restartAfterDiskFailure(world, machine, state);
   stopCleanly(world, machine, state);
