@@ -69,6 +69,15 @@ function isSelected(name: string): boolean {
   return isInGroup && wanted.some((part) => (name + SUFFIX).includes(part));
 }
 
+/**
+ * With more shards than processes, the processes finish at about the same time. But each shard
+ * compiles the engine again, which costs as much as several simulations.
+ */
+function shardsPerJob(group: string | undefined): number {
+  if (group === "seeds" || group === "slow") return 1;
+  return group === undefined ? 2 : 5;
+}
+
 const runFiles = (some: readonly string[]): Promise<void> =>
   run(some.map((file) => ({ name: file, file: join(root, file) })));
 
@@ -108,7 +117,8 @@ const jobs = Number(process.env["TEST_JOBS"] ?? Math.min(4, availableParallelism
 // The TiDB tests share one cluster.
 if (jobs > 1 && shardFlag === undefined && wanted.length === 0 && only !== "tidb" && !records) {
   process.on("SIGTERM", () => process.exit(1));
-  const totals = await runShards(process.argv.slice(1), files.length, jobs, console.log);
+  const count = Math.min(files.length, jobs * shardsPerJob(only));
+  const totals = await runShards(process.argv.slice(1), count, jobs, console.log);
   Object.assign(counts, totals, { suites: files.length });
 } else {
   await (records ? record() : runFiles(files));

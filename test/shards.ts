@@ -4,8 +4,6 @@ import { once } from "node:events";
 import { text } from "node:stream/consumers";
 import { testFlags } from "./flags.ts";
 
-/** More shards than processes, so that the processes finish at about the same time. */
-const SHARDS_PER_JOB = 5;
 const CLOSING_LINE = /^(\d+) passed, (\d+) failed, (\d+) skipped\n$(?![^])/m;
 
 export interface Totals {
@@ -17,11 +15,10 @@ export interface Totals {
 /** Runs `node ...args --shard=I/N` for each I, and prints each shard's output when it ends. */
 export async function runShards(
   args: readonly string[],
-  fileCount: number,
+  count: number,
   jobs: number,
   print: (output: string) => void,
 ): Promise<Totals> {
-  const count = Math.min(fileCount, SHARDS_PER_JOB * jobs);
   const totals = { passed: 0, failed: 0, skipped: 0 };
   let next = 0;
   const work = async (): Promise<void> => {

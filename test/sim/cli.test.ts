@@ -1,81 +1,15 @@
 import { setImmediate as drain } from "node:timers/promises";
 import * as assert from "uvu/assert";
-import { main } from "../../simhost/cli/commands.ts";
+import { calm } from "../../scenarios/calm.ts";
 import { SCENARIOS } from "../../scenarios/index.ts";
 import { type Host, type Job, lostJob, runJob, type Summary } from "../../sim/cli.ts";
 import { tellViolation } from "../../sim/cli/story.ts";
 import { formatTable } from "../../sim/cli/table.ts";
 import { wholeRun } from "../../sim/decisions/schedule.ts";
 import { suite } from "../harness.ts";
-import { NO_CAMPAIGNS } from "./campaign/machine.ts";
+import { type Said, said } from "./command-line.ts";
 
 const test = suite("sim/cli");
-
-interface Said {
-  status: number | undefined;
-  out: string;
-  err: string;
-  files: Map<string, string>;
-}
-
-/** A machine that answers jobs as `answer` says, and keeps what it was told. */
-async function said(
-  argv: readonly string[],
-  answer: (job: Job) => Summary = (job) => lostJob(job, "not run"),
-  isTerminal = false,
-  given: Map<string, Uint8Array> = new Map(),
-  typed: readonly string[] = [],
-): Promise<Said> {
-  const result: Said = { status: undefined, out: "", err: "", files: new Map() };
-  const host: Host = {
-    write: (text) => void (result.out += text),
-    writeError: (text) => void (result.err += text),
-    isTerminal,
-    columns: 80,
-    elapsedMs: () => 1000,
-    drain,
-    readLines: async (prompt, answer) => {
-      for (const line of typed) {
-        result.out += prompt();
-        if (!(await answer(line))) return;
-      }
-    },
-    startWorkers: (count) => ({
-      count,
-      run: (job, done) => done(answer(job)),
-      end: () => undefined,
-      stop: () => undefined,
-    }),
-    campaigns: NO_CAMPAIGNS,
-    readFile: (path) => {
-      const bytes = given.get(path);
-      return bytes === undefined ? { ok: false, problem: "no such file" } : { ok: true, bytes };
-    },
-    writeFile: (path, content) => {
-      if (path === "/forbidden") return "permission denied";
-      result.files.set(path, typeof content === "string" ? content : `${content.length} bytes`);
-      if (typeof content !== "string") given.set(path, content);
-      return undefined;
-    },
-    writePicture: (path, title, timeline) => {
-      if (path === "/forbidden") return { ok: false, problem: "permission denied" };
-      result.files.set(path, `${title}: ${timeline.length > 0}`);
-      return { ok: true, bytes: timeline.length };
-    },
-    writeWeb: (path) => {
-      if (path === "/forbidden") return { ok: false, problem: "permission denied" };
-      result.files.set(path, "the live page");
-      return { ok: true, bytes: 1234 };
-    },
-    serveWeb: (port, onReady) => {
-      if (port === 1) return Promise.resolve("permission denied");
-      onReady(`http://127.0.0.1:${port}/`);
-      return Promise.resolve(undefined);
-    },
-  };
-  result.status = await main(argv, SCENARIOS, host);
-  return result;
-}
 
 const good = (job: Job): Summary => ({
   ...lostJob(job, ""),
@@ -188,7 +122,8 @@ test("a terminal gets a bar that is written over, anything else gets lines", asy
 test("a worker's summary says what the run says", async () => {
   const host = { elapsedMs: () => 5, drain } as Host;
   const job = { scenario: "calm", seed: "42", schedule: wholeRun(true) };
-  const summary = await runJob(job, SCENARIOS, host);
+  const slower = { ...calm, workload: { ...calm.workload, thinkMs: 80 } };
+  const summary = await runJob(job, [slower], host);
   assert.ok(summary.passed);
   assert.is(summary.check, "");
   assert.ok(summary.events > 10_000 && summary.operations > 1000 && summary.virtualSeconds > 20);

@@ -7,7 +7,7 @@ import { runSmoke, SMOKES } from "./smoke.ts";
 const [scenario, seed] = process.argv.slice(2);
 if (scenario === undefined) {
   for (const smoke of SMOKES.toReversed()) {
-    console.log(`${smoke.scenario.name} ${smoke.seed} ${(await runSmoke(smoke)).trace}`);
+    console.log(`${smoke.scenario.name} ${smoke.seed} ${(await runSmoke(smoke, false)).trace}`);
   }
 } else {
   const smoke = SMOKES.find((one) => one.scenario.name === scenario && one.seed === seed);

@@ -26,5 +26,5 @@ export const SMOKES: readonly Smoke[] = SCENARIOS.flatMap((scenario) =>
 /** Taken out of its module before `withoutAmbience` sets a trap there. */
 const drain = setImmediate;
 
-export const runSmoke = ({ scenario, seed }: Smoke): Promise<RunResult> =>
-  runSeed(scenario, seed, drain, { ...DEFAULT_OPTIONS, recorded: true });
+export const runSmoke = ({ scenario, seed }: Smoke, recorded = true): Promise<RunResult> =>
+  runSeed(scenario, seed, drain, { ...DEFAULT_OPTIONS, recorded });

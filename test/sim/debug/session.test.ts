@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import { setImmediate as drain } from "node:timers/promises";
 import * as assert from "uvu/assert";
+import { calm as wholeCalm } from "../../../scenarios/calm.ts";
 import { SCENARIOS } from "../../../scenarios/index.ts";
 import * as idMap from "../../../engine/base/id-map.ts";
 import type { RaftState } from "../../../engine/raft/state.ts";
@@ -20,9 +21,10 @@ import { suite } from "../../harness.ts";
 
 const test = suite("sim/debug/session");
 
-/** Nobody looks at anything later than 4 s. */
+/** Nobody looks at anything later than 4 s, or at more than a few calls. */
 const calm = {
-  ...(SCENARIOS.find(({ name }) => name === "calm") as Scenario),
+  ...wholeCalm,
+  workload: { ...wholeCalm.workload, thinkMs: 50 },
   safetyMs: 4500,
 };
 const started = (): Promise<Debugger> => debuggerOf(() => sessionOf(calm, "1", drain));
