@@ -2,11 +2,11 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import fc from "fast-check";
 import * as assert from "uvu/assert";
-import { inRange, Key } from "../../engine/base/bytes.ts";
+import { inRange, Key, keyFromBytes } from "../../engine/base/bytes.ts";
 import { EVERYWHERE } from "../../engine/base/range.ts";
 import { checkFiles, MAX_CHAIN, openChain, readChain } from "../../engine/client/backup/chain.ts";
 import { changesBetween, type Entries, type Entry } from "../../engine/client/backup/entries.ts";
-import { type Backup, MANIFEST } from "../../engine/client/backup/manifest.ts";
+import { type Backup, MANIFEST, type Manifest } from "../../engine/client/backup/manifest.ts";
 import { withRun } from "../../admin/backup/host.ts";
 import { sha256 } from "../../runtime/backup/directory.ts";
 import { Volume } from "../../sim/workloads/backup/directory.ts";
@@ -113,8 +113,22 @@ test("valid checksums do not excuse wrong contents", async () => {
     await messageOf(writeBackup(directory, entries, fields));
     assert.match(await check(volume, "b"), message);
   }
-  await directory.write(MANIFEST, Buffer.from('{"format": "rutile-backup", "version": 2}'));
-  assert.is(await check(volume, "b"), "b has backup format 2; this release reads format 1");
+  await directory.write(MANIFEST, Buffer.from('{"format": "rutile-backup", "version": 3}'));
+  assert.is(await check(volume, "b"), "b has backup format 3; this release reads formats 1 and 2");
+});
+
+test("only a backup of transactional values that expire has a version that 0.3.0 refuses", async () => {
+  const versionOf = async (mode: Manifest["mode"], expiresAt: number): Promise<unknown> => {
+    const directory = new Volume().directory("b");
+    await writeBackup(directory, [entry("a", "1"), entry("b", "2"), entry("c", "3", expiresAt)], {
+      mode,
+    });
+    const bytes = (await directory.read(MANIFEST, Infinity))!;
+    return (JSON.parse(keyFromBytes(bytes)) as { version: unknown }).version;
+  };
+  assert.is(await versionOf("transactional", 0), 1);
+  assert.is(await versionOf("raw", 5), 1);
+  assert.is(await versionOf("transactional", 5), 2);
 });
 
 test("a missing, replaced or foreign base is refused, and a moved one can be named", async () => {

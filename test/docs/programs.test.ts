@@ -1,5 +1,5 @@
 /** The TypeScript programs of these pages compile, run embedded, and print what they say. */
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { suite } from "../harness.ts";
@@ -41,6 +41,7 @@ test("each program passes strict TypeScript, and prints what its comments say", 
     }
     const outcome = await runNode(folder, ["example.js"]);
     assert.equal(outcome, { status: 0, output: promisedBy(text).join("\n") }, name);
+    if (text.includes("expireInMs")) await printsInOtherModes(name, folder, outcome.output);
   }
 });
 
@@ -51,6 +52,34 @@ async function passesInAllModes(name: string, folder: string): Promise<void> {
   const run = runNode(folder, args, { PD: cluster.pd });
   const { status, output } = await run.finally(() => cluster.stop());
   assert.ok(status === 0 && /^# pass 3$/m.test(output), `${name}: ${output}`);
+}
+
+/** Runs a compiled program that opens an embedded database on a cluster, and simulated. */
+async function printsInOtherModes(name: string, folder: string, output: string): Promise<void> {
+  const lines = readFileSync(join(folder, "example.js"), "utf8").split("\n");
+  const [imports, body] = [true, false].map((isImport) =>
+    lines.filter((line) => line.startsWith("import ") === isImport).join("\n"),
+  ) as [string, string];
+  const cluster = await startSmallCluster();
+  const connected = body.replace(/await open\(.*\)/, `connectTxn("${cluster.pd}")`);
+  assert.is.not(connected, body, name);
+  const options = `{ seed: 1, faults: [], ambient: "simulate" }`;
+  const modes = {
+    cluster: `import { connectTxn } from "rutile/client";\n${connected}`,
+    simulated: `import { simulate } from "rutile/sim";\nawait simulate(async () => {${body}\n}, ${options});`,
+  };
+  try {
+    for (const [mode, program] of Object.entries(modes)) {
+      writeFileSync(join(folder, `${mode}.js`), `${imports}\n${program}`);
+      assert.equal(
+        await runNode(folder, [`${mode}.js`]),
+        { status: 0, output },
+        `${name}, ${mode}`,
+      );
+    }
+  } finally {
+    await cluster.stop();
+  }
 }
 
 test.run();

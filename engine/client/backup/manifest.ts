@@ -13,7 +13,8 @@ import { damaged, type Digest, type Directory, refuse } from "./ports.ts";
 export const PLAN = "plan.json";
 export const MANIFEST = "manifest.json";
 const FORMAT = "rutile-backup";
-const VERSION = 1;
+/** Release 0.3.0 reads only the first, and would restore transactional values without expiry. */
+const [VERSION, VERSION_WITH_EXPIRY] = [1, 2];
 const MAX_MANIFEST_BYTES = 256 << 20;
 
 /** Which data a backup holds. Keys have no keyspace prefix. */
@@ -48,9 +49,10 @@ export interface Backup extends Manifest {
 
 export function encodeManifest(manifest: Manifest, digest: Digest): Uint8Array {
   const { id, apiVersion, mode, keyspace, cf, base } = manifest;
+  const hasExpiry = mode === "transactional" && manifest.files.some(({ expiring }) => expiring > 0);
   const body = {
     format: FORMAT,
-    version: VERSION,
+    version: hasExpiry ? VERSION_WITH_EXPIRY : VERSION,
     id,
     clusterId: String(manifest.clusterId),
     apiVersion,
@@ -82,8 +84,8 @@ export async function readManifest(
   if (body["format"] !== FORMAT) fail("is not the manifest of a Rutile backup");
   const fields = new Fields(body, fail);
   const version = fields.number("version");
-  if (version !== VERSION) {
-    refuse(`${directory.path} has backup format ${version}; this release reads format ${VERSION}`);
+  if (version !== VERSION && version !== VERSION_WITH_EXPIRY) {
+    refuse(`${directory.path} has backup format ${version}; this release reads formats 1 and 2`);
   }
   const checksum = checksumOf(body, digest);
   if (sha256 !== checksum) fail("fails its checksum");

@@ -5,6 +5,7 @@
 import { EMPTY_KEY, type Key, prefixEnd } from "../../base/bytes.ts";
 import { EVERYWHERE, hullOf, isEmptyRange, type KeyRange, within } from "../../base/range.ts";
 import { physicalOf, type Timestamp } from "../../base/timestamp.ts";
+import { NEEDS_LEVEL } from "../../mvcc/expiry.ts";
 import { type Chain, checkFiles, filesIn, readChain } from "./chain.ts";
 import { ClusterData } from "./cluster-data.ts";
 import {
@@ -111,7 +112,8 @@ class Restore {
     checkKeyspace(info, { ...chain[0], ...hullOf(this.#parts), keyspace });
     if (!isUpgraded) refuse("a restore needs feature level 2: upgrade all nodes");
     if (chain.some((backup) => filesIn(backup, this.#range).some(({ expiring }) => expiring > 0))) {
-      await requireTtl(data, this.#parts[0]!.start);
+      if (data.isRaw) await requireTtl(data, this.#parts[0]!.start);
+      else if (!info.hasExpiry) refuse(`cannot restore this backup: ${NEEDS_LEVEL}`);
     }
     await checkFiles(run, chain, this.#range);
     return runPhase(run, "checking target", this.#parts, (part, progress) =>
@@ -167,14 +169,14 @@ class Restore {
     const isEmpty = part.state === "empty";
     const entries = isEmpty ? this.#read(part) : this.#missing(part, data.scan(part, commitTs));
     const batches = batchesOf(entries, run.sizes.batchBytes * (this.#uploads ? PART_BATCHES : 1));
-    const nowSeconds = physicalOf(commitTs) / 1000;
+    const now = physicalOf(commitTs) / (data.isRaw ? 1000 : 1);
     const note = (batch: Batch): void => {
       count(batch, progress);
       for (const { expiresAt } of batch) {
-        if (expiresAt !== 0 && expiresAt <= nowSeconds) this.#expired += 1;
+        if (expiresAt !== 0 && expiresAt <= now) this.#expired += 1;
       }
     };
-    // Expired values are written too: only the stores' clocks decide what is visible.
+    // Expired values are written too: only the stores decide what is visible.
     if (!this.#uploads) {
       return forEachConcurrently(run, BATCHES_IN_FLIGHT, batches, async (batch) => {
         await data.ingest(batch, commitTs);
