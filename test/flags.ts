@@ -1,16 +1,4 @@
-/**
- * Node 20 has no tier between baseline code and the optimising compiler. Without its dearest passes
- * that compiler can start earlier. Later versions refuse `--interrupt-budget`.
- */
-const NODE_20_FLAGS: readonly string[] = [
-  "--interrupt-budget=200000",
-  "--max-inlined-bytecode-size=120",
-  "--max-inlined-bytecode-size-cumulative=200",
-  "--no-turbo-escape",
-  "--no-turbo-load-elimination",
-  "--no-turbo-loop-peeling",
-  "--no-turbo-splitting",
-];
+import { NODE_20_FLAGS } from "../simhost/cli/compiler-flags.ts";
 
 /**
  * V8 flags of the processes that run tests, which save a quarter of the CPU time: every core has a

@@ -10,6 +10,7 @@ import { CAMPAIGNS } from "../campaign/files.ts";
 import { problemOf } from "../../runtime/problem.ts";
 import { readLines } from "./lines.ts";
 import { main } from "./commands.ts";
+import { compileQuickly } from "./compiler-flags.ts";
 import { COVERAGE_FLAG, PATIENT, startWorkers, WORKER } from "./workers.ts";
 import { tinted, wantsColour } from "../../runtime/cli/tint.ts";
 import { hostFor, loadScenario } from "../scenarios/load.ts";
@@ -51,6 +52,7 @@ const HOST: Host = {
 
 /** Runs `rutile sim` with the arguments behind `sim`; sets the exit status of the process. */
 export async function sim(argv: readonly string[]): Promise<void> {
+  compileQuickly();
   process.exitCode = await main(argv, SCENARIOS, HOST);
 }
 
