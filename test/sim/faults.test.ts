@@ -25,6 +25,7 @@ const test = suite("sim/faults");
 const THREE: Scenario = {
   ...calm,
   cluster: { stores: [3], members: [3], replicas: [3] },
+  workload: { ...calm.workload, thinkMs: 40 },
   settings: "usual",
 };
 
@@ -54,7 +55,10 @@ for (const after of ["send", "write", "reply"] as const) {
     };
     assert.ok(deal(world, "trap", faultEvent, 60_000_000));
     const { starts } = store;
-    await runUntil(world, world.timeUs + 20_000_000);
+    for (let i = 0; i < 200 && store.starts === starts; i++)
+      await runUntil(world, world.timeUs + 100_000);
+    // Long enough for the store to rejoin its groups and to pass the same point again.
+    await runUntil(world, world.timeUs + 2_000_000);
     assert.is(world.checks.violation, undefined);
     assert.is(store.starts, starts + 1);
     assert.is(store.trap, undefined);

@@ -66,7 +66,7 @@ test("nested functions and modules that were never loaded count as never run", (
 test("a batch lists the functions that it never ran at their source lines", () => {
   inFolder({}, (root) => {
     const path = join(root, "list.txt");
-    const args = [CLI, "sim", "calm", "--duration", "1s", "--seeds", "1", "--never-run"];
+    const args = [CLI, "sim", "moving-oracle", "--duration", "1s", "--seeds", "1", "--never-run"];
     const output = execFileSync(process.execPath, [...args, path], { encoding: "utf8" });
     assert.match(output, /engine functions never run: .*\nlist: .*\nPASS runs=1 /);
     const list = readFileSync(path, "utf8");
