@@ -14,6 +14,7 @@ import { connect as connectTcp, isIP } from "node:net";
 import type { Socket } from "node:net";
 import { checkServerIdentity, connect as connectTls } from "node:tls";
 import type { SecureContextOptions } from "node:tls";
+import { NO_ADDRESS } from "../network/address.ts";
 import { afterLookup, lookup, withLookupDelay } from "../network/lookup.ts";
 import { MessageReader } from "./frame.ts";
 import { FrameWriter } from "./frame-writer.ts";
@@ -148,6 +149,9 @@ export function createGrpcClient(address: string, tls?: TlsOptions): GrpcClient 
 }
 
 function openSession(address: string, tls: TlsOptions | undefined): ClientHttp2Session {
+  if (address === NO_ADDRESS)
+    throw new Error("it has only run embedded so far: start tikv-server on its directory");
+  if (!URL.canParse(`http://${address}`)) throw new Error(`${address} is not a valid address`);
   let connecting: NodeJS.Timeout | undefined;
   const session = connect(`${tls === undefined ? "http" : "https"}://${address}`, {
     settings: { enablePush: false, initialWindowSize: WINDOW_BYTES },

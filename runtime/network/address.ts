@@ -1,5 +1,11 @@
 /** Network addresses as people write them: `host:port`, `[::1]:port`, and those with a scheme. */
 
+/**
+ * The address of both nodes of an embedded database. The catalog keeps it until a server registers
+ * the store's real address. It is not valid, so that no client connects to it meanwhile.
+ */
+export const NO_ADDRESS = "embedded:none";
+
 export interface Address {
   readonly host: string;
   readonly port: number;

@@ -5,6 +5,7 @@ import * as grpc from "@grpc/grpc-js";
 import * as assert from "uvu/assert";
 import { createGrpcClient } from "../../runtime/grpc/client.ts";
 import type { Status } from "../../runtime/grpc/status.ts";
+import { NO_ADDRESS } from "../../runtime/network/address.ts";
 import { suite } from "../harness.ts";
 import { ECHO_SERVICE, startEchoServer } from "./echo-service.ts";
 
@@ -77,13 +78,15 @@ test("a call to what is no address, or with what is no certificate, ends with a 
   for (const client of [
     createGrpcClient("192.168.1.300:2379"),
     createGrpcClient("127.0.0.1:2379", { ca: "no certificate", cert: "none" }),
+    createGrpcClient(NO_ADDRESS),
   ]) {
     const outcome = await client.unary(Unary, "hello");
     assert.is(outcome.ok ? 0 : outcome.code, grpc.status.UNAVAILABLE);
     messages.push(outcome.ok ? "" : outcome.message);
   }
-  assert.match(messages[0] ?? "", /Invalid URL/);
+  assert.is(messages[0], "192.168.1.300:2379 is not a valid address");
   assert.match(messages[1] ?? "", /PEM/);
+  assert.match(messages[2] ?? "", /only run embedded so far: start tikv-server/);
 });
 
 test("a call without an answer ends at its deadline", async () => {
