@@ -146,8 +146,8 @@ export class Transaction {
   }
 
   /**
-   * Locks the key and gives the newest value there is, which nobody else changes before this
-   * transaction is over. Only of a pessimistic transaction.
+   * Locks the key and returns its newest value. No other transaction can change it until this one
+   * ends. Requires a pessimistic transaction.
    */
   async getForUpdate(key: BytesLike, options: ReadOptions = {}): Promise<Uint8Array | undefined> {
     this.#check();
@@ -220,9 +220,9 @@ export class Transaction {
   }
 
   /**
-   * Makes everything visible at once, at the timestamp that it gives; undefined where nothing was
-   * written. Rejects with `conflict`, `exists` or another reason where nothing has happened, and
-   * with `undetermined` if the outcome is unknown.
+   * Commits all writes atomically. Returns the commit timestamp, or undefined if there were no
+   * writes. Rejects with `undetermined` if the outcome is unknown. After any other error, such as
+   * `conflict` or `exists`, nothing was written.
    */
   commit(options: ReadOptions = {}): Promise<Timestamp | undefined> {
     return this.#cluster.trace("commit", undefined, async () => {

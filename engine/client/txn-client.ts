@@ -65,15 +65,14 @@ export class TxnClient {
     return this.#cluster.trace("timestamp", undefined, () => this.#timestamp(options));
   }
 
-  /** A transaction that reads as of now; `replicaRead` says whom its reads ask, locks aside. */
+  /** Begins a transaction at the current time. `replicaRead` applies to reads that take no lock. */
   begin(options: TransactionOptions & ReadOptions & ReplicaOptions = {}): Promise<Transaction> {
     return this.#cluster.trace("begin", undefined, () => this.#begin(options, undefined));
   }
 
   /**
-   * The data as of `timestamp`, or as of now. `replicaRead` and `staleRead` spare the leaders of
-   * regions the work, and change nothing of what is read. Reads fail while `timestamp` is in the
-   * future.
+   * The data as of `timestamp`, or as of now. `replicaRead` and `staleRead` move work from leaders
+   * to followers, and do not change the result. Reads fail while `timestamp` is in the future.
    */
   snapshot(timestamp?: bigint, options: ReadOptions & SnapshotOptions = {}): Promise<Snapshot> {
     return this.#cluster.trace("snapshot", undefined, () => this.#snapshot(timestamp, options));

@@ -10,19 +10,19 @@ import type { World } from "../model.ts";
 import { seconds } from "../trace/trace.ts";
 import { emptyHistory, invoke, type Record } from "../workloads/history.ts";
 
-/** What a service holds: told apart by `===`. Undefined is no value. */
+/** A value of your service. Values are compared with `===`, and undefined means absent. */
 export type Held = string | number | bigint | boolean;
 
 /**
- * What processes did and saw, for `check`. Each operation is passed through: it gives what `act`
- * gives. Where `act` rejects, it may have happened or not; reads that reject say nothing.
+ * Records operations for `check`. Each method runs `act` and returns its result. If `act` rejects,
+ * a write may or may not have happened, and a read is ignored.
  */
 export interface History<V extends Held = string> {
-  /** `who`, a name for people, reads what is held under `key`. */
+  /** Records a read of `key`. `who` names the caller in reports. */
   read(who: string, key: string, act: () => Promise<V | undefined>): Promise<V | undefined>;
-  /** Puts `value` there, or takes away what is there where it is undefined. */
+  /** Records a write of `value`, or a delete if it is undefined. */
   write<T>(who: string, key: string, value: V | undefined, act: () => Promise<T>): Promise<T>;
-  /** Puts `value` there if `expected` is there; `act` gives whether it was. */
+  /** Records a compare-and-swap from `expected` to `value`. `act` returns whether it succeeded. */
   swap(
     who: string,
     key: string,

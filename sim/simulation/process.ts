@@ -19,7 +19,7 @@ import { tellEvent, tellLost } from "./story.ts";
 import { firstKeyspace } from "../keyspaces.ts";
 
 export interface SimulatedProcess {
-  /** `process 1`, `process 2`, …: as the story calls it. */
+  /** `process 1`, `process 2`, …: its name in the log of the run. */
   readonly name: string;
   /** Without a keyspace, raw and transactional keys share one space, as with TiKV. */
   readonly raw: RawClient;

@@ -77,21 +77,21 @@ export type End<T> =
 export interface Simulation extends SimulatedProcess {
   readonly process: StartProcess;
   /**
-   * Ends all faults and waits until the cluster has recovered from them: every store up, every
-   * region led, all replicas equal but for what is being written. What is read then is what is left
-   * permanently. In `setup`, where there are no faults yet, it only waits.
+   * Ends all faults and waits until the cluster has recovered from them. Then every store is up,
+   * every region has a leader, and replicas differ only by writes in progress. In `setup`, which
+   * has no faults yet, it only waits.
    */
   readonly heal: () => Promise<void>;
-  /** Begins to record what processes see of a service of the program, to judge it. */
+  /** Starts a history of the operations on one of your services, so that it can be checked. */
   readonly history: <V extends Held = string>() => History<V>;
-  /** Writes a line into the story that is told of a failure. */
+  /** Adds a line to the log that a failure report shows. */
   readonly note: (text: string) => void;
 }
 
 /**
- * Runs `body` as another process of the program, on a node of its own. Several at once are what
- * makes a program distributed: `await Promise.all([…])`. Rejects with what `body` throws, and gives
- * undefined where the process has crashed and nobody starts it again.
+ * Runs `body` as another process of the program, on a node of its own. Use `Promise.all` to run
+ * several at once. Rejects if `body` throws. Resolves to undefined if the process has crashed and
+ * is not restarted.
  */
 export interface StartProcess {
   <T>(
