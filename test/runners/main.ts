@@ -12,7 +12,7 @@ import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { createTally } from "../clients/tally.ts";
-import { withNodes } from "../upgrade/nodes.ts";
+import { withNodes } from "../../bench/cluster/nodes.ts";
 
 const exec = promisify(execFile);
 const root = fileURLToPath(new URL("../../../", import.meta.url));

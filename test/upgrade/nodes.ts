@@ -1,1 +1,0 @@
-export { withNodes } from "../../bench/cluster/nodes.ts";
