@@ -24,7 +24,7 @@ export function batchContents(payload: Uint8Array): Decoded<Contents> {
 export function editContents(payload: Uint8Array): Decoded<Contents> {
   const edit = decodeEdit(payload, createWire());
   if (!edit.ok) return edit;
-  const { batch, nextNumber, added, removed, applyStates, forgotten, quarantined, healed } =
+  const { batch, nextNumber, added, removed, applyStates, forgotten, quarantined, repaired } =
     edit.value;
   const regions = (name: string, list: readonly number[]): string[] =>
     list.length === 0 ? [] : [`${name} regions ${list.join(" ")}`];
@@ -42,7 +42,7 @@ export function editContents(payload: Uint8Array): Decoded<Contents> {
     ),
     ...regions("remove apply state of", forgotten),
     ...regions("quarantine", quarantined),
-    ...regions("end quarantine of", healed),
+    ...regions("end quarantine of", repaired),
   ];
   const value = {
     batch,
@@ -55,7 +55,7 @@ export function editContents(payload: Uint8Array): Decoded<Contents> {
     })),
     forgotten,
     quarantined,
-    healed,
+    repaired,
   };
   return { ok: true, value: { lines, value } };
 }

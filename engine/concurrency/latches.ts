@@ -58,7 +58,7 @@ export function release(
   ticket: Ticket,
 ): { readonly latches: Latches; readonly granted: readonly Ticket[] } {
   const holder = idMap.get(latches.holders, ticket);
-  assert(holder !== undefined, "a call gives back what it took");
+  assert(holder !== undefined, "only the holder of latches releases them");
   const queues = tree.edit(latches.queues);
   let holders = idMap.remove(latches.holders, ticket);
   const granted: Ticket[] = [];
@@ -71,7 +71,7 @@ export function release(
     if (queue[0] !== ticket) continue;
     const next = left[0]!;
     const waiting = idMap.get(holders, next);
-    assert(waiting !== undefined && waiting.missing > 0, "who waits misses a key");
+    assert(waiting !== undefined && waiting.missing > 0, "a waiting call lacks a latch");
     holders = idMap.set(holders, next, { ...waiting, missing: waiting.missing - 1 });
     if (waiting.missing === 1) granted.push(next);
   }

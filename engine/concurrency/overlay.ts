@@ -46,12 +46,12 @@ class LockCursor implements KvCursor {
   }
 
   get key(): Key {
-    assert(this.#at !== undefined, "a cursor is read where it stands");
+    assert(this.#at !== undefined, "only a valid cursor is read");
     return this.#at.key;
   }
 
   get value(): Uint8Array {
-    assert(this.#at !== undefined, "a cursor is read where it stands");
+    assert(this.#at !== undefined, "only a valid cursor is read");
     return this.#at.value;
   }
 
@@ -61,7 +61,7 @@ class LockCursor implements KvCursor {
     const over = tree.seek(this.#locks, key > lower ? key : lower);
     const isInside = over.valid && (upper === EMPTY_KEY || over.key < upper);
     this.#over = isInside ? over : undefined;
-    this.#stand((under, found) => found <= under);
+    this.#moveTo((under, found) => found <= under);
   }
 
   seekBefore(key: Key): void {
@@ -70,7 +70,7 @@ class LockCursor implements KvCursor {
     const limited = upper !== EMPTY_KEY && (key === EMPTY_KEY || key > upper) ? upper : key;
     const over = tree.seekBefore(this.#locks, limited);
     this.#over = over.valid && over.key >= lower ? over : undefined;
-    this.#stand((under, found) => found >= under);
+    this.#moveTo((under, found) => found >= under);
   }
 
   next(): void {
@@ -81,7 +81,7 @@ class LockCursor implements KvCursor {
     this.seekBefore(this.key);
   }
 
-  #stand(isNearer: (under: Key, over: Key) => boolean): void {
+  #moveTo(isNearer: (under: Key, over: Key) => boolean): void {
     const under = this.#under;
     const { stoppedAt } = under;
     let over = this.#over;

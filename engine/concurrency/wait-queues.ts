@@ -69,7 +69,7 @@ export function wake(
   const queue = tree.get(queues, key);
   if (queue === undefined) return { queues, waiters: NOBODY };
   const [first, ...rest] = queue;
-  assert(first !== undefined, "a queue has somebody in it");
+  assert(first !== undefined, "a wait queue is never empty");
   const later = rest.map((waiter): Waiter => {
     const retryAt = Math.min(waiter.retryAt, nowMs + delayMs);
     return { ...waiter, retryAt, released };

@@ -10,7 +10,7 @@
 import { EMPTY_KEY, type Key } from "../base/bytes.ts";
 import { Timestamp } from "../base/timestamp.ts";
 import type { EntryFilter } from "../storage/lsm/compaction/filter.ts";
-import { GcJudge } from "./gc.ts";
+import { GcFilter } from "./gc.ts";
 import { decodeKey, keyOfVersion, timestampOfVersion } from "./keys.ts";
 import { hasLongValue } from "./record/fields.ts";
 import { decodeWrite } from "./record/write.ts";
@@ -28,7 +28,7 @@ class VersionFilter implements EntryFilter {
   /** The encoded key whose versions are being filtered. */
   private key: Key = EMPTY_KEY;
   /** For that key; undefined once one of its records could not be decoded. */
-  private judge: GcJudge | undefined;
+  private filter: GcFilter | undefined;
 
   constructor(safePoint: Timestamp, keyspaces: KeyspaceSafePoints) {
     this.keyspaces = keyspaces;
@@ -43,15 +43,15 @@ class VersionFilter implements EntryFilter {
     if (key !== this.key) {
       this.key = key;
       // Entries that are not versions of a transactional key are kept.
-      this.judge = decodeKey(key) === undefined ? undefined : new GcJudge(safePoint);
+      this.filter = decodeKey(key) === undefined ? undefined : new GcFilter(safePoint);
     }
-    if (this.judge === undefined) return false;
+    if (this.filter === undefined) return false;
     const decoded = decodeWrite(record);
     if (!decoded.ok) {
-      this.judge = undefined;
+      this.filter = undefined;
       return false;
     }
-    const verdict = this.judge.judge(commitTs, decoded.write);
+    const verdict = this.filter.decide(commitTs, decoded.write);
     return verdict === "drop" && !hasLongValue(decoded.write);
   }
 }

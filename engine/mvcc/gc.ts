@@ -17,24 +17,24 @@ import { hasLongValue } from "./record/fields.ts";
 import { isBehindFence, type Write } from "./record/write.ts";
 
 /** What to do with a version of a key. */
-export type GcVerdict =
+export type GcDecision =
   | "keep"
   | "drop"
   /** Drop it, but only after all older versions of the key are gone. */
   | "drop_last";
 
 /** The fields of a write record that GC depends on. */
-export type Judged = Pick<Write, "type" | "gcFence" | "expiresAtMs">;
+export type GcFields = Pick<Write, "type" | "gcFence" | "expiresAtMs">;
 
 /**
  * Classifies the versions of one key, which must be passed newest first. Versions above the safe
  * point may be omitted.
  */
-export class GcJudge {
+export class GcFilter {
   private readonly safePoint: Timestamp;
   private phase: "newer" | "newest" | "older";
 
-  /** To continue where an earlier judge of the same key stopped, pass its `isOlder`. */
+  /** To continue where an earlier filter of the same key stopped, pass its `isOlder`. */
   constructor(safePoint: Timestamp, isOlder: boolean = false) {
     this.safePoint = safePoint;
     this.phase = isOlder ? "older" : "newer";
@@ -45,7 +45,7 @@ export class GcJudge {
     return this.phase === "older";
   }
 
-  judge(commitTs: Timestamp, write: Judged): GcVerdict {
+  decide(commitTs: Timestamp, write: GcFields): GcDecision {
     if (this.phase === "newer" && commitTs <= this.safePoint) this.phase = "newest";
     if (this.phase === "newer") return "keep";
     if (this.phase === "older" || write.type === "lock" || write.type === "rollback") return "drop";
@@ -79,7 +79,7 @@ export function collectGarbage(
 ): Collected {
   const reader = new MvccReader(view);
   const draft = new Draft();
-  const judge = new GcJudge(safePoint);
+  const filter = new GcFilter(safePoint);
   const versions = reader.versions(key);
   let found = 0;
   let dropped = 0;
@@ -88,9 +88,9 @@ export function collectGarbage(
   let version = versions.atOrBefore(safePoint);
   for (; version !== undefined && dropped < limit; version = versions.older()) {
     found += 1;
-    const verdict = judge.judge(version.commitTs, version.write);
-    if (verdict === "keep") ({ expiresAtMs } = version.write);
-    else if (verdict === "drop_last") last = version;
+    const decision = filter.decide(version.commitTs, version.write);
+    if (decision === "keep") ({ expiresAtMs } = version.write);
+    else if (decision === "drop_last") last = version;
     else {
       drop(draft, key, version);
       dropped += 1;

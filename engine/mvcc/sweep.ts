@@ -10,7 +10,7 @@ import type { KvCursor, KvView } from "../storage/view.ts";
 import type { ReadBudget } from "../storage/read-budget.ts";
 import { Draft } from "./draft.ts";
 import { earlierExpiry } from "./expiry.ts";
-import { collectGarbage, drop, GcJudge } from "./gc.ts";
+import { collectGarbage, drop, GcFilter } from "./gc.ts";
 import { afterVersions, decodeKey, keyOfVersion, timestampOfVersion, versionKey } from "./keys.ts";
 import { decodeWrite } from "./record/write.ts";
 import { type KeyspaceSafePoints, NO_KEYSPACE_SAFE_POINTS, safePointOf } from "../base/keyspace.ts";
@@ -113,7 +113,7 @@ function sweepKey(
 ): Swept {
   const after = afterVersions(key);
   const cursor = view.cursor("write", { lower: from, upper: after });
-  const judge = new GcJudge(safePoint, isOlder);
+  const filter = new GcFilter(safePoint, isOlder);
   const draft = new Draft();
   let looked = 0;
   for (cursor.seek(from); cursor.valid && looked < limit; cursor.next()) {
@@ -123,12 +123,12 @@ function sweepKey(
     if (commitTs === undefined || !decoded.ok)
       return { operations: [], next: after, looked, newer: true };
     const { write } = decoded;
-    if (judge.judge(commitTs, write) === "drop") drop(draft, key, { commitTs, write });
+    if (filter.decide(commitTs, write) === "drop") drop(draft, key, { commitTs, write });
   }
   const { operations } = draft;
   const rest = cursor.valid ? cursor.key : cursor.stoppedAt;
   if (rest === undefined) return { operations, next: after, looked, newer: true };
-  const within = { from: rest, isOlder: judge.isOlder };
+  const within = { from: rest, isOlder: filter.isOlder };
   return { operations, next: key, within, looked, newer: true };
 }
 
@@ -145,7 +145,7 @@ interface Seen {
  * or a record is damaged, the cursor ends after the key's versions.
  */
 function findGarbage(cursor: KvCursor, key: Key, safePoint: Timestamp): Seen {
-  const judge = new GcJudge(safePoint);
+  const filter = new GcFilter(safePoint);
   let looked = 0;
   let above = 0;
   let expiresAtMs = 0;
@@ -158,7 +158,7 @@ function findGarbage(cursor: KvCursor, key: Key, safePoint: Timestamp): Seen {
       break;
     }
     if (commitTs > safePoint) above += 1;
-    if (judge.judge(commitTs, decoded.write) !== "keep") {
+    if (filter.decide(commitTs, decoded.write) !== "keep") {
       return { looked, newer: above > 0, garbage: true, expiresAtMs: 0 };
     }
     if (commitTs <= safePoint) ({ expiresAtMs } = decoded.write);

@@ -42,7 +42,7 @@ export function restore(config: RaftConfig, durable: Durable, nowMs: number): Ra
   const log = logs.append(logs.emptyLog(truncated.index, truncated.term), entries);
   assert(applied <= log.last, "what was applied was durable in the log");
   assert(hardState.commit <= log.last, "what was known to be committed is in the log");
-  assert(hardState.term >= log.lastTerm, "a term is durable with the entries of it");
+  assert(hardState.term >= log.lastTerm, "the stored term is at least that of the last entry");
   let history: History = [{ index: applied, configuration }];
   for (const entry of entries) {
     if (entry.type === "configuration" && entry.index > applied)
@@ -195,10 +195,13 @@ function validate(config: RaftConfig): void {
     "a lease ends before an election timeout",
   );
   assert(Number.isSafeInteger(config.priority), "a priority is an integer");
-  assert(config.maxAppendBytes > 0 && config.maxApplyBytes > 0, "a page holds something");
+  assert(
+    config.maxAppendBytes > 0 && config.maxApplyBytes > 0,
+    "the size limits of appends and of apply are positive",
+  );
   assert(
     config.maxInflightMessages > 0 && config.maxInflightBytes > 0,
-    "a window lets something through",
+    "the limits of in-flight appends are positive",
   );
-  assert(config.maxUncommittedBytes > 0, "something may be proposed");
+  assert(config.maxUncommittedBytes > 0, "the limit of uncommitted bytes is positive");
 }

@@ -33,7 +33,7 @@ import type { StorageState } from "./state.ts";
 import { tableFile, tableNumber } from "./table/file.ts";
 import { damageOf } from "./table/open-table.ts";
 import type { TableDamage, TableMeta } from "./table/types.ts";
-import { claimingRoom, tailRepairs } from "./tails.ts";
+import { withSpaceReserved, tailRepairs } from "./tails.ts";
 import type { OpenResult, RecoveredGroup, StorageConfig, StorageEffect } from "./types.ts";
 
 export const TAIL_CUT =
@@ -92,7 +92,7 @@ export function open(
     }),
   };
   const ready =
-    reader.isEncrypted === true ? withClosedFiles(claimingRoom(settled, reader)) : settled;
+    reader.isEncrypted === true ? withClosedFiles(withSpaceReserved(settled, reader)) : settled;
   const writing = { type: "repairs", ticket, operations, stage: "under_way" } as const;
   const state = operations.length === 0 ? ready : repairing(ready, writing);
   return {

@@ -42,12 +42,12 @@ function enter(state: StorageState, input: StorageInput, effects: StorageEffect[
   switch (input.type) {
     case "identify": {
       assert(state.identity === undefined, "a directory is identified once");
-      assert(state.log.segments.length === 0, "a log belongs to someone");
+      assert(state.log.segments.length === 0, "a directory without an identity has no log");
       const log = { ...enqueue(state.log, [], input.ticket), chain: input.salt };
       return { ...state, identity: input.identity, log };
     }
     case "log":
-      assert(state.identity !== undefined, "a log belongs to someone");
+      assert(state.identity !== undefined, "a store has an identity before it has a log");
       return withLog(state, enqueue(state.log, input.records, input.ticket));
     case "turn_ended":
       return withLog(state, endTurn(state.log));

@@ -44,7 +44,7 @@ const BLOCK_BYTES = 4096;
  * On a full disk, the only space for the next segment is what `tailRepairs` frees. An empty batch
  * claims it for that segment at once, before a flush or another program can.
  */
-export function claimingRoom(state: StorageState, reader: DiskReader): StorageState {
+export function withSpaceReserved(state: StorageState, reader: DiskReader): StorageState {
   const { config, log } = state;
   const last = log.segments.at(-1);
   const free = reader.free();

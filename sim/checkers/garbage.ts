@@ -4,7 +4,7 @@
  */
 import { EMPTY_KEY, type Key } from "../../engine/base/bytes.ts";
 import type { Timestamp } from "../../engine/base/timestamp.ts";
-import { GcJudge } from "../../engine/mvcc/gc.ts";
+import { GcFilter } from "../../engine/mvcc/gc.ts";
 import { decodeKey, keyOfVersion, timestampOfVersion, versionKey } from "../../engine/mvcc/keys.ts";
 import { hasLongValue } from "../../engine/mvcc/record/fields.ts";
 import { decodeWrite } from "../../engine/mvcc/record/write.ts";
@@ -17,18 +17,18 @@ export function garbageOf(view: KvView, start: Key, end: Key, safePoint: Timesta
   if (safePoint === 0n) return { write, default: values, lock: NOTHING };
   const cursor = view.cursor("write", { lower: start, upper: end });
   let key: Key = EMPTY_KEY;
-  let judge: GcJudge | undefined;
+  let filter: GcFilter | undefined;
   for (cursor.seek(start); cursor.valid; cursor.next()) {
     const stored = cursor.key;
     const commitTs = timestampOfVersion(stored);
     const here = keyOfVersion(stored);
     if (here !== key) {
       key = here;
-      judge = decodeKey(key) === undefined ? undefined : new GcJudge(safePoint);
+      filter = decodeKey(key) === undefined ? undefined : new GcFilter(safePoint);
     }
     const decoded = decodeWrite(cursor.value);
-    if (commitTs === undefined || judge === undefined || !decoded.ok) continue;
-    if (judge.judge(commitTs, decoded.write) === "keep") continue;
+    if (commitTs === undefined || filter === undefined || !decoded.ok) continue;
+    if (filter.decide(commitTs, decoded.write) === "keep") continue;
     write.add(stored);
     if (hasLongValue(decoded.write)) values.add(versionKey(key, decoded.write.startTs));
   }

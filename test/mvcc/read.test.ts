@@ -4,7 +4,7 @@ import * as assert from "uvu/assert";
 import { EMPTY_KEY, type Key } from "../../engine/base/bytes.ts";
 import { MAX_TIMESTAMP, Timestamp } from "../../engine/base/timestamp.ts";
 import { answerRead } from "../../engine/mvcc/calls.ts";
-import { GcJudge, type Judged, collectGarbage } from "../../engine/mvcc/gc.ts";
+import { GcFilter, type GcFields, collectGarbage } from "../../engine/mvcc/gc.ts";
 import { encodeKey, versionKey } from "../../engine/mvcc/keys.ts";
 import { NO_CHANGE, UNKNOWN_CHANGE } from "../../engine/mvcc/record/last-change.ts";
 import {
@@ -275,10 +275,10 @@ test("collecting garbage changes no read at or above the safe point, however oft
   );
 });
 
-const recordOf = (type: WriteType): Judged => ({ type, gcFence: undefined, expiresAtMs: 0 });
+const recordOf = (type: WriteType): GcFields => ({ type, gcFence: undefined, expiresAtMs: 0 });
 
 test("GC keeps at most one put at or below the safe point", () => {
-  const judge = new GcJudge(Timestamp(10n));
+  const filter = new GcFilter(Timestamp(10n));
   const verdicts = (
     [
       [12n, "put"],
@@ -288,11 +288,11 @@ test("GC keeps at most one put at or below the safe point", () => {
       [8n, "delete"],
       [7n, "put"],
     ] as const
-  ).map(([commitTs, type]) => judge.judge(Timestamp(commitTs), recordOf(type)));
+  ).map(([commitTs, type]) => filter.decide(Timestamp(commitTs), recordOf(type)));
   assert.equal(verdicts, ["keep", "keep", "drop", "keep", "drop", "drop"]);
-  const deleted = new GcJudge(Timestamp(10n));
-  assert.is(deleted.judge(Timestamp(10n), recordOf("delete")), "drop_last");
-  assert.is(deleted.judge(Timestamp(9n), recordOf("put")), "drop");
+  const deleted = new GcFilter(Timestamp(10n));
+  assert.is(deleted.decide(Timestamp(10n), recordOf("delete")), "drop_last");
+  assert.is(deleted.decide(Timestamp(9n), recordOf("put")), "drop");
 });
 
 test("a key of arbitrary bytes can be written and read", () => {

@@ -3,7 +3,7 @@ import { suite } from "../harness.ts";
 import { Chaos } from "./chaos.ts";
 import type { ChaosOptions, Event } from "./chaos.ts";
 
-const test = suite("raft: random lives");
+const test = suite("raft: random schedules");
 
 /** `FC_SEED` and `FC_RUNS` set the seed and the number of runs. */
 const seed = Number(process.env["FC_SEED"] ?? 2014);

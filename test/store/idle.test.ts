@@ -9,7 +9,7 @@ const test = suite("a store at rest");
 test("nobody writes for two seconds, and the tree hears of it; the next layer ends that", () => {
   const cluster = new Cluster(1, { memtableBytes: 2000 });
   cluster.run(5000);
-  const rests = (): boolean | undefined => cluster.nodes[0]!.state?.storage.tree.resting;
+  const rests = (): boolean | undefined => cluster.nodes[0]!.state?.storage.tree.isStoreIdle;
   const put = (key: string): void => {
     const { node, replica } = cluster.leaderAt("");
     const { region, peer } = replica;

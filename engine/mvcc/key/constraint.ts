@@ -30,14 +30,14 @@ export function checkNewer(
 ): Outcome<Version | undefined> {
   let version = txn.noVersions ? undefined : versions.newest();
   for (; version !== undefined; version = versions.older()) {
-    const verdict = judge(versions, txn, mutation, version);
+    const verdict = checkConstraint(versions, txn, mutation, version);
     if (verdict !== "look_older") return verdict === "passes" ? done(version) : refused(verdict);
   }
   return done(undefined);
 }
 
 /** Checks one version for a conflict. `look_older` means that the next older version decides. */
-function judge(
+function checkConstraint(
   versions: Versions,
   txn: Prewriting,
   mutation: KeyMutation,

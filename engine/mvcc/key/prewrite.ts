@@ -136,12 +136,12 @@ function checkVersions(
   mutation: KeyMutation,
   held: Held,
 ): Outcome<NewestVersion> {
-  let looked: NewestVersion;
+  let newestRead: NewestVersion;
   if (mutation.action === DO_PESSIMISTIC_CHECK) {
     if (held.type === "none") {
       const amended = amend(versions, txn, mutation);
       if (!amended.ok) return amended;
-      looked = amended.value;
+      newestRead = amended.value;
     }
   } else {
     const newest = checkNewer(versions, txn, mutation);
@@ -150,14 +150,14 @@ function checkVersions(
     const absent =
       held.type === "prewritten" ? undefined : checkAbsence(versions, txn, mutation, newest.value);
     if (absent !== undefined) return refused(absent);
-    looked = { version: newest.value };
+    newestRead = { version: newest.value };
   }
   // Only the first flush of a key checks its assertion.
-  if (held.type === "prewritten") return done(looked);
-  const failed = checkAssertion(versions, txn, mutation, looked);
-  if (failed === undefined) return done(looked);
+  if (held.type === "prewritten") return done(newestRead);
+  const failed = checkAssertion(versions, txn, mutation, newestRead);
+  if (failed === undefined) return done(newestRead);
   // The assertion may have failed because the transaction has ended. Report that instead.
-  const newer = looked === undefined ? checkNewer(versions, txn, mutation) : done(undefined);
+  const newer = newestRead === undefined ? checkNewer(versions, txn, mutation) : done(undefined);
   return newer.ok ? refused(failed) : newer;
 }
 
@@ -186,11 +186,11 @@ function lastChange(
   versions: Versions,
   mutation: KeyMutation,
   held: Held,
-  looked: NewestVersion,
+  newestRead: NewestVersion,
 ): LastChange {
   if (mutation.type !== "lock") return UNKNOWN_CHANGE;
   if (held.type !== "none") return held.lock.lastChange;
-  return looked === undefined ? UNKNOWN_CHANGE : lastChangeOf(versions, looked.version);
+  return newestRead === undefined ? UNKNOWN_CHANGE : lastChangeOf(versions, newestRead.version);
 }
 
 const LOCK_TYPES: Readonly<Record<Exclude<KeyMutation["type"], "check_not_exists">, LockType>> = {

@@ -112,7 +112,7 @@ function needsSegment({ log, config }: StorageState): boolean {
 
 /** Starts a new segment. Its header and directory entry are synced before its first batch. */
 function withSegment({ log, identity }: StorageState, operations: DiskOperation[]): LogState {
-  assert(identity !== undefined, "a segment belongs to someone");
+  assert(identity !== undefined, "a segment is written only after the store has an identity");
   const last = log.segments[log.segments.length - 1];
   const number = last === undefined ? 1 : last.number + 1;
   const header = encodeHeader({

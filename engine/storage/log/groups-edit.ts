@@ -31,7 +31,7 @@ export class GroupsEdit {
     // Most records add entries to the segment that the group holds already.
     if (
       validated.group.spans.length !== group.spans.length ||
-      !holdsAlike(group, validated.group)
+      !holdsSameEntries(group, validated.group)
     ) {
       this.#count(group, -1);
       this.#count(validated.group, 1);
@@ -100,7 +100,7 @@ export class GroupsEdit {
  * Whether two states of a group, one record apart and with equally many spans, hold the same
  * segments.
  */
-function holdsAlike(before: GroupLog, after: GroupLog): boolean {
+function holdsSameEntries(before: GroupLog, after: GroupLog): boolean {
   const last = before.spans.length - 1;
   return (
     before.snapshot === after.snapshot && before.spans[last]?.segment === after.spans[last]?.segment

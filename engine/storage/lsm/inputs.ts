@@ -26,7 +26,7 @@ export function enterTreeInput(
   const { tree } = state;
   switch (input.type) {
     case "freeze":
-      return freeze(state, input.applyStates, input.borders ?? []);
+      return freeze(state, input.applyStates, input.boundaries ?? []);
     case "ingest":
       return ingest(state, input);
     case "build":
@@ -34,7 +34,7 @@ export function enterTreeInput(
     case "stage":
       return withTree(state, { ...tree, staging: [...tree.staging, input.staged] });
     case "unstage":
-      assert(waitingTables(tree).includes(input.staged), "only waiting tables are given up");
+      assert(waitingTables(tree).includes(input.staged), "only waiting tables are discarded");
       return withTree(state, withoutStaged(tree, input.staged));
     case "extract":
       return withTree(state, { ...tree, extractions: [...tree.extractions, begun(tree, input)] });
@@ -61,7 +61,7 @@ export function enterTreeInput(
     case "limit_merges":
       return withTree(state, { ...tree, maxMergeBytes: input.bytes, settled: false });
     case "rest":
-      return withTree(state, { ...tree, resting: true, settled: false });
+      return withTree(state, { ...tree, isStoreIdle: true, settled: false });
     case "pin":
       return withTree(state, { ...tree, pinned: input.pins });
     case "retry":
@@ -79,10 +79,10 @@ export function enterTreeInput(
 function freeze(
   state: StorageState,
   applyStates: readonly ApplyState[],
-  borders: readonly Key[],
+  boundaries: readonly Key[],
 ): StorageState {
   const { tree, memtable, log } = state;
-  assert(state.identity !== undefined, "a tree belongs to someone");
+  assert(state.identity !== undefined, "tables are written only after the store has an identity");
   for (let i = 1; i < applyStates.length; i++) {
     assert(applyStates[i - 1]!.region < applyStates[i]!.region, "apply states ascend");
   }
@@ -94,12 +94,12 @@ function freeze(
   return withTree(withMemtable(state, emptyMemtable()), {
     ...tree,
     layers: [layer, ...tree.layers],
-    borders,
+    boundaries,
     // A destroyed replica needs no quarantine.
     toQuarantine: new Map([...tree.toQuarantine].filter(([region]) => alive.has(region))),
     stalled: false,
     settled: false,
-    resting: false,
+    isStoreIdle: false,
   });
 }
 
@@ -118,7 +118,7 @@ function ingest(
   const toQuarantine = new Map(tree.toQuarantine);
   if (staged === undefined) toQuarantine.delete(applyState.region);
   const layers = [layer, ...tree.layers];
-  return withTree(state, { ...tree, layers, toQuarantine, resting: false });
+  return withTree(state, { ...tree, layers, toQuarantine, isStoreIdle: false });
 }
 
 function quarantine(

@@ -147,7 +147,7 @@ function afterEdit(
 
 function afterLayer(now: TreeState, effects: StorageEffect[]): TreeState {
   const layer = now.layers[now.layers.length - 1];
-  assert(layer !== undefined, "the edit was of a layer");
+  assert(layer !== undefined, "the completed edit has its layer");
   assert(now.flush.type !== "running", "a layer enters level 0 after its flush has ended");
   const applyStates = layer.type === "memtable" ? layer.applyStates : [layer.applyState];
   effects.push({ type: "flushed", applyStates });

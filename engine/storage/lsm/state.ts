@@ -40,7 +40,7 @@ export interface TreeState extends Facts {
   readonly extractions: readonly Extraction[];
   readonly builds: readonly Build[];
   /** The region boundaries at the last freeze. */
-  readonly borders: readonly Key[];
+  readonly boundaries: readonly Key[];
   /** What `staged` is to become (`staged.ts`). */
   readonly staging: readonly StagedTables[];
   /** Queued writes of tables that are being received. */
@@ -62,7 +62,7 @@ export interface TreeState extends Facts {
   /** Nothing was found to compact, and nothing has changed since. */
   readonly settled: boolean;
   /** There have been no writes for a while, so idle compactions may run. The next layer ends it. */
-  readonly resting: boolean;
+  readonly isStoreIdle: boolean;
   /** Tables marked for a purge, in order. */
   readonly toPurge: readonly TableMeta[];
   /** See the input `limit_merges`. */
@@ -96,7 +96,7 @@ export interface RunningCompaction {
   /** Set when the job is done. */
   readonly result: JobResult | undefined;
   /** Whether ranges were deleted or quarantined since it began, so a retry may skip corruption. */
-  readonly overtaken: boolean;
+  readonly hasChangedRanges: boolean;
 }
 
 export interface Extraction {
@@ -188,7 +188,7 @@ export const shaped = (tree: TreeState): TreeState => ({
   compactions: tree.compactions,
   extractions: tree.extractions,
   builds: tree.builds,
-  borders: tree.borders,
+  boundaries: tree.boundaries,
   staging: tree.staging,
   files: tree.files,
   obsolete: tree.obsolete,
@@ -199,7 +199,7 @@ export const shaped = (tree: TreeState): TreeState => ({
   rewriteBytes: tree.rewriteBytes,
   debt: tree.debt,
   settled: tree.settled,
-  resting: tree.resting,
+  isStoreIdle: tree.isStoreIdle,
   toPurge: tree.toPurge,
   maxMergeBytes: tree.maxMergeBytes,
   lacksSpace: tree.lacksSpace,
@@ -215,7 +215,7 @@ export const emptyTree = (): TreeState => ({
   compactions: [],
   extractions: [],
   builds: [],
-  borders: [],
+  boundaries: [],
   staging: [],
   files: [],
   obsolete: [],
@@ -226,7 +226,7 @@ export const emptyTree = (): TreeState => ({
   rewriteBytes: 0,
   debt: { levelZero: 0, bytes: 0, ahead: 0 },
   settled: true,
-  resting: false,
+  isStoreIdle: false,
   toPurge: [],
   maxMergeBytes: Number.POSITIVE_INFINITY,
   lacksSpace: false,
@@ -241,7 +241,7 @@ export const emptyTree = (): TreeState => ({
  */
 export const retryDamaged = (tree: TreeState): TreeState => ({
   ...tree,
-  compactions: tree.compactions.map((running) => ({ ...running, overtaken: true })),
+  compactions: tree.compactions.map((running) => ({ ...running, hasChangedRanges: true })),
   damaged: new Set(),
   settled: false,
 });

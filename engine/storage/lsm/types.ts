@@ -136,7 +136,7 @@ export interface CompactionJob extends JobCommon {
   /** Ascending keys at which output tables end. */
   readonly cuts: readonly Key[];
   /** Ascending region boundaries. An output table ends at one unless it is still small. */
-  readonly borders?: readonly Key[];
+  readonly boundaries?: readonly Key[];
   /**
    * Ascending, disjoint ranges under newer range tombstones, which are neither read nor kept. This
    * removes the corrupt blocks of a region that a snapshot has replaced.
@@ -221,13 +221,13 @@ export type TreeInput =
   /**
    * Makes the memtable immutable, as a layer with these apply states. They list every region in
    * ascending order, with `applied` 0 for a destroyed one that must be remembered. The manifest
-   * forgets a region that is not listed. The memtable may be empty. `borders` are the ascending
+   * forgets a region that is not listed. The memtable may be empty. `boundaries` are the ascending
    * region boundaries, at which compactions prefer to end their tables.
    */
   | {
       readonly type: "freeze";
       readonly applyStates: readonly ApplyState[];
-      readonly borders?: readonly Key[];
+      readonly boundaries?: readonly Key[];
     }
   /**
    * Adds these tables as the newest layer. Their files are durable, and are listed in `staged` or

@@ -36,14 +36,14 @@ import type { StorageEffect } from "../types.ts";
 import { NO_RANGE_TOMBSTONES, unite } from "./range-tombstones.ts";
 import { tableBytesAt } from "./config.ts";
 import { rateLimitOf } from "./compaction/debt.ts";
-import { appendEdit, isOvergrown, rewriteManifest } from "./manifest/manifest.ts";
+import { appendEdit, isRewriteDue, rewriteManifest } from "./manifest/manifest.ts";
 import { isEmpty } from "./memtable/memtable.ts";
 import { choiceEdit, nextEdit } from "./manifest/next-edit.ts";
 import type { NextEdit } from "./manifest/next-edit.ts";
 import { LAST } from "./compaction/tiering.ts";
 import { nextCompaction } from "./compaction/picking.ts";
 import type { Merge } from "./compaction/picking.ts";
-import { BORDER_PART } from "./jobs/output.ts";
+import { BOUNDARY_FRACTION } from "./jobs/output.ts";
 import { withReused } from "./jobs/reuse.ts";
 import { meets } from "./run.ts";
 import type { Extraction, TreeState, TreeWriting } from "./state.ts";
@@ -177,11 +177,11 @@ function runsWithin(
 /** Requires that no edit is in flight, which could invalidate the pick (invariant 6). */
 function beginCompaction(state: StorageState, effects: StorageEffect[]): StorageState {
   const { tree: now, config } = state;
-  const { compactions, damaged, pointers, resting, version } = now;
+  const { compactions, damaged, pointers, isStoreIdle, version } = now;
   assert(now.writing === undefined, "a compaction is picked while no write is in flight");
   if (now.settled || now.stalled || compactions.length >= config.lsm.compactions) return state;
   const running = compactions.map(({ merge }) => merge);
-  const picking = { version, pointers, running, damaged, resting, config: lsmOf(state) };
+  const picking = { version, pointers, running, damaged, isStoreIdle, config: lsmOf(state) };
   const { toPurge, maxMergeBytes } = now;
   const choice = nextCompaction({ ...picking, toPurge, maxMergeBytes });
   if (choice === undefined) {
@@ -197,9 +197,12 @@ function beginMerge(state: StorageState, merge: Merge, effects: StorageEffect[])
   const { cf, runs, fromLevel, toLevel, bottom, covered, cuts, hull } = merge;
   const bytes = totalBytes(runs.flat());
   // Only the oldest tables of a region are reused by its snapshots.
-  const borders = bottom ? now.borders.filter((key) => inRange(key, hull.start, hull.end)) : [];
+  const boundaries = bottom
+    ? now.boundaries.filter((key) => inRange(key, hull.start, hull.end))
+    : [];
   const full = Math.ceil(bytes / config.lsm.tableBytes);
-  const numbers = full + cuts.length + Math.min(borders.length, full / BORDER_PART) + SPARE_NUMBERS;
+  const numbers =
+    full + cuts.length + Math.min(boundaries.length, full / BOUNDARY_FRACTION) + SPARE_NUMBERS;
   const common = commonOf(state, numbers);
   const filter = now.filters[cf];
   const job: Job = {
@@ -213,7 +216,7 @@ function beginMerge(state: StorageState, merge: Merge, effects: StorageEffect[])
     toLevel,
     bottom,
     cuts,
-    borders,
+    boundaries,
     covered,
     quarantinedRanges: quarantinedRanges(now, hull),
     filter,
@@ -221,7 +224,7 @@ function beginMerge(state: StorageState, merge: Merge, effects: StorageEffect[])
   };
   const { firstNumber } = common;
   const made = { firstNumber, numbers, result: undefined };
-  const running = { ticket, merge, ...made, overtaken: false };
+  const running = { ticket, merge, ...made, hasChangedRanges: false };
   return beginJob(state, job, effects, {
     compactions: [...now.compactions, running],
     // Unmarked now, so that a purge that fails does not block the others.
@@ -357,13 +360,13 @@ function writeEdit(
   effects: StorageEffect[],
 ): StorageState {
   const { tree: now, config, identity, log, wire, nextTicket: ticket } = state;
-  assert(identity !== undefined, "a tree belongs to someone");
+  assert(identity !== undefined, "tables are written only after the store has an identity");
   assert(edit.batch <= durableSequence(log), "an edit is written after its log batch is durable");
   const before = now.manifest;
   const rewrites =
     before === undefined ||
     (before.torn && config.isEncrypted === true) ||
-    (before.size >= now.rewriteBytes && isOvergrown(before, config.lsm.manifestBytes));
+    (before.size >= now.rewriteBytes && isRewriteDue(before, config.lsm.manifestBytes));
   const { operations, manifest } = rewrites
     ? rewriteManifest(before, now, edit, identity, log.chain, wire)
     : appendEdit(before, edit, wire);

@@ -82,14 +82,14 @@ export class TableCursor implements EntryCursor {
   }
 
   next(): void {
-    assert(this.isValid, "only a cursor at an entry goes on");
+    assert(this.isValid, "only a valid cursor moves");
     this.leave();
     this.at += 1;
     this.settleForward();
   }
 
   previous(): void {
-    assert(this.isValid, "only a cursor at an entry goes back");
+    assert(this.isValid, "only a valid cursor moves");
     this.leave();
     this.at -= 1;
     this.settleBackward();
@@ -215,12 +215,12 @@ export class TableCursor implements EntryCursor {
   }
 
   private makeKey(): Key {
-    assert(this.isValid, "only a cursor at an entry has a key");
+    assert(this.isValid, "only a valid cursor has a key");
     return this.group.key(this.at);
   }
 
   private makeEntry(): Entry {
-    assert(this.isValid, "only a cursor at an entry has one");
+    assert(this.isValid, "only a valid cursor has an entry");
     const start = this.group.valueStart(this.at);
     const end = this.group.valueEnd(this.at);
     return end < 0 ? TOMBSTONE : this.block!.view(start, end - start);

@@ -22,7 +22,7 @@ export class EvictionRing<R extends Resident> {
   private hand = 0;
 
   add(resident: R): void {
-    assert(resident.place < 0, "a resident enters once");
+    assert(resident.place < 0, "a cache item is added once");
     // Wrap the hand first, or the new entry would be the next victim.
     if (this.hand >= this.ring.length) this.hand = 0;
     resident.place = this.ring.length;
@@ -32,7 +32,7 @@ export class EvictionRing<R extends Resident> {
 
   remove(resident: R): void {
     const { place } = resident;
-    assert(this.ring[place] === resident, "a resident is at its recorded place");
+    assert(this.ring[place] === resident, "a cache item is at its recorded place");
     const last = this.ring.pop()!;
     if (last !== resident) {
       this.ring[place] = last;

@@ -28,7 +28,7 @@ export class Spares {
   /** Returns `array` to the pool. It must span its whole buffer, and no view may be in use. */
   give(array: Uint8Array): void {
     const { length } = array;
-    assert(length === array.buffer.byteLength, "what is given back is a whole buffer");
+    assert(length === array.buffer.byteLength, "only whole buffers are recycled");
     if (length % GRAIN !== 0 || length > LARGEST || this.bytes + length > KEPT_BYTES) return;
     this.bytes += length;
     const same = this.bySize.get(length);

@@ -94,17 +94,21 @@ export function storeMemtable(turn: DiskTurn): void {
 export function freeze(turn: DiskTurn): void {
   assert(turn.records.length === 0, "a flush covers only what has been logged");
   turn.disk.loggedBytes = 0;
-  stepDisk(turn, { type: "freeze", applyStates: applyStatesOf(turn), borders: bordersOf(turn) });
+  stepDisk(turn, {
+    type: "freeze",
+    applyStates: applyStatesOf(turn),
+    boundaries: boundariesOf(turn),
+  });
 }
 
-function bordersOf(turn: DiskTurn): readonly Key[] {
+function boundariesOf(turn: DiskTurn): readonly Key[] {
   if (!sendsWholeTables(turn)) return [];
-  const borders: Key[] = [];
+  const boundaries: Key[] = [];
   for (const { region } of turn.replicas.overlapping(EMPTY_KEY, EMPTY_KEY)) {
-    if (region.startKey > (borders.at(-1) ?? EMPTY_KEY)) borders.push(region.startKey);
-    if (region.endKey > (borders.at(-1) ?? EMPTY_KEY)) borders.push(region.endKey);
+    if (region.startKey > (boundaries.at(-1) ?? EMPTY_KEY)) boundaries.push(region.startKey);
+    if (region.endKey > (boundaries.at(-1) ?? EMPTY_KEY)) boundaries.push(region.endKey);
   }
-  return borders;
+  return boundaries;
 }
 
 /** The storage operations that replicas use during a step. */

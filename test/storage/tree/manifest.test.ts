@@ -35,7 +35,7 @@ const NOTHING: ManifestEdit = {
   applyStates: [],
   forgotten: [],
   quarantined: [],
-  healed: [],
+  repaired: [],
   pointers: [],
 };
 
@@ -58,7 +58,7 @@ const SECOND: ManifestEdit = {
   added: [{ level: 1, table: meta(6, "a", "c", { cf: "write" }) }],
   removed: [{ cf: "default", level: 0, number: 4 }],
   forgotten: [RegionId(3)],
-  healed: [RegionId(2)],
+  repaired: [RegionId(2)],
   pointers: [{ cf: "lock", level: 2, key: Key("b") }],
 };
 
@@ -98,7 +98,7 @@ const FIRST_PAYLOAD =
   "9192009a0400cd03e80a0090c40161c40163c207" + // added
   "90" + // removed
   "9294020701c40374776f94030101c400" + // apply states
-  "90910290" + // forgotten, quarantined, healed
+  "90910290" + // forgotten, quarantined, repaired
   "90"; // pointers
 const SECOND_PAYLOAD =
   "990409" + // batch, next number
@@ -107,7 +107,7 @@ const SECOND_PAYLOAD =
   "90" + // apply states
   "9103" + // forgotten
   "90" + // quarantined
-  "9102" + // healed
+  "9102" + // repaired
   "91930102c40162"; // pointers
 
 test("a manifest matches its golden bytes", () => {
@@ -131,7 +131,7 @@ test("replaying a manifest applies the edits that were written", () => {
     removed: [],
     applyStates: FIRST.applyStates.slice(0, 1),
     forgotten: [],
-    healed: [],
+    repaired: [],
   });
   assert.equal(result.identity, IDENTITY);
   assert.is(result.manifest.size, content.length);

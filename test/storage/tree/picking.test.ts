@@ -34,7 +34,7 @@ const picking = (version: Version, changes: Partial<Picking> = {}): Picking => (
   pointers: noFacts().pointers,
   running: [],
   damaged: new Set(),
-  resting: false,
+  isStoreIdle: false,
   config: CONFIG,
   ...changes,
 });
@@ -174,13 +174,13 @@ test("an idle store compacts level 0 at a depth of two, and merges the upper run
   const sparse = over([huge(9, "a", "z")], [meta(2, "a", "d"), meta(1, "c", "f")]);
   const config = { ...CONFIG, levelZeroTables: 4 };
   assert.is(nextCompaction(picking(sparse, { config })), undefined);
-  const joined = merge(nextCompaction(picking(sparse, { config, resting: true })));
+  const joined = merge(nextCompaction(picking(sparse, { config, isStoreIdle: true })));
   assert.equal(numbers(joined.runs), [[2], [1]]);
   const run = (number: number, size: number): TableMeta[] => [meta(number, "a", "z", { size })];
   const tidied = (...sizes: readonly number[]): number[][] | undefined => {
     const waiting = sizes.map((size, i) => run(i + 1, size));
     const version = over([huge(9, "a", "z")], [], [], [], ...waiting);
-    const choice = nextCompaction(picking(version, { resting: true }));
+    const choice = nextCompaction(picking(version, { isStoreIdle: true }));
     return choice === undefined ? undefined : numbers(merge(choice).runs);
   };
   assert.equal(tidied(100, 800, 7200), [[1], [2], [3]]);

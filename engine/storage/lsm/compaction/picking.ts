@@ -24,7 +24,7 @@ import {
   deepest,
   gatherAll,
   gatherDue,
-  gatherIdly,
+  gatherWhenIdle,
   isBottom,
   overlapsRun,
   overlapping,
@@ -71,7 +71,7 @@ export type Choice =
   | { readonly type: "drop"; readonly leaving: readonly Leaving[] };
 
 /** The depth at which an idle store compacts level 0. */
-const RESTING_TABLES = 2;
+const IDLE_TABLES = 2;
 
 /** All that a choice depends on. */
 export interface Picking {
@@ -82,7 +82,7 @@ export interface Picking {
   /** Tables that cannot be read. */
   readonly damaged: ReadonlySet<number>;
   /** There have been no writes for a while. */
-  readonly resting: boolean;
+  readonly isStoreIdle: boolean;
   readonly config: LsmConfig;
   readonly toPurge?: readonly TableMeta[];
   /** Merges with more input are skipped. Purges and moves are not limited. */
@@ -103,7 +103,7 @@ export function nextCompaction(picking: Picking): Choice | undefined {
     const choice = level === 0 ? fromLevelZero(picking, cf) : fromLevel(picking, cf, level, all);
     if (choice !== undefined) return choice;
   }
-  return nextPurge(picking) ?? (picking.resting ? idleCompaction(picking) : undefined);
+  return nextPurge(picking) ?? (picking.isStoreIdle ? idleCompaction(picking) : undefined);
 }
 
 function nextPurge({ version, running, damaged, toPurge = [] }: Picking): Merge | undefined {
@@ -196,14 +196,14 @@ interface Due {
 
 /** The levels that are at or over their limits, highest score first. */
 function dueLevels(picking: Picking, busy: ReadonlySet<number>): readonly Due[] {
-  const { version, config, resting } = picking;
+  const { version, config, isStoreIdle } = picking;
   const due: Due[] = [];
   for (const cf of COLUMN_FAMILIES) {
     const bytes = idleBytes(picking, cf);
     const [newest = 0, first = 0] = bytes;
     if (newest > 0) {
       const idle = tablesAt(version, cf, 0).filter(({ number }) => !busy.has(number));
-      const count = depthOf(idle) / (resting ? RESTING_TABLES : config.levelZeroTables);
+      const count = depthOf(idle) / (isStoreIdle ? IDLE_TABLES : config.levelZeroTables);
       const score = Math.max(newest / config.levelBytes, count);
       if (score >= 1) due.push({ cf, level: 0, score, all: false });
     }
@@ -233,7 +233,7 @@ function idleCompaction(picking: Picking): Choice | undefined {
   for (const cf of COLUMN_FAMILIES) {
     for (let level = 1; level < LAST - 1; level++) {
       for (const table of tablesAt(version, cf, level)) {
-        const gathered = gatherIdly(version, cf, level, table);
+        const gathered = gatherWhenIdle(version, cf, level, table);
         const choice = gathered.runs.length > 1 ? mergeOf(picking, cf, gathered, []) : undefined;
         if (choice !== undefined) return choice;
       }

@@ -110,7 +110,7 @@ export function gatherDue(
 }
 
 /** The input of an idle compaction: runs that are not much larger, and never the last level. */
-export const gatherIdly = (
+export const gatherWhenIdle = (
   version: Version,
   cf: ColumnFamily,
   level: number,

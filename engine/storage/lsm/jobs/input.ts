@@ -50,7 +50,7 @@ export class JobInput implements EntryCursor {
 
   next(): void {
     const { here } = this;
-    assert(here !== undefined, "a step is made from an entry");
+    assert(here !== undefined, "only a valid cursor moves");
     here.next();
     if (!here.valid) this.leave(here);
   }

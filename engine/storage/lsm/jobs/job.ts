@@ -81,7 +81,7 @@ export function* runJob(
 ): Generator<readonly DiskOperation[], JobOutcome, void> {
   if (job.type === "build") return yield* buildTables(job, disk);
   const parts = partsOf(job, new TableCache(disk, CACHE_BYTES), garbage);
-  const output = new JobOutput(job, job.type === "compaction" ? job.borders : []);
+  const output = new JobOutput(job, job.type === "compaction" ? job.boundaries : []);
   for (const [i, part] of parts.entries()) {
     output.begin(part.cf, part.rangeTombstones, parts.length - 1 - i, part.cuts);
     yield* writePart(part, output, job.sliceBytes);

@@ -19,7 +19,7 @@ export type OutputPlan = Pick<Job, "type" | "firstNumber" | "numbers" | "options
   Pick<ExtractJob, "isUnwritten">;
 
 /** A table ends at a region boundary once it has this fraction of its target size. */
-export const BORDER_PART: number = 1 / 4;
+export const BOUNDARY_FRACTION: number = 1 / 4;
 
 export class JobOutput {
   /** The finished tables, ascending within each family. */
@@ -29,24 +29,24 @@ export class JobOutput {
   private cuts: readonly Key[] = [];
   /** Index of the first cut that no key has reached. */
   private cut = 0;
-  private readonly borders: readonly Key[];
-  private border = 0;
+  private readonly boundaries: readonly Key[];
+  private boundary = 0;
   /** Shared by all tables: it grows to a megabyte, and would survive young-generation GCs. */
   private readonly filter: FilterBuilder | undefined;
   private used = 0;
   private operations: DiskOperation[] = [];
   private cf: ColumnFamily = "default";
   /** Table numbers reserved for the remaining families. */
-  private spared = 0;
+  private reservedNumbers = 0;
   /** The range tombstones, or their remainders, that are not in a table yet. */
   private rangeTombstones: readonly KeyRange[] = [];
   private writer: TableWriter | undefined;
   private number = 0;
 
-  /** `borders` ascend, and need a job of one family. */
-  constructor(plan: OutputPlan, borders: readonly Key[] = []) {
+  /** `boundaries` ascend, and need a job of one family. */
+  constructor(plan: OutputPlan, boundaries: readonly Key[] = []) {
     this.plan = plan;
-    this.borders = borders;
+    this.boundaries = boundaries;
     this.filter = filterBuilder(plan.options);
   }
 
@@ -60,23 +60,23 @@ export class JobOutput {
     assert(this.writer === undefined, "a family is ended before the next");
     this.cf = cf;
     this.rangeTombstones = rangeTombstones;
-    this.spared = later;
+    this.reservedNumbers = later;
     this.cuts = cuts;
     this.cut = 0;
   }
 
   /** Keys ascend. Borrows `entry`. */
   add(key: Key, entry: Entry): void {
-    const { plan, cuts, borders } = this;
+    const { plan, cuts, boundaries } = this;
     for (let cut = cuts[this.cut]; cut !== undefined && cut <= key; cut = cuts[++this.cut]) {
       if (this.writer !== undefined && this.hasSpareNumber) this.close(cut);
     }
     for (
-      let at = borders[this.border];
+      let at = boundaries[this.boundary];
       at !== undefined && at <= key;
-      at = borders[++this.border]
+      at = boundaries[++this.boundary]
     ) {
-      if ((this.writer?.size ?? 0) >= BORDER_PART * plan.tableBytes && this.hasSpareNumber)
+      if ((this.writer?.size ?? 0) >= BOUNDARY_FRACTION * plan.tableBytes && this.hasSpareNumber)
         this.close(at);
     }
     if ((this.writer?.size ?? 0) >= plan.tableBytes && this.hasSpareNumber) this.close(key);
@@ -99,11 +99,14 @@ export class JobOutput {
 
   /** Whether a number is left for another table. If not, the current one takes all the rest. */
   private get hasSpareNumber(): boolean {
-    return this.used + this.spared < this.plan.numbers;
+    return this.used + this.reservedNumbers < this.plan.numbers;
   }
 
   private opened(): TableWriter {
-    assert(this.used + this.spared < this.plan.numbers, "a job has numbers for its tables");
+    assert(
+      this.used + this.reservedNumbers < this.plan.numbers,
+      "a job has numbers for its tables",
+    );
     this.number = this.plan.firstNumber + this.used;
     this.used += 1;
     this.operations.push({ type: "create", file: tableFile(this.number) });

@@ -8,7 +8,7 @@
  *           [apply state, …], [region, …], [region, …], [region, …], [[family, level, key], …],
  *           [staged, …]?]
  *          batch: of the log, that must be durable. Then: tables added (of level 0 newest first)
- *          and removed; apply states set and forgotten; regions quarantined and healed; pointers.
+ *          and removed; apply states set and forgotten; regions quarantined and repaired; pointers.
  *          The last field, if present, replaces the list of staged tables.
  * apply state     [region, applied, term of it, meta]
  * staged          [region, term, id, [table, …]]
@@ -72,7 +72,7 @@ export interface ManifestEdit {
   readonly applyStates: readonly ApplyState[];
   readonly forgotten: readonly RegionId[];
   readonly quarantined: readonly RegionId[];
-  readonly healed: readonly RegionId[];
+  readonly repaired: readonly RegionId[];
   readonly pointers: readonly Pointer[];
   /** All staged tables, if they change. */
   readonly staged?: readonly StagedTables[];
@@ -99,7 +99,7 @@ export function applyEdit(facts: Facts, edit: ManifestEdit): Facts | string {
   for (const applyState of edit.applyStates) applyStates.set(idKey(applyState.region), applyState);
   for (const region of edit.forgotten) applyStates.remove(idKey(region));
   const quarantined = new Set([...facts.quarantined, ...edit.quarantined]);
-  for (const region of edit.healed) quarantined.delete(region);
+  for (const region of edit.repaired) quarantined.delete(region);
   let { pointers } = facts;
   for (const { cf, level, key } of edit.pointers) {
     pointers = { ...pointers, [cf]: pointers[cf].map((old, i) => (i === level ? key : old)) };
@@ -125,7 +125,7 @@ export function editOf(facts: Facts): ManifestEdit {
     applyStates: [...tree.entries(facts.applyStates)].map(([, applyState]) => applyState),
     forgotten: [],
     quarantined: [...facts.quarantined].sort((a, b) => a - b),
-    healed: [],
+    repaired: [],
     pointers: COLUMN_FAMILIES.flatMap((cf) =>
       facts.pointers[cf].flatMap((key, level) => (key === "" ? [] : [{ cf, level, key }])),
     ),
@@ -147,7 +147,7 @@ export function encodeEdit(edit: ManifestEdit, wire: Wire): Uint8Array {
     ]),
     edit.forgotten,
     edit.quarantined,
-    edit.healed,
+    edit.repaired,
     edit.pointers.map(({ cf, level, key }) => [familyNumber(cf), level, keyToBytes(key)]),
     ...(edit.staged === undefined ? [] : [edit.staged.map(stagedToTuple)]),
   ]);
@@ -175,7 +175,7 @@ function readEdit(value: unknown): ManifestEdit {
     applyStates: expectList(tuple[4], readApplyState, "marks"),
     forgotten: expectList(tuple[5], readRegion, "forgotten"),
     quarantined: expectList(tuple[6], readRegion, "quarantined"),
-    healed: expectList(tuple[7], readRegion, "healed"),
+    repaired: expectList(tuple[7], readRegion, "repaired"),
     pointers: expectList(tuple[8], readPointer, "pointers"),
     ...(hasStaged && { staged: expectList(tuple[9], readStaged, "staged") }),
   };

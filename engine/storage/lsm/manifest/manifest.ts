@@ -52,7 +52,7 @@ export interface ManifestWrite {
 const GROWTH = 3;
 
 /** Whether the manifest should be rewritten. */
-export const isOvergrown = ({ size, baseBytes }: ManifestFile, manifestBytes: number): boolean =>
+export const isRewriteDue = ({ size, baseBytes }: ManifestFile, manifestBytes: number): boolean =>
   size >= Math.max(manifestBytes, GROWTH * baseBytes);
 
 /** Appends `edit`. The remains of a failed edit are first truncated, and the truncation synced. */

@@ -82,8 +82,8 @@ function layerEdit(now: TreeState, layer: Layer, tables: readonly TableMeta[]): 
     removed: hidden,
     applyStates: applyStates.filter((applyState) => !isKnown(now, applyState)),
     forgotten: layer.type === "memtable" ? forgotten(now, applyStates) : [],
-    healed: [...now.quarantined].filter(
-      (region) => !now.toQuarantine.has(region) && isHealed(region, layer, applyStates),
+    repaired: [...now.quarantined].filter(
+      (region) => !now.toQuarantine.has(region) && isRepaired(region, layer, applyStates),
     ),
   };
 }
@@ -104,7 +104,7 @@ function forgotten(now: TreeState, applyStates: readonly ApplyState[]): readonly
 }
 
 /** Whether a quarantined replica has been replaced by a snapshot, or destroyed. */
-function isHealed(region: RegionId, layer: Layer, applyStates: readonly ApplyState[]): boolean {
+function isRepaired(region: RegionId, layer: Layer, applyStates: readonly ApplyState[]): boolean {
   const applyState = applyStates.find((other) => other.region === region);
   if (layer.type === "memtable") return (applyState?.applied ?? 0) === 0;
   return layer.staged === undefined && applyState !== undefined;
@@ -140,7 +140,7 @@ const plainEdit = (now: TreeState): ManifestEdit => ({
   applyStates: [],
   forgotten: [],
   quarantined: [...now.toQuarantine.keys()].filter((region) => !now.quarantined.has(region)),
-  healed: [],
+  repaired: [],
   pointers: [],
   ...(!isStagingDurable(now) && { staged: now.staging }),
 });

@@ -73,7 +73,7 @@ export class MergeCursor implements EntryCursor {
 
   next(): void {
     const { ahead } = this;
-    assert(ahead !== undefined, "a step is made from an entry");
+    assert(ahead !== undefined, "only a valid cursor moves");
     if (!this.forward) this.turn(ahead, true);
     this.left = ahead.key;
     this.pass(ahead.key);
@@ -83,7 +83,7 @@ export class MergeCursor implements EntryCursor {
 
   previous(): void {
     const { ahead } = this;
-    assert(ahead !== undefined, "a step is made from an entry");
+    assert(ahead !== undefined, "only a valid cursor moves");
     if (this.forward) this.turn(ahead, false);
     this.left = undefined;
     this.pass(ahead.key);

@@ -141,14 +141,14 @@ export class RunEntries implements EntryCursor {
 
   next(): void {
     const { here } = this;
-    assert(here !== undefined, "a step is made from an entry");
+    assert(here !== undefined, "only a valid cursor moves");
     here.next();
     if (!here.valid) this.enterForward(this.at + 1, EMPTY_KEY);
   }
 
   previous(): void {
     const { here } = this;
-    assert(here !== undefined, "a step is made from an entry");
+    assert(here !== undefined, "only a valid cursor moves");
     here.previous();
     if (!here.valid) this.enterBackward(this.at - 1, EMPTY_KEY);
   }

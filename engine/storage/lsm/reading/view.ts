@@ -162,13 +162,13 @@ class ViewCursor implements KvCursor {
   }
 
   next(): void {
-    assert(this.valid, "a step is made from an entry");
+    assert(this.valid, "only a valid cursor moves");
     this.merge.next();
     this.settleForward();
   }
 
   previous(): void {
-    assert(this.valid, "a step is made from an entry");
+    assert(this.valid, "only a valid cursor moves");
     this.merge.previous();
     this.settleBackward();
   }
@@ -180,7 +180,7 @@ class ViewCursor implements KvCursor {
       if (upper !== EMPTY_KEY && key >= upper) break;
       const { entry } = merge;
       if (entry === TOMBSTONE) continue;
-      this.stand(key, entry);
+      this.moveTo(key, entry);
       return;
     }
     this.valid = false;
@@ -193,13 +193,13 @@ class ViewCursor implements KvCursor {
       if (key < lower) break;
       const { entry } = merge;
       if (entry === TOMBSTONE) continue;
-      this.stand(key, entry);
+      this.moveTo(key, entry);
       return;
     }
     this.valid = false;
   }
 
-  private stand(key: Key, value: Uint8Array): void {
+  private moveTo(key: Key, value: Uint8Array): void {
     this.valid = true;
     this.key = key;
     this.value = value;
