@@ -50,6 +50,7 @@ const FEATURES = {
   feed_notices: 4,
   removed_stores: 4,
   leader_leases: 4,
+  adaptive_timeouts: 4,
   append_batches: 4,
   expiry: 4,
 } as const;

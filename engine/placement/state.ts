@@ -7,6 +7,7 @@ import type { Now } from "../base/time.ts";
 import { createWire } from "../base/wire.ts";
 import type { Wire } from "../base/wire.ts";
 import { configOf } from "../raft/config.ts";
+import { type Delays, NO_DELAYS } from "../raft/delays.ts";
 import { restore, start } from "../raft/start.ts";
 import type { RaftState } from "../raft/state.ts";
 import type { Entry } from "../raft/types.ts";
@@ -110,6 +111,8 @@ export interface PlacementState {
   /** When it was last said that the disk refuses writes, on the monotonic clock. */
   readonly complainedAt: number;
   readonly problems: Problems;
+  readonly tickedAt: number | undefined;
+  readonly delays: Delays;
   /** The last feature level that each member announced. Updated only while the level can rise. */
   readonly memberLevels: ReadonlyMap<PeerId, { readonly supported: number; readonly atMs: number }>;
   readonly watching: Watching;
@@ -221,6 +224,8 @@ export function open(reader: DiskReader, config: PlacementConfig, now: Now): Ope
     kept: undefined,
     complainedAt: Number.NEGATIVE_INFINITY,
     problems: NO_PROBLEMS,
+    tickedAt: undefined,
+    delays: NO_DELAYS,
     snapshots: recoverSnapshots(reader, applied.index),
     discovery: { peers: hasAddresses(peers) ? peers : [], announceAtMs: 0, removed: false },
     awaitedRemovals: [],

@@ -6,6 +6,7 @@ import { unreachable } from "../base/assert.ts";
 import type { Ticket } from "../base/ids.ts";
 import type { Now } from "../base/time.ts";
 import { UNAVAILABLE } from "../protocol/status.ts";
+import { withReachability } from "../raft/delays.ts";
 import { leader, term } from "../raft/query.ts";
 import { refuse } from "./calls/answer.ts";
 import type { Answer } from "./calls/answer.ts";
@@ -15,6 +16,7 @@ import { onScheduleOrder, onScheduleTick } from "./admin/commands.ts";
 import { orderRearrangement, orderTransfer } from "./admin/operators.ts";
 import { onStoreStateOrder } from "./admin/stores.ts";
 import { findPeer, presentMembers, memberOf } from "./catalog/peers.ts";
+import { tickRaft } from "./grace.ts";
 import { announcePeers, continueJoining, seekPeer } from "./joining.ts";
 import { attend, buryDrained, expireHeld, NOT_LEADER, propose, serve } from "./leader.ts";
 import { promoteLearner, removeMember, transferLeadership } from "./membership.ts";
@@ -69,7 +71,7 @@ export function step(state: PlacementState, now: Now, inputs: readonly Placement
 function handle(turn: Turn, input: PlacementInput): void {
   switch (input.type) {
     case "tick":
-      if (isJoined(turn)) turn.raftInputs.push({ type: "tick" });
+      if (isJoined(turn)) tickRaft(turn);
       else if (turn.draft.opened) seekPeer(turn);
       checkRemoved(turn, turn.draft.catalog.peers);
       if (isJoined(turn)) announcePeers(turn);
@@ -86,6 +88,7 @@ function handle(turn: Turn, input: PlacementInput): void {
       tickWatches(turn);
       return expireHeld(turn);
     case "received":
+      turn.draft.delays = withReachability(turn.draft.delays, input.from, true);
       onMemberLevels(turn, input.from, input.levels ?? BASE_LEVELS);
       return onReceived(turn, input.from, input.message);
     case "discovered":
@@ -99,6 +102,7 @@ function handle(turn: Turn, input: PlacementInput): void {
     case "admin":
       return onAdmin(turn, input.ticket, input.order);
     case "unreachable": {
+      turn.draft.delays = withReachability(turn.draft.delays, input.member, false);
       const peer = findPeer(turn.draft.catalog.peers, input.member)?.id;
       if (peer !== undefined && isJoined(turn)) turn.raftInputs.push({ type: "unreachable", peer });
       return undefined;

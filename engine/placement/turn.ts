@@ -80,6 +80,8 @@ function draftOf(state: PlacementState): Draft {
     kept: state.kept,
     complainedAt: state.complainedAt,
     problems: state.problems,
+    tickedAt: state.tickedAt,
+    delays: state.delays,
     snapshots: state.snapshots,
     discovery: state.discovery,
     awaitedRemovals: state.awaitedRemovals,

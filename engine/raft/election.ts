@@ -4,7 +4,7 @@
  * they describe a log that a crash could still shorten.
  */
 import type { PeerId } from "../base/ids.ts";
-import type { Draft } from "./state.ts";
+import type { Draft, RaftState } from "./state.ts";
 import type { Turn } from "./turn.ts";
 import type { RaftMessage, TimeoutNow, VoteRequest, VoteResponse } from "./types.ts";
 import { assert } from "../base/assert.ts";
@@ -20,6 +20,14 @@ import { NOBODY, NO_VOTES, becomeFollower, drawTimeout } from "./roles.ts";
 import { isCurrent } from "./transfer.ts";
 import { hold, send } from "./turn.ts";
 import { appendOwn, dropHeld } from "./writing.ts";
+
+/** When a peer campaigns that gives its leader, or its voters, `graceMs` more to be heard. */
+export function electionDueMs(state: RaftState | Draft, graceMs: number): number {
+  const { role, leader, electionAtMs, heardMs, timeoutMs } = state;
+  if (role === "candidate") return electionAtMs + graceMs;
+  if (leader === NOBODY || graceMs === 0) return electionAtMs;
+  return Math.max(electionAtMs, heardMs + timeoutMs + graceMs);
+}
 
 /** The election timeout has passed without a message from a leader. */
 export function onElectionTimeout(turn: Turn): void {

@@ -12,6 +12,7 @@ import { assert, unreachable } from "../base/assert.ts";
 import { handOutPage, isApplyDue, onApplied } from "./applying.ts";
 import { contradictionIn } from "./contradiction.ts";
 import {
+  electionDueMs,
   onCampaign,
   onElectionTimeout,
   onTimeoutNow,
@@ -87,7 +88,7 @@ function isIdle(state: RaftState, now: number): boolean {
 function handle(turn: Turn, input: RaftInput): void {
   switch (input.type) {
     case "tick":
-      return onTick(turn);
+      return onTick(turn, input.graceMs ?? 0);
     case "tell_commit":
       return tellCommit(turn);
     case "leader_idle":
@@ -123,22 +124,22 @@ function handle(turn: Turn, input: RaftInput): void {
   }
 }
 
-function onTick(turn: Turn): void {
+function onTick(turn: Turn, graceMs: number): void {
   const { draft, now } = turn;
   if (draft.role !== "leader") {
     expireForwarded(turn);
-    if (now >= draft.electionAtMs) onElectionTimeout(turn);
+    if (now >= electionDueMs(draft, graceMs)) onElectionTimeout(turn);
     return;
   }
   tellCommit(turn);
   if (now < draft.heartbeatAtMs) return;
   const { checkQuorum, electionMs } = draft.config;
-  if (checkQuorum && now - quorumHeardMs(draft, now) >= electionMs) {
+  if (checkQuorum && now - quorumHeardMs(draft, now) >= electionMs + graceMs) {
     // Check-quorum: step down, or the followers that it still reaches could not vote.
     becomeFollower(turn, draft.term, NOBODY);
     return;
   }
-  continueTransfer(turn);
+  continueTransfer(turn, graceMs);
   promoteHeir(turn);
   beginRound(turn, true);
   sendHeartbeats(turn);

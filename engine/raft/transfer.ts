@@ -55,7 +55,7 @@ export function sendTimeoutNow(turn: Turn): void {
 }
 
 /** At each heartbeat: aborts, starts or retries a transfer. */
-export function continueTransfer(turn: Turn): void {
+export function continueTransfer(turn: Turn, graceMs: number): void {
   const { draft, now } = turn;
   if (draft.transfer !== undefined && now - draft.transfer.fencedMs >= draft.config.electionMs) {
     draft.transfer = undefined;
@@ -63,7 +63,7 @@ export function continueTransfer(turn: Turn): void {
   }
   if (draft.transfer === undefined) {
     watchDisk(turn);
-    if (isHeldUp(turn) || draft.dataLost) handOff(turn);
+    if (isHeldUp(turn, graceMs) || draft.dataLost) handOff(turn);
     return;
   }
   const at = placeOf(turn, draft.transfer.to);
@@ -76,7 +76,7 @@ export function continueTransfer(turn: Turn): void {
  */
 export function needsHeartbeatTick(turn: Turn): boolean {
   const { transfer, dataLost, durable, commit } = turn.draft;
-  return transfer !== undefined || dataLost || (durable < commit && isHeldUp(turn));
+  return transfer !== undefined || dataLost || (durable < commit && isHeldUp(turn, 0));
 }
 
 /** Tracks since when `durable` has been stuck below the commit index. */
@@ -92,8 +92,8 @@ function watchDisk({ draft, now }: Turn): void {
  * durable entries, so it can answer no client meanwhile. A slow disk that progresses does not
  * count.
  */
-function isHeldUp({ draft, now }: Turn): boolean {
-  return now - draft.heldUpMs >= draft.config.electionMs;
+function isHeldUp({ draft, now }: Turn, graceMs: number): boolean {
+  return now - draft.heldUpMs >= draft.config.electionMs + graceMs;
 }
 
 /** True if `m` is from the current leader, and no later message from it has arrived. */

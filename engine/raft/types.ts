@@ -208,8 +208,8 @@ export interface SnapshotRequest {
 }
 
 export type RaftInput =
-  /** Time has passed; comes at least every `tickMs`. */
-  | { readonly type: "tick" }
+  /** Time has passed; comes at least every `tickMs`. For `graceMs` see `delays.ts`. */
+  | { readonly type: "tick"; readonly graceMs?: number }
   /**
    * Send followers the commit index now, without waiting for entries or a tick, because something
    * waits for them to apply. Ignored unless this peer leads.

@@ -162,8 +162,9 @@ export function wakeForRequest(turn: Turn, replica: Replica): Replica {
 export const raftWithContact = ({ replicas, now }: Turn, replica: Replica): RaftState =>
   creditedRaft(replicas.activity, replica, now.monotonicMs);
 
-export const isLeaderSilent = (turn: Turn, replica: Replica): boolean =>
-  turn.now.monotonicMs - seenAt(turn, replica, replica.raft.leader) >= turn.config.raft.electionMs;
+export const isLeaderSilent = (turn: Turn, replica: Replica, graceMs: number = 0): boolean =>
+  turn.now.monotonicMs - graceMs - seenAt(turn, replica, replica.raft.leader) >=
+  turn.config.raft.electionMs;
 
 /** When the store of `peer` was last heard. */
 export const seenAt = ({ replicas }: Turn, replica: Replica, peer: PeerId): number =>

@@ -37,6 +37,7 @@ import type { StoreTurn } from "./turn.ts";
 import { type MergeState, type Merging, mergingFrom } from "../region/merge/state.ts";
 import { initialSpaceState } from "./space/state.ts";
 import { EMPTY_POOL } from "./reads/state.ts";
+import { NO_DELAYS } from "../raft/delays.ts";
 import { initialHibernation } from "./hibernation/state.ts";
 import { queueRecovered } from "./hibernation/wake-queue.ts";
 import { noLoad } from "./load/state.ts";
@@ -97,6 +98,7 @@ export function open(tables: TableCache, config: StoreConfig, now: Now): OpenSto
     sizes: noSizes(),
     load: noLoad(),
     hibernation: initialHibernation(),
+    delays: NO_DELAYS,
     readPool: EMPTY_POOL,
     imports: NO_IMPORTS,
     feeds: NO_FEEDS,

@@ -2,6 +2,7 @@
 import type { Ticket } from "../base/ids.ts";
 import type { Timestamp } from "../base/timestamp.ts";
 import type { Wire } from "../base/wire.ts";
+import type { Delays } from "../raft/delays.ts";
 import type { Replicas } from "../region/registry.ts";
 import type { StorageState } from "../storage/state.ts";
 import type { Identity } from "../storage/types.ts";
@@ -51,6 +52,7 @@ export interface StoreState {
   readonly sizes: Sizes;
   readonly load: Load;
   readonly hibernation: HibernationState;
+  readonly delays: Delays;
   readonly readPool: ReadPool;
   readonly imports: Imports;
   readonly feeds: Feeds;

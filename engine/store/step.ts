@@ -29,6 +29,7 @@ import { onTick, retryWrites } from "./tick.ts";
 import { adoptLevel } from "./disk/feature-level.ts";
 import { resumeReads, yieldIfSuspended } from "./reads/pool.ts";
 import { cancelScan } from "./scheduler/budget.ts";
+import { recordReachability } from "./hibernation/grace.ts";
 import { beginDrain } from "./drain/transfers.ts";
 import { recordFlow } from "./load/events.ts";
 import type { EvalPorts } from "../coprocessor/expression/ports.ts";
@@ -148,6 +149,7 @@ function handle(turn: StoreTurn, input: StoreInput): void {
     case "received":
       if (input.levels !== undefined && turn.identity !== undefined)
         adoptLevel(turn, input.levels.active);
+      recordReachability(turn, input.from, true);
       onMessage(turn, input.from, input.message);
       return;
     case "request":
@@ -179,6 +181,7 @@ function handle(turn: StoreTurn, input: StoreInput): void {
 }
 
 function onUnreachable(turn: StoreTurn, store: StoreId): void {
+  recordReachability(turn, store, false);
   for (const replica of turn.replicas.active()) {
     for (const peer of replica.region.peers) {
       if (storeIdOf(peer) !== store) continue;

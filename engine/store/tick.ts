@@ -1,4 +1,5 @@
 /** The periodic work of a store: Raft timers, timeouts, heartbeats and garbage collection. */
+import { isOverloaded } from "../raft/delays.ts";
 import { epochOf } from "../region/descriptor.ts";
 import { canLeave, destroy } from "../region/destroy.ts";
 import { isDetached } from "../region/detached.ts";
@@ -35,6 +36,7 @@ import { tickMerge } from "./replicas/merges.ts";
 import { limitSnapshots } from "./reads/pool.ts";
 import { tickDrain } from "./drain/transfers.ts";
 import { pollSettledLeaders, tickHibernation } from "./hibernation/tick.ts";
+import { graceOf } from "./hibernation/grace.ts";
 import { discountStall } from "./hibernation/stall.ts";
 import { deferElection, tickWakeQueue } from "./hibernation/wake-queue.ts";
 import { sumFlow } from "./load/flow.ts";
@@ -68,7 +70,7 @@ export function onTick(turn: StoreTurn): void {
   if (turn.pd.registration.type === "joined") {
     tickOracle(turn);
     measureRegions(turn);
-    report(turn);
+    report(turn, isOverloaded(turn.delays, turn.now.monotonicMs));
     pollSafePoints(turn);
     pollAccessPolicy(turn);
     tickRecovery(turn);
@@ -106,7 +108,8 @@ function tickReplicas(turn: StoreTurn): void {
 }
 
 function tickReplica(turn: StoreTurn, replica: Replica): void {
-  let current: Replica | undefined = drive(turn, replica, { type: "tick" });
+  const graceMs = graceOf(turn, replica);
+  let current: Replica | undefined = drive(turn, replica, { type: "tick", graceMs });
   if (current === undefined) return;
   if (current.reads.length > 0) current = expireReads(turn, current);
   if (current.outgoing.length > 0 || current.generation !== undefined) {

@@ -77,6 +77,8 @@ export const MAX_FRAME_BYTES: number = 64 << 20;
 export const MAX_QUEUED_BYTES: number = 64 << 20;
 const SLAB_BYTES = 64 << 10;
 const CONNECT_WITHIN_MS = 3000;
+/** The TLS handshake needs the processes of both nodes to run, which an overload delays. */
+const HANDSHAKE_WITHIN_MS = 10_000;
 const SLOW_LOOKUP_MS = 1000;
 const FIRST_BACKOFF_MS = 50;
 const MAX_BACKOFF_MS = 2000;
@@ -274,8 +276,13 @@ class Peer {
     this.#socket = socket;
     const begunMs = performance.now();
     let timer: NodeJS.Timeout | undefined;
+    const expireAfter = (ms: number): void => {
+      clearTimeout(timer);
+      timer = setTimeout(() => socket.destroy(new Error("timed out")), ms);
+    };
+    if (ready === "secureConnect") socket.once("connect", () => expireAfter(HANDSHAKE_WITHIN_MS));
     afterLookup(socket, address.host, () => {
-      timer = setTimeout(() => socket.destroy(new Error("timed out")), CONNECT_WITHIN_MS);
+      expireAfter(CONNECT_WITHIN_MS);
       const fields = { host: address.host, ms: Math.round(performance.now() - begunMs) };
       if (fields.ms > SLOW_LOOKUP_MS)
         this.#options.logger.log("warn", "the DNS lookup of a peer was slow", fields);

@@ -140,6 +140,22 @@ test("an evicted store and a slow one lose their leaders, and get them back", ()
   assert.equal(model.loads().leaders, [3, 3, 3]);
 });
 
+test("balancing pauses while most stores are overloaded, but an eviction does not", () => {
+  const model = modelOf(4, 12);
+  for (const store of model.stores) store.stats = () => ({ isBusy: true });
+  model.run(4000);
+  settle(model);
+  const { leaders, peers } = model.loads();
+  assert.ok(leaders[0]! > 3 && peers[3]! < 9, JSON.stringify(model.loads()));
+  model.member.change({ type: "evict_leader", store: 1, evict: true });
+  settle(model);
+  assert.is(model.loads().leaders[0], 0);
+  model.member.change({ type: "evict_leader", store: 1, evict: false });
+  for (const store of model.stores) store.stats = () => ({});
+  settle(model);
+  assert.equal(model.loads(), { ...model.loads(), leaders: [3, 3, 3, 3], peers: [9, 9, 9, 9] });
+});
+
 test("hot regions of one store are spread, and stay so", () => {
   const model = modelOf(3, 9);
   settle(model);

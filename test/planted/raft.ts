@@ -43,7 +43,7 @@ export const RAFT_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: "engine/raft/step.ts",
-        find: "  if (checkQuorum && now - quorumHeardMs(draft, now) >= electionMs) {",
+        find: "  if (checkQuorum && now - quorumHeardMs(draft, now) >= electionMs + graceMs) {",
         replace: "  if (checkQuorum && now - quorumHeardMs(draft, now) >= electionMs * 2 ** 30) {",
       },
     ],

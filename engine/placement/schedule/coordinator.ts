@@ -9,6 +9,7 @@ import type { SchedulerName } from "../policy/policy.ts";
 import { patrol } from "./checkers/patrol.ts";
 import { minBy } from "./choice.ts";
 import { canSchedule, isSchedulerEnabled, viewOf } from "./cluster/view.ts";
+import { isClusterBusy } from "./filters/filters.ts";
 import { refreshLoads } from "./hot-cache.ts";
 import { continueBulkJobs } from "./jobs/bulk-jobs.ts";
 import { continueSplitJobs } from "./jobs/split-jobs.ts";
@@ -42,15 +43,19 @@ interface Scheduler {
 const SCHEDULERS: readonly Scheduler[] = [
   { name: "evict-leader-scheduler", run: evictLeaders, busyMs: 200 },
   { name: "evict-slow-store-scheduler", run: evictSlowStore, busyMs: 200 },
-  { name: "balance-hot-region-scheduler", run: balanceHotRegions, busyMs: IDLE_MS },
+  {
+    name: "balance-hot-region-scheduler",
+    run: (context) => !isClusterBusy(context) && balanceHotRegions(context),
+    busyMs: IDLE_MS,
+  },
   {
     name: "balance-leader-scheduler",
-    run: (context) => isPrepared(context) && balanceLeaders(context),
+    run: (context) => mayBalance(context) && balanceLeaders(context),
     busyMs: 200,
   },
   {
     name: "balance-region-scheduler",
-    run: (context) => isPrepared(context) && balanceRegions(context),
+    run: (context) => mayBalance(context) && balanceRegions(context),
     busyMs: 0,
   },
 ];
@@ -114,6 +119,10 @@ function reviewOperators(context: ScheduleContext): void {
   );
   if (isComplete) setTimer(context, "operators", IDLE_MS);
 }
+
+/** In an overloaded cluster each move adds work, and relieves no store. */
+const mayBalance = (context: ScheduleContext): boolean =>
+  isPrepared(context) && !isClusterBusy(context);
 
 /** Until regions have reported, their leaders and sizes are unknown and the scores are wrong. */
 function isPrepared({ leadership: { registry, sinceMs }, now }: ScheduleContext): boolean {

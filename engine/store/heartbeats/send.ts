@@ -28,11 +28,11 @@ import { checkMembership, askMembership } from "../replicas/membership.ts";
 import { assert } from "../../base/assert.ts";
 import { withoutGaps } from "../../region/feed-gaps.ts";
 
-/** Sends the heartbeats that are due. */
-export function report(turn: HeartbeatsTurn): void {
+/** Sends the heartbeats that are due. `isBusy` tells PD that the store is overloaded. */
+export function report(turn: HeartbeatsTurn, isBusy: boolean): void {
   const { settings: config } = turn;
   const now = turn.now.monotonicMs;
-  if (takeDueHeartbeat(turn)) reportStore(turn);
+  if (takeDueHeartbeat(turn)) reportStore(turn, isBusy);
   const changed = changedRegions(turn.events);
   for (const replica of turn.replicas.active()) {
     if (isLeader(replica.raft)) {
@@ -77,7 +77,7 @@ function heartbeatIntervalMs({ region }: Replica, usualMs: number): number {
   return isGrowing ? usualMs / 10 : usualMs;
 }
 
-function reportStore(turn: HeartbeatsTurn): void {
+function reportStore(turn: HeartbeatsTurn, isBusy: boolean): void {
   const replicas = turn.replicas.unsettled();
   const capacity = turn.settings.capacityBytes;
   const freeShare = Math.floor(turn.disk.freeBytes / (turn.settings.storesOnDisk ?? 1));
@@ -96,6 +96,7 @@ function reportStore(turn: HeartbeatsTurn): void {
         stats: StoreStats.make({
           storeId: turn.store,
           ...splitThresholds(turn),
+          isBusy,
           isStopping: turn.pd.stoppingSince !== undefined,
           capacity,
           available: isReportedFull ? 0 : Math.min(capacity, freeShare),

@@ -7,6 +7,7 @@ import { quorumValue } from "../../raft/quorum.ts";
 import type { Replica } from "../../region/replica.ts";
 import { hasBackgroundWork, isLeaderSilent, seenAt } from "../../region/wake.ts";
 import { isSynced } from "../timestamps/max-ts.ts";
+import { graceOf } from "./grace.ts";
 import type { HibernationTurn } from "./turn.ts";
 import { lacksGapTimestamp } from "../../region/feed-gaps.ts";
 
@@ -44,4 +45,4 @@ export function requiredFollowers(
 export const mustWake = (turn: HibernationTurn, replica: Replica): boolean =>
   isLeader(replica.raft)
     ? requiredFollowers(turn, replica) === undefined
-    : isLeaderSilent(turn, replica);
+    : isLeaderSilent(turn, replica, graceOf(turn, replica));

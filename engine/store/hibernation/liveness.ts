@@ -3,6 +3,7 @@ import type { StoreId } from "../../base/ids.ts";
 import { ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import { NEVER_MS } from "../../raft/progress.ts";
 import { type Contact, withContactOf } from "../../region/activity.ts";
+import { graceForStore } from "./grace.ts";
 import { setHibernation } from "./state.ts";
 import { hibernateRequest } from "./support.ts";
 import type { HibernationTurn } from "./turn.ts";
@@ -28,7 +29,7 @@ export function tickLiveness(turn: HibernationTurn, expiryMs: number): void {
   const isDue = now - keepaliveAt >= heartbeatMs;
   const silent: StoreId[] = [];
   for (const [to, { seenAt, neededAt, given, received }] of turn.replicas.activity.contacts) {
-    const isSilent = now - seenAt >= electionMs;
+    const isSilent = now - seenAt >= electionMs + graceForStore(turn, to);
     if (now - neededAt < expiryMs) {
       if (isDue)
         turn.effects.push({

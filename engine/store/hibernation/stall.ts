@@ -2,6 +2,8 @@
  * A store that was not running could not hear its peers. It adds that time to its timeouts, or its
  * leaders would step down and its followers campaign, and cause the next stall. No lease changes.
  */
+import { allows } from "../../base/features.ts";
+import { withLateTick } from "../../raft/delays.ts";
 import { withStall } from "../../raft/quiescence.ts";
 import { withRaft } from "../../region/replica.ts";
 import { setHibernation } from "./state.ts";
@@ -14,7 +16,10 @@ export function discountStall(turn: HibernationTurn): number {
   const sinceTickMs = now - (turn.hibernation.tickedAt ?? now);
   setHibernation(turn, { tickedAt: now });
   const stallMs = sinceTickMs - turn.settings.tickMs;
-  if (stallMs < turn.config.raft.heartbeatMs || !isPaced(turn)) return sinceTickMs;
+  const { heartbeatMs, electionMs } = turn.config.raft;
+  const adapts = allows(turn.level, "adaptive_timeouts");
+  if (adapts) turn.delays = withLateTick(turn.delays, now, stallMs, electionMs);
+  if (stallMs < heartbeatMs || !(adapts || isPaced(turn))) return sinceTickMs;
   const { replicas } = turn;
   for (const replica of replicas.active()) {
     replicas.put(withRaft(replica, withStall(replica.raft, now, stallMs)));

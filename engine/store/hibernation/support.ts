@@ -25,6 +25,7 @@ import type {
   SupportResponse,
 } from "../../region/hibernation-messages.ts";
 import { type Replica, withRaft } from "../../region/replica.ts";
+import { recordRoundTrip } from "./grace.ts";
 import { setHibernation } from "./state.ts";
 import type { HibernationTurn } from "./turn.ts";
 
@@ -88,6 +89,7 @@ export function receiveSupport(
   support: SupportResponse,
   { regions, rejected }: HibernateResponse,
 ): boolean {
+  if (support.requesterStart === turn.seed) recordRoundTrip(turn, support.sentAt);
   const contact = turn.replicas.activity.contacts.get(from);
   if (contact === undefined || !isCurrent(turn, contact.received, support)) return false;
   const { seenAt, neededAt, given, received: old } = contact;

@@ -8,6 +8,7 @@ import type { RegionId } from "../../base/ids.ts";
 import { below, seeded } from "../../base/prng.ts";
 import * as idMap from "../../base/id-map.ts";
 import { isApplyDue } from "../../raft/applying.ts";
+import { electionDueMs } from "../../raft/election.ts";
 import { isLeader, leader } from "../../raft/query.ts";
 import { type Queued, withHibernating, withQueued } from "../../region/activity.ts";
 import { isDetached } from "../../region/detached.ts";
@@ -15,6 +16,7 @@ import { drive } from "../../region/drive.ts";
 import { regionId, type Replica } from "../../region/replica.ts";
 import { hasBackgroundWork, isRequested, wake } from "../../region/wake.ts";
 import { isSynced } from "../timestamps/max-ts.ts";
+import { graceOf } from "./grace.ts";
 import { mustWake } from "./idleness.ts";
 import { setHibernation, type Slot } from "./state.ts";
 import type { HibernationTurn } from "./turn.ts";
@@ -58,6 +60,7 @@ export function wakeInTurn(
 export function deferElection(turn: HibernationTurn, replica: Replica): boolean {
   const { raft } = replica;
   if (isLeader(raft) || turn.now.monotonicMs < raft.electionAtMs) return false;
+  if (turn.now.monotonicMs < electionDueMs(raft, graceOf(turn, replica))) return false;
   if (!isPaced(turn) || !canWait(replica)) return false;
   const region = regionId(replica);
   const slot = idMap.get(turn.hibernation.slots, region);

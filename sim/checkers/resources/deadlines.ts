@@ -5,10 +5,12 @@
 import * as idMap from "../../../engine/base/id-map.ts";
 import * as tree from "../../../engine/base/tree.ts";
 import { itemsOf, queueOf } from "../../../engine/base/queue.ts";
+import { graceOf } from "../../../engine/placement/grace.ts";
 import { isApplyDue } from "../../../engine/raft/applying.ts";
+import { graceMs } from "../../../engine/raft/delays.ts";
 import type { RaftState } from "../../../engine/raft/state.ts";
 import { isDetached } from "../../../engine/region/detached.ts";
-import type { Replica } from "../../../engine/region/replica.ts";
+import { type Replica, storeOf } from "../../../engine/region/replica.ts";
 import { contactOf } from "../../../engine/region/support.ts";
 import {
   type StoreStep,
@@ -40,7 +42,7 @@ export function checkDeadlines(step: Step, items: Iterable<string>): void {
 }
 
 export function* overdueOnPlacement({ after, nowMs }: PlacementStep): Overdue {
-  yield* overdueInRaft(after.raft, nowMs);
+  yield* overdueInRaft(after.raft, nowMs, graceOf(after, nowMs));
   for (const { call, sinceMs } of itemsOf(after.leadership?.held ?? queueOf<never>())) {
     if (nowMs > sinceMs + after.config.holdMs) yield `a ${call.method} held since ${sinceMs}`;
   }
@@ -74,7 +76,7 @@ export function* overdueOnStore(step: StoreStep): Overdue {
   yield* overdueInScheduler(step);
 }
 
-function* overdueInRaft(raft: RaftState, nowMs: number): Overdue {
+function* overdueInRaft(raft: RaftState, nowMs: number, grace: number): Overdue {
   const { transfer, peers, config } = raft;
   for (const { expiresMs } of raft.reads.forwarded) {
     if (nowMs > expiresMs) yield `a forwarded read with deadline ${expiresMs}`;
@@ -83,7 +85,7 @@ function* overdueInRaft(raft: RaftState, nowMs: number): Overdue {
     if (ticket <= raft.durableTicket) yield `a ${message.type} held for durable write ${ticket}`;
   }
   if (raft.role !== "leader") {
-    if (nowMs > raft.electionAtMs) yield `an election timeout at ${raft.electionAtMs}`;
+    if (nowMs > raft.electionAtMs + grace) yield `an election timeout at ${raft.electionAtMs}`;
     if (raft.reads.waiting.length + raft.reads.rounds.length > 0) yield "read rounds as a follower";
     return;
   }
@@ -95,7 +97,7 @@ function* overdueInRaft(raft: RaftState, nowMs: number): Overdue {
     if (state === "replicate" && next > raft.log.base && commitSent < raft.commit)
       yield `peer ${peer} uninformed of commits after ${commitSent}`;
   }
-  const silent = peers.filter(({ heardMs }) => nowMs > heardMs + config.electionMs);
+  const silent = peers.filter(({ heardMs }) => nowMs > heardMs + config.electionMs + grace);
   const isActive = (voter: number): boolean => silent.every(({ peer }) => peer !== voter);
   if (config.checkQuorum && !isQuorum(raft.history.at(-1)!.configuration, isActive)) {
     // The first read round postpones the next check of the quorum once.
@@ -114,7 +116,9 @@ function* overdueInReplica(
   const givesSupport =
     raft.role === "follower" &&
     contactOf(after.replicas.activity, replica, raft.leader)?.given !== undefined;
-  if (isAwake) yield* overdueInRaft(raft, nowMs);
+  const leaderStore = storeOf(replica, raft.leader);
+  const grace = graceMs(after.delays, nowMs, raft.config.electionMs, leaderStore);
+  if (isAwake) yield* overdueInRaft(raft, nowMs, grace);
   else if (
     // A follower that supports its leader appends and applies entries without ticks.
     (givesSupport ? isApplyDue(raft) : applied < raft.log.last) ||

@@ -54,11 +54,23 @@ const UNHEALTHY = {
   gone: "is a tombstone",
 } as const;
 
+/** True if at least half of the stores that are up report an overload. */
+export function isClusterBusy(context: FilterContext): boolean {
+  let [up, busy] = [0, 0];
+  for (const store of viewOf(context).stores.values()) {
+    if (store.health !== "up") continue;
+    up += 1;
+    if (statsOf(context, store)?.isBusy === true) busy += 1;
+  }
+  return busy > 0 && 2 * busy >= up;
+}
+
 function stateRejection(context: FilterContext, store: StoreInfo): Rejection | undefined {
   if (store.health !== "up") return UNHEALTHY[store.health];
   if (store.id === context.scheduling.slowStore) return "is slow";
   const stats = statsOf(context, store);
-  if (stats?.isBusy === true) return "is busy";
+  // Repairs and evictions need a target even if there is no better one.
+  if (stats?.isBusy === true && !isClusterBusy(context)) return "is busy";
   return stats?.isStopping === true ? "is stopping" : undefined;
 }
 

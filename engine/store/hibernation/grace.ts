@@ -1,0 +1,30 @@
+/** How much longer than an election timeout a store waits for the others (`raft/delays.ts`). */
+import { allows } from "../../base/features.ts";
+import type { StoreId } from "../../base/ids.ts";
+import { graceMs, NO_DELAYS, withDelay, withReachability } from "../../raft/delays.ts";
+import { type Replica, storeOf } from "../../region/replica.ts";
+import type { HibernationTurn } from "./turn.ts";
+
+export const graceForStore = (
+  { delays, now, config }: HibernationTurn,
+  store: StoreId | undefined,
+): number => graceMs(delays, now.monotonicMs, config.raft.electionMs, store);
+
+/** A follower waits for its leader, and the other roles for a quorum. */
+export const graceOf = (turn: HibernationTurn, replica: Replica): number =>
+  turn.delays === NO_DELAYS ? 0 : graceForStore(turn, storeOf(replica, replica.raft.leader));
+
+/** A keepalive waits in the same queues, sockets and steps as Raft's messages. */
+export function recordRoundTrip(turn: HibernationTurn, sentAt: number): void {
+  const now = turn.now.monotonicMs;
+  turn.delays = withDelay(turn.delays, now, now - sentAt, turn.config.raft.electionMs);
+}
+
+export function recordReachability(
+  turn: HibernationTurn,
+  store: StoreId,
+  isReachable: boolean,
+): void {
+  if (allows(turn.level, "adaptive_timeouts"))
+    turn.delays = withReachability(turn.delays, store, isReachable);
+}
