@@ -98,7 +98,14 @@ export function wake(turn: Turn, replica: Replica): Replica {
   const { raft } = replica;
   if (isHibernating(turn, replica)) {
     withdrawSupport(turn, replica);
-    return resume(turn, replica, raftWithContact(turn, replica));
+    // A sole voter can hibernate again before it is ticked. Its timer must not stay in the past.
+    const heartbeatAt = Math.max(raft.heartbeatAtMs, turn.now.monotonicMs);
+    const credited = raftWithContact(turn, replica);
+    return resume(
+      turn,
+      replica,
+      isLeader(raft) ? withHeartbeatAt(credited, heartbeatAt) : credited,
+    );
   }
   if (!isQueued(turn, replica)) return replica;
   return resume(turn, replica, withElectionAt(raft, turn.now.monotonicMs + raft.timeoutMs));
