@@ -88,7 +88,7 @@ test("every altered byte, truncation and missing file is found", async () => {
     }
     for (const variant of variants) {
       files.set(name, variant);
-      assert.match(await check(volume, "b"), new RegExp(`damaged: b/${name}|has backup format 0`));
+      assert.match(await check(volume, "b"), new RegExp(`damaged: b/${name}|has backup format 3`));
     }
     files.delete(name);
     assert.match(await check(volume, "b"), `${name} is missing`);

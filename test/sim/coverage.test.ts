@@ -32,6 +32,7 @@ const BATCH: readonly (readonly [scenario: string, seed: string])[] = [
   ["late-calls", "12"],
   ["full-disks", "3"],
   ["missed-merges", "1"],
+  ["protocol-transactions", "1"],
 ];
 
 /** What this batch does not meet, and what would. */
