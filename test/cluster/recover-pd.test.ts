@@ -58,7 +58,7 @@ test("three members are rebuilt under load from a running and a restarted store"
         await named[0]!.kill();
         await named[0]!.launch();
         await eventually("all stores name the command", () =>
-          stores.every(({ log }) => log.includes("rutile ctl recover-pd")),
+          stores.every(({ output }) => output.includes("rutile ctl recover-pd")),
         );
         assert.match(await recoverPd(pd, named), /^4 .*stores that were not named: \d+\./);
         // This member misses the change of the cluster id, and is needed for a majority afterwards.

@@ -70,7 +70,7 @@ async function upgradeFrom(release: Release): Promise<void> {
         assert.is(await pd1.level(), level, "an old store holds the level back");
         await restart(s1, CURRENT_CLI);
         await eventually("all nodes know the level", () =>
-          nodes.all.every(({ log }) => RISEN.test(log)),
+          nodes.all.every(({ output }) => RISEN.test(output)),
         );
         assert.is(await pd1.level(), LATEST_LEVEL);
         for (const node of [s2, pd2]) {
