@@ -34,8 +34,7 @@ async function trace<T>(
 ): Promise<T> {
   try {
     if (!EVENTS.some((one) => one.hasSubscribers)) return await run();
-    // Node's types give `tracePromise` no result.
-    return await (channel.tracePromise(run, { operation, key }) as unknown as Promise<T>);
+    return await channel.tracePromise(run, { operation, key });
   } catch (error) {
     if (error instanceof ClientError && !restacked.has(error)) {
       restacked.add(error);

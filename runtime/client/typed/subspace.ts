@@ -238,7 +238,7 @@ export class Subspace<Key, Value> {
     if ("deleteRange" in to) return await to.deleteRange(range);
     const keys: Uint8Array[] = [];
     for await (const { key } of to.scan({ ...range, keysOnly: true })) keys.push(key);
-    for (const key of keys) await to.delete(key, options as ReadOptions);
+    for (const key of keys) await to.delete(key, options);
     return keys.length;
   }
 
