@@ -95,6 +95,8 @@ function handoverProblem(
   const isOrdered = inputs.length === 1 && inputs[0]?.type === "placement_answer";
   if (!isOrdered || old.raft.transfer !== undefined || raft.transfer === undefined)
     return undefined;
+  // PD's answer has led to a read of damaged data, and Raft hands over without an order.
+  if (raft.dataLost && !old.raft.dataLost) return undefined;
   const missing = new Set(
     lockedKeys(before, old).filter((key) => !tree.has(before.locks.latches.queues, key)),
   );
