@@ -7,7 +7,9 @@
  * were ready have been read; a microtask would run after the first of them.
  */
 import type { Now } from "../engine/base/time.ts";
+import { WriteGroup } from "../engine/service/write-group.ts";
 import { readClocks } from "./clock.ts";
+import { TIMERS } from "./timers.ts";
 
 export interface Machine<State, Input, Effect> {
   readonly step: (
@@ -71,8 +73,12 @@ export function createDriver<State, Input, Effect>(
   let state = options.state;
   let queue: Input[] = [];
   const deferred: Input[] = [];
-  let held: Input[] = [];
-  let holdTimer: NodeJS.Timeout | undefined;
+  const group = new WriteGroup<Input>({
+    timers: TIMERS,
+    maxMs: grouping?.maxMs ?? 0,
+    holds: (count) => grouping?.holds(state, count) === true,
+    push: (input) => push(input),
+  });
   let scheduled = false;
   let stopped = false;
   let timer: NodeJS.Timeout | undefined;
@@ -80,9 +86,8 @@ export function createDriver<State, Input, Effect>(
   const stop = (): void => {
     stopped = true;
     queue = [];
-    held = [];
+    group.take();
     clearInterval(timer);
-    clearTimeout(holdTimer);
   };
 
   const turn = (): void => {
@@ -91,29 +96,11 @@ export function createDriver<State, Input, Effect>(
     queue = [];
     run(inputs);
     // In a step of their own, because the one before has ended what they waited for.
-    if (held.length > 0 && !holds(held.length)) run(takeHeld());
-  };
-
-  const holds = (count: number): boolean => grouping?.holds(state, count) === true;
-
-  const takeHeld = (): Input[] => {
-    const inputs = held;
-    held = [];
-    clearTimeout(holdTimer);
-    holdTimer = undefined;
-    return inputs;
-  };
-
-  const release = (): void => {
-    for (const input of takeHeld()) push(input);
+    if (group.isDue()) run(group.take());
   };
 
   const pushGrouped = (input: Input): void => {
-    if (stopped) return;
-    if (held.length === 0 && !holds(1)) return push(input);
-    held.push(input);
-    if (holds(held.length)) holdTimer ??= setTimeout(release, grouping?.maxMs);
-    else release();
+    if (!stopped) group.add(input);
   };
 
   const run = (inputs: readonly Input[]): void => {

@@ -3,7 +3,6 @@
  * copied, so that the application never holds bytes of a memtable or of the block cache.
  */
 import { assert } from "../../engine/base/assert.ts";
-import type { Ticket } from "../../engine/base/ids.ts";
 import { ENCODING_FAILED } from "../../engine/client/call-errors.ts";
 import { FeedInbox } from "../../engine/client/feed/inbox.ts";
 import type { Answer, CallOptions, FeedStream, Transport } from "../../engine/client/ports.ts";
@@ -12,12 +11,13 @@ import { CHANGE_DATA_SERVICE, TIKV_SERVICE } from "../../engine/protocol/service
 import type { PdCall, PdReply, TikvCall, TikvReply } from "../../engine/protocol/services.ts";
 import * as status from "../../engine/protocol/status.ts";
 import { createWriter, writtenView } from "../../engine/protocol/writer.ts";
+import { AdmissionQueue, type AdmittedWaiter } from "../../engine/service/admission.ts";
+import { localGate } from "../../engine/service/gates.ts";
 import { CANCELLED, failed } from "../client/failures.ts";
 import type { Codec, Method } from "../grpc/method.ts";
 import type { StoreHost } from "../node/store-host.ts";
 import type { Requests } from "../service/requests.ts";
 import type { StreamCall } from "../service/streams.ts";
-import { Admission, needsAdmission, QUEUE_FULL } from "./admission.ts";
 
 /** A larger buffer for encoding is dropped at its next use. */
 const KEPT_BYTES = 1 << 20;
@@ -33,13 +33,14 @@ export class LocalTransport implements Transport {
   readonly #member: Requests;
   readonly #store: StoreHost;
   readonly #feeds = new Set<StreamCall>();
-  readonly #admission = new Admission();
+  readonly #admission: AdmissionQueue;
   #writer = createWriter();
   #closed = false;
 
   constructor(member: Requests, store: StoreHost) {
     this.#member = member;
     this.#store = store;
+    this.#admission = new AdmissionQueue(store.requests, localGate());
   }
 
   tikv(_: string, call: TikvCall, options: CallOptions): Promise<Answer<TikvReply>> {
@@ -100,6 +101,7 @@ export class LocalTransport implements Transport {
   /** Calls in progress and later ones end as lost. */
   close(): void {
     this.#closed = true;
+    this.#admission.clear();
     this.#member.cancelAll(this);
     this.#store.requests.cancelAll(this);
     for (const call of this.#feeds) call.abort(STOPPED.code, STOPPED.message);
@@ -115,43 +117,36 @@ export class LocalTransport implements Transport {
     if (signal?.aborted === true) return Promise.resolve(CANCELLED);
     if (this.#closed) return Promise.resolve(STOPPED);
     return new Promise((resolve) => {
-      const admission = needsAdmission(method) ? this.#admission : undefined;
-      let ticket: Ticket | undefined;
-      let isSettled = false;
       const settle = (answer: Answer<Reply>): void => {
-        if (isSettled) return;
-        isSettled = true;
+        if (waiter.ended) return;
+        waiter.ended = true;
         clearTimeout(timer);
         signal?.removeEventListener("abort", cancel);
         this.calls.pending -= 1;
-        if (ticket !== undefined) admission?.leave();
         resolve(answer);
       };
       const giveUp = (answer: Answer<Reply>): void => {
         settle(answer);
-        if (ticket !== undefined) requests.cancel(ticket);
+        if (waiter.ticket !== undefined) requests.cancel(waiter.ticket);
       };
-      const start = (): boolean => {
-        if (this.#closed) settle(STOPPED);
-        if (isSettled) return false;
-        ticket = requests.ask(method, request, {
-          call: this,
-          answered: (given) => {
-            const response = codec === undefined ? given : this.#copy(codec, given);
-            settle({ ok: true, reply: { method, response } as Reply });
-          },
-          refused: (code, message) => settle(failure(code, message)),
-          cancelled: () => settle(STOPPED),
-        });
-        return true;
+      const waiter: AdmittedWaiter & { ended: boolean } = {
+        call: this,
+        ticket: undefined,
+        ended: false,
+        answered: (given) => {
+          const response = codec === undefined ? given : this.#copy(codec, given);
+          settle({ ok: true, reply: { method, response } as Reply });
+        },
+        refused: (code, message) => settle(failure(code, message)),
+        cancelled: () => settle(STOPPED),
       };
       const cancel = (): void => giveUp(CANCELLED);
       const timer = setTimeout(giveUp, timeoutMs, LATE);
       signal?.addEventListener("abort", cancel);
       this.calls.made += 1;
       this.calls.pending += 1;
-      if (admission === undefined) start();
-      else if (!admission.enter(start)) settle(failure(status.RESOURCE_EXHAUSTED, QUEUE_FULL));
+      if (requests === this.#member) waiter.ticket = requests.ask(method, request, waiter);
+      else this.#admission.admit(method, request, waiter);
     });
   }
 

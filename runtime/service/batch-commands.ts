@@ -17,8 +17,8 @@ import { notLeader, regionErrorReply, serverIsBusy } from "../../engine/region/e
 import type { Handler, ServerCall } from "../grpc/server-call.ts";
 import * as status from "../grpc/status.ts";
 import { inMicrotask } from "../microtask.ts";
-import { admit } from "./admission.ts";
-import type { CallWaiter } from "./admission.ts";
+import { queueOf } from "./admission.ts";
+import type { AdmittedWaiter } from "../../engine/service/admission.ts";
 import type { Requests } from "./requests.ts";
 import { STOPPING } from "./handler.ts";
 import type { HealthFeedback } from "../../engine/protocol/gen/kvrpcpb.ts";
@@ -102,7 +102,7 @@ class Batch {
   }
 }
 
-class CommandWaiter implements CallWaiter {
+class CommandWaiter implements AdmittedWaiter {
   ticket: Ticket | undefined = undefined;
   readonly #batch: Batch;
   readonly #requestId: number;
@@ -126,6 +126,10 @@ class CommandWaiter implements CallWaiter {
 
   get call(): ServerCall {
     return this.#batch.call;
+  }
+
+  get ended(): boolean {
+    return this.call.ended;
   }
 
   answered(response: unknown, bytes?: number): void {
@@ -176,7 +180,7 @@ export function createBatchHandler(
         } else {
           batch.open += 1;
           const waiter = new CommandWaiter(batch, requestId, asked.method, arrivedAt, observe);
-          admit(requests, asked.method, asked.request, waiter);
+          queueOf(call, requests).admit(asked.method, asked.request, waiter);
         }
       }
     },

@@ -4,10 +4,11 @@
  * the machine gives them. A stream ends when the client has half-closed it and all is answered.
  */
 import type { Ticket } from "../../engine/base/ids.ts";
+import type { Waiter } from "../../engine/service/ports.ts";
 import type { Handler, ServerCall } from "../grpc/server-call.ts";
 import * as status from "../grpc/status.ts";
-import { admit } from "./admission.ts";
-import type { Requests, Waiter } from "./requests.ts";
+import { queueOf } from "./admission.ts";
+import type { Requests } from "./requests.ts";
 
 type NameOf = (path: string) => string;
 
@@ -37,6 +38,10 @@ class UnaryWaiter implements Waiter {
 
   constructor(call: ServerCall) {
     this.call = call;
+  }
+
+  get ended(): boolean {
+    return this.call.ended;
   }
 
   answered(response: unknown): void {
@@ -109,7 +114,7 @@ export function createServiceHandler(requests: Requests, nameOf: NameOf = method
       } else {
         const waiter = new UnaryWaiter(call);
         call.context = waiter;
-        admit(requests, name, message, waiter);
+        queueOf(call, requests).admit(name, message, waiter);
       }
     },
     halfClosed(call) {

@@ -3,16 +3,8 @@
  * answer finds the one who asked, or nobody where they have gone.
  */
 import { Ticket, nextTicket } from "../../engine/base/ids.ts";
+import type { Server, Waiter } from "../../engine/service/ports.ts";
 import { RecentMap } from "../recent-map.ts";
-
-/** Who waits for the answer to one call. */
-export interface Waiter {
-  /** The gRPC call that carried the request, for `cancelAll`. */
-  readonly call?: object;
-  cancelled?(): void;
-  answered(response: unknown): void;
-  refused(code: number, message: string): void;
-}
 
 /**
  * A machine's way in. The call's types belong to the machine; the service tables guarantee them.
@@ -22,7 +14,7 @@ export interface Asker {
   readonly cancelled: (ticket: Ticket) => void;
 }
 
-export class Requests {
+export class Requests implements Server {
   readonly #asker: Asker;
   readonly #waiting = new RecentMap<Waiter>(4096);
   #last = Ticket(0);

@@ -45,6 +45,7 @@ const ROOMS: readonly string[] = [
   "coprocessor",
   "store",
   "placement",
+  "service",
   "client",
   "plugin",
   "br",
