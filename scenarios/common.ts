@@ -1,5 +1,6 @@
 /** What the scenarios share: usual clusters, workloads and faults. */
-import type { ClusterShape, Fault, Workload } from "../sim/scenario.ts";
+import type { ClusterShape, Fault } from "../sim/scenario.ts";
+import type { Workload } from "../sim/workloads/spec.ts";
 
 export const CHANCE = 1_000_000;
 

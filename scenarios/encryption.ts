@@ -1,6 +1,7 @@
 import { CERTAIN } from "../sim/random.ts";
-import { NO_WORKLOAD, type Scenario } from "../sim/scenario.ts";
+import type { Scenario } from "../sim/scenario.ts";
 import { bank } from "./bank.ts";
+import { NO_WORKLOAD } from "../sim/workloads/spec.ts";
 
 export const encryption: Scenario = {
   ...bank,

@@ -1,5 +1,6 @@
-import { NO_WORKLOAD, type Scenario } from "../sim/scenario.ts";
+import type { Scenario } from "../sim/scenario.ts";
 import { CHANCE, WORKLOAD } from "./common.ts";
+import { NO_WORKLOAD } from "../sim/workloads/spec.ts";
 
 /** The introductory scenario: one region and one fault, so that the whole log fits on a screen. */
 export const failover: Scenario = {

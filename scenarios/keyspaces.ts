@@ -1,5 +1,6 @@
-import { NO_WORKLOAD, type Scenario } from "../sim/scenario.ts";
+import type { Scenario } from "../sim/scenario.ts";
 import { merges } from "./merges.ts";
+import { NO_WORKLOAD } from "../sim/workloads/spec.ts";
 
 export const keyspaces: Scenario = {
   ...merges,

@@ -1,5 +1,6 @@
-import { NO_WORKLOAD, type Scenario } from "../sim/scenario.ts";
+import type { Scenario } from "../sim/scenario.ts";
 import { CHANCE } from "./common.ts";
+import { NO_WORKLOAD } from "../sim/workloads/spec.ts";
 
 /** No fault stops the clients, so locks and waiters exist at every transfer, split and merge. */
 export const lockContention: Scenario = {

@@ -1,5 +1,6 @@
-import { NO_WORKLOAD, type Scenario } from "../sim/scenario.ts";
+import type { Scenario } from "../sim/scenario.ts";
 import { bank } from "./bank.ts";
+import { NO_WORKLOAD } from "../sim/workloads/spec.ts";
 
 export const balancing: Scenario = {
   ...bank,

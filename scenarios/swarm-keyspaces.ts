@@ -1,6 +1,7 @@
-import { NO_WORKLOAD, type Scenario } from "../sim/scenario.ts";
+import type { Scenario } from "../sim/scenario.ts";
 import { keyspaces } from "./keyspaces.ts";
 import { swarmTransactions } from "./swarm.ts";
+import { NO_WORKLOAD } from "../sim/workloads/spec.ts";
 
 /**
  * The keyspaces' own clients always split, read from any replica, delete ranges and collect

@@ -6,29 +6,35 @@ import type { PeerId, StoreId } from "../engine/base/ids.ts";
 import { createWire } from "../engine/base/wire.ts";
 import type { Member } from "../engine/placement/types.ts";
 import { TableCache } from "../engine/storage/table/cache.ts";
-import type { Client, Drain, Machine, PlacementMachine, StoreMachine, World } from "./model.ts";
+import type {
+  Client,
+  Drain,
+  Machine,
+  PlacementMachine,
+  StoreMachine,
+  World,
+} from "./kernel/world.ts";
 import type { Scenario } from "./scenario.ts";
 import type { Line } from "./trace/trace.ts";
 import type { Inserts } from "./workloads/inserts.ts";
 import { checksOf } from "./checkers/checks.ts";
-import { type Clock, clockOf } from "./clock/clock.ts";
+import { type Clock, clockOf } from "./kernel/clock.ts";
 import { placementConfig, storeConfig } from "./configs.ts";
 import { decisionsOf, drawsOf, seededLater, seededDraws } from "./decisions/decisions.ts";
 import type { EventLog } from "./debug/event-log.ts";
 import { type Schedule, WHOLE } from "./decisions/schedule.ts";
 import type { DecisionLog } from "./decisions/decision-log.ts";
-import { SimulatedDisk } from "./disk/disk.ts";
-import { diskRandomnessOf } from "./disk/randomness.ts";
-import { emptyQueue } from "./event-queue.ts";
+import { SimulatedDisk } from "./kernel/disk/disk.ts";
+import { diskRandomnessOf } from "./kernel/disk/randomness.ts";
+import { emptyQueue } from "./kernel/event-queue.ts";
 import type { Recorder } from "./timeline/recorder.ts";
-import { drawSites } from "./faults/buggify.ts";
+import { drawSites } from "./kernel/buggify.ts";
 import { drawKnobs, drawProfile } from "./knobs.ts";
-import { EVERYBODY } from "./liveness/core.ts";
-import { networkOf } from "./network/network.ts";
-import { nameOf } from "./names.ts";
-import { lanesOf } from "./network/lanes.ts";
+import { networkOf } from "./kernel/network/network.ts";
+import { nameOf } from "./kernel/names.ts";
+import { lanesOf } from "./kernel/network/lanes.ts";
 import { below, between } from "./random.ts";
-import { withDrawnLength } from "./search/run-length.ts";
+import { withDrawnLength } from "./run-length.ts";
 import { traceOf } from "./trace/trace.ts";
 import { auditOf } from "./workloads/audit.ts";
 import type { Audit } from "./workloads/audit.ts";
@@ -36,11 +42,11 @@ import { bankAudit } from "./workloads/bank-audit.ts";
 import { type Bank, bankOf } from "./workloads/bank.ts";
 import { recordedAudit } from "./workloads/isolation/audit.ts";
 import { type WorkloadState, workloadStateOf } from "./workloads/isolation/state.ts";
-import { deployMember } from "./machines/first-start.ts";
+import { deployMember } from "./kernel/machines/first-start.ts";
 import { EtcdWorkload } from "./workloads/etcd/workload.ts";
 import { addClients, clientCount } from "./workload-clients.ts";
-import { drawTiming } from "./machines/timing.ts";
-import { installPlugins } from "./machines/plugins.ts";
+import { drawTiming } from "./kernel/timing.ts";
+import { installPlugins } from "./kernel/machines/plugins.ts";
 import { emptyArchive } from "./checkers/version-archive.ts";
 import { drawFeatures, type SwarmFeature, withFeatures } from "./swarm-features.ts";
 import { protocolAudit, protocolClient } from "./workloads/protocol/workload.ts";
@@ -48,8 +54,9 @@ import type { CheckName } from "./checkers/verdict.ts";
 import { addTenants } from "./workloads/keyspaces/workload.ts";
 import { keyspaceAudit } from "./workloads/keyspaces/audit.ts";
 import { FeedWorkload } from "./workloads/feed/workload.ts";
-import { EncryptedDisk } from "./disk/encrypted-disk.ts";
+import { EncryptedDisk } from "./kernel/disk/encrypted-disk.ts";
 import { encryptionChecker } from "./checkers/encryption.ts";
+import { EVERYBODY } from "./cluster/left-out.ts";
 
 export interface Options {
   /** Told each line of the story as it comes. */
@@ -165,8 +172,8 @@ export function build(written: Scenario, seed: string, drain: Drain, options: Op
     allowedFaults: "all",
     onCall: options.onCall,
     clientsActive: true,
-    still: new Map(),
-    stirred: false,
+    pausedClients: new Map(),
+    needsDrain: false,
     drain,
     timeline: options.timeline,
     eventLog: options.eventLog,

@@ -11,13 +11,13 @@ import type { SharedConfig } from "../engine/raft/config.ts";
 import type { StorageConfig } from "../engine/storage/types.ts";
 import { DEFAULT_STORE, splitLimit, type StoreSettings } from "../engine/store/defaults.ts";
 import type { StoreConfig } from "../engine/store/types.ts";
-import type { Knobs } from "./knobs.ts";
 import {
   oldPlacementConfig,
   oldStoreConfig,
   replaysLevel3,
   replaysOldSchedule,
 } from "./old-schedules.ts";
+import type { Knobs } from "./kernel/knobs.ts";
 
 /** Where everything is frozen eagerly: what an entry or two take. */
 const EAGER_BYTES = 300;

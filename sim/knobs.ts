@@ -6,136 +6,18 @@
  *
  * Long because it lists every setting.
  */
-import type { Choice } from "./decisions/choices.ts";
-import type { Decisions } from "./decisions/decisions.ts";
-import type { Setting } from "./decisions/schedule.ts";
+import { type Decisions, settle } from "./decisions/decisions.ts";
 import type { Scenario } from "./scenario.ts";
 import { seededDraws } from "./decisions/decisions.ts";
-import { CALM, type NetworkProfile } from "./network/network.ts";
-import { chance, MEDIAN, pick } from "./random.ts";
+import { CALM } from "./kernel/network/network.ts";
+import { chance, MEDIAN, pick, type Choice } from "./random.ts";
 import { allows, BASE_LEVEL, LATEST_LEVEL } from "../engine/base/features.ts";
 import { DEFAULT_CONFIG } from "../engine/placement/config.ts";
 import { DEFAULT_SETTINGS } from "../engine/placement/policy/settings.ts";
 import { DEFAULT_STORE } from "../engine/store/defaults.ts";
 import { isOldSchedule, OLD_USUAL, oldKnobs } from "./old-schedules.ts";
-
-export interface Knobs {
-  readonly stores: number;
-  /** How many hosts the stores are dealt to in turn; 0 if each store has its own. */
-  readonly hosts: number;
-  readonly members: number;
-  readonly replicas: number;
-  /** Microseconds between the arrival of the first input and a turn, and how long a turn takes. */
-  readonly turnDelayUs: number;
-  readonly turnUs: number;
-  /** Messages are passed on as they are, not as bytes. Faster; the trace then knows less. */
-  readonly byReference: boolean;
-  /** The highest feature level of the nodes. Lower only in a schedule that an older build saved. */
-  readonly featureLevel: number;
-  /** Whether the nodes start with the old build. */
-  readonly upgrades: boolean;
-  /** The highest feature level of the build that the nodes start with. */
-  readonly firstLevel: number;
-  /** See `ClusterShape`; 0 if no member uses `--join`. */
-  readonly founders: number;
-  readonly catalogChunkBytes: number;
-  /** Whether every timer has its default, so that no shortened fallback hides a broken path. */
-  readonly productionTimers: boolean;
-  readonly tickMs: number;
-  readonly heartbeatMs: number;
-  readonly electionMs: number;
-  readonly leaseMs: number;
-  readonly preVote: boolean;
-  readonly checkQuorum: boolean;
-  readonly maxAppendBytes: number;
-  readonly maxApplyBytes: number;
-  readonly maxInflightMessages: number;
-  readonly maxInflightBytes: number;
-  readonly segmentBytes: number;
-  /** 0 in a schedule that does not state it. */
-  readonly preallocateBytes: number;
-  readonly sliceBytes: number;
-  readonly freezeLogBytes: number;
-  readonly memtableBytes: number;
-  readonly cacheBytes: number;
-  readonly memoryBytes: number;
-  readonly reserveBytes: number;
-  readonly admittedBytesPerSecond: number;
-  /** Of the tree of tables: sizes are small, so that every run flushes, compacts and ingests. */
-  readonly blockBytes: number;
-  readonly restartInterval: number;
-  readonly compression: "none" | "lz4";
-  readonly compressFrom: number;
-  readonly filterBits: number;
-  readonly partitionBlocks: number;
-  readonly tableBytes: number;
-  readonly levelZeroTables: number;
-  readonly levelBytes: number;
-  readonly levelGrowth: number;
-  readonly compactions: number;
-  readonly compactionBytesPerSecond: number;
-  readonly debtBytes: number;
-  readonly manifestBytes: number;
-  readonly retainedEntries: number;
-  readonly chunkBytes: number;
-  readonly batchBytes: number;
-  readonly placementCheckpointEntries: number;
-  readonly windowMs: number;
-  readonly valueBytes: number;
-  readonly slots: number;
-  /**
-   * What no operator would set so: they lead into branches that are seldom taken. Memtables and the
-   * log are frozen at almost every write; ids are reserved one by one; locks are never in memory,
-   * or never ahead of their entries; snapshots are given up at once; and so on.
-   */
-  readonly freezesEagerly: boolean;
-  readonly idBatch: number;
-  readonly inMemoryLocks: boolean;
-  readonly pipelinedLocks: boolean;
-  readonly lockWaitMs: number;
-  readonly snapshotGiveUpMs: number;
-  readonly chunkRetryMs: number;
-  readonly maxUncommittedBytes: number;
-  readonly sweepRecords: number;
-  readonly resolveMs: number;
-  /** Between two questions for the safe points; long only where the scenario is about it. */
-  readonly pollMs: number;
-  readonly regionHeartbeatMs: number;
-  /** False in schedules that were saved before leaders reported a peer that has caught up. */
-  readonly reportsCatchUp: boolean;
-  /** PD's timeouts for stores and operators are multiples of it. */
-  readonly storeHeartbeatMs: number;
-  /** Peers a minute that a store may gain or lose where the run `balances`. */
-  readonly storeLimit: number;
-  readonly lineBytes: number;
-  /** Into parts of about so many entries a region is split that has half as many again. */
-  readonly regionEntries: number;
-  /** Whether the placement driver is told of racks, and keeps replicas on different ones. */
-  readonly spreadsReplicas: boolean;
-  /** Whether scheduling limits and load-based split are scaled to the simulated load. */
-  readonly balances: boolean;
-  /** PD's `split-merge-interval`. */
-  readonly mergeIntervalMs: number;
-  readonly maxTombstones: number;
-  /** From this size on an upload is ingested as tables. */
-  readonly ingestBytes: number;
-  /** False in schedules that were saved before snapshots reused tables. */
-  readonly wholeTables: boolean;
-  /** Interval of space reclamation; 0: off. */
-  readonly spaceCheckMs: number;
-  readonly ttlEnabled: boolean;
-  /** Work after which a read is suspended. */
-  readonly readSliceWork: number;
-  /** Idle time after which a region hibernates. */
-  readonly hibernateMs: number;
-  /** Switches of the configuration files. */
-  readonly compactionFilter: boolean;
-  readonly resolvedTs: boolean;
-  readonly hibernates: boolean;
-  readonly schedulers: boolean;
-  readonly rawBorders: boolean;
-  readonly oneWayMerges: boolean;
-}
+import type { Knobs } from "./kernel/knobs.ts";
+import type { NetworkProfile } from "./decisions/schedule.ts";
 
 const PRODUCTION_TIMERS: Partial<Knobs> = {
   tickMs: DEFAULT_STORE.tickMs,
@@ -172,11 +54,6 @@ function fixedKnobs(decisions: Decisions, scenario: Scenario): Partial<Knobs> {
     knobs.productionTimers ?? settle<boolean>(decisions, "productionTimers", drawn, false);
   return { ...(productionTimers ? PRODUCTION_TIMERS : {}), ...knobs, productionTimers };
 }
-
-/**
- * Most that a clock may be wrong, in millionths: leases are safe for twice that between two clocks.
- */
-export const MAX_DRIFT = 60_000;
 
 /** An upgrade starts from any earlier level. */
 function drawLevels(
@@ -350,20 +227,6 @@ export function drawProfile(decisions: Decisions, scenario: Scenario): NetworkPr
   return settle(decisions, "network", isCalm ? CALM : pick(random, NETWORKS), CALM);
 }
 
-/** What the schedule says of a setting; else what was drawn, if it is left to the seed. */
-export function settle<T extends Setting>(
-  { schedule, drawn: names, decisionLog }: Decisions,
-  name: string,
-  drawn: T,
-  otherwise: T,
-): T {
-  const said = schedule.settings?.[name];
-  const left = names.has(`knob/${name}`) ? drawn : otherwise;
-  const value = typeof said === typeof drawn ? (said as T) : left;
-  if (decisionLog !== undefined && value !== otherwise) decisionLog.settings[name] = value;
-  return value;
-}
-
 /** The networks a seed may draw, beside the calm one. */
 export const NETWORKS: readonly NetworkProfile[] = [
   {
@@ -402,10 +265,3 @@ export const NETWORKS: readonly NetworkProfile[] = [
     bytesPerMs: 300,
   },
 ];
-
-/**
- * Whether the run replays a schedule saved by release 0.1.0. Its nodes then make that release's
- * calls to the placement driver, because the schedule names messages by their numbers.
- */
-export const replaysFirstRelease = ({ featureLevel }: Knobs): boolean =>
-  featureLevel === BASE_LEVEL;

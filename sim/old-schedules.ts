@@ -7,9 +7,9 @@ import type { PlacementConfig } from "../engine/placement/config.ts";
 import { MAX_STORE_LIMIT } from "../engine/placement/policy/settings.ts";
 import type { StoreConfig } from "../engine/store/types.ts";
 import type { Schedule } from "./decisions/schedule.ts";
-import type { Knobs } from "./knobs.ts";
 import type { Scenario } from "./scenario.ts";
 import type { SwarmFeature } from "./swarm-features.ts";
+import type { Knobs } from "./kernel/knobs.ts";
 
 /** The feature level of release 0.2.0. */
 const LAST_OLD_LEVEL = 2;
@@ -78,3 +78,10 @@ export const OLD_FEATURES: readonly SwarmFeature[] = [
   "backup",
   "mixed versions",
 ];
+
+/**
+ * Whether the run replays a schedule saved by release 0.1.0. Its nodes then make that release's
+ * calls to the placement driver, because the schedule names messages by their numbers.
+ */
+export const replaysFirstRelease = ({ featureLevel }: Knobs): boolean =>
+  featureLevel === BASE_LEVEL;

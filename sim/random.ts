@@ -9,7 +9,6 @@
  */
 import seedrandom from "seedrandom";
 import { assert } from "../engine/base/assert.ts";
-import type { Choosing } from "./decisions/choices.ts";
 
 /** A generator. Draws are made by the functions below. */
 export interface Random {
@@ -120,3 +119,18 @@ export function sample<T>(random: Random, list: readonly T[], count: number): T[
 function assertNever(): never {
   assert(false, "weights sum up to the total");
 }
+
+export type Choice = string | number | boolean;
+
+export type Choices = Readonly<Record<string, Choice>>;
+
+/** Carried by the generator of an operation. */
+export interface Choosing {
+  /** By the schedule. */
+  readonly said: Choices;
+  /** Mutable: what the operation does indeed. */
+  readonly made: Record<string, Choice>;
+}
+
+/** Milliseconds, drawn anew each time. */
+export type Span = readonly [low: number, high: number];

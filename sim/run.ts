@@ -5,8 +5,7 @@
  */
 import type { Violation } from "./checkers/verdict.ts";
 import type { Options } from "./build.ts";
-import type { Knobs } from "./knobs.ts";
-import type { Drain, World } from "./model.ts";
+import type { Drain, World } from "./kernel/world.ts";
 import type { Scenario, WorkloadDriver } from "./scenario.ts";
 import type { Line, Recording } from "./trace/trace.ts";
 import { build, DEFAULT_OPTIONS } from "./build.ts";
@@ -18,20 +17,20 @@ import { drawsOf } from "./decisions/decisions.ts";
 import { startDisaster } from "./disasters/disaster.ts";
 import { failStores } from "./disasters/failed-stores.ts";
 import { losePlacement } from "./disasters/lost-placement.ts";
-import { drawsRestore, unleashWithRestore } from "./disasters/swarm-restore.ts";
-import { unleash } from "./faults/nemesis.ts";
-import { drawLeftOut, EVERYBODY } from "./liveness/core.ts";
+import { drawsRestore, startFaultsWithRestore } from "./disasters/swarm-restore.ts";
+import { startFaults } from "./faults/nemesis.ts";
+import { drawLeftOut } from "./liveness/core.ts";
 import { drawLatecomer } from "./liveness/latecomer.ts";
 import { recover } from "./liveness/phase.ts";
-import { startLater } from "./machines/process.ts";
+import { startLater } from "./kernel/machines/process.ts";
 import { between } from "./random.ts";
-import type { CoveragePoint } from "./search/coverage.ts";
+import type { CoveragePoint } from "./coverage-points.ts";
 import type { Novelty } from "./search/novelty.ts";
 import { close, traceText } from "./trace/trace.ts";
 import { checkInserts } from "./workloads/audit.ts";
 import { type Progress, runSafetyPhase } from "./safety-phase.ts";
 import { featureUses, type FeatureUses } from "./swarm-features.ts";
-import { awaitReclamation } from "./liveness/reclamation.ts";
+import { awaitReclamation } from "./workloads/reclamation.ts";
 import { allows } from "../engine/base/features.ts";
 import { awaitBalance } from "./liveness/balance.ts";
 import { startAdministrator } from "./workloads/administrator.ts";
@@ -41,6 +40,8 @@ import { awaitRelease, awaitSpaceBound } from "./liveness/leaks.ts";
 import { testRecoveryTime } from "./recovery-time/tests.ts";
 import { AdminWorkload } from "./workloads/admin/workload.ts";
 import { restoreOldCopies } from "./disasters/old-copies.ts";
+import type { Knobs } from "./kernel/knobs.ts";
+import { EVERYBODY } from "./cluster/left-out.ts";
 
 export interface RunResult {
   readonly scenario: string;
@@ -103,8 +104,8 @@ async function runPhases(
   startServers(world);
   if (driver !== undefined) await driver.start(world);
   const faults = drawsRestore(world, scenario)
-    ? unleashWithRestore(world, scenario)
-    : unleash(world, scenario);
+    ? startFaultsWithRestore(world, scenario)
+    : startFaults(world, scenario);
   if (scenario.scheduling === "administrator") startAdministrator(world);
   const admin =
     scenario.scheduling === "checked-administrator" ? new AdminWorkload(world) : undefined;

@@ -3,13 +3,13 @@
  * succeeds, so that its checks have little to judge. To avoid that, faults are suspended until
  * clients make progress: in an extension of any stalled run, and throughout a run with `bursts`.
  */
-import { isDrawn, seededDraws } from "./decisions/decisions.ts";
-import { replaysFirstRelease, settle } from "./knobs.ts";
-import type { World } from "./model.ts";
+import { isDrawn, seededDraws, settle } from "./decisions/decisions.ts";
+import type { World } from "./kernel/world.ts";
 import { chance, pick } from "./random.ts";
 import type { Scenario } from "./scenario.ts";
 import { narrate } from "./trace/trace.ts";
-import { runUntil } from "./world.ts";
+import { runUntil } from "./kernel/loop.ts";
+import { replaysFirstRelease } from "./old-schedules.ts";
 
 export interface Progress {
   /** Operations on data that succeeded before the faults ended. */

@@ -4,17 +4,17 @@
  */
 import type { RetriedOperation } from "./faults/retries.ts";
 import { assert } from "../engine/base/assert.ts";
-import type { Kind } from "./workloads/registers.ts";
 import type { TriggerEffect, Moment } from "./faults/triggered.ts";
 import type { Damage } from "./faults/rot.ts";
 import type { FaultRule } from "./faults/rules.ts";
-import type { World } from "./model.ts";
-import type { Knobs } from "./knobs.ts";
-import type { Shape } from "./network/topology.ts";
-import type { RunLength } from "./search/run-length.ts";
-import type { Plugins } from "./machines/plugins.ts";
+import type { World } from "./kernel/world.ts";
+import type { Shape } from "./kernel/network/topology.ts";
+import type { Plugins } from "./kernel/machines/plugins.ts";
 import type { SwarmFeature } from "./swarm-features.ts";
-import type { ProtocolWorkload } from "./workloads/protocol/workload.ts";
+import type { Workload } from "./workloads/spec.ts";
+import type { Among } from "./cluster/targets.ts";
+import type { Span } from "./random.ts";
+import type { Knobs } from "./kernel/knobs.ts";
 
 export interface Scenario {
   /** What it is called on the command line. */
@@ -105,102 +105,6 @@ export interface ClusterShape {
   /** How many members found the cluster. The others, and all that lose a disk, use `--join`. */
   readonly founders?: readonly number[];
 }
-
-export interface Workload {
-  /** Clients on shared keys, and how they choose. */
-  readonly registers: number;
-  readonly mix: readonly (readonly [weight: number, kind: Kind])[];
-  /** Reads sent to any replica, in millionths. */
-  readonly replicaReads: number;
-  readonly inserts: number;
-  readonly timestamps: number;
-  /** Clients of the bank. It has transactions, so the others, which are raw, must be none. */
-  readonly bank: number;
-  /** Clients whose transactions are recorded. They have the same needs as those of the bank. */
-  readonly recorded: number;
-  /** More recorded clients, which run serializable transactions. They need one of `recorded`. */
-  readonly serializable?: number;
-  /** False keeps the recorded clients from that kind of read. */
-  readonly staleReads?: boolean;
-  readonly followerReads?: boolean;
-  /** Adds a client that splits the keys of the recorded clients into so many regions. */
-  readonly regions?: number;
-  /** Clients that collect old versions, beside those of the bank. */
-  readonly collectors: number;
-  /** Versions are kept for so long: each collector has one of these times. */
-  readonly lifeTimesMs: readonly number[];
-  /** Clients that clear locks away by scanning for them. */
-  readonly lockResolvers: number;
-  /** Clients that delete what they wrote. They have the same needs as those of the bank. */
-  readonly deleters: number;
-  /** A client that writes large values and removes them; disk space is checked at the end. */
-  readonly churn?: "raw" | "transactional";
-  /** Adds a raw client that empties and polls a queue. */
-  readonly queue?: boolean;
-  /** Adds a raw client that scans large values and asks for safe points in the future. */
-  readonly limits?: boolean;
-  /** Clients that ingest, and clients that take shared locks. Both need a client of the bank. */
-  readonly importers?: number;
-  /** API version 2 and its clients. The bank and the recorded and raw clients need version 1. */
-  readonly keyspaces?: boolean;
-  readonly sharedLockers?: number;
-  /** Clients that back up and restore the keys of the bank or of recorded transactions. */
-  readonly backups?: number;
-  /** The same through the stores' services for BR. */
-  readonly brUsers?: number;
-  /** Clients that follow a backup, and restore it to times in its log. */
-  readonly logBackups?: number;
-  /** Clients that change a table and query it by the coprocessor. One more splits its regions. */
-  readonly tableUsers?: number;
-  /** Raw clients of a coprocessor plugin, which they install on the stores. */
-  readonly pluginUsers?: number;
-  /** Raw clients that delete ranges of their own keys. */
-  readonly rangeDeleters?: number;
-  /** Transactional clients that read behind a GC barrier, and by seldom used requests. */
-  readonly barrierHolders?: number;
-  readonly rareReaders?: number;
-  /** Clients that watch transactional keys. One more writes for them. */
-  readonly watchers?: number;
-  /** Turns permissions on, and adds two transactional clients whose grants change. */
-  readonly users?: boolean;
-  /** Adds writers, lease holders and watchers of the etcd services. */
-  readonly etcd?: boolean;
-  /** Adds a protocol-level client and its audit. It must be the only client. */
-  readonly protocol?: ProtocolWorkload;
-  /** Clients that read as of timestamps that nobody gave. */
-  readonly futureReaders: number;
-  /** Clients that take keys of their own back to what they were, beside those of the bank. */
-  readonly flashbackUsers: number;
-  /** Mean time between two operations of one client. */
-  readonly thinkMs: number;
-  /** At most this many splits in a run. */
-  readonly splits: number;
-  /** Numbers of replicas between which an operator changes; none where he does not. */
-  readonly replicaCounts: readonly number[];
-}
-
-/** Nobody does anything: for worlds with clients of their own. */
-export const NO_WORKLOAD: Workload = {
-  registers: 0,
-  mix: [],
-  replicaReads: 0,
-  inserts: 0,
-  timestamps: 0,
-  bank: 0,
-  recorded: 0,
-  collectors: 0,
-  lifeTimesMs: [],
-  lockResolvers: 0,
-  deleters: 0,
-  futureReaders: 0,
-  flashbackUsers: 0,
-  thinkMs: 1,
-  splits: 0,
-  replicaCounts: [],
-};
-
-/** Milliseconds, drawn anew each time. */
-export type Span = readonly [low: number, high: number];
 
 /** What may go wrong, again and again: after `every`, for as long as `lasts`. */
 export type Fault = FaultTiming &
@@ -324,8 +228,6 @@ export type Fault = FaultTiming &
 /** Those that strike by the clock. */
 export type TimedFault = Exclude<Fault, { type: "ambush" | "detain" }>;
 
-export type Among = "stores" | "members" | "servers" | "everyone";
-
 /** Whose disk: another server's each time, or always the same store's. */
 export type Disks = "any" | "one";
 
@@ -346,3 +248,5 @@ export function byName(scenarios: readonly Scenario[], name: string): Scenario {
   assert(scenario !== undefined, `there is a scenario ${name}`);
   return scenario;
 }
+
+export type RunLength = "short" | "medium" | "long";

@@ -4,14 +4,14 @@
  */
 import { BASE_LEVEL } from "../engine/base/features.ts";
 import { DEFAULT_SETTINGS } from "../engine/placement/policy/settings.ts";
-import { type Decisions, seededDraws } from "./decisions/decisions.ts";
-import { settle } from "./knobs.ts";
-import type { World } from "./model.ts";
+import { type Decisions, seededDraws, settle } from "./decisions/decisions.ts";
+import type { World } from "./kernel/world.ts";
 import { CERTAIN, chance } from "./random.ts";
-import type { Fault, Scenario, Workload } from "./scenario.ts";
-import type { CoveragePoint } from "./search/coverage.ts";
+import type { Fault, Scenario } from "./scenario.ts";
+import type { CoveragePoint } from "./coverage-points.ts";
 import { isOldSchedule, OLD_FEATURES } from "./old-schedules.ts";
 import type { CheckName } from "./checkers/verdict.ts";
+import type { Workload } from "./workloads/spec.ts";
 
 export const SWARM_FEATURES = [
   "GC",

@@ -1,6 +1,6 @@
 /** Creates the clients that a scenario's workload names. */
 import type { Key } from "../engine/base/bytes.ts";
-import type { Client, World } from "./model.ts";
+import type { Client, World } from "./kernel/world.ts";
 import type { Scenario } from "./scenario.ts";
 import type { Inserts } from "./workloads/inserts.ts";
 import type { Registers } from "./workloads/registers.ts";

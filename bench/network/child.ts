@@ -6,7 +6,7 @@ import { setImmediate as drain } from "node:timers/promises";
 import { calm } from "../../scenarios/calm.ts";
 import { DEFAULT_OPTIONS } from "../../sim/build.ts";
 import { wholeRun } from "../../sim/decisions/schedule.ts";
-import type { World } from "../../sim/model.ts";
+import type { World } from "../../sim/kernel/world.ts";
 import { runSeed } from "../../sim/run.ts";
 import { clusterOf, deliver } from "./cluster.ts";
 import type { Figure, Load } from "./load.ts";

@@ -7,10 +7,10 @@
 import { expectBytes, expectCount, expectTuple } from "../../engine/base/wire.ts";
 import { createWire, type Wire } from "../../engine/base/wire.ts";
 import { decisionsOf } from "../../sim/decisions/decisions.ts";
-import { type Due, emptyQueue, type EventQueue } from "../../sim/event-queue.ts";
-import { schedule, takeNext } from "../../sim/event-queue.ts";
-import { lanesOf, type MessageType, messageType } from "../../sim/network/lanes.ts";
-import { CALM, type Network, networkOf, transmit } from "../../sim/network/network.ts";
+import { type Due, emptyQueue, type EventQueue } from "../../sim/kernel/event-queue.ts";
+import { schedule, takeNext } from "../../sim/kernel/event-queue.ts";
+import { lanesOf, type MessageType, messageType } from "../../sim/kernel/network/lanes.ts";
+import { CALM, type Network, networkOf, transmit } from "../../sim/kernel/network/network.ts";
 import { freshHash, type Hash, mix, mixBytes, mixNumber } from "../../sim/trace/hash.ts";
 import { type Load, MAX_LATENCY_US, MIN_LATENCY_US, NODES } from "./load.ts";
 

@@ -4,7 +4,7 @@
  * meaning without another version.
  */
 import { commandsOf } from "../cli/summary.ts";
-import { type CoveragePoint, COVERAGE_POINTS, neverReached } from "../search/coverage.ts";
+import { type CoveragePoint, COVERAGE_POINTS, neverReached } from "../coverage-points.ts";
 import { type Example, inOrder } from "./failures.ts";
 import type { Header, Origin } from "./journal.ts";
 import type { Ledger } from "./ledger.ts";

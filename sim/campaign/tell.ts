@@ -2,7 +2,7 @@
 import { coverageText, stalledText, undecidedText } from "../cli/coverage.ts";
 import { commandsOf } from "../cli/summary.ts";
 import { formatTable } from "../cli/table.ts";
-import type { CoveragePoint } from "../search/coverage.ts";
+import type { CoveragePoint } from "../coverage-points.ts";
 import { runsText } from "./duration.ts";
 import { inOrder } from "./failures.ts";
 import type { Ledger, ScenarioTotals } from "./ledger.ts";

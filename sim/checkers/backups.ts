@@ -5,7 +5,7 @@
  */
 import { equalBytes, escaped, inRange, type Key } from "../../engine/base/bytes.ts";
 import type { KeyRange } from "../../engine/base/range.ts";
-import type { World } from "../model.ts";
+import type { World } from "../kernel/world.ts";
 import type { Authors, Intent } from "./authors.ts";
 import type { KeyRecords } from "./records.ts";
 import { passed, violated } from "./verdict.ts";

@@ -5,7 +5,7 @@
  */
 import { inForce, isVoter } from "../../engine/raft/configuration.ts";
 import type { RaftState } from "../../engine/raft/state.ts";
-import type { World } from "../model.ts";
+import type { World } from "../kernel/world.ts";
 import type { Group, Member } from "./group.ts";
 import { inWords } from "./configurations.ts";
 import { aboutMembers, nameOf } from "./group.ts";

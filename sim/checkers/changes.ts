@@ -6,7 +6,7 @@
  */
 import { type Placed } from "../../engine/raft/configuration.ts";
 import type { RaftState } from "../../engine/raft/state.ts";
-import type { World } from "../model.ts";
+import type { World } from "../kernel/world.ts";
 import type { Group, Member } from "./group.ts";
 import { aboutMembers, nameOf } from "./group.ts";
 import { passed, violated } from "./verdict.ts";

@@ -4,7 +4,7 @@
  */
 import type { Key } from "../../engine/base/bytes.ts";
 import type { KeyRange } from "../../engine/base/range.ts";
-import type { History } from "../workloads/history.ts";
+import type { History } from "./history.ts";
 import type { Authors } from "./authors.ts";
 import type { BackupContents } from "./backups.ts";
 import type { GroupChecker } from "./group.ts";
@@ -12,7 +12,7 @@ import type { HeartbeatChecker } from "./heartbeats.ts";
 import type { ReplicaChecker } from "./replicas.ts";
 import type { TimestampChecker } from "./timestamps.ts";
 import type { CheckName, Violation } from "./verdict.ts";
-import { emptyHistory } from "../workloads/history.ts";
+import { emptyHistory } from "./history.ts";
 import { groupChecker } from "./group.ts";
 import { replicaChecker } from "./replicas.ts";
 import { timestampChecker } from "./timestamps.ts";

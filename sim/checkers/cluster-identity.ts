@@ -1,7 +1,7 @@
 /** A client that has been given a region never calls another cluster. */
 import type { RequestHeader } from "../../engine/protocol/gen/pdpb.ts";
 import type { PdCall } from "../../engine/protocol/services.ts";
-import type { Outcome, World } from "../model.ts";
+import type { Outcome, World } from "../kernel/world.ts";
 import { violated } from "./verdict.ts";
 
 /** Is shown one client's calls to the placement driver, and their outcomes. */

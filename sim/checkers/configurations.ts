@@ -8,7 +8,7 @@ import type { LogIndex } from "../../engine/base/ids.ts";
 import type { Placed } from "../../engine/raft/configuration.ts";
 import type { RaftState } from "../../engine/raft/state.ts";
 import type { Configuration } from "../../engine/raft/types.ts";
-import type { World } from "../model.ts";
+import type { World } from "../kernel/world.ts";
 import type { Group, Member } from "./group.ts";
 import { entryAt, type Log, termAt } from "../../engine/raft/log.ts";
 import { passed, violated } from "./verdict.ts";

@@ -12,21 +12,21 @@ import { isRearranging } from "../../engine/placement/admin/operators.ts";
 import { byId } from "../../engine/placement/catalog/registry.ts";
 import type { Peer, Region } from "../../engine/protocol/gen/metapb.ts";
 import type { RaftState } from "../../engine/raft/state.ts";
-import type { Machine, PlacementMachine, World } from "../model.ts";
+import type { Machine, PlacementMachine, World } from "../kernel/world.ts";
 import { EMPTY_KEY, escaped, type Key } from "../../engine/base/bytes.ts";
 import { inForce, isJoint, isVoter } from "../../engine/raft/configuration.ts";
 import { configurationOf, isInitialized } from "../../engine/region/descriptor.ts";
 import { view as viewOf, isJoined } from "../../engine/store/query.ts";
-import { readClock } from "../clock/clock.ts";
+import { readClock } from "../kernel/clock.ts";
 import { hostOf } from "../configs.ts";
-import { takesPart } from "../liveness/freeze.ts";
 import { aboutMembers, groupOf } from "./group.ts";
-import { type Placed, placedReplicas } from "./look.ts";
 import { misplaced } from "./placement.ts";
 import { epochText, membersText, rangeText } from "../trace/region-text.ts";
 import { type Applied, compareReplicas } from "./replicas.ts";
 import type { Subject } from "./verdict.ts";
 import { lacksLevel } from "./feature-level.ts";
+import { takesPart } from "../cluster/left-out.ts";
+import { type Placed, placedReplicas } from "../cluster/replicas.ts";
 
 /** Something that has not converged. */
 export interface Lack {

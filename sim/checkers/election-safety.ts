@@ -1,6 +1,6 @@
 /** Election safety: at most one leader in a term (Raft paper, figure 3). */
 import type { RaftState } from "../../engine/raft/state.ts";
-import type { World } from "../model.ts";
+import type { World } from "../kernel/world.ts";
 import type { Group, Member } from "./group.ts";
 import { narrate } from "../trace/trace.ts";
 import { passed, violated } from "./verdict.ts";

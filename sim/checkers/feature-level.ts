@@ -7,7 +7,7 @@ import { hex, keyFromBytes } from "../../engine/base/bytes.ts";
 import { BASE_LEVEL, type FeatureLevel, levelOfTag } from "../../engine/base/features.ts";
 import type { WriteEffect } from "../../engine/storage/disk.ts";
 import { FRAME_BYTES, HEADER_BYTES } from "../../engine/storage/frame.ts";
-import type { Machine, World } from "../model.ts";
+import type { Machine, World } from "../kernel/world.ts";
 import { BASE_FORMATS } from "./base-formats.ts";
 import { LEVEL_2_FORMATS } from "./level-2-formats.ts";
 import { LEVEL_3_FORMATS } from "./level-3-formats.ts";

@@ -8,7 +8,7 @@ import type { FeedStream } from "../../engine/client/ports.ts";
 import { encodeKey } from "../../engine/mvcc/keys.ts";
 import type { ChangeDataEvent, Event_Row } from "../../engine/protocol/gen/cdcpb.ts";
 import { Event_LogType, Event_Row_OpType } from "../../engine/protocol/gen/cdcpb.ts";
-import type { World } from "../model.ts";
+import type { World } from "../kernel/world.ts";
 import { deliver, type Delivery, type FeedChecker, feedViolated } from "./feed.ts";
 
 const { PREWRITE, COMMIT, ROLLBACK, COMMITTED, INITIALIZED } = Event_LogType;

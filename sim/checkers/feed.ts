@@ -7,7 +7,7 @@ import { equalBytes, escaped, inRange, type Key } from "../../engine/base/bytes.
 import { isEmptyRange, type KeyRange, within } from "../../engine/base/range.ts";
 import type { FeedChange } from "../../engine/client/feed/consumer.ts";
 import { encodeKey } from "../../engine/mvcc/keys.ts";
-import type { World } from "../model.ts";
+import type { World } from "../kernel/world.ts";
 import { passed, violated } from "./verdict.ts";
 import { type ArchivedVersion, emptyArchive, type VersionArchive } from "./version-archive.ts";
 

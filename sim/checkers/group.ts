@@ -6,7 +6,7 @@ import type { Key } from "../../engine/base/bytes.ts";
 import type { LogIndex, PeerId } from "../../engine/base/ids.ts";
 import { termAt } from "../../engine/raft/log.ts";
 import type { RaftState } from "../../engine/raft/state.ts";
-import type { Machine } from "../model.ts";
+import type { Machine } from "../kernel/world.ts";
 import type { Subject } from "./verdict.ts";
 
 /** Mutable, as is everything below: one for each run. */

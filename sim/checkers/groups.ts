@@ -7,7 +7,7 @@ import type { PeerId } from "../../engine/base/ids.ts";
 import { inForce } from "../../engine/raft/configuration.ts";
 import type { RaftState } from "../../engine/raft/state.ts";
 import type { RaftMessage } from "../../engine/raft/types.ts";
-import type { Machine, World } from "../model.ts";
+import type { Machine, World } from "../kernel/world.ts";
 import { checkCandidate } from "./candidates.ts";
 import { checkChange } from "./changes.ts";
 import { checkCommitted } from "./committed.ts";

@@ -6,7 +6,7 @@
  * the client library.
  */
 import type { TikvCall, TikvReply } from "../../engine/protocol/services.ts";
-import type { Client, Outcome, World } from "../model.ts";
+import type { Client, Outcome, World } from "../kernel/world.ts";
 import { seconds } from "../trace/trace.ts";
 import { passed, violated } from "./verdict.ts";
 

@@ -2,8 +2,8 @@
  * The linearizability of all keys of a run, told in words where one is violated.
  */
 import type { Key } from "../../engine/base/bytes.ts";
-import type { World } from "../model.ts";
-import type { Record } from "../workloads/history.ts";
+import type { World } from "../kernel/world.ts";
+import type { Record } from "./history.ts";
 import type { Operation } from "./linearizability.ts";
 import { seconds } from "../trace/trace.ts";
 import { type ClientOperation, passed, violated } from "./verdict.ts";

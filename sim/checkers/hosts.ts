@@ -5,7 +5,7 @@
  */
 import { PeerRole, type Region } from "../../engine/protocol/gen/metapb.ts";
 import { hostOf } from "../configs.ts";
-import type { StoreMachine, World } from "../model.ts";
+import type { StoreMachine, World } from "../kernel/world.ts";
 import { passed, violated } from "./verdict.ts";
 
 export function checkHosts(world: World, machine: StoreMachine, region: Region): void {

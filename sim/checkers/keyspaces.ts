@@ -6,7 +6,7 @@
 import { escaped, type Key, keyFromBytes, keyToBytes } from "../../engine/base/bytes.ts";
 import type { KeyMode } from "../../engine/base/keyspace.ts";
 import type { KeyValue } from "../../engine/client/bytes.ts";
-import type { World } from "../model.ts";
+import type { World } from "../kernel/world.ts";
 import { RESTORED_PREFIX } from "./backups.ts";
 import { passed, violated } from "./verdict.ts";
 

@@ -6,12 +6,12 @@
  * includes what its store could credit to it from the support of other stores.
  */
 import type { RaftState } from "../../engine/raft/state.ts";
-import type { World } from "../model.ts";
+import type { World } from "../kernel/world.ts";
 import type { Group, Member } from "./group.ts";
 import { inForce, isSoleVoter } from "../../engine/raft/configuration.ts";
 import { leaseValid } from "../../engine/raft/lease.ts";
 import { creditedRaft } from "../../engine/region/support.ts";
-import { readClock } from "../clock/clock.ts";
+import { readClock } from "../kernel/clock.ts";
 import { replicaIn } from "./published/step.ts";
 import { passed, violated } from "./verdict.ts";
 import { aboutMembers, nameOf } from "./group.ts";

@@ -6,7 +6,7 @@
 import type { Placed } from "../../engine/raft/configuration.ts";
 import { configurationOf, isInitialized } from "../../engine/region/descriptor.ts";
 import type { Replica } from "../../engine/region/replica.ts";
-import type { StoreMachine, World } from "../model.ts";
+import type { StoreMachine, World } from "../kernel/world.ts";
 import { inWords } from "./configurations.ts";
 import { passed, violated } from "./verdict.ts";
 

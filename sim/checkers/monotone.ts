@@ -3,7 +3,7 @@
  * the order of progress: applied, committed, in the log; nothing is applied that is not durable.
  */
 import type { RaftState } from "../../engine/raft/state.ts";
-import type { World } from "../model.ts";
+import type { World } from "../kernel/world.ts";
 import type { Group, Member } from "./group.ts";
 import { passed, violated } from "./verdict.ts";
 import { aboutMembers, nameOf } from "./group.ts";

@@ -1,7 +1,7 @@
 /** The tables that a store's data lies in. */
 import { stackOf } from "../../engine/storage/state.ts";
 import type { TableDamage, TableMeta } from "../../engine/storage/table/types.ts";
-import type { StoreMachine } from "../model.ts";
+import type { StoreMachine } from "../kernel/world.ts";
 import { COLUMN_FAMILIES } from "../../engine/storage/types.ts";
 
 /** All that are read now, those received and not yet part of level 0 too. */

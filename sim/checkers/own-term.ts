@@ -5,7 +5,7 @@
  * lacks the entry.
  */
 import type { RaftState } from "../../engine/raft/state.ts";
-import type { World } from "../model.ts";
+import type { World } from "../kernel/world.ts";
 import type { Group, Member } from "./group.ts";
 import { termAt } from "../../engine/raft/log.ts";
 import { passed, violated } from "./verdict.ts";

@@ -5,9 +5,9 @@
 import type { Verdict } from "../../engine/access/verdict.ts";
 import type { AccessPolicy } from "../../engine/protocol/gen/accesspb.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
-import { MAX_DRIFT } from "../knobs.ts";
-import type { StoreMachine, World } from "../model.ts";
+import type { StoreMachine, World } from "../kernel/world.ts";
 import { passed, violated } from "./verdict.ts";
+import { MAX_DRIFT } from "../kernel/clock.ts";
 
 export class PermissionChecker {
   readonly #world: World;

@@ -7,7 +7,7 @@ import { isLearner } from "../../engine/placement/catalog/peer.ts";
 import type { PlacementState } from "../../engine/placement/index.ts";
 import { type Region, StoreState } from "../../engine/protocol/gen/metapb.ts";
 import { hostOf, RACK } from "../configs.ts";
-import type { StoreMachine, World } from "../model.ts";
+import type { StoreMachine, World } from "../kernel/world.ts";
 import { GEO_GROUP, geoProblem } from "../workloads/data-centres.ts";
 import { hasLearnerRule } from "../workloads/learner-rule.ts";
 

@@ -1,7 +1,7 @@
 /** No step of a store reads much more than its budget, or waits for a slow disk. */
 import { MAX_HELD_BYTES } from "../../engine/storage/table/disk-reads.ts";
 import type { StoreEffect } from "../../engine/store/types.ts";
-import type { StoreMachine, World } from "../model.ts";
+import type { StoreMachine, World } from "../kernel/world.ts";
 import { passed, violated } from "./verdict.ts";
 
 /** New and suspended reads and writes each have a budget, which their last slice may overrun. */

@@ -8,14 +8,14 @@
 import { equalBytes, escaped, type Key } from "../../engine/base/bytes.ts";
 import { isChange, type Write } from "../../engine/mvcc/record/write.ts";
 import { view as viewOf } from "../../engine/store/query.ts";
-import { takesPart } from "../liveness/freeze.ts";
-import type { World } from "../model.ts";
+import type { World } from "../kernel/world.ts";
 import type { Author, Authors, Rewind } from "./authors.ts";
 import { checkBackups, copyProblem, isCopy } from "./backups.ts";
-import { type Placed, placedReplicas, replicasOf } from "./look.ts";
 import { isExplained } from "./named-tables.ts";
 import { type KeyRecords, type Record, recordsOf } from "./records.ts";
 import { passed, violated } from "./verdict.ts";
+import { takesPart } from "../cluster/left-out.ts";
+import { type Placed, placedReplicas, replicasOf } from "../cluster/replicas.ts";
 
 /** When all has converged: all records of transactions, as the leaders of the regions have them. */
 export function checkRecords(world: World): void {

@@ -8,13 +8,13 @@ import type { Key } from "../../engine/base/bytes.ts";
 import type { KvCursor, KvView } from "../../engine/storage/view.ts";
 import type { ColumnFamily } from "../../engine/storage/types.ts";
 import type { TableCache } from "../../engine/storage/table/cache.ts";
-import type { World } from "../model.ts";
+import type { World } from "../kernel/world.ts";
 import { equalBytes, escaped } from "../../engine/base/bytes.ts";
 import { maxTimestamp, type Timestamp, ZERO_TIMESTAMP } from "../../engine/base/timestamp.ts";
 import { COLUMN_FAMILIES } from "../../engine/storage/types.ts";
 import { type Garbage, garbageOf, passGarbage } from "./garbage.ts";
 import { isExplained } from "./named-tables.ts";
-import { reached } from "../search/coverage.ts";
+import { reached } from "../coverage-points.ts";
 import { passed, violated } from "./verdict.ts";
 
 /** One region's data at one applied index, on one store. */

@@ -10,7 +10,7 @@ import { decodeWrite, isChange } from "../../engine/mvcc/record/write.ts";
 import { entryAt, termAt } from "../../engine/raft/log.ts";
 import type { RaftState } from "../../engine/raft/state.ts";
 import { decodeEntry } from "../../engine/region/command.ts";
-import type { World } from "../model.ts";
+import type { World } from "../kernel/world.ts";
 import { RESTORED_PREFIX } from "./backups.ts";
 import { type Group, type Member, nameOf } from "./group.ts";
 import { passed, violated } from "./verdict.ts";

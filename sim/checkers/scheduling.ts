@@ -5,8 +5,8 @@ import type { PlacementState } from "../../engine/placement/index.ts";
 import { settingsOf } from "../../engine/placement/schedule/cluster/view.ts";
 import { runningOperator } from "../../engine/placement/schedule/operators/controller.ts";
 import { BURST_MS, costOf } from "../../engine/placement/schedule/operators/store-limit.ts";
-import { readClock } from "../clock/clock.ts";
-import type { PlacementMachine, World } from "../model.ts";
+import { readClock } from "../kernel/clock.ts";
+import type { PlacementMachine, World } from "../kernel/world.ts";
 import { passed, violated } from "./verdict.ts";
 
 export function checkOperators(

@@ -9,8 +9,8 @@ import { stackOf } from "../../engine/storage/state.ts";
 import { tableNumber } from "../../engine/storage/table/file.ts";
 import { COLUMN_FAMILIES } from "../../engine/storage/types.ts";
 import { replicas, type StoreState } from "../../engine/store/index.ts";
-import { readClock } from "../clock/clock.ts";
-import type { World } from "../model.ts";
+import { readClock } from "../kernel/clock.ts";
+import type { World } from "../kernel/world.ts";
 import { garbageOf } from "./garbage.ts";
 import { passed, violated } from "./verdict.ts";
 

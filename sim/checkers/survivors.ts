@@ -7,7 +7,7 @@ import { isDetached } from "../../engine/region/detached.ts";
 import { isMergeSource } from "../../engine/region/merge/state.ts";
 import type { Replica } from "../../engine/region/replica.ts";
 import { view } from "../../engine/store/query.ts";
-import type { StoreMachine, World } from "../model.ts";
+import type { StoreMachine, World } from "../kernel/world.ts";
 import { groupOf } from "./group.ts";
 
 export function noteDetached(

@@ -4,7 +4,7 @@
  */
 import { verifyTable } from "../../engine/storage/table/verify.ts";
 import type { Replica } from "../../engine/region/replica.ts";
-import type { StoreMachine, World } from "../model.ts";
+import type { StoreMachine, World } from "../kernel/world.ts";
 import { isExplained, tablesOf } from "./named-tables.ts";
 import { checkLackingTables } from "./staging.ts";
 import { passed, violated } from "./verdict.ts";

@@ -3,7 +3,7 @@
  * answered before it was asked for, and no timestamp is granted twice. (Linearizability of a
  * counter, in a form that is cheap enough to check at every answer.)
  */
-import type { World } from "../model.ts";
+import type { World } from "../kernel/world.ts";
 import { passed, type Subject, violated } from "./verdict.ts";
 
 /** `count` timestamps of one physical part, the last of them (physical, logical). */

@@ -5,7 +5,7 @@
  * Each transfer changes two balances and writes an entry of its own in one transaction, so that the
  * balances follow from the entries: what does not add up can be told by name.
  */
-import type { World } from "../model.ts";
+import type { World } from "../kernel/world.ts";
 import { seconds } from "../trace/trace.ts";
 import { type ClientOperation, passed, violated } from "./verdict.ts";
 

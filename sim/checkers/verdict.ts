@@ -1,5 +1,5 @@
 /** How checkers report: that they have looked, and what is wrong. */
-import type { World } from "../model.ts";
+import type { World } from "../kernel/world.ts";
 import { narrate } from "../trace/trace.ts";
 import { displayName } from "../labels.ts";
 import type { InternalCheck } from "./internal-checks.ts";

@@ -5,7 +5,7 @@ import {
   type CoveragePoint,
   type CoverageCounts,
   neverReached,
-} from "../search/coverage.ts";
+} from "../coverage-points.ts";
 import type { Summary } from "./summary.ts";
 import { formatNumber } from "./table.ts";
 import { displayName } from "../labels.ts";

@@ -3,7 +3,7 @@
  * the simulator; `simhost/cli/sim.ts` gives it Node.
  */
 import type { CampaignHost } from "../campaign/files.ts";
-import type { Drain } from "../model.ts";
+import type { Drain } from "../kernel/world.ts";
 import type { Workers } from "./workers.ts";
 
 export type PictureWritten =

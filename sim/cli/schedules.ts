@@ -1,6 +1,6 @@
 /** Schedules from files: shown in words, and played again. */
 import { INTERNAL_CHECKS } from "../checkers/internal-checks.ts";
-import { decodeSchedule, type ScheduleFile } from "../decisions/file.ts";
+import { decodeSchedule, type ScheduleFile } from "../schedule-file.ts";
 import { wordsOfKind } from "../decisions/laid-down.ts";
 import { wholeRun } from "../decisions/schedule.ts";
 import { wordsOfDelivery, wordsOfOperation, wordsOfSetting } from "../decisions/words.ts";

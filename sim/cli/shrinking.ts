@@ -1,7 +1,7 @@
 /** `sim shrink`: a failing run is cut down to few decisions, on several workers. */
 import { DEFAULT_OPTIONS } from "../build.ts";
 import type { Violation } from "../checkers/verdict.ts";
-import { encodeSchedule, type ScheduleFile } from "../decisions/file.ts";
+import { encodeSchedule, type ScheduleFile } from "../schedule-file.ts";
 import { KINDS, laidDown, spelledOut, wordsOfKind } from "../decisions/laid-down.ts";
 import type { Schedule } from "../decisions/schedule.ts";
 import { type DecisionLog, createDecisionLog } from "../decisions/decision-log.ts";

@@ -5,7 +5,7 @@ import { type Tally, tallyOf } from "../campaign/tally.ts";
 import { type Schedule, WHOLE } from "../decisions/schedule.ts";
 import type { RunResult } from "../run.ts";
 import { RANDOM } from "../search/strategy.ts";
-import type { CoveragePoint } from "../search/coverage.ts";
+import type { CoveragePoint } from "../coverage-points.ts";
 import type { Recording } from "../trace/trace.ts";
 import type { Progress } from "../safety-phase.ts";
 import type { FeatureUses } from "../swarm-features.ts";

@@ -5,15 +5,14 @@
 import { assert } from "../../engine/base/assert.ts";
 import { ClientError } from "../../engine/client/errors.ts";
 import { passed, violated } from "../checkers/verdict.ts";
-import { clockOf } from "../clock/clock.ts";
+import { clockOf } from "../kernel/clock.ts";
 import { pickNamed } from "../decisions/choices.ts";
 import { nextOperation } from "../decisions/operations.ts";
-import { later } from "../faults/later.ts";
-import { clientCalled } from "../faults/targets.ts";
-import { EVERYBODY } from "../liveness/core.ts";
+import { later } from "../cluster/later.ts";
+import { clientCalled } from "../cluster/targets.ts";
 import { converge, heal } from "../liveness/phase.ts";
-import type { Client, Guest, World } from "../model.ts";
-import { CALM } from "../network/network.ts";
+import type { Client, Guest, World } from "../kernel/world.ts";
+import { CALM } from "../kernel/network/network.ts";
 import type { Random } from "../random.ts";
 import type { WorkloadDriver } from "../scenario.ts";
 import { conclude } from "../simulation/ending.ts";
@@ -22,9 +21,10 @@ import { processOf, type SimulatedProcess } from "../simulation/process.ts";
 import type { Watch } from "../simulation/simulation.ts";
 import type { NotedOperation } from "../timeline/recorder.ts";
 import { narrate } from "../trace/trace.ts";
-import { countOutcome } from "../workloads/history.ts";
-import { runUntil } from "../world.ts";
+import { countOutcome } from "../checkers/history.ts";
+import { runUntil } from "../kernel/loop.ts";
 import type { ScenarioFunction } from "./definition.ts";
+import { EVERYBODY } from "../cluster/left-out.ts";
 
 interface NamedFunction {
   readonly name: string;
@@ -126,7 +126,7 @@ export class ProgramDriver implements WorkloadDriver {
     const guard = this.#guard;
     await guard.drain(() => world.queue.nextSequence);
     if (guard.caught !== undefined) violated(world, "workload", guard.caught.message, {});
-    if (world.stirred || this.#active.size === 0) return;
+    if (world.needsDrain || this.#active.size === 0) return;
     const nodes = [...this.#active].map(({ process }) => process.name);
     if (nodes.every((name) => clientCalled(world, name)?.isIdle?.())) {
       violated(world, "workload", guard.whyIdle(), { nodes });
@@ -153,7 +153,7 @@ export class ProgramDriver implements WorkloadDriver {
     const deadlineUs = world.timeUs + PHASE_LIMIT_US;
     const progress = { done: false };
     void body().then(() => (progress.done = true));
-    world.stirred = true;
+    world.needsDrain = true;
     while (!progress.done && !hasFailed(world) && world.timeUs < deadlineUs) {
       await runUntil(world, world.timeUs + POLL_US);
     }
@@ -173,7 +173,7 @@ export class ProgramDriver implements WorkloadDriver {
     const process = processOf(world, { name, place }, incarnation, guest);
     guest.crash = (downUs) => {
       guest.crash = undefined;
-      world.still.set(world.clients[place] as Client, Infinity);
+      world.pausedClients.set(world.clients[place] as Client, Infinity);
       for (const call of this.#active) {
         if (call.process !== process) continue;
         this.#end(call, "unknown");

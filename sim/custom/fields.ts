@@ -1,7 +1,7 @@
 /**
  * Readers for the fields of a scenario definition. Each throws a TypeError that names the field.
  */
-import type { Span } from "../scenario.ts";
+import type { Span } from "../random.ts";
 
 export type Fields = Readonly<Record<string, unknown>>;
 

@@ -2,7 +2,7 @@
 import { unreachable } from "../../engine/base/assert.ts";
 import { seconds, formatLine } from "../trace/trace.ts";
 import { describeUserAction } from "../live/user-action.ts";
-import { wordsOfEvent } from "../trace/label.ts";
+import { wordsOfEvent } from "../kernel/event-label.ts";
 import { branchOf, branchOff, type Debugger, tellBranches } from "./branches.ts";
 import { timeAt } from "./event-log.ts";
 import { diff, node, nodes } from "./nodes.ts";

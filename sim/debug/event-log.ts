@@ -3,9 +3,9 @@
  * immutable and kept by reference; other data is copied. The log can also suspend the run at an
  * event. It never affects the simulation.
  */
-import type { Clock } from "../clock/clock.ts";
-import type { DiskModel } from "../disk/model.ts";
-import type { Machine, World, WorldEvent } from "../model.ts";
+import type { Clock } from "../kernel/clock.ts";
+import type { DiskModel } from "../kernel/disk/model.ts";
+import type { Machine, World, WorldEvent } from "../kernel/world.ts";
 
 /** A server from one event on. */
 export interface Moment {

@@ -1,6 +1,6 @@
 /** What a session tells of nodes: at a moment, and between two. */
-import type { Machine } from "../model.ts";
-import { callWords } from "../trace/label.ts";
+import type { Machine } from "../kernel/world.ts";
+import { callWords } from "../kernel/event-label.ts";
 import { seconds } from "../trace/trace.ts";
 import { type Moment, momentAt, timeAt } from "./event-log.ts";
 import { type Look, lookAt, monotonicAt } from "./look.ts";

@@ -1,5 +1,5 @@
 /** What is on its way at a moment: scheduled by then, and not taken yet. */
-import type { Call, World, WorldEvent } from "../model.ts";
+import type { Call, World, WorldEvent } from "../kernel/world.ts";
 import type { EventLog } from "./event-log.ts";
 
 export interface Pending {

@@ -1,7 +1,7 @@
 /** A run that somebody goes through: it runs only as far as somebody wanted to look. */
 import { DEFAULT_OPTIONS } from "../build.ts";
 import { type Schedule, WHOLE } from "../decisions/schedule.ts";
-import type { Drain, World } from "../model.ts";
+import type { Drain, World } from "../kernel/world.ts";
 import { type RunResult, runSeed } from "../run.ts";
 import type { Scenario } from "../scenario.ts";
 import type { Line } from "../trace/trace.ts";

@@ -1,5 +1,5 @@
 /** Going through a run: by events, by virtual time, and to what somebody looks for. */
-import { wordsOfEvent } from "../trace/label.ts";
+import { wordsOfEvent } from "../kernel/event-label.ts";
 import { seconds } from "../trace/trace.ts";
 import { type EventLog, eventsUntil, timeAt } from "./event-log.ts";
 import { isAtEnd, type Session } from "./session.ts";

@@ -3,18 +3,7 @@
  * that lays an operation down says it outright. So the operation stays what it is when its workload
  * draws otherwise, and it can be changed by itself: several can be given one key, for example.
  */
-import { below, pickWeighted, type Random } from "../random.ts";
-
-export type Choice = string | number | boolean;
-export type Choices = Readonly<Record<string, Choice>>;
-
-/** Carried by the generator of an operation. */
-export interface Choosing {
-  /** By the schedule. */
-  readonly said: Choices;
-  /** Mutable: what the operation does indeed. */
-  readonly made: Record<string, Choice>;
-}
+import { below, pickWeighted, type Random, type Choice } from "../random.ts";
 
 /** Whether a choice is that of a key: the first is called `key`, the others `key 2`, `key 3`… */
 export const isKey = (name: string): boolean => /^key( \d+)?$/.test(name);

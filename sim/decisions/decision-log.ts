@@ -1,6 +1,6 @@
 /** Records a run's decisions, from which a schedule can be built. */
-import type { Choice } from "./choices.ts";
 import type { PlannedDelivery, PlannedOperation, PlannedFaultEvent, Setting } from "./schedule.ts";
+import type { Choice } from "../random.ts";
 
 /** Mutable: one for a run. */
 export interface DecisionLog {

@@ -9,7 +9,7 @@
  */
 import { MEDIAN, type Random, randomOf } from "../random.ts";
 import { textHash } from "../trace/hash.ts";
-import { type DrawnNames, drawnNames, type Schedule, WHOLE } from "./schedule.ts";
+import { type DrawnNames, drawnNames, type Schedule, WHOLE, type Setting } from "./schedule.ts";
 import type { DecisionLog } from "./decision-log.ts";
 
 export interface Decisions {
@@ -50,3 +50,17 @@ export const seededLater = (decisions: Decisions, name: string): Random => {
 /** From which a series of decisions draws by number (`quickRandom`): 32 bits. */
 export const baseOf = (decisions: Decisions, series: string): number =>
   textHash(`${decisions.seed}/${series}`) | 0;
+
+/** What the schedule says of a setting; else what was drawn, if it is left to the seed. */
+export function settle<T extends Setting>(
+  { schedule, drawn: names, decisionLog }: Decisions,
+  name: string,
+  drawn: T,
+  otherwise: T,
+): T {
+  const said = schedule.settings?.[name];
+  const left = names.has(`knob/${name}`) ? drawn : otherwise;
+  const value = typeof said === typeof drawn ? (said as T) : left;
+  if (decisionLog !== undefined && value !== otherwise) decisionLog.settings[name] = value;
+  return value;
+}

@@ -2,7 +2,7 @@
  * What clients do, as decisions: `operation/CLIENT/N` is the N-th thing that a client does, with
  * the time before it and everything it chooses on the way.
  */
-import type { World } from "../model.ts";
+import type { World } from "../kernel/world.ts";
 import { below, between, type Random } from "../random.ts";
 import { type Decisions, isDrawn, seededDraws, seededLater } from "./decisions.ts";
 import type { PlannedOperation } from "./schedule.ts";

@@ -3,8 +3,8 @@
  * and which are laid down. Plain data, kept in files (`file.ts`).
  */
 import type { FaultEvent } from "../faults/fault-event.ts";
-import type { NetworkProfile } from "../network/network.ts";
-import type { Choice, Choices } from "./choices.ts";
+import type { Latency } from "../latency.ts";
+import type { Choice, Choices } from "../random.ts";
 
 export interface Schedule {
   /**
@@ -81,4 +81,15 @@ export function drawnNames(patterns: readonly string[]): DrawnNames {
     return false;
   };
   return { has };
+}
+
+/** How the links behave while nobody cuts them. Chances in millionths of a message. */
+export interface NetworkProfile {
+  readonly latency: Latency;
+  readonly loss: number;
+  readonly duplication: number;
+  /** Whether the messages of one link arrive in the order in which they were sent. */
+  readonly ordered: boolean;
+  /** Bytes a link carries in a millisecond; 0 is no limit. */
+  readonly bytesPerMs: number;
 }

@@ -1,5 +1,5 @@
 /** What a schedule lays down, in words. */
-import { describeLatency } from "../network/latency.ts";
+import { describeLatency } from "../latency.ts";
 import { seconds } from "../trace/trace.ts";
 import { isKey } from "./choices.ts";
 import type { PlannedDelivery, PlannedOperation, Setting } from "./schedule.ts";

@@ -3,13 +3,13 @@ import type { Catalog } from "../../engine/placement/catalog/catalog.ts";
 import type { AdminOrder } from "../../engine/placement/types.ts";
 import { violated } from "../checkers/verdict.ts";
 import { seededDraws } from "../decisions/decisions.ts";
-import { EVERYBODY } from "../liveness/core.ts";
 import { freeze } from "../liveness/freeze.ts";
-import { schedule } from "../event-queue.ts";
-import type { World } from "../model.ts";
+import { schedule } from "../kernel/event-queue.ts";
+import type { World } from "../kernel/world.ts";
 import type { Random } from "../random.ts";
-import { order, leaderOf } from "../faults/orders.ts";
-import { runUntil } from "../world.ts";
+import { runUntil } from "../kernel/loop.ts";
+import { EVERYBODY } from "../cluster/left-out.ts";
+import { order, leaderOf } from "../cluster/admin.ts";
 
 /** Each value says what the script waits for. It is resumed `STEP_US` later. */
 export type Script = Generator<string, void>;

@@ -8,15 +8,15 @@ import { storeById } from "../../engine/placement/catalog/stores.ts";
 import type { KeyRange } from "../../engine/base/range.ts";
 import { Context, SplitRegionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { Replica } from "../../engine/region/replica.ts";
-import { replicasOf } from "../checkers/look.ts";
 import { passed, violated } from "../checkers/verdict.ts";
-import { crash, loseDisk, startLater } from "../machines/process.ts";
-import type { StoreMachine, World } from "../model.ts";
+import { crash, loseDisk, startLater } from "../kernel/machines/process.ts";
+import type { StoreMachine, World } from "../kernel/world.ts";
 import { below, between, chance, sample, type Random } from "../random.ts";
 import { narrate } from "../trace/trace.ts";
-import { beginCall } from "../transport.ts";
+import { beginCall } from "../kernel/transport.ts";
 import type { Inserts } from "../workloads/inserts.ts";
 import { type Script, leaderCatalog, orderLeader, waitForCluster, waitMs } from "./disaster.ts";
+import { replicasOf } from "../cluster/replicas.ts";
 
 export function* failStores(world: World, random: Random, inserts: Inserts): Script {
   yield* waitForCluster(world);

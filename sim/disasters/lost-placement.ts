@@ -9,9 +9,9 @@ import { RebuiltCatalog, type StoreInventory } from "../../engine/protocol/gen/r
 import { view } from "../../engine/store/query.ts";
 import { RECORDS_START, REPLICAS_START, inventoryPage } from "../../engine/store/inventory.ts";
 import { passed, violated } from "../checkers/verdict.ts";
-import { readClock, stepWall } from "../clock/clock.ts";
-import { crash, startLater } from "../machines/process.ts";
-import type { StoreMachine, World } from "../model.ts";
+import { readClock, stepWall } from "../kernel/clock.ts";
+import { crash, startLater } from "../kernel/machines/process.ts";
+import type { StoreMachine, World } from "../kernel/world.ts";
 import { below, between, chance, type Random } from "../random.ts";
 import { narrate } from "../trace/trace.ts";
 import { type Script, leaderCatalog, orderLeader, waitForCluster, waitMs } from "./disaster.ts";

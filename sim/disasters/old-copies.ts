@@ -8,18 +8,18 @@ import { storeById } from "../../engine/placement/catalog/stores.ts";
 import { isJoined } from "../../engine/store/query.ts";
 import { forgetStates } from "../checkers/replicas.ts";
 import { passed, violated } from "../checkers/verdict.ts";
-import type { SimulatedDisk } from "../disk/disk.ts";
+import type { SimulatedDisk } from "../kernel/disk/disk.ts";
 import { keepsQuorums } from "../liveness/core.ts";
-import { crash, loseDisk, startLater } from "../machines/process.ts";
-import type { Machine, World } from "../model.ts";
+import { crash, loseDisk, startLater } from "../kernel/machines/process.ts";
+import type { Machine, World } from "../kernel/world.ts";
 import { between, pick, type Random } from "../random.ts";
 import { narrate } from "../trace/trace.ts";
 import { type Script, leaderCatalog, orderLeader, waitForCluster, waitMs } from "./disaster.ts";
 import { forgetPlacementGroup } from "./lost-placement.ts";
 import { Ticket } from "../../engine/base/ids.ts";
 import { AllocIDRequest, RequestHeader } from "../../engine/protocol/gen/pdpb.ts";
-import { leaderOf } from "../faults/orders.ts";
-import { givePlacement } from "../machines/inbox.ts";
+import { givePlacement } from "../kernel/inbox.ts";
+import { leaderOf } from "../cluster/admin.ts";
 
 export function* restoreOldCopies(world: World, random: Random): Script {
   yield* waitForCluster(world);

@@ -5,16 +5,15 @@
  */
 import { allows } from "../../engine/base/features.ts";
 import type { Catalog } from "../../engine/placement/catalog/catalog.ts";
-import { readClock, stepWall } from "../clock/clock.ts";
-import { seededDraws } from "../decisions/decisions.ts";
-import { unleash } from "../faults/nemesis.ts";
-import { leaderOf } from "../faults/orders.ts";
-import { settle } from "../knobs.ts";
-import type { World } from "../model.ts";
+import { readClock, stepWall } from "../kernel/clock.ts";
+import { seededDraws, settle } from "../decisions/decisions.ts";
+import { startFaults } from "../faults/nemesis.ts";
+import type { World } from "../kernel/world.ts";
 import { between, chance, type Random } from "../random.ts";
 import type { Fault, Scenario } from "../scenario.ts";
 import { leaderCatalog, type Script, startDisaster, waitForCluster, waitMs } from "./disaster.ts";
 import { allocateIds, copyOf, restartMembers, restoreMembers } from "./old-copies.ts";
+import { leaderOf } from "../cluster/admin.ts";
 
 const SETTING = "restoresPlacement";
 /** Of a run that is not short, in millionths. */
@@ -42,9 +41,9 @@ export function drawsRestore({ decisions, knobs }: World, scenario: Scenario): b
 }
 
 /** Returns the names of the seed's faults. */
-export function unleashWithRestore(world: World, scenario: Scenario): readonly string[] {
+export function startFaultsWithRestore(world: World, scenario: Scenario): readonly string[] {
   const faults = scenario.faults.filter(({ type }) => !EXCLUDED.has(type));
-  const names = unleash(world, { ...scenario, faults });
+  const names = startFaults(world, { ...scenario, faults });
   const random = seededDraws(world.decisions, "restore placement");
   startDisaster(world, () => untilFaultsEnd(world, restoreOnce(world, random)));
   return [...names, "restore_placement"];

@@ -9,7 +9,7 @@ import type { Key } from "../../engine/base/bytes.ts";
 import { byKey } from "../../engine/placement/catalog/registry.ts";
 import type { Lack } from "../checkers/convergence.ts";
 import type { Group } from "../checkers/group.ts";
-import type { World } from "../model.ts";
+import type { World } from "../kernel/world.ts";
 import { lostData } from "./lost-data.ts";
 import { lostQuorum } from "./lost-quorum.ts";
 

@@ -1,20 +1,9 @@
 /** Members of groups that are gone permanently, and why. */
-import type { PeerId, StoreId } from "../../engine/base/ids.ts";
+import type { PeerId } from "../../engine/base/ids.ts";
 import type { Group } from "../checkers/group.ts";
-import { placedReplicas } from "../checkers/look.ts";
-import type { World } from "../model.ts";
+import type { World, Loss } from "../kernel/world.ts";
 import { seconds } from "../trace/trace.ts";
-
-/** Something that a server has lost permanently. */
-export interface Loss {
-  readonly timeUs: number;
-  /** Which store it was until then; 0 where it did not know that yet. */
-  readonly store: StoreId;
-  /** Incarnations up to this one have lost their data. */
-  readonly incarnation: number;
-  /** In words, as in `its disk was lost`. */
-  readonly why: string;
-}
+import { placedReplicas } from "../cluster/replicas.ts";
 
 /** Descriptions of a group's lost peers. */
 export type Gone = ReadonlyMap<PeerId, string>;

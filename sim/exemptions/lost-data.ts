@@ -6,11 +6,11 @@ import { members } from "../../engine/raft/configuration.ts";
 import { isInitialized } from "../../engine/region/descriptor.ts";
 import type { Replica } from "../../engine/region/replica.ts";
 import type { Group } from "../checkers/group.ts";
-import { type Placed, placedReplicas } from "../checkers/look.ts";
-import type { StoreMachine, World } from "../model.ts";
+import type { StoreMachine, World } from "../kernel/world.ts";
 import { type Gone, goneFrom, describeGone } from "./gone.ts";
 import { committedConfiguration } from "./lost-quorum.ts";
 import { ancestorOn } from "./never-created.ts";
+import { type Placed, placedReplicas } from "../cluster/replicas.ts";
 
 /** The proof in words; undefined where there is none. */
 export function lostData(world: World, group: Group): string | undefined {

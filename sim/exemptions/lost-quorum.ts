@@ -9,7 +9,7 @@ import { quorumValue } from "../../engine/raft/quorum.ts";
 import type { RaftState } from "../../engine/raft/state.ts";
 import type { Configuration } from "../../engine/raft/types.ts";
 import type { Group } from "../checkers/group.ts";
-import type { World } from "../model.ts";
+import type { World } from "../kernel/world.ts";
 import { type Gone, goneFrom, describeGone } from "./gone.ts";
 import { unbornOf } from "./never-created.ts";
 

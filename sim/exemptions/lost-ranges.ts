@@ -1,9 +1,9 @@
 /** Key ranges that are permanently unavailable. */
 import { EMPTY_KEY, inRange, type Key } from "../../engine/base/bytes.ts";
 import { EVERYWHERE, type KeyRange } from "../../engine/base/range.ts";
-import { takesPart } from "../liveness/freeze.ts";
-import type { World } from "../model.ts";
-import { replicasOf } from "../checkers/look.ts";
+import type { World } from "../kernel/world.ts";
+import { takesPart } from "../cluster/left-out.ts";
+import { replicasOf } from "../cluster/replicas.ts";
 
 /**
  * Ranges without a leader in a non-exempt group. Valid only after the rest has converged, when no

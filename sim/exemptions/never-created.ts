@@ -3,9 +3,9 @@ import type { PeerId } from "../../engine/base/ids.ts";
 import { isEmptyRange, within } from "../../engine/base/range.ts";
 import { isInitialized } from "../../engine/region/descriptor.ts";
 import type { Group } from "../checkers/group.ts";
-import { type Placed, placedReplicas } from "../checkers/look.ts";
-import type { World } from "../model.ts";
+import type { World } from "../kernel/world.ts";
 import type { Gone } from "./gone.ts";
+import { type Placed, placedReplicas } from "../cluster/replicas.ts";
 
 /** `isLost` says of an older region whether it cannot go on. */
 export function unbornOf(world: World, group: Group, isLost: (region: number) => boolean): Gone {

@@ -1,12 +1,11 @@
 /** Faults of clocks: a wrong rate, steps of the wall clock, a wall clock that stands still. */
-import type { World } from "../model.ts";
+import type { World } from "../kernel/world.ts";
 import type { Random } from "../random.ts";
-import type { InjectedFault } from "./fault-event.ts";
 import { unreachable } from "../../engine/base/assert.ts";
-import { freezeWall, setDrift, stepWall, thawWall } from "../clock/clock.ts";
-import { MAX_DRIFT } from "../knobs.ts";
+import { freezeWall, setDrift, stepWall, thawWall, MAX_DRIFT } from "../kernel/clock.ts";
 import { between, chance, pick } from "../random.ts";
-import { clocksOf } from "./targets.ts";
+import { clocksOf } from "../cluster/targets.ts";
+import type { InjectedFault } from "./definition.ts";
 
 export type ClockFaultEvent =
   | { readonly type: "clock_drift"; readonly machine: string; readonly millionths: number }

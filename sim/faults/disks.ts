@@ -4,15 +4,15 @@
  * store whose log could not be written stops; whoever starts it again finds the disk repaired, or
  * stops again.
  */
-import type { DiskModel } from "../disk/model.ts";
-import type { Machine, World } from "../model.ts";
+import type { DiskModel } from "../kernel/disk/model.ts";
+import type { Machine, World } from "../kernel/world.ts";
 import type { Random } from "../random.ts";
 import type { Fault } from "../scenario.ts";
-import type { InjectedFault } from "./fault-event.ts";
 import { unreachable } from "../../engine/base/assert.ts";
-import { HEALTHY_DISK } from "../disk/model.ts";
+import { HEALTHY_DISK } from "../kernel/disk/model.ts";
 import { between, chance, pick } from "../random.ts";
-import { machineCalled } from "./targets.ts";
+import { machineCalled } from "../cluster/targets.ts";
+import type { InjectedFault } from "./definition.ts";
 
 type DiskFault = Extract<
   Fault,

@@ -4,7 +4,7 @@
  * exists.
  */
 import type { TimedFault } from "../scenario.ts";
-import type { World } from "../model.ts";
+import type { World } from "../kernel/world.ts";
 import type { Random } from "../random.ts";
 import { unreachable } from "../../engine/base/assert.ts";
 import { noteFault } from "../timeline/fault.ts";
@@ -17,7 +17,7 @@ import {
 import { type ClockFaultEvent, disturbClock, drawClock } from "./clocks.ts";
 import { type DiskFaultEvent, disturbDisk, drawDisk } from "./disks.ts";
 import { drawHold, drawTransactionalHold, hold, type HoldFaultEvent } from "./holds.ts";
-import { later } from "./later.ts";
+import { later } from "../cluster/later.ts";
 import {
   drain,
   drawDrain,
@@ -70,6 +70,7 @@ import { drawLaggingLeader, type LaggingLeader, lagLeader } from "./lagging-lead
 import { drawOverload, type Overload, overload } from "./overload.ts";
 import { drawRetry, type Retry, startRetry } from "./retries.ts";
 import { drawSlowCpu, type SlowCpu, slowCpus } from "./processors.ts";
+import type { InjectedFault } from "./definition.ts";
 
 export type FaultEvent =
   | LaggingLeader
@@ -95,12 +96,6 @@ export type FaultEvent =
   | RackFaultEvent
   | TrapFaultEvent
   | Reconfiguration;
-
-/** How an injected fault is undone. */
-export interface InjectedFault {
-  /** Undefined where it ends by itself. */
-  readonly end: (() => void) | undefined;
-}
 
 /** Draws a target and parameters; undefined if there is no target. */
 export function drawFaultEvent(
@@ -185,7 +180,12 @@ export function drawFaultEvent(
  * Injects and logs a fault event, and schedules its end. `name` identifies the decision. Returns
  * false if it had no target.
  */
-export function deal(world: World, name: string, faultEvent: FaultEvent, lastsUs: number): boolean {
+export function injectFault(
+  world: World,
+  name: string,
+  faultEvent: FaultEvent,
+  lastsUs: number,
+): boolean {
   const { timeUs, trace } = world;
   const struck = affectedBy(world, faultEvent, lastsUs);
   if (struck === undefined) return false;

@@ -1,13 +1,18 @@
 /** Links that come and go: cut and whole in turn, or stalled and freed in another order. */
-import type { World } from "../model.ts";
-import { nameOf } from "../names.ts";
-import { clog, cut, mend } from "../network/network.ts";
-import { drawCut, type Shape } from "../network/topology.ts";
+import type { World } from "../kernel/world.ts";
+import { nameOf } from "../kernel/names.ts";
+import { clog, cut, mend } from "../kernel/network/network.ts";
+import { drawCut, type Shape } from "../kernel/network/topology.ts";
 import { below, between, pick, type Random, sample, shuffled } from "../random.ts";
-import type { Among } from "../scenario.ts";
-import { later } from "./later.ts";
-import type { InjectedFault } from "./fault-event.ts";
-import { linksCalled, type NamedLink, namedLinks, nodesOf } from "./targets.ts";
+import { later } from "../cluster/later.ts";
+import {
+  linksCalled,
+  type NamedLink,
+  namedLinks,
+  nodesOf,
+  type Among,
+} from "../cluster/targets.ts";
+import type { InjectedFault } from "./definition.ts";
 
 /** The links are cut for `cutUs`, whole for `wholeUs`, and so on. */
 export interface Flapping {

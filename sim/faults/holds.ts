@@ -4,13 +4,13 @@
  */
 import type { RaftMessage } from "../../engine/raft/types.ts";
 import type { StoreMessage } from "../../engine/region/types.ts";
-import type { World } from "../model.ts";
-import type { Hold } from "../network/hold.ts";
+import type { World } from "../kernel/world.ts";
+import type { Hold } from "../kernel/network/hold.ts";
 import type { Random } from "../random.ts";
 import type { Fault } from "../scenario.ts";
-import type { InjectedFault } from "./fault-event.ts";
 import { chance, pick } from "../random.ts";
-import { machineCalled } from "./targets.ts";
+import { machineCalled } from "../cluster/targets.ts";
+import type { InjectedFault } from "./definition.ts";
 
 /** Only messages from one server are held, where `sender` names one. */
 export type HoldFaultEvent = Omit<Hold, "from" | "to"> & {

@@ -4,13 +4,12 @@
  * the last to learn that it has lost a part of its range.
  */
 import type { Key } from "../../engine/base/bytes.ts";
-import { encodeKey } from "../../engine/mvcc/keys.ts";
-import type { StoreMachine, World } from "../model.ts";
+import type { StoreMachine, World } from "../kernel/world.ts";
 import { between, chance, pick, type Random } from "../random.ts";
-import type { InjectedFault } from "./fault-event.ts";
-import { leaderOf } from "./orders.ts";
-import { ledBy, requestSplit } from "./splits.ts";
-import { machineCalled } from "./targets.ts";
+import { ledBy, requestSplit, storedKey } from "../cluster/splits.ts";
+import { machineCalled } from "../cluster/targets.ts";
+import type { InjectedFault } from "./definition.ts";
+import { leaderOf } from "../cluster/admin.ts";
 
 export interface LaggingLeader {
   readonly type: "lagging_leader";
@@ -26,12 +25,6 @@ export interface LogStalls {
   readonly stallsUs: number[];
   /** Called when the first stall begins. */
   onFirst: (() => void) | undefined;
-}
-
-/** Keys at which the workload lets regions be split. */
-export interface SplitKeys {
-  readonly draw: (random: Random) => Key;
-  readonly isRaw: boolean;
 }
 
 export function drawLaggingLeader(world: World, random: Random): LaggingLeader | undefined {
@@ -69,9 +62,6 @@ export function lagLeader(world: World, fault: LaggingLeader): InjectedFault | u
     },
   };
 }
-
-export const storedKey = ({ splitKeys }: World, key: Key): Key =>
-  splitKeys?.isRaw === true ? key : encodeKey(key);
 
 function split(world: World, store: StoreMachine, key: Key): void {
   const replica = ledBy(store, storedKey(world, key));

@@ -13,13 +13,13 @@ import { decodeHeader, HEADER_BYTES, readFrame } from "../../engine/storage/fram
 import { TableCache } from "../../engine/storage/table/cache.ts";
 import * as engine from "../../engine/store/index.ts";
 import { passed, violated } from "../checkers/verdict.ts";
-import { readClock } from "../clock/clock.ts";
-import { crash, loseDisk, startLater } from "../machines/process.ts";
-import type { StoreMachine, World } from "../model.ts";
+import { readClock } from "../kernel/clock.ts";
+import { crash, loseDisk, startLater } from "../kernel/machines/process.ts";
+import type { StoreMachine, World } from "../kernel/world.ts";
 import { below, pick, type Random } from "../random.ts";
-import type { InjectedFault } from "./fault-event.ts";
-import { storeCalled } from "./targets.ts";
+import { storeCalled } from "../cluster/targets.ts";
 import { wipeable } from "./wipes.ts";
+import type { InjectedFault } from "./definition.ts";
 
 export interface LogRot {
   readonly type: "log_rot";

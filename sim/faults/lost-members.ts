@@ -8,16 +8,16 @@ import { memberOf } from "../../engine/placement/catalog/peers.ts";
 import type { MemberPeer } from "../../engine/placement/catalog/peers.ts";
 import { keepsQuorums } from "../liveness/core.ts";
 import { hasPeer } from "../liveness/members.ts";
-import { isAlive } from "../machines/inbox.ts";
-import { crash, startLater } from "../machines/process.ts";
-import type { PlacementMachine, World } from "../model.ts";
+import { isAlive } from "../kernel/inbox.ts";
+import { crash, startLater } from "../kernel/machines/process.ts";
+import type { PlacementMachine, World } from "../kernel/world.ts";
 import { between, pick, type Random } from "../random.ts";
-import { later } from "./later.ts";
-import { leaderOf, order } from "./orders.ts";
-import type { InjectedFault } from "./fault-event.ts";
-import { schedule } from "../event-queue.ts";
-import { withJoin } from "../machines/first-start.ts";
+import { later } from "../cluster/later.ts";
+import { schedule } from "../kernel/event-queue.ts";
+import { withJoin } from "../kernel/machines/first-start.ts";
 import { allows } from "../../engine/base/features.ts";
+import { leaderOf, order } from "../cluster/admin.ts";
+import type { InjectedFault } from "./definition.ts";
 
 export interface MemberWipe {
   readonly type: "wipe_member";

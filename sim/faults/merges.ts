@@ -1,11 +1,11 @@
 /** An administrator merges a region into a neighbour, whatever their sizes. */
 import { all, byId } from "../../engine/placement/catalog/registry.ts";
 import { arrangementOf } from "../../engine/placement/schedule/operators/operator.ts";
-import type { World } from "../model.ts";
+import type { World } from "../kernel/world.ts";
 import { below, chance, type Random } from "../random.ts";
-import { isMostlyWell } from "./damage-budget.ts";
-import type { InjectedFault } from "./fault-event.ts";
-import { leaderOf, order } from "./orders.ts";
+import { isMostlyWell } from "../liveness/damage-budget.ts";
+import type { InjectedFault } from "./definition.ts";
+import { leaderOf, order } from "../cluster/admin.ts";
 
 export interface MergeOrder {
   readonly type: "merge_region";

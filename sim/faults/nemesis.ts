@@ -3,17 +3,17 @@
  * random part of its scenario's faults, some of them much harder than usual), strikes, and takes
  * everything back when the safety phase is over.
  */
-import type { Fault, Scenario, Span, TimedFault } from "../scenario.ts";
-import type { World } from "../model.ts";
-import type { Random } from "../random.ts";
+import type { Fault, Scenario, TimedFault } from "../scenario.ts";
+import type { World } from "../kernel/world.ts";
+import type { Random, Span } from "../random.ts";
 import { drawsOf, isDrawn } from "../decisions/decisions.ts";
 import { below, between, chance, pickWeighted } from "../random.ts";
-import { isTimed } from "../machines/timing.ts";
+import { isTimed } from "../kernel/timing.ts";
 import { lieInWait } from "./triggered.ts";
 import { watchTransferees } from "./transfer-stall.ts";
 import { startFaultRules } from "./rules.ts";
-import { later } from "./later.ts";
-import { deal, drawFaultEvent } from "./fault-event.ts";
+import { later } from "../cluster/later.ts";
+import { injectFault, drawFaultEvent } from "./fault-event.ts";
 import { isSuspended } from "./suspension.ts";
 
 /** How much more often than its scenario says a fault of this seed strikes, in quarters. */
@@ -36,7 +36,7 @@ const NEED_TIMING: ReadonlySet<Fault["type"]> = new Set([
  * Schedules the faults of this seed, and those that are laid down. They strike until the world
  * leaves the safety phase.
  */
-export function unleash(world: World, scenario: Scenario): readonly string[] {
+export function startFaults(world: World, scenario: Scenario): readonly string[] {
   const { strikes: faultEvents } = world.decisions.schedule;
   const chosen: string[] = [
     ...new Set(faultEvents.map(({ strike: faultEvent }) => faultEvent.type)),
@@ -45,7 +45,7 @@ export function unleash(world: World, scenario: Scenario): readonly string[] {
   for (const { name, atUs, lastsUs, strike: faultEvent } of faultEvents) {
     // A program's setup may have taken longer than when the fault event was noted.
     const waitUs = Math.max(0, atUs - world.timeUs);
-    later(world, waitUs, faultEvent.type, () => deal(world, name, faultEvent, lastsUs));
+    later(world, waitUs, faultEvent.type, () => injectFault(world, name, faultEvent, lastsUs));
   }
   for (const fault of scenario.faults) {
     if (NEED_TIMING.has(fault.type) && !isTimed(world)) continue;
@@ -75,7 +75,7 @@ function plan(world: World, fault: TimedFault, name: string, quarters: number, n
     const faultEvent = isSuspended(world, fault)
       ? undefined
       : drawFaultEvent(world, fault, lastsUs, random);
-    if (faultEvent !== undefined) deal(world, decision, faultEvent, lastsUs);
+    if (faultEvent !== undefined) injectFault(world, decision, faultEvent, lastsUs);
     plan(world, fault, name, quarters, nth + 1);
   });
 }

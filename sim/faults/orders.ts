@@ -3,20 +3,18 @@
  * are rearranged, stores are drained. They are given to whichever member leads; what becomes of
  * them nobody waits for.
  */
-import type { Ticket } from "../../engine/base/ids.ts";
 import { runningOperators } from "../../engine/placement/admin/queries.ts";
-import type { AdminOrder } from "../../engine/placement/types.ts";
 import { PeerRole, StoreState } from "../../engine/protocol/gen/metapb.ts";
-import type { PlacementMachine, World } from "../model.ts";
+import type { World } from "../kernel/world.ts";
 import type { Random } from "../random.ts";
-import { isMostlyWell } from "./damage-budget.ts";
-import type { InjectedFault } from "./fault-event.ts";
-import { replicasOf } from "../checkers/look.ts";
-import { givePlacement } from "../machines/inbox.ts";
-import { loseDisk, startLater } from "../machines/process.ts";
+import { isMostlyWell } from "../liveness/damage-budget.ts";
+import { loseDisk, startLater } from "../kernel/machines/process.ts";
 import { narrate } from "../trace/trace.ts";
 import { chance, pick } from "../random.ts";
-import { storeCalled } from "./targets.ts";
+import { storeCalled } from "../cluster/targets.ts";
+import { leaderOf, order } from "../cluster/admin.ts";
+import type { InjectedFault } from "./definition.ts";
+import { replicasOf } from "../cluster/replicas.ts";
 
 export type Order =
   | { readonly type: "transfer_placement"; readonly member: string }
@@ -175,16 +173,4 @@ function endDrain(world: World, store: number): void {
   narrate(world.trace, world.timeUs, "cluster", `${machine.name} is a tombstone, and is replaced`);
   loseDisk(world, machine, "it was drained and replaced");
   startLater(world, machine, REPLACEMENT_US);
-}
-
-export function leaderOf(world: World): PlacementMachine | undefined {
-  return world.members.find(
-    ({ state, status }) => status === "up" && state?.raft.role === "leader",
-  );
-}
-
-export function order(world: World, member: PlacementMachine, what: AdminOrder): void {
-  const ticket = member.nextTicket as Ticket;
-  member.nextTicket += 1;
-  givePlacement(world, member, { type: "admin", ticket, order: what });
 }

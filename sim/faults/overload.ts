@@ -2,11 +2,11 @@
  * Overload: many concurrent users of the client library, without think time. The servers'
  * processors may be slowed meanwhile, so that few simulated requests saturate them.
  */
-import type { World } from "../model.ts";
+import type { World } from "../kernel/world.ts";
 import { pick, type Random } from "../random.ts";
 import { LOAD_KINDS, type LoadKind, startLoad } from "../workloads/load.ts";
-import type { InjectedFault } from "./fault-event.ts";
 import { slowDown } from "./processors.ts";
+import type { InjectedFault } from "./definition.ts";
 
 export interface Overload {
   readonly type: "overload";

@@ -1,12 +1,18 @@
 /** Faults of links: cut in all shapes, or stalled. */
-import type { World } from "../model.ts";
-import { nameOf } from "../names.ts";
-import { clog, cut, mend } from "../network/network.ts";
-import { drawCut, drawLinks, type Shape } from "../network/topology.ts";
+import type { World } from "../kernel/world.ts";
+import { nameOf } from "../kernel/names.ts";
+import { clog, cut, mend } from "../kernel/network/network.ts";
+import { drawCut, drawLinks, type Shape } from "../kernel/network/topology.ts";
 import { below, between, pick, type Random, sample } from "../random.ts";
-import type { Among, Fault } from "../scenario.ts";
-import type { InjectedFault } from "./fault-event.ts";
-import { linksCalled, type NamedLink, namedLinks, nodesOf } from "./targets.ts";
+import type { Fault } from "../scenario.ts";
+import {
+  linksCalled,
+  type NamedLink,
+  namedLinks,
+  nodesOf,
+  type Among,
+} from "../cluster/targets.ts";
+import type { InjectedFault } from "./definition.ts";
 
 export interface CutFaultEvent {
   readonly type: "cut";

@@ -1,12 +1,12 @@
 /** Faults of processes: crashes, losses of power, standstills. */
 import { exemptHeartbeats } from "../checkers/heartbeats.ts";
-import { isAlive } from "../machines/inbox.ts";
-import { crash, pause, resume, startLater } from "../machines/process.ts";
-import type { World } from "../model.ts";
+import { isAlive } from "../kernel/inbox.ts";
+import { crash, pause, resume, startLater } from "../kernel/machines/process.ts";
+import type { World } from "../kernel/world.ts";
 import { between, chance, pick, type Random } from "../random.ts";
-import type { Among, Fault } from "../scenario.ts";
-import type { InjectedFault } from "./fault-event.ts";
-import { clientCalled, isGone, machineCalled, machinesOf } from "./targets.ts";
+import type { Fault } from "../scenario.ts";
+import { clientCalled, isGone, machineCalled, machinesOf, type Among } from "../cluster/targets.ts";
+import type { InjectedFault } from "./definition.ts";
 
 export type ProcessFaultEvent = Crash | Blackout | Pause | PausedClient | CrashedClient;
 
@@ -111,7 +111,7 @@ export function pauseClient(
   const client = clientCalled(world, name);
   if (client === undefined || isGone(world, client)) return undefined;
   const until = world.timeUs + lastsUs;
-  world.still.set(client, Math.max(until, world.still.get(client) ?? 0));
+  world.pausedClients.set(client, Math.max(until, world.pausedClients.get(client) ?? 0));
   exemptHeartbeats(world, client, until);
   return { end: undefined };
 }

@@ -2,12 +2,12 @@
  * Slow processors: every step of one server, or of all, costs many times as much. If all are slow,
  * they may also lose power together, and then recover under that load.
  */
-import { isAlive } from "../machines/inbox.ts";
-import { crash, startLater } from "../machines/process.ts";
-import type { Machine, World } from "../model.ts";
+import { isAlive } from "../kernel/inbox.ts";
+import { crash, startLater } from "../kernel/machines/process.ts";
+import type { Machine, World } from "../kernel/world.ts";
 import { chance, pick, type Random } from "../random.ts";
-import type { InjectedFault } from "./fault-event.ts";
-import { machineCalled } from "./targets.ts";
+import { machineCalled } from "../cluster/targets.ts";
+import type { InjectedFault } from "./definition.ts";
 
 export interface SlowCpu {
   readonly type: "slow_cpu";

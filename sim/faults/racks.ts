@@ -4,14 +4,14 @@
  * hosts, a host fails in the same way, with the member of its number.
  */
 import { RACKS } from "../configs.ts";
-import { isAlive } from "../machines/inbox.ts";
-import { crash, startLater } from "../machines/process.ts";
-import type { Machine, World } from "../model.ts";
-import { cut, mend } from "../network/network.ts";
-import type { Link } from "../network/topology.ts";
+import { isAlive } from "../kernel/inbox.ts";
+import { crash, startLater } from "../kernel/machines/process.ts";
+import type { Machine, World } from "../kernel/world.ts";
+import { cut, mend } from "../kernel/network/network.ts";
+import type { Link } from "../kernel/network/topology.ts";
 import { between, chance, pick, type Random } from "../random.ts";
-import type { InjectedFault } from "./fault-event.ts";
-import { machineCalled } from "./targets.ts";
+import { machineCalled } from "../cluster/targets.ts";
+import type { InjectedFault } from "./definition.ts";
 
 export interface RackFaultEvent {
   readonly type: "rack";

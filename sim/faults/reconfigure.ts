@@ -4,14 +4,13 @@
  * cluster was configured for.
  */
 import { placementConfig, storeConfig } from "../configs.ts";
-import type { Knobs } from "../knobs.ts";
-import { isAlive } from "../machines/inbox.ts";
-import { crash, startLater } from "../machines/process.ts";
-import type { Machine, World } from "../model.ts";
+import { isAlive } from "../kernel/inbox.ts";
+import { crash, startLater } from "../kernel/machines/process.ts";
+import type { Machine, World } from "../kernel/world.ts";
 import { below, pick, type Random, sample } from "../random.ts";
-import type { Among } from "../scenario.ts";
-import type { InjectedFault } from "./fault-event.ts";
-import { machineCalled, machinesOf } from "./targets.ts";
+import { machineCalled, machinesOf, type Among } from "../cluster/targets.ts";
+import type { Knobs } from "../kernel/knobs.ts";
+import type { InjectedFault } from "./definition.ts";
 
 /** Settings that may change while the data stay. */
 export type Changed = Partial<

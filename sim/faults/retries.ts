@@ -8,20 +8,20 @@
 import type { Key } from "../../engine/base/bytes.ts";
 import { epochOf } from "../../engine/region/descriptor.ts";
 import type { Replica } from "../../engine/region/replica.ts";
-import { replicasOf } from "../checkers/look.ts";
 import { replicaIn } from "../checkers/published/step.ts";
-import type { StoreMachine, World } from "../model.ts";
-import type { Hold } from "../network/hold.ts";
-import { cut, mend } from "../network/network.ts";
-import type { Link } from "../network/topology.ts";
+import type { StoreMachine, World } from "../kernel/world.ts";
+import type { Hold } from "../kernel/network/hold.ts";
+import { cut, mend } from "../kernel/network/network.ts";
+import type { Link } from "../kernel/network/topology.ts";
 import { below, pick, type Random } from "../random.ts";
 import { narrate } from "../trace/trace.ts";
-import type { InjectedFault } from "./fault-event.ts";
-import { later } from "./later.ts";
+import { later } from "../cluster/later.ts";
 import { drawMerge, orderMerge } from "./merges.ts";
-import { leaderOf, order, rearrange, transfer } from "./orders.ts";
-import { ledBy, requestSplit } from "./splits.ts";
-import { storedKey } from "./lagging-leaders.ts";
+import { rearrange, transfer } from "./orders.ts";
+import { ledBy, requestSplit, storedKey } from "../cluster/splits.ts";
+import { replicasOf } from "../cluster/replicas.ts";
+import type { InjectedFault } from "./definition.ts";
+import { leaderOf, order } from "../cluster/admin.ts";
 
 export type RetriedOperation =
   "merge" | "split" | "membership change" | "snapshot" | "flashback" | "ingestion";

@@ -2,15 +2,15 @@
  * Damage to tables at rest: a bit flips, a sector cannot be read any more, a write lands in another
  * table than its own. Which store may be hit is for the damage budget to say.
  */
-import type { StoreMachine, World } from "../model.ts";
+import type { StoreMachine, World } from "../kernel/world.ts";
 import type { Random } from "../random.ts";
-import type { InjectedFault } from "./fault-event.ts";
 import { unreachable } from "../../engine/base/assert.ts";
 import type { FileName } from "../../engine/storage/disk.ts";
 import { tableFile } from "../../engine/storage/table/file.ts";
 import { below, chance, pick } from "../random.ts";
 import { tablesOf } from "../checkers/named-tables.ts";
-import { expendable } from "./damage-budget.ts";
+import { expendable } from "../liveness/damage-budget.ts";
+import type { InjectedFault } from "./definition.ts";
 
 export type Damage = "rot" | "bad_sector" | "stray_write";
 

@@ -3,15 +3,14 @@
  * events, so they are recorded, replayed and shrunk like those of the nemesis.
  */
 import { unreachable } from "../../engine/base/assert.ts";
-import { placedReplicas } from "../checkers/look.ts";
 import { drawsOf, isDrawn } from "../decisions/decisions.ts";
-import type { World } from "../model.ts";
-import { between, chance, pick, type Random } from "../random.ts";
-import type { Span } from "../scenario.ts";
+import type { World } from "../kernel/world.ts";
+import { between, chance, pick, type Random, type Span } from "../random.ts";
 import { narrate } from "../trace/trace.ts";
-import { deal, type FaultEvent } from "./fault-event.ts";
-import { later } from "./later.ts";
-import { isGone, type NamedLink } from "./targets.ts";
+import { injectFault, type FaultEvent } from "./fault-event.ts";
+import { later } from "../cluster/later.ts";
+import { isGone, type NamedLink } from "../cluster/targets.ts";
+import { placedReplicas } from "../cluster/replicas.ts";
 
 export const RULE_TYPES = [
   "crash",
@@ -75,7 +74,7 @@ function scheduleOccurrence(world: World, rule: FaultRule, name: string, nth: nu
     const nodes = selectNodes(world, rule.targets, random);
     if (nodes !== undefined) {
       for (const event of eventsOf(world, rule, nodes)) {
-        if (!deal(world, decision, event, lastsUs))
+        if (!injectFault(world, decision, event, lastsUs))
           log("has no effect in the node's current state");
       }
     } else if (rule.repeats) log("is skipped: no such node is running");

@@ -4,15 +4,15 @@
  * nodes.
  */
 import type { Group } from "../checkers/group.ts";
-import { isAlive } from "../machines/inbox.ts";
-import { crash, startLater } from "../machines/process.ts";
-import type { Machine, World } from "../model.ts";
-import { cut, mend } from "../network/network.ts";
-import type { Link } from "../network/topology.ts";
+import { isAlive } from "../kernel/inbox.ts";
+import { crash, startLater } from "../kernel/machines/process.ts";
+import type { Machine, World } from "../kernel/world.ts";
+import { cut, mend } from "../kernel/network/network.ts";
+import type { Link } from "../kernel/network/topology.ts";
 import { below, between, pick, type Random, shuffled } from "../random.ts";
-import { later } from "./later.ts";
-import type { InjectedFault } from "./fault-event.ts";
-import { machineCalled } from "./targets.ts";
+import { later } from "../cluster/later.ts";
+import { machineCalled } from "../cluster/targets.ts";
+import type { InjectedFault } from "./definition.ts";
 
 export interface StagedIsolation {
   readonly type: "betray";

@@ -1,7 +1,7 @@
 /**
  * Which faults may start while a run waits for its clients to make progress (`safety-phase.ts`).
  */
-import type { World } from "../model.ts";
+import type { World } from "../kernel/world.ts";
 import type { Fault } from "../scenario.ts";
 
 /** These seldom stop a cluster, and most have an effect only on one that works. */

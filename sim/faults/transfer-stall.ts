@@ -2,13 +2,13 @@
  * Stalls leader transfers. The target pauses until the leader aborts the transfer and uses its
  * lease again. When the target resumes, the leader usually pauses and learns of the election late.
  */
-import type { Machine, World } from "../model.ts";
+import type { Machine, World } from "../kernel/world.ts";
 import type { Fault } from "../scenario.ts";
 import { drawsOf } from "../decisions/decisions.ts";
-import { isAlive } from "../machines/inbox.ts";
+import { isAlive } from "../kernel/inbox.ts";
 import { between, chance, type Random } from "../random.ts";
-import { later } from "./later.ts";
-import { deal } from "./fault-event.ts";
+import { later } from "../cluster/later.ts";
+import { injectFault } from "./fault-event.ts";
 import { isSuspended } from "./suspension.ts";
 
 type TransferStall = Extract<Fault, { type: "detain" }>;
@@ -47,11 +47,14 @@ function stallTransfers(
   const beforeUs = between(random, BEFORE_MS.least, BEFORE_MS.most) * 1000;
   const afterUs = between(random, AFTER_MS.least, AFTER_MS.most) * 1000;
   const alsoLeader = chance(random, 800_000);
-  if (!deal(world, decision, { type: "pause", machine: successor.name }, lastsUs) || !alsoLeader)
+  if (
+    !injectFault(world, decision, { type: "pause", machine: successor.name }, lastsUs) ||
+    !alsoLeader
+  )
     return;
   later(world, Math.max(0, lastsUs - beforeUs), "detention of the leader", () => {
     if (!isAlive(leader)) return;
     const faultEvent = { type: "pause", machine: leader.name } as const;
-    deal(world, `${decision}/leader`, faultEvent, beforeUs + afterUs);
+    injectFault(world, `${decision}/leader`, faultEvent, beforeUs + afterUs);
   });
 }

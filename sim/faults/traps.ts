@@ -3,12 +3,11 @@
  * to go with it, after a write was given to the disk and before the answer to a client. A trap is
  * laid at a server, and springs at the first step that has such a place.
  */
-import { isAlive } from "../machines/inbox.ts";
-import type { Machine, World } from "../model.ts";
+import { isAlive } from "../kernel/inbox.ts";
+import type { Machine, World } from "../kernel/world.ts";
 import { below, between, chance, pick, type Random } from "../random.ts";
-import type { Among } from "../scenario.ts";
-import type { InjectedFault } from "./fault-event.ts";
-import { machineCalled, machinesOf } from "./targets.ts";
+import { machineCalled, machinesOf, type Among } from "../cluster/targets.ts";
+import type { InjectedFault } from "./definition.ts";
 
 /** Effects behind which a step may be cut short. */
 export type Boundary = "send" | "write" | "reply" | "job" | "ask_placement";

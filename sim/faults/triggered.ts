@@ -2,15 +2,15 @@
  * Faults triggered by elections, membership changes and snapshots. Most Raft bugs need a fault at
  * these moments, which timed faults rarely hit.
  */
-import type { Machine, World } from "../model.ts";
-import type { Link } from "../network/topology.ts";
+import type { Machine, World } from "../kernel/world.ts";
+import type { Link } from "../kernel/network/topology.ts";
 import type { Fault } from "../scenario.ts";
 import { drawsOf } from "../decisions/decisions.ts";
-import { isAlive } from "../machines/inbox.ts";
+import { isAlive } from "../kernel/inbox.ts";
 import { below, between, chance, pick } from "../random.ts";
-import { later } from "./later.ts";
-import { deal, type FaultEvent } from "./fault-event.ts";
-import { namedLinks } from "./targets.ts";
+import { later } from "../cluster/later.ts";
+import { type FaultEvent, injectFault } from "./fault-event.ts";
+import { namedLinks } from "../cluster/targets.ts";
 import { isSuspended } from "./suspension.ts";
 
 /** The triggers. */
@@ -47,7 +47,7 @@ export function lieInWait(
     later(world, delayUs, "ambush", () => {
       if (!isAlive(machine) || isSuspended(world, fault)) return;
       const lastsUs = between(random, fault.lasts[0], fault.lasts[1]) * 1000;
-      deal(
+      injectFault(
         world,
         decision,
         faultEventOf(world, machine, pick(random, fault.triggerEffects)),

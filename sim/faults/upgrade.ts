@@ -8,13 +8,13 @@ import type { Catalog } from "../../engine/placement/catalog/catalog.ts";
 import { isSurvivor } from "../../engine/placement/recovery/state.ts";
 import { isOldBuild, isUpgrading } from "../checkers/feature-level.ts";
 import { seededDraws } from "../decisions/decisions.ts";
-import { isAlive } from "../machines/inbox.ts";
-import { crash, startLater } from "../machines/process.ts";
-import type { Machine, World } from "../model.ts";
+import { isAlive } from "../kernel/inbox.ts";
+import { crash, startLater } from "../kernel/machines/process.ts";
+import type { Machine, World } from "../kernel/world.ts";
 import { chance, pick, type Random } from "../random.ts";
 import { narrate } from "../trace/trace.ts";
-import type { InjectedFault } from "./fault-event.ts";
-import { leaderOf } from "./orders.ts";
+import type { InjectedFault } from "./definition.ts";
+import { leaderOf } from "../cluster/admin.ts";
 
 export interface Upgrade {
   readonly type: "upgrade";

@@ -5,12 +5,12 @@
  * data may be lost, and the run must then be able to say which (`exemptions/exemption.ts`).
  */
 import { keepsQuorums } from "../liveness/core.ts";
-import { isAlive } from "../machines/inbox.ts";
-import { loseDisk, startLater } from "../machines/process.ts";
-import type { StoreMachine, World } from "../model.ts";
+import { isAlive } from "../kernel/inbox.ts";
+import { loseDisk, startLater } from "../kernel/machines/process.ts";
+import type { StoreMachine, World } from "../kernel/world.ts";
 import { pick, type Random } from "../random.ts";
-import type { InjectedFault } from "./fault-event.ts";
-import { storeCalled } from "./targets.ts";
+import { storeCalled } from "../cluster/targets.ts";
+import type { InjectedFault } from "./definition.ts";
 
 export interface Wipe {
   readonly type: "wipe";

@@ -1,11 +1,11 @@
 /** Fault events in words, for stories and for schedules. */
 import { unreachable } from "../../engine/base/assert.ts";
-import { describeLatency } from "../network/latency.ts";
+import { describeLatency } from "../latency.ts";
 import { seconds } from "../trace/trace.ts";
 import type { HoldFaultEvent } from "./holds.ts";
 import type { CutFaultEvent } from "./partitions.ts";
 import type { FaultEvent } from "./fault-event.ts";
-import type { NamedLink } from "./targets.ts";
+import type { NamedLink } from "../cluster/targets.ts";
 
 /** What happens to whom, and for how long. */
 export function wordsOf(faultEvent: FaultEvent, lastsUs: number): string {

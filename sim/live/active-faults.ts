@@ -1,6 +1,6 @@
 /** Derives fault intervals and the active faults from a list of user actions. */
 import type { TimelineFault } from "../timeline/timeline.ts";
-import type { NamedLink } from "../faults/targets.ts";
+import type { NamedLink } from "../cluster/targets.ts";
 import { type UserAction, describeUserAction, isOperation } from "./user-action.ts";
 import type { Action } from "./play.ts";
 

@@ -10,9 +10,10 @@ import { RawClient } from "../../engine/client/raw-client.ts";
 import { TxnClient } from "../../engine/client/txn-client.ts";
 import { readUtf8 } from "../../engine/protocol/utf8.ts";
 import { keyToBytes } from "../../engine/base/bytes.ts";
-import type { World } from "../model.ts";
-import { endpointsOf, join } from "../workloads/async-client.ts";
+import type { World } from "../kernel/world.ts";
+import { join } from "../workloads/async-client.ts";
 import { describeUserAction, type Mode, type Operation } from "./user-action.ts";
+import { endpointsOf } from "../kernel/endpoints.ts";
 
 export const CONSOLE_NAME = "console";
 
@@ -71,7 +72,7 @@ export function begin(world: World, console: Console, operation: Operation): voi
       end,
     });
   };
-  world.stirred = true;
+  world.needsDrain = true;
   void carriedOut(console, operation).then(
     (text) => settled("answered", text),
     (error: unknown) => {

@@ -3,22 +3,23 @@
  * only things that happen to it are the actions of its play, so a play repeats a course exactly.
  */
 import { build, DEFAULT_OPTIONS } from "../build.ts";
-import { CALM } from "../network/network.ts";
-import { nextTime } from "../event-queue.ts";
+import { CALM } from "../kernel/network/network.ts";
+import { nextTime } from "../kernel/event-queue.ts";
 import { NETWORKS } from "../knobs.ts";
-import type { Drain, World } from "../model.ts";
-import { NO_WORKLOAD, type Scenario } from "../scenario.ts";
+import type { Drain, World } from "../kernel/world.ts";
+import type { Scenario } from "../scenario.ts";
 import { look, type Recorder, recorderOf } from "../timeline/recorder.ts";
 import { startServers } from "../run.ts";
 import { mix, mixNumber } from "../trace/hash.ts";
 import { narrate } from "../trace/trace.ts";
-import { runUntil } from "../world.ts";
+import { runUntil } from "../kernel/loop.ts";
 import { begin, type Console, consoleOf } from "./console.ts";
 import { type UserAction, describeUserAction, isOperation } from "./user-action.ts";
 import { faultsAfter } from "./active-faults.ts";
 import { perform } from "./perform.ts";
 import type { Action, ClusterPlan, Play } from "./play.ts";
 import { USER_KNOBS } from "../knobs.ts";
+import { NO_WORKLOAD } from "../workloads/spec.ts";
 
 /** Mutable. */
 export interface LiveCluster {

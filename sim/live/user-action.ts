@@ -1,6 +1,6 @@
 /** User actions on a running cluster, as plain data, and their descriptions. */
 import { unreachable } from "../../engine/base/assert.ts";
-import type { NamedLink } from "../faults/targets.ts";
+import type { NamedLink } from "../cluster/targets.ts";
 
 /** Raw keys are linearizable one by one; transactions see one instant of all of theirs. */
 export type Mode = "raw" | "transactional";

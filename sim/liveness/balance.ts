@@ -1,13 +1,13 @@
 /** Once faults and clients have stopped, scheduling must come to rest, with the stores balanced. */
 import { storePolicy } from "../../engine/placement/policy/policy.ts";
-import { replicasOf } from "../checkers/look.ts";
 import { passed, violated } from "../checkers/verdict.ts";
 import { hostOf } from "../configs.ts";
-import { leaderOf } from "../faults/orders.ts";
-import type { StoreMachine, World } from "../model.ts";
-import { runUntil } from "../world.ts";
+import type { StoreMachine, World } from "../kernel/world.ts";
+import { runUntil } from "../kernel/loop.ts";
 import { converge } from "./phase.ts";
 import { hasLostOldStore, isUpgrading } from "../checkers/feature-level.ts";
+import { replicasOf } from "../cluster/replicas.ts";
+import { leaderOf } from "../cluster/admin.ts";
 
 /** Longer than any pause of a scheduler, and than flow statistics last. */
 const QUIET_US = 10_000_000;

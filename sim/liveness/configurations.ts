@@ -3,7 +3,7 @@ import { confVerOf } from "../../engine/placement/catalog/registry.ts";
 import type { Configuration } from "../../engine/raft/types.ts";
 import { isInitialized } from "../../engine/region/descriptor.ts";
 import type { Replica } from "../../engine/region/replica.ts";
-import type { Placed } from "../checkers/look.ts";
+import type { Placed } from "../cluster/replicas.ts";
 
 /** Those that may be in force. A restart forgets what was applied, but not what is in the log. */
 export function configurationsOf(placed: readonly Placed[]): readonly Configuration[] {

@@ -7,32 +7,15 @@
 import type { Arrangement } from "../../engine/placement/schedule/operators/operator.ts";
 import { isInitialized } from "../../engine/region/descriptor.ts";
 import { isUnconfirmed } from "../../engine/store/pd/registration.ts";
-import { placedReplicas, type Placed } from "../checkers/look.ts";
 import { drawsOf, isDrawn } from "../decisions/decisions.ts";
-import { isSick } from "../faults/damage-budget.ts";
-import type { Machine, World } from "../model.ts";
+import { isSick } from "./damage-budget.ts";
+import type { Machine, World } from "../kernel/world.ts";
 import { below, chance, pickWeighted, shuffled } from "../random.ts";
 import { configurationsOf, latestOf } from "./configurations.ts";
 import { wholeMembers } from "./members.ts";
 import { pendingChangesOf } from "./pending-changes.ts";
-
-/** What is wrong permanently with a server that is left out. */
-export type PermanentFault =
-  /** Whatever the faults have left it with: down, still, cut off, on a slow disk, or nothing. */
-  | "as it is"
-  | "down"
-  | "still"
-  /** No link to another server works. */
-  | "cut off"
-  /** The others do not hear it, though it hears them; and the reverse. */
-  | "mute"
-  | "deaf"
-  | "slow disk";
-
-export type LeftOut = ReadonlyMap<Machine, PermanentFault>;
-
-/** Nobody is left out. */
-export const EVERYBODY: LeftOut = new Map();
+import { type PermanentFault, type LeftOut, EVERYBODY } from "../cluster/left-out.ts";
+import { placedReplicas, type Placed } from "../cluster/replicas.ts";
 
 /** Of seeds that heal no more than a core, in millionths. */
 const CORE_ONLY = 500_000;

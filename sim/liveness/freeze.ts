@@ -13,16 +13,16 @@
  * - Wall clocks go on. A rate that is wrong stays wrong, as leases allow for that.
  */
 import { unreachable } from "../../engine/base/assert.ts";
-import { correctWall, setDrift, thawWall } from "../clock/clock.ts";
-import { HEALTHY_DISK } from "../disk/model.ts";
-import { expedite, schedule } from "../event-queue.ts";
-import { isAlive } from "../machines/inbox.ts";
-import { crash, pause, resume, startLater } from "../machines/process.ts";
-import type { Machine, World } from "../model.ts";
-import { CALM, cut, healNetwork, isCut, isStopped } from "../network/network.ts";
-import type { Link } from "../network/topology.ts";
+import { correctWall, setDrift, thawWall } from "../kernel/clock.ts";
+import { HEALTHY_DISK } from "../kernel/disk/model.ts";
+import { expedite, schedule } from "../kernel/event-queue.ts";
+import { isAlive } from "../kernel/inbox.ts";
+import { crash, pause, resume, startLater } from "../kernel/machines/process.ts";
+import type { Machine, World } from "../kernel/world.ts";
+import { CALM, cut, healNetwork, isStopped } from "../kernel/network/network.ts";
+import type { Link } from "../kernel/network/topology.ts";
 import { narrate } from "../trace/trace.ts";
-import type { LeftOut, PermanentFault } from "./core.ts";
+import { linksOf, type LeftOut, type PermanentFault } from "../cluster/left-out.ts";
 
 /** How much slower a disk is that is chosen to stay slow. */
 const SLOWDOWN = 50;
@@ -152,10 +152,6 @@ function severedBy(permanentFault: PermanentFault, now: Severed): Severed {
   }
 }
 
-/** Whether a server that is left out still works with the core, as one of several. */
-export const takesPart = (world: World, machine: Machine): boolean =>
-  !world.leftOut.has(machine) || (machine.status === "up" && linksOf(world, machine) === "");
-
 /** What is wrong with it, in words. */
 function stateOf(world: World, machine: Machine): string {
   const { status, disk, clock } = machine;
@@ -169,14 +165,4 @@ function stateOf(world: World, machine: Machine): string {
     Math.abs(drift) > 100 ? `its clocks are wrong by ${drift / 10_000} %` : "",
   ].filter((word) => word !== "");
   return words.length > 0 ? words.join(", ") : "nothing is wrong with it";
-}
-
-/** What of its links with the core does not work: nothing where it is one of several. */
-function linksOf({ network, servers, leftOut }: World, { node }: Machine): string {
-  const other = servers.find((machine) => !leftOut.has(machine))?.node;
-  if (other === undefined) return "";
-  const out = isCut(network, node, other);
-  const into = isCut(network, other, node);
-  if (out && into) return "it is cut off";
-  return out ? "it cannot send" : into ? "it cannot receive" : "";
 }

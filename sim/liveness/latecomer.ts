@@ -5,13 +5,13 @@
  * a later term; neither may leave the other behind.
  */
 import { drawsOf, isDrawn } from "../decisions/decisions.ts";
-import type { Machine, World } from "../model.ts";
-import { cut, mend } from "../network/network.ts";
-import type { Link } from "../network/topology.ts";
+import type { Machine, World } from "../kernel/world.ts";
+import { cut, mend } from "../kernel/network/network.ts";
+import type { Link } from "../kernel/network/topology.ts";
 import { between, chance, pick } from "../random.ts";
 import { narrate, seconds } from "../trace/trace.ts";
-import { runUntil } from "../world.ts";
-import type { LeftOut } from "./core.ts";
+import { runUntil } from "../kernel/loop.ts";
+import type { LeftOut } from "../cluster/left-out.ts";
 
 export interface Latecomer {
   readonly machine: Machine;

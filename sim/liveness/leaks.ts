@@ -1,8 +1,8 @@
 /**
  * The last phase of every run: an idle cluster releases what it holds, and frees its disk space.
  */
-import type { World, Machine, StoreMachine } from "../model.ts";
-import { runUntil } from "../world.ts";
+import type { World, Machine, StoreMachine } from "../kernel/world.ts";
+import { runUntil } from "../kernel/loop.ts";
 import { passed, violated } from "../checkers/verdict.ts";
 import { inventoryOf } from "../checkers/resources/inventory.ts";
 import { excessSpace, LOOSE } from "../checkers/space.ts";

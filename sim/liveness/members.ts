@@ -1,7 +1,7 @@
 /** Which members of the placement driver have what the others count on. */
 import type { PeerId } from "../../engine/base/ids.ts";
 import { memberOf } from "../../engine/placement/catalog/peers.ts";
-import type { PlacementMachine, World } from "../model.ts";
+import type { PlacementMachine, World } from "../kernel/world.ts";
 import { committedConfiguration } from "../exemptions/lost-quorum.ts";
 
 /** The voters that have not lost their disks since. None before the cluster is founded. */

@@ -4,8 +4,8 @@
  * takes where nobody else wants anything: a cluster still busy with what the faults have left
  * behind (retries, debts of compactions, queues that feed themselves) is slower than that.
  */
-import type { World } from "../model.ts";
-import { takesPart } from "./freeze.ts";
+import type { World } from "../kernel/world.ts";
+import { takesPart } from "../cluster/left-out.ts";
 
 /** Puts of the probe. */
 export const PROBE_PUTS = 20;

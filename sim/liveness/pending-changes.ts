@@ -9,7 +9,7 @@ import { finishedOperators, runningOperators } from "../../engine/placement/admi
 import { byId } from "../../engine/placement/catalog/registry.ts";
 import { changeOf, type Order } from "../../engine/placement/schedule/operators/order.ts";
 import type { Arrangement } from "../../engine/placement/schedule/operators/operator.ts";
-import type { PlacementMachine, World } from "../model.ts";
+import type { PlacementMachine, World } from "../kernel/world.ts";
 
 /** Per region, the store ids of each pending configuration. */
 export type PendingChanges = ReadonlyMap<number, readonly Arrangement[]>;

@@ -9,13 +9,13 @@ import { exemptionOf } from "../exemptions/exemption.ts";
 import { lostRanges } from "../exemptions/lost-ranges.ts";
 import { replaceLostMembers } from "../faults/lost-members.ts";
 import { cancelStalledRearrangements, endDrains } from "../faults/orders.ts";
-import type { World } from "../model.ts";
+import type { World } from "../kernel/world.ts";
 import { narrate } from "../trace/trace.ts";
 import type { Audit } from "../workloads/audit.ts";
-import { runUntil } from "../world.ts";
-import type { LeftOut } from "./core.ts";
+import { runUntil } from "../kernel/loop.ts";
 import { freeze } from "./freeze.ts";
 import { type Latecomer, wait } from "./latecomer.ts";
+import type { LeftOut } from "../cluster/left-out.ts";
 
 /** How often convergence is looked for. */
 const POLL_US = 250_000;

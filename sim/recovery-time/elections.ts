@@ -4,15 +4,15 @@
  */
 import { inForce } from "../../engine/raft/configuration.ts";
 import type { RaftState } from "../../engine/raft/state.ts";
-import { placedReplicas, replicasOf } from "../checkers/look.ts";
 import { type CheckName, passed, violated } from "../checkers/verdict.ts";
-import { leaderOf } from "../faults/orders.ts";
 import { restartAll } from "../faults/processors.ts";
-import { crash } from "../machines/process.ts";
-import type { Machine, World } from "../model.ts";
+import { crash } from "../kernel/machines/process.ts";
+import type { Machine, World } from "../kernel/world.ts";
 import { chance, pick, type Random } from "../random.ts";
 import { narrate, seconds } from "../trace/trace.ts";
-import { runUntil } from "../world.ts";
+import { runUntil } from "../kernel/loop.ts";
+import { placedReplicas, replicasOf } from "../cluster/replicas.ts";
+import { leaderOf } from "../cluster/admin.ts";
 
 const POLL_US = 100_000;
 

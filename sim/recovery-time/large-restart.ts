@@ -13,12 +13,12 @@ import {
 } from "../../engine/store/defaults.ts";
 import { levelsOf } from "../../engine/store/index.ts";
 import type { StoreConfig } from "../../engine/store/types.ts";
-import { placedReplicas } from "../checkers/look.ts";
-import { ledBy, requestSplit } from "../faults/splits.ts";
-import type { World } from "../model.ts";
+import { ledBy, requestSplit } from "../cluster/splits.ts";
+import type { World } from "../kernel/world.ts";
 import { narrate } from "../trace/trace.ts";
-import { runUntil } from "../world.ts";
+import { runUntil } from "../kernel/loop.ts";
 import { restartAndAwaitLeaders } from "./elections.ts";
+import { placedReplicas } from "../cluster/replicas.ts";
 
 const REGIONS = 50;
 const SCALE = 30_000 / REGIONS;

@@ -3,10 +3,9 @@
  * cluster then has the data, regions and settings that the faults have left, and no other fault or
  * client is active. So a single event has a known cost, and the time after it can be bounded.
  */
-import { seededDraws } from "../decisions/decisions.ts";
-import { settle } from "../knobs.ts";
-import { isTimed } from "../machines/timing.ts";
-import type { World } from "../model.ts";
+import { seededDraws, settle } from "../decisions/decisions.ts";
+import { isTimed } from "../kernel/timing.ts";
+import type { World } from "../kernel/world.ts";
 import { pickWeighted, type Random } from "../random.ts";
 import type { Scenario } from "../scenario.ts";
 import { testFailover, testRestart } from "./elections.ts";

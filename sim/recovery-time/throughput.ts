@@ -5,11 +5,11 @@
 import { passed, violated } from "../checkers/verdict.ts";
 import { drawOverload, overload } from "../faults/overload.ts";
 import { wordsOf } from "../faults/words.ts";
-import type { World } from "../model.ts";
+import type { World } from "../kernel/world.ts";
 import type { Random } from "../random.ts";
 import { narrate, seconds } from "../trace/trace.ts";
 import { startLoad } from "../workloads/load.ts";
-import { runUntil } from "../world.ts";
+import { runUntil } from "../kernel/loop.ts";
 
 const USERS = 2;
 const OPERATIONS = 10;

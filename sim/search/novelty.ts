@@ -10,7 +10,7 @@
 import { inForce, isJoint } from "../../engine/raft/configuration.ts";
 import type { RaftState } from "../../engine/raft/state.ts";
 import type { Group, Member } from "../checkers/group.ts";
-import type { Machine, StoreMachine, World } from "../model.ts";
+import type { Machine, StoreMachine, World } from "../kernel/world.ts";
 
 /** Mutable: by state, when a run first came to it, in virtual microseconds. */
 export type Novelty = Map<number, number>;

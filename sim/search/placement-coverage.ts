@@ -1,7 +1,7 @@
 /** Coverage points of the placement driver. */
 import type { PlacementState } from "../../engine/placement/index.ts";
-import type { World } from "../model.ts";
-import { reached } from "./coverage.ts";
+import type { World } from "../kernel/world.ts";
+import { reached } from "../coverage-points.ts";
 
 /** Looks at a member that was `before` a step of the same life. */
 export function coverPlacement(world: World, before: PlacementState, state: PlacementState): void {

@@ -4,10 +4,10 @@ import { leaseValid } from "../../engine/raft/lease.ts";
 import { termAt } from "../../engine/raft/log.ts";
 import type { RaftState } from "../../engine/raft/state.ts";
 import type { RaftMessage } from "../../engine/raft/types.ts";
-import { readClock } from "../clock/clock.ts";
+import { readClock } from "../kernel/clock.ts";
 import type { Group, Member } from "../checkers/group.ts";
-import type { World } from "../model.ts";
-import { reached } from "./coverage.ts";
+import type { World } from "../kernel/world.ts";
+import { reached } from "../coverage-points.ts";
 
 /** Looks at a member of `group` whose state was `before` in the same life. */
 export function coverMember(world: World, group: Group, member: Member, before: RaftState): void {

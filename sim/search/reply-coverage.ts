@@ -10,8 +10,8 @@ import {
   WriteConflict_Reason,
 } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall, TikvReply } from "../../engine/protocol/services.ts";
-import type { World } from "../model.ts";
-import { type CoveragePoint, reached } from "./coverage.ts";
+import type { World } from "../kernel/world.ts";
+import { type CoveragePoint, reached } from "../coverage-points.ts";
 import { isOldBuild, isUpgrading } from "../checkers/feature-level.ts";
 
 interface Failures {

@@ -7,8 +7,8 @@ import type { Job } from "../../engine/storage/lsm/types.ts";
 import type { LogEffect } from "../../engine/base/log.ts";
 import { runningOf } from "../../engine/store/scheduler/state.ts";
 import { waiters } from "../../engine/concurrency/wait-queues.ts";
-import type { World } from "../model.ts";
-import { type CoveragePoint, reached } from "./coverage.ts";
+import type { World } from "../kernel/world.ts";
+import { type CoveragePoint, reached } from "../coverage-points.ts";
 
 /** Looks at a store that was `before` a step of the same life. */
 export function coverStore(

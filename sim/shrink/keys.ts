@@ -1,6 +1,7 @@
 /** Operations that meet at fewer keys. */
-import { type Choice, isKey } from "../decisions/choices.ts";
+import { isKey } from "../decisions/choices.ts";
 import type { Schedule } from "../decisions/schedule.ts";
+import type { Choice } from "../random.ts";
 
 /** Keys that differ by a number at their end only, in order, where there are several. */
 export function familiesOf({ operations }: Schedule): readonly (readonly string[])[] {

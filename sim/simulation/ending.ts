@@ -4,17 +4,17 @@
  */
 import type { Violation } from "../checkers/verdict.ts";
 import { passed, violated } from "../checkers/verdict.ts";
-import { EVERYBODY } from "../liveness/core.ts";
 import { converge, heal } from "../liveness/phase.ts";
-import type { World } from "../model.ts";
-import { AUDITOR } from "../names.ts";
+import type { World } from "../kernel/world.ts";
+import { AUDITOR } from "../kernel/names.ts";
 import { checkStores } from "../run.ts";
 import { asyncClient } from "../workloads/async-client.ts";
 import type { Audit } from "../workloads/audit.ts";
 import { clearPresentLocks } from "../workloads/leftovers.ts";
 import { libraryOf } from "../workloads/library.ts";
-import { runUntil } from "../world.ts";
+import { runUntil } from "../kernel/loop.ts";
 import { RECOVERY_MS } from "./options.ts";
+import { EVERYBODY } from "../cluster/left-out.ts";
 
 /** Far longer than locks live, unless a program asks for more. */
 const LOCKS_MS = 3_600_000;
@@ -24,7 +24,7 @@ const POLL_US = 50_000;
 /** Gives the promise that the cluster has broken, now or before. */
 export async function conclude(world: World): Promise<Violation | undefined> {
   // As when a program exits: whatever its processes have begun is left as it is.
-  for (const client of world.clients) world.still.set(client, Number.POSITIVE_INFINITY);
+  for (const client of world.clients) world.pausedClients.set(client, Number.POSITIVE_INFINITY);
   world.checks.regionLogs = undefined;
   if (!isOver(world) && world.phase === "safety") await heal(world, RECOVERY_MS, EVERYBODY);
   await clearLocks(world);

@@ -6,9 +6,9 @@
 import { unreachable } from "../../engine/base/assert.ts";
 import { Key } from "../../engine/base/bytes.ts";
 import { checkKey, type Operation } from "../checkers/linearizability.ts";
-import type { World } from "../model.ts";
+import type { World } from "../kernel/world.ts";
 import { seconds } from "../trace/trace.ts";
-import { emptyHistory, invoke, type Record } from "../workloads/history.ts";
+import { emptyHistory, invoke, type Record } from "../checkers/history.ts";
 
 /** A value of your service. Values are compared with `===`, and undefined means absent. */
 export type Held = string | number | bigint | boolean;

@@ -1,11 +1,12 @@
 /** What a simulation of a user's code may be told, and the scenario that comes of it. */
-import { decodeSchedule, encodeSchedule } from "../decisions/file.ts";
+import { decodeSchedule, encodeSchedule } from "../schedule-file.ts";
 import { type Schedule, WHOLE } from "../decisions/schedule.ts";
 import { CERTAIN } from "../random.ts";
-import { NO_WORKLOAD, type Scenario } from "../scenario.ts";
+import type { Scenario } from "../scenario.ts";
 import { FAULT_NAMES, type FaultName, faultsOf } from "./faults.ts";
 import { isKeyspaceName, KEYSPACE_NAME_RULE } from "../../engine/base/keyspace.ts";
 import { USER_KNOBS } from "../knobs.ts";
+import { NO_WORKLOAD } from "../workloads/spec.ts";
 
 export interface SimulationOptions {
   /** Determines all random choices. The same seed, code and options give the same run. */

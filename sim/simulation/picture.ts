@@ -3,7 +3,7 @@ import { violated } from "../checkers/verdict.ts";
 import { encodeTimeline } from "../timeline/codec.ts";
 import { develop } from "../timeline/assemble.ts";
 import type { Recorder } from "../timeline/recorder.ts";
-import type { World } from "../model.ts";
+import type { World } from "../kernel/world.ts";
 
 /** `problem` is what the program has found; what the engine has broken is marked by itself. */
 export function pictureOf(world: World, timeline: Recorder, problem: string): Uint8Array {

@@ -10,13 +10,14 @@ import { RawClient } from "../../engine/client/raw-client.ts";
 import { TxnClient } from "../../engine/client/txn-client.ts";
 import { SplitRegionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { PdCall, TikvCall } from "../../engine/protocol/services.ts";
-import { readClock } from "../clock/clock.ts";
+import { readClock } from "../kernel/clock.ts";
 import { seededDraws } from "../decisions/decisions.ts";
-import { isGone } from "../faults/targets.ts";
-import type { Client, Guest, Machine, World } from "../model.ts";
-import { endpointsOf, join, memberAt, storeAt } from "../workloads/async-client.ts";
+import { isGone } from "../cluster/targets.ts";
+import type { Client, Guest, Machine, World } from "../kernel/world.ts";
+import { join, storeAt } from "../workloads/async-client.ts";
 import { tellEvent, tellLost } from "./story.ts";
-import { firstKeyspace } from "../keyspaces.ts";
+import { firstKeyspace } from "../cluster/keyspaces.ts";
+import { endpointsOf, memberAt } from "../kernel/endpoints.ts";
 
 export interface SimulatedProcess {
   /** `process 1`, `process 2`, …: its name in the log of the run. */

@@ -5,25 +5,25 @@
 import { build, DEFAULT_OPTIONS } from "../build.ts";
 import type { Violation } from "../checkers/verdict.ts";
 import type { DecisionLog } from "../decisions/decision-log.ts";
-import { unleash } from "../faults/nemesis.ts";
-import { isGone } from "../faults/targets.ts";
+import { startFaults } from "../faults/nemesis.ts";
+import { isGone } from "../cluster/targets.ts";
 import type { Recorder } from "../timeline/recorder.ts";
-import { EVERYBODY } from "../liveness/core.ts";
 import { converge, heal } from "../liveness/phase.ts";
-import type { World } from "../model.ts";
-import { CALM } from "../network/network.ts";
+import type { World } from "../kernel/world.ts";
+import { CALM } from "../kernel/network/network.ts";
 import { startServers } from "../run.ts";
 import type { Scenario } from "../scenario.ts";
 import { formatLine, type Line, narrate, traceText } from "../trace/trace.ts";
-import { runUntil } from "../world.ts";
+import { runUntil } from "../kernel/loop.ts";
 import { conclude } from "./ending.ts";
 import { type Held, type History, historyOf } from "./history.ts";
 import { pictureOf } from "./picture.ts";
 import { RECOVERY_MS, type SimulationOptions, scenarioOf } from "./options.ts";
 import type { SimulatedProcess } from "./process.ts";
 import { type ProcessOptions, type RunningProcess, Supervisor } from "./supervisor.ts";
-import { installPlugins, type Plugins } from "../machines/plugins.ts";
-import { useKeyspaces } from "../keyspaces.ts";
+import { installPlugins, type Plugins } from "../kernel/machines/plugins.ts";
+import { useKeyspaces } from "../cluster/keyspaces.ts";
+import { EVERYBODY } from "../cluster/left-out.ts";
 
 /** How often it is asked whether the code has come to its end. */
 const STEP_US = 10_000;
@@ -129,9 +129,9 @@ class Course {
     };
   }
 
-  unleash(scenario: Scenario): void {
+  startFaults(scenario: Scenario): void {
     this.#faults = "on";
-    unleash(this.world, scenario);
+    startFaults(this.world, scenario);
   }
 
   /** Heals where the code has asked for it, between two steps of the world. */
@@ -144,7 +144,7 @@ class Course {
       this.#faults = "over";
       await heal(world, RECOVERY_MS, EVERYBODY);
     } else await converge(world, RECOVERY_MS, "the code began to wait");
-    world.stirred = true;
+    world.needsDrain = true;
     for (const healed of this.#healing.splice(0)) healed();
   }
 
@@ -198,7 +198,7 @@ export async function runSimulation<T>(
     const simulation = course.simulation();
     await setup?.(simulation);
     network.profile = profile;
-    course.unleash(scenario);
+    course.startFaults(scenario);
     try {
       return await body(simulation);
     } finally {
@@ -251,7 +251,7 @@ async function follow<T>(
       code.end = { type: "threw", error };
     },
   );
-  world.stirred = true;
+  world.needsDrain = true;
   while (code.end === undefined && world.checks.violation === undefined && !watch.isSpoilt()) {
     if (world.timeUs >= deadlineUs) return { type: "late" };
     await runUntil(world, world.timeUs + STEP_US);

@@ -6,7 +6,7 @@ import type { Key } from "../../engine/base/bytes.ts";
 import { keyText } from "../../engine/client/bytes.ts";
 import type { ClientEvent } from "../../engine/client/events.ts";
 import type { PdCall, TikvCall } from "../../engine/protocol/services.ts";
-import type { World } from "../model.ts";
+import type { World } from "../kernel/world.ts";
 import { narrate } from "../trace/trace.ts";
 
 /** Keys that a line names. */

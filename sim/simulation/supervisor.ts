@@ -2,8 +2,8 @@
  * Starts the processes of a program, and ends those that crash or are killed. The first process is
  * the program's own supervisor: it never crashes, and starts others again where it was told to.
  */
-import { clockOf } from "../clock/clock.ts";
-import type { Client, Guest, World } from "../model.ts";
+import { clockOf } from "../kernel/clock.ts";
+import type { Client, Guest, World } from "../kernel/world.ts";
 import { narrate } from "../trace/trace.ts";
 import { processOf, type Seat, type SimulatedProcess } from "./process.ts";
 
@@ -83,8 +83,8 @@ export class Supervisor {
       const client = world.clients[seat.place] as Client;
       guest.crash = (downUs) => {
         guest.crash = undefined;
-        world.still.set(client, Number.POSITIVE_INFINITY);
-        world.stirred = true;
+        world.pausedClients.set(client, Number.POSITIVE_INFINITY);
+        world.needsDrain = true;
         resolve({ type: "crashed", downUs });
       };
       const run = async (): Promise<T> => body(process);

@@ -1,9 +1,9 @@
 /** Assembles the timeline of a finished run from its recorder. */
 import type { Key } from "../../engine/base/bytes.ts";
 import type { Violation } from "../checkers/verdict.ts";
-import type { World } from "../model.ts";
-import { AUDITOR } from "../names.ts";
-import type { Record } from "../workloads/history.ts";
+import type { World } from "../kernel/world.ts";
+import { AUDITOR } from "../kernel/names.ts";
+import type { Record } from "../checkers/history.ts";
 import { traceText } from "../trace/trace.ts";
 import { type Arrival, coneOf } from "./cone.ts";
 import {

@@ -1,5 +1,5 @@
 /** A slice of a running simulation's timeline, including rows that start earlier and overlap it. */
-import type { World } from "../model.ts";
+import type { World } from "../kernel/world.ts";
 import { traceText } from "../trace/trace.ts";
 import {
   CALL_NAMES,

@@ -1,4 +1,4 @@
-import type { World } from "../model.ts";
+import type { World } from "../kernel/world.ts";
 
 /** Records a fault event if a timeline is being recorded. */
 export function noteFault(world: World, type: string, text: string, lastsUs: number): void {

@@ -7,9 +7,17 @@ import { leaseValid } from "../../engine/raft/lease.ts";
 import type { StoreMessage } from "../../engine/store/types.ts";
 import type { PlacementMessage } from "../../engine/placement/types.ts";
 import * as idMap from "../../engine/base/id-map.ts";
-import { EPOCH_MS, readClock } from "../clock/clock.ts";
-import type { Call, Client, Machine, Outcome, StoreMachine, World, WorldEvent } from "../model.ts";
-import type { Packet } from "../network/network.ts";
+import { EPOCH_MS, readClock } from "../kernel/clock.ts";
+import type {
+  Call,
+  Client,
+  Machine,
+  Outcome,
+  StoreMachine,
+  World,
+  WorldEvent,
+} from "../kernel/world.ts";
+import type { Packet } from "../kernel/network/network.ts";
 import {
   CALL_ENDS,
   type CallEnd,
@@ -207,8 +215,8 @@ export function look(timeline: Recorder, world: World, event: WorldEvent): void 
   for (const server of world.servers) noteClock(timeline, world.timeUs, server);
 }
 
-function clientStatus({ still, timeUs }: World, client: Client): Status {
-  const untilUs = still.get(client) ?? 0;
+function clientStatus({ pausedClients, timeUs }: World, client: Client): Status {
+  const untilUs = pausedClients.get(client) ?? 0;
   return untilUs === Infinity ? "down" : untilUs > timeUs ? "paused" : "up";
 }
 

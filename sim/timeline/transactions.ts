@@ -5,8 +5,8 @@
 import { escaped, type Key } from "../../engine/base/bytes.ts";
 import { composeTimestamp } from "../../engine/base/timestamp.ts";
 import type { Author, Intent } from "../checkers/authors.ts";
-import type { Call, Outcome, World } from "../model.ts";
-import { nameOf } from "../names.ts";
+import type { Call, Outcome, World } from "../kernel/world.ts";
+import { nameOf } from "../kernel/names.ts";
 import type { NotedOperation } from "./recorder.ts";
 
 /** One transaction. Mutable. */

@@ -3,10 +3,10 @@
  */
 import { type AdminOrder, regions } from "../../engine/placement/index.ts";
 import { seededDraws } from "../decisions/decisions.ts";
-import { later } from "../faults/later.ts";
-import { leaderOf, order } from "../faults/orders.ts";
-import type { World } from "../model.ts";
+import { later } from "../cluster/later.ts";
+import type { World } from "../kernel/world.ts";
 import { between, chance, pick, type Random } from "../random.ts";
+import { leaderOf, order } from "../cluster/admin.ts";
 
 export function startAdministrator(world: World): void {
   const random = seededDraws(world.decisions, "administrator");

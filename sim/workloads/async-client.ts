@@ -12,18 +12,18 @@ import { noteCall, noteEvent, rawKeysOf } from "../checkers/authors.ts";
 import { watchIdentity } from "../checkers/cluster-identity.ts";
 import { noteAnswered, noteAsked, noteFailedBeat } from "../checkers/heartbeats.ts";
 import { violated } from "../checkers/verdict.ts";
-import { readClock, trueDelay } from "../clock/clock.ts";
-import { replaysLevel3 } from "../old-schedules.ts";
+import { readClock, trueDelay } from "../kernel/clock.ts";
+import { replaysLevel3, replaysFirstRelease } from "../old-schedules.ts";
 import { seededDraws } from "../decisions/decisions.ts";
-import { schedule } from "../event-queue.ts";
-import type { Client, Machine, Outcome, World } from "../model.ts";
+import { schedule } from "../kernel/event-queue.ts";
+import type { Client, Machine, Outcome, World } from "../kernel/world.ts";
 import { nextOperation } from "../decisions/operations.ts";
 import type { Random } from "../random.ts";
-import { beginCall } from "../transport.ts";
-import { replaysFirstRelease } from "../knobs.ts";
+import { beginCall } from "../kernel/transport.ts";
 import { batchingTimestamps } from "./timestamp-batching.ts";
 import { noteRead } from "../checkers/merges.ts";
 import { simulatedFeed } from "./feed/stream.ts";
+import { memberAt, answerOf } from "../kernel/endpoints.ts";
 
 /** A connection on which nothing has come for so long is given up, whatever the caller allows. */
 const SILENCE_MS = 1500;
@@ -150,7 +150,7 @@ export function asyncClient(
     name,
     leader: 0,
     start() {
-      world.stirred = true;
+      world.needsDrain = true;
       live(replaysFirstRelease(world.knobs) ? ports : batchingTimestamps(ports), operate).catch(
         (error: unknown) => {
           const { message, stack } = error instanceof Error ? error : new Error(String(error));
@@ -167,7 +167,7 @@ export function asyncClient(
     const resolve = waiting.get(tag);
     if (resolve === undefined) return;
     waiting.delete(tag);
-    world.stirred = true;
+    world.needsDrain = true;
     resolve(value);
   };
   return client;
@@ -214,31 +214,6 @@ function unlessAborted<T>(
   return waiting.finally(() => signal.removeEventListener("abort", abort));
 }
 
-export function answerOf<Reply>(outcome: Outcome): Answer<Reply> {
-  switch (outcome.type) {
-    case "reply":
-      return { ok: true, reply: outcome.reply as Reply };
-    case "refused":
-      return { ok: false, reason: "refused", code: outcome.code, message: outcome.message };
-    default:
-      return { ok: false, reason: "lost", code: UNAVAILABLE, message: "no answer" };
-  }
-}
-
 /** The store that answers there, if any does. */
 export const storeAt = (world: World, address: string): Machine | undefined =>
   world.stores.find(({ config }) => config.address === address);
-
-/** The same for members of the placement driver. */
-export const memberAt = (world: World, endpoint: string): Machine | undefined =>
-  world.members.find(({ config, id }) =>
-    config.members.some((one) => one.id === id && one.clientUrls.includes(`http://${endpoint}`)),
-  );
-
-/** Where the members of the placement driver answer, as clients are told. */
-export const endpointsOf = (world: World): readonly string[] =>
-  world.members.flatMap(({ config, id }) =>
-    config.members
-      .filter((one) => one.id === id)
-      .flatMap(({ clientUrls }) => clientUrls.map((url) => url.replace("http://", ""))),
-  );

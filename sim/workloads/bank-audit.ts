@@ -4,8 +4,8 @@
  */
 import type { Transaction } from "../../engine/client/transaction.ts";
 import { passed } from "../checkers/verdict.ts";
-import type { World } from "../model.ts";
-import { AUDITOR } from "../names.ts";
+import type { World } from "../kernel/world.ts";
+import { AUDITOR } from "../kernel/names.ts";
 import { asyncClient } from "./async-client.ts";
 import type { Audit } from "./audit.ts";
 import { accountKey, type Bank, look, openBank } from "./bank.ts";

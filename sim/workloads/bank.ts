@@ -18,12 +18,12 @@ import {
   type Transfer,
 } from "../checkers/transfers.ts";
 import { violated } from "../checkers/verdict.ts";
-import type { Client, World } from "../model.ts";
+import type { Client, World } from "../kernel/world.ts";
 import { decide, pickKey, pickNamed } from "../decisions/choices.ts";
 import { seededDraws } from "../decisions/decisions.ts";
 import { below, between, chance, type Random } from "../random.ts";
 import { asyncClient } from "./async-client.ts";
-import { countOutcome } from "./history.ts";
+import { countOutcome } from "../checkers/history.ts";
 import {
   boundedCommits,
   boundOf,

@@ -3,20 +3,19 @@
  * or meet each other, and far more often: old versions go while others read the past.
  */
 import { collect, type CollectionPlan } from "../../engine/client/collector.ts";
-import type { Client, World } from "../model.ts";
+import type { Client, World } from "../kernel/world.ts";
 import { seededDraws } from "../decisions/decisions.ts";
 import { pick } from "../random.ts";
-import { readClock } from "../clock/clock.ts";
-import { replaysLevel3 } from "../old-schedules.ts";
+import { readClock } from "../kernel/clock.ts";
+import { replaysLevel3, replaysFirstRelease } from "../old-schedules.ts";
 import { asyncClient } from "./async-client.ts";
-import { countOutcome } from "./history.ts";
+import { countOutcome } from "../checkers/history.ts";
 import { failureOf, libraryOf } from "./library.ts";
 import type { Cluster } from "../../engine/client/cluster.ts";
 import { ClientError } from "../../engine/client/errors.ts";
 import { type GcWorker, runGcWorker } from "../../engine/client/gc-worker.ts";
 import { Ending } from "../../engine/client/signals.ts";
 import { runsCollector, collectorScopes } from "../../engine/placement/index.ts";
-import { replaysFirstRelease } from "../knobs.ts";
 
 const MAX_ROUNDS_PER_LIFE_TIME = 40;
 

@@ -13,16 +13,16 @@ import {
   type RuleRole,
 } from "../../engine/placement/policy/rules.ts";
 import type { Region } from "../../engine/protocol/gen/metapb.ts";
-import { placedReplicas } from "../checkers/look.ts";
 import { passed, violated } from "../checkers/verdict.ts";
 import { RACK, RACKS } from "../configs.ts";
 import { seededDraws } from "../decisions/decisions.ts";
-import { later } from "../faults/later.ts";
-import { leaderOf, order } from "../faults/orders.ts";
-import { crash } from "../machines/process.ts";
-import type { World } from "../model.ts";
+import { later } from "../cluster/later.ts";
+import { crash } from "../kernel/machines/process.ts";
+import type { World } from "../kernel/world.ts";
 import { below } from "../random.ts";
 import { narrate } from "../trace/trace.ts";
+import { placedReplicas } from "../cluster/replicas.ts";
+import { leaderOf, order } from "../cluster/admin.ts";
 
 export const GEO_GROUP = "geo";
 const LEARNER_START = encodeMemcomparable(Key("bank/002"));

@@ -21,12 +21,12 @@ import {
 import { passed, violated } from "../checkers/verdict.ts";
 import { decide, pickKey, pickNamed } from "../decisions/choices.ts";
 import { seededDraws } from "../decisions/decisions.ts";
-import type { Client, World } from "../model.ts";
+import type { Client, World } from "../kernel/world.ts";
 import { chance, MEDIAN, pick, type Random } from "../random.ts";
 import { asyncClient } from "./async-client.ts";
-import { countOutcome } from "./history.ts";
+import { countOutcome } from "../checkers/history.ts";
 import { failureOf, libraryOf, type Mix, mixOf, modeOf, PATIENCE } from "./library.ts";
-import { tidbPrefix } from "../keyspaces.ts";
+import { tidbPrefix } from "../cluster/keyspaces.ts";
 import { holdGc } from "./gc-hold.ts";
 
 /** What all keys held at a timestamp, as it was read. */

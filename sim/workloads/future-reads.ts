@@ -4,11 +4,11 @@
  */
 import type { Key } from "../../engine/base/bytes.ts";
 import { MAX_TIMESTAMP, composeTimestamp, physicalOf } from "../../engine/base/timestamp.ts";
-import type { Client, World } from "../model.ts";
+import type { Client, World } from "../kernel/world.ts";
 import { replaysLevel3 } from "../old-schedules.ts";
 import { pick, type Random } from "../random.ts";
 import { asyncClient } from "./async-client.ts";
-import { countOutcome } from "./history.ts";
+import { countOutcome } from "../checkers/history.ts";
 import { failureOf, libraryOf, PATIENCE, readerOf } from "./library.ts";
 
 const MINUTE_MS = 60_000;

@@ -4,12 +4,12 @@
  */
 import type { Timestamp } from "../../engine/base/timestamp.ts";
 import { passed, violated } from "../checkers/verdict.ts";
-import type { Client, World } from "../model.ts";
+import type { Client, World } from "../kernel/world.ts";
 import { pickWeighted, type Random } from "../random.ts";
 import { asyncClient } from "./async-client.ts";
 import { CounterKeys } from "./counter-keys.ts";
 import { holdGc } from "./gc-hold.ts";
-import { countOutcome } from "./history.ts";
+import { countOutcome } from "../checkers/history.ts";
 import { failureOf, libraryOf, PATIENCE, readerOf } from "./library.ts";
 
 const THINK_US = 300_000;

@@ -3,9 +3,9 @@ import { Backoff } from "../../engine/client/backoff.ts";
 import type { Cluster } from "../../engine/client/cluster.ts";
 import { ClientError } from "../../engine/client/errors.ts";
 import { RequestHeader, SetGCBarrierRequest } from "../../engine/protocol/gen/pdpb.ts";
-import type { World } from "../model.ts";
-import { endpointsOf } from "./async-client.ts";
+import type { World } from "../kernel/world.ts";
 import { PATIENCE } from "./library.ts";
+import { endpointsOf } from "../kernel/endpoints.ts";
 
 const NO_EXPIRY = 2n ** 63n - 1n;
 

@@ -10,9 +10,9 @@ import {
 import { Context } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { Peer } from "../../engine/protocol/gen/metapb.ts";
 import type { ImportCall, ImportReply } from "../../engine/protocol/services.ts";
-import { schedule } from "../event-queue.ts";
-import type { World } from "../model.ts";
-import { openStream } from "../streams.ts";
+import { schedule } from "../kernel/event-queue.ts";
+import type { World } from "../kernel/world.ts";
+import { openStream } from "../kernel/streams.ts";
 
 const TIMEOUT_US = 3_000_000;
 
@@ -82,7 +82,7 @@ export class ImportCalls {
       let hasEnded = false;
       const end = (isOk: boolean): void => {
         hasEnded = true;
-        world.stirred = true;
+        world.needsDrain = true;
         resolve(isOk ? replies : undefined);
       };
       const stream = openStream<ImportCall, ImportReply>(world, this.#node, store, first, {

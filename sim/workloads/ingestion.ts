@@ -11,14 +11,14 @@ import { SplitRegionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { noteIngestion } from "../checkers/authors.ts";
 import { passed, violated } from "../checkers/verdict.ts";
 import { pickNamed } from "../decisions/choices.ts";
-import type { Client, World } from "../model.ts";
+import type { Client, World } from "../kernel/world.ts";
 import { below, between, pick, type Random } from "../random.ts";
 import { asyncClient } from "./async-client.ts";
-import { countOutcome } from "./history.ts";
+import { countOutcome } from "../checkers/history.ts";
 import { ImportCalls, type Target } from "./import-calls.ts";
 import { failureOf, type Library, libraryOf, PATIENCE } from "./library.ts";
 import { holdGc } from "./gc-hold.ts";
-import { tidbPrefix } from "../keyspaces.ts";
+import { tidbPrefix } from "../cluster/keyspaces.ts";
 
 const KEYS = 24;
 /** Values above 255 bytes are stored outside the write record. */

@@ -3,10 +3,10 @@
  * its value: the plainest form of durability, and the one that large histories can afford.
  */
 import type { Key } from "../../engine/base/bytes.ts";
-import type { Client, Outcome, World } from "../model.ts";
+import type { Client, Outcome, World } from "../kernel/world.ts";
 import type { Session } from "./session.ts";
 import { firstGuess, type Operation } from "../decisions/operations.ts";
-import { countOutcome, freshValue } from "./history.ts";
+import { countOutcome, freshValue } from "../checkers/history.ts";
 import * as requests from "./requests.ts";
 import { type Pacing, pacingOf } from "./pacing.ts";
 import { begin, onAnswer, onPause, sessionOf } from "./session.ts";

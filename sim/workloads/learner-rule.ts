@@ -1,9 +1,9 @@
 /** Gives every region one permanent learner, by a placement rule. */
 import type { Catalog } from "../../engine/placement/catalog/catalog.ts";
 import { DEFAULT_RULE, type Rule } from "../../engine/placement/policy/rules.ts";
-import { later } from "../faults/later.ts";
-import { leaderOf, order } from "../faults/orders.ts";
-import type { World } from "../model.ts";
+import { later } from "../cluster/later.ts";
+import type { World } from "../kernel/world.ts";
+import { leaderOf, order } from "../cluster/admin.ts";
 
 const RULE: Rule = { ...DEFAULT_RULE, id: "permanent-learner", role: "learner", count: 1 };
 const RETRY_US = 300_000;

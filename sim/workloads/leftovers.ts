@@ -7,7 +7,7 @@ import { keyFailure } from "../../engine/client/key-errors.ts";
 import type { Ports } from "../../engine/client/ports.ts";
 import { LockResolver } from "../../engine/client/resolver.ts";
 import { type LockInfo, ScanLockRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
-import type { World } from "../model.ts";
+import type { World } from "../kernel/world.ts";
 import type { Audit } from "./audit.ts";
 import { failureOf, PATIENCE } from "./library.ts";
 

@@ -7,10 +7,10 @@ import type { TransactionOptions } from "../../engine/client/transaction-options
 import { TxnClient } from "../../engine/client/txn-client.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
 import { pickNamed } from "../decisions/choices.ts";
-import type { World } from "../model.ts";
+import type { World } from "../kernel/world.ts";
 import { pick, pickWeighted, type Random } from "../random.ts";
-import { endpointsOf } from "./async-client.ts";
-import type { Workload } from "../scenario.ts";
+import { endpointsOf } from "../kernel/endpoints.ts";
+import type { Workload } from "./spec.ts";
 
 /** One way of running a transaction. */
 export interface Mode {

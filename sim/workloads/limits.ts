@@ -8,11 +8,12 @@ import { Backoff } from "../../engine/client/backoff.ts";
 import { Cluster } from "../../engine/client/cluster.ts";
 import { RawClient } from "../../engine/client/raw-client.ts";
 import { RawScanRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
-import type { Client, World } from "../model.ts";
-import { asyncClient, endpointsOf } from "./async-client.ts";
-import { countOutcome } from "./history.ts";
+import type { Client, World } from "../kernel/world.ts";
+import { asyncClient } from "./async-client.ts";
+import { countOutcome } from "../checkers/history.ts";
 import { failureOf, PATIENCE } from "./library.ts";
 import { valueBytes } from "./value.ts";
+import { endpointsOf } from "../kernel/endpoints.ts";
 
 const VALUES = 12;
 const VALUE_BYTES = 2000;

@@ -4,13 +4,14 @@
  */
 import { Cluster } from "../../engine/client/cluster.ts";
 import { RawClient } from "../../engine/client/raw-client.ts";
-import { tidbPrefix } from "../keyspaces.ts";
-import type { World } from "../model.ts";
+import { tidbPrefix } from "../cluster/keyspaces.ts";
+import type { World } from "../kernel/world.ts";
 import { MEDIAN } from "../random.ts";
-import { asyncClient, endpointsOf } from "./async-client.ts";
+import { asyncClient } from "./async-client.ts";
 import { type BatchApi, rawApi, transactionalApi } from "./churn.ts";
 import { failureOf, libraryOf } from "./library.ts";
 import { valueBytes } from "./value.ts";
+import { endpointsOf } from "../kernel/endpoints.ts";
 
 /** Deleted writes are work for the background: compactions, GC and space reclamation. */
 export const LOAD_KINDS = ["reads", "writes", "bulk writes", "deleted writes"] as const;

@@ -14,11 +14,11 @@ import {
   ResolveLockRequest,
   TxnInfo,
 } from "../../engine/protocol/gen/kvrpcpb.ts";
-import type { Client, World } from "../model.ts";
+import type { Client, World } from "../kernel/world.ts";
 import { seededDraws } from "../decisions/decisions.ts";
 import { pick } from "../random.ts";
 import { asyncClient } from "./async-client.ts";
-import { countOutcome } from "./history.ts";
+import { countOutcome } from "../checkers/history.ts";
 import { locksOf } from "./leftovers.ts";
 import { failureOf, libraryOf, PATIENCE } from "./library.ts";
 

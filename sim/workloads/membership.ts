@@ -5,10 +5,10 @@
 import { Cluster } from "../../engine/protocol/gen/metapb.ts";
 import { PutClusterConfigRequest } from "../../engine/protocol/gen/pdpb.ts";
 import { decide } from "../decisions/choices.ts";
-import type { Client, World } from "../model.ts";
+import type { Client, World } from "../kernel/world.ts";
 import { pick } from "../random.ts";
 import { narrate } from "../trace/trace.ts";
-import { countOutcome } from "./history.ts";
+import { countOutcome } from "../checkers/history.ts";
 import { placementClient } from "./placement-client.ts";
 
 export function membershipClient(

@@ -1,7 +1,7 @@
 /** Paces a client: a pause before each operation, until clients are stopped. */
 import { nextOperation, type Operation } from "../decisions/operations.ts";
-import { schedule } from "../event-queue.ts";
-import type { Client, World } from "../model.ts";
+import { schedule } from "../kernel/event-queue.ts";
+import type { Client, World } from "../kernel/world.ts";
 
 /** Tags of calls are positive. */
 const NEXT = -1;

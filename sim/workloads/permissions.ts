@@ -12,14 +12,14 @@ import { DENIED } from "../../engine/protocol/status.ts";
 import type { PermissionChecker } from "../checkers/permissions.ts";
 import { pickNamed } from "../decisions/choices.ts";
 import { seededDraws } from "../decisions/decisions.ts";
-import { leaderOf, order } from "../faults/orders.ts";
-import { tidbPrefix } from "../keyspaces.ts";
-import { usePermissions } from "../machines/permissions.ts";
-import type { Client, World } from "../model.ts";
+import { tidbPrefix } from "../cluster/keyspaces.ts";
+import { usePermissions } from "./permission-gate.ts";
+import type { Client, World } from "../kernel/world.ts";
 import { below, chance, pick, type Random, sample } from "../random.ts";
 import { asyncClient } from "./async-client.ts";
-import { countOutcome } from "./history.ts";
+import { countOutcome } from "../checkers/history.ts";
 import { failureOf, type Library, libraryOf, mixOf, modeOf, PATIENCE } from "./library.ts";
+import { leaderOf, order } from "../cluster/admin.ts";
 
 export const USERS: readonly string[] = ["alice", "bob"];
 

@@ -5,9 +5,9 @@
 import { GetMembersRequest, RequestHeader } from "../../engine/protocol/gen/pdpb.ts";
 import type { PdCall, PdReply } from "../../engine/protocol/services.ts";
 import { firstGuess } from "../decisions/operations.ts";
-import type { Client, Outcome, World } from "../model.ts";
+import type { Client, Outcome, World } from "../kernel/world.ts";
 import type { Random } from "../random.ts";
-import { askPlacement } from "../transport.ts";
+import { askPlacement } from "../kernel/transport.ts";
 import { pacingOf } from "./pacing.ts";
 
 const PATIENCE_US = 3_000_000;

@@ -10,13 +10,14 @@ import type { LoadedPlugin, PluginCall } from "../../engine/plugin/types.ts";
 import { SplitRegionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { passed, violated } from "../checkers/verdict.ts";
 import { pickNamed } from "../decisions/choices.ts";
-import type { Client, World } from "../model.ts";
+import type { Client, World } from "../kernel/world.ts";
 import { between, pick, type Random, sample } from "../random.ts";
-import { asyncClient, endpointsOf } from "./async-client.ts";
-import { countOutcome } from "./history.ts";
+import { asyncClient } from "./async-client.ts";
+import { countOutcome } from "../checkers/history.ts";
 import { failureOf, PATIENCE } from "./library.ts";
 import { valueBytes, valueId } from "./value.ts";
-import { installPlugins } from "../machines/plugins.ts";
+import { installPlugins } from "../kernel/machines/plugins.ts";
+import { endpointsOf } from "../kernel/endpoints.ts";
 
 const KINDS = [
   [6, "increment"],

@@ -3,14 +3,14 @@ import { inRange, type Key } from "../../engine/base/bytes.ts";
 import { Backoff } from "../../engine/client/backoff.ts";
 import { type Cluster, REPEATABLE } from "../../engine/client/cluster.ts";
 import { SplitRegionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
-import type { Client } from "../model.ts";
+import type { Client } from "../kernel/world.ts";
 import { narrate } from "../trace/trace.ts";
 import { asyncClient } from "./async-client.ts";
-import { countOutcome } from "./history.ts";
+import { countOutcome } from "../checkers/history.ts";
 import type { WorkloadState } from "./isolation/state.ts";
 import { failureOf, libraryOf, PATIENCE } from "./library.ts";
-import { replicasOf } from "../checkers/look.ts";
 import { isLearner } from "../../engine/placement/catalog/peer.ts";
+import { replicasOf } from "../cluster/replicas.ts";
 
 const BATCH = 32;
 const THINK_US = 400_000;

@@ -6,12 +6,13 @@ import { keyFromBytes } from "../../engine/base/bytes.ts";
 import { Cluster } from "../../engine/client/cluster.ts";
 import { RawClient } from "../../engine/client/raw-client.ts";
 import { passed, violated } from "../checkers/verdict.ts";
-import type { Client, World } from "../model.ts";
+import type { Client, World } from "../kernel/world.ts";
 import { chance } from "../random.ts";
-import { asyncClient, endpointsOf } from "./async-client.ts";
-import { countOutcome } from "./history.ts";
+import { asyncClient } from "./async-client.ts";
+import { countOutcome } from "../checkers/history.ts";
 import { failureOf, PATIENCE } from "./library.ts";
 import { valueBytes } from "./value.ts";
+import { endpointsOf } from "../kernel/endpoints.ts";
 
 const JOBS = 2500;
 const KEPT_JOBS = 3;

@@ -7,11 +7,12 @@ import { Cluster } from "../../engine/client/cluster.ts";
 import type { Ports } from "../../engine/client/ports.ts";
 import { RawClient } from "../../engine/client/raw-client.ts";
 import { passed, violated } from "../checkers/verdict.ts";
-import type { Client, World } from "../model.ts";
+import type { Client, World } from "../kernel/world.ts";
 import { below, between, chance, pick, type Random } from "../random.ts";
-import { asyncClient, endpointsOf } from "./async-client.ts";
-import { countOutcome } from "./history.ts";
+import { asyncClient } from "./async-client.ts";
+import { countOutcome } from "../checkers/history.ts";
 import { failureOf, PATIENCE } from "./library.ts";
+import { endpointsOf } from "../kernel/endpoints.ts";
 
 const KEYS = 8;
 const THINK_US = 300_000;

@@ -9,11 +9,11 @@ import { ClientError } from "../../engine/client/errors.ts";
 import { keyFailure } from "../../engine/client/key-errors.ts";
 import { GetRequest, MvccGetByKeyRequest, Op } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { passed, violated } from "../checkers/verdict.ts";
-import type { Client, World } from "../model.ts";
+import type { Client, World } from "../kernel/world.ts";
 import { pick, type Random } from "../random.ts";
 import { asyncClient } from "./async-client.ts";
 import { CounterKeys, numberIn } from "./counter-keys.ts";
-import { countOutcome } from "./history.ts";
+import { countOutcome } from "../checkers/history.ts";
 import { failureOf, libraryOf, PATIENCE, readerOf } from "./library.ts";
 
 const THINK_US = 300_000;

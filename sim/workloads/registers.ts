@@ -10,9 +10,9 @@ import type { Key } from "../../engine/base/bytes.ts";
 import type { Context } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { Region } from "../../engine/protocol/gen/metapb.ts";
 import type { TikvCall, TikvReply } from "../../engine/protocol/services.ts";
-import type { Client, Outcome, World } from "../model.ts";
+import type { Client, Outcome, World } from "../kernel/world.ts";
 import type { Random } from "../random.ts";
-import type { History, Record } from "./history.ts";
+import type { History, Record } from "../checkers/history.ts";
 import type { Result, Session } from "./session.ts";
 import { inRange } from "../../engine/base/bytes.ts";
 import { decide, pickKey, pickNamed } from "../decisions/choices.ts";
@@ -20,11 +20,10 @@ import { firstGuess, type Operation } from "../decisions/operations.ts";
 import { below, chance } from "../random.ts";
 import { violated } from "../checkers/verdict.ts";
 import * as requests from "./requests.ts";
-import { countOutcome, freshValue, invoke } from "./history.ts";
+import { countOutcome, freshValue, invoke } from "../checkers/history.ts";
 import { type Pacing, pacingOf } from "./pacing.ts";
 import { begin, onAnswer, onPause, sessionOf } from "./session.ts";
-
-export type Kind = "put" | "get" | "delete" | "swap" | "batch_put" | "batch_get" | "scan";
+import type { Kind } from "./spec.ts";
 
 /** What all clients of one workload share. */
 export interface Registers {

@@ -6,11 +6,11 @@ import type { Transaction } from "../../engine/client/transaction.ts";
 import type { TxnClient } from "../../engine/client/txn-client.ts";
 import { passed, violated } from "../checkers/verdict.ts";
 import { pickKey, pickNamed } from "../decisions/choices.ts";
-import type { Client, World } from "../model.ts";
+import type { Client, World } from "../kernel/world.ts";
 import { seededDraws } from "../decisions/decisions.ts";
 import { MEDIAN, pick, type Random } from "../random.ts";
 import { asyncClient } from "./async-client.ts";
-import { countOutcome } from "./history.ts";
+import { countOutcome } from "../checkers/history.ts";
 import { failureOf, libraryOf, type Mix, mixOf, modeOf, PATIENCE, readerOf } from "./library.ts";
 
 /** A key, and what it may hold: 0 is nothing. Mutable. */

@@ -10,7 +10,7 @@ import type { Key } from "../../engine/base/bytes.ts";
 import type { TikvCall, TikvReply } from "../../engine/protocol/services.ts";
 import type { Error as RegionError } from "../../engine/protocol/gen/errorpb.ts";
 import type { Peer, Region } from "../../engine/protocol/gen/metapb.ts";
-import type { Client, Outcome, World } from "../model.ts";
+import type { Client, Outcome, World } from "../kernel/world.ts";
 import type { Random } from "../random.ts";
 import { Context } from "../../engine/protocol/gen/kvrpcpb.ts";
 import {
@@ -19,9 +19,9 @@ import {
   RequestHeader,
 } from "../../engine/protocol/gen/pdpb.ts";
 import { inRange } from "../../engine/base/bytes.ts";
-import { schedule } from "../event-queue.ts";
+import { schedule } from "../kernel/event-queue.ts";
 import { below, MEDIAN, pick } from "../random.ts";
-import { askPlacement, beginCall } from "../transport.ts";
+import { askPlacement, beginCall } from "../kernel/transport.ts";
 
 /** What to do in the region of `key`. */
 export interface TransactionKind {

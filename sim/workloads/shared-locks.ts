@@ -10,12 +10,12 @@ import { Op } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
 import { passed, violated } from "../checkers/verdict.ts";
 import { seededDraws } from "../decisions/decisions.ts";
-import type { Client, World } from "../model.ts";
+import type { Client, World } from "../kernel/world.ts";
 import { below, between, pick, type Random, sample } from "../random.ts";
 import { asyncClient } from "./async-client.ts";
-import { countOutcome } from "./history.ts";
+import { countOutcome } from "../checkers/history.ts";
 import { failureOf, libraryOf, mixOf, modeOf, PATIENCE } from "./library.ts";
-import { tidbPrefix } from "../keyspaces.ts";
+import { tidbPrefix } from "../cluster/keyspaces.ts";
 
 /** They sort before the bank's keys and the children behind them, so splits separate the two. */
 const PARENTS: readonly string[] = ["0/parent/a", "0/parent/b", "0/parent/c"];

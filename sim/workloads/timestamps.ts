@@ -5,9 +5,9 @@
 import { TsoRequest } from "../../engine/protocol/gen/pdpb.ts";
 import { timestampsGranted, timestampsRequested } from "../checkers/timestamps.ts";
 import { decide } from "../decisions/choices.ts";
-import type { Client, World } from "../model.ts";
+import type { Client, World } from "../kernel/world.ts";
 import { below, between } from "../random.ts";
-import { countOutcome } from "./history.ts";
+import { countOutcome } from "../checkers/history.ts";
 import { placementClient } from "./placement-client.ts";
 
 export function timestampClient(world: World, node: number, name: string, thinkUs: number): Client {

@@ -3,11 +3,11 @@ import type { Key } from "../../engine/base/bytes.ts";
 import { Backoff } from "../../engine/client/backoff.ts";
 import { SplitRegionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { decide } from "../decisions/choices.ts";
-import type { Client, World } from "../model.ts";
+import type { Client, World } from "../kernel/world.ts";
 import type { Random } from "../random.ts";
 import { narrate } from "../trace/trace.ts";
 import { asyncClient } from "./async-client.ts";
-import { countOutcome } from "./history.ts";
+import { countOutcome } from "../checkers/history.ts";
 import { failureOf, libraryOf, PATIENCE } from "./library.ts";
 
 /** Between two splits, on average. */

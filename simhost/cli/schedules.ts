@@ -5,7 +5,7 @@ import { replay, runDebug, runShrink, showSchedule, type Subject } from "../../s
 import type { Simulator } from "./commands.ts";
 import { whole } from "../../runtime/cli/numbers.ts";
 import { jobs, strategyOption } from "./flags.ts";
-import { decodeSchedule } from "../../sim/decisions/file.ts";
+import { decodeSchedule } from "../../sim/schedule-file.ts";
 import type { Scenario } from "../../sim/scenario.ts";
 import {
   formatReference,

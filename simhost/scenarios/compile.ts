@@ -13,11 +13,12 @@ import {
   readString,
 } from "../../sim/custom/fields.ts";
 import { readFaults } from "../../sim/custom/read-faults.ts";
-import { NO_WORKLOAD, type Scenario, type Workload } from "../../sim/scenario.ts";
+import type { Scenario } from "../../sim/scenario.ts";
 import { Guard } from "../simulation/guard.ts";
-import type { Plugins } from "../../sim/machines/plugins.ts";
+import type { Plugins } from "../../sim/kernel/machines/plugins.ts";
 import { validatePlugin } from "../../runtime/plugins/validate.ts";
 import { USER_KNOBS } from "../../sim/knobs.ts";
+import { NO_WORKLOAD, type Workload } from "../../sim/workloads/spec.ts";
 
 export const MAX_STORES = 9;
 const MAX_CLIENTS = 100;

@@ -7,12 +7,12 @@ import type { TxnClient } from "../../engine/client/txn-client.ts";
 import { SplitRegionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { calm } from "../../scenarios/calm.ts";
 import { build } from "../../sim/build.ts";
-import { startLater } from "../../sim/machines/process.ts";
-import type { World } from "../../sim/model.ts";
+import { startLater } from "../../sim/kernel/machines/process.ts";
+import type { World } from "../../sim/kernel/world.ts";
 import type { Scenario } from "../../sim/scenario.ts";
 import { asyncClient } from "../../sim/workloads/async-client.ts";
 import { libraryOf } from "../../sim/workloads/library.ts";
-import { runUntil } from "../../sim/world.ts";
+import { runUntil } from "../../sim/kernel/loop.ts";
 import { QUICK } from "../sim/running.ts";
 
 const EMPTY: Scenario = {

@@ -2,8 +2,7 @@ import { setImmediate as drain } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import type { Key } from "../../engine/base/bytes.ts";
 import type { UserAction } from "../../sim/live/user-action.ts";
-import { replicasOf } from "../../sim/checkers/look.ts";
-import { readClock } from "../../sim/clock/clock.ts";
+import { readClock } from "../../sim/kernel/clock.ts";
 import { cutOut } from "../../sim/timeline/cut.ts";
 import { develop } from "../../sim/timeline/assemble.ts";
 import { FIRST_PLAN, type Play, playUntil } from "../../sim/live/play.ts";
@@ -15,10 +14,11 @@ import {
   liveClusterOf,
   playOf,
 } from "../../sim/live/live-cluster.ts";
-import { isCut } from "../../sim/network/network.ts";
+import { isCut } from "../../sim/kernel/network/network.ts";
 import { traceText } from "../../sim/trace/trace.ts";
-import type { Record } from "../../sim/workloads/history.ts";
+import type { Record } from "../../sim/checkers/history.ts";
 import { suite } from "../harness.ts";
+import { replicasOf } from "../../sim/cluster/replicas.ts";
 
 const test = suite("a cluster driven by hand");
 

@@ -2,7 +2,7 @@
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { ScheduleFile } from "../../sim/decisions/file.ts";
+import type { ScheduleFile } from "../../sim/schedule-file.ts";
 import { sizeOf } from "../../sim/shrink/shrink.ts";
 import { testFlags } from "../flags.ts";
 import { play, scheduleIn } from "../sim/playing.ts";

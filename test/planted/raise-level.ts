@@ -6,7 +6,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { LATEST_LEVEL } from "../../engine/base/features.ts";
 import { DEFAULT_SETTINGS } from "../../engine/placement/policy/settings.ts";
-import type { ScheduleFile } from "../../sim/decisions/file.ts";
+import type { ScheduleFile } from "../../sim/schedule-file.ts";
 import type { PlantedBug } from "./bug.ts";
 import { fileOf, keptOf } from "./kept.ts";
 import type { Options } from "./options.ts";

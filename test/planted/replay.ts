@@ -1,5 +1,5 @@
 /** Runs in the copy that has the bug: plays a schedule, and gives the check that it violates. */
-import type { ScheduleFile } from "../../sim/decisions/file.ts";
+import type { ScheduleFile } from "../../sim/schedule-file.ts";
 import { play } from "../sim/playing.ts";
 import { answer } from "./child.ts";
 import { INTERNAL_CHECKS } from "../../sim/checkers/internal-checks.ts";

@@ -1,7 +1,7 @@
 /** Variations of a kept schedule, and the search among them for one that shows its bug. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { encodeSchedule, type ScheduleFile } from "../../sim/decisions/file.ts";
+import { encodeSchedule, type ScheduleFile } from "../../sim/schedule-file.ts";
 import { play } from "../sim/playing.ts";
 import type { PlantedBug } from "./bug.ts";
 import { startHelper } from "./child.ts";

@@ -8,7 +8,7 @@ import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { type Module, SourceTextModule, SyntheticModule } from "node:vm";
-import type { ScheduleFile } from "../../sim/decisions/file.ts";
+import type { ScheduleFile } from "../../sim/schedule-file.ts";
 import { type Files, SWITCH } from "./switches.ts";
 
 /** By absolute path. The answer lists the switches that were asked while the modules loaded. */

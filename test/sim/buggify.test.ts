@@ -7,11 +7,11 @@ import { decisionsOf } from "../../sim/decisions/decisions.ts";
 import { laidDown } from "../../sim/decisions/laid-down.ts";
 import { WHOLE } from "../../sim/decisions/schedule.ts";
 import { createDecisionLog } from "../../sim/decisions/decision-log.ts";
-import { buggify, drawSites, type Site, SITES } from "../../sim/faults/buggify.ts";
-import type { World } from "../../sim/model.ts";
+import { buggify, drawSites, type Site, SITES } from "../../sim/kernel/buggify.ts";
+import type { World } from "../../sim/kernel/world.ts";
 import { startServers } from "../../sim/run.ts";
 import { traceText } from "../../sim/trace/trace.ts";
-import { runUntil } from "../../sim/world.ts";
+import { runUntil } from "../../sim/kernel/loop.ts";
 import { suite } from "../harness.ts";
 import { called, QUICK, THREE, violation } from "./running.ts";
 

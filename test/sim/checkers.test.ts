@@ -13,16 +13,16 @@ import { EtcdChecker } from "../../sim/checkers/etcd.ts";
 import { groupOf } from "../../sim/checkers/group.ts";
 import { lookAtMember, lookAtMessage } from "../../sim/checkers/groups.ts";
 import { checkHistories } from "../../sim/checkers/histories.ts";
-import { replicasOf } from "../../sim/checkers/look.ts";
 import { compareReplicas } from "../../sim/checkers/replicas.ts";
 import { timestampsGranted } from "../../sim/checkers/timestamps.ts";
-import { setDrift } from "../../sim/clock/clock.ts";
-import { crash, loseDisk, startLater } from "../../sim/machines/process.ts";
-import type { StoreMachine, World } from "../../sim/model.ts";
+import { setDrift } from "../../sim/kernel/clock.ts";
+import { crash, loseDisk, startLater } from "../../sim/kernel/machines/process.ts";
+import type { StoreMachine, World } from "../../sim/kernel/world.ts";
 import { checkInserts } from "../../sim/workloads/audit.ts";
-import { invoke } from "../../sim/workloads/history.ts";
-import { runUntil } from "../../sim/world.ts";
+import { invoke } from "../../sim/checkers/history.ts";
+import { runUntil } from "../../sim/kernel/loop.ts";
 import { suite } from "../harness.ts";
+import { replicasOf } from "../../sim/cluster/replicas.ts";
 
 const test = suite("sim/checkers");
 

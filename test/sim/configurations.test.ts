@@ -13,12 +13,12 @@ import { type Replica, withReplica } from "../../engine/region/replica.ts";
 import { calm } from "../../scenarios/calm.ts";
 import { build, DEFAULT_OPTIONS } from "../../sim/build.ts";
 import { lookAtMember } from "../../sim/checkers/groups.ts";
-import { replicasOf } from "../../sim/checkers/look.ts";
 import { checkMembers } from "../../sim/checkers/members.ts";
-import { startLater } from "../../sim/machines/process.ts";
-import type { StoreMachine, World } from "../../sim/model.ts";
-import { runUntil } from "../../sim/world.ts";
+import { startLater } from "../../sim/kernel/machines/process.ts";
+import type { StoreMachine, World } from "../../sim/kernel/world.ts";
+import { runUntil } from "../../sim/kernel/loop.ts";
 import { suite } from "../harness.ts";
+import { replicasOf } from "../../sim/cluster/replicas.ts";
 
 const test = suite("sim/checkers: configurations");
 

@@ -6,11 +6,11 @@ import type { PlacementState } from "../../engine/placement/index.ts";
 import { type Peer, PeerRole, type Region, StoreState } from "../../engine/protocol/gen/metapb.ts";
 import { withReplica } from "../../engine/region/replica.ts";
 import { compareAll } from "../../sim/checkers/convergence.ts";
-import { replicasOf } from "../../sim/checkers/look.ts";
 import { misplaced } from "../../sim/checkers/placement.ts";
-import type { StoreMachine, World } from "../../sim/model.ts";
+import type { StoreMachine, World } from "../../sim/kernel/world.ts";
 import { suite } from "../harness.ts";
 import { running, THREE, violation } from "./running.ts";
+import { replicasOf } from "../../sim/cluster/replicas.ts";
 
 const test = suite("sim/convergence");
 

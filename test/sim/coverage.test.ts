@@ -9,7 +9,7 @@ import {
   type CoveragePoint,
   type CoverageCounts,
   neverReached,
-} from "../../sim/search/coverage.ts";
+} from "../../sim/coverage-points.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("sim/search/marks");

@@ -6,17 +6,17 @@ import { tableFile } from "../../engine/storage/table/file.ts";
 import { calm } from "../../scenarios/calm.ts";
 import { build, type Built, DEFAULT_OPTIONS } from "../../sim/build.ts";
 import { tablesOf } from "../../sim/checkers/named-tables.ts";
-import { replicasOf } from "../../sim/checkers/look.ts";
 import { checkTables } from "../../sim/checkers/tables.ts";
-import { expendable, isSick } from "../../sim/faults/damage-budget.ts";
+import { expendable, isSick } from "../../sim/liveness/damage-budget.ts";
 import { rearrange } from "../../sim/faults/orders.ts";
 import { type Damage, damage, type DamageFaultEvent, drawDamage } from "../../sim/faults/rot.ts";
-import { crash, startLater } from "../../sim/machines/process.ts";
-import type { StoreMachine, World } from "../../sim/model.ts";
+import { crash, startLater } from "../../sim/kernel/machines/process.ts";
+import type { StoreMachine, World } from "../../sim/kernel/world.ts";
 import { type Random, randomOf } from "../../sim/random.ts";
 import type { Scenario } from "../../sim/scenario.ts";
-import { runUntil } from "../../sim/world.ts";
+import { runUntil } from "../../sim/kernel/loop.ts";
 import { suite } from "../harness.ts";
+import { replicasOf } from "../../sim/cluster/replicas.ts";
 
 const test = suite("sim/damage");
 

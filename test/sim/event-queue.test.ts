@@ -1,7 +1,13 @@
 import fc from "fast-check";
 import * as assert from "uvu/assert";
-import type { Due } from "../../sim/event-queue.ts";
-import { emptyQueue, nextTime, queueSize, schedule, takeNext } from "../../sim/event-queue.ts";
+import type { Due } from "../../sim/kernel/event-queue.ts";
+import {
+  emptyQueue,
+  nextTime,
+  queueSize,
+  schedule,
+  takeNext,
+} from "../../sim/kernel/event-queue.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("sim/event-queue");

@@ -4,21 +4,21 @@ import * as assert from "uvu/assert";
 import { calm } from "../../scenarios/calm.ts";
 import { SCENARIOS } from "../../scenarios/index.ts";
 import { build } from "../../sim/build.ts";
-import { decodeSchedule, encodeSchedule } from "../../sim/decisions/file.ts";
+import { decodeSchedule, encodeSchedule } from "../../sim/schedule-file.ts";
 import { decisionsOf, drawsOf } from "../../sim/decisions/decisions.ts";
 import { laidDown } from "../../sim/decisions/laid-down.ts";
 import { createDecisionLog } from "../../sim/decisions/decision-log.ts";
 import { drawFlapping, drawSwizzle } from "../../sim/faults/flapping.ts";
-import { deal, drawFaultEvent, type FaultEvent } from "../../sim/faults/fault-event.ts";
+import { injectFault, drawFaultEvent, type FaultEvent } from "../../sim/faults/fault-event.ts";
 import { wordsOf } from "../../sim/faults/words.ts";
-import { startLater } from "../../sim/machines/process.ts";
-import type { StoreMachine, World } from "../../sim/model.ts";
-import { isCut } from "../../sim/network/network.ts";
-import { drawCut, type Shape } from "../../sim/network/topology.ts";
+import { startLater } from "../../sim/kernel/machines/process.ts";
+import type { StoreMachine, World } from "../../sim/kernel/world.ts";
+import { isCut } from "../../sim/kernel/network/network.ts";
+import { drawCut, type Shape } from "../../sim/kernel/network/topology.ts";
 import type { Scenario } from "../../sim/scenario.ts";
 import { suite } from "../harness.ts";
 import { QUICK } from "./running.ts";
-import { runUntil } from "../../sim/world.ts";
+import { runUntil } from "../../sim/kernel/loop.ts";
 
 const test = suite("sim/faults");
 
@@ -53,7 +53,7 @@ for (const after of ["send", "write", "reply"] as const) {
       power: false,
       downUs: 50_000,
     };
-    assert.ok(deal(world, "trap", faultEvent, 60_000_000));
+    assert.ok(injectFault(world, "trap", faultEvent, 60_000_000));
     const { starts } = store;
     for (let i = 0; i < 200 && store.starts === starts; i++)
       await runUntil(world, world.timeUs + 100_000);
@@ -80,7 +80,7 @@ test("a trap that nobody falls into is taken away", async () => {
     power: true,
     downUs: 1,
   };
-  assert.ok(deal(world, "trap", faultEvent, 100_000));
+  assert.ok(injectFault(world, "trap", faultEvent, 100_000));
   assert.ok(store.trap);
   await runUntil(world, world.timeUs + 200_000);
   assert.is(store.trap, undefined);
@@ -91,7 +91,7 @@ test("links that flap are cut and whole in turn, and whole in the end", async ()
   const faultEvent = drawFlapping(world, "servers", drawsOf(world.decisions, "fault/flap 1/1"));
   assert.ok(faultEvent);
   const even: FaultEvent = { ...faultEvent, cutUs: 100_000, wholeUs: 50_000 };
-  assert.ok(deal(world, "flap", even, 400_000));
+  assert.ok(injectFault(world, "flap", even, 400_000));
   const [one, other] = [faultEvent.links[0]?.[0], faultEvent.links[0]?.[1]].map(
     (name) => world.servers.find((server) => server.name === name)?.node ?? 0,
   ) as [number, number];
@@ -119,7 +119,9 @@ test("a rack goes down together, and alone", async () => {
   for (const loses of ["power", "network"] as const) {
     const world = await running();
     const servers = ["store 2", "pd 2"].map((machine) => ({ machine, afterUs: 1000 }));
-    assert.ok(deal(world, "rack", { type: "rack", rack: "rack 2", loses, servers }, 500_000));
+    assert.ok(
+      injectFault(world, "rack", { type: "rack", rack: "rack 2", loses, servers }, 500_000),
+    );
     const inside = world.servers.filter(({ name }) => name.endsWith(" 2"));
     const outside = world.servers.filter(({ name }) => !name.endsWith(" 2"));
     for (const { status } of inside) assert.is(status, loses === "power" ? "down" : "up");
@@ -143,7 +145,7 @@ test("a server that is restarted with other settings is still the same, and its 
   const { id } = store;
   const settings = { electionMs: 2000, memtableBytes: 2000, compression: "lz4" } as const;
   const faultEvent: FaultEvent = { type: "reconfigure", machine: store.name, settings };
-  assert.ok(deal(world, "reconfigure", faultEvent, 100_000));
+  assert.ok(injectFault(world, "reconfigure", faultEvent, 100_000));
   await runUntil(world, world.timeUs + 10_000_000);
   assert.is(world.checks.violation, undefined);
   const { config } = store;

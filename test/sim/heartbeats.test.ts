@@ -18,7 +18,7 @@ import {
   noteAsked,
   noteFailedBeat,
 } from "../../sim/checkers/heartbeats.ts";
-import type { Client, Outcome, World } from "../../sim/model.ts";
+import type { Client, Outcome, World } from "../../sim/kernel/world.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("sim/checkers: heartbeats");

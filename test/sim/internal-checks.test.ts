@@ -15,12 +15,12 @@ import type { StoreMessage } from "../../engine/region/types.ts";
 import { tableFile } from "../../engine/storage/table/file.ts";
 import type { StoreState } from "../../engine/store/state.ts";
 import { INTERNAL_CHECKS, type InternalCheck } from "../../sim/checkers/internal-checks.ts";
-import { replicasOf } from "../../sim/checkers/look.ts";
 import { observePlacement, observeStore } from "../../sim/checkers/published/observe.ts";
 import { awaitRelease } from "../../sim/liveness/leaks.ts";
 import { MEDIAN } from "../../sim/random.ts";
 import { suite } from "../harness.ts";
 import { running, THREE, violation } from "./running.ts";
+import { replicasOf } from "../../sim/cluster/replicas.ts";
 
 const test = suite("sim/checkers: internal checks");
 

@@ -6,18 +6,11 @@ import type { LogIndex, PeerId, RegionId, StoreId, Term } from "../../engine/bas
 import { inForce } from "../../engine/raft/configuration.ts";
 import { type Replica, withReplica } from "../../engine/region/replica.ts";
 import { build } from "../../sim/build.ts";
-import { placedReplicas, replicasOf } from "../../sim/checkers/look.ts";
 import { decisionsOf } from "../../sim/decisions/decisions.ts";
 import { laidDown } from "../../sim/decisions/laid-down.ts";
 import { createDecisionLog } from "../../sim/decisions/decision-log.ts";
 import { rearrange } from "../../sim/faults/orders.ts";
-import {
-  drawLeftOut,
-  EVERYBODY,
-  keepsQuorums,
-  type LeftOut,
-  type PermanentFault,
-} from "../../sim/liveness/core.ts";
+import { drawLeftOut, keepsQuorums } from "../../sim/liveness/core.ts";
 import { awaitBalance } from "../../sim/liveness/balance.ts";
 import { awaitRelease, awaitSpaceBound } from "../../sim/liveness/leaks.ts";
 import type { Scenario } from "../../sim/scenario.ts";
@@ -25,13 +18,15 @@ import { freeze } from "../../sim/liveness/freeze.ts";
 import { calmPutUs, PROBE_PUTS, slowness } from "../../sim/liveness/pace.ts";
 import { drawLatecomer } from "../../sim/liveness/latecomer.ts";
 import { heal } from "../../sim/liveness/phase.ts";
-import { giveStore } from "../../sim/machines/inbox.ts";
-import { crash, startLater } from "../../sim/machines/process.ts";
-import type { Machine, StoreMachine, World } from "../../sim/model.ts";
-import { isCut } from "../../sim/network/network.ts";
-import { runUntil } from "../../sim/world.ts";
+import { giveStore } from "../../sim/kernel/inbox.ts";
+import { crash, startLater } from "../../sim/kernel/machines/process.ts";
+import type { Machine, StoreMachine, World } from "../../sim/kernel/world.ts";
+import { isCut } from "../../sim/kernel/network/network.ts";
+import { runUntil } from "../../sim/kernel/loop.ts";
 import { suite } from "../harness.ts";
 import { THREE, QUICK, running, called, without, violation } from "./running.ts";
+import { placedReplicas, replicasOf } from "../../sim/cluster/replicas.ts";
+import { EVERYBODY, type LeftOut, type PermanentFault } from "../../sim/cluster/left-out.ts";
 
 const test = suite("sim/liveness");
 

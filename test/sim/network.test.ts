@@ -1,16 +1,25 @@
 import * as assert from "uvu/assert";
 import { decisionsOf } from "../../sim/decisions/decisions.ts";
-import type { Hold } from "../../sim/network/hold.ts";
-import type { NetworkProfile, Packet } from "../../sim/network/network.ts";
-import type { Latency } from "../../sim/network/latency.ts";
-import type { Link } from "../../sim/network/topology.ts";
-import { draw } from "../../sim/network/latency.ts";
-import { CALM, clog, cut, healNetwork, isCut, mend, networkOf } from "../../sim/network/network.ts";
-import { type Network, transmit } from "../../sim/network/network.ts";
-import { lanesOf, messageType } from "../../sim/network/lanes.ts";
-import { SHAPES, drawCut, drawLinks } from "../../sim/network/topology.ts";
+import type { Hold } from "../../sim/kernel/network/hold.ts";
+import type { Packet } from "../../sim/kernel/network/network.ts";
+import type { Latency } from "../../sim/latency.ts";
+import type { Link } from "../../sim/kernel/network/topology.ts";
+import { draw } from "../../sim/latency.ts";
+import {
+  CALM,
+  clog,
+  cut,
+  healNetwork,
+  isCut,
+  mend,
+  networkOf,
+} from "../../sim/kernel/network/network.ts";
+import { type Network, transmit } from "../../sim/kernel/network/network.ts";
+import { lanesOf, messageType } from "../../sim/kernel/network/lanes.ts";
+import { SHAPES, drawCut, drawLinks } from "../../sim/kernel/network/topology.ts";
 import { randomOf } from "../../sim/random.ts";
 import { suite } from "../harness.ts";
+import type { NetworkProfile } from "../../sim/decisions/schedule.ts";
 
 const test = suite("sim/network");
 

@@ -3,7 +3,7 @@ import { setImmediate as drain } from "node:timers/promises";
 import { SCENARIOS } from "../../scenarios/index.ts";
 import { DEFAULT_OPTIONS } from "../../sim/build.ts";
 import type { CheckName, Violation } from "../../sim/checkers/verdict.ts";
-import { decodeSchedule, type ScheduleFile } from "../../sim/decisions/file.ts";
+import { decodeSchedule, type ScheduleFile } from "../../sim/schedule-file.ts";
 import { runSeed } from "../../sim/run.ts";
 import { byName } from "../../sim/scenario.ts";
 

@@ -5,11 +5,11 @@ import { calm } from "../../scenarios/calm.ts";
 import { build, DEFAULT_OPTIONS, type Options } from "../../sim/build.ts";
 import { WHOLE } from "../../sim/decisions/schedule.ts";
 import { wipe } from "../../sim/faults/wipes.ts";
-import type { LeftOut, PermanentFault } from "../../sim/liveness/core.ts";
-import { startLater } from "../../sim/machines/process.ts";
-import type { Machine, World } from "../../sim/model.ts";
+import { startLater } from "../../sim/kernel/machines/process.ts";
+import type { Machine, World } from "../../sim/kernel/world.ts";
 import type { Scenario } from "../../sim/scenario.ts";
-import { runUntil } from "../../sim/world.ts";
+import { runUntil } from "../../sim/kernel/loop.ts";
+import type { LeftOut, PermanentFault } from "../../sim/cluster/left-out.ts";
 
 export const THREE: Scenario = {
   ...calm,

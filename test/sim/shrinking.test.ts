@@ -3,7 +3,7 @@ import { setImmediate as drain } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import { calm } from "../../scenarios/calm.ts";
 import { type Host, runJob, runShrink } from "../../sim/cli.ts";
-import { decodeSchedule, type ScheduleFile } from "../../sim/decisions/file.ts";
+import { decodeSchedule, type ScheduleFile } from "../../sim/schedule-file.ts";
 import type { Scenario } from "../../sim/scenario.ts";
 import { sizeOf } from "../../sim/shrink/shrink.ts";
 import { suite } from "../harness.ts";

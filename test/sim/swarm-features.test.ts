@@ -3,7 +3,6 @@ import * as assert from "uvu/assert";
 import { manyRegions } from "../../scenarios/scale.ts";
 import { swarmTransactions } from "../../scenarios/swarm.ts";
 import { DEFAULT_OPTIONS } from "../../sim/build.ts";
-import { placedReplicas } from "../../sim/checkers/look.ts";
 import { collectedVersions } from "../../sim/checkers/version-archive.ts";
 import type { StoredVersion } from "../../sim/checkers/versions.ts";
 import { featuresText, featureTally } from "../../sim/cli/features.ts";
@@ -16,6 +15,7 @@ import { runSeed } from "../../sim/run.ts";
 import type { Scenario } from "../../sim/scenario.ts";
 import { drawFeatures, type SwarmFeature } from "../../sim/swarm-features.ts";
 import { suite } from "../harness.ts";
+import { placedReplicas } from "../../sim/cluster/replicas.ts";
 
 const test = suite("sim/swarm-features");
 

@@ -1,21 +1,21 @@
 import { setImmediate as drain } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import { swarm } from "../../scenarios/swarm.ts";
+import { injectFault } from "../../sim/faults/fault-event.ts";
 import { build, DEFAULT_OPTIONS } from "../../sim/build.ts";
-import { replicasOf } from "../../sim/checkers/look.ts";
 import { type Schedule, WHOLE } from "../../sim/decisions/schedule.ts";
-import { schedule } from "../../sim/event-queue.ts";
-import { deal } from "../../sim/faults/fault-event.ts";
-import { unleash } from "../../sim/faults/nemesis.ts";
+import { schedule } from "../../sim/kernel/event-queue.ts";
+import { startFaults } from "../../sim/faults/nemesis.ts";
 import { slowDown } from "../../sim/faults/processors.ts";
-import type { World } from "../../sim/model.ts";
+import type { World } from "../../sim/kernel/world.ts";
 import { randomOf } from "../../sim/random.ts";
 import { testFailover } from "../../sim/recovery-time/elections.ts";
 import { testThroughput } from "../../sim/recovery-time/throughput.ts";
 import { startLoad } from "../../sim/workloads/load.ts";
-import { runUntil } from "../../sim/world.ts";
+import { runUntil } from "../../sim/kernel/loop.ts";
 import { suite } from "../harness.ts";
 import { running, THREE, violation } from "./running.ts";
+import { replicasOf } from "../../sim/cluster/replicas.ts";
 
 const test = suite("sim: work takes time");
 
@@ -45,7 +45,7 @@ test("followers apply a split while their leader's disk lags", async () => {
   const leader = world.stores.find((store) => replicasOf(store)[0]?.raft.role === "leader");
   assert.ok(leader !== undefined);
   const stallsUs = [500_000, 3_000_000];
-  deal(
+  injectFault(
     world,
     "lag",
     { type: "lagging_leader", machine: leader.name, stallsUs, splitKey: "m" },
@@ -92,7 +92,7 @@ test("a schedule of an earlier level, or without the settings, has no costs, new
   ];
   const lengths = new Set<number>();
   const hasNewFault = ({ world, scenario }: ReturnType<typeof build>): boolean =>
-    unleash(world, scenario).some((type) => /lagging_leader|overload|slow_cpu/.test(type));
+    startFaults(world, scenario).some((type) => /lagging_leader|overload|slow_cpu/.test(type));
   let withNewFaults = 0;
   for (let seed = 1; seed <= 30; seed++) {
     const current = built(seed, WHOLE);

@@ -5,7 +5,7 @@ import { Engine } from "../../web/live/engine.ts";
 import type { Now } from "../../web/live/live.ts";
 import type { WorkerRequest } from "../../web/live/messages.ts";
 import { takeWorkerRequest } from "../../web/live/requests.ts";
-import type { NamedLink } from "../../sim/faults/targets.ts";
+import type { NamedLink } from "../../sim/cluster/targets.ts";
 import { ROLES } from "../../sim/timeline/timeline.ts";
 import type { UserAction } from "../../sim/live/user-action.ts";
 import { FIRST_PLAN } from "../../sim/live/play.ts";

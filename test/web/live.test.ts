@@ -2,8 +2,7 @@ import { setImmediate as drain } from "node:timers/promises";
 import type { Page } from "playwright-core";
 import * as assert from "uvu/assert";
 import { SCENARIOS } from "../../scenarios/index.ts";
-import { replicasOf } from "../../sim/checkers/look.ts";
-import type { NamedLink } from "../../sim/faults/targets.ts";
+import type { NamedLink } from "../../sim/cluster/targets.ts";
 import type { UserAction } from "../../sim/live/user-action.ts";
 import { type Action, FIRST_PLAN, readPlay, writePlay } from "../../sim/live/play.ts";
 import { follow, goOn, liveClusterOf } from "../../sim/live/live-cluster.ts";
@@ -12,6 +11,7 @@ import { traceText } from "../../sim/trace/trace.ts";
 import { suite } from "../harness.ts";
 import { until } from "../../bench/browser.ts";
 import { playedIn } from "./played.ts";
+import { replicasOf } from "../../sim/cluster/replicas.ts";
 
 const test = suite("the live page in Chromium");
 

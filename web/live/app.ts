@@ -1,5 +1,5 @@
 /** The root of the live page: creates and connects its components. */
-import type { NamedLink } from "../../sim/faults/targets.ts";
+import type { NamedLink } from "../../sim/cluster/targets.ts";
 import type { UserAction } from "../../sim/live/user-action.ts";
 import { linkName } from "../../sim/live/active-faults.ts";
 import { button, element } from "../picture/element.ts";

@@ -14,7 +14,7 @@ import {
   liveClusterOf,
   step,
 } from "../../sim/live/live-cluster.ts";
-import type { Drain } from "../../sim/model.ts";
+import type { Drain } from "../../sim/kernel/world.ts";
 import { traceText } from "../../sim/trace/trace.ts";
 import type { News, Picture, WorkerRequest } from "./messages.ts";
 

@@ -16,7 +16,7 @@ import type { Replica } from "../../../engine/region/replica.ts";
 import type { SafeTimestamp } from "../../../engine/region/types.ts";
 import { view as viewOf } from "../../../engine/store/query.ts";
 import type { StoreState } from "../../../engine/store/state.ts";
-import type { World } from "../../model.ts";
+import type { World } from "../../kernel/world.ts";
 import { type CommitAt, type TimestampAt, groupRecord } from "./state.ts";
 import {
   type Step,

@@ -7,7 +7,7 @@ import type { KeyRange } from "../../../engine/base/range.ts";
 import type { PlacementState } from "../../../engine/placement/state.ts";
 import type { TikvCall } from "../../../engine/protocol/services.ts";
 import type { StorageState } from "../../../engine/storage/state.ts";
-import type { World, Machine } from "../../model.ts";
+import type { World, Machine } from "../../kernel/world.ts";
 
 /** The reads that must see every commit at or below their timestamp. */
 export type TimestampedRead = Extract<

@@ -13,7 +13,7 @@ import type { Configuration, RaftMessage } from "../../../engine/raft/types.ts";
 import type { Replica } from "../../../engine/region/replica.ts";
 import type { StoreState } from "../../../engine/store/state.ts";
 import type { StoreEffect, StoreInput } from "../../../engine/store/types.ts";
-import type { World, StoreMachine, PlacementMachine } from "../../model.ts";
+import type { World, StoreMachine, PlacementMachine } from "../../kernel/world.ts";
 import { type CheckName, passed, violated } from "../verdict.ts";
 import type { GroupRecord, ProcessRecord } from "./state.ts";
 

@@ -9,7 +9,7 @@ import { manifestFile } from "../../../engine/storage/files.ts";
 import type { StorageState } from "../../../engine/storage/state.ts";
 import { tableFile } from "../../../engine/storage/table/file.ts";
 import type { StoreState } from "../../../engine/store/state.ts";
-import type { World, Machine, StoreMachine, PlacementMachine } from "../../model.ts";
+import type { World, Machine, StoreMachine, PlacementMachine } from "../../kernel/world.ts";
 import { tablesOf } from "../named-tables.ts";
 import { safeTsIn } from "../published/resolved-ts.ts";
 import { processRecord } from "../published/state.ts";

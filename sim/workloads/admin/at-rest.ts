@@ -10,10 +10,10 @@ import {
 } from "../../../engine/placement/admin/region-queries.ts";
 import type { CallContext } from "../../../engine/placement/calls/answer.ts";
 import { all } from "../../../engine/placement/catalog/registry.ts";
-import { replicasOf } from "../../checkers/look.ts";
 import { RACK } from "../../configs.ts";
-import type { World } from "../../model.ts";
+import type { World } from "../../kernel/world.ts";
 import { readPolicy, RULED } from "./policy.ts";
+import { replicasOf } from "../../cluster/replicas.ts";
 
 const DEFECTS = ["miss-peer", "extra-peer", "down-peer", "offline-peer", "learner-peer"] as const;
 

@@ -4,7 +4,7 @@ import { encodeMemcomparable } from "../../../engine/base/memcomparable.ts";
 import type { OperatorRequest } from "../../../engine/placement/admin/types.ts";
 import type { RegionInfo } from "../../../engine/placement/index.ts";
 import { PeerRole } from "../../../engine/protocol/gen/metapb.ts";
-import type { World } from "../../model.ts";
+import type { World } from "../../kernel/world.ts";
 import { below, pick, type Random, sample } from "../../random.ts";
 
 export const drawBorder = (random: Random): Key =>

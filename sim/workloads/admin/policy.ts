@@ -15,7 +15,7 @@ import { labelsOf } from "../../../engine/placement/policy/region-labels.ts";
 import { bundleEdits, DEFAULT_RULE, type Rule } from "../../../engine/placement/policy/rules.ts";
 import { settingsOf } from "../../../engine/placement/schedule/cluster/view.ts";
 import { RACK } from "../../configs.ts";
-import type { World } from "../../model.ts";
+import type { World } from "../../kernel/world.ts";
 import { between, chance, pick, type Random } from "../../random.ts";
 
 /** An absent value is the empty string. */

@@ -14,17 +14,17 @@ import type { OperatorPlan } from "../../../engine/placement/schedule/operators/
 import type { AdminOrder, PlacementEffect } from "../../../engine/placement/types.ts";
 import { StoreState } from "../../../engine/protocol/gen/metapb.ts";
 import { passed, violated } from "../../checkers/verdict.ts";
-import { readClock } from "../../clock/clock.ts";
+import { readClock } from "../../kernel/clock.ts";
 import { seededDraws } from "../../decisions/decisions.ts";
-import { later } from "../../faults/later.ts";
-import { leaderOf, order } from "../../faults/orders.ts";
-import type { PlacementMachine, World } from "../../model.ts";
+import { later } from "../../cluster/later.ts";
+import type { PlacementMachine, World } from "../../kernel/world.ts";
 import { below, between, chance, pick, type Random, sample } from "../../random.ts";
 import { membersText } from "../../trace/region-text.ts";
 import { narrate } from "../../trace/trace.ts";
 import { problemsAtRest } from "./at-rest.ts";
 import { drawBorder, drawRequest, isCarriedOut } from "./operators.ts";
 import { drawChanges, INVALID_CHANGES, type PolicyValues, readPolicy } from "./policy.ts";
+import { leaderOf, order } from "../../cluster/admin.ts";
 
 const MAX_POSSIBLE = 64;
 

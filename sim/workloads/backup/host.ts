@@ -4,11 +4,11 @@ import { Cluster } from "../../../engine/client/cluster.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
 import type { Ports } from "../../../engine/client/ports.ts";
 import { Ending } from "../../../engine/client/signals.ts";
-import type { World } from "../../model.ts";
+import type { World } from "../../kernel/world.ts";
 import { below, pick, type Random } from "../../random.ts";
-import { endpointsOf } from "../async-client.ts";
 import { PATIENCE } from "../library.ts";
 import { crcDigest, type Volume } from "./directory.ts";
+import { endpointsOf } from "../../kernel/endpoints.ts";
 
 const INTERRUPTIONS = ["none", "none", "none", "signal", "kill", "full disk"] as const;
 

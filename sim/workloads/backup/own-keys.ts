@@ -10,11 +10,11 @@ import {
   ImportRequest,
   Mutation,
 } from "../../../engine/protocol/gen/kvrpcpb.ts";
-import type { World } from "../../model.ts";
+import type { World } from "../../kernel/world.ts";
 import { pick, type Random } from "../../random.ts";
-import { endpointsOf } from "../async-client.ts";
 import { failureOf, type Library, PATIENCE } from "../library.ts";
 import { meetsLargeCommits } from "./host.ts";
+import { endpointsOf } from "../../kernel/endpoints.ts";
 
 const STEP_MS = 250;
 /** Such a commit exceeds a small buffer of the log, and two of its files. */

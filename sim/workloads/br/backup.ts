@@ -12,7 +12,7 @@ import type { BackupRequest, BackupResponse, File } from "../../../engine/protoc
 import { DownloadRequest, Pair_OP } from "../../../engine/protocol/gen/import_sstpb.ts";
 import { Context, type KeyRange, type LockInfo } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { Region } from "../../../engine/protocol/gen/metapb.ts";
-import type { World } from "../../model.ts";
+import type { World } from "../../kernel/world.ts";
 import { PATIENCE } from "../library.ts";
 import { type StoreServices, withKeyStream } from "./services.ts";
 

@@ -18,16 +18,16 @@ import { COPY_PREFIX, COPY_PREFIX_BYTES } from "../../checkers/backups.ts";
 import { passed, violated } from "../../checkers/verdict.ts";
 import { pickNamed } from "../../decisions/choices.ts";
 import { seededDraws } from "../../decisions/decisions.ts";
-import type { Client, World } from "../../model.ts";
+import type { Client, World } from "../../kernel/world.ts";
 import { below, pick, type Random } from "../../random.ts";
-import type { Workload } from "../../scenario.ts";
 import { asyncClient } from "../async-client.ts";
 import { holdGc } from "../gc-hold.ts";
-import { countOutcome } from "../history.ts";
+import { countOutcome } from "../../checkers/history.ts";
 import { type Library, libraryOf, PATIENCE } from "../library.ts";
 import { applyFiles, backUp } from "./backup.ts";
 import { type Restore, Restorer, storageAt } from "./restore.ts";
 import { StoreServices, withKeyStream } from "./services.ts";
+import type { Workload } from "../spec.ts";
 
 const THINK_US = 300_000;
 const KINDS = [

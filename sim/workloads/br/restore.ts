@@ -17,7 +17,7 @@ import {
 } from "../../../engine/protocol/gen/import_sstpb.ts";
 import { Context } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { Region } from "../../../engine/protocol/gen/metapb.ts";
-import type { World } from "../../model.ts";
+import type { World } from "../../kernel/world.ts";
 import { below, shuffled } from "../../random.ts";
 import { PATIENCE } from "../library.ts";
 import type { StoreServices } from "./services.ts";

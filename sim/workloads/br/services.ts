@@ -12,9 +12,9 @@ import type { ImportCall, ImportReply } from "../../../engine/protocol/services.
 import { FAILED_PRECONDITION, UNAVAILABLE } from "../../../engine/protocol/status.ts";
 import { endStream, readStream, sendStream } from "../../../engine/protocol/stream.ts";
 import { Ticket } from "../../../engine/base/ids.ts";
-import type { StoreMachine, World } from "../../model.ts";
+import type { StoreMachine, World } from "../../kernel/world.ts";
 import { below, MEDIAN, type Random } from "../../random.ts";
-import { openStream } from "../../streams.ts";
+import { openStream } from "../../kernel/streams.ts";
 import { crcDigest } from "../backup/directory.ts";
 
 const CALL_MS = 3000;
@@ -131,7 +131,7 @@ export class StoreServices {
         const stream = openStream<ImportCall, ImportReply>(world, this.#node, machine, first, {
           message: (reply) => perform(sendStream(STREAM, reply)),
           ended(code, message) {
-            world.stirred = true;
+            world.needsDrain = true;
             perform(endStream(STREAM, code, message));
           },
         });

@@ -11,10 +11,10 @@ import {
   type WatchResponse,
 } from "../../../engine/protocol/gen/etcdserverpb.ts";
 import { type EtcdChecker, PREFIXES } from "../../checkers/etcd.ts";
-import { schedule } from "../../event-queue.ts";
-import type { Client, PlacementMachine, World } from "../../model.ts";
+import { schedule } from "../../kernel/event-queue.ts";
+import type { Client, PlacementMachine, World } from "../../kernel/world.ts";
 import { below, pick, type Random } from "../../random.ts";
-import { type ClientStream, openStream } from "../../streams.ts";
+import { type ClientStream, openStream } from "../../kernel/streams.ts";
 import { pacingOf } from "../pacing.ts";
 
 interface Watch {

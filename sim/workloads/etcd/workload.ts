@@ -1,8 +1,8 @@
 /** The etcd workload: its clients, and what must hold once the faults have ended. */
 import { EtcdChecker } from "../../checkers/etcd.ts";
 import { passed, violated } from "../../checkers/verdict.ts";
-import type { Client, PlacementMachine, World } from "../../model.ts";
-import { runUntil } from "../../world.ts";
+import type { Client, PlacementMachine, World } from "../../kernel/world.ts";
+import { runUntil } from "../../kernel/loop.ts";
 import { Watcher } from "./watcher.ts";
 import { leaseClient, writerClient } from "./writers.ts";
 

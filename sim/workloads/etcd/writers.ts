@@ -12,10 +12,10 @@ import { PutRequest } from "../../../engine/protocol/gen/etcdserverpb.ts";
 import { UNAVAILABLE } from "../../../engine/protocol/status.ts";
 import { ALL_KEYS, type Change, type EtcdChecker, LEASE_KEYS } from "../../checkers/etcd.ts";
 import { firstGuess, type Operation } from "../../decisions/operations.ts";
-import type { Client, World } from "../../model.ts";
+import type { Client, World } from "../../kernel/world.ts";
 import { below, between, sample } from "../../random.ts";
-import { ATTEMPT_US, beginCall } from "../../transport.ts";
-import { countOutcome } from "../history.ts";
+import { ATTEMPT_US, beginCall } from "../../kernel/transport.ts";
+import { countOutcome } from "../../checkers/history.ts";
 import { pacingOf } from "../pacing.ts";
 
 interface Request {

@@ -3,8 +3,8 @@ import { FeedInbox } from "../../../engine/client/feed/inbox.ts";
 import type { FeedStream } from "../../../engine/client/ports.ts";
 import type { FeedCall, FeedReply } from "../../../engine/protocol/services.ts";
 import { CANCELLED, UNAVAILABLE } from "../../../engine/protocol/status.ts";
-import type { Machine, World } from "../../model.ts";
-import { type ClientStream, openStream } from "../../streams.ts";
+import type { Machine, World } from "../../kernel/world.ts";
+import { type ClientStream, openStream } from "../../kernel/streams.ts";
 
 /** `whenRunning` resolves when the client is neither paused nor gone. */
 export function simulatedFeed(
@@ -22,11 +22,11 @@ export function simulatedFeed(
       if (stream !== undefined || store === undefined) return stream?.send(call);
       stream = openStream<FeedCall, FeedReply>(world, node, store, call, {
         message({ response }, consumed) {
-          world.stirred = true;
+          world.needsDrain = true;
           inbox.push(response, consumed);
         },
         ended(code, message) {
-          world.stirred = true;
+          world.needsDrain = true;
           inbox.end({ code, message });
         },
       });

@@ -13,9 +13,9 @@ import { DENIED } from "../../../engine/protocol/status.ts";
 import { deliver, type Delivery, type FeedChecker } from "../../checkers/feed.ts";
 import { feedViolated, isInGap, isSame } from "../../checkers/feed.ts";
 import { seededDraws } from "../../decisions/decisions.ts";
-import type { World } from "../../model.ts";
+import type { World } from "../../kernel/world.ts";
 import { between, chance, pick, type Random } from "../../random.ts";
-import { countOutcome } from "../history.ts";
+import { countOutcome } from "../../checkers/history.ts";
 import { failureOf, type Library, PATIENCE } from "../library.ts";
 import { DELETED_PREFIX, WRITTEN_PREFIX } from "./writer.ts";
 
@@ -88,7 +88,7 @@ export class Watcher {
   stop(): void {
     this.#isStopping = true;
     this.#session.abort();
-    this.#world.stirred = true;
+    this.#world.needsDrain = true;
   }
 
   async run(library: Library): Promise<void> {

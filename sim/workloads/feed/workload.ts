@@ -10,10 +10,10 @@ import {
 } from "../../checkers/feed.ts";
 import { seededDraws } from "../../decisions/decisions.ts";
 import { converge } from "../../liveness/phase.ts";
-import type { Client, World } from "../../model.ts";
+import type { Client, World } from "../../kernel/world.ts";
 import { replaysLevel3 } from "../../old-schedules.ts";
 import { chance } from "../../random.ts";
-import { runUntil } from "../../world.ts";
+import { runUntil } from "../../kernel/loop.ts";
 import { asyncClient } from "../async-client.ts";
 import { failureOf, libraryOf } from "../library.ts";
 import { withGrants } from "./grants.ts";
@@ -98,7 +98,7 @@ export class FeedWorkload {
       present = await this.#watchers[0]!.library!.txn.timestamp({ timeoutMs: withinMs });
     };
     void failureOf(ask());
-    this.#world.stirred = true;
+    this.#world.needsDrain = true;
     await this.#wait(withinMs, () => present > 0n);
     return present;
   }

@@ -7,10 +7,10 @@ import { Backoff } from "../../../engine/client/backoff.ts";
 import { REPEATABLE } from "../../../engine/client/cluster.ts";
 import * as kv from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../../engine/protocol/services.ts";
-import type { Client, World } from "../../model.ts";
+import type { Client, World } from "../../kernel/world.ts";
 import { below, chance, pick, type Random } from "../../random.ts";
 import { asyncClient } from "../async-client.ts";
-import { countOutcome } from "../history.ts";
+import { countOutcome } from "../../checkers/history.ts";
 import { failureOf, type Library, libraryOf, mixOf, modeOf, PATIENCE } from "../library.ts";
 
 export const WRITTEN_PREFIX = "feed/";

@@ -7,20 +7,20 @@ import { Backoff } from "../../../engine/client/backoff.ts";
 import type { Cluster } from "../../../engine/client/cluster.ts";
 import type { Ports } from "../../../engine/client/ports.ts";
 import { MvccGetByKeyRequest, type MvccInfo, Op } from "../../../engine/protocol/gen/kvrpcpb.ts";
-import { checkRecorded } from "../../checkers/recorded.ts";
+import { checkRecorded } from "./checks.ts";
 import { passed, violated } from "../../checkers/verdict.ts";
 import type { StoredVersion } from "../../checkers/versions.ts";
-import type { World } from "../../model.ts";
-import { AUDITOR } from "../../names.ts";
+import type { World } from "../../kernel/world.ts";
+import { AUDITOR } from "../../kernel/names.ts";
 import { asyncClient } from "../async-client.ts";
 import type { Audit } from "../audit.ts";
 import { clearLocks, untilItSucceeds } from "../leftovers.ts";
 import { libraryOf, PATIENCE } from "../library.ts";
 import { probeRegions } from "../probes.ts";
-import { numbersIn } from "./cell.ts";
+import { numbersIn } from "../../checkers/cell.ts";
 import type { WorkloadState } from "./state.ts";
 import { collectedVersions } from "../../checkers/version-archive.ts";
-import { reached } from "../../search/coverage.ts";
+import { reached } from "../../coverage-points.ts";
 
 const REPEATABLE = { timeoutMs: 1000, repeatable: true } as const;
 

@@ -1,6 +1,6 @@
 /** A client whose transactions are recorded: one operation after another. */
 import { pickNamed } from "../../decisions/choices.ts";
-import type { Client } from "../../model.ts";
+import type { Client } from "../../kernel/world.ts";
 import { MEDIAN } from "../../random.ts";
 import { asyncClient } from "../async-client.ts";
 import { boundedCommits, libraryOf, modeOf } from "../library.ts";

@@ -6,9 +6,9 @@ import type { TxnClient } from "../../../engine/client/txn-client.ts";
 import type { Access, Read } from "../../checkers/transactions/history.ts";
 import { violated } from "../../checkers/verdict.ts";
 import { chance, pick, type Random } from "../../random.ts";
-import { countOutcome } from "../history.ts";
+import { countOutcome } from "../../checkers/history.ts";
 import { failureOf, type Mode, PATIENCE } from "../library.ts";
-import { cellOf, numbersIn } from "./cell.ts";
+import { cellOf, numbersIn } from "../../checkers/cell.ts";
 import { type WorkloadState, type TransactionKind, freshNumber } from "./state.ts";
 
 /** Longer values are stored outside the write record. */

@@ -2,7 +2,7 @@
 import type { Snapshot } from "../../../engine/client/snapshot.ts";
 import type { Read } from "../../checkers/transactions/history.ts";
 import { below, between, chance, pick } from "../../random.ts";
-import { countOutcome } from "../history.ts";
+import { countOutcome } from "../../checkers/history.ts";
 import { failureOf, PATIENCE, readerOf } from "../library.ts";
 import { FORK_KEYS, nameIn } from "./state.ts";
 import type { TransactionKind } from "./state.ts";

@@ -5,12 +5,12 @@
 import type { Key } from "../../../engine/base/bytes.ts";
 import type { CommittedLook } from "../../checkers/transactions/committed-reads.ts";
 import type { Transaction } from "../../checkers/transactions/history.ts";
-import type { World } from "../../model.ts";
+import type { World } from "../../kernel/world.ts";
 import { decide } from "../../decisions/choices.ts";
 import { seededDraws } from "../../decisions/decisions.ts";
 import { below, chance, pick, type Random } from "../../random.ts";
 import { boundOf, type Mix, mixOf, type Readers, readersOf } from "../library.ts";
-import type { Workload } from "../../scenario.ts";
+import type { Workload } from "../spec.ts";
 
 /** What a client does in one transaction. */
 export type TransactionKind =

@@ -10,17 +10,17 @@ import { Op, ScanRequest } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { isDecodable } from "../../../engine/region/borders.ts";
 import { type KeyspaceChecker, VERSIONED_KEYS } from "../../checkers/keyspaces.ts";
 import { seededDraws } from "../../decisions/decisions.ts";
-import { leaderOf, order } from "../../faults/orders.ts";
-import type { World } from "../../model.ts";
-import { AUDITOR } from "../../names.ts";
+import type { World } from "../../kernel/world.ts";
+import { AUDITOR } from "../../kernel/names.ts";
 import { pick } from "../../random.ts";
-import { openStream } from "../../streams.ts";
+import { openStream } from "../../kernel/streams.ts";
 import { asyncClient } from "../async-client.ts";
 import type { Audit } from "../audit.ts";
 import { clearLocks, untilItSucceeds, untilItWorks } from "../leftovers.ts";
 import { libraryOf } from "../library.ts";
 import { Tenant } from "./tenant.ts";
 import { collectAll, createKeyspaces, KEYSPACES } from "./workload.ts";
+import { leaderOf, order } from "../../cluster/admin.ts";
 
 /** Above the numbers of all clients' transactions. */
 const FIRST_NUMBER = 1_000_000;

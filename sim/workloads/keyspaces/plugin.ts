@@ -3,7 +3,7 @@ import { inRange, Key, keyFromBytes, keyToBytes } from "../../../engine/base/byt
 import type { KeyValue } from "../../../engine/client/bytes.ts";
 import type { RawClient } from "../../../engine/client/raw-client.ts";
 import type { PluginCall } from "../../../engine/plugin/types.ts";
-import type { Plugins } from "../../machines/plugins.ts";
+import type { Plugins } from "../../kernel/machines/plugins.ts";
 import { PATIENCE } from "../library.ts";
 
 type Pair = readonly [key: Key, value: Key];

@@ -11,11 +11,11 @@ import { TxnClient } from "../../../engine/client/txn-client.ts";
 import { DeleteRangeRequest, SplitRegionRequest } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { GetGCStateRequest } from "../../../engine/protocol/gen/pdpb.ts";
 import { type KeyspaceChecker, VERSIONED_KEYS } from "../../checkers/keyspaces.ts";
-import type { World } from "../../model.ts";
+import type { World } from "../../kernel/world.ts";
 import { chance, pick, type Random } from "../../random.ts";
-import { endpointsOf } from "../async-client.ts";
 import { failureOf, PATIENCE, readerOf } from "../library.ts";
 import { putAndList } from "./plugin.ts";
+import { endpointsOf } from "../../kernel/endpoints.ts";
 
 const TIMEOUT = { timeoutMs: PATIENCE.timeoutMs };
 const HALF = 500_000;

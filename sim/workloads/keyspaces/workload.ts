@@ -6,16 +6,16 @@ import { collectorScopes } from "../../../engine/placement/index.ts";
 import { keyspaceById } from "../../../engine/placement/keyspaces/keyspaces.ts";
 import { KeyspaceChecker } from "../../checkers/keyspaces.ts";
 import { pickNamed } from "../../decisions/choices.ts";
-import { leaderOf, order } from "../../faults/orders.ts";
-import { useKeyspaces } from "../../keyspaces.ts";
-import { installPlugins } from "../../machines/plugins.ts";
-import type { Client, World } from "../../model.ts";
+import { useKeyspaces } from "../../cluster/keyspaces.ts";
+import { installPlugins } from "../../kernel/machines/plugins.ts";
+import type { Client, World } from "../../kernel/world.ts";
 import type { Random } from "../../random.ts";
 import { asyncClient } from "../async-client.ts";
-import { countOutcome } from "../history.ts";
+import { countOutcome } from "../../checkers/history.ts";
 import { failureOf, libraryOf } from "../library.ts";
 import { TENANT_PLUGINS } from "./plugin.ts";
 import { Tenant } from "./tenant.ts";
+import { leaderOf, order } from "../../cluster/admin.ts";
 
 /** An administrator creates these with the ids 1 and 2, so they adjoin the default keyspace. */
 const CREATED = ["one", "two"];

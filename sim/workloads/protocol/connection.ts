@@ -9,12 +9,13 @@ import type { GetResponse } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall, TikvReply } from "../../../engine/protocol/services.ts";
 import { UNAVAILABLE } from "../../../engine/protocol/status.ts";
 import type { StoreAttempt } from "../../checkers/protocol/store-attempt.ts";
-import { readClock } from "../../clock/clock.ts";
-import type { Call, Client, Machine, Outcome, StoreMachine, World } from "../../model.ts";
+import { readClock } from "../../kernel/clock.ts";
+import type { Call, Client, Machine, Outcome, StoreMachine, World } from "../../kernel/world.ts";
 import type { Scenario } from "../../scenario.ts";
-import { beginCall } from "../../transport.ts";
-import { answerOf, endpointsOf, storeAt } from "../async-client.ts";
+import { beginCall } from "../../kernel/transport.ts";
+import { storeAt } from "../async-client.ts";
 import * as idMap from "../../../engine/base/id-map.ts";
+import { answerOf, endpointsOf } from "../../kernel/endpoints.ts";
 
 const CALL_US = 1_500_000;
 
@@ -72,7 +73,7 @@ export class Connection {
   call(to: Machine, request: Call["request"]): Promise<Outcome> {
     return new Promise((resolve) => {
       const answered = (outcome: Outcome): void => {
-        this.world.stirred = true;
+        this.world.needsDrain = true;
         if (isUndetermined(outcome)) this.lost += 1;
         resolve(outcome);
       };

@@ -7,12 +7,12 @@ import { matches, show } from "../../checkers/protocol/match.ts";
 import { mismatch } from "../../checkers/protocol/search.ts";
 import type { Attempt, SearchResult } from "../../checkers/protocol/search.ts";
 import { passed, violated } from "../../checkers/verdict.ts";
-import type { Machine, World } from "../../model.ts";
+import type { Machine, World } from "../../kernel/world.ts";
 import { below, between, pick, sample } from "../../random.ts";
 import type { Random } from "../../random.ts";
-import { openStream } from "../../streams.ts";
-import type { ClientStream } from "../../streams.ts";
-import { countOutcome } from "../history.ts";
+import { openStream } from "../../kernel/streams.ts";
+import type { ClientStream } from "../../kernel/streams.ts";
+import { countOutcome } from "../../checkers/history.ts";
 import type { Connection } from "./connection.ts";
 
 export const bytesOf = (text: string): Uint8Array => keyToBytes(text as Key);

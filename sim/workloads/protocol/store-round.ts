@@ -11,7 +11,7 @@ import { TIKV_SERVICE } from "../../../engine/protocol/gen/tikvpb.ts";
 import type { TikvCall, TikvUnaryMethods } from "../../../engine/protocol/services.ts";
 import { namedKeys } from "../../checkers/protocol/store-attempt.ts";
 import type { StoreAttempt } from "../../checkers/protocol/store-attempt.ts";
-import type { StoreMachine } from "../../model.ts";
+import type { StoreMachine } from "../../kernel/world.ts";
 import { sample } from "../../random.ts";
 import { bytesOf, hasManyLost, joinAll, Round } from "./round.ts";
 

@@ -5,14 +5,14 @@
 import { violated } from "../../checkers/verdict.ts";
 import { pickNamed } from "../../decisions/choices.ts";
 import { seededDraws } from "../../decisions/decisions.ts";
-import type { Client, World } from "../../model.ts";
-import { AUDITOR } from "../../names.ts";
+import type { Client, World } from "../../kernel/world.ts";
+import { AUDITOR } from "../../kernel/names.ts";
 import { replaysOldSchedule } from "../../old-schedules.ts";
 import type { Random } from "../../random.ts";
 import type { Scenario } from "../../scenario.ts";
 import { asyncClient } from "../async-client.ts";
 import type { Audit } from "../audit.ts";
-import { countOutcome } from "../history.ts";
+import { countOutcome } from "../../checkers/history.ts";
 import { clearLocks, untilItSucceeds } from "../leftovers.ts";
 import { failureOf } from "../library.ts";
 import { Connection } from "./connection.ts";
@@ -37,8 +37,7 @@ import { malformedRecordRound, rejectionRound } from "./txn/rejections.ts";
 import { safeTsRound } from "./txn/safe-ts.ts";
 import { TxnRound } from "./txn/txn-round.ts";
 import { cleanStopRound } from "./txn/clean-stop.ts";
-
-export type ProtocolWorkload = "transactions" | "contention" | "scheduler" | "raw" | "placement";
+import type { ProtocolWorkload } from "../spec.ts";
 
 interface RoundKind {
   readonly name: string;

@@ -2,12 +2,12 @@
 import { type Key, keyToBytes } from "../../../engine/base/bytes.ts";
 import type { Timestamp } from "../../../engine/base/timestamp.ts";
 import type { Transaction } from "../../../engine/client/transaction.ts";
-import { checkQuery } from "../../checkers/queries.ts";
+import { checkQuery } from "./checks.ts";
 import { seededDraws } from "../../decisions/decisions.ts";
-import type { Client, World } from "../../model.ts";
+import type { Client, World } from "../../kernel/world.ts";
 import { below, between, chance, pick, type Random } from "../../random.ts";
 import { asyncClient } from "../async-client.ts";
-import { countOutcome } from "../history.ts";
+import { countOutcome } from "../../checkers/history.ts";
 import { failureOf, libraryOf, mixOf, modeOf, PATIENCE, readerOf } from "../library.ts";
 import { CATEGORIES, drawQuery } from "./queries.ts";
 import { runQuery } from "./run-query.ts";

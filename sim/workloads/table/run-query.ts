@@ -11,7 +11,7 @@ import { LockResolver } from "../../../engine/client/resolver.ts";
 import { RequestType } from "../../../engine/coprocessor/handler.ts";
 import { Request } from "../../../engine/protocol/gen/coprocessor.ts";
 import { KeyError } from "../../../engine/protocol/gen/kvrpcpb.ts";
-import type { Page, ScanRequest, TableQuery } from "../../checkers/queries.ts";
+import type { Page, ScanRequest, TableQuery } from "./checks.ts";
 import { PATIENCE } from "../library.ts";
 import { decodeResult, rowsOf } from "./plans.ts";
 

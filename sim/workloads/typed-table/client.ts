@@ -1,12 +1,12 @@
 /** Changes the typed table in transactions, and checks each page of its coprocessor requests. */
 import { type Key, keyFromBytes, keyToBytes } from "../../../engine/base/bytes.ts";
 import type { Transaction } from "../../../engine/client/transaction.ts";
-import { checkPages } from "../../checkers/queries.ts";
+import { checkPages } from "../table/checks.ts";
 import { seededDraws } from "../../decisions/decisions.ts";
-import type { Client, World } from "../../model.ts";
+import type { Client, World } from "../../kernel/world.ts";
 import { below, between, chance, pick, type Random, sample } from "../../random.ts";
 import { asyncClient } from "../async-client.ts";
-import { countOutcome } from "../history.ts";
+import { countOutcome } from "../../checkers/history.ts";
 import { failureOf, libraryOf, mixOf, modeOf, PATIENCE, readerOf } from "../library.ts";
 import { fetchPages } from "../table/run-query.ts";
 import { drawTypedQuery } from "./queries.ts";

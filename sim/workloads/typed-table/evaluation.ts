@@ -21,7 +21,7 @@ import {
   type Executor,
   type IntermediateOutput,
 } from "../../../engine/protocol/gen/tipb.ts";
-import { SIMULATED_PORTS } from "../../machines/eval-ports.ts";
+import { SIMULATED_PORTS } from "../../kernel/machines/eval-ports.ts";
 import type { Row } from "./schema.ts";
 
 /** Any time well within the range of TIMESTAMP. Results do not depend on which. */

@@ -5,8 +5,8 @@ import { EvalFlag, SqlMode } from "../../../engine/coprocessor/expression/contex
 import { RequestType } from "../../../engine/coprocessor/handler.ts";
 import * as tipb from "../../../engine/protocol/gen/tipb.ts";
 import { EncodeType, ExecType, Executor } from "../../../engine/protocol/gen/tipb.ts";
-import type { PagedQuery } from "../../checkers/queries.ts";
-import { SIMULATED_ZONE } from "../../machines/eval-ports.ts";
+import type { PagedQuery } from "../table/checks.ts";
+import { SIMULATED_ZONE } from "../../kernel/machines/eval-ports.ts";
 import { between, chance, pick, pickWeighted, type Random } from "../../random.ts";
 import { decodeResult, encodePlan } from "../table/plans.ts";
 import { Column, COLUMNS } from "./domains.ts";

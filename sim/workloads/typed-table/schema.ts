@@ -18,7 +18,7 @@ import { type FieldType, kindOf } from "../../../engine/coprocessor/types/field-
 import type { Int } from "../../../engine/coprocessor/types/integer.ts";
 import type { Bytes, Value } from "../../../engine/coprocessor/types/value.ts";
 import { ColumnInfo } from "../../../engine/protocol/gen/tipb.ts";
-import { SIMULATED_PORTS } from "../../machines/eval-ports.ts";
+import { SIMULATED_PORTS } from "../../kernel/machines/eval-ports.ts";
 import { chance, pick, type Random } from "../../random.ts";
 import { Column, COLUMNS } from "./domains.ts";
 

@@ -3,7 +3,7 @@ import * as assert from "uvu/assert";
 import { SCENARIOS } from "../../../scenarios/index.ts";
 import { DEFAULT_OPTIONS } from "../../../sim/build.ts";
 import { eventLogOf, eventsUntil, momentAt } from "../../../sim/debug/event-log.ts";
-import type { Machine, World } from "../../../sim/model.ts";
+import type { Machine, World } from "../../../sim/kernel/world.ts";
 import { runSeed } from "../../../sim/run.ts";
 import type { Scenario } from "../../../sim/scenario.ts";
 import { suite } from "../../harness.ts";

@@ -7,7 +7,6 @@ import * as idMap from "../../../engine/base/id-map.ts";
 import type { RaftState } from "../../../engine/raft/state.ts";
 import type { Violation } from "../../../sim/checkers/verdict.ts";
 import { momentAt, timeAt } from "../../../sim/debug/event-log.ts";
-import { replicasOf } from "../../../sim/checkers/look.ts";
 import type { Look } from "../../../sim/debug/look.ts";
 import { answer, promptOf } from "../../../sim/debug/commands.ts";
 import { branchOf, type Debugger, debuggerOf } from "../../../sim/debug/branches.ts";
@@ -18,6 +17,7 @@ import { DEFAULT_OPTIONS } from "../../../sim/build.ts";
 import { runSeed } from "../../../sim/run.ts";
 import type { Scenario } from "../../../sim/scenario.ts";
 import { suite } from "../../harness.ts";
+import { replicasOf } from "../../../sim/cluster/replicas.ts";
 
 const test = suite("sim/debug/session");
 

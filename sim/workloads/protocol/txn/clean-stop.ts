@@ -1,12 +1,12 @@
 /** A store that stops cleanly first gives up its leaders, and loses no in-memory lock. */
 import { isDrained, isJoined } from "../../../../engine/store/query.ts";
-import { replicasOf } from "../../../checkers/look.ts";
-import { giveStore } from "../../../machines/inbox.ts";
-import { crash, startLater } from "../../../machines/process.ts";
+import { giveStore } from "../../../kernel/inbox.ts";
+import { crash, startLater } from "../../../kernel/machines/process.ts";
 import { peersOf, useZones } from "./leaders.ts";
 import { lockPlain } from "./plain.ts";
 import { settleAll } from "./resolver.ts";
 import type { TxnRound } from "./txn-round.ts";
+import { replicasOf } from "../../../cluster/replicas.ts";
 
 const WITHIN_MS = 20_000;
 

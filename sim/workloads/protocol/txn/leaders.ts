@@ -3,8 +3,6 @@ import { inRange, Key, keyAfter } from "../../../../engine/base/bytes.ts";
 import { encodeMemcomparable } from "../../../../engine/base/memcomparable.ts";
 import { ClientError } from "../../../../engine/client/errors.ts";
 import type { Context } from "../../../../engine/protocol/gen/kvrpcpb.ts";
-import { replicasOf } from "../../../checkers/look.ts";
-import type { Placed } from "../../../checkers/look.ts";
 import { rearrange } from "../../../faults/orders.ts";
 import type { Round } from "../round.ts";
 import { lockPlain } from "./plain.ts";
@@ -12,6 +10,7 @@ import { settleAll } from "./resolver.ts";
 import type { TxnRound } from "./txn-round.ts";
 
 import { transfer as transferLeader } from "../../../faults/orders.ts";
+import { replicasOf, type Placed } from "../../../cluster/replicas.ts";
 
 const ZONES: readonly string[] = ["a", "b", "c"];
 

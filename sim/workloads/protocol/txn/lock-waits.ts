@@ -5,8 +5,7 @@ import type { KeyError, LockInfo } from "../../../../engine/protocol/gen/kvrpcpb
 import type { Expected } from "../../../checkers/protocol/match.ts";
 import { WaitModel } from "../../../checkers/protocol/txn/wait-queues.ts";
 import type { LockRequest, WaitEnd } from "../../../checkers/protocol/txn/wait-queues.ts";
-import { between, sample } from "../../../random.ts";
-import type { Span } from "../../../scenario.ts";
+import { between, sample, type Span } from "../../../random.ts";
 import { failureOf } from "../../library.ts";
 import { bytesOf, joinAll } from "../round.ts";
 import { lockPlain } from "./plain.ts";
@@ -14,7 +13,7 @@ import { moveLeader, useZones } from "./leaders.ts";
 import { wakeUpModeOf } from "./pessimistic.ts";
 import { settleAll } from "./resolver.ts";
 import type { Txn, TxnRound } from "./txn-round.ts";
-import { replicasOf } from "../../../checkers/look.ts";
+import { replicasOf } from "../../../cluster/replicas.ts";
 
 /** A few round trips. It is below the stores' wake-up delay. */
 const PROMPT_MS = 12;

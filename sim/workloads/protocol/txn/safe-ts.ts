@@ -8,7 +8,7 @@ import { REPEATABLE } from "../../../../engine/client/cluster.ts";
 import { LeaderInfo, Op } from "../../../../engine/protocol/gen/kvrpcpb.ts";
 import type { GetResponse } from "../../../../engine/protocol/gen/kvrpcpb.ts";
 import { ANY } from "../../../checkers/protocol/match.ts";
-import type { StoreMachine } from "../../../model.ts";
+import type { StoreMachine } from "../../../kernel/world.ts";
 import { endPlain, lockPlain, prewritePlain } from "./plain.ts";
 import { peersOf, useZones } from "./leaders.ts";
 import { settleAll } from "./resolver.ts";

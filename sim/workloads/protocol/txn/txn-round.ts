@@ -2,15 +2,15 @@
 import { keyAfter } from "../../../../engine/base/bytes.ts";
 import type { Key } from "../../../../engine/base/bytes.ts";
 import { MAX_TIMESTAMP } from "../../../../engine/base/timestamp.ts";
-import { replicasOf } from "../../../checkers/look.ts";
 import { atomicityProblem, snapshotProblem } from "../../../checkers/protocol/txn/guarantees.ts";
 import type { TxnSummary } from "../../../checkers/protocol/txn/guarantees.ts";
 import { checkTxnHistory } from "../../../checkers/protocol/txn/model.ts";
 import { EMPTY_ROW, greatest } from "../../../checkers/protocol/txn/records.ts";
 import type { Rows } from "../../../checkers/protocol/txn/records.ts";
-import type { World } from "../../../model.ts";
+import type { World } from "../../../kernel/world.ts";
 import { joinAll, showHistory } from "../round.ts";
 import { StoreRound } from "../store-round.ts";
+import { replicasOf } from "../../../cluster/replicas.ts";
 
 export interface Txn extends TxnSummary {
   readonly primary: Key;

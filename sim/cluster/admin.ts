@@ -1,0 +1,17 @@
+/** An administrator's commands to PD. They bypass the network. */
+import type { Ticket } from "../../engine/base/ids.ts";
+import type { AdminOrder } from "../../engine/placement/types.ts";
+import type { PlacementMachine, World } from "../kernel/world.ts";
+import { givePlacement } from "../kernel/inbox.ts";
+
+export function leaderOf(world: World): PlacementMachine | undefined {
+  return world.members.find(
+    ({ state, status }) => status === "up" && state?.raft.role === "leader",
+  );
+}
+
+export function order(world: World, member: PlacementMachine, what: AdminOrder): void {
+  const ticket = member.nextTicket as Ticket;
+  member.nextTicket += 1;
+  givePlacement(world, member, { type: "admin", ticket, order: what });
+}

@@ -1,0 +1,35 @@
+/** The servers that are not healed when the faults end. */
+import type { Machine, World } from "../kernel/world.ts";
+import { isCut } from "../kernel/network/network.ts";
+
+/** What is wrong permanently with a server that is left out. */
+export type PermanentFault =
+  /** Whatever the faults have left it with: down, still, cut off, on a slow disk, or nothing. */
+  | "as it is"
+  | "down"
+  | "still"
+  /** No link to another server works. */
+  | "cut off"
+  /** The others do not hear it, though it hears them; and the reverse. */
+  | "mute"
+  | "deaf"
+  | "slow disk";
+
+export type LeftOut = ReadonlyMap<Machine, PermanentFault>;
+
+/** Nobody is left out. */
+export const EVERYBODY: LeftOut = new Map();
+
+/** Whether a server that is left out still works with the core, as one of several. */
+export const takesPart = (world: World, machine: Machine): boolean =>
+  !world.leftOut.has(machine) || (machine.status === "up" && linksOf(world, machine) === "");
+
+/** What of its links with the core does not work: nothing where it is one of several. */
+export function linksOf({ network, servers, leftOut }: World, { node }: Machine): string {
+  const other = servers.find((machine) => !leftOut.has(machine))?.node;
+  if (other === undefined) return "";
+  const out = isCut(network, node, other);
+  const into = isCut(network, other, node);
+  if (out && into) return "it is cut off";
+  return out ? "it cannot send" : into ? "it cannot receive" : "";
+}

@@ -1,0 +1,42 @@
+/** Splits that the simulator itself requests, at a moment of its choice. */
+import { inRange, type Key } from "../../engine/base/bytes.ts";
+import type { Ticket } from "../../engine/base/ids.ts";
+import { Context, SplitRegionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
+import type { Replica } from "../../engine/region/replica.ts";
+import { giveStore } from "../kernel/inbox.ts";
+import type { StoreMachine, World } from "../kernel/world.ts";
+import { encodeKey } from "../../engine/mvcc/keys.ts";
+import type { Random } from "../random.ts";
+import { replicasOf } from "./replicas.ts";
+
+/** A region that the store leads; the one that holds `storedKey`, if that is given. */
+export const ledBy = (store: StoreMachine, storedKey: Key | undefined): Replica | undefined =>
+  replicasOf(store).find(
+    ({ raft, region }) =>
+      raft.role === "leader" &&
+      (storedKey === undefined || inRange(storedKey, region.startKey, region.endKey)),
+  );
+
+/** The request bypasses the network, and its reply is dropped. */
+export function requestSplit(
+  world: World,
+  store: StoreMachine,
+  { region, peer }: Replica,
+  splitKeys: readonly Key[],
+  isRawKv: boolean,
+): void {
+  const context = Context.make({ regionId: region.id, regionEpoch: region.regionEpoch, peer });
+  const request = SplitRegionRequest.make({ context, splitKeys, isRawKv });
+  const ticket = store.nextTicket as Ticket;
+  store.nextTicket += 1;
+  giveStore(world, store, { type: "request", ticket, call: { method: "SplitRegion", request } });
+}
+
+/** Keys at which the workload lets regions be split. */
+export interface SplitKeys {
+  readonly draw: (random: Random) => Key;
+  readonly isRaw: boolean;
+}
+
+export const storedKey = ({ splitKeys }: World, key: Key): Key =>
+  splitKeys?.isRaw === true ? key : encodeKey(key);

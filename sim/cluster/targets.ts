@@ -1,0 +1,67 @@
+/** Who may be struck, and who is meant by a name. */
+import { unreachable } from "../../engine/base/assert.ts";
+import type { Clock } from "../kernel/clock.ts";
+import type { Client, Machine, StoreMachine, World } from "../kernel/world.ts";
+import { nameOf } from "../kernel/names.ts";
+import type { Link } from "../kernel/network/topology.ts";
+
+/** A directed link by the names of its ends. */
+export type NamedLink = readonly [from: string, to: string];
+
+export function machinesOf(world: World, among: Among): readonly Machine[] {
+  switch (among) {
+    case "stores":
+      return world.stores;
+    case "members":
+      return world.members;
+    case "servers":
+    case "everyone":
+      return world.servers;
+    default:
+      return unreachable(among);
+  }
+}
+
+/** The nodes that a fault is about, by their numbers in the network. */
+export function nodesOf(world: World, among: Among): readonly number[] {
+  const servers = machinesOf(world, among).map(({ node }) => node);
+  return among === "everyone" ? [...servers, ...world.clients.map(({ node }) => node)] : servers;
+}
+
+export const machineCalled = (world: World, name: string): Machine | undefined =>
+  world.servers.find((machine) => machine.name === name);
+
+export const storeCalled = (world: World, name: string): StoreMachine | undefined =>
+  world.stores.find((machine) => machine.name === name);
+
+export const clientCalled = (world: World, name: string): Client | undefined =>
+  world.clients.find((client) => client.name === name);
+
+/** Whether its code has ended permanently: nothing reaches it any more. */
+export const isGone = (world: World, client: Client): boolean =>
+  world.pausedClients.get(client) === Number.POSITIVE_INFINITY;
+
+/** Who has clocks of its own: the servers, and the processes of a user's program. */
+export const clocksOf = (
+  world: World,
+): readonly { readonly name: string; readonly clock: Clock }[] => [
+  ...world.servers,
+  ...world.clients.flatMap(({ name, guest }) =>
+    guest === undefined ? [] : { name, clock: guest.clock },
+  ),
+];
+
+export const namedLinks = (world: World, links: readonly Link[]): NamedLink[] =>
+  links.map(([from, to]) => [nameOf(world, from), nameOf(world, to)]);
+
+/** The links between nodes that there are. */
+export function linksCalled(world: World, links: readonly NamedLink[]): Link[] {
+  const nodes = new Map([...world.servers, ...world.clients].map(({ name, node }) => [name, node]));
+  return links.flatMap(([from, to]): Link[] => {
+    const source = nodes.get(from);
+    const target = nodes.get(to);
+    return source === undefined || target === undefined ? [] : [[source, target]];
+  });
+}
+
+export type Among = "stores" | "members" | "servers" | "everyone";

@@ -1,0 +1,63 @@
+/**
+ * Buggify sites (after FoundationDB): places where a driver may, within its contract, treat the
+ * engine as it hardly ever does. A seed makes some sites live, and a live site fires at some of its
+ * chances. They lie around `step`, so the engine has no code for them.
+ */
+import { type Decisions, seededDraws, settle } from "../decisions/decisions.ts";
+import type { Machine, World } from "./world.ts";
+import { chance, pick, type Random } from "../random.ts";
+import type { Scenario } from "../scenario.ts";
+
+export const SITES = [
+  /** A step gets the first of the inputs that wait, and the next step the others. */
+  "single_input",
+  /** A step is put off, and then gets all that has piled up. */
+  "late_step",
+  /** A step ends with a tick that was not due. */
+  "early_tick",
+  /** A store has forgotten all that it had cached of its tables. */
+  "cold_cache",
+  /** A server is told that another cannot be reached, though its message is on the way. */
+  "false_unreachable",
+  /** The placement driver has done what a store asked, and the store hears that it failed. */
+  "lost_answer",
+  /** After one of its heartbeats a store is stopped cleanly, and restarted. */
+  "clean_stop",
+] as const;
+
+export type Site = (typeof SITES)[number];
+
+/** The sites that are live in a run. */
+export type LiveSites = ReadonlyMap<Site, LiveSite>;
+
+interface LiveSite {
+  /** At how many of a million chances it fires. */
+  readonly rate: number;
+  /** By node, from its first chance on: one chance more moves no draw of another server. */
+  readonly draws: Map<number, Random>;
+}
+
+/** Of a site to be live, in millionths, and the rates that it then may have. */
+const LIVE = 250_000;
+const RATES: readonly number[] = [10_000, 50_000, 250_000];
+
+/** Each is a setting `buggify/SITE` with its rate, which a schedule lays down or leaves out. */
+export function drawSites(decisions: Decisions, { buggify = false }: Scenario): LiveSites {
+  const live = new Map<Site, LiveSite>();
+  for (const site of SITES) {
+    const random = seededDraws(decisions, `knob/buggify/${site}`);
+    const drawn = buggify && chance(random, LIVE) ? pick(random, RATES) : 0;
+    const rate = settle(decisions, `buggify/${site}`, drawn, 0);
+    if (rate > 0) live.set(site, { rate, draws: new Map() });
+  }
+  return live;
+}
+
+/** Whether `site` fires this time. None does once the faults have ended. */
+export function buggify(world: World, { node, name }: Machine, site: Site): boolean {
+  const live = world.sites.size === 0 ? undefined : world.sites.get(site);
+  if (live === undefined || world.phase !== "safety") return false;
+  const random = live.draws.get(node) ?? seededDraws(world.decisions, `buggify/${site}/${name}`);
+  live.draws.set(node, random);
+  return chance(random, live.rate);
+}

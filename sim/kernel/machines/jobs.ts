@@ -1,0 +1,91 @@
+/**
+ * The jobs of a store in virtual time. A job computes its next slice when the disk has written the
+ * last one, so it reads its tables while the store changes, and a crash, damage or another write
+ * can fall between any two slices. A slice takes the time of its reads and writes, or longer if
+ * the job is rate-limited.
+ */
+import { assert } from "../../../engine/base/assert.ts";
+import type { Ticket } from "../../../engine/base/ids.ts";
+import type { DiskOperation } from "../../../engine/storage/disk.ts";
+import { runStoreJob } from "../../../engine/store/disk/jobs.ts";
+import type { Job, JobOutcome } from "../../../engine/storage/lsm/types.ts";
+import { onBeginning, onEnding } from "../disk/randomness.ts";
+import { readerOf } from "../disk/reader.ts";
+import type { StoreMachine, World, Slices } from "../world.ts";
+import { schedule } from "../event-queue.ts";
+import { giveStore } from "../inbox.ts";
+import { isTimed } from "../timing.ts";
+
+/** Merging counts only on a slow processor; otherwise it overlaps with the writes. */
+const MERGED_BYTES_PER_US = 10;
+
+export function beginJob(world: World, machine: StoreMachine, ticket: Ticket, job: Job): void {
+  const reads = { count: 0 };
+  const disk = machine.disk.observer();
+  const reader = readerOf(disk, (file, offset, length) => {
+    reads.count += 1;
+    return disk.read(file, offset, length);
+  });
+  const code = runStoreJob(job, reader);
+  const slices = isTimed(world) ? code : computedAtOnce(code);
+  machine.jobs.set(ticket, { bytesPerSecond: job.bytesPerSecond, slices, reads });
+  nextSlice(world, machine, ticket);
+}
+
+/** For schedules in which work takes no time: the job reads everything when it starts. */
+function computedAtOnce(code: Slices): Slices {
+  const results = [code.next()];
+  while (results.at(-1)?.done !== true) results.push(code.next());
+  return { next: () => results.shift()! };
+}
+
+/** Hands the next slice to the disk; after the last one the job is done. */
+function nextSlice(world: World, machine: StoreMachine, ticket: Ticket): void {
+  const job = machine.jobs.get(ticket);
+  assert(job !== undefined, "a slice is of a job that runs");
+  const next = job.slices.next();
+  if (next.done === true) return end(world, machine, ticket, next.value);
+  const slice = next.value;
+  machine.disk.submitSlice(ticket, slice);
+  const durationUs = machine.disk.start(onBeginning(machine.diskRandomness, ticket), ticket);
+  assert(durationUs !== undefined, "the slices of a job are written one at a time");
+  const readingUs = job.reads.count * world.timing.readUs;
+  job.reads.count = 0;
+  const { incarnation, cpuSlowdown } = machine;
+  const computingUs = Math.floor((bytesOf(slice) / MERGED_BYTES_PER_US) * (cpuSlowdown - 1));
+  const paceUs = job.bytesPerSecond === 0 ? 0 : (bytesOf(slice) * 1e6) / job.bytesPerSecond;
+  const time = world.timeUs + Math.max(readingUs + computingUs + durationUs, Math.floor(paceUs));
+  schedule(world.queue, time, { type: "disk", machine, incarnation, track: ticket });
+}
+
+/** The disk has performed a slice, or refused it, which ends the job. */
+export function finishSlice(world: World, machine: StoreMachine, ticket: Ticket): void {
+  const answer = machine.disk.finish(onEnding(machine.diskRandomness, ticket), ticket);
+  if (answer.type === "written") {
+    nextSlice(world, machine, ticket);
+    return;
+  }
+  const { reason, file } = answer;
+  const detail = `the disk answers ${reason}`;
+  const failure = { reason, file, offset: 0, detail, damage: undefined };
+  end(world, machine, ticket, { ok: false, failure });
+}
+
+function end(world: World, machine: StoreMachine, ticket: Ticket, outcome: JobOutcome): void {
+  machine.jobs.delete(ticket);
+  giveStore(
+    world,
+    machine,
+    outcome.ok
+      ? { type: "job_done", ticket, result: outcome.result }
+      : { type: "job_failed", ticket, failure: outcome.failure },
+  );
+}
+
+function bytesOf(operations: readonly DiskOperation[]): number {
+  let bytes = 0;
+  for (const operation of operations) {
+    if (operation.type === "append") bytes += operation.bytes.length;
+  }
+  return bytes;
+}

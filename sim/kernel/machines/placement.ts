@@ -1,0 +1,162 @@
+/**
+ * A member of the placement driver as a machine of the world: the engine's `open` and `step` around
+ * one simulated disk and clock.
+ */
+import type { PeerId, Ticket } from "../../../engine/base/ids.ts";
+import type {
+  PlacementCall,
+  PlacementEffect,
+  PlacementMessage,
+} from "../../../engine/placement/types.ts";
+import type { Call, Payload, PlacementMachine, World } from "../world.ts";
+import { unreachable } from "../../../engine/base/assert.ts";
+import * as codec from "../../../engine/placement/codec.ts";
+import * as engine from "../../../engine/placement/index.ts";
+import { afterPlacementStep, lookAtPlacement } from "../../checkers/look.ts";
+import { readClock } from "../clock.ts";
+import { coverPlacement, coverRefusal } from "../../search/placement-coverage.ts";
+import { coverStart } from "../../search/store-coverage.ts";
+import { buggify } from "../buggify.ts";
+import { springs } from "../../faults/traps.ts";
+import { finishUpgradeAfterRemoval } from "../../faults/upgrade.ts";
+import { sendMessage } from "../transport.ts";
+import { chargeStep } from "../timing.ts";
+import { givePlacement, takeInputs } from "../inbox.ts";
+import { answer, fallInto, logged, refuseToStart, stopped, write } from "./process.ts";
+import type { PeerLevels } from "../../../engine/base/features.ts";
+import { checkOperators } from "../../checkers/scheduling.ts";
+import { checkMessage } from "../../checkers/feature-level.ts";
+import { performStream } from "../streams.ts";
+import { observePlacement } from "../../checkers/published/observe.ts";
+
+export function open(world: World, machine: PlacementMachine): void {
+  const now = readClock(machine.clock, world.timeUs);
+  const config = { ...machine.config, seed: machine.config.seed + machine.starts };
+  const opened = engine.open(machine.disk, config, now);
+  if (!opened.ok) {
+    refuseToStart(world, machine, opened);
+    return;
+  }
+  machine.state = opened.state;
+  lookAtPlacement(world, machine);
+  coverStart(world, opened.effects);
+  perform(world, machine, opened.effects);
+}
+
+export function turn(world: World, machine: PlacementMachine): void {
+  const { state } = machine;
+  if (state === undefined) return;
+  if (engine.needsDiscovery(state)) discover(world, machine);
+  const inbox = takeInputs(world, machine);
+  const result = engine.step(state, readClock(machine.clock, world.timeUs), inbox);
+  machine.state = result.state;
+  afterPlacementStep(world, machine, result.effects);
+  observePlacement(world, machine, state, inbox, result);
+  if (world.knobs.balances) checkOperators(world, machine, state, result.state);
+  machine.afterStep?.(result.effects);
+  coverPlacement(world, state, result.state);
+  const { effects } = result;
+  chargeStep(world, machine, { inputs: inbox.length, effects, replicas: 0, readWork: 0 });
+  finishUpgradeAfterRemoval(world, result.state.catalog);
+  perform(world, machine, effects);
+}
+
+/** Stands for the HTTP request of `--join`. */
+function discover(world: World, machine: PlacementMachine): void {
+  const leader = world.members.find(({ state }) => state && engine.isLeader(state))?.state;
+  if (leader === undefined) return;
+  machine.inbox.push({
+    type: "discovered",
+    level: leader.catalog.level,
+    members: engine.membersOf(leader),
+  });
+}
+
+export function receive(
+  world: World,
+  from: number,
+  machine: PlacementMachine,
+  payload: Payload,
+  levels: PeerLevels,
+): void {
+  const sender = world.members.find((member) => member.node === from);
+  if (sender === undefined) return;
+  const message = decoded(world, payload);
+  givePlacement(world, machine, { type: "received", from: sender.id, message, levels });
+}
+
+export function request(machine: PlacementMachine, ticket: Ticket, call: Call["request"]): void {
+  machine.inbox.push({ type: "request", ticket, call: call as PlacementCall });
+}
+
+function perform(
+  world: World,
+  machine: PlacementMachine,
+  effects: readonly PlacementEffect[],
+): void {
+  for (const effect of effects) {
+    switch (effect.type) {
+      case "send":
+        send(world, machine, effect.to, effect.message);
+        break;
+      case "write":
+        write(world, machine, effect);
+        break;
+      case "reply":
+        answer(world, machine, effect.ticket, { type: "reply", reply: effect.reply });
+        break;
+      case "refuse": {
+        const { code, message } = effect;
+        coverRefusal(world, machine.serving.get(effect.ticket)?.request.method);
+        answer(world, machine, effect.ticket, { type: "refused", code, message });
+        break;
+      }
+      case "stream":
+        performStream(machine, effect);
+        break;
+      case "admin_done":
+        // Orders are given by fault injectors, who do not wait for what becomes of them.
+        break;
+      case "log":
+        logged(world, machine, effect);
+        break;
+      case "stop":
+        stopped(world, machine, effect.reason);
+        return;
+      default:
+        unreachable(effect);
+    }
+    if (machine.trap === undefined || !springs(machine, effect.type)) continue;
+    // Behind the last effect there is nothing to cut off: the trap waits for another step.
+    if (effect !== effects.at(-1)) return fallInto(world, machine, machine.trap);
+  }
+}
+
+function send(
+  world: World,
+  machine: PlacementMachine,
+  to: PeerId,
+  message: PlacementMessage,
+): void {
+  const target = world.members.find((member) => member.id === to);
+  if (target === undefined) return;
+  // The transport needs the address from the engine.
+  if (machine.state && engine.findMember(machine.state, to) === undefined) return;
+  const payload = world.knobs.byReference ? message : codec.encodeMessage(message, world.wire);
+  checkMessage(world, machine, () => codec.encodeMessage(message, world.wire));
+  const levels = machine.state && engine.levelsOf(machine.state);
+  sendMessage(world, machine.node, target.node, typeOf(message), payload, message, levels);
+  if (buggify(world, machine, "false_unreachable")) {
+    givePlacement(world, machine, { type: "unreachable", member: to });
+  }
+}
+
+const typeOf = (message: PlacementMessage): string =>
+  message.type === "raft" ? message.message.type : message.type;
+
+function decoded(world: World, payload: Payload): PlacementMessage {
+  if (!(payload instanceof Uint8Array)) return payload as PlacementMessage;
+  const result = codec.decodeMessage(payload, world.wire);
+  if (!result.ok) throw new Error(`a message does not decode: ${result.reason}`);
+  return result.value;
+}

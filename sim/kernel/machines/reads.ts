@@ -1,0 +1,67 @@
+/**
+ * A store's reads in virtual time. Both kinds take the same time: a blocking read keeps the store
+ * busy, and a `read` effect completes later, in any order. The bytes are taken at the completion,
+ * so a compaction, a removal or damage can fall between the order and the read.
+ */
+import type { DiskRead, ReadEffect } from "../../../engine/storage/disk.ts";
+import { TableCache } from "../../../engine/storage/table/cache.ts";
+import { seededLater } from "../../decisions/decisions.ts";
+import { readingUs } from "../disk/model.ts";
+import { readerOf } from "../disk/reader.ts";
+import { schedule } from "../event-queue.ts";
+import type { StoreMachine, World, TimedReads } from "../world.ts";
+import { below } from "../../random.ts";
+import { giveStore } from "../inbox.ts";
+import { departureUs } from "../timing.ts";
+
+/** Gives a starting store its block cache. */
+export function openTables(world: World, machine: StoreMachine): void {
+  const { disk, config, name, starts } = machine;
+  if (world.timing.pageCachePercent < 0) {
+    machine.tables = new TableCache(disk, config.cacheBytes);
+    return;
+  }
+  const random = seededLater(world.decisions, `reads/${name}/${starts}`);
+  const reads: TimedReads = { random, blockedUs: 0, needless: [] };
+  const files = disk.observer();
+  let lastUs = 0;
+  const reader = readerOf(disk, (file, offset, length) => {
+    const read = files.read(file, offset, length);
+    lastUs = latencyUs(world, machine, read.ok ? read.bytes.length : 0);
+    reads.blockedUs += lastUs;
+    if (machine.tables.reads.latency.isSlow) reads.needless.push(file);
+    return read;
+  });
+  machine.timedReads = reads;
+  machine.tables = new TableCache(reader, config.cacheBytes, () => lastUs);
+}
+
+export function takeBlockedUs({ timedReads }: StoreMachine): number {
+  if (timedReads === undefined) return 0;
+  const { blockedUs } = timedReads;
+  timedReads.blockedUs = 0;
+  return Math.ceil(blockedUs);
+}
+
+export function beginRead(world: World, machine: StoreMachine, effect: ReadEffect): void {
+  const { ticket, file, offset, length } = effect;
+  const { incarnation, disk } = machine;
+  const { random } = machine.timedReads!;
+  const { sticking, stuckUs } = disk.model;
+  const meanUs = latencyUs(world, machine, Math.min(length, disk.size(file) ?? 0));
+  // One read in fifty is slow enough for a flush or a compaction to pass it.
+  const factor = below(random, 50) === 0 ? 100 * random() : 0.5 + random();
+  const waitedUs = Math.ceil(meanUs * factor + (random() < sticking ? stuckUs : 0));
+  const run = (): void => {
+    if (machine.incarnation !== incarnation) return;
+    const result: DiskRead = disk.observer().read(file, offset, length);
+    giveStore(world, machine, { type: "read_done", ticket, result, waitedUs });
+  };
+  const time = departureUs(world, machine.node) + waitedUs;
+  schedule(world.queue, time, { type: "action", name: "disk read", run });
+}
+
+function latencyUs({ timing }: World, { disk, timedReads }: StoreMachine, bytes: number): number {
+  const isCached = below(timedReads!.random, 100) < timing.pageCachePercent;
+  return readingUs(disk.model, bytes) + (isCached ? 0 : timing.readUs * disk.model.slowdown);
+}

@@ -1,0 +1,326 @@
+/**
+ * What a simulated world consists of. Types only; the functions that move it are in `world.ts` (the
+ * loop), `transport.ts` (messages and calls), `machines/` (stores and placement members), `faults/`
+ * and `workloads/`. Everything here is owned by one run and changed in place; the engine's states
+ * inside are values.
+ */
+import type { PeerId, StoreId, Ticket } from "../../engine/base/ids.ts";
+import type { Wire } from "../../engine/base/wire.ts";
+import type { Replica } from "../../engine/region/replica.ts";
+import type { PlacementConfig } from "../../engine/placement/config.ts";
+import type { PlacementState } from "../../engine/placement/index.ts";
+import type {
+  PlacementCall,
+  PlacementEffect,
+  PlacementInput,
+  PlacementMessage,
+  PlacementReply,
+} from "../../engine/placement/types.ts";
+import type { PdCall, TikvCall, TikvReply } from "../../engine/protocol/services.ts";
+import type { StoreState } from "../../engine/store/index.ts";
+import type { StoreConfig, StoreInput, StoreMessage } from "../../engine/store/types.ts";
+import type { TableCache } from "../../engine/storage/table/cache.ts";
+import type { Checks } from "../checkers/checks.ts";
+import type { Clock } from "./clock.ts";
+import type { EventLog } from "../debug/event-log.ts";
+import type { Decisions } from "../decisions/decisions.ts";
+import type { SimulatedDisk } from "./disk/disk.ts";
+import type { DiskRandomness } from "./disk/randomness.ts";
+import type { Track } from "./disk/tracks.ts";
+import type { Due, EventQueue } from "./event-queue.ts";
+import type { Moment } from "../faults/triggered.ts";
+import type { LiveSites } from "./buggify.ts";
+import type { Trap } from "../faults/traps.ts";
+import type { Recorder } from "../timeline/recorder.ts";
+import type { LogStalls } from "../faults/lagging-leaders.ts";
+import type { Network } from "./network/network.ts";
+import type { CoverageCounts } from "../coverage-points.ts";
+import type { Novelty } from "../search/novelty.ts";
+import type { Trace } from "../trace/trace.ts";
+import type { PeerLevels } from "../../engine/base/features.ts";
+import type { LeaderClient } from "../../engine/client/leader-client.ts";
+import type { StreamEffect } from "../../engine/protocol/stream.ts";
+import type { LoadedPlugin } from "../../engine/plugin/types.ts";
+import type { DiskOperation } from "../../engine/storage/disk.ts";
+import type { JobOutcome } from "../../engine/storage/lsm/types.ts";
+import type { Random } from "../random.ts";
+import type { Knobs, Timing } from "./knobs.ts";
+import type { LeftOut } from "../cluster/left-out.ts";
+import type { SplitKeys } from "../cluster/splits.ts";
+
+export interface World {
+  readonly seed: string;
+  readonly knobs: Knobs;
+  readonly timing: Timing;
+  readonly sites: LiveSites;
+  readonly decisions: Decisions;
+  readonly queue: EventQueue<WorldEvent>;
+  readonly due: Due<WorldEvent>;
+  /** True time, in microseconds since the beginning. */
+  timeUs: number;
+  events: number;
+  readonly network: Network;
+  /** Scratch space of the codecs; holds nothing from one call to the next. */
+  readonly wire: Wire;
+  readonly trace: Trace;
+  /** Servers first, then clients; a node's place here is its number in the network. */
+  readonly servers: readonly Machine[];
+  readonly stores: readonly StoreMachine[];
+  readonly members: readonly PlacementMachine[];
+  readonly clients: Client[];
+  /** Told of every server that stands or leads, or changes its members, in one of its groups. */
+  readonly watchers: ((machine: Machine, moment: Moment) => void)[];
+  /** With permissions: the request that the server gets, or the answer that refuses it. */
+  authorize: ((machine: Machine, call: Call) => Call["request"] | Outcome) | undefined;
+  /** Called after each step of a store. */
+  readonly stepWatchers: Set<() => void>;
+  /** Told of every leader that begins to hand over, and to whom. */
+  readonly successorWatchers: ((leader: Machine, successor: Machine) => void)[];
+  readonly checks: Checks;
+  /** Situations that were met, and how often. */
+  readonly coverage: CoverageCounts;
+  /** Abstract states that the run has come to; undefined where nobody counts them. */
+  readonly novelty: Novelty | undefined;
+  nextCall: number;
+  /** Places in the one order of all invocations and answers. */
+  nextOrder: number;
+  phase: "safety" | "liveness" | "over";
+  /** Servers that do not recover when the faults end, and what is wrong with them permanently. */
+  leftOut: LeftOut;
+  /** The fewest replicas that regions are asked to have, now or ever. */
+  readonly fewestReplicas: number;
+  /** Whether faults may cost a group its quorum, or all whole copies of its data. */
+  readonly losesGroups: boolean;
+  /** Client operations that have started and not ended. */
+  operationsInFlight: number;
+  /** Whether the clients use transactions, rather than raw keys. */
+  readonly isTransactional: boolean;
+  /** Undefined if the workload splits no regions. */
+  splitKeys: SplitKeys | undefined;
+  /** How many loads were started (`workloads/load.ts`). */
+  loads: number;
+  /** Which faults may start (`faults/suspension.ts`). */
+  allowedFaults: "all" | "mild" | "none";
+  readonly onCall: ((call: unknown) => void) | undefined;
+  /** Whether clients begin new operations. */
+  clientsActive: boolean;
+  /** Clients that stand still, and until when: what comes for them waits. */
+  readonly pausedClients: Map<Client, number>;
+  /** Set where a promise was settled: what waits for it goes on before the next event. */
+  needsDrain: boolean;
+  readonly drain: Drain;
+  /** Takes down what happens, for a picture; undefined where nobody wants one. */
+  readonly timeline: Recorder | undefined;
+  /** Keeps every event, and holds the run where it is told to; undefined outside a debugger. */
+  readonly eventLog: EventLog | undefined;
+}
+
+/**
+ * Resolves when nothing is left to go on without a further event: the end of a turn of the host's
+ * own loop, behind all that waits for settled promises.
+ */
+export type Drain = () => Promise<void>;
+
+export type WorldEvent =
+  | {
+      readonly type: "message";
+      readonly from: number;
+      readonly to: number;
+      readonly payload: Payload;
+      /** What the transport tells the receiver about the sender. */
+      readonly levels?: PeerLevels;
+    }
+  | { readonly type: "tick"; readonly machine: Machine; readonly incarnation: number }
+  | { readonly type: "turn"; readonly machine: Machine; readonly incarnation: number }
+  | {
+      readonly type: "disk";
+      readonly machine: Machine;
+      readonly incarnation: number;
+      readonly track: Track;
+    }
+  | { readonly type: "start"; readonly machine: Machine; readonly incarnation: number }
+  | { readonly type: "request"; readonly call: Call }
+  | { readonly type: "answer"; readonly call: Call; readonly outcome: Outcome }
+  | { readonly type: "deadline"; readonly call: Call }
+  | { readonly type: "cancel"; readonly call: Call }
+  | { readonly type: "retry"; readonly ask: Ask }
+  | { readonly type: "wake"; readonly client: Client; readonly tag: number }
+  /** A scheduled action of the fault injector or of the run itself. */
+  | { readonly type: "action"; readonly name: string; readonly run: () => void };
+
+/** Encoded, or (faster) the message itself. */
+export type Payload = Uint8Array | StoreMessage | PlacementMessage;
+
+export type Machine = StoreMachine | PlacementMachine;
+
+/** What stores and placement members have in common. */
+export interface Process {
+  /** The node's number in the network. */
+  readonly node: number;
+  readonly name: string;
+  readonly clock: Clock;
+  readonly disk: SimulatedDisk;
+  readonly diskRandomness: DiskRandomness;
+  /** `broken`: its data could not be opened; it stays down. */
+  status: "up" | "paused" | "down" | "broken";
+  /** Milliseconds of its own clock between two ticks. */
+  readonly tickMs: number;
+  /** Where it is to crash in the middle of a step. */
+  trap: Trap | undefined;
+  /** What it has lost permanently. */
+  readonly losses: Loss[];
+  /** Counts starts and stops: events of an earlier one are void. */
+  incarnation: number;
+  starts: number;
+  /** Whether a `turn` is scheduled, and until when the last one keeps the processor busy. */
+  turnDue: boolean;
+  busyUntilUs: number;
+  /** When the effects of the last step leave the process (`machines/timing.ts`). */
+  outputAtUs: number;
+  /** Multiplies the cost of its steps: 1 without a fault. */
+  cpuSlowdown: number;
+  logStalls: LogStalls | undefined;
+  nextTicket: number;
+  /** Calls that wait for this process, by ticket. */
+  readonly serving: Map<Ticket, Call>;
+  /** Open streams: what performs their effects. */
+  readonly streams: Map<Ticket, (effect: StreamEffect<unknown>) => void>;
+}
+
+export interface StoreMachine extends Process {
+  readonly kind: "store";
+  /** 0 until the store knows its id; then the id by which others send to it. */
+  id: StoreId;
+  /** Of its next start. */
+  config: StoreConfig;
+  state: StoreState | undefined;
+  /** Of the life that runs; the other is that of the checkers, whose reads cost nothing. */
+  tables: TableCache;
+  watched: TableCache;
+  /** Absent in a run whose reads are not timed. */
+  timedReads?: TimedReads;
+  /** For how many replicas each one pays with its steps and Raft messages; normally 1. */
+  regionScale: number;
+  /** Jobs whose slices are being written. */
+  readonly jobs: Map<Ticket, RunningJob>;
+  inbox: StoreInput[];
+  /** Coprocessor plugins by name, and their storage requests in flight. */
+  plugins?: {
+    readonly loaded: ReadonlyMap<string, LoadedPlugin>;
+    readonly waiting: Map<Ticket, (reply: TikvReply) => void>;
+  };
+  /** Of the running process; undefined where the run `replaysFirstRelease`. */
+  pdClient?: LeaderClient | undefined;
+  /** The member that last answered as leader. */
+  leader: number;
+  /** The replicas as the checkers last saw them. */
+  readonly seen: Map<number, Replica>;
+  seenReplicas: unknown;
+}
+
+export interface PlacementMachine extends Process {
+  readonly kind: "placement";
+  readonly id: PeerId;
+  /** Of its next start. */
+  config: PlacementConfig;
+  state: PlacementState | undefined;
+  inbox: PlacementInput[];
+  /** Set by a workload that waits for the results of its orders. */
+  afterStep?: (effects: readonly PlacementEffect[]) => void;
+}
+
+/** A workload's machine. It decides; the world carries out and tells it what came of it. */
+export interface Client {
+  readonly node: number;
+  readonly name: string;
+  /** The member that last answered as leader. */
+  leader: number;
+  /** Set where the client is a process of a user's program. */
+  guest?: Guest;
+  start(): void;
+  wake(tag: number): void;
+  answered(tag: number, outcome: Outcome): void;
+  /** Whether asynchronous code waits for neither an answer nor a moment. */
+  readonly isIdle?: () => boolean;
+}
+
+/** What a process of a user's program has, and a workload's client does without. */
+export interface Guest {
+  /** Of its machine: it times whatever the process does. */
+  readonly clock: Clock;
+  /** Whether somebody starts it again when it has crashed. */
+  readonly restarts: boolean;
+  /** Ends its code, for so long where it restarts; undefined where there is nothing to end. */
+  crash: ((downUs: number) => void) | undefined;
+}
+
+export type Outcome =
+  | { readonly type: "reply"; readonly reply: TikvReply | PlacementReply }
+  | { readonly type: "refused"; readonly code: number; readonly message: string }
+  /** No answer: the connection broke or time ran out. The call may have been carried out. */
+  | { readonly type: "lost" };
+
+/** One call on its way: to one server, answered once. */
+export interface Call {
+  readonly id: number;
+  readonly request: TikvCall | PlacementCall;
+  readonly from: number;
+  readonly to: Machine;
+  readonly owner: Owner;
+  /** The caller no longer waits: answered, timed out, or gone. */
+  over: boolean;
+  /** While the server works on it. */
+  ticket: Ticket | undefined;
+}
+
+export type Owner =
+  | { readonly type: "callback"; readonly answered: (outcome: Outcome) => void }
+  | { readonly type: "client"; readonly client: Client; readonly tag: number }
+  | { readonly type: "ask"; readonly ask: Ask };
+
+/** A question to the placement driver: calls to one member after another until one answers. */
+export interface Ask {
+  readonly origin: AskOrigin;
+  readonly request: PdCall;
+  readonly expiresUs: number;
+  /** Whom the last attempt has asked: `leader` of the asker at that time. */
+  asked: number;
+}
+
+export type AskOrigin =
+  | { readonly type: "client"; readonly client: Client; readonly tag: number }
+  | {
+      readonly type: "store";
+      readonly machine: StoreMachine;
+      readonly incarnation: number;
+      readonly ticket: Ticket;
+    };
+
+/** Something that a server has lost permanently. */
+export interface Loss {
+  readonly timeUs: number;
+  /** Which store it was until then; 0 where it did not know that yet. */
+  readonly store: StoreId;
+  /** Incarnations up to this one have lost their data. */
+  readonly incarnation: number;
+  /** In words, as in `its disk was lost`. */
+  readonly why: string;
+}
+
+export type Slices = Iterator<readonly DiskOperation[], JobOutcome, void>;
+
+export interface RunningJob {
+  readonly bytesPerSecond: number;
+  readonly slices: Slices;
+  /** Mutable: reads of the slice that is being computed. */
+  readonly reads: { count: number };
+}
+
+/** Mutable; lives as long as the process. */
+export interface TimedReads {
+  readonly random: Random;
+  /** The time of the blocking reads since the last step was charged. */
+  blockedUs: number;
+  /** Of those, the reads that began although the store knew its disk to be slow. */
+  needless: string[];
+}

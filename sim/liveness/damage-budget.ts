@@ -1,0 +1,66 @@
+/**
+ * Limits disk damage to what the engine must survive. A store is *sick* until its damaged files are
+ * gone and no replica waits for a snapshot. Each region keeps a majority of complete voters on
+ * healthy stores, also after any pending membership change or reduction of the replica count.
+ */
+import { quorumValue } from "../../engine/raft/quorum.ts";
+import { isInitialized } from "../../engine/region/descriptor.ts";
+import type { Arrangement } from "../../engine/placement/schedule/operators/operator.ts";
+import { configurationsOf } from "./configurations.ts";
+import { pendingChangesOf } from "./pending-changes.ts";
+import type { StoreMachine, World } from "../kernel/world.ts";
+import { type Placed, placedReplicas, replicasOf } from "../cluster/replicas.ts";
+
+/** Stores that may be damaged now, or damaged further. */
+export function expendable(world: World): readonly StoreMachine[] {
+  const sick = sickStores(world);
+  const pendingChanges = pendingChangesOf(world);
+  const regions = placedReplicas(world);
+  return world.stores.filter((machine) => {
+    const struck = new Set(sick).add(machine);
+    const replicas = replicasOf(machine).filter(({ region }) => isInitialized(region));
+    return (
+      machine.status === "up" &&
+      2 * struck.size < world.fewestReplicas &&
+      replicas.length > 0 &&
+      replicas.every(
+        (replica) =>
+          survives(regions.get(replica.region.id) ?? [], struck) &&
+          (pendingChanges.get(replica.region.id) ?? []).every((pendingChange) =>
+            isMostlyWell(world, pendingChange, struck),
+          ),
+      )
+    );
+  });
+}
+
+const sickStores = (world: World): ReadonlySet<StoreMachine> =>
+  new Set(world.stores.filter(isSick));
+
+/** Whether a region that is arranged like this has a majority of voters on stores that are well. */
+export function isMostlyWell(
+  world: World,
+  { voters }: Pick<Arrangement, "voters">,
+  sick: ReadonlySet<StoreMachine> = sickStores(world),
+): boolean {
+  const well = world.stores.filter((store) => voters.includes(store.id) && !sick.has(store));
+  return 2 * well.length > voters.length;
+}
+
+/** True if the store has unrepaired damage. */
+export function isSick(machine: StoreMachine): boolean {
+  const { disk } = machine;
+  if (disk.goesAstray || disk.damaged().length > 0) return true;
+  return replicasOf(machine).some(({ damaged }) => damaged !== undefined);
+}
+
+/** Whether a region keeps majorities of whole copies without the stores in `sick`. */
+function survives(placed: readonly Placed[], sick: ReadonlySet<StoreMachine>): boolean {
+  const whole = placed
+    .filter(({ machine }) => machine.state !== undefined && !sick.has(machine))
+    .filter(({ replica }) => isInitialized(replica.region))
+    .map(({ replica }) => replica.peer.id);
+  return configurationsOf(placed).every(
+    (configuration) => quorumValue(configuration, (voter) => Number(whole.includes(voter))) > 0,
+  );
+}

@@ -1,0 +1,242 @@
+/**
+ * Schedules as files: one msgpack value that names the scenario, the seed and what went wrong.
+ * Later versions of the code play them again by the names of decisions; what no longer exists is
+ * left out.
+ */
+import { Decoder, Encoder } from "@msgpack/msgpack";
+import type { FaultEvent } from "./faults/fault-event.ts";
+import type {
+  PlannedDelivery,
+  PlannedOperation,
+  PlannedFaultEvent,
+  Schedule,
+} from "./decisions/schedule.ts";
+import { BASE_LEVEL, LATEST_LEVEL } from "../engine/base/features.ts";
+import type { Choice } from "./random.ts";
+
+export const SCHEDULE_VERSION = 1;
+
+export interface ScheduleFile {
+  readonly scenario: string;
+  readonly seed: string;
+  /** The check that was violated, and how; empty where none was. */
+  readonly check: string;
+  readonly text: string;
+  readonly schedule: Schedule;
+}
+
+export type DecodedSchedule =
+  /** `leftOut` counts the fault events of kinds that this version does not know. */
+  | {
+      readonly ok: true;
+      readonly file: ScheduleFile;
+      readonly leftOut: number;
+      /** An earlier release saved it with a search strategy, which is dropped. */
+      readonly hadStrategy: boolean;
+    }
+  | { readonly ok: false; readonly reason: string };
+
+export const encodeSchedule = (file: ScheduleFile): Uint8Array =>
+  new Encoder({ ignoreUndefined: true }).encode({
+    type: "rutile schedule",
+    version: SCHEDULE_VERSION,
+    featureLevel: LATEST_LEVEL,
+    ...file,
+  });
+
+export function decodeSchedule(bytes: Uint8Array): DecodedSchedule {
+  let value: unknown;
+  try {
+    value = new Decoder().decode(bytes);
+  } catch {
+    return { ok: false, reason: "not a schedule file" };
+  }
+  if (!isRecord(value) || value["type"] !== "rutile schedule") {
+    return { ok: false, reason: "not a schedule file" };
+  }
+  const { version } = value;
+  if (version !== SCHEDULE_VERSION) {
+    const reason = `a schedule of version ${String(version)}, not ${SCHEDULE_VERSION}`;
+    return { ok: false, reason };
+  }
+  const problem = problemOf(value);
+  if (problem !== undefined) return { ok: false, reason: problem };
+  const { scenario, seed, check, text, schedule: saved } = value as unknown as ScheduleFile;
+  const { strategy, ...schedule } = saved as Schedule & { readonly strategy?: unknown };
+  const faultEvents = schedule.strikes.flatMap((planned) => {
+    const faultEvent = knownFaultEvent({ ...planned.strike });
+    return faultEvent === undefined ? [] : [{ ...planned, strike: faultEvent }];
+  });
+  // A schedule replays at the level of the build that saved it: later features would change the
+  // run.
+  const featureLevel =
+    typeof value["featureLevel"] === "number" ? value["featureLevel"] : BASE_LEVEL;
+  const older = featureLevel < LATEST_LEVEL && { settings: { featureLevel, ...schedule.settings } };
+  const file = {
+    scenario,
+    seed,
+    check,
+    text,
+    schedule: { ...schedule, ...older, strikes: faultEvents },
+  };
+  const leftOut = schedule.strikes.length - faultEvents.length;
+  return { ok: true, file, leftOut, hadStrategy: strategy !== undefined };
+}
+
+function problemOf(value: Readonly<Record<string, unknown>>): string | undefined {
+  for (const field of ["scenario", "seed", "check", "text"]) {
+    if (typeof value[field] !== "string") return `field ${field} is not a string`;
+  }
+  const { schedule } = value;
+  if (!isRecord(schedule)) return "field schedule is missing";
+  const {
+    drawn,
+    settings,
+    strikes: faultEvents,
+    operations,
+    fates: deliveries,
+    safetyUs,
+    byReference,
+  } = schedule;
+  if (!isListOf(drawn, (name) => typeof name === "string"))
+    return "field drawn is not a list of strings";
+  if (settings !== undefined && !isRecordOf(settings, isSetting))
+    return "field settings is malformed";
+  if (!isListOf(faultEvents, isPlannedFaultEvent))
+    return "a fault event in field strikes is malformed";
+  if (!isListOf(operations, isOperation)) return "an entry of field operations is malformed";
+  if (!isListOf(deliveries, isDelivery)) return "a message delivery in field fates is malformed";
+  if (safetyUs !== undefined && !isTime(safetyUs))
+    return "field safetyUs is not a non-negative integer";
+  if (byReference !== undefined && byReference !== true)
+    return "field byReference must be true or absent";
+  return undefined;
+}
+
+type Field = "text" | "number" | "flag" | "list" | "any";
+
+const DAMAGE = { machine: "text", file: "text", offset: "number", bit: "number" } as const;
+
+/** What the fault events of each type are made of. */
+const FAULT_EVENTS: Readonly<Record<FaultEvent["type"], Readonly<Record<string, Field>>>> = {
+  cut: { shape: "text", nodes: "list", links: "list" },
+  clog: { nodes: "list", links: "list" },
+  hold: { messageType: "text", millionths: "number", delay: "any", maxCopies: "number" },
+  crash: { machine: "text", power: "flag" },
+  flap: { nodes: "list", links: "list", cutUs: "number", wholeUs: "number" },
+  swizzle: { nodes: "list", links: "list" },
+  rack: { rack: "text", loses: "text", servers: "list" },
+  trap: {
+    machine: "text",
+    after: "text",
+    skip: "number",
+    power: "flag",
+    downUs: "number",
+  },
+  reconfigure: { machine: "text", settings: "any" },
+  wipe: { machine: "text", regardless: "flag" },
+  upgrade: { machine: "text", rollback: "flag" },
+  wipe_member: { machine: "text", toldUs: "number" },
+  blackout: { starts: "list" },
+  pause: { machine: "text" },
+  pause_client: { client: "text" },
+  crash_client: { client: "text", restarts: "flag" },
+  betray: { leader: "text", heirs: "list", friends: "list", waitUs: "number" },
+  transfer_placement: { member: "text" },
+  transfer_region: { region: "number", store: "text" },
+  rearrange_region: { region: "number", voters: "list", learners: "list" },
+  merge_region: { source: "number", target: "number" },
+  drain_store: { store: "text" },
+  clock_drift: { machine: "text", millionths: "number" },
+  clock_step: { machine: "text", us: "number" },
+  clock_freeze: { machine: "text", caughtUp: "flag" },
+  slow_disk: { machine: "text", times: "number" },
+  sticking_disk: { machine: "text", stuckUs: "number", percent: "number" },
+  failing_sync: { machine: "text" },
+  failing_disk: { machine: "text", percent: "number" },
+  refusing_disk: { machine: "text", percent: "number" },
+  full_disk: { machine: "text", roomBytes: "number" },
+  rot: { ...DAMAGE, regardless: "flag" },
+  bad_sector: { ...DAMAGE, regardless: "flag" },
+  stray_write: { ...DAMAGE, regardless: "flag" },
+  log_rot: DAMAGE,
+  lagging_leader: { machine: "text", stallsUs: "list", splitKey: "text" },
+  overload: { kind: "text", users: "number", times: "number" },
+  retry: {
+    operation: "text",
+    region: "number",
+    target: "number",
+    splitKey: "text",
+    voters: "list",
+  },
+  slow_cpu: { machines: "list", times: "number", restarts: "flag" },
+};
+
+const isPlannedFaultEvent = (value: unknown): value is PlannedFaultEvent =>
+  isRecord(value) &&
+  typeof value["name"] === "string" &&
+  isTime(value["atUs"]) &&
+  isTime(value["lastsUs"]) &&
+  isRecord(value["strike"]);
+
+/** What a fault event means to this version, if anything: flags that are new are not set. */
+function knownFaultEvent(faultEvent: Readonly<Record<string, unknown>>): FaultEvent | undefined {
+  const type = String(faultEvent["type"]);
+  if (!Object.hasOwn(FAULT_EVENTS, type)) return undefined;
+  const fields = Object.entries(FAULT_EVENTS[type as FaultEvent["type"]]);
+  const unset = fields.filter(([, kind]) => kind === "flag").map(([field]) => [field, false]);
+  const whole = {
+    ...(Object.fromEntries(unset) as Readonly<Record<string, unknown>>),
+    ...faultEvent,
+  };
+  return fields.every(([field, kind]) => isOfKind(whole[field], kind))
+    ? (whole as unknown as FaultEvent)
+    : undefined;
+}
+
+function isOfKind(value: unknown, kind: Field): boolean {
+  switch (kind) {
+    case "text":
+      return typeof value === "string";
+    case "number":
+      return typeof value === "number";
+    case "flag":
+      return typeof value === "boolean";
+    case "list":
+      return Array.isArray(value);
+    default:
+      return value !== undefined;
+  }
+}
+
+const isOperation = (value: unknown): value is PlannedOperation =>
+  isRecord(value) &&
+  typeof value["client"] === "string" &&
+  isTime(value["number"]) &&
+  isTime(value["atUs"]) &&
+  isRecordOf(value["choices"] ?? {}, isChoice) &&
+  isListOf(value["outcomes"] ?? [], (one) => typeof one === "string");
+
+const isChoice = (value: unknown): value is Choice =>
+  ["string", "number", "boolean"].includes(typeof value);
+
+/** A network is believed to be one. */
+const isSetting = (value: unknown): boolean => isChoice(value) || isRecord(value);
+
+const isDelivery = (value: unknown): value is PlannedDelivery =>
+  isRecord(value) &&
+  typeof value["lane"] === "string" &&
+  isTime(value["number"]) &&
+  typeof value["held"] === "boolean" &&
+  isListOf(value["delays"], isTime);
+
+const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
+  typeof value === "object" && value !== null && !Array.isArray(value);
+
+const isRecordOf = (value: unknown, isOne: (one: unknown) => boolean): boolean =>
+  isRecord(value) && Object.values(value).every(isOne);
+
+const isListOf = (value: unknown, isOne: (one: unknown) => boolean): boolean =>
+  Array.isArray(value) && value.every(isOne);
+
+const isTime = (value: unknown): boolean => Number.isSafeInteger(value) && (value as number) >= 0;

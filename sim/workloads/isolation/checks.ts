@@ -1,0 +1,141 @@
+/** All that is judged at the end of a run of recorded transactions, told where it is violated. */
+import type { World } from "../../kernel/world.ts";
+import type { WorkloadState, TransactionKind, Recorded } from "./state.ts";
+import { countOutcome } from "../../checkers/history.ts";
+import { checkCommittedReads } from "../../checkers/transactions/committed-reads.ts";
+import {
+  type Anomaly,
+  describeTransaction,
+  type Level,
+} from "../../checkers/transactions/history.ts";
+import { checkIsolation } from "../../checkers/transactions/isolation.ts";
+import {
+  checkSerializable,
+  checkValidatedReads,
+} from "../../checkers/transactions/serializable.ts";
+import { checkSnapshots } from "../../checkers/transactions/snapshots.ts";
+import { newestAt, type Timeline, timelinesOf } from "../../checkers/transactions/timelines.ts";
+import { type CheckName, passed, type Subject, violated } from "../../checkers/verdict.ts";
+import { auditVersions, type StoredVersion } from "../../checkers/versions.ts";
+
+const STRONG: Level = { isolation: "snapshot", order: "real time" };
+const SERIALIZABLE: Level = { isolation: "serializable", order: "real time" };
+
+/** Anomalies that are told; the first one mostly explains the others. */
+const TOLD = 3;
+
+export function checkRecorded(
+  world: World,
+  workloadState: WorkloadState,
+  versions: readonly StoredVersion[],
+): void {
+  const audited = auditVersions(workloadState.history, versions);
+  if (!audited.ok) {
+    return violated(
+      world,
+      "versions",
+      audited.problem,
+      aboutNamed(workloadState.history, audited.problem),
+    );
+  }
+  passed(world, "versions", versions.length);
+  const { history } = audited;
+  judge(world, "isolation by timestamps", history, checkSnapshots(history));
+  judge(world, "isolation by data", history, checkIsolation(history, STRONG));
+  const looks = checkCommittedReads(history, workloadState.looks);
+  judge(world, "committed reads", history, looks, workloadState.looks);
+  const locking = only(history, "locking skew");
+  judge(world, "locked reads", locking, checkIsolation(locking, SERIALIZABLE));
+  const tables = only(history, "table");
+  if (
+    tables.some(({ serializable, commitTs }) => serializable === true && commitTs !== undefined)
+  ) {
+    judge(world, "serializability", tables, checkSerializable(tables));
+    judge(world, "validated reads", tables, checkValidatedReads(tables));
+  }
+  const timelines = timelinesOf(history);
+  checkCounters(world, workloadState, timelines);
+  checkRefusals(world, workloadState, timelines);
+  const skews = checkIsolation(only(history, "skew"), SERIALIZABLE).length;
+  for (let i = 0; i < skews; i++) countOutcome(world, "", "write skew", "ok");
+}
+
+const only = (
+  history: readonly Recorded[],
+  transactionKind: TransactionKind,
+): readonly Recorded[] => history.filter((one) => one.transactionKind === transactionKind);
+
+/** What has a name in a history. */
+type Named = Pick<Recorded, "name" | "client" | "begin" | "end">;
+
+const namedIn = <One extends Named>(history: readonly One[], text: string): readonly One[] =>
+  history.filter(({ name }) => new RegExp(`\\b${name}\\b`, "u").test(text));
+
+const aboutNamed = (history: readonly Named[], text: string): Subject => ({
+  operations: namedIn(history, text).map(({ client, begin: beginUs, end: endUs }) => {
+    return { client, beginUs, endUs };
+  }),
+});
+
+/** `others` are in the anomalies, and not in the history. */
+function judge(
+  world: World,
+  check: CheckName,
+  history: readonly Recorded[],
+  anomalies: readonly Anomaly[],
+  others: readonly Named[] = [],
+): void {
+  const [first] = anomalies;
+  if (first === undefined) return passed(world, check, history.length);
+  const told = anomalies.slice(0, TOLD).map(({ name, text }) => `${name}: ${text}`);
+  const more = anomalies.length > TOLD ? [`and ${anomalies.length - TOLD} more`] : [];
+  const all = [...told, ...more].join("\n");
+  const who = namedIn(history, all).map((one) => {
+    const reason = one.reason === "" ? "" : ` (${one.reason})`;
+    return `  ${one.transactionKind}, ${one.how}${reason}: ${describeTransaction(one)}`;
+  });
+  const text = [all, "whole transactions:", ...who].join("\n");
+  violated(world, check, text, aboutNamed([...history, ...others], first.text));
+}
+
+/** In the order of their commits counters go up by one. */
+function checkCounters(
+  world: World,
+  workloadState: WorkloadState,
+  timelines: ReadonlyMap<string, Timeline>,
+): void {
+  for (const { key, versions, elements } of timelines.values()) {
+    if (!key.startsWith(`${workloadState.counters.prefix}/`)) continue;
+    let count = 0;
+    for (const { isLock, from, transaction, commitTs } of versions) {
+      if (isLock) continue;
+      count += 1;
+      const stands = workloadState.counts.get(elements[from] ?? 0);
+      if (stands === count) continue;
+      const text = `${transaction.name} sets ${key} to ${stands} at ${commitTs}, after ${count - 1} others`;
+      return violated(world, "counters", text, aboutNamed([transaction], text));
+    }
+    passed(world, "counters", count);
+  }
+}
+
+/** An insert is refused only where the key was there at some time since the transaction began. */
+function checkRefusals(
+  world: World,
+  workloadState: WorkloadState,
+  timelines: ReadonlyMap<string, Timeline>,
+): void {
+  for (const { name, key, startTs, end } of workloadState.refusals) {
+    const timeline = timelines.get(key);
+    const before = timeline === undefined ? undefined : newestAt(timeline, startTs);
+    const later = timeline?.versions.filter(
+      ({ commitTs, transaction }) => commitTs > startTs && transaction.begin < end,
+    );
+    const found = [before, ...(later ?? [])].some((one) => one !== undefined && one.from < one.to);
+    if (!found) {
+      const text = `${name}, begun at ${startTs}, is told that ${key} exists, which it never did`;
+      return violated(world, "inserts", text, aboutNamed(workloadState.history, text));
+    }
+    passed(world, "inserts");
+  }
+}
