@@ -18,5 +18,11 @@ export const UNAVAILABLE = 14;
 export const DATA_LOSS = 15;
 export const UNAUTHENTICATED = 16;
 
+/** How a call ended. */
+export interface Status {
+  readonly code: number;
+  readonly message: string;
+}
+
 /** How the text of a refusal for lack of a right begins, also where it is no status. */
 export const DENIED = "permission denied";

@@ -15,7 +15,7 @@ import type { Logger } from "../log.ts";
 import { clientOf } from "../network/tls.ts";
 import { AuditLog } from "./audit.ts";
 import { Callers } from "./callers.ts";
-import { CallChecks } from "./calls.ts";
+import { createCallChecks } from "./calls.ts";
 import { CALLERS_HEADER } from "./forwarded.ts";
 import { routeClass } from "./routes.ts";
 
@@ -48,7 +48,7 @@ export function createGuard(
   if (permissions === undefined) return OPEN;
   const audit = new AuditLog(permissions.auditLog, settings, logger);
   const callers = new Callers(permissions, policy, audit);
-  const checks = new CallChecks(callers);
+  const checks = createCallChecks(callers);
   return {
     services: (services) =>
       services.map(({ service, handler }) => {

@@ -4,7 +4,7 @@ import { TimestampBatcher, TSO_TIMED_OUT } from "../../engine/client/timestamp-b
 import type { TsoRequest, TsoResponse } from "../../engine/protocol/gen/pdpb.ts";
 import { PD_SERVICE } from "../../engine/protocol/services.ts";
 import type { ClientStream, GrpcClient } from "../grpc/client.ts";
-import { CANCELLED, failed } from "./failures.ts";
+import { CANCELLED, failed } from "../../engine/client/call-failures.ts";
 
 export class TimestampStream {
   readonly #client: GrpcClient;

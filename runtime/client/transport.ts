@@ -1,10 +1,9 @@
 /** The client library's transport: gRPC to stores and to the placement driver. */
-import { afterStreamFailure, commandOf } from "../../engine/client/batch-commands.ts";
+import { CommandStream } from "../../engine/client/command-stream.ts";
 import { ENCODING_FAILED } from "../../engine/client/call-errors.ts";
 import type { CallOptions, FeedStream, Transport } from "../../engine/client/ports.ts";
 import type { Answer } from "../../engine/client/ports.ts";
-import type { BatchCommandsRequest_Request } from "../../engine/protocol/gen/tikvpb.ts";
-import { PD_METHODS, replyOfBatchResponse, TIKV_SERVICE } from "../../engine/protocol/services.ts";
+import { PD_METHODS, TIKV_SERVICE } from "../../engine/protocol/services.ts";
 import type { PdCall, PdReply, TikvCall, TikvReply } from "../../engine/protocol/services.ts";
 import { createGrpcClient } from "../grpc/client.ts";
 import type { GrpcClient, TlsOptions } from "../grpc/client.ts";
@@ -12,9 +11,9 @@ import type { Method } from "../grpc/method.ts";
 import * as status from "../grpc/status.ts";
 import { withLookupDelay } from "../network/lookup.ts";
 import { MonotonicClock } from "./clock.ts";
-import { CommandStream } from "./commands.ts";
+import { TIMERS } from "../timers.ts";
 import { TimestampStream } from "./timestamps.ts";
-import { CANCELLED, failed } from "./failures.ts";
+import { CANCELLED, failed } from "../../engine/client/call-failures.ts";
 import { openFeedStream } from "./feed-stream.ts";
 
 export { chance, MonotonicClock } from "./clock.ts";
@@ -34,15 +33,10 @@ export class GrpcTransport implements Transport {
     this.#tls = tls;
   }
 
-  async tikv(address: string, call: TikvCall, options: CallOptions): Promise<Answer<TikvReply>> {
-    const command = commandOf(call);
-    if (command !== undefined) {
-      const answer = await this.#command(address, call.method, command, options);
-      if (answer !== undefined) return answer;
-      // Sent alone, the call learns why it was refused.
-    }
-    const method = TIKV_SERVICE.methods[call.method];
-    return this.#unary(address, method, call, options) as Promise<Answer<TikvReply>>;
+  tikv(address: string, call: TikvCall, options: CallOptions): Promise<Answer<TikvReply>> {
+    if (this.#closed) return Promise.resolve(CANCELLED);
+    const stream = this.#commands.get(address) ?? this.#addCommandStream(address);
+    return new Promise((resolve) => stream.call(call, options, resolve));
   }
 
   async pd(endpoint: string, call: PdCall, options: CallOptions): Promise<Answer<PdReply>> {
@@ -74,28 +68,19 @@ export class GrpcTransport implements Transport {
     this.#clients.clear();
   }
 
-  /** Undefined if the call is to be sent again alone. */
-  async #command(
-    address: string,
-    method: TikvCall["method"],
-    command: BatchCommandsRequest_Request,
-    { timeoutMs, signal }: CallOptions,
-  ): Promise<Answer<TikvReply> | undefined> {
-    if (signal?.aborted === true || this.#closed) return CANCELLED;
-    let stream = this.#commands.get(address);
-    if (stream === undefined) {
-      stream = new CommandStream(this.#client(address));
-      this.#commands.set(address, stream);
-    }
-    const result = await stream.ask(command, timeoutMs, signal);
-    if (!result.ok) {
-      const next = afterStreamFailure(method, result.code);
-      if (next === "resend_alone") return undefined;
-      if (next === "undetermined") return { ...result, reason: "lost" };
-      return failed({ ...result, message: withLookupDelay(result.message, address) }, signal);
-    }
-    const reply = replyOfBatchResponse(result.response);
-    return reply === undefined ? undefined : { ok: true, reply };
+  #addCommandStream(address: string): CommandStream {
+    const stream = new CommandStream({
+      timers: TIMERS,
+      afterTurn: (run) => void setImmediate(run),
+      open: (events) => this.#client(address).stream(TIKV_SERVICE.methods.BatchCommands, events),
+      sendAlone: (call, options, done) => {
+        const answer = this.#unary(address, TIKV_SERVICE.methods[call.method], call, options);
+        void (answer as Promise<Answer<TikvReply>>).then(done);
+      },
+      explain: (message) => withLookupDelay(message, address),
+    });
+    this.#commands.set(address, stream);
+    return stream;
   }
 
   async #unary(

@@ -13,7 +13,7 @@ import * as status from "../../engine/protocol/status.ts";
 import { createWriter, writtenView } from "../../engine/protocol/writer.ts";
 import { AdmissionQueue, type AdmittedWaiter } from "../../engine/service/admission.ts";
 import { localGate } from "../../engine/service/gates.ts";
-import { CANCELLED, failed } from "../client/failures.ts";
+import { CANCELLED, failed } from "../../engine/client/call-failures.ts";
 import type { Codec, Method } from "../grpc/method.ts";
 import type { StoreHost } from "../node/store-host.ts";
 import type { Requests } from "../service/requests.ts";

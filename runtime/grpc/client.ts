@@ -14,6 +14,7 @@ import { connect as connectTcp, isIP } from "node:net";
 import type { Socket } from "node:net";
 import { checkServerIdentity, connect as connectTls } from "node:tls";
 import type { SecureContextOptions } from "node:tls";
+import type { ClientStream, StreamEvents } from "../../engine/service/rpc.ts";
 import { NO_ADDRESS } from "../network/address.ts";
 import { afterLookup, lookup, withLookupDelay } from "../network/lookup.ts";
 import { MessageReader } from "./frame.ts";
@@ -37,23 +38,7 @@ export interface CallOptions {
 export type UnaryResult<Response> =
   { readonly ok: true; readonly response: Response } | ({ readonly ok: false } & Status);
 
-/** The client's side of a stream. */
-export interface ClientStream<Request> {
-  /** Leaves at the end of the current turn, together with what else was sent in it. */
-  send(message: Request): void;
-  /** Bytes of earlier turns that wait for the server's window. */
-  readonly unsentBytes?: number;
-  /** While paused, the server can send only what its window still allows. */
-  setPaused?(paused: boolean): void;
-  halfClose(): void;
-  cancel(): void;
-}
-
-export interface StreamEvents<Response> {
-  readonly message: (message: Response) => void;
-  /** Once, as the last event. */
-  readonly ended: (status: Status) => void;
-}
+export type { ClientStream, StreamEvents };
 
 export interface GrpcClient {
   unary<Request, Response>(

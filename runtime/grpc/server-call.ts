@@ -2,6 +2,7 @@
  * One gRPC call as its handler sees it, over one HTTP/2 stream. It upholds that a call ends exactly
  * once, and that the small messages of one turn of the event loop leave in one DATA frame.
  */
+import * as rpc from "../../engine/service/rpc.ts";
 import type { Headers } from "../http2/hpack.ts";
 import { encodeHeaders } from "../http2/hpack.ts";
 import type { Connection, ServerStream, StreamListener } from "../http2/stream.ts";
@@ -12,29 +13,9 @@ import type { FrameWriter } from "./frame-writer.ts";
 import type { Method } from "./method.ts";
 import * as status from "./status.ts";
 
-/** What is called as a call goes on. All methods of a service may share one handler. */
-export interface Handler {
-  /** A message has arrived; of a unary call it is the only one. */
-  message(call: ServerCall, message: unknown): void;
-  /** The client sends no more. Only for streams. */
-  halfClosed?(call: ServerCall): void;
-  /**
-   * The server is about to close: a stream may end as soon as nothing in it waits for an answer.
-   */
-  draining?(call: ServerCall): void;
-  /**
-   * The call was ended by the client, its deadline or the connection, before the handler ended it.
-   */
-  cancelled?(call: ServerCall): void;
-}
+export type Handler = rpc.Handler<ServerCall>;
 
-/** Leaves each call to the handler that `handlerOf` names, the same one for all that it tells. */
-export const choosing = (handlerOf: (call: ServerCall) => Handler): Handler => ({
-  message: (call, message) => handlerOf(call).message(call, message),
-  halfClosed: (call) => handlerOf(call).halfClosed?.(call),
-  draining: (call) => handlerOf(call).draining?.(call),
-  cancelled: (call) => handlerOf(call).cancelled?.(call),
-});
+export const choosing: (handlerOf: (call: ServerCall) => Handler) => Handler = rpc.choosing;
 
 /** A method with all that its calls have in common. */
 export interface Route {
@@ -59,7 +40,7 @@ const RESPONSE_BLOCK = encodeHeaders(RESPONSE_HEADERS);
 const OK_TRAILERS = encodeHeaders({ "grpc-status": "0" });
 const COALESCED_BYTES = 16 << 10;
 
-export class ServerCall implements StreamListener {
+export class ServerCall implements StreamListener, rpc.RpcCall {
   readonly method: Method;
   /** The request's headers; metadata is among them. */
   readonly headers: Headers;

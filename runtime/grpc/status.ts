@@ -14,12 +14,6 @@ import {
 
 export * from "../../engine/protocol/status.ts";
 
-/** How a call ended. `code` is one of the codes of gRPC. */
-export interface Status {
-  readonly code: number;
-  readonly message: string;
-}
-
 /**
  * Clients take 8 KiB of headers or more. One that has to refuse them may be left with calls that
  * never end.

@@ -4,7 +4,7 @@
  */
 import { LeaderClient } from "../../engine/client/leader-client.ts";
 import type { Answer } from "../../engine/client/ports.ts";
-import { CANCELLED, failed } from "../client/failures.ts";
+import { CANCELLED, failed } from "../../engine/client/call-failures.ts";
 import type {
   RegionHeartbeatRequest,
   RegionHeartbeatResponse,

@@ -42,7 +42,7 @@ import { methodName } from "../service/handler.ts";
 import { startJoining } from "../network/join.ts";
 import { transferLeader } from "../pd-api/member-changes.ts";
 import { withClientUrls } from "./member-urls.ts";
-import { SELF } from "../service/leader-route.ts";
+import { SELF } from "../../engine/service/leader-route.ts";
 import { placementServices } from "./pd-services.ts";
 import type { Scattered } from "../../engine/placement/admin/types.ts";
 import { auditLogProblem } from "../access/audit.ts";

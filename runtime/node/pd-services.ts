@@ -6,8 +6,9 @@ import { choosing, type Handler } from "../grpc/server-call.ts";
 import type { ServedService } from "../grpc/server.ts";
 import type { Forwarder } from "../service/forwarder.ts";
 import { createServiceHandler, interning } from "../service/handler.ts";
-import { type FindLeader, LeaderRoute } from "../service/leader-route.ts";
+import { type FindLeader, LeaderRoute } from "../../engine/service/leader-route.ts";
 import type { Requests } from "../service/requests.ts";
+import { BACKGROUND_TIMERS } from "../timers.ts";
 
 export function placementServices(
   requests: Requests,
@@ -18,7 +19,12 @@ export function placementServices(
   const nameOf = interning(methodOfPath);
   const own = createServiceHandler(requests, nameOf);
   const handler = choosing(({ method }) => (isWatch(nameOf(method.path)) ? watches : own));
-  const leader = new LeaderRoute(own, forwarder, findLeader);
+  const leader = new LeaderRoute({
+    timers: BACKGROUND_TIMERS,
+    findLeader,
+    own,
+    forwardTo: (address) => forwarder.to(address),
+  });
   return [
     { service: services.PD_SERVICE, handler: forwarder.before(handler) },
     { service: services.KEYSPACE_SERVICE, handler },

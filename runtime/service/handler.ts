@@ -5,6 +5,7 @@
  */
 import type { Ticket } from "../../engine/base/ids.ts";
 import type { Waiter } from "../../engine/service/ports.ts";
+import { STOPPING } from "../../engine/service/rpc.ts";
 import type { Handler, ServerCall } from "../grpc/server-call.ts";
 import * as status from "../grpc/status.ts";
 import { queueOf } from "./admission.ts";
@@ -27,9 +28,6 @@ export function interning(nameOf: NameOf): NameOf {
 
 /** The short name of a method: what a machine's calls are told apart by. */
 export const methodName: NameOf = interning((path) => path.slice(path.lastIndexOf("/") + 1));
-
-/** What a stream is told that the server ends. */
-export const STOPPING = "the server is stopping";
 
 /** A call that has one request: the whole of it waits for one answer. */
 class UnaryWaiter implements Waiter {

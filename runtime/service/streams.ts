@@ -8,7 +8,8 @@ import { nextTicket, Ticket } from "../../engine/base/ids.ts";
 import type { StreamEffect, StreamInput } from "../../engine/protocol/stream.ts";
 import type { Handler, ServerCall } from "../grpc/server-call.ts";
 import * as status from "../grpc/status.ts";
-import { methodName, STOPPING } from "./handler.ts";
+import { STOPPING } from "../../engine/service/rpc.ts";
+import { methodName } from "./handler.ts";
 
 const MAX_STREAMS = 4096;
 /** Requests of all streams that the machine has not read. */

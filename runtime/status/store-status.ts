@@ -21,7 +21,8 @@ import type { Transport } from "../network/network.ts";
 import type { Requests } from "../service/requests.ts";
 import { RUTILE_VERSION } from "../version.ts";
 import { INVENTORY_PATH, serveInventory } from "./inventory.ts";
-import { Readiness } from "./readiness.ts";
+import { Readiness } from "../../engine/service/readiness.ts";
+import { TIMERS } from "../timers.ts";
 
 /** TiDB logs two warnings every 12 s unless `/config` has this interval. */
 const NO_LOG_BACKUP = { "log-backup.enable": false, "log-backup.max-flush-interval": "3m" };
@@ -46,14 +47,14 @@ export function statusRoutes(observed: Observed): Routes {
     jobs: observed.jobs,
     network: () => observed.grpc.memory(),
   };
-  const readiness = new Readiness(state, observed.requests);
+  const readiness = new Readiness(state, observed.requests, TIMERS);
   const metrics = storeMetrics(observed);
   metrics.add(expiryFamily(observed.settings.tls));
   for (const family of engineFamilies(storage)) metrics.add(family);
   return new Map<string, Answer>([
     ["/status", () => json({ ...statusOf(state()), ...engineStatus(storage) })],
     ["/config", (_, query, request) => json(configOf(observed, query, request))],
-    ["/ready", async () => readyPage(await readiness.problem())],
+    ["/ready", async () => readyPage(await new Promise((resolve) => readiness.check(resolve)))],
     ["/metrics", (_, query) => metricsPage(metrics, query.get("labels"))],
     [INVENTORY_PATH, (_, query) => serveInventory(state(), observed.tables, query)],
   ]);

@@ -1,12 +1,13 @@
 import * as assert from "uvu/assert";
 import type { TikvCall } from "../../engine/protocol/services.ts";
 import type { StoreMessage } from "../../engine/store/index.ts";
-import { GRACE_MS, Readiness } from "../../runtime/status/readiness.ts";
+import { GRACE_MS, Readiness } from "../../engine/service/readiness.ts";
+import { TIMERS } from "../../runtime/timers.ts";
 import { suite } from "../harness.ts";
 import { testConfig, Cluster, type Node } from "../store/harness.ts";
 import { MergeCluster } from "../store/merge-cluster.ts";
 
-const test = suite("runtime/readiness");
+const test = suite("service/readiness");
 
 class Probe {
   reads = 0;
@@ -26,12 +27,14 @@ class Probe {
           return ticket;
         },
       },
-      () => cluster.nowMs + this.skippedMs,
+      { ...TIMERS, nowMs: () => cluster.nowMs + this.skippedMs },
     );
   }
 
-  async ask(): Promise<string> {
-    return (await this.#readiness.problem()) ?? "ready";
+  ask(): Promise<string> {
+    return new Promise((resolve) =>
+      this.#readiness.check((problem) => resolve(problem ?? "ready")),
+    );
   }
 }
 

@@ -1,8 +1,8 @@
 /** gRPC statuses as failures of the client's transport port. */
-import { failureReason } from "../../engine/client/call-errors.ts";
-import type { CallFailure, Signal } from "../../engine/client/ports.ts";
-import * as status from "../grpc/status.ts";
-import type { Status } from "../grpc/status.ts";
+import { failureReason } from "./call-errors.ts";
+import type { CallFailure, Signal } from "./ports.ts";
+import * as status from "../protocol/status.ts";
+import type { Status } from "../protocol/status.ts";
 
 export const CANCELLED: { readonly ok: false } & CallFailure = {
   ok: false,

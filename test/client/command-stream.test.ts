@@ -1,37 +1,36 @@
-/** Commands that share a stream, against a stream that the test holds in its hands. */
+/** Commands that share a stream, whose server is the test. */
 import { setImmediate as turn } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import type { Key } from "../../engine/base/bytes.ts";
-import { commandOf } from "../../engine/client/batch-commands.ts";
-import { RawGetRequest, RawGetResponse } from "../../engine/protocol/gen/kvrpcpb.ts";
+import { type CommandPorts, CommandStream } from "../../engine/client/command-stream.ts";
+import { RawGetRequest, RawGetResponse, RawPutRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { BatchCommandsResponse } from "../../engine/protocol/gen/tikvpb.ts";
 import type {
   BatchCommandsRequest,
   BatchCommandsRequest_Request,
 } from "../../engine/protocol/gen/tikvpb.ts";
 import { batchResponseOf } from "../../engine/protocol/services.ts";
-import { CommandStream } from "../../runtime/client/commands.ts";
-import type { GrpcClient, StreamEvents } from "../../runtime/grpc/client.ts";
+import type { StreamEvents } from "../../engine/service/rpc.ts";
+import { TIMERS } from "../../runtime/timers.ts";
 import * as status from "../../runtime/grpc/status.ts";
 import { suite } from "../harness.ts";
 
-const test = suite("runtime/client commands");
+const test = suite("client/command-stream");
 
 /** A connection whose streams do nothing but what the test says. */
 class Line {
   readonly sent: BatchCommandsRequest[] = [];
   readonly streams: StreamEvents<BatchCommandsResponse>[] = [];
-  readonly commands: CommandStream = new CommandStream(this.#client());
+  readonly alone: string[] = [];
+  readonly commands: CommandStream = new CommandStream(this.#ports());
 
   get(value: number, timeoutMs = 1000, signal?: AbortSignal): Promise<number> {
     const request = RawGetRequest.make({ key: `key ${value}` as Key });
-    const command = commandOf({ method: "RawGet", request });
-    assert.ok(command !== undefined);
-    return this.commands.ask(command, timeoutMs, signal).then((result) => {
-      if (!result.ok) return -result.code;
-      const { cmd } = result.response;
-      return cmd?.case === "rawGet" ? (cmd.value.value[0] ?? 0) : Number.NaN;
-    });
+    return new Promise((resolve) =>
+      this.commands.call({ method: "RawGet", request }, { timeoutMs, signal }, (answer) =>
+        resolve(answer.ok ? (answer.reply.response as RawGetResponse).value[0]! : -answer.code),
+      ),
+    );
   }
 
   /** Answers these commands, each with the last byte of its key. */
@@ -46,19 +45,20 @@ class Line {
     this.streams.at(-1)?.message(BatchCommandsResponse.make({ responses, requestIds }));
   }
 
-  #client(): GrpcClient {
+  #ports(): CommandPorts {
     const { sent, streams } = this;
     return {
-      unary: () => Promise.reject(new Error("nothing is asked alone")),
-      stream: (_, events) => {
-        streams.push(events as unknown as StreamEvents<BatchCommandsResponse>);
+      timers: TIMERS,
+      afterTurn: setImmediate,
+      sendAlone: ({ method }) => this.alone.push(method),
+      open: (events) => {
+        streams.push(events);
         return {
-          send: (message) => void sent.push(message as BatchCommandsRequest),
+          send: (message) => void sent.push(message),
           halfClose: () => undefined,
           cancel: () => undefined,
         };
       },
-      close: () => undefined,
     };
   }
 }
@@ -119,6 +119,23 @@ test("commands of a stream that ends have no answer; those not sent yet go out o
   line.streams[0]!.ended({ code: status.OK, message: "" });
   line.answer(line.sent[1]!.requestIds, [2]);
   assert.is(await next, 2);
+});
+
+test("a refused write is sent again alone, and of a reset stream only the reads are", async () => {
+  const line = new Line();
+  const failures: string[] = [];
+  const put = { method: "RawPut", request: RawPutRequest.make() } as const;
+  for (let i = 0; i < 2; i++)
+    line.commands.call(put, { timeoutMs: 1000, signal: undefined }, (answer) =>
+      failures.push(answer.ok ? "none" : answer.reason),
+    );
+  void line.get(1);
+  await turn();
+  line.streams[0]!.message(
+    BatchCommandsResponse.make({ responses: [{ cmd: undefined }], requestIds: [1] }),
+  );
+  line.streams[0]!.ended({ code: status.INTERNAL, message: "reset" });
+  assert.equal([line.alone, failures], [["RawPut", "RawGet"], ["lost"]]);
 });
 
 test("closing leaves nobody waiting and sends nothing more", async () => {

@@ -3,19 +3,19 @@
  * not know its leader's commit index, so it is checked with a follower read of no keys, which
  * succeeds once a read index is applied. As in TiKV, a store catches up only once per start.
  */
-import * as idMap from "../../engine/base/id-map.ts";
+import * as idMap from "../base/id-map.ts";
 import {
   APIVersion,
   Context,
   RawBatchGetRequest,
   type RawBatchGetResponse,
-} from "../../engine/protocol/gen/kvrpcpb.ts";
-import { leader } from "../../engine/raft/query.ts";
-import { isDetached } from "../../engine/region/detached.ts";
-import { isMergeSource } from "../../engine/region/merge/state.ts";
-import * as engine from "../../engine/store/index.ts";
-import type { Replica, StoreState } from "../../engine/store/index.ts";
-import type { Requests } from "../service/requests.ts";
+} from "../protocol/gen/kvrpcpb.ts";
+import { leader } from "../raft/query.ts";
+import { isDetached } from "../region/detached.ts";
+import { isMergeSource } from "../region/merge/state.ts";
+import * as engine from "../store/index.ts";
+import type { Replica, StoreState } from "../store/index.ts";
+import type { Server, Timers } from "./ports.ts";
 
 /** From the first check: how long to wait for replicas that cannot be checked, and for new ones. */
 export const GRACE_MS = 30_000;
@@ -26,41 +26,48 @@ const SHOWN_REGIONS = 5;
 
 export class Readiness {
   readonly #state: () => StoreState;
-  readonly #requests: Pick<Requests, "ask">;
-  readonly #nowMs: () => number;
+  readonly #server: Server;
+  readonly #timers: Timers;
   /** By region id: whether its replica has caught up. */
   readonly #regions = new Map<number, boolean>();
   #graceEndsMs: number | undefined;
-  #reading: Promise<void> | undefined;
+  /** Of the current round: replicas that are still to be read, and reads in progress. */
+  #unread: Replica[] = [];
+  #reading = 0;
+  /** Checks that wait for the end of the round. */
+  readonly #waiting = new Set<() => void>();
   #hasCaughtUp = false;
 
-  constructor(
-    state: () => StoreState,
-    requests: Pick<Requests, "ask">,
-    nowMs: () => number = () => performance.now(),
-  ) {
+  constructor(state: () => StoreState, server: Server, timers: Timers) {
     this.#state = state;
-    this.#requests = requests;
-    this.#nowMs = nowMs;
+    this.#server = server;
+    this.#timers = timers;
   }
 
-  /** Why the store is not ready, or undefined if it is. */
-  async problem(): Promise<string | undefined> {
+  /** Calls `done` once, with the reason why the store is not ready, or undefined if it is. */
+  check(done: (problem: string | undefined) => void): void {
     const failure = engine.diskFailure(this.#state());
-    if (failure !== undefined) return `the disk has failed at ${failure.file}`;
-    if (!engine.isJoined(this.#state())) return "the store has not registered with PD";
-    if (this.#hasCaughtUp) return undefined;
-    this.#graceEndsMs ??= this.#nowMs() + GRACE_MS;
-    const isInGrace = this.#nowMs() < this.#graceEndsMs;
+    if (failure !== undefined) return done(`the disk has failed at ${failure.file}`);
+    if (!engine.isJoined(this.#state())) return done("the store has not registered with PD");
+    if (this.#hasCaughtUp) return done(undefined);
+    this.#graceEndsMs ??= this.#timers.nowMs() + GRACE_MS;
+    const isInGrace = this.#timers.nowMs() < this.#graceEndsMs;
     for (const { region } of isInGrace ? engine.replicas(this.#state()) : []) {
       if (!this.#regions.has(region.id)) this.#regions.set(region.id, false);
     }
-    this.#reading ??= this.#readAll().finally(() => (this.#reading = undefined));
-    await within(WAIT_MS, this.#reading);
-    const problem = this.#lagging(isInGrace);
-    this.#hasCaughtUp ||= problem === undefined;
-    if (this.#hasCaughtUp) this.#regions.clear();
-    return problem;
+    const finish = (): void => {
+      this.#waiting.delete(finish);
+      this.#timers.clear(timer);
+      const problem = this.#lagging(isInGrace);
+      this.#hasCaughtUp ||= problem === undefined;
+      if (this.#hasCaughtUp) this.#regions.clear();
+      done(problem);
+    };
+    const timer = this.#timers.set(WAIT_MS, finish);
+    this.#waiting.add(finish);
+    if (this.#reading > 0) return;
+    this.#unread = this.#pending().filter(canBeChecked);
+    this.#readNext();
   }
 
   #lagging(isInGrace: boolean): string | undefined {
@@ -90,14 +97,19 @@ export class Readiness {
     return pending;
   }
 
-  async #readAll(): Promise<void> {
-    const replicas = this.#pending().filter(canBeChecked);
-    for (let at = 0; at < replicas.length; at += READS_AT_ONCE) {
-      await Promise.all(replicas.slice(at, at + READS_AT_ONCE).map((each) => this.#read(each)));
-    }
+  #readNext(): void {
+    const replicas = this.#unread.splice(0, READS_AT_ONCE);
+    this.#reading = replicas.length;
+    for (const replica of replicas) this.#read(replica);
+    if (replicas.length === 0) for (const finish of Array.from(this.#waiting)) finish();
   }
 
-  #read({ region, peer }: Replica): Promise<void> {
+  #readEnded(): void {
+    this.#reading -= 1;
+    if (this.#reading === 0) this.#readNext();
+  }
+
+  #read({ region, peer }: Replica): void {
     const context = Context.make({
       regionId: region.id,
       regionEpoch: region.regionEpoch,
@@ -105,15 +117,13 @@ export class Readiness {
       replicaRead: true,
       apiVersion: this.#state().config.region.raw.apiV2 === true ? APIVersion.V2 : APIVersion.V1,
     });
-    return new Promise((resolve) => {
-      this.#requests.ask("RawBatchGet", RawBatchGetRequest.make({ context }), {
-        answered: (response) => {
-          const { regionError, pairs } = response as RawBatchGetResponse;
-          if (regionError === undefined && pairs.length === 0) this.#regions.set(region.id, true);
-          resolve();
-        },
-        refused: () => resolve(),
-      });
+    this.#server.ask("RawBatchGet", RawBatchGetRequest.make({ context }), {
+      answered: (response) => {
+        const { regionError, pairs } = response as RawBatchGetResponse;
+        if (regionError === undefined && pairs.length === 0) this.#regions.set(region.id, true);
+        this.#readEnded();
+      },
+      refused: () => this.#readEnded(),
     });
   }
 }
@@ -130,10 +140,4 @@ function describe(replicas: readonly Replica[], total: number, what: string): st
   const ids = replicas.slice(0, SHOWN_REGIONS).map(({ region }) => region.id);
   const more = replicas.length > SHOWN_REGIONS ? ", …" : "";
   return [`${replicas.length} of ${total} regions ${what} (${ids.join(", ")}${more})`];
-}
-
-async function within(ms: number, work: Promise<void>): Promise<void> {
-  let timer: NodeJS.Timeout | undefined;
-  await Promise.race([work, new Promise((resolve) => (timer = setTimeout(resolve, ms)))]);
-  clearTimeout(timer);
 }
