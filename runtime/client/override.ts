@@ -10,7 +10,7 @@ import { Ending, eitherOf } from "../../engine/client/signals.ts";
 
 /** A process of a simulation. */
 export interface SimulatedHost {
-  readonly ports: Pick<Ports, "transport" | "clock" | "random" | "log">;
+  readonly ports: Pick<Ports, "transport" | "clock" | "random" | "log" | "observer">;
   readonly endpoints: readonly string[];
   /** The keyspace of a client that names none. */
   readonly keyspace: string | undefined;
@@ -30,7 +30,7 @@ export function overrideHost(provide: Provider): void {
 export const simulatedHost: Provider = () => provider?.();
 
 /** The ports of one client, which counts its calls. */
-export interface ClosablePorts extends Pick<Ports, "random" | "log"> {
+export interface ClosablePorts extends Pick<Ports, "random" | "log" | "observer"> {
   readonly transport: Transport & {
     readonly calls: { readonly made: number; readonly pending: number };
     close(): void;
@@ -40,7 +40,7 @@ export interface ClosablePorts extends Pick<Ports, "random" | "log"> {
 
 /** One client's share of the ports of a simulated process. */
 export function simulatedPorts({ ports }: SimulatedHost): ClosablePorts {
-  const { transport, clock, random, log } = ports;
+  const { transport, clock, random, log, observer } = ports;
   const [disconnected, stopped] = [new Ending(), new Ending()];
   const calls = { made: 0, pending: 0 };
   const call = <Reply>(
@@ -78,6 +78,7 @@ export function simulatedPorts({ ports }: SimulatedHost): ClosablePorts {
     },
     random,
     log,
+    observer,
   };
 }
 

@@ -49,7 +49,11 @@ export const observer: Observer = {
   // Each call in progress has one listener, which Node would report as a leak.
   useSignal(signal) {
     if (!(signal instanceof EventTarget)) return;
-    if (events.getMaxListeners(signal) === events.defaultMaxListeners)
-      events.setMaxListeners(0, signal);
+    try {
+      // With 0, which also means no limit, `getMaxListeners` throws in Node 20.
+      events.setMaxListeners(Infinity, signal);
+    } catch {
+      // The `EventTarget` of an emulated DOM has no limit.
+    }
   },
 };

@@ -2,6 +2,7 @@
  * `rutile/embedded`: a database in the application's process. See docs/build/embedded.md. It is a
  * library: it prints nothing, and leaves signals, flags and the exit to the application.
  */
+/// <reference lib="esnext.disposable" preserve="true" />
 import { resolve } from "node:path";
 import { misuse, whole } from "../../engine/client/arguments.ts";
 import { Cluster } from "../../engine/client/cluster.ts";
@@ -12,6 +13,7 @@ import type { Signal } from "../../engine/client/ports.ts";
 import { TxnClient } from "../../engine/client/txn-client.ts";
 import { chance } from "../client/clock.ts";
 import { type ClosablePorts, simulatedHost, simulatedPorts } from "../client/override.ts";
+import { observer } from "../client/tracing.ts";
 import { backUp, backUpToNowhere, type BackupSummary } from "./backup.ts";
 import { MonotonicClock, startNodes } from "./nodes.ts";
 
@@ -72,7 +74,10 @@ const warn = (message: string): void => process.emitWarning(message, "RutileWarn
  * a new database that keeps its files in memory. Rejects with a `ClientError`. Code that runs in a
  * simulation (`rutile/sim`) gets a client of the simulated cluster, and no directory is touched.
  */
-export async function open(directory: string, options: OpenOptions = {}): Promise<Database> {
+export async function open(
+  directory: string,
+  options: OpenOptions = {},
+): Promise<Database & AsyncDisposable> {
   if (typeof directory !== "string" || directory === "")
     misuse("the directory", `a path or "${IN_MEMORY}"`, directory);
   new OptionChecker(OPEN_RULES, warn).check(options, OPEN_RULES);
@@ -127,8 +132,15 @@ interface Backend {
   readonly stop: () => Promise<void>;
 }
 
-function databaseOf({ ports, endpoints, keyspace, ending, backUp, stop }: Backend): Database {
-  const closable = { ...ports, closed: ending.signal };
+function databaseOf({
+  ports,
+  endpoints,
+  keyspace,
+  ending,
+  backUp,
+  stop,
+}: Backend): Database & AsyncDisposable {
+  const closable = { ...ports, observer, closed: ending.signal };
   const cluster = new Cluster(closable, endpoints, "transactional", keyspace);
   const watches = new Watches(cluster);
   const backups = new Set<Promise<unknown>>();
@@ -155,6 +167,7 @@ function databaseOf({ ports, endpoints, keyspace, ending, backUp, stop }: Backen
       return running.finally(() => backups.delete(running));
     },
     close: () => (closing ??= close()),
+    [Symbol.asyncDispose]: () => (closing ??= close()),
   };
 }
 

@@ -5,7 +5,7 @@
 import { Backoff } from "../../engine/client/backoff.ts";
 import { type BytesLike, keyOf } from "../../engine/client/bytes.ts";
 import { Cluster } from "../../engine/client/cluster.ts";
-import type { Answer, Ports } from "../../engine/client/ports.ts";
+import type { Answer, Observer, Ports } from "../../engine/client/ports.ts";
 import { RawClient } from "../../engine/client/raw-client.ts";
 import { TxnClient } from "../../engine/client/txn-client.ts";
 import { SplitRegionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
@@ -72,12 +72,18 @@ export interface Seat {
 const SPLIT_WITHIN_MS = 20_000;
 
 /** The process joins the network of `world` for its `life`th life; the first is 1. */
-export function processOf(world: World, seat: Seat, life: number, guest: Guest): ConnectedProcess {
+export function processOf(
+  world: World,
+  seat: Seat,
+  life: number,
+  guest: Guest,
+  observer?: Observer,
+): ConnectedProcess {
   const { name, place } = seat;
   const joined = join(world, name, place);
   const client = world.clients[place] as Client;
   client.guest = guest;
-  const ports = portsOf(world, client, joined);
+  const ports = { ...portsOf(world, client, joined), observer };
   const endpoints = endpointsOf(world);
   const cluster = new Cluster(ports, endpoints, "transactional", firstKeyspace(world));
   // Not the library's: one retry more or less must not change what the program draws.

@@ -2,6 +2,7 @@
  * A user's own code against a simulated cluster: in virtual time, with faults around it that a seed
  * draws, and with every check of the engine on.
  */
+import type { Observer } from "../../engine/client/ports.ts";
 import { build, DEFAULT_OPTIONS } from "../build.ts";
 import type { Violation } from "../checkers/verdict.ts";
 import type { DecisionLog } from "../decisions/decision-log.ts";
@@ -61,6 +62,8 @@ export interface Witnesses {
   readonly decisionLog: DecisionLog;
   /** What happens, for a picture. */
   readonly timeline: Recorder | undefined;
+  /** Traces the calls of the code. */
+  readonly observer: Observer | undefined;
 }
 
 /** How the code has ended. */
@@ -112,9 +115,9 @@ class Course {
   /** Who waits for the cluster to recover. */
   #healing: (() => void)[] = [];
 
-  constructor(world: World, options: Required<SimulationOptions>) {
+  constructor(world: World, options: Required<SimulationOptions>, observer: Observer | undefined) {
     this.world = world;
-    this.#supervisor = new Supervisor(world, options.processes);
+    this.#supervisor = new Supervisor(world, options.processes, observer);
   }
 
   /** What the code under test is given. */
@@ -172,7 +175,7 @@ export async function runSimulation<T>(
   body: (simulation: Simulation) => Promise<T>,
   options: Required<SimulationOptions>,
   watch: Watch,
-  { decisionLog, timeline }: Witnesses,
+  { decisionLog, timeline, observer }: Witnesses,
   plugins: Plugins = new Map(),
 ): Promise<SimulationRun<T>> {
   const scenario = scenarioOf(options);
@@ -193,7 +196,7 @@ export async function runSimulation<T>(
   network.profile = CALM;
   startServers(world);
   await converge(world, RECOVERY_MS, "the cluster was started");
-  const course = new Course(world, options);
+  const course = new Course(world, options, observer);
   const program = async (): Promise<T> => {
     const simulation = course.simulation();
     await setup?.(simulation);

@@ -6,6 +6,7 @@ import { clockOf } from "../kernel/clock.ts";
 import type { Client, Guest, World } from "../kernel/world.ts";
 import { narrate } from "../trace/trace.ts";
 import { processOf, type Seat, type SimulatedProcess } from "./process.ts";
+import type { Observer } from "../../engine/client/ports.ts";
 
 export interface ProcessOptions {
   /**
@@ -35,14 +36,16 @@ export class Supervisor {
   readonly #world: World;
   /** Processes that may be started beside the first one. */
   readonly #most: number;
+  readonly #observer: Observer | undefined;
   #started = 0;
   readonly first: SimulatedProcess;
 
-  constructor(world: World, most: number) {
+  constructor(world: World, most: number, observer: Observer | undefined) {
+    this.#observer = observer;
     this.#world = world;
     this.#most = most;
     const guest: Guest = { clock: clockOf(0, 0, 0), restarts: false, crash: undefined };
-    this.first = processOf(world, { name: "process 1", place: 0 }, 1, guest);
+    this.first = processOf(world, { name: "process 1", place: 0 }, 1, guest, observer);
   }
 
   /** Gives what `body` returns, or undefined where it has crashed permanently. */
@@ -79,7 +82,7 @@ export class Supervisor {
   #live<T>(seat: Seat, life: number, guest: Guest, body: Body<T>): Promise<End<T>> {
     const world = this.#world;
     return new Promise((resolve, reject) => {
-      const process = processOf(world, seat, life, guest);
+      const process = processOf(world, seat, life, guest, this.#observer);
       const client = world.clients[seat.place] as Client;
       guest.crash = (downUs) => {
         guest.crash = undefined;

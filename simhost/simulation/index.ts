@@ -25,6 +25,7 @@ import { type Ambient, Guard } from "./guard.ts";
 import { warnUnknownOptions } from "./unknown-options.ts";
 import { displayName } from "../../sim/labels.ts";
 import type { CoprocessorPlugin } from "../../engine/plugin/types.ts";
+import { observer } from "../../runtime/client/tracing.ts";
 import { validatePlugin } from "../../runtime/plugins/validate.ts";
 
 export { defineScenario } from "../scenarios/compile.ts";
@@ -191,7 +192,7 @@ async function simulateOnce<T>(
       guard.watched(body),
       whole,
       guard,
-      { decisionLog, timeline },
+      { decisionLog, timeline, observer },
       loaded,
     );
   } finally {

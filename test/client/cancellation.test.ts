@@ -71,4 +71,15 @@ test("a rollback is waited for until its signal", async () => {
   await rollback;
 });
 
+test("an operation that keeps failing ends at its timeout, and no earlier", async () => {
+  const { ports } = new ScriptedCluster();
+  const tikv: Transport["tikv"] = () =>
+    Promise.resolve({ ok: false, reason: "lost", code: 14, message: "no answer" });
+  const failing = { ...ports, transport: { ...ports.transport, tikv } };
+  const client = new TxnClient(new Cluster(failing, ["pd1:1"], "transactional"));
+  const startMs = ports.clock.nowMs();
+  await fails(client.get("a", { timeoutMs: 8000 }), "timeout");
+  assert.is(Math.round(ports.clock.nowMs() - startMs), 8000);
+});
+
 test.run();

@@ -41,7 +41,8 @@ test("each program passes strict TypeScript, and prints what its comments say", 
     }
     const outcome = await runNode(folder, ["example.js"]);
     assert.equal(outcome, { status: 0, output: promisedBy(text).join("\n") }, name);
-    if (text.includes("expireInMs")) await printsInOtherModes(name, folder, outcome.output);
+    if (/expireInMs|tracingChannel/.test(text))
+      await printsInOtherModes(name, folder, outcome.output);
   }
 });
 
