@@ -6,9 +6,9 @@ import { fail as failProgram } from "../base/assert.ts";
 import type { Decoded } from "../base/wire.ts";
 import type { Entry } from "../raft/types.ts";
 import { evaluate, type RawCommand, type RawResult, type RawTarget } from "../raw/command.ts";
+import type { ReadResult, ReadView } from "../storage/table/cache.ts";
 import type { Entry as TableEntry } from "../storage/table/types.ts";
 import { readEntry, type RawEntry, type WriteEntry, type RegionEntry } from "./command.ts";
-import { isSound } from "./damage.ts";
 import { epochOf } from "./descriptor.ts";
 import { applyFlashback } from "./flashback.ts";
 import { applyIngest } from "./ingest.ts";
@@ -17,6 +17,7 @@ import { type Outcome, settle } from "./propose.ts";
 import { quarantine, quarantineForEntry } from "./quarantine.ts";
 import { type Replica, withApplied, regionId } from "./replica.ts";
 import { applySplit, isValidSplit } from "./split.ts";
+import { tryRead } from "./try-read.ts";
 import type { Turn } from "./turn.ts";
 import { applyMerge, mustAwaitSource } from "./merge/apply.ts";
 import { isMergeSource } from "./merge/state.ts";
@@ -65,13 +66,10 @@ function applyEntry(turn: Turn, replica: Replica, entry: Entry): Replica | undef
     } else if (next.merge !== undefined && isVoidInMerge(next, command)) {
       outcome = { type: "void", currentRegions: [next.region] };
     } else if (command.type === "raw") {
-      outcome = applyRaw(turn, next, command);
-      // What it has written by a wrong reading goes with all other data of the range. A start goes
-      // on nevertheless: the regions that are split off further on must come to be.
-      if (!isSound(turn) && !turn.replaying) {
-        return quarantine(turn, replica, turn.damage[turn.damage.length - 1]!);
-      }
-      if (outcome === undefined) return replica;
+      const below = readSwapped(turn, next, command);
+      if (below.type === "pending") return replica;
+      if (below.type === "corrupt") return quarantine(turn, replica, below.damage.at(-1)!);
+      outcome = applyRaw(turn, next, command, below.value);
     } else if (command.type === "write") {
       outcome = applyWrite(turn, next, command);
       if (outcome.type === "write") ({ operations } = command);
@@ -122,22 +120,16 @@ function applyWrite(turn: Turn, { region }: Replica, entry: WriteEntry): Outcome
   return { type: "write" };
 }
 
-/** Undefined if the entry waits for the disk. It has changed nothing then. */
-function applyRaw(turn: Turn, replica: Replica, entry: RawEntry): Outcome | undefined {
+function applyRaw(turn: Turn, replica: Replica, entry: RawEntry, below: Below): Outcome {
   if (entry.version !== epochOf(replica.region).version) {
     return { type: "void", currentRegions: [replica.region] };
   }
   const { data } = turn;
-  const below = entry.commands.some(isSwap) ? readSwapped(turn, replica, entry) : NOTHING_READ;
-  if (below === undefined) return undefined;
   const results: RawResult[] = [];
-  const target: RawTarget =
-    below === NOTHING_READ
-      ? data
-      : {
-          get: (cf, key) => data.getAbove(below[results.length], cf, key),
-          perform: (operation) => data.perform(operation),
-        };
+  const target: RawTarget = {
+    get: (cf, key) => data.getAbove(below[results.length], cf, key),
+    perform: (operation) => data.perform(operation),
+  };
   for (const command of entry.commands) {
     results.push(evaluate(command, target, turn.config.raw, entry.nowSeconds));
   }
@@ -147,15 +139,24 @@ function applyRaw(turn: Turn, replica: Replica, entry: RawEntry): Outcome | unde
 /** For each command, what the tables hold at the key that it compares. */
 type Below = readonly (TableEntry | undefined)[];
 
-const NOTHING_READ: Below = [];
+const NOTHING_READ: ReadResult<Below> = { type: "value", value: [] };
 
 const isSwap = (
   command: RawCommand,
 ): command is Extract<RawCommand, { type: "compare_and_swap" }> =>
   command.type === "compare_and_swap";
 
-function readSwapped(turn: Turn, replica: Replica, { commands }: RawEntry): Below | undefined {
-  const read = (): Below =>
-    commands.map((one) => (isSwap(one) ? turn.data.findBelow(one.cf, one.key) : undefined));
-  return turn.replaying ? read() : turn.tables.reads.attempt("apply", regionId(replica), read);
+function readSwapped(turn: Turn, replica: Replica, entry: RawEntry): ReadResult<Below> {
+  const { commands, version } = entry;
+  if (!commands.some(isSwap) || version !== epochOf(replica.region).version) return NOTHING_READ;
+  const { data } = turn;
+  const find = (view: ReadView, one: RawCommand): TableEntry | undefined =>
+    isSwap(one) ? data.findBelow(view, one.cf, one.key) : undefined;
+  if (!turn.replaying)
+    return tryRead(turn, "apply", regionId(replica), (view) => commands.map((c) => find(view, c)));
+  // Replay continues past corruption, because later entries may split the region. Only the part
+  // with the corrupt key is quarantined then, so the other commands need their true values.
+  const reads = commands.map((one) => tryRead(turn, "blocking", 0, (view) => find(view, one)));
+  const value = reads.map((read) => (read.type === "value" ? read.value : undefined));
+  return { type: "value", value };
 }

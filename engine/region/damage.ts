@@ -1,21 +1,9 @@
-/**
- * Data that cannot be trusted. Reading notes it beside the answer; whoever has read asks here
- * before anything is made of that answer. Every replica whose range meets the damage is then taken
- * out of service (`quarantine.ts`).
- */
+/** Finds the replicas and ranges that a corrupt block affects. See also `quarantine.ts`. */
 import { EMPTY_KEY } from "../base/bytes.ts";
 import { isEmptyRange, type KeyRange, within } from "../base/range.ts";
 import type { TableDamage } from "../storage/table/types.ts";
 import type { Replica } from "./replica.ts";
 import type { Turn } from "./turn.ts";
-
-/** Whether what was read since the last call can be trusted. What cannot is kept in the turn. */
-export function isSound(turn: Turn): boolean {
-  const found = turn.tables.takeDamage();
-  if (found.length === 0) return true;
-  turn.damage.push(...found);
-  return false;
-}
 
 /** The replicas in service that `damage` concerns. */
 export const concerned = (turn: Turn, { start, end }: TableDamage): readonly Replica[] =>

@@ -4,6 +4,7 @@ import type { Key } from "../base/bytes.ts";
 import { isInitialized } from "./descriptor.ts";
 import { isDetached } from "./detached.ts";
 import { type RegionError, regionNotFound, undetermined } from "./errors.ts";
+import { stageRecord } from "./records.ts";
 import { cancelGeneration } from "./snapshot/generation.ts";
 import { encodeTombstone } from "./meta.ts";
 import { refuseReads } from "./reads.ts";
@@ -44,7 +45,7 @@ export function destroy(
     version: epoch.version,
     ...(mergedInto === undefined ? {} : { mergedInto }),
   };
-  turn.records.push({ type: "destroy", region, meta: encodeTombstone(tombstone, turn.wire) });
+  stageRecord(turn, { type: "destroy", region, meta: encodeTombstone(tombstone, turn.wire) });
   if (isInitialized(replica.region) && mergedInto === undefined) {
     clearRange(turn, replica.region.startKey, replica.region.endKey);
   }

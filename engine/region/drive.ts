@@ -11,6 +11,7 @@ import { ignoresInput } from "./detached.ts";
 import { sendMessage } from "./envelope.ts";
 import { dropProposal, noteProposed, type Proposal } from "./propose.ts";
 import { dropReads, noteReadIndex, serveReads } from "./reads.ts";
+import { stageRecord } from "./records.ts";
 import { type Replica, regionId, withRaft } from "./replica.ts";
 import { install } from "./snapshot/restore.ts";
 import { startSending } from "./snapshot/send.ts";
@@ -139,7 +140,7 @@ function persist(
   effect: Extract<RaftEffect, { type: "persist" }>,
 ): void {
   const region = regionId(replica);
-  turn.records.push({
+  stageRecord(turn, {
     type: "append",
     region,
     hardState: effect.hardState,

@@ -6,18 +6,31 @@
  * what it knows itself; snapshots bring their maker's point along; and a store that has just been
  * started knows none, and serves none of these calls, until the placement driver has told it.
  */
+import { mergeSafePoints } from "../base/keyspace.ts";
 import type { Timestamp } from "../base/timestamp.ts";
 import { maxTimestamp } from "../base/timestamp.ts";
 import { type MvccCall, oldestOf, refuseCall } from "../mvcc/calls.ts";
 import type { TikvReply } from "../protocol/services.ts";
 import { readIndexNotReady, regionErrorReply } from "./errors.ts";
-import type { Turn } from "./turn.ts";
+import type { Owns, Turn } from "./turn.ts";
 import { APIVersion } from "../protocol/gen/kvrpcpb.ts";
 
 /** Data have come in that were collected at `safePoint`, or at one that is not known. */
-export function learnSafePoint(turn: Turn, safePoint: Timestamp | undefined): void {
+export function learnSafePoint(turn: Owns<"safePoint">, safePoint: Timestamp | undefined): void {
   if (safePoint === undefined || turn.safePoint === undefined) turn.safePoint = undefined;
   else turn.safePoint = maxTimestamp(turn.safePoint, safePoint);
+}
+
+/** PD has reported `safePoint`. Returns the store's, which is known from now on. */
+export function advanceSafePoint(turn: Owns<"safePoint">, safePoint: Timestamp): Timestamp {
+  return (turn.safePoint = maxTimestamp(turn.safePoint ?? safePoint, safePoint));
+}
+
+export function advanceKeyspaceSafePoints(
+  turn: Owns<"keyspaceSafePoints">,
+  points: Iterable<readonly [number, Timestamp]>,
+): void {
+  turn.keyspaceSafePoints = mergeSafePoints(turn.keyspaceSafePoints, points);
 }
 
 /** The answer to `call` where it comes too late for this store's data, or too early to know. */

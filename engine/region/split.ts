@@ -22,7 +22,7 @@ import {
 import { clearRange } from "./destroy.ts";
 import type { Outcome } from "./propose.ts";
 import { raftConfig } from "./raft-config.ts";
-import { logCommit } from "./records.ts";
+import { logCommit, stageRecord } from "./records.ts";
 import { newReplica, type Replica, regionId, withReplica } from "./replica.ts";
 import { noteProblem, type Turn } from "./turn.ts";
 import { withoutIncoming } from "./snapshot/receive.ts";
@@ -157,7 +157,7 @@ function grow(turn: Turn, parent: Replica, region: Region): Replica | undefined 
   }
   if (existing !== undefined) withoutIncoming(turn, existing);
   const raft = raftOf(turn, region, peer);
-  turn.records.push({ type: "begin", region: id, index: INITIAL_INDEX, term: INITIAL_TERM });
+  stageRecord(turn, { type: "begin", region: id, index: INITIAL_INDEX, term: INITIAL_TERM });
   const grown = newReplica({
     region,
     peer,

@@ -6,10 +6,10 @@
  */
 import { crc32 } from "../base/checksum.ts";
 import type { DiskOperation } from "../storage/disk.ts";
-import type { TableCache } from "../storage/table/cache.ts";
-import type { WaiterName } from "../storage/table/waiter.ts";
 import { tableFile } from "../storage/table/file.ts";
 import type { TableMeta } from "../storage/table/types.ts";
+import { tryRead, type WaiterKind } from "./try-read.ts";
+import type { Turn } from "./turn.ts";
 
 /** The most pieces of one transfer in flight. A receiver drops those beyond. */
 export const MAX_WINDOW = 8;
@@ -101,13 +101,16 @@ export function pieceAt(
 
 /** Undefined if the file cannot be read. After `pending` the waiter is woken. */
 export function readPiece(
-  { disk, reads }: TableCache,
-  { kind, id }: WaiterName,
+  turn: Turn,
+  kind: WaiterKind,
+  id: number,
   { table, offset, length }: PiecePlace,
 ): Uint8Array | "pending" | undefined {
-  const read = reads.attempt(kind, id, () => disk.read(tableFile(table.number), offset, length));
-  if (read === undefined) return "pending";
-  return read.ok && read.bytes.length === length ? read.bytes : undefined;
+  const file = tableFile(table.number);
+  const read = tryRead(turn, kind, id, ({ disk }) => disk.read(file, offset, length));
+  if (read.type === "pending") return "pending";
+  if (read.type === "corrupt" || !read.value.ok) return undefined;
+  return read.value.bytes.length === length ? read.value.bytes : undefined;
 }
 
 export interface Piece {

@@ -5,7 +5,7 @@ import type { Timestamp } from "../base/timestamp.ts";
 import type { Wire } from "../base/wire.ts";
 import type { Region } from "../protocol/gen/metapb.ts";
 import type { TikvReply } from "../protocol/services.ts";
-import type { DiskOperation } from "../storage/disk.ts";
+import type { DiskOperation, DiskReader } from "../storage/disk.ts";
 import type { ApplyState, IngestionId, StagedTables } from "../storage/lsm/types.ts";
 import type { Workspace } from "../storage/lsm/workspace.ts";
 import type { TableCache } from "../storage/table/cache.ts";
@@ -26,30 +26,33 @@ export interface Turn {
   readonly now: Now;
   /** True during log replay at startup. */
   readonly replaying: boolean;
-  /** The cluster's feature level as far as this store knows. Apply must not depend on it. */
-  level: FeatureLevel;
+  /**
+   * The cluster's feature level as far as this store knows. Apply must not depend on it. Only
+   * `store/disk/feature-level.ts` changes it.
+   */
+  readonly level: FeatureLevel;
   readonly store: StoreId;
   readonly config: RegionConfig;
   /**
    * At or above every safe point at which local data was collected. Reads below it are rejected.
-   * Undefined while unknown, as after a restart.
+   * Undefined while unknown, as after a restart. Only `safe-point.ts` changes it.
    */
-  safePoint: Timestamp | undefined;
+  readonly safePoint: Timestamp | undefined;
   /** They replace `safePoint` for their keyspaces, once that is known. */
-  keyspaceSafePoints: KeyspaceSafePoints;
+  readonly keyspaceSafePoints: KeyspaceSafePoints;
   /** Mixed into the seed of each Raft group. */
   readonly seed: number;
   readonly wire: Wire;
   /** Out: performed in this order at the end of the step. */
-  readonly effects: { push(effect: RegionEffect): unknown };
-  /** Out: goes to the shared log, in this order, as one batch. */
-  readonly records: LogRecord[];
+  readonly effects: { readonly length: number; push(effect: RegionEffect): unknown };
+  /** Out: goes to the shared log, in this order, as one batch. Only `records.ts` changes it. */
+  readonly records: readonly LogRecord[];
   /** Out: which Raft tickets `records` make durable. */
   readonly persisting: Persisting[];
   /** The applied data. Ingestion replaces it. */
-  data: Workspace;
-  /** Readers must check it for corruption before they use a result (`isSound`). */
-  readonly tables: TableCache;
+  data: Omit<Workspace, "get" | "snapshot">;
+  /** Read them with `tryRead`. */
+  readonly tables: Pick<TableCache, "usedBytes"> & { readonly disk: Pick<DiskReader, "free"> };
   /** Starts a read of what the replica has applied. It may be answered in a later step. */
   readonly startRead: (replica: Replica, ticket: Ticket, call: RawRead | MvccRead) => void;
   /** Gives a new region version the least safe ts of the replicas that held its keys until now. */
@@ -68,6 +71,9 @@ export interface Turn {
   /** Out: the results of transactional writes. */
   readonly applyResults: ApplyResult[];
 }
+
+/** The right to assign fields that are read-only in `Turn`. One file owns each field. */
+export type Owns<Field extends keyof Turn> = { -readonly [F in Field]: Turn[F] };
 
 /** A transactional write was applied, or has failed with `error`. */
 export interface ApplyResult {

@@ -6,6 +6,7 @@ import { abandon } from "../region/destroy.ts";
 import { regionErrorReply } from "../region/errors.ts";
 import { Registry } from "../region/registry.ts";
 import { reply } from "../region/turn.ts";
+import { noWaiters } from "../storage/table/waiters.ts";
 import { answerError, diskFailureError } from "./admission/errors.ts";
 import { rejectWrite } from "./flow/control.ts";
 import type { StoreState } from "./state.ts";
@@ -46,6 +47,7 @@ export function failAllRequests(turn: StoreTurn): StoreState {
     disk: { ...before.disk, failure: turn.disk.failure, events: [] },
     flow: { ...before.flow, queue: queueOf(), queuedBytes: 0 },
     pd: { ...before.pd, calls: noPdCalls() },
+    waiters: noWaiters(),
     readPool: EMPTY_POOL,
     imports: NO_IMPORTS,
     feeds: NO_FEEDS,

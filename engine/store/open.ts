@@ -25,6 +25,7 @@ import { decodeHead } from "../region/snapshot/head.ts";
 import type { ApplyState } from "../storage/lsm/types.ts";
 import { open as openStorage } from "../storage/open.ts";
 import type { TableCache } from "../storage/table/cache.ts";
+import { noWaiters } from "../storage/table/waiters.ts";
 import type { OpenResult, Recovered, RecoveredGroup, Restored } from "../storage/types.ts";
 import { clearUnowned } from "./recovery/create.ts";
 import { quarantineDamaged } from "./disk/damage.ts";
@@ -99,6 +100,7 @@ export function open(tables: TableCache, config: StoreConfig, now: Now): OpenSto
     load: noLoad(),
     hibernation: initialHibernation(),
     delays: NO_DELAYS,
+    waiters: noWaiters(),
     readPool: EMPTY_POOL,
     imports: NO_IMPORTS,
     feeds: NO_FEEDS,

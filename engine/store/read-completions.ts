@@ -2,6 +2,7 @@
 import { unreachable } from "../base/assert.ts";
 import type { RegionId, Ticket } from "../base/ids.ts";
 import { resumeApply } from "../region/drive.ts";
+import { releaseWaiter, type WaiterKind } from "../region/try-read.ts";
 import { setFeeds } from "./feed/turn.ts";
 import { tickGc } from "./gc/worker.ts";
 import { resumeSending } from "./import/send.ts";
@@ -15,7 +16,9 @@ import type { StoreTurn } from "./turn.ts";
 
 export function resumeWaiters(turn: StoreTurn): void {
   let reads: Set<Ticket> | undefined;
-  for (const { kind, id } of turn.tables.reads.takeWoken()) {
+  for (const waiter of turn.tables.reads.takeWoken()) {
+    const { id } = waiter;
+    const kind = waiter.kind as WaiterKind;
     switch (kind) {
       case "read":
         (reads ??= new Set()).add(id as Ticket);
@@ -50,7 +53,7 @@ export function resumeWaiters(turn: StoreTurn): void {
         resumeSending(turn);
         break;
       case "optional":
-        turn.tables.reads.release(kind, id);
+        releaseWaiter(turn, kind, id);
         break;
       case "write":
       case "import":

@@ -5,6 +5,7 @@ import type { Wire } from "../base/wire.ts";
 import type { Delays } from "../raft/delays.ts";
 import type { Replicas } from "../region/registry.ts";
 import type { StorageState } from "../storage/state.ts";
+import type { Waiters } from "../storage/table/waiters.ts";
 import type { Identity } from "../storage/types.ts";
 import type { GcState } from "./gc/state.ts";
 import type { StoreRecovery } from "./recovery/state.ts";
@@ -53,6 +54,8 @@ export interface StoreState {
   readonly load: Load;
   readonly hibernation: HibernationState;
   readonly delays: Delays;
+  /** The readers that wait for the disk. */
+  readonly waiters: Waiters;
   readonly readPool: ReadPool;
   readonly imports: Imports;
   readonly feeds: Feeds;

@@ -2,6 +2,7 @@
  * The whole context of a step. Only the files beside this one name it: they route inputs and events
  * to the subsystems, each of which sees its own part.
  */
+import type { TableCache } from "../storage/table/cache.ts";
 import type { StoreState } from "./state.ts";
 import type { DiskTurn } from "./disk/turn.ts";
 import type { PdTurn } from "./pd/turn.ts";
@@ -22,7 +23,13 @@ import type { DrainTurn } from "./drain/turn.ts";
 import type { RecoveryTurn } from "./recovery/turn.ts";
 import type { FeedTurn } from "./feed/turn.ts";
 
-export type StoreTurn = { readonly before: StoreState } & DiskTurn &
+interface StepTurn {
+  readonly before: StoreState;
+  readonly tables: Pick<TableCache, "reads" | "forget">;
+}
+
+export type StoreTurn = StepTurn &
+  DiskTurn &
   PdTurn &
   FlowTurn &
   TimestampsTurn &

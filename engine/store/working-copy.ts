@@ -114,6 +114,7 @@ export function openTurn(
     staged: { writes: undefined, batches: undefined, waitsBegun: [], waitsEnded: [] },
   };
   tree.serve(turn);
+  tables.reads.beginStep(state.waiters);
   return turn;
 }
 
@@ -150,7 +151,7 @@ export function closeTurn(turn: StoreTurn): {
     generateSnapshots(turn);
   }
   stepDisk(turn, { type: "turn_ended" });
-  for (const read of turn.tables.reads.takeEffects()) turn.effects.push(read);
+  const waiters = turn.tables.reads.endStep(turn.effects);
   for (const number of turn.evictions.tables) turn.tables.forget(number);
   const { config, wire } = turn.before;
   const state: StoreState = {
@@ -175,6 +176,7 @@ export function closeTurn(turn: StoreTurn): {
     load: turn.load,
     hibernation: turn.hibernation,
     delays: turn.delays,
+    waiters,
     readPool: turn.readPool,
     imports: turn.imports,
     feeds: turn.feeds,

@@ -107,7 +107,7 @@ export function engineFamilies({
       { labels: { ...KV, type: "async" }, value: tables.reads.asyncReads },
     ]),
     gauge("disk_reads_in_flight", "Asynchronous reads that have not completed", () =>
-      one(tables.reads.inFlight),
+      one(state().waiters.inFlight),
     ),
     gauge("num_immutable_mem_table", "Layers that wait for their turn", () => one(behind().layers)),
     gauge("pending_compaction_bytes", "Bytes of levels 0 and 1 that should have gone down", () =>

@@ -23,12 +23,12 @@ export function checkReadWork(world: World, { name, config }: StoreMachine, work
 
 export function checkBlockingReads(
   world: World,
-  { name, state, tables, timedReads }: StoreMachine,
+  { name, state, timedReads }: StoreMachine,
   effects: readonly StoreEffect[],
 ): void {
   if (timedReads === undefined) return;
   const [file] = timedReads.needless.splice(0);
-  if (file === undefined || tables.reads.heldBytes >= MAX_HELD_BYTES) {
+  if (file === undefined || (state?.waiters.bytes ?? 0) >= MAX_HELD_BYTES) {
     if (effects.some(({ type }) => type === "read")) passed(world, "blocking reads");
     return;
   }

@@ -9,10 +9,9 @@ export const READ_BUGS: readonly PlantedBug[] = [
     tier: 1,
     edits: [
       {
-        file: "engine/storage/table/disk-reads.ts",
-        find: "      if (this.hasMissed) return undefined;\n      if (continues)",
-        replace: `      if (this.hasMissed) return kind === "read" ? result : undefined;
-      if (continues)`,
+        file: "engine/storage/table/cache.ts",
+        find: "return isComplete ? {",
+        replace: 'return isComplete || kind === "read" ? {',
       },
     ],
     scenarios: ["splits"],
@@ -25,8 +24,8 @@ export const READ_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: "engine/region/apply.ts",
-        find: "return turn.replaying ? read() :",
-        replace: "return turn.replaying || turn.level > 0 ? read() :",
+        find: 'tryRead(turn, "apply",',
+        replace: 'tryRead(turn, "blocking",',
       },
     ],
     scenarios: ["splits"],

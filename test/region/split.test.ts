@@ -5,6 +5,7 @@ import { LogIndex, PeerId, RegionId, StoreId, Term } from "../../engine/base/ids
 import { epochOf } from "../../engine/region/descriptor.ts";
 import { type IncomingSnapshot, type Replica, withReplica } from "../../engine/region/replica.ts";
 import { applySplit } from "../../engine/region/split.ts";
+import type { Workspace } from "../../engine/storage/lsm/workspace.ts";
 import { onMessage } from "../../engine/store/messages.ts";
 import { openTurn } from "../../engine/store/working-copy.ts";
 import type { StoreTurn } from "../../engine/store/turn.ts";
@@ -60,7 +61,7 @@ for (const level of [BASE_LEVEL, LATEST_LEVEL]) {
     assert.is(child.peer.id, CHILD_PEER + 10);
     assert.ok(child.incoming);
     assert.equal(discarded, []);
-    assert.is(turn.data.snapshot().get("default", "a" as Key), undefined);
+    assert.is((turn.data as Workspace).get("default", "a" as Key), undefined);
   });
 }
 
@@ -69,7 +70,7 @@ test("the same peer gets the data, keeps its term and discards its snapshot file
   assert.is(child.region.endKey, "c");
   assert.is(child.raft.term, 9);
   assert.equal(discarded, [77]);
-  assert.ok(turn.data.snapshot().get("default", "a" as Key));
+  assert.ok((turn.data as Workspace).get("default", "a" as Key));
 });
 
 test.run();

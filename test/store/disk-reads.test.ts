@@ -1,9 +1,15 @@
 import * as assert from "uvu/assert";
+import { fail } from "../../engine/base/assert.ts";
 import type { Key } from "../../engine/base/bytes.ts";
 import * as kv from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall, TikvReply } from "../../engine/protocol/services.ts";
+import { tryRead } from "../../engine/region/try-read.ts";
+import { stackView } from "../../engine/storage/lsm/reading/view.ts";
 import { allTables } from "../../engine/storage/lsm/version.ts";
+import type { ReadView } from "../../engine/storage/table/cache.ts";
 import { tableFile } from "../../engine/storage/table/file.ts";
+import { step } from "../../engine/store/step.ts";
+import { openTurn } from "../../engine/store/working-copy.ts";
 import { suite } from "../harness.ts";
 import { bytes, getCall, LATE, prewriteCall, said } from "./calls.ts";
 import { numberedKeys, RunningCluster } from "./clients.ts";
@@ -62,7 +68,7 @@ test("only the requests that lack a block wait, and they share its read", () => 
   assert.not(waiting.some((ticket) => cluster.replies.has(ticket)));
   cluster.releaseReads(node);
   for (const ticket of waiting) assert.is(valueOf(cluster.replies.get(ticket)), VALUE);
-  assert.equal([reads.blockingReads, reads.heldBytes], [0, 0]);
+  assert.equal([reads.blockingReads, node.state!.waiters.bytes], [0, 0]);
 });
 
 test("scans read ahead and batches read at once, also without a cache", () => {
@@ -144,14 +150,101 @@ test("a read error is damage only for a read of that block", () => {
 });
 
 test("a read that is cancelled while it waits is answered and releases its bytes", () => {
-  const { cluster, node, reads, context } = slow(0);
+  const { cluster, node, context } = slow(0);
   node.heldReads = [];
   const ticket = cluster.ask(node, rawGet(context, KEYS[3]!));
   node.inbox.push({ type: "cancelled", ticket });
   cluster.settle();
   assert.ok(cluster.replies.has(ticket));
   cluster.releaseReads(node);
-  assert.is(reads.heldBytes, 0);
+  assert.is(node.state!.waiters.bytes, 0);
+});
+
+test("transactional reads tolerate any missing block, and answer as on a fast disk", () => {
+  const cluster = new RunningCluster(1);
+  const [node, context] = [cluster.nodes[0]!, cluster.context()];
+  const some = KEYS.slice(0, 120);
+  for (let round = 0; round < 12; round++) {
+    const keys = some.filter((_, i) => i % ((round % 3) + 1) === 0);
+    const mutations = keys.map((key, i) => {
+      const op = [kv.Op.Put, kv.Op.Lock, kv.Op.Put, kv.Op.Del][(i + round) % 4]!;
+      return kv.Mutation.make({ op, key, value: bytes(VALUE.slice(i % 100)) });
+    });
+    const startVersion = LATE + BigInt(10 * round);
+    cluster.send(prewriteCall(context, keys[0]!, "", startVersion, { mutations }));
+    const commit = { context, keys, startVersion, commitVersion: startVersion + 5n };
+    if (round < 11) cluster.send({ method: "KvCommit", request: kv.CommitRequest.make(commit) });
+    cluster.run(100);
+  }
+  const calls = [7n, 57n, 200n].flatMap((after): TikvCall[] => {
+    const at = { context, version: LATE + after };
+    const scan = kv.ScanRequest.make({ ...at, limit: 500 });
+    const key = some[Number(after) % 100]!;
+    return [
+      { method: "KvScan", request: scan },
+      { method: "KvScan", request: { ...scan, reverse: true, startKey: "z" as Key } },
+      { method: "KvBatchGet", request: kv.BatchGetRequest.make({ ...at, keys: some }) },
+      {
+        method: "KvScanLock",
+        request: kv.ScanLockRequest.make({ context, maxVersion: at.version }),
+      },
+      { method: "MvccGetByKey", request: kv.MvccGetByKeyRequest.make({ context, key }) },
+    ];
+  });
+  const answers = (): unknown[] =>
+    calls.map((call) => ({ ...cluster.send(call).response, execDetailsV2: undefined }));
+  const expected = answers();
+  for (const cacheBytes of [0, 20_000, 50_000]) {
+    cluster.slowDown(node, cacheBytes);
+    assert.equal(answers(), expected);
+    assert.ok(node.tables.reads.asyncReads > calls.length);
+  }
+});
+
+test("stepping one state twice gives equal effects, also while readers wait", () => {
+  const { cluster, node, context } = slow(0);
+  const swap = { context, key: KEYS[700]!, previousValue: bytes(VALUE), value: bytes("a") };
+  const calls: TikvCall[] = [
+    ...[500, 500, 900].map((i) => rawGet(context, KEYS[i]!)),
+    { method: "RawScan", request: kv.RawScanRequest.make({ context, limit: 300 }) },
+    { method: "RawCompareAndSwap", request: kv.RawCASRequest.make(swap) },
+  ];
+  node.heldReads = [];
+  const tickets = calls.map((call) => cluster.ask(node, call));
+  const held = node.heldReads;
+  node.heldReads = undefined;
+  cluster.perform(node, held);
+  const repeats: (() => void)[] = [];
+  while (node.inbox.length > 0) {
+    const [state, inputs] = [node.state!, node.inbox.splice(0, 1)];
+    const first = step(state, cluster.now, node.tables, inputs);
+    const repeat = (): void =>
+      assert.equal(step(state, cluster.now, node.tables, inputs).effects, first.effects);
+    repeat();
+    repeats.push(repeat);
+    node.state = first.state;
+    cluster.perform(node, first.effects);
+  }
+  assert.ok(repeats.length > 5 && tickets.every((ticket) => cluster.replies.has(ticket)));
+  // Old states need nothing from the cache that they were first stepped with.
+  for (const repeat of repeats.toReversed()) {
+    cluster.slowDown(node, 0);
+    repeat();
+  }
+});
+
+test("an assertion that fails in a pending read is not swallowed", () => {
+  const { cluster, node } = slow(0);
+  const turn = openTurn(node.state!, cluster.now, node.tables, false);
+  const get = (view: ReadView): unknown =>
+    stackView(turn.data.current(), view).get("default", KEYS[0]!);
+  assert.equal(tryRead(turn, "gc", 0, get), { type: "pending" });
+  assert.throws(() => tryRead(turn, "gc", 0, (view) => [get(view), fail("a bug")]), /a bug/);
+  assert.throws(
+    () => tryRead(turn, "gc", 0, () => turn.effects.push({ type: "yield" })),
+    /a reader emits no effect/,
+  );
+  assert.equal(tryRead(turn, "blocking", 0, get), { type: "value", value: bytes(VALUE) });
 });
 
 test.run();

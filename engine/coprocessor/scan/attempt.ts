@@ -1,9 +1,10 @@
 /**
  * A job outlives the attempt in which it runs, so it repeats only the reads that lacked a block.
  */
-import type { DiskReads } from "../../storage/table/disk-reads.ts";
+import type { ReadView } from "../../storage/table/cache.ts";
+import { RequestFailure } from "../failure.ts";
 
-export type Attempt = Pick<DiskReads, "hasMissed" | "advance">;
+export type Attempt = ReadView["reads"];
 
 /** Undefined if `read` has lacked a block. The job must then undo it and pause. */
 export function unlessMissed<T>(attempt: Attempt | undefined, read: () => T): T | undefined {
@@ -13,7 +14,8 @@ export function unlessMissed<T>(attempt: Attempt | undefined, read: () => T): T 
     attempt?.advance();
     return result;
   } catch (error) {
-    if (attempt?.hasMissed === true) return undefined;
+    // Incomplete data can look like a lock or a missing value.
+    if (error instanceof RequestFailure && attempt?.hasMissed === true) return undefined;
     throw error;
   }
 }

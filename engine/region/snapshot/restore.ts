@@ -13,14 +13,13 @@ import { canLeave, clearRange, destroy } from "../destroy.ts";
 import { staleCommand, undetermined } from "../errors.ts";
 import { encodeReplica } from "../meta.ts";
 import { fail, mayFollow } from "../propose.ts";
-import { logCommit } from "../records.ts";
+import { logCommit, stageRecord } from "../records.ts";
 import { type Replica, regionId, withReplica } from "../replica.ts";
 import { encodeHead } from "./head.ts";
-import { learnSafePoint } from "../safe-point.ts";
+import { learnSafePoint, advanceKeyspaceSafePoints } from "../safe-point.ts";
 import type { Turn } from "../turn.ts";
 import { isRangeAvailable, overlappedBy } from "./overlap.ts";
 import { mergingFrom } from "../merge/state.ts";
-import { mergeSafePoints } from "../../base/keyspace.ts";
 
 /** Whether the data of this snapshot is here and its range is still free. */
 export function canRestore(turn: Turn, replica: Replica, metadata: SnapshotMetadata): boolean {
@@ -48,7 +47,7 @@ export function install(
   // The source of a missed merge goes in the same batch: a crash finds both records or neither.
   for (const source of overlappedBy(turn, descriptor))
     destroy(turn, source, epochOf(source.region));
-  turn.records.push({
+  stageRecord(turn, {
     type: "restore",
     region,
     hardState,
@@ -57,7 +56,7 @@ export function install(
     tables,
   });
   if (entries.length > 0) {
-    turn.records.push({ type: "append", region, hardState: undefined, entries });
+    stageRecord(turn, { type: "append", region, hardState: undefined, entries });
   }
   turn.persisting.push({ region, peer: replica.peer.id as PeerId, ticket: effect.ticket });
   if (isInitialized(replica.region)) {
@@ -79,10 +78,7 @@ export function install(
   });
   ingestSnapshot(turn, restored, tables);
   learnSafePoint(turn, incoming.head.safePoint);
-  turn.keyspaceSafePoints = mergeSafePoints(
-    turn.keyspaceSafePoints,
-    incoming.head.keyspaceSafePoints ?? [],
-  );
+  advanceKeyspaceSafePoints(turn, incoming.head.keyspaceSafePoints ?? []);
   inputs.push({ type: "applied", index: metadata.index });
   turn.events.push({ type: "epoch_changed", region, cause: "snapshot" });
   return restored;

@@ -8,6 +8,7 @@ import type { LogIndex, PeerId } from "../../base/ids.ts";
 import { isLeader, term } from "../../raft/query.ts";
 import type { RaftInput } from "../../raft/types.ts";
 import { sendMessage } from "../envelope.ts";
+import { tryRead } from "../try-read.ts";
 import {
   ended,
   isUsable,
@@ -129,10 +130,11 @@ function pieceOf(
   if (sequence === 0) return encodeHead(made, turn.wire);
   const place = pieceAt(made.tables, sequence, turn.config.chunkBytes);
   if (place === undefined) return undefined;
-  if (source === undefined)
-    return readPiece(turn.tables, { kind: "snapshot_piece", id: to }, place);
+  if (source === undefined) return readPiece(turn, "snapshot_piece", to, place);
   const { table, offset, length } = place;
-  const built = buildTable(source, table, turn.tables.disk);
+  const read = tryRead(turn, "blocking", 0, ({ disk }) => buildTable(source, table, disk));
+  if (read.type !== "value") return undefined;
+  const built = read.value;
   if (!built.ok && built.damage !== undefined) turn.damage.push(built.damage);
   return built.ok ? built.bytes.subarray(offset, offset + length) : undefined;
 }

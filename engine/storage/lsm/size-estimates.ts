@@ -6,7 +6,7 @@ import { EMPTY_KEY } from "../../base/bytes.ts";
 import type { Key } from "../../base/bytes.ts";
 import type { KeyRange } from "../../base/range.ts";
 import { estimateCounts } from "../../base/tree-estimates.ts";
-import type { TableCache } from "../table/cache.ts";
+import type { ReadView } from "../table/cache.ts";
 import { sealedSize } from "../table/open-table.ts";
 import type { TableMeta } from "../table/types.ts";
 import { COLUMN_FAMILIES } from "../types.ts";
@@ -38,7 +38,7 @@ const MEMORY_BYTES = 100;
  */
 export function estimateSizes(
   stack: Stack,
-  tables: TableCache,
+  tables: ReadView,
   range: KeyRange,
   grain: number,
 ): readonly SizeEstimate[] {
@@ -107,7 +107,7 @@ function ofMemtable(
 
 function ofTable(
   table: TableMeta,
-  tables: TableCache,
+  tables: ReadView,
   range: KeyRange,
   grain: number,
 ): readonly SizeEstimate[] {

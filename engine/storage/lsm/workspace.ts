@@ -27,13 +27,18 @@ export class Workspace {
     this.tables = tables;
   }
 
+  /** A workspace of other sources, with the same tables. */
+  withStack(stack: Stack): Workspace {
+    return new Workspace(stack, this.tables);
+  }
+
   get(cf: ColumnFamily, key: Key): Uint8Array | undefined {
-    return this.getAbove(this.findBelow(cf, key), cf, key);
+    return this.getAbove(this.findBelow(this.tables, cf, key), cf, key);
   }
 
   /** The part of `get` that reads tables. The result stays valid while the memtable changes. */
-  findBelow(cf: ColumnFamily, key: Key): Entry | undefined {
-    const { stack, tables } = this;
+  findBelow(tables: TableReader, cf: ColumnFamily, key: Key): Entry | undefined {
+    const { stack } = this;
     return this.inMemtable(cf, key) === undefined ? findOlder(stack, tables, cf, key) : undefined;
   }
 

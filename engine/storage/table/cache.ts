@@ -5,10 +5,10 @@
  */
 import { type Key, keyFromRange } from "../../base/bytes.ts";
 import type { DiskReader } from "../disk.ts";
+import { CachedBlocks, ScannedBlocks, SHARED_FROM } from "./cached-blocks.ts";
 import { filterKeyLength } from "./filter-key.ts";
 import { CORRUPT, blockWeight } from "./block-reader.ts";
 import type { Block } from "./block-reader.ts";
-import { TableBlocks } from "./blocks.ts";
 import { EvictionRing } from "./eviction.ts";
 import { Copies } from "./copies.ts";
 import { TableCursor } from "./cursor.ts";
@@ -28,15 +28,11 @@ import {
 } from "./open-table.ts";
 import type { Flaw } from "./open-table.ts";
 import { Spares, roomOf } from "./spares.ts";
-import { BlockStream, KeptReadAhead, StreamedBlocks } from "./stream.ts";
+import { StreamedBlocks } from "./stream.ts";
 import type { ReadAhead } from "./stream.ts";
 import { TOMBSTONE } from "./types.ts";
 import type { Entry, EntryCursor, TableDamage, TableMeta } from "./types.ts";
 
-/** After this many copies from a block, readers get views of it instead. */
-const SHARED_FROM = 4;
-/** After this many consecutive blocks, a scan no longer evicts others from the cache. */
-const LONG_SCAN_BLOCKS = 16;
 /** An asynchronous footer read fetches this much, usually enough to open the table. */
 const TAIL_BYTES = 8 << 10;
 /**
@@ -44,6 +40,24 @@ const TAIL_BYTES = 8 << 10;
  * read needlessly. As a placeholder for a long value, it lets a scan go on to request the next one.
  */
 const PENDING_VALUE = new Uint8Array(8);
+
+const PENDING_READ = { type: "pending" } as const;
+
+/** A value was computed from complete and intact data. */
+export type ReadResult<T> =
+  | { readonly type: "value"; readonly value: T }
+  | { readonly type: "pending" }
+  | { readonly type: "corrupt"; readonly damage: readonly TableDamage[] };
+
+type Lookups = "get" | "ceiling" | "mayContain" | "table" | "partition";
+
+/** What a reader may use during an attempt. */
+export interface ReadView extends Readonly<
+  Pick<TableCache, Lookups | "cursor" | "scanCursor" | "stream" | "disk">
+> {
+  /** For a reader that keeps its progress when the attempt is pending. */
+  readonly reads: Readonly<Pick<DiskReads, "hasMissed" | "advance">>;
+}
 
 export class TableCache {
   /** Block cache hits. */
@@ -76,6 +90,32 @@ export class TableCache {
 
   get usedBytes(): number {
     return this.ring.weight;
+  }
+
+  /**
+   * Runs `read` for the waiter `kind` and `id`, or with blocking reads if there is no `kind`. A
+   * pending or corrupt block reads as absent, which `read` must tolerate: nothing that it throws is
+   * caught. A reader that `continues` later keeps its read-ahead.
+   */
+  attempt<T>(
+    kind: string | undefined,
+    id: number,
+    read: (view: ReadView) => T,
+    continues: boolean = false,
+  ): ReadResult<T> {
+    const { reads } = this;
+    if (this.damage.length > 0) this.damage = [];
+    reads.beginAttempt(kind, id);
+    let value: T;
+    let isComplete: boolean;
+    try {
+      value = read(this);
+    } finally {
+      isComplete = reads.endAttempt(continues);
+    }
+    if (this.damage.length === 0) return isComplete ? { type: "value", value } : PENDING_READ;
+    if (kind !== undefined) reads.release(kind, id);
+    return { type: "corrupt", damage: this.takeDamage() };
   }
 
   /**
@@ -179,7 +219,7 @@ export class TableCache {
     for (const table of this.tables.values()) this.drop(table);
   }
 
-  /** Returns and clears the corruption that reads have found since the last call. */
+  /** For jobs and tools, which read outside attempts: the corruption found since the last call. */
   takeDamage(): readonly TableDamage[] {
     const { damage } = this;
     this.damage = [];
@@ -337,39 +377,5 @@ export class TableCache {
     for (const partition of table.partitions) if (partition !== undefined) this.drop(partition);
     this.ring.remove(table);
     for (const block of table.blocks) if (block !== undefined) this.dropBlock(block);
-  }
-}
-
-/** Supplies a cursor with one table's blocks from the cache. */
-class CachedBlocks extends TableBlocks<TableCache> {
-  override block(ordinal: number): Block | undefined {
-    return this.tables.copied(this.used(), ordinal);
-  }
-
-  protected used(): OpenTable {
-    this.partition!.parent?.touch();
-    return this.partition!.touch();
-  }
-}
-
-/** A long ascending scan uses cached blocks without copies, and reads ahead past a full cache. */
-class ScannedBlocks extends CachedBlocks {
-  private stream: BlockStream | undefined;
-  private expected = 0;
-  private consecutive = 0;
-
-  override block(ordinal: number): Block | undefined {
-    const { tables } = this;
-    const partition = this.used();
-    this.consecutive = ordinal === this.expected ? this.consecutive + 1 : 0;
-    this.expected = (ordinal + 1) % partition.index.count;
-    if (this.consecutive < LONG_SCAN_BLOCKS) return tables.copied(partition, ordinal);
-    if (partition.blocks[ordinal] !== undefined || !tables.isNearlyFull) {
-      const block = tables.block(partition, ordinal);
-      if (block !== undefined) block.copies = SHARED_FROM;
-      return block;
-    }
-    tables.misses += 1;
-    return (this.stream ??= new BlockStream(tables, new KeptReadAhead())).block(partition, ordinal);
   }
 }

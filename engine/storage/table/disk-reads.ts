@@ -3,13 +3,14 @@
  * While the disk is slow, a read inside an attempt issues an asynchronous read and fails as
  * `pending`. The attempt goes on, to request whatever else it lacks, but its result is discarded.
  * Its *waiter* holds all requested bytes until an attempt succeeds, so it makes progress with a
- * block cache of any size.
+ * block cache of any size. Waiters belong to the store's state, which lends them for one step.
  */
 import { assert } from "../../base/assert.ts";
+import * as idMap from "../../base/id-map.ts";
 import type { DiskFill, DiskRead, DiskReader, FileName, ReadEffect, ReadInput } from "../disk.ts";
-import { type Extent, Extents } from "./extents.ts";
 import { ReadLatency } from "./read-latency.ts";
-import type { Waiter, WaiterKind, WaiterName } from "./waiter.ts";
+import { extentsOf, findWaiter, noWaiters, resultOf, WaitersEdit } from "./waiters.ts";
+import type { Extent, MutableWaiter, Waiter, WaiterName, Waiters } from "./waiters.ts";
 
 /** Beyond this size of all extents no new waiter starts. */
 export const MAX_HELD_BYTES: number = 32 << 20;
@@ -44,16 +45,15 @@ export class DiskReads implements DiskReader {
   hasMissed: boolean = false;
   readonly #disk: DiskReader;
   readonly #lastReadUs: (() => number) | undefined;
-  readonly #extents: Extents<Waiter> = new Extents();
-  readonly #waiters: Map<WaiterKind, Map<number, Waiter>> = new Map();
-  /** Waiters that found no memory, oldest first. */
-  readonly #queued: Set<Waiter> = new Set();
-  #woken: Waiter[] = [];
-  #reserveOwner: Waiter | undefined;
+  /** Of the running step. `#waiters` is `#edited` once the step has changed it. */
+  #waiters: Waiters = noWaiters();
+  #edited: WaitersEdit | undefined;
+  #effects: ReadEffect[] | undefined;
+  #woken: WaiterName[] | undefined;
   /** Of the running attempt. */
-  #kind: WaiterKind | undefined;
+  #kind: string | undefined;
   #id = 0;
-  #waiter: Waiter | undefined;
+  #waiter: MutableWaiter | undefined;
   #orderedBytes = 0;
 
   /**
@@ -65,116 +65,103 @@ export class DiskReads implements DiskReader {
     this.#lastReadUs = lastReadUs;
   }
 
-  get heldBytes(): number {
-    return this.#extents.bytes;
+  beginStep(waiters: Waiters): void {
+    this.#waiters = waiters;
+    this.#edited = this.#effects = this.#woken = undefined;
   }
 
-  get inFlight(): number {
-    return this.#extents.inFlight;
+  /** Appends the step's reads to `effects`, and returns the waiters of the next state. */
+  endStep(effects: { push(effect: ReadEffect): unknown }): Waiters {
+    if (this.#effects !== undefined) for (const effect of this.#effects) effects.push(effect);
+    this.#edited = this.#effects = undefined;
+    return this.#waiters;
   }
 
-  /**
-   * Runs `read`, which must change nothing unless `hasMissed` is false. Returns undefined if it has
-   * to be repeated. A reader that `continues` later keeps its read-ahead.
-   */
-  attempt<T extends object>(
-    kind: WaiterKind,
-    id: number,
-    read: () => T,
-    continues: boolean = false,
-  ): T | undefined {
+  /** See `TableCache.attempt`. Without a `kind`, reads block. */
+  beginAttempt(kind: string | undefined, id: number): void {
     assert(this.#kind === undefined, "attempts are not nested");
     this.#kind = kind;
     this.#id = id;
     this.#orderedBytes = 0;
-    const known = (this.#waiter = this.#find(kind, id));
-    if (known !== undefined) {
-      known.awaited.clear();
-      known.idleSince = undefined;
-      this.#queued.delete(known);
-    }
-    try {
-      const result = read();
-      if (this.hasMissed) return undefined;
+    if (kind === undefined || findWaiter(this.#waiters, kind, id) === undefined) return;
+    const waiter = this.#running();
+    waiter.awaited = [];
+    waiter.idleSince = undefined;
+    this.#edit().queued.delete(waiter.name);
+  }
+
+  /** False if the attempt has to be repeated. */
+  endAttempt(continues: boolean): boolean {
+    const isComplete = !this.hasMissed;
+    if (isComplete && this.#waiter !== undefined) {
       if (continues) this.advance();
-      if (this.#waiter !== undefined && (!continues || this.#waiter.held.size === 0))
-        this.#remove(this.#waiter);
-      return result;
-    } catch (error) {
-      // Incomplete data may break any invariant. A real fault shows again in the last attempt.
-      if (this.hasMissed) return undefined;
-      throw error;
-    } finally {
-      this.#kind = undefined;
-      this.#waiter = undefined;
-      this.hasMissed = false;
+      if (!continues || this.#waiter.held.size === 0) this.#edit().remove(this.#waiter);
     }
+    this.#kind = this.#waiter = undefined;
+    this.hasMissed = false;
+    return isComplete;
   }
 
   /** The running attempt will not repeat what it has read so far. Only read-ahead stays held. */
   advance(): void {
-    assert(!this.hasMissed, "a void attempt makes no progress");
-    const waiter = this.#waiter;
-    if (waiter === undefined) return;
-    if (waiter === this.#reserveOwner) this.#reserveOwner = undefined;
+    assert(!this.hasMissed, "an attempt that lacks bytes makes no progress");
+    if (this.#waiter === undefined) return;
+    const { name, held } = this.#waiter;
+    const edit = this.#edit();
+    if (name === edit.reserveOwner) edit.reserveOwner = undefined;
     let kept = 0;
-    for (const [extent, isAhead] of [...waiter.held].reverse()) {
+    for (const [extent, isAhead] of [...held].reverse()) {
       if (isAhead && ++kept <= MAX_KEPT_AHEAD) continue;
-      waiter.held.delete(extent);
-      this.#extents.release(extent, waiter);
+      held.delete(extent);
+      edit.release(extent, name);
     }
   }
 
   /** True if another attempt would still lack bytes. */
-  isWaiting(kind: WaiterKind, id: number): boolean {
-    const waiter = this.#find(kind, id);
+  isWaiting(kind: string, id: number): boolean {
+    const waiter = findWaiter(this.#waiters, kind, id);
     return waiter !== undefined && this.#waits(waiter);
   }
 
   /** The reader has ended. Without this call its bytes are held for `ABANDONED_MS`. */
-  release(kind: WaiterKind, id: number): void {
-    const waiter = this.#find(kind, id);
-    if (waiter !== undefined) this.#remove(waiter);
+  release(kind: string, id: number): void {
+    const waiter = findWaiter(this.#waiters, kind, id);
+    if (waiter !== undefined) this.#edit().remove(waiter);
   }
 
   /** Call at every tick. */
   expire(nowMs: number): void {
-    for (const waiters of this.#waiters.values()) {
-      for (const waiter of waiters.values()) {
+    for (const waiters of this.#waiters.byKind.values()) {
+      for (const waiter of idMap.values(waiters)) {
         if (this.#waits(waiter)) continue;
-        if (waiter === this.#reserveOwner && waiter.idleSince !== undefined)
-          this.#reserveOwner = undefined;
-        if (nowMs - (waiter.idleSince ??= nowMs) >= ABANDONED_MS) this.#remove(waiter);
+        const { name, idleSince } = waiter;
+        if (idleSince === undefined) this.#edit().waiter(name.kind, name.id).idleSince = nowMs;
+        else if (nowMs - idleSince >= ABANDONED_MS) this.#edit().remove(waiter);
+        else if (name === this.#waiters.reserveOwner) this.#edit().reserveOwner = undefined;
       }
     }
-  }
-
-  takeEffects(): readonly ReadEffect[] {
-    return this.#extents.takeEffects();
   }
 
   complete({ ticket, result, waitedUs }: ReadInput): void {
     this.asyncReads += 1;
     if (result.ok) this.readBytes += result.bytes.length;
     this.latency.observeAsync(waitedUs);
-    const extent = this.#extents.complete(ticket, result);
-    for (const waiter of extent.holders) {
-      if (waiter.awaited.delete(extent) && waiter.awaited.size === 0) this.#woken.push(waiter);
-    }
+    this.#edit().complete(ticket, result, (this.#woken ??= []));
   }
 
-  /** The waiters that should make their next attempt now. */
+  /** The waiters that should make their next attempt now. Call in the step of `complete`. */
   takeWoken(): readonly WaiterName[] {
-    if (this.#woken.length + this.#queued.size === 0) return NO_WAITERS;
-    const woken = this.#woken;
-    this.#woken = [];
-    let bytes = this.heldBytes;
-    for (const waiter of this.#queued) {
+    if (this.#woken === undefined && this.#waiters.queued.size === 0) return NO_WAITERS;
+    const woken = this.#woken ?? [];
+    this.#woken = undefined;
+    let { bytes } = this.#waiters;
+    for (const name of this.#waiters.queued) {
+      const waiter = findWaiter(this.#waiters, name.kind, name.id);
       // The owner of the reserve never waits for memory.
-      if (!this.#admit(waiter, bytes) && waiter !== this.#reserveOwner) continue;
+      if (!this.#admit(waiter, bytes) && name !== this.#waiters.reserveOwner) continue;
       bytes += MAX_AHEAD_BYTES;
-      this.#queued.delete(waiter);
-      woken.push(waiter);
+      this.#edit().queued.delete(name);
+      woken.push(name);
     }
     return woken;
   }
@@ -245,20 +232,23 @@ export class DiskReads implements DiskReader {
     for (let at = start; at < end;) {
       let extent = this.#covering(file, at);
       // A bad sector elsewhere in a wider extent says nothing about this range.
-      const needsOwn = extent?.result?.ok === false;
-      if (needsOwn) extent = this.#extents.of(file).find((e) => e.start === start && e.end === end);
+      const needsOwn = extent !== undefined && resultOf(this.#waiters, extent)?.ok === false;
+      if (needsOwn)
+        extent = extentsOf(this.#waiters, file).find((e) => e.start === start && e.end === end);
       if (extent === undefined) {
         if (!this.#defers()) return undefined;
         if (!this.#mayOrder()) return this.#withoutMemory();
         extent = needsOwn ? this.#order(file, start, end, 0) : this.#orderAhead(file, at, end);
       }
-      const { result, sequence } = extent;
+      const { sequence } = extent;
+      const result = resultOf(this.#waiters, extent);
       const waiter = this.#hold(extent);
       if (sequence > 0 ? end >= extent.end : start <= extent.start) waiter.held.set(extent, false);
-      if (Math.abs(sequence) >= PREFETCH_FROM && result?.ok === true) this.#prefetch(extent);
+      if (Math.abs(sequence) >= PREFETCH_FROM && result?.ok === true)
+        this.#prefetch(extent, result.bytes.length);
       const to = Math.min(end, extent.end);
       if (result === undefined) {
-        waiter.awaited.add(extent);
+        if (!waiter.awaited.includes(extent)) waiter.awaited.push(extent);
         this.hasMissed = true;
         isComplete = false;
       } else if (!result.ok) return result;
@@ -273,10 +263,10 @@ export class DiskReads implements DiskReader {
     return isComplete ? { ok: true, length: end - start } : PENDING;
   }
 
-  #covering(file: FileName, offset: number): Extent<Waiter> | undefined {
+  #covering(file: FileName, offset: number): Extent | undefined {
     // The running waiter's own come first: a wider one that has begun since may be in flight.
-    let found: Extent<Waiter> | undefined;
-    for (const extent of this.#extents.of(file)) {
+    let found: Extent | undefined;
+    for (const extent of extentsOf(this.#waiters, file)) {
       if (offset < extent.start || offset >= extent.end) continue;
       if (this.#waiter?.held.has(extent) === true) return extent;
       found ??= extent;
@@ -285,12 +275,12 @@ export class DiskReads implements DiskReader {
   }
 
   #hasRoom(limit: number): boolean {
-    return this.heldBytes < limit && this.#orderedBytes < MAX_ATTEMPT_BYTES;
+    return this.#waiters.bytes < limit && this.#orderedBytes < MAX_ATTEMPT_BYTES;
   }
 
   #mayOrder(): boolean {
     if (this.hasMissed && this.#orderedBytes >= MAX_ATTEMPT_BYTES) return false;
-    return this.#admit(this.#waiter, this.heldBytes);
+    return this.#admit(this.#waiter, this.#waiters.bytes);
   }
 
   /**
@@ -299,26 +289,27 @@ export class DiskReads implements DiskReader {
   #admit(waiter: Waiter | undefined, bytes: number): boolean {
     if (waiter === undefined || waiter.held.size === 0) return bytes < MAX_HELD_BYTES;
     if (bytes < HOLDERS_BYTES) return true;
-    return (this.#reserveOwner ??= waiter) === waiter && bytes < HOLDERS_BYTES + RESERVE_BYTES;
+    const owner = this.#waiters.reserveOwner ?? (this.#edit().reserveOwner = waiter.name);
+    return owner === waiter.name && bytes < HOLDERS_BYTES + RESERVE_BYTES;
   }
 
   #withoutMemory(): DiskFill | undefined {
     if (this.hasMissed) return PENDING;
-    const waiter = this.#running();
-    if (waiter === this.#reserveOwner) return undefined;
-    this.#queued.add(waiter);
+    const { name } = this.#running();
+    if (name === this.#waiters.reserveOwner) return undefined;
+    this.#edit().queued.add(name);
     this.hasMissed = true;
     return PENDING;
   }
 
   /** Requests [start, end), and more if it continues an extent of the same waiter. */
-  #orderAhead(file: FileName, start: number, end: number): Extent<Waiter> {
+  #orderAhead(file: FileName, start: number, end: number): Extent {
     const waiter = this.#running();
     if (waiter.held.size === 0 || !this.#hasRoom(MAX_HELD_BYTES))
       return this.#order(file, start, end, 0);
     // Blocks in between may have been cached.
     const gap = 2 * (end - start);
-    for (const last of this.#extents.of(file).toReversed()) {
+    for (const last of extentsOf(this.#waiters, file).toReversed()) {
       if (!waiter.held.has(last)) continue;
       const bytes = Math.min(AHEAD_GROWTH * (last.end - last.start), MAX_AHEAD_BYTES);
       const next = Math.abs(last.sequence) + 1;
@@ -330,9 +321,9 @@ export class DiskReads implements DiskReader {
     return this.#order(file, start, end, 0);
   }
 
-  #prefetch({ file, start, end, sequence, result }: Extent<Waiter>): void {
+  #prefetch({ file, start, end, sequence }: Extent, length: number): void {
     const ascends = sequence > 0;
-    const isLast = ascends ? result?.ok === true && result.bytes.length < end - start : start === 0;
+    const isLast = ascends ? length < end - start : start === 0;
     if (isLast || !this.#defers() || !this.#hasRoom(MAX_HELD_BYTES)) return;
     const bytes = Math.min(AHEAD_GROWTH * (end - start), MAX_AHEAD_BYTES);
     this.#hold(
@@ -343,42 +334,30 @@ export class DiskReads implements DiskReader {
     );
   }
 
-  #order(file: FileName, start: number, end: number, sequence: number): Extent<Waiter> {
+  #order(file: FileName, start: number, end: number, sequence: number): Extent {
     this.#orderedBytes += end - start;
-    return this.#extents.add(file, start, end, sequence);
+    const extent = this.#edit().addExtent(file, start, end, sequence);
+    const { ticket } = extent;
+    (this.#effects ??= []).push({ type: "read", ticket, file, offset: start, length: end - start });
+    return extent;
   }
 
-  #hold(extent: Extent<Waiter>): Waiter {
+  #hold(extent: Extent): MutableWaiter {
     const waiter = this.#running();
-    if (!waiter.held.has(extent)) waiter.held.set(extent, extent.sequence !== 0);
-    extent.holders.add(waiter);
+    this.#edit().hold(extent, waiter);
     return waiter;
   }
 
   /** The waiter of the running attempt. */
-  #running(): Waiter {
-    if (this.#waiter !== undefined) return this.#waiter;
-    const [kind, id] = [this.#kind!, this.#id];
-    const waiter: Waiter = { kind, id, held: new Map(), awaited: new Set(), idleSince: undefined };
-    if (!this.#waiters.has(kind)) this.#waiters.set(kind, new Map());
-    this.#waiters.get(kind)!.set(id, waiter);
-    return (this.#waiter = waiter);
+  #running(): MutableWaiter {
+    return (this.#waiter ??= this.#edit().waiter(this.#kind!, this.#id));
   }
 
-  #find(kind: WaiterKind, id: number): Waiter | undefined {
-    return this.#waiters.size === 0 ? undefined : this.#waiters.get(kind)?.get(id);
+  #waits({ name, awaited }: Waiter): boolean {
+    return awaited.length > 0 || this.#waiters.queued.has(name);
   }
 
-  #waits(waiter: Waiter): boolean {
-    return waiter.awaited.size > 0 || this.#queued.has(waiter);
-  }
-
-  #remove(waiter: Waiter): void {
-    for (const extent of waiter.held.keys()) this.#extents.release(extent, waiter);
-    this.#queued.delete(waiter);
-    if (waiter === this.#reserveOwner) this.#reserveOwner = undefined;
-    const waiters = this.#waiters.get(waiter.kind)!;
-    waiters.delete(waiter.id);
-    if (waiters.size === 0) this.#waiters.delete(waiter.kind);
+  #edit(): WaitersEdit {
+    return (this.#waiters = this.#edited ??= new WaitersEdit(this.#waiters));
   }
 }

@@ -3,7 +3,7 @@
  * obsolete samples estimates the share of obsolete bytes, however uneven the values are.
  */
 import type { Key } from "../../base/bytes.ts";
-import type { TableCache } from "./cache.ts";
+import type { ReadView } from "./cache.ts";
 import type { ReadAhead } from "./stream.ts";
 import { type Entry, type TableMeta, TOMBSTONE } from "./types.ts";
 
@@ -22,7 +22,7 @@ export const sampleCount = ({ entries, tombstones }: TableMeta): number =>
 
 /** Reads sample `i` of `sampleCount`, bypassing the block cache; undefined on corruption. */
 export function readSample(
-  tables: TableCache,
+  tables: ReadView,
   ahead: ReadAhead,
   table: TableMeta,
   i: number,

@@ -1,5 +1,5 @@
 /** Quarantines the replicas in which a step has found corruption. */
-import { concerned, isSound } from "../../region/damage.ts";
+import { concerned } from "../../region/damage.ts";
 import { drive } from "../../region/drive.ts";
 import { quarantine } from "../../region/quarantine.ts";
 import type { DiskTurn } from "./turn.ts";
@@ -8,7 +8,6 @@ import type { DiskTurn } from "./turn.ts";
  * Returns true if a replica was quarantined. The scheduler must then run again to fail its writes.
  */
 export function quarantineDamaged(turn: DiskTurn): boolean {
-  isSound(turn);
   let found = false;
   for (let damage = turn.damage.pop(); damage !== undefined; damage = turn.damage.pop()) {
     for (const replica of concerned(turn, damage)) {

@@ -1,5 +1,6 @@
 /** A store learns the cluster's feature level from the placement driver and from its peers. */
 import { type FeatureLevel, LATEST_LEVEL } from "../../base/features.ts";
+import type { Owns } from "../../region/turn.ts";
 import { withLevel } from "../../storage/state.ts";
 import { stepDisk } from "./io.ts";
 import { takeTicket } from "../context.ts";
@@ -17,7 +18,8 @@ export function adoptLevel(turn: DiskTurn, level: FeatureLevel): void {
     turn.effects.push({ type: "stop", reason });
     return;
   }
-  turn.level = level;
+  const owner: Owns<"level"> = turn;
+  owner.level = level;
   turn.storage = withLevel(turn.storage, level);
   stepDisk(turn, { type: "log", ticket: takeTicket(turn), records: [] });
   const fields = { feature_level: level };

@@ -2,12 +2,12 @@
 import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
 import { RegionId, type Ticket } from "../../base/ids.ts";
 import type { Region } from "../../protocol/gen/metapb.ts";
+import { takeRecords } from "../../region/records.ts";
 import { sendsWholeTables } from "../../region/snapshot/limit.ts";
 import type { Persisting, TreePort } from "../../region/turn.ts";
 import type { DiskOperation } from "../../storage/disk.ts";
 import { isSameIngestion, waitingTables } from "../../storage/lsm/staged.ts";
 import type { ApplyState, IngestionId, StagedTables } from "../../storage/lsm/types.ts";
-import { Workspace } from "../../storage/lsm/workspace.ts";
 import { reserve, stackOf, withMemtable } from "../../storage/state.ts";
 import { step as stepStorage } from "../../storage/storage.ts";
 import type { TableMeta } from "../../storage/table/types.ts";
@@ -53,7 +53,7 @@ export function stepDisk(turn: DiskTurn, input: StorageInput): void {
 
 /** Replaces the workspace after the set of memtables or tables has changed. */
 export function reopenData(turn: DiskTurn): void {
-  turn.data = new Workspace(stackOf(turn.storage), turn.tables);
+  turn.data = turn.data.withStack(stackOf(turn.storage));
 }
 
 /**
@@ -62,7 +62,7 @@ export function reopenData(turn: DiskTurn): void {
 export function logRecords(turn: DiskTurn): Ticket | undefined {
   if (turn.records.length === 0) return undefined;
   const ticket = takeTicket(turn);
-  const records: readonly LogRecord[] = turn.records.splice(0);
+  const records = takeRecords(turn);
   const persisting: readonly Persisting[] = turn.persisting.splice(0);
   assert((turn.disk.unsynced.at(-1)?.ticket ?? 0) < ticket, "log batches are in ticket order");
   turn.disk.loggedBytes += recordBytes(records);

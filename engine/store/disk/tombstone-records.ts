@@ -1,6 +1,7 @@
 /** Writes region tombstones. That of region 0 holds the watermark (`replicas/tombstones.ts`). */
 import type { RegionId } from "../../base/ids.ts";
 import { encodeTombstone } from "../../region/meta.ts";
+import { stageRecord } from "../../region/records.ts";
 import type { Tombstone } from "../../region/registry.ts";
 import type { DiskTurn } from "./turn.ts";
 
@@ -11,6 +12,6 @@ export const tombstoneWatermark = (turn: DiskTurn): number =>
 
 export function writeTombstone(turn: DiskTurn, tombstone: Tombstone): void {
   const meta = encodeTombstone(tombstone, turn.wire);
-  turn.records.push({ type: "destroy", region: tombstone.region, meta });
+  stageRecord(turn, { type: "destroy", region: tombstone.region, meta });
   turn.replicas.bury(tombstone);
 }

@@ -7,8 +7,8 @@ import { keyErrorOf } from "../../mvcc/refusal.ts";
 import { type ChangeDataRequest, Error as FeedError } from "../../protocol/gen/cdcpb.ts";
 import { ServerIsBusy } from "../../protocol/gen/errorpb.ts";
 import { Context } from "../../protocol/gen/kvrpcpb.ts";
-import { isSound } from "../../region/damage.ts";
 import type { Replica } from "../../region/replica.ts";
+import type { ReadResult } from "../../storage/table/cache.ts";
 import { checkContext } from "../admission/checks.ts";
 import type { FeedTurn } from "./turn.ts";
 
@@ -58,12 +58,12 @@ function safePointIn(range: KeyRange, unified: Timestamp, known: KeyspaceSafePoi
   return latest;
 }
 
-/** Undefined if what `reader` has read can be trusted. */
+/** Undefined unless the read has met a corrupt block or a malformed record. */
 export function damageErrorOf(
-  turn: FeedTurn,
   regionId: number,
-  damage: MvccReader["damage"],
+  read: ReadResult<Pick<MvccReader, "damage">>,
 ): FeedError | undefined {
-  if (!isSound(turn)) return FeedError.make({ regionNotFound: { regionId } });
+  if (read.type === "corrupt") return FeedError.make({ regionNotFound: { regionId } });
+  const damage = read.type === "value" ? read.value.damage : undefined;
   return damage && finalError(keyErrorOf({ type: "damaged", damage }).abort);
 }

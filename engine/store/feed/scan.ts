@@ -12,8 +12,11 @@ import type { Lock } from "../../mvcc/record/lock.ts";
 import { isChange, type Write } from "../../mvcc/record/write.ts";
 import type { Error as FeedError } from "../../protocol/gen/cdcpb.ts";
 import { FeedGap, FeedGap_Cause } from "../../protocol/gen/metapb.ts";
+import { tryRead } from "../../region/try-read.ts";
 import { stackView } from "../../storage/lsm/reading/view.ts";
+import type { Stack } from "../../storage/lsm/types.ts";
 import { ReadBudget } from "../../storage/read-budget.ts";
+import type { ReadView } from "../../storage/table/cache.ts";
 import { chargeWork } from "../reads/work.ts";
 import { damageErrorOf, gcErrorOf } from "./errors.ts";
 import { isAfterEnd, isCommit, Rows } from "./rows.ts";
@@ -29,16 +32,32 @@ export function scanSlice(turn: FeedTurn, subscription: Subscription, from: Key)
   const { range, request, region, stream } = subscription;
   const collected = gcErrorOf(turn, range, request.checkpointTs);
   if (collected !== undefined) return { ok: false, error: collected };
-  const read = (): Slice => readSlice(turn, subscription, from);
-  const slice = turn.tables.reads.attempt("feed_scan", stream, read, true);
-  const error = damageErrorOf(turn, region, slice?.damage);
+  const { sliceWork } = turn.work.config;
+  const source: Source = {
+    stack: turn.data.current(),
+    gaps: turn.replicas.get(region)?.region.feedGaps ?? [],
+    lock: new ReadBudget(sliceWork, "lock"),
+    write: new ReadBudget(sliceWork, "write"),
+  };
+  const read = (view: ReadView): Slice => readSlice(view, source, subscription, from);
+  const slice = tryRead(turn, "feed_scan", stream, read, true);
+  chargeWork(turn, "resumedReads", source.lock.used + source.write.used);
+  const error = damageErrorOf(region, slice);
   if (error !== undefined) return { ok: false, error };
-  if (slice === undefined) return { ok: true, subscription };
-  const { rows, found, scanFrom } = slice;
+  if (slice.type !== "value") return { ok: true, subscription };
+  const { rows, found, scanFrom } = slice.value;
   for (const [key, lock, value] of found)
     if (scanFrom === undefined || key < scanFrom) rows.lock(key, lock, value);
   if (scanFrom === undefined) rows.initialized();
   return { ok: true, subscription: { ...rows.done(), scanFrom } };
+}
+
+/** The data, the region's recorded gaps, and a budget for each column family. */
+interface Source {
+  readonly stack: Stack;
+  readonly gaps: readonly FeedGap[];
+  readonly lock: ReadBudget;
+  readonly write: ReadBudget;
 }
 
 interface Slice {
@@ -49,31 +68,30 @@ interface Slice {
   readonly damage: RecordDamage | undefined;
 }
 
-function readSlice(turn: FeedTurn, subscription: Subscription, from: Key): Slice {
+function readSlice(view: ReadView, source: Source, subscription: Subscription, from: Key): Slice {
   const { range, request } = subscription;
   const rows = new Rows(subscription, true);
 
-  const locks = readerOf(turn, "lock");
+  const locks = new MvccReader(stackView(source.stack, view, source.lock));
   const found: [Key, Lock, Uint8Array | undefined][] = [];
   const rest = { start: from, end: range.end };
-  for (const { key, lock } of isEmptyRange(rest) ? [] : scanLocks(locks.reader, rest, () => true))
-    found.push([key, lock, valueOf(locks.reader, key, lock)]);
+  for (const { key, lock } of isEmptyRange(rest) ? [] : scanLocks(locks, rest, () => true))
+    found.push([key, lock, valueOf(locks, key, lock)]);
 
-  const writes = readerOf(turn, "write");
-  const recorded = turn.replicas.get(subscription.region)?.region.feedGaps ?? [];
-  const gaps = recorded.filter(({ ts }) => ts === 0n || ts > request.checkpointTs);
+  const writes = new MvccReader(stackView(source.stack, view, source.write));
+  const gaps = source.gaps.filter(({ ts }) => ts === 0n || ts > request.checkpointTs);
   const unrecorded: KeyRange[] = [];
-  const upper = locks.budget.stoppedAt ?? range.end;
-  const cursor = writes.reader.view.cursor("write", { lower: from, upper });
+  const upper = source.lock.stoppedAt ?? range.end;
+  const cursor = writes.view.cursor("write", { lower: from, upper });
   for (cursor.seek(from); cursor.valid; cursor.next()) {
     const commitTs = timestampOfVersion(cursor.key);
     if (commitTs === undefined || commitTs <= request.checkpointTs) continue;
     if (isAfterEnd(subscription, commitTs)) continue;
     const key = keyOfVersion(cursor.key);
-    const write = writes.reader.writeOf(cursor.key, new Uint8Array(cursor.value));
+    const write = writes.writeOf(cursor.key, new Uint8Array(cursor.value));
     if (write === undefined || !isChange(write)) continue;
     if (isCommit(write, commitTs))
-      rows.committed(key, commitTs, write, valueOf(writes.reader, key, write));
+      rows.committed(key, commitTs, write, valueOf(writes, key, write));
     else if (!gaps.some(({ startKey, endKey }) => inRange(key, startKey, endKey)))
       unrecorded.push({ start: key, end: afterVersions(key) });
   }
@@ -83,17 +101,8 @@ function readSlice(turn: FeedTurn, subscription: Subscription, from: Key): Slice
     rows.gaps([FeedGap.make({ cause: FeedGap_Cause.Ingestion, startKey, endKey })]);
   }
 
-  chargeWork(turn, "resumedReads", locks.budget.used + writes.budget.used);
-  const scanFrom = writes.budget.stoppedAt ?? locks.budget.stoppedAt;
-  return { rows, found, scanFrom, damage: locks.reader.damage ?? writes.reader.damage };
-}
-
-function readerOf(
-  turn: FeedTurn,
-  cf: "lock" | "write",
-): { readonly reader: MvccReader; readonly budget: ReadBudget } {
-  const budget = new ReadBudget(turn.work.config.sliceWork, cf);
-  return { reader: new MvccReader(stackView(turn.data.current(), turn.tables, budget)), budget };
+  const scanFrom = source.write.stoppedAt ?? source.lock.stoppedAt;
+  return { rows, found, scanFrom, damage: locks.damage ?? writes.damage };
 }
 
 /** A copy, because later reads may reuse the block that a value lies in. */

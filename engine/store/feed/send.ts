@@ -10,6 +10,7 @@ import { isExpiredAt } from "../../mvcc/expiry.ts";
 import { MvccReader } from "../../mvcc/read/reader.ts";
 import { ChangeDataEvent, Event, Event_Row } from "../../protocol/gen/cdcpb.ts";
 import { sendStream } from "../../protocol/stream.ts";
+import { isWaiting, tryRead } from "../../region/try-read.ts";
 import { stackView } from "../../storage/lsm/reading/view.ts";
 import { ReadBudget } from "../../storage/read-budget.ts";
 import { chargeWork } from "../reads/work.ts";
@@ -56,8 +57,8 @@ export function serveFeeds(turn: FeedTurn): void {
 export const canSend = ({ blockedAt, resolved, notices, ready }: FeedStream): boolean =>
   blockedAt === undefined && (resolved !== undefined || notices.length + ready.length > 0);
 
-const awaitsDisk = ({ tables: { reads } }: FeedTurn, ticket: Ticket): boolean =>
-  reads.isWaiting("feed_scan", ticket) || reads.isWaiting("feed_values", ticket);
+const awaitsDisk = (turn: FeedTurn, ticket: Ticket): boolean =>
+  isWaiting(turn, "feed_scan", ticket) || isWaiting(turn, "feed_values", ticket);
 
 function send(turn: FeedTurn, stream: FeedStream, fields: Partial<ChangeDataEvent>): void {
   const reply = { method: stream.method, response: ChangeDataEvent.make(fields) };
@@ -129,12 +130,13 @@ function takeItems(turn: FeedTurn, given: Subscription, message: Message, limit:
   const items = itemsOf(given.queue);
   const entries: Event_Row[] = [];
   const budget = new ReadBudget(limit - turn.work.resumedReads, undefined, given.skipped);
-  const reader = new MvccReader(stackView(turn.data.current(), turn.tables, budget));
+  const stack = turn.data.current();
   let { bytes } = given;
   let resolved: Resolved | undefined;
   let oldest: bigint | undefined;
   let at = 0;
-  const read = (): Event_Row[] => {
+  const read = tryRead(turn, "feed_values", given.stream, (view) => {
+    const reader = new MvccReader(stackView(stack, view, budget));
     for (; at < items.length && !budget.isExhausted; at++) {
       const item = items[at]!;
       if (item.type === "resolved") resolved = { region, id, requestId, ts: item.ts };
@@ -148,15 +150,14 @@ function takeItems(turn: FeedTurn, given: Subscription, message: Message, limit:
       bytes -= item.bytes;
       if (item.type === "row") budget.used += bytesOfRow(item.row);
     }
-    return entries;
-  };
-  const isRead = turn.tables.reads.attempt("feed_values", given.stream, read) !== undefined;
+    return { damage: reader.damage };
+  });
   chargeWork(turn, "resumedReads", budget.used);
   const error =
-    damageErrorOf(turn, region, isRead ? reader.damage : undefined) ??
+    damageErrorOf(region, read) ??
     (oldest === undefined ? undefined : gcErrorOf(turn, given.range, oldest));
   if (error !== undefined) return endSubscription(turn, given, error);
-  if (!isRead) return undefined;
+  if (read.type !== "value") return undefined;
 
   const eventOf = (event: Event["event"]): Event =>
     Event.make({ regionId: region, requestId, event });

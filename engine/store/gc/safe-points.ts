@@ -6,6 +6,7 @@ import {
   type GCState,
   type GetAllKeyspacesGCStatesResponse,
 } from "../../protocol/gen/pdpb.ts";
+import { advanceKeyspaceSafePoints, advanceSafePoint } from "../../region/safe-point.ts";
 import { header } from "../pd/header.ts";
 import { stepDisk } from "../disk/io.ts";
 import { callPd, isPdCallPending } from "../pd/calls.ts";
@@ -46,17 +47,16 @@ export function onAllSafePoints(turn: GcTurn, { gcStates }: GetAllKeyspacesGCSta
       const point = Timestamp((state.isKeyspaceLevelGc ? state : unified)[field]);
       return id?.case === "keyspaceId" ? [[id.value, point] as const] : [];
     });
-  turn.keyspaceSafePoints = mergeSafePoints(turn.keyspaceSafePoints, pointsOf("txnSafePoint"));
+  advanceKeyspaceSafePoints(turn, pointsOf("txnSafePoint"));
   advance(turn, unified, mergeSafePoints(turn.gc.keyspaces, pointsOf("gcSafePoint")));
 }
 
 function advance(turn: GcTurn, gcState: GCState, keyspaces: KeyspaceSafePoints): void {
-  const known = turn.safePoint ?? (0n as Timestamp);
-  turn.safePoint = maxTimestamp(known, Timestamp(gcState.txnSafePoint));
+  const txnSafePoint = advanceSafePoint(turn, Timestamp(gcState.txnSafePoint));
   const gcSafePoint = maxTimestamp(turn.gc.safePoint, Timestamp(gcState.gcSafePoint));
   if (gcSafePoint === turn.gc.safePoint && keyspaces === turn.gc.keyspaces) return;
   // PD keeps it at or below the transaction safe point; the store checks that again.
-  if (gcSafePoint > turn.safePoint) return;
+  if (gcSafePoint > txnSafePoint) return;
   turn.gc = { ...turn.gc, safePoint: gcSafePoint, keyspaces };
   if (turn.settings.collection.inCompactions) {
     const filter = { type: "garbage", safePoint: gcSafePoint, keyspaces } as const;

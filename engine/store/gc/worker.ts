@@ -9,11 +9,12 @@ import * as tree from "../../base/tree.ts";
 import { inRange } from "../../base/bytes.ts";
 import { earlierExpiry, isExpiredAt } from "../../mvcc/expiry.ts";
 import { sweep, type Swept } from "../../mvcc/sweep.ts";
-import { isSound } from "../../region/damage.ts";
 import { isInitialized } from "../../region/descriptor.ts";
 import { type Replica, regionId } from "../../region/replica.ts";
+import { isWaiting, tryRead } from "../../region/try-read.ts";
 import { stackView } from "../../storage/lsm/reading/view.ts";
 import { ENTRY_WORK, ReadBudget } from "../../storage/read-budget.ts";
+import type { ReadView } from "../../storage/table/cache.ts";
 import { admitsDeletes, throttlingOf } from "../flow/control.ts";
 import type { GcRound, PartialScan } from "./state.ts";
 import type { GcTurn } from "./turn.ts";
@@ -31,7 +32,7 @@ export function startGcRound(turn: GcTurn): void {
 export function tickGc(turn: GcTurn): void {
   const { round } = turn.gc;
   if (round === undefined || turn.disk.failure !== undefined) return;
-  if (turn.tables.reads.isWaiting("gc", 0)) return;
+  if (isWaiting(turn, "gc", 0)) return;
   if (!admitsDeletes(turn) || throttlingOf(turn).type === "slow") return;
   assert(round.safePoint <= turn.gc.safePoint, "the GC safe point never falls");
   let left = batchRecords(turn, round);
@@ -51,7 +52,7 @@ function batchRecords(turn: GcTurn, round: GcRound): number {
 
 /**
  * Scans about `limit` records of the region, and returns how many it scanned; `limit` if it waits
- * for the disk.
+ * for the disk or meets corruption.
  */
 function scanRegion(turn: GcTurn, round: GcRound, replica: Replica, limit: number): number {
   const region = regionId(replica);
@@ -65,15 +66,14 @@ function scanRegion(turn: GcTurn, round: GcRound, replica: Replica, limit: numbe
 
   const range = { start: resumed?.from ?? startKey, end: endKey };
   const budget = new ReadBudget((4 * limit + TOMBSTONES_PER_BATCH) * ENTRY_WORK, "write");
-  const view = stackView(turn.data.current(), turn.tables, budget);
+  const stack = turn.data.current();
   const options = { keyspaces, budget, within: resumed?.within };
-  const read = (): Swept => sweep(view, range, safePoint, limit, options);
-  const batch = turn.tables.reads.attempt("gc", 0, read, true);
-  if (!isSound(turn)) return batch?.looked ?? limit;
-  if (batch === undefined) {
-    turn.gc = before;
-    return limit;
-  }
+  const sweepBatch = (view: ReadView): Swept =>
+    sweep(stackView(stack, view, budget), range, safePoint, limit, options);
+  const read = tryRead(turn, "gc", 0, sweepBatch, true);
+  if (read.type === "pending") turn.gc = before;
+  if (read.type !== "value") return limit;
+  const batch = read.value;
   for (const operation of batch.operations) turn.data.perform(operation);
   const removed = turn.gc.removed + batch.operations.length;
   const applied = resumed?.applied ?? replica.applied;

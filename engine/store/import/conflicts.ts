@@ -8,9 +8,10 @@ import type { Ticket } from "../../base/ids.ts";
 import type { KeyRange } from "../../base/range.ts";
 import * as tree from "../../base/tree.ts";
 import { keyOfVersion, timestampOfVersion } from "../../mvcc/keys.ts";
-import { isSound } from "../../region/damage.ts";
 import type { Replica } from "../../region/replica.ts";
+import { tryRead } from "../../region/try-read.ts";
 import { LOOKUP_WORK, ReadBudget } from "../../storage/read-budget.ts";
+import type { ReadView } from "../../storage/table/cache.ts";
 import { heldBy } from "../locks/memory.ts";
 import { budgetedView, takeSnapshot } from "../reads/snapshot.ts";
 import { chargeWork } from "../reads/work.ts";
@@ -31,25 +32,26 @@ export function searchConflicts(
   const held = heldBy(turn, replica)?.locks;
   if (held !== undefined && (tree.ceiling(held, start)?.key ?? end) < end) return "conflict";
   const budget = new ReadBudget(turn.work.config.sliceWork, cf);
-  const isUploaded = (key: Key): boolean =>
+  const isUploaded = (view: ReadView, key: Key): boolean =>
     staged.tables.some((table) => {
-      if (table.cf !== "write" || !turn.tables.mayContain(table, key)) return false;
+      if (table.cf !== "write" || !view.mayContain(table, key)) return false;
       budget.used += LOOKUP_WORK;
-      return turn.tables.ceiling(table, key)?.[0].startsWith(key) === true;
+      return view.ceiling(table, key)?.[0].startsWith(key) === true;
     });
-  const conflicts = (stored: Key): boolean =>
+  const conflicts = (view: ReadView, stored: Key): boolean =>
     cf === "lock" ||
-    ((timestampOfVersion(stored) ?? 0n) >= minTs && isUploaded(keyOfVersion(stored)));
-  const view = budgetedView(takeSnapshot(turn, replica, false), turn.tables, budget);
-  const search = (): Found => {
-    const cursor = view.cursor(cf, { lower: from, upper: end });
+    ((timestampOfVersion(stored) ?? 0n) >= minTs && isUploaded(view, keyOfVersion(stored)));
+  const snapshot = takeSnapshot(turn, replica, false);
+  const search = (view: ReadView): Found => {
+    const cursor = budgetedView(snapshot, view, budget).cursor(cf, { lower: from, upper: end });
     cursor.seek(from);
-    while (cursor.valid && !conflicts(cursor.key)) cursor.next();
+    while (cursor.valid && !conflicts(view, cursor.key)) cursor.next();
     if (cursor.valid) return "conflict";
     if (cursor.stoppedAt !== undefined) return { cf, from: cursor.stoppedAt };
     return cf === "lock" ? { cf: "write", from: start } : "none";
   };
-  const read = turn.tables.reads.attempt("import", stream, () => ({ found: search() }), true);
+  const read = tryRead(turn, "import", stream, search, true);
   chargeWork(turn, "resumedReads", budget.used);
-  return isSound(turn) ? (read?.found ?? { cf, from }) : "conflict";
+  if (read.type === "pending") return { cf, from };
+  return read.type === "value" ? read.value : "conflict";
 }

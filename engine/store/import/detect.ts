@@ -16,8 +16,8 @@ import { ImportRequest, type ImportResponse } from "../../protocol/gen/kvrpcpb.t
 import type { ImportReply } from "../../protocol/services.ts";
 import { INVALID_ARGUMENT } from "../../protocol/status.ts";
 import { sendStream } from "../../protocol/stream.ts";
-import { isSound } from "../../region/damage.ts";
 import { regionNotFound } from "../../region/errors.ts";
+import { tryRead } from "../../region/try-read.ts";
 import { ReadBudget } from "../../storage/read-budget.ts";
 import { checkContext } from "../admission/checks.ts";
 import { budgetedView, takeSnapshot } from "../reads/snapshot.ts";
@@ -67,22 +67,25 @@ export function detectNextSlice(turn: ImportTurn, job: DetectJob): void {
   const range = within(rangeOf(request), snapshot.bounds);
   if (isEmptyRange(range)) return end(turn, stream);
   const budget = new ReadBudget(turn.work.config.sliceWork, "write");
-  const reader = new MvccReader(budgetedView(snapshot, turn.tables, budget));
   const scan = job.scan ?? duplicateScanFrom(range.start);
-  const found = turn.tables.reads.attempt(
+  const found = tryRead(
+    turn,
     "import",
     stream,
-    () => scanDuplicates(reader, request, scan, range.end),
+    (view) => {
+      const reader = new MvccReader(budgetedView(snapshot, view, budget));
+      return { ...scanDuplicates(reader, request, scan, range.end), damage: reader.damage };
+    },
     true,
   );
   chargeWork(turn, "resumedReads", budget.used);
-  if (!isSound(turn)) {
+  if (found.type === "corrupt") {
     return finish(turn, stream, replyOf({ regionError: regionNotFound(context.regionId) }));
   }
-  if (found === undefined) return;
-  const { pairs, rest } = found;
-  if (reader.damage !== undefined) {
-    const message = keyErrorOf({ type: "damaged", damage: reader.damage }).abort;
+  if (found.type === "pending") return;
+  const { pairs, rest, damage } = found.value;
+  if (damage !== undefined) {
+    const message = keyErrorOf({ type: "damaged", damage }).abort;
     return finish(turn, stream, replyOf({ keyError: { message } }));
   }
   if (pairs.length > 0) turn.effects.push(sendStream(stream, replyOf({ pairs })));

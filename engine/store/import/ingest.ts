@@ -12,6 +12,7 @@ import type { Region } from "../../protocol/gen/metapb.ts";
 import { INVALID_ARGUMENT } from "../../protocol/status.ts";
 import { containsKey, epochOf } from "../../region/descriptor.ts";
 import { epochNotMatch, keyNotInRegion, serverIsBusy } from "../../region/errors.ts";
+import { tryRead } from "../../region/try-read.ts";
 import { checkContext } from "../admission/checks.ts";
 import { throttlingOf } from "../flow/control.ts";
 import { discard, end, finish, keepUpload, setJob, submitBatch, takeUploads } from "./jobs.ts";
@@ -82,10 +83,9 @@ export function ingestNext(turn: ImportTurn, job: IngestJob): void {
   if (job.tables !== undefined) return advanceTables(turn, job);
   if (takesTables(turn, job)) return beginTables(turn, job);
   if (upload.isRaw) return fail(turn, job, failure("the pairs cannot be ingested as tables now"));
-  const { disk, reads } = turn.tables;
-  const read = reads.attempt("import", job.stream, () => [readFrame(disk, upload)], true);
-  if (read === undefined) return;
-  const [frame] = read;
+  const read = tryRead(turn, "import", job.stream, ({ disk }) => readFrame(disk, upload), true);
+  if (read.type === "pending") return;
+  const frame = read.type === "value" ? read.value : undefined;
   if (frame === undefined) {
     return fail(turn, job, failure("the staging file is corrupt: write the upload again"));
   }

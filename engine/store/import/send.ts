@@ -150,12 +150,12 @@ function send(
   const address = { ...ingestion, from: peerIdOf(replica.peer), to: follower.peer };
   // One for each ingestion and follower.
   const place = replica.region.peers.findIndex(({ id }) => id === follower.peer);
-  const waiter = { kind: "ingest_piece", id: 256 * ingestion.id + place } as const;
+  const waiter = 256 * ingestion.id + place;
   for (const sequence of pieces) {
     const bytes =
       sequence === 0
         ? encodeTables(tables, turn.wire)
-        : readPiece(turn.tables, waiter, pieceAt(tables, sequence, chunkBytes)!);
+        : readPiece(turn, "ingest_piece", waiter, pieceAt(tables, sequence, chunkBytes)!);
     if (bytes === "pending") return { ...follower, ...window, next: sequence };
     if (bytes === undefined) return { ...follower, status: "failed" };
     const last = sequence === pieceCount(tables, chunkBytes);

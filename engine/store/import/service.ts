@@ -8,6 +8,7 @@ import { SSTMeta } from "../../protocol/gen/import_sstpb.ts";
 import type { ImportCall } from "../../protocol/services.ts";
 import * as status from "../../protocol/status.ts";
 import type { StreamInput } from "../../protocol/stream.ts";
+import { isWaiting } from "../../region/try-read.ts";
 import { beginDetect, detectNextSlice, onLeadershipChecked } from "./detect.ts";
 import { beginIngest, ingestNext, onBatchIngested } from "./ingest.ts";
 import { abort, discard, end, finish, FIRST_BATCH_TICKET, setJob, takeUploads } from "./jobs.ts";
@@ -102,7 +103,7 @@ export function runImportJob(turn: ImportTurn): void {
 }
 
 function isRunnable(turn: ImportTurn, job: ImportJob): boolean {
-  if (turn.tables.reads.isWaiting("import", job.stream)) return false;
+  if (isWaiting(turn, "import", job.stream)) return false;
   if (job.awaits !== undefined || job.type === "write") return false;
   if (job.type === "detect") return job.isWritable;
   return job.retryAt <= turn.now.monotonicMs && canAdvanceTables(turn, job);

@@ -13,6 +13,8 @@ import { epochOf } from "../../region/descriptor.ts";
 import { propose } from "../../region/drive.ts";
 import { type Replica, regionId } from "../../region/replica.ts";
 import { INITIAL_TERM } from "../../region/split.ts";
+import { tryRead } from "../../region/try-read.ts";
+import { stackView } from "../../storage/lsm/reading/view.ts";
 import type { KvOperation } from "../../storage/types.ts";
 import {
   areLocks,
@@ -69,11 +71,12 @@ export function takeInMemory(
   if (isTransferring(replica.raft) || turn.pd.stoppingSince !== undefined) return false;
   if (isInMerge(turn, replica)) return false;
   dropReplacedLocks(turn);
-  const data = turn.data.snapshot();
-  const stored = turn.tables.reads.attempt("optional", 0, () =>
-    operations.filter(({ key }) => data.get("lock", key) !== undefined),
-  );
-  if (stored?.length !== 0) return false;
+  const stack = turn.data.current();
+  const isStored = tryRead(turn, "optional", 0, (view) => {
+    const data = stackView(stack, view);
+    return operations.filter(({ key }) => data.get("lock", key) !== undefined).length > 0;
+  });
+  if (isStored.type !== "value" || isStored.value) return false;
   const before = heldBy(turn, replica) ?? noHeldLocks(term(replica.raft));
   const after = hold(before, operations);
   const total = turn.locks.held.bytes - before.bytes + after.bytes;

@@ -31,6 +31,7 @@ import { configurationOf, idOf, peerIdOf } from "../../region/descriptor.ts";
 import { destroy } from "../../region/destroy.ts";
 import { drive } from "../../region/drive.ts";
 import { raftConfig } from "../../region/raft-config.ts";
+import { stageRecord } from "../../region/records.ts";
 import { newReplica, type Replica } from "../../region/replica.ts";
 import { encodeHead } from "../../region/snapshot/head.ts";
 import { INITIAL_INDEX, INITIAL_TERM } from "../../region/split.ts";
@@ -300,7 +301,7 @@ function prepare(turn: PdTurn, regionNumber: number, peerNumber: number): Regist
     term: INITIAL_TERM,
     configuration: configurationOf(region),
   };
-  turn.records.push({
+  stageRecord(turn, {
     type: "restore",
     region: idOf(region),
     hardState: { term: INITIAL_TERM, vote: peerIdOf(Peer.make()), commit: INITIAL_INDEX },

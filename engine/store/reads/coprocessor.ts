@@ -7,6 +7,7 @@ import { snapshotOf } from "../../mvcc/read/snapshot.ts";
 import type { Request } from "../../protocol/gen/coprocessor.ts";
 import { isLeader } from "../../raft/query.ts";
 import { containsKey, idOf } from "../../region/descriptor.ts";
+import type { ReadView } from "../../storage/table/cache.ts";
 import type { ReadTask, TaskStep } from "./task.ts";
 import type { TableReader } from "../../storage/lsm/reading/stack.ts";
 import type { ReadsTurn } from "./turn.ts";
@@ -14,28 +15,35 @@ import type { ReadsTurn } from "./turn.ts";
 /** Runs one slice. `isNew`: the task's snapshot was taken just now. */
 export function runCoprocessor(
   turn: ReadsTurn,
+  view: ReadView,
   task: ReadTask,
   request: Request,
   isNew: boolean,
 ): TaskStep {
   const { monotonicMs } = turn.now;
-  const running = task.running ?? { job: startJob(turn, task, request, isNew), since: monotonicMs };
+  const running = task.running ?? {
+    job: startJob(turn, view, task, request, isNew),
+    since: monotonicMs,
+  };
   const { job, since } = running;
   const response = job.run(turn.work.config.sliceWork, monotonicMs - since);
-  if (job.fault !== undefined) {
-    turn.effects.push({
-      type: "log",
-      level: "error",
-      message: "a coprocessor request failed with an unexpected error",
-      fields: { region: task.region.id, type: request.tp, error: String(job.fault).slice(0, 1024) },
-    });
-  }
-  return response === undefined
-    ? { type: "suspended", work: job.work, task: { ...task, running, bytes: job.heldBytes } }
-    : { type: "done", work: job.work, reply: { method: "Coprocessor", response } };
+  const { work, fault } = job;
+  if (response === undefined)
+    return { type: "suspended", work, task: { ...task, running, bytes: job.heldBytes } };
+  const reply = { method: "Coprocessor", response } as const;
+  if (fault === undefined) return { type: "done", work, reply };
+  const message = "a coprocessor request failed with an unexpected error";
+  const fields = { region: task.region.id, type: request.tp, error: String(fault).slice(0, 1024) };
+  return { type: "done", work, reply, log: { type: "log", level: "error", message, fields } };
 }
 
-function startJob(turn: ReadsTurn, task: ReadTask, request: Request, isNew: boolean): Job {
+function startJob(
+  turn: ReadsTurn,
+  view: ReadView,
+  task: ReadTask,
+  request: Request,
+  isNew: boolean,
+): Job {
   const { context, startTs } = request;
   const { region } = task;
   const { concurrency } = turn.timestamps;
@@ -55,8 +63,8 @@ function startJob(turn: ReadsTurn, task: ReadTask, request: Request, isNew: bool
   const { stack, bounds } = task.snapshot;
   return new Job(request, {
     stack,
-    tables: scanReader(turn),
-    attempt: turn.tables.reads,
+    tables: scanReader(view),
+    attempt: view.reads,
     snapshot,
     bounds,
     ports,
@@ -66,7 +74,7 @@ function startJob(turn: ReadsTurn, task: ReadTask, request: Request, isNew: bool
   });
 }
 
-const scanReader = ({ tables }: ReadsTurn): TableReader => ({
+const scanReader = (tables: ReadView): TableReader => ({
   get: (table, key) => tables.get(table, key),
   ceiling: (table, key) => tables.ceiling(table, key),
   cursor: (table) => tables.scanCursor(table),

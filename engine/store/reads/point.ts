@@ -2,9 +2,9 @@
 import type { Ticket } from "../../base/ids.ts";
 import type { TikvReply } from "../../protocol/services.ts";
 import { answerRead, type RawRead } from "../../raw/request.ts";
-import { isSound } from "../../region/damage.ts";
 import { regionErrorReply, regionNotFound } from "../../region/errors.ts";
 import type { Replica } from "../../region/replica.ts";
+import { tryRead } from "../../region/try-read.ts";
 import { stackView } from "../../storage/lsm/reading/view.ts";
 import { ENTRY_WORK, ReadBudget } from "../../storage/read-budget.ts";
 import type { ReadsTurn } from "./turn.ts";
@@ -16,17 +16,16 @@ export function getNow(
   ticket: Ticket,
   call: Extract<RawRead, { readonly method: "RawGet" }>,
 ): TikvReply | undefined {
-  const { tables, work } = turn;
+  const { work } = turn;
   const budget = new ReadBudget(work.config.sliceWork);
-  const view = {
-    data: stackView(turn.data.current(), tables, budget),
-    mode: turn.config.raw,
-    nowSeconds: Math.floor(turn.now.wallMs / 1000),
-  };
+  const stack = turn.data.current();
+  const mode = turn.config.raw;
+  const nowSeconds = Math.floor(turn.now.wallMs / 1000);
   const bounds = { start: region.startKey, end: region.endKey };
-  const answer = tables.reads.attempt("read", ticket, () => answerRead(call, view, bounds));
+  const read = tryRead(turn, "read", ticket, (view) =>
+    answerRead(call, { data: stackView(stack, view, budget), mode, nowSeconds }, bounds),
+  );
   work.newReads += Math.max(budget.used, ENTRY_WORK);
-  if (isSound(turn)) return answer;
-  tables.reads.release("read", ticket);
-  return regionErrorReply(call.method, regionNotFound(region.id));
+  if (read.type === "corrupt") return regionErrorReply(call.method, regionNotFound(region.id));
+  return read.type === "value" ? read.value : undefined;
 }

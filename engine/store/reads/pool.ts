@@ -4,7 +4,6 @@
  * handles I/O. A slice that lacks a block is repeated when the disk has delivered it.
  */
 import type { Ticket } from "../../base/ids.ts";
-import { isSound } from "../../region/damage.ts";
 import { epochOf, idOf } from "../../region/descriptor.ts";
 import {
   deadlineExceeded,
@@ -16,7 +15,9 @@ import {
 } from "../../region/errors.ts";
 import type { Replica } from "../../region/replica.ts";
 import { tooOld } from "../../region/safe-point.ts";
+import { isWaiting, releaseWaiter, tryRead } from "../../region/try-read.ts";
 import { reply } from "../../region/turn.ts";
+import type { ReadView } from "../../storage/table/cache.ts";
 import { answerError } from "../admission/errors.ts";
 import { deadlineOf } from "../admission/checks.ts";
 import { runCoprocessor } from "./coprocessor.ts";
@@ -121,8 +122,8 @@ export function resumeReads(turn: ReadsTurn): void {
   turn.readPool = { ...turn.readPool, tasks: waiting.concat(queue.slice(at)) };
 }
 
-const awaitsDisk = ({ tables }: ReadsTurn, { ticket }: ReadTask): boolean =>
-  tables.reads.isWaiting("read", ticket);
+const awaitsDisk = (turn: ReadsTurn, { ticket }: ReadTask): boolean =>
+  isWaiting(turn, "read", ticket);
 
 /** Whether `resumeReads` would run a slice. */
 function canResume(turn: ReadsTurn, tasks: readonly ReadTask[]): boolean {
@@ -143,7 +144,7 @@ export function yieldIfSuspended(turn: ReadsTurn): void {
   const writes = [...pool.writes, ...suspendedWrites];
   const pinned = pinTables(turn, tasks);
   const hasWork =
-    canResume(turn, tasks) || writes.some((write) => !turn.tables.reads.isWaiting("write", write));
+    canResume(turn, tasks) || writes.some((write) => !isWaiting(turn, "write", write));
   if (hasWork && (resumes || !pool.hasYielded)) turn.effects.push({ type: "yield" });
   turn.readPool =
     tasks.length + writes.length > 0 ? { tasks, writes, pinned, hasYielded: hasWork } : EMPTY_POOL;
@@ -180,25 +181,29 @@ function run(
   isNew: boolean,
 ): ReadTask | undefined {
   const { ticket, call } = task;
-  const { tables, work } = turn;
+  const { work } = turn;
+  const { monotonicMs } = turn.now;
+  let used = 0;
   let repeated = task;
-  const slice = (): TaskStep => {
+  const slice = (view: ReadView): TaskStep => {
     const step =
       call.method === "Coprocessor"
-        ? runCoprocessor(turn, task, call.request, isNew)
-        : runTask(task, tables, work.config);
-    work[account] += step.work;
+        ? runCoprocessor(turn, view, task, call.request, isNew)
+        : runTask(task, view, work.config);
+    used = step.work;
     // A job keeps its progress, and repeats only its last batch.
     if (call.method === "Coprocessor" && step.type === "suspended") repeated = step.task;
     return step;
   };
-  const result = tables.reads.attempt("read", ticket, slice, call.method !== "RawGet");
-  const { monotonicMs } = turn.now;
-  if (!isSound(turn)) fail(turn, task, regionNotFound(task.region.id));
-  else if (result?.type === "done") {
-    tables.reads.release("read", ticket);
-    reply(turn, ticket, withExecDetails(result.reply, task, monotonicMs));
-  } else return { ...(result?.task ?? repeated), startedAt: task.startedAt ?? monotonicMs };
+  const read = tryRead(turn, "read", ticket, slice, call.method !== "RawGet");
+  work[account] += used;
+  const step = read.type === "value" ? read.value : undefined;
+  if (read.type === "corrupt") fail(turn, task, regionNotFound(task.region.id));
+  else if (step?.type === "done") {
+    releaseWaiter(turn, "read", ticket);
+    if (step.log !== undefined) turn.effects.push(step.log);
+    reply(turn, ticket, withExecDetails(step.reply, task, monotonicMs));
+  } else return { ...(step?.task ?? repeated), startedAt: task.startedAt ?? monotonicMs };
   return undefined;
 }
 
@@ -223,6 +228,6 @@ const heldBytes = (tasks: readonly ReadTask[]): number =>
   tasks.reduce((sum, { bytes }) => sum + bytes, 0);
 
 function fail(turn: ReadsTurn, { ticket, call }: ReadTask, error: RegionError): void {
-  turn.tables.reads.release("read", ticket);
+  releaseWaiter(turn, "read", ticket);
   answerError(turn, ticket, call, error);
 }

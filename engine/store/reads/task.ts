@@ -10,7 +10,7 @@ import { regionErrorReply, replyTooLarge } from "../../region/errors.ts";
 import type { TableReader } from "../../storage/lsm/reading/stack.ts";
 import { ENTRY_WORK, ReadBudget, type TombstoneRuns } from "../../storage/read-budget.ts";
 import type { ColumnFamily } from "../../storage/types.ts";
-import type { ReadConfig } from "../types.ts";
+import type { ReadConfig, StoreEffect } from "../types.ts";
 import { inspectedFamily, mvccSlice } from "./mvcc-slices.ts";
 import { rawSlice } from "./raw-slices.ts";
 import { isFailure, joinParts, replyBytes, type ReplyParts } from "./replies.ts";
@@ -36,7 +36,12 @@ export interface ReadTask {
 }
 
 export type TaskStep =
-  | { readonly type: "done"; readonly work: number; readonly reply: TikvReply }
+  | {
+      readonly type: "done";
+      readonly work: number;
+      readonly reply: TikvReply;
+      readonly log?: Extract<StoreEffect, { readonly type: "log" }>;
+    }
   | { readonly type: "suspended"; readonly work: number; readonly task: ReadTask };
 
 export const isMvcc = (call: ReadTask["call"]): call is MvccRead => isMvccRead(call.method);

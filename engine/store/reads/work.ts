@@ -1,4 +1,5 @@
 /** Lets other subsystems share the work budgets of a step with reads. */
+import { isWaiting } from "../../region/try-read.ts";
 import type { ReadsTurn } from "./turn.ts";
 import { assert } from "../../base/assert.ts";
 import { Ticket } from "../../base/ids.ts";
@@ -22,7 +23,7 @@ export function takeSuspendedWrites(turn: ReadsTurn): readonly Ticket[] {
   const { work } = turn;
   const { writes } = turn.readPool;
   if (!work.resumes || writes.length === 0) return [];
-  const awaitsDisk = (ticket: Ticket): boolean => turn.tables.reads.isWaiting("write", ticket);
+  const awaitsDisk = (ticket: Ticket): boolean => isWaiting(turn, "write", ticket);
   turn.readPool = { ...turn.readPool, writes: writes.filter(awaitsDisk) };
   work.writeLimit = work.writes + work.config.stepWork;
   return writes.filter((ticket) => !awaitsDisk(ticket));

@@ -11,6 +11,7 @@ import { start } from "../../raft/start.ts";
 import { clearRange, destroy } from "../../region/destroy.ts";
 import { isDetached } from "../../region/detached.ts";
 import { raftConfig } from "../../region/raft-config.ts";
+import { stageRecord } from "../../region/records.ts";
 import { newReplica, regionId } from "../../region/replica.ts";
 import { encodeHead } from "../../region/snapshot/head.ts";
 import { INITIAL_INDEX, INITIAL_TERM } from "../../region/split.ts";
@@ -46,7 +47,7 @@ function createRegion(turn: RecoveryTurn, region: Region): void {
   const id = idOf(region);
   const configuration = configurationOf(region);
   const metadata = { index: INITIAL_INDEX, term: INITIAL_TERM, configuration };
-  turn.records.push({
+  stageRecord(turn, {
     type: "restore",
     region: id,
     hardState: { term: INITIAL_TERM, vote: NOBODY, commit: INITIAL_INDEX },

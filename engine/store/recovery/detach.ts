@@ -13,6 +13,7 @@ import { regionNotFound } from "../../region/errors.ts";
 import { isStranger } from "../../region/members.ts";
 import { localSource } from "../../region/merge/apply.ts";
 import { isReservedFor } from "../../region/merge/state.ts";
+import { stageRecord } from "../../region/records.ts";
 import { Registry, noReplicas } from "../../region/registry.ts";
 import {
   type Replica,
@@ -36,7 +37,7 @@ export function detach(turn: RecoveryTurn, found: Replica): void {
   const replica = withoutIncoming(turn, cancelGeneration(turn, wake(turn, found)).replica);
   const region = regionId(replica);
   abandon(turn, replica, "unsafe recovery has stopped the replica", regionNotFound(region));
-  turn.records.push({ type: "append", region, hardState: detachedHardState(replica), entries: [] });
+  stageRecord(turn, { type: "append", region, hardState: detachedHardState(replica), entries: [] });
   turn.replicas.put(withStoppedRaft(turn, withReplica(replica, { pending: [], reads: [] })));
   turn.events.push({ type: "role_changed", region });
   turn.effects.push({

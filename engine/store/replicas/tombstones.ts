@@ -10,6 +10,7 @@ import type { PeerId, RegionId } from "../../base/ids.ts";
 import { GetRegionByIDRequest, type GetRegionResponse } from "../../protocol/gen/pdpb.ts";
 import { epochOf, peerById } from "../../region/descriptor.ts";
 import { decodeMeta } from "../../region/meta.ts";
+import { stageRecord } from "../../region/records.ts";
 import type { RaftEnvelope } from "../../region/types.ts";
 import type { ApplyState } from "../../storage/lsm/types.ts";
 import { header } from "../pd/header.ts";
@@ -70,7 +71,7 @@ export function onTombstoneCheck(
       peer,
     });
   }
-  turn.records.push({ type: "destroy", region, meta: EMPTY_BYTES });
+  stageRecord(turn, { type: "destroy", region, meta: EMPTY_BYTES });
   turn.replicas.dropTombstone(region);
 }
 
@@ -85,5 +86,5 @@ export function excludeOlderPeers(turn: ReplicasTurn, envelope: RaftEnvelope): v
   writeTombstone(turn, { region, peer: to - 1, confVer, version });
   const hardState = turn.replicas.sleeping(region)?.hardState;
   if (hardState !== undefined)
-    turn.records.push({ type: "append", region, hardState, entries: [] });
+    stageRecord(turn, { type: "append", region, hardState, entries: [] });
 }

@@ -9,11 +9,11 @@ import { composeTimestamp, type Timestamp, ZERO_TIMESTAMP } from "../../base/tim
 import * as idMap from "../../base/id-map.ts";
 import { ReportMinResolvedTsRequest, type TsoResponse } from "../../protocol/gen/pdpb.ts";
 import { committed, isLeader } from "../../raft/query.ts";
-import { isSound } from "../../region/damage.ts";
 import { epochOf, storeIdOf } from "../../region/descriptor.ts";
 import { isMergeSource } from "../../region/merge/state.ts";
 import { type Replica, regionId } from "../../region/replica.ts";
 import { leasedRaft } from "../../region/support.ts";
+import { isWaiting, tryRead } from "../../region/try-read.ts";
 import type { SafeTimestamp } from "../../region/types.ts";
 import { boundInData, boundInMemory } from "../../concurrency/resolved-ts.ts";
 import { header } from "../pd/header.ts";
@@ -122,7 +122,7 @@ export function queueLockScans(
 
 export function continueScans(turn: ResolverTurn): void {
   const { scans } = turn.resolver;
-  if (scans.length === 0 || turn.tables.reads.isWaiting("lock_scan", 0)) return;
+  if (scans.length === 0 || isWaiting(turn, "lock_scan", 0)) return;
   const found: SafeTimestamp[] = [];
   const waiting: LockScan[] = [];
   let budget = LOCKS_AT_ONCE;
@@ -141,17 +141,15 @@ export function continueScans(turn: ResolverTurn): void {
     }
     const range = { start: scan.from, end: replica.region.endKey };
     const work = new ReadBudget(budget * ENTRY_WORK, "lock");
-    const view = stackView(turn.data.current(), turn.tables, work);
-    const part = turn.tables.reads.attempt("lock_scan", 0, () =>
-      boundInData(view, range, scan.bound, budget),
+    const stack = turn.data.current();
+    const read = tryRead(turn, "lock_scan", 0, (view) =>
+      boundInData(stackView(stack, view, work), range, scan.bound, budget),
     );
-    if (part === undefined) {
-      if (isSound(turn)) under = scan;
-      continue;
-    }
-    const next = part.next ?? work.stoppedAt;
+    if (read.type === "pending") under = scan;
     budget -= Math.ceil(work.used / ENTRY_WORK) + REGION_COST;
-    if (!part.isSound || !isSound(turn)) continue;
+    if (read.type !== "value" || !read.value.isSound) continue;
+    const part = read.value;
+    const next = part.next ?? work.stoppedAt;
     if (next !== undefined) under = { ...scan, bound: part.bound, from: next };
     else
       found.push({

@@ -1,7 +1,7 @@
 /** The work budget of the reads inside transactional writes. */
 import type { Replica } from "../../region/replica.ts";
-import { isSound } from "../../region/damage.ts";
 import { regionNotFound } from "../../region/errors.ts";
+import { tryRead } from "../../region/try-read.ts";
 import { ReadBudget } from "../../storage/read-budget.ts";
 import type { ColumnFamily } from "../../storage/types.ts";
 import type { KvView } from "../../storage/view.ts";
@@ -18,6 +18,8 @@ import { chargeWork, suspendWrite } from "../reads/work.ts";
  * the write is then evaluated again in a later step. The tombstones it has skipped stay valid
  * within the term, because its keys are latched. A flashback reads beyond its latches, but only
  * entries applied while the region is closed can change its result.
+ *
+ * Corruption fails the write, and also gives undefined.
  */
 export function readForWrite<T extends object>(
   turn: SchedulerTurn,
@@ -31,13 +33,15 @@ export function readForWrite<T extends object>(
   const applied = replica.region.isInFlashback ? replica.applied : 0;
   const known = skipped?.term === term && skipped.applied === applied ? skipped.runs : undefined;
   const budget = new ReadBudget(turn.work.config.sliceWork, scanFamily, known);
-  const view = budgetedView(takeSnapshot(turn, replica, true), turn.tables, budget);
-  const result = turn.tables.reads.attempt("write", ticket, () => read(view, budget));
+  const snapshot = takeSnapshot(turn, replica, true);
+  const result = tryRead(turn, "write", ticket, (view) =>
+    read(budgetedView(snapshot, view, budget), budget),
+  );
   chargeWork(turn, "writes", budget.used);
-  if (result !== undefined && !budget.interrupted) return result;
-  if (isSound(turn)) {
+  if (result.type === "value" && !budget.interrupted) return result.value;
+  if (result.type !== "corrupt") {
     const next: Running = { ...running, skipped: { term, applied, runs: budget.skipped } };
-    setRunning(turn, result === undefined ? running : next);
+    setRunning(turn, result.type === "pending" ? running : next);
     suspendWrite(turn, ticket);
   } else {
     turn.applyResults.push({ ticket, error: regionNotFound(running.region) });

@@ -19,7 +19,6 @@ import {
 import type { Evaluation } from "../../mvcc/evaluation.ts";
 import type { TikvReply } from "../../protocol/services.ts";
 import { isLeader } from "../../raft/query.ts";
-import { isSound } from "../../region/damage.ts";
 import {
   maxTimestampNotSynced,
   raftEntryTooLarge,
@@ -200,10 +199,6 @@ function beginFlashback(
     admitFlashback(view, replica, call),
   );
   if (admission === undefined) return;
-  if (!isSound(turn)) {
-    endWith(turn, running, regionNotFound(replica.region.id));
-    return;
-  }
   switch (admission.type) {
     case "passes":
       nextPart(turn, { ...running, from: EMPTY_KEY }, replica);
@@ -263,9 +258,7 @@ function evaluatePart(turn: SchedulerTurn, running: Running, part: Part, replica
   // A prewrite has locks at this point only if it has waited for the oracle.
   const hasWaited = running.memoryLocks.length > 0;
   forgetLocks(turn, running.memoryLocks);
-  if (!isSound(turn)) {
-    endWith(turn, running, regionNotFound(replica.region.id));
-  } else if (isUnverified(turn, resolutionTs)) {
+  if (isUnverified(turn, resolutionTs)) {
     verify(turn, running, resolutionTs);
   } else if (!hasWaited && followsRecentRead(turn, memoryLocks, part.keys)) {
     // The locks stop further reads, so one response covers all that the commit must lie above.
@@ -364,8 +357,7 @@ function nextPart(turn: SchedulerTurn, running: Running, replica: Replica): void
   const part = findPart(turn, running, replica);
   if (part === undefined) return;
   const { damage } = part;
-  if (!isSound(turn)) endWith(turn, running, regionNotFound(running.region));
-  else if (damage === undefined) latch(turn, running, part);
+  if (damage === undefined) latch(turn, running, part);
   else end(turn, running, refuseCall(running.call.method, { type: "damaged", damage }));
 }
 

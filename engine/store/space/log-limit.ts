@@ -8,6 +8,7 @@ import * as idMap from "../../base/id-map.ts";
 import { slice } from "../../raft/log.ts";
 import { firstIndex, logBytes, progress } from "../../raft/query.ts";
 import { peerById, storeIdOf } from "../../region/descriptor.ts";
+import { stageRecord } from "../../region/records.ts";
 import { regionId, type Replica } from "../../region/replica.ts";
 import type { GroupLog } from "../../storage/log/group.ts";
 import { acceptsData, isDiskFull, isStoreFull } from "../flow/disk-full.ts";
@@ -102,6 +103,6 @@ function rewriteEntries(turn: SpaceTurn, { raft }: Replica, group: GroupLog): bo
   )
     return true;
   const entries = slice(log, firstIndex(raft), log.last);
-  turn.records.push({ type: "append", region: group.region, hardState: undefined, entries });
+  stageRecord(turn, { type: "append", region: group.region, hardState: undefined, entries });
   return true;
 }

@@ -4,6 +4,7 @@ import { type LogIndex, previousIndex } from "../../base/ids.ts";
 import { firstIndex, progress, termAt } from "../../raft/query.ts";
 import { isDetached } from "../../region/detached.ts";
 import { drive } from "../../region/drive.ts";
+import { stageRecord } from "../../region/records.ts";
 import { type Replica, regionId } from "../../region/replica.ts";
 import { isMemoryLow } from "../flow/control.ts";
 import type { SpaceTurn } from "./turn.ts";
@@ -30,7 +31,7 @@ export function truncateLog(turn: SpaceTurn, replica: Replica, index: LogIndex |
   if (index === undefined || term === undefined) return;
   // Only its log shows whether a detached target has committed its merge.
   if (isDetached(replica) && replica.merge?.phase === "reserved") return;
-  turn.records.push({ type: "compact", region: regionId(replica), index, term });
+  stageRecord(turn, { type: "compact", region: regionId(replica), index, term });
   if (index >= firstIndex(replica.raft)) drive(turn, replica, { type: "compact", index });
 }
 

@@ -4,6 +4,7 @@
  */
 import { idKey } from "../../base/big-endian.ts";
 import * as tree from "../../base/tree.ts";
+import { isWaiting, tryRead } from "../../region/try-read.ts";
 import { isObsolete, overlapsOf } from "../../storage/lsm/compaction/purge.ts";
 import type { Overlaps } from "../../storage/lsm/types.ts";
 import { allTables } from "../../storage/lsm/version.ts";
@@ -44,9 +45,9 @@ export function startSampling(turn: SpaceTurn): void {
 /** Does one tick's work of the pass. */
 export function continueSampling(turn: SpaceTurn): void {
   const { pass } = turn.space;
-  if (pass === undefined || turn.tables.reads.isWaiting("sampling", 0)) return;
+  if (pass === undefined || isWaiting(turn, "sampling", 0)) return;
   const { tables } = pass;
-  const reader = new BackgroundReader(turn.tables);
+  const reader = new BackgroundReader();
   let { at, tally } = pass;
   for (; at < tables.length && reader.hasBudget; at++, tally = EMPTY_TALLY) {
     const table = tables[at]!;
@@ -60,10 +61,7 @@ export function continueSampling(turn: SpaceTurn): void {
     }
     if (overlaps.newer.length + table.tombstones === 0 && !mayExpire(turn, table)) continue;
     const counted = checkSamples(turn, reader, table, overlaps, tally);
-    if (reader.metCorruption() || counted === undefined) {
-      turn.tables.reads.release("sampling", 0);
-      continue;
-    }
+    if (counted === undefined) continue;
     tally = counted;
     if (tally.checked < sampleCount(table)) break;
     markTable(turn, table, tally);
@@ -88,22 +86,22 @@ function checkSamples(
     mayExpire(turn, table) ? entryExpiry(turn, key, entry) : 0;
   let { checked, obsolete, expired, obsoleteEntries } = tally;
   for (; checked < count && reader.hasBudget; checked++) {
-    const { reads } = turn.tables;
     if (checked === samples.length) {
-      const read = reads.attempt("sampling", 0, () => ({
-        sample: readSample(turn.tables, reader.ahead, table, checked, expiryOf),
-      }));
-      if (read === undefined) break;
-      if (read.sample === undefined) return undefined;
-      reader.charge(SAMPLE_COST + read.sample.bytes);
-      samples.push(read.sample);
+      const read = tryRead(turn, "sampling", 0, (view) =>
+        readSample(view, reader.ahead, table, checked, expiryOf),
+      );
+      if (read.type === "pending") break;
+      if (read.type === "corrupt" || read.value === undefined) return undefined;
+      reader.charge(SAMPLE_COST + read.value.bytes);
+      samples.push(read.value);
     }
     const sample = samples[checked]!;
-    const found = reads.attempt("sampling", 0, () => ({
-      isObsolete: isObsolete(overlaps, reader, sample.key, sample.isTombstone),
-    }));
-    if (found === undefined) break;
-    if (found.isObsolete) {
+    const found = tryRead(turn, "sampling", 0, (view) =>
+      isObsolete(overlaps, reader.lookups(view), sample.key, sample.isTombstone),
+    );
+    if (found.type === "pending") break;
+    if (found.type === "corrupt") return undefined;
+    if (found.value) {
       obsolete += 1;
       obsoleteEntries += table.size / count / sample.bytes;
     } else if (hasExpired(turn, sample.expiresAt) && leaderOf(turn, sample.key) !== undefined) {

@@ -11,9 +11,11 @@ import { expiryOf } from "../../raw/value.ts";
 import { propose } from "../../region/drive.ts";
 import { encodeWrites } from "../../region/propose.ts";
 import type { Replica } from "../../region/replica.ts";
+import { isWaiting, tryRead } from "../../region/try-read.ts";
 import { isObsolete, overlapsOf } from "../../storage/lsm/compaction/purge.ts";
 import type { Overlaps } from "../../storage/lsm/types.ts";
 import { endOf } from "../../storage/lsm/version.ts";
+import type { ReadView } from "../../storage/table/cache.ts";
 import { type Entry, type TableMeta, TOMBSTONE } from "../../storage/table/types.ts";
 import { admitsDeletes } from "../flow/control.ts";
 import { BackgroundReader } from "./background-reader.ts";
@@ -67,8 +69,8 @@ export function deleteExpired(turn: SpaceTurn): void {
       .filter((table) => mayExpire(turn, table));
     fullScanAt = turn.now.monotonicMs;
   }
-  const reader = new BackgroundReader(turn.tables);
-  while (tables.length > 0 && reader.hasBudget && !turn.tables.reads.isWaiting("ttl", 0)) {
+  const reader = new BackgroundReader();
+  while (tables.length > 0 && reader.hasBudget && !isWaiting(turn, "ttl", 0)) {
     reader.charge(SEEK_COST);
     const next = scanTable(turn, reader, tables[0]!, from);
     if (next === undefined) tables = tables.slice(1);
@@ -89,14 +91,14 @@ function scanTable(
   const replica = turn.replicas.overlapping(start, endOf(table)).find(canPropose);
   if (overlaps === undefined || replica === undefined) return undefined;
   if (lastIndex(replica.raft) - replica.applied > MAX_UNAPPLIED) return start;
-  const read = (): Expired => findExpired(turn, reader, table, overlaps, replica, start);
-  const expired = turn.tables.reads.attempt("ttl", 0, read, true);
-  const isCorrupt = reader.metCorruption();
-  if (expired === undefined) return isCorrupt ? undefined : start;
-  if (expired.commands.length > 0) {
-    propose(turn, replica, [{ data: encodeWrites(turn, replica, expired.commands), parts: [] }]);
-  }
-  return isCorrupt ? undefined : expired.next;
+  const find = (view: ReadView): Expired =>
+    findExpired(turn, view, reader, table, overlaps, replica, start);
+  const read = tryRead(turn, "ttl", 0, find, true);
+  if (read.type !== "value") return read.type === "pending" ? start : undefined;
+  const { commands, next } = read.value;
+  if (commands.length > 0)
+    propose(turn, replica, [{ data: encodeWrites(turn, replica, commands), parts: [] }]);
+  return next;
 }
 
 interface Expired {
@@ -106,6 +108,7 @@ interface Expired {
 
 function findExpired(
   turn: SpaceTurn,
+  view: ReadView,
   reader: BackgroundReader,
   table: TableMeta,
   overlaps: Overlaps,
@@ -115,14 +118,15 @@ function findExpired(
   const { startKey, endKey } = replica.region;
   const commands: RawCommand[] = [];
   let keyBytes = 0;
-  const cursor = turn.tables.stream(table, reader.ahead);
+  const lookups = reader.lookups(view);
+  const cursor = view.stream(table, reader.ahead);
   for (cursor.seek(start > startKey ? start : startKey); cursor.valid; cursor.next()) {
     const { key, entry } = cursor;
     if (endKey !== EMPTY_KEY && key >= endKey) break;
     if (!reader.hasBudget || keyBytes >= turn.config.batchBytes) break;
     reader.charge(ENTRY_COST + key.length + (entry === TOMBSTONE ? 0 : entry.length));
     if (!hasExpired(turn, entryExpiry(turn, key, entry)) || isUnflushed(turn, key)) continue;
-    if (isObsolete(overlaps, reader, key, false)) continue;
+    if (isObsolete(overlaps, lookups, key, false)) continue;
     reader.charge(DELETE_COST);
     commands.push(deleteIfExpired(key));
     keyBytes += key.length;

@@ -5,12 +5,11 @@
 import type { Key } from "../../base/bytes.ts";
 import * as idMap from "../../base/id-map.ts";
 import { isLeader } from "../../raft/query.ts";
-import { isSound } from "../../region/damage.ts";
 import { epochOf, isInitialized } from "../../region/descriptor.ts";
 import { type Replica, regionId } from "../../region/replica.ts";
+import { isWaiting, tryRead, type WaiterKind } from "../../region/try-read.ts";
 import { type SizeEstimate, estimateSizes } from "../../storage/lsm/size-estimates.ts";
 import { stackOf } from "../../storage/state.ts";
-import type { WaiterKind } from "../../storage/table/waiter.ts";
 import { chooseSplitKeys, bytesOf, candidatesOf, keysOf, sumOf } from "./split-keys.ts";
 import { askForIds, isSplitting, keepsRawSplitKeys } from "./propose.ts";
 import type { SplitConfig } from "../types.ts";
@@ -117,8 +116,7 @@ function measure(turn: SplitTurn, replica: Replica): void {
   if (replica.region.isInFlashback || isSplitting(turn, replica)) return;
   const boundaries = findSplitKeys(turn, replica, size, excess);
   // The region is measured again when the indexes have arrived. Its delays must still count then.
-  if (turn.tables.reads.isWaiting("split_keys", regionId(replica)))
-    keep(turn, replica, { ...size, delays });
+  if (isWaiting(turn, "split_keys", regionId(replica))) keep(turn, replica, { ...size, delays });
   if (boundaries.length === 0) return;
   askForIds(turn, replica, undefined, boundaries);
   turn.effects.push({
@@ -152,7 +150,7 @@ export function onSplitOrder(turn: SplitTurn, replica: Replica, keys: readonly K
   const half = { ...turn.settings.split, bytes: { part, max: part + 1 }, atOnce: 1 };
   const boundaries = findSplitKeys(turn, replica, size, "bytes", half);
   // PD repeats its order.
-  if (turn.tables.reads.isWaiting("split_keys", regionId(replica))) return;
+  if (isWaiting(turn, "split_keys", regionId(replica))) return;
   askForIds(turn, replica, undefined, boundaries);
 }
 
@@ -208,8 +206,7 @@ function estimatesIn(
   grain: number,
 ): readonly SizeEstimate[] | undefined {
   const range = { start: region.startKey, end: region.endKey };
-  const estimates = turn.tables.reads.attempt(waiter, region.id, () =>
-    estimateSizes(stackOf(turn.storage), turn.tables, range, grain),
-  );
-  return isSound(turn) ? estimates : undefined;
+  const stack = stackOf(turn.storage);
+  const read = tryRead(turn, waiter, region.id, (view) => estimateSizes(stack, view, range, grain));
+  return read.type === "value" ? read.value : undefined;
 }

@@ -59,6 +59,8 @@ class Sender {
       config: { ...testConfig(1).region, chunkBytes: CHUNK },
       wire: createWire(),
       effects: this.effects,
+      records: [],
+      events: [],
       damage: [],
       problems: [],
       replicas: { sendingCount: 0, activity: { queued: { size: 0 } } },

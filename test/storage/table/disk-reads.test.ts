@@ -1,5 +1,5 @@
 import * as assert from "uvu/assert";
-import type { DiskReader } from "../../../engine/storage/disk.ts";
+import type { DiskReader, ReadEffect } from "../../../engine/storage/disk.ts";
 import {
   ABANDONED_MS,
   DiskReads,
@@ -25,8 +25,20 @@ function slowReads(): DiskReads {
   return reads;
 }
 
+/** False if `read` has to be repeated. */
+function succeeds(reads: DiskReads, kind: string, id: number, read: () => unknown): boolean {
+  reads.beginAttempt(kind, id);
+  read();
+  return reads.endAttempt(false);
+}
+
+const issued: ReadEffect[] = [];
+
+const heldBytes = (reads: DiskReads): number => reads.endStep(issued).bytes;
+
 function completeAll(reads: DiskReads): void {
-  for (const { ticket, file, offset, length } of reads.takeEffects()) {
+  reads.beginStep(reads.endStep(issued));
+  for (const { ticket, file, offset, length } of issued.splice(0)) {
     const result = DISK.read(file, offset, length);
     reads.complete({ type: "read_done", ticket, result, waitedUs: 1000 });
   }
@@ -38,12 +50,12 @@ test("readers beyond the memory limit wait for their turn, and all end", () => {
   let done = 0;
   while (ready.length > 0) {
     for (const id of ready)
-      if (reads.attempt("read", id, () => reads.read(`${id}`, 0, MIB)) !== undefined) done += 1;
-    assert.ok(reads.heldBytes <= MAX_HELD_BYTES);
+      if (succeeds(reads, "read", id, () => reads.read(`${id}`, 0, MIB))) done += 1;
+    assert.ok(heldBytes(reads) <= MAX_HELD_BYTES);
     completeAll(reads);
     ready = reads.takeWoken().map(({ id }) => id);
   }
-  assert.equal([done, reads.blockingReads, reads.heldBytes], [80, 0, 0]);
+  assert.equal([done, reads.blockingReads, heldBytes(reads)], [80, 0, 0]);
 });
 
 test("readers that hold all the memory between them end one by one, without blocking", () => {
@@ -60,20 +72,20 @@ test("readers that hold all the memory between them end one by one, without bloc
         const read = () => [
           sizes.every((size, i) => reads.readInto(`${id}.${i}`, 0, size, ZEROS).ok),
         ];
-        if (reads.attempt("read", id, read) !== undefined) done += 1;
+        if (succeeds(reads, "read", id, read)) done += 1;
       }
-      assert.ok(reads.heldBytes <= 2 * MAX_HELD_BYTES);
+      assert.ok(heldBytes(reads) <= 2 * MAX_HELD_BYTES);
       completeAll(reads);
       ready = reads.takeWoken().map(({ id }) => id);
     }
-    assert.equal([done, reads.blockingReads, reads.heldBytes], [readers, 0, 0]);
+    assert.equal([done, reads.blockingReads, heldBytes(reads)], [readers, 0, 0]);
   }
 });
 
 test("the reserve passes to another reader if its owner makes no attempt for a tick", () => {
   const reads = slowReads();
   const attempt = (id: number, sizes: readonly number[]) =>
-    reads.attempt("read", id, () => [
+    succeeds(reads, "read", id, () => [
       sizes.every((size, i) => reads.readInto(`${id}.${i}`, 0, size, ZEROS).ok),
     ]);
   for (const id of [1, 2, 3, 4, 5]) attempt(id, [10]);
@@ -97,23 +109,23 @@ test("a reader that needs more than all the memory ends with blocking reads", ()
     for (let i = 0; i < 6; i++) results.push(reads.readInto(`${i}`, 0, ZEROS.length, ZEROS).ok);
     return results;
   };
-  while (reads.attempt("write", 1, readAll) === undefined) {
-    assert.ok(reads.heldBytes <= 2 * MAX_HELD_BYTES);
+  while (!succeeds(reads, "write", 1, readAll)) {
+    assert.ok(heldBytes(reads) <= 2 * MAX_HELD_BYTES);
     completeAll(reads);
   }
-  assert.equal([reads.blockingReads, reads.heldBytes], [2, 0]);
+  assert.equal([reads.blockingReads, heldBytes(reads)], [2, 0]);
 });
 
 test("the bytes of a reader that does not return are released", () => {
   const reads = slowReads();
-  reads.attempt("gc", 0, () => reads.read("a", 0, 100));
+  succeeds(reads, "gc", 0, () => reads.read("a", 0, 100));
   for (const nowMs of [0, 10 * ABANDONED_MS]) reads.expire(nowMs);
   assert.ok(reads.isWaiting("gc", 0));
   completeAll(reads);
   reads.expire(10 * ABANDONED_MS);
-  assert.is(reads.heldBytes, 100);
+  assert.is(heldBytes(reads), 100);
   reads.expire(11 * ABANDONED_MS);
-  assert.is(reads.heldBytes, 0);
+  assert.is(heldBytes(reads), 0);
 });
 
 /** How many of `count` reads block. */

@@ -1,0 +1,64 @@
+/**
+ * The only way in which a step reads tables and files (docs/design/032-disk-reads.md). The turn
+ * offers no other: `Turn.tables` and `Turn.data` lack the methods that read.
+ */
+import { assert } from "../base/assert.ts";
+import type { ReadResult, ReadView, TableCache } from "../storage/table/cache.ts";
+import type { Turn } from "./turn.ts";
+
+/** The kinds of reader that may wait. `store/read-completions.ts` resumes each kind. */
+export type WaiterKind =
+  | "read"
+  | "write"
+  | "apply"
+  | "lock_scan"
+  | "gc"
+  | "sampling"
+  | "ttl"
+  | "region_size"
+  | "split_keys"
+  | "import"
+  | "feed_scan"
+  | "feed_values"
+  | "snapshot_piece"
+  | "ingest_piece"
+  /** Gives up if it has to wait. */
+  | "optional";
+
+/**
+ * Runs `read`, which must change nothing that outlives a result other than `value`.
+ *
+ * - `pending`: a block is being read. The waiter `kind` and `id` is woken when it has arrived. A
+ *   `blocking` read is never pending.
+ * - `corrupt`: the step will quarantine the replicas concerned. Sampling and the TTL scan
+ *   quarantine none, because they also visit data that newer tables have replaced.
+ *
+ * A reader that `continues` where this read ends keeps its read-ahead.
+ */
+export function tryRead<T>(
+  turn: Turn,
+  kind: WaiterKind | "blocking",
+  id: number,
+  read: (view: ReadView) => T,
+  continues: boolean = false,
+): ReadResult<T> {
+  const outputs = outputCount(turn);
+  const tables = turn.tables as TableCache;
+  const result = tables.attempt(kind === "blocking" ? undefined : kind, id, read, continues);
+  assert(outputCount(turn) === outputs, "a reader emits no effect, record or event");
+  if (result.type === "corrupt" && kind !== "sampling" && kind !== "ttl")
+    turn.damage.push(...result.damage);
+  return result;
+}
+
+const outputCount = ({ effects, records, events }: Turn): number =>
+  effects.length + records.length + events.length;
+
+/** True if another `tryRead` of this waiter would still be pending. */
+export const isWaiting = ({ tables }: Turn, kind: WaiterKind, id: number): boolean =>
+  (tables as TableCache).reads.isWaiting(kind, id);
+
+/** The reader has ended. Without this call its bytes are held for a few seconds. */
+export function releaseWaiter({ tables }: Turn, kind: WaiterKind, id: number): void {
+  (tables as TableCache).reads.release(kind, id);
+}

@@ -1,0 +1,45 @@
+/** The block sources of cursors that read through the cache. */
+import type { Block } from "./block-reader.ts";
+import { TableBlocks } from "./blocks.ts";
+import type { TableCache } from "./cache.ts";
+import type { OpenTable } from "./open-table.ts";
+import { BlockStream, KeptReadAhead } from "./stream.ts";
+
+/** After this many copies from a block, readers get views of it instead. */
+export const SHARED_FROM = 4;
+/** After this many consecutive blocks, a scan no longer evicts others from the cache. */
+const LONG_SCAN_BLOCKS = 16;
+
+/** Supplies a cursor with one table's blocks from the cache. */
+export class CachedBlocks extends TableBlocks<TableCache> {
+  override block(ordinal: number): Block | undefined {
+    return this.tables.copied(this.used(), ordinal);
+  }
+
+  protected used(): OpenTable {
+    this.partition!.parent?.touch();
+    return this.partition!.touch();
+  }
+}
+
+/** A long ascending scan uses cached blocks without copies, and reads ahead past a full cache. */
+export class ScannedBlocks extends CachedBlocks {
+  private stream: BlockStream | undefined;
+  private expected = 0;
+  private consecutive = 0;
+
+  override block(ordinal: number): Block | undefined {
+    const { tables } = this;
+    const partition = this.used();
+    this.consecutive = ordinal === this.expected ? this.consecutive + 1 : 0;
+    this.expected = (ordinal + 1) % partition.index.count;
+    if (this.consecutive < LONG_SCAN_BLOCKS) return tables.copied(partition, ordinal);
+    if (partition.blocks[ordinal] !== undefined || !tables.isNearlyFull) {
+      const block = tables.block(partition, ordinal);
+      if (block !== undefined) block.copies = SHARED_FROM;
+      return block;
+    }
+    tables.misses += 1;
+    return (this.stream ??= new BlockStream(tables, new KeptReadAhead())).block(partition, ordinal);
+  }
+}
