@@ -52,6 +52,7 @@ const FEATURES = {
   leader_leases: 4,
   adaptive_timeouts: 4,
   append_batches: 4,
+  shared_resolved_ts: 4,
   expiry: 4,
 } as const;
 

@@ -10,6 +10,8 @@ export interface Activity {
   readonly awake: idMap.IdMap<Awake>;
   /** When hibernation began or, on a follower, when its leader last confirmed it. */
   readonly hibernating: idMap.IdMap<number>;
+  /** Hibernating leaders with writes that their followers are not known to have applied. */
+  readonly replicating: idMap.IdMap<Replicating>;
   /** Replicas that are not ticked until they get a slot (`store/hibernation/wake-queue.ts`). */
   readonly queued: idMap.IdMap<Queued>;
   /** The stores that share a hibernating region with this one. */
@@ -25,8 +27,13 @@ export interface Awake {
   readonly requestedAt: number;
   /** When it left the queue, if it came from there. */
   readonly dequeuedAt: number;
-  /** True if only a proposal has woken this leader. It hibernates once that is applied. */
-  readonly isBrief: boolean;
+}
+
+/** The leader wakes unless `index` is replicated within a heartbeat interval after `since`. */
+export interface Replicating {
+  readonly region: RegionId;
+  readonly index: number;
+  readonly since: number;
 }
 
 export interface Queued {
@@ -79,6 +86,7 @@ export interface ReceivedSupport {
 export const noActivity = (): Activity => ({
   awake: idMap.empty(),
   hibernating: idMap.empty(),
+  replicating: idMap.empty(),
   queued: idMap.empty(),
   contacts: new Map(),
 });
@@ -88,6 +96,7 @@ export function withAwake(activity: Activity, entry: Awake): Activity {
   return {
     awake: idMap.set(activity.awake, region, entry),
     hibernating: idMap.remove(activity.hibernating, region),
+    replicating: idMap.remove(activity.replicating, region),
     queued: idMap.remove(activity.queued, region),
     contacts: activity.contacts,
   };
@@ -97,6 +106,7 @@ export function withHibernating(activity: Activity, region: RegionId, nowMs: num
   return {
     awake: idMap.remove(activity.awake, region),
     hibernating: idMap.set(activity.hibernating, region, nowMs),
+    replicating: activity.replicating,
     queued: idMap.remove(activity.queued, region),
     contacts: activity.contacts,
   };
@@ -107,6 +117,7 @@ export function withQueued(activity: Activity, entry: Queued): Activity {
   return {
     awake: idMap.remove(activity.awake, region),
     hibernating: activity.hibernating,
+    replicating: activity.replicating,
     queued: idMap.set(activity.queued, region, entry),
     contacts: activity.contacts,
   };
@@ -116,18 +127,24 @@ export function withoutRegion(activity: Activity, region: RegionId): Activity {
   return {
     awake: idMap.remove(activity.awake, region),
     hibernating: idMap.remove(activity.hibernating, region),
+    replicating: idMap.remove(activity.replicating, region),
     queued: idMap.remove(activity.queued, region),
     contacts: activity.contacts,
   };
 }
 
+export const withReplicating = (
+  { awake, hibernating, queued, contacts }: Activity,
+  replicating: Activity["replicating"],
+): Activity => ({ awake, hibernating, replicating, queued, contacts });
+
 export function withContactOf(
-  { awake, hibernating, queued, contacts: old }: Activity,
+  { awake, hibernating, replicating, queued, contacts: old }: Activity,
   store: StoreId,
   contact: Contact | undefined,
 ): Activity {
   const contacts = new Map(old);
   if (contact === undefined) contacts.delete(store);
   else contacts.set(store, contact);
-  return { awake, hibernating, queued, contacts };
+  return { awake, hibernating, replicating, queued, contacts };
 }

@@ -8,6 +8,7 @@
  *   about waits     [4, message], the tuple of concurrency/messages.ts
  *   safe_timestamps [5, [[region, version, index, timestamp], …]]
  *   hibernation     [6, …] and [7, …], the tuples of hibernation-messages.ts
+ *   shared ts       [8, …] and [9, …], the tuples of shared-ts-messages.ts
  *   merge_ready     [10, region, from, to, version]
  *   disk_full       [16]
  *   destroy_range   [20, …] and [21, …], the tuples of destroy-range-messages.ts
@@ -33,6 +34,12 @@ import {
 } from "../base/wire.ts";
 import { messageFromTuple, messageToTuple } from "../raft/codec.ts";
 import { detectorFromTuple, detectorToTuple } from "../concurrency/messages.ts";
+import {
+  SHARED_TS,
+  SHARED_TS_GAP,
+  sharedTsFromTuple,
+  sharedTsToTuple,
+} from "./shared-ts-messages.ts";
 import type { SafeTimestamp, SnapshotAck, SnapshotChunk, StoreMessage } from "./types.ts";
 import {
   HIBERNATE_REQUEST,
@@ -94,6 +101,9 @@ function toTuple(m: StoreMessage): readonly unknown[] {
       return ingestToTuple(m);
     case "detector":
       return [DETECTOR, detectorToTuple(m.message)];
+    case "shared_ts":
+    case "shared_ts_gap":
+      return sharedTsToTuple(m);
     case "safe_timestamps": {
       const regions = m.regions.map(({ region, version, index, ts }) => [
         region,
@@ -141,6 +151,7 @@ function fromTuple(value: unknown): StoreMessage {
     return destroyRangeFromTuple(t);
   if (isIngestTag(t[0])) return ingestFromTuple(t);
   if (t[0] === DETECTOR) return { type: "detector", message: detectorFromTuple(t[1]) };
+  if (t[0] === SHARED_TS || t[0] === SHARED_TS_GAP) return sharedTsFromTuple(t);
   if (t[0] === SAFE_TIMESTAMPS) {
     return { type: "safe_timestamps", regions: expectList(t[1], safeTimestamp, "regions") };
   }
@@ -214,6 +225,9 @@ function safeTimestamp(value: unknown, what: string): SafeTimestamp {
 
 /** One line for traces. */
 export function describeStoreMessage(m: StoreMessage): string {
+  if (m.type === "shared_ts_gap") return `${m.type} series=${m.series}`;
+  if (m.type === "shared_ts")
+    return `${m.type} ${m.series}.${m.number} removed=${m.removed.length} added=${m.added.length}`;
   if (m.type === "disk_full" || m.type === "destroy_range_response") return m.type;
   if (m.type === "detector") return m.message.type;
   if ("regions" in m) return `${m.type} of ${m.regions.length} regions`;

@@ -17,7 +17,7 @@ import { install } from "./snapshot/restore.ts";
 import { startSending } from "./snapshot/send.ts";
 import { noteProblem, type Turn } from "./turn.ts";
 import { slice } from "../raft/log.ts";
-import { wakeForEntries, wakeForInput } from "./wake.ts";
+import { prepareForWrites, wakeForEntries, wakeForInput } from "./wake.ts";
 import { inconsistency } from "../base/problems.ts";
 
 /**
@@ -38,7 +38,10 @@ export function drive(
   // Effects of one step are done before the next step is taken: what they ask to be written, and
   // what they send, keeps its order.
   const inputs: RaftInput[] = [input];
-  let current: Replica | undefined = wakeForInput(turn, replica, input);
+  let current: Replica | undefined =
+    proposals.length > 0 && proposals[0]!.source !== undefined
+      ? prepareForWrites(turn, replica, proposals.length)
+      : wakeForInput(turn, replica, input);
   for (let i = 0; i < inputs.length && current !== undefined; i++) {
     const next = step(current.raft, turn.now.monotonicMs, inputs[i] as RaftInput);
     if (next.state !== current.raft) current = withRaft(current, next.state);

@@ -144,7 +144,6 @@ export class Registry {
         lastIndex: -1,
         requestedAt: NEVER_MS,
         dequeuedAt: NEVER_MS,
-        isBrief: false,
       });
       assert(this.tombstone(region)?.mergedInto === undefined, "a merged region does not return");
     }

@@ -11,6 +11,7 @@ import type { ResolvedTs } from "../concurrency/resolved-ts.ts";
 import type { DetectorMessage } from "../concurrency/messages.ts";
 import type { RawMode } from "../raw/command.ts";
 import type { DestroyRangeMessage } from "./destroy-range-messages.ts";
+import type { SharedTsMessage } from "./shared-ts-messages.ts";
 import type { HibernationMessage } from "./hibernation-messages.ts";
 import type { IngestMessage } from "./ingest-messages.ts";
 
@@ -28,6 +29,7 @@ export type StoreMessage =
   | MergeReady
   /** From a leader: what is settled in these regions (`concurrency/resolved.ts`). */
   | { readonly type: "safe_timestamps"; readonly regions: readonly SafeTimestamp[] }
+  | SharedTsMessage
   /** About waits, between the store they are at and the detector of deadlocks. */
   | { readonly type: "detector"; readonly message: DetectorMessage };
 

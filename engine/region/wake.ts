@@ -2,12 +2,13 @@
 import { allows } from "../base/features.ts";
 import type { PeerId } from "../base/ids.ts";
 import * as idMap from "../base/id-map.ts";
+import { leaseValid } from "../raft/lease.ts";
 import { NEVER_MS } from "../raft/progress.ts";
 import { isLeader } from "../raft/query.ts";
 import { withElectionAt, withHeartbeatAt } from "../raft/quiescence.ts";
 import type { RaftState } from "../raft/state.ts";
 import type { RaftInput } from "../raft/types.ts";
-import { type Awake, withAwake } from "./activity.ts";
+import { type Awake, withAwake, withReplicating } from "./activity.ts";
 import { isInitialized } from "./descriptor.ts";
 import { isStranger } from "./members.ts";
 import { regionId, type Replica, withRaft } from "./replica.ts";
@@ -40,13 +41,9 @@ export const isJustDequeued = (turn: Turn, replica: Replica): boolean =>
   turn.now.monotonicMs - (awakeEntry(turn, replica)?.dequeuedAt ?? NEVER_MS) <
   turn.config.raft.electionMs;
 
-/** True if the replica is awake only to replicate a recent proposal. */
-export function isBrieflyAwake(turn: Turn, replica: Replica): boolean {
-  const entry = awakeEntry(turn, replica);
-  return (
-    entry?.isBrief === true && turn.now.monotonicMs - entry.busyAt < turn.config.raft.electionMs
-  );
-}
+/** True if this hibernating leader has writes that its followers may not have applied. */
+export const isReplicating = ({ replicas }: Turn, replica: Replica): boolean =>
+  idMap.has(replicas.activity.replicating, regionId(replica));
 
 /** True if ticks drive a snapshot, a repair, a merge or the removal of the replica. */
 export const hasBackgroundWork = (replica: Replica): boolean =>
@@ -56,14 +53,28 @@ export const hasBackgroundWork = (replica: Replica): boolean =>
   isStranger(replica);
 
 /** Returns the replica, awake if it must be to handle `input`. */
-export function wakeForInput(turn: Turn, replica: Replica, input: RaftInput): Replica {
-  if (awakeEntry(turn, replica) !== undefined || !wakesReplica(turn, replica, input))
-    return replica;
-  if (input.type !== "propose" || !isLeader(replica.raft) || !allows(turn.level, "leader_leases"))
+export const wakeForInput = (turn: Turn, replica: Replica, input: RaftInput): Replica =>
+  wakesReplica(turn, replica, input) ? wake(turn, replica) : replica;
+
+/**
+ * Returns the replica that proposes clients' writes. A hibernating leader with a lease needs no
+ * timer for them: `store/hibernation/replication.ts` wakes it if they make no progress.
+ */
+export function prepareForWrites(turn: Turn, replica: Replica, entries: number): Replica {
+  if (isReplicating(turn, replica)) return replica;
+  const since = turn.now.monotonicMs;
+  const { raft } = replica;
+  const hasLease = allows(turn.level, "leader_leases") && leaseValid(raft, since);
+  if (!hasLease || !isHibernating(turn, replica) || isQueued(turn, replica))
     return wake(turn, replica);
-  // The appends serve as heartbeats. The timer only repeats what is lost.
-  const heartbeatAt = turn.now.monotonicMs + turn.config.raft.heartbeatMs;
-  return resume(turn, replica, withHeartbeatAt(raftWithContact(turn, replica), heartbeatAt), true);
+  const { activity } = turn.replicas;
+  const region = regionId(replica);
+  const entry = { region, index: raft.log.last + entries, since };
+  turn.replicas.activity = withReplicating(
+    activity,
+    idMap.set(activity.replicating, region, entry),
+  );
+  return replica;
 }
 
 /** Heartbeats still in flight when a region hibernates must not wake it again. */
@@ -72,19 +83,23 @@ function wakesReplica(turn: Turn, replica: Replica, input: RaftInput): boolean {
   if (input.type === "persisted" || input.type === "applied")
     return !replicatesAsleep(turn, replica);
   if (input.type !== "received") return true;
-  const { type, term } = input.message;
+  const { message } = input;
+  const { type, term } = message;
   if (term !== replica.raft.term) return true;
   if (type === "append_request") return !replicatesAsleep(turn, replica);
+  if (message.type === "append_response") return message.rejected || !isReplicating(turn, replica);
   if (type !== "heartbeat_request" && type !== "heartbeat_response") return true;
   return isQueued(turn, replica) && !isHibernating(turn, replica);
 }
 
 /** A follower that supports its leader needs no timer to append and apply entries. */
 const replicatesAsleep = (turn: Turn, replica: Replica): boolean =>
-  givesSupport(turn, replica) && isHibernating(turn, replica);
+  isLeader(replica.raft)
+    ? isReplicating(turn, replica)
+    : givesSupport(turn, replica) && isHibernating(turn, replica);
 
 /**
- * Wakes a hibernating follower whose new entries need ticks. A change of members does: a leader
+ * Wakes a hibernating replica whose new entries need ticks. A change of members does: a leader
  * that it removes leaves without a message.
  */
 export const wakeForEntries = (turn: Turn, before: Replica, after: Replica): Replica =>
@@ -111,15 +126,15 @@ export function wake(turn: Turn, replica: Replica): Replica {
   return resume(turn, replica, withElectionAt(raft, turn.now.monotonicMs + raft.timeoutMs));
 }
 
-function resume(turn: Turn, replica: Replica, raft: RaftState, isBrief = false): Replica {
+function resume(turn: Turn, replica: Replica, raft: RaftState): Replica {
   const awake = withRaft(replica, raft);
   turn.replicas.put(awake);
-  markBusy(turn, awake, isBrief);
+  markBusy(turn, awake);
   return awake;
 }
 
 /** Restarts the idle time of a replica that is awake. */
-export function markBusy(turn: Turn, replica: Replica, isBrief: boolean = false): void {
+export function markBusy(turn: Turn, replica: Replica): void {
   const { replicas, now } = turn;
   const old = awakeEntry(turn, replica);
   replicas.activity = withAwake(replicas.activity, {
@@ -128,7 +143,6 @@ export function markBusy(turn: Turn, replica: Replica, isBrief: boolean = false)
     lastIndex: replica.raft.log.last,
     requestedAt: old?.requestedAt ?? NEVER_MS,
     dequeuedAt: old?.dequeuedAt ?? (isQueued(turn, replica) ? now.monotonicMs : NEVER_MS),
-    isBrief,
   });
 }
 
@@ -159,8 +173,8 @@ export function wakeForRequest(turn: Turn, replica: Replica): Replica {
     // It has waited long enough, but a client asks all peers: keep the random part of the timeout.
     current = resume(turn, replica, withElectionAt(raft, now + raft.timeoutMs - electionMs));
   }
-  const { region, busyAt, lastIndex, dequeuedAt, isBrief } = awakeEntry(turn, current) as Awake;
-  const requested = { region, busyAt, lastIndex, requestedAt: now, dequeuedAt, isBrief };
+  const { region, busyAt, lastIndex, dequeuedAt } = awakeEntry(turn, current) as Awake;
+  const requested = { region, busyAt, lastIndex, requestedAt: now, dequeuedAt };
   turn.replicas.activity = withAwake(turn.replicas.activity, requested);
   return current;
 }

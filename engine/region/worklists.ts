@@ -13,12 +13,15 @@ export interface Worklists {
   readonly unreported: Regions;
   /** Present and former leaders that have changed since the split checker last removed them. */
   readonly unmeasured: Regions;
+  /** The same for the resolver, which removes those that can share the store's resolved ts. */
+  readonly unresolved: Regions;
 }
 
 export const noWorklists = (): Worklists => ({
   unsettled: idMap.empty(),
   unreported: idMap.empty(),
   unmeasured: idMap.empty(),
+  unresolved: idMap.empty(),
 });
 
 /** True during a snapshot, repair or merge, without a leader, or with a peer behind the log. */
@@ -44,21 +47,38 @@ export function withChange(
   const unmeasured = changesSize(before, after)
     ? having(lists.unmeasured, region, true)
     : lists.unmeasured;
+  const unresolved = changesLogOrSupport(before, after)
+    ? having(lists.unresolved, region, true)
+    : lists.unresolved;
   return unsettled === lists.unsettled &&
     unreported === lists.unreported &&
-    unmeasured === lists.unmeasured
+    unmeasured === lists.unmeasured &&
+    unresolved === lists.unresolved
     ? lists
-    : { unsettled, unreported, unmeasured };
+    : { unsettled, unreported, unmeasured, unresolved };
 }
 
 function changesSize(before: Replica | undefined, after: Replica | undefined): boolean {
-  const [led, leads] = [before?.raft.role === "leader", after?.raft.role === "leader"];
+  const led = before?.raft.role === "leader";
+  const leads = after?.raft.role === "leader";
   if (!led || !leads) return led || leads;
   return (
     before!.applied !== after!.applied ||
     before!.region !== after!.region ||
     before!.damaged !== after!.damaged
   );
+}
+
+function changesLogOrSupport(before: Replica | undefined, after: Replica | undefined): boolean {
+  const led = before?.raft.role === "leader";
+  const leads = after?.raft.role === "leader";
+  if (!led || !leads) return led || leads;
+  const { log, peers, transfer } = after.raft;
+  if (log.last !== before.raft.log.last || after.region !== before.region) return true;
+  if ((transfer ?? after.damaged) !== undefined) return true;
+  for (let at = 0; at < peers.length; at++)
+    if (peers[at]!.supportEpoch !== before.raft.peers[at]?.supportEpoch) return true;
+  return false;
 }
 
 function having(regions: Regions, region: RegionId, isMember: boolean): Regions {

@@ -6,6 +6,7 @@ import { onAck } from "../region/snapshot/send.ts";
 import type { StoreMessage } from "../region/types.ts";
 import { onDestroyRangeMessage } from "./scheduler/destroying.ts";
 import { onSafeTimestamps } from "./resolved-ts/safe-ts.ts";
+import { onSharedTs, onSharedTsGap } from "./resolved-ts/shared.ts";
 import { onDetectorMessage } from "./deadlock/reporting.ts";
 import { applySendResult } from "./replicas/snapshots.ts";
 import type { StoreTurn } from "./turn.ts";
@@ -40,6 +41,8 @@ export function onMessage(turn: StoreTurn, from: StoreId, message: StoreMessage)
     onSafeTimestamps(turn, message.regions);
     return;
   }
+  if (message.type === "shared_ts") return onSharedTs(turn, from, message);
+  if (message.type === "shared_ts_gap") return onSharedTsGap(turn, message);
   if (message.type === "ingest_ack") return onIngestAck(turn, from, message);
   if (message.type === "ingest_chunk") return onIngestChunk(turn, from, message);
   if (message.type === "ingest_release") return onIngestRelease(turn, message);

@@ -36,6 +36,7 @@ import { tickMerge } from "./replicas/merges.ts";
 import { limitSnapshots } from "./reads/pool.ts";
 import { tickDrain } from "./drain/transfers.ts";
 import { pollSettledLeaders, tickHibernation } from "./hibernation/tick.ts";
+import { checkReplication } from "./hibernation/replication.ts";
 import { graceOf } from "./hibernation/grace.ts";
 import { discountStall } from "./hibernation/stall.ts";
 import { deferElection, tickWakeQueue } from "./hibernation/wake-queue.ts";
@@ -55,6 +56,7 @@ export function onTick(turn: StoreTurn): void {
   tickIdle(turn);
   sumFlow(turn);
   inspectDisk(turn);
+  checkReplication(turn);
   pollSettledLeaders(turn);
   tickReplicas(turn);
   tickWakeQueue(turn, sinceTickMs);

@@ -47,6 +47,8 @@ const MESSAGES: { readonly [Type in Message]: true } = {
   ingest_release: true,
   hibernate_request: true,
   hibernate_response: true,
+  shared_ts: true,
+  shared_ts_gap: true,
 };
 
 /** What only clients send. */

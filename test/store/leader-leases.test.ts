@@ -98,11 +98,13 @@ test("reads of a hibernating region send no message and wake nothing", () => {
 
 test("a write takes appends and one request with the commit index, and no heartbeat", () => {
   const { cluster, followers } = idleGroup();
+  // A round of the split checker would report the new size.
+  cluster.run(300);
   const types = recordMessages(cluster);
   cluster.pdCalls.length = 0;
   cluster.put(["a"], "1");
-  for (const { state } of followers) assert.is(state!.replicas.activity.awake.size, 0);
-  cluster.run(100);
+  assert.is(awake(cluster), 0);
+  cluster.run(150);
   assert.is(awake(cluster), 0);
   assert.equal(
     types.toSorted((a, b) => (a < b ? -1 : 1)),
@@ -113,6 +115,29 @@ test("a write takes appends and one request with the commit index, and no heartb
   assert.not(cluster.pdCalls.includes("RegionHeartbeat"));
   const { applied } = cluster.leaderAt("a").replica;
   for (const node of followers) assert.is(cluster.replicaAt(node, "a").applied, applied);
+});
+
+test("steady writes take only appends, and wake nothing", () => {
+  const { cluster } = idleGroup();
+  const types = recordMessages(cluster);
+  for (let i = 0; i < 60; i++) {
+    cluster.put(["a"], `${i}`);
+    cluster.run(50);
+    assert.is(awake(cluster), 0);
+  }
+  assert.equal([...new Set(types)], ["append_request", "append_response"]);
+  assert.is(types.length, 4 * 60);
+});
+
+test("a hibernating leader repeats lost appends after a heartbeat interval", () => {
+  const { cluster, leader, followers } = idleGroup();
+  const start = cluster.nowMs;
+  for (const node of followers) node.misses = () => cluster.nowMs === start;
+  cluster.put(["a"], "1");
+  assert.is(cluster.nowMs - start, 150);
+  assert.is(get(cluster, leader), "1");
+  cluster.run(200);
+  assert.is(awake(cluster), 0);
 });
 
 test("followers learn of a commit although its request is lost", () => {
@@ -182,7 +207,7 @@ test("a response that is overtaken by a withdrawal does not restore support", ()
   leader.misses = (message) =>
     message.type === "hibernate_response" && message.regions.length > 0 && held.push(message) > 0;
   cluster.put(["a"], "1");
-  cluster.run(50);
+  cluster.run(150);
   cluster.start(followers[1]);
   followers[1].misses = () => true;
   followers[0].misses = renewsSupport;

@@ -152,4 +152,60 @@ test("a new replica gets a safe ts without waiting for the next round", () => {
   assert.is(safeTs(cluster, node), safeTs(cluster, leader));
 });
 
+/** Three regions that hibernate, just after a round. */
+function unchangedRegions(): { cluster: RunningCluster; leader: Node; follower: Node } {
+  const hibernation = { idleMs: 1000, checkMs: 600_000 };
+  const cluster = new RunningCluster(3, { resolveMs: RESOLVE_MS, hibernation }, 4);
+  cluster.split(["h", "p"]);
+  cluster.run(2 * RESOLVE_MS);
+  const leader = cluster.leaderAt("a").node;
+  untilRound(cluster, leader, -500);
+  return { cluster, leader, follower: cluster.nodes.find((node) => node !== leader)! };
+}
+
+test("a round names only the regions that have changed, and advances all without locks", () => {
+  const { cluster, follower } = unchangedRegions();
+  const named = new Set<number>();
+  follower.misses = (message) => {
+    if ("regions" in message) for (const { region } of message.regions) named.add(region);
+    if ("added" in message) for (const { region } of message.added) named.add(region);
+    return false;
+  };
+  const startTs = lock(cluster, "a");
+  cluster.run(RESOLVE_MS);
+  assert.equal([...named], [cluster.leaderAt("a").replica.region.id]);
+  for (const node of cluster.nodes) {
+    assert.is(safeTs(cluster, node, "a", "b"), startTs - 1n);
+    assert.ok(safeTs(cluster, node, "i") > startTs);
+  }
+});
+
+test("a follower that misses a removal keeps its safe ts, and recovers with a new series", () => {
+  const { cluster, follower } = unchangedRegions();
+  const before = safeTs(cluster, follower);
+  const startTs = lock(cluster, "a");
+  follower.misses = ({ type }) => type === "shared_ts";
+  cluster.run(RESOLVE_MS);
+  follower.misses = () => false;
+  cluster.run(RESOLVE_MS);
+  assert.is(safeTs(cluster, follower, "a", "b"), startTs - 1n);
+  assert.is(safeTs(cluster, follower, "i"), before);
+  cluster.run(RESOLVE_MS);
+  assert.ok(safeTs(cluster, follower, "i") > startTs);
+});
+
+test("unchanged regions do not advance without leases, and do without one follower", () => {
+  const { cluster, leader, follower } = unchangedRegions();
+  const before = safeTs(cluster, leader);
+  untilRound(cluster, leader, 750);
+  leader.misses = () => true;
+  cluster.run(850);
+  assert.is(safeTs(cluster, leader), before);
+  leader.misses = () => false;
+  cluster.crash(follower);
+  const ts = timestamp(cluster);
+  cluster.run(2 * RESOLVE_MS);
+  assert.ok(safeTs(cluster, leader) > ts);
+});
+
 test.run();

@@ -14,7 +14,7 @@ import { committed } from "../../raft/query.ts";
 import { isMergeSource } from "../../region/merge/state.ts";
 import type { Replica } from "../../region/replica.ts";
 import { isHibernating } from "../../region/wake.ts";
-import { isPolled, pollFollowers } from "../hibernation/polls.ts";
+import { canPoll, pollFollowers } from "../hibernation/polls.ts";
 import { isPdCallPending } from "../pd/calls.ts";
 import { hasLease } from "../resolved-ts/rounds.ts";
 import { raiseMaxTs } from "../timestamps/max-ts.ts";
@@ -69,7 +69,7 @@ function continueRound(turn: FeedTurn, from: number): void {
     const replica = turn.replicas.get(region) as Replica;
     if (hasLease(turn, replica)) turn.events.push({ type: "confirmed", region, ts: round.ts });
     else if (isHibernating(turn, replica)) {
-      if (!isPolled(turn, replica)) hibernating.push(replica);
+      if (canPoll(turn, replica)) hibernating.push(replica);
     } else if (
       earlier !== undefined &&
       replica.damaged === undefined &&

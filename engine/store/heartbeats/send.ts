@@ -17,7 +17,7 @@ import { header } from "../pd/header.ts";
 import { sizeOf } from "../split/checker.ts";
 import { callPd, isPdCallPending } from "../pd/calls.ts";
 import { splitThresholds } from "../replicas/merges.ts";
-import { isBrieflyAwake, isHibernating, raftWithContact } from "../../region/wake.ts";
+import { isHibernating, raftWithContact } from "../../region/wake.ts";
 import { takeLoadStats } from "../load/flow.ts";
 import { evidenceOf } from "../pd/directory-marks.ts";
 import { checkStalls } from "./stalls.ts";
@@ -37,8 +37,7 @@ export function report(turn: HeartbeatsTurn, isBusy: boolean): void {
   for (const replica of turn.replicas.active()) {
     if (isLeader(replica.raft)) {
       const due =
-        (now - replica.reportedAt >= heartbeatIntervalMs(replica, config.regionHeartbeatMs) &&
-          !isBrieflyAwake(turn, replica)) ||
+        now - replica.reportedAt >= heartbeatIntervalMs(replica, config.regionHeartbeatMs) ||
         hasCaughtUp(turn, replica);
       if (due || changed?.has(regionId(replica)) === true) reportRegion(turn, replica);
     } else {

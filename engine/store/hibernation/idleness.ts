@@ -5,7 +5,7 @@ import { configuration, isLeader } from "../../raft/query.ts";
 import { isQuiescent } from "../../raft/quiescence.ts";
 import { quorumValue } from "../../raft/quorum.ts";
 import type { Replica } from "../../region/replica.ts";
-import { hasBackgroundWork, isLeaderSilent, seenAt } from "../../region/wake.ts";
+import { hasBackgroundWork, isLeaderSilent, isReplicating, seenAt } from "../../region/wake.ts";
 import { isSynced } from "../timestamps/max-ts.ts";
 import { graceOf } from "./grace.ts";
 import type { HibernationTurn } from "./turn.ts";
@@ -28,14 +28,24 @@ export function requiredFollowers(
   replica: Replica,
 ): readonly PeerId[] | undefined {
   if (!isLeader(replica.raft) || !isIdle(replica) || !isSynced(turn, replica)) return undefined;
+  return liveFollowers(turn, replica, replica.raft.log.last);
+}
+
+/** Undefined if one of them lacks the entry at `index`, or if they form no quorum with the leader. */
+export function liveFollowers(
+  turn: HibernationTurn,
+  replica: Replica,
+  index: number,
+): readonly PeerId[] | undefined {
   const now = turn.now.monotonicMs;
   const { raft } = replica;
   const alive: PeerId[] = [];
   for (const { peer, heardMs, matched } of raft.peers) {
     if (now - Math.max(heardMs, seenAt(turn, replica, peer)) >= raft.config.electionMs) continue;
-    if (matched < raft.log.last) return undefined;
+    if (matched < index) return undefined;
     alive.push(peer);
   }
+  if (alive.length === raft.peers.length) return alive;
   const isAlive = (voter: PeerId): number =>
     Number(voter === raft.config.id || alive.includes(voter));
   return quorumValue(configuration(raft), isAlive) > 0 ? alive : undefined;
@@ -44,5 +54,5 @@ export function requiredFollowers(
 /** True if a hibernating replica has lost its leader or its quorum, or a live follower lags. */
 export const mustWake = (turn: HibernationTurn, replica: Replica): boolean =>
   isLeader(replica.raft)
-    ? requiredFollowers(turn, replica) === undefined
+    ? !isReplicating(turn, replica) && requiredFollowers(turn, replica) === undefined
     : isLeaderSilent(turn, replica, graceOf(turn, replica));

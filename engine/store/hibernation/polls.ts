@@ -9,7 +9,7 @@ import * as idMap from "../../base/id-map.ts";
 import { configuration, isLeader } from "../../raft/query.ts";
 import { isQuiescent, withCommitSent } from "../../raft/quiescence.ts";
 import { quorumValue } from "../../raft/quorum.ts";
-import { withHibernating } from "../../region/activity.ts";
+import { withHibernating, withReplicating } from "../../region/activity.ts";
 import { storeIdOf } from "../../region/descriptor.ts";
 import { drive } from "../../region/drive.ts";
 import type {
@@ -20,7 +20,7 @@ import type {
   SupportRequest,
 } from "../../region/hibernation-messages.ts";
 import { regionId, type Replica, storeOf, withRaft } from "../../region/replica.ts";
-import { isBrieflyAwake, isHibernating, isQueued } from "../../region/wake.ts";
+import { isHibernating, isQueued } from "../../region/wake.ts";
 import { queueLockScans } from "../resolved-ts/rounds.ts";
 import { refreshSize } from "../split/checker.ts";
 import { isIdle, requiredFollowers } from "./idleness.ts";
@@ -32,11 +32,15 @@ import { wakeInTurn } from "./wake-queue.ts";
 import type { HibernationTurn } from "./turn.ts";
 import { assert } from "../../base/assert.ts";
 
-/** With leader leases, a request for an earlier index does not count: writes do not wait for it. */
-export function isPolled(turn: HibernationTurn, replica: Replica): boolean {
+/**
+ * False while this leader has work in flight, or waits for responses. With leader leases, a request
+ * for an earlier index does not count: writes do not wait for it.
+ */
+export function canPoll(turn: HibernationTurn, replica: Replica): boolean {
+  if (!isQuiescent(replica.raft)) return false;
   const poll = idMap.get(turn.hibernation.polls, regionId(replica));
-  if (poll === undefined) return false;
-  return poll.index === replica.raft.log.last || !allows(turn.level, "leader_leases");
+  if (poll === undefined) return true;
+  return poll.index !== replica.raft.log.last && allows(turn.level, "leader_leases");
 }
 
 /** Sends one request to each store with a follower of these leaders. */
@@ -170,7 +174,8 @@ function onResponse(
     }
     polls.remove(region);
     if (ts !== ZERO_TIMESTAMP) confirmed.push(replica);
-    else if (!isHibernating(turn, replica)) hibernateLeader(turn, replica, poll);
+    else if (isHibernating(turn, replica)) endReplication(turn, region);
+    else hibernateLeader(turn, replica, poll);
   }
   // A follower that has accepted and woken since must be asked again.
   for (const region of support === undefined ? [] : rejected) {
@@ -199,11 +204,14 @@ function isComplete(turn: HibernationTurn, replica: Replica, { ts, accepted }: P
 function hibernateLeader(turn: HibernationTurn, replica: Replica, { region, sentAt }: Poll): void {
   const awake = idMap.get(turn.replicas.activity.awake, region);
   if (awake !== undefined && awake.busyAt > sentAt) return;
-  // The split checker's round and the periodic heartbeat follow single writes.
-  const isBrief = isBrieflyAwake(turn, replica);
-  if (!isBrief) refreshSize(turn, replica);
+  refreshSize(turn, replica);
   hibernate(turn, region);
-  if (!isBrief) reportSoon(turn, region);
+  reportSoon(turn, region);
+}
+
+function endReplication({ replicas }: HibernationTurn, region: RegionId): void {
+  const { activity } = replicas;
+  replicas.activity = withReplicating(activity, idMap.remove(activity.replicating, region));
 }
 
 function hibernate({ replicas, now }: HibernationTurn, region: RegionId): void {

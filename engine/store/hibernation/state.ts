@@ -16,9 +16,11 @@ export interface HibernationState {
   readonly failover: Pass;
   /** True if `silent` has changed since that pass began. */
   readonly isFailoverDue: boolean;
-  /** Confirms leaderships, and resolves the resolver's timestamp. */
+  /** Confirms leaderships. Without leader leases, it also resolves the resolver's timestamp. */
   readonly check: Pass;
-  /** The resolver's timestamp when `check` began. */
+  /** Where the pass continues that does so with leader leases; 0 between passes. */
+  readonly resolveFrom: number;
+  /** The resolver's timestamp when the pass that resolves it began. */
   readonly checkedTs: Timestamp;
   /** Sends region heartbeats. */
   readonly report: Pass;
@@ -61,6 +63,7 @@ export const initialHibernation = (): HibernationState => ({
   failover: NO_PASS,
   isFailoverDue: false,
   check: NO_PASS,
+  resolveFrom: 0,
   checkedTs: ZERO_TIMESTAMP,
   report: NO_PASS,
   fullReportAt: Number.NEGATIVE_INFINITY,
@@ -83,6 +86,7 @@ export function setHibernation(
     failover: change.failover ?? old.failover,
     isFailoverDue: change.isFailoverDue ?? old.isFailoverDue,
     check: change.check ?? old.check,
+    resolveFrom: change.resolveFrom ?? old.resolveFrom,
     checkedTs: change.checkedTs ?? old.checkedTs,
     report: change.report ?? old.report,
     fullReportAt: change.fullReportAt ?? old.fullReportAt,

@@ -12,9 +12,9 @@ import { reportRegion } from "../heartbeats/send.ts";
 import { askMembership } from "../replicas/membership.ts";
 import { hasLease, queueLockScans } from "../resolved-ts/rounds.ts";
 import { safeTsOf } from "../resolved-ts/safe-ts.ts";
-import { mustWake, requiredFollowers } from "./idleness.ts";
+import { isIdle, mustWake, requiredFollowers } from "./idleness.ts";
 import { tickLiveness } from "./liveness.ts";
-import { expirePolls, isPolled, pollFollowers } from "./polls.ts";
+import { canPoll, expirePolls, pollFollowers } from "./polls.ts";
 import type { HibernationConfig } from "../types.ts";
 import { type Pass, setHibernation } from "./state.ts";
 import { isPaced, wakeInTurn } from "./wake-queue.ts";
@@ -46,6 +46,7 @@ export function tickHibernation(turn: HibernationTurn): void {
     pollIdleLeaders(turn, config);
   if (size === 0) return;
   failOver(turn);
+  if (allows(turn.level, "leader_leases")) resolveChangedLeaders(turn);
   checkRegions(turn, config, expiryMs);
   sendHeartbeats(turn);
 }
@@ -60,7 +61,7 @@ export function pollSettledLeaders(turn: HibernationTurn): void {
   if (turn.pd.stoppingSince !== undefined) return;
   const settled: Replica[] = [];
   for (const replica of turn.replicas.active()) {
-    if (requiredFollowers(turn, replica) === undefined || isPolled(turn, replica)) continue;
+    if (requiredFollowers(turn, replica) === undefined || !canPoll(turn, replica)) continue;
     if (settled.push(replica) === MAX_SETTLED) break;
   }
   pollFollowers(turn, settled, ZERO_TIMESTAMP);
@@ -75,7 +76,7 @@ function pollIdleLeaders(turn: HibernationTurn, { idleMs }: HibernationConfig): 
     // Without clients, the region may hold a slot: it stays only for its next tick's heartbeat.
     const waitMs = paced && !isRequested(turn, replica) ? Math.min(1, idleMs) : idleMs;
     if (lastIndex !== replica.raft.log.last) markBusy(turn, replica);
-    else if (turn.now.monotonicMs - busyAt >= waitMs && !isPolled(turn, replica)) {
+    else if (turn.now.monotonicMs - busyAt >= waitMs && canPoll(turn, replica)) {
       if (requiredFollowers(turn, replica) !== undefined) idle.push(replica);
       if (idle.length === MAX_POLLS) break;
     }
@@ -88,6 +89,7 @@ const maxWakes = (turn: HibernationTurn): number => (isPaced(turn) ? MAX_VISITS 
 
 function failOver(turn: HibernationTurn): void {
   const { failover: pass, isFailoverDue } = turn.hibernation;
+  if (!isFailoverDue && pass.after === undefined) return;
   let woken = 0;
   const failover = advance(turn, pass, isFailoverDue, (replica) => {
     if (!isHibernating(turn, replica) || !mustWake(turn, replica)) return true;
@@ -108,17 +110,13 @@ function checkRegions(
   const overdueMs = checkMs + LATE_CHECK_TIMEOUTS * turn.config.raft.electionMs;
   const hasLeases = allows(turn.level, "leader_leases");
   const leaders: Replica[] = [];
-  const leased: Replica[] = [];
   let woken = 0;
   const check = advance(
     turn,
     pass,
-    ts !== checkedTs || now - pass.startedAt >= checkMs,
+    (!hasLeases && ts !== checkedTs) || now - pass.startedAt >= checkMs,
     (replica) => {
       const asleepAt = idMap.get(turn.replicas.activity.hibernating, regionId(replica));
-      // A leader may be awake now, and have hibernated when the timestamp was drawn.
-      if (hasLeases && safeTsOf(turn, replica) < ts && hasLease(turn, replica))
-        leased.push(replica);
       if (asleepAt === undefined) return true;
       const confirmedAt = hasLeases ? Math.max(asleepAt, replica.raft.heardMs) : asleepAt;
       const leads = isLeader(replica.raft);
@@ -126,7 +124,7 @@ function checkRegions(
       if (isExpired || mustWake(turn, replica)) {
         wakeInTurn(turn, replica, isExpired ? "check" : "failover");
         woken += 1;
-      } else if (leads && !isPolled(turn, replica)) {
+      } else if (leads && canPoll(turn, replica)) {
         leaders.push(replica);
       } else if (
         !leads &&
@@ -139,9 +137,32 @@ function checkRegions(
       return leaders.length < MAX_POLLS && woken < maxWakes(turn);
     },
   );
-  setHibernation(turn, { check, checkedTs: pass.after === undefined ? ts : checkedTs });
+  if (check === pass) return;
+  const resolves = !hasLeases && pass.after === undefined;
+  setHibernation(turn, { check, checkedTs: resolves ? ts : checkedTs });
+  pollFollowers(turn, leaders, hasLeases ? ZERO_TIMESTAMP : ts);
+}
+
+/** Visits the leaders that do not share the store's resolved ts (`resolved-ts/shared.ts`). */
+function resolveChangedLeaders(turn: HibernationTurn): void {
+  const { resolveFrom, checkedTs } = turn.hibernation;
+  const { ts } = turn.resolver;
+  if (resolveFrom === 0 && ts === checkedTs) return;
+  const leased: Replica[] = [];
+  const unleased: Replica[] = [];
+  let visits = 0;
+  const next = idMap.findId(turn.replicas.worklists.unresolved, resolveFrom, (region) => {
+    if (visits++ === MAX_VISITS || unleased.length === MAX_POLLS) return true;
+    const replica = turn.replicas.get(region);
+    if (replica === undefined || !isLeader(replica.raft) || safeTsOf(turn, replica) >= ts)
+      return false;
+    if (hasLease(turn, replica)) leased.push(replica);
+    else if (isHibernating(turn, replica) && isIdle(replica)) unleased.push(replica);
+    return false;
+  });
+  setHibernation(turn, { resolveFrom: next ?? 0, checkedTs: resolveFrom === 0 ? ts : checkedTs });
   if (leased.length > 0) queueLockScans(turn, leased, ts);
-  pollFollowers(turn, leaders, ts);
+  pollFollowers(turn, unleased, ts);
 }
 
 function sendHeartbeats(turn: HibernationTurn): void {
@@ -161,7 +182,7 @@ function sendHeartbeats(turn: HibernationTurn): void {
     reportRegion(turn, replica);
     return ++sent < MAX_HEARTBEATS;
   });
-  setHibernation(turn, { report });
+  if (report !== pass) setHibernation(turn, { report });
 }
 
 /** Returns how many regions it has visited. */

@@ -20,7 +20,8 @@ import { header } from "../pd/header.ts";
 import { callPdOnce, isPdCallPending } from "../pd/calls.ts";
 import { requestTimestamp } from "../timestamps/oracle.ts";
 import { leastSafeTs, nextReportAt, onSafeTimestamps, setResolver } from "./safe-ts.ts";
-import type { LockScan, Resolver } from "./state.ts";
+import { addToSharedTs, advanceSharedTs, canShare, endSeries, pruneSharedTs } from "./shared.ts";
+import type { LockScan } from "./state.ts";
 import { ENTRY_WORK, ReadBudget } from "../../storage/read-budget.ts";
 import { stackView } from "../../storage/lsm/reading/view.ts";
 import { allows } from "../../base/features.ts";
@@ -41,12 +42,15 @@ export function tickResolvedTs(turn: ResolverTurn): void {
     setResolver(turn, { reportAt: Number.POSITIVE_INFINITY });
     reportMinResolvedTs(turn);
   }
+  if (turn.settings.resolveMs === 0 && resolver.hasRemovals) prune(turn);
   if (turn.settings.resolveMs === 0 || !isRoundDue(turn)) return;
   if (resolver.scans.length > 0 || turn.pd.registration.type !== "joined") return;
   if (isPdCallPending(turn, { type: "resolved_timestamp" })) return;
-  setResolver(turn, { askedAt: monotonicMs, resolved: withoutGone(turn, resolver.resolved) });
-  if (!turn.replicas.all().some(({ raft }) => isLeader(raft))) return;
-  requestTimestamp(turn, { type: "resolved_timestamp" });
+  setResolver(turn, { askedAt: monotonicMs });
+  prune(turn);
+  const leader = idMap.findId(turn.replicas.done().byId, 0, ({ raft }) => isLeader(raft));
+  if (leader === undefined) endSeries(turn);
+  else requestTimestamp(turn, { type: "resolved_timestamp" });
 }
 
 const isRoundDue = ({ now, settings, resolver }: ResolverTurn): boolean =>
@@ -56,11 +60,14 @@ const isRoundDue = ({ now, settings, resolver }: ResolverTurn): boolean =>
 const reportsAsFollower = (turn: ResolverTurn): boolean =>
   allows(turn.level, "hibernation") && turn.pd.registration.type === "joined";
 
-function withoutGone(turn: ResolverTurn, resolved: Resolver["resolved"]): Resolver["resolved"] {
+function prune(turn: ResolverTurn): void {
+  pruneSharedTs(turn);
+  const { resolved, hasRemovals } = turn.resolver;
+  if (!hasRemovals) return;
   const { byId } = turn.replicas.done();
   const left = idMap.edit(resolved);
   for (const [region] of idMap.entries(resolved)) if (!idMap.has(byId, region)) left.remove(region);
-  return left.done();
+  setResolver(turn, { resolved: left.done(), hasRemovals: false });
 }
 
 /** `response` is undefined if the call failed. */
@@ -70,7 +77,8 @@ export function onResolvedTimestamp(turn: ResolverTurn, response: TsoResponse | 
   const ts = composeTimestamp(drawn.physical, drawn.logical);
   raiseMaxTs(turn, ts);
   setResolver(turn, { ts });
-  // The pass over the hibernating replicas visits the other leaders.
+  advanceSharedTs(turn);
+  // `hibernation/tick.ts` visits the other leaders.
   const leaders = turn.replicas.active().filter((replica) => hasLease(turn, replica));
   queueLockScans(turn, leaders, ts);
   continueScans(turn);
@@ -84,6 +92,7 @@ export const hasLease = (turn: ResolverTurn, replica: Replica): boolean =>
  * member would hold its own store's at 0 until the next round, so the last one is repeated.
  */
 export function resolveChangedRegions(turn: ResolverTurn): void {
+  if (turn.events.some(({ type }) => type === "removed")) setResolver(turn, { hasRemovals: true });
   if (turn.settings.resolveMs === 0) return;
   setResolver(turn, { reportAt: nextReportAt(turn) });
   const leaders: Replica[] = [];
@@ -124,6 +133,7 @@ export function continueScans(turn: ResolverTurn): void {
   const { scans } = turn.resolver;
   if (scans.length === 0 || isWaiting(turn, "lock_scan", 0)) return;
   const found: SafeTimestamp[] = [];
+  const unchanged: Replica[] = [];
   const waiting: LockScan[] = [];
   let budget = LOCKS_AT_ONCE;
   let done = 0;
@@ -151,6 +161,8 @@ export function continueScans(turn: ResolverTurn): void {
     const part = read.value;
     const next = part.next ?? work.stoppedAt;
     if (next !== undefined) under = { ...scan, bound: part.bound, from: next };
+    else if (part.count === 0 && isWholeAndCurrent(turn, replica, scan) && canShare(turn, replica))
+      unchanged.push(replica);
     else
       found.push({
         region: scan.region,
@@ -163,9 +175,14 @@ export function continueScans(turn: ResolverTurn): void {
   setResolver(turn, { scans: under === undefined ? left : [under, ...left] });
   onSafeTimestamps(turn, found);
   sendToFollowers(turn, found);
+  addToSharedTs(turn, unchanged);
   if (left.length === 0 && under === undefined && !reportsAsFollower(turn))
     reportMinResolvedTs(turn);
 }
+
+/** True if the scan reads all of the region in one step, for the timestamp of this round. */
+const isWholeAndCurrent = (turn: ResolverTurn, { region }: Replica, scan: LockScan): boolean =>
+  scan.from === region.startKey && scan.bound === turn.resolver.ts;
 
 function reportMinResolvedTs(turn: ResolverTurn): void {
   const minResolvedTs = leastSafeTs(turn, turn.replicas.all());

@@ -17,7 +17,13 @@ import type { Resolver } from "./state.ts";
 /** The greatest timestamp at which `replica` serves stale reads, or 0. */
 export function safeTsOf(turn: ResolverTurn, replica: Replica): Timestamp {
   const known = idMap.get(turn.resolver.resolved, regionId(replica)) ?? [];
-  return safeTs(known, epochOf(replica.region).version, replica.applied);
+  const { version } = epochOf(replica.region);
+  let safe = safeTs(known, version, replica.applied);
+  for (const { ts, regions } of turn.resolver.shared.values()) {
+    const unchanged = ts > safe ? idMap.get(regions, regionId(replica)) : undefined;
+    if (unchanged?.version === version && unchanged.index <= replica.applied) safe = ts;
+  }
+  return safe;
 }
 
 /**
@@ -80,5 +86,9 @@ export function setResolver(turn: ResolverTurn, change: Partial<Resolver>): void
     askedAt: change.askedAt ?? resolver.askedAt,
     reportAt: change.reportAt ?? resolver.reportAt,
     resolved: change.resolved ?? resolver.resolved,
+    hasRemovals: change.hasRemovals ?? resolver.hasRemovals,
+    shared: change.shared ?? resolver.shared,
+    series: change.series ?? resolver.series,
+    receivers: change.receivers ?? resolver.receivers,
   };
 }

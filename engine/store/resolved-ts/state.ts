@@ -1,9 +1,10 @@
 /** The state of resolved timestamps. Times are monotonic. */
 import type { Key } from "../../base/bytes.ts";
-import type { LogIndex, RegionId } from "../../base/ids.ts";
+import type { LogIndex, RegionId, StoreId } from "../../base/ids.ts";
 import { type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import * as idMap from "../../base/id-map.ts";
 import type { ResolvedTs } from "../../concurrency/resolved-ts.ts";
+import type { UnchangedRegion } from "../../region/shared-ts-messages.ts";
 
 export interface Resolver {
   /** The queue of lock scans. */
@@ -16,6 +17,30 @@ export interface Resolver {
   readonly reportAt: number;
   /** By region. */
   readonly resolved: idMap.IdMap<readonly ResolvedTs[]>;
+  /** True if `resolved` may name replicas that were removed. */
+  readonly hasRemovals: boolean;
+  /** By the store that leads the regions, which may be this one. */
+  readonly shared: ReadonlyMap<StoreId, SharedTs>;
+  /** The series of updates that this store sends, and the stores that have been sent one. */
+  readonly series: number;
+  readonly receivers: ReadonlyMap<StoreId, Receiver>;
+}
+
+/** The result of a store's updates up to `number` (`shared.ts`). */
+export interface SharedTs {
+  readonly start: number;
+  readonly series: number;
+  readonly number: number;
+  readonly ts: Timestamp;
+  readonly regions: idMap.IdMap<UnchangedRegion>;
+  readonly receivedAt: number;
+}
+
+export interface Receiver {
+  /** Of the last update. */
+  readonly number: number;
+  /** The epoch in which its followers support the leaders of the series; 0 for this store. */
+  readonly supportEpoch: number;
 }
 
 export interface LockScan {
@@ -34,4 +59,8 @@ export const newResolver = (): Resolver => ({
   askedAt: Number.NEGATIVE_INFINITY,
   reportAt: Number.POSITIVE_INFINITY,
   resolved: idMap.empty(),
+  hasRemovals: false,
+  shared: new Map(),
+  series: 1,
+  receivers: new Map(),
 });

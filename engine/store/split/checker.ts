@@ -84,8 +84,8 @@ function endRound(turn: SplitTurn): void {
     if (replica === undefined || !isLeader(replica.raft)) known.remove(region);
     if (replica === undefined || !isToMeasure(turn, replica)) unmeasured.remove(region);
   }
-  const { unsettled, unreported } = replicas.worklists;
-  replicas.worklists = { unsettled, unreported, unmeasured: unmeasured.done() };
+  const { unsettled, unreported, unresolved } = replicas.worklists;
+  replicas.worklists = { unsettled, unreported, unmeasured: unmeasured.done(), unresolved };
   turn.sizes = { ...turn.sizes, known: known.done(), done: undefined };
 }
 

@@ -22,7 +22,7 @@ import { checkDuplicateDetection, checkPlacementReads } from "./read-floors.ts";
 import { checkRegion, checkStoreMessage, checkRegionHeartbeat } from "./regions.ts";
 import { recordRequests, checkReply, checkAllAnswered, isSingleRequest } from "./requests.ts";
 import { checkMinResolvedTs, recordMinResolvedTs } from "./min-resolved-ts.ts";
-import { checkResolvedTs, checkNewCommits } from "./resolved-ts.ts";
+import { checkResolvedTs, checkSharedTs, checkNewCommits } from "./resolved-ts.ts";
 import { checkScheduler } from "./scheduler.ts";
 import { groupRecord, processRecord } from "./state.ts";
 import { type StoreStep, type PlacementStep, type Step, type PeerStep, replicaIn } from "./step.ts";
@@ -65,6 +65,7 @@ export function observeStore(
   checkMemoryLocks(step);
   checkLockWaits(step);
   checkStoreSafePoints(step);
+  checkSharedTs(step);
   for (const effect of effects) checkStoreEffect(step, effect);
   for (const [previous, replica] of changes) {
     const old = previous?.peer.id === replica.peer.id ? previous : undefined;

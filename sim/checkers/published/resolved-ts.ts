@@ -44,6 +44,28 @@ export function checkResolvedTs(step: StoreStep, resolved: SafeTimestamp): void 
   verify(step, "resolved ts", reason && `resolves ${ts} at entry ${index}, but ${reason}`, region);
 }
 
+/** Checks each region of a shared timestamp: fully at its leader, and against commits elsewhere. */
+export function checkSharedTs(step: StoreStep): void {
+  const { before, after } = step;
+  if (before.resolver.shared === after.resolver.shared) return;
+  for (const [store, { ts, regions }] of after.resolver.shared) {
+    const old = before.resolver.shared.get(store);
+    for (const unchanged of idMap.values(regions)) {
+      const { region, index } = unchanged;
+      if (old?.ts === ts && idMap.get(old.regions, region) === unchanged) continue;
+      const resolved = { ...unchanged, ts };
+      if (store === after.identity?.store) checkResolvedTs(step, resolved);
+      const late = groupRecord(step.world, region).commits.find((one) =>
+        contradicts(one, resolved),
+      );
+      const problem =
+        late &&
+        `shares ${ts} at entry ${index}, but entry ${late.index} has committed at ${late.ts}`;
+      verify(step, "resolved ts", problem, region);
+    }
+  }
+}
+
 function laterVersionObjection({ world, after }: StoreStep, resolved: SafeTimestamp): Problem {
   const { published } = world.checks;
   const region = replicaIn(after, resolved.region)?.region;
@@ -155,6 +177,10 @@ function leastCommit(world: World, raft: RaftState, index: LogIndex): CommitAt |
 export function safeTsIn({ resolver }: StoreState, { region, applied }: Replica): bigint {
   let safe = 0n;
   for (const { version, index, ts } of idMap.get(resolver.resolved, region.id) ?? []) {
+    if (version === epochOf(region).version && index <= applied && ts > safe) safe = ts;
+  }
+  for (const { ts, regions } of resolver.shared.values()) {
+    const { version, index = 0 } = idMap.get(regions, region.id) ?? {};
     if (version === epochOf(region).version && index <= applied && ts > safe) safe = ts;
   }
   return safe;

@@ -45,6 +45,9 @@ function registryProblem({ replicas }: StoreState): Problem {
     if (states.filter(Boolean).length !== 1) {
       return `has region ${region.id} not exactly one of awake, hibernating and queued for an election`;
     }
+    const leadsAsleep = raft.role === "leader" && idMap.has(activity.hibernating, id);
+    if (idMap.has(activity.replicating, id) && !leadsAsleep)
+      return `checks the writes of region ${id}, which is no hibernating leader`;
     if ((raft.history[1]?.index ?? Infinity) <= raft.log.base)
       return `keeps truncated configurations of region ${region.id}`;
   }

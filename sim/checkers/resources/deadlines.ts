@@ -118,10 +118,14 @@ function* overdueInReplica(
     contactOf(after.replicas.activity, replica, raft.leader)?.given !== undefined;
   const leaderStore = storeOf(replica, raft.leader);
   const grace = graceMs(after.delays, nowMs, raft.config.electionMs, leaderStore);
+  const writes = idMap.get(after.replicas.activity.replicating, replica.region.id);
+  const awaitsWrites =
+    writes !== undefined && nowMs <= writes.since + raft.config.heartbeatMs + grace;
+  if (writes !== undefined && !awaitsWrites) yield `writes unchecked since ${writes.since}`;
   if (isAwake) yield* overdueInRaft(raft, nowMs, grace);
   else if (
     // A follower that supports its leader appends and applies entries without ticks.
-    (givesSupport ? isApplyDue(raft) : applied < raft.log.last) ||
+    (givesSupport || awaitsWrites ? isApplyDue(raft) : applied < raft.log.last) ||
     raft.leader === 0 ||
     raft.dataLost ||
     raft.transfer !== undefined

@@ -103,6 +103,8 @@ function* unsettledRegions(
       idMap.has(state.replicas.activity.awake, id)
     )
       yield `region ${id} awake`;
+    if (idMap.has(state.replicas.activity.replicating, id))
+      yield `region ${id} replicating entry ${replica.raft.log.last}`;
     if (!resolves) continue;
     const locks = viewOf(state, machine.watched).cursor("lock", { lower, upper });
     locks.seek(lower);
