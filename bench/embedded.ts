@@ -4,6 +4,7 @@ import { randomBytes } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { whole } from "../runtime/cli/numbers.ts";
 import { type Engine, ENGINES } from "./embedded/engines.ts";
@@ -42,8 +43,8 @@ const WORKLOADS: Readonly<Record<string, Workload>> = {
 export const declare: Declare = (program) =>
   program
     .command("embedded")
-    .description("rutile/embedded against SQLite: reads, commits and the time to start")
-    .addOption(listOption("--only", [...Object.keys(WORKLOADS), "start"]))
+    .description("rutile/embedded against SQLite: reads, commits, idle CPU and the time to start")
+    .addOption(listOption("--only", [...Object.keys(WORKLOADS), "idle", "start"]))
     .option("--rows <n>", "rows of 100 bytes", whole(1000), 100_000)
     .option("--callers <n>", "concurrent callers, measured after a single one", whole(2), 64)
     .option("--ms <n>", "length of one measurement", whole(1), 1000)
@@ -69,8 +70,9 @@ async function run(options: Options): Promise<void> {
       rows.push(row(`${name}, ${callers} at once`, rates.map(median)));
     }
   }
-  for (const engine of engines) await engine.close();
   printTable(["per second", "Rutile", "SQLite", "ratio"], rows);
+  if (options.only.includes("idle")) await measureIdle(10 * options.ms);
+  for (const engine of engines) await engine.close();
   if (options.only.includes("start")) measureStarts(root, options.rounds);
 }
 
@@ -102,6 +104,15 @@ async function rate(once: () => Promise<unknown>, callers: number, ms: number): 
   };
   await Promise.all(Array.from({ length: callers }, caller));
   return (1000 * done) / (performance.now() - begun);
+}
+
+/** Of all threads, after the flushes and compactions that follow the load. */
+async function measureIdle(ms: number): Promise<void> {
+  await sleep(4 * ms);
+  const before = process.cpuUsage();
+  await sleep(ms);
+  const { user, system } = process.cpuUsage(before);
+  console.log(`\nidle: ${((user + system) / (10 * ms)).toFixed(2)} % of a core`);
 }
 
 /** Each start is that of a new process. */

@@ -3,8 +3,8 @@
  * step, and the step's effects are performed in order behind it. So one write to the disk serves
  * all requests of a turn, however many connections they came by.
  *
- * Steps run in the check phase (`setImmediate`), which comes right after all sockets and files that
- * were ready have been read; a microtask would run after the first of them.
+ * By default steps run in the check phase (`setImmediate`), which comes right after all sockets and
+ * files that were ready have been read; a microtask would run after the first of them.
  */
 import type { Now } from "../engine/base/time.ts";
 import { WriteGroup } from "../engine/service/write-group.ts";
@@ -19,7 +19,13 @@ export interface Machine<State, Input, Effect> {
   ) => { readonly state: State; readonly effects: readonly Effect[] };
 }
 
-export interface DriverOptions<State, Input, Effect> {
+/** For a node that shares its thread with an application. */
+export interface Pacing {
+  /** Runs `turn` later, never within the call. The owner then also pushes the periodic ticks. */
+  readonly schedule?: ((turn: () => void) => void) | undefined;
+}
+
+export interface DriverOptions<State, Input, Effect> extends Pacing {
   readonly machine: Machine<State, Input, Effect>;
   readonly state: State;
   /** What opening the machine asked for; performed before the first step. */
@@ -52,7 +58,10 @@ export interface Driver<State, Input> {
   start(): void;
   /** Takes no more inputs and makes no more steps. */
   stop(): void;
+  readonly isStopped: boolean;
   readonly state: State;
+  /** For a transition between two steps, which has no effects. */
+  replaceState(state: State): void;
   /** Counts for the metrics. */
   readonly counts: DriverCounts;
 }
@@ -137,7 +146,7 @@ export function createDriver<State, Input, Effect>(
   const schedule = (): void => {
     if (scheduled) return;
     scheduled = true;
-    setImmediate(turn);
+    (options.schedule ?? setImmediate)(turn);
   };
 
   const defer = (input: Input): void => {
@@ -155,6 +164,12 @@ export function createDriver<State, Input, Effect>(
     get state() {
       return state;
     },
+    get isStopped() {
+      return stopped;
+    },
+    replaceState(next) {
+      state = next;
+    },
     start() {
       try {
         performAll(options.effects);
@@ -162,7 +177,8 @@ export function createDriver<State, Input, Effect>(
         stop();
         options.failed(error);
       }
-      if (!stopped) timer = setInterval(() => push(options.tick), options.tickMs);
+      if (!stopped && options.schedule === undefined)
+        timer = setInterval(() => push(options.tick), options.tickMs);
       push(options.tick);
     },
   };

@@ -71,7 +71,7 @@ export class Backoff {
   readonly #ports: Ports;
   readonly #deadlineMs: number;
   readonly #signal: Signal | undefined;
-  readonly #attempts = new Map<BackoffClass, number>();
+  #attempts: Map<BackoffClass, number> | undefined;
   readonly #calls: Calls;
   readonly #siblings: Siblings | undefined;
   #startMs: number;
@@ -156,6 +156,7 @@ export class Backoff {
   async wait(kind: BackoffClass, because: string, atLeastMs = 0): Promise<void> {
     this.#last = because;
     this.check();
+    this.#attempts ??= new Map();
     const attempt = this.#attempts.get(kind) ?? 0;
     this.#attempts.set(kind, attempt + 1);
     let ms = Math.max(atLeastMs, this.#draw(CLASSES[kind], attempt));

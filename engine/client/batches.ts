@@ -74,7 +74,7 @@ export async function mapConcurrently<T, R>(
       }
     }
   };
-  await Promise.all(Array.from({ length: Math.min(concurrency, items.length) }, worker));
+  await Promise.all(items.slice(0, concurrency).map(worker));
   return results;
 }
 

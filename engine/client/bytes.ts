@@ -11,8 +11,12 @@ export type BytesLike = Uint8Array | string;
 export const bytesOf = (value: BytesLike): Uint8Array =>
   typeof value === "string" ? utf8(value) : new Uint8Array(given(value));
 
-export const keyOf = (key: BytesLike): Key =>
-  keyFromBytes(typeof key === "string" ? utf8(key) : given(key));
+export function keyOf(key: BytesLike): Key {
+  if (typeof key !== "string") return keyFromBytes(given(key));
+  return NOT_ASCII.test(key) ? keyFromBytes(utf8(key)) : (key as Key);
+}
+
+const NOT_ASCII = /[\u0080-\uffff]/;
 
 /** For messages to people: the text that a key was given as, its tuple, or else its bytes. */
 export function keyText(key: Key): string {

@@ -3,7 +3,7 @@
  * do about each region error, as TiKV's clients do it.
  */
 import { assert } from "../base/assert.ts";
-import { EMPTY_KEY, type Key } from "../base/bytes.ts";
+import { EMPTY_KEY, inRange, type Key } from "../base/bytes.ts";
 import type { KeyRange } from "../base/range.ts";
 import type { Error as RegionError } from "../protocol/gen/errorpb.ts";
 import { Context } from "../protocol/gen/kvrpcpb.ts";
@@ -88,7 +88,7 @@ export class Cluster {
     this.options = new OptionChecker(rules, ports.warn, ports.observer?.useSignal);
     this.trace = ports.observer?.trace ?? ((_operation, _key, run) => run());
     this.stores = new StoreCache(ports, this.placement);
-    this.keys = new KeyFormat(space, this.placement);
+    this.keys = new KeyFormat(space, this.placement, ports.keys);
   }
 
   /** The region that holds `key`. */
@@ -146,8 +146,13 @@ export class Cluster {
     keyOf: (item: T) => Key,
   ): Promise<readonly { readonly located: Located; readonly items: readonly T[] }[]> {
     const groups = new Map<number, { located: Located; items: T[] }>();
+    let located: Located | undefined;
+    // Fewer awaits change the order of concurrent calls, on which saved schedules depend.
+    const reuses = this.ports.direct !== undefined;
     for (const item of items) {
-      const located = await this.locate(backoff, keyOf(item));
+      const key = keyOf(item);
+      if (!reuses || located === undefined || !inRange(key, located.start, located.end))
+        located = await this.locate(backoff, key);
       const { id } = located.route.region;
       const group = groups.get(id);
       if (group === undefined) groups.set(id, { located, items: [item] });

@@ -17,6 +17,7 @@ import {
   AssertionLevel,
   BatchRollbackRequest,
   CommitRequest,
+  type Context,
   type KeyError,
   type LockInfo,
   PrewriteRequest,
@@ -160,11 +161,11 @@ export class Committer {
         }
         // One phase needs all keys in one request.
         const batches = onePhase ? groups : splitBatches(groups, sizeOf);
-        const how = { ...kind, onePhase, floor };
+        const how = { onePhase, asyncCommit: kind.asyncCommit, floor };
         const done = await mapBatches(backoff, batches, sizeOf, (own, { located, items }) =>
           this.#prewriteBatch(own, located, items, how, state),
         );
-        rest = batches.flatMap(({ items }, i) => (done[i] === true ? [] : items));
+        rest = batches.filter((_, i) => done[i] !== true).flatMap(({ items }) => items);
       }
       return state;
     } catch (error) {
@@ -195,11 +196,7 @@ export class Committer {
     for (;;) {
       const sent = await this.#cluster.sendTo(backoff, located, REPEATABLE, (context) => ({
         method: "KvPrewrite",
-        request: PrewriteRequest.make({
-          // Without the flag, TiKV would not check the unlocked keys for conflicts.
-          context: this.#isPartlyLocked ? { ...context, isRetryRequest: true } : context,
-          ...this.#prewriteOf(items, kind),
-        }),
+        request: PrewriteRequest.make(this.#prewriteOf(context, items, kind)),
       }));
       if (sent.type === "moved") return false;
       const { errors, minCommitTs, onePcCommitTs } = sent.response;
@@ -215,6 +212,7 @@ export class Committer {
   }
 
   #prewriteOf(
+    context: Context,
     items: readonly (readonly [Key, Write])[],
     kind: { readonly onePhase: boolean; readonly asyncCommit: boolean; readonly floor: Timestamp },
   ): Partial<PrewriteRequest> {
@@ -228,6 +226,8 @@ export class Committer {
     const minCommitTs = maxTimestamp(kind.floor, nextTimestamp(maxTimestamp(startTs, forUpdateTs)));
     const asserts = items.some(([, { type }]) => type === "absent");
     return {
+      // Without the flag, TiKV would not check the unlocked keys for conflicts.
+      context: this.#isPartlyLocked ? { ...context, isRetryRequest: true } : context,
       mutations: items.map(([key, write]) => mutationOf(key, write)),
       primaryLock: primary,
       startVersion: startTs,

@@ -12,6 +12,7 @@ import type { TikvCall, TikvReply } from "../protocol/services.ts";
 import type { Backoff } from "./backoff.ts";
 import { KeyspaceCodec } from "./keyspace-codec.ts";
 import type { Placement } from "./placement.ts";
+import type { KeyTranslation } from "./ports.ts";
 import type { KeyRange } from "../base/range.ts";
 
 export class KeyFormat {
@@ -20,9 +21,12 @@ export class KeyFormat {
   readonly #mode: KeyMode;
   readonly #placement: Placement;
   readonly #hasRawBorders: boolean;
+  readonly #inner: KeyTranslation | undefined;
   #codec: KeyspaceCodec | undefined;
 
-  constructor(mode: KeyMode, placement: Placement) {
+  constructor(mode: KeyMode, placement: Placement, inner?: KeyTranslation) {
+    this.#inner = inner;
+    this.#codec = inner && new KeyspaceCodec(mode, undefined, inner);
     this.isLoaded = placement.keyspaceName === undefined;
     this.#mode = mode;
     this.#placement = placement;
@@ -31,7 +35,7 @@ export class KeyFormat {
 
   async load(backoff: Backoff): Promise<void> {
     const id = await this.#placement.keyspace(backoff);
-    if (id !== undefined) this.#codec = new KeyspaceCodec(this.#mode, id);
+    if (id !== undefined) this.#codec = new KeyspaceCodec(this.#mode, id, this.#inner);
     this.isLoaded = true;
   }
 

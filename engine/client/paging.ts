@@ -77,9 +77,11 @@ export async function* scan(
   if (isEmptyRange(range)) return;
   const reverse = options.reverse === true;
   const keysOnly = options.keysOnly === true;
-  let rest: Omit<PageRequest, "limit"> = { ...range, sizer: new ReplySizer(), reverse, keysOnly };
+  const sizer = new ReplySizer();
+  let rest = range;
   while (left > 0 && !isEmptyRange(rest)) {
-    const request = { ...rest, limit: Math.min(left, page) };
+    const { start, end } = rest;
+    const request = { start, end, sizer, reverse, keysOnly, limit: Math.min(left, page) };
     const { pairs, next } = await cluster.trace("scan", undefined, () => ask(request));
     for (const pair of pairs.slice(0, left)) {
       const { key } = pair;
@@ -88,7 +90,7 @@ export async function* scan(
     }
     left -= pairs.length;
     if (next === undefined) break;
-    rest = reverse ? { ...rest, end: next } : { ...rest, start: next };
+    rest = reverse ? { start, end: next } : { start: next, end };
   }
   if (left > 0) observe?.(range);
 }

@@ -153,13 +153,18 @@ export class Placement {
 
   /** A timestamp greater than every one that was given before it was asked for. */
   async timestamp(backoff: Backoff): Promise<Timestamp> {
-    const { timestamp } = await this.call(backoff, "Tso", (header) => ({
-      method: "Tso",
-      request: TsoRequest.make({ header, count: 1 }),
-    }));
-    if (timestamp === undefined) throw new ClientError("refused", "PD's reply has no timestamp");
-    this.#oracle = { ms: timestamp.physical, heardMs: this.#ports.clock.nowMs() };
-    const issued = composeTimestamp(timestamp.physical, timestamp.logical);
+    const { direct, clock } = this.#ports;
+    let issued = direct && (await direct.timestamp());
+    if (issued !== undefined) backoff.check();
+    else {
+      const { timestamp } = await this.call(backoff, "Tso", (header) => ({
+        method: "Tso",
+        request: TsoRequest.make({ header, count: 1 }),
+      }));
+      if (timestamp === undefined) throw new ClientError("refused", "PD's reply has no timestamp");
+      issued = composeTimestamp(timestamp.physical, timestamp.logical);
+    }
+    this.#oracle = { ms: physicalOf(issued), heardMs: clock.nowMs() };
     if (issued > this.latest) this.latest = issued;
     return issued;
   }

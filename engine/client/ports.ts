@@ -3,6 +3,9 @@
  * chance; the simulator gives it a world of its own. This room alone of the engine is asynchronous,
  * so that the code of its users reads as it always does.
  */
+import type { Key } from "../base/bytes.ts";
+import type { Timestamp } from "../base/timestamp.ts";
+import type { GetResponse } from "../protocol/gen/kvrpcpb.ts";
 import type { BytesLike } from "./bytes.ts";
 import type { ClientEvent } from "./events.ts";
 import type { PdCall, PdReply, TikvCall, TikvReply } from "../protocol/services.ts";
@@ -10,11 +13,14 @@ import type { ChangeDataEvent, ChangeDataRequest } from "../protocol/gen/cdcpb.t
 
 export interface Ports {
   readonly transport: Transport;
+  readonly direct?: DirectCalls | undefined;
   readonly clock: Clock;
   readonly random: Random;
   /** Told what the client does; undefined for nobody. */
   readonly log: ((event: ClientEvent) => void) | undefined;
   readonly observer?: Observer | undefined;
+  /** Confines a transactional client to a part of the keys. */
+  readonly keys?: KeyTranslation;
   /** Leaves the check of a snapshot's timestamp to the stores, to replay earlier releases. */
   readonly trustsTimestamps?: boolean;
   /** For the simulator's older schedules: the library makes the calls of release 0.3.0. */
@@ -40,6 +46,15 @@ export interface Observer {
   readonly useSignal: (signal: Signal) => void;
 }
 
+/** From a client's keys to stored ones, in the same order. */
+export interface KeyTranslation {
+  readonly add: (key: Key) => Key;
+  /** Empty for a key of others. */
+  readonly strip: (key: Key) => Key;
+  /** The stored key behind all of the client's. */
+  readonly end: Key;
+}
+
 export interface Transport {
   /** Calls the store at `address` (`host:port`). Never rejects. */
   tikv(address: string, call: TikvCall, options: CallOptions): Promise<Answer<TikvReply>>;
@@ -53,6 +68,16 @@ export interface Transport {
    */
   readonly repeat?: ((ms: number, run: () => void) => void) | undefined;
 }
+
+/** Calls to nodes in the client's process, which are tried before the transport. */
+export interface DirectCalls {
+  timestamp(): Direct<Timestamp>;
+  /** A response without an error, and with its commit timestamp. */
+  get(key: Key, version: Timestamp): Direct<GetResponse>;
+}
+
+/** Undefined if the call must be sent as a request. */
+export type Direct<T> = T | undefined | Promise<T | undefined>;
 
 export interface FeedStream {
   send(request: ChangeDataRequest): void;

@@ -84,8 +84,8 @@ export class Snapshot {
   /**
    * Transactions met that cannot commit at or below the timestamp any more, and those that have.
    */
-  readonly #resolved = new Set<bigint>();
-  readonly #committed = new Set<bigint>();
+  #resolved: Set<bigint> | undefined;
+  #committed: Set<bigint> | undefined;
   #mayBeFuture: boolean;
   #onExpiry: ((key: Key, expiresAtMs: number) => void) | undefined;
 
@@ -101,7 +101,8 @@ export class Snapshot {
     this.#cluster = cluster;
     this.#resolver = resolver;
     this.#isolation = options.isolation ?? "snapshot";
-    this.#first = { ...REPEATABLE, readFrom: readFromOf(options) };
+    const readFrom = readFromOf(options);
+    this.#first = readFrom === undefined ? REPEATABLE : { ...REPEATABLE, readFrom };
   }
 
   /** Reports the expiry of each value that is read by key. For a serializable transaction. */
@@ -163,11 +164,16 @@ export class Snapshot {
   async getVersion(backoff: Backoff, key: Key, needCommitTs: boolean): Promise<GetResponse> {
     const version = this.timestamp;
     if (this.#mayBeFuture) await this.#checkPast(backoff);
+    const { direct } = this.#cluster.ports;
+    const found = direct && (await direct.get(key, version));
+    if (found !== undefined) backoff.check();
     for (let options = this.#first; ; options = REPEATABLE) {
-      const response = await this.#cluster.send(backoff, key, options, (context) => ({
-        method: "KvGet",
-        request: GetRequest.make({ context: this.#seen(context), key, version, needCommitTs }),
-      }));
+      const response =
+        found ??
+        (await this.#cluster.send(backoff, key, options, (context) => ({
+          method: "KvGet",
+          request: GetRequest.make({ context: this.#seen(context), key, version, needCommitTs }),
+        })));
       if (response.error === undefined) {
         if (!this.#isYoung) await this.#checkKept(backoff);
         this.#onExpiry?.(key, response.expiresAtMs);
@@ -235,12 +241,16 @@ export class Snapshot {
     let options = this.#first;
     return pageOf(this.#cluster, backoff, request, async (located, startKey, endKey, limit) => {
       if (this.#mayBeFuture) await this.#checkPast(backoff);
-      const fields = { startKey, endKey, limit, reverse, keyOnly, version: this.timestamp };
       const sent = await this.#cluster.sendTo(backoff, located, options, (context) => ({
         method: "KvScan",
         request: ScanRequest.make({
           context: this.#seen(context),
-          ...fields,
+          startKey,
+          endKey,
+          limit,
+          reverse,
+          keyOnly,
+          version: this.timestamp,
           pageBytes: TARGET_BYTES,
         }),
       }));
@@ -283,12 +293,16 @@ export class Snapshot {
   #seen(context: Context): Context {
     const isolationLevel =
       this.#isolation === "read_committed" ? IsolationLevel.RC : IsolationLevel.SI;
-    const [resolvedLocks, committedLocks] = [[...this.#resolved], [...this.#committed]];
+    if (this.#resolved === undefined && context.isolationLevel === isolationLevel) return context;
+    const resolvedLocks = [...(this.#resolved ?? [])];
+    const committedLocks = [...(this.#committed ?? [])];
     return { ...context, isolationLevel, resolvedLocks, committedLocks };
   }
 
   /** Finds a way past the locks that `errors` tell of, or waits for them. */
   async #clear(backoff: Backoff, errors: readonly KeyError[]): Promise<void> {
+    this.#resolved ??= new Set();
+    this.#committed ??= new Set();
     const locks: LockInfo[] = [];
     const again: LockInfo[] = [];
     for (const error of errors) {
@@ -317,4 +331,4 @@ export const mayBeFuture = ({ ports, placement }: Cluster, at: Timestamp): boole
   ports.trustsTimestamps !== true && at > placement.latest && at !== MAX_TIMESTAMP;
 
 const errorsOf = (pairs: readonly KvPair[]): readonly KeyError[] =>
-  pairs.flatMap(({ error }) => (error === undefined ? [] : [error]));
+  pairs.map(({ error }) => error).filter((error) => error !== undefined);

@@ -206,7 +206,9 @@ export class TxnClient {
   ): Promise<Transaction> {
     this.#cluster.options.check(options, BEGIN_RULES);
     // Whatever its isolation, no read of a transaction passes by locks.
-    const snapshot = await this.#snapshot(undefined, { ...options, isolation: "snapshot" });
+    const passes = options.isolation === "read_committed";
+    const reading = passes ? ({ ...options, isolation: "snapshot" } as const) : options;
+    const snapshot = await this.#snapshot(undefined, reading);
     return new Transaction(this.#cluster, this.#resolver, snapshot, options, signal);
   }
 

@@ -109,6 +109,8 @@ export function windowLength(oracle: Oracle, now: Now, windowMs: number, ledMs: 
 /** How far the oracle is ahead of the wall clock; negative if it is behind. */
 export const leadMs = (oracle: Oracle, now: Now): number => oracle.physical - believed(now.wallMs);
 
+export const isBehind = (oracle: Oracle, now: Now): boolean => -leadMs(oracle, now) > BEHIND_MS;
+
 /**
  * Jumps to a wall clock that has stayed far ahead, as far as the stored window allows. The oracle
  * cannot go back, so a larger step must last longer: a wrong clock may be put right meanwhile.
@@ -116,9 +118,9 @@ export const leadMs = (oracle: Oracle, now: Now): number => oracle.physical - be
 export function followStep(oracle: Oracle, now: Now): Oracle {
   if (isStepDue(oracle, now))
     return advanceTo(oracle, Math.min(believed(now.wallMs), oracle.limit - 1));
-  const isBehind = -leadMs(oracle, now) > BEHIND_MS;
-  if (isBehind === (oracle.behindSinceMs !== undefined)) return oracle;
-  return { ...oracle, behindSinceMs: isBehind ? now.monotonicMs : undefined };
+  const lags = isBehind(oracle, now);
+  if (lags === (oracle.behindSinceMs !== undefined)) return oracle;
+  return { ...oracle, behindSinceMs: lags ? now.monotonicMs : undefined };
 }
 
 function isStepDue(oracle: Oracle, now: Now): boolean {

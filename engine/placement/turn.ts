@@ -60,7 +60,7 @@ export const turnOf = (state: PlacementState, now: Now): Turn => ({
   offered: undefined,
 });
 
-function draftOf(state: PlacementState): Draft {
+export function draftOf(state: PlacementState): Draft {
   return {
     config: state.config,
     wire: state.wire,

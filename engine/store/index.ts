@@ -7,9 +7,11 @@ export {
 } from "../region/codec.ts";
 export type { Replica } from "../region/replica.ts";
 export { holdsWrites, isGroupedWrite, MAX_HOLD_MS } from "./group-commit.ts";
+export { getLocally, withMaxTs } from "./local-reader.ts";
 export { open, type OpenStore } from "./open.ts";
 export {
   damage,
+  hasBackgroundWork,
   hasOtherPeers,
   identity,
   isDrained,

@@ -14,7 +14,7 @@ import { isRecord, OptionChecker, type OptionRules, rule } from "../../engine/cl
 import { formatAddress, parseAddress } from "../network/address.ts";
 import type { TlsOptions } from "../grpc/client.ts";
 import { ClientMetrics } from "./metrics.ts";
-import { overriddenClients } from "./override.ts";
+import { simulatedHost, simulatedPorts } from "./override.ts";
 import { TlsTransport } from "./tls-checks.ts";
 import { observer } from "./tracing.ts";
 import { chance, GrpcTransport, MonotonicClock } from "./transport.ts";
@@ -102,15 +102,13 @@ export interface Connected<Client> {
 /**
  * A raw client of the cluster whose placement driver answers at `endpoints` (`host:port` or
  * `http://host:port`, or with `https://` for TLS; some of its members are enough). Nothing is
- * called before the first operation. Code that runs in a simulation (`rutile/sim`) is given the
- * client of its simulated process, whatever endpoints it names.
+ * called before the first operation. Code that runs in a simulation (`rutile/sim`) is given a
+ * client of the simulated cluster, whatever endpoints it names.
  */
 export function connectRaw(
   endpoints: string | readonly string[],
   options: ConnectOptions = {},
 ): Connected<RawClient> & Disposable & AsyncDisposable {
-  const simulated = overriddenClients(keyspaceOf(options));
-  if (simulated !== undefined) return disposable(lent(simulated.raw));
   const { cluster, close } = connect(endpoints, "raw", options);
   return disposable({ client: new RawClient(cluster), close: () => close(undefined) });
 }
@@ -120,8 +118,6 @@ export function connectTxn(
   endpoints: string | readonly string[],
   options: ConnectOptions = {},
 ): Connected<TxnClient> & Disposable & AsyncDisposable {
-  const simulated = overriddenClients(keyspaceOf(options));
-  if (simulated !== undefined) return disposable(lent(simulated.txn));
   const { cluster, close } = connect(endpoints, "transactional", options);
   const watches = new Watches(cluster);
   return disposable({ client: new TxnClient(cluster, watches), close: () => close(watches) });
@@ -138,9 +134,6 @@ const disposable = <Client>(
 
 const keyspaceOf = (options: ConnectOptions | undefined): string | undefined =>
   options?.keyspace ?? undefined;
-
-/** Its process goes on with it. */
-const lent = <Client>(client: Client): Connected<Client> => ({ client, close: () => undefined });
 
 const CONNECT_RULES: OptionRules = {
   keyspace: rule(`a name of ${KEYSPACE_NAME_RULE}`, isKeyspaceName, "keyspaceName namespace"),
@@ -160,6 +153,13 @@ function connect(
   space: KeySpace,
   options: ConnectOptions,
 ): { readonly cluster: Cluster; readonly close: (watches: Watches | undefined) => void } {
+  const ending = new AbortController();
+  const host = simulatedHost();
+  if (host !== undefined) {
+    const ports = { ...simulatedPorts(host), closed: ending.signal };
+    const cluster = new Cluster(ports, host.endpoints, space, keyspaceOf(options) ?? host.keyspace);
+    return { cluster, close: closerOf(ending, ports.transport, ports.clock) };
+  }
   new OptionChecker(CONNECT_RULES, warn).check(options, CONNECT_RULES);
   const { log, metrics } = options;
   const tls = options.tls ?? undefined;
@@ -175,7 +175,6 @@ function connect(
     log?.(event);
   };
   const clock = new MonotonicClock();
-  const ending = new AbortController();
   const ports: Ports = {
     transport: metrics?.measured(transport) ?? transport,
     clock,
@@ -186,14 +185,21 @@ function connect(
     closed: ending.signal,
   };
   const cluster = new Cluster(ports, addresses, space, keyspaceOf(options));
-  const close = (watches: Watches | undefined): void => {
+  return { cluster, close: closerOf(ending, transport, clock) };
+}
+
+function closerOf(
+  ending: AbortController,
+  transport: { close(): void },
+  clock: { close(): void },
+): (watches: Watches | undefined) => void {
+  return (watches) => {
     ending.abort();
     const releasing = watches?.close();
     if (releasing === undefined) transport.close();
     else void releasing.finally(() => transport.close());
     clock.close();
   };
-  return { cluster, close };
 }
 
 interface Endpoint {

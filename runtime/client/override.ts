@@ -2,20 +2,23 @@
  * Lets a host supply the connections of `connectRaw`, `connectTxn` and `open`. `rutile/sim` uses it
  * to connect code that runs in a simulation to the simulated cluster.
  */
-import { Cluster } from "../../engine/client/cluster.ts";
-import { RawClient } from "../../engine/client/raw-client.ts";
-import { TxnClient } from "../../engine/client/txn-client.ts";
-import type { Answer, CallOptions, Ports, Transport } from "../../engine/client/ports.ts";
+import type {
+  Answer,
+  CallOptions,
+  KeyTranslation,
+  Ports,
+  Transport,
+} from "../../engine/client/ports.ts";
 import { Ending, eitherOf } from "../../engine/client/signals.ts";
 
 /** A process of a simulation. */
 export interface SimulatedHost {
-  readonly ports: Pick<Ports, "transport" | "clock" | "random" | "log" | "observer">;
+  readonly ports: Ports;
   readonly endpoints: readonly string[];
   /** The keyspace of a client that names none. */
   readonly keyspace: string | undefined;
-  /** The keyspace that holds the embedded database of this name, or a new one without a name. */
-  readonly keyspaceOfDatabase: (name: string | undefined) => string | undefined;
+  /** The keys of the embedded database of this name, or of a new one without a name. */
+  readonly keysOfDatabase: (name: string | undefined) => KeyTranslation;
 }
 
 type Provider = () => SimulatedHost | undefined;
@@ -30,7 +33,7 @@ export function overrideHost(provide: Provider): void {
 export const simulatedHost: Provider = () => provider?.();
 
 /** The ports of one client, which counts its calls. */
-export interface ClosablePorts extends Pick<Ports, "random" | "log" | "observer"> {
+export interface ClosablePorts extends Ports {
   readonly transport: Transport & {
     readonly calls: { readonly made: number; readonly pending: number };
     close(): void;
@@ -40,7 +43,7 @@ export interface ClosablePorts extends Pick<Ports, "random" | "log" | "observer"
 
 /** One client's share of the ports of a simulated process. */
 export function simulatedPorts({ ports }: SimulatedHost): ClosablePorts {
-  const { transport, clock, random, log, observer } = ports;
+  const { transport, clock } = ports;
   const [disconnected, stopped] = [new Ending(), new Ending()];
   const calls = { made: 0, pending: 0 };
   const call = <Reply>(
@@ -53,6 +56,7 @@ export function simulatedPorts({ ports }: SimulatedHost): ClosablePorts {
     return answer.finally(() => (calls.pending -= 1));
   };
   return {
+    ...ports,
     transport: {
       calls,
       tikv: (address, request, options) =>
@@ -76,20 +80,5 @@ export function simulatedPorts({ ports }: SimulatedHost): ClosablePorts {
       sleep: (ms, signal) => clock.sleep(ms, eitherOf(stopped, signal)),
       close: () => stopped.abort(),
     },
-    random,
-    log,
-    observer,
-  };
-}
-
-export function overriddenClients(
-  keyspace: string | undefined,
-): { readonly raw: RawClient; readonly txn: TxnClient } | undefined {
-  const host = simulatedHost();
-  if (host === undefined) return undefined;
-  const [{ ports, endpoints }, name] = [host, keyspace ?? host.keyspace];
-  return {
-    raw: new RawClient(new Cluster(ports, endpoints, "raw", name)),
-    txn: new TxnClient(new Cluster(ports, endpoints, "transactional", name)),
   };
 }

@@ -91,10 +91,10 @@ export async function open(
 
   const host = simulatedHost();
   if (host !== undefined) {
-    const keyspace = host.keyspaceOfDatabase(inMemory ? undefined : path);
-    const ports = simulatedPorts(host);
+    const keys = host.keysOfDatabase(inMemory ? undefined : path);
+    const ports = { ...simulatedPorts(host), keys };
     const stop = (): Promise<void> => Promise.resolve(ports.transport.close());
-    const { endpoints } = host;
+    const { endpoints, keyspace } = host;
     return databaseOf({ ports, endpoints, keyspace, ending, backUp: backUpToNowhere, stop });
   }
 
@@ -115,8 +115,8 @@ export async function open(
     },
   });
   if (typeof nodes === "string") throw new ClientError("refused", nodes);
-  const { transport, endpoints } = nodes;
-  const ports = { transport, clock, random: chance, log: undefined, warn };
+  const { transport, direct, endpoints } = nodes;
+  const ports = { transport, direct, clock, random: chance, log: undefined, warn };
   const stop = (): Promise<void> => nodes.stop();
   return databaseOf({ ports, endpoints, keyspace: undefined, ending, backUp, stop });
 }

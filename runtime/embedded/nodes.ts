@@ -5,6 +5,7 @@
  */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
+import type { DirectCalls } from "../../engine/client/ports.ts";
 import * as placement from "../../engine/placement/index.ts";
 import type { PdCall, PdReply } from "../../engine/protocol/services.ts";
 import { NO_ENCRYPTION } from "../../engine/storage/encryption/keys.ts";
@@ -12,6 +13,7 @@ import { pressure } from "../../engine/storage/lsm/pressure.ts";
 import { TAIL_CUT } from "../../engine/storage/open.ts";
 import * as store from "../../engine/store/index.ts";
 import { openNodeDisk } from "../encryption/node-keys.ts";
+import { FileDisk } from "../files/disk.ts";
 import { MemoryDisk } from "../files/memory-disk.ts";
 import type { NodeDisk } from "../files/node-disk.ts";
 import { describeError, type Logger } from "../log.ts";
@@ -19,7 +21,10 @@ import { type Collector, startCollector } from "../node/collector.ts";
 import { MemberHost, type OpenedMember, openMember } from "../node/member-host.ts";
 import { type OpenedStore, openStore, StoreHost } from "../node/store-host.ts";
 import { collectionPlan, memberConfig, NO_ADDRESS, storeConfig } from "./config.ts";
+import { LocalDirectCalls } from "./direct-calls.ts";
 import { layoutProblem, MEMBER_DIRECTORY, STORE_DIRECTORY } from "./directory.ts";
+import { Ticker } from "./ticker.ts";
+import { TimeSlices } from "./time-slices.ts";
 import { LocalTransport } from "./transport.ts";
 
 /** The client takes its clock from here, where fake timers do not reach: see `real-timers.ts`. */
@@ -40,6 +45,7 @@ export interface NodesOptions {
 
 export interface Nodes {
   readonly transport: LocalTransport;
+  readonly direct: DirectCalls;
   readonly endpoints: readonly string[];
   /** Ends all calls, and releases the directory. */
   stop(): Promise<void>;
@@ -106,12 +112,14 @@ function jobWorker(): URL | undefined {
 
 class LocalNodes implements Nodes {
   readonly transport: LocalTransport;
+  readonly direct: DirectCalls;
   readonly endpoints = [NO_ADDRESS];
   readonly #options: NodesOptions;
   readonly #disks: readonly NodeDisk[];
   readonly #logger: Logger;
   readonly #member: MemberHost;
   readonly #store: StoreHost;
+  readonly #ticker: Ticker;
   #collector: Collector | undefined;
   #lastWarning = "";
   #failure: string | undefined;
@@ -122,8 +130,9 @@ class LocalNodes implements Nodes {
     this.#options = options;
     this.#disks = [openedMember.disk, openedStore.disk];
     this.#logger = this.#loggerOf(STORE_DIRECTORY);
+    const slices = new TimeSlices();
     // Neither has a peer to send to.
-    const shared = { failed: this.#fail, send: () => undefined };
+    const shared = { failed: this.#fail, send: () => undefined, schedule: slices.schedule };
     this.#member = new MemberHost(openedMember, {
       ...shared,
       logger: this.#loggerOf(MEMBER_DIRECTORY),
@@ -137,7 +146,20 @@ class LocalNodes implements Nodes {
       // The application's loaders and preloaded modules are not for this thread.
       workerArguments: [],
     });
-    this.transport = new LocalTransport(this.#member.requests, this.#store);
+    this.transport = this.#newTransport();
+    const { calls } = this.transport;
+    this.direct = new LocalDirectCalls(this.#member, this.#store, slices, calls);
+    this.#ticker = new Ticker(
+      openedStore.state.config.tickMs,
+      () => {
+        this.#member.driver.push({ type: "tick" });
+        this.#store.driver.push({ type: "tick" });
+      },
+      () => calls.pending > 0 || store.hasBackgroundWork(this.#store.driver.state),
+    );
+    // Concurrent calls do their work during a sync, and share the next one.
+    if (openedStore.disk instanceof FileDisk)
+      openedStore.disk.allowBlockingSyncs(() => calls.pending === 1);
   }
 
   /** Resolves when calls are served, or to the reason why they cannot be. */
@@ -164,6 +186,7 @@ class LocalNodes implements Nodes {
     const hasServed = this.#collector !== undefined;
     if (hasServed && !this.#options.inMemory) await this.#finishJobs();
     await this.#reporting;
+    this.#ticker.stop();
     await Promise.all([this.#member.stop(), this.#store.stop(), this.#collector?.stop()]);
     await Promise.all(this.#disks.map((disk) => disk.close()));
   }
@@ -180,6 +203,8 @@ class LocalNodes implements Nodes {
   /** Starts a node, and ticks it without the usual pauses until it is ready. */
   async #run(host: MemberHost | StoreHost, isReady: () => boolean): Promise<string | undefined> {
     host.start();
+    // Only now may both nodes make steps.
+    if (host === this.#store && this.#stopping === undefined) this.#ticker.start();
     for (let ticks = 0; this.#failure === undefined && !isReady(); ticks++) {
       if (ticks === START_TICKS) return `it is not ready in time${this.#lastWarning}`;
       if (ticks >= FULL_DISK_TICKS && pressure(host.driver.state.storage).blocked)
@@ -225,13 +250,17 @@ class LocalNodes implements Nodes {
     this.#collector = startCollector({
       leads: () => placement.runsCollector(driver.state),
       scopes: () => placement.collectorScopes(driver.state, plan),
-      transport: new LocalTransport(this.#member.requests, this.#store),
+      transport: this.#newTransport(),
       endpoints: this.endpoints,
       plan,
       // The application may never run for as long as the collector waits.
       firstWaitMs: 0,
       logger: this.#logger,
     });
+  }
+
+  #newTransport(): LocalTransport {
+    return new LocalTransport(this.#member.requests, this.#store, () => this.#ticker.wake());
   }
 
   #askPlacement({ method, request }: PdCall): Promise<store.PlacementAnswer> {

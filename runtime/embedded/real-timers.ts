@@ -7,6 +7,7 @@ import * as hooks from "node:perf_hooks";
 import * as timers from "node:timers";
 
 export { inMicrotask as queueMicrotask } from "../microtask.ts";
+export const nextTick: (task: () => void) => void = process.nextTick.bind(process);
 export const performance: typeof hooks.performance = hooks.performance;
 export const setImmediate: typeof timers.setImmediate = timers.setImmediate;
 export const setInterval: typeof timers.setInterval = timers.setInterval;

@@ -1,26 +1,18 @@
-/**
- * The client library's transport to nodes in the same process. Messages to and from the store are
- * copied, so that the application never holds bytes of a memtable or of the block cache.
- */
-import { assert } from "../../engine/base/assert.ts";
+/** The client library's transport to nodes in the same process. */
 import { ENCODING_FAILED } from "../../engine/client/call-errors.ts";
 import { FeedInbox } from "../../engine/client/feed/inbox.ts";
 import type { Answer, CallOptions, FeedStream, Transport } from "../../engine/client/ports.ts";
 import type { ChangeDataEvent } from "../../engine/protocol/gen/cdcpb.ts";
-import { CHANGE_DATA_SERVICE, TIKV_SERVICE } from "../../engine/protocol/services.ts";
+import { CHANGE_DATA_SERVICE } from "../../engine/protocol/services.ts";
 import type { PdCall, PdReply, TikvCall, TikvReply } from "../../engine/protocol/services.ts";
 import * as status from "../../engine/protocol/status.ts";
-import { createWriter, writtenView } from "../../engine/protocol/writer.ts";
 import { AdmissionQueue, type AdmittedWaiter } from "../../engine/service/admission.ts";
 import { localGate } from "../../engine/service/gates.ts";
 import { CANCELLED, failed } from "../../engine/client/call-failures.ts";
-import type { Codec, Method } from "../grpc/method.ts";
 import type { StoreHost } from "../node/store-host.ts";
 import type { Requests } from "../service/requests.ts";
 import type { StreamCall } from "../service/streams.ts";
-
-/** A larger buffer for encoding is dropped at its next use. */
-const KEPT_BYTES = 1 << 20;
+import { copyOf, copyOfRequest, copyOfResponse } from "./copies.ts";
 
 const failure = (code: number, message: string): ReturnType<typeof failed> =>
   failed({ code, message }, undefined);
@@ -34,30 +26,29 @@ export class LocalTransport implements Transport {
   readonly #store: StoreHost;
   readonly #feeds = new Set<StreamCall>();
   readonly #admission: AdmissionQueue;
-  #writer = createWriter();
+  readonly #called: () => void;
   #closed = false;
 
-  constructor(member: Requests, store: StoreHost) {
+  constructor(member: Requests, store: StoreHost, called: () => void) {
+    this.#called = called;
     this.#member = member;
     this.#store = store;
     this.#admission = new AdmissionQueue(store.requests, localGate());
   }
 
   tikv(_: string, call: TikvCall, options: CallOptions): Promise<Answer<TikvReply>> {
-    // The table pairs each method with its messages; here the types are erased.
-    const codecs = TIKV_SERVICE.methods[call.method] as unknown as Method;
     let request: unknown;
     try {
-      request = this.#copy(codecs.request, call.request);
+      request = copyOfRequest(call);
     } catch (error) {
       const message = `${ENCODING_FAILED}: ${String(error)}`;
       return Promise.resolve(failure(status.INVALID_ARGUMENT, message));
     }
-    return this.#call(this.#store.requests, call.method, request, codecs.response, options);
+    return this.#call(this.#store.requests, call.method, request, options);
   }
 
   pd(_: string, { method, request }: PdCall, options: CallOptions): Promise<Answer<PdReply>> {
-    return this.#call(this.#member, method, request, undefined, options);
+    return this.#call(this.#member, method, request, options);
   }
 
   /** The store may send its next message when the client has taken the last. */
@@ -75,7 +66,7 @@ export class LocalTransport implements Transport {
       method,
       context: undefined,
       lastMessageBytes: 0,
-      send: (event) => inbox.push(this.#copy(method.response, event as ChangeDataEvent), taken),
+      send: (event) => inbox.push(copyOf(method.response, event as ChangeDataEvent), taken),
       whenFlushed: (callback) => (inbox.size === 0 ? callback() : void (flushed = callback)),
       setPaused: () => undefined,
       end: (code?: number, message?: string) => {
@@ -91,7 +82,9 @@ export class LocalTransport implements Transport {
     else this.#feeds.add(call);
     return {
       send: (request) => {
-        if (this.#feeds.has(call)) streams.message(call, request);
+        if (!this.#feeds.has(call)) return;
+        this.#called();
+        streams.message(call, request);
       },
       receive: () => inbox.receive(),
       cancel: () => call.abort(CANCELLED.code, CANCELLED.message),
@@ -111,11 +104,12 @@ export class LocalTransport implements Transport {
     requests: Requests,
     method: string,
     request: unknown,
-    codec: Codec<unknown> | undefined,
     { timeoutMs, signal }: CallOptions,
   ): Promise<Answer<Reply>> {
     if (signal?.aborted === true) return Promise.resolve(CANCELLED);
     if (this.#closed) return Promise.resolve(STOPPED);
+    const isForPd = requests === this.#member;
+    this.#called();
     return new Promise((resolve) => {
       const settle = (answer: Answer<Reply>): void => {
         if (waiter.ended) return;
@@ -134,7 +128,9 @@ export class LocalTransport implements Transport {
         ticket: undefined,
         ended: false,
         answered: (given) => {
-          const response = codec === undefined ? given : this.#copy(codec, given);
+          const response = isForPd
+            ? given
+            : copyOfResponse({ method, response: given } as TikvReply);
           settle({ ok: true, reply: { method, response } as Reply });
         },
         refused: (code, message) => settle(failure(code, message)),
@@ -145,17 +141,8 @@ export class LocalTransport implements Transport {
       signal?.addEventListener("abort", cancel);
       this.calls.made += 1;
       this.calls.pending += 1;
-      if (requests === this.#member) waiter.ticket = requests.ask(method, request, waiter);
+      if (isForPd) waiter.ticket = requests.ask(method, request, waiter);
       else this.#admission.admit(method, request, waiter);
     });
-  }
-
-  #copy<T>(codec: Codec<T>, message: T): T {
-    if (this.#writer.buffer.length > KEPT_BYTES) this.#writer = createWriter();
-    this.#writer.size = 0;
-    codec.write(this.#writer, message);
-    const decoded = codec.decode(writtenView(this.#writer).slice());
-    assert(decoded.ok, "an encoded message can be decoded");
-    return decoded.value;
   }
 }

@@ -22,9 +22,10 @@ import type {
 } from "../../engine/storage/disk.ts";
 import { inMicrotask } from "../microtask.ts";
 import { AsyncReader } from "./async-reader.ts";
+import { withBlockingSyncs } from "./blocking-syncs.ts";
 import type { PinnedDirectory } from "./directory.ts";
 import { performOperations } from "./operations.ts";
-import type { OperationFailure, OperationsDone } from "./operations.ts";
+import type { FileCalls, OperationFailure, OperationsDone } from "./operations.ts";
 import { FilePool, MAX_OPEN } from "./pool.ts";
 import { fillFrom, listFiles, readFailure, readFrom, roomIn, sizeOf } from "./reader.ts";
 import { lockDirectory } from "./lock.ts";
@@ -58,6 +59,7 @@ interface LaneQueue {
   /** The last effect that succeeded. */
   written?: Ticket;
   onIdle?: () => void;
+  calls?: FileCalls;
 }
 
 /** Makes `directory` where it is missing, and takes it for this process. */
@@ -236,6 +238,11 @@ export class FileDisk implements DiskReader {
     this.#reader.mayFork = false;
   }
 
+  /** Lets fast syncs of the log run on this thread while `mayBlock()`. */
+  allowBlockingSyncs(mayBlock: () => boolean): void {
+    this.#lanes.log.calls = withBlockingSyncs(mayBlock);
+  }
+
   /** Closes some files that were not used for long. */
   closeSome(): void {
     this.#pool.closeSome();
@@ -279,7 +286,7 @@ export class FileDisk implements DiskReader {
     }
     const { ticket, operations } = task.effect;
     const stored = this.#layer?.translate(operations) ?? operations;
-    performOperations(this.#pool, this.pinned.fd, stored, (failure) => {
+    const done: OperationsDone = (failure) => {
       this.#logFailure(failure);
       if (failure === undefined) lane.written = ticket;
       task.done(
@@ -288,7 +295,8 @@ export class FileDisk implements DiskReader {
           : { type: "write_failed", ticket, reason: failure.reason, file: failure.file },
       );
       this.#nextTask(lane);
-    });
+    };
+    performOperations(this.#pool, this.pinned.fd, stored, done, lane.calls);
   }
 
   async #close(): Promise<void> {

@@ -46,7 +46,16 @@ export interface FileCalls {
 
 const RETRY_MS = 50;
 const later = (retry: () => void): void => void setTimeout(retry, RETRY_MS);
-const ON_POOL: FileCalls = { open, writev, ftruncate, fsync, fdatasync, rename, unlink, later };
+export const ON_POOL: FileCalls = {
+  open,
+  writev,
+  ftruncate,
+  fsync,
+  fdatasync,
+  rename,
+  unlink,
+  later,
+};
 
 /** Appends of up to this many bytes are copied to the page cache at once. */
 const INLINE_BYTES = 64 * 1024;

@@ -21,7 +21,7 @@ import { FilePool } from "./pool.ts";
 const MAX_OPEN = 8;
 
 /** They return when everything is done. */
-const IN_PLACE: FileCalls = {
+export const IN_PLACE: FileCalls = {
   open: (path, flags, mode, after) => perform(() => openSync(path, flags, mode), after),
   writev: (fd, parts, position, after) => perform(() => writevSync(fd, parts, position), after),
   ftruncate: (fd, size, after) => perform(() => ftruncateSync(fd, size), after),

@@ -13,7 +13,7 @@ import type {
 import { methodOfPath } from "../../engine/placement/methods.ts";
 import { UNKNOWN } from "../../engine/protocol/status.ts";
 import { readClocks } from "../clock.ts";
-import { createDriver, type Driver } from "../driver.ts";
+import { createDriver, type Driver, type Pacing } from "../driver.ts";
 import type { NodeDisk } from "../files/node-disk.ts";
 import { describeError, type Logger } from "../log.ts";
 import { Requests } from "../service/requests.ts";
@@ -29,7 +29,7 @@ export interface OpenedMember {
   readonly effects: readonly PlacementEffect[];
 }
 
-export interface MemberHostOptions {
+export interface MemberHostOptions extends Pacing {
   readonly logger: Logger;
   readonly failed: Failed;
   readonly send: (effect: Extract<PlacementEffect, { readonly type: "send" }>) => void;
@@ -70,6 +70,7 @@ export class MemberHost {
       effects,
       perform: (effect) => this.#perform(effect),
       tick: { type: "tick" },
+      schedule: options.schedule,
       tickMs: engine.TICK_MS,
       failed: (error) => {
         this.#hasFailed = true;

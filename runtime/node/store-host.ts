@@ -3,15 +3,18 @@
  * opens no port: `tikv-server.ts` puts it on the network, and `rutile/embedded` calls it directly.
  */
 import { unreachable } from "../../engine/base/assert.ts";
+import type { Key } from "../../engine/base/bytes.ts";
 import type { Ticket } from "../../engine/base/ids.ts";
+import { type Timestamp, ZERO_TIMESTAMP } from "../../engine/base/timestamp.ts";
 import type { EvalPorts } from "../../engine/coprocessor/expression/ports.ts";
+import type { GetResponse } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { PdCall, StoreStreamCall, TikvCall } from "../../engine/protocol/services.ts";
 import { TableCache } from "../../engine/storage/table/cache.ts";
 import { runStoreJob } from "../../engine/store/disk/jobs.ts";
 import * as engine from "../../engine/store/index.ts";
 import type { StoreConfig, StoreEffect, StoreInput, StoreState } from "../../engine/store/index.ts";
 import { readClocks } from "../clock.ts";
-import { createDriver, type Driver } from "../driver.ts";
+import { createDriver, type Driver, type Pacing } from "../driver.ts";
 import type { NodeDisk } from "../files/node-disk.ts";
 import { apiVersionProblem, ttlProblem } from "../files/raw-ttl.ts";
 import { JobRunner, type JobRunnerOptions } from "../jobs/jobs.ts";
@@ -32,7 +35,8 @@ export interface OpenedStore {
   readonly effects: readonly StoreEffect[];
 }
 
-export interface StoreHostOptions extends Pick<JobRunnerOptions, "worker" | "workerArguments"> {
+export interface StoreHostOptions
+  extends Pacing, Pick<JobRunnerOptions, "worker" | "workerArguments"> {
   readonly logger: Logger;
   readonly failed: Failed;
   /** Never rejects. */
@@ -62,6 +66,9 @@ export class StoreHost {
   readonly requests: Requests;
   readonly streams: Streams<StoreStreamCall> = new Streams((input) => this.driver.push(input));
   readonly jobs: JobRunner;
+  /** The last timestamp that an oracle in this process has issued. Each step begins above it. */
+  issuedTs: Timestamp = ZERO_TIMESTAMP;
+  readonly #tables: TableCache;
   readonly #disk: NodeDisk;
   readonly #options: StoreHostOptions;
   #hasFailed = false;
@@ -69,17 +76,20 @@ export class StoreHost {
   #logClosed: Promise<void> | undefined;
 
   constructor({ disk, tables, state, effects }: OpenedStore, options: StoreHostOptions) {
+    this.#tables = tables;
     this.#disk = disk;
     this.#options = options;
     const { coprocessor, logger, worker, workerArguments } = options;
     this.driver = createDriver<StoreState, StoreInput, StoreEffect>({
       machine: {
-        step: (before, now, inputs) => engine.step(before, now, tables, inputs, coprocessor),
+        step: (before, now, inputs) =>
+          engine.step(engine.withMaxTs(before, this.issuedTs), now, tables, inputs, coprocessor),
       },
       state,
       effects,
       perform: (effect) => this.#perform(effect),
       tick: { type: "tick" },
+      schedule: options.schedule,
       tickMs: state.config.tickMs,
       grouping: { holds: engine.holdsWrites, maxMs: engine.MAX_HOLD_MS },
       failed: this.#fail,
@@ -111,6 +121,17 @@ export class StoreHost {
     const { reserveBytes } = this.driver.state.config.throttle;
     this.#disk.reserveSpace(reserveBytes, () => recoveryBytes(this.driver.state));
     this.driver.start();
+  }
+
+  /** See `getLocally`. */
+  get(nowMs: number, key: Key, version: Timestamp): GetResponse | undefined {
+    if (version > this.issuedTs || this.driver.isStopped) return undefined;
+    try {
+      return engine.getLocally(this.driver.state, nowMs, this.#tables, key, version);
+    } catch (error) {
+      this.#fail(error);
+      return undefined;
+    }
   }
 
   /** The disk may be closed afterwards. */

@@ -3,7 +3,7 @@
  * same process.
  */
 import { AsyncLocalStorage } from "node:async_hooks";
-import { ClientError } from "../../engine/client/errors.ts";
+import type { KeyTranslation } from "../../engine/client/ports.ts";
 import { overrideHost } from "../../runtime/client/override.ts";
 import {
   type ConnectedProcess,
@@ -11,6 +11,7 @@ import {
   type SimulatedProcess,
 } from "../../sim/simulation/process.ts";
 import type { Asked } from "./ambience.ts";
+import { databaseKeys } from "./database-keys.ts";
 
 export interface Inside {
   /** The simulated process that runs the code. */
@@ -31,15 +32,11 @@ overrideHost(() => {
   const here = inside.getStore();
   if (here === undefined) return undefined;
   const { ports, endpoints, keyspaces } = (here.process as ConnectedProcess)[CONNECTION];
-  const keyspaceOfDatabase = (name: string | undefined): string | undefined => {
+  const keysOfDatabase = (name: string | undefined): KeyTranslation => {
     const opened = databases.get(here.simulation) ?? [];
     databases.set(here.simulation, opened);
-    if (name !== undefined && opened.includes(name)) return keyspaces[opened.indexOf(name)];
-    if (opened.length >= Math.max(1, keyspaces.length)) {
-      const hint = `give simulate() the option keyspace with ${opened.length + 1} names`;
-      throw new ClientError("refused", `each simulated database needs its own keyspace: ${hint}`);
-    }
-    return keyspaces[opened.push(name) - 1];
+    const isKnown = name !== undefined && opened.includes(name);
+    return databaseKeys(isKnown ? opened.indexOf(name) : opened.push(name) - 1);
   };
-  return { ports, endpoints, keyspace: keyspaces[0], keyspaceOfDatabase };
+  return { ports, endpoints, keyspace: keyspaces[0], keysOfDatabase };
 });

@@ -50,12 +50,14 @@ test("calls beyond those that run at once wait, and cancelled ones free their pl
     await client.put("key", "value");
     const snapshot = await client.snapshot();
     const read = (options = {}): Promise<unknown>[] =>
-      Array.from({ length: 600 }, () => snapshot.get("key", options).then(text));
+      Array.from({ length: 600 }, () =>
+        snapshot.batchGet(["key"], options).then(([pair]) => text(pair?.value)),
+      );
     const stop = new AbortController();
     setMaxListeners(0, stop.signal);
     const cancelled = read({ signal: stop.signal }).map(failureOf);
     // Once the calls have reached the transport, which takes them fewer microtasks than an answer.
-    for (let i = 0; i < 10; i++) await Promise.resolve();
+    for (let i = 0; i < 30; i++) await Promise.resolve();
     stop.abort();
     assert.equal(new Set(await Promise.all(cancelled)), new Set(["cancelled: cancelled"]));
     assert.equal(new Set(await Promise.all(read())), new Set(["value"]));

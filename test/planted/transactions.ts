@@ -256,11 +256,6 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
       },
       {
         file: "engine/client/snapshot.ts",
-        find: "  readonly #resolved = new Set<bigint>();\n",
-        replace: "  readonly #resolved: Set<bigint>;\n",
-      },
-      {
-        file: "engine/client/snapshot.ts",
         find: "    this.#resolver = resolver;\n",
         replace: "    this.#resolver = resolver;\n    this.#resolved = resolver.passed;\n",
       },

@@ -1,6 +1,6 @@
 /** `open`, `connectTxn` and `connectRaw` behave in a simulation as they do outside. */
 import * as assert from "uvu/assert";
-import { type ClientError, type TxnClient } from "rutile/client";
+import { type ClientError, connectTxn, type TxnClient } from "rutile/client";
 import { open } from "rutile/embedded";
 import { simulate } from "rutile/sim";
 import { WHOLE } from "../../sim/decisions/schedule.ts";
@@ -18,6 +18,7 @@ const reasonOf = (work: Promise<unknown>): Promise<string> =>
 
 const CONNECT: Record<string, () => Promise<{ client: TxnClient; close: () => unknown }>> = {
   open: () => open("data"),
+  connectTxn: () => Promise.resolve(connectTxn("pd:2379")),
 };
 
 for (const [name, connect] of Object.entries(CONNECT)) {
@@ -36,20 +37,34 @@ for (const [name, connect] of Object.entries(CONNECT)) {
   });
 }
 
-test("each database has a keyspace of its own, and one too many is refused", async () => {
-  const { value } = await simulate(
-    async () => {
-      const [one, other] = [await open("one"), await open(":memory:")];
-      await one.client.put("key", "value");
-      const { keys } = await (await open("./one")).backup("backup");
-      const refusal = await open(":memory:").catch((error: Error) => error.message);
-      return [keys, await other.client.get("key"), refusal];
-    },
-    { ...SMALL, keyspace: ["a", "b"] },
-  );
-  const hint = "give simulate() the option keyspace with 3 names";
-  assert.equal(value, [1, undefined, `each simulated database needs its own keyspace: ${hint}`]);
-});
+for (const keyspace of [[], ["shop"]]) {
+  test(`databases are separate, with ${keyspace.length} keyspaces`, async () => {
+    const keys = ["a", new Uint8Array(20).fill(0xff)];
+    await simulate(
+      async ({ txn, split }) => {
+        await split("b");
+        const from = await txn.timestamp();
+        const databases = [await open("one"), await open("two"), await open(":memory:")];
+        for (const [i, { client }] of databases.entries())
+          for (const key of keys) await client.put(key, Uint8Array.of(i));
+        for (const [i, { client, backup }] of databases.entries()) {
+          const seen: string[] = [];
+          for (const reverse of [false, true])
+            for await (const { key, value } of client.scan({ reverse }))
+              seen.push(`${key.length}=${String(value)}`);
+          assert.equal(seen, [`1=${i}`, `20=${i}`, `20=${i}`, `1=${i}`]);
+          const [change] = (await client.watch({ from }).next()).value!.changes;
+          assert.equal([change?.key, change?.value].map(String), ["97", `${i}`]);
+          assert.is((await backup("backup")).keys, 2);
+        }
+        assert.is(await databases[0]!.client.deleteRange({ start: "", end: "" }), 2);
+        assert.is(String(await (await open("./two")).client.get("a")), "1");
+        assert.is(await (await open(":memory:")).client.get("a"), undefined);
+      },
+      { ...SMALL, keyspace },
+    );
+  });
+}
 
 test("a watch delivers a commit although leaders have no leases", async () => {
   const schedule = { ...WHOLE, settings: { checkQuorum: false } };

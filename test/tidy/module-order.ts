@@ -61,6 +61,7 @@ const MODULE_ORDERS: readonly ModuleOrder[] = [
       "turn.ts",
       "working-copy.ts",
       "query.ts",
+      "local-reader.ts",
       "group-commit.ts",
       "inventory.ts",
       "disk-failure.ts",

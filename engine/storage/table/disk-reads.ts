@@ -32,6 +32,9 @@ const MAX_KEPT_AHEAD = 16;
 /** A waiter that makes no attempt for this long has ended. */
 export const ABANDONED_MS: number = 5000;
 
+/** The kind of an attempt between two steps. It gives up where another would request bytes. */
+export const NO_WAIT = "no_wait";
+
 const PENDING = { ok: false, reason: "pending" } as const;
 const NO_WAITERS: readonly WaiterName[] = [];
 
@@ -168,6 +171,7 @@ export class DiskReads implements DiskReader {
 
   /** The next reads will lie in this range: an attempt requests it at once. */
   expect(file: FileName, start: number, end: number): void {
+    if (this.#kind === NO_WAIT) return;
     if (!this.#defers() || this.#covering(file, end - 1) !== undefined) return;
     if (this.#hasRoom(MAX_HELD_BYTES)) this.#hold(this.#order(file, start, end, 0));
   }
@@ -185,6 +189,10 @@ export class DiskReads implements DiskReader {
   }
 
   readInto(file: FileName, offset: number, length: number, into: Uint8Array): DiskFill {
+    if (this.#kind === NO_WAIT && this.#defers()) {
+      this.hasMissed = true;
+      return PENDING;
+    }
     const held = this.#blocks() ? undefined : this.#gather(file, offset, offset + length, into);
     if (held !== undefined) return held;
     const fill = this.#disk.readInto(file, offset, length, into);

@@ -1,0 +1,24 @@
+/** One timestamp between two steps, for a client in the member's process. */
+import type { Now } from "../base/time.ts";
+import { leaseReadIndex } from "../raft/query.ts";
+import { withOracle } from "./leadership.ts";
+import { follow, grant, type Granted, isBehind } from "./oracle.ts";
+import type { PlacementState } from "./state.ts";
+import { draftOf } from "./turn.ts";
+
+/** Undefined if it takes a step: to confirm the leader, store a window or follow the clock. */
+export function grantLocally(
+  state: PlacementState,
+  now: Now,
+): { readonly state: PlacementState; readonly granted: Granted } | undefined {
+  const { leadership, raft } = state;
+  if (leadership?.ready !== true || leaseReadIndex(raft, now.monotonicMs) === undefined)
+    return undefined;
+  const oracle = follow(leadership.oracle, now);
+  const result = grant(oracle, 1);
+  if (result === undefined || oracle.physical >= oracle.limit - 1 || isBehind(oracle, now))
+    return undefined;
+  const next = draftOf(state);
+  next.leadership = withOracle(leadership, result.oracle);
+  return { state: next, granted: result.granted };
+}

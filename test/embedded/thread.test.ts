@@ -1,0 +1,90 @@
+/** How a database shares its thread, and that direct calls keep the guarantees of requests. */
+import * as assert from "uvu/assert";
+import { withBlockingSyncs } from "../../runtime/files/blocking-syncs.ts";
+import { type FileCalls, ON_POOL } from "../../runtime/files/operations.ts";
+import { suite } from "../harness.ts";
+import { failureOf, text, using } from "./databases.ts";
+
+const test = suite("embedded: thread");
+
+test("a timer fires during a loop of any call", () =>
+  using(":memory:", async ({ client }) => {
+    const snapshot = await client.snapshot();
+    const calls = [
+      () => client.timestamp(),
+      () => snapshot.get("a"),
+      () => snapshot.scan().next(),
+      () => client.put("a", "1"),
+    ];
+    for (const call of calls) {
+      const timer = { hasFired: false };
+      setTimeout(() => (timer.hasFired = true), 3);
+      for (let count = 0; count < 100_000 && !timer.hasFired; count++) await call();
+      assert.ok(timer.hasFired, String(call));
+    }
+  }));
+
+test("a get is repeatable at whichever point of a commit it is made", () =>
+  using(":memory:", async ({ client }) => {
+    for (let awaits = 0; awaits < 80; awaits++) {
+      const writer = await client.begin();
+      await writer.put("a", String(awaits));
+      await new Promise(setImmediate);
+      const commit = writer.commit();
+      for (let i = 0; i < awaits >> 1; i++) await Promise.resolve();
+      if (awaits % 2 === 1) await new Promise((resolve) => process.nextTick(resolve));
+      const snapshot = await client.snapshot();
+      const first = text(await snapshot.get("a"));
+      assert.is(first === String(awaits), (await commit)! <= snapshot.timestamp);
+      assert.is(text(await snapshot.get("a")), first);
+    }
+  }));
+
+test("a get ends at its signal, and after the close", () =>
+  using(":memory:", async ({ client, close }) => {
+    const snapshot = await client.snapshot();
+    assert.match(await failureOf(snapshot.get("a", { signal: AbortSignal.abort() })), /^cancelled/);
+    await close();
+    assert.is(await failureOf(snapshot.get("a")), "cancelled: the database was closed");
+  }));
+
+test("the application shares no bytes with the database", () =>
+  using(":memory:", async ({ client }) => {
+    for (const size of [10, 100, 100_000]) {
+      const given = new Uint8Array(size).fill(1);
+      await client.put("a", given);
+      const pairs = [...(await client.batchGet(["a"])), (await client.scan().next()).value!];
+      for (const value of [given, (await client.get("a"))!, ...pairs.map((pair) => pair.value)])
+        new Uint8Array(value.buffer).fill(0);
+      assert.ok((await client.get("a"))!.every((byte) => byte === 1));
+    }
+  }));
+
+test("a sync blocks only for a single call, and while syncs are fast", () => {
+  const disk = { nowMs: 0, latencyMs: 0, isAlone: true, used: "" };
+  const callsOf = (name: string): FileCalls => ({
+    ...ON_POOL,
+    fdatasync(_, after) {
+      disk.used = name;
+      disk.nowMs += disk.latencyMs;
+      after(null);
+    },
+  });
+  const calls = withBlockingSyncs(
+    () => disk.isAlone,
+    callsOf("pool"),
+    callsOf("thread"),
+    () => disk.nowMs,
+  );
+  const sync = (latencyMs: number): string => {
+    disk.latencyMs = latencyMs;
+    calls.fdatasync(0, () => undefined);
+    return disk.used;
+  };
+  assert.equal([0.2, 0.2, 50, 0.2].map(sync), ["pool", "thread", "thread", "pool"]);
+  assert.is(Array.from({ length: 40 }, () => sync(0.2)).at(-1), "thread");
+  disk.isAlone = false;
+  assert.is(sync(0.2), "pool");
+});
+
+test.run();
