@@ -12,7 +12,7 @@ import { encodeCatalog } from "../engine/placement/catalog/catalog-codec.ts";
 import * as registry from "../engine/placement/catalog/registry.ts";
 import * as engine from "../engine/placement/index.ts";
 import { Peer, Region } from "../engine/protocol/gen/metapb.ts";
-import { SimulatedDisk } from "../sim/kernel/disk/disk.ts";
+import { SimulatedDisk } from "../sim/disk/disk.ts";
 import type { Declare } from "./options.ts";
 import { StepTimes } from "./step-times.ts";
 

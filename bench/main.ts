@@ -8,14 +8,9 @@ import type { Declare } from "./options.ts";
 
 /** Loaded when they are wanted, as one must not weigh on another. */
 const BENCHMARKS: Readonly<Record<string, () => Promise<{ readonly declare: Declare }>>> = {
-  tree: () => import("./tree.ts"),
-  protobuf: () => import("./protobuf.ts"),
   raft: () => import("./raft.ts"),
   catalog: () => import("./catalog.ts"),
   sim: () => import("./sim.ts"),
-  network: () => import("./network.ts"),
-  debug: () => import("./debug.ts"),
-  frames: () => import("./frames.ts"),
   storage: () => import("./storage.ts"),
   size: () => import("./size.ts"),
   disk: () => import("./disk.ts"),

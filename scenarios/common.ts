@@ -1,6 +1,7 @@
 /** What the scenarios share: usual clusters, workloads and faults. */
-import type { ClusterShape, Fault } from "../sim/scenario.ts";
+import type { ClusterShape } from "../sim/scenario.ts";
 import type { Workload } from "../sim/workloads/spec.ts";
+import type { Fault } from "../sim/faults/fault-event.ts";
 
 export const CHANCE = 1_000_000;
 

@@ -1,6 +1,7 @@
 /** Losses that the cluster does not survive without an operator. */
-import type { Fault, Scenario } from "../sim/scenario.ts";
+import type { Scenario } from "../sim/scenario.ts";
 import { NO_WORKLOAD } from "../sim/workloads/spec.ts";
+import type { Fault } from "../sim/faults/fault-event.ts";
 
 const FAULTS: readonly Fault[] = [
   { type: "merge_region", chance: 800_000, every: [500, 2500], lasts: [1, 1], steady: true },

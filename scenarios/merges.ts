@@ -1,7 +1,8 @@
 /** Regions are split and merged all the time, and stores fail in each phase of a merge. */
-import type { Fault, Scenario } from "../sim/scenario.ts";
+import type { Scenario } from "../sim/scenario.ts";
 import { ANY_CLUSTER, WORKLOAD, CHANCE } from "./common.ts";
 import { isolation } from "./isolation.ts";
+import type { Fault } from "../sim/faults/fault-event.ts";
 
 const FAULTS: readonly Fault[] = [
   { type: "merge_region", chance: CHANCE, every: [300, 2000], lasts: [1, 1], steady: true },

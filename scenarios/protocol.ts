@@ -1,7 +1,8 @@
 /** Requests as other clients send them, with every reply compared with a model. */
 import { DEFAULT_SETTINGS } from "../engine/placement/policy/settings.ts";
-import type { Fault, Scenario } from "../sim/scenario.ts";
+import type { Scenario } from "../sim/scenario.ts";
 import { NO_WORKLOAD } from "../sim/workloads/spec.ts";
+import type { Fault } from "../sim/faults/fault-event.ts";
 
 /**
  * No fault duplicates calls: the workloads do that themselves, so that the history has each copy.

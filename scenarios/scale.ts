@@ -1,6 +1,7 @@
 /** The transactional swarm with hundreds of regions, and for a virtual hour. */
-import type { Fault, Scenario } from "../sim/scenario.ts";
+import type { Scenario } from "../sim/scenario.ts";
 import { swarmTransactions } from "./swarm.ts";
+import type { Fault } from "../sim/faults/fault-event.ts";
 
 /** The swarm's faults at `times` their intervals. A triggered fault would fire for every region. */
 const rarerFaults = (times: number): readonly Fault[] =>

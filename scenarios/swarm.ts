@@ -1,8 +1,9 @@
-import type { Fault, Scenario } from "../sim/scenario.ts";
+import type { Scenario } from "../sim/scenario.ts";
 import type { RetriedOperation } from "../sim/faults/retries.ts";
-import { MOMENTS } from "../sim/faults/triggered.ts";
 import { ANY_CLUSTER, WORKLOAD } from "./common.ts";
-import { SWARM_FEATURES } from "../sim/swarm-features.ts";
+import type { Fault } from "../sim/faults/fault-event.ts";
+import { MOMENTS } from "../sim/faults/moments.ts";
+import { SWARM_FEATURES } from "../sim/feature-names.ts";
 
 /**
  * Of each fault's chance to be part of a seed: about a third of all. What a seed leaves out matters

@@ -17,27 +17,25 @@ import type {
 import type { Scenario } from "./scenario.ts";
 import type { Line } from "./trace/trace.ts";
 import type { Inserts } from "./workloads/inserts.ts";
-import { checksOf } from "./checkers/checks.ts";
-import { type Clock, clockOf } from "./kernel/clock.ts";
+import { type Clock, clockOf } from "./clock/clock.ts";
 import { placementConfig, storeConfig } from "./configs.ts";
 import { decisionsOf, drawsOf, seededLater, seededDraws } from "./decisions/decisions.ts";
-import type { EventLog } from "./debug/event-log.ts";
+import { type EventLog, recordEvents } from "./debug/event-log.ts";
 import { type Schedule, WHOLE } from "./decisions/schedule.ts";
 import type { DecisionLog } from "./decisions/decision-log.ts";
-import { SimulatedDisk } from "./kernel/disk/disk.ts";
-import { diskRandomnessOf } from "./kernel/disk/randomness.ts";
+import { SimulatedDisk } from "./disk/disk.ts";
+import { diskRandomnessOf } from "./disk/randomness.ts";
 import { emptyQueue } from "./kernel/event-queue.ts";
-import type { Recorder } from "./timeline/recorder.ts";
-import { drawSites } from "./kernel/buggify.ts";
+import { type Recorder, recordTimeline } from "./timeline/recorder.ts";
+import { drawSites, liveSites } from "./kernel/buggify.ts";
 import { drawKnobs, drawProfile } from "./knobs.ts";
-import { networkOf } from "./kernel/network/network.ts";
+import { networkOf } from "./network/network.ts";
 import { nameOf } from "./kernel/names.ts";
-import { lanesOf } from "./kernel/network/lanes.ts";
+import { lanesOf } from "./network/lanes.ts";
 import { below, between } from "./random.ts";
 import { withDrawnLength } from "./run-length.ts";
 import { traceOf } from "./trace/trace.ts";
 import { auditOf } from "./workloads/audit.ts";
-import type { Audit } from "./workloads/audit.ts";
 import { bankAudit } from "./workloads/bank-audit.ts";
 import { type Bank, bankOf } from "./workloads/bank.ts";
 import { recordedAudit } from "./workloads/isolation/audit.ts";
@@ -47,16 +45,25 @@ import { EtcdWorkload } from "./workloads/etcd/workload.ts";
 import { addClients, clientCount } from "./workload-clients.ts";
 import { drawTiming } from "./kernel/timing.ts";
 import { installPlugins } from "./kernel/machines/plugins.ts";
-import { emptyArchive } from "./checkers/version-archive.ts";
-import { drawFeatures, type SwarmFeature, withFeatures } from "./swarm-features.ts";
+import { emptyArchive, archivesOf } from "./checkers/version-archive.ts";
+import { drawFeatures, withFeatures } from "./swarm-features.ts";
 import { protocolAudit, protocolClient } from "./workloads/protocol/workload.ts";
 import type { CheckName } from "./checkers/verdict.ts";
 import { addTenants } from "./workloads/keyspaces/workload.ts";
 import { keyspaceAudit } from "./workloads/keyspaces/audit.ts";
 import { FeedWorkload } from "./workloads/feed/workload.ts";
-import { EncryptedDisk } from "./kernel/disk/encrypted-disk.ts";
+import { EncryptedDisk } from "./disk/encrypted-disk.ts";
 import { encryptionChecker } from "./checkers/encryption.ts";
-import { EVERYBODY } from "./cluster/left-out.ts";
+import { faultLimits } from "./cluster/fault-limits.ts";
+import { clientState } from "./cluster/client-state.ts";
+import { CHECKERS } from "./checkers/registry.ts";
+import { countCoverage } from "./search/count-coverage.ts";
+import { installFaults } from "./faults/fault-event.ts";
+import { countStates } from "./search/novelty.ts";
+import { on } from "./kernel/run-state.ts";
+import { REQUEST_SENT } from "./kernel/events.ts";
+import type { Audit } from "./liveness/phase.ts";
+import type { SwarmFeature } from "./feature-names.ts";
 
 export interface Options {
   /** Told each line of the story as it comes. */
@@ -132,8 +139,7 @@ export function build(written: Scenario, seed: string, drain: Drain, options: Op
   const world: World = {
     seed,
     knobs,
-    timing: drawTiming(decisions, knobs, scenario),
-    sites: drawSites(decisions, scenario),
+    timing: drawTiming(decisions, knobs, scenario.settings === "usual"),
     decisions,
     queue: emptyQueue(),
     due: { time: 0, sequence: 0, event: { type: "action", name: "none", run: () => undefined } },
@@ -150,34 +156,17 @@ export function build(written: Scenario, seed: string, drain: Drain, options: Op
     stores,
     members,
     clients,
-    watchers: [],
     authorize: undefined,
-    stepWatchers: new Set(),
-    successorWatchers: [],
-    checks: checksOf(options.ignoredChecks),
-    coverage: new Map(),
-    novelty: options.novelty ? new Map() : undefined,
+    checks: { violation: undefined, ignored: new Set(options.ignoredChecks), counts: new Map() },
+    moduleStates: new Map(),
     nextCall: 1,
-    nextOrder: 0,
     phase: "safety",
-    leftOut: EVERYBODY,
-    fewestReplicas: Math.min(knobs.replicas, ...scenario.workload.replicaCounts),
-    losesGroups: scenario.faults.some((fault) => "regardless" in fault && fault.regardless),
-    operationsInFlight: 0,
-    isTransactional:
-      scenario.workload.bank + scenario.workload.recorded > 0 ||
-      scenario.workload.keyspaces === true,
-    splitKeys: undefined,
-    loads: 0,
-    allowedFaults: "all",
-    onCall: options.onCall,
-    clientsActive: true,
     pausedClients: new Map(),
     needsDrain: false,
     drain,
-    timeline: options.timeline,
-    eventLog: options.eventLog,
+    breakpoint: options.eventLog,
   };
+  installModules(world, scenario, options);
   for (let i = 0; i < knobs.stores; i++) stores.push(storeMachine(world, i, scenario));
   for (const store of stores) installPlugins(store, scenario.plugins ?? new Map());
   const all = Array.from({ length: knobs.members }, (_, i) => memberOf(i));
@@ -195,7 +184,7 @@ export function build(written: Scenario, seed: string, drain: Drain, options: Op
   const workloadState =
     scenario.workload.recorded > 0 ? workloadStateOf(world, scenario.workload) : undefined;
   if (workloadState !== undefined && scenario.workload.collectors > 0)
-    world.checks.versionArchive = emptyArchive();
+    archivesOf(world).versionArchive = emptyArchive();
   addClients(world, scenario, inserts, bank, workloadState);
   const isProtocol = scenario.workload.protocol !== undefined;
   if (isProtocol) clients.push(protocolClient(world, world.servers.length, "client1", scenario));
@@ -215,6 +204,25 @@ export function build(written: Scenario, seed: string, drain: Drain, options: Op
       ? protocolAudit(world, nodes - 1, scenario)
       : auditFor(world, nodes - 1, scenario, bank, workloadState),
   };
+}
+
+/** Sets up everything that listens to the kernel. */
+function installModules(world: World, scenario: Scenario, options: Options): void {
+  const { workload, faults } = scenario;
+  for (const [site, live] of drawSites(world.decisions, scenario)) liveSites(world).set(site, live);
+  const limits = faultLimits(world);
+  limits.fewestReplicas = Math.min(world.knobs.replicas, ...workload.replicaCounts);
+  limits.losesGroups = faults.some((fault) => "regardless" in fault && fault.regardless);
+  clientState(world).isTransactional =
+    workload.bank + workload.recorded > 0 || workload.keyspaces === true;
+  for (const watch of CHECKERS) watch(world);
+  countCoverage(world);
+  installFaults(world);
+  const { novelty, timeline, eventLog, onCall } = options;
+  if (novelty) countStates(world);
+  if (timeline !== undefined) recordTimeline(world, timeline);
+  if (eventLog !== undefined) recordEvents(world, eventLog);
+  if (onCall !== undefined) on(world, REQUEST_SENT, (_, request) => onCall(request));
 }
 
 function auditFor(
@@ -266,7 +274,6 @@ function storeMachine(world: World, i: number, scenario: Scenario): StoreMachine
     disk,
     diskRandomness: diskRandomnessOf(world.decisions, name),
     status: "down",
-    trap: undefined,
     losses: [],
     tickMs: world.knobs.tickMs,
     incarnation: 0,
@@ -312,7 +319,6 @@ function placementMachine(
     disk: diskFor(world, name, scenario),
     diskRandomness: diskRandomnessOf(world.decisions, name),
     status: "down",
-    trap: undefined,
     losses: [],
     tickMs: world.knobs.tickMs,
     incarnation: 0,

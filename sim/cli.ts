@@ -3,26 +3,32 @@
  * on comes in as a `Host`, and `simhost/cli/commands.ts` reads the command line.
  */
 import { DEFAULT_OPTIONS } from "./build.ts";
-import type { Host } from "./cli/host.ts";
-import { type Job, lostJob, type Summary, summaryOf } from "./cli/summary.ts";
+import type { Host } from "./batch/host.ts";
+import { type Job, lostJob, type Summary, summaryOf } from "./batch/summary.ts";
 import { WHOLE } from "./decisions/schedule.ts";
 import { runSeed } from "./run.ts";
 import { byName, type Scenario } from "./scenario.ts";
 
-export type { CampaignFiles, CampaignHost, CampaignOpened, JournalRead } from "./campaign/files.ts";
-export type { Origin } from "./campaign/journal.ts";
+export type {
+  CampaignFiles,
+  CampaignHost,
+  CampaignOpened,
+  JournalRead,
+} from "./batch/campaign-files.ts";
+export type { Origin } from "./batch/campaign-files.ts";
 export { runMerge } from "./campaign/merge.ts";
-export { type Campaign, runCampaign } from "./campaign/session.ts";
+export type { Campaign } from "./campaign/progress.ts";
+export { runCampaign } from "./campaign/session.ts";
 export { runBatch } from "./cli/batch.ts";
 export { runDebug } from "./cli/debug.ts";
-export type { Host } from "./cli/host.ts";
+export type { Host } from "./batch/host.ts";
 export { type One, runOne } from "./cli/one.ts";
 export type { Batch } from "./cli/batch-jobs.ts";
 export { replay, showSchedule, type Subject } from "./cli/schedules.ts";
 export { runShrink } from "./cli/shrinking.ts";
-export { type Job, lostJob, type Summary } from "./cli/summary.ts";
+export { type Job, lostJob, type Summary } from "./batch/summary.ts";
 export { runWeb } from "./cli/web.ts";
-export type { Workers } from "./cli/workers.ts";
+export type { Workers } from "./batch/workers.ts";
 
 /** What a worker process does with one job. */
 export async function runJob(

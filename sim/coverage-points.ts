@@ -4,6 +4,7 @@
  * instrumenting it.
  */
 import type { World } from "./kernel/world.ts";
+import { type PerRun, perRun } from "./kernel/run-state.ts";
 
 /** All coverage points with their descriptions. */
 export const COVERAGE_POINTS = {
@@ -98,11 +99,14 @@ export type CoveragePoint = keyof typeof COVERAGE_POINTS;
 /** How often each was reached in a run; those that were not are missing. Mutable. */
 export type CoverageCounts = Map<CoveragePoint, number>;
 
+export const coverageOf: PerRun<CoverageCounts> = perRun(() => new Map());
+
 export const coveragePointNames = (): readonly CoveragePoint[] =>
   Object.keys(COVERAGE_POINTS) as CoveragePoint[];
 
 /** Counts a coverage point. */
-export function reached({ coverage }: Pick<World, "coverage">, name: CoveragePoint): void {
+export function reached(world: World, name: CoveragePoint): void {
+  const coverage = coverageOf(world);
   coverage.set(name, (coverage.get(name) ?? 0) + 1);
 }
 

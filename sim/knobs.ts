@@ -9,7 +9,7 @@
 import { type Decisions, settle } from "./decisions/decisions.ts";
 import type { Scenario } from "./scenario.ts";
 import { seededDraws } from "./decisions/decisions.ts";
-import { CALM } from "./kernel/network/network.ts";
+import { CALM } from "./network/network.ts";
 import { chance, MEDIAN, pick, type Choice } from "./random.ts";
 import { allows, BASE_LEVEL, LATEST_LEVEL } from "../engine/base/features.ts";
 import { DEFAULT_CONFIG } from "../engine/placement/config.ts";

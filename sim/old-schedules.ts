@@ -7,9 +7,8 @@ import type { PlacementConfig } from "../engine/placement/config.ts";
 import { MAX_STORE_LIMIT } from "../engine/placement/policy/settings.ts";
 import type { StoreConfig } from "../engine/store/types.ts";
 import type { Schedule } from "./decisions/schedule.ts";
-import type { Scenario } from "./scenario.ts";
-import type { SwarmFeature } from "./swarm-features.ts";
 import type { Knobs } from "./kernel/knobs.ts";
+import type { SwarmFeature } from "./feature-names.ts";
 
 /** The feature level of release 0.2.0. */
 const LAST_OLD_LEVEL = 2;
@@ -28,7 +27,11 @@ export const replaysLevel3 = ({ featureLevel }: Pick<Knobs, "featureLevel">): bo
 export const OLD_USUAL: Partial<Knobs> = { spaceCheckMs: 0 };
 
 /** Settings that were not drawn. */
-export function oldKnobs({ faults }: Scenario): Partial<Knobs> {
+export function oldKnobs({
+  faults,
+}: {
+  readonly faults: readonly { readonly type: string }[];
+}): Partial<Knobs> {
   const merges = faults.some(({ type }) => type === "merge_region");
   return {
     productionTimers: false,
@@ -85,3 +88,8 @@ export const OLD_FEATURES: readonly SwarmFeature[] = [
  */
 export const replaysFirstRelease = ({ featureLevel }: Knobs): boolean =>
   featureLevel === BASE_LEVEL;
+
+/** Schedules saved at lower levels were recorded without costs, and without their faults. */
+const FIRST_TIMED_LEVEL = 3;
+
+export const allowsTiming = ({ featureLevel }: Knobs): boolean => featureLevel >= FIRST_TIMED_LEVEL;

@@ -4,10 +4,11 @@
  * combinations. Some runs stay long, because they reach more states of a grown cluster.
  */
 import { type Decisions, seededDraws, settle } from "./decisions/decisions.ts";
-import { allowsTiming } from "./kernel/timing.ts";
 import { pickWeighted, type Span } from "./random.ts";
-import type { Fault, Scenario, RunLength } from "./scenario.ts";
+import type { Scenario, RunLength } from "./scenario.ts";
 import type { Knobs } from "./kernel/knobs.ts";
+import type { Fault } from "./faults/fault-event.ts";
+import { allowsTiming } from "./old-schedules.ts";
 
 /** What the scenario's duration, the intervals of its faults and their durations are divided by. */
 const DIVISORS = {

@@ -3,7 +3,6 @@
  * to recover must converge in bounded virtual time and is audited, then the checks of what the
  * clients saw.
  */
-import type { Violation } from "./checkers/verdict.ts";
 import type { Options } from "./build.ts";
 import type { Drain, World } from "./kernel/world.ts";
 import type { Scenario, WorkloadDriver } from "./scenario.ts";
@@ -11,8 +10,6 @@ import type { Line, Recording } from "./trace/trace.ts";
 import { build, DEFAULT_OPTIONS } from "./build.ts";
 import { compareAll } from "./checkers/convergence.ts";
 import { checkHistories } from "./checkers/histories.ts";
-import { checkTables } from "./checkers/tables.ts";
-import { checkRecords } from "./checkers/record-audit.ts";
 import { drawsOf } from "./decisions/decisions.ts";
 import { startDisaster } from "./disasters/disaster.ts";
 import { failStores } from "./disasters/failed-stores.ts";
@@ -24,8 +21,8 @@ import { drawLatecomer } from "./liveness/latecomer.ts";
 import { recover } from "./liveness/phase.ts";
 import { startLater } from "./kernel/machines/process.ts";
 import { between } from "./random.ts";
-import type { CoveragePoint } from "./coverage-points.ts";
-import type { Novelty } from "./search/novelty.ts";
+import { type CoveragePoint, coverageOf } from "./coverage-points.ts";
+import { type Novelty, noveltyOf } from "./search/novelty.ts";
 import { close, traceText } from "./trace/trace.ts";
 import { checkInserts } from "./workloads/audit.ts";
 import { type Progress, runSafetyPhase } from "./safety-phase.ts";
@@ -42,6 +39,11 @@ import { AdminWorkload } from "./workloads/admin/workload.ts";
 import { restoreOldCopies } from "./disasters/old-copies.ts";
 import type { Knobs } from "./kernel/knobs.ts";
 import { EVERYBODY } from "./cluster/left-out.ts";
+import { historyOf } from "./checkers/history.ts";
+import { unavailableOf } from "./cluster/unavailable.ts";
+import type { Violation } from "./kernel/violation.ts";
+import { emit } from "./kernel/run-state.ts";
+import { RUN_CONVERGED } from "./cluster/phases.ts";
 
 export interface RunResult {
   readonly scenario: string;
@@ -144,7 +146,7 @@ async function runPhases(
   options.onChecks?.();
   let undecided = 0;
   if (!over(world)) checkInserts(world, built.audit, built.inserts);
-  if (!over(world)) checkStores(world);
+  if (!over(world)) emit(world, RUN_CONVERGED);
   if (!over(world) && scenario.workload.churn !== undefined) {
     await awaitReclamation(world, built.audit.client);
     if (!over(world)) compareAll(world);
@@ -155,7 +157,7 @@ async function runPhases(
   if (!over(world)) await testRecoveryTime(world, scenario);
   world.phase = "over";
   const { violation } = world.checks;
-  const exemptions = [...world.checks.exemptions.values()];
+  const exemptions = [...unavailableOf(world).exemptions.values()];
   const { check = "nothing", text = "" } = violation ?? {};
   close(world.trace, [check, text, exemptions, undecided], `verdict: ${check} is violated`);
   options.inspect?.(world);
@@ -172,20 +174,13 @@ async function runPhases(
     faults,
     features: featureUses(world, scenario, built.features),
     progress,
-    operations: world.checks.history.counts,
-    checks: world.checks.looks,
-    marks: world.coverage,
-    novelty: world.novelty ?? new Map(),
+    operations: historyOf(world).counts,
+    checks: world.checks.counts,
+    marks: coverageOf(world),
+    novelty: noveltyOf(world),
     undecided,
     recording: world.trace.recording,
   };
-}
-
-/** Once all has converged that is not lost: what the stores hold. */
-export function checkStores(world: World): void {
-  compareAll(world);
-  if (!over(world)) checkTables(world);
-  if (!over(world)) checkRecords(world);
 }
 
 const over = (world: World): boolean =>

@@ -10,6 +10,8 @@ import type { Scenario } from "./scenario.ts";
 import { narrate } from "./trace/trace.ts";
 import { runUntil } from "./kernel/loop.ts";
 import { replaysFirstRelease } from "./old-schedules.ts";
+import { faultLimits } from "./cluster/fault-limits.ts";
+import { historyOf } from "./checkers/history.ts";
 
 export interface Progress {
   /** Operations on data that succeeded before the faults ended. */
@@ -39,7 +41,7 @@ export async function runSafetyPhase(
   scenario: Scenario,
   untilUs: number = Infinity,
 ): Promise<Progress> {
-  const { decisions, checks } = world;
+  const { decisions } = world;
   const endUs =
     world.timeUs + scenario.safetyMs * 1000 + settle<number>(decisions, EXTENSION, 0, 0);
   const limitUs = Math.min(decisions.schedule.safetyUs ?? Infinity, untilUs);
@@ -52,7 +54,7 @@ export async function runSafetyPhase(
     if (isMoved && decisions.decisionLog !== undefined)
       decisions.decisionLog.settings[EXTENSION] = world.timeUs - endUs;
   }
-  const { succeeded } = checks.history;
+  const { succeeded } = historyOf(world);
   const stalled = isRunning(world, limitUs) && succeeded < wanted;
   if (world.timeUs >= untilUs) world.phase = "over";
   return { succeeded, extended: world.timeUs > endUs, stalled };
@@ -65,7 +67,7 @@ async function runAdaptively(
   endUs: number,
   limitUs: number,
 ): Promise<void> {
-  const { history } = world.checks;
+  const history = historyOf(world);
   const { bursts, hasFixedDuration = false } = scenario;
   const earliestUs = endUs - scenario.safetyMs * 500;
   const goesOn = (): boolean => {
@@ -92,11 +94,11 @@ async function runAdaptively(
     if (suspends) {
       const goal = history.succeeded + OPERATIONS_PER_BURST;
       narrate(world.trace, world.timeUs, "phase", "faults are suspended until operations succeed");
-      world.allowedFaults = "mild";
+      faultLimits(world).allowedFaults = "mild";
       await run(MILD_FAULTS_US, goal);
-      world.allowedFaults = "none";
+      faultLimits(world).allowedFaults = "none";
       await run(Infinity, goal);
-      world.allowedFaults = "all";
+      faultLimits(world).allowedFaults = "all";
       if (goesOn()) narrate(world.trace, world.timeUs, "phase", "faults resume");
     }
     const before = history.succeeded;
@@ -105,8 +107,8 @@ async function runAdaptively(
   }
 }
 
-const isRunning = ({ checks, phase, timeUs }: World, limitUs: number): boolean =>
-  checks.violation === undefined && phase === "safety" && timeUs < limitUs;
+const isRunning = (world: World, limitUs: number): boolean =>
+  world.checks.violation === undefined && world.phase === "safety" && world.timeUs < limitUs;
 
 /** For slow clients, a tenth of what one of them starts. 0 if the operations are not drawn. */
 function wantedOperations(

@@ -2,19 +2,14 @@
  * What a cluster lives through, as data: its possible shapes, what clients do, what may go wrong
  * and how long. A seed draws everything that is left open.
  */
-import type { RetriedOperation } from "./faults/retries.ts";
 import { assert } from "../engine/base/assert.ts";
-import type { TriggerEffect, Moment } from "./faults/triggered.ts";
-import type { Damage } from "./faults/rot.ts";
 import type { FaultRule } from "./faults/rules.ts";
 import type { World } from "./kernel/world.ts";
-import type { Shape } from "./kernel/network/topology.ts";
 import type { Plugins } from "./kernel/machines/plugins.ts";
-import type { SwarmFeature } from "./swarm-features.ts";
 import type { Workload } from "./workloads/spec.ts";
-import type { Among } from "./cluster/targets.ts";
-import type { Span } from "./random.ts";
 import type { Knobs } from "./kernel/knobs.ts";
+import type { Fault } from "./faults/fault-event.ts";
+import type { SwarmFeature } from "./feature-names.ts";
 
 export interface Scenario {
   /** What it is called on the command line. */
@@ -104,143 +99,6 @@ export interface ClusterShape {
   readonly replicas: readonly number[];
   /** How many members found the cluster. The others, and all that lose a disk, use `--join`. */
   readonly founders?: readonly number[];
-}
-
-/** What may go wrong, again and again: after `every`, for as long as `lasts`. */
-export type Fault = FaultTiming &
-  (
-    | { readonly type: "partition"; readonly shapes: readonly Shape[]; readonly among: Among }
-    /** Random single directed links. */
-    | { readonly type: "links"; readonly among: Among }
-    /**
-     * Links stall at once and deliver everything at the end, each at a time of its own.
-     */
-    | { readonly type: "clog"; readonly among: Among }
-    /** Links are cut and whole in turn, from faster than heartbeats to slower than elections. */
-    | { readonly type: "flap"; readonly among: Among }
-    /** Links stall one after another, and are freed in another order. */
-    | { readonly type: "swizzle"; readonly among: Among }
-    /** A rack of servers, or a host if stores share them, loses power or network at once. */
-    | { readonly type: "rack" }
-    /** A server crashes between two effects of one step. */
-    | { readonly type: "trap"; readonly of: Among }
-    /** A server is restarted with other settings. */
-    | { readonly type: "reconfigure"; readonly of: Among }
-    /**
-     * One type of message, any or one of `types`, is held for long, then delivered up to three
-     * times or never.
-     */
-    | { readonly type: "hold"; readonly types?: readonly string[] }
-    /**
-     * One kind of transactional call, or its answer, is held for longer than its locks live: any
-     * kind, or one of `kinds`.
-     */
-    | { readonly type: "hold_transactions"; readonly kinds?: readonly string[] }
-    | {
-        readonly type: "crash";
-        readonly of: Among;
-        readonly power: "never" | "sometimes" | "always";
-      }
-    /**
-     * A store loses its disk and comes back as another one, where the atlas lets it, or
-     * `regardless` of what is lost by it.
-     */
-    | { readonly type: "wipe"; readonly regardless: boolean }
-    /**
-     * A member of the placement driver loses its disk for good and is started with an empty one, as
-     * long as a majority keeps its disks.
-     */
-    | { readonly type: "wipe_member" }
-    /** All nodes start with the old build. One is upgraded or rolled back. */
-    | { readonly type: "upgrade" }
-    /**
-     * A store's log or manifest rots, so that it refuses to start, and comes back as another one,
-     * where the atlas lets it.
-     */
-    | { readonly type: "log_rot" }
-    /** Every server loses power within a moment. */
-    | { readonly type: "blackout" }
-    | { readonly type: "pause"; readonly of: Among }
-    /** A client stands still, with whatever it has begun. */
-    | { readonly type: "pause_client" }
-    /** A process of a user's program crashes, and stays down if nobody starts it again. */
-    | { readonly type: "crash_client" }
-    /**
-     * Whoever asks for votes or begins to lead (`elections`), or has another configuration in force
-     * (`changes`), is struck soon after: `every` is how long after, at most.
-     */
-    | {
-        readonly type: "ambush";
-        readonly at: Moment;
-        readonly triggerEffects: readonly TriggerEffect[];
-      }
-    /** Whoever is told to lead stands still before it can, and then the leader who told it. */
-    | { readonly type: "detain" }
-    /**
-     * A leader is cut off from some followers, and later from the others, which are restarted at
-     * that moment.
-     */
-    | { readonly type: "betray" }
-    /**
-     * An operator hands the leadership of a random region, or of the placement driver, to somebody
-     * else.
-     */
-    | { readonly type: "transfer_leader" }
-    /**
-     * An operator moves several peers of a region at once, so that it goes through a configuration
-     * of two majorities.
-     */
-    | { readonly type: "rearrange_region" }
-    /** An operator merges two regions. In a scenario with this fault, PD merges sooner too. */
-    | { readonly type: "merge_region" }
-    /** An operator drains a store, then takes that back or replaces it if it is a tombstone. */
-    | { readonly type: "drain_store" }
-    | { readonly type: "clock_drift" }
-    | { readonly type: "clock_step" }
-    | { readonly type: "clock_freeze" }
-    /** Everything a disk does takes so many times as long, reads too. */
-    | { readonly type: "slow_disk"; readonly of: Disks; readonly times: readonly number[] }
-    /** Some operations of a disk take far longer than the others. */
-    | { readonly type: "sticking_disk"; readonly of: Disks }
-    /** The next log writes of a region's or PD's leader stall, perhaps during a split. */
-    | { readonly type: "lagging_leader" }
-    /** More requests than the servers can handle. Needs raw, bank or recorded clients. */
-    | { readonly type: "overload" }
-    /** Steps of one server or of all take far longer; all may also restart. */
-    | { readonly type: "slow_cpu" }
-    /** An operation is aborted and repeated while one replica is still at the first attempt. */
-    | { readonly type: "retry"; readonly operation: RetriedOperation }
-    /** Syncs fail, and what they should have made durable is lost. The process stops. */
-    | { readonly type: "failing_disk"; readonly of: Disks }
-    /** There is hardly any room left, or none at moments, whatever is asked for. */
-    | { readonly type: "full_disk"; readonly of: Disks }
-    /**
-     * Bytes of tables are damaged at rest, as far as the atlas lets them be (`faults/atlas.ts`), or
-     * `regardless` of what is lost by it.
-     */
-    | {
-        readonly type: "damage";
-        readonly kinds: readonly Damage[];
-        readonly regardless?: boolean;
-      }
-  );
-
-/** Those that strike by the clock. */
-export type TimedFault = Exclude<Fault, { type: "ambush" | "detain" }>;
-
-/** Whose disk: another server's each time, or always the same store's. */
-export type Disks = "any" | "one";
-
-interface FaultTiming {
-  /** Chance of a seed to have this fault at all, in millionths. */
-  readonly chance: number;
-  readonly every: Span;
-  readonly lasts: Span;
-  /**
-   * Strikes as often as `every` says in all seeds, and for the first time after any order of
-   * magnitude of it: short runs meet it too, and long ones get on.
-   */
-  readonly steady?: boolean;
 }
 
 export function byName(scenarios: readonly Scenario[], name: string): Scenario {

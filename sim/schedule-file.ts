@@ -4,7 +4,7 @@
  * left out.
  */
 import { Decoder, Encoder } from "@msgpack/msgpack";
-import type { FaultEvent } from "./faults/fault-event.ts";
+import { type FaultEvent, eventFields } from "./faults/fault-event.ts";
 import type {
   PlannedDelivery,
   PlannedOperation,
@@ -13,6 +13,7 @@ import type {
 } from "./decisions/schedule.ts";
 import { BASE_LEVEL, LATEST_LEVEL } from "../engine/base/features.ts";
 import type { Choice } from "./random.ts";
+import type { FieldKind } from "./faults/definition.ts";
 
 export const SCHEDULE_VERSION = 1;
 
@@ -113,65 +114,6 @@ function problemOf(value: Readonly<Record<string, unknown>>): string | undefined
   return undefined;
 }
 
-type Field = "text" | "number" | "flag" | "list" | "any";
-
-const DAMAGE = { machine: "text", file: "text", offset: "number", bit: "number" } as const;
-
-/** What the fault events of each type are made of. */
-const FAULT_EVENTS: Readonly<Record<FaultEvent["type"], Readonly<Record<string, Field>>>> = {
-  cut: { shape: "text", nodes: "list", links: "list" },
-  clog: { nodes: "list", links: "list" },
-  hold: { messageType: "text", millionths: "number", delay: "any", maxCopies: "number" },
-  crash: { machine: "text", power: "flag" },
-  flap: { nodes: "list", links: "list", cutUs: "number", wholeUs: "number" },
-  swizzle: { nodes: "list", links: "list" },
-  rack: { rack: "text", loses: "text", servers: "list" },
-  trap: {
-    machine: "text",
-    after: "text",
-    skip: "number",
-    power: "flag",
-    downUs: "number",
-  },
-  reconfigure: { machine: "text", settings: "any" },
-  wipe: { machine: "text", regardless: "flag" },
-  upgrade: { machine: "text", rollback: "flag" },
-  wipe_member: { machine: "text", toldUs: "number" },
-  blackout: { starts: "list" },
-  pause: { machine: "text" },
-  pause_client: { client: "text" },
-  crash_client: { client: "text", restarts: "flag" },
-  betray: { leader: "text", heirs: "list", friends: "list", waitUs: "number" },
-  transfer_placement: { member: "text" },
-  transfer_region: { region: "number", store: "text" },
-  rearrange_region: { region: "number", voters: "list", learners: "list" },
-  merge_region: { source: "number", target: "number" },
-  drain_store: { store: "text" },
-  clock_drift: { machine: "text", millionths: "number" },
-  clock_step: { machine: "text", us: "number" },
-  clock_freeze: { machine: "text", caughtUp: "flag" },
-  slow_disk: { machine: "text", times: "number" },
-  sticking_disk: { machine: "text", stuckUs: "number", percent: "number" },
-  failing_sync: { machine: "text" },
-  failing_disk: { machine: "text", percent: "number" },
-  refusing_disk: { machine: "text", percent: "number" },
-  full_disk: { machine: "text", roomBytes: "number" },
-  rot: { ...DAMAGE, regardless: "flag" },
-  bad_sector: { ...DAMAGE, regardless: "flag" },
-  stray_write: { ...DAMAGE, regardless: "flag" },
-  log_rot: DAMAGE,
-  lagging_leader: { machine: "text", stallsUs: "list", splitKey: "text" },
-  overload: { kind: "text", users: "number", times: "number" },
-  retry: {
-    operation: "text",
-    region: "number",
-    target: "number",
-    splitKey: "text",
-    voters: "list",
-  },
-  slow_cpu: { machines: "list", times: "number", restarts: "flag" },
-};
-
 const isPlannedFaultEvent = (value: unknown): value is PlannedFaultEvent =>
   isRecord(value) &&
   typeof value["name"] === "string" &&
@@ -181,9 +123,9 @@ const isPlannedFaultEvent = (value: unknown): value is PlannedFaultEvent =>
 
 /** What a fault event means to this version, if anything: flags that are new are not set. */
 function knownFaultEvent(faultEvent: Readonly<Record<string, unknown>>): FaultEvent | undefined {
-  const type = String(faultEvent["type"]);
-  if (!Object.hasOwn(FAULT_EVENTS, type)) return undefined;
-  const fields = Object.entries(FAULT_EVENTS[type as FaultEvent["type"]]);
+  const known = eventFields(String(faultEvent["type"]));
+  if (known === undefined) return undefined;
+  const fields = Object.entries(known);
   const unset = fields.filter(([, kind]) => kind === "flag").map(([field]) => [field, false]);
   const whole = {
     ...(Object.fromEntries(unset) as Readonly<Record<string, unknown>>),
@@ -194,7 +136,7 @@ function knownFaultEvent(faultEvent: Readonly<Record<string, unknown>>): FaultEv
     : undefined;
 }
 
-function isOfKind(value: unknown, kind: Field): boolean {
+function isOfKind(value: unknown, kind: FieldKind): boolean {
   switch (kind) {
     case "text":
       return typeof value === "string";

@@ -7,41 +7,16 @@ import { DEFAULT_SETTINGS } from "../engine/placement/policy/settings.ts";
 import { type Decisions, seededDraws, settle } from "./decisions/decisions.ts";
 import type { World } from "./kernel/world.ts";
 import { CERTAIN, chance } from "./random.ts";
-import type { Fault, Scenario } from "./scenario.ts";
-import type { CoveragePoint } from "./coverage-points.ts";
+import type { Scenario } from "./scenario.ts";
+import { type CoveragePoint, coverageOf } from "./coverage-points.ts";
 import { isOldSchedule, OLD_FEATURES } from "./old-schedules.ts";
 import type { CheckName } from "./checkers/verdict.ts";
 import type { Workload } from "./workloads/spec.ts";
-
-export const SWARM_FEATURES = [
-  "GC",
-  "snapshots",
-  "stale reads",
-  "follower reads",
-  "splits",
-  "merges",
-  "balancing",
-  "ingestion",
-  "backup",
-  "log backup",
-  "mixed versions",
-  "coprocessor",
-  "flashback",
-  "range deletion",
-  "shared locks",
-  "plugins",
-  "etcd",
-  "GC barriers",
-  "rare reads",
-  "change feed",
-  "permissions",
-  "encryption",
-  "keyspaces",
-  "BR",
-  "serializable",
-] as const;
-
-export type SwarmFeature = (typeof SWARM_FEATURES)[number];
+import { archivesOf } from "./checkers/version-archive.ts";
+import { historyOf } from "./checkers/history.ts";
+import { transactionAuthors } from "./checkers/authors.ts";
+import type { Fault } from "./faults/fault-event.ts";
+import { SWARM_FEATURES, type SwarmFeature } from "./feature-names.ts";
 
 /** What became of a feature in one run. `unused`: it was on and did not happen. */
 export type FeatureUse = "off" | "unused" | "happened";
@@ -74,17 +49,17 @@ const withFault = (scenario: Scenario, fault: Fault): Scenario => ({
 const hasReached =
   (point: CoveragePoint) =>
   (world: World): boolean =>
-    world.coverage.has(point);
+    coverageOf(world).has(point);
 
 const hasSucceeded =
   (operation: RegExp) =>
   (world: World): boolean =>
-    [...world.checks.history.counts].some(([kind, { ok }]) => ok > 0 && operation.test(kind));
+    [...historyOf(world).counts].some(([kind, { ok }]) => ok > 0 && operation.test(kind));
 
 const hasPassed =
   (check: CheckName) =>
   (world: World): boolean =>
-    world.checks.looks.has(check);
+    world.checks.counts.has(check);
 
 /** Of a feature that adds clients, which make a run more expensive. */
 const CLIENTS_CHANCE = 300_000;
@@ -95,8 +70,10 @@ const DEFINITIONS: Readonly<Record<SwarmFeature, Definition>> = {
     enable: withWorkload({ collectors: 1 }),
     // Only the audit of recorded transactions can tell which versions were removed.
     happened: (world) =>
-      world.coverage.has(
-        world.checks.versionArchive === undefined ? "garbage collected" : "old version removed",
+      coverageOf(world).has(
+        archivesOf(world).versionArchive === undefined
+          ? "garbage collected"
+          : "old version removed",
       ),
   },
   // New replicas need snapshots in any run. This makes existing ones fall behind a short log.
@@ -160,8 +137,8 @@ const DEFINITIONS: Readonly<Record<SwarmFeature, Definition>> = {
   ingestion: {
     chance: 500_000,
     enable: withWorkload({ importers: 1 }),
-    happened: ({ checks }) =>
-      [...checks.authors.values()].some(
+    happened: (world) =>
+      [...transactionAuthors(world).values()].some(
         ({ isIngestion, writes, told }) =>
           isIngestion === true && writes.size > 0 && told.type === "committed",
       ),

@@ -40,6 +40,7 @@ import { rangeDeleteClient } from "./workloads/range-deletes.ts";
 import { rareReadClient } from "./workloads/rare-reads.ts";
 import { limitsClient } from "./workloads/limits.ts";
 import { addUsers, USERS } from "./workloads/permissions.ts";
+import { clientState } from "./cluster/client-state.ts";
 
 const MIN_IMPORT_THINK_US = 150_000;
 
@@ -130,11 +131,14 @@ export function addClients(
   }
   const border = borderOf(bank, workloadState);
   if (border !== undefined && workload.splits > 0) {
-    world.splitKeys = { draw: border, isRaw: false };
+    clientState(world).splitKeys = { draw: border, isRaw: false };
     add((node, name) => transactionalSplitter(world, node, name, workload.splits, border));
   } else if (hasSplitter(workload)) {
     const options = { slots: knobs.slots, most: workload.splits, thinkUs: 1_500_000 };
-    world.splitKeys = { draw: (random) => rawSplitKey(random, knobs.slots), isRaw: true };
+    clientState(world).splitKeys = {
+      draw: (random) => rawSplitKey(random, knobs.slots),
+      isRaw: true,
+    };
     add((node, name) => splitClient(world, node, name, options));
   }
   for (let i = 0; i < workload.collectors; i++) {

@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import * as assert from "uvu/assert";
 import { suite } from "./harness.ts";
+import { importCycles } from "./tidy/cycles.ts";
 import { RULES } from "./tidy/rules.ts";
 import type { Rule, SourceFile } from "./tidy/rules.ts";
 
@@ -51,6 +52,13 @@ for (const rule of RULES) {
     assert.ok(offences.length === 0, `${rule.title}:\n${offences.join("\n")}`);
   });
 }
+
+test("the simulator has no import cycle", () => {
+  const a = sourceOf("sim/a.ts", 'import type { B } from "./b.ts";');
+  const b = sourceOf("sim/b.ts", 'import { a } from "./a.ts";');
+  assert.equal(importCycles([a, b]), ["sim/a.ts > sim/b.ts > sim/a.ts"]);
+  assert.equal(importCycles(sources.filter(({ path }) => path.startsWith("sim/"))), []);
+});
 
 test("there are sources to be tidy about", () => {
   assert.ok(sources.length > 20, `${sources.length} files`);

@@ -17,7 +17,7 @@ import type {
 } from "../../engine/placement/index.ts";
 import type { PolicyChange } from "../../engine/placement/policy/policy.ts";
 import { RequestHeader } from "../../engine/protocol/gen/pdpb.ts";
-import { SimulatedDisk } from "../../sim/kernel/disk/disk.ts";
+import { SimulatedDisk } from "../../sim/disk/disk.ts";
 
 type Method = PlacementCall["method"];
 type ResponseOf<M extends Method> = Extract<PlacementReply, { method: M }>["response"];

@@ -1,5 +1,5 @@
 /** A journal and what it adds up to: read from the beginning, then written on. */
-import type { CampaignFiles } from "./files.ts";
+import type { CampaignFiles } from "../batch/campaign-files.ts";
 import {
   type Again,
   type Header,
@@ -11,7 +11,7 @@ import {
 import type { Run } from "./journal.ts";
 import { Ledger } from "./ledger.ts";
 import { differenceOf } from "./plan.ts";
-import type { Tally } from "./tally.ts";
+import type { Tally } from "../batch/tally.ts";
 import { Turns } from "./turns.ts";
 
 /**

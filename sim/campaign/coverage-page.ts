@@ -1,5 +1,5 @@
 /** What the runs have met between them, as a section of the page. */
-import { formatNumber } from "../cli/table.ts";
+import { formatNumber } from "../batch/table.ts";
 import { type CoveragePoint, COVERAGE_POINTS } from "../coverage-points.ts";
 import { barOf, type Column, escaped, tableOf } from "./markup.ts";
 import type { Coverage } from "./report.ts";

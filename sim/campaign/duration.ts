@@ -1,5 +1,5 @@
 /** Spans of time and counts for people. */
-import { formatNumber } from "../cli/table.ts";
+import { formatNumber } from "../batch/table.ts";
 
 /** As `2h 05m`, `5m 03s` or `12s`. */
 export function durationText(seconds: number): string {

@@ -11,6 +11,7 @@
  * ```
  */
 import type { Plan } from "./plan.ts";
+import type { Origin } from "../batch/campaign-files.ts";
 
 export const JOURNAL_VERSION = 1;
 
@@ -22,18 +23,6 @@ export interface Header {
   readonly plan: Plan;
   /** Journals of earlier versions do not say. */
   readonly origin?: Origin | undefined;
-}
-
-/** For people who look at a report later. */
-export interface Origin {
-  /** When the campaign began: a date and time as in ISO 8601. */
-  readonly begun: string;
-  /** Of the package. */
-  readonly release: string;
-  /** And whether files were modified since; empty where nobody knows. */
-  readonly commit: string;
-  /** The version of Node with which it began. */
-  readonly node: string;
 }
 
 export interface NameLine {

@@ -2,11 +2,11 @@
  * What a campaign has done, counted: the lines of its journal, or of several, added up. Runs
  * themselves are forgotten, but for their names, their traces and the shortest failures.
  */
-import { repeatsOne } from "../cli/determinism.ts";
-import { NOT_DETERMINISTIC } from "../cli/summary.ts";
+import { repeatsOne } from "../batch/determinism.ts";
+import { NOT_DETERMINISTIC } from "../batch/summary.ts";
 import { addFailure, type FailureGroup } from "./failures.ts";
 import type { Again, Line, Run } from "./journal.ts";
-import { STALLED } from "./tally.ts";
+import { STALLED } from "../batch/tally.ts";
 
 export interface ScenarioTotals {
   runs: number;

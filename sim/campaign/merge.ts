@@ -1,7 +1,7 @@
 /**
  * Several campaigns of one build as one report. None of them is changed, and any may be under way.
  */
-import type { Host } from "../cli/host.ts";
+import type { Host } from "../batch/host.ts";
 import { readJournal } from "./book.ts";
 import type { Header } from "./journal.ts";
 import { Ledger } from "./ledger.ts";

@@ -1,5 +1,5 @@
 /** The body of a report's page: everything is in it, and reads without a script. */
-import { formatNumber } from "../cli/table.ts";
+import { formatNumber } from "../batch/table.ts";
 import { coverageSection } from "./coverage-page.ts";
 import { durationText, kindsText, runsText } from "./duration.ts";
 import { barOf, type Column, commandOf, escaped, tableOf } from "./markup.ts";

@@ -2,7 +2,7 @@
  * What a campaign is to run. A directory belongs to one plan and one build: only then can all that
  * lies in it be counted together.
  */
-import type { RunName } from "../cli/summary.ts";
+import type { RunName } from "../batch/summary.ts";
 
 /** One of several that divide the seeds between them. */
 export interface Shard {

@@ -2,16 +2,15 @@
  * How far a campaign has come: a line that is written over on a terminal, a line now and then
  * elsewhere. A failure is told when its signature is met for the first time.
  */
-import type { Host } from "../cli/host.ts";
-import { clearLine } from "../cli/progress.ts";
-import { replayCommand } from "../cli/summary.ts";
-import { formatNumber } from "../cli/table.ts";
+import type { Host } from "../batch/host.ts";
+import { clearLine } from "../batch/progress.ts";
+import { replayCommand } from "../batch/summary.ts";
+import { formatNumber } from "../batch/table.ts";
 import { signatureOf } from "../shrink/signature.ts";
 import { durationText, kindsText } from "./duration.ts";
 import type { Run } from "./journal.ts";
 import type { Ledger } from "./ledger.ts";
-import { runNameIn } from "./plan.ts";
-import type { Campaign } from "./session.ts";
+import { runNameIn, type Plan } from "./plan.ts";
 import { displayName } from "../labels.ts";
 
 export interface Progress {
@@ -73,4 +72,13 @@ export function progressOf(host: Host, command: Campaign, ledger: Ledger): Progr
       if (host.isTerminal) clearLine(host);
     },
   };
+}
+
+export interface Campaign {
+  readonly plan: Plan;
+  /** Where it keeps what it has done. */
+  readonly directory: string;
+  /** What all its sessions may take together; Infinity where only the seeds end it. */
+  readonly seconds: number;
+  readonly jobs: number;
 }

@@ -1,5 +1,5 @@
 /** The two files of a report. */
-import type { CampaignFiles, CampaignHost } from "./files.ts";
+import type { CampaignFiles, CampaignHost } from "../batch/campaign-files.ts";
 import { pageBody, pageTitle } from "./page.ts";
 import { type Report, reportText } from "./report.ts";
 

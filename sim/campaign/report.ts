@@ -3,13 +3,14 @@
  * `docs/reference/campaign-reports.md` has its schema; a field may be added, none changes its
  * meaning without another version.
  */
-import { commandsOf } from "../cli/summary.ts";
+import { commandsOf } from "../batch/summary.ts";
 import { type CoveragePoint, COVERAGE_POINTS, neverReached } from "../coverage-points.ts";
 import { type Example, inOrder } from "./failures.ts";
-import type { Header, Origin } from "./journal.ts";
+import type { Header } from "./journal.ts";
 import type { Ledger } from "./ledger.ts";
 import { type Plan, runNameIn, shardText } from "./plan.ts";
-import { MEASURED, partOf, UNDECIDED } from "./tally.ts";
+import { MEASURED, partOf, UNDECIDED } from "../batch/tally.ts";
+import type { Origin } from "../batch/campaign-files.ts";
 
 export const REPORT_VERSION = 1;
 

@@ -3,18 +3,18 @@
  * seeds are. Every run is written down before it counts. Whoever interrupts loses only what is
  * under way, and the same command goes on.
  */
-import type { Host } from "../cli/host.ts";
-import { differenceOf, isSame, run, tellDifference } from "../cli/determinism.ts";
-import type { Job, Summary } from "../cli/summary.ts";
-import type { Workers } from "../cli/workers.ts";
+import type { Host } from "../batch/host.ts";
+import { differenceOf, isSame, run, tellDifference } from "../batch/determinism.ts";
+import type { Job, Summary } from "../batch/summary.ts";
+import type { Workers } from "../batch/workers.ts";
 import { wholeRun } from "../decisions/schedule.ts";
 import { Book } from "./book.ts";
 import { durationText, runsText } from "./duration.ts";
-import type { CampaignFiles } from "./files.ts";
+import type { CampaignFiles } from "../batch/campaign-files.ts";
 import { type Header, JOURNAL_VERSION, type Run } from "./journal.ts";
 import { nameOf } from "./ledger.ts";
-import { NO_LAST, type Plan, runNameIn } from "./plan.ts";
-import { progressOf, type Progress } from "./progress.ts";
+import { NO_LAST, runNameIn } from "./plan.ts";
+import { progressOf, type Progress, type Campaign } from "./progress.ts";
 import { reportOf } from "./report.ts";
 import { reportsIn, writeReport } from "./report-files.ts";
 import { tellLedger, verdictOf } from "./tell.ts";
@@ -30,15 +30,6 @@ const TICK_MS = 1000;
 const REPORT_MS = 30_000;
 /** Of what is wrong, so much is written down. */
 const TEXT_LENGTH = 4000;
-
-export interface Campaign {
-  readonly plan: Plan;
-  /** Where it keeps what it has done. */
-  readonly directory: string;
-  /** What all its sessions may take together; Infinity where only the seeds end it. */
-  readonly seconds: number;
-  readonly jobs: number;
-}
 
 /** Runs a campaign; gives the exit status: 0 where every run passed, 1, or 2 where it cannot be. */
 export async function runCampaign(command: Campaign, host: Host): Promise<number> {

@@ -1,15 +1,15 @@
 /** What a campaign has done, for people at a terminal. */
-import { coverageText, stalledText, undecidedText } from "../cli/coverage.ts";
-import { commandsOf } from "../cli/summary.ts";
-import { formatTable } from "../cli/table.ts";
+import { coverageText, stalledText, undecidedText } from "../batch/coverage.ts";
+import { commandsOf } from "../batch/summary.ts";
+import { formatTable } from "../batch/table.ts";
 import type { CoveragePoint } from "../coverage-points.ts";
 import { runsText } from "./duration.ts";
 import { inOrder } from "./failures.ts";
 import type { Ledger, ScenarioTotals } from "./ledger.ts";
 import { type Plan, runNameIn } from "./plan.ts";
-import { EXTENDED, partOf, STALLED, UNDECIDED } from "./tally.ts";
+import { EXTENDED, partOf, STALLED, UNDECIDED } from "../batch/tally.ts";
 import { displayName } from "../labels.ts";
-import { featuresText } from "../cli/features.ts";
+import { featuresText } from "../batch/features.ts";
 
 const HEADINGS = [
   "scenario",

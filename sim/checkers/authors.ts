@@ -13,6 +13,7 @@ import {
 import type { TikvCall } from "../../engine/protocol/services.ts";
 import { Pair_OP, type WriteBatch } from "../../engine/protocol/gen/import_sstpb.ts";
 import { encodeMemcomparable } from "../../engine/base/memcomparable.ts";
+import { type PerRun, perRun } from "../kernel/run-state.ts";
 
 /** What a transaction does to a key. */
 export interface Intent {
@@ -50,6 +51,11 @@ export interface Author {
 
 /** By start timestamp. Mutable: one for each run. */
 export type Authors = Map<bigint, Author>;
+
+export const transactionAuthors: PerRun<Authors> = perRun(() => new Map());
+
+/** What the client library and plugins have written outside of transactions. */
+export const knownRawKeys: PerRun<Set<Key>> = perRun(() => new Set());
 
 /** Notes what `client` asks a store for. */
 export function noteCall(authors: Authors, client: string, call: TikvCall): void {

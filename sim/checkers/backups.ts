@@ -6,9 +6,11 @@
 import { equalBytes, escaped, inRange, type Key } from "../../engine/base/bytes.ts";
 import type { KeyRange } from "../../engine/base/range.ts";
 import type { World } from "../kernel/world.ts";
-import type { Authors, Intent } from "./authors.ts";
+import { type Authors, type Intent, transactionAuthors } from "./authors.ts";
 import type { KeyRecords } from "./records.ts";
 import { passed, violated } from "./verdict.ts";
+import { replicaChecker } from "./replicas.ts";
+import { type PerRun, perRun } from "../kernel/run-state.ts";
 
 /** Backups are restored below it. */
 export const RESTORED_PREFIX = "restored/";
@@ -29,6 +31,8 @@ export interface BackupContents extends KeyRange {
   readonly values: ReadonlyMap<Key, Uint8Array>;
 }
 
+export const recordedBackups: PerRun<BackupContents[]> = perRun(() => []);
+
 interface Change {
   readonly startTs: bigint;
   /** Undefined if the outcome is unknown. */
@@ -37,9 +41,9 @@ interface Change {
 }
 
 export function checkBackups(world: World, records: readonly KeyRecords[]): void {
-  const { backups } = world.checks;
+  const backups = recordedBackups(world);
   if (backups.length === 0) return;
-  const history = historyOf(world, records);
+  const history = changesByKey(world, records);
   for (const { client, what, start, end, timestamp, values } of backups) {
     const written = [...history.keys()].filter((key) => inRange(key, start, end));
     for (const key of new Set([...written, ...values.keys()])) {
@@ -71,15 +75,15 @@ export function copyProblem(authors: Authors, records: readonly KeyRecords[]): s
 }
 
 /** The changes of each key, without those that were certainly rolled back. */
-function historyOf({ checks }: World, records: readonly KeyRecords[]): Map<Key, Change[]> {
+function changesByKey(world: World, records: readonly KeyRecords[]): Map<Key, Change[]> {
   const commits = new Map<bigint, bigint>();
   for (const { commitTs, write } of records.flatMap(({ versions }) => versions)) {
     if (write.type !== "rollback") commits.set(write.startTs, commitTs);
   }
   const history = new Map<Key, Change[]>();
-  for (const { startTs, writes, told } of checks.authors.values()) {
+  for (const { startTs, writes, told } of transactionAuthors(world).values()) {
     const commitTs = told.type === "committed" ? told.commitTs : commits.get(startTs);
-    const mayBeCollected = told.type === "nothing" && startTs <= checks.replicas.safePoint;
+    const mayBeCollected = told.type === "nothing" && startTs <= replicaChecker(world).safePoint;
     if (commitTs === undefined && !mayBeCollected) continue;
     for (const [key, { type, value }] of writes) {
       if (type === "lock") continue;

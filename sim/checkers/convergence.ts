@@ -17,16 +17,34 @@ import { EMPTY_KEY, escaped, type Key } from "../../engine/base/bytes.ts";
 import { inForce, isJoint, isVoter } from "../../engine/raft/configuration.ts";
 import { configurationOf, isInitialized } from "../../engine/region/descriptor.ts";
 import { view as viewOf, isJoined } from "../../engine/store/query.ts";
-import { readClock } from "../kernel/clock.ts";
+import { readClock } from "../clock/clock.ts";
 import { hostOf } from "../configs.ts";
-import { aboutMembers, groupOf } from "./group.ts";
+import { aboutMembers, groupOf, groupChecker } from "./group.ts";
 import { misplaced } from "./placement.ts";
 import { epochText, membersText, rangeText } from "../trace/region-text.ts";
 import { type Applied, compareReplicas } from "./replicas.ts";
-import type { Subject } from "./verdict.ts";
 import { lacksLevel } from "./feature-level.ts";
-import { takesPart } from "../cluster/left-out.ts";
+import { takesPart, leftOutOf } from "../cluster/left-out.ts";
 import { type Placed, placedReplicas } from "../cluster/replicas.ts";
+import { clientState } from "../cluster/client-state.ts";
+import type { Subject } from "../kernel/violation.ts";
+import { type PerRun, perRun } from "../kernel/run-state.ts";
+import { atEnd } from "./verdict.ts";
+
+interface ConvergenceGoal {
+  /** PD's commit index at the last poll. */
+  placementCommit: number;
+  /**
+   * The last index of each region at the last poll, if clients write while the cluster recovers.
+   * Otherwise undefined: peers must then have every entry.
+   */
+  regionLogs: Map<number, number> | undefined;
+}
+
+export const convergenceGoal: PerRun<ConvergenceGoal> = perRun(() => ({
+  placementCommit: 0,
+  regionLogs: undefined,
+}));
 
 /** Something that has not converged. */
 export interface Lack {
@@ -42,6 +60,10 @@ export interface Lack {
     | { readonly type: "clients" };
 }
 
+export function watchFinalReplicas(world: World): void {
+  atEnd(world, compareAll);
+}
+
 /** The first thing that has not converged, or undefined. */
 export function missing(world: World): Lack | undefined {
   for (const lack of lacks(world)) return lack;
@@ -49,10 +71,10 @@ export function missing(world: World): Lack | undefined {
 }
 
 /** Whom a lack concerns: of a group all its members. */
-export function aboutLack({ checks }: World, { of }: Lack): Subject {
+export function aboutLack(world: World, { of }: Lack): Subject {
   if (of.type === "server") return { nodes: [of.machine.name] };
   if (of.type !== "group") return {};
-  const group = groupOf(checks.groups, of.group);
+  const group = groupOf(groupChecker(world), of.group);
   const present = [...group.members.values()].filter(({ raft }) => raft !== undefined);
   return aboutMembers(group, ...present);
 }
@@ -61,19 +83,19 @@ export function aboutLack({ checks }: World, { of }: Lack): Subject {
 export function* lacks(world: World): Generator<Lack, void> {
   for (const machine of world.servers) {
     const { name, status } = machine;
-    if (world.leftOut.has(machine) || status === "up") continue;
+    if (leftOutOf(world).has(machine) || status === "up") continue;
     yield { text: `${name} is ${status}`, of: { type: "server", machine } };
   }
-  if (world.operationsInFlight > 0) {
+  if (clientState(world).operationsInFlight > 0) {
     yield {
-      text: `${world.operationsInFlight} operations have no answer`,
+      text: `${clientState(world).operationsInFlight} operations have no answer`,
       of: { type: "clients" },
     };
   }
   const driver = leaderOf(world, driversOf(world));
   for (const text of missingDrivers(world, driver?.state.raft)) yield lackOf(0, text);
   for (const machine of world.stores) {
-    if (world.leftOut.has(machine) || machine.status !== "up") continue;
+    if (leftOutOf(world).has(machine) || machine.status !== "up") continue;
     const text = missingStore(world, machine, driver);
     if (text !== undefined) yield { text, of: { type: "server", machine } };
   }
@@ -83,12 +105,12 @@ export function* lacks(world: World): Generator<Lack, void> {
 /** Notes how far groups are that never rest: a later look demands that of all their members. */
 export function noteProgress(world: World): void {
   const driver = leaderOf(world, driversOf(world));
-  const { checks } = world;
-  if (driver !== undefined) checks.placementCommit = driver.raft.commit;
-  if (checks.regionLogs === undefined) return;
+  if (driver !== undefined) convergenceGoal(world).placementCommit = driver.raft.commit;
+  const { regionLogs } = convergenceGoal(world);
+  if (regionLogs === undefined) return;
   for (const [region, placed] of placedReplicas(world)) {
     const leader = leaderOf(world, placed.map(memberOf));
-    if (leader !== undefined) checks.regionLogs.set(region, leader.raft.log.last);
+    if (leader !== undefined) regionLogs.set(region, leader.raft.log.last);
   }
 }
 
@@ -129,9 +151,9 @@ function* missingDrivers(world: World, leader: RaftState | undefined): Generator
   if (behind !== undefined) yield `${behind.name} has not reached the new feature level`;
   // A driver is never at rest (it keeps storing windows of timestamps): its members must only have
   // what was committed a moment ago.
-  const expected = world.checks.placementCommit;
+  const expected = convergenceGoal(world).placementCommit;
   for (const machine of world.members) {
-    if (world.leftOut.has(machine)) continue;
+    if (leftOutOf(world).has(machine)) continue;
     const { state, name } = machine;
     if (state === undefined) {
       yield `${name} has no state`;
@@ -185,7 +207,7 @@ function* missingRegions(world: World, driver: PlacementState | undefined): Gene
     const leader = leaderOf(world, members)?.replica;
     if (leader === undefined) {
       // Only on servers that are left out: left over there, or led by others by now.
-      const mattered = living.some(({ machine }) => !world.leftOut.has(machine));
+      const mattered = living.some(({ machine }) => !leftOutOf(world).has(machine));
       if (mattered) yield lackOf(region, `region ${region} has no leader`);
       continue;
     }
@@ -214,14 +236,14 @@ function* missingReplicas(
   for (const peer of region.peers) {
     const host = world.stores.find(({ id }) => id === peer.storeId);
     // Nobody can take the place of a peer whose store is no more where each store has one already.
-    if (host === undefined ? !hasRoom(world, region) : world.leftOut.has(host)) continue;
+    if (host === undefined ? !hasRoom(world, region) : leftOutOf(world).has(host)) continue;
     const member = placed.find(({ replica }) => replica.peer.id === peer.id)?.replica;
     const text = missingMember(peer, member, raft, expected);
     if (text !== undefined) yield text;
   }
   const orphan = placed.find(
     ({ machine, replica }) =>
-      !world.leftOut.has(machine) && !region.peers.some(({ id }) => id === replica.peer.id),
+      !leftOutOf(world).has(machine) && !region.peers.some(({ id }) => id === replica.peer.id),
   );
   if (orphan !== undefined) {
     yield `peer ${orphan.replica.peer.id} on ${orphan.machine.name} was removed but not destroyed`;
@@ -239,8 +261,8 @@ function hasRoom(world: World, { peers }: Region): boolean {
 }
 
 /** The last entry that members of a region must have applied, whose leader has `last`. */
-const expectedOf = ({ checks }: World, region: number, last: number): number =>
-  Math.min(last, checks.regionLogs?.get(region) ?? last);
+const expectedOf = (world: World, region: number, last: number): number =>
+  Math.min(last, convergenceGoal(world).regionLogs?.get(region) ?? last);
 
 function missingMember(
   peer: Peer,

@@ -7,7 +7,7 @@ import {
   ENCRYPTION_HEADER_BYTES,
   readEncryptionHeader,
 } from "../../engine/storage/encryption/header.ts";
-import type { WriteObserver } from "../kernel/disk/encrypted-disk.ts";
+import type { WriteObserver } from "../disk/encrypted-disk.ts";
 import type { World } from "../kernel/world.ts";
 import { passed, violated } from "./verdict.ts";
 

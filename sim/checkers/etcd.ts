@@ -7,7 +7,7 @@
 import { keyFromBytes } from "../../engine/base/bytes.ts";
 import type { WatchResponse } from "../../engine/protocol/gen/etcdserverpb.ts";
 import { type Event, Event_EventType } from "../../engine/protocol/gen/mvccpb.ts";
-import { readClock } from "../kernel/clock.ts";
+import { readClock } from "../clock/clock.ts";
 import type { World } from "../kernel/world.ts";
 import { passed, violated } from "./verdict.ts";
 

@@ -14,6 +14,9 @@ import { LEVEL_3_FORMATS } from "./level-3-formats.ts";
 import type { LevelFormats, Shape } from "./shapes.ts";
 import { passed, violated } from "./verdict.ts";
 import { isSurvivor } from "../../engine/placement/recovery/state.ts";
+import { leftOutOf } from "../cluster/left-out.ts";
+import { on } from "../kernel/run-state.ts";
+import { MESSAGE_SENT, EFFECT_STARTING } from "../kernel/events.ts";
 
 const RELEASED: ReadonlyMap<FeatureLevel, LevelFormats> = new Map([
   [1, BASE_FORMATS],
@@ -35,6 +38,13 @@ function frozenFormats(world: World): LevelFormats | undefined {
   const { featureLevel, firstLevel } = world.knobs;
   if (isUpgrading(world)) return RELEASED.get(firstLevel);
   return featureLevel === BASE_LEVEL ? undefined : RELEASED.get(featureLevel);
+}
+
+export function watchFormats(world: World): void {
+  on(world, MESSAGE_SENT, checkMessage);
+  on(world, EFFECT_STARTING, (_, machine, effect) => {
+    if (effect.type === "write") checkWrite(world, machine, effect);
+  });
 }
 
 /** `encode` is called only if the formats are limited. */
@@ -99,7 +109,7 @@ function checkTables(world: World, machine: Machine, formats: LevelFormats): voi
 
 /** A node that should have the new level and does not. A node that is left out may hold it back. */
 export function lacksLevel(world: World): Machine | undefined {
-  if (!world.knobs.upgrades || isUpgrading(world) || world.leftOut.size > 0) return undefined;
+  if (!world.knobs.upgrades || isUpgrading(world) || leftOutOf(world).size > 0) return undefined;
   if (hasLostOldStore(world)) return undefined;
   return world.servers.find(({ state }) => state?.storage.log.level !== world.knobs.featureLevel);
 }

@@ -7,7 +7,8 @@ import type { LogIndex, PeerId } from "../../engine/base/ids.ts";
 import { termAt } from "../../engine/raft/log.ts";
 import type { RaftState } from "../../engine/raft/state.ts";
 import type { Machine } from "../kernel/world.ts";
-import type { Subject } from "./verdict.ts";
+import type { Subject } from "../kernel/violation.ts";
+import { type PerRun, perRun, eventType, type EventType } from "../kernel/run-state.ts";
 
 /** Mutable, as is everything below: one for each run. */
 export interface GroupChecker {
@@ -69,7 +70,7 @@ export interface Member {
   term: number;
 }
 
-export const groupChecker = (): GroupChecker => ({ groups: new Map() });
+export const groupChecker: PerRun<GroupChecker> = perRun(() => ({ groups: new Map() }));
 
 /** Two integers below 2^32 and 2^21 as one number. */
 export const entryKey = (index: number, term: number): number => term * 0x100000000 + index;
@@ -135,3 +136,8 @@ export function nameOf(group: Group, member: Member): string {
   if (group.region === 0) return member.machine.name;
   return `peer ${member.peer} of region ${group.region} on ${member.machine.name}`;
 }
+
+/** The Raft state of a peer of a region or of PD has changed, and was checked. */
+export const PEER_CHANGED: EventType<
+  [group: Group, member: Member, before: RaftState | undefined, raft: RaftState]
+> = eventType();

@@ -4,7 +4,6 @@
  * comparison.
  */
 import type { PeerId } from "../../engine/base/ids.ts";
-import { inForce } from "../../engine/raft/configuration.ts";
 import type { RaftState } from "../../engine/raft/state.ts";
 import type { RaftMessage } from "../../engine/raft/types.ts";
 import type { Machine, World } from "../kernel/world.ts";
@@ -17,21 +16,47 @@ import { checkLeases } from "./leases.ts";
 import { checkLog } from "./log-matching.ts";
 import { checkAboveSafePoint } from "./safe-points.ts";
 import { checkMonotone } from "./monotone.ts";
-import { groupOf, memberOf } from "./group.ts";
+import { groupOf, memberOf, groupChecker, PEER_CHANGED } from "./group.ts";
 import { checkOwnTerm } from "./own-term.ts";
-import { noteState } from "../search/novelty.ts";
-import { coverMember, coverMessage } from "../search/raft-coverage.ts";
 import { checkAcknowledged, checkPromises, notePromise } from "./promises.ts";
+import type { Replica } from "../../engine/region/replica.ts";
+import { isInitialized } from "../../engine/region/descriptor.ts";
+import { on, emit } from "../kernel/run-state.ts";
+import {
+  RAFT_MESSAGE_PRODUCED,
+  REPLICA_CHANGED,
+  REPLICA_REMOVED,
+  PLACEMENT_CHANGED,
+} from "../kernel/events.ts";
+
+export function watchRaftGroups(world: World): void {
+  on(world, RAFT_MESSAGE_PRODUCED, recordSentMessage);
+  on(world, REPLICA_CHANGED, (_, machine, before, replica) => {
+    const { region, peer, raft } = replica;
+    if (raft !== before?.raft) checkRaftPeer(world, machine, region.id, peer.id as PeerId, raft);
+    if (region !== before?.region) noteRange(world, replica);
+  });
+  // A removed replica holds no lease and keeps no promise.
+  on(world, REPLICA_REMOVED, (_world, _machine, { region, peer }) => {
+    const member = groupChecker(world)
+      .groups.get(region.id)
+      ?.members.get(peer.id as PeerId);
+    if (member !== undefined) member.raft = undefined;
+  });
+  on(world, PLACEMENT_CHANGED, (_, machine, { joining, raft }) => {
+    if (joining === undefined) checkRaftPeer(world, machine, 0, raft.config.id, raft);
+  });
+}
 
 /** Looks at one member after a step of its machine. */
-export function lookAtMember(
+export function checkRaftPeer(
   world: World,
   machine: Machine,
   region: number,
   peer: PeerId,
   raft: RaftState,
 ): void {
-  const group = groupOf(world.checks.groups, region);
+  const group = groupOf(groupChecker(world), region);
   const member = memberOf(group, peer, machine);
   const sameLife = member.incarnation === machine.incarnation && member.raft !== undefined;
   const before = sameLife ? member.raft : undefined;
@@ -59,36 +84,11 @@ export function lookAtMember(
   member.incarnation = machine.incarnation;
   checkAcknowledged(world, group, member);
   checkLeases(world, group, member, before);
-  if (before !== undefined) coverMember(world, group, member, before);
-  if (world.novelty !== undefined) noteState(world, world.novelty, group, machine);
-  tellWatchers(world, machine, before, raft);
-  const { transfer } = raft;
-  if (transfer === undefined || transfer === before?.transfer) return;
-  const successor = group.members.get(transfer.to)?.machine;
-  if (successor === undefined) return;
-  for (const watcher of world.successorWatchers) watcher(machine, successor);
-}
-
-function tellWatchers(
-  world: World,
-  machine: Machine,
-  before: RaftState | undefined,
-  raft: RaftState,
-): void {
-  const stands = raft.role === "candidate" || raft.role === "leader";
-  if (before?.role !== raft.role && stands) {
-    for (const watcher of world.watchers) watcher(machine, "elections");
-  }
-  if (raft.restoring !== undefined && before?.restoring === undefined) {
-    for (const watcher of world.watchers) watcher(machine, "snapshots");
-  }
-  if (before === undefined || before.history === raft.history) return;
-  if (inForce(before.history).index === inForce(raft.history).index) return;
-  for (const watcher of world.watchers) watcher(machine, "changes");
+  emit(world, PEER_CHANGED, group, member, before, raft);
 }
 
 /** Looks at a message that a member sends. */
-export function lookAtMessage(
+export function recordSentMessage(
   world: World,
   machine: Machine,
   region: number,
@@ -97,8 +97,16 @@ export function lookAtMessage(
   message: RaftMessage,
 ): void {
   const type = message.type;
-  coverMessage(world, message);
   if (type !== "vote_response" && type !== "append_response") return;
-  const group = groupOf(world.checks.groups, region);
+  const group = groupOf(groupChecker(world), region);
   notePromise(world, group, memberOf(group, from, machine), to, message);
+}
+
+/** Remembers what a group holds, for when nobody is left to ask. */
+function noteRange(world: World, { region }: Replica): void {
+  if (!isInitialized(region)) return;
+  const group = groupOf(groupChecker(world), region.id);
+  const version = region.regionEpoch?.version ?? 0;
+  if (version < (group.range?.version ?? 0)) return;
+  group.range = { start: region.startKey, end: region.endKey, version };
 }

@@ -9,6 +9,7 @@ import type { TikvCall, TikvReply } from "../../engine/protocol/services.ts";
 import type { Client, Outcome, World } from "../kernel/world.ts";
 import { seconds } from "../trace/trace.ts";
 import { passed, violated } from "./verdict.ts";
+import { type PerRun, perRun } from "../kernel/run-state.ts";
 
 /** Mutable: what is known of a transaction that has locked its primary. */
 interface Heart {
@@ -22,12 +23,14 @@ interface Heart {
 /** By start timestamp. Mutable: one for each run. */
 export type HeartbeatChecker = Map<bigint, Heart>;
 
+export const heartbeatChecker: PerRun<HeartbeatChecker> = perRun(() => new Map());
+
 /** An attempt may take as long as the pause before it, and some more to be given up. */
 const SLACK_US = 500_000;
 
 /** `client` asks a store for something. */
 export function noteAsked(world: World, client: string, call: TikvCall): void {
-  const { hearts } = world.checks;
+  const hearts = heartbeatChecker(world);
   if (call.method === "KvTxnHeartBeat") {
     const heart = hearts.get(call.request.startVersion);
     if (heart?.client === client) heart.lastUs = world.timeUs;
@@ -37,7 +40,7 @@ export function noteAsked(world: World, client: string, call: TikvCall): void {
 }
 
 function checkHeart(world: World, client: string, startTs: bigint): void {
-  const heart = world.checks.hearts.get(startTs);
+  const heart = heartbeatChecker(world).get(startTs);
   if (heart?.client !== client) return;
   const { ttlUs, lastUs } = heart;
   if (world.timeUs - lastUs <= 2 * ttlUs + SLACK_US) return passed(world, "heartbeats");
@@ -58,26 +61,27 @@ export function noteAnswered(world: World, client: string, call: TikvCall, heard
     const { startVersion, isFirstLock, lockTtl } = call.request;
     const { errors, regionError } = reply.response;
     if (!isFirstLock || errors.length > 0 || regionError !== undefined) return;
-    world.checks.hearts.set(startVersion, {
+    heartbeatChecker(world).set(startVersion, {
       client,
       ttlUs: lockTtl * 1000,
       lastUs: world.timeUs,
     });
   } else if (call.method === "KvTxnHeartBeat" && reply.method === "KvTxnHeartBeat") {
-    if (reply.response.error !== undefined) world.checks.hearts.delete(call.request.startVersion);
+    if (reply.response.error !== undefined)
+      heartbeatChecker(world).delete(call.request.startVersion);
   }
 }
 
 /** The library says that `client` could not ask, for whichever of its transactions. */
 export function noteFailedBeat(world: World, client: string): void {
-  for (const heart of world.checks.hearts.values()) {
+  for (const heart of heartbeatChecker(world).values()) {
     if (heart.client === client) heart.lastUs = world.timeUs;
   }
 }
 
 /** `client` stands still until `untilUs`. */
 export function exemptHeartbeats(world: World, client: Client, untilUs: number): void {
-  for (const heart of world.checks.hearts.values()) {
+  for (const heart of heartbeatChecker(world).values()) {
     if (heart.client === client.name) heart.lastUs = Math.max(heart.lastUs, untilUs);
   }
 }

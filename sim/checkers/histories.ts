@@ -3,16 +3,17 @@
  */
 import type { Key } from "../../engine/base/bytes.ts";
 import type { World } from "../kernel/world.ts";
-import type { Record } from "./history.ts";
+import { type Record, historyOf } from "./history.ts";
 import type { Operation } from "./linearizability.ts";
 import { seconds } from "../trace/trace.ts";
-import { type ClientOperation, passed, violated } from "./verdict.ts";
+import { passed, violated } from "./verdict.ts";
 import { checkKey } from "./linearizability.ts";
+import type { ClientOperation } from "../kernel/violation.ts";
 
 /** Checks every key's history. Keys whose search was given up are counted, not guessed at. */
 export function checkHistories(world: World): { readonly undecided: number } {
   let undecided = 0;
-  for (const [key, records] of world.checks.history.keys) {
+  for (const [key, records] of historyOf(world).keys) {
     const history = records.filter(({ refused }) => !refused);
     const verdict = checkKey(history);
     if (verdict.type === "violated") {

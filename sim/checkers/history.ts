@@ -4,8 +4,9 @@
  */
 import type { Operation } from "./linearizability.ts";
 import type { Key } from "../../engine/base/bytes.ts";
-import { noteOutcome } from "../decisions/operations.ts";
 import type { World } from "../kernel/world.ts";
+import { type PerRun, perRun } from "../kernel/run-state.ts";
+import { noteOutcome } from "../decisions/decisions.ts";
 
 /** Mutable while the operation runs. */
 export interface Record extends Operation {
@@ -38,6 +39,8 @@ export const emptyHistory = (): History => ({
   succeeded: 0,
   succeededUs: -1,
 });
+
+export const historyOf: PerRun<History> = perRun(emptyHistory);
 
 /** Notes that `client` asks for an operation on `key` at this place in the order of events. */
 export function invoke(
@@ -87,11 +90,13 @@ const WITHOUT_DATA: ReadonlySet<string> = new Set([
 
 /** Counts how something that `client` wanted has ended. */
 export function countOutcome(
-  { checks: { history }, decisions, timeUs }: World,
+  world: World,
   client: string,
   kind: string,
   outcome: "ok" | "refused" | "unknown",
 ): void {
+  const { decisions, timeUs } = world;
+  const history = historyOf(world);
   // A transaction is reported twice at one time: by its kind and by its commit mode.
   if (outcome === "ok" && timeUs !== history.succeededUs && !WITHOUT_DATA.has(kind)) {
     history.succeeded += 1;

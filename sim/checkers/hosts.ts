@@ -6,11 +6,21 @@
 import { PeerRole, type Region } from "../../engine/protocol/gen/metapb.ts";
 import { hostOf } from "../configs.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
-import { passed, violated } from "./verdict.ts";
+import { passed, violated, checkName } from "./verdict.ts";
+import { on } from "../kernel/run-state.ts";
+import { REPLICA_CHANGED } from "../kernel/events.ts";
+
+const CHECK = checkName("host isolation");
+
+export function watchHosts(world: World): void {
+  on(world, REPLICA_CHANGED, (_, machine, before, { region }) => {
+    if (region.peers !== before?.region.peers) checkHosts(world, machine, region);
+  });
+}
 
 export function checkHosts(world: World, machine: StoreMachine, region: Region): void {
   if (world.knobs.hosts === 0) return;
-  passed(world, "host isolation");
+  passed(world, CHECK);
   for (const half of [PeerRole.IncomingVoter, PeerRole.DemotingVoter]) {
     const voters = new Map<number, number>();
     for (const { storeId, role } of region.peers) {
@@ -22,7 +32,7 @@ export function checkHosts(world: World, machine: StoreMachine, region: Region):
       const other = voters.get(host);
       if (other !== undefined) {
         const text = `region ${region.id} has voters on store ids ${other} and ${storeId}, both on host ${host + 1}`;
-        return violated(world, "host isolation", text, { nodes: [machine.name], group: region.id });
+        return violated(world, CHECK, text, { nodes: [machine.name], group: region.id });
       }
       voters.set(host, storeId);
     }

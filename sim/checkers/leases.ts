@@ -11,7 +11,7 @@ import type { Group, Member } from "./group.ts";
 import { inForce, isSoleVoter } from "../../engine/raft/configuration.ts";
 import { leaseValid } from "../../engine/raft/lease.ts";
 import { creditedRaft } from "../../engine/region/support.ts";
-import { readClock } from "../kernel/clock.ts";
+import { readClock } from "../clock/clock.ts";
 import { replicaIn } from "./published/step.ts";
 import { passed, violated } from "./verdict.ts";
 import { aboutMembers, nameOf } from "./group.ts";

@@ -9,6 +9,12 @@ import type { Replica } from "../../engine/region/replica.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
 import { inWords } from "./configurations.ts";
 import { passed, violated } from "./verdict.ts";
+import { on } from "../kernel/run-state.ts";
+import { REPLICA_CHANGED } from "../kernel/events.ts";
+
+export function watchMembers(world: World): void {
+  on(world, REPLICA_CHANGED, checkMembers);
+}
 
 export function checkMembers(
   world: World,

@@ -24,6 +24,10 @@ import type { TikvCall, TikvReply } from "../../engine/protocol/services.ts";
 import { isSynced } from "../../engine/store/timestamps/max-ts.ts";
 import { isLeader } from "../../engine/raft/query.ts";
 import { isMergeFlushed, isMergeSource } from "../../engine/region/merge/state.ts";
+import { groupChecker } from "./group.ts";
+import { type PerRun, perRun, on } from "../kernel/run-state.ts";
+import { REPLICA_CHANGED, REPLICA_REMOVED } from "../kernel/events.ts";
+import { isDetached } from "../../engine/region/detached.ts";
 
 /** Mutable: one for each run. */
 export interface MergeChecker {
@@ -37,12 +41,19 @@ export interface MergeChecker {
   readonly prepared: Map<string, Set<number>>;
 }
 
-export const mergeChecker = (): MergeChecker => ({
+export const mergeChecker: PerRun<MergeChecker> = perRun(() => ({
   merged: new Map(),
   destroyed: new Map(),
   reads: new Map(),
   prepared: new Map(),
-});
+}));
+
+export function watchMerges(world: World): void {
+  on(world, REPLICA_CHANGED, checkMergeState);
+  on(world, REPLICA_REMOVED, (_, machine, replica) => {
+    if (!isDetached(replica)) checkRemoval(world, machine, replica);
+  });
+}
 
 /** A replica has appeared on `machine`, or has changed. */
 export function checkMergeState(
@@ -52,13 +63,8 @@ export function checkMergeState(
   replica: Replica,
 ): void {
   if (before?.peer.id !== replica.peer.id) checkNotDestroyed(world, machine, replica);
-  if (before?.merge?.phase !== replica.merge?.phase) {
-    for (const watcher of world.watchers) watcher(machine, "merges");
-    if (replica.merge?.phase === "sealed") {
-      for (const watcher of world.watchers) watcher(machine, "sealed_merges");
-    }
-    if (before !== undefined) cover(world, before, replica);
-  }
+  if (before !== undefined && before.merge?.phase !== replica.merge?.phase)
+    cover(world, before, replica);
   if (isMergeSource(replica)) checkSource(world, replica);
   if (
     replica.mergedAt > (before?.mergedAt ?? 0) &&
@@ -69,18 +75,18 @@ export function checkMergeState(
     violated(world, "merges", text, { nodes: [machine.name], group: replica.region.id });
   }
   if (replica.mergedAt > 0 && isLeader(replica.raft)) checkMaxTs(world, machine, replica);
-  if (before?.region === replica.region || world.checks.merges.merged.size === 0) return;
+  if (before?.region === replica.region || mergeChecker(world).merged.size === 0) return;
   checkNotRolledBack(world, machine, replica.region.id);
   if (isInitialized(replica.region)) checkDisjoint(world, machine, replica);
 }
 
 /** `replica`, as it was last seen, is no longer on `machine`. */
 export function checkRemoval(world: World, machine: StoreMachine, replica: Replica): void {
-  const { merged, destroyed } = world.checks.merges;
+  const { merged, destroyed } = mergeChecker(world);
   const { region, peer } = replica;
   const { replicas } = machine.state!;
   const tombstone = tree.get(replicas.tombstones, idKey(region.id));
-  const member = world.checks.groups.groups.get(region.id)?.members.get(replica.raft.config.id);
+  const member = groupChecker(world).groups.get(region.id)?.members.get(replica.raft.config.id);
   const isSuspended = tree.has(replicas.sleeping, idKey(region.id));
   if (member?.incarnation === machine.incarnation && !isSuspended) {
     destroyed.set(peer.id, machine.incarnation);
@@ -121,7 +127,7 @@ export function noteRead(world: World, call: TikvCall, outcome: Outcome, issuedT
     return;
   const { response } = outcome.reply as Extract<TikvReply, { method: typeof call.method }>;
   const ts = maxTsOf(call);
-  const { reads, prepared } = world.checks.merges;
+  const { reads, prepared } = mergeChecker(world);
   if (response.regionError !== undefined || ts === MAX_TIMESTAMP) return;
   // A request that lacks a permission has read nothing.
   if (response.error?.abort.startsWith(DENIED) === true) return;
@@ -134,7 +140,7 @@ export function noteRead(world: World, call: TikvCall, outcome: Outcome, issuedT
 
 function checkSource(world: World, replica: Replica): void {
   const { region, peer, merge } = replica;
-  const { prepared } = world.checks.merges;
+  const { prepared } = mergeChecker(world);
   const attempt = `${region.id}/${epochOf(region).version}`;
   const flushed = prepared.get(attempt) ?? new Set<number>();
   prepared.set(attempt, flushed);
@@ -151,7 +157,7 @@ function checkSource(world: World, replica: Replica): void {
 
 function checkMaxTs(world: World, { state, name }: StoreMachine, replica: Replica): void {
   if (state === undefined || !isSynced(state, replica)) return;
-  const { merged, reads } = world.checks.merges;
+  const { merged, reads } = mergeChecker(world);
   const { maxTs } = state.timestamps.concurrency;
   for (const [source, { target }] of merged) {
     const readTs = reads.get(source);
@@ -168,7 +174,7 @@ function checkMaxTs(world: World, { state, name }: StoreMachine, replica: Replic
 }
 
 function checkNotDestroyed(world: World, machine: StoreMachine, { region, peer }: Replica): void {
-  if (world.checks.merges.destroyed.get(peer.id) !== machine.incarnation) {
+  if (mergeChecker(world).destroyed.get(peer.id) !== machine.incarnation) {
     return passed(world, "removed peers");
   }
   const text = `${machine.name} creates peer ${peer.id} of region ${region.id} after destroying it`;
@@ -176,9 +182,9 @@ function checkNotDestroyed(world: World, machine: StoreMachine, { region, peer }
 }
 
 function checkNotRolledBack(world: World, { name }: StoreMachine, region: number): void {
-  const merge = world.checks.merges.merged.get(region);
+  const merge = mergeChecker(world).merged.get(region);
   if (merge === undefined) return;
-  const latest = world.checks.groups.groups.get(region)?.range?.version ?? 0;
+  const latest = groupChecker(world).groups.get(region)?.range?.version ?? 0;
   if (latest <= merge.version) return passed(world, "merges");
   const text =
     `region ${region} is merged into region ${merge.target} at version ${merge.version}, ` +

@@ -7,7 +7,9 @@ import type { AccessPolicy } from "../../engine/protocol/gen/accesspb.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
 import { passed, violated } from "./verdict.ts";
-import { MAX_DRIFT } from "../kernel/clock.ts";
+import { MAX_DRIFT } from "../clock/clock.ts";
+import { on } from "../kernel/run-state.ts";
+import { STORE_STEPPED } from "../kernel/events.ts";
 
 export class PermissionChecker {
   readonly #world: World;
@@ -17,7 +19,7 @@ export class PermissionChecker {
 
   constructor(world: World) {
     this.#world = world;
-    world.stepWatchers.add(() => {
+    on(world, STORE_STEPPED, () => {
       for (const { state } of world.members) {
         const revision = state?.catalog.access.revision ?? 0;
         if (revision > (this.#revisions.at(-1)?.revision ?? 0))

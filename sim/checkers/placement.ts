@@ -8,8 +8,8 @@ import type { PlacementState } from "../../engine/placement/index.ts";
 import { type Region, StoreState } from "../../engine/protocol/gen/metapb.ts";
 import { hostOf, RACK } from "../configs.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
-import { GEO_GROUP, geoProblem } from "../workloads/data-centres.ts";
-import { hasLearnerRule } from "../workloads/learner-rule.ts";
+import { leftOutOf } from "../cluster/left-out.ts";
+import { GEO_GROUP, geoProblem, hasLearnerRule } from "./placement-rules.ts";
 
 /**
  * What is wrong, in words. Nothing is demanded while servers are left out: the placement driver may
@@ -20,7 +20,7 @@ export function misplaced(
   region: Region,
   { catalog, config }: PlacementState,
 ): string | undefined {
-  if (world.leftOut.size > 0) return undefined;
+  if (leftOutOf(world).size > 0) return undefined;
   if (catalog.policy.rules.groups.has(GEO_GROUP)) return geoProblem(world, region);
   const { peers } = region;
   const wanted = catalog.maxPeerCount > 0 ? catalog.maxPeerCount : config.maxReplicas;

@@ -3,6 +3,8 @@ import { MAX_HELD_BYTES } from "../../engine/storage/table/disk-reads.ts";
 import type { StoreEffect } from "../../engine/store/types.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
 import { passed, violated } from "./verdict.ts";
+import { type PerRun, perRun, on } from "../kernel/run-state.ts";
+import { STORE_STEPPED } from "../kernel/events.ts";
 
 /** New and suspended reads and writes each have a budget, which their last slice may overrun. */
 const BUDGETS = 4;
@@ -11,10 +13,25 @@ const SLICES_OVER = 3;
 const INDIVISIBLE_WORK = 1 << 20;
 const WORK_PER_KEY = 8 << 10;
 
+/** The most keys in one write, set by the workloads that send hundreds. */
+export const readWorkChecker: PerRun<{ bulkWriteKeys: number }> = perRun(() => ({
+  bulkWriteKeys: 0,
+}));
+
+export function watchReadWork(world: World): void {
+  on(world, STORE_STEPPED, (_, { machine, readWork, effects }) => {
+    checkReadWork(world, machine, readWork);
+    checkBlockingReads(world, machine, effects);
+  });
+}
+
 export function checkReadWork(world: World, { name, config }: StoreMachine, work: number): void {
   if (work === 0 || config.reads === undefined) return;
   const { stepWork, sliceWork } = config.reads;
-  const indivisible = Math.max(INDIVISIBLE_WORK, WORK_PER_KEY * world.checks.bulkWriteKeys);
+  const indivisible = Math.max(
+    INDIVISIBLE_WORK,
+    WORK_PER_KEY * readWorkChecker(world).bulkWriteKeys,
+  );
   const limit = BUDGETS * (stepWork + SLICES_OVER * sliceWork) + indivisible;
   if (work <= limit) return passed(world, "work per step");
   const text = `${name} does ${work} units of read work in one step; the limit is ${limit}`;

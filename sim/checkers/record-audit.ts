@@ -9,17 +9,36 @@ import { equalBytes, escaped, type Key } from "../../engine/base/bytes.ts";
 import { isChange, type Write } from "../../engine/mvcc/record/write.ts";
 import { view as viewOf } from "../../engine/store/query.ts";
 import type { World } from "../kernel/world.ts";
-import type { Author, Authors, Rewind } from "./authors.ts";
+import {
+  type Author,
+  type Authors,
+  type Rewind,
+  transactionAuthors,
+  rawKeysOf,
+  knownRawKeys,
+} from "./authors.ts";
 import { checkBackups, copyProblem, isCopy } from "./backups.ts";
 import { isExplained } from "./named-tables.ts";
 import { type KeyRecords, type Record, recordsOf } from "./records.ts";
-import { passed, violated } from "./verdict.ts";
+import { passed, violated, atEnd } from "./verdict.ts";
 import { takesPart } from "../cluster/left-out.ts";
 import { type Placed, placedReplicas, replicasOf } from "../cluster/replicas.ts";
+import { replicaChecker } from "./replicas.ts";
+import { unavailableOf } from "../cluster/unavailable.ts";
+import { on } from "../kernel/run-state.ts";
+import { PLUGIN_CALLED_STORE } from "../kernel/events.ts";
+
+export function watchRecords(world: World): void {
+  on(world, PLUGIN_CALLED_STORE, (_, call) => {
+    for (const key of rawKeysOf(call)) knownRawKeys(world).add(key);
+  });
+  atEnd(world, checkRecords);
+}
 
 /** When all has converged: all records of transactions, as the leaders of the regions have them. */
 export function checkRecords(world: World): void {
-  const { authors, lost } = world.checks;
+  const authors = transactionAuthors(world);
+  const { lost } = unavailableOf(world);
   // Nothing can be said of a transaction that is lost in part.
   if (authors.size === 0 || lost.length > 0) return;
   const [keys, copies]: [KeyRecords[], KeyRecords[]] = [[], []];
@@ -37,7 +56,7 @@ export function checkRecords(world: World): void {
     }
   }
   const problem =
-    judgeRecords(authors, keys, world.checks.replicas.safePoint) ?? copyProblem(authors, copies);
+    judgeRecords(authors, keys, replicaChecker(world).safePoint) ?? copyProblem(authors, copies);
   if (problem === undefined) {
     passed(world, "records", keys.length);
     return checkBackups(world, keys);
@@ -58,7 +77,7 @@ function readRegion(world: World, leader: Placed): readonly KeyRecords[] | strin
     if (state === undefined || replica.applied !== applied || replica.damaged !== undefined)
       continue;
     watched.takeDamage();
-    const found = recordsOf(viewOf(state, watched), region, world.checks.rawKeys);
+    const found = recordsOf(viewOf(state, watched), region, knownRawKeys(world));
     if (!watched.takeDamage().some((damage) => isExplained(machine, damage))) return found;
   }
   return "no replica is readable";

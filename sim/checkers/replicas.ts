@@ -16,6 +16,11 @@ import { type Garbage, garbageOf, passGarbage } from "./garbage.ts";
 import { isExplained } from "./named-tables.ts";
 import { reached } from "../coverage-points.ts";
 import { passed, violated } from "./verdict.ts";
+import { type PerRun, perRun, on } from "../kernel/run-state.ts";
+import { STORE_CHANGED, REPLICA_CHANGED, DISK_LOST } from "../kernel/events.ts";
+import { isInitialized } from "../../engine/region/descriptor.ts";
+import { view as viewOf } from "../../engine/store/query.ts";
+import { archiveVersions } from "./version-archive.ts";
 
 /** One region's data at one applied index, on one store. */
 export interface Applied {
@@ -44,15 +49,40 @@ const KEPT = 16;
 /** Keys compared per event of the run, on average. */
 const KEYS_PER_EVENT = 0.25;
 
-export const replicaChecker = (): ReplicaChecker => ({
+export const replicaChecker: PerRun<ReplicaChecker> = perRun(() => ({
   states: new Map(),
   compared: 0,
   safePoint: ZERO_TIMESTAMP,
-});
+}));
+
+export function watchReplicaData(world: World): void {
+  on(world, STORE_CHANGED, (_world, _machine, { gc }) => {
+    collectedAt(world, gc.safePoint);
+    if (gc.keyspaces.size > 0) for (const point of gc.keyspaces.values()) collectedAt(world, point);
+  });
+  on(world, REPLICA_CHANGED, (_, { name: store, state, watched: tables }, before, replica) => {
+    // A damaged replica is out of service, and its data are not an applied state.
+    if (replica.damaged !== undefined || !isInitialized(replica.region)) return;
+    if (replica.applied === before?.applied && before.damaged === undefined) return;
+    const { id: region, startKey, endKey } = replica.region;
+    const view = viewOf(state!, tables);
+    archiveVersions(world, replica, view);
+    replicaApplied(world, {
+      region,
+      index: replica.applied,
+      startKey,
+      endKey,
+      view,
+      tables,
+      store,
+    });
+  });
+  on(world, DISK_LOST, (_, { name }) => forgetStates(world, name));
+}
 
 /** A replica has reached an applied index. */
 export function replicaApplied(world: World, applied: Applied): void {
-  const { replicas } = world.checks;
+  const replicas = replicaChecker(world);
   let states = replicas.states.get(applied.region);
   if (states === undefined) {
     states = [];
@@ -71,7 +101,7 @@ export function replicaApplied(world: World, applied: Applied): void {
 
 /** A store has lost its disk: its successor has other data in files of the same name. */
 export function forgetStates(world: World, store: string): void {
-  const { states } = world.checks.replicas;
+  const { states } = replicaChecker(world);
   for (const [region, kept] of states) {
     states.set(
       region,
@@ -89,7 +119,7 @@ export function compareReplicas(world: World, a: Applied, b: Applied): void {
   }
   a.tables.takeDamage();
   b.tables.takeDamage();
-  const { safePoint } = world.checks.replicas;
+  const { safePoint } = replicaChecker(world);
   const [leftGarbage, rightGarbage] = [a, b].map(({ view, startKey, endKey }) =>
     garbageOf(view, startKey, endKey, safePoint),
   ) as [Garbage, Garbage];
@@ -110,7 +140,7 @@ export function compareReplicas(world: World, a: Applied, b: Applied): void {
         );
       }
       if (!more) break;
-      world.checks.replicas.compared += 1;
+      replicaChecker(world).compared += 1;
       if (left.key !== right.key) {
         const first = left.key < right.key ? left.key : right.key;
         return differ(world, a, b, `in key "${escaped(first)}" of ${family}: one replica lacks it`);
@@ -126,7 +156,7 @@ export function compareReplicas(world: World, a: Applied, b: Applied): void {
 
 /** A store collects at this point. */
 export function collectedAt(world: World, safePoint: Timestamp): void {
-  const { replicas } = world.checks;
+  const replicas = replicaChecker(world);
   if (safePoint > replicas.safePoint) reached(world, "garbage collected");
   replicas.safePoint = maxTimestamp(replicas.safePoint, safePoint);
 }

@@ -20,17 +20,35 @@ import type { Catalog } from "../../engine/placement/catalog/catalog.ts";
 import { listKeyspaces } from "../../engine/placement/keyspaces/keyspaces.ts";
 import { isApiV2 } from "../../engine/placement/catalog/stores.ts";
 
-/** The placement driver has moved the point, or not. */
-export function noteSafePoint({ checks }: World, safePoint: bigint): void {
-  if (safePoint > checks.safePoint) checks.safePoint = safePoint;
+import type { KeyspaceSafePoints } from "../../engine/base/keyspace.ts";
+import { type PerRun, perRun, on } from "../kernel/run-state.ts";
+import { PLACEMENT_CHANGED } from "../kernel/events.ts";
+
+/** The safe points up to which PD lets versions be collected. */
+export const allowedGc: PerRun<{ safePoint: bigint; keyspaceSafePoints: KeyspaceSafePoints }> =
+  perRun(() => ({ safePoint: 0n, keyspaceSafePoints: new Map() }));
+
+export function watchSafePoints(world: World): void {
+  on(world, PLACEMENT_CHANGED, (_world, _machine, { catalog }) => {
+    noteSafePoint(world, catalog.safePoints.gc);
+    noteKeyspaceSafePoints(world, catalog);
+  });
 }
 
-export function noteKeyspaceSafePoints({ checks }: World, catalog: Catalog): void {
+/** The placement driver has moved the point, or not. */
+export function noteSafePoint(world: World, safePoint: bigint): void {
+  if (safePoint > allowedGc(world).safePoint) allowedGc(world).safePoint = safePoint;
+}
+
+export function noteKeyspaceSafePoints(world: World, catalog: Catalog): void {
   if (!isApiV2(catalog.stores)) return;
   const points = listKeyspaces(catalog.keyspaces).map(
     ({ id, safePoints = catalog.safePoints }) => [id, Timestamp(safePoints.gc)] as const,
   );
-  checks.keyspaceSafePoints = mergeSafePoints(checks.keyspaceSafePoints, points);
+  allowedGc(world).keyspaceSafePoints = mergeSafePoints(
+    allowedGc(world).keyspaceSafePoints,
+    points,
+  );
 }
 
 /** Looks at the entries from `from` on, which nobody had known to be committed before. */
@@ -41,7 +59,7 @@ export function checkAboveSafePoint(
   raft: RaftState,
   from: number,
 ): void {
-  const { safePoint } = world.checks;
+  const { safePoint } = allowedGc(world);
   if (safePoint === 0n || group.region === 0) return;
   for (let index = from; index <= raft.commit; index++) {
     if (index <= raft.log.base || termAt(raft.log, index as LogIndex) === undefined) continue;
@@ -77,7 +95,7 @@ function lateCommit(
     const safePoint = safePointOf(
       operation.key,
       Timestamp(unified),
-      world.checks.keyspaceSafePoints,
+      allowedGc(world).keyspaceSafePoints,
     );
     if (commitTs === undefined || commitTs > safePoint) continue;
     const decoded = decodeWrite(operation.value);

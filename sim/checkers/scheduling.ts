@@ -1,19 +1,27 @@
 /** After each step of the placement leader: its operators stay within the limits. */
 import * as idMap from "../../engine/base/id-map.ts";
 import { runningOperators } from "../../engine/placement/admin/queries.ts";
-import type { PlacementState } from "../../engine/placement/index.ts";
 import { settingsOf } from "../../engine/placement/schedule/cluster/view.ts";
 import { runningOperator } from "../../engine/placement/schedule/operators/controller.ts";
 import { BURST_MS, costOf } from "../../engine/placement/schedule/operators/store-limit.ts";
-import { readClock } from "../kernel/clock.ts";
-import type { PlacementMachine, World } from "../kernel/world.ts";
-import { passed, violated } from "./verdict.ts";
+import { readClock } from "../clock/clock.ts";
+import type { World } from "../kernel/world.ts";
+import { passed, violated, checkName } from "./verdict.ts";
+import { type PerRun, perRun, on } from "../kernel/run-state.ts";
+import { PLACEMENT_STEPPED, type PlacementTransition } from "../kernel/events.ts";
+
+/** By placement term and store: when operators that add a peer there were started. */
+export const peersAdded: PerRun<Map<string, readonly number[]>> = perRun(() => new Map());
+
+const CHECK = checkName("schedule limits");
+
+export function watchOperators(world: World): void {
+  if (world.knobs.balances) on(world, PLACEMENT_STEPPED, checkOperators);
+}
 
 export function checkOperators(
   world: World,
-  machine: PlacementMachine,
-  before: PlacementState,
-  state: PlacementState,
+  { machine, before, after: state }: PlacementTransition,
 ): void {
   const { leadership } = state;
   if (
@@ -21,8 +29,7 @@ export function checkOperators(
     leadership.scheduling.running === before.leadership?.scheduling.running
   )
     return;
-  const report = (text: string): void =>
-    violated(world, "schedule limits", text, { nodes: [machine.name] });
+  const report = (text: string): void => violated(world, CHECK, text, { nodes: [machine.name] });
   const settings = settingsOf(state);
   const running = runningOperators(leadership);
   for (const kind of ["leader", "region", "replica", "hot-region"] as const) {
@@ -44,8 +51,8 @@ export function checkOperators(
     for (const step of plan.steps) {
       if (step.type !== "add_learner") continue;
       const name = `${leadership.term}/${step.store}`;
-      const times = [...(world.checks.peersAdded.get(name) ?? []), nowMs];
-      world.checks.peersAdded.set(name, times);
+      const times = [...(peersAdded(world).get(name) ?? []), nowMs];
+      peersAdded(world).set(name, times);
       if (
         times.some((atMs, i) => (times.length - 1 - i) * msPerPeer > nowMs - atMs + BURST_MS + 1)
       ) {
@@ -53,5 +60,5 @@ export function checkOperators(
       }
     }
   }
-  passed(world, "schedule limits");
+  passed(world, CHECK);
 }

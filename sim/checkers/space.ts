@@ -9,10 +9,12 @@ import { stackOf } from "../../engine/storage/state.ts";
 import { tableNumber } from "../../engine/storage/table/file.ts";
 import { COLUMN_FAMILIES } from "../../engine/storage/types.ts";
 import { replicas, type StoreState } from "../../engine/store/index.ts";
-import { readClock } from "../kernel/clock.ts";
+import { readClock } from "../clock/clock.ts";
 import type { World } from "../kernel/world.ts";
 import { garbageOf } from "./garbage.ts";
 import { passed, violated } from "./verdict.ts";
+import { on } from "../kernel/run-state.ts";
+import { REPLICAS_CHANGED } from "../kernel/events.ts";
 
 type Store = World["stores"][number];
 
@@ -24,6 +26,10 @@ const TABLE_BYTES = 250;
 const SLACK_BYTES = 8192;
 /** Multiplies the limits for workloads with few and small values, where overhead dominates. */
 export const LOOSE = 2;
+
+export function watchLogSize(world: World): void {
+  on(world, REPLICAS_CHANGED, checkRetainedLog);
+}
 
 /** After each step: the flushed entries that a store keeps in memory. */
 export function checkRetainedLog(world: World, { name }: Store, state: StoreState): void {

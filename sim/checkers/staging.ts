@@ -16,6 +16,7 @@ import { tableFile } from "../../engine/storage/table/file.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
 import { type StoreStep, verify } from "./published/step.ts";
 import { passed, violated } from "./verdict.ts";
+import { type PerRun, perRun } from "../kernel/run-state.ts";
 
 /** Mutable: one for each run. */
 export interface StagingChecker {
@@ -25,6 +26,11 @@ export interface StagingChecker {
   readonly lacking: Set<string>;
 }
 
+export const stagingChecker: PerRun<StagingChecker> = perRun(() => ({
+  promises: new Set(),
+  lacking: new Set(),
+}));
+
 const promiseOf = ({ region, term, id }: IngestionId, peer: number): string =>
   `${region}/${term}/${id}/${peer}`;
 
@@ -33,7 +39,7 @@ const FIVE_FIELDS = 0x95;
 
 export function checkIngestAck(step: StoreStep, ack: IngestAck): void {
   if (ack.status !== "staged") return;
-  const { promises } = step.world.checks.staging;
+  const { promises } = stagingChecker(step.world);
   if (promises.has(promiseOf(ack, ack.from))) return;
   promises.add(promiseOf(ack, ack.from));
   const problem = isDurable(step, ack) ? undefined : "reports staged tables that are not durable";
@@ -43,7 +49,7 @@ export function checkIngestAck(step: StoreStep, ack: IngestAck): void {
 export function checkIngestProposals(step: StoreStep, before: Replica, after: Replica): void {
   const { raft } = after;
   if (raft.role !== "leader" || raft.term !== before.raft.term) return;
-  const { promises } = step.world.checks.staging;
+  const { promises } = stagingChecker(step.world);
   for (
     let index = nextIndex(before.raft.log.last);
     index <= raft.log.last;
@@ -67,7 +73,7 @@ export function checkIngestProposals(step: StoreStep, before: Replica, after: Re
 
 /** True if missing tables explain why the replica is out of service. */
 export function checkLackingTables(world: World, machine: StoreMachine, replica: Replica): boolean {
-  const { promises, lacking } = world.checks.staging;
+  const { promises, lacking } = stagingChecker(world);
   const { damaged, applied, peer, region } = replica;
   // After a restart the cause is not known.
   if (damaged?.detail.startsWith(LACKS_TABLES) !== true) {

@@ -8,7 +8,16 @@ import { isMergeSource } from "../../engine/region/merge/state.ts";
 import type { Replica } from "../../engine/region/replica.ts";
 import { view } from "../../engine/store/query.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
-import { groupOf } from "./group.ts";
+import { groupOf, groupChecker } from "./group.ts";
+import { type PerRun, perRun, on } from "../kernel/run-state.ts";
+import type { Key } from "../../engine/base/bytes.ts";
+import { REPLICA_DETACHED } from "../kernel/events.ts";
+
+export const survivingKeysOf: PerRun<Set<Key>> = perRun(() => new Set());
+
+export function watchSurvivors(world: World): void {
+  on(world, REPLICA_DETACHED, noteDetached);
+}
 
 export function noteDetached(
   world: World,
@@ -16,7 +25,8 @@ export function noteDetached(
   before: Replica | undefined,
   { region, raft, applied, damaged }: Replica,
 ): void {
-  const { groups, survivingKeys } = world.checks;
+  const groups = groupChecker(world);
+  const survivingKeys = survivingKeysOf(world);
   const { members, committed } = groupOf(groups, region.id);
   const member = members.get(raft.config.id);
   if (member !== undefined) member.raft = undefined;

@@ -7,7 +7,16 @@ import type { Replica } from "../../engine/region/replica.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
 import { isExplained, tablesOf } from "./named-tables.ts";
 import { checkLackingTables } from "./staging.ts";
-import { passed, violated } from "./verdict.ts";
+import { passed, violated, atEnd } from "./verdict.ts";
+import { on } from "../kernel/run-state.ts";
+import { REPLICA_CHANGED } from "../kernel/events.ts";
+
+export function watchTables(world: World): void {
+  on(world, REPLICA_CHANGED, (_, machine, before, replica) => {
+    if (replica.damaged !== before?.damaged) checkDamage(world, machine, replica);
+  });
+  atEnd(world, checkTables);
+}
 
 /**
  * A replica has been taken out of service, as its data is damaged. The engine mends that by itself,

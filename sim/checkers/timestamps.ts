@@ -4,7 +4,9 @@
  * counter, in a form that is cheap enough to check at every answer.)
  */
 import type { World } from "../kernel/world.ts";
-import { passed, type Subject, violated } from "./verdict.ts";
+import { passed, violated } from "./verdict.ts";
+import type { Subject } from "../kernel/violation.ts";
+import { type PerRun, perRun } from "../kernel/run-state.ts";
 
 /** `count` timestamps of one physical part, the last of them (physical, logical). */
 export interface Grant {
@@ -23,7 +25,10 @@ export interface TimestampChecker {
   readonly grants: Grant[];
 }
 
-export const timestampChecker = (): TimestampChecker => ({ greatest: undefined, grants: [] });
+export const timestampChecker: PerRun<TimestampChecker> = perRun(() => ({
+  greatest: undefined,
+  grants: [],
+}));
 
 /** What a request made now must exceed. */
 export const timestampsRequested = (checker: TimestampChecker): Grant | undefined =>
@@ -31,7 +36,7 @@ export const timestampsRequested = (checker: TimestampChecker): Grant | undefine
 
 /** Checks an answer to a request that was made when `floor` was the greatest known. */
 export function timestampsGranted(world: World, floor: Grant | undefined, grant: Grant): void {
-  const { timestamps } = world.checks;
+  const timestamps = timestampChecker(world);
   const { client } = grant;
   passed(world, "timestamps");
   const first = grant.logical - grant.count + 1;

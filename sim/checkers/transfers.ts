@@ -7,7 +7,8 @@
  */
 import type { World } from "../kernel/world.ts";
 import { seconds } from "../trace/trace.ts";
-import { type ClientOperation, passed, violated } from "./verdict.ts";
+import { passed, violated } from "./verdict.ts";
+import type { ClientOperation } from "../kernel/violation.ts";
 
 /** What every account begins with. */
 export const OPENING = 100;

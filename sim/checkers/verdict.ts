@@ -1,10 +1,20 @@
-/** How checkers report: that they have looked, and what is wrong. */
+/** How checkers report their results. */
 import type { World } from "../kernel/world.ts";
 import { narrate } from "../trace/trace.ts";
 import { displayName } from "../labels.ts";
 import type { InternalCheck } from "./internal-checks.ts";
+import type { Subject } from "../kernel/violation.ts";
+import { on } from "../kernel/run-state.ts";
+import { RUN_CONVERGED } from "../cluster/phases.ts";
+
+declare const declared: unique symbol;
+type DeclaredCheck = string & { readonly [declared]: true };
+
+/** Names a check in its own file. A name that several files share can be listed below instead. */
+export const checkName = (name: string): CheckName => name as DeclaredCheck;
 
 export type CheckName =
+  | DeclaredCheck
   | InternalCheck
   /** The engine's own assertions, and anything else it throws. */
   | "assertions"
@@ -29,8 +39,6 @@ export type CheckName =
   | "one change at a time"
   /** The region's peers and the configuration that Raft has in force are the same. */
   | "members"
-  /** No two voters of a region share a host. */
-  | "host isolation"
   | "disjoint leases"
   | "equal replicas"
   /** A merge commits or rolls back, never both, and only after every peer is prepared. */
@@ -110,7 +118,7 @@ export type CheckName =
   | "restart time"
   /** After an overload the cluster is as fast as before. */
   | "throughput"
-  | "schedule limits"
+
   /** What PD acknowledges to an administrator is durable and takes effect. */
   | "administration"
   /** An idle cluster stops moving regions, and is then balanced. */
@@ -125,42 +133,11 @@ export type CheckName =
   /** What a user's program demands of itself: only in pictures, for nothing of the engine's. */
   | "a check of the program";
 
-/** Something that a client did, in true time. */
-export interface ClientOperation {
-  readonly client: string;
-  readonly beginUs: number;
-  /** Infinity where no answer came. */
-  readonly endUs: number;
-}
-
-/** What a violation is about, as far as its checker knows. */
-export interface Subject {
-  /** The servers and clients that were compared, or that broke a rule alone, by name. */
-  readonly nodes?: readonly string[];
-  /** The Raft group: a region, or 0 for the placement driver. */
-  readonly group?: number;
-  /** What clients did that cannot all have happened so. */
-  readonly operations?: readonly ClientOperation[];
-}
-
-export interface Violation {
-  readonly check: CheckName;
-  /** When it was found. */
-  readonly timeUs: number;
-  /** When it happened: histories are judged long after the last answer that is wrong in them. */
-  readonly happenedUs: number;
-  /** What is wrong, in words. */
-  readonly text: string;
-  readonly about: Subject;
-  /** More for who looks for the cause, as a stack. Not part of the trace. */
-  readonly detail: string | undefined;
-}
-
-/** Notes that a check has looked and found nothing wrong. */
+/** Counts evaluations of a check that found nothing wrong. */
 export function passed(world: World, check: CheckName, times = 1): void {
   if (times === 0) return;
-  const { looks } = world.checks;
-  looks.set(check, (looks.get(check) ?? 0) + times);
+  const { counts } = world.checks;
+  counts.set(check, (counts.get(check) ?? 0) + times);
 }
 
 /** Notes a violation. The first one stays; the loop ends after the event that led to it. */
@@ -177,4 +154,11 @@ export function violated(
   const happenedUs = answers.length > 0 ? Math.max(...answers) : timeUs;
   world.checks.violation = { check, timeUs, happenedUs, text, about, detail };
   narrate(world.trace, timeUs, "check", `${displayName(check)} is violated: ${text}`);
+}
+
+/** Runs `check` when the cluster has converged, unless the run has failed by then. */
+export function atEnd(world: World, check: (world: World) => void): void {
+  on(world, RUN_CONVERGED, () => {
+    if (world.checks.violation === undefined) check(world);
+  });
 }

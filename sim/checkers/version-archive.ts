@@ -15,6 +15,7 @@ import { numbersIn } from "./cell.ts";
 import type { StoredVersion } from "./versions.ts";
 import type { KeyRange } from "../../engine/base/range.ts";
 import type { KvOperation } from "../../engine/storage/types.ts";
+import { type PerRun, perRun } from "../kernel/run-state.ts";
 
 /** Mutable. */
 export interface VersionArchive {
@@ -46,9 +47,19 @@ export const emptyArchive = (): VersionArchive => ({
   gaps: [],
 });
 
+interface Archives {
+  /** Set where GC runs beside recorded transactions. */
+  versionArchive?: VersionArchive;
+  /** Set where the change feed is checked. */
+  feedArchive?: VersionArchive;
+}
+
+export const archivesOf: PerRun<Archives> = perRun(() => ({}));
+
 /** Call when a replica has applied entries. */
 export function archiveVersions(world: World, replica: Replica, view: KvView): void {
-  const { versionArchive, feedArchive } = world.checks;
+  const { versionArchive } = archivesOf(world);
+  const { feedArchive } = archivesOf(world);
   if (versionArchive !== undefined) archiveEntries(versionArchive, world, replica, view);
   if (feedArchive !== undefined) archiveEntries(feedArchive, world, replica, view);
 }

@@ -1,7 +1,7 @@
 /** The runs of a batch. */
 import type { Seeds } from "../campaign/plan.ts";
 import { wholeRun } from "../decisions/schedule.ts";
-import type { Job } from "./summary.ts";
+import type { Job } from "../batch/summary.ts";
 
 /** Every scenario on every seed. */
 export interface Batch extends Seeds {

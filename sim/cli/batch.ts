@@ -1,6 +1,6 @@
 /** Many runs on worker processes: progress, a summary table, and a file for machines. */
-import type { Host } from "./host.ts";
-import type { Job, Summary } from "./summary.ts";
+import type { Host } from "../batch/host.ts";
+import type { Job, Summary } from "../batch/summary.ts";
 import {
   coverageJson,
   coverageText,
@@ -8,13 +8,14 @@ import {
   noveltyText,
   stalledText,
   undecidedText,
-} from "./coverage.ts";
-import { repeat } from "./determinism.ts";
+} from "../batch/coverage.ts";
+import { repeat } from "../batch/determinism.ts";
 import { type Batch, jobsOf } from "./batch-jobs.ts";
-import { progressOf } from "./progress.ts";
-import { replayCommand } from "./summary.ts";
-import { formatTable } from "./table.ts";
-import { featuresText, featureTally } from "./features.ts";
+import { progressOf } from "../batch/progress.ts";
+import { replayCommand } from "../batch/summary.ts";
+import { formatTable } from "../batch/table.ts";
+import { featuresText } from "../batch/features.ts";
+import { featureTally } from "../batch/tally.ts";
 
 /**
  * Runs a batch; gives the exit status: 0 where every run passed, else 1. `report` may print more

@@ -3,8 +3,8 @@ import { debuggerOf } from "../debug/branches.ts";
 import { answer, promptOf } from "../debug/commands.ts";
 import { sessionOf } from "../debug/session.ts";
 import { byName, type Scenario } from "../scenario.ts";
-import type { Host } from "./host.ts";
-import { clearLine, passingLine } from "./progress.ts";
+import type { Host } from "../batch/host.ts";
+import { clearLine, passingLine } from "../batch/progress.ts";
 import { runOf, type Subject } from "./schedules.ts";
 
 /** Answers lines until one says `quit`. */

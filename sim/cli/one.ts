@@ -1,5 +1,5 @@
 /** One run, told to people. */
-import type { Host } from "./host.ts";
+import type { Host } from "../batch/host.ts";
 import { DEFAULT_OPTIONS } from "../build.ts";
 import type { CheckName } from "../checkers/verdict.ts";
 import { laidDown } from "../decisions/laid-down.ts";
@@ -14,8 +14,8 @@ import { type RunResult, runSeed } from "../run.ts";
 import { byName, type Scenario } from "../scenario.ts";
 import { RANDOM } from "../search/strategy.ts";
 import type { Failure } from "../shrink/signature.ts";
-import { divergenceText } from "./determinism.ts";
-import { clearLine, passingLine } from "./progress.ts";
+import { divergenceText } from "../batch/determinism.ts";
+import { clearLine, passingLine } from "../batch/progress.ts";
 import {
   type Next,
   describeExemptions,
@@ -25,8 +25,8 @@ import {
   verdictLine,
   withOperations,
 } from "./story.ts";
-import { commandsOf } from "./summary.ts";
-import { formatNumber } from "./table.ts";
+import { commandsOf } from "../batch/summary.ts";
+import { formatNumber } from "../batch/table.ts";
 
 /** What is run beside the scenario and seed, and what to type where it fails. */
 export interface Source {

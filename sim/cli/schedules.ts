@@ -4,14 +4,14 @@ import { decodeSchedule, type ScheduleFile } from "../schedule-file.ts";
 import { wordsOfKind } from "../decisions/laid-down.ts";
 import { wholeRun } from "../decisions/schedule.ts";
 import { wordsOfDelivery, wordsOfOperation, wordsOfSetting } from "../decisions/words.ts";
-import { wordsOf } from "../faults/words.ts";
 import { byName, type Scenario } from "../scenario.ts";
 import { sizeOf } from "../shrink/shrink.ts";
 import { seconds } from "../trace/trace.ts";
 import { shellWord } from "./shell.ts";
-import type { Host } from "./host.ts";
+import type { Host } from "../batch/host.ts";
 import { type OutputOptions, tellRun } from "./one.ts";
 import { counted, displayName } from "../labels.ts";
+import { describeFault } from "../faults/fault-event.ts";
 
 /** The run that a command is about: a schedule's, where there is a file, or else a seed's. */
 export interface Subject {
@@ -109,7 +109,8 @@ export function tellSchedule({ scenario, seed, check, text, schedule }: Schedule
   } = schedule;
   const timed = [
     ...faultEvents.map(
-      ({ atUs, lastsUs, strike: faultEvent }) => [atUs, wordsOf(faultEvent, lastsUs)] as const,
+      ({ atUs, lastsUs, strike: faultEvent }) =>
+        [atUs, describeFault(faultEvent, lastsUs)] as const,
     ),
     ...operations.map((one) => [one.atUs, wordsOfOperation(one, scenario)] as const),
   ].sort(([a], [b]) => a - b);

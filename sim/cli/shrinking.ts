@@ -1,6 +1,5 @@
 /** `sim shrink`: a failing run is cut down to few decisions, on several workers. */
 import { DEFAULT_OPTIONS } from "../build.ts";
-import type { Violation } from "../checkers/verdict.ts";
 import { encodeSchedule, type ScheduleFile } from "../schedule-file.ts";
 import { KINDS, laidDown, spelledOut, wordsOfKind } from "../decisions/laid-down.ts";
 import type { Schedule } from "../decisions/schedule.ts";
@@ -11,12 +10,13 @@ import { shrink, sizeOf } from "../shrink/shrink.ts";
 import { type Failure, signatureOf } from "../shrink/signature.ts";
 import { Trials } from "../shrink/trials.ts";
 import { shellWord } from "./shell.ts";
-import type { Host } from "./host.ts";
-import { clearLine, drawBar, isLineDue } from "./progress.ts";
+import type { Host } from "../batch/host.ts";
+import { clearLine, drawBar, isLineDue } from "../batch/progress.ts";
 import { runOf, type Subject, tellSchedule } from "./schedules.ts";
-import { formatNumber } from "./table.ts";
+import { formatNumber } from "../batch/table.ts";
 import { runsText } from "../campaign/duration.ts";
 import { counted, displayName } from "../labels.ts";
+import type { Violation } from "../kernel/violation.ts";
 
 /** How much longer than the failure took a candidate may run, where the failure came early. */
 const PATIENCE_US = 3_000_000;

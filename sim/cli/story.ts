@@ -9,10 +9,10 @@ import type { RunResult } from "../run.ts";
 import type { Scenario } from "../scenario.ts";
 import { type Failure, signatureOf } from "../shrink/signature.ts";
 import { formatLine, type Line } from "../trace/trace.ts";
-import { undecidedText } from "./coverage.ts";
-import { formatTable } from "./table.ts";
+import { undecidedText } from "../batch/coverage.ts";
+import { formatTable } from "../batch/table.ts";
 import { counted, displayName, operationName } from "../labels.ts";
-import { featuresLine } from "./features.ts";
+import { featuresLine } from "../batch/features.ts";
 
 /** Commands that lead on from a run, by what they do. */
 export type Next = Readonly<Record<string, string>>;

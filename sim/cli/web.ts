@@ -1,6 +1,6 @@
 /** `sim web`: the live page, served or written. */
-import { formatNumber } from "./table.ts";
-import type { Host } from "./host.ts";
+import { formatNumber } from "../batch/table.ts";
+import type { Host } from "../batch/host.ts";
 
 /** Where the page goes: to a port, 0 for any, or to a file. */
 export interface Web {

@@ -1,6 +1,7 @@
 /** The servers that are not healed when the faults end. */
 import type { Machine, World } from "../kernel/world.ts";
-import { isCut } from "../kernel/network/network.ts";
+import { isCut } from "../network/network.ts";
+import { perRun } from "../kernel/run-state.ts";
 
 /** What is wrong permanently with a server that is left out. */
 export type PermanentFault =
@@ -20,12 +21,22 @@ export type LeftOut = ReadonlyMap<Machine, PermanentFault>;
 /** Nobody is left out. */
 export const EVERYBODY: LeftOut = new Map();
 
+const state = perRun(() => ({ leftOut: EVERYBODY }));
+
+export const leftOutOf = (world: World): LeftOut => state(world).leftOut;
+
+export function setLeftOut(world: World, leftOut: LeftOut): void {
+  state(world).leftOut = leftOut;
+}
+
 /** Whether a server that is left out still works with the core, as one of several. */
 export const takesPart = (world: World, machine: Machine): boolean =>
-  !world.leftOut.has(machine) || (machine.status === "up" && linksOf(world, machine) === "");
+  !leftOutOf(world).has(machine) || (machine.status === "up" && linksOf(world, machine) === "");
 
 /** What of its links with the core does not work: nothing where it is one of several. */
-export function linksOf({ network, servers, leftOut }: World, { node }: Machine): string {
+export function linksOf(world: World, { node }: Machine): string {
+  const { network, servers } = world;
+  const leftOut = leftOutOf(world);
   const other = servers.find((machine) => !leftOut.has(machine))?.node;
   if (other === undefined) return "";
   const out = isCut(network, node, other);

@@ -6,8 +6,8 @@ import type { Replica } from "../../engine/region/replica.ts";
 import { giveStore } from "../kernel/inbox.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
 import { encodeKey } from "../../engine/mvcc/keys.ts";
-import type { Random } from "../random.ts";
 import { replicasOf } from "./replicas.ts";
+import { clientState } from "./client-state.ts";
 
 /** A region that the store leads; the one that holds `storedKey`, if that is given. */
 export const ledBy = (store: StoreMachine, storedKey: Key | undefined): Replica | undefined =>
@@ -32,11 +32,5 @@ export function requestSplit(
   giveStore(world, store, { type: "request", ticket, call: { method: "SplitRegion", request } });
 }
 
-/** Keys at which the workload lets regions be split. */
-export interface SplitKeys {
-  readonly draw: (random: Random) => Key;
-  readonly isRaw: boolean;
-}
-
-export const storedKey = ({ splitKeys }: World, key: Key): Key =>
-  splitKeys?.isRaw === true ? key : encodeKey(key);
+export const storedKey = (world: World, key: Key): Key =>
+  clientState(world).splitKeys?.isRaw === true ? key : encodeKey(key);

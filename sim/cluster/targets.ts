@@ -1,9 +1,9 @@
 /** Who may be struck, and who is meant by a name. */
 import { unreachable } from "../../engine/base/assert.ts";
-import type { Clock } from "../kernel/clock.ts";
+import type { Clock } from "../clock/clock.ts";
 import type { Client, Machine, StoreMachine, World } from "../kernel/world.ts";
 import { nameOf } from "../kernel/names.ts";
-import type { Link } from "../kernel/network/topology.ts";
+import type { Link } from "../network/topology.ts";
 
 /** A directed link by the names of its ends. */
 export type NamedLink = readonly [from: string, to: string];
@@ -65,3 +65,11 @@ export function linksCalled(world: World, links: readonly NamedLink[]): Link[] {
 }
 
 export type Among = "stores" | "members" | "servers" | "everyone";
+
+/** Servers by name, clients by their number. */
+export function listed(names: readonly string[]): string {
+  const servers = names.filter((name) => name.includes(" "));
+  const clients = names.length - servers.length;
+  if (clients > 0) servers.push(`${clients} client${clients === 1 ? "" : "s"}`);
+  return servers.join(", ");
+}

@@ -5,26 +5,29 @@
 import { assert } from "../../engine/base/assert.ts";
 import { ClientError } from "../../engine/client/errors.ts";
 import { passed, violated } from "../checkers/verdict.ts";
-import { clockOf } from "../kernel/clock.ts";
+import { clockOf } from "../clock/clock.ts";
 import { pickNamed } from "../decisions/choices.ts";
-import { nextOperation } from "../decisions/operations.ts";
+import { nextOperation } from "../workloads/operations.ts";
 import { later } from "../cluster/later.ts";
 import { clientCalled } from "../cluster/targets.ts";
 import { converge, heal } from "../liveness/phase.ts";
 import type { Client, Guest, World } from "../kernel/world.ts";
-import { CALM } from "../kernel/network/network.ts";
+import { CALM } from "../network/network.ts";
 import type { Random } from "../random.ts";
 import type { WorkloadDriver } from "../scenario.ts";
 import { conclude } from "../simulation/ending.ts";
 import { RECOVERY_MS } from "../simulation/options.ts";
 import { processOf, type SimulatedProcess } from "../simulation/process.ts";
 import type { Watch } from "../simulation/simulation.ts";
-import type { NotedOperation } from "../timeline/recorder.ts";
+import { activeRecorder } from "../timeline/recorder.ts";
 import { narrate } from "../trace/trace.ts";
 import { countOutcome } from "../checkers/history.ts";
 import { runUntil } from "../kernel/loop.ts";
 import type { ScenarioFunction } from "./definition.ts";
 import { EVERYBODY } from "../cluster/left-out.ts";
+import { clientState } from "../cluster/client-state.ts";
+import { convergenceGoal } from "../checkers/convergence.ts";
+import type { NotedOperation } from "../timeline/transactions.ts";
 
 interface NamedFunction {
   readonly name: string;
@@ -103,7 +106,7 @@ export class ProgramDriver implements WorkloadDriver {
     assert(this.#run !== undefined, "the driver has started");
     const { world, checker } = this.#run;
     // Lets the cluster converge while background work of the clients still writes.
-    world.checks.regionLogs = new Map();
+    convergenceGoal(world).regionLogs = new Map();
     await heal(world, withinMs, EVERYBODY);
     const deadlineUs = world.timeUs + withinMs * 1000;
     while (this.#active.size > 0 && !hasFailed(world) && world.timeUs < deadlineUs) {
@@ -191,7 +194,7 @@ export class ProgramDriver implements WorkloadDriver {
       if (operation === undefined) return;
       next = operation.number + 1;
       await process.sleep(operation.waitUs / 1000);
-      if (!world.clientsActive) return;
+      if (!clientState(world).clientsActive) return;
       await this.#operate(process, operation.random);
     }
   }
@@ -209,7 +212,7 @@ export class ProgramDriver implements WorkloadDriver {
   async #poll(checker: SimulatedProcess, invariant: NamedFunction, everyMs: number): Promise<void> {
     for (;;) {
       await checker.sleep(everyMs);
-      if (!this.#world.clientsActive) return;
+      if (!clientState(this.#world).clientsActive) return;
       await this.#check(checker, invariant, false);
     }
   }
@@ -240,7 +243,7 @@ export class ProgramDriver implements WorkloadDriver {
       span: { client, text, beginUs: world.timeUs, endUs: Infinity, end: "open" },
     };
     this.#active.add(call);
-    world.timeline?.operations.push(call.span);
+    activeRecorder(world)?.operations.push(call.span);
     const note = (line: string): void =>
       narrate(world.trace, world.timeUs, "client", `${client}: ${line}`);
     try {

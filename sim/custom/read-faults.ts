@@ -1,7 +1,6 @@
 /** Validates the `faults` of a scenario definition. */
 import { type FaultRule, ROLES, RULE_TYPES } from "../faults/rules.ts";
 import { CERTAIN } from "../random.ts";
-import type { Fault } from "../scenario.ts";
 import { FAULT_NAMES, faultsOf } from "../simulation/faults.ts";
 import {
   invalid,
@@ -14,6 +13,7 @@ import {
   readRange,
   readString,
 } from "./fields.ts";
+import type { Fault } from "../faults/fault-event.ts";
 
 /** What a fault may refer to. */
 export interface FaultScope {

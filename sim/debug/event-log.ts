@@ -3,9 +3,11 @@
  * immutable and kept by reference; other data is copied. The log can also suspend the run at an
  * event. It never affects the simulation.
  */
-import type { Clock } from "../kernel/clock.ts";
-import type { DiskModel } from "../kernel/disk/model.ts";
-import type { Machine, World, WorldEvent } from "../kernel/world.ts";
+import type { Clock } from "../clock/clock.ts";
+import type { DiskModel } from "../disk/model.ts";
+import type { Machine, World, WorldEvent, Breakpoint } from "../kernel/world.ts";
+import { on } from "../kernel/run-state.ts";
+import { EVENT_HANDLED } from "../kernel/events.ts";
 
 /** A server from one event on. */
 export interface Moment {
@@ -19,7 +21,7 @@ export interface Moment {
 }
 
 /** Mutable: one for each run. The event with number n is at n - 1. */
-export interface EventLog {
+export interface EventLog extends Breakpoint {
   readonly events: WorldEvent[];
   readonly timesUs: number[];
   /** The sequence number by which the queue knew the event. */
@@ -31,10 +33,6 @@ export interface EventLog {
   readonly highs: number[];
   /** By server: its moments, in order of events. */
   readonly moments: Moment[][];
-  /** The run waits for `hold` before it goes beyond so many events. */
-  holdAt: number;
-  /** Called after pending promises have settled; resolves to resume the run. */
-  readonly hold: (world: World) => Promise<void>;
 }
 
 export const eventLogOf = (hold: EventLog["hold"]): EventLog => ({
@@ -49,8 +47,11 @@ export const eventLogOf = (hold: EventLog["hold"]): EventLog => ({
   moments: [],
 });
 
-/** Records an event and its results. */
-export function takeDown(eventLog: EventLog, world: World, event: WorldEvent): void {
+export function recordEvents(world: World, eventLog: EventLog): void {
+  on(world, EVENT_HANDLED, (_, event) => recordEvent(eventLog, world, event));
+}
+
+function recordEvent(eventLog: EventLog, world: World, event: WorldEvent): void {
   const { hash } = world.trace;
   eventLog.events.push(event);
   eventLog.timesUs.push(world.timeUs);

@@ -2,8 +2,8 @@
 import * as idMap from "../../engine/base/id-map.ts";
 import { leaseValid } from "../../engine/raft/lease.ts";
 import type { RaftState } from "../../engine/raft/state.ts";
-import { type Clock, readClock, wallErrorUs } from "../kernel/clock.ts";
-import { type DiskModel, HEALTHY_DISK } from "../kernel/disk/model.ts";
+import { type Clock, readClock, wallErrorUs } from "../clock/clock.ts";
+import { type DiskModel, HEALTHY_DISK } from "../disk/model.ts";
 import { rateText } from "../live/user-action.ts";
 import { epochText, membersText, rangeText } from "../trace/region-text.ts";
 import type { Moment } from "./event-log.ts";

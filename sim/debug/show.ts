@@ -1,5 +1,5 @@
 /** A server's look as tables, a row for each of its groups, and what differs, by group. */
-import { formatTable } from "../cli/table.ts";
+import { formatTable } from "../batch/table.ts";
 import { type Fields, type Look, NOTHING } from "./look.ts";
 
 /** What a region is, in a table of its own: these are longer than numbers. */

@@ -64,3 +64,16 @@ export function settle<T extends Setting>(
   if (decisionLog !== undefined && value !== otherwise) decisionLog.settings[name] = value;
   return value;
 }
+
+/** Notes how a part of what `client` is doing has ended. */
+export function noteOutcome(
+  { decisionLog }: Decisions,
+  client: string,
+  kind: string,
+  end: string,
+): void {
+  const operation = decisionLog?.operations.findLast((one) => one.client === client);
+  if (operation === undefined) return;
+  operation.choices["kind"] ??= kind;
+  if (!operation.outcomes.includes(end)) operation.outcomes.push(end);
+}

@@ -2,7 +2,6 @@
  * What a run is made of, apart from its scenario and seed: which decisions are left to the seed,
  * and which are laid down. Plain data, kept in files (`file.ts`).
  */
-import type { FaultEvent } from "../faults/fault-event.ts";
 import type { Latency } from "../latency.ts";
 import type { Choice, Choices } from "../random.ts";
 
@@ -30,12 +29,18 @@ export interface Schedule {
 
 export type Setting = Choice | NetworkProfile;
 
+/** Plain data. Its other fields are known to the fault of this type. */
+export interface StoredFaultEvent {
+  readonly type: string;
+}
+
 /** A fault event and when it falls. Times in virtual microseconds. */
 export interface PlannedFaultEvent {
   readonly name: string;
   readonly atUs: number;
   readonly lastsUs: number;
-  readonly strike: FaultEvent;
+  /** The second form admits object literals with their fields. */
+  readonly strike: StoredFaultEvent | (StoredFaultEvent & Readonly<Record<string, unknown>>);
 }
 
 /** The operation of a client with this number, begun then or when the one before it has ended. */

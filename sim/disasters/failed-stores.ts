@@ -17,6 +17,7 @@ import { beginCall } from "../kernel/transport.ts";
 import type { Inserts } from "../workloads/inserts.ts";
 import { type Script, leaderCatalog, orderLeader, waitForCluster, waitMs } from "./disaster.ts";
 import { replicasOf } from "../cluster/replicas.ts";
+import { survivingKeysOf } from "../checkers/survivors.ts";
 
 export function* failStores(world: World, random: Random, inserts: Inserts): Script {
   yield* waitForCluster(world);
@@ -58,7 +59,7 @@ export function* failStores(world: World, random: Random, inserts: Inserts): Scr
   }
   for (const [key, value] of inserts.acknowledged) {
     if (
-      world.checks.survivingKeys.has(key) ||
+      survivingKeysOf(world).has(key) ||
       !affected.some(({ start, end }) => inRange(key, start, end))
     )
       continue;

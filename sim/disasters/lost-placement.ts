@@ -9,12 +9,16 @@ import { RebuiltCatalog, type StoreInventory } from "../../engine/protocol/gen/r
 import { view } from "../../engine/store/query.ts";
 import { RECORDS_START, REPLICAS_START, inventoryPage } from "../../engine/store/inventory.ts";
 import { passed, violated } from "../checkers/verdict.ts";
-import { readClock, stepWall } from "../kernel/clock.ts";
+import { readClock, stepWall } from "../clock/clock.ts";
 import { crash, startLater } from "../kernel/machines/process.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
 import { below, between, chance, type Random } from "../random.ts";
 import { narrate } from "../trace/trace.ts";
 import { type Script, leaderCatalog, orderLeader, waitForCluster, waitMs } from "./disaster.ts";
+import { groupChecker } from "../checkers/group.ts";
+import { publishedOf } from "../checkers/published/state.ts";
+import { replicaChecker } from "../checkers/replicas.ts";
+import { peersAdded } from "../checkers/scheduling.ts";
 
 const HOUR_US = 3_600_000_000;
 
@@ -53,7 +57,7 @@ export function* losePlacement(world: World, random: Random): Script {
 }
 
 function regression(
-  { checks }: World,
+  world: World,
   lost: Catalog,
   { clusterId, nextId, windowEnd, safePoints }: Catalog,
 ): string | undefined {
@@ -61,7 +65,7 @@ function regression(
   if (nextId < lost.nextId) return `the next id falls from ${lost.nextId} to ${nextId}`;
   if (windowEnd < lost.windowEnd)
     return `the oracle falls from ${lost.windowEnd} to ${windowEnd} ms`;
-  const collected = checks.replicas.safePoint;
+  const collected = replicaChecker(world).safePoint;
   return safePoints.transaction < collected
     ? `reads at ${safePoints.transaction} are allowed, but a store has collected at ${collected}`
     : undefined;
@@ -80,10 +84,10 @@ function eraseMembers(world: World, random: Random): void {
 
 /** The members that start next have another history, and get no message of the earlier one. */
 export function forgetPlacementGroup(world: World): void {
-  world.checks.groups.groups.delete(0);
-  world.checks.published.groups.delete(0);
+  groupChecker(world).groups.delete(0);
+  publishedOf(world).groups.delete(0);
   // Its terms are used again.
-  world.checks.peersAdded.clear();
+  peersAdded(world).clear();
   const { events } = world.queue;
   for (const [i, event] of events.entries()) {
     if (event.type === "message" && world.servers[event.to]?.kind === "placement")

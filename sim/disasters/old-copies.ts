@@ -6,9 +6,9 @@
 import { allows } from "../../engine/base/features.ts";
 import { storeById } from "../../engine/placement/catalog/stores.ts";
 import { isJoined } from "../../engine/store/query.ts";
-import { forgetStates } from "../checkers/replicas.ts";
+import { forgetStates, replicaChecker } from "../checkers/replicas.ts";
 import { passed, violated } from "../checkers/verdict.ts";
-import type { SimulatedDisk } from "../kernel/disk/disk.ts";
+import type { SimulatedDisk } from "../disk/disk.ts";
 import { keepsQuorums } from "../liveness/core.ts";
 import { crash, loseDisk, startLater } from "../kernel/machines/process.ts";
 import type { Machine, World } from "../kernel/world.ts";
@@ -20,6 +20,8 @@ import { Ticket } from "../../engine/base/ids.ts";
 import { AllocIDRequest, RequestHeader } from "../../engine/protocol/gen/pdpb.ts";
 import { givePlacement } from "../kernel/inbox.ts";
 import { leaderOf } from "../cluster/admin.ts";
+import { expectedFailures } from "../checkers/failures.ts";
+import { groupChecker } from "../checkers/group.ts";
 
 export function* restoreOldCopies(world: World, random: Random): Script {
   yield* waitForCluster(world);
@@ -36,7 +38,7 @@ function* restorePlacement(world: World, random: Random): Script {
   if (world.phase !== "safety") return;
   restoreMembers(world, copies, random);
   yield* allocateIds(world, 3000);
-  while ((leaderCatalog(world)?.safePoints.transaction ?? -1n) < world.checks.replicas.safePoint)
+  while ((leaderCatalog(world)?.safePoints.transaction ?? -1n) < replicaChecker(world).safePoint)
     yield "PD's safe point to reach the one at which a store has collected";
   passed(world, "disaster recovery");
 }
@@ -130,7 +132,7 @@ export function copyOf({ disk }: Machine): SimulatedDisk {
 
 function restore(world: World, machine: Machine, copy: SimulatedDisk, random: Random): void {
   narrate(world.trace, world.timeUs, "fault", `${machine.name} is restored from an older copy`);
-  world.checks.hasOldCopy = true;
+  expectedFailures(world).hasOldCopy = true;
   crash(world, machine, "process");
   machine.disk.restore(copy);
   startLater(world, machine, between(random, 1, 1_000_000));
@@ -139,7 +141,7 @@ function restore(world: World, machine: Machine, copy: SimulatedDisk, random: Ra
 /** The checkers would otherwise report what the restore has undone. */
 function forgetPromises(world: World, machine: Machine): void {
   forgetStates(world, machine.name);
-  for (const { members } of world.checks.groups.groups.values()) {
+  for (const { members } of groupChecker(world).groups.values()) {
     for (const [peer, member] of members) if (member.machine === machine) members.delete(peer);
   }
 }

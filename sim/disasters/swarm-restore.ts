@@ -5,15 +5,16 @@
  */
 import { allows } from "../../engine/base/features.ts";
 import type { Catalog } from "../../engine/placement/catalog/catalog.ts";
-import { readClock, stepWall } from "../kernel/clock.ts";
+import { readClock, stepWall } from "../clock/clock.ts";
 import { seededDraws, settle } from "../decisions/decisions.ts";
 import { startFaults } from "../faults/nemesis.ts";
 import type { World } from "../kernel/world.ts";
 import { between, chance, type Random } from "../random.ts";
-import type { Fault, Scenario } from "../scenario.ts";
+import type { Scenario } from "../scenario.ts";
 import { leaderCatalog, type Script, startDisaster, waitForCluster, waitMs } from "./disaster.ts";
 import { allocateIds, copyOf, restartMembers, restoreMembers } from "./old-copies.ts";
 import { leaderOf } from "../cluster/admin.ts";
+import type { Fault } from "../faults/fault-event.ts";
 
 const SETTING = "restoresPlacement";
 /** Of a run that is not short, in millionths. */

@@ -8,10 +8,11 @@ import { EMPTY_KEY } from "../../engine/base/bytes.ts";
 import type { Key } from "../../engine/base/bytes.ts";
 import { byKey } from "../../engine/placement/catalog/registry.ts";
 import type { Lack } from "../checkers/convergence.ts";
-import type { Group } from "../checkers/group.ts";
+import { type Group, groupChecker } from "../checkers/group.ts";
 import type { World } from "../kernel/world.ts";
 import { lostData } from "./lost-data.ts";
 import { lostQuorum } from "./lost-quorum.ts";
+import { faultLimits } from "../cluster/fault-limits.ts";
 
 /** A group that cannot converge, and the proof in words. */
 export interface Exemption {
@@ -38,9 +39,9 @@ export function exemptionOf(world: World, { of }: Lack): Exemption | undefined {
 }
 
 function exemptionOfGroup(world: World, region: number): Exemption | undefined {
-  const group = world.checks.groups.groups.get(region);
+  const group = groupChecker(world).groups.get(region);
   // If the faults preserve a majority of every group, any loss is an engine bug.
-  if (group === undefined || !world.losesGroups) return undefined;
+  if (group === undefined || !faultLimits(world).losesGroups) return undefined;
   const text = proofOf(world, group);
   return text === undefined ? undefined : { group: region, text };
 }
@@ -48,7 +49,7 @@ function exemptionOfGroup(world: World, region: number): Exemption | undefined {
 /** Terminates because it recurses only into older regions. */
 function proofOf(world: World, group: Group): string | undefined {
   const isLost = (region: number): boolean => {
-    const other = world.checks.groups.groups.get(region);
+    const other = groupChecker(world).groups.get(region);
     return other !== undefined && proofOf(world, other) !== undefined;
   };
   return lostQuorum(world, group, isLost) ?? lostData(world, group);
@@ -71,7 +72,7 @@ function regionAt(world: World, key: Key): number | undefined {
  */
 function unreportedAt(world: World, key: Key): number | undefined {
   let newest: Group | undefined;
-  for (const group of world.checks.groups.groups.values()) {
+  for (const group of groupChecker(world).groups.values()) {
     const { range } = group;
     if (range === undefined || key < range.start) continue;
     if (range.end !== EMPTY_KEY && key >= range.end) continue;

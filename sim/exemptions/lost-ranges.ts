@@ -4,13 +4,14 @@ import { EVERYWHERE, type KeyRange } from "../../engine/base/range.ts";
 import type { World } from "../kernel/world.ts";
 import { takesPart } from "../cluster/left-out.ts";
 import { replicasOf } from "../cluster/replicas.ts";
+import { unavailableOf } from "../cluster/unavailable.ts";
 
 /**
  * Ranges without a leader in a non-exempt group. Valid only after the rest has converged, when no
  * election is in progress.
  */
 export function lostRanges(world: World): readonly KeyRange[] {
-  const { exemptions } = world.checks;
+  const { exemptions } = unavailableOf(world);
   // Clients cannot locate any region without PD.
   if (exemptions.has(0)) return [EVERYWHERE];
   const served = world.stores
@@ -30,5 +31,5 @@ export function lostRanges(world: World): readonly KeyRange[] {
 }
 
 /** The lost range that `key` is in. */
-export const lostAt = ({ checks }: World, key: Key): KeyRange | undefined =>
-  checks.lost.find(({ start, end }) => inRange(key, start, end));
+export const lostAt = (world: World, key: Key): KeyRange | undefined =>
+  unavailableOf(world).lost.find(({ start, end }) => inRange(key, start, end));

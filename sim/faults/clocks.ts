@@ -2,16 +2,47 @@
 import type { World } from "../kernel/world.ts";
 import type { Random } from "../random.ts";
 import { unreachable } from "../../engine/base/assert.ts";
-import { freezeWall, setDrift, stepWall, thawWall, MAX_DRIFT } from "../kernel/clock.ts";
+import { freezeWall, setDrift, stepWall, thawWall, MAX_DRIFT } from "../clock/clock.ts";
 import { between, chance, pick } from "../random.ts";
 import { clocksOf } from "../cluster/targets.ts";
-import type { InjectedFault } from "./definition.ts";
+import { type InjectedFault, type TimedFault, lasting } from "./definition.ts";
+import { seconds } from "../trace/trace.ts";
 
 export type ClockFaultEvent =
   | { readonly type: "clock_drift"; readonly machine: string; readonly millionths: number }
   | { readonly type: "clock_step"; readonly machine: string; readonly us: number }
   /** It then runs on from where it stood, or from where it would be. */
   | { readonly type: "clock_freeze"; readonly machine: string; readonly caughtUp: boolean };
+
+export const CLOCK: TimedFault<
+  { readonly type: "clock_drift" | "clock_step" | "clock_freeze" },
+  ClockFaultEvent
+> = {
+  types: ["clock_drift", "clock_step", "clock_freeze"],
+  events: {
+    clock_drift: { machine: "text", millionths: "number" },
+    clock_step: { machine: "text", us: "number" },
+    clock_freeze: { machine: "text", caughtUp: "flag" },
+  },
+  draw: (world, random, spec) => drawClock(world, spec.type, random),
+  inject: disturbClock,
+  describe(event, lastsUs) {
+    switch (event.type) {
+      case "clock_drift": {
+        const { machine, millionths } = event;
+        const rate = `${millionths < 0 ? "slow" : "fast"} by ${Math.abs(millionths) / 10_000} %`;
+        return `the clocks of ${machine} run ${rate}`;
+      }
+      case "clock_step":
+        return `the wall clock of ${event.machine} steps by ${seconds(event.us)}`;
+      case "clock_freeze":
+        return `the wall clock of ${event.machine} is frozen ${lasting(lastsUs)}`;
+      default:
+        return unreachable(event);
+    }
+  },
+  isMild: ({ type }) => type === "clock_drift",
+};
 
 export function drawClock(
   world: World,

@@ -1,7 +1,80 @@
 /** What a fault module provides. */
+import type { Span, Random } from "../random.ts";
+import { eventType, type EventType } from "../kernel/run-state.ts";
+import type { World } from "../kernel/world.ts";
+import type { StoredFaultEvent } from "../decisions/schedule.ts";
+import { seconds } from "../trace/trace.ts";
 
 /** How an injected fault is undone. */
 export interface InjectedFault {
   /** Undefined where it ends by itself. */
   readonly end: (() => void) | undefined;
 }
+
+/** `text` is the description of the fault event. */
+export const FAULT_INJECTED: EventType<[type: string, text: string, lastsUs: number]> = eventType();
+
+export interface FaultTiming {
+  /** Chance of a seed to have this fault at all, in millionths. */
+  readonly chance: number;
+  readonly every: Span;
+  readonly lasts: Span;
+  /**
+   * Strikes as often as `every` says in all seeds, and for the first time after any order of
+   * magnitude of it: short runs meet it too, and long ones get on.
+   */
+  readonly steady?: boolean;
+}
+
+/** A fault as a scenario lists it: a type and parameters. */
+interface Spec {
+  readonly type: string;
+}
+
+export type FieldKind = "text" | "number" | "flag" | "list" | "any";
+
+/** The required fields of an event. A flag that an older schedule lacks is false. */
+type Fields<Event> = {
+  readonly [Name in keyof Event as Name extends "type" ? never : Name]: FieldKind;
+};
+
+interface Common<S extends Spec> {
+  /** The types under which scenarios list it. */
+  readonly types: readonly S["type"][];
+  /** Whether it seldom stops a cluster. It then continues while other faults are suspended. */
+  isMild?(spec: S): boolean;
+  /** It is left out of runs in which work takes no time. */
+  readonly needsTiming?: true;
+  /**
+   * Called once in every run, to subscribe to events. `end` is not called after the safety phase,
+   * and only links, clocks, disk models and processes are healed then. Undo anything else at
+   * `FAULTS_ENDED` or `AWAITING_CONVERGENCE`.
+   */
+  install?(world: World): void;
+}
+
+/** A fault that occurs at drawn intervals. Each occurrence is an event that schedules can store. */
+export interface TimedFault<S extends Spec, Event extends StoredFaultEvent> extends Common<S> {
+  /** Its types of events, and their fields. */
+  readonly events: { readonly [E in Event as E["type"]]: Fields<E> };
+  /** Draws a target and parameters. Undefined if there is no target. */
+  draw(world: World, random: Random, spec: S, lastsUs: number): Event | undefined;
+  /** Undefined if the target does not exist, as may happen in a shrunk schedule. */
+  inject(world: World, event: Event, lastsUs: number): InjectedFault | undefined;
+  describe(event: Event, lastsUs: number): string;
+}
+
+/** A fault that waits for a transition, and then injects events of other faults. */
+export interface TriggeredFault<S extends Spec> extends Common<S> {
+  start(world: World, spec: S & FaultTiming, injector: Injector): void;
+}
+
+export interface Injector {
+  /** The prefix of the fault's decisions. */
+  readonly name: string;
+  readonly isSuspended: () => boolean;
+  /** Returns false if the event had no target. */
+  readonly inject: (decision: string, event: StoredFaultEvent, lastsUs: number) => boolean;
+}
+
+export const lasting = (lastsUs: number): string => `for ${seconds(lastsUs)}`;

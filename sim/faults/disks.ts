@@ -4,20 +4,18 @@
  * store whose log could not be written stops; whoever starts it again finds the disk repaired, or
  * stops again.
  */
-import type { DiskModel } from "../kernel/disk/model.ts";
+import type { DiskModel } from "../disk/model.ts";
 import type { Machine, World } from "../kernel/world.ts";
 import type { Random } from "../random.ts";
-import type { Fault } from "../scenario.ts";
 import { unreachable } from "../../engine/base/assert.ts";
-import { HEALTHY_DISK } from "../kernel/disk/model.ts";
+import { HEALTHY_DISK } from "../disk/model.ts";
 import { between, chance, pick } from "../random.ts";
 import { machineCalled } from "../cluster/targets.ts";
-import type { InjectedFault } from "./definition.ts";
+import { type InjectedFault, type TimedFault, lasting } from "./definition.ts";
+import { seconds } from "../trace/trace.ts";
 
-type DiskFault = Extract<
-  Fault,
-  { type: "slow_disk" | "sticking_disk" | "failing_disk" | "full_disk" }
->;
+/** Whose disk: another server's each time, or always the same store's. */
+export type Disks = "any" | "one";
 
 export type DiskFaultEvent = { readonly machine: string } & (
   | { readonly type: "slow_disk"; readonly times: number }
@@ -30,9 +28,47 @@ export type DiskFaultEvent = { readonly machine: string } & (
   | { readonly type: "full_disk"; readonly roomBytes: number }
 );
 
+type DiskSpec =
+  | { readonly type: "slow_disk"; readonly of: Disks; readonly times: readonly number[] }
+  | { readonly type: "sticking_disk" | "failing_disk" | "full_disk"; readonly of: Disks };
+
+export const DISK: TimedFault<DiskSpec, DiskFaultEvent> = {
+  types: ["slow_disk", "sticking_disk", "failing_disk", "full_disk"],
+  events: {
+    slow_disk: { machine: "text", times: "number" },
+    sticking_disk: { machine: "text", stuckUs: "number", percent: "number" },
+    failing_sync: { machine: "text" },
+    failing_disk: { machine: "text", percent: "number" },
+    refusing_disk: { machine: "text", percent: "number" },
+    full_disk: { machine: "text", roomBytes: "number" },
+  },
+  draw: (world, random, spec) => drawDisk(world, spec, random),
+  inject: disturbDisk,
+  describe(event, lastsUs) {
+    switch (event.type) {
+      case "slow_disk":
+        return `the disk of ${event.machine} is ${event.times} times slower ${lasting(lastsUs)}`;
+      case "sticking_disk": {
+        const stuck = `${seconds(event.stuckUs)} in ${event.percent} % of its operations`;
+        return `the disk of ${event.machine} is stuck for ${stuck} ${lasting(lastsUs)}`;
+      }
+      case "failing_sync":
+        return `the disk of ${event.machine} fails its next sync`;
+      case "failing_disk":
+        return `the disk of ${event.machine} fails ${event.percent} % of its syncs ${lasting(lastsUs)}`;
+      case "refusing_disk":
+        return `the disk of ${event.machine} has no room for ${event.percent} % of operations ${lasting(lastsUs)}`;
+      case "full_disk":
+        return `the disk of ${event.machine} has room for ${event.roomBytes} bytes ${lasting(lastsUs)}`;
+      default:
+        return unreachable(event);
+    }
+  },
+};
+
 export function drawDisk(
   world: World,
-  fault: DiskFault,
+  fault: DiskSpec,
   random: Random,
 ): DiskFaultEvent | undefined {
   const machine = (fault.of === "one" ? world.stores[0] : pick(random, world.servers))?.name;
@@ -65,27 +101,30 @@ export function disturbDisk(world: World, faultEvent: DiskFaultEvent): InjectedF
   const { disk } = machine;
   switch (faultEvent.type) {
     case "slow_disk":
-      return afflict(machine, { slowdown: faultEvent.times });
+      return changeDisk(machine, { slowdown: faultEvent.times });
     case "sticking_disk":
-      return afflict(machine, { sticking: faultEvent.percent / 100, stuckUs: faultEvent.stuckUs });
+      return changeDisk(machine, {
+        sticking: faultEvent.percent / 100,
+        stuckUs: faultEvent.stuckUs,
+      });
     case "failing_sync":
       disk.failSyncs(1);
       return { end: undefined };
     case "failing_disk": {
       const { percent } = faultEvent;
-      return afflict(machine, { syncFailure: percent / 100, writeFailure: percent / 1000 });
+      return changeDisk(machine, { syncFailure: percent / 100, writeFailure: percent / 1000 });
     }
     case "refusing_disk":
-      return afflict(machine, { spaceFailure: faultEvent.percent / 100 });
+      return changeDisk(machine, { spaceFailure: faultEvent.percent / 100 });
     case "full_disk":
-      return afflict(machine, { capacityBytes: disk.usedBytes + faultEvent.roomBytes });
+      return changeDisk(machine, { capacityBytes: disk.usedBytes + faultEvent.roomBytes });
     default:
       return unreachable(faultEvent);
   }
 }
 
 /** The disk is like this until the fault ends. Other faults of the same disk stay as they are. */
-function afflict({ disk }: Machine, change: Partial<DiskModel>): InjectedFault {
+function changeDisk({ disk }: Machine, change: Partial<DiskModel>): InjectedFault {
   disk.become({ ...disk.model, ...change });
   const end = (): void => {
     const healthy = Object.entries(HEALTHY_DISK).filter(([property]) => property in change);

@@ -1,8 +1,8 @@
 /** Links that come and go: cut and whole in turn, or stalled and freed in another order. */
 import type { World } from "../kernel/world.ts";
 import { nameOf } from "../kernel/names.ts";
-import { clog, cut, mend } from "../kernel/network/network.ts";
-import { drawCut, type Shape } from "../kernel/network/topology.ts";
+import { clog, cut, mend } from "../network/network.ts";
+import { drawCut, type Shape } from "../network/topology.ts";
 import { below, between, pick, type Random, sample, shuffled } from "../random.ts";
 import { later } from "../cluster/later.ts";
 import {
@@ -11,8 +11,10 @@ import {
   namedLinks,
   nodesOf,
   type Among,
+  listed,
 } from "../cluster/targets.ts";
-import type { InjectedFault } from "./definition.ts";
+import { type InjectedFault, type TimedFault, lasting } from "./definition.ts";
+import { seconds } from "../trace/trace.ts";
 
 /** The links are cut for `cutUs`, whole for `wholeUs`, and so on. */
 export interface Flapping {
@@ -35,6 +37,36 @@ export interface Swizzle {
 }
 
 const SHAPES: readonly Shape[] = ["isolate", "halves", "bridge", "mute", "deaf"];
+
+interface FlapSpec {
+  readonly type: "flap";
+  readonly among: Among;
+}
+
+export const FLAP: TimedFault<FlapSpec, Flapping> = {
+  types: ["flap"],
+  events: { flap: { nodes: "list", links: "list", cutUs: "number", wholeUs: "number" } },
+  draw: (world, random, spec) => drawFlapping(world, spec.among, random),
+  inject: flap,
+  describe(event, lastsUs) {
+    const pacing = `${seconds(event.cutUs)} cut, ${seconds(event.wholeUs)} connected`;
+    return `links of ${listed(event.nodes)} flap ${lasting(lastsUs)}: ${pacing}`;
+  },
+};
+
+interface SwizzleSpec {
+  readonly type: "swizzle";
+  readonly among: Among;
+}
+
+export const SWIZZLE: TimedFault<SwizzleSpec, Swizzle> = {
+  types: ["swizzle"],
+  events: { swizzle: { nodes: "list", links: "list" } },
+  draw: (world, random, spec, lastsUs) => drawSwizzle(world, spec.among, lastsUs, random),
+  inject: swizzle,
+  describe: (event, lastsUs) =>
+    `the links from ${listed(event.nodes.map(({ name }) => name))} stall in turn ${lasting(lastsUs)}`,
+};
 
 export function drawFlapping(world: World, among: Among, random: Random): Flapping | undefined {
   const nodes = nodesOf(world, among);

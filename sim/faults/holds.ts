@@ -5,12 +5,12 @@
 import type { RaftMessage } from "../../engine/raft/types.ts";
 import type { StoreMessage } from "../../engine/region/types.ts";
 import type { World } from "../kernel/world.ts";
-import type { Hold } from "../kernel/network/hold.ts";
 import type { Random } from "../random.ts";
-import type { Fault } from "../scenario.ts";
 import { chance, pick } from "../random.ts";
 import { machineCalled } from "../cluster/targets.ts";
-import type { InjectedFault } from "./definition.ts";
+import { type InjectedFault, type TimedFault, lasting } from "./definition.ts";
+import { describeLatency } from "../latency.ts";
+import type { Hold } from "../network/state.ts";
 
 /** Only messages from one server are held, where `sender` names one. */
 export type HoldFaultEvent = Omit<Hold, "from" | "to"> & {
@@ -87,8 +87,30 @@ const BEYOND_LOCKS = [
   { type: "uniform", lowUs: 3_000_000, highUs: 12_000_000 },
 ] as const;
 
+type HoldSpec =
+  | { readonly type: "hold"; readonly types?: readonly string[] }
+  | { readonly type: "hold_transactions"; readonly kinds?: readonly string[] };
+
+/** A held message is delivered up to three times, or never. Without a list, any type is held. */
+export const HOLD: TimedFault<HoldSpec, HoldFaultEvent> = {
+  types: ["hold", "hold_transactions"],
+  events: {
+    hold: {
+      messageType: "text",
+      millionths: "number",
+      delay: "any",
+      maxCopies: "number",
+      repeatsCalls: "flag",
+    },
+  },
+  draw: (world, random, spec) =>
+    spec.type === "hold" ? drawHold(world, spec, random) : drawTransactionalHold(spec, random),
+  inject: hold,
+  describe: (event, lastsUs) => `${heldMessages(event)} ${lasting(lastsUs)}`,
+};
+
 export function drawTransactionalHold(
-  { kinds = TRANSACTIONAL }: Extract<Fault, { type: "hold_transactions" }>,
+  { kinds = TRANSACTIONAL }: Extract<HoldSpec, { type: "hold_transactions" }>,
   random: Random,
 ): HoldFaultEvent {
   return {
@@ -111,7 +133,7 @@ const LONG_DELAYS = [...DELAYS, { type: "uniform", lowUs: 1_000_000, highUs: 6_0
 
 export function drawHold(
   world: World,
-  { types = TYPES }: Extract<Fault, { type: "hold" }>,
+  { types = TYPES }: Extract<HoldSpec, { type: "hold" }>,
   random: Random,
 ): HoldFaultEvent {
   const messageType = pick(random, types);
@@ -146,4 +168,17 @@ export function hold(world: World, faultEvent: HoldFaultEvent): InjectedFault | 
     network.holds = network.holds.filter((other) => other !== held);
   };
   return { end };
+}
+
+function heldMessages({
+  messageType,
+  sender,
+  millionths,
+  delay,
+  maxCopies,
+}: HoldFaultEvent): string {
+  const from = sender === undefined ? "" : ` from ${sender}`;
+  const part = millionths === 1_000_000 ? "" : `${millionths / 10_000} % of `;
+  const copies = maxCopies === 1 ? "" : `, up to ${maxCopies} times`;
+  return `${part}messages "${messageType.trim()}"${from} are held (${describeLatency(delay)})${copies}`;
 }

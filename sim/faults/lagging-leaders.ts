@@ -4,12 +4,16 @@
  * the last to learn that it has lost a part of its range.
  */
 import type { Key } from "../../engine/base/bytes.ts";
-import type { StoreMachine, World } from "../kernel/world.ts";
+import type { StoreMachine, World, LogStalls } from "../kernel/world.ts";
 import { between, chance, pick, type Random } from "../random.ts";
 import { ledBy, requestSplit, storedKey } from "../cluster/splits.ts";
 import { machineCalled } from "../cluster/targets.ts";
-import type { InjectedFault } from "./definition.ts";
+import type { InjectedFault, TimedFault } from "./definition.ts";
 import { leaderOf } from "../cluster/admin.ts";
+import { clientState } from "../cluster/client-state.ts";
+import { seconds } from "../trace/trace.ts";
+import { on } from "../kernel/run-state.ts";
+import { FAULTS_ENDED } from "../cluster/phases.ts";
 
 export interface LaggingLeader {
   readonly type: "lagging_leader";
@@ -20,12 +24,22 @@ export interface LaggingLeader {
   readonly splitKey: string;
 }
 
-/** Mutable: what is left of the fault on its server. */
-export interface LogStalls {
-  readonly stallsUs: number[];
-  /** Called when the first stall begins. */
-  onFirst: (() => void) | undefined;
-}
+export const LAGGING_LEADER: TimedFault<{ readonly type: "lagging_leader" }, LaggingLeader> = {
+  types: ["lagging_leader"],
+  events: { lagging_leader: { machine: "text", stallsUs: "list", splitKey: "text" } },
+  draw: drawLaggingLeader,
+  inject: lagLeader,
+  describe(event) {
+    const { machine, stallsUs, splitKey } = event;
+    const split = splitKey === "" ? "" : `, during a split at ${splitKey}`;
+    return `the next log writes of ${machine} stall for ${stallsUs.map(seconds).join(", ")}${split}`;
+  },
+  needsTiming: true,
+  install: (world) =>
+    on(world, FAULTS_ENDED, () => {
+      for (const machine of world.servers) machine.logStalls = undefined;
+    }),
+};
 
 export function drawLaggingLeader(world: World, random: Random): LaggingLeader | undefined {
   const { electionMs } = world.knobs;
@@ -35,7 +49,8 @@ export function drawLaggingLeader(world: World, random: Random): LaggingLeader |
   const stallsUs = pick(random, [[slow], [slow, slow, slow], [hanging], [slow, hanging]]).map(
     (draw) => draw(),
   );
-  const { splitKeys, stores } = world;
+  const { stores } = world;
+  const { splitKeys } = clientState(world);
   const isPlacement = chance(random, 300_000);
   const splitKey = !isPlacement && chance(random, 500_000) ? splitKeys?.draw(random) : undefined;
   const leaders = stores.filter(
@@ -65,6 +80,7 @@ export function lagLeader(world: World, fault: LaggingLeader): InjectedFault | u
 
 function split(world: World, store: StoreMachine, key: Key): void {
   const replica = ledBy(store, storedKey(world, key));
-  if (replica === undefined || world.splitKeys === undefined) return;
-  requestSplit(world, store, replica, [key], world.splitKeys.isRaw);
+  const { splitKeys } = clientState(world);
+  if (replica === undefined || splitKeys === undefined) return;
+  requestSplit(world, store, replica, [key], splitKeys.isRaw);
 }

@@ -13,13 +13,14 @@ import { decodeHeader, HEADER_BYTES, readFrame } from "../../engine/storage/fram
 import { TableCache } from "../../engine/storage/table/cache.ts";
 import * as engine from "../../engine/store/index.ts";
 import { passed, violated } from "../checkers/verdict.ts";
-import { readClock } from "../kernel/clock.ts";
+import { readClock } from "../clock/clock.ts";
 import { crash, loseDisk, startLater } from "../kernel/machines/process.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
 import { below, pick, type Random } from "../random.ts";
 import { storeCalled } from "../cluster/targets.ts";
 import { wipeable } from "./wipes.ts";
-import type { InjectedFault } from "./definition.ts";
+import type { InjectedFault, TimedFault } from "./definition.ts";
+import { seconds } from "../trace/trace.ts";
 
 export interface LogRot {
   readonly type: "log_rot";
@@ -29,6 +30,18 @@ export interface LogRot {
   /** Which bit of the byte rots, from 0 to 7. */
   readonly bit: number;
 }
+
+export const LOG_ROT: TimedFault<{ readonly type: "log_rot" }, LogRot> = {
+  types: ["log_rot"],
+  events: { log_rot: { machine: "text", file: "text", offset: "number", bit: "number" } },
+  draw: drawLogRot,
+  inject: rotLog,
+  describe(event, lastsUs) {
+    const place = `${event.file} at ${event.offset}`;
+    return `${event.machine}: ${place} is corrupted, and it comes back empty in ${seconds(lastsUs)}`;
+  },
+  isMild: () => true,
+};
 
 export function drawLogRot(world: World, random: Random): LogRot | undefined {
   const candidates = wipeable(world, false).flatMap((machine) => {

@@ -17,7 +17,11 @@ import { schedule } from "../kernel/event-queue.ts";
 import { withJoin } from "../kernel/machines/first-start.ts";
 import { allows } from "../../engine/base/features.ts";
 import { leaderOf, order } from "../cluster/admin.ts";
-import type { InjectedFault } from "./definition.ts";
+import type { InjectedFault, TimedFault } from "./definition.ts";
+import { groupChecker } from "../checkers/group.ts";
+import { seconds } from "../trace/trace.ts";
+import { on } from "../kernel/run-state.ts";
+import { AWAITING_CONVERGENCE } from "../cluster/phases.ts";
 
 export interface MemberWipe {
   readonly type: "wipe_member";
@@ -25,6 +29,17 @@ export interface MemberWipe {
   /** When the operator tells the others. */
   readonly toldUs: number;
 }
+
+export const WIPE_MEMBER: TimedFault<{ readonly type: "wipe_member" }, MemberWipe> = {
+  types: ["wipe_member"],
+  events: { wipe_member: { machine: "text", toldUs: "number" } },
+  draw: drawMemberWipe,
+  inject: wipeMember,
+  describe: (event, lastsUs) =>
+    `${event.machine} loses its disk and is started with an empty one in ${seconds(lastsUs)}; ` +
+    `the operator removes the old one in ${seconds(event.toldUs)}`,
+  install: (world) => on(world, AWAITING_CONVERGENCE, replaceLostMembers),
+};
 
 export function drawMemberWipe(world: World, random: Random): MemberWipe | undefined {
   const candidates = wipeable(world);
@@ -119,7 +134,7 @@ export function replaceLostMembers(world: World): void {
 
 /** Whether the peer was on a disk that is no more. */
 function isLost(world: World, machine: PlacementMachine, { id, directory }: MemberPeer): boolean {
-  const seen = world.checks.groups.groups.get(0)?.members.has(id) === true;
+  const seen = groupChecker(world).groups.get(0)?.members.has(id) === true;
   if (seen) return !hasPeer(world, machine, id);
   // It was lost before it could begin, where the member asks with another one now.
   return machine.state?.joining !== undefined && machine.state.directory !== directory;

@@ -4,7 +4,7 @@ import { arrangementOf } from "../../engine/placement/schedule/operators/operato
 import type { World } from "../kernel/world.ts";
 import { below, chance, type Random } from "../random.ts";
 import { isMostlyWell } from "../liveness/damage-budget.ts";
-import type { InjectedFault } from "./definition.ts";
+import type { InjectedFault, TimedFault } from "./definition.ts";
 import { leaderOf, order } from "../cluster/admin.ts";
 
 export interface MergeOrder {
@@ -12,6 +12,16 @@ export interface MergeOrder {
   readonly source: number;
   readonly target: number;
 }
+
+/** In a scenario with this fault, PD merges sooner too. */
+export const MERGE_REGION: TimedFault<{ readonly type: "merge_region" }, MergeOrder> = {
+  types: ["merge_region"],
+  events: { merge_region: { source: "number", target: "number" } },
+  draw: drawMerge,
+  inject: orderMerge,
+  describe: (event) => `the operator merges region ${event.source} into region ${event.target}`,
+  isMild: () => true,
+};
 
 export function drawMerge(world: World, random: Random): MergeOrder | undefined {
   const registry = leaderOf(world)?.state?.leadership?.registry;

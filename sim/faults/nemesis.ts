@@ -1,42 +1,34 @@
 /**
- * The fault injector: draws which faults a seed has and how often they strike (each seed has a
- * random part of its scenario's faults, some of them much harder than usual), strikes, and takes
- * everything back when the safety phase is over.
+ * Schedules the faults of a run. Each seed has a random subset of its scenario's faults, some of
+ * them much more frequent than the scenario says.
  */
-import type { Fault, Scenario, TimedFault } from "../scenario.ts";
 import type { World } from "../kernel/world.ts";
 import type { Random, Span } from "../random.ts";
 import { drawsOf, isDrawn } from "../decisions/decisions.ts";
 import { below, between, chance, pickWeighted } from "../random.ts";
 import { isTimed } from "../kernel/timing.ts";
-import { lieInWait } from "./triggered.ts";
-import { watchTransferees } from "./transfer-stall.ts";
-import { startFaultRules } from "./rules.ts";
+import { startFaultRules, type FaultRule } from "./rules.ts";
 import { later } from "../cluster/later.ts";
-import { injectFault, drawFaultEvent } from "./fault-event.ts";
-import { isSuspended } from "./suspension.ts";
+import { injectFault, type Fault, definitionOf, type AnyTimedFault } from "./fault-event.ts";
+import { liveSites } from "../kernel/buggify.ts";
+import { faultLimits } from "../cluster/fault-limits.ts";
 
-/** How much more often than its scenario says a fault of this seed strikes, in quarters. */
-const HASTE: readonly (readonly [weight: number, quarters: number])[] = [
+/** How much more often than its scenario says a fault of this seed occurs, in quarters. */
+const FREQUENCIES: readonly (readonly [weight: number, quarters: number])[] = [
   [2, 2],
   [4, 4],
   [2, 8],
   [1, 24],
 ];
 
-/** A schedule in which work takes no time was saved before these faults existed. */
-const NEED_TIMING: ReadonlySet<Fault["type"]> = new Set([
-  "lagging_leader",
-  "overload",
-  "slow_cpu",
-  "retry",
-]);
-
 /**
- * Schedules the faults of this seed, and those that are laid down. They strike until the world
+ * Schedules the faults of this seed, and those of its schedule. They occur until the world
  * leaves the safety phase.
  */
-export function startFaults(world: World, scenario: Scenario): readonly string[] {
+export function startFaults(
+  world: World,
+  scenario: { readonly faults: readonly Fault[]; readonly faultRules?: readonly FaultRule[] },
+): readonly string[] {
   const { strikes: faultEvents } = world.decisions.schedule;
   const chosen: string[] = [
     ...new Set(faultEvents.map(({ strike: faultEvent }) => faultEvent.type)),
@@ -48,23 +40,38 @@ export function startFaults(world: World, scenario: Scenario): readonly string[]
     later(world, waitUs, faultEvent.type, () => injectFault(world, name, faultEvent, lastsUs));
   }
   for (const fault of scenario.faults) {
-    if (NEED_TIMING.has(fault.type) && !isTimed(world)) continue;
+    const definition = definitionOf(fault);
+    if (definition.needsTiming === true && !isTimed(world)) continue;
     const nth = (seen.get(fault.type) ?? 0) + 1;
     seen.set(fault.type, nth);
     const name = `fault/${fault.type} ${nth}`;
     const random = drawsOf(world.decisions, name);
     if (!isDrawn(world.decisions, name) || !chance(random, fault.chance)) continue;
     chosen.push(fault.type);
-    if (fault.type === "ambush") lieInWait(world, fault, name);
-    else if (fault.type === "detain") watchTransferees(world, fault, name);
-    else plan(world, fault, name, fault.steady === true ? 4 : pickWeighted(random, HASTE), 1);
+    if ("start" in definition) {
+      definition.start(world, fault, {
+        name,
+        isSuspended: () => isSuspended(world, fault),
+        inject: (decision, event, lastsUs) => injectFault(world, decision, event, lastsUs),
+      });
+    } else {
+      const quarters = fault.steady === true ? 4 : pickWeighted(random, FREQUENCIES);
+      plan(world, definition, fault, name, quarters, 1);
+    }
   }
   chosen.push(...startFaultRules(world, scenario.faultRules ?? []));
-  return [...chosen, ...world.sites.keys()];
+  return [...chosen, ...liveSites(world).keys()];
 }
 
-/** Schedules the `nth` strike of one fault, which schedules the one after it. */
-function plan(world: World, fault: TimedFault, name: string, quarters: number, nth: number): void {
+/** Schedules the `nth` event of one fault, which schedules the one after it. */
+function plan(
+  world: World,
+  definition: AnyTimedFault,
+  fault: Fault,
+  name: string,
+  quarters: number,
+  nth: number,
+): void {
   const decision = `${name}/${nth}`;
   const random = drawsOf(world.decisions, decision);
   const usualUs = drawUs(fault.every, random);
@@ -74,10 +81,19 @@ function plan(world: World, fault: TimedFault, name: string, quarters: number, n
     const lastsUs = drawUs(fault.lasts, random);
     const faultEvent = isSuspended(world, fault)
       ? undefined
-      : drawFaultEvent(world, fault, lastsUs, random);
+      : definition.draw(world, random, fault, lastsUs);
     if (faultEvent !== undefined) injectFault(world, decision, faultEvent, lastsUs);
-    plan(world, fault, name, quarters, nth + 1);
+    plan(world, definition, fault, name, quarters, nth + 1);
   });
 }
 
 const drawUs = (span: Span, random: Random): number => between(random, span[0], span[1]) * 1000;
+
+/** While a run waits for its clients to make progress (`safety-phase.ts`). */
+function isSuspended(world: World, fault: Fault): boolean {
+  const { allowedFaults } = faultLimits(world);
+  return (
+    allowedFaults === "none" ||
+    (allowedFaults === "mild" && definitionOf(fault).isMild?.(fault) !== true)
+  );
+}

@@ -6,7 +6,7 @@ import type { World } from "../kernel/world.ts";
 import { pick, type Random } from "../random.ts";
 import { LOAD_KINDS, type LoadKind, startLoad } from "../workloads/load.ts";
 import { slowDown } from "./processors.ts";
-import type { InjectedFault } from "./definition.ts";
+import { type InjectedFault, type TimedFault, lasting } from "./definition.ts";
 
 export interface Overload {
   readonly type: "overload";
@@ -15,6 +15,20 @@ export interface Overload {
   /** The slowdown of all processors. */
   readonly times: number;
 }
+
+/** Needs raw, bank or recorded clients. */
+export const OVERLOAD: TimedFault<{ readonly type: "overload" }, Overload> = {
+  types: ["overload"],
+  events: { overload: { kind: "text", users: "number", times: "number" } },
+  draw: (_, random) => drawOverload(random),
+  inject: overload,
+  describe(event, lastsUs) {
+    const { users, kind, times } = event;
+    const slow = times === 1 ? "" : `, on processors that are ${times} times slower`;
+    return `${users} users overload the cluster with ${kind} ${lasting(lastsUs)}${slow}`;
+  },
+  needsTiming: true,
+};
 
 export function drawOverload(random: Random): Overload {
   const kind = pick(random, LOAD_KINDS);

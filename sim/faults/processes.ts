@@ -1,16 +1,12 @@
-/** Faults of processes: crashes, losses of power, standstills. */
-import { exemptHeartbeats } from "../checkers/heartbeats.ts";
+/** Faults of processes: crashes, losses of power, pauses. */
 import { isAlive } from "../kernel/inbox.ts";
 import { crash, pause, resume, startLater } from "../kernel/machines/process.ts";
 import type { World } from "../kernel/world.ts";
 import { between, chance, pick, type Random } from "../random.ts";
-import type { Fault } from "../scenario.ts";
-import { clientCalled, isGone, machineCalled, machinesOf, type Among } from "../cluster/targets.ts";
-import type { InjectedFault } from "./definition.ts";
+import { machineCalled, machinesOf, type Among } from "../cluster/targets.ts";
+import { type InjectedFault, type TimedFault, lasting } from "./definition.ts";
 
-export type ProcessFaultEvent = Crash | Blackout | Pause | PausedClient | CrashedClient;
-
-interface Crash {
+export interface Crash {
   readonly type: "crash";
   readonly machine: string;
   /** Whether what was not synced may be lost. */
@@ -23,25 +19,50 @@ interface Blackout {
   readonly starts: readonly { readonly machine: string; readonly afterUs: number }[];
 }
 
-interface Pause {
+export interface Pause {
   readonly type: "pause";
   readonly machine: string;
 }
 
-interface PausedClient {
-  readonly type: "pause_client";
-  readonly client: string;
+interface CrashSpec {
+  readonly type: "crash";
+  readonly of: Among;
+  readonly power: "never" | "sometimes" | "always";
 }
 
-interface CrashedClient {
-  readonly type: "crash_client";
-  readonly client: string;
-  readonly restarts: boolean;
+export const CRASH: TimedFault<CrashSpec, Crash> = {
+  types: ["crash"],
+  events: { crash: { machine: "text", power: "flag" } },
+  draw: (world, random, spec) => drawCrash(world, spec, random),
+  inject: crashOne,
+  describe: (event, lastsUs) =>
+    `${event.machine} ${event.power ? "loses power" : "crashes"} ${lasting(lastsUs)}`,
+};
+
+export const BLACKOUT: TimedFault<{ readonly type: "blackout" }, Blackout> = {
+  types: ["blackout"],
+  events: { blackout: { starts: "list" } },
+  draw: (world, random, _, lastsUs) => drawBlackout(world, lastsUs, random),
+  inject: blackOut,
+  describe: (_, lastsUs) => `all servers lose power ${lasting(lastsUs)}`,
+};
+
+interface PauseSpec {
+  readonly type: "pause";
+  readonly of: Among;
 }
+
+export const PAUSE: TimedFault<PauseSpec, Pause> = {
+  types: ["pause"],
+  events: { pause: { machine: "text" } },
+  draw: (world, random, spec) => drawPause(world, spec.of, random),
+  inject: pauseOne,
+  describe: (event, lastsUs) => `${event.machine} is paused ${lasting(lastsUs)}`,
+};
 
 export function drawCrash(
   world: World,
-  { of, power }: Extract<Fault, { type: "crash" }>,
+  { of, power }: CrashSpec,
   random: Random,
 ): Crash | undefined {
   const lossy = power === "always" || (power === "sometimes" && chance(random, 500_000));
@@ -95,41 +116,4 @@ export function pauseOne(world: World, faultEvent: Pause): InjectedFault | undef
     if (machine.incarnation === incarnation) resume(world, machine);
   };
   return { end };
-}
-
-export function drawPausedClient(world: World, random: Random): PausedClient | undefined {
-  const candidates = world.clients.filter((client) => !isGone(world, client));
-  if (candidates.length === 0) return undefined;
-  return { type: "pause_client", client: pick(random, candidates).name };
-}
-
-export function pauseClient(
-  world: World,
-  { client: name }: PausedClient,
-  lastsUs: number,
-): InjectedFault | undefined {
-  const client = clientCalled(world, name);
-  if (client === undefined || isGone(world, client)) return undefined;
-  const until = world.timeUs + lastsUs;
-  world.pausedClients.set(client, Math.max(until, world.pausedClients.get(client) ?? 0));
-  exemptHeartbeats(world, client, until);
-  return { end: undefined };
-}
-
-export function drawCrashedClient(world: World, random: Random): CrashedClient | undefined {
-  const candidates = world.clients.filter(({ guest }) => guest?.crash !== undefined);
-  if (candidates.length === 0) return undefined;
-  const { name, guest } = pick(random, candidates);
-  return { type: "crash_client", client: name, restarts: guest?.restarts === true };
-}
-
-export function crashClient(
-  world: World,
-  { client: name }: CrashedClient,
-  lastsUs: number,
-): InjectedFault | undefined {
-  const crash = clientCalled(world, name)?.guest?.crash;
-  if (crash === undefined) return undefined;
-  crash(lastsUs);
-  return { end: undefined };
 }

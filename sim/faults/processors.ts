@@ -6,8 +6,10 @@ import { isAlive } from "../kernel/inbox.ts";
 import { crash, startLater } from "../kernel/machines/process.ts";
 import type { Machine, World } from "../kernel/world.ts";
 import { chance, pick, type Random } from "../random.ts";
-import { machineCalled } from "../cluster/targets.ts";
-import type { InjectedFault } from "./definition.ts";
+import { machineCalled, listed } from "../cluster/targets.ts";
+import { type InjectedFault, type TimedFault, lasting } from "./definition.ts";
+import { on } from "../kernel/run-state.ts";
+import { FAULTS_ENDED } from "../cluster/phases.ts";
 
 export interface SlowCpu {
   readonly type: "slow_cpu";
@@ -18,6 +20,23 @@ export interface SlowCpu {
 
 const SLOWDOWNS: readonly number[] = [10, 100, 1000];
 const DOWN_US = 100_000;
+
+export const SLOW_CPU: TimedFault<{ readonly type: "slow_cpu" }, SlowCpu> = {
+  types: ["slow_cpu"],
+  events: { slow_cpu: { machines: "list", times: "number", restarts: "flag" } },
+  draw: drawSlowCpu,
+  inject: slowCpus,
+  describe(event, lastsUs) {
+    const { machines, times, restarts } = event;
+    const restart = restarts ? ", after a loss of power" : "";
+    return `the processors of ${listed(machines)} are ${times} times slower ${lasting(lastsUs)}${restart}`;
+  },
+  needsTiming: true,
+  install: (world) =>
+    on(world, FAULTS_ENDED, () => {
+      for (const machine of world.servers) machine.cpuSlowdown = 1;
+    }),
+};
 
 export function drawSlowCpu({ servers }: World, random: Random): SlowCpu {
   const isAll = chance(random, 500_000);

@@ -7,11 +7,11 @@ import { RACKS } from "../configs.ts";
 import { isAlive } from "../kernel/inbox.ts";
 import { crash, startLater } from "../kernel/machines/process.ts";
 import type { Machine, World } from "../kernel/world.ts";
-import { cut, mend } from "../kernel/network/network.ts";
-import type { Link } from "../kernel/network/topology.ts";
+import { cut, mend } from "../network/network.ts";
+import type { Link } from "../network/topology.ts";
 import { between, chance, pick, type Random } from "../random.ts";
 import { machineCalled } from "../cluster/targets.ts";
-import type { InjectedFault } from "./definition.ts";
+import { type InjectedFault, type TimedFault, lasting } from "./definition.ts";
 
 export interface RackFaultEvent {
   readonly type: "rack";
@@ -23,6 +23,17 @@ export interface RackFaultEvent {
    */
   readonly servers: readonly { readonly machine: string; readonly afterUs: number }[];
 }
+
+export const RACK: TimedFault<{ readonly type: "rack" }, RackFaultEvent> = {
+  types: ["rack"],
+  events: { rack: { rack: "text", loses: "text", servers: "list" } },
+  draw: drawRack,
+  inject: failRack,
+  describe(event, lastsUs) {
+    const names = event.servers.map(({ machine }) => machine).join(", ");
+    return `${event.rack} (${names}) loses its ${event.loses} ${lasting(lastsUs)}`;
+  },
+};
 
 export function drawRack(world: World, random: Random): RackFaultEvent {
   const { hosts } = world.knobs;

@@ -10,7 +10,8 @@ import type { Machine, World } from "../kernel/world.ts";
 import { below, pick, type Random, sample } from "../random.ts";
 import { machineCalled, machinesOf, type Among } from "../cluster/targets.ts";
 import type { Knobs } from "../kernel/knobs.ts";
-import type { InjectedFault } from "./definition.ts";
+import type { InjectedFault, TimedFault } from "./definition.ts";
+import { seconds } from "../trace/trace.ts";
 
 /** Settings that may change while the data stay. */
 export type Changed = Partial<
@@ -78,6 +79,22 @@ const VALUES = ({
   placementCheckpointEntries: [5, 500],
   windowMs: [20, 3000],
 });
+
+interface ReconfigureSpec {
+  readonly type: "reconfigure";
+  readonly of: Among;
+}
+
+export const RECONFIGURE: TimedFault<ReconfigureSpec, Reconfiguration> = {
+  types: ["reconfigure"],
+  events: { reconfigure: { machine: "text", settings: "any" } },
+  draw: (world, random, spec) => drawReconfiguration(world, spec.of, random),
+  inject: reconfigure,
+  describe(event, lastsUs) {
+    const settings = Object.entries(event.settings).map(([name, value]) => `${name} ${value}`);
+    return `${event.machine} is restarted in ${seconds(lastsUs)} with ${settings.join(", ")}`;
+  },
+};
 
 export function drawReconfiguration(
   world: World,

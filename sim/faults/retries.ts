@@ -10,18 +10,21 @@ import { epochOf } from "../../engine/region/descriptor.ts";
 import type { Replica } from "../../engine/region/replica.ts";
 import { replicaIn } from "../checkers/published/step.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
-import type { Hold } from "../kernel/network/hold.ts";
-import { cut, mend } from "../kernel/network/network.ts";
-import type { Link } from "../kernel/network/topology.ts";
+import { cut, mend } from "../network/network.ts";
+import type { Link } from "../network/topology.ts";
 import { below, pick, type Random } from "../random.ts";
 import { narrate } from "../trace/trace.ts";
 import { later } from "../cluster/later.ts";
 import { drawMerge, orderMerge } from "./merges.ts";
-import { rearrange, transfer } from "./orders.ts";
 import { ledBy, requestSplit, storedKey } from "../cluster/splits.ts";
 import { replicasOf } from "../cluster/replicas.ts";
-import type { InjectedFault } from "./definition.ts";
+import { type InjectedFault, type TimedFault, lasting } from "./definition.ts";
 import { leaderOf, order } from "../cluster/admin.ts";
+import { clientState } from "../cluster/client-state.ts";
+import { rearrange, transfer } from "../workloads/operators.ts";
+import { on } from "../kernel/run-state.ts";
+import { STORE_STEPPED } from "../kernel/events.ts";
+import type { Hold } from "../network/state.ts";
 
 export type RetriedOperation =
   "merge" | "split" | "membership change" | "snapshot" | "flashback" | "ingestion";
@@ -51,6 +54,29 @@ type Steps = Generator<() => boolean, void, void>;
 /** Orders are repeated this often, since PD and the leader may not be ready for them. */
 const REPEAT_US = 100_000;
 
+interface RetrySpec {
+  readonly type: "retry";
+  readonly operation: RetriedOperation;
+}
+
+export const RETRY: TimedFault<RetrySpec, Retry> = {
+  types: ["retry"],
+  events: {
+    retry: {
+      operation: "text",
+      region: "number",
+      target: "number",
+      splitKey: "text",
+      voters: "list",
+    },
+  },
+  draw: (world, random, spec) => drawRetry(world, spec.operation, random),
+  inject: startRetry,
+  describe: (event, lastsUs) =>
+    `the next ${event.operation} is aborted and repeated, with a replica held back ${lasting(lastsUs)}`,
+  needsTiming: true,
+};
+
 export function drawRetry(
   world: World,
   operation: RetriedOperation,
@@ -63,7 +89,7 @@ export function drawRetry(
     return merge && { ...retry, region: merge.source, target: merge.target };
   }
   if (operation === "split") {
-    const splitKey = world.splitKeys?.draw(random);
+    const splitKey = clientState(world).splitKeys?.draw(random);
     return splitKey === undefined ? undefined : { ...retry, splitKey };
   }
   if (operation === "flashback" || operation === "ingestion") return retry;
@@ -91,18 +117,18 @@ export function startRetry(world: World, retry: Retry): InjectedFault {
   let awaited: (() => boolean) | undefined;
   const advance = (): void => void (awaited = steps.next().value ?? undefined);
   const watch = (): void => {
-    if (world.phase !== "safety") world.stepWatchers.delete(watch);
+    if (world.phase !== "safety") unsubscribe();
     else if (awaited?.() === true) {
       awaited = undefined;
       later(world, 0, "retry", advance);
     }
   };
-  world.stepWatchers.add(watch);
+  const unsubscribe = on(world, STORE_STEPPED, watch);
   advance();
   return {
     end() {
       steps.return();
-      world.stepWatchers.delete(watch);
+      unsubscribe();
       for (const undo of run.undos) undo();
     },
   };
@@ -144,7 +170,8 @@ function* retrySplit(run: Run): Steps {
   const led = (store: StoreMachine): Replica | undefined => ledBy(store, storedKey(world, key));
   const split = (store: StoreMachine): void => {
     const replica = led(store);
-    if (replica) requestSplit(world, store, replica, [key], world.splitKeys?.isRaw === true);
+    if (replica)
+      requestSplit(world, store, replica, [key], clientState(world).splitKeys?.isRaw === true);
   };
   const old = yield* untilStore(world, (store) => led(store) !== undefined);
   isolate(run, old);

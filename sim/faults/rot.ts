@@ -10,7 +10,7 @@ import { tableFile } from "../../engine/storage/table/file.ts";
 import { below, chance, pick } from "../random.ts";
 import { tablesOf } from "../checkers/named-tables.ts";
 import { expendable } from "../liveness/damage-budget.ts";
-import type { InjectedFault } from "./definition.ts";
+import type { InjectedFault, TimedFault } from "./definition.ts";
 
 export type Damage = "rot" | "bad_sector" | "stray_write";
 
@@ -24,6 +24,40 @@ export interface DamageFaultEvent {
   /** Whatever is lost by it; else only where the damage budget lets it be. */
   readonly regardless: boolean;
 }
+
+const FIELDS = {
+  machine: "text",
+  file: "text",
+  offset: "number",
+  bit: "number",
+  regardless: "flag",
+} as const;
+
+interface DamageSpec {
+  readonly type: "damage";
+  readonly kinds: readonly Damage[];
+  readonly regardless?: boolean;
+}
+
+export const DAMAGE: TimedFault<DamageSpec, DamageFaultEvent> = {
+  types: ["damage"],
+  events: { rot: FIELDS, bad_sector: FIELDS, stray_write: FIELDS },
+  draw: (world, random, spec) => drawDamage(world, spec.kinds, spec.regardless ?? false, random),
+  inject: damage,
+  describe(event) {
+    switch (event.type) {
+      case "rot":
+        return `${event.machine}: a bit of ${event.file} flips at ${event.offset}`;
+      case "bad_sector":
+        return `${event.machine}: the sector of ${event.file} at ${event.offset} cannot be read any more`;
+      case "stray_write":
+        return `${event.machine}: the next write to a table lands in ${event.file} at ${event.offset}`;
+      default:
+        return unreachable(event.type);
+    }
+  },
+  isMild: () => true,
+};
 
 export function drawDamage(
   world: World,

@@ -3,16 +3,17 @@
  * election timeout the others (`friends`) restart and are cut off too. Clients still reach all
  * nodes.
  */
-import type { Group } from "../checkers/group.ts";
+import { type Group, groupChecker } from "../checkers/group.ts";
 import { isAlive } from "../kernel/inbox.ts";
 import { crash, startLater } from "../kernel/machines/process.ts";
 import type { Machine, World } from "../kernel/world.ts";
-import { cut, mend } from "../kernel/network/network.ts";
-import type { Link } from "../kernel/network/topology.ts";
+import { cut, mend } from "../network/network.ts";
+import type { Link } from "../network/topology.ts";
 import { below, between, pick, type Random, shuffled } from "../random.ts";
 import { later } from "../cluster/later.ts";
 import { machineCalled } from "../cluster/targets.ts";
-import type { InjectedFault } from "./definition.ts";
+import { type InjectedFault, type TimedFault, lasting } from "./definition.ts";
+import { seconds } from "../trace/trace.ts";
 
 export interface StagedIsolation {
   readonly type: "betray";
@@ -23,9 +24,23 @@ export interface StagedIsolation {
   readonly waitUs: number;
 }
 
+export const STAGED_ISOLATION: TimedFault<{ readonly type: "betray" }, StagedIsolation> = {
+  types: ["betray"],
+  events: { betray: { leader: "text", heirs: "list", friends: "list", waitUs: "number" } },
+  draw: drawStagedIsolation,
+  inject: isolateLeaderInStages,
+  describe(event, lastsUs) {
+    const remainingFollowers = event.friends.map(({ machine }) => machine).join(", ");
+    return (
+      `${event.leader} and ${event.heirs.join(", ")} are cut apart; ${remainingFollowers} will be restarted ` +
+      `in ${seconds(event.waitUs)} and be cut off from it too, ${lasting(lastsUs)}`
+    );
+  },
+};
+
 export function drawStagedIsolation(world: World, random: Random): StagedIsolation | undefined {
-  const groups = [...world.checks.groups.groups.values()];
-  const led = groups.flatMap((group) => courtOf(group) ?? []);
+  const groups = [...groupChecker(world).groups.values()];
+  const led = groups.flatMap((group) => leaderAndFollowers(group) ?? []);
   if (led.length === 0) return undefined;
   const { leader, others } = pick(random, led);
   const order = shuffled(random, others);
@@ -65,7 +80,9 @@ export function isolateLeaderInStages(
 }
 
 /** The leader of the group's latest term and the others, where there are two of them at least. */
-function courtOf(group: Group): { leader: Machine; others: readonly Machine[] } | undefined {
+function leaderAndFollowers(
+  group: Group,
+): { leader: Machine; others: readonly Machine[] } | undefined {
   const living = [...group.members.values()].filter(
     ({ machine, raft, incarnation }) =>
       raft !== undefined && isAlive(machine) && incarnation === machine.incarnation,

@@ -1,35 +1,52 @@
 /**
  * Crashes between two effects of one step: after a message has left and before the write that was
  * to go with it, after a write was given to the disk and before the answer to a client. A trap is
- * laid at a server, and springs at the first step that has such a place.
+ * set on a server, and fires at the first step that has such a place.
  */
 import { isAlive } from "../kernel/inbox.ts";
 import type { Machine, World } from "../kernel/world.ts";
 import { below, between, chance, pick, type Random } from "../random.ts";
 import { machineCalled, machinesOf, type Among } from "../cluster/targets.ts";
-import type { InjectedFault } from "./definition.ts";
+import type { InjectedFault, TimedFault } from "./definition.ts";
+import { narrate, seconds } from "../trace/trace.ts";
+import { on, type PerRun, perRun } from "../kernel/run-state.ts";
+import { FAULTS_ENDED } from "../cluster/phases.ts";
+import { EFFECT_PERFORMED } from "../kernel/events.ts";
+import { crash, startLater } from "../kernel/machines/process.ts";
 
-/** Effects behind which a step may be cut short. */
+/** Effects after which a step may be cut short. */
 export type Boundary = "send" | "write" | "reply" | "job" | "ask_placement";
-
-/** The process ends behind the effect of this type that `skip` others came before. */
-export interface Trap {
-  readonly after: Boundary;
-  skip: number;
-  readonly power: boolean;
-  readonly downUs: number;
-}
 
 export interface TrapFaultEvent {
   readonly type: "trap";
   readonly machine: string;
   readonly after: Boundary;
+  /** How many such effects pass first. */
   readonly skip: number;
   readonly power: boolean;
   readonly downUs: number;
 }
 
 const BOUNDARIES: readonly Boundary[] = ["send", "send", "write", "write", "reply", "job"];
+
+interface TrapSpec {
+  readonly type: "trap";
+  readonly of: Among;
+}
+
+export const TRAP: TimedFault<TrapSpec, TrapFaultEvent> = {
+  types: ["trap"],
+  events: {
+    trap: { machine: "text", after: "text", skip: "number", power: "flag", downUs: "number" },
+  },
+  draw: (world, random, spec) => drawTrap(world, spec.of, random),
+  inject: setTrap,
+  describe(event) {
+    const skipped = event.skip === 0 ? "the first" : `${event.skip} others and a`;
+    return `${event.machine} will crash during a step, after ${skipped} ${event.after}`;
+  },
+  install: (world) => on(world, FAULTS_ENDED, () => trapsOf(world).clear()),
+};
 
 export function drawTrap(world: World, of: Among, random: Random): TrapFaultEvent | undefined {
   const candidates = machinesOf(world, of).filter(isAlive);
@@ -44,24 +61,36 @@ export function drawTrap(world: World, of: Among, random: Random): TrapFaultEven
   };
 }
 
-export function layTrap(
-  world: World,
-  { machine: name, after, skip, power, downUs }: TrapFaultEvent,
-): InjectedFault | undefined {
-  const machine = machineCalled(world, name);
+/** The trap of each server. A new one replaces it, and a crash makes it void. */
+export const trapsOf: PerRun<Map<Machine, TrapFaultEvent>> = perRun(() => new Map());
+
+function setTrap(world: World, trap: TrapFaultEvent): InjectedFault | undefined {
+  const machine = machineCalled(world, trap.machine);
   if (machine === undefined || !isAlive(machine)) return undefined;
-  const trap: Trap = { after, skip, power, downUs };
-  machine.trap = trap;
+  const { incarnation } = machine;
+  const traps = trapsOf(world).set(machine, trap);
+  let { skip } = trap;
   const end = (): void => {
-    if (machine.trap === trap) machine.trap = undefined;
+    unsubscribe();
+    if (traps.get(machine) === trap) traps.delete(machine);
   };
+  const unsubscribe = on(world, EFFECT_PERFORMED, (_, server, { type }, isLast) => {
+    if (traps.get(machine) !== trap || machine.incarnation !== incarnation) return end();
+    if (server !== machine || type !== trap.after) return;
+    skip -= 1;
+    // After the last effect nothing would be dropped, so the trap waits for another step.
+    if (skip >= 0 || isLast) return;
+    end();
+    crashInStep(world, machine, trap);
+  });
   return { end };
 }
 
-/** Whether the process ends behind this effect of a step, which has others left. */
-export function springs(machine: Machine, effect: string): boolean {
-  const { trap } = machine;
-  if (trap?.after !== effect) return false;
-  trap.skip -= 1;
-  return trap.skip < 0;
+/** The process ends between two effects of a step. */
+function crashInStep(world: World, machine: Machine, trap: TrapFaultEvent): void {
+  const { after, power, downUs } = trap;
+  const text = `${machine.name} ${power ? "loses power" : "crashes"} during a step, after a ${after}`;
+  narrate(world.trace, world.timeUs, "fault", `${text} for ${seconds(downUs)}`);
+  crash(world, machine, power ? "power" : "process");
+  startLater(world, machine, downUs);
 }

@@ -12,15 +12,31 @@ import { isAlive } from "../kernel/inbox.ts";
 import { crash, startLater } from "../kernel/machines/process.ts";
 import type { Machine, World } from "../kernel/world.ts";
 import { chance, pick, type Random } from "../random.ts";
-import { narrate } from "../trace/trace.ts";
-import type { InjectedFault } from "./definition.ts";
+import { narrate, seconds } from "../trace/trace.ts";
+import type { InjectedFault, TimedFault } from "./definition.ts";
 import { leaderOf } from "../cluster/admin.ts";
+import { leftOutOf } from "../cluster/left-out.ts";
+import { on } from "../kernel/run-state.ts";
+import { PLACEMENT_STEPPED } from "../kernel/events.ts";
 
 export interface Upgrade {
   readonly type: "upgrade";
   readonly machine: string;
   readonly rollback: boolean;
 }
+
+/** In a scenario with this fault, all nodes start with the old build. */
+export const UPGRADE: TimedFault<{ readonly type: "upgrade" }, Upgrade> = {
+  types: ["upgrade"],
+  events: { upgrade: { machine: "text", rollback: "flag" } },
+  draw: drawUpgrade,
+  inject: upgrade,
+  describe: (event, lastsUs) =>
+    `${event.machine} is ${event.rollback ? "rolled back" : "upgraded"} and starts in ${seconds(lastsUs)}`,
+  isMild: () => true,
+  install: (world) =>
+    on(world, PLACEMENT_STEPPED, (_, { after }) => finishUpgradeAfterRemoval(world, after.catalog)),
+};
 
 export function drawUpgrade(world: World, random: Random): Upgrade | undefined {
   const rollback = chance(random, 200_000);
@@ -60,7 +76,7 @@ export function finishUpgradeAfterRemoval(world: World, catalog: Catalog): void 
     const text = `the last old store is removed, and ${machine.name} gets the new build`;
     narrate(world.trace, world.timeUs, "cluster", text);
     machine.config = { ...machine.config, maxLevel: featureLevel };
-    if (!isAlive(machine) || world.leftOut.has(machine)) continue;
+    if (!isAlive(machine) || leftOutOf(world).has(machine)) continue;
     crash(world, machine, "process");
     startLater(world, machine, RESTART_US);
   }

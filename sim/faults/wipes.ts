@@ -10,7 +10,8 @@ import { loseDisk, startLater } from "../kernel/machines/process.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
 import { pick, type Random } from "../random.ts";
 import { storeCalled } from "../cluster/targets.ts";
-import type { InjectedFault } from "./definition.ts";
+import type { InjectedFault, TimedFault } from "./definition.ts";
+import { seconds } from "../trace/trace.ts";
 
 export interface Wipe {
   readonly type: "wipe";
@@ -18,6 +19,21 @@ export interface Wipe {
   /** Whatever is lost by it; else only where the damage budget lets it be. */
   readonly regardless: boolean;
 }
+
+interface WipeSpec {
+  readonly type: "wipe";
+  readonly regardless: boolean;
+}
+
+export const WIPE: TimedFault<WipeSpec, Wipe> = {
+  types: ["wipe"],
+  events: { wipe: { machine: "text", regardless: "flag" } },
+  draw: (world, random, spec) => drawWipe(world, spec.regardless, random),
+  inject: wipe,
+  describe: (event, lastsUs) =>
+    `${event.machine} loses its disk and comes back empty in ${seconds(lastsUs)}`,
+  isMild: () => true,
+};
 
 export function drawWipe(world: World, regardless: boolean, random: Random): Wipe | undefined {
   const candidates = wipeable(world, regardless);

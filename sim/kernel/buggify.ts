@@ -3,10 +3,10 @@
  * engine as it hardly ever does. A seed makes some sites live, and a live site fires at some of its
  * chances. They lie around `step`, so the engine has no code for them.
  */
-import { type Decisions, seededDraws, settle } from "../decisions/decisions.ts";
+import { seededDraws, settle, type Decisions } from "../decisions/decisions.ts";
 import type { Machine, World } from "./world.ts";
 import { chance, pick, type Random } from "../random.ts";
-import type { Scenario } from "../scenario.ts";
+import { type PerRun, perRun } from "./run-state.ts";
 
 export const SITES = [
   /** A step gets the first of the inputs that wait, and the next step the others. */
@@ -28,7 +28,7 @@ export const SITES = [
 export type Site = (typeof SITES)[number];
 
 /** The sites that are live in a run. */
-export type LiveSites = ReadonlyMap<Site, LiveSite>;
+export const liveSites: PerRun<Map<Site, LiveSite>> = perRun(() => new Map());
 
 interface LiveSite {
   /** At how many of a million chances it fires. */
@@ -42,7 +42,10 @@ const LIVE = 250_000;
 const RATES: readonly number[] = [10_000, 50_000, 250_000];
 
 /** Each is a setting `buggify/SITE` with its rate, which a schedule lays down or leaves out. */
-export function drawSites(decisions: Decisions, { buggify = false }: Scenario): LiveSites {
+export function drawSites(
+  decisions: Decisions,
+  { buggify = false }: { readonly buggify?: boolean },
+): ReadonlyMap<Site, LiveSite> {
   const live = new Map<Site, LiveSite>();
   for (const site of SITES) {
     const random = seededDraws(decisions, `knob/buggify/${site}`);
@@ -55,7 +58,7 @@ export function drawSites(decisions: Decisions, { buggify = false }: Scenario): 
 
 /** Whether `site` fires this time. None does once the faults have ended. */
 export function buggify(world: World, { node, name }: Machine, site: Site): boolean {
-  const live = world.sites.size === 0 ? undefined : world.sites.get(site);
+  const live = liveSites(world).get(site);
   if (live === undefined || world.phase !== "safety") return false;
   const random = live.draws.get(node) ?? seededDraws(world.decisions, `buggify/${site}/${name}`);
   live.draws.set(node, random);

@@ -3,14 +3,14 @@
  */
 import type { Ask, AskOrigin, Call, Client, Outcome, Owner, World, WorldEvent } from "./world.ts";
 import { unreachable } from "../../engine/base/assert.ts";
-import { takeDown } from "../debug/event-log.ts";
 import { nextTime, schedule, takeNext } from "./event-queue.ts";
-import { look, noteOutcome } from "../timeline/recorder.ts";
 import { diskDone, cancel, receive, serve, start, tick, turn } from "./machines/machine.ts";
 import { placementAnswered } from "./machines/store.ts";
 import { mix, mixNumber, mixText, mixValue } from "../trace/hash.ts";
 import { labelOf } from "./event-label.ts";
 import { attempt, sendCancel, settleAttempt } from "./transport.ts";
+import { emit } from "./run-state.ts";
+import { EVENT_HANDLED, CALL_ENDED } from "./events.ts";
 
 /**
  * Runs until the next event is later than `untilUs`, or a check was violated, or `untilEvents` are
@@ -25,8 +25,8 @@ export async function runUntil(
   if (world.needsDrain) await settle(world);
   while (nextTime(queue) <= untilUs && checks.violation === undefined) {
     if (world.events >= untilEvents) return;
-    if (world.eventLog !== undefined && world.events >= world.eventLog.holdAt) {
-      await world.eventLog.hold(world);
+    if (world.breakpoint !== undefined && world.events >= world.breakpoint.holdAt) {
+      await world.breakpoint.hold(world);
     }
     takeNext(queue, due);
     world.timeUs = due.time;
@@ -34,8 +34,7 @@ export async function runUntil(
     mixNumber(trace.hash, due.time);
     trace.recording?.labels.push(labelOf(world, due.event));
     dispatch(world, due.event);
-    if (world.timeline !== undefined) look(world.timeline, world, due.event);
-    if (world.eventLog !== undefined) takeDown(world.eventLog, world, due.event);
+    emit(world, EVENT_HANDLED, due.event);
     trace.recording?.hashes.push(trace.hash.low);
     // Few events stir anybody: a wait at each would cost more than the event.
     if (world.needsDrain) await settle(world);
@@ -150,7 +149,7 @@ function clientOf(owner: Owner | AskOrigin): Client | undefined {
 function answered(world: World, call: Call, outcome: Outcome): void {
   if (call.over) return;
   call.over = true;
-  if (world.timeline !== undefined) noteOutcome(world.timeline, world.timeUs, call, outcome);
+  emit(world, CALL_ENDED, call, outcome);
   if (call.owner.type === "callback") return call.owner.answered(outcome);
   if (call.owner.type === "client") {
     call.owner.client.answered(call.owner.tag, outcome);

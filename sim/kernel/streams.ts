@@ -10,9 +10,11 @@ import { schedule } from "./event-queue.ts";
 import { isAlive, wake } from "./inbox.ts";
 import { departureUs } from "./timing.ts";
 import type { Machine, World } from "./world.ts";
-import { messageType } from "./network/lanes.ts";
-import { transmit } from "./network/network.ts";
+import { messageType } from "../network/lanes.ts";
+import { transmit } from "../network/network.ts";
 import { mixValue } from "../trace/hash.ts";
+import { REQUEST_SENT } from "./events.ts";
+import { emit } from "./run-state.ts";
 
 export interface StreamListener<Reply> {
   /** The machine may send again after `consumed` was called. */
@@ -114,7 +116,7 @@ class Stream<Call, Reply> implements ClientStream<Call> {
   }
 
   #request(input: StreamInput<Call>): void {
-    if ("call" in input) this.#world.onCall?.(input.call);
+    if ("call" in input) emit(this.#world, REQUEST_SENT, input.call);
     this.#transmit("call", input, () => {
       this.#unread.push(input);
       this.#deliver();

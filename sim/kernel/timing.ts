@@ -9,8 +9,8 @@ import type { StoreEffect } from "../../engine/store/types.ts";
 import { type Decisions, seededDraws, settle } from "../decisions/decisions.ts";
 import type { Machine, World } from "./world.ts";
 import { pick } from "../random.ts";
-import type { Scenario } from "../scenario.ts";
 import type { Timing, Knobs } from "./knobs.ts";
+import { allowsTiming } from "../old-schedules.ts";
 
 /** Microseconds, of the order of a real node's. A step itself costs `turnUs`. */
 const INPUT_US = 5;
@@ -22,15 +22,10 @@ const SSD_READ_US = 100;
 /** Reads are asynchronous, change between both paths, or block. */
 const PAGE_CACHE_PERCENTS = [0, 0, 60, 100];
 
-/** Schedules saved at lower levels were recorded without costs, and without their faults. */
-const FIRST_TIMED_LEVEL = 3;
-
-export const allowsTiming = ({ featureLevel }: Knobs): boolean => featureLevel >= FIRST_TIMED_LEVEL;
-
-export function drawTiming(decisions: Decisions, knobs: Knobs, { settings }: Scenario): Timing {
+export function drawTiming(decisions: Decisions, knobs: Knobs, isUsual: boolean): Timing {
   const setting = (name: keyof Timing, usual: number, others: readonly number[]): number => {
     if (!allowsTiming(knobs)) return 0;
-    const choices = settings === "usual" ? [usual] : [usual, usual, usual, ...others];
+    const choices = isUsual ? [usual] : [usual, usual, usual, ...others];
     return settle(decisions, name, pick(seededDraws(decisions, `knob/${name}`), choices), 0);
   };
   return {

@@ -20,10 +20,12 @@ import type {
 } from "./world.ts";
 import { schedule } from "./event-queue.ts";
 import { departureUs } from "./timing.ts";
-import { notePacket } from "../timeline/recorder.ts";
-import { messageType, type MessageType } from "./network/lanes.ts";
-import { transmit } from "./network/network.ts";
+import { messageType } from "../network/lanes.ts";
+import { transmit } from "../network/network.ts";
 import { BASE_LEVELS, type PeerLevels } from "../../engine/base/features.ts";
+import { REQUEST_SENT, PACKET_SENT } from "./events.ts";
+import { emit } from "./run-state.ts";
+import type { MessageType } from "../network/state.ts";
 
 /** Bytes that a call or an answer counts for on a narrow link. */
 const CALL_BYTES = 120;
@@ -49,8 +51,7 @@ export function sendMessage(
     once: false,
   };
   const copies = transmit(world.network, departureUs(world, from), packet);
-  if (world.timeline !== undefined)
-    notePacket(world.timeline, world.timeUs, packet, copies, message);
+  emit(world, PACKET_SENT, packet, copies, message);
   for (const time of copies)
     schedule(world.queue, time, { type: "message", from, to, payload, levels });
 }
@@ -64,7 +65,7 @@ export function beginCall(
   timeoutUs: number,
   owner: Owner,
 ): Call {
-  world.onCall?.(request);
+  emit(world, REQUEST_SENT, request);
   const id = world.nextCall;
   world.nextCall = id + 1;
   const call: Call = { id, request, from, to, owner, over: false, ticket: undefined };
@@ -97,7 +98,7 @@ function passOn(
 ): void {
   const packet = { from, to, type, bytes: CALL_BYTES, once: true };
   const copies = transmit(world.network, departureUs(world, from), packet);
-  if (world.timeline !== undefined) notePacket(world.timeline, world.timeUs, packet, copies, event);
+  emit(world, PACKET_SENT, packet, copies, event);
   const time = copies[0];
   if (time === undefined) return;
   schedule(world.queue, time, event);

@@ -11,7 +11,6 @@ import type { PlacementConfig } from "../../engine/placement/config.ts";
 import type { PlacementState } from "../../engine/placement/index.ts";
 import type {
   PlacementCall,
-  PlacementEffect,
   PlacementInput,
   PlacementMessage,
   PlacementReply,
@@ -20,22 +19,12 @@ import type { PdCall, TikvCall, TikvReply } from "../../engine/protocol/services
 import type { StoreState } from "../../engine/store/index.ts";
 import type { StoreConfig, StoreInput, StoreMessage } from "../../engine/store/types.ts";
 import type { TableCache } from "../../engine/storage/table/cache.ts";
-import type { Checks } from "../checkers/checks.ts";
-import type { Clock } from "./clock.ts";
-import type { EventLog } from "../debug/event-log.ts";
+import type { Clock } from "../clock/clock.ts";
 import type { Decisions } from "../decisions/decisions.ts";
-import type { SimulatedDisk } from "./disk/disk.ts";
-import type { DiskRandomness } from "./disk/randomness.ts";
-import type { Track } from "./disk/tracks.ts";
+import type { SimulatedDisk } from "../disk/disk.ts";
+import type { DiskRandomness } from "../disk/randomness.ts";
+import type { Track } from "../disk/tracks.ts";
 import type { Due, EventQueue } from "./event-queue.ts";
-import type { Moment } from "../faults/triggered.ts";
-import type { LiveSites } from "./buggify.ts";
-import type { Trap } from "../faults/traps.ts";
-import type { Recorder } from "../timeline/recorder.ts";
-import type { LogStalls } from "../faults/lagging-leaders.ts";
-import type { Network } from "./network/network.ts";
-import type { CoverageCounts } from "../coverage-points.ts";
-import type { Novelty } from "../search/novelty.ts";
 import type { Trace } from "../trace/trace.ts";
 import type { PeerLevels } from "../../engine/base/features.ts";
 import type { LeaderClient } from "../../engine/client/leader-client.ts";
@@ -45,14 +34,13 @@ import type { DiskOperation } from "../../engine/storage/disk.ts";
 import type { JobOutcome } from "../../engine/storage/lsm/types.ts";
 import type { Random } from "../random.ts";
 import type { Knobs, Timing } from "./knobs.ts";
-import type { LeftOut } from "../cluster/left-out.ts";
-import type { SplitKeys } from "../cluster/splits.ts";
+import type { Checks } from "./violation.ts";
+import type { Network } from "../network/state.ts";
 
 export interface World {
   readonly seed: string;
   readonly knobs: Knobs;
   readonly timing: Timing;
-  readonly sites: LiveSites;
   readonly decisions: Decisions;
   readonly queue: EventQueue<WorldEvent>;
   readonly due: Due<WorldEvent>;
@@ -68,51 +56,27 @@ export interface World {
   readonly stores: readonly StoreMachine[];
   readonly members: readonly PlacementMachine[];
   readonly clients: Client[];
-  /** Told of every server that stands or leads, or changes its members, in one of its groups. */
-  readonly watchers: ((machine: Machine, moment: Moment) => void)[];
   /** With permissions: the request that the server gets, or the answer that refuses it. */
   authorize: ((machine: Machine, call: Call) => Call["request"] | Outcome) | undefined;
-  /** Called after each step of a store. */
-  readonly stepWatchers: Set<() => void>;
-  /** Told of every leader that begins to hand over, and to whom. */
-  readonly successorWatchers: ((leader: Machine, successor: Machine) => void)[];
   readonly checks: Checks;
-  /** Situations that were met, and how often. */
-  readonly coverage: CoverageCounts;
-  /** Abstract states that the run has come to; undefined where nobody counts them. */
-  readonly novelty: Novelty | undefined;
+  /** The state and the listeners of other modules (`run-state.ts`). */
+  readonly moduleStates: Map<object, object>;
   nextCall: number;
-  /** Places in the one order of all invocations and answers. */
-  nextOrder: number;
   phase: "safety" | "liveness" | "over";
-  /** Servers that do not recover when the faults end, and what is wrong with them permanently. */
-  leftOut: LeftOut;
-  /** The fewest replicas that regions are asked to have, now or ever. */
-  readonly fewestReplicas: number;
-  /** Whether faults may cost a group its quorum, or all whole copies of its data. */
-  readonly losesGroups: boolean;
-  /** Client operations that have started and not ended. */
-  operationsInFlight: number;
-  /** Whether the clients use transactions, rather than raw keys. */
-  readonly isTransactional: boolean;
-  /** Undefined if the workload splits no regions. */
-  splitKeys: SplitKeys | undefined;
-  /** How many loads were started (`workloads/load.ts`). */
-  loads: number;
-  /** Which faults may start (`faults/suspension.ts`). */
-  allowedFaults: "all" | "mild" | "none";
-  readonly onCall: ((call: unknown) => void) | undefined;
-  /** Whether clients begin new operations. */
-  clientsActive: boolean;
   /** Clients that stand still, and until when: what comes for them waits. */
   readonly pausedClients: Map<Client, number>;
   /** Set where a promise was settled: what waits for it goes on before the next event. */
   needsDrain: boolean;
   readonly drain: Drain;
-  /** Takes down what happens, for a picture; undefined where nobody wants one. */
-  readonly timeline: Recorder | undefined;
-  /** Keeps every event, and holds the run where it is told to; undefined outside a debugger. */
-  readonly eventLog: EventLog | undefined;
+  /** Set by the debugger. */
+  readonly breakpoint: Breakpoint | undefined;
+}
+
+export interface Breakpoint {
+  /** The loop waits for `hold` before it goes beyond so many events. */
+  holdAt: number;
+  /** Called after pending promises have settled; resolves to resume the run. */
+  readonly hold: (world: World) => Promise<void>;
 }
 
 /**
@@ -165,8 +129,6 @@ export interface Process {
   status: "up" | "paused" | "down" | "broken";
   /** Milliseconds of its own clock between two ticks. */
   readonly tickMs: number;
-  /** Where it is to crash in the middle of a step. */
-  trap: Trap | undefined;
   /** What it has lost permanently. */
   readonly losses: Loss[];
   /** Counts starts and stops: events of an earlier one are void. */
@@ -225,8 +187,6 @@ export interface PlacementMachine extends Process {
   config: PlacementConfig;
   state: PlacementState | undefined;
   inbox: PlacementInput[];
-  /** Set by a workload that waits for the results of its orders. */
-  afterStep?: (effects: readonly PlacementEffect[]) => void;
 }
 
 /** A workload's machine. It decides; the world carries out and tells it what came of it. */
@@ -323,4 +283,11 @@ export interface TimedReads {
   blockedUs: number;
   /** Of those, the reads that began although the store knew its disk to be slow. */
   needless: string[];
+}
+
+/** Mutable: what is left of the fault on its server. */
+export interface LogStalls {
+  readonly stallsUs: number[];
+  /** Called when the first stall begins. */
+  onFirst: (() => void) | undefined;
 }

@@ -14,6 +14,7 @@ import type { World } from "../kernel/world.ts";
 import { join } from "../workloads/async-client.ts";
 import { describeUserAction, type Mode, type Operation } from "./user-action.ts";
 import { endpointsOf } from "../kernel/endpoints.ts";
+import { activeRecorder } from "../timeline/recorder.ts";
 
 export const CONSOLE_NAME = "console";
 
@@ -64,7 +65,7 @@ export function begin(world: World, console: Console, operation: Operation): voi
     told.text = text;
     const { timeUs } = world;
     const whole = `${describeUserAction(operation)}${text === "" ? "" : `: ${text}`}`;
-    world.timeline?.operations.push({
+    activeRecorder(world)?.operations.push({
       client: CONSOLE_NAME,
       beginUs: told.beginUs,
       endUs: timeUs,

@@ -3,12 +3,12 @@
  * only things that happen to it are the actions of its play, so a play repeats a course exactly.
  */
 import { build, DEFAULT_OPTIONS } from "../build.ts";
-import { CALM } from "../kernel/network/network.ts";
+import { CALM } from "../network/network.ts";
 import { nextTime } from "../kernel/event-queue.ts";
 import { NETWORKS } from "../knobs.ts";
 import type { Drain, World } from "../kernel/world.ts";
 import type { Scenario } from "../scenario.ts";
-import { look, type Recorder, recorderOf } from "../timeline/recorder.ts";
+import { type Recorder, recorderOf, noteEvent } from "../timeline/recorder.ts";
 import { startServers } from "../run.ts";
 import { mix, mixNumber } from "../trace/hash.ts";
 import { narrate } from "../trace/trace.ts";
@@ -61,7 +61,7 @@ export async function act(live: LiveCluster, userAction: UserAction): Promise<vo
     narrate(world.trace, world.timeUs, "fault", describeUserAction(userAction));
   }
   timeline.faults.splice(0, timeline.faults.length, ...faultsAfter(actions));
-  look(timeline, world, { type: "action", name: "deed", run: () => undefined });
+  noteEvent(timeline, world, { type: "action", name: "deed", run: () => undefined });
   await runUntil(world, world.timeUs, world.events);
 }
 

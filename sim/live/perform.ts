@@ -1,13 +1,13 @@
 /** Does to the world what an action says, by the same functions as the fault injector's. */
 import { unreachable } from "../../engine/base/assert.ts";
-import { freezeWall, setDrift, stepWall, thawWall } from "../kernel/clock.ts";
-import { HEALTHY_DISK } from "../kernel/disk/model.ts";
+import { freezeWall, setDrift, stepWall, thawWall } from "../clock/clock.ts";
+import { HEALTHY_DISK } from "../disk/model.ts";
 import { linksCalled, machineCalled } from "../cluster/targets.ts";
 import { isAlive } from "../kernel/inbox.ts";
 import { crash, pause, resume, startLater } from "../kernel/machines/process.ts";
 import type { Machine, World } from "../kernel/world.ts";
-import { cut, healNetwork, isCut, mend } from "../kernel/network/network.ts";
-import type { Link } from "../kernel/network/topology.ts";
+import { cut, healNetwork, isCut, mend } from "../network/network.ts";
+import type { Link } from "../network/topology.ts";
 import type { UserAction, Operation } from "./user-action.ts";
 
 /**

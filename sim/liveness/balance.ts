@@ -8,13 +8,15 @@ import { converge } from "./phase.ts";
 import { hasLostOldStore, isUpgrading } from "../checkers/feature-level.ts";
 import { replicasOf } from "../cluster/replicas.ts";
 import { leaderOf } from "../cluster/admin.ts";
+import { leftOutOf } from "../cluster/left-out.ts";
+import { unavailableOf } from "../cluster/unavailable.ts";
 
 /** Longer than any pause of a scheduler, and than flow statistics last. */
 const QUIET_US = 10_000_000;
 const WITHIN_US = 180_000_000;
 
 export async function awaitBalance(world: World, livenessMs: number): Promise<void> {
-  if (world.leftOut.size > 0 || world.checks.exemptions.size > 0) return;
+  if (leftOutOf(world).size > 0 || unavailableOf(world).exemptions.size > 0) return;
   // The schedulers do not run before the last node is upgraded.
   if (isUpgrading(world) || hasLostOldStore(world)) return;
   const deadlineUs = world.timeUs + WITHIN_US;
@@ -45,7 +47,7 @@ export async function awaitBalance(world: World, livenessMs: number): Promise<vo
 function comparableStores(world: World): readonly StoreMachine[] {
   const state = leaderOf(world)?.state;
   if (state === undefined || state.catalog.policy.rules.rules.length > 1) return [];
-  if (world.checks.exemptions.size > 0) return [];
+  if (unavailableOf(world).exemptions.size > 0) return [];
   return world.stores.filter(({ id, state: own }) => {
     const { leaderWeight, regionWeight, evictLeader } = storePolicy(state.catalog.policy, id);
     const isUp = state.leadership?.scheduling.view?.stores.get(id)?.health === "up";

@@ -10,6 +10,7 @@ import { configurationsOf } from "./configurations.ts";
 import { pendingChangesOf } from "./pending-changes.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
 import { type Placed, placedReplicas, replicasOf } from "../cluster/replicas.ts";
+import { faultLimits } from "../cluster/fault-limits.ts";
 
 /** Stores that may be damaged now, or damaged further. */
 export function expendable(world: World): readonly StoreMachine[] {
@@ -21,7 +22,7 @@ export function expendable(world: World): readonly StoreMachine[] {
     const replicas = replicasOf(machine).filter(({ region }) => isInitialized(region));
     return (
       machine.status === "up" &&
-      2 * struck.size < world.fewestReplicas &&
+      2 * struck.size < faultLimits(world).fewestReplicas &&
       replicas.length > 0 &&
       replicas.every(
         (replica) =>

@@ -13,16 +13,19 @@
  * - Wall clocks go on. A rate that is wrong stays wrong, as leases allow for that.
  */
 import { unreachable } from "../../engine/base/assert.ts";
-import { correctWall, setDrift, thawWall } from "../kernel/clock.ts";
-import { HEALTHY_DISK } from "../kernel/disk/model.ts";
+import { correctWall, setDrift, thawWall } from "../clock/clock.ts";
+import { HEALTHY_DISK } from "../disk/model.ts";
 import { expedite, schedule } from "../kernel/event-queue.ts";
 import { isAlive } from "../kernel/inbox.ts";
 import { crash, pause, resume, startLater } from "../kernel/machines/process.ts";
 import type { Machine, World } from "../kernel/world.ts";
-import { CALM, cut, healNetwork, isStopped } from "../kernel/network/network.ts";
-import type { Link } from "../kernel/network/topology.ts";
+import { CALM, cut, healNetwork, isStopped } from "../network/network.ts";
+import type { Link } from "../network/topology.ts";
 import { narrate } from "../trace/trace.ts";
-import { linksOf, type LeftOut, type PermanentFault } from "../cluster/left-out.ts";
+import { linksOf, type LeftOut, type PermanentFault, setLeftOut } from "../cluster/left-out.ts";
+import { clientState } from "../cluster/client-state.ts";
+import { emit } from "../kernel/run-state.ts";
+import { FAULTS_ENDED } from "../cluster/phases.ts";
 
 /** How much slower a disk is that is chosen to stay slow. */
 const SLOWDOWN = 50;
@@ -42,17 +45,15 @@ interface Severed {
 /** Ends all faults but those of the servers that are left out. */
 export function freeze(world: World, leftOut: LeftOut): void {
   world.phase = "liveness";
-  world.clientsActive = false;
-  world.leftOut = leftOut;
+  clientState(world).clientsActive = false;
+  setLeftOut(world, leftOut);
+  emit(world, FAULTS_ENDED);
   const links = frozenLinks(world, leftOut);
   healNetwork(world.network, CALM);
   cut(world.network, links);
   for (const machine of world.servers) {
     const permanentFault = leftOut.get(machine);
     machine.disk.straighten();
-    machine.trap = undefined;
-    machine.cpuSlowdown = 1;
-    machine.logStalls = undefined;
     thawWall(machine.clock, world.timeUs, false);
     if (permanentFault === undefined) recover(world, machine);
     else leave(world, machine, permanentFault);

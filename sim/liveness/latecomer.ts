@@ -6,12 +6,12 @@
  */
 import { drawsOf, isDrawn } from "../decisions/decisions.ts";
 import type { Machine, World } from "../kernel/world.ts";
-import { cut, mend } from "../kernel/network/network.ts";
-import type { Link } from "../kernel/network/topology.ts";
+import { cut, mend } from "../network/network.ts";
+import type { Link } from "../network/topology.ts";
 import { between, chance, pick } from "../random.ts";
 import { narrate, seconds } from "../trace/trace.ts";
 import { runUntil } from "../kernel/loop.ts";
-import type { LeftOut } from "../cluster/left-out.ts";
+import { type LeftOut, leftOutOf } from "../cluster/left-out.ts";
 
 export interface Latecomer {
   readonly machine: Machine;
@@ -37,7 +37,7 @@ export function drawLatecomer(world: World, leftOut: LeftOut): Latecomer | undef
 
 /** Goes on until it is back. */
 export async function wait(world: World, { machine, lateUs }: Latecomer): Promise<void> {
-  const others = world.servers.filter((other) => other !== machine && !world.leftOut.has(other));
+  const others = world.servers.filter((other) => other !== machine && !leftOutOf(world).has(other));
   const links = others.flatMap(({ node }): Link[] => [
     [node, machine.node],
     [machine.node, node],

@@ -6,6 +6,8 @@ import { runUntil } from "../kernel/loop.ts";
 import { passed, violated } from "../checkers/verdict.ts";
 import { inventoryOf } from "../checkers/resources/inventory.ts";
 import { excessSpace, LOOSE } from "../checkers/space.ts";
+import { leftOutOf } from "../cluster/left-out.ts";
+import { unavailableOf } from "../cluster/unavailable.ts";
 
 const POLL_US = 100_000;
 /** Longer than every timeout of the engine that frees a resource. */
@@ -76,7 +78,9 @@ const healed = <Server extends Machine>(
   world: World,
   servers: readonly Server[],
 ): readonly Server[] =>
-  world.checks.exemptions.size > 0 ? [] : servers.filter((server) => !world.leftOut.has(server));
+  unavailableOf(world).exemptions.size > 0
+    ? []
+    : servers.filter((server) => !leftOutOf(world).has(server));
 
 const isRunning = ({ checks, phase }: World): boolean =>
   checks.violation === undefined && phase !== "over";

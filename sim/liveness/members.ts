@@ -3,10 +3,11 @@ import type { PeerId } from "../../engine/base/ids.ts";
 import { memberOf } from "../../engine/placement/catalog/peers.ts";
 import type { PlacementMachine, World } from "../kernel/world.ts";
 import { committedConfiguration } from "../exemptions/lost-quorum.ts";
+import { groupChecker } from "../checkers/group.ts";
 
 /** The voters that have not lost their disks since. None before the cluster is founded. */
 export function wholeMembers(world: World): readonly PlacementMachine[] {
-  const group = world.checks.groups.groups.get(0);
+  const group = groupChecker(world).groups.get(0);
   const voters = (group && committedConfiguration(group)?.voters) ?? [];
   return world.members.filter((machine) =>
     voters.some((peer) => memberOf(peer) === machine.id && hasPeer(world, machine, peer)),
@@ -15,7 +16,7 @@ export function wholeMembers(world: World): readonly PlacementMachine[] {
 
 /** Whether the machine still has the disk with which it was this peer. */
 export function hasPeer(world: World, machine: PlacementMachine, peer: PeerId): boolean {
-  const seen = world.checks.groups.groups.get(0)?.members.get(peer);
+  const seen = groupChecker(world).groups.get(0)?.members.get(peer);
   const lost = machine.losses.at(-1)?.incarnation ?? -1;
   return seen !== undefined && seen.incarnation > lost;
 }

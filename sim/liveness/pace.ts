@@ -5,7 +5,7 @@
  * behind (retries, debts of compactions, queues that feed themselves) is slower than that.
  */
 import type { World } from "../kernel/world.ts";
-import { takesPart } from "../cluster/left-out.ts";
+import { takesPart, leftOutOf } from "../cluster/left-out.ts";
 
 /** Puts of the probe. */
 export const PROBE_PUTS = 20;
@@ -36,7 +36,7 @@ export const calmPutUs = ({ knobs: { turnDelayUs, turnUs }, timing }: World): nu
  */
 export function slowness(world: World, tookUs: number): string | undefined {
   // A leader that stays on a slow disk is as slow as that.
-  const slowed = [...world.leftOut.keys()].some(
+  const slowed = [...leftOutOf(world).keys()].some(
     (machine) => takesPart(world, machine) && hasSlowDisk(machine.disk.model),
   );
   const eachUs = tookUs / PROBE_PUTS;

@@ -7,15 +7,16 @@ import { aboutLack, type Lack, lacks, missing, noteProgress } from "../checkers/
 import { passed, violated } from "../checkers/verdict.ts";
 import { exemptionOf } from "../exemptions/exemption.ts";
 import { lostRanges } from "../exemptions/lost-ranges.ts";
-import { replaceLostMembers } from "../faults/lost-members.ts";
-import { cancelStalledRearrangements, endDrains } from "../faults/orders.ts";
-import type { World } from "../kernel/world.ts";
+import type { World, Client } from "../kernel/world.ts";
 import { narrate } from "../trace/trace.ts";
-import type { Audit } from "../workloads/audit.ts";
 import { runUntil } from "../kernel/loop.ts";
 import { freeze } from "./freeze.ts";
 import { type Latecomer, wait } from "./latecomer.ts";
 import type { LeftOut } from "../cluster/left-out.ts";
+import { unavailableOf } from "../cluster/unavailable.ts";
+import { emit } from "../kernel/run-state.ts";
+import { AWAITING_CONVERGENCE } from "../cluster/phases.ts";
+import type { Key } from "../../engine/base/bytes.ts";
 
 /** How often convergence is looked for. */
 const POLL_US = 250_000;
@@ -31,17 +32,17 @@ export async function recover(
   let deadlineUs = world.timeUs + (latecomer?.lateUs ?? 0) + withinMs * 1000;
   await heal(world, withinMs, leftOut, latecomer);
   if (isOver(world)) return;
-  const all = world.checks.lost.length > 0 ? "what is not lost" : "everything";
+  const all = unavailableOf(world).lost.length > 0 ? "what is not lost" : "everything";
   narrate(world.trace, world.timeUs, "phase", `converged; the auditor reads ${all}`);
   audit.client.start();
   while (!isOver(world) && !audit.done && world.timeUs < deadlineUs) {
     await untilNextLook(world);
     // The auditor reads what nobody has read since: damage that lay hidden may come to light.
     if (isOver(world) || audit.done) break;
-    const known = world.checks.exemptions.size;
+    const known = unavailableOf(world).exemptions.size;
     excused(world, besidesClients(world));
     // It has waited in vain for each region that is lost.
-    if (world.checks.exemptions.size > known) deadlineUs = world.timeUs + withinMs * 1000;
+    if (unavailableOf(world).exemptions.size > known) deadlineUs = world.timeUs + withinMs * 1000;
   }
   if (!isOver(world) && !audit.done) {
     const text = `${withinMs / 1000} s after the faults ended the auditor still ${audit.doing}`;
@@ -82,9 +83,7 @@ export async function converge(
   let lack = missing(world);
   while (!isOver(world) && lack !== undefined && world.timeUs < deadlineUs) {
     if (excused(world)) return;
-    endDrains(world);
-    cancelStalledRearrangements(world);
-    replaceLostMembers(world);
+    emit(world, AWAITING_CONVERGENCE);
     await untilNextLook(world);
     lack = missing(world);
   }
@@ -112,13 +111,12 @@ function excused(world: World, left: Iterable<Lack> = lacks(world)): boolean {
     if (exemption === undefined) return false;
     found.set(exemption.group, exemption.text);
   }
-  const { checks } = world;
-  const news = [...found].filter(([group]) => !checks.exemptions.has(group));
+  const news = [...found].filter(([group]) => !unavailableOf(world).exemptions.has(group));
   for (const [group, text] of news) {
     narrate(world.trace, world.timeUs, "check", `expected unavailability: ${text}`);
-    checks.exemptions.set(group, text);
+    unavailableOf(world).exemptions.set(group, text);
   }
-  if (news.length > 0) checks.lost = lostRanges(world);
+  if (news.length > 0) unavailableOf(world).lost = lostRanges(world);
   return found.size > 0;
 }
 
@@ -128,3 +126,12 @@ const besidesClients = (world: World): readonly Lack[] =>
 
 const isOver = (world: World): boolean =>
   world.checks.violation !== undefined || world.phase === "over";
+
+/** Tells how far the audit has come. Mutable. */
+export interface Audit {
+  readonly client: Client;
+  /** What it does now, for the story of a run that ends before it is done. */
+  doing: string;
+  done: boolean;
+  readonly seen: Map<Key, number>;
+}

@@ -11,6 +11,8 @@ import type { Scenario } from "../scenario.ts";
 import { testFailover, testRestart } from "./elections.ts";
 import { testLargeRestart } from "./large-restart.ts";
 import { testThroughput } from "./throughput.ts";
+import { leftOutOf } from "../cluster/left-out.ts";
+import { unavailableOf } from "../cluster/unavailable.ts";
 
 const TESTS: Readonly<Record<string, (world: World, random: Random) => Promise<void>>> = {
   failover: testFailover,
@@ -36,7 +38,7 @@ export async function testRecoveryTime(world: World, scenario: Scenario): Promis
 }
 
 /** Damage that nobody has read yet would be a second fault. */
-const isIntact = ({ leftOut, checks, servers }: World): boolean =>
-  leftOut.size === 0 &&
-  checks.exemptions.size === 0 &&
-  servers.every(({ status, disk }) => status === "up" && disk.damaged().length === 0);
+const isIntact = (world: World): boolean =>
+  leftOutOf(world).size === 0 &&
+  unavailableOf(world).exemptions.size === 0 &&
+  world.servers.every(({ status, disk }) => status === "up" && disk.damaged().length === 0);

@@ -4,12 +4,13 @@
  */
 import { passed, violated } from "../checkers/verdict.ts";
 import { drawOverload, overload } from "../faults/overload.ts";
-import { wordsOf } from "../faults/words.ts";
 import type { World } from "../kernel/world.ts";
 import type { Random } from "../random.ts";
 import { narrate, seconds } from "../trace/trace.ts";
 import { startLoad } from "../workloads/load.ts";
 import { runUntil } from "../kernel/loop.ts";
+import { clientState } from "../cluster/client-state.ts";
+import { describeFault } from "../faults/fault-event.ts";
 
 const USERS = 2;
 const OPERATIONS = 10;
@@ -23,7 +24,12 @@ const PAUSE_US = 500_000;
 
 export async function testThroughput(world: World, random: Random): Promise<void> {
   const fault = drawOverload(random);
-  narrate(world.trace, world.timeUs, "phase", `recovery test: ${wordsOf(fault, OVERLOAD_US)}`);
+  narrate(
+    world.trace,
+    world.timeUs,
+    "phase",
+    `recovery test: ${describeFault(fault, OVERLOAD_US)}`,
+  );
   const beforeUs = await timeLoad(world);
   const { end } = overload(world, fault);
   await awaitOperations(world, world.timeUs + OVERLOAD_US);
@@ -57,7 +63,7 @@ async function timeLoad(world: World): Promise<number> {
 }
 
 async function awaitOperations(world: World, untilUs: number): Promise<void> {
-  while (isRunning(world) && world.operationsInFlight > 0 && world.timeUs < untilUs)
+  while (isRunning(world) && clientState(world).operationsInFlight > 0 && world.timeUs < untilUs)
     await runUntil(world, world.timeUs + 10 * POLL_US);
 }
 

@@ -9,11 +9,20 @@
  */
 import { inForce, isJoint } from "../../engine/raft/configuration.ts";
 import type { RaftState } from "../../engine/raft/state.ts";
-import type { Group, Member } from "../checkers/group.ts";
+import { type Group, type Member, PEER_CHANGED } from "../checkers/group.ts";
 import type { Machine, StoreMachine, World } from "../kernel/world.ts";
+import { type PerRun, perRun, on } from "../kernel/run-state.ts";
 
 /** Mutable: by state, when a run first came to it, in virtual microseconds. */
 export type Novelty = Map<number, number>;
+
+export const noveltyOf: PerRun<Novelty> = perRun(() => new Map());
+
+export function countStates(world: World): void {
+  on(world, PEER_CHANGED, (_, group, { machine }) =>
+    noteState(world, noveltyOf(world), group, machine),
+  );
+}
 
 const ROLES = { follower: 0, pre_candidate: 1, candidate: 2, leader: 3 } as const;
 const STATUSES = { up: 0, paused: 1, down: 2, broken: 3 } as const;
@@ -21,7 +30,7 @@ const STATUSES = { up: 0, paused: 1, down: 2, broken: 3 } as const;
 const NEAR = 8;
 
 /** Notes the state that `group` has come to by a step of `machine`. */
-export function noteState(world: World, novelty: Novelty, group: Group, machine: Machine): void {
+function noteState(world: World, novelty: Novelty, group: Group, machine: Machine): void {
   // When the faults are over all runs come to the same few states.
   if (world.phase !== "safety") return;
   const state = fold(groupCode(group), stageOf(group, machine));

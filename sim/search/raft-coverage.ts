@@ -4,7 +4,7 @@ import { leaseValid } from "../../engine/raft/lease.ts";
 import { termAt } from "../../engine/raft/log.ts";
 import type { RaftState } from "../../engine/raft/state.ts";
 import type { RaftMessage } from "../../engine/raft/types.ts";
-import { readClock } from "../kernel/clock.ts";
+import { readClock } from "../clock/clock.ts";
 import type { Group, Member } from "../checkers/group.ts";
 import type { World } from "../kernel/world.ts";
 import { reached } from "../coverage-points.ts";

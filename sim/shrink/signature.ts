@@ -1,5 +1,5 @@
 /** When two failures are the same one. */
-import { LOST, type Summary } from "../cli/summary.ts";
+import { LOST, type Summary } from "../batch/summary.ts";
 
 export type Failure = Pick<Summary, "check" | "text">;
 

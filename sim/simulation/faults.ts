@@ -1,6 +1,6 @@
 /** What may go wrong around a user's code, by names for people. */
-import type { Fault } from "../scenario.ts";
 import { CERTAIN } from "../random.ts";
+import type { Fault } from "../faults/fault-event.ts";
 
 export type FaultName =
   | "partitions"

@@ -10,7 +10,7 @@ import { RawClient } from "../../engine/client/raw-client.ts";
 import { TxnClient } from "../../engine/client/txn-client.ts";
 import { SplitRegionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { PdCall, TikvCall } from "../../engine/protocol/services.ts";
-import { readClock } from "../kernel/clock.ts";
+import { readClock } from "../clock/clock.ts";
 import { seededDraws } from "../decisions/decisions.ts";
 import { isGone } from "../cluster/targets.ts";
 import type { Client, Guest, Machine, World } from "../kernel/world.ts";

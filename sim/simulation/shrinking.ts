@@ -1,6 +1,6 @@
 /** Cuts what has made a user's program fail down to the few decisions that it takes. */
-import type { Workers } from "../cli/workers.ts";
-import { lostJob } from "../cli/summary.ts";
+import type { Workers } from "../batch/workers.ts";
+import { lostJob } from "../batch/summary.ts";
 import { type Schedule, WHOLE } from "../decisions/schedule.ts";
 import { type DecisionLog, createDecisionLog } from "../decisions/decision-log.ts";
 import { shrink } from "../shrink/shrink.ts";

@@ -4,14 +4,13 @@
  */
 import type { Observer } from "../../engine/client/ports.ts";
 import { build, DEFAULT_OPTIONS } from "../build.ts";
-import type { Violation } from "../checkers/verdict.ts";
 import type { DecisionLog } from "../decisions/decision-log.ts";
 import { startFaults } from "../faults/nemesis.ts";
 import { isGone } from "../cluster/targets.ts";
 import type { Recorder } from "../timeline/recorder.ts";
 import { converge, heal } from "../liveness/phase.ts";
 import type { World } from "../kernel/world.ts";
-import { CALM } from "../kernel/network/network.ts";
+import { CALM } from "../network/network.ts";
 import { startServers } from "../run.ts";
 import type { Scenario } from "../scenario.ts";
 import { formatLine, type Line, narrate, traceText } from "../trace/trace.ts";
@@ -25,6 +24,8 @@ import { type ProcessOptions, type RunningProcess, Supervisor } from "./supervis
 import { installPlugins, type Plugins } from "../kernel/machines/plugins.ts";
 import { useKeyspaces } from "../cluster/keyspaces.ts";
 import { EVERYBODY } from "../cluster/left-out.ts";
+import { convergenceGoal } from "../checkers/convergence.ts";
+import type { Violation } from "../kernel/violation.ts";
 
 /** How often it is asked whether the code has come to its end. */
 const STEP_US = 10_000;
@@ -142,7 +143,7 @@ class Course {
     const { world } = this;
     if (this.#healing.length === 0) return;
     // Other processes may go on writing.
-    world.checks.regionLogs = new Map();
+    convergenceGoal(world).regionLogs = new Map();
     if (this.#faults === "on") {
       this.#faults = "over";
       await heal(world, RECOVERY_MS, EVERYBODY);

@@ -8,6 +8,7 @@ import type { ClientEvent } from "../../engine/client/events.ts";
 import type { PdCall, TikvCall } from "../../engine/protocol/services.ts";
 import type { World } from "../kernel/world.ts";
 import { narrate } from "../trace/trace.ts";
+import { transactionAuthors } from "../checkers/authors.ts";
 
 /** Keys that a line names. */
 const NAMED = 3;
@@ -15,8 +16,8 @@ const NAMED = 3;
 /** The process `name` hears from its client library. */
 export function tellEvent(world: World, name: string, event: ClientEvent): void {
   if (event.message !== "not committed") return;
-  const { timeUs, trace, checks } = world;
-  const keys = listed([...(checks.authors.get(event.startTs)?.writes.keys() ?? [])]);
+  const { timeUs, trace } = world;
+  const keys = listed([...(transactionAuthors(world).get(event.startTs)?.writes.keys() ?? [])]);
   const { reason, because } = event;
   const outcome = reason === "undetermined" ? "is undetermined" : `has failed (${reason})`;
   const what = `commit${keys === "" ? "" : ` of ${keys}`}`;

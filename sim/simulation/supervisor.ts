@@ -2,7 +2,7 @@
  * Starts the processes of a program, and ends those that crash or are killed. The first process is
  * the program's own supervisor: it never crashes, and starts others again where it was told to.
  */
-import { clockOf } from "../kernel/clock.ts";
+import { clockOf } from "../clock/clock.ts";
 import type { Client, Guest, World } from "../kernel/world.ts";
 import { narrate } from "../trace/trace.ts";
 import { processOf, type Seat, type SimulatedProcess } from "./process.ts";

@@ -1,9 +1,8 @@
 /** Assembles the timeline of a finished run from its recorder. */
 import type { Key } from "../../engine/base/bytes.ts";
-import type { Violation } from "../checkers/verdict.ts";
 import type { World } from "../kernel/world.ts";
 import { AUDITOR } from "../kernel/names.ts";
-import type { Record } from "../checkers/history.ts";
+import { type Record, historyOf } from "../checkers/history.ts";
 import { traceText } from "../trace/trace.ts";
 import { type Arrival, coneOf } from "./cone.ts";
 import {
@@ -16,10 +15,11 @@ import {
   type OperationColumns,
   STATUSES,
 } from "./timeline.ts";
-import { type NotedOperation, type Recorder, wordOf } from "./recorder.ts";
+import { type Recorder, wordOf } from "./recorder.ts";
 import { firstOf, named } from "./table.ts";
-import { transactionsOf } from "./transactions.ts";
+import { transactionsOf, type NotedOperation } from "./transactions.ts";
 import { displayName } from "../labels.ts";
+import type { Violation } from "../kernel/violation.ts";
 
 /** Instantaneous faults, whose duration is ignored. */
 const MOMENTARY = ["clock_drift", "clock_step", "transfer_leader", "damage"];
@@ -166,7 +166,7 @@ export function operationsOf(
   const all: NotedOperation[] = noted.filter(
     ({ beginUs, endUs }) => beginUs <= window.endUs && endUs >= window.beginUs,
   );
-  for (const [key, records] of world.checks.history.keys) {
+  for (const [key, records] of historyOf(world).keys) {
     const begunUs = (at: number): number => (records[at] as Record).startUs;
     const first = firstOf(records.length, (at) => begunUs(at) >= window.beginUs - REACH_US);
     for (let at = first; at < records.length && begunUs(at) <= window.endUs; at++) {

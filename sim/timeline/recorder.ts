@@ -7,7 +7,7 @@ import { leaseValid } from "../../engine/raft/lease.ts";
 import type { StoreMessage } from "../../engine/store/types.ts";
 import type { PlacementMessage } from "../../engine/placement/types.ts";
 import * as idMap from "../../engine/base/id-map.ts";
-import { EPOCH_MS, readClock } from "../kernel/clock.ts";
+import { EPOCH_MS, readClock } from "../clock/clock.ts";
 import type {
   Call,
   Client,
@@ -17,7 +17,6 @@ import type {
   World,
   WorldEvent,
 } from "../kernel/world.ts";
-import type { Packet } from "../kernel/network/network.ts";
 import {
   CALL_ENDS,
   type CallEnd,
@@ -33,7 +32,12 @@ import {
   noteAsked,
   type TransactionNotes,
   transactionNotes,
+  type NotedOperation,
 } from "./transactions.ts";
+import { perRun, on } from "../kernel/run-state.ts";
+import { EVENT_HANDLED, PACKET_SENT, CALL_ENDED } from "../kernel/events.ts";
+import { FAULT_INJECTED } from "../faults/definition.ts";
+import type { Packet } from "../network/state.ts";
 
 /** Rows of a kind that are kept: some hundred megabytes of memory at most. */
 export const MOST_ROWS = 400_000;
@@ -69,15 +73,6 @@ export interface Recorder {
   healedUs: number | undefined;
 }
 
-/** A client operation with its description. */
-export interface NotedOperation {
-  readonly client: string;
-  readonly beginUs: number;
-  readonly endUs: number;
-  readonly text: string;
-  readonly end: "open" | "answered" | "refused" | "unknown";
-}
-
 interface Member {
   readonly raft: RaftState;
   /** The row it was written with. */
@@ -106,7 +101,7 @@ export const recorderOf = (): Recorder => ({
 });
 
 /** Notes a packet that sets out, and when its copies arrive. */
-export function notePacket(
+function notePacket(
   timeline: Recorder,
   timeUs: number,
   packet: Packet,
@@ -157,12 +152,7 @@ function noteCall(timeline: Recorder, timeUs: number, call: Call, group: number)
 }
 
 /** Notes what the caller was told. */
-export function noteOutcome(
-  timeline: Recorder,
-  timeUs: number,
-  call: Call,
-  outcome: Outcome,
-): void {
+function noteOutcome(timeline: Recorder, timeUs: number, call: Call, outcome: Outcome): void {
   noteAnswered(timeline.transactions, timeUs, call, outcome);
   switch (outcome.type) {
     case "reply": {
@@ -194,7 +184,7 @@ function set(columns: readonly number[][], column: number, at: number, value: nu
 }
 
 /** Looks at the world after an event. */
-export function look(timeline: Recorder, world: World, event: WorldEvent): void {
+export function noteEvent(timeline: Recorder, world: World, event: WorldEvent): void {
   const node = nodeOf(event);
   if (world.phase !== "safety") timeline.healedUs ??= world.timeUs;
   for (const machine of world.servers) {
@@ -356,4 +346,18 @@ export function wordOf(timeline: Pick<Recorder, "words">, text: string): number 
   const number = timeline.words.size;
   timeline.words.set(text, number);
   return number;
+}
+
+const recording = perRun<{ recorder?: Recorder }>(() => ({}));
+
+export const activeRecorder = (world: World): Recorder | undefined => recording(world).recorder;
+
+export function recordTimeline(world: World, timeline: Recorder): void {
+  recording(world).recorder = timeline;
+  on(world, EVENT_HANDLED, (_, event) => noteEvent(timeline, world, event));
+  on(world, PACKET_SENT, ({ timeUs }, ...sent) => notePacket(timeline, timeUs, ...sent));
+  on(world, CALL_ENDED, ({ timeUs }, ...ended) => noteOutcome(timeline, timeUs, ...ended));
+  on(world, FAULT_INJECTED, ({ timeUs }, type, text, lastsUs) => {
+    timeline.faults.push({ type, timeUs, endUs: timeUs + lastsUs, text });
+  });
 }

@@ -4,10 +4,9 @@
  */
 import { escaped, type Key } from "../../engine/base/bytes.ts";
 import { composeTimestamp } from "../../engine/base/timestamp.ts";
-import type { Author, Intent } from "../checkers/authors.ts";
+import { type Author, type Intent, transactionAuthors } from "../checkers/authors.ts";
 import type { Call, Outcome, World } from "../kernel/world.ts";
 import { nameOf } from "../kernel/names.ts";
-import type { NotedOperation } from "./recorder.ts";
 
 /** One transaction. Mutable. */
 interface Noted {
@@ -132,7 +131,7 @@ function startOf({ request: call }: Call): bigint | undefined {
 /** Describes each transaction with its keys and outcome. */
 export const transactionsOf = (world: World, { all }: TransactionNotes): NotedOperation[] =>
   all.map((noted) => {
-    const author = world.checks.authors.get(noted.startTs);
+    const author = transactionAuthors(world).get(noted.startTs);
     const { end, endUs, words } = txnStatusOf(noted, author);
     const acts = actsOf(noted, noted.commits ? author : undefined);
     return {
@@ -186,4 +185,13 @@ function actsOf({ locked, read, scanned }: Noted, author: Author | undefined): s
   });
   if (scanned !== undefined) acts.push(`scan ${scanned.map(escaped).join(" to ")}`);
   return acts;
+}
+
+/** A client operation with its description. */
+export interface NotedOperation {
+  readonly client: string;
+  readonly beginUs: number;
+  readonly endUs: number;
+  readonly text: string;
+  readonly end: "open" | "answered" | "refused" | "unknown";
 }

@@ -8,22 +8,30 @@ import { assert } from "../../engine/base/assert.ts";
 import type { Answer, CallOptions, Ports, Signal } from "../../engine/client/ports.ts";
 import type { PdCall, PdReply, TikvCall, TikvReply } from "../../engine/protocol/services.ts";
 import { UNAVAILABLE } from "../../engine/protocol/status.ts";
-import { noteCall, noteEvent, rawKeysOf } from "../checkers/authors.ts";
+import {
+  noteCall,
+  noteEvent,
+  rawKeysOf,
+  transactionAuthors,
+  knownRawKeys,
+} from "../checkers/authors.ts";
 import { watchIdentity } from "../checkers/cluster-identity.ts";
 import { noteAnswered, noteAsked, noteFailedBeat } from "../checkers/heartbeats.ts";
 import { violated } from "../checkers/verdict.ts";
-import { readClock, trueDelay } from "../kernel/clock.ts";
+import { readClock, trueDelay } from "../clock/clock.ts";
 import { replaysLevel3, replaysFirstRelease } from "../old-schedules.ts";
 import { seededDraws } from "../decisions/decisions.ts";
 import { schedule } from "../kernel/event-queue.ts";
 import type { Client, Machine, Outcome, World } from "../kernel/world.ts";
-import { nextOperation } from "../decisions/operations.ts";
+import { nextOperation } from "./operations.ts";
 import type { Random } from "../random.ts";
 import { beginCall } from "../kernel/transport.ts";
 import { batchingTimestamps } from "./timestamp-batching.ts";
 import { noteRead } from "../checkers/merges.ts";
 import { simulatedFeed } from "./feed/stream.ts";
 import { memberAt, answerOf } from "../kernel/endpoints.ts";
+import { clientState } from "../cluster/client-state.ts";
+import { publishedOf } from "../checkers/published/state.ts";
 
 /** A connection on which nothing has come for so long is given up, whatever the caller allows. */
 const SILENCE_MS = 1500;
@@ -94,10 +102,10 @@ export function asyncClient(
   const ports: Ports = {
     transport: {
       tikv: (address, request, options) => {
-        noteCall(world.checks.authors, name, request);
-        for (const key of rawKeysOf(request)) world.checks.rawKeys.add(key);
+        noteCall(transactionAuthors(world), name, request);
+        for (const key of rawKeysOf(request)) knownRawKeys(world).add(key);
         noteAsked(world, name, request);
-        const { issuedTs } = world.checks.published;
+        const { issuedTs } = publishedOf(world);
         const heard = (outcome: Outcome): void => {
           noteAnswered(world, name, request, outcome);
           noteRead(world, request, outcome, issuedTs);
@@ -122,7 +130,7 @@ export function asyncClient(
     replaysLevel3: replaysLevel3(world.knobs),
     trustsTimestamps: replaysLevel3(world.knobs),
     log: (event) => {
-      noteEvent(world.checks.authors, name, event, world.timeUs);
+      noteEvent(transactionAuthors(world), name, event, world.timeUs);
       if (event.message === "heartbeat failed") noteFailedBeat(world, name);
       if (event.message !== "heartbeat failed" && event.message !== "clean-up failed") return;
       // The library tells nobody else of what goes wrong behind its users' backs.
@@ -136,11 +144,11 @@ export function asyncClient(
     let operation = nextOperation(world, name, 0, thinkUs);
     while (operation !== undefined) {
       await sleep(operation.waitUs / 1000, undefined);
-      if (!world.clientsActive) return;
+      if (!clientState(world).clientsActive) return;
       ({ way } = operation);
-      world.operationsInFlight += 1;
+      clientState(world).operationsInFlight += 1;
       await body(operation.random, operation.number);
-      world.operationsInFlight -= 1;
+      clientState(world).operationsInFlight -= 1;
       operation = nextOperation(world, name, operation.number + 1, thinkUs);
     }
   };

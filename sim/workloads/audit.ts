@@ -9,7 +9,7 @@ import type { TikvReply } from "../../engine/protocol/services.ts";
 import type { Client, Outcome, World } from "../kernel/world.ts";
 import { AUDITOR } from "../kernel/names.ts";
 import type { Random } from "../random.ts";
-import type { Record } from "../checkers/history.ts";
+import { type Record, historyOf } from "../checkers/history.ts";
 import type { Inserts } from "./inserts.ts";
 import type { Result } from "./session.ts";
 import { EMPTY_KEY, escaped, inRange, keyAfter } from "../../engine/base/bytes.ts";
@@ -22,15 +22,8 @@ import { freshValue, invoke } from "../checkers/history.ts";
 import * as requests from "./requests.ts";
 import { begin, onAnswer, onPause, sessionOf } from "./session.ts";
 import { valueId } from "./value.ts";
-
-/** Tells how far the audit has come. Mutable. */
-export interface Audit {
-  readonly client: Client;
-  /** What it does now, for the story of a run that ends before it is done. */
-  doing: string;
-  done: boolean;
-  readonly seen: Map<Key, number>;
-}
+import { clientState } from "../cluster/client-state.ts";
+import type { Audit } from "../liveness/phase.ts";
 
 /** It writes to every region, reads everything, and at last sees how fast writes are. */
 type Task = "probe" | "scan" | "pace";
@@ -99,7 +92,7 @@ export function auditOf(world: World, node: number, random: Random): Audit {
   const probe = (from: Key): void => {
     let end: Key = EMPTY_KEY;
     const key = `${from}\0probe` as Key;
-    const value = freshValue(world.checks.history);
+    const value = freshValue(historyOf(world));
     let record: Record | undefined;
     begin(session, random, {
       key,
@@ -107,11 +100,11 @@ export function auditOf(world: World, node: number, random: Random): Audit {
       anyReplica: false,
       prepare: (region, context) => {
         end = region.endKey;
-        record ??= invoke(world.checks.history, key, {
+        record ??= invoke(historyOf(world), key, {
           client: client.name,
           type: "write",
           value,
-          start: (world.nextOrder += 1),
+          start: (clientState(world).nextOrder += 1),
           startUs: world.timeUs,
         });
         return requests.single("put", key, context, value, 0, world.knobs.valueBytes);
@@ -144,7 +137,7 @@ export function auditOf(world: World, node: number, random: Random): Audit {
 
   const close = (record: Record, result: Result): void => {
     if (result.type === "unknown") return;
-    record.end = world.nextOrder += 1;
+    record.end = clientState(world).nextOrder += 1;
     record.endUs = world.timeUs;
     record.refused = result.type === "refused";
   };
@@ -158,7 +151,7 @@ export function auditOf(world: World, node: number, random: Random): Audit {
       anyReplica: false,
       prepare: (region, context) => {
         asked = region;
-        start = world.nextOrder += 1;
+        start = clientState(world).nextOrder += 1;
         const request = RawScanRequest.make({
           context,
           startKey: from,
@@ -194,10 +187,10 @@ export function auditOf(world: World, node: number, random: Random): Audit {
       found.set(pair.key, value ?? 0);
       audit.seen.set(pair.key, value ?? 0);
     }
-    const order = (world.nextOrder += 1);
-    for (const key of world.checks.history.keys.keys()) {
+    const order = (clientState(world).nextOrder += 1);
+    for (const key of historyOf(world).keys.keys()) {
       if (!inRange(key, from, end)) continue;
-      const record = invoke(world.checks.history, key, {
+      const record = invoke(historyOf(world), key, {
         client: client.name,
         type: "read",
         start,
@@ -229,7 +222,7 @@ export function checkInserts(world: World, audit: Audit, inserts: Inserts): void
   for (const [key, value] of audit.seen) {
     if (!key.startsWith("s/") || inserts.acknowledged.has(key)) continue;
     if (inserts.unknown.get(key) === value) continue;
-    if (world.checks.history.keys.has(key)) continue;
+    if (historyOf(world).keys.has(key)) continue;
     const text = `key ${key} holds value ${value}, which nobody put there`;
     violated(world, "durability", text, { nodes: [AUDITOR] });
     return;

@@ -7,11 +7,11 @@ import { passed } from "../checkers/verdict.ts";
 import type { World } from "../kernel/world.ts";
 import { AUDITOR } from "../kernel/names.ts";
 import { asyncClient } from "./async-client.ts";
-import type { Audit } from "./audit.ts";
 import { accountKey, type Bank, look, openBank } from "./bank.ts";
 import { clearLocks, untilItSucceeds, untilItWorks } from "./leftovers.ts";
 import { libraryOf, PATIENCE } from "./library.ts";
 import { probeRegions } from "./probes.ts";
+import type { Audit } from "../liveness/phase.ts";
 
 export function bankAudit(world: World, node: number, { ledger }: Bank): Audit {
   const name = AUDITOR;

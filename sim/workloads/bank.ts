@@ -36,6 +36,7 @@ import {
   PATIENCE,
   readerOf,
 } from "./library.ts";
+import { clientState } from "../cluster/client-state.ts";
 
 /** What all clients of the bank share. */
 export interface Bank {
@@ -100,7 +101,7 @@ export async function openBank(
       if (there === undefined) await transaction.put(key, moneyOf(world, OPENING));
     }
   };
-  while (world.phase === "liveness" || world.clientsActive) {
+  while (world.phase === "liveness" || clientState(world).clientsActive) {
     const failure = await failureOf(txn.transaction(body, PATIENCE));
     if (failure === undefined) return true;
     await ports.clock.sleep(RETRY_MS, undefined);

@@ -6,7 +6,7 @@ import { collect, type CollectionPlan } from "../../engine/client/collector.ts";
 import type { Client, World } from "../kernel/world.ts";
 import { seededDraws } from "../decisions/decisions.ts";
 import { pick } from "../random.ts";
-import { readClock } from "../kernel/clock.ts";
+import { readClock } from "../clock/clock.ts";
 import { replaysLevel3, replaysFirstRelease } from "../old-schedules.ts";
 import { asyncClient } from "./async-client.ts";
 import { countOutcome } from "../checkers/history.ts";

@@ -3,16 +3,12 @@
  * the first, a voter in the second and a follower in the third, which also gets a learner of a part
  * of the keys. One data centre then loses power, and the others must keep serving.
  */
-import { Key } from "../../engine/base/bytes.ts";
-import { encodeMemcomparable } from "../../engine/base/memcomparable.ts";
-import { isLearner } from "../../engine/placement/catalog/peer.ts";
 import {
   bundleEdits,
   DEFAULT_RULE,
   type Rule,
   type RuleRole,
 } from "../../engine/placement/policy/rules.ts";
-import type { Region } from "../../engine/protocol/gen/metapb.ts";
 import { passed, violated } from "../checkers/verdict.ts";
 import { RACK, RACKS } from "../configs.ts";
 import { seededDraws } from "../decisions/decisions.ts";
@@ -23,9 +19,9 @@ import { below } from "../random.ts";
 import { narrate } from "../trace/trace.ts";
 import { placedReplicas } from "../cluster/replicas.ts";
 import { leaderOf, order } from "../cluster/admin.ts";
+import { historyOf } from "../checkers/history.ts";
+import { GEO_GROUP, LEARNER_START, centreOf, isLedFrom } from "../checkers/placement-rules.ts";
 
-export const GEO_GROUP = "geo";
-const LEARNER_START = encodeMemcomparable(Key("bank/002"));
 /** One way, by the sum of the two centres' numbers: the first two are close, the third is far. */
 const LATENCY_US = [0, 5000, 30_000, 35_000];
 const SECOND_US = 1_000_000;
@@ -47,10 +43,6 @@ const RULES = [
   ruleFor("follower", 2),
   { ...ruleFor("learner", 2), startKey: LEARNER_START },
 ];
-
-/** Clients are spread over the centres too. */
-const centreOf = ({ stores }: World, node: number): number =>
-  (node < stores.length ? node : node - stores.length) % RACKS;
 
 export function startDataCentres(world: World): void {
   const { size, distances } = world.network;
@@ -89,8 +81,8 @@ function loseCentre(world: World): void {
   });
 }
 
-const commits = ({ checks }: World): number =>
-  [...checks.history.counts]
+const commits = (world: World): number =>
+  [...historyOf(world).counts]
     .filter(([kind]) => /^(optimistic|pessimistic) /.test(kind))
     .reduce((sum, [, { ok }]) => sum + ok, 0);
 
@@ -104,34 +96,4 @@ function misledRegion(world: World, centre: number): string | undefined {
   return region === undefined
     ? undefined
     : `region ${region} has no leader in data centre ${centre + 1}`;
-}
-
-const isLedFrom = (world: World, region: number, centre: number): boolean =>
-  (placedReplicas(world).get(region) ?? []).some(
-    ({ machine, replica }) =>
-      machine.state !== undefined &&
-      replica.raft.role === "leader" &&
-      centreOf(world, machine.node) === centre,
-  );
-
-/** How the region breaks the rules, judged without the placement driver's own fitting. */
-export function geoProblem(
-  world: World,
-  { id, peers, startKey, endKey }: Region,
-): string | undefined {
-  if (startKey < LEARNER_START && (endKey === "" || endKey > LEARNER_START))
-    return "it spans the border of a rule";
-  const places = peers
-    .map((peer) => {
-      const centre = centreOf(
-        world,
-        world.stores.findIndex((store) => store.id === peer.storeId),
-      );
-      return `${isLearner(peer) ? "learner" : "voter"} in ${centre + 1}`;
-    })
-    .sort((a, b) => (a < b ? -1 : 1))
-    .join(", ");
-  const wanted = `${startKey >= LEARNER_START ? "learner in 3, " : ""}voter in 1, voter in 2, voter in 3`;
-  if (places !== wanted) return `it has ${places}; its rules ask for ${wanted}`;
-  return isLedFrom(world, id, 0) ? undefined : "its leader is not in data centre 1";
 }

@@ -8,7 +8,7 @@ import { REPEATABLE } from "../../engine/client/cluster.ts";
 import { encodeKey } from "../../engine/mvcc/keys.ts";
 import { Pair, Pair_OP, type WriteBatch } from "../../engine/protocol/gen/import_sstpb.ts";
 import { SplitRegionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
-import { noteIngestion } from "../checkers/authors.ts";
+import { noteIngestion, transactionAuthors } from "../checkers/authors.ts";
 import { passed, violated } from "../checkers/verdict.ts";
 import { pickNamed } from "../decisions/choices.ts";
 import type { Client, World } from "../kernel/world.ts";
@@ -85,7 +85,7 @@ class Importer {
   }
 
   async ingest(random: Random): Promise<void> {
-    const { authors } = this.#world.checks;
+    const authors = transactionAuthors(this.#world);
     const { commitTs } = (this.pending ??= await this.#newBatch(random));
     noteIngestion(authors, this.#name, this.pending);
     while (this.pending.pairs.length > 0) {

@@ -5,8 +5,8 @@
 import type { Key } from "../../engine/base/bytes.ts";
 import type { Client, Outcome, World } from "../kernel/world.ts";
 import type { Session } from "./session.ts";
-import { firstGuess, type Operation } from "../decisions/operations.ts";
-import { countOutcome, freshValue } from "../checkers/history.ts";
+import { firstGuess, type Operation } from "./operations.ts";
+import { countOutcome, freshValue, historyOf } from "../checkers/history.ts";
 import * as requests from "./requests.ts";
 import { type Pacing, pacingOf } from "./pacing.ts";
 import { begin, onAnswer, onPause, sessionOf } from "./session.ts";
@@ -53,7 +53,7 @@ export function insertClient(world: World, node: number, name: string, shared: I
 
 function insert(state: State, { number, way }: Operation): void {
   const { world, shared, client } = state;
-  const { history } = world.checks;
+  const history = historyOf(world);
   const key = `s/${client.name}/${String(number + 1).padStart(6, "0")}` as Key;
   const value = freshValue(history);
   begin(state.session, way, {

@@ -8,8 +8,8 @@ import type { Ports } from "../../engine/client/ports.ts";
 import { LockResolver } from "../../engine/client/resolver.ts";
 import { type LockInfo, ScanLockRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { World } from "../kernel/world.ts";
-import type { Audit } from "./audit.ts";
 import { failureOf, PATIENCE } from "./library.ts";
+import type { Audit } from "../liveness/phase.ts";
 
 const RETRY_MS = 500;
 /** Locks that one request asks for. */

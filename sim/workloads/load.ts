@@ -12,6 +12,7 @@ import { type BatchApi, rawApi, transactionalApi } from "./churn.ts";
 import { failureOf, libraryOf } from "./library.ts";
 import { valueBytes } from "./value.ts";
 import { endpointsOf } from "../kernel/endpoints.ts";
+import { clientState } from "../cluster/client-state.ts";
 
 /** Deleted writes are work for the background: compactions, GC and space reclamation. */
 export const LOAD_KINDS = ["reads", "writes", "bulk writes", "deleted writes"] as const;
@@ -34,21 +35,21 @@ const BULK_VALUE_BYTES = 400;
 export function startLoad(world: World, kind: LoadKind, users: number, operations: number): Load {
   const load: Load = { succeeded: 0, active: users, isStopped: false };
   const { phase } = world;
-  world.loads += 1;
-  const name = `load${world.loads}`;
+  clientState(world).loads += 1;
+  const name = `load${clientState(world).loads}`;
   const runUser = async (api: BatchApi, user: number): Promise<void> => {
-    world.operationsInFlight += 1;
+    clientState(world).operationsInFlight += 1;
     for (let i = 0; i < operations && !load.isStopped && world.phase === phase; i++) {
       const failure = await failureOf(
         operate(api, kind, `${tidbPrefix(world)}load/${kind}/${user}/`),
       );
       if (failure === undefined) load.succeeded += 1;
     }
-    world.operationsInFlight -= 1;
+    clientState(world).operationsInFlight -= 1;
     load.active -= 1;
   };
   asyncClient(world, world.network.size - 1, name, async (ports) => {
-    const api = world.isTransactional
+    const api = clientState(world).isTransactional
       ? transactionalApi(libraryOf(world, ports).txn)
       : rawApi(new RawClient(new Cluster(ports, endpointsOf(world), "raw")));
     await Promise.all(Array.from({ length: users }, (_, user) => runUser(api, user)));

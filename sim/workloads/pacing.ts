@@ -1,7 +1,8 @@
 /** Paces a client: a pause before each operation, until clients are stopped. */
-import { nextOperation, type Operation } from "../decisions/operations.ts";
+import { nextOperation, type Operation } from "./operations.ts";
 import { schedule } from "../kernel/event-queue.ts";
 import type { Client, World } from "../kernel/world.ts";
+import { clientState } from "../cluster/client-state.ts";
 
 /** Tags of calls are positive. */
 const NEXT = -1;
@@ -30,7 +31,8 @@ export function pacingOf(
       schedule(world.queue, time, { type: "wake", client: client(), tag: NEXT });
     },
     wake(tag) {
-      if (tag === NEXT && world.clientsActive && operation !== undefined) begin(operation);
+      if (tag === NEXT && clientState(world).clientsActive && operation !== undefined)
+        begin(operation);
     },
   };
 }

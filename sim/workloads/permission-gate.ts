@@ -12,7 +12,7 @@ import {
 import { DEFAULT_PERMISSIONS } from "../../engine/store/defaults.ts";
 import { currentPolicy } from "../../engine/store/index.ts";
 import { PermissionChecker } from "../checkers/permissions.ts";
-import { readClock } from "../kernel/clock.ts";
+import { readClock } from "../clock/clock.ts";
 import { seededDraws } from "../decisions/decisions.ts";
 import type { World } from "../kernel/world.ts";
 import { pick } from "../random.ts";

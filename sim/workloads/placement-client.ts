@@ -4,7 +4,7 @@
  */
 import { GetMembersRequest, RequestHeader } from "../../engine/protocol/gen/pdpb.ts";
 import type { PdCall, PdReply } from "../../engine/protocol/services.ts";
-import { firstGuess } from "../decisions/operations.ts";
+import { firstGuess } from "./operations.ts";
 import type { Client, Outcome, World } from "../kernel/world.ts";
 import type { Random } from "../random.ts";
 import { askPlacement } from "../kernel/transport.ts";

@@ -13,9 +13,10 @@ import type { Peer, Region } from "../../engine/protocol/gen/metapb.ts";
 import { passed, violated } from "../checkers/verdict.ts";
 import type { World } from "../kernel/world.ts";
 import { AUDITOR } from "../kernel/names.ts";
-import type { Audit } from "./audit.ts";
 import { untilItSucceeds, untilItWorks } from "./leftovers.ts";
 import { type Library, PATIENCE } from "./library.ts";
+import { leftOutOf } from "../cluster/left-out.ts";
+import type { Audit } from "../liveness/phase.ts";
 
 const PROBE = keyToBytes("probe" as Key);
 
@@ -73,7 +74,7 @@ async function readEverywhere(
 ): Promise<void> {
   // Where a store is no more, and no other can take its place, its peer stays a member.
   const isThere = ({ storeId }: Peer): boolean =>
-    world.stores.some((store) => store.id === storeId && !world.leftOut.has(store));
+    world.stores.some((store) => store.id === storeId && !leftOutOf(world).has(store));
   await untilItWorks(ports, async () => {
     const place = encodeMemcomparable(probe.key);
     const route = await cluster.placement.region(patience(ports), place);

@@ -7,6 +7,8 @@ import { narrate } from "../trace/trace.ts";
 import { asyncClient } from "./async-client.ts";
 import { failureOf, libraryOf } from "./library.ts";
 import { runUntil } from "../kernel/loop.ts";
+import { leftOutOf } from "../cluster/left-out.ts";
+import { unavailableOf } from "../cluster/unavailable.ts";
 
 /** At least 32 space checks. GC, which TTL excludes, may scan only a few records per tick. */
 const WITHIN_S = { raw: 32, transactional: 120 };
@@ -15,7 +17,7 @@ const POLL_S = 4;
 
 /** `auditor` has finished; its network node advances the safe point once more. */
 export async function awaitReclamation(world: World, auditor: Client): Promise<void> {
-  if (world.checks.exemptions.size > 0) return;
+  if (unavailableOf(world).exemptions.size > 0) return;
   narrate(world.trace, world.timeUs, "phase", "idle; disk space must be reclaimed");
   asyncClient(world, auditor.node, auditor.name, async (ports) => {
     const { cluster } = libraryOf(world, ports);
@@ -25,7 +27,7 @@ export async function awaitReclamation(world: World, auditor: Client): Promise<v
     }
   }).start();
   const withinS = world.knobs.ttlEnabled ? WITHIN_S.raw : WITHIN_S.transactional;
-  const stores = world.stores.filter((store) => !world.leftOut.has(store));
+  const stores = world.stores.filter((store) => !leftOutOf(world).has(store));
   for (let idleS = POLL_S; world.checks.violation === undefined; idleS += POLL_S) {
     await runUntil(world, world.timeUs + POLL_S * 1_000_000);
     if (world.phase === "over") return;

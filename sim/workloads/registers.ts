@@ -12,11 +12,11 @@ import type { Region } from "../../engine/protocol/gen/metapb.ts";
 import type { TikvCall, TikvReply } from "../../engine/protocol/services.ts";
 import type { Client, Outcome, World } from "../kernel/world.ts";
 import type { Random } from "../random.ts";
-import type { History, Record } from "../checkers/history.ts";
+import { type History, type Record, historyOf } from "../checkers/history.ts";
 import type { Result, Session } from "./session.ts";
 import { inRange } from "../../engine/base/bytes.ts";
 import { decide, pickKey, pickNamed } from "../decisions/choices.ts";
-import { firstGuess, type Operation } from "../decisions/operations.ts";
+import { firstGuess, type Operation } from "./operations.ts";
 import { below, chance } from "../random.ts";
 import { violated } from "../checkers/verdict.ts";
 import * as requests from "./requests.ts";
@@ -24,6 +24,7 @@ import { countOutcome, freshValue, invoke } from "../checkers/history.ts";
 import { type Pacing, pacingOf } from "./pacing.ts";
 import { begin, onAnswer, onPause, sessionOf } from "./session.ts";
 import type { Kind } from "./spec.ts";
+import { clientState } from "../cluster/client-state.ts";
 
 /** What all clients of one workload share. */
 export interface Registers {
@@ -86,7 +87,7 @@ export function registerClient(
     answered: (tag: number, outcome: Outcome) => void onAnswer(session, tag, outcome),
   };
   const session = sessionOf(world, () => client);
-  const { history } = world.checks;
+  const history = historyOf(world);
   const state: State = { world, shared, history, session, client, pacing };
   return client;
 }
@@ -135,7 +136,7 @@ function single(
         type: kind === "get" ? "read" : kind === "swap" ? "swap" : "write",
         value,
         expected,
-        start: (world.nextOrder += 1),
+        start: (clientState(world).nextOrder += 1),
         startUs: world.timeUs,
       });
       return requests.single(kind, key, context, value, expected, shared.valueBytes);
@@ -188,7 +189,7 @@ function several(
           .filter((key) => inRange(key, region.startKey, region.endKey))
           .slice(0, wanted);
         values = keys.map(() => (kind === "batch_put" ? freshValue(history) : 0));
-        const start = (world.nextOrder += 1);
+        const start = (clientState(world).nextOrder += 1);
         records = keys.map((key, i) =>
           invoke(history, key, {
             client: client.name,
@@ -221,7 +222,7 @@ function settle(state: State, kind: Kind, records: readonly Record[], result: Re
   const outcome = result.type === "reply" ? "ok" : result.type;
   countOutcome(world, state.client.name, kind, outcome);
   if (outcome === "unknown") return;
-  const end = (world.nextOrder += 1);
+  const end = (clientState(world).nextOrder += 1);
   for (const record of records) {
     record.end = end;
     record.endUs = world.timeUs;

@@ -22,6 +22,7 @@ import { inRange } from "../../engine/base/bytes.ts";
 import { schedule } from "../kernel/event-queue.ts";
 import { below, MEDIAN, pick } from "../random.ts";
 import { askPlacement, beginCall } from "../kernel/transport.ts";
+import { clientState } from "../cluster/client-state.ts";
 
 /** What to do in the region of `key`. */
 export interface TransactionKind {
@@ -85,7 +86,7 @@ export const sessionOf = (world: World, client: () => Client): Session => ({
 export function begin(session: Session, random: Random, transactionKind: TransactionKind): void {
   session.random = random;
   session.transactionKind = transactionKind;
-  session.world.operationsInFlight += 1;
+  clientState(session.world).operationsInFlight += 1;
   session.expiresUs = session.world.timeUs + PATIENCE_US;
   session.attempts = 0;
   proceed(session);
@@ -262,7 +263,7 @@ function pause(session: Session, us: number): void {
 function finish(session: Session, result: Result): void {
   const { transactionKind } = session;
   session.transactionKind = undefined;
-  session.world.operationsInFlight -= 1;
+  clientState(session.world).operationsInFlight -= 1;
   session.waiting = "nothing";
   session.located = undefined;
   transactionKind?.done(result);

@@ -96,3 +96,11 @@ export const NO_WORKLOAD: Workload = {
 export type ProtocolWorkload = "transactions" | "contention" | "scheduler" | "raw" | "placement";
 
 export type Kind = "put" | "get" | "delete" | "swap" | "batch_put" | "batch_get" | "scan";
+
+/** What clients know of their scenario. */
+export interface WorkloadContext {
+  readonly workload: Workload;
+  readonly faults: readonly { readonly type: string }[];
+  readonly faultRules?: readonly { readonly type: string }[];
+  readonly network: "calm" | "any";
+}

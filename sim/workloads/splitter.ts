@@ -6,7 +6,7 @@ import type { Key } from "../../engine/base/bytes.ts";
 import type { Client, Outcome, World } from "../kernel/world.ts";
 import { SplitRegionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { decide } from "../decisions/choices.ts";
-import { firstGuess, type Operation } from "../decisions/operations.ts";
+import { firstGuess, type Operation } from "./operations.ts";
 import { below, type Random } from "../random.ts";
 import { narrate } from "../trace/trace.ts";
 import { countOutcome } from "../checkers/history.ts";

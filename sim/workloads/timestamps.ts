@@ -3,7 +3,11 @@
  * once: greater than all that anybody had got before they asked, and given to nobody else.
  */
 import { TsoRequest } from "../../engine/protocol/gen/pdpb.ts";
-import { timestampsGranted, timestampsRequested } from "../checkers/timestamps.ts";
+import {
+  timestampsGranted,
+  timestampsRequested,
+  timestampChecker,
+} from "../checkers/timestamps.ts";
 import { decide } from "../decisions/choices.ts";
 import type { Client, World } from "../kernel/world.ts";
 import { below, between } from "../random.ts";
@@ -11,7 +15,7 @@ import { countOutcome } from "../checkers/history.ts";
 import { placementClient } from "./placement-client.ts";
 
 export function timestampClient(world: World, node: number, name: string, thinkUs: number): Client {
-  const { timestamps } = world.checks;
+  const timestamps = timestampChecker(world);
   let asked = timestampsRequested(timestamps);
   return placementClient(world, node, name, thinkUs, {
     ask(header, random) {

@@ -1,7 +1,7 @@
 /** `sim --never-run FILE`: runs a batch and lists the engine's functions that it never ran. */
 import { fileURLToPath } from "node:url";
 import { type Batch, type Host, runBatch } from "../../sim/cli.ts";
-import { formatNumber, formatTable } from "../../sim/cli/table.ts";
+import { formatNumber, formatTable } from "../../sim/batch/table.ts";
 import { LIMITS } from "../cli/watchdog.ts";
 import { startWorkers } from "../cli/workers.ts";
 import { listFunctions, type RanFunction, type SourceFunction } from "./functions.ts";

@@ -4,7 +4,7 @@ import { connect } from "node:tls";
 import { chromium } from "playwright-core";
 import type { Page } from "playwright-core";
 import * as assert from "uvu/assert";
-import { chromiumPath } from "../../bench/browser.ts";
+import { chromiumPath } from "../web/browser.ts";
 import { Model } from "../../bench/scale/model.ts";
 import type { Members } from "../../engine/placement/admin/dashboard-types.ts";
 import { connectionOf } from "../../admin/cli/connection.ts";

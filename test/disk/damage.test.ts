@@ -1,8 +1,8 @@
 /** What a simulated disk does to synced bytes and to whole operations, when it is asked to. */
 import * as assert from "uvu/assert";
 import type { DiskOperation } from "../../engine/storage/disk.ts";
-import { SimulatedDisk } from "../../sim/kernel/disk/disk.ts";
-import { HEALTHY_DISK } from "../../sim/kernel/disk/model.ts";
+import { SimulatedDisk } from "../../sim/disk/disk.ts";
+import { HEALTHY_DISK } from "../../sim/disk/model.ts";
 import { suite } from "../harness.ts";
 import { bytes } from "./conformance.ts";
 import { generator } from "./random.ts";

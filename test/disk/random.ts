@@ -1,5 +1,5 @@
 /** A small seeded stream for tests (mulberry32). */
-import type { Random } from "../../sim/kernel/disk/content.ts";
+import type { Random } from "../../sim/disk/content.ts";
 
 export function generator(seed: number): Random {
   let state = seed >>> 0;

@@ -2,8 +2,8 @@
 import * as assert from "uvu/assert";
 import { Ticket } from "../../engine/base/ids.ts";
 import type { DiskOperation, Lane } from "../../engine/storage/disk.ts";
-import { SimulatedDisk } from "../../sim/kernel/disk/disk.ts";
-import { HEALTHY_DISK } from "../../sim/kernel/disk/model.ts";
+import { SimulatedDisk } from "../../sim/disk/disk.ts";
+import { HEALTHY_DISK } from "../../sim/disk/model.ts";
 import { suite } from "../harness.ts";
 import { generator } from "./random.ts";
 

@@ -1,8 +1,8 @@
 /** The simulated disk as a subject of the conformance suite: it goes on in virtual time. */
 import type { Ticket } from "../../engine/base/ids.ts";
 import type { DiskInput } from "../../engine/storage/disk.ts";
-import { SimulatedDisk } from "../../sim/kernel/disk/disk.ts";
-import type { Track } from "../../sim/kernel/disk/tracks.ts";
+import { SimulatedDisk } from "../../sim/disk/disk.ts";
+import type { Track } from "../../sim/disk/tracks.ts";
 import type { Subject } from "./conformance.ts";
 import { generator } from "./random.ts";
 

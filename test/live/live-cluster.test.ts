@@ -2,7 +2,7 @@ import { setImmediate as drain } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import type { Key } from "../../engine/base/bytes.ts";
 import type { UserAction } from "../../sim/live/user-action.ts";
-import { readClock } from "../../sim/kernel/clock.ts";
+import { readClock } from "../../sim/clock/clock.ts";
 import { cutOut } from "../../sim/timeline/cut.ts";
 import { develop } from "../../sim/timeline/assemble.ts";
 import { FIRST_PLAN, type Play, playUntil } from "../../sim/live/play.ts";
@@ -14,9 +14,9 @@ import {
   liveClusterOf,
   playOf,
 } from "../../sim/live/live-cluster.ts";
-import { isCut } from "../../sim/kernel/network/network.ts";
+import { isCut } from "../../sim/network/network.ts";
 import { traceText } from "../../sim/trace/trace.ts";
-import type { Record } from "../../sim/checkers/history.ts";
+import { type Record, historyOf } from "../../sim/checkers/history.ts";
 import { suite } from "../harness.ts";
 import { replicasOf } from "../../sim/cluster/replicas.ts";
 
@@ -255,7 +255,7 @@ test("a cut of everything is the whole film, and a cut of a stretch what reaches
 test("a cut looks at no more of the history than it shows, however long that is", async () => {
   const one = start();
   await run(one, 2_000_000);
-  const { keys } = one.world.checks.history;
+  const { keys } = historyOf(one.world);
   const [[key, records]] = [...keys] as [[Key, Record[]]];
   const [first] = records;
   let looks = 0;

@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 import { chromium } from "playwright-core";
 import type { Proving, Reply } from "../../web/live/messages.ts";
 import { type Smoke, SMOKES } from "../sim/smoke.ts";
-import { chromiumPath } from "../../bench/browser.ts";
+import { chromiumPath } from "../web/browser.ts";
 import { nameOf, type Place } from "./place.ts";
 
 type Proved = Extract<Reply, { type: "proved" }>;

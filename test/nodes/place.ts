@@ -1,5 +1,5 @@
 /** Where the smoke seeds are run, and what differs between two places. */
-import { divergenceText } from "../../sim/cli/determinism.ts";
+import { divergenceText } from "../../sim/batch/determinism.ts";
 import type { Recording } from "../../sim/trace/trace.ts";
 import type { Smoke } from "../sim/smoke.ts";
 

@@ -31,8 +31,8 @@ import type {
 } from "../../engine/placement/index.ts";
 import { RegionHeartbeatRequest } from "../../engine/protocol/gen/pdpb.ts";
 import type { RegionHeartbeatResponse } from "../../engine/protocol/gen/pdpb.ts";
-import { SimulatedDisk } from "../../sim/kernel/disk/disk.ts";
-import type { Crash } from "../../sim/kernel/disk/disk.ts";
+import { SimulatedDisk } from "../../sim/disk/disk.ts";
+import type { Crash } from "../../sim/disk/disk.ts";
 import { regionOf, storeOf, voter } from "./region-kit.ts";
 import type { PeerLevels } from "../../engine/base/features.ts";
 

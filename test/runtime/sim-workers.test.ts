@@ -5,7 +5,7 @@ import { CAMPAIGNS } from "../../simhost/campaign/files.ts";
 import { Watchdog } from "../../simhost/cli/watchdog.ts";
 import { PATIENT, startWorkers, WORKER } from "../../simhost/cli/workers.ts";
 import type { Job, Summary } from "../../sim/cli.ts";
-import { run } from "../../sim/cli/determinism.ts";
+import { run } from "../../sim/batch/determinism.ts";
 import { signatureOf } from "../../sim/shrink/signature.ts";
 import { suite } from "../harness.ts";
 

@@ -10,19 +10,20 @@ import { calm } from "../../scenarios/calm.ts";
 import { build, type Built, DEFAULT_OPTIONS } from "../../sim/build.ts";
 import { missing, noteProgress } from "../../sim/checkers/convergence.ts";
 import { EtcdChecker } from "../../sim/checkers/etcd.ts";
-import { groupOf } from "../../sim/checkers/group.ts";
-import { lookAtMember, lookAtMessage } from "../../sim/checkers/groups.ts";
+import { groupOf, groupChecker } from "../../sim/checkers/group.ts";
+import { checkRaftPeer, recordSentMessage } from "../../sim/checkers/groups.ts";
 import { checkHistories } from "../../sim/checkers/histories.ts";
-import { compareReplicas } from "../../sim/checkers/replicas.ts";
+import { compareReplicas, replicaChecker } from "../../sim/checkers/replicas.ts";
 import { timestampsGranted } from "../../sim/checkers/timestamps.ts";
-import { setDrift } from "../../sim/kernel/clock.ts";
+import { setDrift } from "../../sim/clock/clock.ts";
 import { crash, loseDisk, startLater } from "../../sim/kernel/machines/process.ts";
 import type { StoreMachine, World } from "../../sim/kernel/world.ts";
 import { checkInserts } from "../../sim/workloads/audit.ts";
-import { invoke } from "../../sim/checkers/history.ts";
+import { invoke, historyOf } from "../../sim/checkers/history.ts";
 import { runUntil } from "../../sim/kernel/loop.ts";
 import { suite } from "../harness.ts";
 import { replicasOf } from "../../sim/cluster/replicas.ts";
+import { clientState } from "../../sim/cluster/client-state.ts";
 
 const test = suite("sim/checkers");
 
@@ -64,7 +65,7 @@ function show(
   { machine, region, peer, raft }: Found,
   change: Partial<RaftState>,
 ): void {
-  lookAtMember(world, machine, region, peer, { ...raft, ...change });
+  checkRaftPeer(world, machine, region, peer, { ...raft, ...change });
 }
 
 test("two leaders in one term violate election safety", async () => {
@@ -90,7 +91,7 @@ test("two holders of a lease are told with both servers and their region", async
 
 test("a history that fits no order went wrong at its last answer, however late it is judged", () => {
   const { world } = build(calm, "1", drain, DEFAULT_OPTIONS);
-  const { history } = world.checks;
+  const history = historyOf(world);
   const write = { client: "client1", type: "write", value: 1, start: 1, startUs: 1000 } as const;
   Object.assign(invoke(history, "k" as Key, write), { end: 2, endUs: 2000 });
   const read = { client: "client2", type: "read", start: 3, startUs: 3000 } as const;
@@ -124,19 +125,19 @@ test("a member that has applied what is not durable is told", async () => {
 test("a committed entry that is another one elsewhere violates state machine safety", async () => {
   const { world } = await running();
   const { machine, region, peer, raft } = find(world, "follower");
-  const { committed } = groupOf(world.checks.groups, region);
+  const { committed } = groupOf(groupChecker(world), region);
   const at = raft.commit - committed.first;
   committed.terms[at] = (committed.terms[at] as number) - 1;
-  lookAtMember(world, machine, region, (peer + 1000) as PeerId, { ...raft });
+  checkRaftPeer(world, machine, region, (peer + 1000) as PeerId, { ...raft });
   assert.match(violation(world), /^state machine safety: /);
 });
 
 test("an entry with other contents violates log matching", async () => {
   const { world } = await running();
   const { machine, region, peer, raft } = find(world, "follower");
-  const { entries } = groupOf(world.checks.groups, region);
+  const { entries } = groupOf(groupChecker(world), region);
   for (const [key, hash] of entries) entries.set(key, hash ^ 1);
-  lookAtMember(world, machine, region, (peer + 1000) as PeerId, { ...raft });
+  checkRaftPeer(world, machine, region, (peer + 1000) as PeerId, { ...raft });
   assert.match(violation(world), /^log matching: /);
 });
 
@@ -144,13 +145,13 @@ test("two votes in one term are told, before and after a restart", async () => {
   const vote = { type: "vote_response", term: 900, pre: false, granted: true } as VoteResponse;
   const twice = (await running()).world;
   const { machine, region, peer } = find(twice, "follower");
-  lookAtMessage(twice, machine, region, peer, 1 as PeerId, vote);
-  lookAtMessage(twice, machine, region, peer, 2 as PeerId, vote);
+  recordSentMessage(twice, machine, region, peer, 1 as PeerId, vote);
+  recordSentMessage(twice, machine, region, peer, 2 as PeerId, vote);
   assert.match(violation(twice), /^kept promises: .*votes for peer 2 in term 900/);
 
   const back = (await running()).world;
   const follower = find(back, "follower");
-  lookAtMessage(back, follower.machine, follower.region, follower.peer, 1 as PeerId, vote);
+  recordSentMessage(back, follower.machine, follower.region, follower.peer, 1 as PeerId, vote);
   crash(back, follower.machine, "process");
   startLater(back, follower.machine, 1000);
   await runUntil(back, back.timeUs + 100_000);
@@ -160,7 +161,7 @@ test("two votes in one term are told, before and after a restart", async () => {
 test("an acknowledged entry that a restart has lost is told", async () => {
   const { world } = await running();
   const { machine, region, peer, raft } = find(world, "follower");
-  const member = groupOf(world.checks.groups, region).members.get(peer);
+  const member = groupOf(groupChecker(world), region).members.get(peer);
   if (member === undefined) throw new Error("the member is known");
   member.ackIndex = raft.log.last + 50;
   crash(world, machine, "power");
@@ -172,7 +173,7 @@ test("an acknowledged entry that a restart has lost is told", async () => {
 test("an older entry in the place of an acknowledged one is told", async () => {
   const { world } = await running();
   const { machine, region, peer } = find(world, "follower");
-  const member = groupOf(world.checks.groups, region).members.get(peer);
+  const member = groupOf(groupChecker(world), region).members.get(peer);
   if (member === undefined) throw new Error("the member is known");
   assert.ok(member.ackEntryTerm > 0 && member.ackIndex > 0);
   member.ackEntryTerm += 1;
@@ -186,12 +187,12 @@ test("an older entry in the place of an acknowledged one is told", async () => {
 test("a later acknowledgement makes up for the one before, also right before a crash", async () => {
   const { world } = await running();
   const { machine, region, peer, raft } = find(world, "follower");
-  const member = groupOf(world.checks.groups, region).members.get(peer);
+  const member = groupOf(groupChecker(world), region).members.get(peer);
   if (member === undefined) throw new Error("the member is known");
   member.ackIndex -= 1;
   member.ackEntryTerm -= 1;
   const message = { type: "append_response", term: raft.term, rejected: false } as AppendResponse;
-  lookAtMessage(world, machine, region, peer, 1 as PeerId, { ...message, index: raft.durable });
+  recordSentMessage(world, machine, region, peer, 1 as PeerId, { ...message, index: raft.durable });
   crash(world, machine, "process");
   startLater(world, machine, 1000);
   await runUntil(world, world.timeUs + 100_000);
@@ -220,7 +221,7 @@ test("replicas that differ in one value are told with the key", async () => {
 test("what a lost disk had is compared with nothing: its files have successors of other data", async () => {
   const { world } = await running();
   const compared = (): readonly string[] =>
-    [...world.checks.replicas.states.values()].flat().map(({ store }) => store);
+    [...replicaChecker(world).states.values()].flat().map(({ store }) => store);
   const machine = world.stores.find(({ name }) => compared().includes(name));
   if (machine === undefined) throw new Error("no state is kept");
   loseDisk(world, machine);
@@ -257,7 +258,7 @@ test("an acknowledged insert that is gone, and a value nobody wrote, violate dur
 
 test("what has not converged is told by name", async () => {
   const { world } = await running();
-  world.clientsActive = false;
+  clientState(world).clientsActive = false;
   await runUntil(world, world.timeUs + 3_000_000);
   noteProgress(world);
   await runUntil(world, world.timeUs + 250_000);

@@ -4,7 +4,7 @@ import { calm } from "../../scenarios/calm.ts";
 import { SCENARIOS } from "../../scenarios/index.ts";
 import { type Host, type Job, lostJob, runJob, type Summary } from "../../sim/cli.ts";
 import { tellViolation } from "../../sim/cli/story.ts";
-import { formatTable } from "../../sim/cli/table.ts";
+import { formatTable } from "../../sim/batch/table.ts";
 import { wholeRun } from "../../sim/decisions/schedule.ts";
 import { suite } from "../harness.ts";
 import { type Said, said } from "./command-line.ts";

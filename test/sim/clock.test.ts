@@ -8,7 +8,7 @@ import {
   stepWall,
   thawWall,
   trueDelay,
-} from "../../sim/kernel/clock.ts";
+} from "../../sim/clock/clock.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("sim/clock");

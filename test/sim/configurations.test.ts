@@ -12,7 +12,7 @@ import { Region } from "../../engine/protocol/gen/metapb.ts";
 import { type Replica, withReplica } from "../../engine/region/replica.ts";
 import { calm } from "../../scenarios/calm.ts";
 import { build, DEFAULT_OPTIONS } from "../../sim/build.ts";
-import { lookAtMember } from "../../sim/checkers/groups.ts";
+import { checkRaftPeer } from "../../sim/checkers/groups.ts";
 import { checkMembers } from "../../sim/checkers/members.ts";
 import { startLater } from "../../sim/kernel/machines/process.ts";
 import type { StoreMachine, World } from "../../sim/kernel/world.ts";
@@ -47,7 +47,7 @@ async function found(role: "leader" | "follower"): Promise<Found> {
 /** Shows the checkers a state that the engine never made, and says what they say of it. */
 function seen({ world, machine, replica, raft }: Found, change: Partial<RaftState>): string {
   const { region, peer } = replica;
-  lookAtMember(world, machine, region.id, peer.id as PeerId, { ...raft, ...change });
+  checkRaftPeer(world, machine, region.id, peer.id as PeerId, { ...raft, ...change });
   return said(world);
 }
 

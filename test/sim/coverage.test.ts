@@ -2,7 +2,7 @@ import { setImmediate as drain } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import { SCENARIOS } from "../../scenarios/index.ts";
 import { byName } from "../../sim/scenario.ts";
-import { coverageText } from "../../sim/cli/coverage.ts";
+import { coverageText } from "../../sim/batch/coverage.ts";
 import { runSeed } from "../../sim/run.ts";
 import {
   addCoverage,

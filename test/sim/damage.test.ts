@@ -8,7 +8,6 @@ import { build, type Built, DEFAULT_OPTIONS } from "../../sim/build.ts";
 import { tablesOf } from "../../sim/checkers/named-tables.ts";
 import { checkTables } from "../../sim/checkers/tables.ts";
 import { expendable, isSick } from "../../sim/liveness/damage-budget.ts";
-import { rearrange } from "../../sim/faults/orders.ts";
 import { type Damage, damage, type DamageFaultEvent, drawDamage } from "../../sim/faults/rot.ts";
 import { crash, startLater } from "../../sim/kernel/machines/process.ts";
 import type { StoreMachine, World } from "../../sim/kernel/world.ts";
@@ -17,6 +16,7 @@ import type { Scenario } from "../../sim/scenario.ts";
 import { runUntil } from "../../sim/kernel/loop.ts";
 import { suite } from "../harness.ts";
 import { replicasOf } from "../../sim/cluster/replicas.ts";
+import { rearrange } from "../../sim/workloads/operators.ts";
 
 const test = suite("sim/damage");
 
@@ -108,14 +108,14 @@ test("a region is never to be mostly where data are damaged, whichever comes fir
   const [one, two] = world.stores as [StoreMachine, StoreMachine];
   const region = replicasOf(one)[0]?.region.id ?? 0;
   const alone = { type: "rearrange_region", region, voters: [two.name], learners: [] } as const;
-  assert.ok(rearrange(world, alone) !== undefined);
+  assert.ok(rearrange(world, alone));
   assert.not(expendable(world).includes(two), "wished to be the only one");
   assert.ok(expendable(world).includes(one));
   const random = randomOf("damage");
   assert.ok(damageTable(world, ["bad_sector"], random) !== undefined);
   const sick = world.stores.find(isSick)?.name ?? "";
-  assert.is(rearrange(world, { ...alone, voters: [sick] }), undefined);
-  assert.ok(rearrange(world, { ...alone, voters: [two.name], learners: [sick] }) !== undefined);
+  assert.is(rearrange(world, { ...alone, voters: [sick] }), false);
+  assert.ok(rearrange(world, { ...alone, voters: [two.name], learners: [sick] }));
 });
 
 test("a table that is missing or changed by nobody's doing is told, by its file", async () => {

@@ -3,7 +3,7 @@ import * as assert from "uvu/assert";
 import { Key } from "../../engine/base/bytes.ts";
 import { RawGetRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { build } from "../../sim/build.ts";
-import { divergenceText } from "../../sim/cli/determinism.ts";
+import { divergenceText } from "../../sim/batch/determinism.ts";
 import type { Client, StoreMachine } from "../../sim/kernel/world.ts";
 import { firstDivergence } from "../../sim/trace/divergence.ts";
 import { close, traceOf, traceText } from "../../sim/trace/trace.ts";

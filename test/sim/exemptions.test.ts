@@ -13,12 +13,11 @@ import { exemptionOf } from "../../sim/exemptions/exemption.ts";
 import { lostData } from "../../sim/exemptions/lost-data.ts";
 import { lostQuorum } from "../../sim/exemptions/lost-quorum.ts";
 import { lostAt } from "../../sim/exemptions/lost-ranges.ts";
-import { rearrange } from "../../sim/faults/orders.ts";
 import { freeze } from "../../sim/liveness/freeze.ts";
 import { heal, recover } from "../../sim/liveness/phase.ts";
 import { crash } from "../../sim/kernel/machines/process.ts";
 import type { Machine, StoreMachine } from "../../sim/kernel/world.ts";
-import { cut } from "../../sim/kernel/network/network.ts";
+import { cut } from "../../sim/network/network.ts";
 import { startServers } from "../../sim/run.ts";
 import { checkInserts } from "../../sim/workloads/audit.ts";
 import { runUntil } from "../../sim/kernel/loop.ts";
@@ -26,6 +25,9 @@ import { suite } from "../harness.ts";
 import { lose, QUICK, running, THREE, violation, without } from "./running.ts";
 import { type Placed, placedReplicas, replicasOf } from "../../sim/cluster/replicas.ts";
 import { EVERYBODY, type LeftOut, type PermanentFault } from "../../sim/cluster/left-out.ts";
+import { groupChecker } from "../../sim/checkers/group.ts";
+import { unavailableOf } from "../../sim/cluster/unavailable.ts";
+import { rearrange } from "../../sim/workloads/operators.ts";
 
 const test = suite("sim/exemptions");
 
@@ -80,7 +82,7 @@ test("a quorum that is lost with its disks is an excuse that names both", async 
   lose(world, "store 3");
   await heal(world, 30_000, EVERYBODY);
   assert.is(violation(world), "none");
-  const [exemption = ""] = world.checks.exemptions.values();
+  const [exemption = ""] = unavailableOf(world).exemptions.values();
   assert.match(exemption, /^region \d+ has lost its quorum: 2 of its 3 voters are gone, /);
   assert.match(exemption, /peer \d+ on store 1 \(its disk was lost at 3\.000s\)/);
   assert.match(exemption, /peer \d+ on store 3 \(its disk was lost at 3\.000s\)/);
@@ -111,8 +113,8 @@ test("what is not lost must go on, and is read by the auditor", async () => {
   await recover(world, audit, 60_000, EVERYBODY, undefined);
   checkInserts(world, audit, inserts);
   assert.is(violation(world), "none");
-  assert.equal([...world.checks.exemptions.keys()], [first]);
-  assert.is(world.checks.lost.length, 1);
+  assert.equal([...unavailableOf(world).exemptions.keys()], [first]);
+  assert.is(unavailableOf(world).lost.length, 1);
   assert.ok(audit.done);
   const keys = [...audit.seen.keys()];
   assert.ok(keys.length > 0 && keys.every((key) => lostAt(world, key) === undefined));
@@ -124,12 +126,12 @@ test("a lost quorum is a violation where no fault may cost one", async () => {
   lose(world, "store 3");
   await heal(world, 10_000, EVERYBODY);
   assert.match(violation(world), /^10 s after the faults ended region \d+ has no leader$/);
-  assert.is(world.checks.exemptions.size, 0);
+  assert.is(unavailableOf(world).exemptions.size, 0);
 });
 
 test("who counts enough voters is stuck, too, where they have heard of a change that is not committed", async () => {
   const world = await running();
-  const [group] = [...world.checks.groups.groups.values()].filter(({ region }) => region > 0);
+  const [group] = [...groupChecker(world).groups.values()].filter(({ region }) => region > 0);
   if (group === undefined) throw new Error("there is a region");
   lose(world, "store 3");
   assert.is(lostQuorum(world, group, nothing), undefined);
@@ -155,7 +157,7 @@ test("who counts enough voters is stuck, too, where they have heard of a change 
 
 test("a member whose store cannot split it off any more is as good as gone", async () => {
   const world = await running();
-  const [group] = [...world.checks.groups.groups.values()].filter(({ region }) => region > 0);
+  const [group] = [...groupChecker(world).groups.values()].filter(({ region }) => region > 0);
   const two = world.stores.find(({ name }) => name === "store 2");
   if (group?.range === undefined || two === undefined) throw new Error("there is a region");
   const { region: id, range } = group;
@@ -193,7 +195,7 @@ test("a disk that is lost where a majority is left is made up for, and no excuse
   lose(world, "store 2");
   await heal(world, 40_000, EVERYBODY);
   assert.is(violation(world), "none");
-  assert.is(world.checks.exemptions.size, 0);
+  assert.is(unavailableOf(world).exemptions.size, 0);
 });
 
 test("stores that are only down, cut off or left out are no excuse", async () => {
@@ -221,7 +223,7 @@ test("one lost quorum excuses nothing else that has not converged", async () => 
   const other = world.stores.find((store) => store.name !== name);
   if (other === undefined) throw new Error("there is another store");
   lose(world, name);
-  const before = world.checks.exemptions.size;
+  const before = unavailableOf(world).exemptions.size;
   crash(world, other, "process");
   freeze(world, EVERYBODY);
   other.incarnation += 1;
@@ -241,7 +243,7 @@ test("one lost quorum excuses nothing else that has not converged", async () => 
 test("data that nobody has whole is an excuse only where the run itself has damaged it", async () => {
   const world = await running();
   const [region] = placedReplicas(world).keys();
-  const group = world.checks.groups.groups.get(region ?? 0);
+  const group = groupChecker(world).groups.get(region ?? 0);
   if (region === undefined || group === undefined) throw new Error("there is a region");
   assert.is(lostData(world, group), undefined);
   const damage = (machine: StoreMachine): string => {
@@ -278,7 +280,7 @@ test("data that nobody has whole is an excuse only where the run itself has dama
 test("data that only lost disks had is an excuse, too", async () => {
   const world = await running();
   const [region] = placedReplicas(world).keys();
-  const group = world.checks.groups.groups.get(region ?? 0);
+  const group = groupChecker(world).groups.get(region ?? 0);
   if (group === undefined) throw new Error("there is a region");
   for (const machine of world.stores.slice(0, 2)) {
     const [replica] = replicasOf(machine);

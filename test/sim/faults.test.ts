@@ -9,16 +9,21 @@ import { decisionsOf, drawsOf } from "../../sim/decisions/decisions.ts";
 import { laidDown } from "../../sim/decisions/laid-down.ts";
 import { createDecisionLog } from "../../sim/decisions/decision-log.ts";
 import { drawFlapping, drawSwizzle } from "../../sim/faults/flapping.ts";
-import { injectFault, drawFaultEvent, type FaultEvent } from "../../sim/faults/fault-event.ts";
-import { wordsOf } from "../../sim/faults/words.ts";
+import {
+  injectFault,
+  definitionOf,
+  type FaultEvent,
+  describeFault,
+} from "../../sim/faults/fault-event.ts";
 import { startLater } from "../../sim/kernel/machines/process.ts";
 import type { StoreMachine, World } from "../../sim/kernel/world.ts";
-import { isCut } from "../../sim/kernel/network/network.ts";
-import { drawCut, type Shape } from "../../sim/kernel/network/topology.ts";
+import { isCut } from "../../sim/network/network.ts";
+import { drawCut, type Shape } from "../../sim/network/topology.ts";
 import type { Scenario } from "../../sim/scenario.ts";
 import { suite } from "../harness.ts";
 import { QUICK } from "./running.ts";
 import { runUntil } from "../../sim/kernel/loop.ts";
+import { trapsOf } from "../../sim/faults/traps.ts";
 
 const test = suite("sim/faults");
 
@@ -61,7 +66,7 @@ for (const after of ["send", "write", "reply"] as const) {
     await runUntil(world, world.timeUs + 2_000_000);
     assert.is(world.checks.violation, undefined);
     assert.is(store.starts, starts + 1);
-    assert.is(store.trap, undefined);
+    assert.is(trapsOf(world).get(store), undefined);
     const told = world.trace.lines.filter(({ text }) =>
       text.includes(`during a step, after a ${after}`),
     );
@@ -81,9 +86,9 @@ test("a trap that nobody falls into is taken away", async () => {
     downUs: 1,
   };
   assert.ok(injectFault(world, "trap", faultEvent, 100_000));
-  assert.ok(store.trap);
+  assert.ok(trapsOf(world).get(store));
   await runUntil(world, world.timeUs + 200_000);
-  assert.is(store.trap, undefined);
+  assert.is(trapsOf(world).get(store), undefined);
 });
 
 test("links that flap are cut and whole in turn, and whole in the end", async () => {
@@ -166,12 +171,13 @@ test("whatever strikes can be told, written down and read again", async () => {
   const faultEvents = found
     .flatMap(({ faults }) => faults)
     .flatMap((fault, i) => {
-      if (fault.type === "ambush" || fault.type === "detain") return [];
+      const definition = definitionOf(fault);
+      if ("start" in definition) return [];
       const random = drawsOf(world.decisions, `fault/${fault.type} ${i}/1`);
-      const faultEvent = drawFaultEvent(world, fault, 1_000_000, random);
+      const faultEvent = definition.draw(world, random, fault, 1_000_000);
       if (faultEvent === undefined) return [];
       types.add(faultEvent.type);
-      assert.ok(wordsOf(faultEvent, 1_000_000).length > 10, faultEvent.type);
+      assert.ok(describeFault(faultEvent, 1_000_000).length > 10, faultEvent.type);
       return { name: `fault/${fault.type}`, atUs: 1, lastsUs: 1_000_000, strike: faultEvent };
     });
   for (const type of ["flap", "swizzle", "rack", "trap", "rearrange_region", "wipe", "log_rot"]) {
@@ -193,7 +199,7 @@ test("partitions say who does not reach whom", () => {
     const called = (place: number): string => names[place] as string;
     const named = links.map(([from, to]) => [called(from), called(to)] as const);
     const faultEvent = { type: "cut", shape, nodes: order.map(called), links: named } as const;
-    return wordsOf(faultEvent, 2_000_000);
+    return describeFault(faultEvent, 2_000_000);
   };
   const one = String.raw`(store \d|pd 1|client\d)`;
   const side = String.raw`(store \d|pd 1|\d clients?)(, (store \d|pd 1|\d clients?))*`;

@@ -8,12 +8,12 @@ import { BASE_FORMATS } from "../../sim/checkers/base-formats.ts";
 import { isUpgrading } from "../../sim/checkers/feature-level.ts";
 import { LEVEL_2_FORMATS } from "../../sim/checkers/level-2-formats.ts";
 import { LEVEL_3_FORMATS } from "../../sim/checkers/level-3-formats.ts";
-import { drain, endDrains } from "../../sim/faults/orders.ts";
 import { crash, startLater } from "../../sim/kernel/machines/process.ts";
 import { runUntil } from "../../sim/kernel/loop.ts";
 import { suite } from "../harness.ts";
 import { QUICK, running, THREE, violation } from "./running.ts";
 import { replicasOf } from "../../sim/cluster/replicas.ts";
+import { drain, endDrains } from "../../sim/faults/drains.ts";
 
 const test = suite("sim/feature level");
 

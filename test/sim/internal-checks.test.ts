@@ -21,6 +21,7 @@ import { MEDIAN } from "../../sim/random.ts";
 import { suite } from "../harness.ts";
 import { running, THREE, violation } from "./running.ts";
 import { replicasOf } from "../../sim/cluster/replicas.ts";
+import { publishedOf } from "../../sim/checkers/published/state.ts";
 
 const test = suite("sim/checkers: internal checks");
 
@@ -42,14 +43,19 @@ interface Forgery {
 /** The check that fails in a step with an audit. */
 function checkOf({ message, ...forged }: Forgery): string | undefined {
   world.checks.violation = undefined;
-  world.checks.published.processes.get(machine)!.auditedMs = 0;
+  publishedOf(world).processes.get(machine)!.auditedMs = 0;
   const changed = { ...replica, raft: { ...raft, ...forged.raft }, ...forged.replica };
   const byId = idMap.set(healthy.replicas.byId, region, changed);
   const state = { ...healthy, replicas: { ...healthy.replicas, byId }, ...forged.state };
   const effects = message === undefined ? [] : [{ type: "send", to: StoreId(9), message } as const];
-  observeStore(world, machine, healthy, [{ type: "tick" }], { state, effects }, [
-    [replica, changed],
-  ]);
+  observeStore(world, {
+    machine,
+    before: healthy,
+    after: state,
+    inputs: [{ type: "tick" }],
+    effects,
+    changes: [[replica, changed]],
+  });
   return violatedCheck();
 }
 
@@ -173,7 +179,7 @@ test("region errors rejects NotLeader from a leader, and accepts an outdated epo
     const ticket = Ticket(1);
     const effects = [{ type: "reply", ticket, reply: regionErrorReply("RawGet", error) } as const];
     const inputs = [{ type: "request", ticket, call } as const];
-    observeStore(world, machine, healthy, inputs, { state: healthy, effects }, []);
+    observeStore(world, { machine, before: healthy, after: healthy, inputs, effects, changes: [] });
     return violatedCheck();
   };
   const { version } = replica.region.regionEpoch!;
@@ -187,7 +193,7 @@ test("allocator bounds rejects a lower id bound", () => {
   const member = world.members[0]!;
   const before = member.state!;
   const state = { ...before, catalog: { ...before.catalog, nextId: 1 } };
-  observePlacement(world, member, before, [], { state, effects: [] });
+  observePlacement(world, { machine: member, before, after: state, inputs: [], effects: [] });
   assert.is(violatedCheck(), "allocator bounds");
 });
 

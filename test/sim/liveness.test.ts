@@ -9,7 +9,6 @@ import { build } from "../../sim/build.ts";
 import { decisionsOf } from "../../sim/decisions/decisions.ts";
 import { laidDown } from "../../sim/decisions/laid-down.ts";
 import { createDecisionLog } from "../../sim/decisions/decision-log.ts";
-import { rearrange } from "../../sim/faults/orders.ts";
 import { drawLeftOut, keepsQuorums } from "../../sim/liveness/core.ts";
 import { awaitBalance } from "../../sim/liveness/balance.ts";
 import { awaitRelease, awaitSpaceBound } from "../../sim/liveness/leaks.ts";
@@ -21,12 +20,14 @@ import { heal } from "../../sim/liveness/phase.ts";
 import { giveStore } from "../../sim/kernel/inbox.ts";
 import { crash, startLater } from "../../sim/kernel/machines/process.ts";
 import type { Machine, StoreMachine, World } from "../../sim/kernel/world.ts";
-import { isCut } from "../../sim/kernel/network/network.ts";
+import { isCut } from "../../sim/network/network.ts";
 import { runUntil } from "../../sim/kernel/loop.ts";
 import { suite } from "../harness.ts";
 import { THREE, QUICK, running, called, without, violation } from "./running.ts";
 import { placedReplicas, replicasOf } from "../../sim/cluster/replicas.ts";
 import { EVERYBODY, type LeftOut, type PermanentFault } from "../../sim/cluster/left-out.ts";
+import { unavailableOf } from "../../sim/cluster/unavailable.ts";
+import { rearrange } from "../../sim/workloads/operators.ts";
 
 const test = suite("sim/liveness");
 
@@ -178,7 +179,7 @@ for (const permanentFault of ["down", "still", "cut off", "mute", "deaf", "slow 
     ]);
     await heal(world, 20_000, leftOut);
     assert.is(violation(world), "none");
-    assert.is(world.checks.exemptions.size, 0);
+    assert.is(unavailableOf(world).exemptions.size, 0);
     const others = world.servers.filter((machine) => !leftOut.has(machine));
     const status = { down: "down", still: "paused" }[permanentFault as string] ?? "up";
     assert.is(leader.status, status, "it stays as it was left");
@@ -303,13 +304,13 @@ test("the checks of an idle cluster do not count as passed where they judge noth
   const judged = async (scenario: Scenario, isExempt: boolean): Promise<readonly string[]> => {
     const world = await running(scenario, false);
     freeze(world, EVERYBODY);
-    if (isExempt) world.checks.exemptions.set(2, "region 2 is lost");
+    if (isExempt) unavailableOf(world).exemptions.set(2, "region 2 is lost");
     await awaitBalance(world, 60_000);
     await awaitRelease(world);
     await awaitSpaceBound(world);
     assert.is(violation(world), "none");
     return (["balance", "leaks", "disk space"] as const).filter((one) =>
-      world.checks.looks.has(one),
+      world.checks.counts.has(one),
     );
   };
   const single = { ...THREE, cluster: { stores: [1], members: [1], replicas: [1] } };

@@ -1,25 +1,16 @@
 import * as assert from "uvu/assert";
 import { decisionsOf } from "../../sim/decisions/decisions.ts";
-import type { Hold } from "../../sim/kernel/network/hold.ts";
-import type { Packet } from "../../sim/kernel/network/network.ts";
 import type { Latency } from "../../sim/latency.ts";
-import type { Link } from "../../sim/kernel/network/topology.ts";
+import type { Link } from "../../sim/network/topology.ts";
 import { draw } from "../../sim/latency.ts";
-import {
-  CALM,
-  clog,
-  cut,
-  healNetwork,
-  isCut,
-  mend,
-  networkOf,
-} from "../../sim/kernel/network/network.ts";
-import { type Network, transmit } from "../../sim/kernel/network/network.ts";
-import { lanesOf, messageType } from "../../sim/kernel/network/lanes.ts";
-import { SHAPES, drawCut, drawLinks } from "../../sim/kernel/network/topology.ts";
+import { CALM, clog, cut, healNetwork, isCut, mend, networkOf } from "../../sim/network/network.ts";
+import { transmit } from "../../sim/network/network.ts";
+import { lanesOf, messageType } from "../../sim/network/lanes.ts";
+import { SHAPES, drawCut, drawLinks } from "../../sim/network/topology.ts";
 import { randomOf } from "../../sim/random.ts";
 import { suite } from "../harness.ts";
 import type { NetworkProfile } from "../../sim/decisions/schedule.ts";
+import type { Hold, Packet, Network } from "../../sim/network/state.ts";
 
 const test = suite("sim/network");
 

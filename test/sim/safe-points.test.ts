@@ -12,7 +12,7 @@ import { encodeEntry } from "../../engine/region/command.ts";
 import { calm } from "../../scenarios/calm.ts";
 import { build, DEFAULT_OPTIONS } from "../../sim/build.ts";
 import { checkAboveSafePoint, noteSafePoint } from "../../sim/checkers/safe-points.ts";
-import { groupOf, memberOf } from "../../sim/checkers/group.ts";
+import { groupOf, memberOf, groupChecker } from "../../sim/checkers/group.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("sim/checkers: safe points");
@@ -44,7 +44,7 @@ function judged(commitTs: bigint, change: Partial<Write>): string {
   const entry = { index: 6 as LogIndex, term: 2 as Term, type: "normal", data } as const;
   const log = append(emptyLog(5 as LogIndex, 1 as Term), [entry]);
   const raft = { log, commit: 6 as LogIndex } as RaftState;
-  const group = groupOf(world.checks.groups, 3);
+  const group = groupOf(groupChecker(world), 3);
   const member = memberOf(group, 4 as never, machine);
   checkAboveSafePoint(world, group, member, raft, 2);
   return world.checks.violation?.text ?? "none";

@@ -8,7 +8,7 @@ import { decodeSchedule, encodeSchedule, type ScheduleFile } from "../../sim/sch
 import { KINDS, laidDown } from "../../sim/decisions/laid-down.ts";
 import { type Schedule, WHOLE } from "../../sim/decisions/schedule.ts";
 import { type DecisionLog, createDecisionLog } from "../../sim/decisions/decision-log.ts";
-import { CALM } from "../../sim/kernel/network/network.ts";
+import { CALM } from "../../sim/network/network.ts";
 import { type RunResult, runSeed } from "../../sim/run.ts";
 import type { Scenario } from "../../sim/scenario.ts";
 import { formatLine } from "../../sim/trace/trace.ts";

@@ -2,7 +2,7 @@ import { setImmediate as drain } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import { SCENARIOS } from "../../scenarios/index.ts";
 import { DEFAULT_OPTIONS } from "../../sim/build.ts";
-import { replayCommand } from "../../sim/cli/summary.ts";
+import { replayCommand } from "../../sim/batch/summary.ts";
 import { decodeSchedule, encodeSchedule } from "../../sim/schedule-file.ts";
 import { WHOLE } from "../../sim/decisions/schedule.ts";
 import { type RunResult, runSeed } from "../../sim/run.ts";

@@ -5,7 +5,7 @@ import { swarmTransactions } from "../../scenarios/swarm.ts";
 import { DEFAULT_OPTIONS } from "../../sim/build.ts";
 import { collectedVersions } from "../../sim/checkers/version-archive.ts";
 import type { StoredVersion } from "../../sim/checkers/versions.ts";
-import { featuresText, featureTally } from "../../sim/cli/features.ts";
+import { featuresText } from "../../sim/batch/features.ts";
 import { createDecisionLog } from "../../sim/decisions/decision-log.ts";
 import { decisionsOf } from "../../sim/decisions/decisions.ts";
 import { laidDown } from "../../sim/decisions/laid-down.ts";
@@ -13,9 +13,11 @@ import { type Schedule, WHOLE } from "../../sim/decisions/schedule.ts";
 import { OLD_FEATURES } from "../../sim/old-schedules.ts";
 import { runSeed } from "../../sim/run.ts";
 import type { Scenario } from "../../sim/scenario.ts";
-import { drawFeatures, type SwarmFeature } from "../../sim/swarm-features.ts";
+import { drawFeatures } from "../../sim/swarm-features.ts";
 import { suite } from "../harness.ts";
 import { placedReplicas } from "../../sim/cluster/replicas.ts";
+import { featureTally } from "../../sim/batch/tally.ts";
+import type { SwarmFeature } from "../../sim/feature-names.ts";
 
 const test = suite("sim/swarm-features");
 

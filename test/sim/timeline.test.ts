@@ -3,7 +3,7 @@ import { setImmediate as turnOfTheLoop } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import { SCENARIOS } from "../../scenarios/index.ts";
 import { DEFAULT_OPTIONS } from "../../sim/build.ts";
-import { type Subject, violated } from "../../sim/checkers/verdict.ts";
+import { violated } from "../../sim/checkers/verdict.ts";
 import { decodeTimeline, encodeTimeline } from "../../sim/timeline/codec.ts";
 import { type Arrival, coneOf } from "../../sim/timeline/cone.ts";
 import { develop, namedIn } from "../../sim/timeline/assemble.ts";
@@ -12,6 +12,7 @@ import { recorderOf } from "../../sim/timeline/recorder.ts";
 import { addRow, named, tableOf } from "../../sim/timeline/table.ts";
 import { runSeed, type RunResult } from "../../sim/run.ts";
 import { suite } from "../harness.ts";
+import type { Subject } from "../../sim/kernel/violation.ts";
 
 const test = suite("the film of a run");
 

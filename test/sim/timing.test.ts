@@ -16,6 +16,7 @@ import { runUntil } from "../../sim/kernel/loop.ts";
 import { suite } from "../harness.ts";
 import { running, THREE, violation } from "./running.ts";
 import { replicasOf } from "../../sim/cluster/replicas.ts";
+import { clientState } from "../../sim/cluster/client-state.ts";
 
 const test = suite("sim: work takes time");
 
@@ -60,7 +61,7 @@ test("followers apply a split while their leader's disk lags", async () => {
 test("a failover that takes too long is a violation, and one in time is not", async () => {
   const healthy = await idle();
   await testFailover(healthy, randomOf("1"));
-  assert.is(healthy.checks.looks.get("failover time"), 1);
+  assert.is(healthy.checks.counts.get("failover time"), 1);
   const slow = await idle();
   slowDown(slow.servers, 1_000_000);
   await testFailover(slow, randomOf("1"));
@@ -70,11 +71,11 @@ test("a failover that takes too long is a violation, and one in time is not", as
 test("throughput that stays low after an overload is a violation", async () => {
   const world = await idle();
   await testThroughput(world, randomOf("1"));
-  assert.is(world.checks.looks.get("throughput"), 1);
+  assert.is(world.checks.counts.get("throughput"), 1);
   // The second load of a test is the overload.
-  const { loads } = world;
+  const { loads } = clientState(world);
   const slowLater = (): void => {
-    if (world.loads > loads + 2) slowDown(world.stores, 100);
+    if (clientState(world).loads > loads + 2) slowDown(world.stores, 100);
     else
       schedule(world.queue, world.timeUs + 100, { type: "action", name: "look", run: slowLater });
   };

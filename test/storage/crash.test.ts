@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from "node:util";
 import { createWire } from "../../engine/base/wire.ts";
 import { open } from "../../engine/storage/open.ts";
 import type { LogRecord } from "../../engine/storage/types.ts";
-import type { Crash } from "../../sim/kernel/disk/disk.ts";
+import type { Crash } from "../../sim/disk/disk.ts";
 import { generator } from "../disk/random.ts";
 import { suite } from "../harness.ts";
 import { diskOf, imageOf, readerOf, withFile } from "./image.ts";

@@ -1,6 +1,6 @@
 /** A directory as a map of bytes, for tests that damage it in every way. */
 import type { DiskOperation, DiskReader, FileName } from "../../engine/storage/disk.ts";
-import { SimulatedDisk } from "../../sim/kernel/disk/disk.ts";
+import { SimulatedDisk } from "../../sim/disk/disk.ts";
 
 export type Image = ReadonlyMap<FileName, Uint8Array>;
 

@@ -17,9 +17,9 @@ import type {
   StorageEffect,
   StorageInput,
 } from "../../engine/storage/types.ts";
-import type { Crash } from "../../sim/kernel/disk/disk.ts";
-import { SimulatedDisk } from "../../sim/kernel/disk/disk.ts";
-import type { Random } from "../../sim/kernel/disk/content.ts";
+import type { Crash } from "../../sim/disk/disk.ts";
+import { SimulatedDisk } from "../../sim/disk/disk.ts";
+import type { Random } from "../../sim/disk/content.ts";
 import { DEFAULT_LSM } from "../../engine/storage/lsm/config.ts";
 
 export const IDENTITY: Identity = { cluster: 77n, store: 3 as Identity["store"] };

@@ -10,7 +10,7 @@ import {
 } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { stackView } from "../../engine/storage/lsm/reading/view.ts";
 import { stackOf } from "../../engine/storage/state.ts";
-import { HEALTHY_DISK } from "../../sim/kernel/disk/model.ts";
+import { HEALTHY_DISK } from "../../sim/disk/model.ts";
 import { suite } from "../harness.ts";
 import { Cluster, testConfig } from "./harness.ts";
 import type { Node } from "./harness.ts";

@@ -25,11 +25,11 @@ import {
   type StoreState,
 } from "../../engine/store/index.ts";
 import { isLeader } from "../../engine/raft/query.ts";
-import type { Random } from "../../sim/kernel/disk/content.ts";
+import type { Random } from "../../sim/disk/content.ts";
 import { runStoreJob as jobCode } from "../../engine/store/disk/jobs.ts";
 import type { Job } from "../../engine/storage/lsm/types.ts";
 import { TableCache } from "../../engine/storage/table/cache.ts";
-import { SimulatedDisk } from "../../sim/kernel/disk/disk.ts";
+import { SimulatedDisk } from "../../sim/disk/disk.ts";
 import { ScriptedPlacement } from "./driver.ts";
 import { DEFAULT_LSM } from "../../engine/storage/lsm/config.ts";
 

@@ -3,7 +3,7 @@ import { BASE_LEVEL } from "../../engine/base/features.ts";
 import { composeTimestamp } from "../../engine/base/timestamp.ts";
 import { open, replicas, type StoreMessage } from "../../engine/store/index.ts";
 import { TableCache } from "../../engine/storage/table/cache.ts";
-import type { SimulatedDisk } from "../../sim/kernel/disk/disk.ts";
+import type { SimulatedDisk } from "../../sim/disk/disk.ts";
 import { suite } from "../harness.ts";
 import { contextOf, getCall, lockCall, prewriteCall, said } from "./calls.ts";
 import type { Node } from "./harness.ts";

@@ -12,7 +12,7 @@ import {
 import { Peer, RegionEpoch } from "../../engine/protocol/gen/metapb.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
 import { type StoreConfig, diskFailure } from "../../engine/store/index.ts";
-import { HEALTHY_DISK } from "../../sim/kernel/disk/model.ts";
+import { HEALTHY_DISK } from "../../sim/disk/model.ts";
 import { suite } from "../harness.ts";
 import { commitCall, LATE, lockCall, prewriteCall, said } from "./calls.ts";
 import { Cluster, testConfig } from "./harness.ts";

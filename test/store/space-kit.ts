@@ -6,7 +6,7 @@ import * as kv from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { PdCall, PdReply, TikvCall } from "../../engine/protocol/services.ts";
 import { DEFAULT_LSM } from "../../engine/storage/lsm/config.ts";
 import type { StoreConfig } from "../../engine/store/index.ts";
-import { HEALTHY_DISK } from "../../sim/kernel/disk/model.ts";
+import { HEALTHY_DISK } from "../../sim/disk/model.ts";
 import { contextOf } from "./calls.ts";
 import { ScriptedPlacement } from "./driver.ts";
 import { Cluster, type Node, testConfig } from "./harness.ts";

@@ -21,7 +21,7 @@ import {
   taken,
 } from "../../engine/store/flow/throttle.ts";
 import { step, type StoreConfig } from "../../engine/store/index.ts";
-import { HEALTHY_DISK } from "../../sim/kernel/disk/model.ts";
+import { HEALTHY_DISK } from "../../sim/disk/model.ts";
 import { suite } from "../harness.ts";
 import { contextOf, LATE, prewriteCall, said } from "./calls.ts";
 import { Cluster, testConfig } from "./harness.ts";

@@ -210,10 +210,15 @@ function imports(
   find: (target: string) => string | undefined,
 ): Iterable<Offence> {
   return offences(file, (line) => {
-    const match = /(?:\bfrom |^import |\bimport\()"(\.[^"]*)"/.exec(codeOf(line));
-    if (match === null) return undefined;
-    return find(posix.join(posix.dirname(file.path), match[1]!));
+    const target = importOf(file, line);
+    return target === undefined ? undefined : find(target);
   });
+}
+
+/** The path from the root of the file of ours that `line` imports. */
+export function importOf({ path }: SourceFile, line: string): string | undefined {
+  const match = /(?:\bfrom |^import |\bimport\()"(\.[^"]*)"/.exec(codeOf(line));
+  return match === null ? undefined : posix.join(posix.dirname(path), match[1]!);
 }
 
 const isPure = (file: SourceFile): boolean => /^(engine|sim)\//.test(file.path);

@@ -9,7 +9,7 @@ import { follow, goOn, liveClusterOf } from "../../sim/live/live-cluster.ts";
 import { runSeed } from "../../sim/run.ts";
 import { traceText } from "../../sim/trace/trace.ts";
 import { suite } from "../harness.ts";
-import { until } from "../../bench/browser.ts";
+import { until } from "./browser.ts";
 import { playedIn } from "./played.ts";
 import { replicasOf } from "../../sim/cluster/replicas.ts";
 

@@ -2,7 +2,7 @@ import * as assert from "uvu/assert";
 import { suite } from "../harness.ts";
 import { longTimeline, smallTimeline } from "./timelines.ts";
 import { busiestFrame } from "./strokes.ts";
-import { inSight, settled, until } from "../../bench/browser.ts";
+import { inSight, settled, until } from "./browser.ts";
 import { playedIn } from "./played.ts";
 
 const test = suite("the picture in Chromium");
@@ -235,7 +235,6 @@ played("an address brings back the window and the choice", async (stage) => {
   await until(page, "location.hash.includes('t=136000-436000')");
 });
 
-// How long a frame takes is told by `npm run bench -- frames`.
 played("however many messages there are, a frame draws few strokes", async (stage) => {
   const { page } = await stage.open(longTimeline(200_000));
   const most = await busiestFrame(page);

@@ -1,5 +1,5 @@
 /** Tests that need a browser: all of a file share one, and leave no page behind. */
-import { chromiumPath, type Theatre, theatre } from "../../bench/browser.ts";
+import { chromiumPath, type Theatre, theatre } from "./browser.ts";
 import { skip } from "../harness.ts";
 
 type Declare = (title: string, body: () => Promise<void>) => void;

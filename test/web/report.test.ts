@@ -7,7 +7,7 @@ import { CAMPAIGNS } from "../../simhost/campaign/files.ts";
 import { SCENARIOS } from "../../scenarios/index.ts";
 import { skip, suite } from "../harness.ts";
 import { bad, machine, onMachine } from "../sim/campaign/machine.ts";
-import { chromiumPath, type Theatre, theatre } from "../../bench/browser.ts";
+import { chromiumPath, type Theatre, theatre } from "./browser.ts";
 
 const test = suite("a campaign's report in Chromium");
 

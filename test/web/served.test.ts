@@ -5,7 +5,7 @@ import type { AddressInfo } from "node:net";
 import { fileURLToPath } from "node:url";
 import * as assert from "uvu/assert";
 import { skip, suite } from "../harness.ts";
-import { chromiumPath, theatre, until } from "../../bench/browser.ts";
+import { chromiumPath, theatre, until } from "./browser.ts";
 
 const test = suite("the live page, served");
 

@@ -1,6 +1,14 @@
 /** How much a page draws: its calls of the canvas, by frame. */
 import type { Page } from "playwright-core";
-import { KEYS } from "../../bench/frames/scripts.ts";
+
+const [LEFT, RIGHT] = ["ArrowLeft", "ArrowRight"];
+
+/** A key a frame: from far out to close by, along at each depth, and out again. */
+const KEYS: readonly string[] = [
+  "0",
+  ...Array.from({ length: 16 }, () => ["+", RIGHT, RIGHT, LEFT, RIGHT, RIGHT, LEFT]).flat(),
+  ...Array.from({ length: 16 }, () => ["-", LEFT, RIGHT, LEFT]).flat(),
+];
 
 /** Looks at all of a picture, far out and close by; gives the calls of the busiest frame. */
 export const busiestFrame = (page: Page): Promise<number> =>

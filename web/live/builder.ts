@@ -1,6 +1,6 @@
 /** The dialog for a new cluster: size, network and seed. */
 import { describeLatency } from "../../sim/latency.ts";
-import { CALM } from "../../sim/kernel/network/network.ts";
+import { CALM } from "../../sim/network/network.ts";
 import { NETWORKS } from "../../sim/knobs.ts";
 import { type ClusterPlan, FIRST_PLAN, LIMITS, readPlan } from "../../sim/live/play.ts";
 import { button, element } from "../picture/element.ts";

@@ -2,6 +2,7 @@
 import { composeTimestamp } from "../../../engine/base/timestamp.ts";
 import type { PlacementReply } from "../../../engine/placement/types.ts";
 import { type PlacementStep, type Problem, verify } from "./step.ts";
+import { publishedOf } from "./state.ts";
 
 export function checkAllocatorBounds(step: PlacementStep): void {
   const { before, after } = step;
@@ -31,7 +32,7 @@ function timestampProblem(
   logical: number,
   count: number,
 ): Problem {
-  const { published } = world.checks;
+  const published = publishedOf(world);
   const [previous, ts] = [published.issuedTs, composeTimestamp(physical, logical)];
   if (ts > previous) published.issuedTs = ts;
   if (ts - BigInt(count) < previous)
@@ -43,7 +44,7 @@ function timestampProblem(
 }
 
 function idProblem({ world, after }: PlacementStep, ids: readonly number[]): Problem {
-  const { issuedIds } = world.checks.published;
+  const { issuedIds } = publishedOf(world);
   for (const id of ids) {
     if (id >= after.catalog.nextId)
       return `issues id ${id}; its committed bound is ${after.catalog.nextId}`;

@@ -4,9 +4,11 @@
  */
 import { composeTimestamp } from "../../../engine/base/timestamp.ts";
 import { type StoreStep, type PlacementStep, type Problem, verify } from "./step.ts";
+import { allowedGc } from "../safe-points.ts";
+import { publishedOf } from "./state.ts";
 
 export function checkPlacementSafePoints(step: PlacementStep): void {
-  const { published } = step.world.checks;
+  const published = publishedOf(step.world);
   const { safePoints } = step.after.catalog;
   if (safePoints.transaction > published.txnSafePoint)
     published.txnSafePoint = safePoints.transaction;
@@ -41,18 +43,18 @@ export function checkStoreSafePoints(step: StoreStep): void {
   if (!isSame) verify(step, "GC bounds", storeProblem(step));
 }
 
-function storeProblem({ world: { checks }, before, after }: StoreStep): Problem {
+function storeProblem({ world, before, after }: StoreStep): Problem {
   const { safePoint, gc, storage } = after;
   const filter = storage.tree.filters.write;
   if (gc.safePoint < before.gc.safePoint) return "lowers its GC safe point";
-  if (gc.safePoint > checks.safePoint)
-    return `collects at ${gc.safePoint}; PD allows ${checks.safePoint}`;
+  if (gc.safePoint > allowedGc(world).safePoint)
+    return `collects at ${gc.safePoint}; PD allows ${allowedGc(world).safePoint}`;
   if (filter.type === "garbage" && filter.safePoint > gc.safePoint)
     return "compacts above its GC safe point";
   if (safePoint === undefined) return undefined;
   if (safePoint < gc.safePoint)
     return `accepts reads from ${safePoint} and collects at ${gc.safePoint}`;
-  const { txnSafePoint } = checks.published;
+  const { txnSafePoint } = publishedOf(world);
   return safePoint > txnSafePoint
     ? `has safe point ${safePoint}; PD has ${txnSafePoint}`
     : undefined;

@@ -8,6 +8,7 @@ import { isRecovering } from "../../../engine/placement/recovery/state.ts";
 import { PeerRole } from "../../../engine/protocol/gen/metapb.ts";
 import { safeTsIn } from "./resolved-ts.ts";
 import { type PlacementStep, type StoreStep, verify } from "./step.ts";
+import { publishedOf } from "./state.ts";
 
 /** The report is at or below each replica's safe ts. Only a new member may lack one. */
 export function checkMinResolvedTs(step: StoreStep, reported: bigint): void {
@@ -25,7 +26,7 @@ export function checkMinResolvedTs(step: StoreStep, reported: bigint): void {
 
 /** Records the greatest minimum that PD has shown, for `checkNewCommits`. */
 export function recordMinResolvedTs({ world, before, after }: PlacementStep): void {
-  const { published } = world.checks;
+  const published = publishedOf(world);
   if (isRecovering(after.catalog)) published.mayHaveLostCommits = true;
   const [old, current] = [before.leadership, after.leadership];
   if (old?.resolved === current?.resolved && old?.registry === current?.registry) return;

@@ -1,14 +1,10 @@
 /** Runs the checks of published values and resources after each step of a server. */
 import { peerOf } from "../../../engine/placement/catalog/peers.ts";
-import type { PlacementState } from "../../../engine/placement/state.ts";
-import type { PlacementEffect, PlacementInput } from "../../../engine/placement/types.ts";
 import type { RaftState } from "../../../engine/raft/state.ts";
-import type { Replica } from "../../../engine/region/replica.ts";
 import type { StoreMessage } from "../../../engine/region/types.ts";
-import type { StoreState } from "../../../engine/store/state.ts";
-import type { StoreEffect, StoreInput } from "../../../engine/store/types.ts";
-import { readClock } from "../../kernel/clock.ts";
-import type { World, StoreMachine, PlacementMachine } from "../../kernel/world.ts";
+import type { StoreEffect } from "../../../engine/store/types.ts";
+import { readClock } from "../../clock/clock.ts";
+import type { World } from "../../kernel/world.ts";
 import { checkAllocatorBounds, checkAllocation } from "./allocators.ts";
 import { checkConfigurationChange } from "./configuration-changes.ts";
 import { recordSyncs, checkDurableIndexes, checkAppliedIndex } from "./durable-indexes.ts";
@@ -40,20 +36,22 @@ import { checkPlacementAccounting } from "../resources/placement-accounting.ts";
 import { checkRaftWork } from "../resources/raft-work.ts";
 import { checkLogRetention, checkEntrySizes } from "../resources/sizes.ts";
 import { checkPdCall, checkSnapshotWork } from "../resources/store-work.ts";
+import { on } from "../../kernel/run-state.ts";
+import {
+  STORE_STEPPED,
+  PLACEMENT_STEPPED,
+  type StoreTransition,
+  type PlacementTransition,
+} from "../../kernel/events.ts";
 
-/** A replica before and after a step that has changed it. */
-export type ReplicaChange = readonly [before: Replica | undefined, after: Replica];
+export function watchPublishedValues(world: World): void {
+  on(world, STORE_STEPPED, observeStore);
+  on(world, PLACEMENT_STEPPED, observePlacement);
+}
 
 export function observeStore(
   world: World,
-  machine: StoreMachine,
-  before: StoreState,
-  inputs: readonly StoreInput[],
-  {
-    state: after,
-    effects,
-  }: { readonly state: StoreState; readonly effects: readonly StoreEffect[] },
-  changes: readonly ReplicaChange[],
+  { machine, before, after, inputs, effects, changes }: Omit<StoreTransition, "readWork">,
 ): void {
   const nowMs = readClock(machine.clock, world.timeUs).monotonicMs;
   const record = processRecord(world, machine);
@@ -127,13 +125,7 @@ function checkMessage(step: StoreStep, envelope: StoreMessage): void {
 
 export function observePlacement(
   world: World,
-  machine: PlacementMachine,
-  before: PlacementState,
-  inputs: readonly PlacementInput[],
-  {
-    state: after,
-    effects,
-  }: { readonly state: PlacementState; readonly effects: readonly PlacementEffect[] },
+  { machine, before, after, inputs, effects }: PlacementTransition,
 ): void {
   const nowMs = readClock(machine.clock, world.timeUs).monotonicMs;
   const record = processRecord(world, machine);

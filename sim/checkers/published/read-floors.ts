@@ -4,6 +4,7 @@
  */
 import type { PlacementCall } from "../../../engine/placement/types.ts";
 import { type PlacementStep, replicaIn, type StoreStep, verify } from "./step.ts";
+import { publishedOf } from "./state.ts";
 
 /** Calls that only a leader answers, from the catalog. A store learns its state by heartbeats. */
 const CATALOG_READS: ReadonlySet<PlacementCall["method"]> = new Set([
@@ -29,7 +30,7 @@ export function checkPlacementReads(step: PlacementStep): void {
   for (const input of inputs) {
     if (input.type === "cancelled") readFloors.delete(input.ticket);
     if (input.type !== "request" || !isLinearizableRead(input.call)) continue;
-    const commit = world.checks.published.groups.get(0)?.commit ?? 0;
+    const commit = publishedOf(world).groups.get(0)?.commit ?? 0;
     readFloors.set(input.ticket, { region: 0, commit });
   }
   if (readFloors.size === 0) return;
@@ -54,7 +55,7 @@ export function checkDuplicateDetection(step: StoreStep): void {
     if (input.event === "cancelled") readFloors.delete(input.ticket);
     if (!("call" in input) || input.call.method !== "DuplicateDetect") continue;
     const region = input.call.request.context?.regionId ?? -1;
-    const commit = world.checks.published.groups.get(region)?.commit ?? 0;
+    const commit = publishedOf(world).groups.get(region)?.commit ?? 0;
     readFloors.set(input.ticket, { region, commit });
   }
   if (readFloors.size === 0) return;

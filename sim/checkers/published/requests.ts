@@ -14,7 +14,7 @@ import { checkFloor } from "./read-floors.ts";
 import { checkRegionError } from "./region-errors.ts";
 import { safeTsIn } from "./resolved-ts.ts";
 import { checkMaxTsOfWrite, protectedTs } from "./scheduler.ts";
-import { type OpenRequest, groupRecord, type TimestampedRead } from "./state.ts";
+import { type OpenRequest, groupRecord, type TimestampedRead, publishedOf } from "./state.ts";
 import { type StoreStep, verify, replicaIn } from "./step.ts";
 import { checkPageSize } from "../resources/sizes.ts";
 
@@ -22,7 +22,7 @@ const RECENT_READS = 32;
 
 /** Call before the step's commit indexes are recorded. */
 export function recordRequests({ world, record, nowMs, before, after, inputs }: StoreStep): void {
-  const { groups, issuedTs } = world.checks.published;
+  const { groups, issuedTs } = publishedOf(world);
   for (const input of inputs) {
     if (input.type !== "request") continue;
     const context = contextOf(input.call);

@@ -17,7 +17,7 @@ import type { SafeTimestamp } from "../../../engine/region/types.ts";
 import { view as viewOf } from "../../../engine/store/query.ts";
 import type { StoreState } from "../../../engine/store/state.ts";
 import type { World } from "../../kernel/world.ts";
-import { type CommitAt, type TimestampAt, groupRecord } from "./state.ts";
+import { type CommitAt, type TimestampAt, groupRecord, publishedOf } from "./state.ts";
 import {
   type Step,
   type StoreStep,
@@ -26,6 +26,7 @@ import {
   verify,
   replicaIn,
 } from "./step.ts";
+import { transactionAuthors } from "../authors.ts";
 
 /** Resolved timestamps and commits remembered per region, and of all regions. */
 const KEPT = 16;
@@ -67,7 +68,7 @@ export function checkSharedTs(step: StoreStep): void {
 }
 
 function laterVersionObjection({ world, after }: StoreStep, resolved: SafeTimestamp): Problem {
-  const { published } = world.checks;
+  const published = publishedOf(world);
   const region = replicaIn(after, resolved.region)?.region;
   if (region === undefined || epochOf(region).version !== resolved.version) return undefined;
   if (published.mayHaveLostCommits) return undefined;
@@ -79,7 +80,7 @@ function laterVersionObjection({ world, after }: StoreStep, resolved: SafeTimest
 
 function objectionTo(step: StoreStep, { region, ts, index, version }: SafeTimestamp): Problem {
   const { world, machine, before, after } = step;
-  if (ts > world.checks.published.issuedTs) return "PD has not issued it";
+  if (ts > publishedOf(world).issuedTs) return "PD has not issued it";
   if (ts > after.timestamps.concurrency.maxTs) return "max_ts is lower";
   const replica = replicaIn(after, region);
   if (replica === undefined || epochOf(replica.region).version !== version) return undefined;
@@ -88,7 +89,7 @@ function objectionTo(step: StoreStep, { region, ts, index, version }: SafeTimest
   if (before.resolver.scans.length === 0 && index < committed)
     return `entry ${committed} was committed before`;
   // Locks that arrive during a scan of several steps commit above its timestamp.
-  if (before.resolver.scans.length > 0 || world.checks.authors.size === 0) return undefined;
+  if (before.resolver.scans.length > 0 || transactionAuthors(world).size === 0) return undefined;
   const { startKey: lower, endKey: upper } = replica.region;
   const cursor = viewOf(after, machine.watched).cursor("lock", { lower, upper });
   let blocker: bigint | undefined;
@@ -114,7 +115,8 @@ function blockerAt(bytes: Uint8Array, ts: bigint): bigint | undefined {
 
 /** Checks the entries that this peer is the first to commit. */
 export function checkNewCommits({ step, region, group, after }: PeerStep): void {
-  const { authors, published } = step.world.checks;
+  const authors = transactionAuthors(step.world);
+  const published = publishedOf(step.world);
   if (region === 0 || published.resolvedRanges.length === 0 || authors.size === 0) return;
   for (let index = Math.max(group.commit, after.log.base) + 1; index <= after.commit; index++) {
     const commit = leastCommit(step.world, after, index as LogIndex);
@@ -135,7 +137,7 @@ function clusterProblem(
   raft: RaftState,
   commit: CommitAt,
 ): Problem {
-  const { published } = world.checks;
+  const published = publishedOf(world);
   if (published.mayHaveLostCommits) return undefined;
   keep(published.commits, commit, KEPT_OF_ALL);
   const broken = published.resolvedRanges.find((range) => contradictsRange(commit, range));

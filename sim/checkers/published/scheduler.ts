@@ -6,7 +6,7 @@ import { Action, Op } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall, TikvReply } from "../../../engine/protocol/services.ts";
 import type { StoreState } from "../../../engine/store/state.ts";
 import { blocks, timestampOf } from "./pending-commits.ts";
-import { groupRecord, type OpenRequest } from "./state.ts";
+import { groupRecord, type OpenRequest, publishedOf } from "./state.ts";
 import { type StoreStep, type Problem, verify, replicaIn } from "./step.ts";
 import type { Running } from "../../../engine/store/scheduler/state.ts";
 
@@ -42,7 +42,7 @@ export const protectedTs = ({ timestamps: { concurrency, reads } }: StoreState):
 
 function checkIssued(step: StoreStep, action: string, ts: bigint): void {
   if (step.after.config.maxTs.trustsRequests === true) return;
-  const { issuedTs } = step.world.checks.published;
+  const { issuedTs } = publishedOf(step.world);
   const problem = `${action} ${ts}, but the oracle has issued only ${issuedTs}`;
   verify(step, "max_ts", ts > issuedTs ? problem : undefined);
 }

@@ -8,6 +8,7 @@ import type { PlacementState } from "../../../engine/placement/state.ts";
 import type { TikvCall } from "../../../engine/protocol/services.ts";
 import type { StorageState } from "../../../engine/storage/state.ts";
 import type { World, Machine } from "../../kernel/world.ts";
+import { type PerRun, perRun } from "../../kernel/run-state.ts";
 
 /** The reads that must see every commit at or below their timestamp. */
 export type TimestampedRead = Extract<
@@ -100,7 +101,7 @@ export interface OpenRequest {
   readonly safePoint: bigint;
 }
 
-export const nothingPublished = (): Published => ({
+export const publishedOf: PerRun<Published> = perRun(() => ({
   groups: new Map(),
   processes: new Map(),
   issuedTs: 0n,
@@ -110,9 +111,10 @@ export const nothingPublished = (): Published => ({
   resolvedRanges: [],
   commits: [],
   mayHaveLostCommits: false,
-});
+}));
 
-export function groupRecord({ checks: { published } }: World, region: number): GroupRecord {
+export function groupRecord(world: World, region: number): GroupRecord {
+  const published = publishedOf(world);
   let group = published.groups.get(region);
   if (group === undefined) {
     group = {
@@ -144,8 +146,9 @@ export function responsesOf({ responses }: GroupRecord, peer: number, term: numb
   return none;
 }
 
-export function processRecord({ checks: { published } }: World, machine: Machine): ProcessRecord {
+export function processRecord(world: World, machine: Machine): ProcessRecord {
   const { incarnation } = machine;
+  const published = publishedOf(world);
   let record = published.processes.get(machine);
   if (record?.incarnation !== incarnation) {
     record = {

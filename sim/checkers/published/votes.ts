@@ -1,7 +1,7 @@
 /** A vote needs an up-to-date log and an expired lease, and a leader needs a quorum of votes. */
 import type { RaftState } from "../../../engine/raft/state.ts";
 import type { VoteRequest } from "../../../engine/raft/types.ts";
-import { responsesOf } from "./state.ts";
+import { responsesOf, publishedOf } from "./state.ts";
 import { type PeerStep, type Problem, verify, receivedBy, isQuorum } from "./step.ts";
 
 export function checkVotes(peer: PeerStep): void {
@@ -17,7 +17,7 @@ export function checkVotes(peer: PeerStep): void {
   if (after.campaigns > before.campaigns) verify(step, "votes", campaignProblem(peer), region);
   if (after.role === "leader" && (isNewTerm || before.role !== "leader")) {
     verify(step, "votes", electionProblem(peer), region);
-    peer.group.readTs.set(after.term, step.world.checks.published.issuedTs);
+    peer.group.readTs.set(after.term, publishedOf(step.world).issuedTs);
   }
 }
 

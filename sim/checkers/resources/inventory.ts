@@ -16,6 +16,7 @@ import { processRecord } from "../published/state.ts";
 import { allows } from "../../../engine/base/features.ts";
 import { itemsOf, queueOf } from "../../../engine/base/queue.ts";
 import { view as viewOf } from "../../../engine/store/query.ts";
+import { leftOutOf } from "../../cluster/left-out.ts";
 
 /** Slower periodic work is not waited for, which keeps runs short. */
 const MAX_WAIT_MS = 500;
@@ -49,7 +50,7 @@ function* storeItems(world: World, machine: StoreMachine, state: StoreState): It
   for (const [, { ticket, purpose }] of tree.entries(state.pd.calls.byTicket))
     yield `PD call ${ticket} (${purpose.type})`;
   for (const pin of storage.tree.pinned) yield `a pin on tables ${[...pin.numbers].join(", ")}`;
-  if (world.leftOut.size === 0) yield* unsettledRegions(world, machine, state);
+  if (leftOutOf(world).size === 0) yield* unsettledRegions(world, machine, state);
   if (scheduler.waitQueues.size > 0) yield "lock waiters";
   if (deadlock.detector.graph.size > 0) yield "edges in its wait-for graph";
   if (scheduler.destroying.size > 0) yield "an UnsafeDestroyRange in progress";

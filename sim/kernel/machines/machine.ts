@@ -4,10 +4,8 @@
  */
 import type { Ticket } from "../../../engine/base/ids.ts";
 import type { Call, Machine, Payload, World } from "../world.ts";
-import { AssertionError } from "../../../engine/base/assert.ts";
-import { violated } from "../../checkers/verdict.ts";
-import { trueDelay } from "../clock.ts";
-import type { Track } from "../disk/tracks.ts";
+import { trueDelay } from "../../clock/clock.ts";
+import type { Track } from "../../disk/tracks.ts";
 import { schedule } from "../event-queue.ts";
 import { buggify } from "../buggify.ts";
 import { sendAnswer } from "../transport.ts";
@@ -18,7 +16,9 @@ import { finishWrite, refuseToStart, stopped } from "./process.ts";
 import * as placement from "./placement.ts";
 import * as store from "./store.ts";
 import { BASE_LEVELS, type PeerLevels } from "../../../engine/base/features.ts";
-import { EncryptedDisk } from "../disk/encrypted-disk.ts";
+import { EncryptedDisk } from "../../disk/encrypted-disk.ts";
+import { emit } from "../run-state.ts";
+import { ENGINE_THREW } from "../events.ts";
 
 /** By how much a late step is put off: as by a pause of the garbage collector. */
 const LATE_US = 20_000;
@@ -135,8 +135,6 @@ function guarded(world: World, machine: Machine, body: () => void): void {
     body();
   } catch (error) {
     if (!(error instanceof Error)) throw error;
-    const what = error instanceof AssertionError ? "an assertion failed" : "the engine threw";
-    const text = `${machine.name}: ${what}: ${error.message}`;
-    violated(world, "assertions", text, { nodes: [machine.name] }, error.stack);
+    emit(world, ENGINE_THREW, machine, error);
   }
 }

@@ -12,22 +12,25 @@ import type { Call, Payload, PlacementMachine, World } from "../world.ts";
 import { unreachable } from "../../../engine/base/assert.ts";
 import * as codec from "../../../engine/placement/codec.ts";
 import * as engine from "../../../engine/placement/index.ts";
-import { afterPlacementStep, lookAtPlacement } from "../../checkers/look.ts";
-import { readClock } from "../clock.ts";
-import { coverPlacement, coverRefusal } from "../../search/placement-coverage.ts";
-import { coverStart } from "../../search/store-coverage.ts";
+import { readClock } from "../../clock/clock.ts";
 import { buggify } from "../buggify.ts";
-import { springs } from "../../faults/traps.ts";
-import { finishUpgradeAfterRemoval } from "../../faults/upgrade.ts";
 import { sendMessage } from "../transport.ts";
 import { chargeStep } from "../timing.ts";
 import { givePlacement, takeInputs } from "../inbox.ts";
-import { answer, fallInto, logged, refuseToStart, stopped, write } from "./process.ts";
+import { answer, logged, refuseToStart, stopped, write } from "./process.ts";
 import type { PeerLevels } from "../../../engine/base/features.ts";
-import { checkOperators } from "../../checkers/scheduling.ts";
-import { checkMessage } from "../../checkers/feature-level.ts";
 import { performStream } from "../streams.ts";
-import { observePlacement } from "../../checkers/published/observe.ts";
+import { emit } from "../run-state.ts";
+import {
+  PLACEMENT_CHANGED,
+  SERVER_OPENED,
+  RAFT_MESSAGE_PRODUCED,
+  PLACEMENT_STEPPED,
+  EFFECT_STARTING,
+  EFFECT_PERFORMED,
+  MESSAGE_SENT,
+} from "../events.ts";
+import { peerOf } from "../../../engine/placement/catalog/peers.ts";
 
 export function open(world: World, machine: PlacementMachine): void {
   const now = readClock(machine.clock, world.timeUs);
@@ -38,8 +41,8 @@ export function open(world: World, machine: PlacementMachine): void {
     return;
   }
   machine.state = opened.state;
-  lookAtPlacement(world, machine);
-  coverStart(world, opened.effects);
+  emit(world, PLACEMENT_CHANGED, machine, opened.state);
+  emit(world, SERVER_OPENED, machine, opened.effects);
   perform(world, machine, opened.effects);
 }
 
@@ -50,14 +53,16 @@ export function turn(world: World, machine: PlacementMachine): void {
   const inbox = takeInputs(world, machine);
   const result = engine.step(state, readClock(machine.clock, world.timeUs), inbox);
   machine.state = result.state;
-  afterPlacementStep(world, machine, result.effects);
-  observePlacement(world, machine, state, inbox, result);
-  if (world.knobs.balances) checkOperators(world, machine, state, result.state);
-  machine.afterStep?.(result.effects);
-  coverPlacement(world, state, result.state);
-  const { effects } = result;
+  const { state: after, effects } = result;
+  for (const effect of effects) {
+    if (effect.type !== "send" || effect.message.type !== "raft") continue;
+    const { from, to, message } = effect.message;
+    const [sender, receiver] = [peerOf(machine.id, from), peerOf(effect.to, to)];
+    emit(world, RAFT_MESSAGE_PRODUCED, machine, 0, sender, receiver, message);
+  }
+  emit(world, PLACEMENT_CHANGED, machine, after);
+  emit(world, PLACEMENT_STEPPED, { machine, before: state, after, inputs: inbox, effects });
   chargeStep(world, machine, { inputs: inbox.length, effects, replicas: 0, readWork: 0 });
-  finishUpgradeAfterRemoval(world, result.state.catalog);
   perform(world, machine, effects);
 }
 
@@ -94,7 +99,9 @@ function perform(
   machine: PlacementMachine,
   effects: readonly PlacementEffect[],
 ): void {
+  const { incarnation } = machine;
   for (const effect of effects) {
+    emit(world, EFFECT_STARTING, machine, effect);
     switch (effect.type) {
       case "send":
         send(world, machine, effect.to, effect.message);
@@ -107,7 +114,6 @@ function perform(
         break;
       case "refuse": {
         const { code, message } = effect;
-        coverRefusal(world, machine.serving.get(effect.ticket)?.request.method);
         answer(world, machine, effect.ticket, { type: "refused", code, message });
         break;
       }
@@ -126,9 +132,8 @@ function perform(
       default:
         unreachable(effect);
     }
-    if (machine.trap === undefined || !springs(machine, effect.type)) continue;
-    // Behind the last effect there is nothing to cut off: the trap waits for another step.
-    if (effect !== effects.at(-1)) return fallInto(world, machine, machine.trap);
+    emit(world, EFFECT_PERFORMED, machine, effect, effect === effects.at(-1));
+    if (machine.incarnation !== incarnation) return;
   }
 }
 
@@ -143,7 +148,7 @@ function send(
   // The transport needs the address from the engine.
   if (machine.state && engine.findMember(machine.state, to) === undefined) return;
   const payload = world.knobs.byReference ? message : codec.encodeMessage(message, world.wire);
-  checkMessage(world, machine, () => codec.encodeMessage(message, world.wire));
+  emit(world, MESSAGE_SENT, machine, () => codec.encodeMessage(message, world.wire));
   const levels = machine.state && engine.levelsOf(machine.state);
   sendMessage(world, machine.node, target.node, typeOf(message), payload, message, levels);
   if (buggify(world, machine, "false_unreachable")) {

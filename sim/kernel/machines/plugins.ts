@@ -15,11 +15,12 @@ import type {
   RawCoprocessorResponse,
 } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { type MethodRow, TIKV_SERVICE, type TikvReply } from "../../../engine/protocol/services.ts";
-import { rawKeysOf } from "../../checkers/authors.ts";
 import { schedule } from "../event-queue.ts";
 import type { StoreMachine, World } from "../world.ts";
 import { giveStore } from "../inbox.ts";
 import { answer } from "./process.ts";
+import { emit } from "../run-state.ts";
+import { PLUGIN_CALLED_STORE } from "../events.ts";
 
 /** From a worker to its store. */
 const HOP_US = 200;
@@ -63,7 +64,7 @@ export function startPlugin(
           world.needsDrain = true;
           if (machine.incarnation === incarnation) resolve(copyOf(reply));
         });
-        for (const key of rawKeysOf(call)) world.checks.rawKeys.add(key);
+        emit(world, PLUGIN_CALLED_STORE, call);
         giveStore(world, machine, { type: "request", ticket: own, call });
       });
     });

@@ -6,22 +6,18 @@ import type { StoreId, Ticket } from "../../../engine/base/ids.ts";
 import type { LogEffect } from "../../../engine/base/log.ts";
 import type { DiskInput, Lane, WriteEffect } from "../../../engine/storage/disk.ts";
 import type { Machine, Outcome, StoreMachine, World } from "../world.ts";
-import type { Crash } from "../disk/disk.ts";
+import type { Crash } from "../../disk/disk.ts";
 import { drawsOf } from "../../decisions/decisions.ts";
-import { onBeginning, onEnding } from "../disk/randomness.ts";
+import { onBeginning, onEnding } from "../../disk/randomness.ts";
 import { schedule } from "../event-queue.ts";
-import type { Trap } from "../../faults/traps.ts";
 import { nameOf } from "../names.ts";
 import { below, chance } from "../../random.ts";
-import { forgetStates } from "../../checkers/replicas.ts";
-import { violated } from "../../checkers/verdict.ts";
-import { coverLine } from "../../search/store-coverage.ts";
-import { narrate, seconds } from "../../trace/trace.ts";
+import { narrate } from "../../trace/trace.ts";
 import { sendAnswer } from "../transport.ts";
 import { givePlacement, giveStore, wake } from "../inbox.ts";
-import { checkWrite } from "../../checkers/feature-level.ts";
 import { departureUs } from "../timing.ts";
-import { INCONSISTENT } from "../../../engine/base/problems.ts";
+import { emit } from "../run-state.ts";
+import { DISK_LOST, WARNING_LOGGED, OPEN_FAILED } from "../events.ts";
 
 /** Answers the call of this ticket, unless it was cancelled. */
 export function answer(world: World, machine: Machine, ticket: Ticket, outcome: Outcome): void {
@@ -33,7 +29,6 @@ export function answer(world: World, machine: Machine, ticket: Ticket, outcome: 
 
 /** Hands a write to the disk. */
 export function write(world: World, machine: Machine, effect: WriteEffect): void {
-  checkWrite(world, machine, effect);
   machine.disk.submit(effect);
   startWrite(world, machine, effect.lane);
 }
@@ -69,7 +64,6 @@ export function crash(world: World, machine: Machine, kind: Crash): void {
   machine.incarnation += 1;
   machine.turnDue = false;
   machine.inbox = [];
-  machine.trap = undefined;
   machine.outputAtUs = 0;
   const name = `crash/${machine.name}/${machine.starts}`;
   machine.disk.crash(kind, drawsOf(world.decisions, name));
@@ -87,15 +81,6 @@ export function crash(world: World, machine: Machine, kind: Crash): void {
   tellPeers(world, machine, (peer) => isTold(peer.name, 500_000));
 }
 
-/** The process ends between two effects of a step. */
-export function fallInto(world: World, machine: Machine, trap: Trap): void {
-  const { after, power, downUs } = trap;
-  const text = `${machine.name} ${power ? "loses power" : "crashes"} during a step, after a ${after}`;
-  narrate(world.trace, world.timeUs, "fault", `${text} for ${seconds(downUs)}`);
-  crash(world, machine, power ? "power" : "process");
-  startLater(world, machine, downUs);
-}
-
 /**
  * The store loses its disk with all that was on it. What starts next is a new store at an address
  * of its own: nothing reaches it that was sent to the old one.
@@ -110,7 +95,7 @@ export function loseDisk(
   machine.status = "down";
   machine.disk.erase();
   machine.seen.clear();
-  forgetStates(world, machine.name);
+  emit(world, DISK_LOST, machine);
   losses.push({
     timeUs: world.timeUs,
     store: machine.id,
@@ -175,15 +160,13 @@ export function stopped(world: World, machine: Machine, reason: string): void {
 
 /** What a node logs above debug level becomes part of the story, up to a limit. */
 export function logged(world: World, machine: Machine, effect: LogEffect): void {
-  coverLine(world, effect);
   if (effect.level !== "error" && effect.level !== "warn") return;
   const fields = Object.entries(effect.fields).map(([name, value]) =>
     name === "store" ? storeField(world, value) : `${name}=${value}`,
   );
   const text = `${machine.name}: ${[effect.message, ...fields].join(" ")}`;
   narrate(world.trace, world.timeUs, "node", text);
-  if (effect.message === INCONSISTENT && !world.checks.hasOldCopy)
-    violated(world, "assertions", text, { nodes: [machine.name] });
+  emit(world, WARNING_LOGGED, machine, effect, text);
 }
 
 /** Nodes log the id that PD gave a store. The run's log numbers stores by their machines. */
@@ -206,5 +189,5 @@ export function refuseToStart(
   machine.status = "broken";
   const place = `${problem.file} at ${problem.offset}`;
   const text = `${machine.name} cannot open its data: ${problem.reason}, ${place}: ${problem.detail}`;
-  violated(world, "recovery", text, { nodes: [machine.name] });
+  emit(world, OPEN_FAILED, machine, text);
 }

@@ -12,31 +12,34 @@ import { allows } from "../../../engine/base/features.ts";
 import { createWriter } from "../../../engine/protocol/writer.ts";
 import { encodeAppendBatch, fitsAppendBatch } from "../../../engine/region/append-batch.ts";
 import * as engine from "../../../engine/store/index.ts";
-import { afterStoreStep, lookAtStore } from "../../checkers/look.ts";
-import { readClock } from "../clock.ts";
+import { readClock } from "../../clock/clock.ts";
 import { drawsOf } from "../../decisions/decisions.ts";
 import { schedule } from "../event-queue.ts";
 import { below } from "../../random.ts";
-import { coverReply } from "../../search/reply-coverage.ts";
-import { coverJob, coverStart, coverStore } from "../../search/store-coverage.ts";
 import { narrate } from "../../trace/trace.ts";
 import { buggify } from "../buggify.ts";
-import { springs } from "../../faults/traps.ts";
 import { askPlacement, sendMessage } from "../transport.ts";
 import { giveStore, takeInputs } from "../inbox.ts";
 import { chargeStep } from "../timing.ts";
 import { beginJob } from "./jobs.ts";
-import { answer, fallInto, logged, refuseToStart, stopped, write } from "./process.ts";
+import { answer, logged, refuseToStart, stopped, write } from "./process.ts";
 import type { PeerLevels } from "../../../engine/base/features.ts";
 import { pdClientOf } from "./pd-client.ts";
 import { beginRead, openTables, takeBlockedUs } from "./reads.ts";
-import { checkBlockingReads, checkReadWork } from "../../checkers/read-work.ts";
-import { checkMessage } from "../../checkers/feature-level.ts";
 import { performStream } from "../streams.ts";
 import { startPlugin } from "./plugins.ts";
 import { SIMULATED_PORTS } from "./eval-ports.ts";
-import { observeStore } from "../../checkers/published/observe.ts";
 import { replaysFirstRelease } from "../../old-schedules.ts";
+import { emitChanges } from "./replica-changes.ts";
+import { emit } from "../run-state.ts";
+import {
+  SERVER_OPENED,
+  RAFT_MESSAGE_PRODUCED,
+  STORE_STEPPED,
+  EFFECT_STARTING,
+  EFFECT_PERFORMED,
+  MESSAGE_SENT,
+} from "../events.ts";
 
 /** What the checkers remember of a store's tables. */
 const WATCHED_BYTES = 4 << 20;
@@ -61,8 +64,8 @@ export function open(world: World, machine: StoreMachine): void {
   machine.seen.clear();
   machine.seenReplicas = undefined;
   noteIdentity(machine);
-  lookAtStore(world, machine);
-  coverStart(world, opened.effects);
+  emitChanges(world, machine, opened.state);
+  emit(world, SERVER_OPENED, machine, opened.effects);
   perform(world, machine, opened.effects);
 }
 
@@ -80,12 +83,22 @@ export function turn(world: World, machine: StoreMachine): void {
   );
   machine.state = result.state;
   noteIdentity(machine);
-  checkReadWork(world, machine, result.readWork);
-  checkBlockingReads(world, machine, result.effects);
-  const changes = afterStoreStep(world, machine, result.effects);
-  observeStore(world, machine, state, inbox, result, changes);
-  coverStore(world, state, result.state, result.effects);
-  const { effects, readWork } = result;
+  const { state: after, effects, readWork } = result;
+  for (const effect of effects) {
+    if (effect.type !== "send" || effect.message.type !== "raft") continue;
+    const { region, from, to, message } = effect.message;
+    emit(world, RAFT_MESSAGE_PRODUCED, machine, region, from, to, message);
+  }
+  const changes = emitChanges(world, machine, after);
+  emit(world, STORE_STEPPED, {
+    machine,
+    before: state,
+    after,
+    inputs: inbox,
+    effects,
+    readWork,
+    changes,
+  });
   const blockedUs = takeBlockedUs(machine);
   chargeStep(world, machine, {
     inputs: inbox.length,
@@ -167,6 +180,7 @@ export function placementAnswered(
 function perform(world: World, machine: StoreMachine, effects: readonly StoreEffect[]): void {
   const { incarnation } = machine;
   for (const effect of effects) {
+    emit(world, EFFECT_STARTING, machine, effect);
     switch (effect.type) {
       case "send":
         send(world, machine, effect.to, effect.message);
@@ -178,7 +192,6 @@ function perform(world: World, machine: StoreMachine, effects: readonly StoreEff
         beginRead(world, machine, effect);
         break;
       case "job":
-        coverJob(world, effect.job);
         beginJob(world, machine, effect.ticket, effect.job);
         break;
       case "run_plugin":
@@ -186,7 +199,6 @@ function perform(world: World, machine: StoreMachine, effects: readonly StoreEff
         break;
       case "reply":
         machine.plugins?.waiting.get(effect.ticket)?.(effect.reply);
-        coverReply(world, machine.serving.get(effect.ticket)?.request, effect.reply);
         answer(world, machine, effect.ticket, { type: "reply", reply: effect.reply });
         break;
       case "refuse": {
@@ -217,9 +229,8 @@ function perform(world: World, machine: StoreMachine, effects: readonly StoreEff
       default:
         unreachable(effect);
     }
-    if (machine.trap === undefined || !springs(machine, effect.type)) continue;
-    // Behind the last effect there is nothing to cut off: the trap waits for another step.
-    if (effect !== effects.at(-1)) return fallInto(world, machine, machine.trap);
+    emit(world, EFFECT_PERFORMED, machine, effect, effect === effects.at(-1));
+    if (machine.incarnation !== incarnation) return;
   }
 }
 
@@ -234,7 +245,7 @@ function send(world: World, machine: StoreMachine, to: StoreId, message: StoreMe
       ? encodeAppendBatch([message], createWriter())
       : engine.encodeStoreMessage(message, world.wire);
   const payload = world.knobs.byReference ? message : encode();
-  checkMessage(world, machine, encode);
+  emit(world, MESSAGE_SENT, machine, encode);
   sendMessage(world, machine.node, target.node, typeOf(message), payload, message, levels);
   if (buggify(world, machine, "false_unreachable")) {
     giveStore(world, machine, { type: "unreachable", store: to });

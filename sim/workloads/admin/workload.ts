@@ -14,7 +14,7 @@ import type { OperatorPlan } from "../../../engine/placement/schedule/operators/
 import type { AdminOrder, PlacementEffect } from "../../../engine/placement/types.ts";
 import { StoreState } from "../../../engine/protocol/gen/metapb.ts";
 import { passed, violated } from "../../checkers/verdict.ts";
-import { readClock } from "../../kernel/clock.ts";
+import { readClock } from "../../clock/clock.ts";
 import { seededDraws } from "../../decisions/decisions.ts";
 import { later } from "../../cluster/later.ts";
 import type { PlacementMachine, World } from "../../kernel/world.ts";
@@ -25,6 +25,9 @@ import { problemsAtRest } from "./at-rest.ts";
 import { drawBorder, drawRequest, isCarriedOut } from "./operators.ts";
 import { drawChanges, INVALID_CHANGES, type PolicyValues, readPolicy } from "./policy.ts";
 import { leaderOf, order } from "../../cluster/admin.ts";
+import { leftOutOf } from "../../cluster/left-out.ts";
+import { on } from "../../kernel/run-state.ts";
+import { PLACEMENT_STEPPED } from "../../kernel/events.ts";
 
 const MAX_POSSIBLE = 64;
 
@@ -57,8 +60,7 @@ export class AdminWorkload {
   constructor(world: World) {
     this.#world = world;
     this.#random = seededDraws(world.decisions, "administrator");
-    for (const member of world.members)
-      member.afterStep = (effects) => this.#afterStep(member, effects);
+    on(world, PLACEMENT_STEPPED, (_, { machine, effects }) => this.#afterStep(machine, effects));
     this.#act();
   }
 
@@ -66,7 +68,7 @@ export class AdminWorkload {
   finish(): void {
     const world = this.#world;
     const context = this.#inspect(leaderOf(world));
-    if (context === undefined || world.leftOut.size > 0) return;
+    if (context === undefined || leftOutOf(world).size > 0) return;
     if (this.#possible.length > 0) this.#checkPolicy(context, this.#possible);
     const problems = [...problemsAtRest(world, context)];
     if (this.#isWaiting()) problems.push(`${this.#pending?.order.type} has no answer`);

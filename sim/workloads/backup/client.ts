@@ -12,18 +12,18 @@ import { timestampAbove } from "../../../engine/client/backup/pd-calls.ts";
 import { BackupError, type Run } from "../../../engine/client/backup/ports.ts";
 import { restoreBackup } from "../../../engine/client/backup/restore.ts";
 import type { Ports } from "../../../engine/client/ports.ts";
-import { RESTORED_PREFIX } from "../../checkers/backups.ts";
+import { RESTORED_PREFIX, recordedBackups } from "../../checkers/backups.ts";
 import { passed, violated } from "../../checkers/verdict.ts";
 import { pickNamed } from "../../decisions/choices.ts";
 import type { Client, World } from "../../kernel/world.ts";
 import { below, pick, type Random } from "../../random.ts";
-import type { Scenario } from "../../scenario.ts";
 import { asyncClient } from "../async-client.ts";
 import { countOutcome } from "../../checkers/history.ts";
 import { type Library, libraryOf, PATIENCE } from "../library.ts";
 import { crcDigest, Volume } from "./directory.ts";
 import { judgeFailure, simulatedRun } from "./host.ts";
 import { rawRoundTrip } from "./raw.ts";
+import type { WorkloadContext } from "../spec.ts";
 
 const THINK_US = 400_000;
 const KINDS = [
@@ -40,7 +40,12 @@ const MAX_BASES = 6;
 /** Called again after each interruption. */
 type Task = (random: Random, resume: boolean) => Promise<void>;
 
-export function backupClient(world: World, node: number, name: string, scenario: Scenario): Client {
+export function backupClient(
+  world: World,
+  node: number,
+  name: string,
+  scenario: WorkloadContext,
+): Client {
   return asyncClient(world, node, name, async (ports, operate) => {
     const operator = new BackupOperator(world, name, ports, scenario);
     let pending: { readonly kind: Kind; readonly task: Task } | undefined;
@@ -58,12 +63,12 @@ export function backupClient(world: World, node: number, name: string, scenario:
 }
 
 /** Of the keys that only ordinary transactions write. */
-export const transactionalPrefixes = ({ workload }: Scenario): readonly string[] => [
+export const transactionalPrefixes = ({ workload }: WorkloadContext): readonly string[] => [
   ...(workload.bank > 0 ? ["bank/"] : ["list/", "register/", "set/", "unique/"]),
   ...(workload.deleters > 0 ? ["grave/"] : []),
 ];
 
-export const hasClockFaults = ({ faults, faultRules }: Scenario): boolean =>
+export const hasClockFaults = ({ faults, faultRules }: WorkloadContext): boolean =>
   faultRules !== undefined || faults.some(({ type }) => type.startsWith("clock"));
 
 class BackupOperator {
@@ -76,7 +81,7 @@ class BackupOperator {
   readonly #hasClockFaults: boolean;
   #latest: Chain | undefined;
 
-  constructor(world: World, name: string, ports: Ports, scenario: Scenario) {
+  constructor(world: World, name: string, ports: Ports, scenario: WorkloadContext) {
     this.#world = world;
     this.#name = name;
     this.#ports = ports;
@@ -169,7 +174,7 @@ class BackupOperator {
   }
 
   #record(what: string, [{ start, end, timestamp }]: Chain, values: Map<Key, Uint8Array>): void {
-    this.#world.checks.backups.push({ client: this.#name, what, start, end, timestamp, values });
+    recordedBackups(this.#world).push({ client: this.#name, what, start, end, timestamp, values });
   }
 
   #fail(text: string): void {

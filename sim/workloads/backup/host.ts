@@ -9,6 +9,7 @@ import { below, pick, type Random } from "../../random.ts";
 import { PATIENCE } from "../library.ts";
 import { crcDigest, type Volume } from "./directory.ts";
 import { endpointsOf } from "../../kernel/endpoints.ts";
+import { clientState } from "../../cluster/client-state.ts";
 
 const INTERRUPTIONS = ["none", "none", "none", "signal", "kill", "full disk"] as const;
 
@@ -34,7 +35,7 @@ export function simulatedRun(
     stepsLeft -= 1;
     if (stepsLeft < 0 && interruption === "kill") killed.abort();
     const isSignalled = stepsLeft < 0 && interruption === "signal";
-    if (isSignalled || killed.aborted || !world.clientsActive) stop.abort();
+    if (isSignalled || killed.aborted || !clientState(world).clientsActive) stop.abort();
   };
   volume.beforeChange = async () => {
     await ports.clock.sleep(writeMs, undefined);

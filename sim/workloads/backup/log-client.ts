@@ -14,11 +14,10 @@ import type { Run } from "../../../engine/client/backup/ports.ts";
 import { restoreBackup } from "../../../engine/client/backup/restore.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
 import type { Ports } from "../../../engine/client/ports.ts";
-import { RESTORED_PREFIX } from "../../checkers/backups.ts";
+import { RESTORED_PREFIX, recordedBackups } from "../../checkers/backups.ts";
 import { passed, violated } from "../../checkers/verdict.ts";
 import type { Client, World } from "../../kernel/world.ts";
 import { below, between, pick, type Random } from "../../random.ts";
-import type { Scenario } from "../../scenario.ts";
 import { asyncClient } from "../async-client.ts";
 import { countOutcome } from "../../checkers/history.ts";
 import { type Library, libraryOf, PATIENCE } from "../library.ts";
@@ -26,6 +25,9 @@ import { hasClockFaults, transactionalPrefixes } from "./client.ts";
 import { crcDigest, Volume } from "./directory.ts";
 import { judgeFailure, simulatedRun } from "./host.ts";
 import { OwnKeys } from "./own-keys.ts";
+import { clientState } from "../../cluster/client-state.ts";
+import { transactionAuthors } from "../../checkers/authors.ts";
+import type { WorkloadContext } from "../spec.ts";
 
 const THINK_US = 300_000;
 const [SHORT_TTL_SECONDS, LONG_TTL_SECONDS] = [2, 30];
@@ -35,7 +37,7 @@ export function logBackupClient(
   world: World,
   node: number,
   name: string,
-  scenario: Scenario,
+  scenario: WorkloadContext,
 ): Client {
   return asyncClient(world, node, name, async (ports, operate) => {
     let backup: FollowedBackup | undefined;
@@ -63,7 +65,7 @@ class FollowedBackup {
     world: World,
     name: string,
     ports: Ports,
-    scenario: Scenario,
+    scenario: WorkloadContext,
     number: number,
     random: Random,
   ) {
@@ -93,7 +95,7 @@ class FollowedBackup {
       await this.#count("check", this.#check(random, number));
     }
     // The barrier may expire meanwhile.
-    if (this.#ttlSeconds === SHORT_TTL_SECONDS && this.#world.clientsActive) {
+    if (this.#ttlSeconds === SHORT_TTL_SECONDS && clientState(this.#world).clientsActive) {
       await this.#ports.clock.sleep(pick(random, [0, 3000]), undefined);
     }
     return outcome !== "refused" && this.#own?.isKnown !== false;
@@ -156,7 +158,7 @@ class FollowedBackup {
       const what = `${isRestored ? "the restore of " : ""}the log of "${this.#prefix}"`;
       const { start, end } = snapshot;
       if (this.#own === undefined) {
-        this.#world.checks.backups.push({
+        recordedBackups(this.#world).push({
           client: this.#name,
           what,
           start,
@@ -174,7 +176,7 @@ class FollowedBackup {
 
   /** Both ends of the log, and the times at and just before commits to its keys. */
   #commitTimes([{ timestamp: from }]: Chain, to: Timestamp): Timestamp[] {
-    const commits = [...this.#world.checks.authors.values()].flatMap(({ told, writes }) =>
+    const commits = [...transactionAuthors(this.#world).values()].flatMap(({ told, writes }) =>
       told.type === "committed" && [...writes.keys()].some((key) => key.startsWith(this.#prefix))
         ? [told.commitTs - 1n, told.commitTs]
         : [],

@@ -15,6 +15,7 @@ import { Region } from "../../../engine/protocol/gen/metapb.ts";
 import type { World } from "../../kernel/world.ts";
 import { PATIENCE } from "../library.ts";
 import { type StoreServices, withKeyStream } from "./services.ts";
+import { clientState } from "../../cluster/client-state.ts";
 
 const ROUNDS = 8;
 const ROUND_PAUSE_MS = 200;
@@ -30,7 +31,11 @@ export async function backUp(
   const errors: string[] = [];
   const resolvedLocks: bigint[] = [];
   let { subRanges } = request;
-  for (let round = 0; round < ROUNDS && world.clientsActive && errors.length === 0; round++) {
+  for (
+    let round = 0;
+    round < ROUNDS && clientState(world).clientsActive && errors.length === 0;
+    round++
+  ) {
     const asked = { ...request, subRanges, context: Context.make({ resolvedLocks }) };
     const locks: LockInfo[] = [];
     const respond = (response: BackupResponse): Promise<void> => {

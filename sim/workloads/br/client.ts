@@ -14,7 +14,7 @@ import {
   type File,
 } from "../../../engine/protocol/gen/brpb.ts";
 import { DATA_LOSS, INVALID_ARGUMENT, NOT_FOUND } from "../../../engine/protocol/status.ts";
-import { COPY_PREFIX, COPY_PREFIX_BYTES } from "../../checkers/backups.ts";
+import { COPY_PREFIX, COPY_PREFIX_BYTES, recordedBackups } from "../../checkers/backups.ts";
 import { passed, violated } from "../../checkers/verdict.ts";
 import { pickNamed } from "../../decisions/choices.ts";
 import { seededDraws } from "../../decisions/decisions.ts";
@@ -28,6 +28,7 @@ import { applyFiles, backUp } from "./backup.ts";
 import { type Restore, Restorer, storageAt } from "./restore.ts";
 import { StoreServices, withKeyStream } from "./services.ts";
 import type { Workload } from "../spec.ts";
+import { clientState } from "../../cluster/client-state.ts";
 
 const THINK_US = 300_000;
 const KINDS = [
@@ -156,7 +157,7 @@ class Operator {
     }
     for (; this.#steps.length > 0; this.#steps.shift()) {
       const { restore, files } = this.#steps[0]!;
-      if (!this.#world.clientsActive) return false;
+      if (!clientState(this.#world).clientsActive) return false;
       const restoring = this.#restorer.restore(restore, files);
       if (!(await restoring.catch((error: unknown) => this.#repair(error)))) return false;
     }
@@ -212,7 +213,7 @@ class Operator {
   #record(what: string, values: ReadonlyMap<Key, Uint8Array>): void {
     const { prefix: start, timestamp } = this.#chain!;
     const range = { start, end: prefixEnd(start) };
-    this.#world.checks.backups.push({ client: this.#name, what, ...range, timestamp, values });
+    recordedBackups(this.#world).push({ client: this.#name, what, ...range, timestamp, values });
   }
 
   #fail(text: string): void {

@@ -21,6 +21,8 @@ import type { World } from "../../kernel/world.ts";
 import { below, shuffled } from "../../random.ts";
 import { PATIENCE } from "../library.ts";
 import type { StoreServices } from "./services.ts";
+import { REQUEST_SENT } from "../../kernel/events.ts";
+import { emit } from "../../kernel/run-state.ts";
 
 export const storageAt = (path: string): StorageBackend => ({
   backend: { case: "local", value: { path } },
@@ -114,8 +116,8 @@ export class Restorer {
       requestType: isTxnStyle ? DownloadRequestType.Legacy : DownloadRequestType.Keyspace,
     });
     const limit = { speedLimit: 1_000_000n, ttlSeconds: 1n };
-    this.#world.onCall?.({ method: "SetDownloadSpeedLimit", request: limit });
-    this.#world.onCall?.({ method: "Download", request });
+    emit(this.#world, REQUEST_SENT, { method: "SetDownloadSpeedLimit", request: limit });
+    emit(this.#world, REQUEST_SENT, { method: "Download", request });
     // Unlike BR, it goes on without the replicas that are down.
     const isUp = (storeId: number): boolean =>
       this.#world.stores.some(({ id, state }) => id === storeId && state !== undefined);

@@ -11,7 +11,7 @@ import type { PlacementCall, PlacementReply } from "../../../engine/placement/ty
 import { PutRequest } from "../../../engine/protocol/gen/etcdserverpb.ts";
 import { UNAVAILABLE } from "../../../engine/protocol/status.ts";
 import { ALL_KEYS, type Change, type EtcdChecker, LEASE_KEYS } from "../../checkers/etcd.ts";
-import { firstGuess, type Operation } from "../../decisions/operations.ts";
+import { firstGuess, type Operation } from "../operations.ts";
 import type { Client, World } from "../../kernel/world.ts";
 import { below, between, sample } from "../../random.ts";
 import { ATTEMPT_US, beginCall } from "../../kernel/transport.ts";

@@ -18,6 +18,7 @@ import { between, chance, pick, type Random } from "../../random.ts";
 import { countOutcome } from "../../checkers/history.ts";
 import { failureOf, type Library, PATIENCE } from "../library.ts";
 import { DELETED_PREFIX, WRITTEN_PREFIX } from "./writer.ts";
+import { clientState } from "../../cluster/client-state.ts";
 
 const TIMEOUT = { timeoutMs: PATIENCE.timeoutMs };
 const prefixRange = (prefix: string): KeyRange => ({
@@ -111,7 +112,7 @@ export class Watcher {
     const sampled = await this.#sample(library);
     const copy = this.#copy?.hasSnapshot === true ? this.#copy : this.#newCopy(sampled);
     const untilUs = world.timeUs + pick(random, [1e6, 4e6, Infinity]);
-    const isQuiet = this.#kind.isQuiet && world.clientsActive;
+    const isQuiet = this.#kind.isQuiet && clientState(world).clientsActive;
     if (isQuiet) void clock.sleep(pick(random, [3000, 8000]), session).then(() => session.abort());
     if (isQuiet && this.#kind.hasGrants && chance(random, 300_000))
       await this.#watchOutsideGrants(library, session);
@@ -127,7 +128,7 @@ export class Watcher {
     });
     for await (const event of events) {
       this.#apply(copy, event);
-      if (!world.clientsActive || event.partial === true) continue;
+      if (!clientState(world).clientsActive || event.partial === true) continue;
       if (world.timeUs >= untilUs) return;
       if (event.changes.length === 0) await this.#sample(library);
       if (event.changes.length === 0 && chance(random, 100_000))

@@ -19,6 +19,9 @@ import { failureOf, libraryOf } from "../library.ts";
 import { withGrants } from "./grants.ts";
 import { GRANTED_PREFIXES, Watcher } from "./watcher.ts";
 import { feedWriter } from "./writer.ts";
+import { archivesOf } from "../../checkers/version-archive.ts";
+import { leftOutOf } from "../../cluster/left-out.ts";
+import { unavailableOf } from "../../cluster/unavailable.ts";
 
 const POLL_US = 100_000;
 
@@ -30,7 +33,7 @@ export class FeedWorkload {
   /** Adds the watchers and one writer to `world`. */
   constructor(world: World, watchers: number) {
     this.#world = world;
-    world.checks.feedArchive = this.#checker.archive;
+    archivesOf(world).feedArchive = this.#checker.archive;
     const { clients, servers } = world;
     const next = (): [number, string] => [
       servers.length + clients.length,
@@ -85,11 +88,13 @@ export class FeedWorkload {
 
   /** A store that is left out can hold the level back. */
   #canAdvance(): boolean {
-    const { checks, stores, leftOut } = this.#world;
+    const world = this.#world;
+    const { stores } = world;
+    const leftOut = leftOutOf(world);
     const hasFeed = stores.every(
       (store) => leftOut.has(store) || allows(store.state?.storage.log.level ?? 0, "change_feed"),
     );
-    return checks.exemptions.size === 0 && hasFeed;
+    return unavailableOf(world).exemptions.size === 0 && hasFeed;
   }
 
   async #timestamp(withinMs: number): Promise<bigint> {

@@ -13,14 +13,15 @@ import type { StoredVersion } from "../../checkers/versions.ts";
 import type { World } from "../../kernel/world.ts";
 import { AUDITOR } from "../../kernel/names.ts";
 import { asyncClient } from "../async-client.ts";
-import type { Audit } from "../audit.ts";
 import { clearLocks, untilItSucceeds } from "../leftovers.ts";
 import { libraryOf, PATIENCE } from "../library.ts";
 import { probeRegions } from "../probes.ts";
 import { numbersIn } from "../../checkers/cell.ts";
 import type { WorkloadState } from "./state.ts";
-import { collectedVersions } from "../../checkers/version-archive.ts";
+import { collectedVersions, archivesOf } from "../../checkers/version-archive.ts";
 import { reached } from "../../coverage-points.ts";
+import { allowedGc } from "../../checkers/safe-points.ts";
+import type { Audit } from "../../liveness/phase.ts";
 
 const REPEATABLE = { timeoutMs: 1000, repeatable: true } as const;
 
@@ -35,8 +36,8 @@ export function recordedAudit(world: World, node: number, workloadState: Workloa
       audit.doing = `reads the versions of ${key}`;
       const read = (): Promise<readonly StoredVersion[]> => versionsOf(world, ports, cluster, key);
       const stored = await untilItSucceeds(ports, read);
-      const archived = world.checks.versionArchive?.versions.get(key)?.values() ?? [];
-      const collected = collectedVersions(archived, stored, world.checks.safePoint);
+      const archived = archivesOf(world).versionArchive?.versions.get(key)?.values() ?? [];
+      const collected = collectedVersions(archived, stored, allowedGc(world).safePoint);
       if (collected.length > 0) reached(world, "old version removed");
       versions.push(...stored, ...collected);
     }

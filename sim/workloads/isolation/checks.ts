@@ -15,8 +15,9 @@ import {
 } from "../../checkers/transactions/serializable.ts";
 import { checkSnapshots } from "../../checkers/transactions/snapshots.ts";
 import { newestAt, type Timeline, timelinesOf } from "../../checkers/transactions/timelines.ts";
-import { type CheckName, passed, type Subject, violated } from "../../checkers/verdict.ts";
+import { type CheckName, passed, violated } from "../../checkers/verdict.ts";
 import { auditVersions, type StoredVersion } from "../../checkers/versions.ts";
+import type { Subject } from "../../kernel/violation.ts";
 
 const STRONG: Level = { isolation: "snapshot", order: "real time" };
 const SERIALIZABLE: Level = { isolation: "serializable", order: "real time" };

@@ -15,12 +15,12 @@ import { AUDITOR } from "../../kernel/names.ts";
 import { pick } from "../../random.ts";
 import { openStream } from "../../kernel/streams.ts";
 import { asyncClient } from "../async-client.ts";
-import type { Audit } from "../audit.ts";
 import { clearLocks, untilItSucceeds, untilItWorks } from "../leftovers.ts";
 import { libraryOf } from "../library.ts";
 import { Tenant } from "./tenant.ts";
 import { collectAll, createKeyspaces, KEYSPACES } from "./workload.ts";
 import { leaderOf, order } from "../../cluster/admin.ts";
+import type { Audit } from "../../liveness/phase.ts";
 
 /** Above the numbers of all clients' transactions. */
 const FIRST_NUMBER = 1_000_000;

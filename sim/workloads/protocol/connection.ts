@@ -9,13 +9,14 @@ import type { GetResponse } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall, TikvReply } from "../../../engine/protocol/services.ts";
 import { UNAVAILABLE } from "../../../engine/protocol/status.ts";
 import type { StoreAttempt } from "../../checkers/protocol/store-attempt.ts";
-import { readClock } from "../../kernel/clock.ts";
+import { readClock } from "../../clock/clock.ts";
 import type { Call, Client, Machine, Outcome, StoreMachine, World } from "../../kernel/world.ts";
-import type { Scenario } from "../../scenario.ts";
 import { beginCall } from "../../kernel/transport.ts";
 import { storeAt } from "../async-client.ts";
 import * as idMap from "../../../engine/base/id-map.ts";
 import { answerOf, endpointsOf } from "../../kernel/endpoints.ts";
+import { clientState } from "../../cluster/client-state.ts";
+import type { WorkloadContext } from "../spec.ts";
 
 const CALL_US = 1_500_000;
 
@@ -44,7 +45,7 @@ export class Connection {
 
   constructor(
     world: World,
-    scenario: Scenario,
+    scenario: WorkloadContext,
     { node, name }: Pick<Client, "node" | "name">,
     ports: Ports,
   ) {
@@ -85,10 +86,10 @@ export class Connection {
   position(): number {
     for (const [attempt, store] of this.#unapplied) {
       if (isRunning(store, attempt.call)) continue;
-      attempt.end = this.world.nextOrder += 1;
+      attempt.end = clientState(this.world).nextOrder += 1;
       this.#unapplied.delete(attempt);
     }
-    return (this.world.nextOrder += 1);
+    return (clientState(this.world).nextOrder += 1);
   }
 
   async #attempt(address: string, call: TikvCall): Promise<Answer<TikvReply>> {

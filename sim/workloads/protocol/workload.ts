@@ -9,9 +9,7 @@ import type { Client, World } from "../../kernel/world.ts";
 import { AUDITOR } from "../../kernel/names.ts";
 import { replaysOldSchedule } from "../../old-schedules.ts";
 import type { Random } from "../../random.ts";
-import type { Scenario } from "../../scenario.ts";
 import { asyncClient } from "../async-client.ts";
-import type { Audit } from "../audit.ts";
 import { countOutcome } from "../../checkers/history.ts";
 import { clearLocks, untilItSucceeds } from "../leftovers.ts";
 import { failureOf } from "../library.ts";
@@ -37,7 +35,8 @@ import { malformedRecordRound, rejectionRound } from "./txn/rejections.ts";
 import { safeTsRound } from "./txn/safe-ts.ts";
 import { TxnRound } from "./txn/txn-round.ts";
 import { cleanStopRound } from "./txn/clean-stop.ts";
-import type { ProtocolWorkload } from "../spec.ts";
+import type { ProtocolWorkload, WorkloadContext } from "../spec.ts";
+import type { Audit } from "../../liveness/phase.ts";
 
 interface RoundKind {
   readonly name: string;
@@ -108,7 +107,7 @@ export function protocolClient(
   world: World,
   node: number,
   name: string,
-  scenario: Scenario,
+  scenario: WorkloadContext,
 ): Client {
   const rounds = ROUNDS[scenario.workload.protocol!].filter(
     ([, one]) => one !== DESTROYED_RANGE || !replaysOldSchedule(world.knobs),
@@ -135,7 +134,7 @@ export function protocolClient(
 }
 
 /** After the faults a whole round must succeed, and all locks must be resolvable. */
-export function protocolAudit(world: World, node: number, scenario: Scenario): Audit {
+export function protocolAudit(world: World, node: number, scenario: WorkloadContext): Audit {
   const client = asyncClient(world, node, AUDITOR, async (ports) => {
     const connection = new Connection(world, scenario, { node, name: AUDITOR }, ports);
     const random = seededDraws(world.decisions, "auditor");

@@ -7,7 +7,8 @@ import type { KeyRange } from "../../../engine/base/range.ts";
 import type { World } from "../../kernel/world.ts";
 import type { Row } from "./schema.ts";
 import type { StoredPair } from "../typed-table/schema.ts";
-import { type ClientOperation, passed, violated } from "../../checkers/verdict.ts";
+import { passed, violated } from "../../checkers/verdict.ts";
+import type { ClientOperation } from "../../kernel/violation.ts";
 
 type Rows = readonly (readonly number[])[];
 

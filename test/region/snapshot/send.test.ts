@@ -23,7 +23,7 @@ import { TableCache } from "../../../engine/storage/table/cache.ts";
 import { tableFile } from "../../../engine/storage/table/file.ts";
 import type { TableMeta } from "../../../engine/storage/table/types.ts";
 import { replicas } from "../../../engine/store/index.ts";
-import { SimulatedDisk } from "../../../sim/kernel/disk/disk.ts";
+import { SimulatedDisk } from "../../../sim/disk/disk.ts";
 import { suite } from "../../harness.ts";
 import { Cluster, testConfig } from "../../store/harness.ts";
 

@@ -5,7 +5,6 @@ import { calm as wholeCalm } from "../../../scenarios/calm.ts";
 import { SCENARIOS } from "../../../scenarios/index.ts";
 import * as idMap from "../../../engine/base/id-map.ts";
 import type { RaftState } from "../../../engine/raft/state.ts";
-import type { Violation } from "../../../sim/checkers/verdict.ts";
 import { momentAt, timeAt } from "../../../sim/debug/event-log.ts";
 import type { Look } from "../../../sim/debug/look.ts";
 import { answer, promptOf } from "../../../sim/debug/commands.ts";
@@ -18,6 +17,7 @@ import { runSeed } from "../../../sim/run.ts";
 import type { Scenario } from "../../../sim/scenario.ts";
 import { suite } from "../../harness.ts";
 import { replicasOf } from "../../../sim/cluster/replicas.ts";
+import type { Violation } from "../../../sim/kernel/violation.ts";
 
 const test = suite("sim/debug/session");
 

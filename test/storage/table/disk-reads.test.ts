@@ -6,8 +6,8 @@ import {
   MAX_HELD_BYTES,
 } from "../../../engine/storage/table/disk-reads.ts";
 import { ReadLatency } from "../../../engine/storage/table/read-latency.ts";
-import { SimulatedDisk } from "../../../sim/kernel/disk/disk.ts";
-import { readerOf } from "../../../sim/kernel/disk/reader.ts";
+import { SimulatedDisk } from "../../../sim/disk/disk.ts";
+import { readerOf } from "../../../sim/disk/reader.ts";
 import { suite } from "../../harness.ts";
 
 const test = suite("asynchronous reads");

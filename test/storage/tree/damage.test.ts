@@ -9,7 +9,7 @@ import { reserve, stackOf, withMemtable } from "../../../engine/storage/state.ts
 import { tableFile } from "../../../engine/storage/table/file.ts";
 import type { TableMeta } from "../../../engine/storage/table/types.ts";
 import type { Recovered } from "../../../engine/storage/types.ts";
-import type { Track } from "../../../sim/kernel/disk/tracks.ts";
+import type { Track } from "../../../sim/disk/tracks.ts";
 import { generator } from "../../disk/random.ts";
 import { suite } from "../../harness.ts";
 import { effects, frozen, get, keysFrom, applyState } from "./freezing.ts";

@@ -14,7 +14,7 @@ import { TOMBSTONE } from "../../../engine/storage/table/types.ts";
 import type { Entry, TableMeta } from "../../../engine/storage/table/types.ts";
 import type { CompactionJob, Job, JobOutcome } from "../../../engine/storage/lsm/types.ts";
 import { endOf } from "../../../engine/storage/lsm/version.ts";
-import { SimulatedDisk } from "../../../sim/kernel/disk/disk.ts";
+import { SimulatedDisk } from "../../../sim/disk/disk.ts";
 import { suite } from "../../harness.ts";
 import { bytes } from "../records.ts";
 import { SMALL } from "./rig.ts";

@@ -6,7 +6,7 @@ import { awaitsRetry, pressure } from "../../../engine/storage/lsm/pressure.ts";
 import { Workspace } from "../../../engine/storage/lsm/workspace.ts";
 import { reserve, stackOf, withMemtable } from "../../../engine/storage/state.ts";
 import { tableFile } from "../../../engine/storage/table/file.ts";
-import { HEALTHY_DISK } from "../../../sim/kernel/disk/model.ts";
+import { HEALTHY_DISK } from "../../../sim/disk/model.ts";
 import { generator } from "../../disk/random.ts";
 import { suite } from "../../harness.ts";
 import { append, compact, entriesFrom, entry, meta } from "../records.ts";

@@ -20,7 +20,7 @@ import type {
   Recovered,
   RecoveredGroup,
 } from "../../../engine/storage/types.ts";
-import type { Crash } from "../../../sim/kernel/disk/disk.ts";
+import type { Crash } from "../../../sim/disk/disk.ts";
 import { append, bytes, compact, destroy, entry, hardState, restore } from "../records.ts";
 import { compare, contentOf } from "./content.ts";
 import type { Content, Event, Logged, Op } from "./content.ts";

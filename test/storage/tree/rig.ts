@@ -18,10 +18,10 @@ import type {
   StorageEffect,
   StorageInput,
 } from "../../../engine/storage/types.ts";
-import type { Random } from "../../../sim/kernel/disk/content.ts";
-import { SimulatedDisk } from "../../../sim/kernel/disk/disk.ts";
-import type { Crash } from "../../../sim/kernel/disk/disk.ts";
-import type { Track } from "../../../sim/kernel/disk/tracks.ts";
+import type { Random } from "../../../sim/disk/content.ts";
+import { SimulatedDisk } from "../../../sim/disk/disk.ts";
+import type { Crash } from "../../../sim/disk/disk.ts";
+import type { Track } from "../../../sim/disk/tracks.ts";
 import { IDENTITY } from "../rig.ts";
 
 /** So small that a few entries fill a level. */

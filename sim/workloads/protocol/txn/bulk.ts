@@ -9,13 +9,17 @@ import { finishRound } from "./maintenance.ts";
 import { readSnapshot, scanSomeLocks } from "./readers.ts";
 import { endPlain, lockPlain, prewritePlain } from "./plain.ts";
 import type { TxnRound } from "./txn-round.ts";
+import { readWorkChecker } from "../../../checkers/read-work.ts";
 
 export async function manyKeysRound(round: TxnRound): Promise<void> {
   const count = round.oneOf([13, 14, 20, 258, 300]);
   const keys = Array.from({ length: count }, (_, i) => Key(`${round.prefix}${100 + i}`));
   const edges = [keys[0]!, round.oneOf(keys), keys.at(-1)!];
   round.keys = keys;
-  round.world.checks.bulkWriteKeys = Math.max(round.world.checks.bulkWriteKeys, count);
+  readWorkChecker(round.world).bulkWriteKeys = Math.max(
+    readWorkChecker(round.world).bulkWriteKeys,
+    count,
+  );
   // One version at an end of the range must defeat the shortcut for empty ranges.
   await endPlain(round, await prewritePlain(round, [round.oneOf(edges)], () => Op.Put), true);
   await endPlain(

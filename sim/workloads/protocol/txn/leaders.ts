@@ -3,14 +3,13 @@ import { inRange, Key, keyAfter } from "../../../../engine/base/bytes.ts";
 import { encodeMemcomparable } from "../../../../engine/base/memcomparable.ts";
 import { ClientError } from "../../../../engine/client/errors.ts";
 import type { Context } from "../../../../engine/protocol/gen/kvrpcpb.ts";
-import { rearrange } from "../../../faults/orders.ts";
 import type { Round } from "../round.ts";
 import { lockPlain } from "./plain.ts";
 import { settleAll } from "./resolver.ts";
 import type { TxnRound } from "./txn-round.ts";
 
-import { transfer as transferLeader } from "../../../faults/orders.ts";
 import { replicasOf, type Placed } from "../../../cluster/replicas.ts";
+import { rearrange, transfer as transferLeader } from "../../operators.ts";
 
 const ZONES: readonly string[] = ["a", "b", "c"];
 

@@ -1,0 +1,145 @@
+/**
+ * What a worker is asked to run, and what it tells of it: plain data that fits between processes.
+ */
+import { type Tally, tallyOf } from "./tally.ts";
+import { type Schedule, WHOLE } from "../decisions/schedule.ts";
+import type { RunResult } from "../run.ts";
+import { RANDOM } from "../search/strategy.ts";
+import type { CoveragePoint } from "../coverage-points.ts";
+import type { Recording } from "../trace/trace.ts";
+import type { Progress } from "../safety-phase.ts";
+import type { FeatureUses } from "../swarm-features.ts";
+
+/** The check that fails where a run has ended its process, or has no end. */
+export const LOST = "worker";
+/** The check that fails where a run went otherwise when it was repeated. */
+export const NOT_DETERMINISTIC = "determinism";
+
+/** What tells a run from all others of one build. */
+export interface RunName {
+  readonly scenario: string;
+  readonly seed: string;
+  /** Other than `random` only in the journal of an earlier release. */
+  readonly strategy: string;
+  readonly byReference: boolean;
+}
+
+export interface Job {
+  readonly scenario: string;
+  readonly seed: string;
+  /** What is laid down; all is drawn where there is none. */
+  readonly schedule?: Schedule | undefined;
+  /** The seed is run twice, one after the other. */
+  readonly twice?: boolean;
+  /** Every event is written down. */
+  readonly recorded?: boolean;
+  /** Abstract states are counted. */
+  readonly novelty?: boolean;
+  /** All that it has met is counted. */
+  readonly tally?: boolean;
+  /** Virtual microseconds after which the run is broken off. */
+  readonly untilUs?: number | undefined;
+  /** The code that is to run it, where that matters: another one leaves it alone. */
+  readonly build?: string;
+}
+
+export interface Summary extends RunName, Progress {
+  readonly features: FeatureUses;
+  readonly passed: boolean;
+  readonly trace: string;
+  readonly events: number;
+  readonly operations: number;
+  readonly virtualSeconds: number;
+  readonly wallSeconds: number;
+  /** By abstract state, when it was first met; where they were counted. */
+  readonly novelty?: readonly (readonly [state: number, atUs: number])[];
+  /** What it has met, where that was counted. */
+  readonly tally?: Tally;
+  /** Of the second run, where there was one. */
+  readonly secondTrace?: string;
+  /** Of each run, where that was asked for. */
+  readonly recordings?: readonly Recording[];
+  /** The jobs that its process had done before, the latest of them. */
+  readonly before?: readonly Job[];
+  /** The code that was to run it and is another one than the job says: nothing was run. */
+  readonly otherBuild?: string;
+  /** Why not everything has converged, with proof (`exemptions/exemption.ts`). */
+  readonly excused: readonly string[];
+  /** Key histories whose linearizability could not be decided. */
+  readonly undecided: number;
+  /** By situation, how often it was met (`search/coverage.ts`). */
+  readonly marks: readonly (readonly [CoveragePoint, number])[];
+  /** The first violated check, and what is wrong in words; empty where all passed. */
+  readonly check: string;
+  readonly text: string;
+}
+
+export function summaryOf(job: Job, result: RunResult, wallSeconds: number): Summary {
+  const { violation } = result;
+  let operations = 0;
+  for (const { ok, refused, unknown } of result.operations.values()) {
+    operations += ok + refused + unknown;
+  }
+  return {
+    ...runNameOf(job),
+    passed: violation === undefined,
+    trace: result.trace,
+    events: result.events,
+    operations,
+    virtualSeconds: result.virtualUs / 1_000_000,
+    wallSeconds,
+    ...result.progress,
+    features: result.features,
+    excused: result.exemptions,
+    undecided: result.undecided,
+    marks: [...result.marks],
+    ...(job.novelty === true ? { novelty: [...result.novelty] } : {}),
+    ...(job.tally === true ? { tally: tallyOf(result) } : {}),
+    check: violation?.check ?? "",
+    text: violation?.text ?? "",
+  };
+}
+
+export const runNameOf = ({ scenario, seed, schedule = WHOLE }: Job): RunName => ({
+  scenario,
+  seed,
+  strategy: RANDOM,
+  byReference: schedule.byReference === true,
+});
+
+/** The summary of a job whose worker has died; the first line of `text` says of what. */
+export const lostJob = (job: Job, text: string): Summary => ({
+  ...runNameOf(job),
+  passed: false,
+  trace: "",
+  events: 0,
+  operations: 0,
+  virtualSeconds: 0,
+  wallSeconds: 0,
+  succeeded: 0,
+  extended: false,
+  stalled: false,
+  features: {},
+  excused: [],
+  undecided: 0,
+  marks: [],
+  check: LOST,
+  text,
+});
+
+/** What to type to see this run again. */
+export const replayCommand = ({ scenario, seed, strategy, byReference }: RunName): string =>
+  `npm run sim -- ${scenario} --seed ${seed}` +
+  (strategy === RANDOM ? "" : ` --strategy ${strategy}`) +
+  (byReference ? " --by-reference" : "");
+
+/** What to type about a run that has failed this check, by what it does. */
+export function commandsOf(run: RunName, check: string): Readonly<Record<string, string>> {
+  const replay = replayCommand(run);
+  if (check === NOT_DETERMINISTIC) return { twice: `${replay} --twice` };
+  const verb = (name: string): string => replay.replace(" -- ", ` -- ${name} `);
+  const debug = verb("debug");
+  // What ends the process ends that of `shrink` as well, and leaves no picture.
+  if (check === LOST) return { replay, debug };
+  return { replay, shrink: verb("shrink"), html: `${replay} --html run.html`, debug };
+}

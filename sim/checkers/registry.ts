@@ -1,0 +1,40 @@
+/**
+ * The checkers of every run. Each subscribes to the events that it needs. If several fail at one
+ * event, the first in this list is reported. A workload creates the checkers of its own history.
+ */
+import type { World } from "../kernel/world.ts";
+import { watchFailures } from "./failures.ts";
+import { watchReadWork } from "./read-work.ts";
+import { watchLogSize } from "./space.ts";
+import { watchSafePoints } from "./safe-points.ts";
+import { watchRaftGroups } from "./groups.ts";
+import { watchMembers } from "./members.ts";
+import { watchHosts } from "./hosts.ts";
+import { watchMerges } from "./merges.ts";
+import { watchSurvivors } from "./survivors.ts";
+import { watchFinalReplicas } from "./convergence.ts";
+import { watchTables } from "./tables.ts";
+import { watchReplicaData } from "./replicas.ts";
+import { watchRecords } from "./record-audit.ts";
+import { watchPublishedValues } from "./published/observe.ts";
+import { watchOperators } from "./scheduling.ts";
+import { watchFormats } from "./feature-level.ts";
+
+export const CHECKERS: readonly ((world: World) => void)[] = [
+  watchFailures,
+  watchReadWork,
+  watchLogSize,
+  watchSafePoints,
+  watchRaftGroups,
+  watchMembers,
+  watchHosts,
+  watchMerges,
+  watchSurvivors,
+  watchFinalReplicas,
+  watchTables,
+  watchReplicaData,
+  watchRecords,
+  watchPublishedValues,
+  watchOperators,
+  watchFormats,
+];

@@ -1,0 +1,33 @@
+/** What the clients of all workloads share. */
+import { type PerRun, perRun } from "../kernel/run-state.ts";
+import type { Random } from "../random.ts";
+import type { Key } from "../../engine/base/bytes.ts";
+
+/** Keys at which the workload lets regions be split. */
+export interface SplitKeys {
+  readonly draw: (random: Random) => Key;
+  readonly isRaw: boolean;
+}
+
+interface ClientState {
+  /** Whether clients begin new operations. */
+  clientsActive: boolean;
+  operationsInFlight: number;
+  /** The next position in the total order of invocations and responses. */
+  nextOrder: number;
+  /** Whether the clients use transactions, rather than raw keys. */
+  isTransactional: boolean;
+  /** Undefined if the workload splits no regions. */
+  splitKeys: SplitKeys | undefined;
+  /** How many loads were started (`workloads/load.ts`). */
+  loads: number;
+}
+
+export const clientState: PerRun<ClientState> = perRun(() => ({
+  clientsActive: true,
+  operationsInFlight: 0,
+  nextOrder: 0,
+  isTransactional: false,
+  splitKeys: undefined,
+  loads: 0,
+}));

@@ -1,0 +1,17 @@
+/** What the faults of a run may do. */
+import { type PerRun, perRun } from "../kernel/run-state.ts";
+
+interface FaultLimits {
+  /** The lowest number of replicas that the run ever configures. */
+  fewestReplicas: number;
+  /** Whether faults may cost a group its quorum, or all intact copies of its data. */
+  losesGroups: boolean;
+  /** Which faults may start (`safety-phase.ts`). */
+  allowedFaults: "all" | "mild" | "none";
+}
+
+export const faultLimits: PerRun<FaultLimits> = perRun(({ knobs }) => ({
+  fewestReplicas: knobs.replicas,
+  losesGroups: false,
+  allowedFaults: "all",
+}));

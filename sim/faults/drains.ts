@@ -1,0 +1,76 @@
+/** An administrator drains a store, then cancels that or replaces the tombstone. */
+import { StoreState } from "../../engine/protocol/gen/metapb.ts";
+import type { World } from "../kernel/world.ts";
+import { type Random, pick } from "../random.ts";
+import { loseDisk, startLater } from "../kernel/machines/process.ts";
+import { narrate } from "../trace/trace.ts";
+import { storeCalled } from "../cluster/targets.ts";
+import { leaderOf, order } from "../cluster/admin.ts";
+import { type InjectedFault, type TimedFault, lasting } from "./definition.ts";
+import { leftOutOf } from "../cluster/left-out.ts";
+import { on } from "../kernel/run-state.ts";
+import { AWAITING_CONVERGENCE } from "../cluster/phases.ts";
+
+interface StoreDrain {
+  readonly type: "drain_store";
+  readonly store: string;
+}
+
+const REPLACEMENT_US = 200_000;
+
+export const DRAIN_STORE: TimedFault<{ readonly type: "drain_store" }, StoreDrain> = {
+  types: ["drain_store"],
+  events: { drain_store: { store: "text" } },
+  draw: drawDrain,
+  inject: drain,
+  describe: (event, lastsUs) => `the operator drains ${event.store} ${lasting(lastsUs)}`,
+  isMild: () => true,
+  install: (world) => on(world, AWAITING_CONVERGENCE, endDrains),
+};
+
+function drawDrain(world: World, random: Random): StoreDrain {
+  return { type: "drain_store", store: pick(random, world.stores).name };
+}
+
+export function drain(world: World, faultEvent: StoreDrain): InjectedFault | undefined {
+  const leader = leaderOf(world);
+  const store = storeCalled(world, faultEvent.store);
+  if (leader === undefined || store === undefined || store.id === 0) return undefined;
+  order(world, leader, { type: "set_store_state", store: store.id, state: "offline" });
+  const end = (): void => endDrain(world, store.id);
+  return { end };
+}
+
+/**
+ * Ends every drain that the PD leader knows of. Call it repeatedly: PD may have no leader when the
+ * faults end. With production's timers the operator also deletes the stores that lost their disks,
+ * instead of waiting half an hour for PD to replace their peers.
+ */
+export function endDrains(world: World): void {
+  const leader = leaderOf(world);
+  if (leader?.state === undefined) return;
+  for (const { id, state } of leader.state.catalog.stores) {
+    if (world.stores.some((store) => store.id === id)) {
+      if (state !== StoreState.Up) endDrain(world, id);
+    } else if (world.knobs.productionTimers && state === StoreState.Up && wasLost(world, id)) {
+      order(world, leader, { type: "set_store_state", store: id, state: "offline" });
+    }
+  }
+}
+
+const wasLost = ({ stores }: World, id: number): boolean =>
+  stores.some(({ losses }) => losses.some(({ store }) => store === id));
+
+/** Takes a drain back, or replaces a store that has become a tombstone by an empty one. */
+function endDrain(world: World, store: number): void {
+  const leader = leaderOf(world);
+  if (leader === undefined || store === 0) return;
+  const machine = world.stores.find(({ id }) => id === store);
+  const known = leader.state?.catalog.stores.find(({ id }) => id === store);
+  if (known?.state !== StoreState.Tombstone)
+    return order(world, leader, { type: "set_store_state", store, state: "up" });
+  if (machine === undefined || leftOutOf(world).has(machine)) return;
+  narrate(world.trace, world.timeUs, "cluster", `${machine.name} is a tombstone, and is replaced`);
+  loseDisk(world, machine, "it was drained and replaced");
+  startLater(world, machine, REPLACEMENT_US);
+}

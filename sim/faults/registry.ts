@@ -1,0 +1,27 @@
+/** All faults. The types `Fault` and `FaultEvent` are derived from this list. */
+export { CRASH_CLIENT, PAUSE_CLIENT } from "./clients.ts";
+export { CLOCK } from "./clocks.ts";
+export { DISK } from "./disks.ts";
+export { DRAIN_STORE } from "./drains.ts";
+export { FLAP, SWIZZLE } from "./flapping.ts";
+export { HOLD } from "./holds.ts";
+export { LAGGING_LEADER } from "./lagging-leaders.ts";
+export { LOG_ROT } from "./log-rot.ts";
+export { WIPE_MEMBER } from "./lost-members.ts";
+export { MERGE_REGION } from "./merges.ts";
+export { OVERLOAD } from "./overload.ts";
+export { CLOG, PARTITION } from "./partitions.ts";
+export { BLACKOUT, CRASH, PAUSE } from "./processes.ts";
+export { SLOW_CPU } from "./processors.ts";
+export { RACK } from "./racks.ts";
+export { REARRANGE_REGION } from "./rearrangements.ts";
+export { RECONFIGURE } from "./reconfigure.ts";
+export { RETRY } from "./retries.ts";
+export { DAMAGE } from "./rot.ts";
+export { STAGED_ISOLATION } from "./staged-isolation.ts";
+export { TRANSFER_STALL } from "./transfer-stall.ts";
+export { TRANSFER_LEADER } from "./transfers.ts";
+export { TRAP } from "./traps.ts";
+export { TRIGGERED } from "./triggered.ts";
+export { UPGRADE } from "./upgrade.ts";
+export { WIPE } from "./wipes.ts";
