@@ -56,13 +56,14 @@ export function append(log: Log, entries: readonly Entry[]): Log {
   assert(entries[0]!.index === log.last + 1, "entries follow the last one");
   assert(entries[0]!.term >= log.lastTerm, "terms in a log never fall");
   let chunks = log.chunks;
-  let tail = log.tail.slice();
+  let { tail } = log;
   let { bytes } = log;
-  for (let i = 0; i < count; i++) {
-    const entry = entries[i]!;
-    tail.push(entry);
-    bytes += entrySize(entry);
-    if ((entry.index + 1) % CHUNK === 0) {
+  for (let i = 0; i < count; i++) bytes += entrySize(entries[i]!);
+  for (let at = 0; at < count;) {
+    const room = CHUNK - (entries[at]!.index % CHUNK);
+    tail = tail.concat(at === 0 && count <= room ? entries : entries.slice(at, at + room));
+    at += room;
+    if (at <= count) {
       chunks = [...chunks, tail];
       tail = [];
     }
@@ -152,6 +153,8 @@ export function slice(
   to: LogIndex,
   maxBytes: number = Number.POSITIVE_INFINITY,
 ): readonly Entry[] {
+  // A literal has the exact size; the first push allocates room for 17 items.
+  if (from === to) return [entryAt(log, from)];
   const entries: Entry[] = [];
   let bytes = 0;
   for (let index = from; index <= to; index = plusIndex(index, 1)) {

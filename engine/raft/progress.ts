@@ -128,7 +128,8 @@ export function isPaused(progress: Progress, window: Window): boolean {
 export function sent(progress: MutableProgress, last: LogIndex, bytes: number): void {
   if (progress.state === "replicate") {
     progress.next = nextIndex(last);
-    progress.inflight = [...progress.inflight, last, bytes];
+    const { inflight } = progress;
+    progress.inflight = inflight.length === 0 ? [last, bytes] : [...inflight, last, bytes];
     progress.inflightBytes += bytes;
   } else {
     progress.waiting = true;

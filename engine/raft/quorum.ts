@@ -7,6 +7,12 @@ function majorityValue(voters: readonly PeerId[], valueOf: (voter: PeerId) => nu
   const count = voters.length;
   if (count === 0) return Number.POSITIVE_INFINITY;
   if (count === 1) return valueOf(voters[0]!);
+  if (count === 3) {
+    const a = valueOf(voters[0]!);
+    const b = valueOf(voters[1]!);
+    const c = valueOf(voters[2]!);
+    return Math.max(Math.min(a, b), Math.min(Math.max(a, b), c));
+  }
   const values: number[] = [];
   for (let i = 0; i < count; i++) {
     // Insertion sort, largest first: groups are small.

@@ -37,8 +37,10 @@ export const overlaps = (a: Range, b: Range): boolean =>
   (a.endKey === EMPTY_KEY || b.startKey < a.endKey) &&
   (b.endKey === EMPTY_KEY || a.startKey < b.endKey);
 
-export const peerById = (region: Region, id: PeerId): Peer | undefined =>
-  region.peers.find((peer) => peer.id === id);
+export function peerById({ peers }: Region, id: PeerId): Peer | undefined {
+  for (let at = 0; at < peers.length; at++) if (peers[at]!.id === id) return peers[at];
+  return undefined;
+}
 
 /** Whether `epoch` misses a change of members or of range that `region` has seen. */
 export function isStale(

@@ -236,11 +236,11 @@ export function withApplied(
   };
 }
 
-/** The replica with some fields changed. For what is rare. */
-export const withReplica = (replica: Replica, change: Partial<Replica>): Replica => ({
-  ...replica,
-  ...change,
-});
+/** The replica with some fields changed. The second copy restores the one hidden class. */
+export function withReplica(replica: Replica, change: Partial<Replica>): Replica {
+  const changed = { ...replica, ...change };
+  return withRaft(changed, changed.raft);
+}
 
 /** So many peers are remembered that the descriptor does not name. */
 const MOST_ACQUAINTANCES = 8;

@@ -96,7 +96,7 @@ function wakesReplica(turn: Turn, replica: Replica, input: RaftInput): boolean {
 const replicatesAsleep = (turn: Turn, replica: Replica): boolean =>
   isLeader(replica.raft)
     ? isReplicating(turn, replica)
-    : givesSupport(turn, replica) && isHibernating(turn, replica);
+    : givesSupport(turn, replica) && (!isQueued(turn, replica) || isHibernating(turn, replica));
 
 /**
  * Wakes a hibernating replica whose new entries need ticks. A change of members does: a leader

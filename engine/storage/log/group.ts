@@ -222,6 +222,9 @@ const spanOf = (first: LogIndex, last: LogIndex, segment: number): Span => ({
 
 /** Adds a span, which replaces all entries from its first index on. */
 function withSpan(spans: readonly Span[], added: Span): readonly Span[] {
+  const only = spans.length === 1 ? spans[0]! : undefined;
+  if (only?.segment === added.segment && only.first < added.first)
+    return [spanOf(only.first, added.last, added.segment)];
   const kept: Span[] = [];
   for (const span of spans) {
     if (span.first >= added.first) break;
