@@ -90,9 +90,12 @@ export function dropReads(turn: Turn, replica: Replica, ticket: Ticket): Replica
   return refuseWhere(turn, replica, "no leader has confirmed it", (w) => w.ticket === ticket);
 }
 
-/** Refuses reads that Raft has left without an answer for too long. */
-export function expireReads(turn: Turn, replica: Replica): Replica {
-  const limit = turn.now.monotonicMs - turn.config.readTimeoutMs;
+/**
+ * Refuses reads that Raft has left without an answer for too long. Under overload a retry would
+ * take as long again, so the grace is added.
+ */
+export function expireReads(turn: Turn, replica: Replica, graceMs: number): Replica {
+  const limit = turn.now.monotonicMs - turn.config.readTimeoutMs - graceMs;
   if (!replica.reads.some((waiting) => waiting.since < limit)) return replica;
   return refuseWhere(turn, replica, "the read index timed out", (waiting) => waiting.since < limit);
 }

@@ -2,9 +2,8 @@
 import { allows } from "../base/features.ts";
 import type { PeerId } from "../base/ids.ts";
 import * as idMap from "../base/id-map.ts";
-import { leaseValid } from "../raft/lease.ts";
 import { NEVER_MS } from "../raft/progress.ts";
-import { isLeader } from "../raft/query.ts";
+import { isLeader, leaseReadIndex } from "../raft/query.ts";
 import { withElectionAt, withHeartbeatAt } from "../raft/quiescence.ts";
 import type { RaftState } from "../raft/state.ts";
 import type { RaftInput } from "../raft/types.ts";
@@ -64,7 +63,7 @@ export function prepareForWrites(turn: Turn, replica: Replica, entries: number):
   if (isReplicating(turn, replica)) return replica;
   const since = turn.now.monotonicMs;
   const { raft } = replica;
-  const hasLease = allows(turn.level, "leader_leases") && leaseValid(raft, since);
+  const hasLease = allows(turn.level, "leader_leases") && leaseReadIndex(raft, since) !== undefined;
   if (!hasLease || !isHibernating(turn, replica) || isQueued(turn, replica))
     return wake(turn, replica);
   const { activity } = turn.replicas;

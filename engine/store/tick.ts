@@ -113,7 +113,7 @@ function tickReplica(turn: StoreTurn, replica: Replica): void {
   const graceMs = graceOf(turn, replica);
   let current: Replica | undefined = drive(turn, replica, { type: "tick", graceMs });
   if (current === undefined) return;
-  if (current.reads.length > 0) current = expireReads(turn, current);
+  if (current.reads.length > 0) current = expireReads(turn, current, graceMs);
   if (current.outgoing.length > 0 || current.generation !== undefined) {
     const next = tickSending(turn, current);
     current = next.replica;

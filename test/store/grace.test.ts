@@ -1,9 +1,12 @@
 import * as assert from "uvu/assert";
+import type { Key } from "../../engine/base/bytes.ts";
+import { RawGetRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { graceMs, isOverloaded, NO_DELAYS, withDelay } from "../../engine/raft/delays.ts";
 import { leaseValid } from "../../engine/raft/lease.ts";
 import { creditedRaft } from "../../engine/region/support.ts";
 import type { StoreInput } from "../../engine/store/index.ts";
 import { suite } from "../harness.ts";
+import { contextOf, said } from "./calls.ts";
 import { RunningCluster } from "./clients.ts";
 import type { Cluster, Node } from "./harness.ts";
 
@@ -129,6 +132,22 @@ test("the delays of peers alone give at most half an election timeout, and are f
   const delays = withDelay(NO_DELAYS, 0, 60_000, 1000);
   assert.is(graceMs(delays, 0, 1000, 2), 500);
   assert.is(graceMs(delays, 40_000, 1000, 2), 0);
+});
+
+test("an overloaded leader waits longer for a read index", () => {
+  const stores = group();
+  const { cluster, leader } = stores;
+  overload(stores);
+  leader.misses = () => true;
+  cluster.run(800);
+  const context = contextOf(cluster.replicaAt(leader, "a"));
+  const request = RawGetRequest.make({ context, key: "a" as Key });
+  const ticket = cluster.ask(leader, { method: "RawGet", request });
+  cluster.run(leader.config.region.readTimeoutMs + 200);
+  assert.not(cluster.replies.has(ticket));
+  leader.misses = () => false;
+  cluster.run(200);
+  assert.is(said(cluster.replies.get(ticket)), "done");
 });
 
 test.run();

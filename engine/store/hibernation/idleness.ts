@@ -31,7 +31,9 @@ export function requiredFollowers(
   return liveFollowers(turn, replica, replica.raft.log.last);
 }
 
-/** Undefined if one of them lacks the entry at `index`, or if they form no quorum with the leader. */
+/**
+ * Undefined if one of them lacks the entry at `index`, or if they form no quorum with the leader.
+ */
 export function liveFollowers(
   turn: HibernationTurn,
   replica: Replica,

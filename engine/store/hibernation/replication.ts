@@ -14,7 +14,9 @@ import { liveFollowers } from "./idleness.ts";
 import { canPoll, pollFollowers } from "./polls.ts";
 import type { HibernationTurn } from "./turn.ts";
 
-/** Call before the replicas are ticked, so that a leader that wakes sends its heartbeats at once. */
+/**
+ * Call before the replicas are ticked, so that a leader that wakes sends its heartbeats at once.
+ */
 export function checkReplication(turn: HibernationTurn): void {
   const { replicas } = turn;
   const { replicating } = replicas.activity;

@@ -2,10 +2,12 @@
  * One resolved ts for all unchanged regions that a store leads, so that a round visits only the
  * others (docs/design/020-hibernation.md).
  *
- * 1. A region is added when it has no lock, has applied its whole log, and all followers support it.
- * 2. Before the timestamp advances, a region is removed if its log or its support has changed, or if
- *    it has an in-memory lock. The support of every receiver must be current, so that each remaining
- *    leader has a lease.
+ * 1. A region is added when it has no lock, has applied its whole log, and all followers support
+ * it.
+ * 2. Before the timestamp advances, a region is removed if its log or its support has changed, or
+ * if
+ *    it has an in-memory lock. The support of every receiver must be current, so that each
+ *    remaining leader has a lease.
  * 3. A receiver applies an update only if it has applied all earlier ones of the series.
  * 4. A region that is removed keeps the last timestamp that it has shared.
  */

@@ -134,7 +134,8 @@ function* overdueInReplica(
   }
 
   for (const { since, index = Infinity } of reads) {
-    if (nowMs > since + readTimeoutMs || index <= applied) yield `a read waiting since ${since}`;
+    if (nowMs > since + readTimeoutMs + grace || index <= applied)
+      yield `a read waiting since ${since}`;
   }
   for (const { peer, state, pendingSnapshot } of raft.peers) {
     if (state === "snapshot" && !outgoing.some(({ to }) => to === peer))
