@@ -6,7 +6,7 @@ import { leaseValid } from "../../engine/raft/lease.ts";
 import { creditedRaft } from "../../engine/region/support.ts";
 import type { StoreInput } from "../../engine/store/index.ts";
 import { suite } from "../harness.ts";
-import { contextOf, said } from "./calls.ts";
+import { contextOf } from "./calls.ts";
 import { RunningCluster } from "./clients.ts";
 import type { Cluster, Node } from "./harness.ts";
 
@@ -147,7 +147,8 @@ test("an overloaded leader waits longer for a read index", () => {
   assert.not(cluster.replies.has(ticket));
   leader.misses = () => false;
   cluster.run(200);
-  assert.is(said(cluster.replies.get(ticket)), "done");
+  const reply = cluster.replies.get(ticket);
+  assert.ok(reply?.method === "RawGet" && reply.response.notFound);
 });
 
 test.run();
