@@ -62,6 +62,7 @@ import { lostPlacement, oldCopies, unsafeRecovery } from "./disasters.ts";
 import { PROTOCOL_SCENARIOS } from "./protocol.ts";
 import { permissions } from "./permissions.ts";
 import { encryption } from "./encryption.ts";
+import { refusedJobs, requestPath, revokedStreams } from "./request-path.ts";
 
 export const SCENARIOS: readonly Scenario[] = [
   calm,
@@ -76,6 +77,9 @@ export const SCENARIOS: readonly Scenario[] = [
   movingOracle,
   dividedOracle,
   etcdWatches,
+  requestPath,
+  revokedStreams,
+  refusedJobs,
   slowDisks,
   oneSlowDisk,
   fullDisks,

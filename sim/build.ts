@@ -64,6 +64,7 @@ import { on } from "./kernel/run-state.ts";
 import { REQUEST_SENT } from "./kernel/events.ts";
 import type { Audit } from "./liveness/phase.ts";
 import type { SwarmFeature } from "./feature-names.ts";
+import { drawRequestPath } from "./service/request-path.ts";
 
 export interface Options {
   /** Told each line of the story as it comes. */
@@ -215,6 +216,8 @@ function installModules(world: World, scenario: Scenario, options: Options): voi
   limits.losesGroups = faults.some((fault) => "regardless" in fault && fault.regardless);
   clientState(world).isTransactional =
     workload.bank + workload.recorded > 0 || workload.keyspaces === true;
+  // The request path would change the timing of a user's program.
+  if (scenario.driver === undefined) drawRequestPath(world, scenario.requestPath ?? 0);
   for (const watch of CHECKERS) watch(world);
   countCoverage(world);
   installFaults(world);

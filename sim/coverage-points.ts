@@ -92,6 +92,16 @@ export const COVERAGE_POINTS = {
   "window extended": "a leader of the placement driver persists a new TSO window",
   "oracle refused": "a member of the placement driver grants no timestamp",
   "operator begun": "the placement driver orders a region to change",
+  "writes grouped": "a step releases writes that group commit has held",
+  "reply dropped": "a read runs again because its reply has found no room",
+  "batched command": "a store answers a command of a batch stream",
+  "command sent again": "a client sends a command alone after its batch has failed",
+  "stream forwarded": "a store passes a batch stream on to another store",
+  "etcd call forwarded": "a follower of PD passes an etcd call on to its leader",
+  "stream lost its rights": "a store ends a stream whose user has lost a right",
+  "import request refused": "an import job gets an injected region error",
+  "plugin request refused": "a plugin gets an injected region error",
+  "BR request refused": "a service for BR gets an injected region error",
 } as const;
 
 export type CoveragePoint = keyof typeof COVERAGE_POINTS;

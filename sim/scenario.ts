@@ -50,6 +50,8 @@ export interface Scenario {
   readonly hasFixedDuration?: boolean;
   /** Whether a seed makes some of the sites of `faults/buggify.ts` live. */
   readonly buggify?: boolean;
+  /** The share of seeds whose calls take the request path (`service/`), in millionths. */
+  readonly requestPath?: number;
   /** Whether a run may end with one of the tests of `recovery-time/`. */
   readonly testsRecoveryTime?: boolean;
   /** Whether a placement rule gives every region a learner. It needs a store of its own. */

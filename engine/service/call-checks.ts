@@ -24,7 +24,7 @@ const BATCH_PATH = TIKV_SERVICE.methods.BatchCommands.path;
 const TIKV_PREFIX = `/${TIKV_SERVICE.name}/`;
 const RECHECK_MS = 250;
 const TOO_MANY = `a message has at most ${MAX_COMMANDS} commands`;
-const CHANGED = "the caller's rights have changed: open the stream again";
+export const RIGHTS_CHANGED = "the caller's rights have changed: open the stream again";
 
 export interface AccessPorts<Call> {
   readonly timers: Timers;
@@ -134,7 +134,8 @@ export class CallChecks<Call extends RpcCall> {
   #recheck(call: Call): void {
     const before = this.#streams.get(call)!;
     const rights = this.#ports.rightsOf(call);
-    if (rights !== before && hasShrunk(before, rights)) call.abort(status.UNAVAILABLE, CHANGED);
+    if (rights !== before && hasShrunk(before, rights))
+      call.abort(status.UNAVAILABLE, RIGHTS_CHANGED);
     if (call.ended) this.#streams.delete(call);
     else this.#streams.set(call, rights);
   }

@@ -32,7 +32,7 @@ import { cancelScan } from "./scheduler/budget.ts";
 import { recordReachability } from "./hibernation/grace.ts";
 import { beginDrain } from "./drain/transfers.ts";
 import { recordFlow } from "./load/events.ts";
-import type { EvalPorts } from "../coprocessor/expression/ports.ts";
+import type { StepPorts } from "./reads/state.ts";
 import { collectBatchReplies, onImportStream, runImportJob } from "./import/service.ts";
 import { changedRegions } from "../region/events.ts";
 import { startQueuedWrites } from "./scheduler/intake.ts";
@@ -62,7 +62,7 @@ export function step(
   now: Now,
   tables: TableCache,
   inputs: readonly StoreInput[],
-  ports?: EvalPorts,
+  ports?: StepPorts,
 ): StoreStep {
   const turn = openTurn(state, now, tables, false, ports);
   handleCompletions(turn, inputs);

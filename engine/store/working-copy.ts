@@ -15,7 +15,7 @@ import type { StoreEffect } from "./types.ts";
 import { startRead } from "./reads/pool.ts";
 import { inheritSafeTs } from "./resolved-ts/safe-ts.ts";
 import { noWork } from "./reads/state.ts";
-import type { EvalPorts } from "../coprocessor/expression/ports.ts";
+import type { StepPorts } from "./reads/state.ts";
 import { logRecordsWithMark } from "./pd/directory-marks.ts";
 import { generateSnapshots } from "./replicas/snapshots.ts";
 
@@ -25,7 +25,7 @@ export function openTurn(
   now: Now,
   tables: TableCache,
   replaying: boolean,
-  ports?: EvalPorts,
+  ports?: StepPorts,
 ): StoreTurn {
   const { disk, flow, pd, timestamps, locks, scheduler } = state;
   const tree = new TurnTree();

@@ -19,6 +19,7 @@ import { watchRecords } from "./record-audit.ts";
 import { watchPublishedValues } from "./published/observe.ts";
 import { watchOperators } from "./scheduling.ts";
 import { watchFormats } from "./feature-level.ts";
+import { watchRequestPath } from "./request-path.ts";
 
 export const CHECKERS: readonly ((world: World) => void)[] = [
   watchFailures,
@@ -37,4 +38,5 @@ export const CHECKERS: readonly ((world: World) => void)[] = [
   watchPublishedValues,
   watchOperators,
   watchFormats,
+  watchRequestPath,
 ];

@@ -4,7 +4,12 @@
  */
 import { EMPTY_KEY, type Key } from "../../engine/base/bytes.ts";
 import type { Catalog } from "../../engine/placement/index.ts";
-import { joinPages, rebuildCatalog, surveyOf } from "../../engine/placement/recovery/rebuild.ts";
+import {
+  joinPages,
+  rebuildCatalog,
+  type Survey,
+  surveyOf,
+} from "../../engine/placement/recovery/rebuild.ts";
 import { RebuiltCatalog, type StoreInventory } from "../../engine/protocol/gen/recoverypb.ts";
 import { view } from "../../engine/store/query.ts";
 import { RECORDS_START, REPLICAS_START, inventoryPage } from "../../engine/store/inventory.ts";
@@ -19,6 +24,12 @@ import { groupChecker } from "../checkers/group.ts";
 import { publishedOf } from "../checkers/published/state.ts";
 import { replicaChecker } from "../checkers/replicas.ts";
 import { peersAdded } from "../checkers/scheduling.ts";
+import type { FeatureLevel } from "../../engine/base/features.ts";
+import {
+  type Consent,
+  identityProblem,
+  missingConsent,
+} from "../../engine/placement/recovery/consent.ts";
 
 const HOUR_US = 3_600_000_000;
 
@@ -40,6 +51,9 @@ export function* losePlacement(world: World, random: Random): Script {
   const named = world.stores.slice(world.stores.length === 3 && chance(random, 300_000) ? 1 : 0);
   let inventories = yield* readStores(world, named, REPLICAS_START);
   const survey = surveyOf(inventories);
+  const mistake = consentMistake(named, inventories, survey, lost.level);
+  if (mistake !== undefined)
+    violated(world, "disaster recovery", `recover-pd ${mistake}`, { group: 0 });
   if (!survey.isSynced) {
     const records = yield* readStores(world, named, RECORDS_START);
     inventories = inventories.map((inventory, i) => joinPages(inventory, records[i]!));
@@ -54,6 +68,25 @@ export function* losePlacement(world: World, random: Random): Script {
   const problem = regression(world, lost, rebuilt);
   if (problem === undefined) passed(world, "disaster recovery");
   else violated(world, "disaster recovery", `after recover-pd, ${problem}`, { group: 0 });
+}
+
+/** Consent is needed if a region has a peer on a store that was not named, and then suffices. */
+function consentMistake(
+  named: readonly StoreMachine[],
+  inventories: readonly StoreInventory[],
+  survey: Survey,
+  level: FeatureLevel,
+): string | undefined {
+  const refusal = (consent: Consent): string | undefined =>
+    identityProblem(named, inventories) ?? missingConsent(consent, inventories, survey, level);
+  const despiteConsent = refusal({ allowMissingStores: true, raiseFeatureLevel: true });
+  if (despiteConsent !== undefined) return `refuses despite all consent: ${despiteConsent}`;
+  const unnamed = survey.regions
+    .flatMap(({ peers }) => peers)
+    .find(({ storeId }) => named.every(({ id }) => id !== storeId));
+  return unnamed !== undefined && refusal({ raiseFeatureLevel: true }) === undefined
+    ? `goes on without store ${unnamed.storeId} and without consent`
+    : undefined;
 }
 
 function regression(

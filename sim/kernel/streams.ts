@@ -1,20 +1,14 @@
-/**
- * Streams between a client and a machine (`engine/protocol/stream.ts`). Each direction is ordered.
- * A lost packet or a crash breaks the stream, and both sides notice that later, as with TCP.
- */
+/** Streams between a client and a machine (`engine/protocol/stream.ts`), each over a channel. */
 import { assert } from "../../engine/base/assert.ts";
 import type { Ticket } from "../../engine/base/ids.ts";
 import { UNAVAILABLE } from "../../engine/protocol/status.ts";
 import type { StreamEffect, StreamInput } from "../../engine/protocol/stream.ts";
-import { schedule } from "./event-queue.ts";
-import { isAlive, wake } from "./inbox.ts";
-import { departureUs } from "./timing.ts";
+import { wake } from "./inbox.ts";
 import type { Machine, World } from "./world.ts";
-import { messageType } from "../network/lanes.ts";
-import { transmit } from "../network/network.ts";
-import { mixValue } from "../trace/hash.ts";
 import { REQUEST_SENT } from "./events.ts";
 import { emit } from "./run-state.ts";
+import { Channel, CONNECTION_LOST } from "./channel.ts";
+import { type ServedStream, serviceOf } from "./request-path.ts";
 
 export interface StreamListener<Reply> {
   /** The machine may send again after `consumed` was called. */
@@ -28,9 +22,6 @@ export interface ClientStream<Call> {
   halfClose(): void;
   cancel(): void;
 }
-
-const PACKET_BYTES = 120;
-const KEEPALIVE_US = 500_000;
 
 /** `call` is the first request, of a streaming method that `machine` serves. */
 export function openStream<Call, Reply>(
@@ -47,17 +38,15 @@ export function performStream(machine: Machine, effect: StreamEffect<unknown>): 
   machine.streams.get(effect.ticket)?.(effect);
 }
 
-class Stream<Call, Reply> implements ClientStream<Call> {
+class Stream<Call, Reply> implements ClientStream<Call>, ServedStream {
   readonly #world: World;
-  readonly #from: number;
-  readonly #machine: Machine;
-  readonly #incarnation: number;
+  readonly from: number;
+  readonly machine: Machine;
+  readonly #channel: Channel;
   readonly #ticket: Ticket;
   readonly #unread: StreamInput<Call>[] = [];
-  readonly #lastArrivalUs = { call: 0, answer: 0 };
   /** Undefined once the client's side has ended. */
   #listener: StreamListener<Reply> | undefined;
-  #broken = false;
   #reading = true;
   #writable = true;
 
@@ -69,15 +58,21 @@ class Stream<Call, Reply> implements ClientStream<Call> {
     listener: StreamListener<Reply>,
   ) {
     this.#world = world;
-    this.#from = from;
-    this.#machine = machine;
-    this.#incarnation = machine.incarnation;
+    this.from = from;
+    this.machine = machine;
+    this.#channel = new Channel(world, from, machine, "stream");
     this.#listener = listener;
     this.#ticket = machine.nextTicket as Ticket;
     machine.nextTicket += 1;
     machine.streams.set(this.#ticket, (effect) => this.#perform(effect as StreamEffect<Reply>));
     this.#request({ type: "stream", ticket: this.#ticket, event: "opened", call });
-    this.#keepAlive();
+    this.#channel.keepAlive(
+      () => this.#listener !== undefined,
+      () => {
+        this.#cancelAtMachine();
+        this.#endAtClient(UNAVAILABLE, CONNECTION_LOST);
+      },
+    );
   }
 
   send(call: Call): void {
@@ -90,7 +85,16 @@ class Stream<Call, Reply> implements ClientStream<Call> {
 
   cancel(): void {
     this.#listener = undefined;
-    this.#transmit("call", "cancel", () => this.#cancelAtMachine());
+    this.#channel.transmit("call", "cancel", () => this.#cancelAtMachine());
+  }
+
+  isOpen(): boolean {
+    return !this.#channel.hasCrashed() && this.machine.streams.has(this.#ticket);
+  }
+
+  abort(code: number, message: string): void {
+    this.#cancelAtMachine();
+    this.#channel.transmit("answer", code, () => this.#endAtClient(code, message));
   }
 
   #perform(effect: StreamEffect<Reply>): void {
@@ -101,15 +105,19 @@ class Stream<Call, Reply> implements ClientStream<Call> {
       assert(this.#writable, "a machine sends only on a writable stream");
       this.#writable = false;
       const { reply } = effect;
-      this.#transmit("answer", reply, () => this.#listener?.message(reply, () => this.#consumed()));
+      this.#channel.transmit("answer", reply, () =>
+        this.#listener?.message(reply, () => this.#consumed()),
+      );
     } else {
-      this.#machine.streams.delete(this.#ticket);
-      this.#transmit("answer", effect, () => this.#endAtClient(effect.code, effect.message));
+      this.machine.streams.delete(this.#ticket);
+      this.#channel.transmit("answer", effect, () =>
+        this.#endAtClient(effect.code, effect.message),
+      );
     }
   }
 
   #consumed(): void {
-    this.#transmit("call", "window", () => {
+    this.#channel.transmit("call", "window", () => {
       this.#writable = true;
       this.#give({ type: "stream", ticket: this.#ticket, event: "writable" });
     });
@@ -117,7 +125,12 @@ class Stream<Call, Reply> implements ClientStream<Call> {
 
   #request(input: StreamInput<Call>): void {
     if ("call" in input) emit(this.#world, REQUEST_SENT, input.call);
-    this.#transmit("call", input, () => {
+    this.#channel.transmit("call", input, () => {
+      if ("call" in input && this.isOpen())
+        serviceOf(this.#world).path?.checkStream(
+          this,
+          (input.call as { request: unknown }).request,
+        );
       this.#unread.push(input);
       this.#deliver();
     });
@@ -131,52 +144,14 @@ class Stream<Call, Reply> implements ClientStream<Call> {
   }
 
   #give(input: StreamInput<Call>): void {
-    if (this.#hasCrashed() || !this.#machine.streams.has(this.#ticket)) return;
-    (this.#machine.inbox as unknown[]).push(input);
-    wake(this.#world, this.#machine);
-  }
-
-  #transmit(direction: "call" | "answer", content: unknown, run: () => void): void {
-    if (this.#broken) return;
-    const { network, queue, trace } = this.#world;
-    const { node } = this.#machine;
-    const [from, to] = direction === "call" ? [this.#from, node] : [node, this.#from];
-    const type = messageType(network.lanes, direction, "stream");
-    const [arrivalUs] = transmit(network, departureUs(this.#world, from), {
-      from,
-      to,
-      type,
-      bytes: PACKET_BYTES,
-      once: true,
-    });
-    mixValue(trace.hash, content);
-    if (arrivalUs === undefined) {
-      this.#broken = true;
-      return;
-    }
-    const inOrderUs = Math.max(arrivalUs, this.#lastArrivalUs[direction] + 1);
-    this.#lastArrivalUs[direction] = inOrderUs;
-    schedule(queue, inOrderUs, { type: "action", name: `stream ${direction}`, run });
-  }
-
-  #keepAlive(): void {
-    const run = (): void => {
-      if (this.#broken || this.#hasCrashed()) {
-        this.#cancelAtMachine();
-        this.#endAtClient(UNAVAILABLE, "the connection is lost");
-      } else if (this.#listener !== undefined) this.#keepAlive();
-    };
-    const { queue, timeUs } = this.#world;
-    schedule(queue, timeUs + KEEPALIVE_US, { type: "action", name: "stream keepalive", run });
-  }
-
-  #hasCrashed(): boolean {
-    return this.#machine.incarnation !== this.#incarnation || !isAlive(this.#machine);
+    if (!this.isOpen()) return;
+    (this.machine.inbox as unknown[]).push(input);
+    wake(this.#world, this.machine);
   }
 
   #cancelAtMachine(): void {
     this.#give({ type: "stream", ticket: this.#ticket, event: "cancelled" });
-    this.#machine.streams.delete(this.#ticket);
+    this.machine.streams.delete(this.#ticket);
   }
 
   #endAtClient(code: number, message: string): void {

@@ -26,6 +26,7 @@ import { BASE_LEVELS, type PeerLevels } from "../../engine/base/features.ts";
 import { REQUEST_SENT, PACKET_SENT } from "./events.ts";
 import { emit } from "./run-state.ts";
 import type { MessageType } from "../network/state.ts";
+import { serviceOf } from "./request-path.ts";
 
 /** Bytes that a call or an answer counts for on a narrow link. */
 const CALL_BYTES = 120;
@@ -69,15 +70,24 @@ export function beginCall(
   const id = world.nextCall;
   world.nextCall = id + 1;
   const call: Call = { id, request, from, to, owner, over: false, ticket: undefined };
-  const type = messageType(world.network.lanes, "call", request.method);
-  passOn(world, from, to.node, type, { type: "request", call });
+  const { path } = serviceOf(world);
+  if (path === undefined) sendRequest(world, call);
+  else path.send(call, timeoutUs);
   schedule(world.queue, world.timeUs + timeoutUs, { type: "deadline", call });
   return call;
+}
+
+/** Sends a call by itself. */
+export function sendRequest(world: World, call: Call): void {
+  const type = messageType(world.network.lanes, "call", call.request.method);
+  passOn(world, call.from, call.to.node, type, { type: "request", call });
 }
 
 /** The server's answer sets out for the caller. */
 export function sendAnswer(world: World, call: Call, outcome: Outcome): void {
   call.ticket = undefined;
+  if (call.owner.type === "callback" && call.owner.isLocal === true)
+    return call.owner.answered(outcome);
   const type = messageType(world.network.lanes, "answer", call.request.method);
   passOn(world, call.to.node, call.from, type, { type: "answer", call, outcome });
 }

@@ -234,7 +234,12 @@ export interface Call {
 }
 
 export type Owner =
-  | { readonly type: "callback"; readonly answered: (outcome: Outcome) => void }
+  | {
+      readonly type: "callback";
+      readonly answered: (outcome: Outcome) => void;
+      /** The owner is in the server's process. */
+      readonly isLocal?: true;
+    }
   | { readonly type: "client"; readonly client: Client; readonly tag: number }
   | { readonly type: "ask"; readonly ask: Ask };
 

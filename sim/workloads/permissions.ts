@@ -13,13 +13,16 @@ import type { PermissionChecker } from "../checkers/permissions.ts";
 import { pickNamed } from "../decisions/choices.ts";
 import { seededDraws } from "../decisions/decisions.ts";
 import { tidbPrefix } from "../cluster/keyspaces.ts";
-import { usePermissions } from "./permission-gate.ts";
+import { checkedUser, usePermissions } from "./permission-gate.ts";
 import type { Client, World } from "../kernel/world.ts";
 import { below, chance, pick, type Random, sample } from "../random.ts";
 import { asyncClient } from "./async-client.ts";
 import { countOutcome } from "../checkers/history.ts";
 import { failureOf, type Library, libraryOf, mixOf, modeOf, PATIENCE } from "./library.ts";
 import { leaderOf, order } from "../cluster/admin.ts";
+import { serviceOf } from "../kernel/request-path.ts";
+import { usersOf } from "../service/users.ts";
+import { Ending } from "../../engine/client/signals.ts";
 
 export const USERS: readonly string[] = ["alice", "bob"];
 
@@ -43,11 +46,10 @@ export function addUsers(
   world: World,
   add: (make: (node: number, name: string) => Client) => void,
 ): void {
-  const names = new Map<number, string>();
-  const users = { world, checker: usePermissions(world, names), libraries: new Map() };
+  const users = { world, checker: usePermissions(world), libraries: new Map() };
   for (const user of USERS) {
     add((node, name) => {
-      names.set(node, user);
+      usersOf(world).set(node, checkedUser(world, users.checker, user));
       return userClient(users, node, name, user);
     });
   }
@@ -79,13 +81,19 @@ function userClient(users: Users, node: number, name: string, user: string): Cli
       const snapshot = await txn.snapshot(undefined, OPTIONS);
       return snapshot.scan({ ...range, reverse: chance(random, HALF), ...OPTIONS }).next();
     };
-    const operations: readonly (readonly [weight: number, Operation])[] = [
+    const operations: (readonly [weight: number, Operation])[] = [
       [4, ["write as a user", write]],
       [4, ["read as a user", read]],
       [2, ["scan as a user", scan]],
       [2, ["keep a lock from another user", () => keepLock(users, user)]],
       [3, ["change grants", (random) => Promise.resolve(changeGrants(world, user, random))]],
     ];
+    // Only the request path checks streams.
+    if (serviceOf(world).path !== undefined)
+      operations.push([
+        2,
+        ["watch as a user", (random) => watchUntilRevoked(world, library, user, random)],
+      ]);
     return operate(THINK_US, async (random, number) => {
       createUser(world, user);
       const [what, run] = pickNamed(random, "what", operations, ([named]) => named);
@@ -118,6 +126,33 @@ function createUser(world: World, name: string): void {
   else if (role.grants.length === 0) submit(world, { action: AccessAction.GRANT, name, grant });
   if (role !== undefined && policy?.users.every((one) => one.name !== name) === true)
     submit(world, { action: AccessAction.ADD_USER, name, roles: [name] });
+}
+
+/** Watches a prefix for a while, and gives up the grant for it once the watch runs. */
+async function watchUntilRevoked(
+  world: World,
+  { cluster, txn }: Library,
+  name: string,
+  random: Random,
+): Promise<void> {
+  const role = leaderOf(world)?.state?.catalog.access.roles.find((one) => one.name === name);
+  if (role === undefined || role.grants.length === 0) return;
+  const grant = pick(random, role.grants);
+  const signal = new Ending();
+  const { clock } = cluster.ports;
+  const events = txn.watch({ prefix: keyToBytes(grant.prefix), holdMs: 0, signal });
+  const watching = failureOf(
+    (async () => {
+      while ((await events.next()).done !== true);
+    })(),
+  ).finally(() => signal.abort());
+  await clock.sleep(100, signal);
+  submit(world, { action: AccessAction.REVOKE, name, grant });
+  await clock.sleep(OPTIONS.timeoutMs, signal);
+  signal.abort();
+  submit(world, { action: AccessAction.GRANT, name, grant });
+  const failure = await watching;
+  if (failure !== undefined && failure.reason !== "cancelled") throw failure;
 }
 
 function changeGrants(world: World, name: string, random: Random): void {

@@ -13,6 +13,7 @@ import type { Caller, ImportJob, Upload } from "./state.ts";
 import { admitKeys } from "../admission/api-version.ts";
 import type { ImportTurn } from "./turn.ts";
 import { assert } from "../../base/assert.ts";
+import { regionErrorReply } from "../../region/errors.ts";
 
 /** Batches are requests of the store to itself. Their tickets lie above those of any driver. */
 export const FIRST_BATCH_TICKET: number = 2 ** 52;
@@ -107,6 +108,8 @@ export function submitBatch(
   assert(job.awaits === undefined, "an import job has one batch in flight");
   const ticket = ownTicket(turn);
   setJob(turn, { ...job, awaits: ticket });
+  const refusal = turn.work.ports.refuseImport?.(request.context);
+  if (refusal !== undefined) return reply(turn, ticket, regionErrorReply("KvImport", refusal));
   const given = { method: "KvImport", request } as const;
   const isV2 = turn.config.raw.apiV2 === true;
   if (isV2 && keys.length > 0) {

@@ -35,6 +35,7 @@ import { ownTicket, setJob, submitBatch } from "./jobs.ts";
 import { beginSending } from "./send.ts";
 import type { Checking, IngestJob, Sending, Upload } from "./state.ts";
 import type { ImportTurn } from "./turn.ts";
+import { fail } from "../../region/propose.ts";
 
 /** Uploads that one store builds, sends or checks at a time. */
 const MAX_INGESTIONS = 4;
@@ -137,6 +138,8 @@ function check(turn: ImportTurn, job: IngestJob, checking: Checking, replica: Re
   if (found !== "none") return setJob(turn, { ...job, tables: { ...checking, ...found } });
   const tables = { phase: "proposed", staged, ticket } as const;
   setJob(turn, { ...job, tables, awaits: ticket, batchEnd: upload.bytes });
+  const refusal = turn.work.ports.refuseImport?.(job.context);
+  if (refusal !== undefined) return fail(turn, { ticket, method: "KvImport" }, refusal);
   const { version } = epochOf(replica.region);
   const data = encodeEntry({ type: "ingest", version, id: staged.id, ...range }, turn.wire);
   propose(turn, replica, [{ data, parts: [{ ticket, method: "KvImport", commands: 0 }] }]);

@@ -6,6 +6,8 @@ import type { Pin } from "../../storage/lsm/pin.ts";
 import type { ReadTask } from "./task.ts";
 import type { StoreConfig, ReadConfig } from "../types.ts";
 import { defaultReads } from "../defaults.ts";
+import type { Context } from "../../protocol/gen/kvrpcpb.ts";
+import type { RegionError } from "../../region/errors.ts";
 
 export interface ReadPool {
   /** Suspended reads, next to run first. Some may wait for the disk. */
@@ -20,10 +22,15 @@ export interface ReadPool {
 
 export const EMPTY_POOL: ReadPool = { tasks: [], writes: [], pinned: [], hasYielded: false };
 
+export interface StepPorts extends EvalPorts {
+  /** A failpoint for the simulator: the error that refuses an import job's next request. */
+  readonly refuseImport?: (context: Context | undefined) => RegionError | undefined;
+}
+
 /** The work done in one step, and what it has put off. */
 export interface StepWork {
   readonly config: ReadConfig;
-  readonly ports: EvalPorts;
+  readonly ports: StepPorts;
   newReads: number;
   resumedReads: number;
   writes: number;
@@ -36,7 +43,7 @@ export interface StepWork {
   cancelled: Set<Ticket> | undefined;
 }
 
-export function noWork({ reads, throttle }: StoreConfig, ports: EvalPorts = NO_PORTS): StepWork {
+export function noWork({ reads, throttle }: StoreConfig, ports: StepPorts = NO_PORTS): StepWork {
   const config = reads ?? defaultReads(throttle.memoryBytes);
   return {
     config,

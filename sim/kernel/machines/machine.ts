@@ -19,6 +19,7 @@ import { BASE_LEVELS, type PeerLevels } from "../../../engine/base/features.ts";
 import { EncryptedDisk } from "../../disk/encrypted-disk.ts";
 import { emit } from "../run-state.ts";
 import { ENGINE_THREW } from "../events.ts";
+import { serviceOf } from "../request-path.ts";
 
 /** By how much a late step is put off: as by a pause of the garbage collector. */
 const LATE_US = 20_000;
@@ -102,6 +103,8 @@ export function serve(world: World, machine: Machine, call: Call): void {
     sendAnswer(world, call, { type: "lost" });
     return;
   }
+  const { path } = serviceOf(world);
+  if (path !== undefined) return path.serve(call);
   const request = world.authorize?.(machine, call) ?? call.request;
   if ("type" in request) {
     sendAnswer(world, call, request);
@@ -119,6 +122,7 @@ export function serve(world: World, machine: Machine, call: Call): void {
 /** The caller of a call has gone. */
 export function cancel(world: World, call: Call): void {
   const machine = call.to;
+  serviceOf(world).path?.cancel(call);
   if (call.ticket === undefined || machine.serving.get(call.ticket) !== call) return;
   machine.serving.delete(call.ticket);
   machine.inbox.push({ type: "cancelled", ticket: call.ticket });

@@ -21,6 +21,8 @@ import { giveStore } from "../inbox.ts";
 import { answer } from "./process.ts";
 import { emit } from "../run-state.ts";
 import { PLUGIN_CALLED_STORE } from "../events.ts";
+import { serviceOf } from "../request-path.ts";
+import { regionErrorReply } from "../../../engine/region/errors.ts";
 
 /** From a worker to its store. */
 const HOP_US = 200;
@@ -65,7 +67,9 @@ export function startPlugin(
           if (machine.incarnation === incarnation) resolve(copyOf(reply));
         });
         emit(world, PLUGIN_CALLED_STORE, call);
-        giveStore(world, machine, { type: "request", ticket: own, call });
+        const refusal = serviceOf(world).path?.refusal(machine, "plugin", request.context);
+        if (refusal !== undefined) waiting.get(own)!(regionErrorReply(call.method, refusal));
+        else giveStore(world, machine, { type: "request", ticket: own, call });
       });
     });
   const late = pluginFailure(request, timeLimitExceeded(DEFAULT_TIME_LIMIT_MS));

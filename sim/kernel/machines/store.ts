@@ -40,6 +40,8 @@ import {
   EFFECT_PERFORMED,
   MESSAGE_SENT,
 } from "../events.ts";
+import { serviceOf } from "../request-path.ts";
+import type { StepPorts } from "../../../engine/store/reads/state.ts";
 
 /** What the checkers remember of a store's tables. */
 const WATCHED_BYTES = 4 << 20;
@@ -79,7 +81,7 @@ export function turn(world: World, machine: StoreMachine): void {
     readClock(machine.clock, world.timeUs),
     machine.tables,
     inbox,
-    SIMULATED_PORTS,
+    portsOf(world, machine),
   );
   machine.state = result.state;
   noteIdentity(machine);
@@ -110,6 +112,15 @@ export function turn(world: World, machine: StoreMachine): void {
   perform(world, machine, effects);
   restartAfterDiskFailure(world, machine, state);
   stopCleanly(world, machine, state);
+}
+
+function portsOf(world: World, machine: StoreMachine): StepPorts {
+  const { path } = serviceOf(world);
+  if (path === undefined) return SIMULATED_PORTS;
+  return {
+    ...SIMULATED_PORTS,
+    refuseImport: (context) => path.refusal(machine, "import", context),
+  };
 }
 
 function stopCleanly(world: World, machine: StoreMachine, before: engine.StoreState): void {

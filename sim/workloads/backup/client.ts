@@ -24,6 +24,7 @@ import { crcDigest, Volume } from "./directory.ts";
 import { judgeFailure, simulatedRun } from "./host.ts";
 import { rawRoundTrip } from "./raw.ts";
 import type { WorkloadContext } from "../spec.ts";
+import { serviceOf } from "../../kernel/request-path.ts";
 
 const THINK_US = 400_000;
 const KINDS = [
@@ -151,7 +152,10 @@ class BackupOperator {
   }
 
   #copyRaw(path: string): Task {
-    const proceed = rawRoundTrip(this.#volume.directory(path));
+    const proceed = rawRoundTrip(
+      this.#volume.directory(path),
+      serviceOf(this.#world).path !== undefined,
+    );
     return async (random) => {
       const problem = await proceed(this.#run(random, SHORT_TTL_SECONDS));
       if (problem === undefined) passed(this.#world, "backups");

@@ -6,12 +6,16 @@ import type { Directory, Run } from "../../../engine/client/backup/ports.ts";
 import { restoreBackup } from "../../../engine/client/backup/restore.ts";
 import { RawClient } from "../../../engine/client/raw-client.ts";
 import { PATIENCE } from "../library.ts";
+import { keysLeftOut } from "../../../engine/client/backup/left-out.ts";
 
 const KEYS = 12;
 const COPY = Key("raw-restored/");
 
 /** The returned function gives the difference between the copy and the original, if any. */
-export function rawRoundTrip(directory: Directory): (run: Run) => Promise<string | undefined> {
+export function rawRoundTrip(
+  directory: Directory,
+  checksLeftOut: boolean,
+): (run: Run) => Promise<string | undefined> {
   const start = Key(`raw-backup/${directory.path}/`);
   const range = { start, end: prefixEnd(start) };
   const pairs = Array.from(
@@ -25,6 +29,11 @@ export function rawRoundTrip(directory: Directory): (run: Run) => Promise<string
     const flags = { resume: true, verify: false };
     if (chain === undefined) await client.batchPut(pairs, options);
     chain ??= await takeBackup(run, { directory, mode: "raw", range, bases: [], ...flags });
+    if (checksLeftOut) {
+      const leftOut = await keysLeftOut(run, { ...chain[0], mode: "transactional" });
+      if (!leftOut.some((text) => text.startsWith("raw keys")))
+        return `a transactional backup of ${start} would not mention its raw keys`;
+    }
     await restoreBackup(run, { chain, addPrefix: COPY, ...flags });
     const found: string[] = [];
     for await (const { key, value } of client.scan({ prefix: COPY + start, ...options })) {

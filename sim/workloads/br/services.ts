@@ -16,6 +16,8 @@ import type { StoreMachine, World } from "../../kernel/world.ts";
 import { below, MEDIAN, type Random } from "../../random.ts";
 import { openStream } from "../../kernel/streams.ts";
 import { crcDigest } from "../backup/directory.ts";
+import { serviceOf } from "../../kernel/request-path.ts";
+import { regionErrorReply } from "../../../engine/region/errors.ts";
 
 const CALL_MS = 3000;
 const STORAGE_MS = 5;
@@ -122,6 +124,9 @@ export class StoreServices {
         throw new BrError(UNAVAILABLE, "the store has stopped");
       },
       call: async (call) => {
+        const context = "context" in call.request ? call.request.context : undefined;
+        const refusal = serviceOf(world).path?.refusal(machine, "BR", context);
+        if (refusal !== undefined) return regionErrorReply(call.method, refusal).response;
         const options = { timeoutMs: CALL_MS, signal: undefined };
         const answer = await this.#ports.transport.tikv(config.address, call, options);
         if (!answer.ok) throw new BrError(answer.code, answer.message);

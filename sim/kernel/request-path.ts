@@ -1,0 +1,36 @@
+/** The hooks by which `sim/service/` takes over the calls of a run. */
+import type { Context } from "../../engine/protocol/gen/kvrpcpb.ts";
+import type { RegionError } from "../../engine/region/errors.ts";
+import { perRun, type PerRun } from "./run-state.ts";
+import type { Call, Machine, StoreMachine } from "./world.ts";
+
+export interface RequestPath {
+  /** Replaces `sendRequest`. */
+  send(call: Call, timeoutUs: number): void;
+  /** The call has reached a running server. */
+  serve(call: Call): void;
+  cancel(call: Call): void;
+  /** May abort the stream before its server reads the request. */
+  checkStream(stream: ServedStream, request: unknown): void;
+  /** The error with which the store refuses a request of one of its own jobs, if it does. */
+  refusal(
+    store: StoreMachine,
+    job: InternalJob,
+    context: Context | undefined,
+  ): RegionError | undefined;
+}
+
+export type InternalJob = "import" | "plugin" | "BR";
+
+/** The server's side of a stream. */
+export interface ServedStream {
+  readonly from: number;
+  readonly machine: Machine;
+  isOpen(): boolean;
+  abort(code: number, message: string): void;
+}
+
+/** Without a path, a call goes straight into its server's inbox. */
+export const serviceOf: PerRun<{ path: RequestPath | undefined }> = perRun(() => ({
+  path: undefined,
+}));
