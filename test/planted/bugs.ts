@@ -23,6 +23,7 @@ import { RECOVERY_BUGS } from "./recovery.ts";
 import { RESOURCE_BUGS } from "./resources.ts";
 import { BOOKKEEPING_BUGS } from "./bookkeeping.ts";
 import { OPERATION_BUGS } from "./operations.ts";
+import { REQUEST_PATH_BUGS } from "./request-path.ts";
 import { READ_BUGS } from "./reads.ts";
 import { PROTOCOL_BUGS } from "./protocol.ts";
 import { FEED_BUGS } from "./feed.ts";
@@ -261,6 +262,7 @@ import { dropProposal, fail, noteProposed, type Proposal } from "./propose.ts";`
   ...FEED_BUGS,
   ...PROTOCOL_BUGS,
   ...READ_BUGS,
+  ...REQUEST_PATH_BUGS,
   ...BOOKKEEPING_BUGS,
   ...OPERATION_BUGS,
 ];

@@ -1,0 +1,78 @@
+/** Planted bugs of the request path, and of jobs whose own requests are refused. */
+import type { PlantedBug } from "./bug.ts";
+
+const source = "design note 037";
+
+export const REQUEST_PATH_BUGS: readonly PlantedBug[] = [
+  {
+    id: "Y01",
+    name: "a client sends a write again after its batch stream was reset",
+    source,
+    tier: 1,
+    edits: [
+      {
+        file: "engine/client/command-stream.ts",
+        find: 'if (next === "resend_alone")',
+        replace: 'if (next === "resend_alone" || code === status.INTERNAL)',
+      },
+    ],
+    scenarios: ["request-path"],
+  },
+  {
+    id: "Y02",
+    name: "a compare-and-swap runs again if its reply finds no room",
+    source,
+    tier: 1,
+    edits: [
+      {
+        file: "engine/service/gates.ts",
+        find: "fits || !isRepeatableRead(method)",
+        replace: 'fits || method === "KvPessimisticLock"',
+      },
+    ],
+    scenarios: ["request-path"],
+  },
+  {
+    id: "Y03",
+    name: "the rights of an open stream are checked again only once",
+    source,
+    tier: 1,
+    edits: [
+      {
+        file: "engine/service/call-checks.ts",
+        find: "if (this.#streams.size > 0) this.#recheckLater();",
+        replace: "",
+      },
+    ],
+    scenarios: ["revoked-streams"],
+  },
+  {
+    id: "Y04",
+    name: "a restarted store is ready before its replicas know their leaders",
+    source,
+    tier: 1,
+    edits: [
+      {
+        file: "engine/service/readiness.ts",
+        find: "isInGrace || 2 * stuck.length",
+        replace: "!isInGrace && 2 * stuck.length",
+      },
+    ],
+    scenarios: ["request-path"],
+  },
+  {
+    id: "Y05",
+    name: "an ingestion skips a batch that a busy store has refused",
+    source,
+    tier: 1,
+    edits: [
+      {
+        file: "engine/store/import/ingest.ts",
+        find: "    return setJob(turn, { ...job, retryAt: now + RETRY_MS });",
+        replace:
+          "    if (given.tables !== undefined) return setJob(turn, { ...job, retryAt: now + RETRY_MS });",
+      },
+    ],
+    scenarios: ["refused-jobs"],
+  },
+];
