@@ -30,6 +30,14 @@ export const logBackups: Scenario = {
   safetyMs: 12_000,
 };
 
+export const restoreInPlace: Scenario = {
+  ...backups,
+  name: "restore-in-place",
+  summary: "backups are restored over changed keys, with interruptions",
+  workload: { ...backups.workload, bank: 1, deleters: 0, backups: 0, replacers: 2, thinkMs: 400 },
+  safetyMs: 6000,
+};
+
 export const br: Scenario = {
   ...backups,
   name: "br",

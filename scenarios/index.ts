@@ -1,6 +1,6 @@
 /** All scenarios, in the order in which they are listed and run. */
 import type { Scenario } from "../sim/scenario.ts";
-import { backups, br, logBackups } from "./backups.ts";
+import { backups, br, logBackups, restoreInPlace } from "./backups.ts";
 import { bank } from "./bank.ts";
 import { bridgePartitions } from "./bridge-partitions.ts";
 import { briefStays } from "./brief-stays.ts";
@@ -120,6 +120,7 @@ export const SCENARIOS: readonly Scenario[] = [
   encryption,
   backups,
   logBackups,
+  restoreInPlace,
   br,
   sharedLocks,
   lockContention,

@@ -11,6 +11,7 @@ export const SWARM_FEATURES = [
   "ingestion",
   "backup",
   "log backup",
+  "restore in place",
   "mixed versions",
   "coprocessor",
   "flashback",

@@ -153,6 +153,11 @@ const DEFINITIONS: Readonly<Record<SwarmFeature, Definition>> = {
     enable: withWorkload({ logBackups: 1 }),
     happened: hasSucceeded(/^log backup: point/),
   },
+  "restore in place": {
+    chance: CLIENTS_CHANCE,
+    enable: withWorkload({ replacers: 1 }),
+    happened: hasSucceeded(/^restore in place/),
+  },
   BR: {
     chance: CLIENTS_CHANCE,
     enable: withWorkload({ brUsers: 1 }),

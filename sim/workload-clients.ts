@@ -28,6 +28,7 @@ import { brClient } from "./workloads/br/client.ts";
 import { backupClient } from "./workloads/backup/client.ts";
 import { keyspaceBackupClient } from "./workloads/backup/keyspace-client.ts";
 import { logBackupClient } from "./workloads/backup/log-client.ts";
+import { replaceClient } from "./workloads/backup/replace-client.ts";
 import { sharedLockClient } from "./workloads/shared-locks.ts";
 import { seededDraws } from "./decisions/decisions.ts";
 import { pluginClient } from "./workloads/plugin-calls.ts";
@@ -68,6 +69,7 @@ export function clientCount({ workload }: Scenario): number {
     (workload.keyspaces === true ? KEYSPACES.length : 0) +
     (workload.backups ?? 0) +
     (workload.logBackups ?? 0) +
+    (workload.replacers ?? 0) +
     (workload.brUsers ?? 0) +
     (workload.sharedLockers ?? 0) +
     (workload.pluginUsers ?? 0) +
@@ -188,6 +190,7 @@ export function addClients(
     [workload.rangeDeleters, rangeDeleteClient],
     [workload.barrierHolders, barrierClient],
     [workload.rareReaders, rareReadClient],
+    [workload.replacers, replaceClient],
   ] as const) {
     for (let i = 0; i < count; i++) add((node, name) => make(world, node, name));
   }

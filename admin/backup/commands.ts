@@ -1,5 +1,4 @@
 /** The actions of `rutile backup` and `rutile restore`: from flags to requests, and the summary. */
-import { type Key, keyFromBytes, prefixEnd } from "../../engine/base/bytes.ts";
 import { EVERYWHERE, isEmptyRange, type KeyRange, within } from "../../engine/base/range.ts";
 import type { Timestamp } from "../../engine/base/timestamp.ts";
 import { takeBackup } from "../../engine/client/backup/backup.ts";
@@ -17,7 +16,7 @@ import type { BackupRequest } from "../../engine/client/backup/plan.ts";
 import { type CheckedLog, checkLog, logExtent } from "../../engine/client/backup/point-in-time.ts";
 import { refuse, type Run } from "../../engine/client/backup/ports.ts";
 import { restoreBackup, type RestoreRequest } from "../../engine/client/backup/restore.ts";
-import { type EncodingFlags, parseBytes } from "../cli/bytes.ts";
+import { type BoundFlags, parseBounds, parseKey, parsePrefix, subspaceHint } from "../cli/keys.ts";
 import { type Connection, type ConnectionFlags, connectionOf } from "../cli/connection.ts";
 import { CommandError, EXIT } from "../cli/failure.ts";
 import { reachCluster } from "../cli/pd-http.ts";
@@ -59,11 +58,8 @@ import {
 } from "./placement.ts";
 import { formatSize, plural, warn } from "./progress.ts";
 
-interface CommonFlags extends ConnectionFlags, EncodingFlags, LocationFlags {
+interface CommonFlags extends ConnectionFlags, BoundFlags, LocationFlags {
   readonly keyspace?: string;
-  readonly prefix?: string;
-  readonly start?: string;
-  readonly end?: string;
   readonly base?: readonly string[];
   readonly resume?: true;
   readonly verify?: true;
@@ -87,6 +83,7 @@ export interface BackupFlags extends CommonFlags {
 
 export interface RestoreFlags extends CommonFlags {
   readonly addPrefix?: string;
+  readonly replace?: true;
   readonly placement?: boolean;
   readonly permissions?: true;
   readonly at?: Timestamp | "latest";
@@ -161,14 +158,13 @@ async function saveCluster(run: Run, connection: Connection, plan: Stored): Prom
 
 export async function restore(path: string, flags: RestoreFlags): Promise<void> {
   const { at, allowInexact } = flags;
-  if (allowInexact && at === undefined) {
-    throw new CommandError(EXIT.usage, "--allow-inexact needs --at");
-  }
+  checkRestoreFlags(flags);
   const options = hostOptions(flags, RESTORE_GC_TTL_SECONDS);
   const [directory, ...bases] = directoriesOf(path, flags, options);
   const fields = {
     range: rangeOf(flags),
-    addPrefix: keyOf(flags.addPrefix, flags, "--add-prefix"),
+    addPrefix: parseKey(flags.addPrefix, flags, "--add-prefix"),
+    replace: flags.replace === true,
     keyspace: flags.keyspace,
     resume: flags.resume === true,
     verify: flags.verify === true,
@@ -191,6 +187,7 @@ export async function restore(path: string, flags: RestoreFlags): Promise<void> 
         inexact,
       });
       if (at === undefined && (await lastSegmentNumber(request.chain[0])) > 0) {
+        if (fields.replace) refuse(`${directory.path} has a log: choose a time with --at`);
         warn(`${directory.path} has a log, but without --at only its snapshot is restored`);
       }
       const written = await (at === undefined
@@ -221,12 +218,16 @@ export async function restore(path: string, flags: RestoreFlags): Promise<void> 
   const counts = countsOf(restored);
   const parts = [`restored ${plural(result.keys, "key")} (${formatSize(result.bytes)})`];
   if (at !== undefined) parts[0] += ` as of ${describeTimestamp(timestamp)}`;
+  if (result.deleted !== undefined) parts.push(`deleted ${plural(result.deleted, "key")}`);
   if (describeCounts(counts) !== "") parts.push(describeCounts(counts));
   const { users, roles } = access;
   if (users + roles > 0) parts.push(describePermissions(users, roles));
   if (result.expired > 0) parts.push(`${plural(result.expired, "key")} had expired`);
   if (result.present > 0) parts.push(`${plural(result.present, "key")} already present`);
   if (fields.verify) parts.push("verified");
+  if (fields.replace) parts.push(`the replaced data is that of timestamp ${result.commitTs}`);
+  if (result.keys + result.present + (result.deleted ?? 0) === 0 && subspaceHint(flags) !== "")
+    warn(`no key was written${subspaceHint(flags)}`);
   const summary = {
     ...result,
     ...(at !== undefined && { timestamp, time: timeOf(timestamp), inexact }),
@@ -237,6 +238,24 @@ export async function restore(path: string, flags: RestoreFlags): Promise<void> 
     notRestored,
   };
   console.log(flags.json ? printableJson(summary) : parts.join("; "));
+}
+
+function checkRestoreFlags({
+  at,
+  allowInexact,
+  replace,
+  prefix = "",
+  start,
+  end,
+}: RestoreFlags): void {
+  if (allowInexact && at === undefined) {
+    throw new CommandError(EXIT.usage, "--allow-inexact needs --at");
+  }
+  // A missing flag or an empty variable must not replace all keys.
+  if (replace && prefix === "" && (start === undefined || end === undefined)) {
+    const text = "--replace needs --prefix, or --start and --end; --start= --end= is all keys";
+    throw new CommandError(EXIT.usage, text);
+  }
 }
 
 /** Rules and labels name key ranges, so they fit only if every key returns to its place. */
@@ -299,7 +318,7 @@ function printBackup(
   };
   const isFull = bases.length === 0;
   if (isFull && mode !== "raw" && summary.keys === 0) {
-    warn("the backup holds no keys; raw data needs --raw");
+    warn(`the backup holds no keys; raw data needs --raw${subspaceHint(flags)}`);
   }
   if (!flags.json) for (const what of summary.leftOut) warn(`not in the backup: ${what}`);
   if (flags.json) return console.log(printableJson(summary));
@@ -340,14 +359,7 @@ function directoriesOf(
 
 function rangeOf(flags: CommonFlags): KeyRange | undefined {
   if ((flags.prefix ?? flags.start ?? flags.end) === undefined) return undefined;
-  const prefix = keyOf(flags.prefix, flags, "--prefix");
-  const range = within(
-    { start: keyOf(flags.start, flags, "--start"), end: keyOf(flags.end, flags, "--end") },
-    { start: prefix, end: prefixEnd(prefix) },
-  );
+  const range = within(parseBounds(flags), parsePrefix(flags));
   if (isEmptyRange(range)) throw new CommandError(EXIT.usage, "the key range is empty");
   return range;
 }
-
-const keyOf = (text: string | undefined, { encoding }: EncodingFlags, flag: string): Key =>
-  keyFromBytes(parseBytes(text ?? "", encoding, flag));

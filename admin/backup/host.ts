@@ -77,6 +77,9 @@ function commandError(error: unknown, advice: string): unknown {
   if (error instanceof ClientError && error.reason === "timeout") {
     return new CommandError(EXIT.unavailable, error.message + advice);
   }
+  if (error instanceof ClientError && error.reason === "undetermined") {
+    return new CommandError(EXIT.undetermined, error.message + advice);
+  }
   if (!(error instanceof BackupError)) return error;
   const { reason, message } = error;
   if (reason === "damaged" || reason === "different")

@@ -51,7 +51,7 @@ export function addBackup(program: Command): void {
 export function addRestore(program: Command): void {
   const command = program
     .command("restore")
-    .description("load a backup into an empty key range of a running cluster")
+    .description("load a backup into a running cluster")
     .argument("<directory>", "a full or incremental backup; a path or s3://BUCKET/PREFIX")
     .option(
       "--at <time>",
@@ -60,6 +60,10 @@ export function addRestore(program: Command): void {
     )
     .option("--allow-inexact", "accept a time at which an import or range deletion left a gap")
     .option("--keyspace <name>", "the keyspace to restore into (default: that of the backup)")
+    .option(
+      "--replace",
+      "make a range that is not empty equal to the backup; deletes its other keys",
+    )
     .option("--add-prefix <key>", "put this before every restored key")
     .option("--base <directory>", "where a base of the backup has moved; repeatable", append)
     .option("--placement", "restore resource groups, placement rules and region labels, or fail")

@@ -6,10 +6,11 @@ import { Option } from "commander";
 import { CommandError, EXIT } from "./failure.ts";
 import { printableBytes } from "../../runtime/cli/printable.ts";
 
-const ENCODINGS = ["escaped", "literal", "hex", "base64"] as const;
+const ENCODINGS = ["escaped", "literal", "hex", "base64", "tuple"] as const;
 /**
  * `escaped` is UTF-8 text with `\xNN` for any byte and `\\` for a backslash. In `literal` a
- * backslash is itself, so what it prints for other bytes than text cannot be read back.
+ * backslash is itself, so what it prints for other bytes than text cannot be read back. `tuple`
+ * differs from `escaped` only for keys: see `keys.ts`.
  */
 export type Encoding = (typeof ENCODINGS)[number];
 
@@ -20,9 +21,10 @@ export interface EncodingFlags {
 export const encodingOption = (): Option =>
   new Option(
     "--encoding <name>",
-    "of keys and values; escaped is text with \\xNN and \\\\, literal is text as typed",
+    'of keys and values; escaped is text with \\xNN and \\\\, literal is text as typed, tuple has keys such as ["links",1]',
   )
     .choices(ENCODINGS)
+    .env("RUTILE_ENCODING")
     .default("escaped");
 
 /** Throws a usage error that names `what`, such as "--start". */
@@ -57,7 +59,7 @@ export function parseBytes(text: string, encoding: Encoding, what: string): Uint
 }
 
 export function formatBytes(bytes: Uint8Array, encoding: Encoding = "escaped"): string {
-  if (encoding === "escaped") return printableBytes(bytes);
+  if (encoding === "escaped" || encoding === "tuple") return printableBytes(bytes);
   if (encoding === "literal") return printableBytes(bytes).replaceAll("\\\\", "\\");
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString(encoding);
 }

@@ -3,6 +3,9 @@ import { Option } from "commander";
 import type { Command } from "commander";
 import { get, put, remove, scan, ttl } from "../ctl/live/data.ts";
 import { health } from "../ctl/live/health.ts";
+import { createKeyspace, listKeyspaces, setKeyspaceState } from "../ctl/live/keyspaces.ts";
+import type { SessionFlags } from "../ctl/live/session.ts";
+import { exportKeys, importKeys } from "../export/commands.ts";
 import { parseTtl } from "../ctl/live/input.ts";
 import { parseTimestamp } from "./time.ts";
 import { locks, versions } from "../ctl/live/mvcc.ts";
@@ -14,10 +17,9 @@ import { runCommand } from "./failure.ts";
 import { whole } from "../../runtime/cli/numbers.ts";
 import { watch } from "../ctl/live/watch.ts";
 
-const KEYS = [
-  encodingOption(),
-  new Option("--keyspace <name>", "the keyspace, in a cluster with API version 2"),
-];
+const GROUP = "On a running cluster:";
+const KEYSPACE = new Option("--keyspace <name>", "the keyspace, in a cluster with API version 2");
+const KEYS = [encodingOption(), KEYSPACE];
 const RAW = new Option("--raw", "raw data instead of transactional data");
 const AT = new Option("--at <timestamp>", "read as of a timestamp or an ISO 8601 time")
   .argParser(parseTimestamp)
@@ -31,23 +33,31 @@ const PAGE = [
   new Option("--limit <count>", "maximum rows").argParser(whole(1, MAX_LIMIT)).default(100),
   new Option("--cursor <cursor>", "continue a listing that was cut").argParser(parseCursor),
 ];
+const EMBEDDED = new Option(
+  "--data-dir <directory>",
+  "a closed embedded database, instead of a cluster",
+).conflicts(["raw", "keyspace"]);
 const STATUSES = `
 Exit status: 0 success, 1 not found or degraded, 2 wrong usage, 3 unavailable,
 4 refused by the cluster, 5 a write whose outcome is unknown.`;
 
-export function addLiveCommands(ctl: Command): void {
-  const add = (
+const adderTo =
+  (parent: Command) =>
+  (
     name: string,
     description: string,
     action: (...values: never[]) => Promise<void>,
     options: readonly Option[] = [],
   ): Command => {
-    const command = ctl.command(name).description(description).helpGroup("On a running cluster:");
+    const command = parent.command(name).description(description).helpGroup(GROUP);
     for (const option of options) command.addOption(option);
     return addConnectionFlags(command.option("--json", "print one JSON object"))
       .addHelpText("after", STATUSES)
       .action((...values: unknown[]) => runCommand(() => action(...(values as never[]))));
   };
+
+export function addLiveCommands(ctl: Command): void {
+  const add = adderTo(ctl);
   add("get <key>", "print the value of a key", get, [
     RAW,
     AT,
@@ -56,7 +66,7 @@ export function addLiveCommands(ctl: Command): void {
   ]);
   add("put <key> [value]", "write a key", put, [
     RAW,
-    new Option("--ttl <duration>", "time after which a raw key expires").argParser(parseTtl),
+    new Option("--ttl <duration>", "time after which the key expires").argParser(parseTtl),
     new Option("--value-file <file>", "take the value's bytes from a file; - is standard input"),
     ...KEYS,
   ]);
@@ -83,6 +93,20 @@ export function addLiveCommands(ctl: Command): void {
   add("ttl <key>", "print the time until a raw key expires", ttl, [implied, ...KEYS]);
   add("versions <key>", "list the versions and locks of a key", versions, [...PAGE, ...KEYS]);
   add("locks [key]", "list the locks of a key or a range", locks, [...RANGE, ...PAGE, ...KEYS]);
+  add("export <file>", "write keys as JSON lines; - is standard output", exportKeys, [
+    RAW,
+    AT,
+    ...RANGE,
+    ...KEYS,
+    EMBEDDED,
+  ]);
+  add("import <file>", "read keys from JSON lines; - is standard input", importKeys, [
+    RAW,
+    new Option("--overwrite", "replace the values of keys that exist"),
+    KEYSPACE,
+    EMBEDDED,
+  ]);
+  addKeyspaceCommands(ctl);
   add("stores", "list the stores", stores);
   add("regions [key]", "list regions, or find the region of a key", regions, [
     RAW,
@@ -93,4 +117,16 @@ export function addLiveCommands(ctl: Command): void {
     ...KEYS,
   ]);
   add("health", "check members, stores and regions", health);
+}
+
+function addKeyspaceCommands(ctl: Command): void {
+  const add = adderTo(ctl.command("keyspace").description("manage keyspaces").helpGroup(GROUP));
+  add("list", "list the keyspaces", listKeyspaces);
+  add("create <name>", "create a keyspace", createKeyspace);
+  add("disable <name>", "refuse new clients; the data stays", (name: string, flags: SessionFlags) =>
+    setKeyspaceState(name, "disabled", flags),
+  );
+  add("enable <name>", "admit new clients again", (name: string, flags: SessionFlags) =>
+    setKeyspaceState(name, "enabled", flags),
+  );
 }

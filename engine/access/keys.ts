@@ -11,6 +11,8 @@ import { columnFamily } from "../raw/request.ts";
 import { type Access, covers, type Rights } from "./rights.ts";
 import { type Denial, describeKey, describeRange, type Verdict } from "./verdict.ts";
 
+const NO_KEYSPACE = "the request names no keyspace: pass --keyspace, or the client's option for it";
+
 export function checkKeys(rights: Rights, access: Access, call: TikvCall): Verdict {
   const { method, request } = call;
   const mode: KeyMode = method.startsWith("Raw") ? "raw" : "transactional";
@@ -50,7 +52,7 @@ export function checkSubscription(rights: Rights, request: ChangeDataRequest): V
   const kind = request.request?.case ?? "register";
   return kind !== "register" || covers(rights.transactional.read, range)
     ? { type: "allowed", request }
-    : denialOf(rights, "read", "transactional", range, false);
+    : denialOf(rights, "read", "transactional", range, rights.needsKeyspace);
 }
 
 /** What a request can read or write beyond the keys that it names. */
@@ -80,7 +82,7 @@ function statusQuery(
 }
 
 function denialOf(
-  { name }: Rights,
+  { name, needsKeyspace }: Rights,
   access: Access,
   mode: KeyMode,
   { start, end }: KeyRange,
@@ -94,5 +96,6 @@ function denialOf(
     user: name,
     right: `${access} access to ${mode} data${id === undefined ? "" : ` in keyspace ${id}`}`,
     keys: end === keyAfter(start) ? describeKey(shown.start) : describeRange(shown),
+    ...(needsKeyspace && id === undefined && { hint: NO_KEYSPACE }),
   };
 }

@@ -24,6 +24,8 @@ export interface Rights extends Readonly<Record<KeyMode, Ranges>> {
   readonly hasGcRole: boolean;
   /** Of its transactional grants. Undefined stands for a grant without a keyspace. */
   readonly keyspaces: ReadonlySet<number | undefined>;
+  /** It has grants, and each of them is in a keyspace. */
+  readonly needsKeyspace: boolean;
 }
 
 export function rightsOf(
@@ -89,6 +91,7 @@ function rightsFrom(
     name,
     kind,
     hasGcRole,
+    needsKeyspace: grants.length > 0 && grants.every(({ hasKeyspace }) => hasKeyspace),
     keyspaces: new Set(
       transactional.map((grant) => (grant.hasKeyspace ? grant.keyspaceId : undefined)),
     ),

@@ -23,6 +23,8 @@ export interface Denial {
   readonly right: string;
   /** A key or a range as text; empty if the right does not depend on keys. */
   readonly keys: string;
+  /** The likely cause. */
+  readonly hint?: string;
 }
 
 const UNDECIDED = "this node has no current access policy";
@@ -44,9 +46,9 @@ export function describeRange({ start, end }: KeyRange): string {
 /** As a gRPC status. */
 export function statusOf(refusal: Refusal): { readonly code: number; readonly message: string } {
   if (refusal.type === "undecided") return { code: UNAVAILABLE, message: UNDECIDED };
-  const { user, right, keys } = refusal;
+  const { user, right, keys, hint } = refusal;
   const message = `${DENIED}: user "${user}" lacks ${right}${keys === "" ? "" : ` (${keys})`}`;
-  return { code: PERMISSION_DENIED, message };
+  return { code: PERMISSION_DENIED, message: hint === undefined ? message : `${message}; ${hint}` };
 }
 
 /**

@@ -13,6 +13,8 @@ const DOUBLE = 0x21;
 const FALSE = 0x26;
 const TRUE = 0x27;
 
+const INVISIBLE = /(?! )[\p{C}\p{Z}\p{Default_Ignorable_Code_Point}\ufffd]/gu;
+
 type Part = readonly [text: string, end: number];
 
 /** Undefined unless `key` is exactly the encoding of one or more parts. */
@@ -48,7 +50,7 @@ function stringAt(key: Key, at: number): Part | undefined {
   if (key.charCodeAt(at) === BYTES) return [`0x${digits}`, end + 1];
   try {
     const text = JSON.stringify(decodeURIComponent(digits.replaceAll(/../g, "%$&")));
-    return [text.replaceAll(/[\p{C}\p{Zl}\p{Zp}]/gu, unicodeEscapes), end + 1];
+    return [text.replaceAll(INVISIBLE, unicodeEscapes), end + 1];
   } catch {
     return undefined;
   }

@@ -18,6 +18,7 @@ import { nearestReader, type ReadFrom, readerOf } from "./reading.ts";
 import { RegionCache, type Route } from "./regions.ts";
 import { MessageTooLarge } from "./reply-size.ts";
 import { StoreCache } from "./stores.ts";
+import { tracerOf } from "./keyspace-errors.ts";
 import { KeyFormat } from "./key-format.ts";
 
 /**
@@ -86,7 +87,7 @@ export class Cluster {
     this.placement = new Placement(ports, endpoints, keyspace);
     const rules = space === "raw" ? RAW_CLIENT_RULES : TXN_CLIENT_RULES;
     this.options = new OptionChecker(rules, ports.warn, ports.observer?.useSignal);
-    this.trace = ports.observer?.trace ?? ((_operation, _key, run) => run());
+    this.trace = tracerOf(ports, keyspace);
     this.stores = new StoreCache(ports, this.placement);
     this.keys = new KeyFormat(space, this.placement, ports.keys);
   }

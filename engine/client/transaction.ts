@@ -108,6 +108,11 @@ export class Transaction {
     return transaction.#commit;
   }
 
+  /** A put that keeps the time of expiry of a copied value; 0 for never. */
+  static putUntil(t: Transaction, key: Key, value: Uint8Array, expiresAtMs: number): Promise<void> {
+    return t.#write(key, { type: "put", value, expiresAtMs }, {});
+  }
+
   /** The key to lock after a conflict on `key`. All readers of a range agree on its first key. */
   static contendedKey(transaction: Transaction, key: Key): Key {
     if (transaction.#buffer.get(key) !== undefined) return key;

@@ -7,6 +7,7 @@ import type {
   HeatMetric,
   HeatWindow,
 } from "../../engine/placement/admin/dashboard-types.ts";
+import type { Catalog } from "../../engine/placement/catalog/catalog.ts";
 import { MAX_ROWS, mergeSamples, METRICS, project } from "./heat-sample.ts";
 import type { Axis, Sample } from "./heat-sample.ts";
 import { borderText } from "./text.ts";
@@ -56,7 +57,8 @@ export class HeatHistory {
     }
   }
 
-  async heatMap(query: HeatQuery): Promise<HeatMap> {
+  /** `catalog` gives the names of keyspaces. */
+  async heatMap(query: HeatQuery, catalog?: Catalog): Promise<HeatMap> {
     const axis = this.#axis;
     const borders = rowBorders(axis, query);
     const metric = METRICS.indexOf(query.metric);
@@ -66,7 +68,7 @@ export class HeatHistory {
       columns.push({ startMs: sample.startMs, endMs: sample.endMs, values });
       await nextTurn();
     }
-    const keys = borders.map((rank) => borderText(axis.starts[rank] ?? EMPTY_KEY));
+    const keys = borders.map((rank) => borderText(axis.starts[rank] ?? EMPTY_KEY, catalog));
     const rows = borders.slice(1).map((end, i) => ({
       start: keys[i]!,
       end: keys[i + 1]!,

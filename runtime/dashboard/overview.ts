@@ -91,7 +91,9 @@ async function checkRegions(
   }
   if (covered !== EMPTY_KEY) holes += 1;
   const worst = [...byWorst.values()].flat().slice(0, MAX_ROWS);
-  const rows = worst.map((info) => regionRow(context, info, borderText));
+  const rows = worst.map((info) =>
+    regionRow(context, info, (key) => borderText(key, context.catalog)),
+  );
   return { regions, unhealthyRegions: { count: unhealthy, rows }, holes };
 }
 

@@ -17,6 +17,7 @@ import { runningOperator } from "../../engine/placement/schedule/operators/contr
 import { PeerRole } from "../../engine/protocol/gen/metapb.ts";
 import type { Peer } from "../../engine/protocol/gen/metapb.ts";
 import { isStoreLive, MIB } from "./stores.ts";
+import { keyspaceAt } from "./text.ts";
 
 export interface RegionFilter {
   readonly start: Key;
@@ -82,6 +83,8 @@ export function regionRow(
     id: region.id,
     start: keyText(region.startKey),
     end: keyText(region.endKey),
+    startKeyspace: keyspaceAt(context.catalog, region.startKey),
+    endKeyspace: keyspaceAt(context.catalog, region.endKey),
     version: versionOf(region),
     confVer: confVerOf(region),
     sizeBytes: info.approximateSize * MIB,

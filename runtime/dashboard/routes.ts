@@ -50,12 +50,15 @@ export function dashboardRoutes(api: ApiContext, heat: HeatRecorder): Routes {
     "/dashboard/api/stores": fromLeader(() => storeRows(leaderContext(api))),
     "/dashboard/api/regions": fromLeader((query) => regions(api, query)),
     "/dashboard/api/heat": fromLeader((query) =>
-      heat.history.heatMap({
-        metric: oneOf(query.get("metric"), "metric", METRICS),
-        window: oneOf(query.get("window") ?? "10m", "window", WINDOWS),
-        from: optional(query, "from"),
-        to: optional(query, "to"),
-      }),
+      heat.history.heatMap(
+        {
+          metric: oneOf(query.get("metric"), "metric", METRICS),
+          window: oneOf(query.get("window") ?? "10m", "window", WINDOWS),
+          from: optional(query, "from"),
+          to: optional(query, "to"),
+        },
+        api.driver.state.catalog,
+      ),
     ),
   };
   return new Map(Object.entries(routes).map(([path, answer]) => [path, withHeaders(answer)]));

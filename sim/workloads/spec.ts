@@ -44,6 +44,8 @@ export interface Workload {
   readonly brUsers?: number;
   /** Clients that follow a backup, and restore it to times in its log. */
   readonly logBackups?: number;
+  /** Clients that restore a backup over their own changed keys. */
+  readonly replacers?: number;
   /** Clients that change a table and query it by the coprocessor. One more splits its regions. */
   readonly tableUsers?: number;
   /** Raw clients of a coprocessor plugin, which they install on the stores. */

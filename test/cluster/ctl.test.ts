@@ -138,7 +138,7 @@ test("locks are listed and left in place", async () => {
 });
 
 test("wrong usage has status 2, and a refusal status 4", async () => {
-  assert.match(await ctl("put k v --ttl 5", 2), "--ttl needs --raw");
+  assert.match(await ctl("keyspace create shop", 4), "storage.api-version = 2");
   assert.match(await ctl("scan --limit \x1b", 2), "\\x1b");
   assert.match(await ctl("get k --at 2999-01-01T00:00:00Z", 2), "is ahead of");
   assert.match(await ctl("put k v --raw --ttl 5", 4), /ttl/i);
@@ -164,7 +164,9 @@ test("keyspaces separate raw data with TTL and transactional data", async () => 
     const plain = `--pd ${v2.pd} --cacert= --cert= --key= --timeout 60s`;
     const shop = `${plain} --keyspace shop`;
     await ctl(`put k raw --raw --ttl 1h ${shop}`);
-    await ctl(`put k txn ${shop}`);
+    await ctl(`put k txn --ttl 1h ${shop}`);
+    const [expiresAtMs] = column((await json(`scan ${shop}`)).pairs, "expiresAtMs");
+    assert.ok(Math.abs(Number(expiresAtMs) - Date.now() - 3_600_000) < 100_000);
     assert.match(await ctl(`ttl k ${shop}`), /^3[56]\d\ds\n$/);
     assert.is(await ctl(`scan --raw ${shop}`), "KEY  VALUE\nk    raw\n");
     assert.equal(column((await json(`versions k ${shop}`)).versions, "value"), ["txn"]);

@@ -67,6 +67,7 @@ async function refused(user: string, keyspace: string, all: Operations): Promise
       await run({ raw: raw.client, txn: txn.client }).catch((error: unknown) => {
         if (!(error instanceof ClientError) || error.reason !== "refused") throw error;
         assert.match(error.message, `permission denied: user "${user}" lacks `);
+        if (user === "bob") assert.match(error.message, `in keyspace "${keyspace}"`);
         names.push(name);
       });
     }
@@ -92,6 +93,8 @@ test("a secure playground gets two tenants, each confined to its keyspace", asyn
   assert.equal(await refused("bob", "blog", ALL), []);
   assert.equal(await refused("bob", "shop", ALL), Object.keys(ALL));
   assert.equal(await refused("carol", "shop", ALL), Object.keys(WRITES));
+  using unnamed = connectTxn(playground.pd, { tls: playground.tls("alice") });
+  assert.match(await unnamed.client.get(KEY).then(String, String), "names no keyspace");
   const stranger = { name: "dave", commonName: "dave", hosts: [], days: 1, replace: false };
   await issue(playground.certs, stranger);
   assert.equal(await refused("dave", "shop", ALL), Object.keys(ALL));

@@ -94,4 +94,18 @@ export const BACKUP_BUGS: readonly PlantedBug[] = [
     ],
     scenarios: ["log-backups"],
   },
+  {
+    id: "B12",
+    name: "a restore in place keeps the keys that were added after the backup",
+    source: "design note 033",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/client/backup/restore.ts",
+        find: "return found && {",
+        replace: "return saved && found && {",
+      },
+    ],
+    scenarios: ["restore-in-place"],
+  },
 ];

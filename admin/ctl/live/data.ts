@@ -7,9 +7,10 @@ import type { Transaction } from "../../../engine/client/transaction.ts";
 import { TxnClient } from "../../../engine/client/txn-client.ts";
 import { parseBytes } from "../../cli/bytes.ts";
 import { CommandError, EXIT } from "../../cli/failure.ts";
+import { formatKey, subspaceHint } from "../../cli/keys.ts";
 import { readKey, readRange, readValueFile, usage } from "./input.ts";
 import type { RangeFlags } from "./input.ts";
-import { note, print, shown, table } from "./output.ts";
+import { note, noteTuples, print, shown, table } from "./output.ts";
 import { notePage, takePage } from "./paging.ts";
 import { withSession } from "./session.ts";
 import type { KeyFlags, Session } from "./session.ts";
@@ -39,7 +40,7 @@ export async function get(text: string, flags: ReadFlags): Promise<void> {
       return;
     }
     const value = bytes === undefined ? null : shown(bytes, flags);
-    const result = { key: shown(key, flags), value, readTs: snapshot?.timestamp };
+    const result = { key: formatKey(key, flags), value, readTs: snapshot?.timestamp };
     print(flags, result, () => (value === null ? [] : [value]));
   });
 }
@@ -49,7 +50,7 @@ export async function ttl(text: string, flags: KeyFlags): Promise<void> {
   const raw = { ...flags, raw: true } as const;
   const seconds = await withSession(raw, (s) => new RawClient(s.cluster).ttl(key, s.options));
   if (seconds === undefined) reportNotFound(raw);
-  print(flags, { key: shown(key, flags), ttlSeconds: seconds ?? null }, () =>
+  print(flags, { key: formatKey(key, flags), ttlSeconds: seconds ?? null }, () =>
     seconds === undefined ? [] : [seconds === 0 ? "no expiry" : `${seconds}s`],
   );
 }
@@ -76,16 +77,22 @@ export async function scan(flags: ReadFlags & RangeFlags): Promise<void> {
       ({ key, value }) => key.length + value.length,
       ({ key }) => ({ ts: snapshot?.timestamp ?? 0n, key: keyFromBytes(key) }),
     );
-    const pairs = rows.map(({ key, value }) => ({
-      key: shown(key, flags),
+    const pairs = rows.map(({ key, value, expiresAtMs }) => ({
+      key: formatKey(key, flags),
       value: keysOnly ? undefined : shown(value, flags),
+      expiresAtMs,
     }));
     print(flags, { pairs, readTs: snapshot?.timestamp, cursor }, () =>
       keysOnly
         ? pairs.map(({ key }) => key)
         : table(pairs, { KEY: ({ key }) => key, VALUE: ({ value = "" }) => value }),
     );
-    notePage(flags, raw ? "raw keys" : "transactional keys", pairs.length, cursor);
+    noteTuples(
+      flags,
+      rows.map(({ key }) => keyFromBytes(key)),
+    );
+    const hint = pairs.length === 0 ? subspaceHint(flags) : "";
+    notePage(flags, raw ? "raw keys" : `transactional keys${hint}`, pairs.length, cursor);
   });
 }
 
@@ -104,7 +111,6 @@ export async function put(
 ): Promise<void> {
   const key = readKey(text, flags);
   const { valueFile, encoding } = flags;
-  if (flags.ttl !== undefined && !flags.raw) usage("--ttl needs --raw: only raw keys expire");
   if ((value === undefined) === (valueFile === undefined)) {
     usage("give either a value or --value-file");
   }
@@ -112,10 +118,10 @@ export async function put(
     value === undefined
       ? await readValueFile(valueFile!)
       : parseBytes(value, encoding, "the value");
-  if (encoding === "escaped" && value?.includes("\\") === true && isJson(value)) {
+  if (encoding !== "literal" && value?.includes("\\") === true && isJson(value)) {
     note(
       flags,
-      "warning: the value is JSON, but each \\\\ in it is stored as one backslash; --encoding literal stores it as typed",
+      `warning: the value is JSON, but each \\\\ in it is stored as one backslash; ${encoding === "tuple" ? "--value-file" : "--encoding literal"} stores it as typed`,
     );
   }
   await write(key, bytes, flags);
@@ -140,7 +146,9 @@ async function write(
   flags: WriteFlags,
 ): Promise<void> {
   const commitTs = await withSession(flags, async (session) => {
-    if (!flags.raw) return commit(session, (t) => (value ? t.put(key, value) : t.delete(key)));
+    const expiry = { expireInMs: flags.ttl && flags.ttl * 1000 };
+    if (!flags.raw)
+      return commit(session, (t) => (value ? t.put(key, value, expiry) : t.delete(key)));
     const { cluster, options } = session;
     // A failure up to here has certainly written nothing.
     await cluster.locate(session.backoff(), keyFromBytes(key));
@@ -153,12 +161,12 @@ async function write(
       throw new CommandError(EXIT.undetermined, `the write may still be applied: ${error.message}`);
     }
   });
-  print(flags, { key: shown(key, flags), commitTs }, () => [
+  print(flags, { key: formatKey(key, flags), commitTs }, () => [
     commitTs === undefined ? "OK" : `OK, committed at ${commitTs}`,
   ]);
 }
 
-/** `TxnClient.transaction` retries too, but does not return the commit timestamp. */
+/** `TxnClient.transaction` retries too, but `--timeout` would not bound all of its attempts. */
 async function commit(
   { cluster, options }: Session,
   body: (transaction: Transaction) => Promise<void>,

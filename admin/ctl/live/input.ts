@@ -1,10 +1,9 @@
 /** Reads the keys, ranges, values and durations that a command is given. */
 import { createReadStream } from "node:fs";
-import { keyAfter, keyFromBytes, prefixEnd } from "../../../engine/base/bytes.ts";
-import type { Key } from "../../../engine/base/bytes.ts";
+import { keyAfter, keyToBytes } from "../../../engine/base/bytes.ts";
 import { isEmptyRange, within } from "../../../engine/base/range.ts";
 import type { KeyRange } from "../../../engine/base/range.ts";
-import { parseBytes } from "../../cli/bytes.ts";
+import { type BoundFlags, parseBounds, parseKey, parsePrefix } from "../../cli/keys.ts";
 import type { EncodingFlags } from "../../cli/bytes.ts";
 import { CommandError, EXIT } from "../../cli/failure.ts";
 import { refuse, wholeNumber } from "../../../runtime/cli/numbers.ts";
@@ -12,10 +11,7 @@ import { READERS } from "../../../runtime/config/kinds.ts";
 import { problemOf } from "../../../runtime/problem.ts";
 import type { PageFlags } from "./paging.ts";
 
-export interface RangeFlags extends EncodingFlags, PageFlags {
-  readonly prefix?: string;
-  readonly start?: string;
-  readonly end?: string;
+export interface RangeFlags extends BoundFlags, PageFlags {
   readonly reverse?: true;
 }
 
@@ -26,17 +22,15 @@ export function usage(message: string): never {
   throw new CommandError(EXIT.usage, message);
 }
 
-export function readKey(text: string, { encoding }: EncodingFlags): Uint8Array {
-  return text === "" ? usage("the key is empty") : parseBytes(text, encoding, "the key");
+export function readKey(text: string, flags: EncodingFlags): Uint8Array {
+  return text === "" ? usage("the key is empty") : keyToBytes(parseKey(text, flags, "the key"));
 }
 
 /** What is left of the range at the cursor. */
 export function readRange(flags: RangeFlags): KeyRange {
-  const read = (name: "prefix" | "start" | "end"): Key =>
-    keyFromBytes(parseBytes(flags[name] ?? "", flags.encoding, `--${name}`));
-  const [bounds, prefix] = [{ start: read("start"), end: read("end") }, read("prefix")];
+  const bounds = parseBounds(flags);
   if (isEmptyRange(bounds)) usage("--start must be less than --end");
-  const range = within(bounds, { start: prefix, end: prefixEnd(prefix) });
+  const range = within(bounds, parsePrefix(flags));
   if (flags.cursor === undefined) return range;
   const { key } = flags.cursor;
   return within(range, flags.reverse ? { ...range, end: keyAfter(key) } : { ...range, start: key });

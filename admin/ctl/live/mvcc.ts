@@ -8,6 +8,7 @@ import { keyFailure } from "../../../engine/client/key-errors.ts";
 import { MvccGetByKeyRequest, Op, ScanLockRequest } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { LockInfo, MvccWrite } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { CommandError, EXIT } from "../../cli/failure.ts";
+import { formatKey } from "../../cli/keys.ts";
 import { readKey, readRange, usage } from "./input.ts";
 import type { RangeFlags } from "./input.ts";
 import { print, shown, table } from "./output.ts";
@@ -78,7 +79,7 @@ export async function versions(text: string, flags: KeyFlags & PageFlags): Promi
       time: new Date(msOf(write.commitTs)).toISOString(),
       value: write.type === Op.Put ? shown(valueOf(write), flags) : null,
     }));
-    print(flags, { key: shown(key, flags), locks, versions: found, cursor }, () => [
+    print(flags, { key: formatKey(key, flags), locks, versions: found, cursor }, () => [
       ...(locks.length === 0 ? [] : [...table(locks, LOCK_COLUMNS), ""]),
       ...table(found, {
         COMMIT_TS: ({ commitTs }) => commitTs,
@@ -118,11 +119,11 @@ async function findLocks(
   );
   const found = rows.flatMap((lock) =>
     holdersOf(lock).map((holder) => ({
-      key: shown(lock.key, flags),
+      key: formatKey(lock.key, flags),
       type: TYPES[lock.lockType] ?? String(lock.lockType),
       startTs: holder.lockVersion,
       forUpdateTs: holder.lockForUpdateTs,
-      primary: shown(holder.primaryLock, flags),
+      primary: formatKey(holder.primaryLock, flags),
       ageMs: msOf(now) - msOf(holder.lockVersion),
       ttlMs: holder.lockTtl,
       asyncCommit: holder.useAsyncCommit,

@@ -2,7 +2,7 @@
 import { formatBytes } from "../../cli/bytes.ts";
 import type { EncodingFlags } from "../../cli/bytes.ts";
 import { printable, printableJson } from "../../../runtime/cli/printable.ts";
-import { keyToBytes } from "../../../engine/base/bytes.ts";
+import { likelyTupleText } from "../../../engine/base/tuple-text.ts";
 import type { Key } from "../../../engine/base/bytes.ts";
 
 export interface OutputFlags {
@@ -14,8 +14,8 @@ export type Columns<Row> = Readonly<Record<string, (row: Row) => string | number
 /** A longer cell is printed whole, but does not widen its column. */
 const MAX_WIDTH = 48;
 
-export const shown = (bytes: Key | Uint8Array, { encoding }: EncodingFlags): string =>
-  formatBytes(typeof bytes === "string" ? keyToBytes(bytes) : bytes, encoding);
+export const shown = (value: Uint8Array, { encoding }: EncodingFlags): string =>
+  formatBytes(value, encoding);
 
 export function print(flags: OutputFlags, result: object, lines: () => readonly string[]): void {
   const output = flags.json === true ? [printableJson(result)] : lines().map(printable);
@@ -25,6 +25,12 @@ export function print(flags: OutputFlags, result: object, lines: () => readonly 
 /** A remark for people, which a pipe does not get. */
 export function note(flags: OutputFlags, text: string): void {
   if (flags.json !== true) process.stderr.write(`${text}\n`);
+}
+
+/** The default encoding prints the bytes of tuples, as scripts expect. */
+export function noteTuples(flags: OutputFlags & EncodingFlags, keys: readonly Key[]): void {
+  if (flags.encoding === "escaped" && keys.some((key) => likelyTupleText(key) !== undefined))
+    note(flags, "some keys are tuples: --encoding tuple shows their parts");
 }
 
 /** Empty without rows. */

@@ -7,12 +7,14 @@ import type {
   GrantJson,
   PermissionsJson,
 } from "../../../runtime/pd-api/permissions.ts";
-import { type EncodingFlags, parseBytes } from "../../cli/bytes.ts";
+import type { EncodingFlags } from "../../cli/bytes.ts";
 import { type Connection, type ConnectionFlags, connectionOf } from "../../cli/connection.ts";
 import { EXIT } from "../../cli/failure.ts";
 import { pdRequest, reachCluster } from "../../cli/pd-http.ts";
+import { formatKey, parseKey } from "../../cli/keys.ts";
 import { usage } from "./input.ts";
-import { note, type OutputFlags, print, shown, table } from "./output.ts";
+import { note, noteTuples, type OutputFlags, print, table } from "./output.ts";
+import { keyFromHex } from "./paging.ts";
 
 export interface PermissionFlags extends ConnectionFlags, OutputFlags, EncodingFlags {}
 
@@ -49,8 +51,12 @@ export async function listRoles(flags: PermissionFlags): Promise<void> {
       ACCESS: ({ grant }) => grant?.access ?? "",
       MODE: ({ grant }) => grant?.mode ?? "",
       KEYSPACE: ({ grant }) => (grant === undefined ? "" : (grant.keyspace ?? "-")),
-      PREFIX: ({ grant }) => shown(Buffer.from(grant?.prefix ?? "", "hex"), flags),
+      PREFIX: ({ grant }) => formatKey(keyFromHex(grant?.prefix ?? ""), flags),
     }),
+  );
+  noteTuples(
+    flags,
+    rows.map(({ grant }) => keyFromHex(grant?.prefix ?? "")),
   );
 }
 
@@ -68,12 +74,12 @@ export async function showPermissions(flags: PermissionFlags): Promise<void> {
 }
 
 export function grantOf(access: string, flags: GrantFlags): GrantJson {
-  const { keyspace, prefix, all, mode, encoding } = flags;
+  const { keyspace, prefix, all, mode } = flags;
   if (access !== "read" && access !== "write") usage(`the access is read or write, not ${access}`);
   if (prefix === "") usage("--prefix is empty");
   if (keyspace === undefined && prefix === undefined && all === undefined)
     usage("name the keys with --keyspace, --prefix or both, or pass --all");
-  return { access, keyspace, mode, prefix: hex(parseBytes(prefix ?? "", encoding, "--prefix")) };
+  return { access, keyspace, mode, prefix: hex(parseKey(prefix, flags, "--prefix")) };
 }
 
 /** Ends with status 1 if a store with permissions may still use the earlier policy. */

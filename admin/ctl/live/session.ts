@@ -1,6 +1,7 @@
 /** Connects one command to the cluster, and closes the connections when it ends. */
 import { Backoff } from "../../../engine/client/backoff.ts";
 import { Cluster } from "../../../engine/client/cluster.ts";
+import { withKeyspaceName } from "../../../engine/client/keyspace-errors.ts";
 import type { EncodingFlags } from "../../cli/bytes.ts";
 import { connectionOf } from "../../cli/connection.ts";
 import type { Connection, ConnectionFlags } from "../../cli/connection.ts";
@@ -41,6 +42,8 @@ export async function withSession<T>(
       options: { timeoutMs },
       backoff: () => new Backoff(ports, timeoutMs, undefined),
     });
+  } catch (error) {
+    throw withKeyspaceName(error, flags.keyspace);
   } finally {
     closing.abort();
     transport.close();

@@ -1,16 +1,18 @@
 /** `stores` and `regions`, as the placement leader knows them. */
 import { keyFromBytes } from "../../../engine/base/bytes.ts";
 import type {
+  BorderKeyspace,
   PeerRow,
   RegionList,
   StoreRow,
 } from "../../../engine/placement/admin/dashboard-types.ts";
 import { EXIT } from "../../cli/failure.ts";
 import { pdRequest } from "../../cli/pd-http.ts";
-import { decodeBorder } from "../../../runtime/dashboard/text.ts";
+import { decodeBorder, namedBorder } from "../../../runtime/dashboard/text.ts";
 import { sizeText } from "../../../runtime/cli/text.ts";
+import { formatKey } from "../../cli/keys.ts";
 import { readKey, usage } from "./input.ts";
-import { note, print, shown, table } from "./output.ts";
+import { note, print, table } from "./output.ts";
 import { formatCursor, keyFromHex, notePage } from "./paging.ts";
 import type { PageFlags } from "./paging.ts";
 import { withSession } from "./session.ts";
@@ -46,7 +48,7 @@ export async function stores(flags: SessionFlags): Promise<void> {
 
 export async function regions(text: string | undefined, flags: RegionFlags): Promise<void> {
   const list = await fetchRegions(text, flags);
-  const border = (digits: string): string => shown(decodeBorder(keyFromHex(digits)), flags);
+  const border = (digits: string): string => formatKey(decodeBorder(keyFromHex(digits)), flags);
   const rows = list.regions.map((row) => ({
     ...row,
     start: border(row.start),
@@ -54,13 +56,15 @@ export async function regions(text: string | undefined, flags: RegionFlags): Pro
     startHex: row.start,
     endHex: row.end,
   }));
+  const cell = (digits: string, keyspace: BorderKeyspace | undefined): string =>
+    namedBorder(keyFromHex(digits), keyspace, (key) => formatKey(key, flags));
   const cursor =
     list.next === undefined ? null : formatCursor({ ts: 0n, key: keyFromHex(list.next) });
   print(flags, { regions: rows, cursor }, () =>
     table(rows, {
       ID: ({ id }) => id,
-      START: ({ start }) => start || "(start)",
-      END: ({ end }) => end || "(end)",
+      START: (row) => cell(row.startHex, row.startKeyspace) || "(start)",
+      END: (row) => cell(row.endHex, row.endKeyspace) || "(end)",
       LEADER: ({ peers }) => peers.find(({ role }) => role === "leader")?.store ?? "-",
       STORES: ({ peers }) => peers.map(peerText).join(","),
       SIZE: ({ sizeBytes }) => (sizeBytes === 0 ? "-" : sizeText(sizeBytes)),

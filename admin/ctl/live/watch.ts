@@ -4,6 +4,7 @@ import { keyToBytes } from "../../../engine/base/bytes.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
 import type { WatchEvent } from "../../../engine/client/feed/watch.ts";
 import { TxnClient } from "../../../engine/client/txn-client.ts";
+import { formatKey } from "../../cli/keys.ts";
 import { type RangeFlags, readRange } from "./input.ts";
 import { note, print, shown } from "./output.ts";
 import { type KeyFlags, withSession } from "./session.ts";
@@ -55,7 +56,7 @@ function printEvent({ commitTs, changes, partial }: WatchEvent, flags: WatchFlag
   const show = (bytes: Uint8Array | undefined): string | null =>
     bytes === undefined ? null : shown(bytes, flags);
   const rows = changes.map(({ key, value, previous }) => ({
-    key: shown(key, flags),
+    key: formatKey(key, flags),
     value: show(value),
     previous: show(previous),
   }));

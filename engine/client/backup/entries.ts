@@ -1,5 +1,6 @@
 /** Sorted streams of entries, and their merge. They come in chunks, to save a promise per key. */
 import { equalBytes, escaped, type Key } from "../../base/bytes.ts";
+import { likelyTupleText } from "../../base/tuple-text.ts";
 import type { Totals } from "./ports.ts";
 
 export interface Entry {
@@ -100,4 +101,5 @@ export function count(chunk: readonly Entry[], totals: Totals): void {
 export const sizeOf = ({ key, value }: Entry): number => key.length + (value?.length ?? 0);
 
 export const quoted = (key: Key): string =>
+  (key.length <= 100 ? likelyTupleText(key) : undefined) ??
   `"${escaped(key.slice(0, 100) as Key)}${key.length > 100 ? "..." : ""}"`;

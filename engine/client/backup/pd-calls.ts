@@ -151,7 +151,7 @@ export async function bestEffort(work: () => Promise<void>): Promise<void> {
   }
 }
 
-async function callPd<M extends PdCall["method"]>(
+export async function callPd<M extends PdCall["method"]>(
   { placement }: Cluster,
   backoff: Backoff,
   method: M,

@@ -1,11 +1,13 @@
 /**
  * Restores a chain of backups (docs/operate/backup.md). All checks come before the first write. A
  * restore keeps no record of its progress: a resumed one writes the keys that the target lacks.
+ * With `replace`, it commits the differences between the target and the backup in transactions.
  */
 import { EMPTY_KEY, type Key, prefixEnd } from "../../base/bytes.ts";
 import { EVERYWHERE, hullOf, isEmptyRange, type KeyRange, within } from "../../base/range.ts";
 import { physicalOf, type Timestamp } from "../../base/timestamp.ts";
 import { NEEDS_LEVEL } from "../../mvcc/expiry.ts";
+import { TxnClient } from "../txn-client.ts";
 import { type Chain, checkFiles, filesIn, readChain } from "./chain.ts";
 import { ClusterData } from "./cluster-data.ts";
 import {
@@ -24,6 +26,7 @@ import { checkKeyspace, clusterInfo, GcBarrier, timestampAbove } from "./pd-call
 import { forEachConcurrently, runPhase } from "./phase.ts";
 import { type Progress, refuse, type Run, type Totals } from "./ports.ts";
 import { requireNoLocks, requireTtl, splitAndScatter } from "./target.ts";
+import { commitEntries } from "./transactions.ts";
 import { verifyRanges } from "./verify.ts";
 
 const BATCH_KEYS = 1024;
@@ -48,6 +51,8 @@ export interface RestoreRequest {
   readonly addPrefix: Key;
   /** By default that of the backup. */
   readonly keyspace?: string | undefined;
+  /** Makes a range of transactional keys equal to the backup, whatever it holds. */
+  readonly replace?: boolean;
   readonly resume: boolean;
   readonly verify: boolean;
 }
@@ -55,8 +60,11 @@ export interface RestoreRequest {
 export interface RestoreResult extends Totals {
   /** Keys that an earlier run had restored. */
   readonly present: number;
-  /** Those of `keys` whose TTL was over. */
+  /** Keys whose TTL was over. They are among `keys`, except with `replace`. */
   readonly expired: number;
+  /** With `replace`: keys that the backup does not have. They are not among `keys`. */
+  readonly deleted?: number;
+  /** With `replace`, the target is unchanged up to it. */
   readonly commitTs: Timestamp;
 }
 
@@ -88,6 +96,7 @@ class Restore {
     this.#request = request;
     this.#data = new ClusterData(run, { ...backup, keyspace });
     this.#range = within(request.range ?? EVERYWHERE, backup);
+    if (request.replace === true && this.#data.isRaw) refuse("--replace needs transactional data");
     if (isEmptyRange(this.#range)) refuse("the key range lies outside that of the backup");
     this.#parts = divide(request.chain, this.#range, run.sizes.regionBytes).map((range) => ({
       start: (prefix + range.start) as Key,
@@ -116,6 +125,7 @@ class Restore {
       else if (!info.hasExpiry) refuse(`cannot restore this backup: ${NEEDS_LEVEL}`);
     }
     await checkFiles(run, chain, this.#range);
+    if (this.#request.replace === true) return { keys: 0, bytes: 0 };
     return runPhase(run, "checking target", this.#parts, (part, progress) =>
       this.#checkPart(part, progress),
     );
@@ -127,6 +137,7 @@ class Restore {
       ? data.now()
       : timestampAbove(run, data.cluster, chain[0].timestamp));
     const work = async (): Promise<Omit<RestoreResult, "present">> => {
+      if (this.#request.replace === true) return this.#replace(commitTs);
       const parts = this.#parts.filter(({ state }) => state !== "complete");
       const borders = parts.slice(1).map(({ start }) => start);
       const info = await clusterInfo(run, data.cluster);
@@ -149,6 +160,32 @@ class Restore {
     return barrier.holdDuring(work).finally(() => barrier.release());
   }
 
+  async #replace(commitTs: Timestamp): Promise<Omit<RestoreResult, "present">> {
+    const [run, data] = [this.#run, this.#data];
+    const client = new TxnClient(data.cluster);
+    const options = { timeoutMs: run.timeoutMs, signal: run.stop };
+    const nowMs = physicalOf(commitTs);
+    let deleted = 0;
+    const replacePart = async (part: Part, progress: Progress): Promise<void> => {
+      const changes = join(this.#read(part), data.scan(part, commitTs), (saved, found) => {
+        const isLive = saved !== undefined && (saved.expiresAt === 0 || saved.expiresAt > nowMs);
+        if (isLive) return isSame(saved, found) ? undefined : saved;
+        if (saved !== undefined) this.#expired += 1;
+        return found && { key: found.key, value: undefined, expiresAt: 0 };
+      });
+      for await (const batch of batchesOf(changes, run.sizes.batchBytes)) {
+        await commitEntries(client, options, () => batch);
+        const puts = batch.filter(({ value }) => value !== undefined);
+        count(puts, progress);
+        deleted += batch.length - puts.length;
+      }
+    };
+    const { keys, bytes } = await runPhase(run, "restoring", this.#parts, replacePart);
+    if (this.#request.verify)
+      await verifyRanges(data, this.#parts, await data.now(), (part) => this.#read(part));
+    return { keys, bytes, deleted, expired: this.#expired, commitTs };
+  }
+
   async #checkPart(part: Part, progress: Progress): Promise<void> {
     const data = this.#data;
     const now = await data.now();
@@ -156,7 +193,7 @@ class Restore {
     const first = (await nextChunk(data.scan(part, now)))?.[0];
     if (first === undefined) return;
     if (!this.#request.resume) {
-      const advice = "to continue an interrupted restore, add --resume";
+      const advice = `--resume continues an interrupted restore${data.isRaw ? "" : "; --replace overwrites a range"}`;
       refuse(`the target is not empty: it holds key ${quoted(first.key)} (${advice})`);
     }
     part.state = "complete";

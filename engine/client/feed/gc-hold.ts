@@ -8,6 +8,7 @@ import { DeleteGCBarrierRequest, SetGCBarrierRequest } from "../../protocol/gen/
 import { Backoff } from "../backoff.ts";
 import type { Cluster } from "../cluster.ts";
 import { ClientError } from "../errors.ts";
+import { namingKeyspace } from "../keyspace-errors.ts";
 import type { Ports } from "../ports.ts";
 
 const CALL_MS = 1000;
@@ -143,7 +144,7 @@ export class GcHolds {
       if (attempt.problem.includes("BehindTxnSafePoint"))
         this.#safePoint = (await placement.safePoints(backoff)).transaction;
       if (barrier.ts < this.#safePoint) return false;
-      this.#warnIfUnprotected(attempt.problem);
+      this.#warnIfUnprotected(namingKeyspace(attempt.problem, placement.keyspaceName));
     }
     return true;
   }

@@ -9,6 +9,7 @@ import { Backoff, TIMEOUT_MS } from "../backoff.ts";
 import { type BytesLike, keyOf, keyText, withExpiry } from "../bytes.ts";
 import type { Cluster } from "../cluster.ts";
 import { ClientError } from "../errors.ts";
+import { withKeyspaceName } from "../keyspace-errors.ts";
 import { WATCH_RULES } from "../options.ts";
 import type { Signal } from "../ports.ts";
 import type { LockResolver } from "../resolver.ts";
@@ -185,6 +186,8 @@ async function* eventsOf(
         yield { commitTs: position, changes: [] };
       await holds.move(hold, position);
     }
+  } catch (error) {
+    throw withKeyspaceName(error, cluster.placement.keyspaceName);
   } finally {
     await holds.release(hold);
   }

@@ -62,11 +62,20 @@ export interface PeerRow {
   readonly state: "up" | "pending" | "down";
 }
 
+/** The keyspace in which a region border lies, or which ends there. */
+export interface BorderKeyspace {
+  readonly name: string;
+  readonly mode: "raw" | "transactional";
+  readonly isEnd: boolean;
+}
+
 export interface RegionRow {
   readonly id: number;
   /** Shortened text in an `Overview`, hex in a `RegionList`. Empty for no bound. */
   readonly start: string;
   readonly end: string;
+  readonly startKeyspace?: BorderKeyspace | undefined;
+  readonly endKeyspace?: BorderKeyspace | undefined;
   readonly version: number;
   readonly confVer: number;
   readonly sizeBytes: number;

@@ -1,0 +1,118 @@
+/** Tuple keys on the command line, and the lines of `ctl export`. */
+import { Readable } from "node:stream";
+import fc from "fast-check";
+import { pack } from "fdb-tuple";
+import * as assert from "uvu/assert";
+import { formatKey, parseKey } from "../../admin/cli/keys.ts";
+import { readBatches } from "../../admin/export/reader.ts";
+import { formatRecord, parseRecord } from "../../admin/export/record.ts";
+import { Key, keyFromBytes } from "../../engine/base/bytes.ts";
+import { printable } from "../../runtime/cli/printable.ts";
+import { suite } from "../harness.ts";
+
+const test = suite("tuple keys and JSON lines");
+
+const TUPLE = { encoding: "tuple" } as const;
+const anyText = fc.oneof(fc.string(), fc.string({ unit: "binary" }), fc.constant("\ufffd\xa0"));
+const anyBytes = fc.oneof(
+  fc.uint8Array(),
+  anyText.map((text) => Buffer.from(text)),
+);
+const anyPart = fc.oneof(
+  anyText,
+  fc.maxSafeInteger(),
+  fc.bigInt(),
+  fc.bigInt(-(2n ** 64n), 2n ** 64n),
+  fc.boolean(),
+  fc.double().map((value) => ({ type: "double", value }) as const),
+  fc.uint8Array().map((bytes) => Buffer.from(bytes)),
+);
+const anyKey = fc
+  .oneof(
+    anyBytes,
+    fc.array(anyPart).map((parts) => pack(parts)),
+  )
+  .map(keyFromBytes)
+  .filter((key) => key !== "");
+
+/** The file arrives byte by byte. */
+async function read(file: string | Buffer): Promise<string[]> {
+  const chunks = Readable.from([...Buffer.from(file)].map((byte) => Buffer.of(byte)));
+  const batches: string[] = [];
+  for await (const batch of readBatches(chunks))
+    batches.push(
+      batch.map(({ line, key, value }) => `${line}:${key}=${Buffer.from(value).toString()}`).join(),
+    );
+  return batches;
+}
+
+test("every printed key can be passed back", () => {
+  fc.assert(
+    fc.property(anyKey, (key) => parseKey(printable(formatKey(key, TUPLE)), TUPLE, "it") === key),
+    { numRuns: 1000 },
+  );
+  assert.is(parseKey(' [ "a,]" , 1 ] ', TUPLE, "it"), "\x02a,]\x00\x15\x01");
+  assert.is(formatKey(Key('["a"]'), TUPLE), '\\x5b"a"]');
+  for (const text of [
+    "[links]",
+    "['a']",
+    '["a"',
+    '["a",]',
+    '["a" 1]',
+    "[]",
+    "[null]",
+    '["\\ud800"]',
+  ])
+    assert.throws(() => parseKey(text, TUPLE, "--end"), /^--end is not a tuple/, text);
+});
+
+test("every pair keeps its bytes, also through another JSON tool", () => {
+  fc.assert(
+    fc.property(anyKey, anyBytes, fc.constantFrom(0, 2e12), (key, value, expiresAtMs) => {
+      const back = parseRecord(
+        JSON.stringify(JSON.parse(formatRecord({ key, value, expiresAtMs }))),
+      );
+      assert.equal([back.key, [...back.value], back.expiresAtMs], [key, [...value], expiresAtMs]);
+    }),
+    { numRuns: 1000 },
+  );
+  const key = keyFromBytes(
+    pack(["a", 1, { type: "double", value: 2 }, 2n ** 60n, Buffer.of(0), true]),
+  );
+  assert.is(
+    formatRecord({ key, value: Uint8Array.of(255), expiresAtMs: 2e12 }),
+    '{"key":["a",1,{"float":2},{"bigint":"1152921504606846976"},{"base64":"AA=="},true],"value":{"base64":"/w=="},"expiresAtMs":2000000000000}',
+  );
+});
+
+test("a file may have a byte order mark, CRLF, blank lines and repeated keys", async () => {
+  const file =
+    '\ufeff{"key":"a","value":"é"}\r\n\r\n{"value":"","key":"b"}\n{"key":"a","value":"2"}';
+  assert.equal(await read(file), ["1:a=é,3:b=", "4:a=2"]);
+});
+
+test("a bad line is named with its cause", async () => {
+  for (const [line, cause] of [
+    ['{"key":"a","val', "one JSON object on each line"],
+    ['[{"key":"a","value":"b"}]', "expected one object"],
+    ['{"key":"a"}', '"value" is missing'],
+    ['{"key":"","value":"b"}', "the key is empty"],
+    ['{"key":"a","value":{"b":1}}', "must be a string"],
+    ['{"key":"a","value":"\\ud800"}', "surrogate"],
+    ['{"key":"a","value":{"base64":"!"}}', "not valid base64"],
+    ['{"key":["a",9007199254740993],"value":""}', "key[1] must be"],
+    ['{"key":"a","value":"b","ttl":5}', 'unknown field "ttl"'],
+    ['{"key":"a","value":"b","expiresAtMs":2000000000}', "Unix milliseconds"],
+    [Buffer.from('{"key":"é","value":""}', "latin1"), "not UTF-8"],
+    [Buffer.from("\ufeff{}", "utf16le"), "UTF-16"],
+  ] as const) {
+    const message = await read(Buffer.concat([Buffer.from("\n"), Buffer.from(line)])).then(
+      String,
+      String,
+    );
+    assert.match(message, "line 2: ");
+    assert.match(message, cause);
+  }
+});
+
+test.run();
