@@ -79,7 +79,8 @@ export class Edit<V extends object | number> {
 
 export const edit = <V extends object | number>(map: IdMap<V>): Edit<V> => new Edit(map);
 
-function setAs<V>(map: IdMap<V>, id: number, value: V, owner: Owner): IdMap<V> {
+/** As `set` and `remove`, but nodes that `owner` has created are changed in place. */
+export function setAs<V>(map: IdMap<V>, id: number, value: V, owner: Owner): IdMap<V> {
   const size = map.size + (get(map, id) === undefined ? 1 : 0);
   const root = setBelow(map.root, id, value, owner);
   if (root.ids.length <= MAX_ITEMS) return { size, root };
@@ -87,7 +88,7 @@ function setAs<V>(map: IdMap<V>, id: number, value: V, owner: Owner): IdMap<V> {
   return { size, root: nodeOf<V>(false, [halves[0].ids[0]!, halves[1].ids[0]!], halves, owner) };
 }
 
-function removeAs<V>(map: IdMap<V>, id: number, owner: Owner): IdMap<V> {
+export function removeAs<V>(map: IdMap<V>, id: number, owner: Owner): IdMap<V> {
   if (!has(map, id)) return map;
   let root = removeBelow(map.root, id, owner);
   while (!root.isLeaf && root.ids.length === 1) root = root.items[0] as Node<V>;

@@ -3,10 +3,8 @@
  * is a value in the store's state. A `WaitersEdit` copies each record before its first change.
  */
 import { assert } from "../../base/assert.ts";
-import type { Key } from "../../base/bytes.ts";
 import * as idMap from "../../base/id-map.ts";
 import type { Ticket } from "../../base/ids.ts";
-import * as tree from "../../base/tree.ts";
 import type { DiskRead, FileName } from "../disk.ts";
 
 /** A range of an immutable file that is being read, or was read and is still held. */
@@ -48,7 +46,12 @@ interface ExtentState {
   readonly extent: Extent;
   /** Undefined while the read is in flight. */
   result: DiskRead | undefined;
-  readonly holders: Set<WaiterName>;
+  readonly holders: WaiterName[];
+  readonly edit: object;
+}
+
+interface FileExtents {
+  readonly extents: Extent[];
   readonly edit: object;
 }
 
@@ -58,7 +61,7 @@ export interface Waiters {
   readonly queued: ReadonlySet<WaiterName>;
   readonly reserveOwner: WaiterName | undefined;
   /** Each file's extents, oldest first. */
-  readonly byFile: tree.Tree<readonly Extent[]>;
+  readonly byFile: ReadonlyMap<FileName, FileExtents>;
   readonly byTicket: idMap.IdMap<Readonly<ExtentState>>;
   /** The size of all extents. */
   readonly bytes: number;
@@ -70,7 +73,7 @@ export const noWaiters = (): Waiters => ({
   byKind: new Map(),
   queued: new Set(),
   reserveOwner: undefined,
-  byFile: tree.empty(),
+  byFile: new Map(),
   byTicket: idMap.empty(),
   bytes: 0,
   inFlight: 0,
@@ -83,7 +86,7 @@ export const findWaiter = ({ byKind }: Waiters, kind: string, id: number): Waite
 };
 
 export const extentsOf = ({ byFile }: Waiters, file: FileName): readonly Extent[] =>
-  tree.get(byFile, file as Key) ?? [];
+  byFile.get(file)?.extents ?? [];
 
 export const resultOf = ({ byTicket }: Waiters, { ticket }: Extent): DiskRead | undefined =>
   idMap.get(byTicket, ticket)?.result;
@@ -93,7 +96,7 @@ export class WaitersEdit implements Waiters {
   readonly byKind: Map<string, idMap.IdMap<Waiter>>;
   readonly queued: Set<WaiterName>;
   reserveOwner: WaiterName | undefined;
-  byFile: Waiters["byFile"];
+  readonly byFile: Map<FileName, FileExtents>;
   byTicket: Waiters["byTicket"];
   bytes: number;
   inFlight: number;
@@ -102,10 +105,10 @@ export class WaitersEdit implements Waiters {
   readonly #token: object = {};
 
   constructor(from: Waiters) {
-    this.byKind = new Map(from.byKind);
+    this.byKind = copyOf(from.byKind);
     this.queued = new Set(from.queued);
     this.reserveOwner = from.reserveOwner;
-    this.byFile = from.byFile;
+    this.byFile = copyOf(from.byFile);
     this.byTicket = from.byTicket;
     this.bytes = from.bytes;
     this.inFlight = from.inFlight;
@@ -118,12 +121,15 @@ export class WaitersEdit implements Waiters {
     if (known?.edit === this.#token) return known as MutableWaiter;
     const waiter: MutableWaiter = {
       name: known?.name ?? { kind, id },
-      held: new Map(known?.held),
+      held: known === undefined ? new Map<Extent, boolean>() : copyOf(known.held),
       awaited: known?.awaited.slice() ?? [],
       idleSince: known?.idleSince,
       edit: this.#token,
     };
-    this.byKind.set(kind, idMap.set(this.byKind.get(kind) ?? idMap.empty(), id, waiter));
+    this.byKind.set(
+      kind,
+      idMap.setAs(this.byKind.get(kind) ?? idMap.empty(), id, waiter, this.#token),
+    );
     return waiter;
   }
 
@@ -131,7 +137,7 @@ export class WaitersEdit implements Waiters {
     for (const extent of held.keys()) this.release(extent, name);
     this.queued.delete(name);
     if (name === this.reserveOwner) this.reserveOwner = undefined;
-    const rest = idMap.remove(this.byKind.get(name.kind)!, name.id);
+    const rest = idMap.removeAs(this.byKind.get(name.kind)!, name.id, this.#token);
     if (rest.size === 0) this.byKind.delete(name.kind);
     else this.byKind.set(name.kind, rest);
   }
@@ -140,8 +146,8 @@ export class WaitersEdit implements Waiters {
   addExtent(file: FileName, start: number, end: number, sequence: number): Extent {
     assert(start >= 0 && start < end, "an extent has bytes");
     const extent: Extent = { ticket: ++this.lastTicket as Ticket, file, start, end, sequence };
-    this.byFile = tree.set(this.byFile, file as Key, [...extentsOf(this, file), extent]);
-    this.#put(extent, undefined, new Set());
+    this.#file(file).push(extent);
+    this.#put(extent, undefined, []);
     this.bytes += end - start;
     this.inFlight += 1;
     return extent;
@@ -150,12 +156,12 @@ export class WaitersEdit implements Waiters {
   hold(extent: Extent, { name, held }: MutableWaiter): void {
     if (held.has(extent)) return;
     held.set(extent, extent.sequence !== 0);
-    this.#extent(extent.ticket).holders.add(name);
+    this.#extent(extent.ticket).holders.push(name);
   }
 
   release({ ticket }: Extent, holder: WaiterName): void {
     const state = this.#extent(ticket);
-    assert(state.holders.delete(holder), "only a holder releases an extent");
+    assert(removeFrom(state.holders, holder), "only a holder releases an extent");
     this.#dropIfUnused(state);
   }
 
@@ -167,34 +173,52 @@ export class WaitersEdit implements Waiters {
     this.inFlight -= 1;
     for (const name of state.holders) {
       const { awaited } = this.waiter(name.kind, name.id);
-      const at = awaited.indexOf(state.extent);
-      if (at < 0) continue;
-      awaited.splice(at, 1);
-      if (awaited.length === 0) woken.push(name);
+      if (removeFrom(awaited, state.extent) && awaited.length === 0) woken.push(name);
     }
     this.#dropIfUnused(state);
+  }
+
+  #file(file: FileName): Extent[] {
+    const known = this.byFile.get(file);
+    if (known?.edit === this.#token) return known.extents;
+    const extents = known?.extents.slice() ?? [];
+    this.byFile.set(file, { extents, edit: this.#token });
+    return extents;
   }
 
   #extent(ticket: Ticket): ExtentState {
     const known = idMap.get(this.byTicket, ticket);
     assert(known !== undefined, "an extent lives while it is in flight or held");
     if (known.edit === this.#token) return known;
-    return this.#put(known.extent, known.result, new Set(known.holders));
+    return this.#put(known.extent, known.result, known.holders.slice());
   }
 
-  #put(extent: Extent, result: DiskRead | undefined, holders: Set<WaiterName>): ExtentState {
+  #put(extent: Extent, result: DiskRead | undefined, holders: WaiterName[]): ExtentState {
     const state: ExtentState = { extent, result, holders, edit: this.#token };
-    this.byTicket = idMap.set(this.byTicket, extent.ticket, state);
+    this.byTicket = idMap.setAs(this.byTicket, extent.ticket, state, this.#token);
     return state;
   }
 
   #dropIfUnused({ extent, result, holders }: ExtentState): void {
-    if (holders.size > 0 || result === undefined) return;
-    const file = extent.file as Key;
-    const rest = extentsOf(this, file).filter((other) => other !== extent);
-    this.byFile =
-      rest.length > 0 ? tree.set(this.byFile, file, rest) : tree.remove(this.byFile, file);
-    this.byTicket = idMap.remove(this.byTicket, extent.ticket);
+    if (holders.length > 0 || result === undefined) return;
+    const all = this.#file(extent.file);
+    removeFrom(all, extent);
+    if (all.length === 0) this.byFile.delete(extent.file);
+    this.byTicket = idMap.removeAs(this.byTicket, extent.ticket, this.#token);
     this.bytes -= extent.end - extent.start;
   }
+}
+
+/** For small maps this is faster than the constructor. */
+function copyOf<K, V>(map: ReadonlyMap<K, V>): Map<K, V> {
+  const copy = new Map<K, V>();
+  for (const key of map.keys()) copy.set(key, map.get(key)!);
+  return copy;
+}
+
+function removeFrom<T>(items: T[], item: T): boolean {
+  const at = items.indexOf(item);
+  if (at === 0) items.shift();
+  else if (at > 0) items.splice(at, 1);
+  return at >= 0;
 }
