@@ -55,6 +55,7 @@ export interface RunResult {
   readonly events: number;
   readonly virtualUs: number;
   readonly lines: readonly Line[];
+  readonly raftLines: readonly Line[];
   readonly knobs: Knobs;
   readonly faults: readonly string[];
   readonly features: FeatureUses;
@@ -170,6 +171,7 @@ async function runPhases(
     events: world.events,
     virtualUs: world.timeUs,
     lines: world.trace.lines,
+    raftLines: world.trace.raftLines,
     knobs: world.knobs,
     faults,
     features: featureUses(world, scenario, built.features),

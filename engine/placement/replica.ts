@@ -6,6 +6,7 @@
 import { assert, fail, unreachable } from "../base/assert.ts";
 import { nextIndex, nextTicket } from "../base/ids.ts";
 import type { LogIndex, PeerId, Ticket } from "../base/ids.ts";
+import { withRejection } from "../raft/rejections.ts";
 import { step as stepRaft } from "../raft/step.ts";
 import type { Entry, RaftEffect } from "../raft/types.ts";
 import { warnOfFailedWrite } from "../storage/write-warning.ts";
@@ -85,6 +86,9 @@ function perform(turn: Turn, effect: RaftEffect): void {
       turn.draft.problems = withProblem(turn.draft.problems, problem, turn);
       break;
     }
+    case "rejected":
+      turn.draft.rejections = withRejection(turn.draft.rejections, "pd", effect, turn);
+      break;
     case "read_ready":
     case "read_dropped":
       return assert(false, "reads go by the lease");

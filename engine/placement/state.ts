@@ -4,10 +4,10 @@ import { concatBytes } from "../base/bytes.ts";
 import { LogIndex, RegionId, StoreId, Term, Ticket } from "../base/ids.ts";
 import type { PeerId } from "../base/ids.ts";
 import type { Now } from "../base/time.ts";
-import { createWire } from "../base/wire.ts";
-import type { Wire } from "../base/wire.ts";
+import { createWire, type Wire } from "../base/wire.ts";
 import { configOf } from "../raft/config.ts";
 import { type Delays, NO_DELAYS } from "../raft/delays.ts";
+import type { RejectionLog } from "../raft/rejections.ts";
 import { restore, start } from "../raft/start.ts";
 import type { RaftState } from "../raft/state.ts";
 import type { Entry } from "../raft/types.ts";
@@ -111,6 +111,7 @@ export interface PlacementState {
   /** When it was last said that the disk refuses writes, on the monotonic clock. */
   readonly complainedAt: number;
   readonly problems: Problems;
+  readonly rejections: RejectionLog;
   readonly tickedAt: number | undefined;
   readonly delays: Delays;
   /** The last feature level that each member announced. Updated only while the level can rise. */
@@ -224,6 +225,7 @@ export function open(reader: DiskReader, config: PlacementConfig, now: Now): Ope
     kept: undefined,
     complainedAt: Number.NEGATIVE_INFINITY,
     problems: NO_PROBLEMS,
+    rejections: {},
     tickedAt: undefined,
     delays: NO_DELAYS,
     snapshots: recoverSnapshots(reader, applied.index),

@@ -80,6 +80,7 @@ export function draftOf(state: PlacementState): Draft {
     kept: state.kept,
     complainedAt: state.complainedAt,
     problems: state.problems,
+    rejections: state.rejections,
     tickedAt: state.tickedAt,
     delays: state.delays,
     snapshots: state.snapshots,

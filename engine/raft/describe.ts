@@ -70,7 +70,7 @@ export function describeMessage(m: RaftMessage): string {
 export function describeInput(input: RaftInput): string {
   switch (input.type) {
     case "tick":
-    case "tell_commit":
+    case "broadcast_commit":
     case "leader_idle":
     case "campaign":
     case "request_snapshot":
@@ -130,6 +130,8 @@ export function describeEffect(effect: RaftEffect): string {
       return `read_dropped ticket=${effect.ticket}`;
     case "contradiction":
       return `contradiction peer=${effect.peer}: ${effect.cause}`;
+    case "rejected":
+      return `rejected ${effect.message.type} from=${effect.from}: ${effect.reason}`;
     case "proposed":
       return `proposed first=${effect.first} term=${effect.term}`;
     case "proposal_dropped":

@@ -6,7 +6,13 @@
 import type { PeerId } from "../base/ids.ts";
 import type { Draft, RaftState } from "./state.ts";
 import type { Turn } from "./turn.ts";
-import type { RaftMessage, TimeoutNow, VoteRequest, VoteResponse } from "./types.ts";
+import type {
+  RaftMessage,
+  RejectionReason,
+  TimeoutNow,
+  VoteRequest,
+  VoteResponse,
+} from "./types.ts";
 import { assert } from "../base/assert.ts";
 import { EMPTY_BYTES } from "../base/bytes.ts";
 import { nextIndex, nextTerm } from "../base/ids.ts";
@@ -18,7 +24,7 @@ import { tally } from "./quorum.ts";
 import { noReads } from "./reads.ts";
 import { NOBODY, NO_VOTES, becomeFollower, drawTimeout } from "./roles.ts";
 import { isCurrent } from "./transfer.ts";
-import { hold, send } from "./turn.ts";
+import { hold, reject, send } from "./turn.ts";
 import { appendOwn, dropHeld } from "./writing.ts";
 
 /** When a peer campaigns that gives its leader, or its voters, `graceMs` more to be heard. */
@@ -48,9 +54,11 @@ export function onCampaign(turn: Turn): void {
 /** The leader transfers its leadership to this peer. */
 export function onTimeoutNow(turn: Turn, from: PeerId, m: TimeoutNow): void {
   const { draft } = turn;
-  if (!isCurrent(turn, from, m) || !mayCampaign(turn)) return;
+  if (!isCurrent(turn, from, m)) return reject(turn, from, m, "stale_transfer");
   // A leader never transfers to a peer that is being removed.
-  if (isVoter(inForce(draft.history).configuration, draft.config.id)) campaign(turn, m.sentAt);
+  const isEligible = isVoter(inForce(draft.history).configuration, draft.config.id);
+  if (!isEligible || !mayCampaign(turn)) return reject(turn, from, m, "cannot_campaign");
+  campaign(turn, m.sentAt);
 }
 
 /**
@@ -133,6 +141,7 @@ export function onVoteRequest(turn: Turn, from: PeerId, m: VoteRequest): void {
   const { draft } = turn;
   const { pre } = m;
   if (promiseForbids(turn, m)) {
+    reject(turn, from, m, isQuiet(draft, turn.now) ? "restarted" : "lease");
     // Ignore a higher term altogether: adopting it would depose the leader.
     const isLater = m.term > draft.term && !pre;
     if (!isLater)
@@ -140,8 +149,9 @@ export function onVoteRequest(turn: Turn, from: PeerId, m: VoteRequest): void {
     return;
   }
   if (m.term > draft.term && !pre) becomeFollower(turn, m.term, NOBODY);
-  const isFree = pre ? m.term > draft.term : m.term === draft.term && isVoteFree(draft, from);
-  if (!isFree || !isUpToDate(draft, m) || isOutranked(turn, m)) {
+  const refusal = refusalOf(turn, from, m);
+  if (refusal !== undefined) {
+    reject(turn, from, m, refusal);
     // A candidate outside this peer's configuration learns its term only from refusals, and is
     // refused again if this peer campaigns before it retries. A new timeout gives it a chance.
     if (isUnknownCandidate(draft, from, m)) drawTimeout(turn);
@@ -157,8 +167,16 @@ export function onVoteRequest(turn: Turn, from: PeerId, m: VoteRequest): void {
   }
 }
 
-function isVoteFree(draft: Draft, candidate: PeerId): boolean {
-  return draft.vote === candidate || (draft.vote === NOBODY && draft.leader === NOBODY);
+/** Undefined if the vote can be granted. A pre-vote asks about a term that has not started. */
+function refusalOf(turn: Turn, from: PeerId, m: VoteRequest): RejectionReason | undefined {
+  const { draft } = turn;
+  if (m.pre ? m.term <= draft.term : m.term !== draft.term) return "stale_term";
+  if (!m.pre && draft.vote !== from) {
+    if (draft.vote !== NOBODY) return "already_voted";
+    if (draft.leader !== NOBODY) return "has_leader";
+  }
+  if (!isUpToDate(draft, m)) return "log_behind";
+  return isOutranked(turn, m) ? "lower_priority" : undefined;
 }
 
 const isUnknownCandidate = (draft: Draft, from: PeerId, m: VoteRequest): boolean =>

@@ -7,7 +7,7 @@ import { minIndex, plusIndex, previousIndex } from "../base/ids.ts";
 import { commitTo } from "./applying.ts";
 import * as logs from "./log.ts";
 import { askForSnapshot, heardLeader } from "./roles.ts";
-import { hold, send } from "./turn.ts";
+import { hold, reject, send } from "./turn.ts";
 import { appendEntries, truncate } from "./writing.ts";
 
 export function onAppendRequest(turn: Turn, from: PeerId, m: AppendRequest): void {
@@ -23,6 +23,7 @@ export function onAppendRequest(turn: Turn, from: PeerId, m: AppendRequest): voi
     }
     take(turn, m.entries.slice(known));
   } else if (logs.termAt(draft.log, m.previousIndex) !== m.previousTerm) {
+    reject(turn, from, m, "log_mismatch");
     refuse(turn, from, m);
     return;
   } else {
@@ -114,6 +115,7 @@ export function onLeaderIdle(turn: Turn, sentAt: number): void {
  */
 export function answerEarlierTerm(turn: Turn, to: PeerId, m: RaftMessage): void {
   const { term } = turn.draft;
+  reject(turn, to, m, "stale_term");
   switch (m.type) {
     case "append_request":
     case "heartbeat_request":

@@ -75,7 +75,8 @@ function isQuorumActive({ draft, now }: Turn, next: Configuration): boolean {
 
 /**
  * True if some voter of `next` has not lost its data. Only a leader sends snapshots, so a group
- * whose voters have all lost theirs is unavailable until a learner is promoted (`promoteHeir`).
+ * whose voters have all lost theirs is unavailable until a learner is promoted
+ * (`promoteIntactLearner`).
  */
 function someVoterHasData({ draft, now }: Turn, next: Configuration): boolean {
   const { config, dataLost, peers } = draft;
@@ -110,7 +111,7 @@ const isChangeCommitted = ({ commit, history, termStart }: Draft): boolean =>
  * leaving any joint configuration. The driver cannot propose this: it applies nothing, so it no
  * longer knows the configuration.
  */
-export function promoteHeir(turn: Turn): void {
+export function promoteIntactLearner(turn: Turn): void {
   const { draft, now } = turn;
   if (!draft.dataLost || draft.transfer !== undefined || !isChangeCommitted(draft)) return;
   const { electionMs } = draft.config;

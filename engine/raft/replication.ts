@@ -15,7 +15,7 @@ import * as logs from "./log.ts";
 import * as progress from "./progress.ts";
 import { quorumValue } from "./quorum.ts";
 import { sendTimeoutNow } from "./transfer.ts";
-import { editPeer, placeOf, send } from "./turn.ts";
+import { editPeer, placeOf, send, reject } from "./turn.ts";
 
 /** Sends each peer as many entries as its flow control allows. */
 export function flushPeers(turn: Turn): void {
@@ -39,7 +39,7 @@ function flushPeer(turn: Turn, at: number): void {
  * waits for the next entries or tick: separate messages and their responses would double the
  * messages of a single write, whose client does not wait for them.
  */
-export function tellCommit(turn: Turn): void {
+export function broadcastCommit(turn: Turn): void {
   const { draft } = turn;
   for (let at = 0; at < draft.peers.length; at++) {
     if (progress.lacksCommit(draft.peers[at]!, draft.commit)) sendAppend(turn, at, 0);
@@ -115,7 +115,8 @@ export function sendHeartbeats(turn: Turn): void {
 export function onHeartbeatResponse(turn: Turn, from: PeerId, m: HeartbeatResponse): void {
   const { draft, now } = turn;
   const at = placeOf(turn, from);
-  if (draft.role !== "leader" || at < 0) return;
+  if (draft.role !== "leader") return reject(turn, from, m, "not_leader");
+  if (at < 0) return reject(turn, from, m, "not_member");
   const peer = editPeer(turn, at);
   noteHeard(peer, m.sentAt, now);
   peer.round = Math.max(peer.round, m.round);
@@ -131,7 +132,8 @@ export function onHeartbeatResponse(turn: Turn, from: PeerId, m: HeartbeatRespon
 export function onAppendResponse(turn: Turn, from: PeerId, m: AppendResponse): void {
   const { draft, now } = turn;
   const at = placeOf(turn, from);
-  if (draft.role !== "leader" || at < 0) return;
+  if (draft.role !== "leader") return reject(turn, from, m, "not_leader");
+  if (at < 0) return reject(turn, from, m, "not_member");
   const peer = editPeer(turn, at);
   if (hasLostEntries(peer, m)) {
     const cause = "it has lost entries that it had acknowledged, and gets them again";

@@ -16,7 +16,7 @@ import * as logs from "./log.ts";
 import * as progress from "./progress.ts";
 import { becomeFollower, heardLeader, NOBODY } from "./roles.ts";
 import { handOff } from "./transfer.ts";
-import { editPeer, placeOf } from "./turn.ts";
+import { editPeer, placeOf, reject } from "./turn.ts";
 import { beginWrite, currentHardState, markUnwrittenAfter } from "./writing.ts";
 
 /** The leader's snapshot has arrived in full. Installs it, unless the log already covers it. */
@@ -26,13 +26,14 @@ export function onSnapshot(turn: Turn, from: PeerId, m: SnapshotMessage): void {
   const { metadata } = m;
   const { index, term } = metadata;
   // One restore at a time. The leader sends another snapshot later if it is still needed.
-  if (draft.restoring !== undefined) return;
+  if (draft.restoring !== undefined) return reject(turn, from, m, "restoring");
   if (draft.dataLost && index >= draft.applied) {
     install(turn, metadata);
     accept(turn, from, index, progress.NEVER_MS);
     return;
   }
   if (index <= draft.commit) {
+    reject(turn, from, m, "stale_snapshot");
     accept(turn, from, draft.commit, progress.NEVER_MS);
     return;
   }
@@ -102,7 +103,8 @@ export function onRequestSnapshot(turn: Turn): void {
 export function onSnapshotRequest(turn: Turn, from: PeerId, m: SnapshotRequest): void {
   const { draft, now } = turn;
   const at = placeOf(turn, from);
-  if (draft.role !== "leader" || at < 0) return;
+  if (draft.role !== "leader") return reject(turn, from, m, "not_leader");
+  if (at < 0) return reject(turn, from, m, "not_member");
   const peer = editPeer(turn, at);
   peer.heardMs = now;
   peer.dataLostMs = now;

@@ -26,7 +26,12 @@ import {
   onLeaderIdle,
 } from "./following.ts";
 import { quorumHeardMs } from "./lease.ts";
-import { leaveJoint, onProposeChange, promoteHeir, resignIfRemoved } from "./membership.ts";
+import {
+  leaveJoint,
+  onProposeChange,
+  promoteIntactLearner,
+  resignIfRemoved,
+} from "./membership.ts";
 import {
   answerConfirmed,
   beginRound,
@@ -42,7 +47,7 @@ import {
   onHeartbeatResponse,
   onUnreachable,
   sendHeartbeats,
-  tellCommit,
+  broadcastCommit,
 } from "./replication.ts";
 import { lacksCommit } from "./progress.ts";
 import { NOBODY, becomeFollower } from "./roles.ts";
@@ -89,8 +94,8 @@ function handle(turn: Turn, input: RaftInput): void {
   switch (input.type) {
     case "tick":
       return onTick(turn, input.graceMs ?? 0);
-    case "tell_commit":
-      return tellCommit(turn);
+    case "broadcast_commit":
+      return broadcastCommit(turn);
     case "leader_idle":
       return onLeaderIdle(turn, input.sentAt);
     case "received":
@@ -131,7 +136,7 @@ function onTick(turn: Turn, graceMs: number): void {
     if (now >= electionDueMs(draft, graceMs)) onElectionTimeout(turn);
     return;
   }
-  tellCommit(turn);
+  broadcastCommit(turn);
   if (now < draft.heartbeatAtMs) return;
   const { checkQuorum, electionMs } = draft.config;
   if (checkQuorum && now - quorumHeardMs(draft, now) >= electionMs + graceMs) {
@@ -140,7 +145,7 @@ function onTick(turn: Turn, graceMs: number): void {
     return;
   }
   continueTransfer(turn, graceMs);
-  promoteHeir(turn);
+  promoteIntactLearner(turn);
   beginRound(turn, true);
   sendHeartbeats(turn);
 }

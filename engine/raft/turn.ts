@@ -2,7 +2,7 @@
 import type { PeerId } from "../base/ids.ts";
 import type { MutableProgress } from "./progress.ts";
 import type { Draft, RaftState } from "./state.ts";
-import type { RaftEffect, RaftMessage } from "./types.ts";
+import type { RaftEffect, RaftMessage, RejectionReason } from "./types.ts";
 import { copyProgress } from "./progress.ts";
 import { draftOf } from "./state.ts";
 
@@ -47,6 +47,18 @@ export function send(turn: Turn, to: PeerId, message: RaftMessage): void {
 /** Sends once this step's write is durable. A message to this peer itself is handled then. */
 export function hold(turn: Turn, to: PeerId, message: RaftMessage): void {
   turn.held.push({ to, message });
+}
+
+/** Reports why `message` is refused or dropped. The caller sends the response, if there is one. */
+export function reject(
+  turn: Turn,
+  from: PeerId,
+  message: RaftMessage,
+  reason: RejectionReason,
+): void {
+  const { term, vote, log } = turn.draft;
+  const { last: lastIndex, lastTerm } = log;
+  turn.effects.push({ type: "rejected", from, message, reason, term, vote, lastIndex, lastTerm });
 }
 
 /** The position of `peer` in the leader's `peers`, or -1. */

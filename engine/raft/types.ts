@@ -214,7 +214,7 @@ export type RaftInput =
    * Send followers the commit index now, without waiting for entries or a tick, because something
    * waits for them to apply. Ignored unless this peer leads.
    */
-  | { readonly type: "tell_commit" }
+  | { readonly type: "broadcast_commit" }
   /**
    * The leader reported at `sentAt` that it has committed its whole log, which ends at this
    * follower's last entry. It counts as a heartbeat that needs no response.
@@ -309,6 +309,7 @@ export type RaftEffect =
   | { readonly type: "read_dropped"; readonly ticket: Ticket }
   /** This peer or `peer` has violated the protocol. `cause` is a sentence about `peer`. */
   | { readonly type: "contradiction"; readonly peer: PeerId; readonly cause: string }
+  | Rejected
   /** The commands of the last proposal are at `first`, `first + 1`, … in `term`. */
   | { readonly type: "proposed"; readonly first: LogIndex; readonly term: Term }
   | {
@@ -366,4 +367,34 @@ export interface RaftConfig {
   readonly maxInflightBytes: number;
   /** Proposed and not yet committed bytes at which further proposals are refused. */
   readonly maxUncommittedBytes: number;
+}
+
+/** `rejections.ts` has a sentence for each. */
+export type RejectionReason =
+  | "stale_term"
+  | "lease"
+  | "restarted"
+  | "already_voted"
+  | "has_leader"
+  | "log_behind"
+  | "lower_priority"
+  | "log_mismatch"
+  | "stale_transfer"
+  | "cannot_campaign"
+  | "restoring"
+  | "stale_snapshot"
+  | "not_leader"
+  | "not_member";
+
+/** For the node's log: a vote was refused, or a message was not acted on. */
+export interface Rejected {
+  readonly type: "rejected";
+  readonly from: PeerId;
+  readonly message: RaftMessage;
+  readonly reason: RejectionReason;
+  /** Of this peer. */
+  readonly term: Term;
+  readonly vote: PeerId;
+  readonly lastIndex: LogIndex;
+  readonly lastTerm: Term;
 }

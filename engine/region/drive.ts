@@ -4,6 +4,7 @@
  */
 import { unreachable } from "../base/assert.ts";
 import { nextIndex, type PeerId, type Term } from "../base/ids.ts";
+import { withRejection } from "../raft/rejections.ts";
 import { step } from "../raft/step.ts";
 import type { RaftEffect, RaftInput } from "../raft/types.ts";
 import { applyEntries } from "./apply.ts";
@@ -105,7 +106,7 @@ function perform(
       inputs.push({ type: "applied", index: applied.applied });
       // Regions that a split makes are not heard of on stores that have not applied it yet.
       if (applied.region !== replica.region || applied.merge !== replica.merge) {
-        inputs.push({ type: "tell_commit" });
+        inputs.push({ type: "broadcast_commit" });
       }
       if (applied.damaged !== undefined) inputs.push({ type: "request_snapshot" });
       return applied;
@@ -124,6 +125,9 @@ function perform(
       noteProblem(turn, inconsistency(`region ${replica.region.id}`, cause));
       return replica;
     }
+    case "rejected":
+      turn.rejections = withRejection(turn.rejections, replica.region.id, effect, turn);
+      return replica;
     case "proposed":
       return noteProposed(replica, proposals, effect.first, effect.term);
     case "proposal_dropped":

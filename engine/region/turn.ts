@@ -5,6 +5,7 @@ import type { Timestamp } from "../base/timestamp.ts";
 import type { Wire } from "../base/wire.ts";
 import type { Region } from "../protocol/gen/metapb.ts";
 import type { TikvReply } from "../protocol/services.ts";
+import type { RejectionLog } from "../raft/rejections.ts";
 import type { DiskOperation, DiskReader } from "../storage/disk.ts";
 import type { ApplyState, IngestionId, StagedTables } from "../storage/lsm/types.ts";
 import type { Workspace } from "../storage/lsm/workspace.ts";
@@ -62,6 +63,7 @@ export interface Turn {
   /** Out: for the subsystems of the store. */
   readonly events: RegionEvent[];
   problems: Problems;
+  rejections: RejectionLog;
   /** Out: requests a flush. */
   wantsFreeze: boolean;
   /** Out: corruption found by reads. The affected replicas are quarantined. */

@@ -107,6 +107,7 @@ export function open(tables: TableCache, config: StoreConfig, now: Now): OpenSto
     drain: undefined,
     recovery: undefined,
     problems: NO_PROBLEMS,
+    rejections: {},
     nextTicket: Ticket(1),
   };
   const repairs = opened.effects.filter(

@@ -3,6 +3,7 @@ import type { Ticket } from "../base/ids.ts";
 import type { Timestamp } from "../base/timestamp.ts";
 import type { Wire } from "../base/wire.ts";
 import type { Delays } from "../raft/delays.ts";
+import type { RejectionLog } from "../raft/rejections.ts";
 import type { Replicas } from "../region/registry.ts";
 import type { StorageState } from "../storage/state.ts";
 import type { Waiters } from "../storage/table/waiters.ts";
@@ -62,5 +63,6 @@ export interface StoreState {
   readonly drain: Drain | undefined;
   readonly recovery: StoreRecovery | undefined;
   readonly problems: Problems;
+  readonly rejections: RejectionLog;
   readonly nextTicket: Ticket;
 }

@@ -52,6 +52,7 @@ export function openTurn(
     readyWrites: [],
     applyResults: [],
     problems: state.problems,
+    rejections: state.rejections,
     wantsFreeze: false,
     damage: [],
     before: state,
@@ -183,6 +184,7 @@ export function closeTurn(turn: StoreTurn): {
     drain: turn.drain,
     recovery: turn.recovery,
     problems: turn.problems,
+    rejections: turn.rejections,
     nextTicket: turn.lastTicket,
   };
   return { state, effects: turn.effects };

@@ -57,8 +57,10 @@ export function withOperations(
 }
 
 function tellEvents(result: RunResult, verbose: boolean): string {
-  const { lines } = result;
-  const shown = verbose ? lines : shortened(lines.map(formatLine));
+  const { lines, raftLines } = result;
+  const shown = verbose
+    ? [...lines, ...raftLines].sort((a, b) => a.timeUs - b.timeUs)
+    : shortened(lines.map(formatLine));
   return shown.map((line) => `${typeof line === "string" ? line : formatLine(line)}\n`).join("");
 }
 

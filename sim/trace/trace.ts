@@ -5,7 +5,7 @@
 import type { Hash } from "./hash.ts";
 import { freshHash, hashText, mixValue } from "./hash.ts";
 
-export type Topic = "phase" | "fault" | "leader" | "cluster" | "node" | "client" | "check";
+export type Topic = "phase" | "fault" | "leader" | "cluster" | "node" | "raft" | "client" | "check";
 
 export interface Line {
   readonly timeUs: number;
@@ -17,6 +17,8 @@ export interface Line {
 export interface Trace {
   readonly hash: Hash;
   readonly lines: Line[];
+  /** Why Raft refused votes and rejected messages. Only `--verbose` shows them. */
+  readonly raftLines: Line[];
   /** Told each line as it comes, where somebody watches. */
   readonly onLine: ((line: Line) => void) | undefined;
   /** The hash after each event, where two runs are to be compared. */
@@ -33,6 +35,7 @@ export interface Recording {
 export const traceOf = (onLine: ((line: Line) => void) | undefined, recorded: boolean): Trace => ({
   hash: freshHash(),
   lines: [],
+  raftLines: [],
   onLine,
   recording: recorded ? { hashes: [], labels: [] } : undefined,
 });

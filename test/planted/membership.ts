@@ -99,9 +99,11 @@ export const MEMBERSHIP_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: "engine/raft/election.ts",
-        find: `  if (!isCurrent(turn, from, m) || !mayCampaign(turn)) return;
+        find: `  if (!isCurrent(turn, from, m)) return reject(turn, from, m, "stale_transfer");
   // A leader never transfers to a peer that is being removed.
-  if (isVoter(inForce(draft.history).configuration, draft.config.id)) campaign(turn, m.sentAt);`,
+  const isEligible = isVoter(inForce(draft.history).configuration, draft.config.id);
+  if (!isEligible || !mayCampaign(turn)) return reject(turn, from, m, "cannot_campaign");
+  campaign(turn, m.sentAt);`,
         replace:
           '  if (isCurrent(turn, from, m) && draft.role === "follower") campaign(turn, m.sentAt);',
       },

@@ -154,7 +154,7 @@ test("5.3: a member with appends in flight is sent the commit index after them",
   leader.receive(2, accepted(1, leader.state.log.last));
   leader.finish();
   leader.look();
-  leader.input({ type: "tell_commit" });
+  leader.input({ type: "broadcast_commit" });
   const sent = leader.sent("append_request");
   is(sent.length, 2);
   for (const { to, previousIndex, commit } of sent) {

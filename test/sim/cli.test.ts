@@ -63,7 +63,7 @@ test("what is wrong with the command line is named in one line, and the status i
 test("one seed tells what happened and ends with its verdict", async () => {
   const { status, out } = await said(["calm", "--seed=42", "--verbose"]);
   assert.is(status, 0);
-  for (const part of ["leads region", "operations", "linearizability", "faults end"]) {
+  for (const part of ["leads region", "operations", "linearizability", "faults end", "Raft re"]) {
     assert.ok(out.includes(part), part);
   }
   const last = out.trim().split("\n").at(-1) ?? "";

@@ -1,5 +1,13 @@
 /**
  * The types of sorted tables (SSTs): entries, metadata, options, corruption reports and cursors.
+ *
+ * Invariants:
+ *
+ * 1. A table's keys ascend strictly, and its file never changes once it is complete.
+ * 2. Every block is verified before it is used. Its checksum also covers its table and offset.
+ * 3. A filter never excludes a key that the table has.
+ * 4. Corruption is reported as a `TableDamage`, and never fails an assertion.
+ * 5. The cache affects when a read completes, never its result.
  */
 import type { Key } from "../../base/bytes.ts";
 import type { KeyRange } from "../../base/range.ts";

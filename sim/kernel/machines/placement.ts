@@ -17,7 +17,7 @@ import { buggify } from "../buggify.ts";
 import { sendMessage } from "../transport.ts";
 import { chargeStep } from "../timing.ts";
 import { givePlacement, takeInputs } from "../inbox.ts";
-import { answer, logged, refuseToStart, stopped, write } from "./process.ts";
+import { answer, logged, refuseToStart, stopped, write, lastEffect } from "./process.ts";
 import type { PeerLevels } from "../../../engine/base/features.ts";
 import { performStream } from "../streams.ts";
 import { emit } from "../run-state.ts";
@@ -100,6 +100,7 @@ function perform(
   effects: readonly PlacementEffect[],
 ): void {
   const { incarnation } = machine;
+  const last = lastEffect(effects);
   for (const effect of effects) {
     emit(world, EFFECT_STARTING, machine, effect);
     switch (effect.type) {
@@ -132,7 +133,7 @@ function perform(
       default:
         unreachable(effect);
     }
-    emit(world, EFFECT_PERFORMED, machine, effect, effect === effects.at(-1));
+    emit(world, EFFECT_PERFORMED, machine, effect, effect === last);
     if (machine.incarnation !== incarnation) return;
   }
 }

@@ -4,6 +4,7 @@
  */
 import type { StoreId, Ticket } from "../../../engine/base/ids.ts";
 import type { LogEffect } from "../../../engine/base/log.ts";
+import { REFUSED_VOTE, REJECTED_MESSAGE } from "../../../engine/raft/rejections.ts";
 import type { DiskInput, Lane, WriteEffect } from "../../../engine/storage/disk.ts";
 import type { Machine, Outcome, StoreMachine, World } from "../world.ts";
 import type { Crash } from "../../disk/disk.ts";
@@ -160,14 +161,25 @@ export function stopped(world: World, machine: Machine, reason: string): void {
 
 /** What a node logs above debug level becomes part of the story, up to a limit. */
 export function logged(world: World, machine: Machine, effect: LogEffect): void {
-  if (effect.level !== "error" && effect.level !== "warn") return;
+  if (effect.level !== "error" && effect.level !== "warn" && !isRaftLine(effect)) return;
   const fields = Object.entries(effect.fields).map(([name, value]) =>
     name === "store" ? storeField(world, value) : `${name}=${value}`,
   );
   const text = `${machine.name}: ${[effect.message, ...fields].join(" ")}`;
+  if (isRaftLine(effect)) {
+    world.trace.raftLines.push({ timeUs: world.timeUs, topic: "raft", text });
+    return;
+  }
   narrate(world.trace, world.timeUs, "node", text);
   emit(world, WARNING_LOGGED, machine, effect, text);
 }
+
+const isRaftLine = ({ message }: LogEffect): boolean =>
+  message === REFUSED_VOTE || message === REJECTED_MESSAGE;
+
+/** Raft's explanations do not count, so that a schedule does not depend on them. */
+export const lastEffect = (effects: readonly { readonly type: string }[]): object | undefined =>
+  effects.findLast((effect) => effect.type !== "log" || !isRaftLine(effect as LogEffect));
 
 /** Nodes log the id that PD gave a store. The run's log numbers stores by their machines. */
 function storeField({ stores }: World, id: unknown): string {

@@ -22,7 +22,7 @@ import { askPlacement, sendMessage } from "../transport.ts";
 import { giveStore, takeInputs } from "../inbox.ts";
 import { chargeStep } from "../timing.ts";
 import { beginJob } from "./jobs.ts";
-import { answer, logged, refuseToStart, stopped, write } from "./process.ts";
+import { answer, logged, refuseToStart, stopped, write, lastEffect } from "./process.ts";
 import type { PeerLevels } from "../../../engine/base/features.ts";
 import { pdClientOf } from "./pd-client.ts";
 import { beginRead, openTables, takeBlockedUs } from "./reads.ts";
@@ -190,6 +190,7 @@ export function placementAnswered(
 
 function perform(world: World, machine: StoreMachine, effects: readonly StoreEffect[]): void {
   const { incarnation } = machine;
+  const last = lastEffect(effects);
   for (const effect of effects) {
     emit(world, EFFECT_STARTING, machine, effect);
     switch (effect.type) {
@@ -240,7 +241,7 @@ function perform(world: World, machine: StoreMachine, effects: readonly StoreEff
       default:
         unreachable(effect);
     }
-    emit(world, EFFECT_PERFORMED, machine, effect, effect === effects.at(-1));
+    emit(world, EFFECT_PERFORMED, machine, effect, effect === last);
     if (machine.incarnation !== incarnation) return;
   }
 }

@@ -16,7 +16,7 @@ import { verifyTable } from "../../../engine/storage/table/verify.ts";
 import { suite } from "../../harness.ts";
 import { MemoryDisk } from "./tables.ts";
 
-const test = suite("table lies");
+const test = suite("malformed tables");
 
 const KEYS = ["aa", "aab", "aac", "ab", "b", "ba", "bb", "c"].map((text) => Key(text));
 
