@@ -65,6 +65,7 @@ import { REQUEST_SENT } from "./kernel/events.ts";
 import type { Audit } from "./liveness/phase.ts";
 import type { SwarmFeature } from "./feature-names.ts";
 import { drawRequestPath } from "./service/request-path.ts";
+import { simulates } from "./old-schedules.ts";
 
 export interface Options {
   /** Told each line of the story as it comes. */
@@ -260,7 +261,7 @@ function diskFor(world: World, name: string, { encrypted }: Scenario): Simulated
           encryptionChecker(world, name),
         )
       : new SimulatedDisk();
-  disk.hasOldRepairs = world.knobs.featureLevel <= 3;
+  disk.hasOldRepairs = !simulates(world.knobs, "stale page cache");
   if (!disk.hasOldRepairs) disk.staleCaching = 0.75;
   return disk;
 }

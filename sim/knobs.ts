@@ -15,7 +15,7 @@ import { allows, BASE_LEVEL, LATEST_LEVEL } from "../engine/base/features.ts";
 import { DEFAULT_CONFIG } from "../engine/placement/config.ts";
 import { DEFAULT_SETTINGS } from "../engine/placement/policy/settings.ts";
 import { DEFAULT_STORE } from "../engine/store/defaults.ts";
-import { isOldSchedule, OLD_USUAL, oldKnobs } from "./old-schedules.ts";
+import { oldKnobs, simulates, levelOf, oldUsualKnobs } from "./old-schedules.ts";
 import type { Knobs } from "./kernel/knobs.ts";
 import type { NetworkProfile } from "./decisions/schedule.ts";
 
@@ -44,7 +44,8 @@ const PRODUCTION_TIMERS_CHANCE = 150_000;
 /** The settings that are not drawn in this run. A scenario that fixes a timer keeps its own. */
 function fixedKnobs(decisions: Decisions, scenario: Scenario): Partial<Knobs> {
   const { knobs = {} } = scenario;
-  if (isOldSchedule(decisions.schedule)) return { ...knobs, ...oldKnobs(scenario) };
+  const old = oldKnobs(decisions.schedule, scenario);
+  if (old !== undefined) return { ...knobs, ...old };
   const fixesTimer = (Object.keys(PRODUCTION_TIMERS) as (keyof Knobs)[]).some(
     (name) => name in knobs && knobs[name] !== PRODUCTION_TIMERS[name],
   );
@@ -91,7 +92,7 @@ export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference:
   const drawn = chance(seededDraws(decisions, "knob"), 500_000);
   const odd = scenario.settings === "odd" || (drawn && scenario.settings === "drawn");
   const given = fixedKnobs(decisions, scenario);
-  const former = isOldSchedule(decisions.schedule) ? OLD_USUAL : {};
+  const former = oldUsualKnobs(decisions.schedule);
   /**
    * The usual value; one of the extremes in odd seeds every other time, and where the scenario is
    * about it.
@@ -200,8 +201,7 @@ export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference:
     balances: settle(
       decisions,
       "balances",
-      scenario.scheduling !== undefined &&
-        decisions.schedule.settings?.["featureLevel"] !== BASE_LEVEL,
+      scenario.scheduling !== undefined && simulates(levelOf(decisions.schedule), "balance limits"),
       false,
     ),
     spreadsReplicas: setting("spreadsReplicas", false, [true]),

@@ -1,6 +1,7 @@
 /**
- * A schedule saved by release 0.1.0 or 0.2.0 replays with the configuration that the simulator had
- * then. This file lists how that differs from today's.
+ * A schedule names messages by their numbers, so it replays only with the behaviour and the
+ * configuration that the simulator had at the schedule's feature level. This file lists how those
+ * differ from today's.
  */
 import { BASE_LEVEL } from "../engine/base/features.ts";
 import type { PlacementConfig } from "../engine/placement/config.ts";
@@ -10,11 +11,44 @@ import type { Schedule } from "./decisions/schedule.ts";
 import type { Knobs } from "./kernel/knobs.ts";
 import type { SwarmFeature } from "./feature-names.ts";
 
+/** Simulated behaviour, and the lowest feature level whose schedules were saved with it. */
+const FIRST_LEVELS = {
+  "PD client": 2,
+  "timestamp batching": 2,
+  "GC workers": 2,
+  "fault suspension": 2,
+  "balance limits": 2,
+  "timed work": 3,
+  "run lengths": 3,
+  "snapshot reads in transfers": 3,
+  "destroyed ranges": 3,
+  "stale page cache": 4,
+  "client retry timing": 4,
+  "timestamp validation": 4,
+  "GC clock bound": 4,
+  "watch variations": 4,
+  "backups of large commits": 4,
+  "BR reads in parts": 4,
+} as const;
+
+export type Behaviour = keyof typeof FIRST_LEVELS;
+
+/** False only in the replay of a schedule that was saved before `behaviour` existed. */
+export const simulates = (
+  { featureLevel }: Pick<Knobs, "featureLevel">,
+  behaviour: Behaviour,
+): boolean => featureLevel >= FIRST_LEVELS[behaviour];
+
+/** For `simulates`, before the knobs are drawn. */
+export const levelOf = ({ settings }: Schedule): Pick<Knobs, "featureLevel"> => ({
+  featureLevel: Number(settings?.["featureLevel"] ?? Infinity),
+});
+
 /** The feature level of release 0.2.0. */
 const LAST_OLD_LEVEL = 2;
 
-export const isOldSchedule = ({ settings }: Schedule): boolean =>
-  Number(settings?.["featureLevel"] ?? Infinity) <= LAST_OLD_LEVEL;
+const isOldSchedule = (schedule: Schedule): boolean =>
+  levelOf(schedule).featureLevel <= LAST_OLD_LEVEL;
 
 export const replaysOldSchedule = ({ featureLevel }: Knobs): boolean =>
   featureLevel <= LAST_OLD_LEVEL;
@@ -24,14 +58,19 @@ export const replaysLevel3 = ({ featureLevel }: Pick<Knobs, "featureLevel">): bo
   featureLevel <= 3;
 
 /** Usual values that have changed since. */
-export const OLD_USUAL: Partial<Knobs> = { spaceCheckMs: 0 };
+export const oldUsualKnobs = (schedule: Schedule): Partial<Knobs> =>
+  isOldSchedule(schedule) ? { spaceCheckMs: 0 } : {};
 
-/** Settings that were not drawn. */
-export function oldKnobs({
-  faults,
-}: {
-  readonly faults: readonly { readonly type: string }[];
-}): Partial<Knobs> {
+/** Settings that were not drawn. Undefined for a newer schedule. */
+export function oldKnobs(
+  schedule: Schedule,
+  {
+    faults,
+  }: {
+    readonly faults: readonly { readonly type: string }[];
+  },
+): Partial<Knobs> | undefined {
+  if (!isOldSchedule(schedule)) return undefined;
   const merges = faults.some(({ type }) => type === "merge_region");
   return {
     productionTimers: false,
@@ -82,14 +121,6 @@ export const OLD_FEATURES: readonly SwarmFeature[] = [
   "mixed versions",
 ];
 
-/**
- * Whether the run replays a schedule saved by release 0.1.0. Its nodes then make that release's
- * calls to the placement driver, because the schedule names messages by their numbers.
- */
-export const replaysFirstRelease = ({ featureLevel }: Knobs): boolean =>
-  featureLevel === BASE_LEVEL;
-
-/** Schedules saved at lower levels were recorded without costs, and without their faults. */
-const FIRST_TIMED_LEVEL = 3;
-
-export const allowsTiming = ({ featureLevel }: Knobs): boolean => featureLevel >= FIRST_TIMED_LEVEL;
+export const drawsFeature = (schedule: Schedule, feature: SwarmFeature): boolean =>
+  !isOldSchedule(schedule) ||
+  (levelOf(schedule).featureLevel > BASE_LEVEL && OLD_FEATURES.includes(feature));

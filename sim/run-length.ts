@@ -8,7 +8,7 @@ import { pickWeighted, type Span } from "./random.ts";
 import type { Scenario, RunLength } from "./scenario.ts";
 import type { Knobs } from "./kernel/knobs.ts";
 import type { Fault } from "./faults/fault-event.ts";
-import { allowsTiming } from "./old-schedules.ts";
+import { simulates } from "./old-schedules.ts";
 
 /** What the scenario's duration, the intervals of its faults and their durations are divided by. */
 const DIVISORS = {
@@ -20,7 +20,7 @@ const DIVISORS = {
 export function withDrawnLength(decisions: Decisions, knobs: Knobs, scenario: Scenario): Scenario {
   const { lengths, bursts, safetyMs, faults } = scenario;
   if (lengths === undefined || bursts === undefined) return scenario;
-  if (scenario.hasFixedDuration === true || !allowsTiming(knobs)) return scenario;
+  if (scenario.hasFixedDuration === true || !simulates(knobs, "run lengths")) return scenario;
   const drawn = pickWeighted(seededDraws(decisions, "knob/length"), lengths);
   const length = settle<RunLength>(decisions, "length", drawn, "long");
   if (length !== "short" && length !== "medium") return scenario;

@@ -64,7 +64,7 @@ export interface RunResult {
   readonly operations: ReadonlyMap<string, { ok: number; refused: number; unknown: number }>;
   /** By check, how often it looked. */
   readonly checks: ReadonlyMap<string, number>;
-  /** By situation, how often it was met (`search/marks.ts`). */
+  /** How often each coverage point was reached (`coverage-points.ts`). */
   readonly marks: ReadonlyMap<CoveragePoint, number>;
   /** By abstract state, when the run first came to it; empty where nobody counts. */
   readonly novelty: Novelty;
@@ -73,7 +73,7 @@ export interface RunResult {
   readonly recording: Recording | undefined;
 }
 
-/** Runs one seed of a scenario from beginning to end. `drain` is the host's (`model.ts`). */
+/** Runs one seed of a scenario from beginning to end. `drain` is the host's. */
 export async function runSeed(
   scenario: Scenario,
   seed: string,

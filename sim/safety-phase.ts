@@ -9,9 +9,9 @@ import { chance, pick } from "./random.ts";
 import type { Scenario } from "./scenario.ts";
 import { narrate } from "./trace/trace.ts";
 import { runUntil } from "./kernel/loop.ts";
-import { replaysFirstRelease } from "./old-schedules.ts";
 import { faultLimits } from "./cluster/fault-limits.ts";
 import { historyOf } from "./checkers/history.ts";
+import { simulates } from "./old-schedules.ts";
 
 export interface Progress {
   /** Operations on data that succeeded before the faults ended. */
@@ -130,4 +130,4 @@ const hasDrawnFaults = ({ decisions, knobs }: World, { digest, faultRules }: Sce
   digest === undefined &&
   faultRules === undefined &&
   isDrawn(decisions, "fault") &&
-  !replaysFirstRelease(knobs);
+  simulates(knobs, "fault suspension");

@@ -42,13 +42,13 @@ export interface Scenario {
    * `maxEvents` and half of `safetyMs`, the faults end early.
    */
   readonly bursts?: { readonly maxEvents: number };
-  /** By weight, the lengths that a run with `bursts` may have (`search/run-length.ts`). */
+  /** By weight, the lengths that a run with `bursts` may have (`run-length.ts`). */
   readonly lengths?: readonly (readonly [weight: number, length: RunLength])[] | undefined;
   /** Set where a length other than `long` was drawn. */
   readonly length?: RunLength;
   /** The faults end neither early nor late. */
   readonly hasFixedDuration?: boolean;
-  /** Whether a seed makes some of the sites of `faults/buggify.ts` live. */
+  /** Whether a seed makes some of the sites of `kernel/buggify.ts` live. */
   readonly buggify?: boolean;
   /** The share of seeds whose calls take the request path (`service/`), in millionths. */
   readonly requestPath?: number;

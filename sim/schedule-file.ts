@@ -1,7 +1,6 @@
 /**
- * Schedules as files: one msgpack value that names the scenario, the seed and what went wrong.
- * Later versions of the code play them again by the names of decisions; what no longer exists is
- * left out.
+ * The file format of schedules: one msgpack value with the scenario, the seed and the violation.
+ * Later versions replay it by the names of decisions, and omit those that no longer exist.
  */
 import { Decoder, Encoder } from "@msgpack/msgpack";
 import { type FaultEvent, eventFields } from "./faults/fault-event.ts";
@@ -121,7 +120,7 @@ const isPlannedFaultEvent = (value: unknown): value is PlannedFaultEvent =>
   isTime(value["lastsUs"]) &&
   isRecord(value["strike"]);
 
-/** What a fault event means to this version, if anything: flags that are new are not set. */
+/** Undefined for an unknown or malformed event. Missing flags are false. */
 function knownFaultEvent(faultEvent: Readonly<Record<string, unknown>>): FaultEvent | undefined {
   const known = eventFields(String(faultEvent["type"]));
   if (known === undefined) return undefined;
@@ -162,7 +161,7 @@ const isOperation = (value: unknown): value is PlannedOperation =>
 const isChoice = (value: unknown): value is Choice =>
   ["string", "number", "boolean"].includes(typeof value);
 
-/** A network is believed to be one. */
+/** A network profile is not validated further. */
 const isSetting = (value: unknown): boolean => isChoice(value) || isRecord(value);
 
 const isDelivery = (value: unknown): value is PlannedDelivery =>

@@ -2,14 +2,12 @@
  * Database features that each seed switches on or off independently, so that every combination
  * occurs. Each is a setting `feature/NAME`, which a schedule records and shrinking may remove.
  */
-import { BASE_LEVEL } from "../engine/base/features.ts";
 import { DEFAULT_SETTINGS } from "../engine/placement/policy/settings.ts";
 import { type Decisions, seededDraws, settle } from "./decisions/decisions.ts";
 import type { World } from "./kernel/world.ts";
 import { CERTAIN, chance } from "./random.ts";
 import type { Scenario } from "./scenario.ts";
 import { type CoveragePoint, coverageOf } from "./coverage-points.ts";
-import { isOldSchedule, OLD_FEATURES } from "./old-schedules.ts";
 import type { CheckName } from "./checkers/verdict.ts";
 import type { Workload } from "./workloads/spec.ts";
 import { archivesOf } from "./checkers/version-archive.ts";
@@ -17,6 +15,7 @@ import { historyOf } from "./checkers/history.ts";
 import { transactionAuthors } from "./checkers/authors.ts";
 import type { Fault } from "./faults/fault-event.ts";
 import { SWARM_FEATURES, type SwarmFeature } from "./feature-names.ts";
+import { drawsFeature } from "./old-schedules.ts";
 
 /** What became of a feature in one run. `unused`: it was on and did not happen. */
 export type FeatureUse = "off" | "unused" | "happened";
@@ -253,8 +252,7 @@ export function drawFeatures(
   return features.filter((feature) => {
     const definition = DEFINITIONS[feature];
     const isDefault = definition.disable !== undefined;
-    if (decisions.schedule.settings?.["featureLevel"] === BASE_LEVEL) return isDefault;
-    if (isOldSchedule(decisions.schedule) && !OLD_FEATURES.includes(feature)) return isDefault;
+    if (!drawsFeature(decisions.schedule, feature)) return isDefault;
     const drawn = chance(seededDraws(decisions, `knob/feature/${feature}`), definition.chance);
     return settle(decisions, `feature/${feature}`, drawn, isDefault);
   });

@@ -12,6 +12,11 @@ const ROWS: readonly (readonly [title: string, of: (totals: Totals) => number])[
   ["events per CPU-second", ({ events, cpuSeconds }) => events / cpuSeconds],
   ["faults per CPU-second", ({ faults, cpuSeconds }) => faults / cpuSeconds],
   ["successful operations per CPU-second", ({ succeeded, cpuSeconds }) => succeeded / cpuSeconds],
+  ["committed transactions per CPU-second", ({ committed, cpuSeconds }) => committed / cpuSeconds],
+  [
+    "faults per committed transaction",
+    ({ faults, committed }) => (committed === 0 ? 0 : faults / committed),
+  ],
   ["coverage points of each run, per CPU-second", (one) => one.pointsOfRuns / one.cpuSeconds],
   ["distinct coverage points", ({ points }) => points],
   ["distinct abstract states", ({ states }) => states],

@@ -9,6 +9,8 @@ export interface Totals {
   readonly events: number;
   readonly faults: number;
   readonly succeeded: number;
+  /** Successful operations that are counted by their commit mode. */
+  readonly committed: number;
   /** The sum over runs of the coverage points that each has reached. */
   readonly pointsOfRuns: number;
   /** Distinct coverage points and abstract states. */
@@ -16,6 +18,8 @@ export interface Totals {
   readonly states: number;
   readonly failed: readonly string[];
 }
+
+const COMMIT_MODE = /(optimistic|pessimistic) (two-phase|async|one-phase)/;
 
 const [root = "", name = "", seconds] = process.argv.slice(2);
 const load = (file: string): Promise<unknown> => import(pathToFileURL(join(root, file)).href);
@@ -34,7 +38,7 @@ function cpuSeconds(): number {
   return (user + system) / 1e6;
 }
 
-const sums = { seeds: 0, events: 0, faults: 0, succeeded: 0, pointsOfRuns: 0 };
+const sums = { seeds: 0, events: 0, faults: 0, succeeded: 0, committed: 0, pointsOfRuns: 0 };
 const points = new Set<string>();
 const states = new Set<number>();
 const failed: string[] = [];
@@ -47,6 +51,7 @@ while (cpuSeconds() < Number(seconds)) {
   sums.events += run.events;
   sums.faults += run.lines.filter(({ topic }) => topic === "fault").length;
   sums.succeeded += run.progress.succeeded;
+  for (const [kind, { ok }] of run.operations) if (COMMIT_MODE.test(kind)) sums.committed += ok;
   sums.pointsOfRuns += run.marks.size;
   for (const point of run.marks.keys()) points.add(point);
   for (const state of run.novelty.keys()) states.add(state);

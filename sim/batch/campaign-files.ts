@@ -1,14 +1,14 @@
 /** What campaigns need of the machine they run on (`simhost/campaign/files.ts` for Node). */
 
-/** The directory of a campaign, which nobody else may use until it is closed. */
+/** A campaign's directory, locked until it is closed. */
 export interface CampaignFiles {
   /** The journal's lines, without their ends. One that was not finished is cut off before. */
   readonly lines: Iterable<string>;
   /** Adds whole lines to the journal. Says what is wrong where that failed. */
   append(text: string): string | undefined;
-  /** Makes what was added outlast a failure of power. */
+  /** Syncs the journal. */
   sync(): string | undefined;
-  /** Writes a file anew, so that whoever reads it meets the old one or the new one whole. */
+  /** Replaces a file atomically. */
   write(name: string, text: string): string | undefined;
   close(): void;
 }
@@ -22,31 +22,31 @@ export type JournalRead =
   | { readonly ok: false; readonly problem: string };
 
 export interface CampaignHost {
-  /** Names the code that runs: the same name, the same code. Sixteen hexadecimal digits. */
+  /** A hash of the running code: sixteen hexadecimal digits. */
   build(): string;
   /** Where that code comes from, and what time it is. */
   origin(): Origin;
-  /** Takes a directory, made where there is none; refused where it holds anything else. */
+  /** Creates and locks a directory. Fails if it holds anything but a campaign. */
   open(directory: string): CampaignOpened;
-  /** The journal of somebody's campaign, which may be under way. */
+  /** Reads the journal of another campaign, which may be running. */
   read(directory: string): JournalRead;
   /** A directory for reports alone, made where there is none. */
   openReports(directory: string): CampaignOpened;
-  /** A page as one file that asks nothing of any network; `body` is HTML. */
+  /** A self-contained page; `body` is HTML. */
   page(title: string, body: string): string;
-  /** `act` is called every so many milliseconds, until the function that this gives is. */
+  /** Calls `act` periodically. Returns a function that stops it. */
   every(periodMs: number, act: () => void): () => void;
   /** `act` is called once, when the process is asked to stop; the second time stops it. */
   onInterrupt(act: () => void): void;
 }
 
-/** For people who look at a report later. */
+/** The build and the start time of a campaign, for its report. */
 export interface Origin {
   /** When the campaign began: a date and time as in ISO 8601. */
   readonly begun: string;
   /** Of the package. */
   readonly release: string;
-  /** And whether files were modified since; empty where nobody knows. */
+  /** The commit, and whether files were modified since. Empty if unknown. */
   readonly commit: string;
   /** The version of Node with which it began. */
   readonly node: string;

@@ -1,4 +1,4 @@
-/** What the runs of a batch have met between them. */
+/** Reports the coverage of a batch. */
 import {
   addCoverage,
   coveragePointNames,
@@ -26,7 +26,7 @@ export function coverageText(marks: ReadonlyMap<CoveragePoint, number>): string 
     : `${head}; never: ${missing.map(displayName).join(", ")}\n`;
 }
 
-/** The same for machines. */
+/** The same, machine-readable. */
 export const coverageJson = (
   marks: ReadonlyMap<CoveragePoint, number>,
 ): {
@@ -37,7 +37,7 @@ export const coverageJson = (
   never: neverReached(marks),
 });
 
-/** Says how many key histories nobody has judged, if there are any. */
+/** Reports the number of undecided key histories, if there are any. */
 export const undecidedText = (histories: number): string =>
   histories === 0
     ? ""

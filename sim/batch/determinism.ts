@@ -12,7 +12,7 @@ import type { Workers } from "./workers.ts";
 
 /** One run in so many is done again; of each batch one at least. */
 const ONE_IN = 20;
-/** Differences that are looked into: where many runs go otherwise, the first ones say why. */
+/** How many differing runs are analysed. */
 const MOST_EXPLAINED = 3;
 
 /** Which ones is decided by their names, so that it is the same ones each time. */
@@ -25,7 +25,7 @@ export function repeatedOf(jobs: readonly Job[]): readonly Job[] {
 export const repeatsOne = (scenario: string, seed: string): boolean =>
   textHash(`${scenario}/${seed}`) % ONE_IN === 0;
 
-/** Repeats runs of which `summaries` tell; gives how many there were, and how many differed. */
+/** Repeats a sample of the runs. Returns how many were repeated, and how many differed. */
 export async function repeat(
   jobs: readonly Job[],
   summaries: readonly Summary[],
@@ -66,10 +66,7 @@ type Ran = Pick<Summary, "trace" | "before">;
 export const isSame = (first: Ran, again: Summary): boolean =>
   first.trace === again.trace && again.secondTrace === again.trace;
 
-/**
- * What was different in words, the `number`th time that something was. `start` gives a process that
- * has done nothing yet.
- */
+/** Describes the `number`th difference. `start` returns a fresh process. */
 export async function differenceOf(
   job: Job,
   first: Ran,
@@ -83,7 +80,7 @@ export async function differenceOf(
   return `${traces}\n${await whereTheyPart(job, [first, again], start)}`;
 }
 
-/** A difference as it is told to people when it is found. */
+/** Formats a difference for the terminal. */
 export function tellDifference(name: RunName, difference: string): string {
   const { scenario, seed } = name;
   const lines = difference.split("\n").slice(0, 2);
@@ -92,8 +89,8 @@ export function tellDifference(name: RunName, difference: string): string {
 }
 
 /**
- * The first event that differs. What leaks from one run into the next is gone in a process that has
- * done the run already: it is recorded in fresh ones, at last behind the runs that had come before.
+ * Finds the first event that differs. To reproduce state that leaks between runs, it records in
+ * fresh processes, the last time after the runs that came before.
  */
 async function whereTheyPart(
   job: Job,

@@ -22,11 +22,11 @@ export interface Host {
   readonly columns: number;
   /** Milliseconds of a clock that goes forward: for `wall=` only. */
   elapsedMs(): number;
-  /** A turn of the host's own loop, behind everything that waits for settled promises. */
+  /** One turn of the host's event loop, after all pending promise continuations. */
   readonly drain: Drain;
   /**
-   * Gives what is typed, line by line, to `answer`, until it says no or the input ends. Who presses
-   * Ctrl-C while a line is being answered calls `interrupt`; at the prompt that ends the input.
+   * Passes input lines to `answer` until it returns false or the input ends. Ctrl-C calls
+   * `interrupt` during an answer, and ends the input at the prompt.
    */
   readLines(
     prompt: () => string,
@@ -47,6 +47,6 @@ export interface Host {
    * `onReady` is told the address. Resolves with what was wrong, if anything was.
    */
   serveWeb(port: number, onReady: (address: string) => void): Promise<string | undefined>;
-  /** Directories of campaigns, and how whoever works for long is told to stop. */
+  /** Campaign directories, timers and the stop signal. */
   readonly campaigns: CampaignHost;
 }

@@ -1,7 +1,4 @@
-/**
- * How far a run or many have come: a line or a bar that is written over on a terminal, of many runs
- * now and then a line elsewhere.
- */
+/** Shows progress: an updating line or bar on a terminal, and occasional lines elsewhere. */
 import type { Host } from "./host.ts";
 import type { Summary } from "./summary.ts";
 import { replayCommand } from "./summary.ts";
@@ -9,14 +6,11 @@ import { formatLine, type Line } from "../trace/trace.ts";
 import { formatNumber } from "./table.ts";
 import { displayName } from "../labels.ts";
 
-/** Takes away what was written over one line of a terminal. */
+/** Clears the terminal's current line. */
 export const clearLine = (host: Host): void =>
   host.write(`\r${" ".repeat(Math.max(1, host.columns - 1))}\r`);
 
-/**
- * Shows on a terminal where a run is: the latest line of its story, each over the one before.
- * Undefined where nobody watches.
- */
+/** Shows the latest log line of a run. Undefined without a terminal. */
 export function passingLine(host: Host): ((line: Line) => void) | undefined {
   if (!host.isTerminal) return undefined;
   return (line) => {
@@ -31,7 +25,7 @@ export interface Progress {
   end(): void;
 }
 
-/** Lines for many runs where nobody watches. */
+/** Progress lines of a batch without a terminal. */
 const LINES = 20;
 /** A bar is drawn at most this often. */
 const REDRAW_MS = 100;

@@ -1,6 +1,4 @@
-/**
- * What a worker is asked to run, and what it tells of it: plain data that fits between processes.
- */
+/** A worker's jobs and their results, as plain data that can be sent between processes. */
 import { type Tally, tallyOf } from "./tally.ts";
 import { type Schedule, WHOLE } from "../decisions/schedule.ts";
 import type { RunResult } from "../run.ts";
@@ -12,10 +10,10 @@ import type { FeatureUses } from "../swarm-features.ts";
 
 /** The check that fails where a run has ended its process, or has no end. */
 export const LOST = "worker";
-/** The check that fails where a run went otherwise when it was repeated. */
+/** The check that fails if a repeated run differs. */
 export const NOT_DETERMINISTIC = "determinism";
 
-/** What tells a run from all others of one build. */
+/** Identifies a run within one build. */
 export interface RunName {
   readonly scenario: string;
   readonly seed: string;
@@ -27,7 +25,7 @@ export interface RunName {
 export interface Job {
   readonly scenario: string;
   readonly seed: string;
-  /** What is laid down; all is drawn where there is none. */
+  /** Without a schedule, everything is drawn. */
   readonly schedule?: Schedule | undefined;
   /** The seed is run twice, one after the other. */
   readonly twice?: boolean;
@@ -39,7 +37,7 @@ export interface Job {
   readonly tally?: boolean;
   /** Virtual microseconds after which the run is broken off. */
   readonly untilUs?: number | undefined;
-  /** The code that is to run it, where that matters: another one leaves it alone. */
+  /** The required build. A worker with another one does not run the job. */
   readonly build?: string;
 }
 
@@ -61,13 +59,13 @@ export interface Summary extends RunName, Progress {
   readonly recordings?: readonly Recording[];
   /** The jobs that its process had done before, the latest of them. */
   readonly before?: readonly Job[];
-  /** The code that was to run it and is another one than the job says: nothing was run. */
+  /** The worker's build, if it is not the required one. Nothing was run then. */
   readonly otherBuild?: string;
   /** Why not everything has converged, with proof (`exemptions/exemption.ts`). */
   readonly excused: readonly string[];
   /** Key histories whose linearizability could not be decided. */
   readonly undecided: number;
-  /** By situation, how often it was met (`search/coverage.ts`). */
+  /** How often each coverage point was reached (`coverage-points.ts`). */
   readonly marks: readonly (readonly [CoveragePoint, number])[];
   /** The first violated check, and what is wrong in words; empty where all passed. */
   readonly check: string;
@@ -127,13 +125,13 @@ export const lostJob = (job: Job, text: string): Summary => ({
   text,
 });
 
-/** What to type to see this run again. */
+/** The command that replays this run. */
 export const replayCommand = ({ scenario, seed, strategy, byReference }: RunName): string =>
   `npm run sim -- ${scenario} --seed ${seed}` +
   (strategy === RANDOM ? "" : ` --strategy ${strategy}`) +
   (byReference ? " --by-reference" : "");
 
-/** What to type about a run that has failed this check, by what it does. */
+/** The commands that investigate a failed run, by purpose. */
 export function commandsOf(run: RunName, check: string): Readonly<Record<string, string>> {
   const replay = replayCommand(run);
   if (check === NOT_DETERMINISTIC) return { twice: `${replay} --twice` };

@@ -1,4 +1,4 @@
-/** Columns for people: numbers to the right, words to the left. */
+/** Text tables: numbers are aligned right, and text left. */
 
 /** The rows under their headings. All rows have as many cells as there are headings. */
 export function formatTable(

@@ -10,7 +10,7 @@ import { SWARM_FEATURES } from "../feature-names.ts";
 /** By name, how often. Only what has happened is in it. */
 export type Tally = readonly (readonly [name: string, times: number])[];
 
-/** Key histories whose linearizability nobody knows. */
+/** Key histories whose linearizability is undecided. */
 export const UNDECIDED = "undecided/histories";
 
 /** See `safety-phase.ts`. */

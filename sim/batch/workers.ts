@@ -1,4 +1,4 @@
-/** Who runs seeds side by side. */
+/** A pool of workers that run seeds in parallel. */
 import type { Job, Summary } from "./summary.ts";
 
 export interface Workers {
@@ -8,6 +8,6 @@ export interface Workers {
   run(job: Job, done: (summary: Summary) => void): void;
   /** No more jobs come. */
   end(): void;
-  /** Ends them at once: what is under way is never done, and nobody is told. */
+  /** Kills the workers. Running jobs get no callback. */
   stop(): void;
 }

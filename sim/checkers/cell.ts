@@ -1,7 +1,7 @@
-/** What lies under the keys of recorded transactions: numbers, and some bytes behind them. */
+/** The values of recorded transactions: a list of numbers, and optional padding. */
 import { keyFromBytes } from "../../engine/base/bytes.ts";
 
-/** `numbers` as a value; with `padding`, too long to lie beside its version. */
+/** Encodes `numbers`. With `padding`, the value is too long to be inlined in its write record. */
 export const cellOf = (numbers: readonly number[], padding: number): string =>
   `${numbers.join(" ")}|${"-".repeat(padding)}`;
 

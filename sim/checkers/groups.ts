@@ -48,7 +48,7 @@ export function watchRaftGroups(world: World): void {
   });
 }
 
-/** Looks at one member after a step of its machine. */
+/** Checks one peer after a step of its server. */
 export function checkRaftPeer(
   world: World,
   machine: Machine,
@@ -87,7 +87,7 @@ export function checkRaftPeer(
   emit(world, PEER_CHANGED, group, member, before, raft);
 }
 
-/** Looks at a message that a member sends. */
+/** Records the votes and acknowledgements that a peer sends. */
 export function recordSentMessage(
   world: World,
   machine: Machine,
@@ -102,7 +102,7 @@ export function recordSentMessage(
   notePromise(world, group, memberOf(group, from, machine), to, message);
 }
 
-/** Remembers what a group holds, for when nobody is left to ask. */
+/** Records a region's range, which is needed if all its replicas are lost. */
 function noteRange(world: World, { region }: Replica): void {
   if (!isInitialized(region)) return;
   const group = groupOf(groupChecker(world), region.id);

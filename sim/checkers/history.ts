@@ -14,9 +14,9 @@ export interface Record extends Operation {
   seen: number;
   swapped: boolean;
   end: number;
-  /** It has certainly not taken effect: as if it had never been asked for. */
+  /** The operation has certainly not taken effect. */
   refused: boolean;
-  /** True times for people, in microseconds. */
+  /** True times in microseconds, for reports. */
   readonly startUs: number;
   endUs: number;
 }
@@ -88,7 +88,7 @@ const WITHOUT_DATA: ReadonlySet<string> = new Set([
   "ingestion: split",
 ]);
 
-/** Counts how something that `client` wanted has ended. */
+/** Counts the outcome of a client's operation. */
 export function countOutcome(
   world: World,
   client: string,

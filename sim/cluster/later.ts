@@ -1,7 +1,7 @@
 import type { World } from "../kernel/world.ts";
 import { schedule } from "../kernel/event-queue.ts";
 
-/** Does something later, but only while the safety phase lasts: what is left then is healed. */
+/** Runs `body` after a delay, unless the safety phase has ended by then. */
 export function later(world: World, delayUs: number, name: string, body: () => void): void {
   const run = (): void => {
     if (world.phase === "safety") body();

@@ -5,20 +5,20 @@ import { perRun } from "../kernel/run-state.ts";
 
 /** What is wrong permanently with a server that is left out. */
 export type PermanentFault =
-  /** Whatever the faults have left it with: down, still, cut off, on a slow disk, or nothing. */
+  /** It keeps its current faults, if any. */
   | "as it is"
   | "down"
   | "still"
   /** No link to another server works. */
   | "cut off"
-  /** The others do not hear it, though it hears them; and the reverse. */
+  /** It cannot send (`mute`), or cannot receive (`deaf`). */
   | "mute"
   | "deaf"
   | "slow disk";
 
 export type LeftOut = ReadonlyMap<Machine, PermanentFault>;
 
-/** Nobody is left out. */
+/** All servers are healed. */
 export const EVERYBODY: LeftOut = new Map();
 
 const state = perRun(() => ({ leftOut: EVERYBODY }));
@@ -29,11 +29,11 @@ export function setLeftOut(world: World, leftOut: LeftOut): void {
   state(world).leftOut = leftOut;
 }
 
-/** Whether a server that is left out still works with the core, as one of several. */
+/** Whether a server is in the core, or is up and connected to it. */
 export const takesPart = (world: World, machine: Machine): boolean =>
   !leftOutOf(world).has(machine) || (machine.status === "up" && linksOf(world, machine) === "");
 
-/** What of its links with the core does not work: nothing where it is one of several. */
+/** Describes the server's cut links with the core. Empty if there are none. */
 export function linksOf(world: World, { node }: Machine): string {
   const { network, servers } = world;
   const leftOut = leftOutOf(world);

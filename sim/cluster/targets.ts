@@ -1,4 +1,4 @@
-/** Who may be struck, and who is meant by a name. */
+/** Selects the targets of faults, and finds nodes by name. */
 import { unreachable } from "../../engine/base/assert.ts";
 import type { Clock } from "../clock/clock.ts";
 import type { Client, Machine, StoreMachine, World } from "../kernel/world.ts";
@@ -37,11 +37,11 @@ export const storeCalled = (world: World, name: string): StoreMachine | undefine
 export const clientCalled = (world: World, name: string): Client | undefined =>
   world.clients.find((client) => client.name === name);
 
-/** Whether its code has ended permanently: nothing reaches it any more. */
+/** Whether the client has crashed permanently. */
 export const isGone = (world: World, client: Client): boolean =>
   world.pausedClients.get(client) === Number.POSITIVE_INFINITY;
 
-/** Who has clocks of its own: the servers, and the processes of a user's program. */
+/** The nodes with their own clocks: servers, and processes of a user's program. */
 export const clocksOf = (
   world: World,
 ): readonly { readonly name: string; readonly clock: Clock }[] => [
@@ -54,7 +54,7 @@ export const clocksOf = (
 export const namedLinks = (world: World, links: readonly Link[]): NamedLink[] =>
   links.map(([from, to]) => [nameOf(world, from), nameOf(world, to)]);
 
-/** The links between nodes that there are. */
+/** Omits links whose nodes do not exist. */
 export function linksCalled(world: World, links: readonly NamedLink[]): Link[] {
   const nodes = new Map([...world.servers, ...world.clients].map(({ name, node }) => [name, node]));
   return links.flatMap(([from, to]): Link[] => {

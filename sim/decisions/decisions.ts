@@ -51,7 +51,7 @@ export const seededLater = (decisions: Decisions, name: string): Random => {
 export const baseOf = (decisions: Decisions, series: string): number =>
   textHash(`${decisions.seed}/${series}`) | 0;
 
-/** What the schedule says of a setting; else what was drawn, if it is left to the seed. */
+/** The schedule's value of a setting; else `drawn` if it is left to the seed; else `otherwise`. */
 export function settle<T extends Setting>(
   { schedule, drawn: names, decisionLog }: Decisions,
   name: string,

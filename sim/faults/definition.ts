@@ -20,8 +20,8 @@ export interface FaultTiming {
   readonly every: Span;
   readonly lasts: Span;
   /**
-   * Strikes as often as `every` says in all seeds, and for the first time after any order of
-   * magnitude of it: short runs meet it too, and long ones get on.
+   * Every seed uses `every` as written. The first delay is log-uniform, so that short runs get the
+   * fault too.
    */
   readonly steady?: boolean;
 }

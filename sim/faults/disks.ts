@@ -14,7 +14,7 @@ import { machineCalled } from "../cluster/targets.ts";
 import { type InjectedFault, type TimedFault, lasting } from "./definition.ts";
 import { seconds } from "../trace/trace.ts";
 
-/** Whose disk: another server's each time, or always the same store's. */
+/** The target: a random server each time, or always the first store. */
 export type Disks = "any" | "one";
 
 export type DiskFaultEvent = { readonly machine: string } & (

@@ -127,7 +127,7 @@ function isReplaced(world: World, machine: PlacementMachine): boolean {
   return false;
 }
 
-/** The operator sees to it that all members come back. */
+/** Removes the lost peers, so that all members can rejoin. */
 export function replaceLostMembers(world: World): void {
   for (const machine of world.members) if (machine.losses.length > 0) isReplaced(world, machine);
 }

@@ -112,7 +112,7 @@ export function clogLinks(world: World, { nodes, links }: ClogFaultEvent): Injec
   return { end: undefined };
 }
 
-/** Who does not reach whom. */
+/** Describes which nodes are cut off from which. */
 function describeCut({ shape, nodes, links }: CutFaultEvent, lastsUs: number): string {
   const lasts = lasting(lastsUs);
   const [first = "", ...others] = nodes;
@@ -150,7 +150,7 @@ function sidesOf(nodes: readonly string[], links: readonly NamedLink[]): readonl
   return [near, sorted.filter((name) => beyond.has(name))].map(listed);
 }
 
-/** What all of them are. */
+/** The most specific noun for all of the nodes. */
 function kindOf(nodes: readonly string[]): string {
   const kinds = new Set(nodes.map((name) => /^(store|pd) /.exec(name)?.[1] ?? "node"));
   if (kinds.has("node")) return "node";

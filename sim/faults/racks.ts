@@ -18,9 +18,7 @@ export interface RackFaultEvent {
   /** What it is called, as `rack 2`. */
   readonly rack: string;
   readonly loses: "power" | "network";
-  /**
-   * Who stands in it, and when each is started behind the end of the fault event, if it went down.
-   */
+  /** Its servers, and how long after the end of a power loss each one starts. */
   readonly servers: readonly { readonly machine: string; readonly afterUs: number }[];
 }
 

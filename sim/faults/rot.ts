@@ -21,7 +21,7 @@ export interface DamageFaultEvent {
   readonly offset: number;
   /** Which bit of the byte rots, from 0 to 7. */
   readonly bit: number;
-  /** Whatever is lost by it; else only where the damage budget lets it be. */
+  /** Ignores the damage budget, so data may be lost. */
   readonly regardless: boolean;
 }
 
@@ -80,7 +80,7 @@ export function drawDamage(
   return { type, machine: machine.name, file, offset: at, bit, regardless };
 }
 
-/** Whose tables may be damaged now. */
+/** The stores whose tables may be damaged now. */
 const damageable = (world: World, regardless: boolean): readonly StoreMachine[] =>
   regardless ? world.stores.filter(({ status }) => status === "up") : expendable(world);
 

@@ -16,7 +16,7 @@ import { seconds } from "../trace/trace.ts";
 export interface Wipe {
   readonly type: "wipe";
   readonly machine: string;
-  /** Whatever is lost by it; else only where the damage budget lets it be. */
+  /** Ignores the damage budget, so data may be lost. */
   readonly regardless: boolean;
 }
 
@@ -52,7 +52,7 @@ export function wipe(world: World, faultEvent: Wipe, lastsUs: number): InjectedF
   return { end: undefined };
 }
 
-/** Whose disk may be lost. */
+/** The stores that may lose their disks. */
 export const wipeable = (world: World, regardless: boolean): readonly StoreMachine[] =>
   world.stores.filter(
     (machine) => isAlive(machine) && (regardless || keepsQuorums(world, new Set([machine]))),

@@ -11,15 +11,15 @@ import { type PerRun, perRun } from "./run-state.ts";
 export const SITES = [
   /** A step gets the first of the inputs that wait, and the next step the others. */
   "single_input",
-  /** A step is put off, and then gets all that has piled up. */
+  /** A step is delayed, and then gets all accumulated inputs. */
   "late_step",
   /** A step ends with a tick that was not due. */
   "early_tick",
-  /** A store has forgotten all that it had cached of its tables. */
+  /** A store's table cache is cleared. */
   "cold_cache",
   /** A server is told that another cannot be reached, though its message is on the way. */
   "false_unreachable",
-  /** The placement driver has done what a store asked, and the store hears that it failed. */
+  /** PD has executed a store's request, but the store gets an error. */
   "lost_answer",
   /** After one of its heartbeats a store is stopped cleanly, and restarted. */
   "clean_stop",
@@ -33,15 +33,15 @@ export const liveSites: PerRun<Map<Site, LiveSite>> = perRun(() => new Map());
 interface LiveSite {
   /** At how many of a million chances it fires. */
   readonly rate: number;
-  /** By node, from its first chance on: one chance more moves no draw of another server. */
+  /** One generator per node, so that one server's draws do not shift another's. */
   readonly draws: Map<number, Random>;
 }
 
-/** Of a site to be live, in millionths, and the rates that it then may have. */
+/** The probability that a site is live, in millionths, and its possible rates. */
 const LIVE = 250_000;
 const RATES: readonly number[] = [10_000, 50_000, 250_000];
 
-/** Each is a setting `buggify/SITE` with its rate, which a schedule lays down or leaves out. */
+/** Each live site is a setting `buggify/SITE` with its rate, which a schedule can store. */
 export function drawSites(
   decisions: Decisions,
   { buggify = false }: { readonly buggify?: boolean },

@@ -3,7 +3,7 @@ import type { Answer } from "../../engine/client/ports.ts";
 import { UNAVAILABLE } from "../../engine/protocol/status.ts";
 import type { Machine, Outcome, World } from "./world.ts";
 
-/** Where the members of the placement driver answer, as clients are told. */
+/** The client endpoints of PD's members. */
 export const endpointsOf = (world: World): readonly string[] =>
   world.members.flatMap(({ config, id }) =>
     config.members
@@ -11,7 +11,7 @@ export const endpointsOf = (world: World): readonly string[] =>
       .flatMap(({ clientUrls }) => clientUrls.map((url) => url.replace("http://", ""))),
   );
 
-/** The same for members of the placement driver. */
+/** The PD member that listens at `endpoint`. */
 export const memberAt = (world: World, endpoint: string): Machine | undefined =>
   world.members.find(({ config, id }) =>
     config.members.some((one) => one.id === id && one.clientUrls.includes(`http://${endpoint}`)),

@@ -1,4 +1,4 @@
-/** An event in few words, for people who go through a run or compare two. */
+/** Short descriptions of events, for the debugger and for comparing runs. */
 import { unreachable } from "../../engine/base/assert.ts";
 import * as placement from "../../engine/placement/codec.ts";
 import { describeMessage as describePlacement } from "../../engine/placement/describe.ts";
@@ -15,7 +15,7 @@ export function labelOf(world: World, event: WorldEvent): string {
   return `${seconds(world.timeUs)} ${wordsOfEvent(world, event)}`;
 }
 
-/** What happens to whom; of a message also what it says. */
+/** Names the event and its node, and describes a message's content. */
 export function wordsOfEvent(world: World, event: WorldEvent): string {
   switch (event.type) {
     case "message": {

@@ -16,7 +16,7 @@ export interface EventQueue<E> {
   nextSequence: number;
 }
 
-/** An event with the place in the order of events it was given. */
+/** An event with its time and sequence number. */
 export interface Due<E> {
   time: number;
   sequence: number;
@@ -35,7 +35,7 @@ export const queueSize = <E>(queue: EventQueue<E>): number => queue.events.lengt
 /** The time of the earliest event; Infinity where there is none. */
 export const nextTime = <E>(queue: EventQueue<E>): number => queue.times[0] ?? Infinity;
 
-/** Schedules `event`, behind all that were scheduled for the same time. */
+/** Schedules `event` after all that were scheduled for the same time. */
 export function schedule<E>(queue: EventQueue<E>, time: number, event: E): void {
   const { times, sequences, events } = queue;
   const sequence = queue.nextSequence;

@@ -39,10 +39,7 @@ export function takeInputs<M extends Machine>(world: World, machine: M): M["inbo
 export const isAlive = (machine: Machine): boolean =>
   machine.status === "up" || machine.status === "paused";
 
-/**
- * Schedules a turn where inputs wait and none is due. A paused machine takes its turn when it goes
- * on.
- */
+/** Schedules a step if inputs wait and none is scheduled. A paused server steps when it resumes. */
 export function wake(world: World, machine: Machine): void {
   if (machine.turnDue || machine.status !== "up" || machine.inbox.length === 0) return;
   machine.turnDue = true;

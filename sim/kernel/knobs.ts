@@ -1,4 +1,4 @@
-/** The settings of a run. `../knobs.ts` draws them, and `../configs.ts` configures nodes by them. */
+/** The settings of a run. `../knobs.ts` draws them, and `../configs.ts` applies them. */
 
 export interface Knobs {
   readonly stores: number;
@@ -65,9 +65,8 @@ export interface Knobs {
   readonly valueBytes: number;
   readonly slots: number;
   /**
-   * What no operator would set so: they lead into branches that are seldom taken. Memtables and the
-   * log are frozen at almost every write; ids are reserved one by one; locks are never in memory,
-   * or never ahead of their entries; snapshots are given up at once; and so on.
+   * The next settings have extreme values that reach rare branches: a freeze at almost every write,
+   * ids reserved one by one, snapshots abandoned early.
    */
   readonly freezesEagerly: boolean;
   readonly idBatch: number;
@@ -79,7 +78,7 @@ export interface Knobs {
   readonly maxUncommittedBytes: number;
   readonly sweepRecords: number;
   readonly resolveMs: number;
-  /** Between two questions for the safe points; long only where the scenario is about it. */
+  /** The interval of polls for the safe points. */
   readonly pollMs: number;
   readonly regionHeartbeatMs: number;
   /** False in schedules that were saved before leaders reported a peer that has caught up. */
@@ -89,7 +88,7 @@ export interface Knobs {
   /** Peers a minute that a store may gain or lose where the run `balances`. */
   readonly storeLimit: number;
   readonly lineBytes: number;
-  /** Into parts of about so many entries a region is split that has half as many again. */
+  /** The split size in entries. A region is split at 1.5 times this size. */
   readonly regionEntries: number;
   /** Whether the placement driver is told of racks, and keeps replicas on different ones. */
   readonly spreadsReplicas: boolean;

@@ -12,10 +12,7 @@ import { attempt, sendCancel, settleAttempt } from "./transport.ts";
 import { emit } from "./run-state.ts";
 import { EVENT_HANDLED, CALL_ENDED } from "./events.ts";
 
-/**
- * Runs until the next event is later than `untilUs`, or a check was violated, or `untilEvents` are
- * over: the time is then that of the last of them.
- */
+/** Runs until `untilUs`, a violation, or a total of `untilEvents` events. */
 export async function runUntil(
   world: World,
   untilUs: number,
@@ -36,13 +33,13 @@ export async function runUntil(
     dispatch(world, due.event);
     emit(world, EVENT_HANDLED, due.event);
     trace.recording?.hashes.push(trace.hash.low);
-    // Few events stir anybody: a wait at each would cost more than the event.
+    // Few events settle a promise, and a wait after each would cost more than the event.
     if (world.needsDrain) await settle(world);
   }
   if (checks.violation === undefined) world.timeUs = Math.max(world.timeUs, untilUs);
 }
 
-/** Lets everybody go on who waited for a promise that is settled now. */
+/** Runs the continuations of settled promises. */
 async function settle(world: World): Promise<void> {
   while (world.needsDrain) {
     world.needsDrain = false;
@@ -90,13 +87,13 @@ function dispatch(world: World, event: WorldEvent): void {
       mix(hash, (event.call.from << 4) | 7);
       mix(hash, event.call.id);
       mixValue(hash, event.outcome);
-      if (!isPutOff(world, event, clientOf(event.call.owner)))
+      if (!isPostponed(world, event, clientOf(event.call.owner)))
         answered(world, event.call, event.outcome);
       break;
     case "deadline":
       mix(hash, (event.call.from << 4) | 8);
       mix(hash, event.call.id);
-      if (!event.call.over && !isPutOff(world, event, clientOf(event.call.owner))) {
+      if (!event.call.over && !isPostponed(world, event, clientOf(event.call.owner))) {
         sendCancel(world, event.call);
         answered(world, event.call, { type: "lost" });
       }
@@ -109,12 +106,12 @@ function dispatch(world: World, event: WorldEvent): void {
     case "retry":
       mix(hash, 10);
       mixText(hash, event.ask.request.method);
-      if (!isPutOff(world, event, clientOf(event.ask.origin))) retry(world, event.ask);
+      if (!isPostponed(world, event, clientOf(event.ask.origin))) retry(world, event.ask);
       break;
     case "wake":
       mix(hash, (event.client.node << 4) | 11);
       mix(hash, event.tag);
-      if (!isPutOff(world, event, event.client)) event.client.wake(event.tag);
+      if (!isPostponed(world, event, event.client)) event.client.wake(event.tag);
       break;
     case "action":
       mix(hash, 12);
@@ -126,8 +123,8 @@ function dispatch(world: World, event: WorldEvent): void {
   }
 }
 
-/** Whether the event has to wait because its client stands still. It then comes again. */
-function isPutOff(world: World, event: WorldEvent, client: Client | undefined): boolean {
+/** Reschedules the event if its client is paused. */
+function isPostponed(world: World, event: WorldEvent, client: Client | undefined): boolean {
   if (world.pausedClients.size === 0 || client === undefined) return false;
   const until = world.pausedClients.get(client);
   if (until === undefined) return false;
@@ -139,7 +136,7 @@ function isPutOff(world: World, event: WorldEvent, client: Client | undefined): 
   return true;
 }
 
-/** The client that waits for what comes of a call. */
+/** The client that waits for a call's outcome. */
 function clientOf(owner: Owner | AskOrigin): Client | undefined {
   const from = owner.type === "ask" ? owner.ask.origin : owner;
   return from.type === "client" ? from.client : undefined;
@@ -165,7 +162,7 @@ function askAnswered(world: World, ask: Ask, outcome: Outcome): void {
   else placementAnswered(world, origin, outcome);
 }
 
-/** Asks the next member, unless the store that asked has gone. */
+/** Tries the next member, unless the calling store has crashed. */
 function retry(world: World, ask: Ask): void {
   const { origin } = ask;
   if (origin.type === "store" && origin.machine.incarnation !== origin.incarnation) return;

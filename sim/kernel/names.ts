@@ -1,10 +1,10 @@
-/** What the nodes of a world are called, in stories and in names of decisions. */
+/** The names of nodes, in logs and in names of decisions. */
 import type { World } from "./world.ts";
 
-/** Who comes last and looks at everything. */
+/** The client that reads all data at the end of a run. */
 export const AUDITOR = "auditor";
 
-/** Of the node with this number in the network; the last one is the auditor. */
+/** The last node number belongs to the auditor. */
 export function nameOf(
   { servers, clients }: Pick<World, "servers" | "clients">,
   node: number,

@@ -57,7 +57,7 @@ export function sendMessage(
     schedule(world.queue, time, { type: "message", from, to, payload, levels });
 }
 
-/** Calls `to`. The owner hears of it exactly once, unless it has gone before. */
+/** Starts an RPC. The owner gets exactly one outcome, unless it crashes first. */
 export function beginCall(
   world: World,
   from: number,
@@ -80,26 +80,26 @@ export function beginCall(
 /** Sends a call by itself. */
 export function sendRequest(world: World, call: Call): void {
   const type = messageType(world.network.lanes, "call", call.request.method);
-  passOn(world, call.from, call.to.node, type, { type: "request", call });
+  transmitPart(world, call.from, call.to.node, type, { type: "request", call });
 }
 
-/** The server's answer sets out for the caller. */
+/** Sends the server's response to the caller. */
 export function sendAnswer(world: World, call: Call, outcome: Outcome): void {
   call.ticket = undefined;
   if (call.owner.type === "callback" && call.owner.isLocal === true)
     return call.owner.answered(outcome);
   const type = messageType(world.network.lanes, "answer", call.request.method);
-  passOn(world, call.to.node, call.from, type, { type: "answer", call, outcome });
+  transmitPart(world, call.to.node, call.from, type, { type: "answer", call, outcome });
 }
 
 /** The caller gave up: tells the server, as a closed stream does. */
 export function sendCancel(world: World, call: Call): void {
   const type = messageType(world.network.lanes, "message", "cancel");
-  passOn(world, call.from, call.to.node, type, { type: "cancel", call });
+  transmitPart(world, call.from, call.to.node, type, { type: "cancel", call });
 }
 
-/** Carries one part of a call over the network: once or never, where no hold repeats it. */
-function passOn(
+/** Transmits a request, response or cancellation. Only a hold can duplicate a request. */
+function transmitPart(
   world: World,
   from: number,
   to: number,
@@ -114,19 +114,19 @@ function passOn(
   schedule(world.queue, time, event);
   if (event.type !== "request") return;
   for (let i = 1; i < copies.length; i++) {
-    const call = echoOf(world, event.call);
+    const call = duplicateOf(world, event.call);
     schedule(world.queue, copies[i] as number, { type: "request", call });
   }
 }
 
-/** The same request as a call that nobody waits for. */
-function echoOf(world: World, call: Call): Call {
+/** A duplicate of the request, whose response is ignored. */
+function duplicateOf(world: World, call: Call): Call {
   const id = world.nextCall;
   world.nextCall = id + 1;
   return { ...call, id, over: true, ticket: undefined };
 }
 
-/** Asks whichever member leads the placement driver. */
+/** Sends a request to PD's leader. */
 export function askPlacement(
   world: World,
   origin: AskOrigin,
@@ -136,9 +136,9 @@ export function askPlacement(
   attempt(world, { origin, request, expiresUs: world.timeUs + timeoutUs, asked: 0 });
 }
 
-/** Calls the member that is taken for the leader. */
+/** Calls the presumed leader. */
 export function attempt(world: World, ask: Ask): void {
-  const caller = askerOf(ask.origin);
+  const caller = callerOf(ask.origin);
   const member = world.members[caller.leader % world.members.length];
   if (member === undefined) return;
   ask.asked = caller.leader;
@@ -146,17 +146,17 @@ export function attempt(world: World, ask: Ask): void {
   beginCall(world, caller.node, member, ask.request, timeoutUs, { type: "ask", ask });
 }
 
-/** Whether a member's outcome ends the question; if not, the next member is tried after a while. */
+/** Returns whether the outcome is final. Otherwise schedules an attempt at the next member. */
 export function settleAttempt(world: World, ask: Ask, outcome: Outcome): boolean {
   const elsewhere =
     outcome.type === "lost" || (outcome.type === "refused" && outcome.code === UNAVAILABLE);
   if (!elsewhere || world.timeUs + RETRY_US >= ask.expiresUs) return true;
-  // Of several questions that nobody has answered only the first one moves on.
-  const asker = askerOf(ask.origin);
+  // If several requests to one member fail, only the first advances to the next member.
+  const asker = callerOf(ask.origin);
   if (asker.leader === ask.asked) asker.leader += 1;
   schedule(world.queue, world.timeUs + RETRY_US, { type: "retry", ask });
   return false;
 }
 
-const askerOf = (origin: AskOrigin): Client | (Machine & { kind: "store" }) =>
+const callerOf = (origin: AskOrigin): Client | (Machine & { kind: "store" }) =>
   origin.type === "client" ? origin.client : origin.machine;

@@ -14,7 +14,7 @@ export interface Subject {
   readonly nodes?: readonly string[];
   /** The Raft group: a region, or 0 for the placement driver. */
   readonly group?: number;
-  /** What clients did that cannot all have happened so. */
+  /** The client operations that contradict each other. */
   readonly operations?: readonly ClientOperation[];
 }
 
@@ -22,12 +22,12 @@ export interface Violation {
   readonly check: string;
   /** When it was found. */
   readonly timeUs: number;
-  /** When it happened: histories are judged long after the last answer that is wrong in them. */
+  /** When it happened. Histories are checked long after the wrong response. */
   readonly happenedUs: number;
   /** What is wrong, in words. */
   readonly text: string;
   readonly about: Subject;
-  /** More for who looks for the cause, as a stack. Not part of the trace. */
+  /** Debugging detail, such as a stack. Not part of the trace. */
   readonly detail: string | undefined;
 }
 

@@ -1,8 +1,7 @@
 /**
- * What a simulated world consists of. Types only; the functions that move it are in `world.ts` (the
- * loop), `transport.ts` (messages and calls), `machines/` (stores and placement members), `faults/`
- * and `workloads/`. Everything here is owned by one run and changed in place; the engine's states
- * inside are values.
+ * The kernel's state: the queue, the network, servers, clients and calls. One run owns it and
+ * changes it in place; the engine's states inside are immutable. Other modules keep their state
+ * with `perRun` (`run-state.ts`).
  */
 import type { PeerId, StoreId, Ticket } from "../../engine/base/ids.ts";
 import type { Wire } from "../../engine/base/wire.ts";
@@ -51,7 +50,7 @@ export interface World {
   /** Scratch space of the codecs; holds nothing from one call to the next. */
   readonly wire: Wire;
   readonly trace: Trace;
-  /** Servers first, then clients; a node's place here is its number in the network. */
+  /** A server's index is its node number in the network. Clients are numbered after the servers. */
   readonly servers: readonly Machine[];
   readonly stores: readonly StoreMachine[];
   readonly members: readonly PlacementMachine[];
@@ -63,9 +62,9 @@ export interface World {
   readonly moduleStates: Map<object, object>;
   nextCall: number;
   phase: "safety" | "liveness" | "over";
-  /** Clients that stand still, and until when: what comes for them waits. */
+  /** Paused clients, and until when. Their events are postponed. */
   readonly pausedClients: Map<Client, number>;
-  /** Set where a promise was settled: what waits for it goes on before the next event. */
+  /** Set when a promise is settled, so that its continuations run before the next event. */
   needsDrain: boolean;
   readonly drain: Drain;
   /** Set by the debugger. */
@@ -79,10 +78,7 @@ export interface Breakpoint {
   readonly hold: (world: World) => Promise<void>;
 }
 
-/**
- * Resolves when nothing is left to go on without a further event: the end of a turn of the host's
- * own loop, behind all that waits for settled promises.
- */
+/** Resolves after all pending promise continuations have run: one turn of the host's event loop. */
 export type Drain = () => Promise<void>;
 
 export type WorldEvent =
@@ -129,15 +125,15 @@ export interface Process {
   status: "up" | "paused" | "down" | "broken";
   /** Milliseconds of its own clock between two ticks. */
   readonly tickMs: number;
-  /** What it has lost permanently. */
+  /** Its permanent losses of data. */
   readonly losses: Loss[];
-  /** Counts starts and stops: events of an earlier one are void. */
+  /** Counts starts and stops. Events of an earlier incarnation are ignored. */
   incarnation: number;
   starts: number;
   /** Whether a `turn` is scheduled, and until when the last one keeps the processor busy. */
   turnDue: boolean;
   busyUntilUs: number;
-  /** When the effects of the last step leave the process (`machines/timing.ts`). */
+  /** When the effects of the last step leave the process (`kernel/timing.ts`). */
   outputAtUs: number;
   /** Multiplies the cost of its steps: 1 without a fault. */
   cpuSlowdown: number;
@@ -153,10 +149,10 @@ export interface StoreMachine extends Process {
   readonly kind: "store";
   /** 0 until the store knows its id; then the id by which others send to it. */
   id: StoreId;
-  /** Of its next start. */
+  /** Used at its next start. */
   config: StoreConfig;
   state: StoreState | undefined;
-  /** Of the life that runs; the other is that of the checkers, whose reads cost nothing. */
+  /** The cache of the running process. Observers read through `watched`, which costs no time. */
   tables: TableCache;
   watched: TableCache;
   /** Absent in a run whose reads are not timed. */
@@ -171,11 +167,11 @@ export interface StoreMachine extends Process {
     readonly loaded: ReadonlyMap<string, LoadedPlugin>;
     readonly waiting: Map<Ticket, (reply: TikvReply) => void>;
   };
-  /** Of the running process; undefined where the run `replaysFirstRelease`. */
+  /** Undefined unless the run simulates the "PD client". */
   pdClient?: LeaderClient | undefined;
   /** The member that last answered as leader. */
   leader: number;
-  /** The replicas as the checkers last saw them. */
+  /** The replicas after the last step, kept while the store is down. */
   readonly seen: Map<number, Replica>;
   seenReplicas: unknown;
 }
@@ -183,13 +179,13 @@ export interface StoreMachine extends Process {
 export interface PlacementMachine extends Process {
   readonly kind: "placement";
   readonly id: PeerId;
-  /** Of its next start. */
+  /** Used at its next start. */
   config: PlacementConfig;
   state: PlacementState | undefined;
   inbox: PlacementInput[];
 }
 
-/** A workload's machine. It decides; the world carries out and tells it what came of it. */
+/** A client node. The kernel performs its calls and timers, and reports their results. */
 export interface Client {
   readonly node: number;
   readonly name: string;
@@ -204,13 +200,13 @@ export interface Client {
   readonly isIdle?: () => boolean;
 }
 
-/** What a process of a user's program has, and a workload's client does without. */
+/** The state of a client that is a process of a user's program. */
 export interface Guest {
-  /** Of its machine: it times whatever the process does. */
+  /** Times everything that the process does. */
   readonly clock: Clock;
-  /** Whether somebody starts it again when it has crashed. */
+  /** Whether it restarts after a crash. */
   readonly restarts: boolean;
-  /** Ends its code, for so long where it restarts; undefined where there is nothing to end. */
+  /** Crashes the process for `downUs`. Undefined if it is not running. */
   crash: ((downUs: number) => void) | undefined;
 }
 
@@ -220,7 +216,7 @@ export type Outcome =
   /** No answer: the connection broke or time ran out. The call may have been carried out. */
   | { readonly type: "lost" };
 
-/** One call on its way: to one server, answered once. */
+/** An RPC in flight. It goes to one server and is answered once. */
 export interface Call {
   readonly id: number;
   readonly request: TikvCall | PlacementCall;
@@ -243,12 +239,12 @@ export type Owner =
   | { readonly type: "client"; readonly client: Client; readonly tag: number }
   | { readonly type: "ask"; readonly ask: Ask };
 
-/** A question to the placement driver: calls to one member after another until one answers. */
+/** A request to PD, which tries one member after another until one answers. */
 export interface Ask {
   readonly origin: AskOrigin;
   readonly request: PdCall;
   readonly expiresUs: number;
-  /** Whom the last attempt has asked: `leader` of the asker at that time. */
+  /** The caller's `leader` at the last attempt. */
   asked: number;
 }
 
@@ -261,7 +257,7 @@ export type AskOrigin =
       readonly ticket: Ticket;
     };
 
-/** Something that a server has lost permanently. */
+/** A permanent loss of a server's data. */
 export interface Loss {
   readonly timeUs: number;
   /** Which store it was until then; 0 where it did not know that yet. */
@@ -290,7 +286,7 @@ export interface TimedReads {
   needless: string[];
 }
 
-/** Mutable: what is left of the fault on its server. */
+/** Mutable: delays that are added to a server's next log writes. */
 export interface LogStalls {
   readonly stallsUs: number[];
   /** Called when the first stall begins. */

@@ -19,7 +19,7 @@ const SLACK = 2;
 /** Of one message in calm, and of one sync of a healthy disk, at most. */
 const MESSAGE_US = 700;
 const SYNC_US = 500;
-/** The work of one of its steps (`machines/timing.ts`). */
+/** The work of one of its steps (`kernel/timing.ts`). */
 const STEP_WORK_US = 50;
 
 /**

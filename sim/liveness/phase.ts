@@ -120,7 +120,7 @@ function excused(world: World, left: Iterable<Lack> = lacks(world)): boolean {
   return found.size > 0;
 }
 
-/** What lacks while the auditor is at work, who is a client himself. */
+/** Convergence failures, ignoring clients. */
 const besidesClients = (world: World): readonly Lack[] =>
   [...lacks(world)].filter(({ of }) => of.type !== "clients");
 

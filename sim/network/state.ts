@@ -18,7 +18,7 @@ export interface Packet {
 export interface Network {
   profile: NetworkProfile;
   readonly size: number;
-  /** Who decides what becomes of each message. */
+  /** Decides the delivery of each message. */
   readonly lanes: Lanes;
   /** How many cuts are open on each link. */
   readonly cuts: Uint16Array;
@@ -52,9 +52,9 @@ export interface Lane {
   readonly name: string;
   readonly base: number;
   readonly drawn: boolean;
-  /** Fates that are laid down, by number. */
+  /** The schedule's deliveries, by message number. */
   readonly planned: ReadonlyMap<number, PlannedDelivery> | undefined;
-  /** Whether its fates are written down. */
+  /** Whether its deliveries are recorded. */
   readonly taken: boolean;
   sent: number;
 }

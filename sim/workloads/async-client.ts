@@ -19,7 +19,7 @@ import { watchIdentity } from "../checkers/cluster-identity.ts";
 import { noteAnswered, noteAsked, noteFailedBeat } from "../checkers/heartbeats.ts";
 import { violated } from "../checkers/verdict.ts";
 import { readClock, trueDelay } from "../clock/clock.ts";
-import { replaysLevel3, replaysFirstRelease } from "../old-schedules.ts";
+import { simulates } from "../old-schedules.ts";
 import { seededDraws } from "../decisions/decisions.ts";
 import { schedule } from "../kernel/event-queue.ts";
 import type { Client, Machine, Outcome, World } from "../kernel/world.ts";
@@ -127,8 +127,8 @@ export function asyncClient(
       sleep,
     },
     random: { next: () => way() },
-    replaysLevel3: replaysLevel3(world.knobs),
-    trustsTimestamps: replaysLevel3(world.knobs),
+    replaysLevel3: !simulates(world.knobs, "client retry timing"),
+    trustsTimestamps: !simulates(world.knobs, "timestamp validation"),
     log: (event) => {
       noteEvent(transactionAuthors(world), name, event, world.timeUs);
       if (event.message === "heartbeat failed") noteFailedBeat(world, name);
@@ -159,12 +159,13 @@ export function asyncClient(
     leader: 0,
     start() {
       world.needsDrain = true;
-      live(replaysFirstRelease(world.knobs) ? ports : batchingTimestamps(ports), operate).catch(
-        (error: unknown) => {
-          const { message, stack } = error instanceof Error ? error : new Error(String(error));
-          violated(world, "assertions", `${name} threw: ${message}`, { nodes: [name] }, stack);
-        },
-      );
+      live(
+        simulates(world.knobs, "timestamp batching") ? batchingTimestamps(ports) : ports,
+        operate,
+      ).catch((error: unknown) => {
+        const { message, stack } = error instanceof Error ? error : new Error(String(error));
+        violated(world, "assertions", `${name} threw: ${message}`, { nodes: [name] }, stack);
+      });
     },
     wake: (tag) => settle(asleep, tag, undefined),
     answered: (tag, outcome) => settle(calls, tag, outcome),

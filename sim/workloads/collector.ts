@@ -7,7 +7,6 @@ import type { Client, World } from "../kernel/world.ts";
 import { seededDraws } from "../decisions/decisions.ts";
 import { pick } from "../random.ts";
 import { readClock } from "../clock/clock.ts";
-import { replaysLevel3, replaysFirstRelease } from "../old-schedules.ts";
 import { asyncClient } from "./async-client.ts";
 import { countOutcome } from "../checkers/history.ts";
 import { failureOf, libraryOf } from "./library.ts";
@@ -16,6 +15,7 @@ import { ClientError } from "../../engine/client/errors.ts";
 import { type GcWorker, runGcWorker } from "../../engine/client/gc-worker.ts";
 import { Ending } from "../../engine/client/signals.ts";
 import { runsCollector, collectorScopes } from "../../engine/placement/index.ts";
+import { simulates } from "../old-schedules.ts";
 
 const MAX_ROUNDS_PER_LIFE_TIME = 40;
 
@@ -35,7 +35,7 @@ export function collectorClient(
   return asyncClient(world, node, name, async (ports, operate) => {
     const { cluster } = libraryOf(world, ports);
     await operate(plan.intervalMs * 1000, async (_, number) => {
-      if (number % 4 === 3 && !replaysFirstRelease(world.knobs))
+      if (number % 4 === 3 && simulates(world.knobs, "GC workers"))
         return runWorkers(world, name, cluster, plan);
       const failure = await failureOf(collect(cluster, plan, undefined));
       countOutcome(world, name, "collect", failure === undefined ? "ok" : "refused");
@@ -61,7 +61,9 @@ export async function runWorkers(
     const leads = (): boolean => member.state !== undefined && runsCollector(member.state);
     const scopes: GcWorker["scopes"] = () => collectorScopes(member.state!, plan);
     const wallMs = (): number =>
-      replaysLevel3(world.knobs) ? Infinity : readClock(member.clock, world.timeUs).wallMs;
+      simulates(world.knobs, "GC clock bound")
+        ? readClock(member.clock, world.timeUs).wallMs
+        : Infinity;
     return runGcWorker({ cluster, plan, leads, scopes, wallMs, report }, stop);
   });
   const timeout = cluster.ports.clock.sleep(WORKERS_MS, stop).then(() => stop.abort());

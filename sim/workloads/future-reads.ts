@@ -5,11 +5,11 @@
 import type { Key } from "../../engine/base/bytes.ts";
 import { MAX_TIMESTAMP, composeTimestamp, physicalOf } from "../../engine/base/timestamp.ts";
 import type { Client, World } from "../kernel/world.ts";
-import { replaysLevel3 } from "../old-schedules.ts";
 import { pick, type Random } from "../random.ts";
 import { asyncClient } from "./async-client.ts";
 import { countOutcome } from "../checkers/history.ts";
 import { failureOf, libraryOf, PATIENCE, readerOf } from "./library.ts";
+import { simulates } from "../old-schedules.ts";
 
 const MINUTE_MS = 60_000;
 /** Beyond `max-drift` and any injected clock step. */
@@ -29,7 +29,9 @@ export function strayClient(
 ): Client {
   return asyncClient(world, node, name, async (ports, operate) => {
     const { txn } = libraryOf(world, { ...ports, trustsTimestamps: true });
-    const distances = replaysLevel3(world.knobs) ? AHEAD_MS : [...AHEAD_MS, ...NEAR_MS];
+    const distances = simulates(world.knobs, "timestamp validation")
+      ? [...AHEAD_MS, ...NEAR_MS]
+      : AHEAD_MS;
     await operate(THINK_US, async (random) => {
       const read = async (): Promise<void> => {
         const ahead = physicalOf(await txn.timestamp(PATIENCE)) + pick(random, distances);

@@ -63,7 +63,7 @@ export interface Workload {
   readonly etcd?: boolean;
   /** Adds a protocol-level client and its audit. It must be the only client. */
   readonly protocol?: ProtocolWorkload;
-  /** Clients that read as of timestamps that nobody gave. */
+  /** Clients that read at timestamps that PD has not issued. */
   readonly futureReaders: number;
   /** Clients that take keys of their own back to what they were, beside those of the bank. */
   readonly flashbackUsers: number;
@@ -71,11 +71,11 @@ export interface Workload {
   readonly thinkMs: number;
   /** At most this many splits in a run. */
   readonly splits: number;
-  /** Numbers of replicas between which an operator changes; none where he does not. */
+  /** The replica counts between which an operator switches. Empty for no changes. */
   readonly replicaCounts: readonly number[];
 }
 
-/** Nobody does anything: for worlds with clients of their own. */
+/** No built-in clients. */
 export const NO_WORKLOAD: Workload = {
   registers: 0,
   mix: [],

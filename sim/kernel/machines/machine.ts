@@ -1,6 +1,6 @@
 /**
- * The life of a server process: start from its disk, tick, receive, take turns. What only stores or
- * only placement members do is in `store.ts` and `placement.ts`, what both share in `process.ts`.
+ * A server process: start, ticks, inputs and steps. `store.ts` and `placement.ts` have what differs
+ * between the two kinds, and `process.ts` what they share.
  */
 import type { Ticket } from "../../../engine/base/ids.ts";
 import type { Call, Machine, Payload, World } from "../world.ts";
@@ -21,7 +21,7 @@ import { emit } from "../run-state.ts";
 import { ENGINE_THREW } from "../events.ts";
 import { serviceOf } from "../request-path.ts";
 
-/** By how much a late step is put off: as by a pause of the garbage collector. */
+/** The delay of a late step, as from a pause of the garbage collector. */
 const LATE_US = 20_000;
 
 /** The process starts and reads its disk. */
@@ -62,7 +62,7 @@ export function turn(world: World, machine: Machine): void {
   machine.busyUntilUs += machine.disk.takeReadingUs();
 }
 
-/** The disk has finished what was first on a track. */
+/** The disk has completed the first write of a track. */
 export function diskDone(world: World, machine: Machine, track: Track): void {
   if (typeof track === "string") finishWrite(world, machine, track);
   else if (machine.kind === "store")
@@ -119,7 +119,7 @@ export function serve(world: World, machine: Machine, call: Call): void {
   wake(world, machine);
 }
 
-/** The caller of a call has gone. */
+/** The caller has cancelled. */
 export function cancel(world: World, call: Call): void {
   const machine = call.to;
   serviceOf(world).path?.cancel(call);
@@ -130,10 +130,7 @@ export function cancel(world: World, call: Call): void {
   wake(world, machine);
 }
 
-/**
- * Runs engine code: whatever it throws is a broken promise of the engine, told with the node's
- * name.
- */
+/** Runs engine code, and emits any error that it throws. */
 function guarded(world: World, machine: Machine, body: () => void): void {
   try {
     body();

@@ -5,7 +5,7 @@ import type { Outcome, StoreMachine, World } from "../world.ts";
 import { ATTEMPT_US, beginCall } from "../transport.ts";
 import { answerOf, endpointsOf, memberAt } from "../endpoints.ts";
 
-/** How often a paused process looks whether it may go on. */
+/** How often the timers of a paused process check whether it has resumed. */
 const PAUSED_MS = 100;
 
 export function pdClientOf(world: World, machine: StoreMachine): LeaderClient {

@@ -122,7 +122,7 @@ function perform(
         performStream(machine, effect);
         break;
       case "admin_done":
-        // Orders are given by fault injectors, who do not wait for what becomes of them.
+        // Listeners read the results of admin commands from the step.
         break;
       case "log":
         logged(world, machine, effect);

@@ -1,7 +1,4 @@
-/**
- * What stores and placement members have in common as processes: they answer calls, write to their
- * disks, log, crash, pause and go on.
- */
+/** What all server processes do: reply, write, log, crash, pause and resume. */
 import type { StoreId, Ticket } from "../../../engine/base/ids.ts";
 import type { LogEffect } from "../../../engine/base/log.ts";
 import { REFUSED_VOTE, REJECTED_MESSAGE } from "../../../engine/raft/rejections.ts";
@@ -50,7 +47,7 @@ function takeStallUs({ logStalls }: Machine): number {
   return logStalls.stallsUs.shift() ?? 0;
 }
 
-/** The disk has finished a write. A paused process hears of it when it goes on. */
+/** Completes a write. A paused process gets the completion when it resumes. */
 export function finishWrite(world: World, machine: Machine, track: Lane): void {
   const input: DiskInput = machine.disk.finish(onEnding(machine.diskRandomness, track), track);
   machine.inbox.push(input);
@@ -58,7 +55,7 @@ export function finishWrite(world: World, machine: Machine, track: Lane): void {
   wake(world, machine);
 }
 
-/** The process ends where it stands; with `power` the disk also loses what was not synced. */
+/** Kills the process. With `power`, the disk may also lose unsynced data. */
 export function crash(world: World, machine: Machine, kind: Crash): void {
   if (machine.status === "down" || machine.status === "broken") return;
   machine.status = "down";
@@ -70,21 +67,21 @@ export function crash(world: World, machine: Machine, kind: Crash): void {
   machine.disk.crash(kind, drawsOf(world.decisions, name));
   machine.state = undefined;
   if (machine.kind === "store") machine.jobs.clear();
-  const isTold = (who: string, millionths: number): boolean =>
+  const isNotified = (who: string, millionths: number): boolean =>
     chance(drawsOf(world.decisions, `${name}/told/${who}`), millionths);
   for (const call of machine.serving.values()) {
     // A lost machine leaves its callers waiting; a dead process resets their connections.
-    if (kind === "process" || isTold(nameOf(world, call.from), 300_000)) {
+    if (kind === "process" || isNotified(nameOf(world, call.from), 300_000)) {
       sendAnswer(world, call, { type: "lost" });
     }
   }
   machine.serving.clear();
-  tellPeers(world, machine, (peer) => isTold(peer.name, 500_000));
+  notifyPeers(world, machine, (peer) => isNotified(peer.name, 500_000));
 }
 
 /**
- * The store loses its disk with all that was on it. What starts next is a new store at an address
- * of its own: nothing reaches it that was sent to the old one.
+ * Erases the store's disk. It restarts as a new store at a new address, so messages to the old one
+ * are dropped.
  */
 export function loseDisk(
   world: World,
@@ -116,16 +113,16 @@ export function loseDisk(
 }
 
 /** Some of the others notice at once that their connection to a crashed process is gone. */
-function tellPeers(world: World, crashed: Machine, isTold: (peer: Machine) => boolean): void {
+function notifyPeers(world: World, crashed: Machine, isNotified: (peer: Machine) => boolean): void {
   if (crashed.kind === "store") {
     for (const peer of world.stores) {
-      if (peer === crashed || crashed.id === 0 || !isTold(peer)) continue;
+      if (peer === crashed || crashed.id === 0 || !isNotified(peer)) continue;
       giveStore(world, peer, { type: "unreachable", store: crashed.id });
     }
     return;
   }
   for (const peer of world.members) {
-    if (peer === crashed || !isTold(peer)) continue;
+    if (peer === crashed || !isNotified(peer)) continue;
     givePlacement(world, peer, { type: "unreachable", member: crashed.id });
   }
 }
@@ -139,7 +136,7 @@ export function startLater(world: World, machine: Machine, delayUs: number): voi
   });
 }
 
-/** The process stands still: time passes, inputs pile up, nothing is done. */
+/** Pauses the process. Its inputs accumulate. */
 export function pause(machine: Machine): void {
   if (machine.status === "up") machine.status = "paused";
 }
@@ -187,7 +184,7 @@ function storeField({ stores }: World, id: unknown): string {
   return index < 0 ? `store_id=${String(id)}` : `store=${index + 1}`;
 }
 
-/** Its data could not be opened: without injected corruption that is a broken promise. */
+/** The server cannot open its data, and stays down. */
 export function refuseToStart(
   world: World,
   machine: Machine,

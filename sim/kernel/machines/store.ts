@@ -29,7 +29,6 @@ import { beginRead, openTables, takeBlockedUs } from "./reads.ts";
 import { performStream } from "../streams.ts";
 import { startPlugin } from "./plugins.ts";
 import { SIMULATED_PORTS } from "./eval-ports.ts";
-import { replaysFirstRelease } from "../../old-schedules.ts";
 import { emitChanges } from "./replica-changes.ts";
 import { emit } from "../run-state.ts";
 import {
@@ -42,11 +41,12 @@ import {
 } from "../events.ts";
 import { serviceOf } from "../request-path.ts";
 import type { StepPorts } from "../../../engine/store/reads/state.ts";
+import { simulates } from "../../old-schedules.ts";
 
-/** What the checkers remember of a store's tables. */
+/** The size of the observers' table cache. */
 const WATCHED_BYTES = 4 << 20;
 
-/** How long a store's question to the placement driver may take. */
+/** The timeout of a store's request to PD. */
 const ASK_US = 4_000_000;
 
 export function open(world: World, machine: StoreMachine): void {
@@ -62,7 +62,7 @@ export function open(world: World, machine: StoreMachine): void {
   machine.state = opened.state;
   // Recovery may block.
   machine.timedReads?.needless.splice(0);
-  machine.pdClient = replaysFirstRelease(world.knobs) ? undefined : pdClientOf(world, machine);
+  machine.pdClient = simulates(world.knobs, "PD client") ? pdClientOf(world, machine) : undefined;
   machine.seen.clear();
   machine.seenReplicas = undefined;
   noteIdentity(machine);
@@ -132,7 +132,7 @@ function stopCleanly(world: World, machine: StoreMachine, before: engine.StoreSt
   }
 }
 
-/** A store whose disk has refused stays up to say so; an operator notices and starts it again. */
+/** After a disk failure a store stays up to report it, until an operator restarts it. */
 function restartAfterDiskFailure(
   world: World,
   machine: StoreMachine,
@@ -173,7 +173,7 @@ export function request(machine: StoreMachine, ticket: Ticket, call: Call["reque
   machine.inbox.push({ type: "request", ticket, call: call as TikvCall });
 }
 
-/** What came of a question to the placement driver. */
+/** Delivers the outcome of a request to PD. */
 export function placementAnswered(
   world: World,
   origin: AskOrigin & { type: "store" },
@@ -248,7 +248,7 @@ function perform(world: World, machine: StoreMachine, effects: readonly StoreEff
 
 function send(world: World, machine: StoreMachine, to: StoreId, message: StoreMessage): void {
   const target = world.stores.find((store) => store.id === to);
-  // Nobody is store 0: stores have that id here which do not know theirs yet.
+  // Id 0 marks a store that has no id yet.
   if (target === undefined || to === 0) return;
   const levels = machine.state && engine.levelsOf(machine.state);
   // A batch of one, so that each append is lost, delayed or held by itself.
@@ -267,7 +267,7 @@ function send(world: World, machine: StoreMachine, to: StoreId, message: StoreMe
 const typeOf = (message: StoreMessage): string =>
   message.type === "raft" ? message.message.type : message.type;
 
-/** What another store sent decodes, for the network does not change bytes. */
+/** Decoding must succeed, because the network does not corrupt bytes. */
 function decoded(world: World, payload: Payload): StoreMessage {
   if (!(payload instanceof Uint8Array)) return payload as StoreMessage;
   const result = engine.decodeStoreMessages(payload, world.wire);

@@ -10,14 +10,15 @@ import { PATIENCE } from "../library.ts";
 import { crcDigest, type Volume } from "./directory.ts";
 import { endpointsOf } from "../../kernel/endpoints.ts";
 import { clientState } from "../../cluster/client-state.ts";
+import { simulates } from "../../old-schedules.ts";
 
 const INTERRUPTIONS = ["none", "none", "none", "signal", "kill", "full disk"] as const;
 
 /** Holds two changes. */
 const SMALL_FEED_BYTES = 1000;
 
-/** Schedules of lower levels were kept without them. */
-export const meetsLargeCommits = ({ knobs }: World): boolean => knobs.featureLevel >= 4;
+export const meetsLargeCommits = ({ knobs }: World): boolean =>
+  simulates(knobs, "backups of large commits");
 
 export function simulatedRun(
   world: World,

@@ -29,6 +29,7 @@ import { type Restore, Restorer, storageAt } from "./restore.ts";
 import { StoreServices, withKeyStream } from "./services.ts";
 import type { Workload } from "../spec.ts";
 import { clientState } from "../../cluster/client-state.ts";
+import { simulates } from "../../old-schedules.ts";
 
 const THINK_US = 300_000;
 const KINDS = [
@@ -80,9 +81,8 @@ class Operator {
     const random = seededDraws(world.decisions, `client/${name}/br`);
     const sizes = { fileBytes: pick(random, [300, 3000]), pageBytes: pick(random, [200, 4000]) };
     const config = below(random, 4) === 0 ? DEFAULT_BR : { ...DEFAULT_BR, ...sizes };
-    // Schedules of earlier levels read each file at once.
     const parts =
-      world.knobs.featureLevel >= 4 &&
+      simulates(world.knobs, "BR reads in parts") &&
       config !== DEFAULT_BR &&
       below(seededDraws(world.decisions, `client/${name}/br parts`), 2) === 0;
     this.services = new StoreServices(

@@ -11,7 +11,6 @@ import {
 import { seededDraws } from "../../decisions/decisions.ts";
 import { converge } from "../../liveness/phase.ts";
 import type { Client, World } from "../../kernel/world.ts";
-import { replaysLevel3 } from "../../old-schedules.ts";
 import { chance } from "../../random.ts";
 import { runUntil } from "../../kernel/loop.ts";
 import { asyncClient } from "../async-client.ts";
@@ -22,6 +21,7 @@ import { feedWriter } from "./writer.ts";
 import { archivesOf } from "../../checkers/version-archive.ts";
 import { leftOutOf } from "../../cluster/left-out.ts";
 import { unavailableOf } from "../../cluster/unavailable.ts";
+import { simulates } from "../../old-schedules.ts";
 
 const POLL_US = 100_000;
 
@@ -46,7 +46,7 @@ export class FeedWorkload {
   /** It has two watchers, which share its streams and its GC barrier. */
   #watchingClient(node: number, name: string): Client {
     const [world, checker] = [this.#world, this.#checker];
-    const isOld = replaysLevel3(world.knobs);
+    const isOld = !simulates(world.knobs, "watch variations");
     const hasGrants =
       !isOld && chance(seededDraws(world.decisions, `client/${name}/grants`), 400_000);
     const own = (isOld ? [false] : [false, true]).map(

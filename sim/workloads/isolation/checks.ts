@@ -1,4 +1,4 @@
-/** All that is judged at the end of a run of recorded transactions, told where it is violated. */
+/** The final checks of recorded transactions. */
 import type { World } from "../../kernel/world.ts";
 import type { WorkloadState, TransactionKind, Recorded } from "./state.ts";
 import { countOutcome } from "../../checkers/history.ts";
@@ -22,7 +22,7 @@ import type { Subject } from "../../kernel/violation.ts";
 const STRONG: Level = { isolation: "snapshot", order: "real time" };
 const SERIALIZABLE: Level = { isolation: "serializable", order: "real time" };
 
-/** Anomalies that are told; the first one mostly explains the others. */
+/** How many anomalies are reported. The first usually explains the others. */
 const TOLD = 3;
 
 export function checkRecorded(

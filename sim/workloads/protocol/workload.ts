@@ -7,7 +7,6 @@ import { pickNamed } from "../../decisions/choices.ts";
 import { seededDraws } from "../../decisions/decisions.ts";
 import type { Client, World } from "../../kernel/world.ts";
 import { AUDITOR } from "../../kernel/names.ts";
-import { replaysOldSchedule } from "../../old-schedules.ts";
 import type { Random } from "../../random.ts";
 import { asyncClient } from "../async-client.ts";
 import { countOutcome } from "../../checkers/history.ts";
@@ -37,6 +36,7 @@ import { TxnRound } from "./txn/txn-round.ts";
 import { cleanStopRound } from "./txn/clean-stop.ts";
 import type { ProtocolWorkload, WorkloadContext } from "../spec.ts";
 import type { Audit } from "../../liveness/phase.ts";
+import { simulates } from "../../old-schedules.ts";
 
 interface RoundKind {
   readonly name: string;
@@ -110,7 +110,7 @@ export function protocolClient(
   scenario: WorkloadContext,
 ): Client {
   const rounds = ROUNDS[scenario.workload.protocol!].filter(
-    ([, one]) => one !== DESTROYED_RANGE || !replaysOldSchedule(world.knobs),
+    ([, one]) => one !== DESTROYED_RANGE || simulates(world.knobs, "destroyed ranges"),
   );
   return asyncClient(world, node, name, async (ports, operate) => {
     const connection = new Connection(world, scenario, { node, name }, ports);
