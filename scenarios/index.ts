@@ -15,7 +15,7 @@ import { failover } from "./failover.ts";
 import { flashbacks } from "./flashbacks.ts";
 import { fullDisks } from "./full-disks.ts";
 import { isolationClocks } from "./isolation-clocks.ts";
-import { isolation } from "./isolation.ts";
+import { directCalls, isolation } from "./isolation.ts";
 import { laggingFollowers } from "./lagging-followers.ts";
 import { lastingLocks } from "./lasting-locks.ts";
 import { lateAnswers } from "./late-answers.ts";
@@ -126,6 +126,7 @@ export const SCENARIOS: readonly Scenario[] = [
   lockContention,
   plugins,
   isolation,
+  directCalls,
   isolationClocks,
   serializable,
   lastingLocks,

@@ -48,3 +48,24 @@ export const isolation: Scenario = {
   settings: "drawn",
   extreme: [],
 };
+
+export const directCalls: Scenario = {
+  ...isolation,
+  name: "direct-calls",
+  summary: "recorded transactions with the direct timestamps and gets of an embedded database",
+  cluster: { stores: [1], members: [1], replicas: [1] },
+  workload: { ...isolation.workload, directCalls: true, thinkMs: 20, splits: 2 },
+  faults: [
+    SERVER_CRASHES,
+    {
+      type: "slow_disk",
+      of: "any",
+      times: [5, 30],
+      chance: 800_000,
+      every: [200, 1000],
+      lasts: [500, 2000],
+    },
+  ],
+  network: "calm",
+  safetyMs: 5000,
+};

@@ -84,6 +84,7 @@ export const COVERAGE_POINTS = {
   "garbage collected": "a store removes versions below the safe point",
   "old version removed": "the audit of recorded transactions finds that GC has removed a version",
   "caught up by snapshot": "a replica that has data starts to restore a snapshot",
+  "direct get served": "a store answers a get between two steps",
   "stale read served": "a store serves a stale read before the faults end",
   "follower read served": "a store serves a transaction's replica read before the faults end",
   "balance operator finished": "a balance scheduler has moved a leader or a peer",

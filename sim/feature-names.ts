@@ -21,6 +21,7 @@ export const SWARM_FEATURES = [
   "etcd",
   "GC barriers",
   "rare reads",
+  "direct calls",
   "change feed",
   "permissions",
   "encryption",

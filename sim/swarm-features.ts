@@ -220,6 +220,11 @@ const DEFINITIONS: Readonly<Record<SwarmFeature, Definition>> = {
     enable: withWorkload({ rareReaders: 1 }),
     happened: hasSucceeded(/^rare read: (latest|MVCC) get$/),
   },
+  "direct calls": {
+    chance: 300_000,
+    enable: withWorkload({ directCalls: true }),
+    happened: hasReached("direct get served"),
+  },
   "change feed": {
     chance: CLIENTS_CHANCE,
     enable: withWorkload({ watchers: 2 }),

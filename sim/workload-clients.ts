@@ -121,11 +121,14 @@ export function addClients(
       add((node, name) => bankClient(world, node, name, bank, thinkUs));
     }
   } else if (workloadState !== undefined) {
+    const { directCalls } = workload;
     for (let i = 0; i < workload.recorded; i++) {
-      add((node, name) => recordedClient(node, name, workloadState, thinkUs));
+      add((node, name) => recordedClient(node, name, workloadState, thinkUs, directCalls));
     }
     for (let i = 0; i < (workload.serializable ?? 0); i++) {
-      add((node, name) => recordedClient(node, name, workloadState, thinkUs, [[1, "table"]]));
+      add((node, name) =>
+        recordedClient(node, name, workloadState, thinkUs, directCalls, [[1, "table"]]),
+      );
     }
     const { regions } = workload;
     if (regions !== undefined)

@@ -55,6 +55,8 @@ export interface Workload {
   /** Transactional clients that read behind a GC barrier, and by seldom used requests. */
   readonly barrierHolders?: number;
   readonly rareReaders?: number;
+  /** Recorded transactions get timestamps and values as in an embedded database. */
+  readonly directCalls?: boolean;
   /** Clients that watch transactional keys. One more writes for them. */
   readonly watchers?: number;
   /** Turns permissions on, and adds two transactional clients whose grants change. */

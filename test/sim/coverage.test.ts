@@ -38,6 +38,7 @@ const BATCH: readonly (readonly [scenario: string, seed: string])[] = [
 /** What this batch does not meet, and what would. */
 const ELSEWHERE: Readonly<Partial<Record<CoveragePoint, string>>> = {
   "old version removed": "test/sim/swarm-features.test.ts",
+  "direct get served": "test/sim/swarm-features.test.ts",
   "balance operator finished": "test/sim/swarm-features.test.ts",
   "prewrite between versions": "test/sim/swarm-features.test.ts",
   "writes grouped": "test/sim/request-path.test.ts",

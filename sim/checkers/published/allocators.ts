@@ -26,8 +26,8 @@ export function checkAllocation(step: PlacementStep, { method, response }: Place
   }
 }
 
-function timestampProblem(
-  { world, after }: PlacementStep,
+export function timestampProblem(
+  { world, after }: Pick<PlacementStep, "world" | "after">,
   physical: number,
   logical: number,
   count: number,

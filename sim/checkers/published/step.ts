@@ -51,7 +51,7 @@ export interface PeerStep {
 export type Problem = string | undefined;
 
 export function verify(
-  { world, machine }: Step,
+  { world, machine }: Pick<Step, "world" | "machine">,
   check: CheckName,
   problem: Problem,
   region?: number,
