@@ -7,7 +7,6 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { endWithReader } from "../../runtime/cli/command-line.ts";
 import { BUDGETS, type PlantedBug } from "./bug.ts";
-import { BUGS } from "./bugs.ts";
 import { inTurns } from "./child.ts";
 import { startHunter, startsOf } from "./hunting.ts";
 import { keep, replayerOf } from "./kept.ts";
@@ -82,8 +81,7 @@ async function raiseLevels(bugs: readonly PlantedBug[], options: Options): Promi
     if (outcome !== undefined) console.log(`${bug.id} ${outcome}`);
   });
   await inTurns(raises, options.jobs);
-  const planted = bugs.filter((bug) => BUGS.includes(bug));
-  return options.refresh ? replay(planted, options) : 0;
+  return options.refresh ? replay(bugs, options) : 0;
 }
 
 /** Runs a command of the simulator with the bug in the copy; its exit status is ours. */

@@ -61,7 +61,7 @@ test("what is kept is played, and what is measured is recorded, of all bugs or o
     await asked("S01 --table --jobs 3"),
     await asked("S01 --renew"),
   ];
-  assert.equal([all.act, all.bugs], ["replay", BUGS]);
+  assert.equal([all.act, all.bugs], ["replay", [...BUGS, ...FOUND_BUGS]]);
   assert.equal([some.act, ids(some), some.options?.jobs], ["record", ["S01"], 3]);
   assert.equal([again.act, again.options?.renew], ["record", true]);
 });

@@ -55,11 +55,12 @@ export async function run(argv: readonly string[], acts: Acts, output?: Output):
     .addHelpText("after", `\nBugs: ${ALL_BUGS.map(({ id }) => id).join(" ")}`);
   declareFlags(program).action(async (named: readonly PlantedBug[], options: Options) => {
     const raises = options.raiseLevel !== undefined;
-    const bugs = (raises || named.length > 0 ? ALL_BUGS : BUGS).filter(
+    const replays = options.replay ?? options.refresh ?? false;
+    const bugs = (raises || replays || named.length > 0 ? ALL_BUGS : BUGS).filter(
       (bug) => named.length === 0 || named.includes(bug),
     );
     const act =
-      options.replay || options.refresh ? acts.replay : options.table ? acts.record : acts.hunt;
+      replays ? acts.replay : options.table ? acts.record : acts.hunt;
     status = await (raises ? acts.raiseLevel : act)(bugs, options);
   });
   program

@@ -1,4 +1,4 @@
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import * as assert from "uvu/assert";
@@ -21,6 +21,11 @@ test("every planted bug still finds its place in the engine", () => {
       assert.is(problem, undefined, `${id}: ${problem}`);
     }
   }
+});
+
+test("every kept schedule has edits that restore its bug", () => {
+  const kept = readdirSync(join(root, "scenarios/regressions")).filter((name) => name.endsWith(".schedule"));
+  assert.equal(kept.sort(), [...BUGS, ...FOUND_BUGS].map(({ id }) => `${id}.schedule`).sort());
 });
 
 test("schedules of both released levels are kept, and their candidates have the current one", () => {
