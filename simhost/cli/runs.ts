@@ -72,7 +72,10 @@ function declare(program: Command, names: readonly string[]): Command {
     )
     .option("--jobs <n>", "worker processes", jobs, 1)
     .option("--json <file>", "write all results")
-    .option("--never-run <file>", "list the engine functions that the batch never ran")
+    .option(
+      "--never-run <file>",
+      "list the functions, rules, error branches and limits not reached",
+    )
     .option("--novelty", "count the abstract states that the batch reaches");
   program
     .optionsGroup("A resumable campaign:")

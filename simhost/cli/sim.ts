@@ -67,7 +67,7 @@ function work(): void {
       const probe = process.execArgv.includes(COVERAGE_FLAG)
         ? await import("../coverage/probe.ts")
         : undefined;
-      process.send?.({ ...summary, functions: await probe?.takeFunctions() });
+      process.send?.({ ...summary, blocks: await probe?.takeBlocks() });
       giveMemoryBack();
     });
   });

@@ -5,7 +5,7 @@
 import { type ChildProcess, fork } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { type Job, lostJob, type Summary, type Workers } from "../../sim/cli.ts";
-import type { RanFunction } from "../coverage/functions.ts";
+import type { RanBlock } from "../coverage/places.ts";
 import { type Limits, LIMITS, Watchdog } from "./watchdog.ts";
 
 /** A worker's first argument. */
@@ -37,7 +37,7 @@ const REMEMBERED = 32;
 /** Characters of a worker's stderr that are kept. */
 const LAST_WORDS = 8000;
 
-type WorkerReply = Summary & { readonly functions?: readonly RanFunction[] };
+type WorkerReply = Summary & { readonly blocks?: readonly RanBlock[] };
 
 interface Task {
   readonly job: Job;
@@ -57,12 +57,12 @@ interface Worker {
 
 /**
  * Starts up to `count` workers on demand. A worker that exceeds `limits` is killed and its job
- * fails. With `onFunctions`, the workers record function coverage.
+ * fails. With `onBlocks`, the workers record block coverage.
  */
 export function startWorkers(
   count: number,
   limits: Limits = LIMITS,
-  onFunctions?: (functions: readonly RanFunction[]) => void,
+  onBlocks?: (blocks: readonly RanBlock[]) => void,
 ): Workers {
   const waiting: Task[] = [];
   const alive = new Set<Worker>();
@@ -87,7 +87,7 @@ export function startWorkers(
   const start = (): void => {
     const manner = process.listenerCount("SIGINT") > 0 ? [PATIENT] : [];
     const child = fork(fileURLToPath(new URL("sim.js", import.meta.url)), [WORKER, ...manner], {
-      execArgv: [...WORKER_FLAGS, ...(onFunctions === undefined ? [] : [COVERAGE_FLAG])],
+      execArgv: [...WORKER_FLAGS, ...(onBlocks === undefined ? [] : [COVERAGE_FLAG])],
       serialization: "advanced",
       stdio: ["ignore", "inherit", "pipe", "ipc"],
     });
@@ -102,8 +102,8 @@ export function startWorkers(
     child.stderr?.on("data", (chunk: Buffer) => {
       worker.said = (worker.said + chunk.toString()).slice(-LAST_WORDS);
     });
-    child.on("message", ({ functions = [], ...summary }: WorkerReply) => {
-      onFunctions?.(functions);
+    child.on("message", ({ blocks = [], ...summary }: WorkerReply) => {
+      onBlocks?.(blocks);
       // The worker is being killed; its replacement takes the queued jobs.
       if (end !== undefined) return;
       finish(worker, summary);

@@ -1,13 +1,29 @@
-/** `sim --never-run FILE`: runs a batch and lists the engine's functions that it never ran. */
+/** `sim --never-run FILE`: runs a batch and lists the functions, rules, error branches and limits that it never reached. */
 import { fileURLToPath } from "node:url";
 import { type Batch, type Host, runBatch } from "../../sim/cli.ts";
 import { formatNumber, formatTable } from "../../sim/batch/table.ts";
 import { LIMITS } from "../cli/watchdog.ts";
 import { startWorkers } from "../cli/workers.ts";
-import { listFunctions, type RanFunction, type SourceFunction } from "./functions.ts";
+import type { PlaceKind } from "./finders.ts";
+import { listPlaces, type Place, type RanBlock } from "./places.ts";
 
-const COMPILED = fileURLToPath(new URL("../../engine", import.meta.url));
-const SOURCES = fileURLToPath(new URL("../../../engine", import.meta.url));
+const SECTIONS = [
+  ["rule", "rules whose precondition never held"],
+  ["error", "error branches never run"],
+  ["limit", "limits that never bound"],
+] as const;
+
+const placesIn = (
+  folder: string,
+  kinds: readonly PlaceKind[],
+  ran: readonly RanBlock[],
+): readonly Place[] =>
+  listPlaces(
+    fileURLToPath(new URL(`../../${folder}`, import.meta.url)),
+    fileURLToPath(new URL(`../../../${folder}`, import.meta.url)),
+    kinds,
+    ran,
+  );
 
 /** Prints the totals and writes them, with the list, to `path`. Returns the exit status. */
 export async function runWithCoverage(batch: Batch, path: string, host: Host): Promise<number> {
@@ -17,28 +33,44 @@ export async function runWithCoverage(batch: Batch, path: string, host: Host): P
     return problem === undefined;
   };
   if (!write("")) return 2;
-  const ran = new Map<string, RanFunction>();
-  const collect = (functions: readonly RanFunction[]): void => {
-    for (const one of functions) ran.set(`${one.url} ${one.start} ${one.end}`, one);
+  const ran: RanBlock[] = [];
+  const collect = (blocks: readonly RanBlock[]): void => {
+    for (const block of blocks) ran.push(block);
   };
   const measuring: Host = {
     ...host,
     startWorkers: (count) => startWorkers(count, LIMITS, collect),
   };
   return runBatch(batch, measuring, () => {
-    const functions = listFunctions(COMPILED, SOURCES, [...ran.values()]);
+    const places = [
+      ...placesIn("engine", ["function", "error", "limit"], ran),
+      ...placesIn("sim/checkers", ["rule"], ran),
+    ];
+    const functions = places.filter(({ kind }) => kind === "function");
+    const sections = SECTIONS.map(([kind, title]) => {
+      const own = places.filter((one) => one.kind === kind && !one.isGenerated);
+      return { head: headText(title, own), list: listText(own) };
+    });
     const totals = totalsText(functions);
-    host.write(`\n${totals}list: ${path}\n`);
-    return write(`${totals}\n${listText(functions)}`);
+    host.write(`\n${sections.map(({ head }) => head).join("")}\n${totals}list: ${path}\n`);
+    const lists = sections.map(({ head, list }) => `\n${head}${list}`);
+    return write(`${totals}\n${listText(functions)}${lists.join("")}`);
   });
 }
 
-export function totalsText(functions: readonly SourceFunction[]): string {
+function headText(title: string, places: readonly Place[]): string {
+  const unknown = places.filter(({ ran }) => ran === undefined).length;
+  const rest =
+    unknown === 0 ? "" : `; ${unknown} more have no branch of their own, and are not measured`;
+  return `${title}: ${formatNumber(neverRun(places).length)} of ${formatNumber(places.length - unknown)}${rest}\n`;
+}
+
+export function totalsText(functions: readonly Place[]): string {
   const rows = [...new Set(functions.map(folderOf))].map((folder) => {
     const own = functions.filter((one) => folderOf(one) === folder);
     return [folder, own.length, neverRun(own).length, percent(own).padStart(7)];
   });
-  const share = (some: readonly SourceFunction[]): string =>
+  const share = (some: readonly Place[]): string =>
     `${formatNumber(neverRun(some).length)} of ${formatNumber(some.length)} (${percent(some)})`;
   const written = functions.filter(({ isGenerated }) => !isGenerated);
   return (
@@ -47,16 +79,19 @@ export function totalsText(functions: readonly SourceFunction[]): string {
   );
 }
 
-const listText = (functions: readonly SourceFunction[]): string =>
-  neverRun(functions)
-    .map(({ file, line, name }) => `engine/${file}:${line} ${name}\n`)
+const listText = (places: readonly Place[]): string =>
+  neverRun(places)
+    .map(
+      ({ kind, file, line, name }) =>
+        `${kind === "rule" ? "sim/checkers" : "engine"}/${file}:${line} ${name}\n`,
+    )
     .join("");
 
-const folderOf = ({ file, isGenerated }: SourceFunction): string =>
+const folderOf = ({ file, isGenerated }: Place): string =>
   `${file.split("/")[0]}${isGenerated ? " (generated)" : ""}`;
 
-const neverRun = (functions: readonly SourceFunction[]): readonly SourceFunction[] =>
-  functions.filter(({ ran }) => !ran);
+const neverRun = (places: readonly Place[]): readonly Place[] =>
+  places.filter(({ ran }) => ran === false);
 
-const percent = (functions: readonly SourceFunction[]): string =>
+const percent = (functions: readonly Place[]): string =>
   `${((100 * neverRun(functions).length) / functions.length).toFixed(1)} %`;

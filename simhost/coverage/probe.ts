@@ -1,32 +1,47 @@
 /**
- * Records V8's function coverage in a worker. It is loaded with `--import`, before the engine, so
- * that functions which run while a module loads are counted. Without call counts V8 still
- * optimises.
+ * Records V8's block coverage in a worker. It is loaded with `--import`, before the engine, so that
+ * functions which run while a module loads are counted. Without call counts V8 still optimises.
  */
-import { Session } from "node:inspector";
-import type { RanFunction } from "./functions.ts";
+import { type Profiler, Session } from "node:inspector";
+import type { RanBlock } from "./places.ts";
 
 const session = new Session();
 session.connect();
 session.post("Profiler.enable");
-session.post("Profiler.startPreciseCoverage", { callCount: false, detailed: false });
+session.post("Profiler.startPreciseCoverage", { callCount: false, detailed: true });
 
-/** The functions of files that ran for the first time since the previous call. */
-export function takeFunctions(): Promise<readonly RanFunction[]> {
+const taken = new Set<string>();
+
+/** The blocks of files that ran for the first time since the previous call. */
+export function takeBlocks(): Promise<readonly RanBlock[]> {
   return new Promise((resolve, reject) => {
     session.post("Profiler.takePreciseCoverage", (error, coverage) => {
       if (error !== null) return reject(error);
-      const ran: RanFunction[] = [];
-      for (const { url, functions } of coverage.result) {
+      const ran: RanBlock[] = [];
+      for (const { url, scriptId, functions } of coverage.result) {
         if (!url.startsWith("file:")) continue;
-        for (const { functionName, ranges } of functions) {
-          const [range] = ranges;
-          // V8 makes functions of class fields, such as <instance_members_initializer>.
-          if (range === undefined || range.count === 0 || functionName.startsWith("<")) continue;
-          ran.push({ url, start: range.startOffset, end: range.endOffset });
+        // V8 makes functions of class fields, such as <instance_members_initializer>.
+        const written = functions.filter(({ functionName }) => !functionName.startsWith("<"));
+        for (const block of written.flatMap(({ ranges }) => blocksOf(url, ranges))) {
+          const key = `${scriptId} ${block.start} ${block.from} ${block.to}`;
+          if (!taken.has(key)) ran.push(block);
+          taken.add(key);
         }
       }
       resolve(ran);
     });
+  });
+}
+
+/** The first range is the function. An inner range follows the outer one, and overrides it. */
+function blocksOf(url: string, ranges: readonly Profiler.CoverageRange[]): readonly RanBlock[] {
+  const bounds = [...new Set(ranges.flatMap((one) => [one.startOffset, one.endOffset]))].sort(
+    (a, b) => a - b,
+  );
+  return bounds.slice(1).flatMap((to, i) => {
+    const from = bounds[i]!;
+    const inner = ranges.findLast((one) => one.startOffset <= from && to <= one.endOffset);
+    const { startOffset: start, endOffset: end } = ranges[0]!;
+    return inner === undefined || inner.count === 0 ? [] : { url, start, end, from, to };
   });
 }

@@ -36,15 +36,21 @@ export const FOUND_BUGS: readonly PlantedBug[] = [
     find: "tables.every((table) => liesWithin(",
     replace: "tables.length >= 0 || tables.every((table) => liesWithin(",
   }),
-  found("dozing-voter", "a replica is replaced while its vote is being written", "late-handovers", {
-    file: "engine/store/replicas/membership.ts",
-    find: " && raft.writes.length === 0;",
-    replace: ";",
-  }, {
-    file: "engine/raft/start.ts",
-    find: "draft.ticket = early.ticket;",
-    replace: "if (early.ticket >= 0) return draft;",
-  }),
+  found(
+    "dozing-voter",
+    "a replica is replaced while its vote is being written",
+    "late-handovers",
+    {
+      file: "engine/store/replicas/membership.ts",
+      find: " && raft.writes.length === 0;",
+      replace: ";",
+    },
+    {
+      file: "engine/raft/start.ts",
+      find: "draft.ticket = early.ticket;",
+      replace: "if (early.ticket >= 0) return draft;",
+    },
+  ),
   found("nameless-store", "a store without an identity takes part in a region", "lost-disks", {
     file: "engine/store/messages.ts",
     find: "if (turn.identity === undefined) return;",
@@ -60,38 +66,69 @@ export const FOUND_BUGS: readonly PlantedBug[] = [
     find: "matched >= draft.commit);",
     replace: "matched < 0);",
   }),
-  found("detached-leader", "false alarm: a leader calls PD and steps down in one tick", "unsafe-recovery", {
-    file: "sim/checkers/resources/store-work.ts",
-    find: "const leads = [before, after].some(",
-    replace: "const leads = [after].some(",
-  }),
-  found("hidden-damage", "false alarm: the audit is the first to read a damaged table", "lost-quorums", {
-    file: "sim/liveness/phase.ts",
-    find: "excused(world, besidesClients(world));",
-    replace: "",
-  }),
-  found("outdated-removal", "false alarm: a store stays down that an ordered removal makes necessary", "membership-churn", {
-    file: "sim/liveness/pending-changes.ts",
-    find: "? [changePeer] : [];",
-    replace: "? [] : [];",
-  }, {
-    file: "sim/liveness/pending-changes.ts",
-    find: "[changeOf(order.peer, ConfChangeType.RemoveNode)]",
-    replace: "[]",
-  }),
-  found("passed-lock", "false alarm: a flashback begins over the locks of a committed transaction", "flashbacks", {
-    file: "sim/workloads/flashback.ts",
-    find: "await untilDone(flashbackUser, () => commitRest(flashbackUser));",
-    replace: "",
-  }),
-  found("staged-uploads", "false alarm: uploads count as garbage before they expire", "table-ingestion", {
-    file: "sim/liveness/leaks.ts",
-    find: "(uploading.includes(store) ? UPLOAD_S : 0)",
-    replace: "0",
-  }),
-  found("unreported-region", "false alarm: a region is lost before PD has heard of it", "lost-quorums", {
-    file: "sim/exemptions/exemption.ts",
-    find: " ?? unreportedAt(world, of.start);",
-    replace: ";",
-  }),
+  found(
+    "detached-leader",
+    "false alarm: a leader calls PD and steps down in one tick",
+    "unsafe-recovery",
+    {
+      file: "sim/checkers/resources/store-work.ts",
+      find: "const leads = [before, after].some(",
+      replace: "const leads = [after].some(",
+    },
+  ),
+  found(
+    "hidden-damage",
+    "false alarm: the audit is the first to read a damaged table",
+    "lost-quorums",
+    {
+      file: "sim/liveness/phase.ts",
+      find: "excused(world, besidesClients(world));",
+      replace: "",
+    },
+  ),
+  found(
+    "outdated-removal",
+    "false alarm: a store stays down that an ordered removal makes necessary",
+    "membership-churn",
+    {
+      file: "sim/liveness/pending-changes.ts",
+      find: "? [changePeer] : [];",
+      replace: "? [] : [];",
+    },
+    {
+      file: "sim/liveness/pending-changes.ts",
+      find: "[changeOf(order.peer, ConfChangeType.RemoveNode)]",
+      replace: "[]",
+    },
+  ),
+  found(
+    "passed-lock",
+    "false alarm: a flashback begins over the locks of a committed transaction",
+    "flashbacks",
+    {
+      file: "sim/workloads/flashback.ts",
+      find: "await untilDone(flashbackUser, () => commitRest(flashbackUser));",
+      replace: "",
+    },
+  ),
+  found(
+    "staged-uploads",
+    "false alarm: uploads count as garbage before they expire",
+    "table-ingestion",
+    {
+      file: "sim/liveness/leaks.ts",
+      find: "(uploading.includes(store) ? UPLOAD_S : 0)",
+      replace: "0",
+    },
+  ),
+  found(
+    "unreported-region",
+    "false alarm: a region is lost before PD has heard of it",
+    "lost-quorums",
+    {
+      file: "sim/exemptions/exemption.ts",
+      find: " ?? unreportedAt(world, of.start);",
+      replace: ";",
+    },
+  ),
 ];

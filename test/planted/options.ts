@@ -59,8 +59,7 @@ export async function run(argv: readonly string[], acts: Acts, output?: Output):
     const bugs = (raises || replays || named.length > 0 ? ALL_BUGS : BUGS).filter(
       (bug) => named.length === 0 || named.includes(bug),
     );
-    const act =
-      replays ? acts.replay : options.table ? acts.record : acts.hunt;
+    const act = replays ? acts.replay : options.table ? acts.record : acts.hunt;
     status = await (raises ? acts.raiseLevel : act)(bugs, options);
   });
   program

@@ -24,7 +24,9 @@ test("every planted bug still finds its place in the engine", () => {
 });
 
 test("every kept schedule has edits that restore its bug", () => {
-  const kept = readdirSync(join(root, "scenarios/regressions")).filter((name) => name.endsWith(".schedule"));
+  const kept = readdirSync(join(root, "scenarios/regressions")).filter((name) =>
+    name.endsWith(".schedule"),
+  );
   assert.equal(kept.sort(), [...BUGS, ...FOUND_BUGS].map(({ id }) => `${id}.schedule`).sort());
 });
 

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import * as assert from "uvu/assert";
-import { listFunctions, type RanFunction } from "../../simhost/coverage/functions.ts";
+import { listPlaces, type RanBlock } from "../../simhost/coverage/places.ts";
 import { totalsText } from "../../simhost/coverage/never-run.ts";
 import { suite } from "../harness.ts";
 
@@ -29,8 +29,8 @@ function inFolder(files: Readonly<Record<string, string>>, body: (root: string) 
 const FIXTURE = {
   "package.json": '{ "type": "module" }',
   "main.js": `import "./engine/a/loaded.js";
-    import { takeFunctions } from "${PROBE}";
-    console.log(JSON.stringify(await takeFunctions()));`,
+    import { takeBlocks } from "${PROBE}";
+    console.log(JSON.stringify(await takeBlocks()));`,
   "engine/a/loaded.js": `export function unused() { return [].map(() => 1); }
     const curried = (a) => (b) => a + b;
     class Box { field = () => 1; static async make() {} get size() { return 1; } open() {} }
@@ -43,10 +43,12 @@ const FIXTURE = {
 test("nested functions and modules that were never loaded count as never run", () => {
   inFolder(FIXTURE, (root) => {
     const output = execFileSync(process.execPath, ["--import", PROBE, join(root, "main.js")]);
-    const ran = JSON.parse(output.toString()) as RanFunction[];
-    const functions = listFunctions(join(root, "engine"), join(root, "no sources"), ran);
+    const ran = JSON.parse(output.toString()) as RanBlock[];
+    const functions = listPlaces(join(root, "engine"), join(root, "no sources"), ["function"], ran);
     assert.equal(
-      functions.filter((one) => !one.ran).map(({ file, line, name }) => `${file}:${line} ${name}`),
+      functions
+        .filter((one) => one.ran === false)
+        .map(({ file, line, name }) => `${file}:${line} ${name}`),
       [
         "a/loaded.js:1 unused",
         "a/loaded.js:1 unused > (anonymous)",
@@ -63,6 +65,54 @@ test("nested functions and modules that were never loaded count as never run", (
   });
 });
 
+const BRANCHES = {
+  "package.json": '{ "type": "module" }',
+  "main.js": `import { admit, check } from "./engine/a.js";
+    import { takeBlocks } from "${PROBE}";
+    admit(1, 1); check({ leads: true });
+    const first = await takeBlocks();
+    admit(9, 1);
+    console.log(JSON.stringify([...first, ...(await takeBlocks())]));`,
+  "engine/a.js": `const [MAX_KEYS, MAX_BYTES, refuse] = [5, 5, () => 0];
+    export function admit(keys, bytes) {
+      if (keys > MAX_KEYS) return refuse("keys");
+      if (bytes <= MAX_BYTES) return keys < MAX_KEYS;
+      return { ok: false };
+    }
+    export function check({ leads, merges, splits, isWrong }) {
+      if (leads && isWrong) return "a wrong leader";
+      if (merges && isWrong) return "a wrong merge";
+      if (!splits || !isWrong) return;
+      violated("split");
+    }\n`,
+};
+
+test("rules, error branches and limits count as reached in any run of a worker", () => {
+  inFolder(BRANCHES, (root) => {
+    const output = execFileSync(process.execPath, ["--import", PROBE, join(root, "main.js")]);
+    const blocks = JSON.parse(output.toString()) as RanBlock[];
+    const places = listPlaces(
+      join(root, "engine"),
+      join(root, "none"),
+      ["rule", "error", "limit"],
+      blocks,
+    );
+    assert.equal(
+      places.map(({ kind, name, ran }) => [kind, name, ran]),
+      [
+        ["limit", "keys > MAX_KEYS", true],
+        ["error", 'refuse("keys")', true],
+        ["limit", "bytes <= MAX_BYTES", false],
+        ["limit", "keys < MAX_KEYS", undefined],
+        ["error", "{ ok: false }", false],
+        ["rule", '"a wrong leader"', true],
+        ["rule", '"a wrong merge"', false],
+        ["rule", 'violated("split")', false],
+      ],
+    );
+  });
+});
+
 test("a batch lists the functions that it never ran at their source lines", () => {
   inFolder({}, (root) => {
     const path = join(root, "list.txt");
@@ -74,6 +124,8 @@ test("a batch lists the functions that it never ran at their source lines", () =
     const line = source.split("\n").findIndex((text) => text.includes("function unreachable")) + 1;
     assert.match(list, `engine/base/assert.ts:${line} unreachable\n`);
     assert.not.match(list, /assert\.ts:\d+ assert$/m);
+    assert.match(list, /^sim\/checkers\/published\/pending-commits\.ts:\d+ `serves /m);
+    assert.match(list, /^limits that never bound: \d+ of \d+.*\nengine\//m);
 
     const refused = spawnSync(process.execPath, [...args, join(root, "missing/list.txt")]);
     assert.is(refused.status, 2);
