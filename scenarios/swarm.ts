@@ -1,9 +1,10 @@
-import type { Scenario } from "../sim/scenario.ts";
+import type { Scenario, Variant } from "../sim/scenario.ts";
 import type { RetriedOperation } from "../sim/faults/retries.ts";
 import { ANY_CLUSTER, WORKLOAD } from "./common.ts";
 import type { Fault } from "../sim/faults/fault-event.ts";
 import { MOMENTS } from "../sim/faults/moments.ts";
 import { SWARM_FEATURES } from "../sim/feature-names.ts";
+import { lostPlacement, unsafeRecovery } from "./disasters.ts";
 
 /**
  * Of each fault's chance to be part of a seed: about a third of all. What a seed leaves out matters
@@ -104,6 +105,31 @@ const EVERYTHING: readonly Fault[] = [
   retry("snapshot", chance / 2),
 ];
 
+/** They destroy data or remove stores on the assumption that the rest of the cluster stays. */
+const UNFIT_FOR_DISASTERS: readonly Fault["type"][] = ["wipe", "log_rot", "damage", "drain_store"];
+
+/** The disaster of a dedicated scenario, with its clients, under the swarm's faults and limits. */
+const withDisasterOf = (
+  { name, cluster, workload, disaster, livenessMs }: Scenario,
+  unfit: readonly Fault["type"][],
+): Variant => ({
+  name,
+  weight: 1,
+  change: ({ scheduling: _, ...scenario }) => ({
+    ...scenario,
+    ...(disaster && { disaster }),
+    cluster,
+    workload,
+    livenessMs,
+    faults: scenario.faults.filter(
+      ({ type }) => ![...UNFIT_FOR_DISASTERS, ...unfit].includes(type),
+    ),
+    lengths: [[1, "medium"]],
+    restoresPlacement: false,
+    testsRecoveryTime: false,
+  }),
+});
+
 /**
  * Anything may happen at once, on any cluster with any settings. Nobody asks for fewer than three
  * replicas: damage that has not been met yet could then be all that is left.
@@ -129,6 +155,13 @@ export const swarm: Scenario = {
   ],
   scheduling: "balance",
   restoresPlacement: true,
+  hasSmallLimits: true,
+  variants: [
+    { name: "", weight: 10, change: (scenario) => scenario },
+    withDisasterOf(unsafeRecovery, []),
+    // Only the clocks bound timestamps that no store has seen.
+    withDisasterOf(lostPlacement, ["clock_step", "clock_freeze"]),
+  ],
 };
 
 /** The same around transactions, whose isolation is judged. */
@@ -139,6 +172,7 @@ export const swarmTransactions: Scenario = {
   features: SWARM_FEATURES.filter((feature) => feature !== "keyspaces"),
   // Its features need the whole time to meet each other.
   lengths: undefined,
+  variants: undefined,
   // A restore forgets barriers and etcd keys, and raises the safe point past running transactions.
   restoresPlacement: false,
   workload: {

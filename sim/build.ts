@@ -66,6 +66,7 @@ import type { Audit } from "./liveness/phase.ts";
 import type { SwarmFeature } from "./feature-names.ts";
 import { drawRequestPath } from "./service/request-path.ts";
 import { simulates } from "./old-schedules.ts";
+import { withDrawnVariant } from "./variants.ts";
 
 export interface Options {
   /** Told each line of the story as it comes. */
@@ -130,7 +131,7 @@ export function build(written: Scenario, seed: string, drain: Drain, options: Op
     decisionLog,
   );
   const features = drawFeatures(decisions, written);
-  const featured = withFeatures(written, features);
+  const featured = withFeatures(withDrawnVariant(decisions, written), features);
   const knobs = drawKnobs(decisions, featured, schedule.byReference === true);
   const scenario = withDrawnLength(decisions, knobs, featured);
   const profile = drawProfile(decisions, scenario);

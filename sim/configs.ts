@@ -17,6 +17,7 @@ import {
   replaysLevel3,
   replaysOldSchedule,
 } from "./old-schedules.ts";
+import { withOverrides } from "./small-limits.ts";
 import type { Knobs } from "./kernel/knobs.ts";
 
 /** Where everything is frozen eagerly: what an entry or two take. */
@@ -55,7 +56,9 @@ export function storeConfig(knobs: Knobs, i: number, seed: number): StoreConfig 
     capacityBytes: 1 << 30,
     seed,
   };
-  return replaysOldSchedule(knobs) ? oldStoreConfig(config, knobs) : config;
+  return replaysOldSchedule(knobs)
+    ? oldStoreConfig(config, knobs)
+    : withOverrides("store", config, knobs);
 }
 
 function storeSettings(knobs: Knobs): StoreSettings {
@@ -106,7 +109,6 @@ function storeSettings(knobs: Knobs): StoreSettings {
       ...region,
       raft: { ...raftConfig(region.raft, knobs), checkQuorum: knobs.checkQuorum },
       raw: { ttlEnabled: knobs.ttlEnabled },
-      maxKeyBytes: 4096,
       batchBytes: knobs.batchBytes,
       chunkBytes: knobs.chunkBytes,
       wholeTables: knobs.wholeTables,
@@ -191,7 +193,9 @@ export function placementConfig(
           operatorMs: 5 * knobs.storeHeartbeatMs,
         }),
   };
-  return replaysOldSchedule(knobs) ? oldPlacementConfig(config, knobs) : config;
+  return replaysOldSchedule(knobs)
+    ? oldPlacementConfig(config, knobs)
+    : withOverrides("placement", config, knobs);
 }
 
 /** Low enough to be reached with a few empty regions. */

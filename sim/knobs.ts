@@ -16,6 +16,7 @@ import { DEFAULT_CONFIG } from "../engine/placement/config.ts";
 import { DEFAULT_SETTINGS } from "../engine/placement/policy/settings.ts";
 import { DEFAULT_STORE } from "../engine/store/defaults.ts";
 import { oldKnobs, simulates, levelOf, oldUsualKnobs } from "./old-schedules.ts";
+import { withSmallLimits } from "./small-limits.ts";
 import type { Knobs } from "./kernel/knobs.ts";
 import type { NetworkProfile } from "./decisions/schedule.ts";
 
@@ -85,6 +86,11 @@ export const USER_KNOBS: Partial<Knobs> = {
   mergeIntervalMs: DEFAULT_SETTINGS["split-merge-interval"],
   resolvedTs: true,
   rawBorders: false,
+  // No real node runs without it. Safe timestamps would not advance, and a deaf leader would stay.
+  checkQuorum: true,
+  // The extremes of these suit only the few bytes of the built-in workloads.
+  admittedBytesPerSecond: 1 << 20,
+  readSliceWork: DEFAULT_STORE.reads.sliceWork,
 };
 
 export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference: boolean): Knobs {
@@ -121,7 +127,7 @@ export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference:
   const hosts = wantedHosts < stores ? wantedHosts : 0;
   const partitionBlocks = pick(seededDraws(decisions, "knob/partitionBlocks"), [2, 4, 128]);
   const electionMs = setting("electionMs", 1000, [600, 2000]);
-  return {
+  const knobs: Knobs = {
     stores,
     hosts,
     members: sized("members", shape.members),
@@ -218,6 +224,7 @@ export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference:
     rawBorders: flag("rawBorders", false),
     oneWayMerges: flag("oneWayMerges", false),
   };
+  return scenario.hasSmallLimits === true ? withSmallLimits(decisions, knobs) : knobs;
 }
 
 /** How the seed's network behaves while nobody cuts it: `knob/network`. */

@@ -35,6 +35,10 @@ export interface Scenario {
    * field, as in `store.space.checkMs`.
    */
   readonly deviations?: Readonly<Record<string, string>>;
+  /** Each seed runs one of these (`variants.ts`). */
+  readonly variants?: readonly Variant[] | undefined;
+  /** Whether seeds draw the limits and periods of `small-limits.ts`. */
+  readonly hasSmallLimits?: boolean;
   /** Features that each seed switches on or off independently. */
   readonly features?: readonly SwarmFeature[];
   /**
@@ -77,6 +81,12 @@ export interface Scenario {
   readonly digest?: string;
   /** Creates the driver of a user's workload, once per run. */
   readonly driver?: () => WorkloadDriver;
+}
+
+export interface Variant {
+  readonly name: string;
+  readonly weight: number;
+  readonly change: (scenario: Scenario) => Scenario;
 }
 
 /** Runs a user's code in place of the built-in clients and their final audit. */

@@ -12,73 +12,13 @@ import { machineCalled, machinesOf, type Among } from "../cluster/targets.ts";
 import type { Knobs } from "../kernel/knobs.ts";
 import type { InjectedFault, TimedFault } from "./definition.ts";
 import { seconds } from "../trace/trace.ts";
-
-/** Settings that may change while the data stay. */
-export type Changed = Partial<
-  Pick<
-    Knobs,
-    | "electionMs"
-    | "preVote"
-    | "maxAppendBytes"
-    | "maxApplyBytes"
-    | "maxInflightMessages"
-    | "segmentBytes"
-    | "sliceBytes"
-    | "freezeLogBytes"
-    | "memtableBytes"
-    | "cacheBytes"
-    | "memoryBytes"
-    | "blockBytes"
-    | "restartInterval"
-    | "compression"
-    | "filterBits"
-    | "tableBytes"
-    | "levelZeroTables"
-    | "levelBytes"
-    | "manifestBytes"
-    | "retainedEntries"
-    | "chunkBytes"
-    | "batchBytes"
-    | "placementCheckpointEntries"
-    | "windowMs"
-  >
->;
+import { changeableValues } from "../changeable-settings.ts";
 
 export interface Reconfiguration {
   readonly type: "reconfigure";
   readonly machine: string;
-  readonly settings: Changed;
+  readonly settings: Partial<Knobs>;
 }
-
-/** What each may become. */
-const VALUES = ({
-  electionMs,
-}: Knobs): Readonly<Required<{ [K in keyof Changed]: unknown[] }>> => ({
-  electionMs: [electionMs, electionMs * 2],
-  preVote: [true, false],
-  maxAppendBytes: [1, 4000, 1 << 20],
-  maxApplyBytes: [1, 4000, 1 << 20],
-  maxInflightMessages: [1, 8, 256],
-  segmentBytes: [2000, 200_000, 1 << 20],
-  sliceBytes: [200, 1 << 16],
-  freezeLogBytes: [2000, 1 << 15, 1 << 24],
-  memtableBytes: [2000, 1 << 15, 1 << 24],
-  cacheBytes: [0, 1 << 20],
-  memoryBytes: [1 << 21, 64 << 20],
-  blockBytes: [64, 1 << 10, 1 << 14],
-  restartInterval: [1, 16],
-  compression: ["none", "lz4"],
-  filterBits: [0, 10],
-  tableBytes: [300, 1 << 13, 1 << 20],
-  levelZeroTables: [1, 4, 8],
-  levelBytes: [500, 1 << 14, 1 << 20],
-  manifestBytes: [200, 1 << 13],
-  retainedEntries: [0, 50, 500],
-  chunkBytes: [1000, 1 << 16],
-  batchBytes: [1, 1 << 16],
-  placementCheckpointEntries: [5, 500],
-  windowMs: [20, 3000],
-});
 
 interface ReconfigureSpec {
   readonly type: "reconfigure";
@@ -103,12 +43,14 @@ export function drawReconfiguration(
 ): Reconfiguration | undefined {
   const candidates = machinesOf(world, of).filter(isAlive);
   if (candidates.length === 0) return undefined;
-  const values = Object.entries(VALUES(world.knobs));
-  const changed = sample(random, values, 1 + below(random, 6));
+  const values = Object.entries(changeableValues(world.knobs)) as [string, unknown[]][];
+  const changed = sample(random, values, 1 + below(random, 20));
   return {
     type: "reconfigure",
     machine: pick(random, candidates).name,
-    settings: Object.fromEntries(changed.map(([name, of]) => [name, pick(random, of)])),
+    settings: Object.fromEntries(
+      changed.map(([name, of]) => [name, pick(random, of)]),
+    ) as Partial<Knobs>,
   };
 }
 

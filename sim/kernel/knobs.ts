@@ -1,6 +1,11 @@
 /** The settings of a run. `../knobs.ts` draws them, and `../configs.ts` applies them. */
 
-export interface Knobs {
+/** Fields of the servers' configurations by their paths (`small-limits.ts`). */
+export type FieldOverrides = Readonly<
+  Partial<Record<`${"store" | "placement"}.${string}`, number>>
+>;
+
+export interface Knobs extends FieldOverrides {
   readonly stores: number;
   /** How many hosts the stores are dealt to in turn; 0 if each store has its own. */
   readonly hosts: number;

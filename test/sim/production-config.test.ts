@@ -7,6 +7,8 @@ import { DEFAULT_STORE } from "../../engine/store/defaults.ts";
 import { storeSettings } from "../../runtime/config/store.ts";
 import { SCENARIOS } from "../../scenarios/index.ts";
 import { build, DEFAULT_OPTIONS } from "../../sim/build.ts";
+import { changeableValues } from "../../sim/changeable-settings.ts";
+import { placementConfig, storeConfig } from "../../sim/configs.ts";
 import { type Schedule, WHOLE } from "../../sim/decisions/schedule.ts";
 import { byName, type Scenario } from "../../sim/scenario.ts";
 import { suite } from "../harness.ts";
@@ -139,6 +141,40 @@ test("every switch is changed in some seeds of the swarms", () => {
       : rule === "switch" && seeds.every((seed) => isDefault(seed, field)),
   );
   assert.equal(unchanged, []);
+});
+
+/** Sizes, times and switches that no restart changes, by reason. */
+const CONSTANT: Readonly<Record<string, RegExp>> = {
+  "a store refuses to open with another value": /^store\.region\.raw\./,
+  "leases need one value on all nodes": /\.leaseMs$/,
+  "the workloads rely on it":
+    /\.(maxKeyBytes|maxEntryBytes|replyBytes|rawBorders|driftMs|split-merge-interval)$/,
+  "the simulator's ticks and deadlines follow it":
+    /\.(tickMs|storeHeartbeatMs|storeDisconnectedMs|storeDownMs|max-store-down-time|operatorMs)$/,
+  "the time for repairs and balancing depends on it":
+    /(\.schedulers|-peer-limit|replica-schedule-limit)$/,
+  "its unit, a MiB, is larger than any region": /max-merge-region-size$/,
+};
+
+test("restarts change every size, time and switch, except those with a reason", () => {
+  const usual: Scenario = {
+    ...byName(SCENARIOS, "calm"),
+    settings: "usual",
+    knobs: { productionTimers: false },
+  };
+  const { knobs } = build(usual, "1", () => Promise.resolve(), DEFAULT_OPTIONS).world;
+  const configs = (Object.entries(changeableValues(knobs)) as [string, unknown[]][])
+    .flatMap(([name, values]) => values.map((value) => ({ ...knobs, [name]: value })))
+    .map((one) =>
+      fieldsOf({ store: storeConfig(one, 0, 1), placement: placementConfig(one, [], 0, 1) }),
+    );
+  const variable = [...rules.keys()].filter((field) =>
+    /^(size|time|switch)/.test(rules.get(field)!),
+  );
+  assert.equal(
+    variable.filter((field) => new Set(configs.map((one) => one.get(field))).size === 1),
+    variable.filter((field) => Object.values(CONSTANT).some((pattern) => pattern.test(field))),
+  );
 });
 
 test("about one seed in seven has all of production's timers, unless its scenario fixes one", () => {

@@ -83,18 +83,13 @@ function* storeItems(world: World, machine: StoreMachine, state: StoreState): It
 /**
  * In a healthy cluster, the safe ts of a region without locks advances and idle leaders hibernate.
  */
-function* unsettledRegions(
-  { stores, knobs }: World,
-  machine: StoreMachine,
-  state: StoreState,
-): Items {
+function* unsettledRegions({ stores }: World, machine: StoreMachine, state: StoreState): Items {
   const configs = stores.map((store) => store.state?.config ?? store.config);
   const resolves = configs.every(
     ({ region, resolveMs }) => region.raft.checkQuorum && resolveMs > 0 && resolveMs <= MAX_WAIT_MS,
   );
   const hibernates =
-    !knobs.upgrades &&
-    allows(knobs.featureLevel, "hibernation") &&
+    stores.every((store) => allows(store.state?.storage.log.level ?? 0, "hibernation")) &&
     configs.every(({ hibernation }) => (hibernation?.idleMs ?? Infinity) <= MAX_WAIT_MS);
   for (const replica of idMap.values(state.replicas.byId)) {
     const { id, startKey: lower, endKey: upper } = replica.region;

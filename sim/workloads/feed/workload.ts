@@ -72,6 +72,8 @@ export class FeedWorkload {
     const watchers = this.#watchers;
     if (this.#canAdvance()) {
       const present = await this.#timestamp(withinMs);
+      if (present === 0n)
+        feedViolated(world, watchers[0]!.name, 8, "no timestamp is issued after the faults");
       const isBehind = ({ position }: Watcher): boolean => position < present;
       await this.#wait(withinMs, () => !watchers.some(isBehind));
       for (const { name, position } of watchers.filter(isBehind)) {
