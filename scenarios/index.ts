@@ -39,7 +39,7 @@ import { administration, balancing, dataCentres } from "./scheduling.ts";
 import { slowDisks } from "./slow-disks.ts";
 import { splits } from "./splits.ts";
 import { struckSnapshots } from "./struck-snapshots.ts";
-import { swarm, swarmTransactions } from "./swarm.ts";
+import { swarm, swarmTransactions, withForeignFaults } from "./swarm.ts";
 import { swarmKeyspaces } from "./swarm-keyspaces.ts";
 import { merges, mergesTransactions, missedMerges } from "./merges.ts";
 import { emptiedQueue } from "./emptied-queue.ts";
@@ -63,6 +63,7 @@ import { PROTOCOL_SCENARIOS } from "./protocol.ts";
 import { permissions } from "./permissions.ts";
 import { encryption } from "./encryption.ts";
 import { refusedJobs, requestPath, revokedStreams } from "./request-path.ts";
+import { transitions } from "./transitions.ts";
 
 export const SCENARIOS: readonly Scenario[] = [
   calm,
@@ -110,25 +111,25 @@ export const SCENARIOS: readonly Scenario[] = [
   mergesTransactions,
   missedMerges,
   bank,
-  coprocessor,
+  withForeignFaults(coprocessor),
   flashbacks,
   ingestion,
-  changeFeed,
+  withForeignFaults(changeFeed),
   tableIngestion,
   keyspaces,
-  permissions,
-  encryption,
-  backups,
-  logBackups,
+  withForeignFaults(permissions),
+  withForeignFaults(encryption),
+  withForeignFaults(backups),
+  withForeignFaults(logBackups),
   restoreInPlace,
-  br,
+  withForeignFaults(br),
   sharedLocks,
   lockContention,
   plugins,
   isolation,
   directCalls,
   isolationClocks,
-  serializable,
+  withForeignFaults(serializable),
   lastingLocks,
   lateAnswers,
   lateCalls,
@@ -142,6 +143,7 @@ export const SCENARIOS: readonly Scenario[] = [
   administration,
   manyRegions,
   oneHour,
+  transitions,
   swarm,
   swarmTransactions,
   swarmKeyspaces,

@@ -103,7 +103,30 @@ const EVERYTHING: readonly Fault[] = [
   retry("split", chance / 2),
   retry("membership change", chance / 2),
   retry("snapshot", chance / 2),
+  { type: "hold_window", chance, every: [500, 4000], lasts: [1000, 4000] },
 ];
+
+const FOREIGN: readonly Fault["type"][] = [
+  "hold_window",
+  "reconfigure",
+  "lagging_leader",
+  "clog",
+  "trap",
+  "pause_client",
+  "full_disk",
+];
+
+/** For the scenario of one feature: about every second seed has a fault that it does not list. */
+export const withForeignFaults = (scenario: Scenario): Scenario => ({
+  ...scenario,
+  faults: [
+    ...scenario.faults,
+    ...EVERYTHING.filter(({ type }) => FOREIGN.includes(type)).map((fault) => ({
+      ...fault,
+      chance: 100_000,
+    })),
+  ],
+});
 
 /** They destroy data or remove stores on the assumption that the rest of the cluster stays. */
 const UNFIT_FOR_DISASTERS: readonly Fault["type"][] = ["wipe", "log_rot", "damage", "drain_store"];
@@ -157,7 +180,7 @@ export const swarm: Scenario = {
   restoresPlacement: true,
   hasSmallLimits: true,
   variants: [
-    { name: "", weight: 10, change: (scenario) => scenario },
+    { name: "", weight: 8, change: (scenario) => scenario },
     withDisasterOf(unsafeRecovery, []),
     // Only the clocks bound timestamps that no store has seen.
     withDisasterOf(lostPlacement, ["clock_step", "clock_freeze"]),

@@ -262,6 +262,7 @@ function diskFor(world: World, name: string, { encrypted }: Scenario): Simulated
           encryptionChecker(world, name),
         )
       : new SimulatedDisk();
+  if (disk instanceof EncryptedDisk) disk.changesMethod = world.knobs.changesEncryption;
   disk.hasOldRepairs = !simulates(world.knobs, "stale page cache");
   if (!disk.hasOldRepairs) disk.staleCaching = 0.75;
   return disk;

@@ -223,6 +223,7 @@ export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference:
     schedulers: scenario.scheduling !== undefined || flag("schedulers", true),
     rawBorders: flag("rawBorders", false),
     oneWayMerges: flag("oneWayMerges", false),
+    changesEncryption: scenario.encrypted === true && setting("changesEncryption", false, [true]),
   };
   return scenario.hasSmallLimits === true ? withSmallLimits(decisions, knobs) : knobs;
 }

@@ -23,6 +23,8 @@ const FIRST_LEVELS = {
   "snapshot reads in transfers": 3,
   "destroyed ranges": 3,
   "stale page cache": 4,
+  "small limits": 4,
+  variants: 4,
   "client retry timing": 4,
   "timestamp validation": 4,
   "GC clock bound": 4,

@@ -44,6 +44,7 @@ import { unavailableOf } from "./cluster/unavailable.ts";
 import type { Violation } from "./kernel/violation.ts";
 import { emit } from "./kernel/run-state.ts";
 import { RUN_CONVERGED } from "./cluster/phases.ts";
+import { watchWindows, type WindowCounts, windowCounts } from "./search/window-coverage.ts";
 
 export interface RunResult {
   readonly scenario: string;
@@ -66,6 +67,7 @@ export interface RunResult {
   readonly checks: ReadonlyMap<string, number>;
   /** How often each coverage point was reached (`coverage-points.ts`). */
   readonly marks: ReadonlyMap<CoveragePoint, number>;
+  readonly windows: WindowCounts;
   /** By abstract state, when the run first came to it; empty where nobody counts. */
   readonly novelty: Novelty;
   /** Keys whose history could not be decided within the budget. */
@@ -104,6 +106,7 @@ async function runPhases(
 ): Promise<RunResult> {
   const built = build(written, seed, drain, options);
   const { world, scenario } = built;
+  watchWindows(world);
   startServers(world);
   if (driver !== undefined) await driver.start(world);
   const faults = drawsRestore(world, scenario)
@@ -179,6 +182,7 @@ async function runPhases(
     operations: historyOf(world).counts,
     checks: world.checks.counts,
     marks: coverageOf(world),
+    windows: windowCounts(world),
     novelty: noveltyOf(world),
     undecided,
     recording: world.trace.recording,

@@ -1,5 +1,6 @@
 /** Variants of a scenario. A seed draws one as its setting `variant`. */
 import { type Decisions, seededDraws, settle } from "./decisions/decisions.ts";
+import { levelOf, simulates } from "./old-schedules.ts";
 import { pickWeighted } from "./random.ts";
 import type { Scenario } from "./scenario.ts";
 
@@ -7,7 +8,7 @@ import type { Scenario } from "./scenario.ts";
 export function withDrawnVariant(decisions: Decisions, scenario: Scenario): Scenario {
   const { variants } = scenario;
   if (variants === undefined) return scenario;
-  const isEarlier = decisions.schedule.settings?.["featureLevel"] !== undefined;
+  const isEarlier = !simulates(levelOf(decisions.schedule), "variants");
   const weighted = variants.map(({ weight, name }) => [weight, name] as const);
   const drawn = isEarlier ? "" : pickWeighted(seededDraws(decisions, "knob/variant"), weighted);
   const name = settle<string>(decisions, "variant", drawn, "");

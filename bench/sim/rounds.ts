@@ -43,7 +43,7 @@ async function main(rounds: number): Promise<void> {
   for (let round = 0; round < rounds; round += 1) {
     const quiet = await simulateBoth(calm, round);
     const bare = bareLoop();
-    const wild = await simulateBoth({ ...swarm, lengths: undefined }, round);
+    const wild = await simulateBoth({ ...swarm, lengths: undefined, variants: undefined }, round);
     const figures: Round = {
       calm: quiet.rates,
       swarm: wild.rates,

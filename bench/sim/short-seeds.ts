@@ -20,7 +20,12 @@ export interface Played {
   readonly violation: string | undefined;
 }
 
-const scenario: Scenario = { ...swarm, lengths: undefined, safetyMs: Number(process.argv[2]) };
+const scenario: Scenario = {
+  ...swarm,
+  lengths: undefined,
+  variants: undefined,
+  safetyMs: Number(process.argv[2]),
+};
 
 async function play(seed: string): Promise<Played> {
   const { events, virtualUs, violation } = await runSeed(scenario, seed, drain);

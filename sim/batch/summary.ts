@@ -7,6 +7,7 @@ import type { CoveragePoint } from "../coverage-points.ts";
 import type { Recording } from "../trace/trace.ts";
 import type { Progress } from "../safety-phase.ts";
 import type { FeatureUses } from "../swarm-features.ts";
+import type { WindowCounts } from "../search/window-coverage.ts";
 
 /** The check that fails where a run has ended its process, or has no end. */
 export const LOST = "worker";
@@ -67,6 +68,7 @@ export interface Summary extends RunName, Progress {
   readonly undecided: number;
   /** How often each coverage point was reached (`coverage-points.ts`). */
   readonly marks: readonly (readonly [CoveragePoint, number])[];
+  readonly windows?: WindowCounts;
   /** The first violated check, and what is wrong in words; empty where all passed. */
   readonly check: string;
   readonly text: string;
@@ -91,6 +93,7 @@ export function summaryOf(job: Job, result: RunResult, wallSeconds: number): Sum
     excused: result.exemptions,
     undecided: result.undecided,
     marks: [...result.marks],
+    windows: result.windows,
     ...(job.novelty === true ? { novelty: [...result.novelty] } : {}),
     ...(job.tally === true ? { tally: tallyOf(result) } : {}),
     check: violation?.check ?? "",

@@ -10,6 +10,7 @@ import { passed, violated } from "./verdict.ts";
 import { MAX_DRIFT } from "../clock/clock.ts";
 import { on } from "../kernel/run-state.ts";
 import { STORE_STEPPED } from "../kernel/events.ts";
+import { escaped, type Key, keyAfter, prefixEnd } from "../../engine/base/bytes.ts";
 
 export class PermissionChecker {
   readonly #world: World;
@@ -51,10 +52,12 @@ export class PermissionChecker {
     const grants = policy.roles
       .flatMap((role) => (roles.includes(role.name) ? role.grants : []))
       .filter(({ write }) => write || !needs.write);
-    const isGranted = needs.groups.every((keys) =>
-      grants.some(({ prefix }) => keys.every((key) => key.startsWith(prefix))),
+    const isGranted = needs.ranges.every(([start, end]) =>
+      grants.some(
+        ({ prefix }) => start.startsWith(prefix) && end !== "" && end <= prefixEnd(prefix),
+      ),
     );
-    const what = `${call.method} of ${needs.groups.join(" ")} by ${user}`;
+    const what = `${call.method} of ${needs.ranges.map((range) => range.map((key) => escaped(key)).join("..")).join(" ")} by ${user}`;
     const text = isGranted ? `refuses ${what}` : `allows ${what}`;
     this.expect(isGranted === (verdict.type === "allowed"), store.name, text);
   }
@@ -65,21 +68,40 @@ export class PermissionChecker {
   }
 }
 
-/**
- * Each group of keys must have the prefix of one grant. That is exact for the workload: its
- * prefixes do not adjoin, and no bound of its scans is the end of one.
- */
-function needsOf({
-  method,
-  request,
-}: TikvCall): { readonly write: boolean; readonly groups: readonly string[][] } | undefined {
-  const each = (keys: readonly string[]): string[][] => keys.map((key) => [key]);
-  if (method === "KvGet") return { write: false, groups: [[request.key]] };
-  if (method === "KvScan") return { write: false, groups: [[request.startKey, request.endKey]] };
-  if (method === "KvCommit" || method === "KvBatchRollback")
-    return { write: true, groups: each(request.keys) };
+interface Needs {
+  readonly write: boolean;
+  /** Each must lie within one grant. That is exact, as no two granted prefixes adjoin. */
+  readonly ranges: readonly (readonly [start: Key, end: Key])[];
+}
+
+const forKeys = (write: boolean, keys: readonly Key[]): Needs => ({
+  write,
+  ranges: keys.map((key) => [key, keyAfter(key)]),
+});
+
+/** Undefined for a request that may be narrowed instead of refused, or that no user sends. */
+function needsOf({ method, request }: TikvCall): Needs | undefined {
+  if (method === "KvGet" || method === "MvccGetByKey" || method === "KvCleanup")
+    return forKeys(false, [request.key]);
+  if (
+    method === "KvBatchGet" ||
+    method === "KvBufferBatchGet" ||
+    method === "KvCheckSecondaryLocks"
+  )
+    return forKeys(false, request.keys);
+  if (method === "KvResolveLock" || method === "KVPessimisticRollback")
+    return request.keys.length === 0 ? undefined : forKeys(false, request.keys);
+  if (method === "KvScan" && request.reverse)
+    return { write: false, ranges: [[request.endKey, request.startKey]] };
+  if (method === "KvScan" || method === "KvScanLock")
+    return { write: false, ranges: [[request.startKey, request.endKey]] };
+  if (method === "KvTxnHeartBeat") return forKeys(true, [request.primaryLock]);
+  if (method === "KvCommit" || method === "KvBatchRollback") return forKeys(true, request.keys);
   if (method !== "KvPrewrite" && method !== "KvPessimisticLock") return undefined;
   const secondaries = method === "KvPrewrite" ? request.secondaries : [];
-  const keys = [request.primaryLock, ...request.mutations.map(({ key }) => key), ...secondaries];
-  return { write: true, groups: each(keys) };
+  return forKeys(true, [
+    request.primaryLock,
+    ...request.mutations.map(({ key }) => key),
+    ...secondaries,
+  ]);
 }

@@ -20,6 +20,7 @@ import { watchPublishedValues } from "./published/observe.ts";
 import { watchOperators } from "./scheduling.ts";
 import { watchFormats } from "./feature-level.ts";
 import { watchRequestPath } from "./request-path.ts";
+import { watchRemovedVoters } from "./removed-voters.ts";
 
 export const CHECKERS: readonly ((world: World) => void)[] = [
   watchFailures,
@@ -37,6 +38,7 @@ export const CHECKERS: readonly ((world: World) => void)[] = [
   watchRecords,
   watchPublishedValues,
   watchOperators,
+  watchRemovedVoters,
   watchFormats,
   watchRequestPath,
 ];

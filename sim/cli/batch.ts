@@ -24,7 +24,7 @@ import { featureTally } from "../batch/tally.ts";
 export async function runBatch(
   command: Batch,
   host: Host,
-  report?: () => boolean,
+  report?: (summaries: readonly Summary[]) => boolean,
 ): Promise<number> {
   const summaries: Summary[] = [];
   const progress = progressOf(host, runsOf(command));
@@ -66,7 +66,7 @@ export async function runBatch(
       status = 1;
     }
   }
-  if (report?.() === false) status = 1;
+  if (report?.(ordered) === false) status = 1;
   host.write(lastLine(ordered, differing, wallSeconds));
   return status;
 }
@@ -139,6 +139,7 @@ function jsonText(command: Batch, summaries: readonly Summary[], wallSeconds: nu
     ...one,
     novelty: one.novelty?.length,
     before: undefined,
+    windows: undefined,
     replay: replayCommand(one),
   }));
   const failed = summaries.filter(({ passed }) => !passed).length;

@@ -8,6 +8,7 @@ import type { StoreMachine, World } from "../kernel/world.ts";
 import { encodeKey } from "../../engine/mvcc/keys.ts";
 import { replicasOf } from "./replicas.ts";
 import { clientState } from "./client-state.ts";
+import type { TikvCall } from "../../engine/protocol/services.ts";
 
 /** A region that the store leads; the one that holds `storedKey`, if that is given. */
 export const ledBy = (store: StoreMachine, storedKey: Key | undefined): Replica | undefined =>
@@ -17,7 +18,6 @@ export const ledBy = (store: StoreMachine, storedKey: Key | undefined): Replica 
       (storedKey === undefined || inRange(storedKey, region.startKey, region.endKey)),
   );
 
-/** The request bypasses the network, and its reply is dropped. */
 export function requestSplit(
   world: World,
   store: StoreMachine,
@@ -27,9 +27,14 @@ export function requestSplit(
 ): void {
   const context = Context.make({ regionId: region.id, regionEpoch: region.regionEpoch, peer });
   const request = SplitRegionRequest.make({ context, splitKeys, isRawKv });
+  requestDirectly(world, store, { method: "SplitRegion", request });
+}
+
+/** The request bypasses the network, and its reply is dropped. */
+export function requestDirectly(world: World, store: StoreMachine, call: TikvCall): void {
   const ticket = store.nextTicket as Ticket;
   store.nextTicket += 1;
-  giveStore(world, store, { type: "request", ticket, call: { method: "SplitRegion", request } });
+  giveStore(world, store, { type: "request", ticket, call });
 }
 
 export const storedKey = (world: World, key: Key): Key =>

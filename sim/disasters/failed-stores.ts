@@ -4,6 +4,8 @@
  */
 import { type Key, inRange } from "../../engine/base/bytes.ts";
 import { allows } from "../../engine/base/features.ts";
+import { all } from "../../engine/placement/catalog/registry.ts";
+import { StoreState } from "../../engine/protocol/gen/metapb.ts";
 import { storeById } from "../../engine/placement/catalog/stores.ts";
 import type { KeyRange } from "../../engine/base/range.ts";
 import { Context, SplitRegionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
@@ -47,6 +49,7 @@ export function* failStores(world: World, random: Random, inserts: Inserts): Scr
   const stores = failed.map(({ id }) => id);
   const returning = failed.filter(() => chance(random, 400_000));
   const affected = yield* runRecovery(world, random, stores, returning);
+  if (allows(world.knobs.featureLevel, "removed_stores")) voteOnRemovedStore(world);
   yield* waitMs(returning.length * 500);
   if (allows(world.knobs.featureLevel, "removed_stores")) yield* returnUnlisted(world, failed);
   for (const machine of failed) {
@@ -67,6 +70,25 @@ export function* failStores(world: World, random: Random, inserts: Inserts): Scr
     inserts.unknown.set(key, value);
   }
   passed(world, "disaster recovery");
+}
+
+/** By mistake, the operator makes a removed store the only voter of its regions. PD must refuse. */
+function voteOnRemovedStore(world: World): void {
+  const catalog = leaderCatalog(world);
+  if (catalog === undefined) return;
+  for (const { region } of all(catalog.regions)) {
+    const peer = region.peers.find(
+      ({ storeId }) => storeById(catalog.stores, storeId)?.state === StoreState.Tombstone,
+    );
+    if (peer === undefined) continue;
+    orderLeader(world, { type: "cancel_operator", region: region.id });
+    orderLeader(world, {
+      type: "rearrange_region",
+      region: region.id,
+      voters: [peer.storeId],
+      learners: [],
+    });
+  }
 }
 
 /** The operator removes the tombstones, and then starts the failed stores. */

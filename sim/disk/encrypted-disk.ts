@@ -6,7 +6,7 @@
 import { assert } from "../../engine/base/assert.ts";
 import type { DiskInput, DiskOperation, DiskRead, FileName } from "../../engine/storage/disk.ts";
 import type { DiskReader } from "../../engine/storage/disk.ts";
-import type { Cipher } from "../../engine/storage/encryption/cipher.ts";
+import { type Cipher, METHODS } from "../../engine/storage/encryption/cipher.ts";
 import {
   type EncryptionConfig,
   type KeyChange,
@@ -14,7 +14,8 @@ import {
   openKeys,
   rotateKey,
 } from "../../engine/storage/encryption/keys.ts";
-import { EncryptionLayer } from "../../engine/storage/encryption/layer.ts";
+import { DICTIONARY } from "../../engine/storage/encryption/dictionary.ts";
+import { EncryptionLayer, PLAIN_LAYOUT } from "../../engine/storage/encryption/layer.ts";
 import { simulatedCipher } from "./cipher.ts";
 import { pick, type Random } from "./content.ts";
 import { type Crash, SimulatedDisk } from "./disk.ts";
@@ -41,6 +42,11 @@ export class EncryptedDisk extends SimulatedDisk {
   #config: EncryptionConfig;
   #layer: EncryptionLayer;
   #writes = 0;
+  /** Whether some starts have another method, or none. */
+  changesMethod = false;
+  #wasPlain = false;
+  /** Left by a process without encryption. Recovery may write a part of one again. */
+  #plainFiles: ReadonlySet<FileName> = new Set();
 
   constructor(random: Random, observer: WriteObserver) {
     super();
@@ -66,12 +72,16 @@ export class EncryptedDisk extends SimulatedDisk {
     const open = (config: EncryptionConfig): ReturnType<typeof openKeys> =>
       openKeys(this.stored, config, this.#cipher, this.#writes);
     const other = { ...this.#config, masterKey: this.#cipher.random(32) };
-    if (this.#layer.ring !== NO_KEYS && open({ ...other, previousMasterKey: undefined }).ok) {
+    const isLocked =
+      this.#layer.ring !== NO_KEYS &&
+      (!this.#wasPlain || this.stored.size(DICTIONARY) !== undefined);
+    if (isLocked && open({ ...other, previousMasterKey: undefined }).ok) {
       return { problem: "a wrong master key is accepted" };
     }
     if (this.#config.previousMasterKey === undefined && random() < 0.3) {
       this.#config = { ...other, previousMasterKey: this.#config.masterKey };
     }
+    if (this.changesMethod && random() < 0.4) this.#changeMethod();
     const opened = open(this.#config);
     if (!opened.ok) return { problem: opened.detail };
     const { operations, fallback } = opened;
@@ -81,10 +91,13 @@ export class EncryptedDisk extends SimulatedDisk {
       return this.unlock();
     }
     const done = this.#performAll(operations);
-    const ring = done === operations.length ? opened.ring : done > 0 ? fallback : undefined;
+    const ring =
+      done === operations.length ? (opened.ring ?? NO_KEYS) : done > 0 ? fallback : undefined;
     if (ring === undefined) return "retry";
     this.#config = { ...this.#config, previousMasterKey: undefined };
     this.#layer = this.#layerWith(ring);
+    const isPlain = (file: FileName): boolean => this.#layer.layoutOf(file) === PLAIN_LAYOUT;
+    if (this.#wasPlain) this.#plainFiles = new Set(this.list().filter(isPlain));
     return "ok";
   }
 
@@ -145,7 +158,14 @@ export class EncryptedDisk extends SimulatedDisk {
   }
 
   protected override onStored(file: FileName, offset: number, bytes: Uint8Array): void {
+    if (this.#config.method === "plaintext" || this.#plainFiles.has(file)) return;
     this.#observer.stored(this.stored, file, offset, bytes);
+  }
+
+  #changeMethod(): void {
+    const method = METHODS[pick(this.#random, METHODS.length)]!;
+    this.#wasPlain ||= method === "plaintext";
+    this.#config = { ...this.#config, method };
   }
 
   /** Only a running process has a current key. */

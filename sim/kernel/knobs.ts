@@ -120,6 +120,8 @@ export interface Knobs extends FieldOverrides {
   readonly schedulers: boolean;
   readonly rawBorders: boolean;
   readonly oneWayMerges: boolean;
+  /** Whether restarts change the method of an encrypted disk. */
+  readonly changesEncryption: boolean;
 }
 
 export interface Timing {

@@ -11,7 +11,7 @@ import * as rpc from "../../engine/protocol/gen/kvrpcpb.ts";
 import { DENIED } from "../../engine/protocol/status.ts";
 import type { PermissionChecker } from "../checkers/permissions.ts";
 import { pickNamed } from "../decisions/choices.ts";
-import { seededDraws } from "../decisions/decisions.ts";
+import { seededDraws, settle } from "../decisions/decisions.ts";
 import { tidbPrefix } from "../cluster/keyspaces.ts";
 import { checkedUser, usePermissions } from "./permission-gate.ts";
 import type { Client, World } from "../kernel/world.ts";
@@ -23,6 +23,7 @@ import { leaderOf, order } from "../cluster/admin.ts";
 import { serviceOf } from "../kernel/request-path.ts";
 import { usersOf } from "../service/users.ts";
 import { Ending } from "../../engine/client/signals.ts";
+import { boundaryCall } from "./grant-boundaries.ts";
 
 export const USERS: readonly string[] = ["alice", "bob"];
 
@@ -81,12 +82,24 @@ function userClient(users: Users, node: number, name: string, user: string): Cli
       const snapshot = await txn.snapshot(undefined, OPTIONS);
       return snapshot.scan({ ...range, reverse: chance(random, HALF), ...OPTIONS }).next();
     };
+    const probe = async (random: Random): Promise<unknown> => {
+      const prefix = prefixOf(world, pick(random, [user, ...SHARED]));
+      const version = await txn.timestamp(OPTIONS);
+      const backoff = new Backoff(ports, OPTIONS.timeoutMs, undefined);
+      return library.cluster.send(backoff, prefix, REPEATABLE, (context) =>
+        boundaryCall(random, prefix, version, context),
+      );
+    };
     const operations: (readonly [weight: number, Operation])[] = [
       [4, ["write as a user", write]],
       [4, ["read as a user", read]],
       [2, ["scan as a user", scan]],
       [2, ["keep a lock from another user", () => keepLock(users, user)]],
       [3, ["change grants", (random) => Promise.resolve(changeGrants(world, user, random))]],
+      [
+        settle<boolean>(world.decisions, "callsAtBoundaries", true, false) ? 5 : 0,
+        ["call at the boundary of a grant", probe],
+      ],
     ];
     // Only the request path checks streams.
     if (serviceOf(world).path !== undefined)

@@ -1,4 +1,4 @@
-/** `sim --never-run FILE`: runs a batch and lists the functions, rules, error branches and limits that it never reached. */
+/** `sim --never-run FILE`: runs a batch and lists what it never reached. */
 import { fileURLToPath } from "node:url";
 import { type Batch, type Host, runBatch } from "../../sim/cli.ts";
 import { formatNumber, formatTable } from "../../sim/batch/table.ts";
@@ -6,6 +6,7 @@ import { LIMITS } from "../cli/watchdog.ts";
 import { startWorkers } from "../cli/workers.ts";
 import type { PlaceKind } from "./finders.ts";
 import { listPlaces, type Place, type RanBlock } from "./places.ts";
+import { missedWindows } from "../../sim/search/window-coverage.ts";
 
 const SECTIONS = [
   ["rule", "rules whose precondition never held"],
@@ -41,7 +42,7 @@ export async function runWithCoverage(batch: Batch, path: string, host: Host): P
     ...host,
     startWorkers: (count) => startWorkers(count, LIMITS, collect),
   };
-  return runBatch(batch, measuring, () => {
+  return runBatch(batch, measuring, (summaries) => {
     const places = [
       ...placesIn("engine", ["function", "error", "limit"], ran),
       ...placesIn("sim/checkers", ["rule"], ran),
@@ -51,6 +52,7 @@ export async function runWithCoverage(batch: Batch, path: string, host: Host): P
       const own = places.filter((one) => one.kind === kind && !one.isGenerated);
       return { head: headText(title, own), list: listText(own) };
     });
+    sections.push(missedWindows(summaries.map(({ windows = {} }) => windows)));
     const totals = totalsText(functions);
     host.write(`\n${sections.map(({ head }) => head).join("")}\n${totals}list: ${path}\n`);
     const lists = sections.map(({ head, list }) => `\n${head}${list}`);

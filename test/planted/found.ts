@@ -51,16 +51,21 @@ export const FOUND_BUGS: readonly PlantedBug[] = [
       replace: "if (early.ticket >= 0) return draft;",
     },
   ),
-  found("nameless-store", "a store without an identity takes part in a region", "lost-disks", {
-    file: "engine/store/messages.ts",
-    find: "if (turn.identity === undefined) return;",
-    replace: "",
-  }),
-  found("tombstone-voters", "an operator gives the quorum to removed stores", "unsafe-recovery", {
-    file: "engine/placement/admin/operators.ts",
-    find: "2 * removed.length >= voters.length",
-    replace: "removed.length > voters.length",
-  }),
+  found(
+    "tombstone-voters",
+    "an operator gives the quorum to removed stores",
+    "unsafe-recovery",
+    {
+      file: "engine/placement/admin/operators.ts",
+      find: "2 * removed.length >= voters.length",
+      replace: "removed.length > voters.length",
+    },
+    {
+      file: "engine/placement/schedule/operators/progress.ts",
+      find: "2 * step.voters.filter(isGone).length >= step.voters.length",
+      replace: "false",
+    },
+  ),
   found("whole-learners", "no learner is promoted where no voter has its data", "lost-quorums", {
     file: "engine/raft/membership.ts",
     find: "matched >= draft.commit);",
@@ -84,21 +89,6 @@ export const FOUND_BUGS: readonly PlantedBug[] = [
       file: "sim/liveness/phase.ts",
       find: "excused(world, besidesClients(world));",
       replace: "",
-    },
-  ),
-  found(
-    "outdated-removal",
-    "false alarm: a store stays down that an ordered removal makes necessary",
-    "membership-churn",
-    {
-      file: "sim/liveness/pending-changes.ts",
-      find: "? [changePeer] : [];",
-      replace: "? [] : [];",
-    },
-    {
-      file: "sim/liveness/pending-changes.ts",
-      find: "[changeOf(order.peer, ConfChangeType.RemoveNode)]",
-      replace: "[]",
     },
   ),
   found(

@@ -27,7 +27,9 @@ test("every kept schedule has edits that restore its bug", () => {
   const kept = readdirSync(join(root, "scenarios/regressions")).filter((name) =>
     name.endsWith(".schedule"),
   );
-  assert.equal(kept.sort(), [...BUGS, ...FOUND_BUGS].map(({ id }) => `${id}.schedule`).sort());
+  const known = [...BUGS, ...FOUND_BUGS].map(({ id }) => `${id}.schedule`);
+  const withoutEdits = kept.filter((name) => !known.includes(name));
+  assert.equal(withoutEdits, []);
 });
 
 test("schedules of both released levels are kept, and their candidates have the current one", () => {

@@ -367,4 +367,18 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
     ],
     scenarios: ["isolation", "bank"],
   },
+  {
+    id: "T45",
+    name: "a read raises max_ts above what the oracle has issued, and hides the commits of others",
+    source: "Rutile 0.3.0",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/store/timestamps/oracle.ts",
+        find: "settings.maxTs.trustsRequests === true",
+        replace: "settings.maxTs.trustsRequests !== false",
+      },
+    ],
+    scenarios: ["swarm-transactions"],
+  },
 ];

@@ -1,7 +1,7 @@
 import * as assert from "uvu/assert";
 import type { Key } from "../../engine/base/bytes.ts";
 import type { Error as RegionError } from "../../engine/protocol/gen/errorpb.ts";
-import type { Ticket } from "../../engine/base/ids.ts";
+import type { StoreId, Ticket } from "../../engine/base/ids.ts";
 import {
   Context,
   RawGetRequest,
@@ -11,7 +11,13 @@ import {
 } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { Peer, RegionEpoch } from "../../engine/protocol/gen/metapb.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
-import { type StoreConfig, diskFailure } from "../../engine/store/index.ts";
+import {
+  type StoreConfig,
+  diskFailure,
+  replicas,
+  step,
+  type StoreMessage,
+} from "../../engine/store/index.ts";
 import { HEALTHY_DISK } from "../../sim/disk/model.ts";
 import { suite } from "../harness.ts";
 import { commitCall, LATE, lockCall, prewriteCall, said } from "./calls.ts";
@@ -226,6 +232,22 @@ test("what was acknowledged before the disk refused is there after a restart", (
   const reply = store.cluster.call(store.node, { method: "RawGet", request: get });
   if (reply.method !== "RawGet") throw new Error(reply.method);
   assert.is(reply.response.value.length, 1);
+});
+
+test("a store without an identity ignores messages for the store that had its address", () => {
+  const cluster = new Cluster(3);
+  const messages: StoreMessage[] = [];
+  cluster.nodes[1]!.misses = (message) => messages.push(message) < 0;
+  cluster.run(3000);
+  assert.ok(messages.some(({ type }) => type === "raft"));
+  const empty = new Cluster(1);
+  const { state, tables, inbox } = empty.nodes[0]!;
+  const opened = step(state!, empty.now, tables, inbox).state;
+  assert.is(opened.identity, undefined);
+  const inputs = messages.map(
+    (message) => ({ type: "received", from: 1 as StoreId, message }) as const,
+  );
+  assert.equal([...replicas(step(opened, empty.now, tables, inputs).state)], []);
 });
 
 test.run();

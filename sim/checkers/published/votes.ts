@@ -13,6 +13,9 @@ export function checkVotes(peer: PeerStep): void {
     after.vote !== after.config.id
   ) {
     verify(step, "votes", grantProblem(peer, after.term, false), region);
+    // With a long timeout that never changes, a candidate that hears nobody always comes first.
+    if (before.prng === after.prng)
+      verify(step, "votes", "grants a vote and keeps its election timeout", region);
   }
   if (after.campaigns > before.campaigns) verify(step, "votes", campaignProblem(peer), region);
   if (after.role === "leader" && (isNewTerm || before.role !== "leader")) {

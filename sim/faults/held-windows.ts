@@ -1,0 +1,86 @@
+/**
+ * Keeps a window open: the first store that enters it hears no other server for a while. Clients
+ * still reach it, and every replica of the region gets reads of every kind meanwhile.
+ */
+import type { Replica } from "../../engine/region/replica.ts";
+import { replicaIn } from "../checkers/published/step.ts";
+import { later } from "../cluster/later.ts";
+import { requestDirectly } from "../cluster/splits.ts";
+import { IS_OPEN, pendingLockOf, type Window, WINDOWS } from "../cluster/windows.ts";
+import { STORE_STEPPED } from "../kernel/events.ts";
+import { on } from "../kernel/run-state.ts";
+import type { StoreMachine, World } from "../kernel/world.ts";
+import { clog } from "../network/network.ts";
+import type { Link } from "../network/topology.ts";
+import { pick, sample } from "../random.ts";
+import { narrate } from "../trace/trace.ts";
+import { readsOf } from "../workloads/aimed-reads.ts";
+import { type InjectedFault, lasting, type TimedFault } from "./definition.ts";
+
+export interface HeldWindow {
+  readonly type: "hold_window";
+  /** The first of these that opens is held. */
+  readonly windows: readonly Window[];
+  readonly holdUs: number;
+}
+
+/** In thousandths of the election timeout: within a lease, and beyond it. */
+const HOLDS = [50, 200, 600, 1500];
+
+/** `lasts` is how long it waits for a window. */
+export const HOLD_WINDOW: TimedFault<{ readonly type: "hold_window" }, HeldWindow> = {
+  types: ["hold_window"],
+  events: { hold_window: { windows: "list", holdUs: "number" } },
+  draw: ({ knobs }, random) => ({
+    type: "hold_window",
+    windows: sample(random, WINDOWS, 3),
+    holdUs: pick(random, HOLDS) * knobs.electionMs,
+  }),
+  inject: awaitWindow,
+  describe: ({ windows, holdUs }) =>
+    `the next ${windows.join(" or ")} will be held ${lasting(holdUs)}`,
+  needsTiming: true,
+};
+
+function awaitWindow(world: World, { windows, holdUs }: HeldWindow): InjectedFault {
+  const known = WINDOWS.filter((window) => windows.includes(window));
+  const end = on(world, STORE_STEPPED, (_, { machine, before, after, changes }) => {
+    if (world.phase !== "safety") return end();
+    for (const [old, replica] of changes) {
+      const window = known.find(
+        (one) => IS_OPEN[one](replica, after) && !(old && IS_OPEN[one](old, before)),
+      );
+      if (window === undefined) continue;
+      narrate(
+        world.trace,
+        world.timeUs,
+        "fault",
+        `${machine.name} is held at the ${window} of region ${replica.region.id}`,
+      );
+      hold(world, machine, replica, holdUs);
+      return end();
+    }
+  });
+  return { end };
+}
+
+function hold(world: World, machine: StoreMachine, held: Replica, holdUs: number): void {
+  const others = world.servers.filter((other) => other !== machine);
+  clog(
+    world.network,
+    others.map(({ node }): Link => [node, machine.node]),
+    world.timeUs + holdUs,
+  );
+  const key = (machine.state && pendingLockOf(held, machine.state)?.key) ?? held.region.startKey;
+  // One at a time, because some rules judge only a step with a single request.
+  const count = readsOf(world, held, key).length;
+  for (let i = 0; i < count; i++) {
+    later(world, Math.floor((holdUs * i) / count), "aimed read", () => {
+      for (const store of world.stores) {
+        const replica = store.state && replicaIn(store.state, held.region.id);
+        const read = replica && readsOf(world, replica, key)[(i + held.applied) % count];
+        if (read !== undefined) requestDirectly(world, store, read);
+      }
+    });
+  }
+}
