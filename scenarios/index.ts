@@ -50,6 +50,7 @@ import { mixedLevels, rollingUpgrade } from "./rolling-upgrade.ts";
 import { etcdWatches } from "./etcd-watches.ts";
 import { coprocessor } from "./coprocessor.ts";
 import { ingestion, tableIngestion } from "./ingestion.ts";
+import { applications, hotKeys } from "./applications.ts";
 import { serializable } from "./serializable.ts";
 import { sharedLocks } from "./shared-locks.ts";
 import { plugins } from "./plugins.ts";
@@ -130,6 +131,9 @@ export const SCENARIOS: readonly Scenario[] = [
   directCalls,
   isolationClocks,
   withForeignFaults(serializable),
+  serializable,
+  applications,
+  hotKeys,
   lastingLocks,
   lateAnswers,
   lateCalls,

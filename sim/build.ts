@@ -45,7 +45,7 @@ import { EtcdWorkload } from "./workloads/etcd/workload.ts";
 import { addClients, clientCount } from "./workload-clients.ts";
 import { drawTiming } from "./kernel/timing.ts";
 import { installPlugins } from "./kernel/machines/plugins.ts";
-import { emptyArchive, archivesOf } from "./checkers/version-archive.ts";
+import { sharedArchive, archivesOf } from "./checkers/version-archive.ts";
 import { drawFeatures, withFeatures } from "./swarm-features.ts";
 import { protocolAudit, protocolClient } from "./workloads/protocol/workload.ts";
 import type { CheckName } from "./checkers/verdict.ts";
@@ -187,7 +187,7 @@ export function build(written: Scenario, seed: string, drain: Drain, options: Op
   const workloadState =
     scenario.workload.recorded > 0 ? workloadStateOf(world, scenario.workload) : undefined;
   if (workloadState !== undefined && scenario.workload.collectors > 0)
-    archivesOf(world).versionArchive = emptyArchive();
+    archivesOf(world).versionArchive = sharedArchive(world);
   addClients(world, scenario, inserts, bank, workloadState);
   const isProtocol = scenario.workload.protocol !== undefined;
   if (isProtocol) clients.push(protocolClient(world, world.servers.length, "client1", scenario));

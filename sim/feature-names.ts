@@ -28,6 +28,9 @@ export const SWARM_FEATURES = [
   "keyspaces",
   "BR",
   "serializable",
+  "expiry",
+  "hot keys",
+  "deleteRange",
 ] as const;
 
 export type SwarmFeature = (typeof SWARM_FEATURES)[number];

@@ -9,7 +9,7 @@ import { CERTAIN, chance } from "./random.ts";
 import type { Scenario } from "./scenario.ts";
 import { type CoveragePoint, coverageOf } from "./coverage-points.ts";
 import type { CheckName } from "./checkers/verdict.ts";
-import type { Workload } from "./workloads/spec.ts";
+import type { ApplicationKind, Workload } from "./workloads/spec.ts";
 import { archivesOf } from "./checkers/version-archive.ts";
 import { historyOf } from "./checkers/history.ts";
 import { transactionAuthors } from "./checkers/authors.ts";
@@ -39,6 +39,11 @@ const withWorkload =
     ...scenario,
     workload: { ...scenario.workload, ...changes },
   });
+
+const withApplications =
+  (...kinds: readonly ApplicationKind[]) =>
+  (scenario: Scenario): Scenario =>
+    withWorkload({ applications: [...(scenario.workload.applications ?? []), ...kinds] })(scenario);
 
 const withFault = (scenario: Scenario, fault: Fault): Scenario => ({
   ...scenario,
@@ -244,6 +249,21 @@ const DEFINITIONS: Readonly<Record<SwarmFeature, Definition>> = {
     chance: CLIENTS_CHANCE,
     enable: withWorkload({ serializable: 3 }),
     happened: hasPassed("serializability"),
+  },
+  expiry: {
+    chance: CLIENTS_CHANCE,
+    enable: withApplications("expiry"),
+    happened: hasSucceeded(/^expiry: (put|serializable)/),
+  },
+  "hot keys": {
+    chance: CLIENTS_CHANCE,
+    enable: withApplications("hot keys", "hot keys"),
+    happened: hasPassed("hot keys"),
+  },
+  deleteRange: {
+    chance: CLIENTS_CHANCE,
+    enable: withApplications("deleteRange"),
+    happened: hasPassed("deleteRange"),
   },
   // Not drawn: API version 2 needs other clients, and has a swarm of its own.
   keyspaces: { chance: 0, happened: hasPassed("keyspaces") },

@@ -42,6 +42,7 @@ import { rareReadClient } from "./workloads/rare-reads.ts";
 import { limitsClient } from "./workloads/limits.ts";
 import { addUsers, USERS } from "./workloads/permissions.ts";
 import { clientState } from "./cluster/client-state.ts";
+import { applicationClient } from "./workloads/application/client.ts";
 
 const MIN_IMPORT_THINK_US = 150_000;
 
@@ -77,6 +78,7 @@ export function clientCount({ workload }: Scenario): number {
     (workload.barrierHolders ?? 0) +
     (workload.rareReaders ?? 0) +
     (workload.users === true ? USERS.length : 0) +
+    (workload.applications?.length ?? 0) +
     workload.futureReaders +
     (workload.tableUsers === undefined ? 0 : workload.tableUsers + 1) +
     workload.flashbackUsers +
@@ -212,6 +214,9 @@ export function addClients(
     for (let i = 0; i < workload.futureReaders; i++) {
       add((node, name) => strayClient(world, node, name, border));
     }
+  }
+  for (const kind of workload.applications ?? []) {
+    add((node, name) => applicationClient(world, node, name, kind));
   }
   if (workload.replicaCounts.length > 0) {
     const counts = workload.replicaCounts.filter((count) => count <= (knobs.hosts || knobs.stores));

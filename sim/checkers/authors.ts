@@ -20,6 +20,8 @@ export interface Intent {
   readonly type: "put" | "delete" | "lock";
   /** Of a put. */
   readonly value: Uint8Array;
+  /** Absent or 0 for never. */
+  readonly expiresAtMs?: number;
 }
 
 /** A flashback writes what each key of its range was, and rolls back what had locked them since. */
@@ -117,9 +119,9 @@ function notePrewrite(
 ): void {
   const { startVersion, mutations } = request;
   const author = authorOf(authors, client, startVersion);
-  for (const { op, key, value } of mutations) {
+  for (const { op, key, value, expiresAtMs } of mutations) {
     if (op === Op.CheckNotExists) continue;
-    author.writes.set(key, { type: INTENTS.get(op) ?? "put", value });
+    author.writes.set(key, { type: INTENTS.get(op) ?? "put", value, expiresAtMs });
   }
 }
 

@@ -10,6 +10,7 @@ import type { ChangeDataEvent, Event_Row } from "../../engine/protocol/gen/cdcpb
 import { Event_LogType, Event_Row_OpType } from "../../engine/protocol/gen/cdcpb.ts";
 import type { World } from "../kernel/world.ts";
 import { deliver, type Delivery, type FeedChecker, feedViolated } from "./feed.ts";
+import { unlessExpired } from "./expiry.ts";
 
 const { PREWRITE, COMMIT, ROLLBACK, COMMITTED, INITIALIZED } = Event_LogType;
 
@@ -28,7 +29,7 @@ type Problem = [rule: number, text: string] | undefined;
 
 export function checkedStream(
   world: World,
-  checker: FeedChecker,
+  checker: Pick<FeedChecker, "deliveries">,
   client: string,
   stream: FeedStream,
 ): FeedStream {
@@ -129,12 +130,14 @@ function onRow(subscription: Subscription, row: Event_Row): Problem {
   if (type === COMMIT && commitTs <= delivery.from) return undefined;
   if (commitTs <= delivery.resolvedTs)
     return [1, `commits ${what} at ${commitTs}, after it has resolved ${delivery.resolvedTs}`];
-  deliver(delivery, commitTs, changeOf(source));
+  deliver(delivery, commitTs, changeOf(source, commitTs));
   return undefined;
 }
 
-const changeOf = ({ key, opType, value, oldValue, isOldValueEmpty }: Event_Row): FeedChange => ({
-  key,
-  value: opType === Event_Row_OpType.PUT ? value : undefined,
-  previous: oldValue.length === 0 && !isOldValueEmpty ? undefined : oldValue,
-});
+function changeOf(row: Event_Row, commitTs: bigint): FeedChange {
+  const { key, opType, value, oldValue, isOldValueEmpty, expiresAtMs } = row;
+  const hasOld = oldValue.length > 0 || isOldValueEmpty;
+  const old = hasOld ? { oldValue, expiresAtMs: row.oldExpiresAtMs } : undefined;
+  const previous = unlessExpired(old, commitTs - 1n)?.oldValue;
+  return { key, value: opType === Event_Row_OpType.PUT ? value : undefined, previous, expiresAtMs };
+}

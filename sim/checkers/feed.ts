@@ -9,7 +9,8 @@ import type { FeedChange } from "../../engine/client/feed/consumer.ts";
 import { encodeKey } from "../../engine/mvcc/keys.ts";
 import type { World } from "../kernel/world.ts";
 import { passed, violated } from "./verdict.ts";
-import { type ArchivedVersion, emptyArchive, type VersionArchive } from "./version-archive.ts";
+import { type ArchivedVersion, sharedArchive, type VersionArchive } from "./version-archive.ts";
+import { unlessExpired } from "./expiry.ts";
 
 /** Mutable: what one subscription, or one watch with its resumptions, has delivered. */
 export interface Delivery {
@@ -33,8 +34,8 @@ export interface FeedChecker {
   readonly samples: { readonly askedUs: number; readonly ts: bigint }[];
 }
 
-export const feedChecker = (): FeedChecker => ({
-  archive: emptyArchive(),
+export const feedChecker = (world: World): FeedChecker => ({
+  archive: sharedArchive(world),
   deliveries: [],
   samples: [],
 });
@@ -80,15 +81,16 @@ function problemOf(
   const unmatched = new Map(changes);
   for (const [key, encoded, versions] of history) {
     if (!inRange(encoded, range.start, range.end)) continue;
-    for (const [i, { commitTs, value }] of versions.entries()) {
+    for (const [i, { commitTs, value, expiresAtMs }] of versions.entries()) {
       const change = changes.get(`${commitTs}/${key}`);
       unmatched.delete(`${commitTs}/${key}`);
       const what = `the commit of "${escaped(key)}" at ${commitTs}`;
       if (change === undefined) {
         if (commitTs > from && commitTs <= resolvedTs)
           return [3, `has resolved ${resolvedTs} without ${what}`];
-      } else if (!isSame(change.value, value)) return [3, `has the wrong value in ${what}`];
-      else if (!isSame(change.previous, versions[i - 1]?.value))
+      } else if (!isSame(change.value, value) || (change.expiresAtMs ?? 0) !== expiresAtMs)
+        return [3, `has the wrong value in ${what}`];
+      else if (!isSame(change.previous, unlessExpired(versions[i - 1], commitTs - 1n)?.value))
         return [3, `has the wrong old value in ${what}`];
     }
   }

@@ -1,4 +1,4 @@
-/** The checks of `published/` and `resources/` (sim/checkers/README.md). */
+/** The checks of intermediate states (sim/checkers/README.md). */
 export const INTERNAL_CHECKS = [
   "Raft progress",
   "votes",
@@ -21,6 +21,10 @@ export const INTERNAL_CHECKS = [
   "accounting",
   "memory bounds",
   "leaks",
+  "expired garbage",
+  "commit protocol",
+  "watch steps",
+  "log backup steps",
 ] as const;
 
 export type InternalCheck = (typeof INTERNAL_CHECKS)[number];

@@ -27,6 +27,7 @@ import { replicaChecker } from "./replicas.ts";
 import { unavailableOf } from "../cluster/unavailable.ts";
 import { on } from "../kernel/run-state.ts";
 import { PLUGIN_CALLED_STORE } from "../kernel/events.ts";
+import { unlessExpired } from "./expiry.ts";
 
 export function watchRecords(world: World): void {
   on(world, PLUGIN_CALLED_STORE, (_, call) => {
@@ -97,7 +98,7 @@ export function judgeRecords(
     committed: new Map(),
     rolledBack: new Map(),
     newest: new Map(),
-    deleted: deletedBy(authors),
+    deleted: deletedBy(authors, safePoint),
     rewinds: [...authors.values()].filter(({ rewinds }) => rewinds !== undefined),
   };
   for (const records of keys) {
@@ -112,11 +113,12 @@ export function judgeRecords(
   return undefined;
 }
 
-/** Keys that anybody meant to delete: of these nothing at all may be left. */
-function deletedBy(authors: Authors): ReadonlySet<Key> {
+/** Keys that were meant to be deleted, or to expire by the safe point: GC may leave no record. */
+function deletedBy(authors: Authors, safePoint: bigint): ReadonlySet<Key> {
   const keys = new Set<Key>();
   for (const { writes } of authors.values()) {
-    for (const [key, { type }] of writes) if (type === "delete") keys.add(key);
+    for (const [key, intent] of writes)
+      if (intent.type === "delete" || !unlessExpired(intent, safePoint)) keys.add(key);
   }
   return keys;
 }
@@ -204,6 +206,8 @@ function judgeVersion(
   if (type === "put" && (value === undefined || !equalBytes(value, intent.value))) {
     return `${startTs} did not put the value that it meant to`;
   }
+  if (write.expiresAtMs !== (intent.expiresAtMs ?? 0))
+    return `${startTs} has another expiry than it meant`;
   return (
     lastChangeProblem(versions, i, write, safePoint) ?? fenceProblem(versions, i, write, safePoint)
   );
@@ -221,7 +225,7 @@ function rewindProblem(
   const old = versions
     .slice(i + 1)
     .find(({ commitTs, write }) => commitTs <= to && isChange(write));
-  const was = old?.write.type === "put" ? old.value : undefined;
+  const was = unlessExpired(old?.write, to)?.type === "put" ? old?.value : undefined;
   if (was === undefined && value === undefined) return undefined;
   if (was !== undefined && value !== undefined && equalBytes(was, value)) return undefined;
   return `it was flashed back to ${to}, and does not hold what it held then`;

@@ -28,9 +28,16 @@ import { PLACEMENT_CHANGED } from "../kernel/events.ts";
 export const allowedGc: PerRun<{ safePoint: bigint; keyspaceSafePoints: KeyspaceSafePoints }> =
   perRun(() => ({ safePoint: 0n, keyspaceSafePoints: new Map() }));
 
+const highest: PerRun<{ transaction: bigint }> = perRun(() => ({ transaction: 0n }));
+
+/** PD accepts no GC barrier below it. */
+export const transactionSafePoint = (world: World): bigint => highest(world).transaction;
+
 export function watchSafePoints(world: World): void {
   on(world, PLACEMENT_CHANGED, (_world, _machine, { catalog }) => {
     noteSafePoint(world, catalog.safePoints.gc);
+    const { transaction } = catalog.safePoints;
+    if (transaction > transactionSafePoint(world)) highest(world).transaction = transaction;
     noteKeyspaceSafePoints(world, catalog);
   });
 }

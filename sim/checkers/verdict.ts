@@ -100,6 +100,10 @@ export type CheckName =
   /** What a serializable transaction has read is unchanged at its commit timestamp. */
   | "validated reads"
   | "counters"
+  /** What applications observe agrees with the applied versions (`application.ts`). */
+  | "expiry"
+  | "hot keys"
+  | "deleteRange"
   /** What is refused because it exists did exist. */
   | "inserts"
   /** What all records of all keys say together, and against what clients asked and were told. */

@@ -25,12 +25,16 @@ export interface VersionArchive {
   readonly values: Map<Key, Uint8Array>;
   /** By user key and commit timestamp. */
   readonly versions: Map<string, Map<bigint, ArchivedVersion>>;
+  /** Those of the versions that expire. */
+  readonly expiring: ArchivedVersion[];
   /** Ingestions and range deletions. */
   readonly gaps: ArchivedGap[];
 }
 
 export interface ArchivedVersion extends StoredVersion {
   readonly value: Uint8Array | undefined;
+  /** 0 for never. */
+  readonly expiresAtMs: number;
 }
 
 /** Of encoded keys. */
@@ -40,28 +44,31 @@ export interface ArchivedGap extends KeyRange {
   readonly isCertain: boolean;
 }
 
-export const emptyArchive = (): VersionArchive => ({
+const emptyArchive = (): VersionArchive => ({
   applied: new Map(),
   values: new Map(),
   versions: new Map(),
+  expiring: [],
   gaps: [],
 });
 
 interface Archives {
   /** Set where GC runs beside recorded transactions. */
   versionArchive?: VersionArchive;
-  /** Set where the change feed is checked. */
-  feedArchive?: VersionArchive;
+  /** Set once any checker needs it. */
+  shared?: VersionArchive;
 }
 
 export const archivesOf: PerRun<Archives> = perRun(() => ({}));
 
+/** Archiving begins with the first call. */
+export const sharedArchive = (world: World): VersionArchive =>
+  (archivesOf(world).shared ??= emptyArchive());
+
 /** Call when a replica has applied entries. */
 export function archiveVersions(world: World, replica: Replica, view: KvView): void {
-  const { versionArchive } = archivesOf(world);
-  const { feedArchive } = archivesOf(world);
-  if (versionArchive !== undefined) archiveEntries(versionArchive, world, replica, view);
-  if (feedArchive !== undefined) archiveEntries(feedArchive, world, replica, view);
+  const { shared } = archivesOf(world);
+  if (shared !== undefined) archiveEntries(shared, world, replica, view);
 }
 
 function archiveEntries(
@@ -101,7 +108,11 @@ function gapOf(operation: KvOperation): KeyRange[] {
 }
 
 /** Reads the record from the store, because an entry with an old epoch is not applied. */
-function archiveRecord({ values, versions }: VersionArchive, view: KvView, stored: Key): void {
+function archiveRecord(
+  { values, versions, expiring }: VersionArchive,
+  view: KvView,
+  stored: Key,
+): void {
   const encoded = keyOfVersion(stored);
   const [key, commitTs, bytes] = [
     decodeKey(encoded),
@@ -110,13 +121,15 @@ function archiveRecord({ values, versions }: VersionArchive, view: KvView, store
   ];
   const decoded = bytes === undefined ? undefined : decodeWrite(bytes);
   if (key === undefined || commitTs === undefined || decoded?.ok !== true) return;
-  const { type, startTs, shortValue } = decoded.write;
+  const { type, startTs, shortValue, expiresAtMs } = decoded.write;
   if (type === "rollback") return;
   const value =
     type === "put" ? (shortValue?.slice() ?? values.get(versionKey(encoded, startTs))) : undefined;
   const numbers = type === "put" ? numbersIn(value) : [];
   const known = versions.get(key) ?? new Map<bigint, ArchivedVersion>();
-  versions.set(key, known.set(commitTs, { key, type, startTs, commitTs, numbers, value }));
+  const version = { key, type, startTs, commitTs, numbers, value, expiresAtMs };
+  if (expiresAtMs !== 0) expiring.push(version);
+  versions.set(key, known.set(commitTs, version));
 }
 
 /** The `archived` versions of one key that are not `stored` and are garbage at `safePoint`. */

@@ -63,13 +63,16 @@ const LENGTHS: readonly number[] = [4, 4, 300];
 const REPEATABLE = { timeoutMs: PATIENCE.timeoutMs, repeatable: true } as const;
 const RETRY_MS = 100;
 
-const rangeOf = (world: World, name: string): { readonly start: Key; readonly end: Key } => ({
+export const flashbackRange = (
+  world: World,
+  name: string,
+): { readonly start: Key; readonly end: Key } => ({
   start: `${tidbPrefix(world)}bank+${name}/` as Key,
   end: `${tidbPrefix(world)}bank+${name}0` as Key,
 });
 
 const keyOf = (world: World, name: string, i: number): string =>
-  `${rangeOf(world, name).start}${i}`;
+  `${flashbackRange(world, name).start}${i}`;
 
 export function flashbackClient(
   world: World,
@@ -169,8 +172,7 @@ async function rewind(flashbackUser: FlashbackUser): Promise<void> {
   const { moments } = flashbackUser;
   if (moments.length < 2) return;
   const moment = pick(random, moments.slice(0, -1));
-  await untilDone(flashbackUser, () => commitRest(flashbackUser));
-  await untilDone(flashbackUser, () => flashBack(flashbackUser, moment.timestamp));
+  await flashBackTo(flashbackUser, moment.timestamp);
   countOutcome(world, name, "rewind", "ok");
   const now = await look(flashbackUser);
   if (now !== undefined) compare(flashbackUser, now, moment);
@@ -180,8 +182,16 @@ async function rewind(flashbackUser: FlashbackUser): Promise<void> {
   }
 }
 
+type Caller = Pick<FlashbackUser, "world" | "name" | "ports" | "cluster" | "txn">;
+
+/** Flashes the caller's range back, however long that takes. GC must not pass `version`. */
+export async function flashBackTo(caller: Caller, version: bigint): Promise<void> {
+  await untilDone(caller, () => commitRest(caller));
+  await untilDone(caller, () => flashBack(caller, version));
+}
+
 /** Retries after any failure. */
-async function untilDone({ ports }: FlashbackUser, attempt: () => Promise<void>): Promise<void> {
+async function untilDone({ ports }: Caller, attempt: () => Promise<void>): Promise<void> {
   while ((await failureOf(attempt())) !== undefined) await ports.clock.sleep(RETRY_MS, undefined);
 }
 
@@ -189,9 +199,9 @@ async function untilDone({ ports }: FlashbackUser, attempt: () => Promise<void>)
  * As in TiKV, a flashback also rolls back the leftover locks of committed transactions, so resolve
  * them first. Reads may have bypassed them.
  */
-async function commitRest({ world, name, ports, cluster, txn }: FlashbackUser): Promise<void> {
+async function commitRest({ world, name, ports, cluster, txn }: Caller): Promise<void> {
   const step = (): Backoff => new Backoff(ports, PATIENCE.timeoutMs, undefined);
-  const { start, end } = rangeOf(world, name);
+  const { start, end } = flashbackRange(world, name);
   const places = { start: encodeMemcomparable(start), end: encodeMemcomparable(end) };
   await clearLocks(cluster, await txn.timestamp(PATIENCE), step, places);
 }
@@ -200,14 +210,14 @@ async function commitRest({ world, name, ports, cluster, txn }: FlashbackUser): 
  * Starts over if a split or another flashback interferes, because nothing else reopens a prepared
  * region.
  */
-async function flashBack(flashbackUser: FlashbackUser, version: bigint): Promise<void> {
-  const startTs = await insist(flashbackUser, () => flashbackUser.txn.timestamp(PATIENCE));
-  await insist(flashbackUser, () => prepare(flashbackUser, startTs, version));
-  await insist(flashbackUser, () => finish(flashbackUser, startTs, version));
+async function flashBack(caller: Caller, version: bigint): Promise<void> {
+  const startTs = await insist(caller, () => caller.txn.timestamp(PATIENCE));
+  await insist(caller, () => prepare(caller, startTs, version));
+  await insist(caller, () => finish(caller, startTs, version));
 }
 
 /** Retries until success or rejection. */
-async function insist<T>({ ports }: FlashbackUser, attempt: () => Promise<T>): Promise<T> {
+async function insist<T>({ ports }: Caller, attempt: () => Promise<T>): Promise<T> {
   for (;;) {
     try {
       return await attempt();
@@ -218,9 +228,9 @@ async function insist<T>({ ports }: FlashbackUser, attempt: () => Promise<T>): P
   }
 }
 
-function prepare(flashbackUser: FlashbackUser, startTs: bigint, version: bigint): Promise<void> {
-  return everywhere(flashbackUser, async (backoff, located, startKey, endKey) => {
-    const sent = await flashbackUser.cluster.sendTo(backoff, located, REPEATABLE, (context) => ({
+function prepare(caller: Caller, startTs: bigint, version: bigint): Promise<void> {
+  return everywhere(caller, async (backoff, located, startKey, endKey) => {
+    const sent = await caller.cluster.sendTo(backoff, located, REPEATABLE, (context) => ({
       method: "KvPrepareFlashbackToVersion",
       request: PrepareFlashbackToVersionRequest.make({
         context,
@@ -235,14 +245,10 @@ function prepare(flashbackUser: FlashbackUser, startTs: bigint, version: bigint)
 }
 
 /** Uses a new timestamp per attempt, since a calculated commit_ts may have intervened. */
-async function finish(
-  flashbackUser: FlashbackUser,
-  startTs: bigint,
-  version: bigint,
-): Promise<void> {
-  const commitTs = await flashbackUser.txn.timestamp(PATIENCE);
-  await everywhere(flashbackUser, async (backoff, located, startKey, endKey) => {
-    const sent = await flashbackUser.cluster.sendTo(backoff, located, REPEATABLE, (context) => ({
+async function finish(caller: Caller, startTs: bigint, version: bigint): Promise<void> {
+  const commitTs = await caller.txn.timestamp(PATIENCE);
+  await everywhere(caller, async (backoff, located, startKey, endKey) => {
+    const sent = await caller.cluster.sendTo(backoff, located, REPEATABLE, (context) => ({
       method: "KvFlashbackToVersion",
       request: FlashbackToVersionRequest.make({
         context,
@@ -261,10 +267,10 @@ type Located = Parameters<Cluster["sendTo"]>[1];
 
 /** Runs in each region of the range. Undefined means reload the region; a string is a rejection. */
 async function everywhere(
-  { world, name, ports, cluster }: FlashbackUser,
+  { world, name, ports, cluster }: Caller,
   act: (backoff: Backoff, at: Located, start: Key, end: Key) => Promise<string | undefined>,
 ): Promise<void> {
-  const { start, end } = rangeOf(world, name);
+  const { start, end } = flashbackRange(world, name);
   const backoff = new Backoff(ports, PATIENCE.timeoutMs, undefined);
   for (let from = start; from < end;) {
     const located = await cluster.locate(backoff, from);

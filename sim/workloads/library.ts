@@ -11,6 +11,7 @@ import type { World } from "../kernel/world.ts";
 import { pick, pickWeighted, type Random } from "../random.ts";
 import { endpointsOf } from "../kernel/endpoints.ts";
 import type { Workload } from "./spec.ts";
+import { withCommitChecks } from "../checkers/client/commit-protocol.ts";
 
 /** One way of running a transaction. */
 export interface Mode {
@@ -120,7 +121,7 @@ export interface Library {
 }
 
 export function libraryOf(world: World, ports: Ports): Library {
-  const cluster = new Cluster(ports, endpointsOf(world), "transactional");
+  const cluster = new Cluster(withCommitChecks(world, ports), endpointsOf(world), "transactional");
   return { cluster, txn: new TxnClient(cluster) };
 }
 

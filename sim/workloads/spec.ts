@@ -1,5 +1,7 @@
 /** The clients of a scenario, as data. */
 
+export type ApplicationKind = "expiry" | "hot keys" | "hot keys without faults" | "deleteRange";
+
 export interface Workload {
   /** Clients on shared keys, and how they choose. */
   readonly registers: number;
@@ -57,6 +59,8 @@ export interface Workload {
   readonly rareReaders?: number;
   /** Recorded transactions get timestamps and values as in an embedded database. */
   readonly directCalls?: boolean;
+  /** One client for each entry. They share their keys, and need the bank or recorded clients. */
+  readonly applications?: readonly ApplicationKind[];
   /** Clients that watch transactional keys. One more writes for them. */
   readonly watchers?: number;
   /** Turns permissions on, and adds two transactional clients whose grants change. */

@@ -16,6 +16,7 @@ import { ETCD_BUGS } from "./etcd.ts";
 import { KEYSPACE_BUGS } from "./keyspaces.ts";
 import { PERMISSION_BUGS } from "./permissions.ts";
 import { ENCRYPTION_BUGS } from "./encryption.ts";
+import { APPLICATION_BUGS } from "./applications.ts";
 import { BACKUP_BUGS } from "./backups.ts";
 import { PUSH_DOWN_BUGS } from "./push-down.ts";
 import { WHOLE_TABLE_BUGS } from "./whole-tables.ts";
@@ -259,6 +260,7 @@ import { dropProposal, fail, noteProposed, type Proposal } from "./propose.ts";`
   ...PUSH_DOWN_BUGS,
   ...WHOLE_TABLE_BUGS,
   ...BACKUP_BUGS,
+  ...APPLICATION_BUGS,
   ...FEED_BUGS,
   ...PROTOCOL_BUGS,
   ...READ_BUGS,

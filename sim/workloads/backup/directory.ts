@@ -13,6 +13,7 @@ export const crcDigest: Digest = (bytes) => {
 export class Volume {
   /** Called before each write or removal. It may wait or throw. */
   beforeChange: () => Promise<void> = () => Promise.resolve();
+  afterWrite: (name: string) => void = () => undefined;
   readonly #directories = new Map<string, Map<string, Uint8Array>>();
 
   files(path: string): Map<string, Uint8Array> {
@@ -27,7 +28,11 @@ export class Volume {
       path,
       list: () => Promise.resolve([...files.keys()]),
       read: (name, maxBytes) => Promise.resolve(files.get(name)?.slice(0, maxBytes)),
-      write: (name, bytes) => this.beforeChange().then(() => void files.set(name, bytes)),
+      write: (name, bytes) =>
+        this.beforeChange().then(() => {
+          files.set(name, bytes);
+          this.afterWrite(name);
+        }),
       remove: (name) => this.beforeChange().then(() => void files.delete(name)),
       pathTo: (other) => other.path,
       resolve: (other) => this.directory(other),

@@ -28,6 +28,7 @@ import { OwnKeys } from "./own-keys.ts";
 import { clientState } from "../../cluster/client-state.ts";
 import { transactionAuthors } from "../../checkers/authors.ts";
 import type { WorkloadContext } from "../spec.ts";
+import { LogBackupSteps } from "../../checkers/client/log-backup-steps.ts";
 
 const THINK_US = 300_000;
 const [SHORT_TTL_SECONDS, LONG_TTL_SECONDS] = [2, 30];
@@ -71,7 +72,9 @@ class FollowedBackup {
   ) {
     this.#world = world;
     this.#name = name;
-    this.#ports = ports;
+    const steps = new LogBackupSteps(world, name, this.#volume.directory("backup"), crcDigest);
+    this.#volume.afterWrite = (file) => steps.onFileStored(file);
+    this.#ports = steps.observe(ports);
     this.#library = libraryOf(world, ports);
     const isOwn = below(random, 2) === 0;
     const other = pick(random, transactionalPrefixes(scenario));

@@ -6,7 +6,7 @@
 import { escaped, Key, keyFromBytes, keyToBytes, prefixEnd } from "../../../engine/base/bytes.ts";
 import type { KeyRange } from "../../../engine/base/range.ts";
 import type { ClientError } from "../../../engine/client/errors.ts";
-import type { WatchEvent } from "../../../engine/client/feed/watch.ts";
+import type { Change, WatchEvent } from "../../../engine/client/feed/watch.ts";
 import { Ending } from "../../../engine/client/signals.ts";
 import { encodeBound } from "../../../engine/mvcc/keys.ts";
 import { DENIED } from "../../../engine/protocol/status.ts";
@@ -19,6 +19,8 @@ import { countOutcome } from "../../checkers/history.ts";
 import { failureOf, type Library, PATIENCE } from "../library.ts";
 import { DELETED_PREFIX, WRITTEN_PREFIX } from "./writer.ts";
 import { clientState } from "../../cluster/client-state.ts";
+import type { WatchSteps } from "../../checkers/client/watch-steps.ts";
+import { unlessExpired } from "../../checkers/expiry.ts";
 
 const TIMEOUT = { timeoutMs: PATIENCE.timeoutMs };
 const prefixRange = (prefix: string): KeyRange => ({
@@ -52,7 +54,7 @@ export interface WatcherKind {
 /** Mutable: a snapshot and what watches have added to it. */
 interface Copy {
   readonly range: KeyRange;
-  readonly pairs: Map<Key, Uint8Array>;
+  readonly pairs: Map<Key, Change>;
   readonly delivery: Delivery;
   hasSnapshot: boolean;
 }
@@ -62,6 +64,7 @@ export class Watcher {
   hasStopped = false;
   readonly #world: World;
   readonly #checker: FeedChecker;
+  readonly #steps: WatchSteps;
   readonly name: string;
   readonly #kind: WatcherKind;
   readonly #random: Random;
@@ -70,9 +73,16 @@ export class Watcher {
   #isStopping = false;
   #bufferBytes: number;
 
-  constructor(world: World, name: string, checker: FeedChecker, kind: WatcherKind) {
+  constructor(
+    world: World,
+    name: string,
+    checker: FeedChecker,
+    steps: WatchSteps,
+    kind: WatcherKind,
+  ) {
     this.#world = world;
     this.#checker = checker;
+    this.#steps = steps;
     this.name = name;
     this.#kind = kind;
     this.#random = seededDraws(
@@ -116,17 +126,23 @@ export class Watcher {
     if (isQuiet) void clock.sleep(pick(random, [3000, 8000]), session).then(() => session.abort());
     if (isQuiet && this.#kind.hasGrants && chance(random, 300_000))
       await this.#watchOutsideGrants(library, session);
+    const holdMs = pick(random, [0, 2000, 10_000]);
+    this.#steps.onStart(copy.delivery);
+    let movedUs = world.timeUs;
     const events = library.txn.watch({
       start: keyToBytes(copy.range.start),
       end: keyToBytes(copy.range.end),
       from: copy.delivery.resolvedTs,
       snapshot: !copy.hasSnapshot,
       progress: !isQuiet,
-      holdMs: pick(random, [0, 2000, 10_000]),
+      holdMs,
       bufferBytes: this.#bufferBytes,
       signal: session,
     });
     for await (const event of events) {
+      // A quiet watch also advances without events.
+      this.#steps.onEvent(copy.delivery, event.commitTs, isQuiet ? 0 : movedUs + holdMs * 1000);
+      movedUs = world.timeUs;
       this.#apply(copy, event);
       if (!clientState(world).clientsActive || event.partial === true) continue;
       if (world.timeUs >= untilUs) return;
@@ -177,7 +193,7 @@ export class Watcher {
       const key = keyFromBytes(change.key);
       if (hasSnapshot) deliver(delivery, commitTs, { ...change, key });
       if (change.value === undefined) pairs.delete(key);
-      else pairs.set(key, change.value);
+      else pairs.set(key, change);
     }
     delivery.resolvedTs = commitTs;
     copy.hasSnapshot = partial !== true;
@@ -191,7 +207,9 @@ export class Watcher {
     for await (const { key, value } of snapshot.scan({ ...bounds, ...TIMEOUT }))
       read.set(keyFromBytes(key), value);
     const wrong = [...read.keys(), ...pairs.keys()].find(
-      (key) => !isSame(read.get(key), pairs.get(key)) && !isInGap(this.#checker, key),
+      (key) =>
+        !isSame(read.get(key), unlessExpired(pairs.get(key), snapshot.timestamp)?.value) &&
+        !isInGap(this.#checker, key),
     );
     if (wrong === undefined) return;
     const text = `${delivery.what} differs at "${escaped(wrong)}" from the snapshot ${snapshot.timestamp}`;

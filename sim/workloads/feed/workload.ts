@@ -18,7 +18,7 @@ import { failureOf, libraryOf } from "../library.ts";
 import { withGrants } from "./grants.ts";
 import { GRANTED_PREFIXES, Watcher } from "./watcher.ts";
 import { feedWriter } from "./writer.ts";
-import { archivesOf } from "../../checkers/version-archive.ts";
+import { WatchSteps } from "../../checkers/client/watch-steps.ts";
 import { leftOutOf } from "../../cluster/left-out.ts";
 import { unavailableOf } from "../../cluster/unavailable.ts";
 import { simulates } from "../../old-schedules.ts";
@@ -27,13 +27,13 @@ const POLL_US = 100_000;
 
 export class FeedWorkload {
   readonly #world: World;
-  readonly #checker: FeedChecker = feedChecker();
+  readonly #checker: FeedChecker;
   readonly #watchers: Watcher[] = [];
 
   /** Adds the watchers and one writer to `world`. */
   constructor(world: World, watchers: number) {
     this.#world = world;
-    archivesOf(world).feedArchive = this.#checker.archive;
+    this.#checker = feedChecker(world);
     const { clients, servers } = world;
     const next = (): [number, string] => [
       servers.length + clients.length,
@@ -49,13 +49,18 @@ export class FeedWorkload {
     const isOld = !simulates(world.knobs, "watch variations");
     const hasGrants =
       !isOld && chance(seededDraws(world.decisions, `client/${name}/grants`), 400_000);
+    const steps = new WatchSteps(world, checker);
     const own = (isOld ? [false] : [false, true]).map(
-      (isQuiet) => new Watcher(world, name, checker, { hasGrants, isQuiet }),
+      (isQuiet) => new Watcher(world, name, checker, steps, { hasGrants, isQuiet }),
     );
     this.#watchers.push(...own);
     const live = async (ports: Ports): Promise<void> => {
       const checked: Transport = {
         ...ports.transport,
+        pd(endpoint, call, options) {
+          steps.onPdCall(call);
+          return ports.transport.pd(endpoint, call, options);
+        },
         feed: (address) => checkedStream(world, checker, name, ports.transport.feed!(address)),
       };
       const transport = hasGrants ? withGrants(checked, GRANTED_PREFIXES) : checked;

@@ -1,0 +1,36 @@
+/** What applications do with the client library beyond plain transactions. */
+import type { Scenario } from "../sim/scenario.ts";
+import { NO_WORKLOAD } from "../sim/workloads/spec.ts";
+import { mergesTransactions } from "./merges.ts";
+
+/** The bank brings the final audit of locks and records. */
+const BASE = { ...NO_WORKLOAD, bank: 1, thinkMs: 1000 };
+
+export const applications: Scenario = {
+  ...mergesTransactions,
+  name: "applications",
+  summary:
+    "expiry, hot keys and deleteRange on shared keys, with GC, watches, backups and flashback",
+  cluster: { stores: [1, 3, 3], members: [1], replicas: [3] },
+  workload: {
+    ...BASE,
+    applications: ["expiry", "expiry", "expiry", "hot keys", "hot keys", "deleteRange"],
+    collectors: 1,
+    lifeTimesMs: [500, 2000],
+  },
+  safetyMs: 10_000,
+  extreme: [],
+};
+
+export const hotKeys: Scenario = {
+  name: "hot-keys",
+  summary: "many transactions of three clients update one key, and none may fail",
+  cluster: { stores: [1, 3], members: [1], replicas: [3] },
+  workload: { ...BASE, applications: Array.from({ length: 3 }, () => "hot keys without faults") },
+  faults: [],
+  network: "calm",
+  safetyMs: 2500,
+  livenessMs: 60_000,
+  settings: "usual",
+  extreme: [],
+};

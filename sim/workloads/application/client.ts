@@ -1,0 +1,95 @@
+/** The clients that use expiry, hot keys and `deleteRange`, and their operations by weight. */
+import { Backoff } from "../../../engine/client/backoff.ts";
+import { REPEATABLE } from "../../../engine/client/cluster.ts";
+import { ClientError } from "../../../engine/client/errors.ts";
+import { SplitRegionRequest } from "../../../engine/protocol/gen/kvrpcpb.ts";
+import { applicationChecker } from "../../checkers/application.ts";
+import { countOutcome } from "../../checkers/history.ts";
+import { pickNamed } from "../../decisions/choices.ts";
+import type { Client, World } from "../../kernel/world.ts";
+import { pick } from "../../random.ts";
+import { asyncClient } from "../async-client.ts";
+import { judgeFailure } from "../backup/host.ts";
+import { PATIENCE } from "../library.ts";
+import type { ApplicationKind } from "../spec.ts";
+import {
+  Application,
+  type Operation,
+  type Operations,
+  sessionKey,
+  SESSIONS,
+} from "./application.ts";
+import { backUp, backUpLog, flashBack, watch } from "./copies.ts";
+import { deleteLarge, deleteShared } from "./delete-range.ts";
+import { insert, put, read, workUnderLease } from "./expiry.ts";
+import { COUNTERS, insertOneRow, insertRows, takeTurns, updateCounters } from "./hot-keys.ts";
+
+const split: Operation = async ({ cluster, ports }, random) => {
+  const key = pick(random, [COUNTERS[1]!, sessionKey(random), SESSIONS.end]);
+  const backoff = new Backoff(ports, PATIENCE.timeoutMs, undefined);
+  await cluster.send(backoff, key, REPEATABLE, (context) => ({
+    method: "SplitRegion",
+    request: SplitRegionRequest.make({ context, splitKeys: [key] }),
+  }));
+};
+
+const KINDS: Readonly<Record<ApplicationKind, readonly [thinkMs: number, Operations]>> = {
+  expiry: [
+    200,
+    [
+      [4, "put", put],
+      [5, "read", read],
+      [5, "insert", insert],
+      [5, "serializable", workUnderLease],
+      [2, "watch", watch],
+      [1, "backup", backUp],
+      [1, "log backup", backUpLog],
+      [1, "flashback", flashBack],
+      [1, "split", split],
+    ],
+  ],
+  "hot keys": [
+    700,
+    [
+      [5, "update", updateCounters],
+      [2, "count and insert", insertRows],
+      [2, "insert", insertOneRow],
+      [1, "split", split],
+    ],
+  ],
+  "hot keys without faults": [300, [[1, "take turns", takeTurns]]],
+  deleteRange: [
+    1000,
+    [
+      [7, "shared", deleteShared],
+      [1, "large", deleteLarge],
+    ],
+  ],
+};
+
+export function applicationClient(
+  world: World,
+  node: number,
+  name: string,
+  kind: ApplicationKind,
+): Client {
+  const check = kind === "hot keys without faults" ? "hot keys" : kind;
+  const [thinkMs, operations] = KINDS[kind];
+  const weighted = operations.map(([weight, what, run]) => [weight, { what, run }] as const);
+  applicationChecker(world);
+  return asyncClient(world, node, name, (ports, operate) => {
+    const application = new Application(world, name, check, ports);
+    const fail = (problem: string): void => application.expect(false, problem);
+    return operate(thinkMs * 1000, async (random) => {
+      const { what, run } = pickNamed(random, "kind", weighted, (one) => one.what);
+      const outcome = await run(application, random).then(
+        () => "ok" as const,
+        (error: unknown) => {
+          if (error instanceof ClientError && error.reason === "misuse") fail(error.message);
+          return judgeFailure(error, fail);
+        },
+      );
+      countOutcome(world, name, `${check}: ${what}`, outcome);
+    });
+  });
+}

@@ -1,0 +1,123 @@
+/** Planted bugs of expiry, hot keys and `deleteRange`, and of a client's single steps. */
+import type { PlantedBug } from "./bug.ts";
+
+const bugsOf =
+  (source: string, scenario: string) =>
+  (id: string, name: string, file: string, find: string, replace: string): PlantedBug => ({
+    id,
+    name,
+    source,
+    tier: 1,
+    edits: [{ file: `engine/${file}.ts`, find, replace }],
+    scenarios: [scenario],
+  });
+
+const bug = bugsOf("docs/build/client.md", "applications");
+
+export const APPLICATION_BUGS: readonly PlantedBug[] = [
+  bug(
+    "N01",
+    "a value is still read in the millisecond of its expiry",
+    "mvcc/read/snapshot",
+    "expiresAtMs <= (readTs",
+    "expiresAtMs < (readTs",
+  ),
+  bug(
+    "N02",
+    "an expired value fails an insert",
+    "mvcc/key/constraint",
+    "const data = existing(versions, newest, lastReadTs(txn));",
+    "const data = existing(versions, newest, txn.forUpdateTs);",
+  ),
+  bug(
+    "N03",
+    "a serializable transaction commits after a key that it has locked has expired",
+    "client/serializable",
+    "isExpiredAt(first, commitTs)",
+    "isExpiredAt(first, lockTs)",
+  ),
+  bug(
+    "N04",
+    "a watch leaves out the expiry of a value",
+    "store/feed/rows",
+    "expiresAtMs: record.expiresAtMs,",
+    "",
+  ),
+  bug(
+    "N05",
+    "a log backup stores values without their expiry",
+    "client/backup/overflow",
+    "          expiresAt,\n",
+    "          expiresAt: 0 * expiresAt,\n",
+  ),
+  bug(
+    "N06",
+    "a flashback writes values without their expiry",
+    "mvcc/command/flashback",
+    "expiresAtMs: old?.write.expiresAtMs ?? 0,",
+    "expiresAtMs: 0,",
+  ),
+  bug(
+    "N07",
+    "GC keeps a value that has expired since its commit",
+    "mvcc/gc",
+    "isExpiredAt(write, this.safePoint)",
+    "isExpiredAt(write, commitTs)",
+  ),
+  bugsOf("release 0.3.0", "hot-keys")(
+    "N10",
+    "retries of different clients race again",
+    "client/retries",
+    "options.pessimistic === true ||",
+    "options.pessimistic !== true ||",
+  ),
+  bugsOf("docs/build/client.md", "hot-keys")(
+    "N11",
+    "a retry reads from before it got its locks",
+    "client/retries",
+    "locks.readTs,",
+    "locks.startTs,",
+  ),
+  bug(
+    "N12",
+    "a retry inserts a locked key that exists",
+    "client/transaction",
+    "held?.checkInserts(this.#buffer);",
+    "",
+  ),
+  bug(
+    "N13",
+    "deleteRange leaves the last key",
+    "client/delete-range",
+    "[...last.key, 0]",
+    "last.key",
+  ),
+  bugsOf("Percolator", "applications")(
+    "N20",
+    "a reader takes the value from the lock of a commit above its snapshot",
+    "client/resolver",
+    " && status.commitTs <= readTs;",
+    ";",
+  ),
+  bugsOf("the guarantees of watches", "change-feed")(
+    "N21",
+    "a watch advances with its fastest region",
+    "client/feed/spans",
+    "b.resolvedTs < a.resolvedTs ? b : a",
+    "b.resolvedTs > a.resolvedTs ? b : a",
+  ),
+  bugsOf("the guarantees of watches", "change-feed")(
+    "N22",
+    "the GC barrier of a client follows its fastest watch",
+    "client/feed/gc-hold",
+    "hold.position < oldest.position",
+    "hold.position > oldest.position",
+  ),
+  bugsOf("design note 033", "log-backups")(
+    "N23",
+    "a log backup moves its GC barrier before the changes are stored",
+    "client/backup/follow",
+    "    this.#position = resolvedTs;\n",
+    "    this.#position = resolvedTs;\n    this.#hold.advance(resolvedTs);\n",
+  ),
+];
