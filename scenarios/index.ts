@@ -131,7 +131,6 @@ export const SCENARIOS: readonly Scenario[] = [
   directCalls,
   isolationClocks,
   withForeignFaults(serializable),
-  serializable,
   applications,
   hotKeys,
   lastingLocks,
