@@ -11,12 +11,7 @@ import type { SharedConfig } from "../engine/raft/config.ts";
 import type { StorageConfig } from "../engine/storage/types.ts";
 import { DEFAULT_STORE, splitLimit, type StoreSettings } from "../engine/store/defaults.ts";
 import type { StoreConfig } from "../engine/store/types.ts";
-import {
-  oldPlacementConfig,
-  oldStoreConfig,
-  replaysLevel3,
-  replaysOldSchedule,
-} from "./old-schedules.ts";
+import { storeConfigAtLevel, placementConfigAtLevel } from "./old-schedules.ts";
 import { withOverrides } from "./small-limits.ts";
 import type { Knobs } from "./kernel/knobs.ts";
 
@@ -56,9 +51,7 @@ export function storeConfig(knobs: Knobs, i: number, seed: number): StoreConfig 
     capacityBytes: 1 << 30,
     seed,
   };
-  return replaysOldSchedule(knobs)
-    ? oldStoreConfig(config, knobs)
-    : withOverrides("store", config, knobs);
+  return withOverrides("store", storeConfigAtLevel(config, knobs), knobs);
 }
 
 function storeSettings(knobs: Knobs): StoreSettings {
@@ -79,7 +72,7 @@ function storeSettings(knobs: Knobs): StoreSettings {
     space: { ...space, checkMs: knobs.spaceCheckMs, logBytes: 1 << 15 },
     split: splitConfig(knobs),
     load: knobs.balances ? { ...load, splitQps: 60 } : load,
-    maxTs: replaysLevel3(knobs) ? { ...maxTs, trustsRequests: true } : maxTs,
+    maxTs,
     maxTombstones: knobs.maxTombstones,
     ingestBytes: knobs.ingestBytes,
     memtableBytes: knobs.freezesEagerly ? EAGER_BYTES : knobs.memtableBytes,
@@ -93,7 +86,6 @@ function storeSettings(knobs: Knobs): StoreSettings {
       storeBytes: 4096,
       pipelined: knobs.pipelinedLocks,
       waitMs: knobs.lockWaitMs,
-      ...(replaysLevel3(knobs) && { dropsLatchedLocks: true }),
     },
     reads: {
       ...reads,
@@ -175,7 +167,6 @@ export function placementConfig(
     locationLabels: knobs.spreadsReplicas ? [RACK] : [],
     // A window is made once a tick: shorter ones would let the oracle run slower than time.
     windowMs: Math.max(knobs.windowMs, 2 * knobs.tickMs),
-    ...(replaysLevel3(knobs) && { driftsFromClock: true }),
     idBatch: knobs.idBatch,
     ...(knobs.schedulers ? {} : { schedulers: [] }),
     schedule: {
@@ -193,9 +184,7 @@ export function placementConfig(
           operatorMs: 5 * knobs.storeHeartbeatMs,
         }),
   };
-  return replaysOldSchedule(knobs)
-    ? oldPlacementConfig(config, knobs)
-    : withOverrides("placement", config, knobs);
+  return withOverrides("placement", placementConfigAtLevel(config, knobs), knobs);
 }
 
 /** Low enough to be reached with a few empty regions. */

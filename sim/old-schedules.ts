@@ -52,13 +52,6 @@ const LAST_OLD_LEVEL = 2;
 const isOldSchedule = (schedule: Schedule): boolean =>
   levelOf(schedule).featureLevel <= LAST_OLD_LEVEL;
 
-export const replaysOldSchedule = ({ featureLevel }: Knobs): boolean =>
-  featureLevel <= LAST_OLD_LEVEL;
-
-/** True for a schedule of release 0.3.0 or earlier. */
-export const replaysLevel3 = ({ featureLevel }: Pick<Knobs, "featureLevel">): boolean =>
-  featureLevel <= 3;
-
 /** Usual values that have changed since. */
 export const oldUsualKnobs = (schedule: Schedule): Partial<Knobs> =>
   isOldSchedule(schedule) ? { spaceCheckMs: 0 } : {};
@@ -87,7 +80,23 @@ export function oldKnobs(
   };
 }
 
-export function oldStoreConfig(config: StoreConfig, knobs: Knobs): StoreConfig {
+export function storeConfigAtLevel(today: StoreConfig, knobs: Knobs): StoreConfig {
+  if (knobs.featureLevel > 3) return today;
+  const config: StoreConfig = {
+    ...today,
+    maxTs: { ...today.maxTs, trustsRequests: true },
+    pessimistic: { ...today.pessimistic, dropsLatchedLocks: true },
+  };
+  return knobs.featureLevel > LAST_OLD_LEVEL ? config : oldStoreConfig(config, knobs);
+}
+
+export function placementConfigAtLevel(today: PlacementConfig, knobs: Knobs): PlacementConfig {
+  if (knobs.featureLevel > 3) return today;
+  const config: PlacementConfig = { ...today, driftsFromClock: true };
+  return knobs.featureLevel > LAST_OLD_LEVEL ? config : oldPlacementConfig(config, knobs);
+}
+
+function oldStoreConfig(config: StoreConfig, knobs: Knobs): StoreConfig {
   const { space, split, reads, storage } = config;
   const reclaims = space.checkMs > 0;
   return {
@@ -99,7 +108,7 @@ export function oldStoreConfig(config: StoreConfig, knobs: Knobs): StoreConfig {
   };
 }
 
-export function oldPlacementConfig(config: PlacementConfig, knobs: Knobs): PlacementConfig {
+function oldPlacementConfig(config: PlacementConfig, knobs: Knobs): PlacementConfig {
   if (knobs.balances) return { ...config, buriesDrained: false };
   const schedule = {
     ...config.schedule,

@@ -34,13 +34,13 @@ export const CRASH_CLIENT: TimedFault<{ readonly type: "crash_client" }, Crashed
     `${event.client} crashes ${event.restarts ? lasting(lastsUs) : "permanently"}`,
 };
 
-export function drawPausedClient(world: World, random: Random): PausedClient | undefined {
+function drawPausedClient(world: World, random: Random): PausedClient | undefined {
   const candidates = world.clients.filter((client) => !isGone(world, client));
   if (candidates.length === 0) return undefined;
   return { type: "pause_client", client: pick(random, candidates).name };
 }
 
-export function pauseClient(
+function pauseClient(
   world: World,
   { client: name }: PausedClient,
   lastsUs: number,
@@ -53,14 +53,14 @@ export function pauseClient(
   return { end: undefined };
 }
 
-export function drawCrashedClient(world: World, random: Random): CrashedClient | undefined {
+function drawCrashedClient(world: World, random: Random): CrashedClient | undefined {
   const candidates = world.clients.filter(({ guest }) => guest?.crash !== undefined);
   if (candidates.length === 0) return undefined;
   const { name, guest } = pick(random, candidates);
   return { type: "crash_client", client: name, restarts: guest?.restarts === true };
 }
 
-export function crashClient(
+function crashClient(
   world: World,
   { client: name }: CrashedClient,
   lastsUs: number,

@@ -44,11 +44,7 @@ export const CLOCK: TimedFault<
   isMild: ({ type }) => type === "clock_drift",
 };
 
-export function drawClock(
-  world: World,
-  type: ClockFaultEvent["type"],
-  random: Random,
-): ClockFaultEvent {
+function drawClock(world: World, type: ClockFaultEvent["type"], random: Random): ClockFaultEvent {
   const machine = pick(random, clocksOf(world)).name;
   switch (type) {
     case "clock_drift":
@@ -65,7 +61,7 @@ export function drawClock(
   }
 }
 
-export function disturbClock(world: World, faultEvent: ClockFaultEvent): InjectedFault | undefined {
+function disturbClock(world: World, faultEvent: ClockFaultEvent): InjectedFault | undefined {
   const clock = clocksOf(world).find(({ name }) => name === faultEvent.machine)?.clock;
   if (clock === undefined) return undefined;
   switch (faultEvent.type) {

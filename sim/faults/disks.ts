@@ -66,11 +66,7 @@ export const DISK: TimedFault<DiskSpec, DiskFaultEvent> = {
   },
 };
 
-export function drawDisk(
-  world: World,
-  fault: DiskSpec,
-  random: Random,
-): DiskFaultEvent | undefined {
+function drawDisk(world: World, fault: DiskSpec, random: Random): DiskFaultEvent | undefined {
   const machine = (fault.of === "one" ? world.stores[0] : pick(random, world.servers))?.name;
   if (machine === undefined) return undefined;
   switch (fault.type) {
@@ -95,7 +91,7 @@ export function drawDisk(
   }
 }
 
-export function disturbDisk(world: World, faultEvent: DiskFaultEvent): InjectedFault | undefined {
+function disturbDisk(world: World, faultEvent: DiskFaultEvent): InjectedFault | undefined {
   const machine = machineCalled(world, faultEvent.machine);
   if (machine === undefined) return undefined;
   const { disk } = machine;

@@ -84,11 +84,7 @@ export function drawFlapping(world: World, among: Among, random: Random): Flappi
   };
 }
 
-export function flap(
-  world: World,
-  faultEvent: Flapping,
-  lastsUs: number,
-): InjectedFault | undefined {
+function flap(world: World, faultEvent: Flapping, lastsUs: number): InjectedFault | undefined {
   const { cutUs, wholeUs } = faultEvent;
   const links = linksCalled(world, faultEvent.links);
   if (links.length === 0 || cutUs < 1 || wholeUs < 1) return undefined;
@@ -130,7 +126,7 @@ export function drawSwizzle(
   };
 }
 
-export function swizzle(world: World, { nodes, links }: Swizzle): InjectedFault {
+function swizzle(world: World, { nodes, links }: Swizzle): InjectedFault {
   const { timeUs } = world;
   for (const { name, fromUs, untilUs } of nodes) {
     const own = linksCalled(

@@ -109,7 +109,7 @@ export const HOLD: TimedFault<HoldSpec, HoldFaultEvent> = {
   describe: (event, lastsUs) => `${heldMessages(event)} ${lasting(lastsUs)}`,
 };
 
-export function drawTransactionalHold(
+function drawTransactionalHold(
   { kinds = TRANSACTIONAL }: Extract<HoldSpec, { type: "hold_transactions" }>,
   random: Random,
 ): HoldFaultEvent {
@@ -131,7 +131,7 @@ const DELAYS = [
 /** For messages that are held on purpose: until elections, and changes of members, are over. */
 const LONG_DELAYS = [...DELAYS, { type: "uniform", lowUs: 1_000_000, highUs: 6_000_000 }] as const;
 
-export function drawHold(
+function drawHold(
   world: World,
   { types = TYPES }: Extract<HoldSpec, { type: "hold" }>,
   random: Random,
@@ -149,7 +149,7 @@ export function drawHold(
   };
 }
 
-export function hold(world: World, faultEvent: HoldFaultEvent): InjectedFault | undefined {
+function hold(world: World, faultEvent: HoldFaultEvent): InjectedFault | undefined {
   const { sender, messageType, millionths, delay, maxCopies, repeatsCalls } = faultEvent;
   const from = sender === undefined ? undefined : machineCalled(world, sender)?.node;
   if (sender !== undefined && from === undefined) return undefined;

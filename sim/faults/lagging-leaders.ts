@@ -41,7 +41,7 @@ export const LAGGING_LEADER: TimedFault<{ readonly type: "lagging_leader" }, Lag
     }),
 };
 
-export function drawLaggingLeader(world: World, random: Random): LaggingLeader | undefined {
+function drawLaggingLeader(world: World, random: Random): LaggingLeader | undefined {
   const { electionMs } = world.knobs;
   // A leader keeps its lease through a stall that is shorter than the election timeout.
   const slow = (): number => between(random, 50, 950) * electionMs;
@@ -62,7 +62,7 @@ export function drawLaggingLeader(world: World, random: Random): LaggingLeader |
   return { type: "lagging_leader", machine: machine.name, stallsUs, splitKey: key };
 }
 
-export function lagLeader(world: World, fault: LaggingLeader): InjectedFault | undefined {
+function lagLeader(world: World, fault: LaggingLeader): InjectedFault | undefined {
   const machine = machineCalled(world, fault.machine);
   if (machine === undefined) return undefined;
   const splits = machine.kind === "store" && fault.splitKey !== "";

@@ -43,7 +43,7 @@ export const LOG_ROT: TimedFault<{ readonly type: "log_rot" }, LogRot> = {
   isMild: () => true,
 };
 
-export function drawLogRot(world: World, random: Random): LogRot | undefined {
+function drawLogRot(world: World, random: Random): LogRot | undefined {
   const candidates = wipeable(world, false).flatMap((machine) => {
     const places = placesOf(machine);
     return places.length > 0 ? [{ machine, places }] : [];
@@ -56,11 +56,7 @@ export function drawLogRot(world: World, random: Random): LogRot | undefined {
 }
 
 /** The store is back, empty, after `lastsUs`. */
-export function rotLog(
-  world: World,
-  faultEvent: LogRot,
-  lastsUs: number,
-): InjectedFault | undefined {
+function rotLog(world: World, faultEvent: LogRot, lastsUs: number): InjectedFault | undefined {
   const machine = storeCalled(world, faultEvent.machine);
   if (machine === undefined || !wipeable(world, false).includes(machine)) return undefined;
   if (!isPlace(machine, faultEvent)) return undefined;

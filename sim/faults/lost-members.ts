@@ -41,7 +41,7 @@ export const WIPE_MEMBER: TimedFault<{ readonly type: "wipe_member" }, MemberWip
   install: (world) => on(world, AWAITING_CONVERGENCE, replaceLostMembers),
 };
 
-export function drawMemberWipe(world: World, random: Random): MemberWipe | undefined {
+function drawMemberWipe(world: World, random: Random): MemberWipe | undefined {
   const candidates = wipeable(world);
   if (candidates.length === 0) return undefined;
   return {
@@ -52,7 +52,7 @@ export function drawMemberWipe(world: World, random: Random): MemberWipe | undef
 }
 
 /** It is back, empty, after `lastsUs`. */
-export function wipeMember(
+function wipeMember(
   world: World,
   faultEvent: MemberWipe,
   lastsUs: number,
@@ -128,7 +128,7 @@ function isReplaced(world: World, machine: PlacementMachine): boolean {
 }
 
 /** Removes the lost peers, so that all members can rejoin. */
-export function replaceLostMembers(world: World): void {
+function replaceLostMembers(world: World): void {
   for (const machine of world.members) if (machine.losses.length > 0) isReplaced(world, machine);
 }
 

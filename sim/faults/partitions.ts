@@ -56,7 +56,7 @@ export const CLOG: TimedFault<ClogSpec, ClogFaultEvent> = {
   describe: (event) => `the links from ${listed(event.nodes.map(({ name }) => name))} stall`,
 };
 
-export function drawPartition(
+function drawPartition(
   world: World,
   fault: PartitionSpec,
   random: Random,
@@ -72,14 +72,14 @@ export function drawPartition(
   return { type: "cut", shape, nodes: names, links: namedLinks(world, links) };
 }
 
-export function cutLinks(world: World, { links: named }: CutFaultEvent): InjectedFault | undefined {
+function cutLinks(world: World, { links: named }: CutFaultEvent): InjectedFault | undefined {
   const links = linksCalled(world, named);
   if (links.length === 0) return undefined;
   cut(world.network, links);
   return { end: () => mend(world.network, links) };
 }
 
-export function drawClog(
+function drawClog(
   world: World,
   among: Among,
   lastsUs: number,
@@ -101,7 +101,7 @@ export function drawClog(
   };
 }
 
-export function clogLinks(world: World, { nodes, links }: ClogFaultEvent): InjectedFault {
+function clogLinks(world: World, { nodes, links }: ClogFaultEvent): InjectedFault {
   for (const { name, us } of nodes) {
     const own = linksCalled(
       world,

@@ -60,18 +60,14 @@ export const PAUSE: TimedFault<PauseSpec, Pause> = {
   describe: (event, lastsUs) => `${event.machine} is paused ${lasting(lastsUs)}`,
 };
 
-export function drawCrash(
-  world: World,
-  { of, power }: CrashSpec,
-  random: Random,
-): Crash | undefined {
+function drawCrash(world: World, { of, power }: CrashSpec, random: Random): Crash | undefined {
   const lossy = power === "always" || (power === "sometimes" && chance(random, 500_000));
   const candidates = machinesOf(world, of).filter(isAlive);
   if (candidates.length === 0) return undefined;
   return { type: "crash", machine: pick(random, candidates).name, power: lossy };
 }
 
-export function crashOne(
+function crashOne(
   world: World,
   { machine: name, power }: Crash,
   lastsUs: number,
@@ -91,7 +87,7 @@ export const drawBlackout = (world: World, lastsUs: number, random: Random): Bla
   })),
 });
 
-export function blackOut(world: World, { starts }: Blackout): InjectedFault {
+function blackOut(world: World, { starts }: Blackout): InjectedFault {
   for (const { machine: name, afterUs } of starts) {
     const machine = machineCalled(world, name);
     if (machine === undefined) continue;
@@ -101,13 +97,13 @@ export function blackOut(world: World, { starts }: Blackout): InjectedFault {
   return { end: undefined };
 }
 
-export function drawPause(world: World, of: Among, random: Random): Pause | undefined {
+function drawPause(world: World, of: Among, random: Random): Pause | undefined {
   const candidates = machinesOf(world, of).filter(({ status }) => status === "up");
   if (candidates.length === 0) return undefined;
   return { type: "pause", machine: pick(random, candidates).name };
 }
 
-export function pauseOne(world: World, faultEvent: Pause): InjectedFault | undefined {
+function pauseOne(world: World, faultEvent: Pause): InjectedFault | undefined {
   const machine = machineCalled(world, faultEvent.machine);
   if (machine?.status !== "up") return undefined;
   pause(machine);

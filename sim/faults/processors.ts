@@ -38,7 +38,7 @@ export const SLOW_CPU: TimedFault<{ readonly type: "slow_cpu" }, SlowCpu> = {
     }),
 };
 
-export function drawSlowCpu({ servers }: World, random: Random): SlowCpu {
+function drawSlowCpu({ servers }: World, random: Random): SlowCpu {
   const isAll = chance(random, 500_000);
   return {
     type: "slow_cpu",
@@ -48,7 +48,7 @@ export function drawSlowCpu({ servers }: World, random: Random): SlowCpu {
   };
 }
 
-export function slowCpus(world: World, { machines, times, restarts }: SlowCpu): InjectedFault {
+function slowCpus(world: World, { machines, times, restarts }: SlowCpu): InjectedFault {
   const slowed = machines.flatMap((name) => machineCalled(world, name) ?? []);
   if (restarts) restartAll(world, slowed.filter(isAlive));
   return { end: slowDown(slowed, times) };

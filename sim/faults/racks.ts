@@ -33,7 +33,7 @@ export const RACK: TimedFault<{ readonly type: "rack" }, RackFaultEvent> = {
   },
 };
 
-export function drawRack(world: World, random: Random): RackFaultEvent {
+function drawRack(world: World, random: Random): RackFaultEvent {
   const { hosts } = world.knobs;
   const racks = hosts || Math.min(RACKS, Math.max(world.stores.length, world.members.length));
   const number = pick(
@@ -53,7 +53,7 @@ export function drawRack(world: World, random: Random): RackFaultEvent {
   };
 }
 
-export function failRack(
+function failRack(
   world: World,
   { servers, loses }: RackFaultEvent,
   lastsUs: number,

@@ -37,7 +37,7 @@ export const REARRANGE_REGION: TimedFault<{ readonly type: "rearrange_region" },
  * Any arrangement that has a voter; most have something in common with the one before it, and
  * differ in more than one voter.
  */
-export function drawRearrangement(world: World, random: Random): Rearrangement | undefined {
+function drawRearrangement(world: World, random: Random): Rearrangement | undefined {
   const replicas = replicasOf(pick(random, world.stores));
   if (replicas.length === 0) return undefined;
   const { region } = pick(random, replicas);
@@ -62,7 +62,7 @@ export function drawRearrangement(world: World, random: Random): Rearrangement |
  * timers the operator cancels one that waits for a store that is not healed, instead of waiting
  * ten minutes for its timeout. Call it repeatedly.
  */
-export function cancelStalledRearrangements(world: World): void {
+function cancelStalledRearrangements(world: World): void {
   const leader = leaderOf(world);
   const leadership = leader?.state?.leadership;
   if (!world.knobs.productionTimers || leader === undefined || leadership === undefined) return;

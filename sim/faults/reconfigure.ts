@@ -36,11 +36,7 @@ export const RECONFIGURE: TimedFault<ReconfigureSpec, Reconfiguration> = {
   },
 };
 
-export function drawReconfiguration(
-  world: World,
-  of: Among,
-  random: Random,
-): Reconfiguration | undefined {
+function drawReconfiguration(world: World, of: Among, random: Random): Reconfiguration | undefined {
   const candidates = machinesOf(world, of).filter(isAlive);
   if (candidates.length === 0) return undefined;
   const values = Object.entries(changeableValues(world.knobs)) as [string, unknown[]][];
@@ -54,7 +50,7 @@ export function drawReconfiguration(
   };
 }
 
-export function reconfigure(
+function reconfigure(
   world: World,
   { machine: name, settings }: Reconfiguration,
   lastsUs: number,

@@ -77,11 +77,7 @@ export const RETRY: TimedFault<RetrySpec, Retry> = {
   needsTiming: true,
 };
 
-export function drawRetry(
-  world: World,
-  operation: RetriedOperation,
-  random: Random,
-): Retry | undefined {
+function drawRetry(world: World, operation: RetriedOperation, random: Random): Retry | undefined {
   const none = { region: 0, target: 0, splitKey: "", voters: [] };
   const retry: Retry = { type: "retry", operation, ...none };
   if (operation === "merge") {
@@ -111,7 +107,7 @@ function drawMove(world: World, random: Random): Pick<Retry, "region" | "voters"
   return { region: region.id, voters: stores.map(({ name }) => name) };
 }
 
-export function startRetry(world: World, retry: Retry): InjectedFault {
+function startRetry(world: World, retry: Retry): InjectedFault {
   const run: Run = { world, retry, undos: new Set() };
   const steps = OPERATIONS[retry.operation](run);
   let awaited: (() => boolean) | undefined;

@@ -38,7 +38,7 @@ export const STAGED_ISOLATION: TimedFault<{ readonly type: "betray" }, StagedIso
   },
 };
 
-export function drawStagedIsolation(world: World, random: Random): StagedIsolation | undefined {
+function drawStagedIsolation(world: World, random: Random): StagedIsolation | undefined {
   const groups = [...groupChecker(world).groups.values()];
   const led = groups.flatMap((group) => leaderAndFollowers(group) ?? []);
   if (led.length === 0) return undefined;
@@ -57,7 +57,7 @@ export function drawStagedIsolation(world: World, random: Random): StagedIsolati
   };
 }
 
-export function isolateLeaderInStages(
+function isolateLeaderInStages(
   world: World,
   faultEvent: StagedIsolation,
   lastsUs: number,

@@ -27,7 +27,7 @@ export const TRANSFER_LEADER: TimedFault<{ readonly type: "transfer_leader" }, T
   isMild: () => true,
 };
 
-export function drawTransfer(world: World, random: Random): Transfer | undefined {
+function drawTransfer(world: World, random: Random): Transfer | undefined {
   if (world.members.length > 1 && chance(random, 300_000)) {
     return { type: "transfer_placement", member: pick(random, world.members).name };
   }

@@ -48,7 +48,7 @@ export const TRAP: TimedFault<TrapSpec, TrapFaultEvent> = {
   install: (world) => on(world, FAULTS_ENDED, () => trapsOf(world).clear()),
 };
 
-export function drawTrap(world: World, of: Among, random: Random): TrapFaultEvent | undefined {
+function drawTrap(world: World, of: Among, random: Random): TrapFaultEvent | undefined {
   const candidates = machinesOf(world, of).filter(isAlive);
   if (candidates.length === 0) return undefined;
   return {

@@ -38,7 +38,7 @@ export const UPGRADE: TimedFault<{ readonly type: "upgrade" }, Upgrade> = {
     on(world, PLACEMENT_STEPPED, (_, { after }) => finishUpgradeAfterRemoval(world, after.catalog)),
 };
 
-export function drawUpgrade(world: World, random: Random): Upgrade | undefined {
+function drawUpgrade(world: World, random: Random): Upgrade | undefined {
   const rollback = chance(random, 200_000);
   const machines = candidates(world, rollback);
   return machines.length === 0
@@ -46,7 +46,7 @@ export function drawUpgrade(world: World, random: Random): Upgrade | undefined {
     : { type: "upgrade", machine: pick(random, machines).name, rollback };
 }
 
-export function upgrade(
+function upgrade(
   world: World,
   { machine: name, rollback }: Upgrade,
   downUs: number,
@@ -67,7 +67,7 @@ const RESTART_US = 200_000;
  * operator then installs the new build on the stores that still have the old one: the cluster would
  * refuse them, and their replacements. Call it before the effects of a step that led to `catalog`.
  */
-export function finishUpgradeAfterRemoval(world: World, catalog: Catalog): void {
+function finishUpgradeAfterRemoval(world: World, catalog: Catalog): void {
   if (!isUpgrading(world) || world.members.some((member) => isOldBuild(world, member))) return;
   const { featureLevel } = world.knobs;
   const old = catalog.stores.filter(({ gitHash }) => levelOfTag(gitHash) < featureLevel);

@@ -35,7 +35,7 @@ export const WIPE: TimedFault<WipeSpec, Wipe> = {
   isMild: () => true,
 };
 
-export function drawWipe(world: World, regardless: boolean, random: Random): Wipe | undefined {
+function drawWipe(world: World, regardless: boolean, random: Random): Wipe | undefined {
   const candidates = wipeable(world, regardless);
   if (candidates.length === 0) return undefined;
   return { type: "wipe", machine: pick(random, candidates).name, regardless };
