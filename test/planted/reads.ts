@@ -70,6 +70,20 @@ export const READ_BUGS: readonly PlantedBug[] = [
     scenarios: ["coprocessor"],
   },
   {
+    id: "C20",
+    name: "a direct get passes the in-memory lock of a commit in progress",
+    source: "design note 010",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/store/local-reader.ts",
+        find: "tree.get(state.timestamps.concurrency.locks, encoded) !== undefined",
+        replace: "tree.get(state.timestamps.concurrency.locks, key) !== undefined",
+      },
+    ],
+    scenarios: ["direct-calls"],
+  },
+  {
     id: "C10",
     name: "a scan for locks does not raise max_ts",
     source: "design note 010",
