@@ -2,7 +2,7 @@
 import type { Now } from "../base/time.ts";
 import { leaseReadIndex } from "../raft/query.ts";
 import { withOracle } from "./leadership.ts";
-import { follow, grant, type Granted, isBehind } from "./oracle.ts";
+import { advanceTo, follow, grant, type Granted, isBehind, leadMs } from "./oracle.ts";
 import type { PlacementState } from "./state.ts";
 import { draftOf } from "./turn.ts";
 
@@ -21,4 +21,19 @@ export function grantLocally(
   const next = draftOf(state);
   next.leadership = withOracle(leadership, result.oracle);
   return { state: next, granted: result.granted };
+}
+
+/**
+ * Follows a step of the wall clock at once, such as that of a test's fake timers. The oracle cannot
+ * go back, so this is only for data that ends with its process.
+ */
+export function withOracleAtClock(state: PlacementState, now: Now): PlacementState {
+  const { leadership } = state;
+  if (leadership?.ready !== true) return state;
+  const { oracle } = leadership;
+  const lead = leadMs(oracle, now);
+  if (lead >= 0) return state;
+  const next = draftOf(state);
+  next.leadership = withOracle(leadership, advanceTo(oracle, oracle.physical - lead));
+  return next;
 }

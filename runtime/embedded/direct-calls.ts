@@ -2,41 +2,60 @@
 import type { Key } from "../../engine/base/bytes.ts";
 import { composeTimestamp, type Timestamp } from "../../engine/base/timestamp.ts";
 import type { Direct, DirectCalls } from "../../engine/client/ports.ts";
-import { grantLocally } from "../../engine/placement/local-timestamp.ts";
+import { grantLocally, withOracleAtClock } from "../../engine/placement/local-timestamp.ts";
 import type { GetResponse } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { MemberHost } from "../node/member-host.ts";
 import type { StoreHost } from "../node/store-host.ts";
 import { copyOfGet } from "./copies.ts";
 import type { TimeSlices } from "./time-slices.ts";
+import type { LocalTransport } from "./transport.ts";
 
 export class LocalDirectCalls implements DirectCalls {
   readonly #member: MemberHost["driver"];
   readonly #store: StoreHost;
   readonly #slices: TimeSlices;
-  readonly #calls: { made: number };
+  readonly #calls: LocalTransport["calls"];
+  readonly #followsClockSteps: boolean;
 
-  constructor(member: MemberHost, store: StoreHost, slices: TimeSlices, calls: { made: number }) {
+  constructor(
+    member: MemberHost,
+    store: StoreHost,
+    slices: TimeSlices,
+    calls: LocalTransport["calls"],
+    followsClockSteps: boolean,
+  ) {
+    this.#followsClockSteps = followsClockSteps;
     this.#member = member.driver;
     this.#store = store;
     this.#slices = slices;
     this.#calls = calls;
   }
 
-  /** A call waits for one turn. If that has no time left either, it becomes a request. */
-  timestamp(mayWait: boolean = true): Direct<Timestamp> {
+  timestamp(): Direct<Timestamp> {
     const nowMs = performance.now();
     this.#calls.made += 1;
     if (this.#slices.hasTime(nowMs)) return this.#grant(nowMs);
-    return mayWait ? this.#slices.nextTurn().then(() => this.timestamp(false)) : undefined;
+    return this.#later((laterMs) => this.#grant(laterMs));
   }
 
-  get(key: Key, version: Timestamp, mayWait: boolean = true): Direct<GetResponse> {
+  get(key: Key, version: Timestamp): Direct<GetResponse> {
     const nowMs = performance.now();
     this.#calls.made += 1;
-    if (!this.#slices.hasTime(nowMs))
-      return mayWait
-        ? this.#slices.nextTurn().then(() => this.get(key, version, false))
-        : undefined;
+    if (this.#slices.hasTime(nowMs)) return this.#get(nowMs, key, version);
+    return this.#later((laterMs) => this.#get(laterMs, key, version));
+  }
+
+  #later<T>(call: (nowMs: number) => T | undefined): Direct<T> {
+    const turn = this.#slices.wait();
+    if (turn === undefined) return undefined;
+    this.#calls.pending += 1;
+    return turn.then(() => {
+      this.#calls.pending -= 1;
+      return call(performance.now());
+    });
+  }
+
+  #get(nowMs: number, key: Key, version: Timestamp): GetResponse | undefined {
     if (version > this.#store.issuedTs) this.#grant(nowMs);
     const response = this.#store.get(nowMs, key, version);
     return response && copyOfGet(response);
@@ -45,7 +64,9 @@ export class LocalDirectCalls implements DirectCalls {
   #grant(monotonicMs: number): Timestamp | undefined {
     const member = this.#member;
     if (member.isStopped) return undefined;
-    const result = grantLocally(member.state, { monotonicMs, wallMs: Date.now() });
+    const now = { monotonicMs, wallMs: Date.now() };
+    if (this.#followsClockSteps) member.replaceState(withOracleAtClock(member.state, now));
+    const result = grantLocally(member.state, now);
     if (result === undefined) return undefined;
     member.replaceState(result.state);
     const { physical, logical } = result.granted;

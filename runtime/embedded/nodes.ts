@@ -148,7 +148,7 @@ class LocalNodes implements Nodes {
     });
     this.transport = this.#newTransport();
     const { calls } = this.transport;
-    this.direct = new LocalDirectCalls(this.#member, this.#store, slices, calls);
+    this.direct = new LocalDirectCalls(this.#member, this.#store, slices, calls, options.inMemory);
     this.#ticker = new Ticker(
       openedStore.state.config.tickMs,
       () => {

@@ -6,25 +6,32 @@
 import { nextTick } from "./real-timers.ts";
 
 const SLICE_MS = 1;
+/** Of the direct calls that wait. */
+const CALLS_PER_TURN = 128;
+const MAX_TURNS = 1024;
 
 export class TimeSlices {
   /** Undefined before the first work of a turn. */
   #endMs: number | undefined;
   #tasks: (() => void)[] = [];
-  #nextTurn: Promise<void> | undefined;
-  #beginTurn: (() => void) | undefined;
+  /** One for each of the next turns. */
+  readonly #groups: (() => void)[][] = [];
 
   /** Whether work may begin now. */
   hasTime(nowMs: number): boolean {
     if (this.#endMs !== undefined) return nowMs < this.#endMs;
-    this.#endMs = nowMs + SLICE_MS;
-    setImmediate(this.#endTurn);
+    this.#begin(nowMs);
     return true;
   }
 
-  /** Call only after `hasTime`. */
-  nextTurn(): Promise<void> {
-    return (this.#nextTurn ??= new Promise((resolve) => (this.#beginTurn = resolve)));
+  /** After `hasTime` was false: waits in order for a later turn. Undefined if too many do. */
+  wait(): Promise<void> | undefined {
+    const groups = this.#groups;
+    if ((groups.at(-1)?.length ?? CALLS_PER_TURN) === CALLS_PER_TURN) {
+      if (groups.length === MAX_TURNS) return undefined;
+      groups.push([]);
+    }
+    return new Promise((resolve) => groups.at(-1)!.push(resolve));
   }
 
   /**
@@ -35,6 +42,11 @@ export class TimeSlices {
     if (this.#tasks.push(task) === 1 && this.hasTime(performance.now())) nextTick(this.#runTasks);
   };
 
+  #begin(nowMs: number): void {
+    this.#endMs = nowMs + SLICE_MS;
+    setImmediate(this.#endTurn);
+  }
+
   readonly #runTasks = (): void => {
     const tasks = this.#tasks;
     this.#tasks = [];
@@ -42,8 +54,9 @@ export class TimeSlices {
   };
 
   readonly #endTurn = (): void => {
-    this.#beginTurn?.();
-    this.#endMs = this.#nextTurn = this.#beginTurn = undefined;
+    this.#endMs = undefined;
+    for (const resume of this.#groups.shift() ?? []) resume();
+    if (this.#groups.length > 0) this.#begin(performance.now());
     this.#runTasks();
   };
 }

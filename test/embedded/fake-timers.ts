@@ -1,7 +1,7 @@
-/** Runs conflicting transactions and a watch while no global timer fires and no clock moves. */
+/** Runs conflicting transactions, a watch and expiry while timers and clocks are fake. */
 import { open } from "../../runtime/embedded/index.ts";
 
-const frozenMs = Date.now();
+let frozenMs = Date.now();
 Date.now = () => frozenMs;
 for (const name of ["setTimeout", "setInterval", "setImmediate", "queueMicrotask"])
   Object.defineProperty(globalThis, name, { value: () => 1 });
@@ -18,3 +18,12 @@ for (const directory of [":memory:", "data"]) {
   console.log(text(await client.get("n")), text((await events.next()).value?.changes[0]?.value));
   await close();
 }
+
+const { client, close } = await open(":memory:");
+await client.put("session", "open", { expireInMs: 3_600_000 });
+for (const minutes of [59, 2]) {
+  frozenMs += minutes * 60_000;
+  await client.put("other", "value");
+  console.log(text(await client.get("session")) || "expired");
+}
+await close();

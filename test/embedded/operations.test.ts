@@ -38,7 +38,10 @@ test("a database in memory reads what it has flushed and compacted", () =>
 
 test("a database runs while timers and clocks are fake", async () => {
   const program = fileURLToPath(new URL("fake-timers.js", import.meta.url));
-  assert.equal(await runNode(scratch(), [program]), { status: 0, output: "xxx x\nxxx x" });
+  assert.equal(await runNode(scratch(), [program]), {
+    status: 0,
+    output: "xxx x\nxxx x\nopen\nexpired",
+  });
 });
 
 test("a backup holds the commits up to its timestamp, while writes go on", () =>

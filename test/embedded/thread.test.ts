@@ -24,6 +24,17 @@ test("a timer fires during a loop of any call", () =>
     }
   }));
 
+test("a burst of gets is spread over turns of the event loop", () =>
+  using(":memory:", async ({ client }) => {
+    await client.put("a", "1");
+    const values: (string | undefined)[] = [];
+    const gets = Array.from({ length: 5000 }, async () => values.push(text(await client.get("a"))));
+    for (let turn = 0; turn < 3; turn++) await new Promise(setImmediate);
+    assert.ok(values.length < gets.length);
+    await Promise.all(gets);
+    assert.equal(new Set(values), new Set(["1"]));
+  }));
+
 test("a get is repeatable at whichever point of a commit it is made", () =>
   using(":memory:", async ({ client }) => {
     for (let awaits = 0; awaits < 80; awaits++) {
