@@ -74,27 +74,25 @@ async function writeNewFile(path: string, texts: AsyncIterable<string>): Promise
 
 export async function importKeys(path: string, flags: ImportFlags): Promise<void> {
   const counts = { keys: 0, present: 0, expired: 0 };
-  let [doneLine, hasBegun] = [0, false];
+  let progress = "nothing was imported";
   try {
     if (!isPipe(path)) await checkLines(path);
     await withDataSet(flags, EVERYWHERE, async (data) => {
       const nowMs = physicalOf(await data.now());
       for await (const batch of readBatches(chunksOf(path))) {
         const live = batch.filter(({ expiresAtMs }) => expiresAtMs === 0 || expiresAtMs > nowMs);
-        hasBegun = true;
+        const [first, last] = [batch[0]!.line, batch.at(-1)!.line];
+        progress = `the import stopped in ${first === last ? `line ${first}` : `lines ${first} to ${last}`}`;
         const written = await data.write(live, flags.overwrite === true);
         counts.keys += written;
         counts.present += live.length - written;
         counts.expired += batch.length - live.length;
-        doneLine = batch.at(-1)!.line;
+        progress = `the import stopped after line ${last}`;
       }
     });
   } catch (error) {
-    if (error instanceof CommandError || error instanceof ClientError) {
-      error.message += hasBegun
-        ? `; the import stopped after ${plural(doneLine, "line")}, and can be repeated`
-        : "; nothing was imported";
-    }
+    if (error instanceof CommandError || error instanceof ClientError)
+      error.message += `; ${progress}`;
     throw error;
   }
   const parts = [`imported ${plural(counts.keys, "key")}`];

@@ -87,7 +87,10 @@ test("import and export destroy nothing without --overwrite", async () => {
   assert.match(await rutile(`ctl import bad ${SHOP}`, 2), /line 1502: .*nothing was imported/);
   assert.is(await client.get("\x02new\x00\x14"), undefined);
   const lines = '{"key":["links",0],"value":"x"}\n{"key":"old","value":"","expiresAtMs":1e12}';
-  assert.match(await rutile(`ctl import - ${SHOP}`, 4, lines), 'line 1: key ["links",0] exists');
+  assert.match(
+    await rutile(`ctl import - ${SHOP}`, 4, lines),
+    /line 1: key \["links",0\] exists.*stopped in lines 1 to 2/,
+  );
   assert.match(await rutile(`ctl import all ${SHOP}`), "0 keys; 1,501 keys already present");
   assert.match(
     await rutile(`ctl import - --overwrite ${SHOP}`, 0, lines),
