@@ -144,7 +144,7 @@ export class GcHolds {
       if (attempt.problem.includes("BehindTxnSafePoint"))
         this.#safePoint = (await placement.safePoints(backoff)).transaction;
       if (barrier.ts < this.#safePoint) return false;
-      this.#warnIfUnprotected(namingKeyspace(attempt.problem, placement.keyspaceName));
+      this.#warnIfUnprotected(attempt.problem);
     }
     return true;
   }
@@ -159,8 +159,9 @@ export class GcHolds {
     }));
   }
 
-  #warnIfUnprotected(cause: string): void {
-    const { ports, options } = this.#cluster;
+  #warnIfUnprotected(problem: string): void {
+    const { ports, options, placement } = this.#cluster;
+    const cause = namingKeyspace(problem, placement.keyspaceName);
     const { ts, expiresAtMs } = this.#confirmed;
     if (ports.closed?.aborted === true || this.#sent === NO_BARRIER) return;
     if (ts <= this.#sent.ts && expiresAtMs > ports.clock.nowMs()) return;
