@@ -169,6 +169,7 @@ export const swarm: Scenario = {
   settings: "drawn",
   extreme: ["hibernateMs"],
   buggify: true,
+  requestPath: 200_000,
   testsRecoveryTime: true,
   bursts: { maxEvents: 26_000 },
   lengths: [

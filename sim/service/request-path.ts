@@ -28,7 +28,8 @@ import { drawRefusal } from "./refusals.ts";
 import { LEADER_METHODS, serverOf } from "./server.ts";
 import { usersOf } from "./users.ts";
 
-const PROBE_MS = 200;
+/** Most stores catch up within a heartbeat, so the first probes come early. */
+const [FIRST_PROBE_MS, MAX_PROBE_MS] = [5, 200];
 const FEED = { name: "EventFeedV2", method: CHANGE_DATA_SERVICE.methods.EventFeedV2 };
 
 /** `share` is the chance of a seed to have it, in millionths. A schedule has it if it says so. */
@@ -129,12 +130,12 @@ function outcomeOf(method: string, { code, message }: Status, response: unknown)
 function probeReadiness(world: World, machine: StoreMachine): void {
   const { requests, timers } = serverOf(world, machine);
   const readiness = new Readiness(() => machine.state!, requests, timers);
-  const probe = (): void => {
+  const probe = (pauseMs: number): void => {
     if (world.phase !== "safety") return;
     readiness.check((problem) => {
       if (problem === undefined) emit(world, STORE_READY, machine);
-      else timers.set(PROBE_MS, probe);
+      else timers.set(pauseMs, () => probe(Math.min(2 * pauseMs, MAX_PROBE_MS)));
     });
   };
-  timers.set(0, probe);
+  timers.set(0, () => probe(FIRST_PROBE_MS));
 }

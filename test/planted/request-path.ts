@@ -58,7 +58,7 @@ export const REQUEST_PATH_BUGS: readonly PlantedBug[] = [
         replace: "!isInGrace && 2 * stuck.length",
       },
     ],
-    scenarios: ["request-path"],
+    scenarios: ["revoked-streams", "request-path"],
   },
   {
     id: "Y05",

@@ -69,6 +69,7 @@ test("every feature happens when all are on", async () => {
     settings: "usual",
     knobs: { productionTimers: false },
     buggify: false,
+    requestPath: 0,
   };
   const settings = Object.fromEntries(DRAWN.map((name) => [`feature/${name}`, true]));
   let missing: readonly SwarmFeature[] = DRAWN;
