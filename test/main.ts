@@ -23,8 +23,8 @@ const SLOW_GROUPS: Readonly<Record<string, readonly string[]>> = {
   cluster: ["cluster/"],
   tidb: ["tidb/"],
   browser: ["web/live.", "web/picture."],
+  slow: ["docs/sessions.", "sim/never-run."],
   seeds: [
-    "docs/sessions.",
     "sim/coverage.",
     "sim/determinism.",
     "sim/regressions.",
@@ -34,14 +34,14 @@ const SLOW_GROUPS: Readonly<Record<string, readonly string[]>> = {
     "simulation/guide.",
   ],
 };
-/** Any other file that takes more CPU seconds is in the group `slow`. */
+/** Any other file that takes more CPU seconds is in the group `slow`, or `seeds`. */
 const FAST_SECONDS = 3;
+/** Folders whose slow files run in virtual time, and so belong to `seeds`. */
+const SIMULATED = /^(sim|store|placement)\//;
 const SUFFIX = ".test.js";
 
 const times = readCpuTimes();
-const only = [...Object.keys(SLOW_GROUPS), "slow"].find((group) =>
-  process.argv.includes(`--${group}`),
-);
+const only = Object.keys(SLOW_GROUPS).find((group) => process.argv.includes(`--${group}`));
 const records = process.argv.includes("--record");
 const [shardFlag, shard = 0, shards = 1] =
   /^--shard=(\d+)\/(\d+)$/.exec(process.argv.at(-1)!) ?? [];
@@ -60,7 +60,8 @@ function groupOf(name: string): string | undefined {
   const named = Object.keys(SLOW_GROUPS).find((group) =>
     SLOW_GROUPS[group]!.some((prefix) => (name + SUFFIX).startsWith(prefix)),
   );
-  return named ?? (secondsOf(times, name) > FAST_SECONDS ? "slow" : undefined);
+  if (named !== undefined || secondsOf(times, name) <= FAST_SECONDS) return named;
+  return SIMULATED.test(name) ? "seeds" : "slow";
 }
 
 function isSelected(name: string): boolean {

@@ -101,7 +101,7 @@ async function rustClient(name: string): Promise<Found> {
   const cache = process.env["XDG_CACHE_HOME"] ?? join(homedir(), ".cache");
   const target = process.env["CARGO_TARGET_DIR"] ?? join(cache, "rutile", "cargo-target");
   const directory = join(root, "test", "clients", "rust");
-  await exec("nice", ["cargo", "build", "--quiet", "--locked"], {
+  await exec("cargo", ["build", "--quiet", "--locked"], {
     cwd: directory,
     env: { ...process.env, CARGO_TARGET_DIR: target },
   });

@@ -1,13 +1,14 @@
 /**
  * `npm run test:nodes`: the smoke seeds of every scenario must pass in this process, and leave the
  * same traces in Chromium and under other versions of Node, where they run in reverse order. The
- * versions are installed from npm (package `node`) into a folder of their own; a machine without
- * Chromium says so.
+ * versions are installed from npm (package `node`) into `NODE_VERSIONS_DIR`, or a temporary
+ * folder. A machine without Chromium says so.
  */
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { compileQuickly } from "../../simhost/cli/compiler-flags.ts";
 import { SMOKES } from "../sim/smoke.ts";
 import { inChromium } from "./chromium.ts";
 import { underNode } from "./node.ts";
@@ -20,6 +21,7 @@ const VERSIONS: readonly string[] = ["20.20.2", "22.23.3", "24.9.0"];
 let passed = 0;
 let failed = 0;
 let skipped = 0;
+compileQuickly();
 const here = await inThisProcess(SMOKES);
 const folder = mkdtempSync(join(tmpdir(), "rutile-nodes-"));
 try {
@@ -52,8 +54,10 @@ async function compare(there: Place): Promise<void> {
 }
 
 function installed(version: string): Place {
-  const prefix = join(folder, version);
+  const prefix = join(process.env["NODE_VERSIONS_DIR"] ?? folder, version);
+  const binary = join(prefix, "node_modules/node/bin/node");
   const install = ["install", "--prefix", prefix, "--no-save", "--no-audit", "--no-fund"];
-  execFileSync("npm", [...install, `node@${version}`], { stdio: "ignore" });
-  return underNode(`v${version}`, join(prefix, "node_modules/node/bin/node"));
+  if (!existsSync(binary))
+    execFileSync("npm", [...install, `node@${version}`], { stdio: "ignore" });
+  return underNode(`v${version}`, binary);
 }
