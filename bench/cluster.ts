@@ -65,6 +65,7 @@ const SYSTEMS = ["etcd", "rutile"] as const;
 
 interface Options extends SizeFlags {
   readonly seconds: number;
+  readonly warmup: number;
   readonly rounds: number;
   readonly regions: number;
   readonly directory: string;
@@ -84,6 +85,7 @@ export const declare: Declare = (program) =>
     .command("cluster")
     .description("three processes against a three-member etcd: puts and gets (needs go, etcd)")
     .option("--seconds <n>", "length of a window", time(1), 5)
+    .option("--warmup <n>", "seconds of load after each start, while V8 compiles", time(1), 20)
     .option("--rounds <n>", "rounds that count", whole(1), 3)
     .option("--directory <dir>", "where servers keep their data while they run", "rutile-data")
     .addOption(listOption("--only", SYSTEMS))
@@ -103,7 +105,7 @@ export const declare: Declare = (program) =>
     .action(run);
 
 async function run(options: Options, command: Command): Promise<void> {
-  const { seconds, rounds, only } = options;
+  const { rounds, only } = options;
   const sizes = sizesOf(options);
   const contestants = only.includes("etcd") ? await etcdPeers(options.etcd, command) : [];
   if (only.includes("rutile")) {
@@ -134,7 +136,7 @@ async function run(options: Options, command: Command): Promise<void> {
         const started = await contestant.start(directory);
         try {
           const tell = (line: string): void => console.log(`round ${round} ${system} ${line}`);
-          await follow(course, started, loadgen, sizes.space, seconds, tell, (label, report) => {
+          await follow(course, started, loadgen, sizes.space, options, tell, (label, report) => {
             tell(describe(label, report));
             loads.set(label, [...(loads.get(label) ?? []), report]);
           });
@@ -156,12 +158,12 @@ async function follow(
   system: System,
   loadgen: string,
   space: KeySpace,
-  seconds: number,
+  { seconds, warmup }: Options,
   tell: (line: string) => void,
   record: (label: string, report: Report) => void,
 ): Promise<void> {
-  const drive = async (load: RawLoad): Promise<Report> =>
-    measure(loadgen, await system.target(), space, SHAPES[load], seconds, system.cpu());
+  const drive = async (load: RawLoad, length: number = seconds): Promise<Report> =>
+    measure(loadgen, await system.target(), space, SHAPES[load], length, system.cpu());
   const rest = async (): Promise<void> => {
     if (!(await quiet(system.servers(), REST_SECONDS))) {
       console.log(`the servers were still at work after ${REST_SECONDS} s of rest`);
@@ -174,10 +176,12 @@ async function follow(
       .servers()
       .map((pid) => Math.round(peakMemory(pid) / MIB))
       .join(", ");
+  await drive("put", warmup);
   for (const load of course.fresh) record(load, await drive(load));
   tell(`peak memory while written, MiB: ${peaks()}`);
   await system.restart();
   await rest();
+  await drive("get", warmup);
   for (const load of course.restarted) record(load, await drive(load));
   tell(`peak memory while read, MiB: ${peaks()}`);
 }
