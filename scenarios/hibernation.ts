@@ -27,7 +27,7 @@ export const hibernation: Scenario = {
       ...timing,
     },
     { type: "pause", of: "stores", ...timing },
-    { type: "hold", types: ["hibernate_request", "hibernate_response"], ...timing },
+    { type: "hold", types: ["hibernate_request", "hibernate_response", "shared_ts"], ...timing },
     { type: "transfer_leader", ...timing },
     { type: "drain_store", ...timing },
   ],

@@ -130,4 +130,46 @@ export const TIMING_BUGS: readonly PlantedBug[] = [
     ],
     scenarios: ["lease-support"],
   },
+  {
+    id: "D10",
+    name: "a hibernating leader does not wake for writes that make no progress",
+    source: "the guarantees of leader leases",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/store/hibernation/replication.ts",
+        find: "of stalled) wake(",
+        replace: "of stalled.slice(0, 0)) wake(",
+      },
+    ],
+    scenarios: ["lease-support"],
+  },
+  {
+    id: "D11",
+    name: "a region that is written keeps the resolved ts of the unchanged regions",
+    source: "the guarantees of stale reads",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/region/worklists.ts",
+        find: "log.last !== before.raft.log.last",
+        replace: "log.last < before.raft.log.last",
+      },
+    ],
+    scenarios: ["hibernation"],
+  },
+  {
+    id: "D12",
+    name: "after a delay, a store waits for its leaders beyond the limit of the grace",
+    source: "the bound on failover",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/store/hibernation/grace.ts",
+        find: "? 0 : graceForStore(",
+        replace: "? 0 : 100 * graceForStore(",
+      },
+    ],
+    scenarios: ["hibernation"],
+  },
 ];
