@@ -111,5 +111,7 @@ export const takeTurns: Operation = async (application, random) => {
   // Waits for the cluster to start.
   await application.txn.get(COUNTERS[0]!);
   const failure = await failureOf(runAtOnce(application, several(random, 8, make), options));
+  // The final phase may stop servers.
+  if (application.world.phase !== "safety") return;
   application.expect(failure === undefined, `a call fails without faults: ${failure?.message}`);
 };
