@@ -14,8 +14,7 @@ const KEPT_BYTES = 1 << 20;
 let writer = createWriter();
 
 /** The table pairs each method with its messages; here the types are erased. */
-const codecsOf = (method: TikvCall["method"]): Method =>
-  TIKV_SERVICE.methods[method] as unknown as Method;
+const codecsOf = (method: TikvCall["method"]): Method => TIKV_SERVICE.methods[method];
 
 /** Throws if the request cannot be encoded. */
 export function copyOfRequest({ method, request }: TikvCall): unknown {
