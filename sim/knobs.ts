@@ -225,7 +225,8 @@ export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference:
     oneWayMerges: flag("oneWayMerges", false),
     changesEncryption: scenario.encrypted === true && setting("changesEncryption", false, [true]),
   };
-  return scenario.hasSmallLimits === true ? withSmallLimits(decisions, knobs) : knobs;
+  const drawsLimits = scenario.hasSmallLimits === true && scenario.settings !== "usual";
+  return drawsLimits ? withSmallLimits(decisions, knobs) : knobs;
 }
 
 /** How the seed's network behaves while nobody cuts it: `knob/network`. */
