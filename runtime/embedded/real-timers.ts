@@ -8,7 +8,12 @@ import * as timers from "node:timers";
 
 export { inMicrotask as queueMicrotask } from "../microtask.ts";
 export const nextTick: (task: () => void) => void = process.nextTick.bind(process);
-export const performance: typeof hooks.performance = hooks.performance;
+/** Fake timers also replace the methods of Node's own object, but not those of its prototype. */
+const inherited = Object.getPrototypeOf(hooks.performance) as { readonly now?: () => number };
+export const performance: Pick<typeof hooks.performance, "now" | "nodeTiming"> = {
+  now: inherited.now?.bind(hooks.performance) ?? hooks.performance.now.bind(hooks.performance),
+  nodeTiming: hooks.performance.nodeTiming,
+};
 export const setImmediate: typeof timers.setImmediate = timers.setImmediate;
 export const setInterval: typeof timers.setInterval = timers.setInterval;
 export const setTimeout: typeof timers.setTimeout = timers.setTimeout;

@@ -5,6 +5,7 @@ let frozenMs = Date.now();
 Date.now = () => frozenMs;
 for (const name of ["setTimeout", "setInterval", "setImmediate", "queueMicrotask"])
   Object.defineProperty(globalThis, name, { value: () => 1 });
+performance.now = () => 0;
 Object.defineProperty(globalThis, "performance", { value: { now: () => 0 } });
 
 const text = (bytes: Uint8Array | undefined): string => new TextDecoder().decode(bytes);
