@@ -82,7 +82,8 @@ export async function importKeys(path: string, flags: ImportFlags): Promise<void
       for await (const batch of readBatches(chunksOf(path))) {
         const live = batch.filter(({ expiresAtMs }) => expiresAtMs === 0 || expiresAtMs > nowMs);
         const [first, last] = [batch[0]!.line, batch.at(-1)!.line];
-        progress = `the import stopped in ${first === last ? `line ${first}` : `lines ${first} to ${last}`}`;
+        const lines = first === last ? `line ${first}` : `lines ${first} to ${last}`;
+        progress = `the import stopped in ${lines}`;
         const written = await data.write(live, flags.overwrite === true);
         counts.keys += written;
         counts.present += live.length - written;
