@@ -97,7 +97,7 @@ export const FOUND_BUGS: readonly PlantedBug[] = [
     "flashbacks",
     {
       file: "sim/workloads/flashback.ts",
-      find: "await untilDone(flashbackUser, () => commitRest(flashbackUser));",
+      find: "await untilDone(caller, () => commitRest(caller));",
       replace: "",
     },
   ),
