@@ -63,9 +63,9 @@ function changesSize(before: Replica | undefined, after: Replica | undefined): b
   const leads = after?.raft.role === "leader";
   if (!led || !leads) return led || leads;
   return (
-    before!.applied !== after!.applied ||
-    before!.region !== after!.region ||
-    before!.damaged !== after!.damaged
+    before.applied !== after.applied ||
+    before.region !== after.region ||
+    before.damaged !== after.damaged
   );
 }
 
