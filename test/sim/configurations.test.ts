@@ -35,11 +35,20 @@ async function found(role: "leader" | "follower"): Promise<Found> {
   const { world } = build(scenario, "1", drain, DEFAULT_OPTIONS);
   for (const machine of world.servers) startLater(world, machine, 1000);
   for (const client of world.clients) client.start();
-  await runUntil(world, 2_500_000);
-  assert.is(world.checks.violation, undefined);
-  for (const machine of world.stores) {
-    const replica = replicasOf(machine).find(({ raft }) => raft.role === role && raft.commit > 10);
-    if (replica !== undefined) return { world, machine, replica, raft: replica.raft };
+  // The tests invent its next entry, so no other peer may have one.
+  const isCaughtUp = ({ region, raft }: Replica): boolean =>
+    world.stores
+      .flatMap((machine) => replicasOf(machine))
+      .every((other) => other.region.id !== region.id || other.raft.log.last <= raft.log.last);
+  for (let untilUs = 2_500_000; untilUs < 3_000_000; untilUs += 1000) {
+    await runUntil(world, untilUs);
+    assert.is(world.checks.violation, undefined);
+    for (const machine of world.stores) {
+      const replica = replicasOf(machine).find(
+        (one) => one.raft.role === role && one.raft.commit > 10 && isCaughtUp(one),
+      );
+      if (replica !== undefined) return { world, machine, replica, raft: replica.raft };
+    }
   }
   throw new Error(`no ${role}`);
 }
