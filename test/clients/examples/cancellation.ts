@@ -6,7 +6,7 @@ const { client, close } = connectTxn(["127.0.0.1:2379"]);
 const holder = await client.begin({ pessimistic: true });
 await holder.put("seat/1", "taken");
 
-// Waits for the lock until the signal says otherwise.
+// Waits for the lock until the signal aborts.
 const signal = AbortSignal.timeout(200);
 const waiter = await client.begin({ pessimistic: true });
 try {
@@ -15,7 +15,7 @@ try {
   console.log(error instanceof ClientError && error.reason); // → cancelled
 }
 
-// The same with a time for the operation, in milliseconds.
+// The same with a timeout.
 try {
   await waiter.put("seat/1", "mine", { timeoutMs: 200 });
 } catch (error) {

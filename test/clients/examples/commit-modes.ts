@@ -13,7 +13,7 @@ const write = (options: TransactionOptions): Promise<void> =>
 
 // All keys lie in one region: a single round trip.
 await write({}); // → one phase
-// Committed once all keys are locked; the second round trip goes on behind the caller's back.
+// Committed once all keys are locked; the second round trip runs in the background.
 await write({ onePC: false }); // → asynchronous
 // The second round trip is waited for.
 await write({ onePC: false, asyncCommit: false }); // → two phases

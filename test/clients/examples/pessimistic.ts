@@ -12,9 +12,9 @@ await client.transaction(async (t) => {
 const orders = Array.from({ length: 5 }, () =>
   client.transaction(
     async (t) => {
-      // Nobody changes what this gave before the transaction is over: others wait for it.
+      // Locks the key. Other writers wait until this transaction ends.
       const left = Number(text(await t.getForUpdate("stock/7")));
-      // Only read, but not to be changed by others either.
+      // Locks a key without reading or writing it.
       await t.lockKeys(["price/7"]);
       if (left === 0) return false;
       await t.put("stock/7", String(left - 1));

@@ -13,7 +13,7 @@ console.log(text(await now.get("weather"))); // → sun
 const before = await client.snapshot(then);
 console.log(text(await before.get("weather"))); // → rain
 
-// From the nearest replica, without asking its leader; the leader where that is not possible yet.
-const spared = await client.snapshot(then, { staleRead: true });
-console.log(text(await spared.get("weather"))); // → rain
+// From any replica that has caught up with this timestamp, or else from the leader.
+const stale = await client.snapshot(then, { staleRead: true });
+console.log(text(await stale.get("weather"))); // → rain
 close();

@@ -12,7 +12,7 @@ await client.transaction(async (t) => {
   await t.put("account/2", "0");
 });
 
-// Ten transfers at once: those that meet each other are run again, from the start.
+// Ten transfers at once: one that has a conflict is run again.
 const transfer = (amount: number): Promise<void> =>
   client.transaction(async (t) => {
     await t.put("account/1", String((await balance(t, "account/1")) - amount));
@@ -20,7 +20,7 @@ const transfer = (amount: number): Promise<void> =>
   });
 await Promise.all(Array.from({ length: 10 }, () => transfer(5)));
 
-// By hand: nothing is visible before `commit`, which gives the timestamp of it.
+// By hand: nothing is visible before `commit`, which returns the commit timestamp.
 const t = await client.begin();
 console.log(await balance(t, "account/1"), await balance(t, "account/2")); // → 50 50
 await t.delete("account/1");

@@ -14,7 +14,7 @@ async function pay(id: string, amount: number): Promise<boolean> {
     return true;
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
-    // Made before, by an attempt that did not hear of it.
+    // An earlier attempt has committed, but its answer was lost.
     if (error.reason === "exists") return true;
     // It may have happened and may still happen: only another transaction can decide it.
     if (error.reason === "undetermined") return pay(id, amount);
