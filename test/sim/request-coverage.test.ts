@@ -4,6 +4,7 @@ import { setImmediate } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import { methodOfPath } from "../../engine/placement/methods.ts";
 import { IMPORT_SST_SERVICE } from "../../engine/protocol/gen/import_sstpb.ts";
+import { backups } from "../../scenarios/backups.ts";
 import { SCENARIOS } from "../../scenarios/index.ts";
 import { DEFAULT_OPTIONS } from "../../sim/build.ts";
 import { runSeed } from "../../sim/run.ts";
@@ -62,7 +63,8 @@ test("every served RPC, and every request field that a server reads, is in a wor
   const missing = (): string[] =>
     [...used.keys()].filter((key) => used.get(key) === false && !UNREAD_FIELDS.includes(key));
   const calledBy = new Map(
-    SCENARIOS.filter(({ name }) => NAMES.test(name))
+    // Under its foreign faults, the first seed of `backups` reaches no restore.
+    [backups, ...SCENARIOS.filter(({ name }) => NAMES.test(name))]
       .toReversed()
       .map((one) => [one, new Set<string>()]),
   );
