@@ -45,6 +45,8 @@ async function checkKeysAndLeases(a: Node, b: Node): Promise<void> {
   assert.match(await run(a, `lease revoke ${lease}`), "revoked");
 }
 
+const RETRY_WARNING = /^\{"level":"warn".*retrying of unary invoker failed.*Unavailable.*\n/gm;
+
 async function checkFailover(leader: Node, a: Node, b: Node): Promise<void> {
   const watch = start(a, "watch --prefix --rev=3 k/");
   const holders = [start(a, "lock --ttl=60 c/mutex"), start(a, "elect c/owner first")];
@@ -63,6 +65,8 @@ async function checkFailover(leader: Node, a: Node, b: Node): Promise<void> {
     watch.output.split(/\n+/).join(" "),
     "PUT k/1 two PUT k/2 leased DELETE k/2 PUT k/3 after ",
   );
+  // A waiter whose read was in flight at the kill logs its retries.
+  for (const waiter of waiters) waiter.output = waiter.output.replace(RETRY_WARNING, "");
   assert.equal(
     waiters.map(({ output }) => output),
     ["", ""],
