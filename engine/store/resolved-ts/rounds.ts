@@ -32,6 +32,8 @@ import { assert } from "../../base/assert.ts";
 /** The lock entries scanned per step, and the cost of starting a region in the same unit. */
 const LOCKS_AT_ONCE = 2048;
 const REGION_COST = 8;
+/** A store without rounds still receives timestamps. It forgets removed replicas this often. */
+const PRUNE_MS = 5000;
 
 export function tickResolvedTs(turn: ResolverTurn): void {
   continueScans(turn);
@@ -42,7 +44,10 @@ export function tickResolvedTs(turn: ResolverTurn): void {
     setResolver(turn, { reportAt: Number.POSITIVE_INFINITY });
     reportMinResolvedTs(turn);
   }
-  if (turn.settings.resolveMs === 0 && resolver.hasRemovals) prune(turn);
+  if (turn.settings.resolveMs === 0 && monotonicMs - resolver.askedAt >= PRUNE_MS) {
+    setResolver(turn, { askedAt: monotonicMs });
+    prune(turn);
+  }
   if (turn.settings.resolveMs === 0 || !isRoundDue(turn)) return;
   if (resolver.scans.length > 0 || turn.pd.registration.type !== "joined") return;
   if (isPdCallPending(turn, { type: "resolved_timestamp" })) return;
@@ -62,12 +67,11 @@ const reportsAsFollower = (turn: ResolverTurn): boolean =>
 
 function prune(turn: ResolverTurn): void {
   pruneSharedTs(turn);
-  const { resolved, hasRemovals } = turn.resolver;
-  if (!hasRemovals) return;
+  const { resolved } = turn.resolver;
   const { byId } = turn.replicas.done();
   const left = idMap.edit(resolved);
   for (const [region] of idMap.entries(resolved)) if (!idMap.has(byId, region)) left.remove(region);
-  setResolver(turn, { resolved: left.done(), hasRemovals: false });
+  setResolver(turn, { resolved: left.done() });
 }
 
 /** `response` is undefined if the call failed. */
@@ -92,7 +96,6 @@ export const hasLease = (turn: ResolverTurn, replica: Replica): boolean =>
  * member would hold its own store's at 0 until the next round, so the last one is repeated.
  */
 export function resolveChangedRegions(turn: ResolverTurn): void {
-  if (turn.events.some(({ type }) => type === "removed")) setResolver(turn, { hasRemovals: true });
   if (turn.settings.resolveMs === 0) return;
   setResolver(turn, { reportAt: nextReportAt(turn) });
   const leaders: Replica[] = [];

@@ -86,7 +86,6 @@ export function setResolver(turn: ResolverTurn, change: Partial<Resolver>): void
     askedAt: change.askedAt ?? resolver.askedAt,
     reportAt: change.reportAt ?? resolver.reportAt,
     resolved: change.resolved ?? resolver.resolved,
-    hasRemovals: change.hasRemovals ?? resolver.hasRemovals,
     shared: change.shared ?? resolver.shared,
     series: change.series ?? resolver.series,
     receivers: change.receivers ?? resolver.receivers,

@@ -17,8 +17,6 @@ export interface Resolver {
   readonly reportAt: number;
   /** By region. */
   readonly resolved: idMap.IdMap<readonly ResolvedTs[]>;
-  /** True if `resolved` may name replicas that were removed. */
-  readonly hasRemovals: boolean;
   /** By the store that leads the regions, which may be this one. */
   readonly shared: ReadonlyMap<StoreId, SharedTs>;
   /** The series of updates that this store sends, and the stores that have been sent one. */
@@ -59,7 +57,6 @@ export const newResolver = (): Resolver => ({
   askedAt: Number.NEGATIVE_INFINITY,
   reportAt: Number.POSITIVE_INFINITY,
   resolved: idMap.empty(),
-  hasRemovals: false,
   shared: new Map(),
   series: 1,
   receivers: new Map(),
