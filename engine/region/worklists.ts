@@ -15,6 +15,8 @@ export interface Worklists {
   readonly unmeasured: Regions;
   /** The same for the resolver, which removes those that can share the store's resolved ts. */
   readonly unresolved: Regions;
+  /** Replicas, also removed ones, whose safe ts is not known to be one that a store shares. */
+  readonly unshared: Regions;
 }
 
 export const noWorklists = (): Worklists => ({
@@ -22,6 +24,16 @@ export const noWorklists = (): Worklists => ({
   unreported: idMap.empty(),
   unmeasured: idMap.empty(),
   unresolved: idMap.empty(),
+  unshared: idMap.empty(),
+});
+
+/** A literal keeps one hidden class; repeated spreads do not. */
+export const withLists = (lists: Worklists, change: Partial<Worklists>): Worklists => ({
+  unsettled: change.unsettled ?? lists.unsettled,
+  unreported: change.unreported ?? lists.unreported,
+  unmeasured: change.unmeasured ?? lists.unmeasured,
+  unresolved: change.unresolved ?? lists.unresolved,
+  unshared: change.unshared ?? lists.unshared,
 });
 
 /** True during a snapshot, repair or merge, without a leader, or with a peer behind the log. */
@@ -50,12 +62,17 @@ export function withChange(
   const unresolved = changesLogOrSupport(before, after)
     ? having(lists.unresolved, region, true)
     : lists.unresolved;
+  const unshared =
+    before?.region !== after?.region || (after?.applied ?? 0) < (before?.applied ?? 0)
+      ? having(lists.unshared, region, true)
+      : lists.unshared;
   return unsettled === lists.unsettled &&
     unreported === lists.unreported &&
     unmeasured === lists.unmeasured &&
-    unresolved === lists.unresolved
+    unresolved === lists.unresolved &&
+    unshared === lists.unshared
     ? lists
-    : { unsettled, unreported, unmeasured, unresolved };
+    : { unsettled, unreported, unmeasured, unresolved, unshared };
 }
 
 function changesSize(before: Replica | undefined, after: Replica | undefined): boolean {

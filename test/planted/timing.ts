@@ -172,4 +172,32 @@ export const TIMING_BUGS: readonly PlantedBug[] = [
     ],
     scenarios: ["hibernation"],
   },
+  {
+    id: "D13",
+    name: "a store that has missed an update of a shared resolved ts applies the next one",
+    source: "the guarantees of stale reads",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/store/resolved-ts/shared.ts",
+        find: "if (number > expected)",
+        replace: "if (number > expected + 1)",
+      },
+    ],
+    scenarios: ["hibernation"],
+  },
+  {
+    id: "D14",
+    name: "a region that has left a shared resolved ts does not hold back the store's minimum",
+    source: "the guarantees of stale reads",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/store/resolved-ts/safe-ts.ts",
+        find: "markUnshared(turn, regions);",
+        replace: "",
+      },
+    ],
+    scenarios: ["hibernation"],
+  },
 ];

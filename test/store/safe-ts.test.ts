@@ -180,6 +180,26 @@ test("a round names only the regions that have changed, and advances all without
   }
 });
 
+test("the reported minimum visits only changed regions, and equals that over all", () => {
+  const { cluster } = unchangedRegions();
+  const expectVisits = (count: number) => {
+    cluster.run(RESOLVE_MS / 4);
+    for (const node of cluster.nodes) {
+      const { replicas, identity } = node.state!;
+      assert.is(replicas.worklists.unshared.size, count);
+      assert.is(cluster.resolved.get(identity!.store), safeTs(cluster, node));
+    }
+  };
+  expectVisits(0);
+  const startTs = lock(cluster, "a");
+  cluster.run(RESOLVE_MS);
+  expectVisits(1);
+  assert.equal([...new Set(cluster.resolved.values())], [startTs - 1n]);
+  cluster.split(["t"]);
+  cluster.run(2 * RESOLVE_MS);
+  expectVisits(1);
+});
+
 test("a follower that misses a removal keeps its safe ts, and recovers with a new series", () => {
   const { cluster, follower } = unchangedRegions();
   const before = safeTs(cluster, follower);

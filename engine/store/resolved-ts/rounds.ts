@@ -6,7 +6,6 @@
  */
 import type { StoreId } from "../../base/ids.ts";
 import { composeTimestamp, type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
-import * as idMap from "../../base/id-map.ts";
 import { ReportMinResolvedTsRequest, type TsoResponse } from "../../protocol/gen/pdpb.ts";
 import { committed, isLeader } from "../../raft/query.ts";
 import { epochOf, storeIdOf } from "../../region/descriptor.ts";
@@ -19,8 +18,16 @@ import { boundInData, boundInMemory } from "../../concurrency/resolved-ts.ts";
 import { header } from "../pd/header.ts";
 import { callPdOnce, isPdCallPending } from "../pd/calls.ts";
 import { requestTimestamp } from "../timestamps/oracle.ts";
-import { leastSafeTs, nextReportAt, onSafeTimestamps, setResolver } from "./safe-ts.ts";
-import { addToSharedTs, advanceSharedTs, canShare, endSeries, pruneSharedTs } from "./shared.ts";
+import { minSafeTs, pruneUnshared } from "./minimum.ts";
+import { nextReportAt, onSafeTimestamps, setResolver } from "./safe-ts.ts";
+import {
+  addToSharedTs,
+  advanceSharedTs,
+  canShare,
+  endSeries,
+  leadsAnyRegion,
+  pruneSharedTs,
+} from "./shared.ts";
 import type { LockScan } from "./state.ts";
 import { ENTRY_WORK, ReadBudget } from "../../storage/read-budget.ts";
 import { stackView } from "../../storage/lsm/reading/view.ts";
@@ -53,9 +60,8 @@ export function tickResolvedTs(turn: ResolverTurn): void {
   if (isPdCallPending(turn, { type: "resolved_timestamp" })) return;
   setResolver(turn, { askedAt: monotonicMs });
   prune(turn);
-  const leader = idMap.findId(turn.replicas.done().byId, 0, ({ raft }) => isLeader(raft));
-  if (leader === undefined) endSeries(turn);
-  else requestTimestamp(turn, { type: "resolved_timestamp" });
+  if (leadsAnyRegion(turn)) requestTimestamp(turn, { type: "resolved_timestamp" });
+  else endSeries(turn);
 }
 
 const isRoundDue = ({ now, settings, resolver }: ResolverTurn): boolean =>
@@ -67,11 +73,7 @@ const reportsAsFollower = (turn: ResolverTurn): boolean =>
 
 function prune(turn: ResolverTurn): void {
   pruneSharedTs(turn);
-  const { resolved } = turn.resolver;
-  const { byId } = turn.replicas.done();
-  const left = idMap.edit(resolved);
-  for (const [region] of idMap.entries(resolved)) if (!idMap.has(byId, region)) left.remove(region);
-  setResolver(turn, { resolved: left.done() });
+  pruneUnshared(turn);
 }
 
 /** `response` is undefined if the call failed. */
@@ -188,7 +190,7 @@ const isWholeAndCurrent = (turn: ResolverTurn, { region }: Replica, scan: LockSc
   scan.from === region.startKey && scan.bound === turn.resolver.ts;
 
 function reportMinResolvedTs(turn: ResolverTurn): void {
-  const minResolvedTs = leastSafeTs(turn, turn.replicas.all());
+  const minResolvedTs = minSafeTs(turn);
   const request = ReportMinResolvedTsRequest.make({
     header: header(turn),
     storeId: turn.store,

@@ -5,12 +5,14 @@
  */
 import { type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import * as idMap from "../../base/id-map.ts";
+import type { RegionId } from "../../base/ids.ts";
 import { remember, type ResolvedTs, safeTs } from "../../concurrency/resolved-ts.ts";
 import { PeerRole } from "../../protocol/gen/metapb.ts";
 import { isLeader } from "../../raft/query.ts";
 import { epochOf, isInitialized } from "../../region/descriptor.ts";
 import { type Replica, regionId } from "../../region/replica.ts";
 import type { SafeTimestamp } from "../../region/types.ts";
+import { withLists } from "../../region/worklists.ts";
 import type { ResolverTurn } from "./turn.ts";
 import type { Resolver } from "./state.ts";
 
@@ -30,8 +32,12 @@ export function safeTsOf(turn: ResolverTurn, replica: Replica): Timestamp {
  * The minimum safe ts of `replicas`. It is 0 if one has none, since its locks are unknown. Replicas
  * that are still being added are left out: other stores answer for their regions.
  */
-export function leastSafeTs(turn: ResolverTurn, replicas: Iterable<Replica>): Timestamp {
-  let least: Timestamp | undefined;
+export function leastSafeTs(
+  turn: ResolverTurn,
+  replicas: Iterable<Replica>,
+  atMost?: Timestamp,
+): Timestamp {
+  let least = atMost;
   for (const replica of replicas) {
     const safe = safeTsOf(turn, replica);
     if (safe === ZERO_TIMESTAMP && isBeingAdded(replica)) continue;
@@ -64,6 +70,7 @@ export function onSafeTimestamps(turn: ResolverTurn, regions: readonly SafeTimes
     isChanged = true;
   }
   if (isChanged) setResolver(turn, { resolved: resolved.done(), reportAt: nextReportAt(turn) });
+  markUnshared(turn, regions);
 }
 
 export function learn(turn: ResolverTurn, replica: Replica, update: ResolvedTs): void {
@@ -71,9 +78,21 @@ export function learn(turn: ResolverTurn, replica: Replica, update: ResolvedTs):
   const region = regionId(replica);
   const known = remember(idMap.get(resolved, region) ?? [], update, replica.applied);
   setResolver(turn, { resolved: idMap.set(resolved, region, known), reportAt: nextReportAt(turn) });
+  markUnshared(turn, [{ region }]);
 }
 
-/** When a change is reported to PD. A report visits all regions, so changes are collected. */
+/** The next minimum (`minimum.ts`) visits these regions. */
+export function markUnshared(
+  { replicas }: ResolverTurn,
+  regions: readonly { readonly region: RegionId }[],
+): void {
+  const unshared = idMap.edit(replicas.worklists.unshared);
+  for (const { region } of regions)
+    if (unshared.get(region) === undefined) unshared.set(region, region);
+  replicas.worklists = withLists(replicas.worklists, { unshared: unshared.done() });
+}
+
+/** When a change is reported to PD. The changes of a round share few reports. */
 export function nextReportAt({ now, settings, resolver }: ResolverTurn): number {
   return Math.min(resolver.reportAt, now.monotonicMs + settings.resolveMs / 10);
 }
@@ -87,6 +106,7 @@ export function setResolver(turn: ResolverTurn, change: Partial<Resolver>): void
     reportAt: change.reportAt ?? resolver.reportAt,
     resolved: change.resolved ?? resolver.resolved,
     shared: change.shared ?? resolver.shared,
+    sharers: change.sharers ?? resolver.sharers,
     series: change.series ?? resolver.series,
     receivers: change.receivers ?? resolver.receivers,
   };

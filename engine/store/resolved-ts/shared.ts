@@ -2,11 +2,9 @@
  * One resolved ts for all unchanged regions that a store leads, so that a round visits only the
  * others (docs/design/020-hibernation.md).
  *
- * 1. A region is added when it has no lock, has applied its whole log, and all followers support
- * it.
+ * 1. A region is added if it has no lock, has applied its log, and all followers support it.
  * 2. Before the timestamp advances, a region is removed if its log or its support has changed, or
- * if
- *    it has an in-memory lock. The support of every receiver must be current, so that each
+ *    if it has an in-memory lock. The support of every receiver must be current, so that each
  *    remaining leader has a lease.
  * 3. A receiver applies an update only if it has applied all earlier ones of the series.
  * 4. A region that is removed keeps the last timestamp that it has shared.
@@ -25,7 +23,8 @@ import type {
   UnchangedRegion,
 } from "../../region/shared-ts-messages.ts";
 import { isHibernating } from "../../region/wake.ts";
-import { nextReportAt, onSafeTimestamps, setResolver } from "./safe-ts.ts";
+import { withLists } from "../../region/worklists.ts";
+import { markUnshared, nextReportAt, onSafeTimestamps, setResolver } from "./safe-ts.ts";
 import type { SharedTs } from "./state.ts";
 import type { ResolverTurn } from "./turn.ts";
 
@@ -34,6 +33,13 @@ const SILENCE_MS = 600_000;
 
 const ownRegions = ({ resolver, store }: ResolverTurn): SharedTs["regions"] =>
   resolver.shared.get(store)?.regions ?? idMap.empty();
+
+/** Every leader shares the timestamp or is listed as unresolved. */
+export function leadsAnyRegion(turn: ResolverTurn): boolean {
+  const leads = (region: RegionId): boolean => turn.replicas.get(region)?.raft.role === "leader";
+  const sharing = idMap.findId(ownRegions(turn), 0, ({ region }) => leads(region));
+  return (sharing ?? idMap.findId(turn.replicas.worklists.unresolved, 0, leads)) !== undefined;
+}
 
 /** Rule 1, for a leader in which a scan has found no lock. */
 export function canShare(turn: ResolverTurn, replica: Replica): boolean {
@@ -146,6 +152,7 @@ export function onSharedTs(turn: ResolverTurn, from: StoreId, update: SharedTsUp
     );
   for (const region of removed) regions.remove(region);
   for (const one of added) regions.set(one.region, one);
+  markUnshared(turn, added);
   const receivedAt = turn.now.monotonicMs;
   const next = { start, series, number, ts, regions: regions.done(), receivedAt };
   const shared = new Map(turn.resolver.shared).set(from, next);
@@ -195,6 +202,5 @@ function markUnresolved(turn: ResolverTurn, regions: readonly RegionId[]): void 
 }
 
 function setUnresolved({ replicas }: ResolverTurn, unresolved: idMap.IdMap<RegionId>): void {
-  const { unsettled, unreported, unmeasured } = replicas.worklists;
-  replicas.worklists = { unsettled, unreported, unmeasured, unresolved };
+  replicas.worklists = withLists(replicas.worklists, { unresolved });
 }

@@ -19,6 +19,8 @@ export interface Resolver {
   readonly resolved: idMap.IdMap<readonly ResolvedTs[]>;
   /** By the store that leads the regions, which may be this one. */
   readonly shared: ReadonlyMap<StoreId, SharedTs>;
+  /** By the same stores: the replicas here whose safe ts is that store's (`minimum.ts`). */
+  readonly sharers: ReadonlyMap<StoreId, idMap.IdMap<RegionId>>;
   /** The series of updates that this store sends, and the stores that have been sent one. */
   readonly series: number;
   readonly receivers: ReadonlyMap<StoreId, Receiver>;
@@ -58,6 +60,7 @@ export const newResolver = (): Resolver => ({
   reportAt: Number.POSITIVE_INFINITY,
   resolved: idMap.empty(),
   shared: new Map(),
+  sharers: new Map(),
   series: 1,
   receivers: new Map(),
 });

@@ -8,6 +8,7 @@ import { isLeader } from "../../raft/query.ts";
 import { epochOf, isInitialized } from "../../region/descriptor.ts";
 import { type Replica, regionId } from "../../region/replica.ts";
 import { isWaiting, tryRead, type WaiterKind } from "../../region/try-read.ts";
+import { withLists } from "../../region/worklists.ts";
 import { type SizeEstimate, estimateSizes } from "../../storage/lsm/size-estimates.ts";
 import { stackOf } from "../../storage/state.ts";
 import { chooseSplitKeys, bytesOf, candidatesOf, keysOf, sumOf } from "./split-keys.ts";
@@ -84,8 +85,7 @@ function endRound(turn: SplitTurn): void {
     if (replica === undefined || !isLeader(replica.raft)) known.remove(region);
     if (replica === undefined || !isToMeasure(turn, replica)) unmeasured.remove(region);
   }
-  const { unsettled, unreported, unresolved } = replicas.worklists;
-  replicas.worklists = { unsettled, unreported, unmeasured: unmeasured.done(), unresolved };
+  replicas.worklists = withLists(replicas.worklists, { unmeasured: unmeasured.done() });
   turn.sizes = { ...turn.sizes, known: known.done(), done: undefined };
 }
 

@@ -22,6 +22,12 @@ export function checkMinResolvedTs(step: StoreStep, reported: bigint): void {
     const problem = `has safe ts ${safe} and reports ${reported} to PD`;
     return verify(step, "resolved ts", problem, replica.region.id);
   }
+  const { before, after } = step;
+  if (before.replicas.byStart !== after.replicas.byStart || after.replicas.byId.size === 0) return;
+  const isTooLow = [before, after].every((state) =>
+    idMap.values(state.replicas.byId).every((replica) => safeTsIn(state, replica) > reported),
+  );
+  if (isTooLow) verify(step, "resolved ts", `reports ${reported}, which is below every safe ts`);
 }
 
 /** Records the greatest minimum that PD has shown, for `checkNewCommits`. */

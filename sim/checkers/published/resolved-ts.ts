@@ -15,6 +15,7 @@ import { epochOf } from "../../../engine/region/descriptor.ts";
 import type { Replica } from "../../../engine/region/replica.ts";
 import type { SafeTimestamp } from "../../../engine/region/types.ts";
 import { view as viewOf } from "../../../engine/store/query.ts";
+import type { SharedTs } from "../../../engine/store/resolved-ts/state.ts";
 import type { StoreState } from "../../../engine/store/state.ts";
 import type { World } from "../../kernel/world.ts";
 import { type CommitAt, type TimestampAt, groupRecord, publishedOf } from "./state.ts";
@@ -49,8 +50,11 @@ export function checkResolvedTs(step: StoreStep, resolved: SafeTimestamp): void 
 export function checkSharedTs(step: StoreStep): void {
   const { before, after } = step;
   if (before.resolver.shared === after.resolver.shared) return;
-  for (const [store, { ts, regions }] of after.resolver.shared) {
+  for (const [store, shared] of after.resolver.shared) {
+    const { ts, regions } = shared;
     const old = before.resolver.shared.get(store);
+    if (store !== after.identity?.store && old !== shared)
+      verify(step, "resolved ts", missedUpdate(step, store, old, shared));
     for (const unchanged of idMap.values(regions)) {
       const { region, index } = unchanged;
       if (old?.ts === ts && idMap.get(old.regions, region) === unchanged) continue;
@@ -65,6 +69,26 @@ export function checkSharedTs(step: StoreStep): void {
       verify(step, "resolved ts", problem, region);
     }
   }
+}
+
+/** Any update may remove a region, so a receiver needs all of a series. */
+function missedUpdate(
+  { inputs }: StoreStep,
+  store: number,
+  old: SharedTs | undefined,
+  { start, series, number }: SharedTs,
+): Problem {
+  const received = inputs.flatMap((input) =>
+    input.type === "received" && input.from === store && input.message.type === "shared_ts"
+      ? input.message.number
+      : [],
+  );
+  const known = old?.start === start && old.series === series ? old.number : 0;
+  for (let next = known + 1; next <= number; next++) {
+    if (!received.includes(next))
+      return `applies update ${number} of store ${store}'s shared ts without update ${next}`;
+  }
+  return undefined;
 }
 
 function laterVersionObjection({ world, after }: StoreStep, resolved: SafeTimestamp): Problem {

@@ -1,0 +1,72 @@
+/**
+ * The minimum safe ts of a store. Replicas whose safe ts is one that a store shares (`shared.ts`)
+ * count as one, so only the worklist `unshared` is visited. A replica returns to that list when its
+ * descriptor changes, it gets a timestamp of its own, or a store adds it to its set or removes it.
+ */
+import * as idMap from "../../base/id-map.ts";
+import type { RegionId, StoreId } from "../../base/ids.ts";
+import type { Timestamp } from "../../base/timestamp.ts";
+import { epochOf } from "../../region/descriptor.ts";
+import { regionId, type Replica } from "../../region/replica.ts";
+import type { UnchangedRegion } from "../../region/shared-ts-messages.ts";
+import { withLists } from "../../region/worklists.ts";
+import { leastSafeTs, setResolver } from "./safe-ts.ts";
+import type { ResolverTurn } from "./turn.ts";
+
+export function minSafeTs(turn: ResolverTurn): Timestamp {
+  const others = pruneUnshared(turn);
+  const { shared, sharers } = turn.resolver;
+  let least: Timestamp | undefined;
+  for (const store of sharers.keys()) {
+    const { ts } = shared.get(store)!;
+    if (least === undefined || ts < least) least = ts;
+  }
+  return leastSafeTs(turn, others, least);
+}
+
+/** Takes the replicas that share a timestamp or are removed off the list. Returns the others. */
+export function pruneUnshared(turn: ResolverTurn): readonly Replica[] {
+  const { replicas, resolver } = turn;
+  const { unshared } = replicas.worklists;
+  if (unshared.size === 0) return [];
+  const left = idMap.edit(unshared);
+  const resolved = idMap.edit(resolver.resolved);
+  const edits = new Map<StoreId, idMap.Edit<RegionId>>();
+  for (const store of resolver.shared.keys())
+    edits.set(store, idMap.edit(resolver.sharers.get(store) ?? idMap.empty<RegionId>()));
+  const others: Replica[] = [];
+  for (const region of idMap.values(unshared)) {
+    for (const edit of edits.values()) edit.remove(region);
+    const replica = replicas.get(region);
+    const store = replica && sharingStore(turn, replica);
+    if (replica !== undefined && store === undefined) others.push(replica);
+    else left.remove(region);
+    if (replica === undefined) resolved.remove(region);
+    if (store !== undefined) edits.get(store)!.set(region, region);
+  }
+  const sharers = new Map<StoreId, idMap.IdMap<RegionId>>();
+  for (const [store, edit] of edits) {
+    const regions = edit.done();
+    if (regions.size > 0) sharers.set(store, regions);
+  }
+  replicas.worklists = withLists(replicas.worklists, { unshared: left.done() });
+  setResolver(turn, { resolved: resolved.done(), sharers });
+  return others;
+}
+
+/** The store whose timestamp is the replica's safe ts, whatever more the replica applies. */
+function sharingStore({ resolver }: ResolverTurn, replica: Replica): StoreId | undefined {
+  let only: readonly [StoreId, Timestamp, UnchangedRegion] | undefined;
+  for (const [store, { ts, regions }] of resolver.shared) {
+    const entry = idMap.get(regions, regionId(replica));
+    if (entry === undefined) continue;
+    // The set of a former leader's store still has the region, and either may advance next.
+    if (only !== undefined) return undefined;
+    only = [store, ts, entry];
+  }
+  if (only === undefined) return undefined;
+  const [store, ts, { version, index }] = only;
+  if (version !== epochOf(replica.region).version || index > replica.applied) return undefined;
+  const own = idMap.get(resolver.resolved, regionId(replica)) ?? [];
+  return own.every((one) => one.ts <= ts) ? store : undefined;
+}
