@@ -198,6 +198,7 @@ export class Cluster {
         return { type: "moved" };
       }
       const call = this.keys.call(make, await this.#context(backoff, route));
+      this.placement.checkTimestamp(call);
       const timeoutMs = backoff.timeoutMs(options.timeoutMs);
       const { signal } = backoff;
       const answer = await this.ports.transport.tikv(address, call, { timeoutMs, signal });
@@ -252,6 +253,7 @@ export class Cluster {
       staleRead: stale,
       replicaRead: !stale && peer.id !== route.peer.id,
     });
+    this.placement.checkTimestamp(call);
     const timeoutMs = backoff.timeoutMs(Math.min(options.timeoutMs, ASIDE_WITHIN_MS));
     const { signal } = backoff;
     const answer = await this.ports.transport.tikv(address, call, { timeoutMs, signal });

@@ -3,7 +3,7 @@
  * cluster that it reaches, and follows the changes of its members.
  */
 import { GetMembersRequest } from "../protocol/gen/pdpb.ts";
-import type { PdCall } from "../protocol/services.ts";
+import type { PdCall, TikvCall } from "../protocol/services.ts";
 import { UNAUTHENTICATED, UNIMPLEMENTED } from "../protocol/status.ts";
 import type { Backoff } from "./backoff.ts";
 import { ClientError } from "./errors.ts";
@@ -13,6 +13,20 @@ import type { CallOptions, Ports } from "./ports.ts";
 const NOT_PD = "not a PD endpoint, perhaps a store: GetMembers is unimplemented";
 const LOOKUP_TIMEOUT_MS = 1000;
 
+type TimestampRange = readonly [least: bigint, greatest: bigint];
+
+const widened = (range: TimestampRange | undefined, ts: bigint): TimestampRange => [
+  range !== undefined && range[0] < ts ? range[0] : ts,
+  range !== undefined && range[1] > ts ? range[1] : ts,
+];
+
+/** The timestamp at which a call reads or locks. Calls that only end a transaction have none. */
+export function startTsOf({ method, request }: TikvCall): bigint | undefined {
+  if (method === "KvGet" || method === "KvBatchGet" || method === "KvScan") return request.version;
+  if (method === "KvPrewrite" || method === "KvPessimisticLock") return request.startVersion;
+  return method === "Coprocessor" ? request.startTs : undefined;
+}
+
 /** Clients of one transport may share one, and then stay with the same cluster. */
 export class LeaderFinder {
   readonly #ports: Ports;
@@ -20,6 +34,9 @@ export class LeaderFinder {
   #leader: string | undefined;
   #isRefreshing = false;
   #isBootstrapped: boolean | undefined;
+  /** The timestamps from a cluster that the client may still leave, and from those it has left. */
+  #provisional: TimestampRange | undefined;
+  #void: TimestampRange | undefined;
 
   constructor(ports: Ports, endpoints: readonly string[]) {
     this.#ports = ports;
@@ -46,6 +63,18 @@ export class LeaderFinder {
    */
   noteBootstrapped(isBootstrapped: boolean): void {
     this.#isBootstrapped ||= isBootstrapped;
+  }
+
+  noteTimestamp(ts: bigint): void {
+    if (this.#isBootstrapped !== true) this.#provisional = widened(this.#provisional, ts);
+  }
+
+  /** A timestamp of a cluster that the client has left may lie before this one's last commits. */
+  checkTimestamp(call: TikvCall): void {
+    if (this.#void === undefined) return;
+    const ts = startTsOf(call);
+    if (ts === undefined || ts < this.#void[0] || ts > this.#void[1]) return;
+    throw new ClientError("expired", `timestamp ${ts} is from before the recovery of PD`);
   }
 
   /** Why an answer with this cluster id does not count, if so. */
@@ -97,6 +126,7 @@ export class LeaderFinder {
     if (this.#isBootstrapped === false && cluster !== 0n && cluster !== this.cluster) {
       this.#members.cluster = cluster;
       this.#isBootstrapped = undefined;
+      this.#void = this.#provisional;
     }
     const found = this.#members.read(response);
     if (found.type !== "leader") return found;

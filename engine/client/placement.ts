@@ -17,7 +17,7 @@ import {
   ErrorType,
   type KeyspaceScope,
 } from "../protocol/gen/pdpb.ts";
-import type { PdCall, PdReply } from "../protocol/services.ts";
+import type { PdCall, PdReply, TikvCall } from "../protocol/services.ts";
 import { PERMISSION_DENIED, UNIMPLEMENTED } from "../protocol/status.ts";
 import { composeTimestamp, physicalOf, Timestamp } from "../base/timestamp.ts";
 import type { Backoff } from "./backoff.ts";
@@ -163,10 +163,16 @@ export class Placement {
       }));
       if (timestamp === undefined) throw new ClientError("refused", "PD's reply has no timestamp");
       issued = composeTimestamp(timestamp.physical, timestamp.logical);
+      this.#finder.noteTimestamp(issued);
     }
     this.#oracle = { ms: physicalOf(issued), heardMs: clock.nowMs() };
     if (issued > this.latest) this.latest = issued;
     return issued;
+  }
+
+  /** Throws if the call has a timestamp of another cluster. */
+  checkTimestamp(call: TikvCall): void {
+    this.#finder.checkTimestamp(call);
   }
 
   /** Whether `timestamp` is so young that nobody has collected what was there then. */

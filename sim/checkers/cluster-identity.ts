@@ -1,18 +1,30 @@
-/** A client that has been given a region never calls another cluster. */
+/** A client that has been given a region never calls another cluster, or uses its timestamps. */
+import { physicalOf, Timestamp } from "../../engine/base/timestamp.ts";
+import { startTsOf } from "../../engine/client/leader-finder.ts";
 import type { RequestHeader } from "../../engine/protocol/gen/pdpb.ts";
-import type { PdCall } from "../../engine/protocol/services.ts";
+import type { PdCall, TikvCall } from "../../engine/protocol/services.ts";
 import type { Outcome, World } from "../kernel/world.ts";
 import { violated } from "./verdict.ts";
 
 /** Is shown one client's calls to the placement driver, and their outcomes. */
 export interface IdentityWatch {
   readonly asked: (call: PdCall) => void;
+  readonly askedStore: (call: TikvCall) => void;
   readonly heard: (outcome: Outcome) => void;
 }
 
 export function watchIdentity(world: World, name: string): IdentityWatch {
   let own: bigint | undefined;
+  /** By the physical time of the timestamps from before its first region. */
+  const issuers = new Map<number, bigint | undefined>();
   return {
+    askedStore(call) {
+      const ts = startTsOf(call);
+      const issuer = ts === undefined ? ts : issuers.get(physicalOf(Timestamp(ts)));
+      if (issuer === undefined || own === undefined || issuer === own) return;
+      const text = `${name} uses timestamp ${ts} of cluster ${issuer} in cluster ${own}`;
+      violated(world, "disaster recovery", text, { nodes: [name] });
+    },
     asked({ request }) {
       const named = (request as { readonly header?: RequestHeader }).header?.clusterId ?? 0n;
       if (own === undefined || named === 0n || named === own) return;
@@ -20,7 +32,12 @@ export function watchIdentity(world: World, name: string): IdentityWatch {
       violated(world, "disaster recovery", text, { nodes: [name] });
     },
     heard(outcome) {
-      if (outcome.type !== "reply" || outcome.reply.method !== "GetRegion") return;
+      if (outcome.type !== "reply") return;
+      if (outcome.reply.method === "Tso" && own === undefined) {
+        const { header, timestamp } = outcome.reply.response;
+        if (timestamp !== undefined) issuers.set(timestamp.physical, header?.clusterId);
+      }
+      if (outcome.reply.method !== "GetRegion") return;
       const { header, region } = outcome.reply.response;
       if (region !== undefined) own ??= header?.clusterId;
     },

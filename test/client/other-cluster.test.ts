@@ -1,5 +1,5 @@
 /** Clients and stores stay with their cluster when addresses are reused, and follow its members. */
-import { equal, is, match, ok } from "uvu/assert";
+import { equal, is, match, ok, throws } from "uvu/assert";
 import { Backoff } from "../../engine/client/backoff.ts";
 import { Cluster } from "../../engine/client/cluster.ts";
 import { LeaderClient } from "../../engine/client/leader-client.ts";
@@ -8,6 +8,7 @@ import { Placement } from "../../engine/client/placement.ts";
 import type { Answer, FeedStream, Ports } from "../../engine/client/ports.ts";
 import { RawClient } from "../../engine/client/raw-client.ts";
 import { TxnClient } from "../../engine/client/txn-client.ts";
+import { GetRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { ErrorType, Member, RequestHeader } from "../../engine/protocol/gen/pdpb.ts";
 import { PD_METHODS, type PdCall, type PdReply } from "../../engine/protocol/services.ts";
 import { FAILED_PRECONDITION, UNAVAILABLE } from "../../engine/protocol/status.ts";
@@ -134,6 +135,22 @@ test("a client that has only seen an empty PD takes the id that recover-pd gives
   match(String(await region().catch(String)), "empty");
   network.run(3n, ["a"]);
   match(String(await network.reached(placement)), "cluster 3, not 1");
+});
+
+test("a timestamp of the empty PD is not used in the recovered cluster", async () => {
+  const network = new Network();
+  network.run(2n, ["a"], { isEmpty: true });
+  const placement = new Placement(network.ports, ["a"]);
+  const region = () => placement.region(network.backoff(), "" as never);
+  const readAt = (version: bigint) => () =>
+    placement.checkTimestamp({ method: "KvGet", request: GetRequest.make({ version }) });
+  const early = await placement.timestamp(network.backoff());
+  readAt(early)();
+  await region().catch(String);
+  network.run(7n, ["a"]);
+  await region();
+  throws(readAt(early), /from before the recovery of PD/);
+  readAt(await placement.timestamp(network.backoff()))();
 });
 
 test("an idle client follows the replacement of all members, and drops the old ones", async () => {

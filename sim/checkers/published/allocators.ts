@@ -33,6 +33,11 @@ export function timestampProblem(
   count: number,
 ): Problem {
   const published = publishedOf(world);
+  // Members that have lost their disks are another cluster until `recover-pd`. No client may use
+  // its timestamps here (`cluster-identity.ts`).
+  const { clusterId, bootstrapped } = after.catalog;
+  if (bootstrapped) published.clusterId = clusterId;
+  else if (clusterId !== (published.clusterId ?? clusterId)) return undefined;
   const [previous, ts] = [published.issuedTs, composeTimestamp(physical, logical)];
   if (ts > previous) published.issuedTs = ts;
   if (ts - BigInt(count) < previous)

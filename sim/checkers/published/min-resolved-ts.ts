@@ -6,6 +6,7 @@ import * as idMap from "../../../engine/base/id-map.ts";
 import { resolved } from "../../../engine/placement/index.ts";
 import { isRecovering } from "../../../engine/placement/recovery/state.ts";
 import { PeerRole } from "../../../engine/protocol/gen/metapb.ts";
+import { isDetached } from "../../../engine/region/detached.ts";
 import { safeTsIn } from "./resolved-ts.ts";
 import { type PlacementStep, type StoreStep, verify } from "./step.ts";
 import { publishedOf } from "./state.ts";
@@ -17,6 +18,8 @@ export function checkMinResolvedTs(step: StoreStep, reported: bigint): void {
     // The report may have been made at any point of the step.
     const old = idMap.get(step.before.replicas.byId, id);
     if (reported <= safe || old?.region !== replica.region) continue;
+    // Unsafe recovery applies splits without changing the descriptor.
+    if (isDetached(replica) && reported <= safeTsIn(step.before, old)) continue;
     const isNew = old.region.peers.length === 0 || old.peer.role === PeerRole.Learner;
     if (isNew && safeTsIn(step.before, old) === 0n) continue;
     const problem = `has safe ts ${safe} and reports ${reported} to PD`;

@@ -22,6 +22,8 @@ export interface Published {
   readonly processes: Map<Machine, ProcessRecord>;
   /** The greatest timestamp that PD has issued, and all ids. */
   issuedTs: bigint;
+  /** Of the bootstrapped cluster that has issued it. */
+  clusterId?: bigint | undefined;
   readonly issuedIds: Set<number>;
   /** The greatest transaction safe point that PD has applied. */
   txnSafePoint: bigint;
