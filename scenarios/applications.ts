@@ -22,6 +22,18 @@ export const applications: Scenario = {
   extreme: [],
 };
 
+export const sharedKeys: Scenario = {
+  ...applications,
+  name: "shared-keys",
+  summary: "transactions, shared locks, expiry, imports and flashback write the same keys",
+  workload: {
+    ...applications.workload,
+    thinkMs: 200,
+    applications: ["shared keys", "shared keys", "expiry"],
+  },
+  safetyMs: 6000,
+};
+
 export const hotKeys: Scenario = {
   name: "hot-keys",
   summary: "many transactions of three clients update one key, and none may fail",

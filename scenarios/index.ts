@@ -50,7 +50,7 @@ import { mixedLevels, rollingUpgrade } from "./rolling-upgrade.ts";
 import { etcdWatches } from "./etcd-watches.ts";
 import { coprocessor } from "./coprocessor.ts";
 import { ingestion, tableIngestion } from "./ingestion.ts";
-import { applications, hotKeys } from "./applications.ts";
+import { applications, hotKeys, sharedKeys } from "./applications.ts";
 import { serializable } from "./serializable.ts";
 import { sharedLocks } from "./shared-locks.ts";
 import { plugins } from "./plugins.ts";
@@ -133,6 +133,7 @@ export const SCENARIOS: readonly Scenario[] = [
   withForeignFaults(serializable),
   applications,
   hotKeys,
+  sharedKeys,
   lastingLocks,
   lateAnswers,
   lateCalls,

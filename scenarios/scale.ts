@@ -14,6 +14,7 @@ const { bursts: _, ...WITHOUT_BURSTS } = swarmTransactions;
 /** Ticks and heartbeats are most of the events, so their intervals are longer than usual. */
 const LARGE: Scenario = {
   ...WITHOUT_BURSTS,
+  variants: undefined,
   cluster: { stores: [3], members: [1], replicas: [3] },
   features: ["GC", "stale reads", "follower reads", "merges", "balancing", "ingestion"],
   network: "calm",

@@ -29,6 +29,7 @@ export const swarmKeyspaces: Scenario = {
     "permissions",
     "encryption",
   ],
+  variants: undefined,
   safetyMs: 20_000,
   deviations: { ...keyspaces.deviations },
 };

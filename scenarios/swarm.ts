@@ -4,6 +4,7 @@ import { ANY_CLUSTER, WORKLOAD } from "./common.ts";
 import type { Fault } from "../sim/faults/fault-event.ts";
 import { MOMENTS } from "../sim/faults/moments.ts";
 import { SWARM_FEATURES } from "../sim/feature-names.ts";
+import { divided } from "../sim/run-length.ts";
 import { lostPlacement, unsafeRecovery } from "./disasters.ts";
 
 /**
@@ -188,6 +189,39 @@ export const swarm: Scenario = {
   ],
 };
 
+/**
+ * A long run spends most of its events on ticks and retries while a fault lasts. This one has short
+ * timeouts, brief faults and few features, so that its events are transactions and transitions.
+ */
+const DENSE: Variant = {
+  name: "dense",
+  weight: 4,
+  change: (scenario) => ({
+    ...scenario,
+    cluster: { stores: [3, 3, 4], members: [1, 1, 3], replicas: [3] },
+    workload: { ...scenario.workload, recorded: 16, timestamps: 0, thinkMs: 20, isDense: true },
+    featureRarity: 5,
+    faults: scenario.faults.map((fault) => ({
+      ...fault,
+      every: divided(fault.every, 5),
+      lasts: divided(fault.lasts, 60),
+    })),
+    knobs: {
+      ...scenario.knobs,
+      tickMs: 40,
+      heartbeatMs: 80,
+      electionMs: 320,
+      turnUs: 20,
+      turnDelayUs: 20,
+    },
+    network: "calm",
+    safetyMs: 4000,
+    bursts: { maxEvents: 20_000 },
+    length: "short",
+    testsRecoveryTime: false,
+  }),
+};
+
 /** The same around transactions, whose isolation is judged. */
 export const swarmTransactions: Scenario = {
   ...swarm,
@@ -196,7 +230,7 @@ export const swarmTransactions: Scenario = {
   features: SWARM_FEATURES.filter((feature) => feature !== "keyspaces"),
   // Its features need the whole time to meet each other.
   lengths: undefined,
-  variants: undefined,
+  variants: [{ name: "", weight: 1, change: (scenario) => scenario }, DENSE],
   // A restore forgets barriers and etcd keys, and raises the safe point past running transactions.
   restoresPlacement: false,
   workload: {

@@ -130,8 +130,9 @@ export function build(written: Scenario, seed: string, drain: Drain, options: Op
     schedule,
     decisionLog,
   );
-  const features = drawFeatures(decisions, written);
-  const featured = withFeatures(withDrawnVariant(decisions, written), features);
+  const variant = withDrawnVariant(decisions, written);
+  const features = drawFeatures(decisions, variant);
+  const featured = withFeatures(variant, features);
   const knobs = drawKnobs(decisions, featured, schedule.byReference === true);
   const scenario = withDrawnLength(decisions, knobs, featured);
   const profile = drawProfile(decisions, scenario);

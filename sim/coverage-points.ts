@@ -102,6 +102,8 @@ export const COVERAGE_POINTS = {
   "stream lost its rights": "a store ends a stream whose user has lost a right",
   "import request refused": "an import job gets an injected region error",
   "plugin request refused": "a plugin gets an injected region error",
+  "GC request refused": "a GC worker gets an injected region error",
+  "backup request refused": "a backup or restore gets an injected region error",
   "BR request refused": "a service for BR gets an injected region error",
 } as const;
 

@@ -31,6 +31,7 @@ export const SWARM_FEATURES = [
   "expiry",
   "hot keys",
   "deleteRange",
+  "shared keys",
 ] as const;
 
 export type SwarmFeature = (typeof SWARM_FEATURES)[number];

@@ -31,6 +31,8 @@ const FIRST_LEVELS = {
   "watch variations": 4,
   "backups of large commits": 4,
   "BR reads in parts": 4,
+  "final tasks": 4,
+  "refusals of tools": 4,
 } as const;
 
 export type Behaviour = keyof typeof FIRST_LEVELS;

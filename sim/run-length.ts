@@ -38,7 +38,7 @@ export function withDrawnLength(decisions: Decisions, knobs: Knobs, scenario: Sc
   };
 }
 
-const divided = ([low, high]: Span, by: number): Span => [
+export const divided = ([low, high]: Span, by: number): Span => [
   Math.ceil(low / by),
   Math.ceil(high / by),
 ];

@@ -41,6 +41,8 @@ export interface Scenario {
   readonly hasSmallLimits?: boolean;
   /** Features that each seed switches on or off independently. */
   readonly features?: readonly SwarmFeature[];
+  /** The chances of the features that add clients or faults are divided by it. */
+  readonly featureRarity?: number;
   /**
    * Suspends the faults whenever they have stopped the clients (`safety-phase.ts`). After
    * `maxEvents` and half of `safetyMs`, the faults end early.

@@ -265,6 +265,11 @@ const DEFINITIONS: Readonly<Record<SwarmFeature, Definition>> = {
     enable: withApplications("deleteRange"),
     happened: hasPassed("deleteRange"),
   },
+  "shared keys": {
+    chance: CLIENTS_CHANCE,
+    enable: withApplications("shared keys"),
+    happened: hasPassed("shared keys"),
+  },
   // Not drawn: API version 2 needs other clients, and has a swarm of its own.
   keyspaces: { chance: 0, happened: hasPassed("keyspaces") },
 };
@@ -272,13 +277,14 @@ const DEFINITIONS: Readonly<Record<SwarmFeature, Definition>> = {
 /** The features of `scenario.features` that are on in this run. */
 export function drawFeatures(
   decisions: Decisions,
-  { features = [] }: Scenario,
+  { features = [], featureRarity = 1 }: Scenario,
 ): readonly SwarmFeature[] {
   return features.filter((feature) => {
     const definition = DEFINITIONS[feature];
     const isDefault = definition.disable !== undefined;
     if (!drawsFeature(decisions.schedule, feature)) return isDefault;
-    const drawn = chance(seededDraws(decisions, `knob/feature/${feature}`), definition.chance);
+    const share = definition.chance / (isDefault ? 1 : featureRarity);
+    const drawn = chance(seededDraws(decisions, `knob/feature/${feature}`), share);
     return settle(decisions, `feature/${feature}`, drawn, isDefault);
   });
 }

@@ -45,6 +45,7 @@ import { clientState } from "./cluster/client-state.ts";
 import { applicationClient } from "./workloads/application/client.ts";
 
 const MIN_IMPORT_THINK_US = 150_000;
+const DENSE_SILENCE_MS = 200;
 
 /** All clients of the workload, and the auditor. */
 export function clientCount({ workload }: Scenario): number {
@@ -100,6 +101,7 @@ export function addClients(
   const add = (make: (node: number, name: string) => Client): void => {
     clients.push(make(world.servers.length + clients.length, `client${clients.length + 1}`));
   };
+  if (workload.isDense === true) clientState(world).silenceMs = DENSE_SILENCE_MS;
   const thinkUs = workload.thinkMs * 1000;
   const registers: Registers = {
     slots: knobs.slots,

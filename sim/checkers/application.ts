@@ -13,7 +13,7 @@ import { unlessExpired } from "./expiry.ts";
 import { atEnd, passed, violated } from "./verdict.ts";
 import { type ArchivedVersion, sharedArchive, type VersionArchive } from "./version-archive.ts";
 
-export type ApplicationCheck = "expiry" | "hot keys" | "deleteRange";
+export type ApplicationCheck = "expiry" | "hot keys" | "deleteRange" | "shared keys";
 
 export interface SeenValue {
   readonly value: string;

@@ -104,6 +104,7 @@ export type CheckName =
   | "expiry"
   | "hot keys"
   | "deleteRange"
+  | "shared keys"
   /** What is refused because it exists did exist. */
   | "inserts"
   /** What all records of all keys say together, and against what clients asked and were told. */

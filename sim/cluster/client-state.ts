@@ -19,6 +19,8 @@ interface ClientState {
   isTransactional: boolean;
   /** Undefined if the workload splits no regions. */
   splitKeys: SplitKeys | undefined;
+  /** If set, a call without a response is given up this early during the faults. */
+  silenceMs: number | undefined;
   /** How many loads were started (`workloads/load.ts`). */
   loads: number;
 }
@@ -29,5 +31,6 @@ export const clientState: PerRun<ClientState> = perRun(() => ({
   nextOrder: 0,
   isTransactional: false,
   splitKeys: undefined,
+  silenceMs: undefined,
   loads: 0,
 }));

@@ -1,20 +1,23 @@
 /**
  * Keeps a window open: the first store that enters it hears no other server for a while. Clients
- * still reach it, and every replica of the region gets reads of every kind meanwhile.
+ * still reach it, and every replica of the region gets requests of every kind meanwhile.
  */
+import type { TikvCall } from "../../engine/protocol/services.ts";
 import type { Replica } from "../../engine/region/replica.ts";
 import { replicaIn } from "../checkers/published/step.ts";
 import { later } from "../cluster/later.ts";
 import { requestDirectly } from "../cluster/splits.ts";
 import { IS_OPEN, pendingLockOf, type Window, WINDOWS } from "../cluster/windows.ts";
+import { seededDraws, settle } from "../decisions/decisions.ts";
 import { STORE_STEPPED } from "../kernel/events.ts";
 import { on } from "../kernel/run-state.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
 import { clog } from "../network/network.ts";
 import type { Link } from "../network/topology.ts";
-import { pick, sample } from "../random.ts";
+import { chance, pick, sample } from "../random.ts";
 import { narrate } from "../trace/trace.ts";
 import { readsOf } from "../workloads/aimed-reads.ts";
+import { writesOf } from "../workloads/aimed-writes.ts";
 import { type InjectedFault, lasting, type TimedFault } from "./definition.ts";
 
 export interface HeldWindow {
@@ -26,6 +29,8 @@ export interface HeldWindow {
 
 /** In thousandths of the election timeout: within a lease, and beyond it. */
 const HOLDS = [50, 200, 600, 1500];
+/** Of seeds, in millionths. A write wakes a region, so the others send only reads. */
+const WRITES_CHANCE = 500_000;
 
 /** `lasts` is how long it waits for a window. */
 export const HOLD_WINDOW: TimedFault<{ readonly type: "hold_window" }, HeldWindow> = {
@@ -72,14 +77,20 @@ function hold(world: World, machine: StoreMachine, held: Replica, holdUs: number
     world.timeUs + holdUs,
   );
   const key = (machine.state && pendingLockOf(held, machine.state)?.key) ?? held.region.startKey;
+  const drawn = chance(seededDraws(world.decisions, "knob/aimedWrites"), WRITES_CHANCE);
+  const hasWrites = settle<boolean>(world.decisions, "aimedWrites", drawn, false);
+  const callsFor = (replica: Replica): readonly TikvCall[] => [
+    ...readsOf(world, replica, key),
+    ...(hasWrites ? writesOf(world, replica, key) : []),
+  ];
   // One at a time, because some rules judge only a step with a single request.
-  const count = readsOf(world, held, key).length;
+  const count = callsFor(held).length;
   for (let i = 0; i < count; i++) {
-    later(world, Math.floor((holdUs * i) / count), "aimed read", () => {
+    later(world, Math.floor((holdUs * i) / count), "aimed request", () => {
       for (const store of world.stores) {
         const replica = store.state && replicaIn(store.state, held.region.id);
-        const read = replica && readsOf(world, replica, key)[(i + held.applied) % count];
-        if (read !== undefined) requestDirectly(world, store, read);
+        const call = replica && callsFor(replica)[(i + held.applied) % count];
+        if (call !== undefined) requestDirectly(world, store, call);
       }
     });
   }

@@ -20,7 +20,7 @@ export interface RequestPath {
   ): RegionError | undefined;
 }
 
-export type InternalJob = "import" | "plugin" | "BR";
+export type InternalJob = "import" | "plugin" | "BR" | "GC" | "backup";
 
 /** The server's side of a stream. */
 export interface ServedStream {

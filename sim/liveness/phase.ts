@@ -10,6 +10,7 @@ import { lostRanges } from "../exemptions/lost-ranges.ts";
 import type { World, Client } from "../kernel/world.ts";
 import { narrate } from "../trace/trace.ts";
 import { runUntil } from "../kernel/loop.ts";
+import { runFinalTasks } from "./final-tasks.ts";
 import { freeze } from "./freeze.ts";
 import { type Latecomer, wait } from "./latecomer.ts";
 import type { LeftOut } from "../cluster/left-out.ts";
@@ -31,6 +32,14 @@ export async function recover(
 ): Promise<void> {
   let deadlineUs = world.timeUs + (latecomer?.lateUs ?? 0) + withinMs * 1000;
   await heal(world, withinMs, leftOut, latecomer);
+  if (isOver(world)) return;
+  const healedUs = world.timeUs;
+  await runFinalTasks(
+    world,
+    withinMs,
+    () => unavailableOf(world).exemptions.size > 0 || excused(world, besidesClients(world)),
+  );
+  deadlineUs += world.timeUs - healedUs;
   if (isOver(world)) return;
   const all = unavailableOf(world).lost.length > 0 ? "what is not lost" : "everything";
   narrate(world.trace, world.timeUs, "phase", `converged; the auditor reads ${all}`);

@@ -1,6 +1,6 @@
 /**
- * The retryable region errors that clients see all the time, for the requests that a store's own
- * jobs make: imports, plugins and the services for BR. A refused request has done nothing.
+ * The retryable region errors that clients see all the time, for the requests that jobs make:
+ * imports, plugins, the services for BR, GC and backups. A refused request has done nothing.
  */
 import * as idMap from "../../engine/base/id-map.ts";
 import type { Context } from "../../engine/protocol/gen/kvrpcpb.ts";

@@ -26,13 +26,16 @@ export function readsOf(
     peer,
     replicaRead: raft.role !== "leader",
   });
-  const { isTransactional } = clientState(world);
-  const key =
-    storedKey === "" ? keyAfter(storedKey) : isTransactional ? decodeKey(storedKey) : storedKey;
+  const key = userKeyOf(world, storedKey);
   if (key === undefined) return [];
-  return isTransactional
+  return clientState(world).isTransactional
     ? transactionalReads(context, key, publishedOf(world).issuedTs)
     : rawReads(context, key);
+}
+
+export function userKeyOf(world: World, storedKey: Key): Key | undefined {
+  if (storedKey === "") return keyAfter(storedKey);
+  return clientState(world).isTransactional ? decodeKey(storedKey) : storedKey;
 }
 
 function transactionalReads(context: kv.Context, key: Key, version: bigint): readonly TikvCall[] {

@@ -86,7 +86,8 @@ export function asyncClient(
     }
     lastTag += 1;
     const tag = lastTag;
-    const waitMs = timeoutMs < SILENCE_MS ? timeoutMs : SILENCE_MS;
+    const silenceMs = (world.phase === "safety" && clientState(world).silenceMs) || SILENCE_MS;
+    const waitMs = timeoutMs < silenceMs ? timeoutMs : silenceMs;
     const timeoutUs = trueUs(Math.ceil(waitMs * 1000));
     beginCall(world, node, to, request, timeoutUs, { type: "client", client, tag });
     const answering = new Promise<Outcome>((resolve) => calls.set(tag, resolve));
@@ -104,6 +105,7 @@ export function asyncClient(
       tikv: (address, request, options) => {
         noteCall(transactionAuthors(world), name, request);
         for (const key of rawKeysOf(request)) knownRawKeys(world).add(key);
+        identity.askedStore(request);
         noteAsked(world, name, request);
         const { issuedTs } = publishedOf(world);
         const heard = (outcome: Outcome): void => {

@@ -10,6 +10,7 @@ import { readClock } from "../clock/clock.ts";
 import { asyncClient } from "./async-client.ts";
 import { countOutcome } from "../checkers/history.ts";
 import { failureOf, libraryOf } from "./library.ts";
+import { withRefusals } from "./refused-calls.ts";
 import type { Cluster } from "../../engine/client/cluster.ts";
 import { ClientError } from "../../engine/client/errors.ts";
 import { type GcWorker, runGcWorker } from "../../engine/client/gc-worker.ts";
@@ -33,7 +34,7 @@ export function collectorClient(
     longestMs: pick(random, [1000, 60_000]),
   };
   return asyncClient(world, node, name, async (ports, operate) => {
-    const { cluster } = libraryOf(world, ports);
+    const { cluster } = libraryOf(world, withRefusals(world, ports, "GC"));
     await operate(plan.intervalMs * 1000, async (_, number) => {
       if (number % 4 === 3 && simulates(world.knobs, "GC workers"))
         return runWorkers(world, name, cluster, plan);

@@ -199,7 +199,7 @@ async function untilDone({ ports }: Caller, attempt: () => Promise<void>): Promi
  * As in TiKV, a flashback also rolls back the leftover locks of committed transactions, so resolve
  * them first. Reads may have bypassed them.
  */
-async function commitRest({ world, name, ports, cluster, txn }: Caller): Promise<void> {
+export async function commitRest({ world, name, ports, cluster, txn }: Caller): Promise<void> {
   const step = (): Backoff => new Backoff(ports, PATIENCE.timeoutMs, undefined);
   const { start, end } = flashbackRange(world, name);
   const places = { start: encodeMemcomparable(start), end: encodeMemcomparable(end) };

@@ -66,14 +66,14 @@ const COMMITS = [
   { commit: "async or one-phase", asyncCommit: true, onePC: true },
 ] as const;
 
-export function mixOf(random: Random, readers: Readers = READERS): Mix {
+export function mixOf(random: Random, readers: Readers = READERS, speedup: number = 1): Mix {
   const mix = [false, true].flatMap((pessimistic) =>
     COMMITS.map(({ commit, asyncCommit, onePC }) => {
       const options = {
         pessimistic,
         asyncCommit,
         onePC,
-        lockTtlMs: pick(random, LOCK_TTLS_MS),
+        lockTtlMs: Math.max(LOCK_TTLS_MS[0]!, pick(random, LOCK_TTLS_MS) / speedup),
         isolation: "snapshot" as const,
         ...pickWeighted(random, readers),
       };

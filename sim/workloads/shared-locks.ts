@@ -20,6 +20,8 @@ import { tidbPrefix } from "../cluster/keyspaces.ts";
 /** They sort before the bank's keys and the children behind them, so splits separate the two. */
 const PARENTS: readonly string[] = ["0/parent/a", "0/parent/b", "0/parent/c"];
 
+const isParent = (key: string): boolean => PARENTS.some((parent) => key.endsWith(parent));
+
 export function sharedLockClient(
   world: World,
   node: number,
@@ -28,7 +30,7 @@ export function sharedLockClient(
 ): Client {
   const mix = mixOf(seededDraws(world.decisions, `client/${name}`));
   return asyncClient(world, node, name, async (ports, operate) => {
-    const sharing = libraryOf(world, withSharedLocks(ports)).txn;
+    const sharing = libraryOf(world, withSharedLocks(ports, isParent)).txn;
     const { txn } = libraryOf(world, ports);
     const updateParents = (random: Random, number: number): Promise<void> =>
       txn.transaction(
@@ -87,13 +89,13 @@ async function insertChild(
 }
 
 /** The client library takes only exclusive locks, so its requests are rewritten. */
-function withSharedLocks(ports: Ports): Ports {
+export function withSharedLocks(ports: Ports, isShared: (key: string) => boolean): Ports {
   const { transport } = ports;
   const rewritten = (call: TikvCall): TikvCall => {
     if (call.method !== "KvPessimisticLock" && call.method !== "KvPrewrite") return call;
     const op = call.method === "KvPrewrite" ? Op.SharedLock : Op.SharedPessimisticLock;
     const mutations = call.request.mutations.map((mutation) =>
-      PARENTS.some((parent) => mutation.key.endsWith(parent)) ? { ...mutation, op } : mutation,
+      isShared(mutation.key) ? { ...mutation, op } : mutation,
     );
     return { method: call.method, request: { ...call.request, mutations } } as TikvCall;
   };

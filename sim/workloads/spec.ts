@@ -1,6 +1,7 @@
 /** The clients of a scenario, as data. */
 
-export type ApplicationKind = "expiry" | "hot keys" | "hot keys without faults" | "deleteRange";
+export type ApplicationKind =
+  "expiry" | "hot keys" | "hot keys without faults" | "deleteRange" | "shared keys";
 
 export interface Workload {
   /** Clients on shared keys, and how they choose. */
@@ -16,6 +17,8 @@ export interface Workload {
   readonly recorded: number;
   /** More recorded clients, which run serializable transactions. They need one of `recorded`. */
   readonly serializable?: number;
+  /** Recorded transactions have short pauses and TTLs and more keys, and calls time out early. */
+  readonly isDense?: boolean;
   /** False keeps the recorded clients from that kind of read. */
   readonly staleReads?: boolean;
   readonly followerReads?: boolean;

@@ -62,6 +62,7 @@ test("a schedule keeps its features, and an older one has those that the swarm a
 test("every feature happens when all are on", async () => {
   const scenario: Scenario = {
     ...swarmTransactions,
+    variants: undefined,
     cluster: { stores: [3], members: [1], replicas: [3] },
     workload: { ...swarmTransactions.workload, recorded: 3, thinkMs: 150 },
     faults: swarmTransactions.faults.filter(({ type }) => type === "merge_region"),

@@ -1,4 +1,4 @@
-/** The clients that use expiry, hot keys and `deleteRange`, and their operations by weight. */
+/** The kinds of applications, and their operations by weight. */
 import { Backoff } from "../../../engine/client/backoff.ts";
 import { REPEATABLE } from "../../../engine/client/cluster.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
@@ -23,6 +23,7 @@ import { backUp, backUpLog, flashBack, watch } from "./copies.ts";
 import { deleteLarge, deleteShared } from "./delete-range.ts";
 import { insert, put, read, workUnderLease } from "./expiry.ts";
 import { COUNTERS, insertOneRow, insertRows, takeTurns, updateCounters } from "./hot-keys.ts";
+import { lockForeignKey, mixWriters } from "./shared-keys.ts";
 
 const split: Operation = async ({ cluster, ports }, random) => {
   const key = pick(random, [COUNTERS[1]!, sessionKey(random), SESSIONS.end]);
@@ -58,6 +59,13 @@ const KINDS: Readonly<Record<ApplicationKind, readonly [thinkMs: number, Operati
     ],
   ],
   "hot keys without faults": [300, [[1, "take turns", takeTurns]]],
+  "shared keys": [
+    200,
+    [
+      [3, "lock", lockForeignKey],
+      [1, "mixed writers", mixWriters],
+    ],
+  ],
   deleteRange: [
     1000,
     [

@@ -35,7 +35,7 @@ const FOLLOW_MS = 1500;
 const liveAt = (contents: Contents, timestamp: bigint): Contents =>
   new Map([...contents].filter(([, seen]) => unlessExpired(seen, timestamp) !== undefined));
 
-const runOf = ({ world, ports }: Application, volume: Volume, random: Random): Run =>
+export const runOf = ({ world, ports }: Application, volume: Volume, random: Random): Run =>
   simulatedRun(world, ports, volume, random, GC_TTL_SECONDS, "none");
 
 /** Writes while `work` runs. */
@@ -117,26 +117,35 @@ export const backUpLog: Operation = async (application, random) => {
   if (point.gaps.length === 0) await restore(application, run, point.chain, log.to);
 };
 
+export async function readBackup(
+  application: Application,
+  chain: Chain,
+  range: KeyRange,
+  timestamp: bigint,
+): Promise<void> {
+  const saved = new Map<Key, SeenValue>();
+  for await (const chunk of readChain(chain, range, crcDigest)) {
+    for (const { key, value, expiresAt } of chunk)
+      saved.set(key, seenOf({ value: value!, expiresAtMs: expiresAt }));
+  }
+  const contents = liveAt(saved, timestamp);
+  application.observed({ what: "a backup", range, contents, timestamp });
+}
+
 async function restore(
   application: Application,
   run: Run,
   chain: Chain,
   timestamp: bigint,
 ): Promise<void> {
-  const saved = new Map<Key, SeenValue>();
-  for await (const chunk of readChain(chain, SESSIONS, crcDigest)) {
-    for (const { key, value, expiresAt } of chunk)
-      saved.set(key, seenOf({ value: value!, expiresAtMs: expiresAt }));
-  }
-  const contents = liveAt(saved, timestamp);
-  application.observed({ what: "a backup", range: SESSIONS, contents, timestamp });
+  await readBackup(application, chain, SESSIONS, timestamp);
   const addPrefix = Key(`${RESTORED_PREFIX}${application.nextId()}/`);
   await restoreBackup(run, { chain, addPrefix, resume: false, verify: true });
   await readCopy(application, "a restore", SESSIONS, timestamp, addPrefix);
 }
 
 /** The copy has the values of `range` at `versionsUpTo`, without those that have expired since. */
-async function readCopy(
+export async function readCopy(
   application: Application,
   what: string,
   range: KeyRange,

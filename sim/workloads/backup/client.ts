@@ -15,13 +15,15 @@ import type { Ports } from "../../../engine/client/ports.ts";
 import { RESTORED_PREFIX, recordedBackups } from "../../checkers/backups.ts";
 import { passed, violated } from "../../checkers/verdict.ts";
 import { pickNamed } from "../../decisions/choices.ts";
+import { seededDraws } from "../../decisions/decisions.ts";
+import { finalTasks } from "../../liveness/final-tasks.ts";
 import type { Client, World } from "../../kernel/world.ts";
 import { below, pick, type Random } from "../../random.ts";
 import { asyncClient } from "../async-client.ts";
 import { countOutcome } from "../../checkers/history.ts";
 import { type Library, libraryOf, PATIENCE } from "../library.ts";
 import { crcDigest, Volume } from "./directory.ts";
-import { judgeFailure, simulatedRun } from "./host.ts";
+import { type Interruption, judgeFailure, rethrowUnlessExplained, simulatedRun } from "./host.ts";
 import { rawRoundTrip } from "./raw.ts";
 import type { WorkloadContext } from "../spec.ts";
 import { serviceOf } from "../../kernel/request-path.ts";
@@ -50,6 +52,8 @@ export function backupClient(
   return asyncClient(world, node, name, async (ports, operate) => {
     const operator = new BackupOperator(world, name, ports, scenario);
     let pending: { readonly kind: Kind; readonly task: Task } | undefined;
+    const run = (): Promise<void> => operator.finish(pending?.task);
+    finalTasks(world).push({ client: name, check: "backups", what: "a backup or restore", run });
     await operate(THINK_US, async (random, number) => {
       const resume = pending !== undefined;
       pending ??= operator.begin(pickNamed<Kind>(random, "kind", KINDS), number, random);
@@ -81,6 +85,7 @@ class BackupOperator {
   readonly #prefixes: readonly string[];
   readonly #hasClockFaults: boolean;
   #latest: Chain | undefined;
+  #interruption: Interruption | undefined;
 
   constructor(world: World, name: string, ports: Ports, scenario: WorkloadContext) {
     this.#world = world;
@@ -100,6 +105,14 @@ class BackupOperator {
       return { kind, task: this.#restore(path, latest) };
     const base = kind === "full" || (latest?.length ?? 0) > MAX_BASES ? undefined : latest;
     return { kind: base === undefined ? "full" : kind, task: this.#backUp(path, base, random) };
+  }
+
+  /** Resumes the interrupted task, or takes a new backup. */
+  finish(interrupted: Task | undefined): Promise<void> {
+    const random = seededDraws(this.#world.decisions, `client/${this.#name}/final`);
+    this.#interruption = "final";
+    const task = interrupted ?? this.#backUp(`${this.#name}/final`, undefined, random);
+    return task(random, interrupted !== undefined).catch(rethrowUnlessExplained);
   }
 
   judge(error: unknown): "unknown" | "refused" {
@@ -174,7 +187,14 @@ class BackupOperator {
   }
 
   #run(random: Random, gcTtlSeconds: number): Run {
-    return simulatedRun(this.#world, this.#ports, this.#volume, random, gcTtlSeconds);
+    return simulatedRun(
+      this.#world,
+      this.#ports,
+      this.#volume,
+      random,
+      gcTtlSeconds,
+      this.#interruption,
+    );
   }
 
   #record(what: string, [{ start, end, timestamp }]: Chain, values: Map<Key, Uint8Array>): void {

@@ -7,12 +7,19 @@ import { Ending } from "../../../engine/client/signals.ts";
 import type { World } from "../../kernel/world.ts";
 import { below, pick, type Random } from "../../random.ts";
 import { PATIENCE } from "../library.ts";
+import { withRefusals } from "../refused-calls.ts";
 import { crcDigest, type Volume } from "./directory.ts";
 import { endpointsOf } from "../../kernel/endpoints.ts";
 import { clientState } from "../../cluster/client-state.ts";
 import { simulates } from "../../old-schedules.ts";
 
 const INTERRUPTIONS = ["none", "none", "none", "signal", "kill", "full disk"] as const;
+
+/** A `final` run is the only one that continues after the faults. */
+export type Interruption = (typeof INTERRUPTIONS)[number] | "final";
+
+/** Longer than any lock that the faults have left. */
+const FINAL_TIMEOUT_MS = 45_000;
 
 /** Holds two changes. */
 const SMALL_FEED_BYTES = 1000;
@@ -26,13 +33,15 @@ export function simulatedRun(
   volume: Volume,
   random: Random,
   gcTtlSeconds: number,
-  interruption: (typeof INTERRUPTIONS)[number] = pick(random, INTERRUPTIONS),
+  interruption: Interruption = pick(random, INTERRUPTIONS),
 ): Run {
   const [stop, killed] = [new Ending(), new Ending()];
   const writeMs = pick(random, [1, 10, 100]);
+  const isFinal = interruption === "final";
   let stepsLeft = below(random, 16);
   /** Counts a call to a store or a change of a file. */
   const step = (): void => {
+    if (isFinal) return;
     stepsLeft -= 1;
     if (stepsLeft < 0 && interruption === "kill") killed.abort();
     const isSignalled = stepsLeft < 0 && interruption === "signal";
@@ -45,21 +54,22 @@ export function simulatedRun(
       throw new BackupError("io", interruption);
     }
   };
+  const { transport } = withRefusals(world, ports, "backup");
   const tikv: Ports["transport"]["tikv"] = (address, call, options) => {
     // The last call of an interrupted run is still delivered.
-    const answer = ports.transport.tikv(address, call, options);
+    const answer = transport.tikv(address, call, options);
     step();
     return answer;
   };
   const own: Ports = { ...ports, transport: { ...ports.transport, tikv }, closed: killed };
   const concurrency = pick(random, [1, 3]);
   const fileBytes = pick(random, [200, 2000]);
-  const overflows = fileBytes === 200 && meetsLargeCommits(world);
+  const overflows = (fileBytes === 200 || isFinal) && meetsLargeCommits(world);
   return {
     connect: (mode, keyspace) => new Cluster(own, endpointsOf(world), mode, keyspace),
     digest: crcDigest,
     stop,
-    timeoutMs: PATIENCE.timeoutMs,
+    timeoutMs: isFinal ? FINAL_TIMEOUT_MS : PATIENCE.timeoutMs,
     concurrency,
     gcTtlSeconds,
     sizes: {
@@ -81,4 +91,11 @@ export function judgeFailure(error: unknown, fail: (text: string) => void): "unk
   if (error.reason === "io" || error.message.includes("above the GC safe point")) return "unknown";
   if (error.reason !== "expired" && !error.message.includes("feature level")) fail(error.message);
   return "refused";
+}
+
+/** After the faults, only GC and an unfinished upgrade may end a run. A timeout may not. */
+export function rethrowUnlessExplained(error: unknown): void {
+  if (!(error instanceof BackupError || error instanceof ClientError)) throw error;
+  if (error.reason !== "expired" && !/feature level|above the GC safe point/.test(error.message))
+    throw error;
 }

@@ -16,6 +16,8 @@ import { ClientError } from "../../../engine/client/errors.ts";
 import type { Ports } from "../../../engine/client/ports.ts";
 import { RESTORED_PREFIX, recordedBackups } from "../../checkers/backups.ts";
 import { passed, violated } from "../../checkers/verdict.ts";
+import { seededDraws } from "../../decisions/decisions.ts";
+import { finalTasks } from "../../liveness/final-tasks.ts";
 import type { Client, World } from "../../kernel/world.ts";
 import { below, between, pick, type Random } from "../../random.ts";
 import { asyncClient } from "../async-client.ts";
@@ -23,7 +25,7 @@ import { countOutcome } from "../../checkers/history.ts";
 import { type Library, libraryOf, PATIENCE } from "../library.ts";
 import { hasClockFaults, transactionalPrefixes } from "./client.ts";
 import { crcDigest, Volume } from "./directory.ts";
-import { judgeFailure, simulatedRun } from "./host.ts";
+import { type Interruption, judgeFailure, rethrowUnlessExplained, simulatedRun } from "./host.ts";
 import { OwnKeys } from "./own-keys.ts";
 import { clientState } from "../../cluster/client-state.ts";
 import { transactionAuthors } from "../../checkers/authors.ts";
@@ -42,6 +44,14 @@ export function logBackupClient(
 ): Client {
   return asyncClient(world, node, name, async (ports, operate) => {
     let backup: FollowedBackup | undefined;
+    const run = async (): Promise<void> => {
+      const random = seededDraws(world.decisions, `client/${name}/final`);
+      await backup?.catchUp(random).catch(rethrowUnlessExplained);
+      if (backup?.hasOwnKeys === true) return;
+      const fresh = new FollowedBackup(world, name, ports, scenario, "final", random);
+      await fresh.catchUp(random).catch(rethrowUnlessExplained);
+    };
+    finalTasks(world).push({ client: name, check: "backups", what: "the log backup", run });
     await operate(THINK_US, async (random, number) => {
       backup ??= new FollowedBackup(world, name, ports, scenario, number, random);
       if (!(await backup.followAndCheck(random, number))) backup = undefined;
@@ -67,7 +77,7 @@ class FollowedBackup {
     name: string,
     ports: Ports,
     scenario: WorkloadContext,
-    number: number,
+    number: number | "final",
     random: Random,
   ) {
     this.#world = world;
@@ -76,7 +86,7 @@ class FollowedBackup {
     this.#volume.afterWrite = (file) => steps.onFileStored(file);
     this.#ports = steps.observe(ports);
     this.#library = libraryOf(world, ports);
-    const isOwn = below(random, 2) === 0;
+    const isOwn = number === "final" || below(random, 2) === 0;
     const other = pick(random, transactionalPrefixes(scenario));
     this.#prefix = Key(isOwn ? `${RESTORED_PREFIX}${name}/source ${number}/` : other);
     this.#own = isOwn ? new OwnKeys(this.#prefix, world, ports, this.#library) : undefined;
@@ -95,7 +105,7 @@ class FollowedBackup {
     run.stop.abort();
     await writing;
     if (this.#volume.files("backup").has(MANIFEST)) {
-      await this.#count("check", this.#check(random, number));
+      await this.#count("check", this.#check(random, String(number), "none"));
     }
     // The barrier may expire meanwhile.
     if (this.#ttlSeconds === SHORT_TTL_SECONDS && clientState(this.#world).clientsActive) {
@@ -104,10 +114,31 @@ class FollowedBackup {
     return outcome !== "refused" && this.#own?.isKnown !== false;
   }
 
-  #follow(run: Run, random: Random): Promise<void> {
+  get hasOwnKeys(): boolean {
+    return this.#own !== undefined;
+  }
+
+  /** After the faults: the log must reach the present, past a commit that exceeds its buffer. */
+  async catchUp(random: Random): Promise<void> {
+    const run = this.#run(random, "final");
+    let target: bigint | undefined;
+    let drawing: Promise<void> | undefined;
+    const drawTarget = async (): Promise<void> => {
+      await this.#own?.commitLarge();
+      target = await this.#library.txn.timestamp();
+    };
+    await this.#follow(run, random, (timestamp) => {
+      drawing ??= drawTarget();
+      drawing.catch(() => run.stop.abort());
+      if (target !== undefined && timestamp >= target) run.stop.abort();
+    }).finally(() => drawing);
+    await this.#check(random, this.hasOwnKeys ? "final own" : "final", "final");
+  }
+
+  #follow(run: Run, random: Random, onStored?: (end: Timestamp) => void): Promise<void> {
     const world = this.#world;
     const [beganUs, protectedUntilUs] = [world.timeUs, this.#protectedUntilUs];
-    const stopsInGap = below(random, 3) === 0;
+    const stopsInGap = below(random, 3) === 0 && onStored === undefined;
     /** Set when the log begins. A start does not renew the barrier of a log older than its TTL. */
     let isHeld: boolean | undefined;
     const following = followBackup(run, {
@@ -116,7 +147,8 @@ class FollowedBackup {
       bases: [],
       verify: false,
       flushIntervalMs: pick(random, [0, 0, 1500]),
-      onStatus: ({ bytes, gaps, lagMs }) => {
+      onStatus: ({ timestamp, bytes, gaps, lagMs }) => {
+        onStored?.(timestamp);
         isHeld ??= lagMs < this.#ttlSeconds * 1000;
         if (stopsInGap && bytes > 0 && gaps > 0) run.stop.abort();
         if (this.#ttlSeconds === SHORT_TTL_SECONDS || this.#hasClockFaults || !isHeld) return;
@@ -137,8 +169,8 @@ class FollowedBackup {
     });
   }
 
-  async #check(random: Random, number: number): Promise<void> {
-    const run = this.#run(random, "none");
+  async #check(random: Random, id: string, interruption: Interruption): Promise<void> {
+    const run = this.#run(random, interruption);
     const chain = await openChain(this.#volume.directory("backup"), [], crcDigest);
     const [snapshot] = chain;
     const log = await logExtent(run, snapshot);
@@ -147,7 +179,7 @@ class FollowedBackup {
       this.#own?.timesIn(snapshot.timestamp, log.to) ?? this.#commitTimes(chain, log.to);
     for (let i = 0; i < POINTS_PER_RUN && times.length > 0; i++) {
       const timestamp = times.splice(i === 1 ? -1 : below(random, times.length), 1)[0]!;
-      const scratch = this.#volume.directory(`scratch ${number}.${i}`);
+      const scratch = this.#volume.directory(`scratch ${id}.${i}`);
       const point = await chainAt(run, { chain, log, timestamp, range: snapshot, scratch });
       const isListed = inexact.some(({ after, to }) => after < timestamp && timestamp <= to);
       if (isListed !== point.gaps.length > 0)
@@ -155,9 +187,7 @@ class FollowedBackup {
       countOutcome(this.#world, this.#name, "log backup: point", isListed ? "refused" : "ok");
       if (isListed) continue;
       const isRestored = i === 0 && below(random, 3) === 0;
-      const values = await (isRestored
-        ? this.#restore(run, point.chain, number)
-        : read(point.chain));
+      const values = await (isRestored ? this.#restore(run, point.chain, id) : read(point.chain));
       const what = `${isRestored ? "the restore of " : ""}the log of "${this.#prefix}"`;
       const { start, end } = snapshot;
       if (this.#own === undefined) {
@@ -171,7 +201,8 @@ class FollowedBackup {
         });
         continue;
       }
-      const [found, held] = [[...values.keys()].join(), this.#own.keysAt(timestamp).join()];
+      const found = [...values.keys()].join();
+      const held = this.#own.keysAt(timestamp).join();
       if (found === held) passed(this.#world, "backups");
       else this.#fail(`${what} has [${found}], and the keys were [${held}] at ${timestamp}`);
     }
@@ -187,8 +218,8 @@ class FollowedBackup {
     return [from, to, ...commits].filter((time) => time >= from && time <= to) as Timestamp[];
   }
 
-  async #restore(run: Run, chain: Chain, number: number): Promise<Map<Key, Uint8Array>> {
-    const prefix = Key(`${RESTORED_PREFIX}${this.#name}/${number}/`);
+  async #restore(run: Run, chain: Chain, id: string): Promise<Map<Key, Uint8Array>> {
+    const prefix = Key(`${RESTORED_PREFIX}${this.#name}/${id}/`);
     await restoreBackup(run, { chain, addPrefix: prefix, resume: false, verify: false });
     const snapshot = await this.#library.txn.snapshot(undefined, PATIENCE);
     const values = new Map<Key, Uint8Array>();
@@ -207,7 +238,7 @@ class FollowedBackup {
     return outcome;
   }
 
-  #run(random: Random, interruption?: "none"): Run {
+  #run(random: Random, interruption?: Interruption): Run {
     const [world, ttlSeconds] = [this.#world, this.#ttlSeconds];
     return simulatedRun(world, this.#ports, this.#volume, random, ttlSeconds, interruption);
   }

@@ -67,13 +67,17 @@ export class OwnKeys {
     }
   }
 
-  async #step(kind: (typeof KINDS)[number]): Promise<void> {
+  commitLarge(): Promise<void> {
+    return this.#step("commit", true);
+  }
+
+  async #step(kind: (typeof KINDS)[number], mustBeLarge = false): Promise<void> {
     const cluster = this.#cluster;
     const backoff = new Backoff(cluster.ports, PATIENCE.timeoutMs, undefined);
     const nextKey = (): Key => Key(`${this.#prefix}${1000 + this.#written++}`);
     const key = nextKey();
     if (kind === "commit") {
-      const isLarge = this.#hasLargeCommits && this.#written % 3 === 0;
+      const isLarge = mustBeLarge || (this.#hasLargeCommits && this.#written % 3 === 0);
       const keys = [key, ...Array.from({ length: isLarge ? LARGE_COMMIT_KEYS - 1 : 0 }, nextKey)];
       await this.#txn.transaction((t) => Promise.all(keys.map((one) => t.put(one, one))), PATIENCE);
       for (const one of keys) this.#keys.add(one);

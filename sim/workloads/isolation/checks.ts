@@ -1,6 +1,7 @@
 /** The final checks of recorded transactions. */
 import type { World } from "../../kernel/world.ts";
 import type { WorkloadState, TransactionKind, Recorded } from "./state.ts";
+import { transactionAuthors } from "../../checkers/authors.ts";
 import { countOutcome } from "../../checkers/history.ts";
 import { checkCommittedReads } from "../../checkers/transactions/committed-reads.ts";
 import {
@@ -30,7 +31,14 @@ export function checkRecorded(
   workloadState: WorkloadState,
   versions: readonly StoredVersion[],
 ): void {
-  const audited = auditVersions(workloadState.history, versions);
+  // Other workloads lock these keys too. `record-audit.ts` judges their records.
+  const recorded = new Set(workloadState.history.map(({ client }) => client));
+  const isForeignLock = ({ type, startTs }: StoredVersion): boolean => {
+    const author = transactionAuthors(world).get(startTs);
+    return type === "lock" && author !== undefined && !recorded.has(author.client);
+  };
+  const own = versions.filter((version) => !isForeignLock(version));
+  const audited = auditVersions(workloadState.history, own);
   if (!audited.ok) {
     return violated(
       world,

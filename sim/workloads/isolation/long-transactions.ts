@@ -25,7 +25,7 @@ export function runLongTransaction(writer: Writer, { options }: Mode): Promise<v
     for (let i = 0; i < count; i++) {
       if (i > 0) {
         const ms = between(random, THOUGHT_MS.least, THOUGHT_MS.most);
-        await ports.clock.sleep(ms, undefined);
+        await ports.clock.sleep(ms / writer.workloadState.speedup, undefined);
       }
       const key = nameIn(workloadState.longTransactions, random);
       if (chance(random, 500_000)) {

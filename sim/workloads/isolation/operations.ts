@@ -113,7 +113,10 @@ async function tryAnother(historyRecorder: HistoryRecorder, random: Random): Pro
 const holdsKey = (access: Access): boolean => access.type !== "read" || access.locking;
 
 const think = ({ writer }: HistoryRecorder, random: Random): Promise<void> =>
-  writer.ports.clock.sleep(below(random, LONG_THOUGHT_MS), undefined);
+  writer.ports.clock.sleep(
+    below(random, LONG_THOUGHT_MS) / writer.workloadState.speedup,
+    undefined,
+  );
 
 async function useLists(
   historyRecorder: HistoryRecorder,

@@ -35,6 +35,8 @@ export interface WorkloadState {
   readonly world: World;
   readonly mix: Mix;
   readonly readers: Readers;
+  /** What pauses and the TTLs of locks are divided by. */
+  readonly speedup: number;
   readonly boundMs: number | undefined;
   readonly transactionKinds: readonly (readonly [
     weight: number,
@@ -91,8 +93,11 @@ export interface Pool {
   next: number;
 }
 
+const DENSE = { speedup: 20, keys: 3 } as const;
+
 export function workloadStateOf(world: World, workload: Workload): WorkloadState {
   const readers = readersOf(workload);
+  const { speedup, keys } = workload.isDense === true ? DENSE : { speedup: 1, keys: 1 };
   const random = seededDraws(world.decisions, "desk");
   const weighted = (
     transactionKind: TransactionKind,
@@ -118,12 +123,13 @@ export function workloadStateOf(world: World, workload: Workload): WorkloadState
   const drawn = transactionKinds.some(([weight]) => weight > 0);
   const pool = (prefix: string, count: number, limit: number): Pool => {
     const made: Pool = { prefix, limit, active: [], next: 0 };
-    for (let i = 0; i < count; i++) made.active.push(nextOf(made));
+    for (let i = 0; i < count * keys; i++) made.active.push(nextOf(made));
     return made;
   };
   return {
     world,
-    mix: mixOf(random, readers),
+    mix: mixOf(random, readers, speedup),
+    speedup,
     readers,
     boundMs: boundOf(random),
     transactionKinds: drawn ? transactionKinds : [[1, "lists"]],

@@ -1,0 +1,29 @@
+/** Injects retryable region errors into the jobs that use the client library: GC and backups. */
+import type { Ports } from "../../engine/client/ports.ts";
+import type { Context } from "../../engine/protocol/gen/kvrpcpb.ts";
+import { regionErrorReply } from "../../engine/region/errors.ts";
+import { seededDraws, settle } from "../decisions/decisions.ts";
+import type { InternalJob } from "../kernel/request-path.ts";
+import type { World } from "../kernel/world.ts";
+import { simulates } from "../old-schedules.ts";
+import { chance } from "../random.ts";
+import { drawRefusal } from "../service/refusals.ts";
+
+/** Of seeds, in millionths. */
+const CHANCE = 300_000;
+
+export function withRefusals(world: World, ports: Ports, job: InternalJob): Ports {
+  const { decisions, knobs, stores } = world;
+  if (!simulates(knobs, "refusals of tools")) return ports;
+  const drawn = chance(seededDraws(decisions, `knob/refusals/${job}`), CHANCE);
+  if (!settle<boolean>(decisions, `refusals/${job}`, drawn, false)) return ports;
+  const tikv: Ports["transport"]["tikv"] = async (address, call, options) => {
+    const store = stores.find(({ config }) => config.address === address);
+    const { context } = call.request as { readonly context?: Context };
+    const error = store && drawRefusal(world, store, job, context);
+    if (error === undefined) return ports.transport.tikv(address, call, options);
+    await ports.clock.sleep(1, undefined);
+    return { ok: true, reply: regionErrorReply(call.method, error) };
+  };
+  return { ...ports, transport: { ...ports.transport, tikv } };
+}
