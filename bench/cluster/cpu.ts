@@ -24,15 +24,15 @@ const QUIET_SHARE = 0.1;
 const QUIET_SECONDS = 3;
 
 /**
- * Waits until the processes, together, have taken less than a tenth of a processor for three
- * seconds, but not longer than `mostSeconds`. False where that was not enough.
+ * Waits until each process has taken less than a tenth of a processor for three seconds, but not
+ * longer than `mostSeconds`. False where that was not enough.
  */
 export async function quiet(pids: readonly number[], mostSeconds: number): Promise<boolean> {
-  const total = (): number => pids.reduce((sum, pid) => sum + cpuSeconds(pid), 0);
   for (let waited = 0; waited < mostSeconds; waited += QUIET_SECONDS) {
-    const before = total();
+    const before = pids.map(cpuSeconds);
     await sleep(QUIET_SECONDS * 1000);
-    if (total() - before < QUIET_SHARE * QUIET_SECONDS) return true;
+    if (pids.every((pid, i) => cpuSeconds(pid) - before[i]! < QUIET_SHARE * QUIET_SECONDS))
+      return true;
   }
   return false;
 }

@@ -5,6 +5,7 @@ import { isFlagGiven } from "../config/memory.ts";
 const GROWTH = 4;
 const MAX_GROWTH_BYTES = 512 << 20;
 const CHECK_MS = 1000;
+const START_UP_MS = 5000;
 
 /**
  * The request path has about a thousand hot functions. With V8's default budget for inlining, their
@@ -14,6 +15,18 @@ export function limitInlining(): void {
   if (isFlagGiven(/max-inlined-bytecode/)) return;
   setFlagsFromString("--max-inlined-bytecode-size=120");
   setFlagsFromString("--max-inlined-bytecode-size-cumulative=200");
+}
+
+/**
+ * Node 20 has no tier between baseline code and the optimising compiler, and under a light load
+ * most of the request path stays baseline code for minutes. The delay leaves out start-up code.
+ */
+export function optimiseEarly(): void {
+  if (!process.version.startsWith("v20.") || isFlagGiven(/interrupt-budget|ticks-before/)) return;
+  setTimeout(() => {
+    setFlagsFromString("--interrupt-budget=20000");
+    setFlagsFromString("--ticks-before-optimization=1");
+  }, START_UP_MS).unref();
 }
 
 /**

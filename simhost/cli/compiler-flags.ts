@@ -5,7 +5,7 @@ import { isFlagGiven } from "../../runtime/config/memory.ts";
 /**
  * Node 20 has no tier between baseline code and the optimising compiler, which takes a third of the
  * CPU time of the first seeds. These flags leave out its dearest passes. The code is a little
- * slower, so workers do not use them. Later versions of Node refuse `--interrupt-budget`.
+ * slower, so workers only limit inlining. Later versions of Node refuse `--interrupt-budget`.
  */
 export const NODE_20_FLAGS: readonly string[] = [
   "--interrupt-budget=200000",

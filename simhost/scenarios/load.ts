@@ -35,7 +35,20 @@ export async function loadScenario(
 function withOverrides(scenario: Scenario, { stores, duration }: Overrides): Scenario {
   const safetyMs =
     duration === undefined ? scenario.safetyMs : readDuration("--duration", duration);
-  const timed: Scenario = { ...scenario, safetyMs, hasFixedDuration: duration !== undefined };
+  // A variant with a length or a cluster of its own would undo the override.
+  const variants = scenario.variants?.filter(({ change }) => {
+    const changed = change(scenario);
+    return (
+      (duration === undefined || changed.safetyMs === scenario.safetyMs) &&
+      (stores === undefined || changed.cluster === scenario.cluster)
+    );
+  });
+  const timed: Scenario = {
+    ...scenario,
+    variants,
+    safetyMs,
+    hasFixedDuration: duration !== undefined,
+  };
   if (stores === undefined) return timed;
   const { cluster, workload, faultRules = [] } = scenario;
   const targeted = faultRules.flatMap(({ targets }) =>

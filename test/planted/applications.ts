@@ -120,4 +120,11 @@ export const APPLICATION_BUGS: readonly PlantedBug[] = [
     "    this.#position = resolvedTs;\n",
     "    this.#position = resolvedTs;\n    this.#hold.advance(resolvedTs);\n",
   ),
+  bugsOf("the guarantees of flashback", "shared-keys")(
+    "N30",
+    "a flashback takes an imported version for its own, and keeps it",
+    "mvcc/command/flashback",
+    "return one.write.startTs !== request.startTs;",
+    "return one.write.startTs !== request.startTs && one.write.startTs !== one.commitTs;",
+  ),
 ];

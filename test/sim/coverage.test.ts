@@ -51,6 +51,8 @@ const ELSEWHERE: Readonly<Partial<Record<CoveragePoint, string>>> = {
   "import request refused": "test/sim/request-path.test.ts",
   "plugin request refused": "test/sim/request-path.test.ts",
   "BR request refused": "test/sim/request-path.test.ts",
+  "backup request refused": "test/sim/final-tasks.test.ts",
+  "GC request refused": "test/sim/final-tasks.test.ts",
   "tables built from an upload": "a batch of table-ingestion",
   "table reused by a snapshot": "test/store/whole-tables.test.ts",
   "merge rolled back": "a batch of merges",
