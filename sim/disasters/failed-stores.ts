@@ -46,6 +46,7 @@ export function* failStores(world: World, random: Random, inserts: Inserts): Scr
     crash(world, machine, "power");
     machine.status = "broken";
   }
+  const failedUs = world.timeUs;
   const stores = failed.map(({ id }) => id);
   const returning = failed.filter(() => chance(random, 400_000));
   const affected = yield* runRecovery(world, random, stores, returning);
@@ -60,12 +61,11 @@ export function* failStores(world: World, random: Random, inserts: Inserts): Scr
     loseDisk(world, machine);
     startLater(world, machine, 100_000);
   }
+  const isExcused = (key: Key): boolean =>
+    !survivingKeysOf(world).has(key) && affected.some(({ start, end }) => inRange(key, start, end));
+  inserts.mayBeLost = (key, beganUs) => beganUs <= failedUs && isExcused(key);
   for (const [key, value] of inserts.acknowledged) {
-    if (
-      survivingKeysOf(world).has(key) ||
-      !affected.some(({ start, end }) => inRange(key, start, end))
-    )
-      continue;
+    if (!isExcused(key)) continue;
     inserts.acknowledged.delete(key);
     inserts.unknown.set(key, value);
   }

@@ -19,6 +19,8 @@ export interface Inserts {
   readonly acknowledged: Map<Key, number>;
   /** Values of puts whose outcome is unknown. Mutable. */
   readonly unknown: Map<Key, number>;
+  /** Set after unsafe recovery: a paused client may only then read a failed store's reply. */
+  mayBeLost?: (key: Key, beganUs: number) => boolean;
 }
 
 interface State {
@@ -56,6 +58,7 @@ function insert(state: State, { number, way }: Operation): void {
   const history = historyOf(world);
   const key = `s/${client.name}/${String(number + 1).padStart(6, "0")}` as Key;
   const value = freshValue(history);
+  const beganUs = world.timeUs;
   begin(state.session, way, {
     key,
     writes: true,
@@ -64,8 +67,9 @@ function insert(state: State, { number, way }: Operation): void {
       requests.single("put", key, context, value, 0, shared.valueBytes),
     done(result) {
       countOutcome(world, client.name, "insert", result.type === "reply" ? "ok" : result.type);
-      if (result.type === "reply") shared.acknowledged.set(key, value);
-      if (result.type === "unknown") shared.unknown.set(key, value);
+      const isKept = result.type === "reply" && shared.mayBeLost?.(key, beganUs) !== true;
+      if (isKept) shared.acknowledged.set(key, value);
+      else if (result.type !== "refused") shared.unknown.set(key, value);
       state.pacing.rest();
     },
   });
