@@ -19,6 +19,15 @@ const NAMES =
 /** Seeds are run until everything is covered. */
 const MAX_SEEDS = 10;
 
+/** Under faults, few seeds of `backups` reach a restore that uploads. */
+const RESTORES: typeof backups = {
+  ...backups,
+  cluster: { stores: [1], members: [1], replicas: [1] },
+  faults: [],
+  network: "calm",
+  settings: "usual",
+};
+
 /** From `docs/reference/rpcs.md`, which `served-calls.test.ts` compares with the servers. */
 function servedMethods(): string[] {
   const sections = readFileSync(new URL("docs/reference/rpcs.md", ROOT), "utf8").split(/^## /m);
@@ -63,8 +72,7 @@ test("every served RPC, and every request field that a server reads, is in a wor
   const missing = (): string[] =>
     [...used.keys()].filter((key) => used.get(key) === false && !UNREAD_FIELDS.includes(key));
   const calledBy = new Map(
-    // Under its foreign faults, the first seed of `backups` reaches no restore.
-    [backups, ...SCENARIOS.filter(({ name }) => NAMES.test(name))]
+    [RESTORES, ...SCENARIOS.filter(({ name }) => NAMES.test(name))]
       .toReversed()
       .map((one) => [one, new Set<string>()]),
   );
