@@ -5,7 +5,7 @@
  * nothing is an error. Without arguments the files run in `TEST_JOBS` processes, by default one per
  * core and at most four. `--record` runs them in one process, and records their CPU times.
  */
-import { readdirSync } from "node:fs";
+import { existsSync, readdirSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join, sep } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -51,6 +51,8 @@ const wanted = process.argv
 const names = readdirSync(root, { recursive: true, encoding: "utf8" })
   .filter((file) => file.endsWith(SUFFIX))
   .map((file) => file.replaceAll(sep, "/").slice(0, -SUFFIX.length))
+  // The compiler keeps the output of a deleted source.
+  .filter((name) => existsSync(join(root, "../../test", `${name}.test.ts`)))
   .sort();
 const files = deal(names.filter(isSelected), times, Number(shards))[Number(shard)]!.map(
   (name) => name + SUFFIX,

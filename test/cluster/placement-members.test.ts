@@ -38,7 +38,13 @@ test("members join, take over, and go on without the founder", () =>
       await pd3.launch();
       await transfer(pd2, pd1);
       await eventually("pd3 is back", async () => (await leaderAt(pd3)) === "pd1");
-      assert.is(await pd2.api("members/name/pd1", "DELETE"), "removed, pd: pd1");
+      // pd3 learns of its leader before the leader has an answer from pd3.
+      let answer;
+      await eventually("pd1 has heard from pd3", async () => {
+        answer = await pd2.api("members/name/pd1", "DELETE");
+        return answer !== "no quorum of the other members is reachable";
+      });
+      assert.is(answer, "removed, pd: pd1");
       await eventually("pd1 reports its removal", () =>
         pd1.output.includes("this member was removed"),
       );

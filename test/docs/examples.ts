@@ -18,7 +18,10 @@ export function promisedBy(program: string): readonly string[] {
   return [...program.matchAll(/\/\/ → (.*)$/gm)].map(([, line]) => line ?? "");
 }
 
-/** It lies inside the package, so that `rutile` resolves, and is removed after the tests. */
+/**
+ * It lies inside the package, so that `rutile` resolves, but outside the compiled folders, which
+ * other processes list meanwhile. It is removed after the tests.
+ */
 export function makeFolder(): string {
   const folder = mkdtempSync(join(ROOT, "dist", "example-"));
   symlinkSync(join(ROOT, "scenarios"), join(folder, "scenarios"));

@@ -2,13 +2,13 @@
  * The examples of `docs/build/client.md` are programs of this folder: word for word the same, and
  * what they say that they print is what they print, each run by itself as a reader would run it.
  */
-import { cpSync, mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import * as assert from "uvu/assert";
 import { makeCertificates } from "../../runtime/certificates.ts";
 import { startSmallCluster } from "../../runtime/small-cluster.ts";
-import { blocksOf, promisedBy, runNode } from "../../docs/examples.ts";
+import { blocksOf, makeFolder, promisedBy, runNode } from "../../docs/examples.ts";
 import { suite } from "../../harness.ts";
 
 const test = suite("clients/examples");
@@ -63,19 +63,13 @@ test("so does the one that needs certificates, beside which it finds them", asyn
 /** Runs the compiled program against the cluster at `pd`; the files of `beside` lie beside it. */
 async function runs(name: string, pd: string, beside?: string): Promise<void> {
   const program = programOf(name);
-  // Below the package's own folder, so that its name is found.
-  const folder = join(compiled, `run-${process.pid}-${name}`);
-  if (beside === undefined) mkdirSync(folder);
-  else cpSync(beside, folder, { recursive: true });
-  try {
-    const code = readFileSync(join(compiled, name.replace(/ts$/, "js")), "utf8");
-    writeFileSync(join(folder, "program.js"), code.replaceAll(USUAL, pd));
-    const { status, output } = await runNode(folder, ["program.js"]);
-    assert.equal(output.split("\n"), promisedBy(program), name);
-    assert.is(status, 0, name);
-  } finally {
-    rmSync(folder, { recursive: true });
-  }
+  const folder = makeFolder();
+  if (beside !== undefined) cpSync(beside, folder, { recursive: true });
+  const code = readFileSync(join(compiled, name.replace(/ts$/, "js")), "utf8");
+  writeFileSync(join(folder, "program.js"), code.replaceAll(USUAL, pd));
+  const { status, output } = await runNode(folder, ["program.js"]);
+  assert.equal(output.split("\n"), promisedBy(program), name);
+  assert.is(status, 0, name);
 }
 
 test.run();
