@@ -3,6 +3,7 @@ import { DEFAULT_SETTINGS } from "../engine/placement/policy/settings.ts";
 import type { Scenario } from "../sim/scenario.ts";
 import { NO_WORKLOAD } from "../sim/workloads/spec.ts";
 import type { Fault } from "../sim/faults/fault-event.ts";
+import { keyspaces } from "./keyspaces.ts";
 
 /**
  * No fault duplicates calls: the workloads do that themselves, so that the history has each copy.
@@ -87,6 +88,32 @@ const protocolScheduler: Scenario = {
   deviations: { "placement.schedulers": "the rounds place the leaders, and time the replies" },
 };
 
+const withoutFaults = (scenario: Scenario): Scenario => ({
+  ...scenario,
+  cluster: protocolTransactions.cluster,
+  faults: [],
+  knobs: NO_MERGES,
+});
+
+const inKeyspace = (scenario: Scenario): Scenario => ({
+  ...scenario,
+  workload: { ...scenario.workload, protocolKeyspace: "one" },
+});
+
+const protocolFeatures: Scenario = {
+  ...protocolFaults,
+  name: "protocol-features",
+  summary: "every transactional RPC under watches, backups and log backups, also in a keyspace",
+  workload: { ...protocolFaults.workload, protocol: "features" },
+  variants: [
+    { name: "", weight: 1, change: (scenario) => scenario },
+    { name: "keyspace", weight: 1, change: inKeyspace },
+    { name: "calm", weight: 1, change: withoutFaults },
+    { name: "calm keyspace", weight: 1, change: (scenario) => inKeyspace(withoutFaults(scenario)) },
+  ],
+  deviations: { ...keyspaces.deviations },
+};
+
 const protocolRaw: Scenario = {
   ...protocolFaults,
   name: "protocol-raw",
@@ -112,6 +139,7 @@ export const PROTOCOL_SCENARIOS: readonly Scenario[] = [
   protocolTransactions,
   protocolFaults,
   protocolScheduler,
+  protocolFeatures,
   protocolRaw,
   protocolPlacement,
 ];

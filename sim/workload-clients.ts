@@ -227,9 +227,9 @@ export function addClients(
   }
 }
 
-/** Rounds that check the timing of replies make their own splits. */
+/** Rounds that check the timing of replies, or may be in a keyspace, make their own splits. */
 const hasSplitter = ({ splits, protocol }: Scenario["workload"]): boolean =>
-  splits > 0 && protocol !== "scheduler";
+  splits > 0 && protocol !== "scheduler" && protocol !== "features";
 
 /** Keys of the transactional workload, as a splitter wants them; undefined where there is none. */
 function borderOf(

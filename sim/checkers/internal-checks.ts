@@ -11,6 +11,7 @@ export const INTERNAL_CHECKS = [
   "max_ts",
   "pending commits",
   "latches",
+  "touched keys",
   "GC bounds",
   "allocator bounds",
   "lock manager",

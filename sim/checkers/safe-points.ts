@@ -66,8 +66,8 @@ export function checkAboveSafePoint(
   raft: RaftState,
   from: number,
 ): void {
-  const { safePoint } = allowedGc(world);
-  if (safePoint === 0n || group.region === 0) return;
+  const { safePoint, keyspaceSafePoints } = allowedGc(world);
+  if ((safePoint === 0n && keyspaceSafePoints.size === 0) || group.region === 0) return;
   for (let index = from; index <= raft.commit; index++) {
     if (index <= raft.log.base || termAt(raft.log, index as LogIndex) === undefined) continue;
     const { type, data } = entryAt(raft.log, index as LogIndex);

@@ -120,8 +120,13 @@ export interface Library {
   readonly txn: TxnClient;
 }
 
-export function libraryOf(world: World, ports: Ports): Library {
-  const cluster = new Cluster(withCommitChecks(world, ports), endpointsOf(world), "transactional");
+export function libraryOf(world: World, ports: Ports, keyspace?: string): Library {
+  const cluster = new Cluster(
+    withCommitChecks(world, ports),
+    endpointsOf(world),
+    "transactional",
+    keyspace,
+  );
   return { cluster, txn: new TxnClient(cluster) };
 }
 

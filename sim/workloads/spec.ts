@@ -72,6 +72,8 @@ export interface Workload {
   readonly etcd?: boolean;
   /** Adds a protocol-level client and its audit. It must be the only client. */
   readonly protocol?: ProtocolWorkload;
+  /** The keyspace of that client, in a cluster with API version 2. */
+  readonly protocolKeyspace?: string;
   /** Clients that read at timestamps that PD has not issued. */
   readonly futureReaders: number;
   /** Clients that take keys of their own back to what they were, beside those of the bank. */
@@ -104,7 +106,8 @@ export const NO_WORKLOAD: Workload = {
   replicaCounts: [],
 };
 
-export type ProtocolWorkload = "transactions" | "contention" | "scheduler" | "raw" | "placement";
+export type ProtocolWorkload =
+  "transactions" | "contention" | "features" | "scheduler" | "raw" | "placement";
 
 export type Kind = "put" | "get" | "delete" | "swap" | "batch_put" | "batch_get" | "scan";
 

@@ -127,4 +127,25 @@ export const APPLICATION_BUGS: readonly PlantedBug[] = [
     "return one.write.startTs !== request.startTs;",
     "return one.write.startTs !== request.startTs && one.write.startTs !== one.commitTs;",
   ),
+  bugsOf("the guarantees of watches", "protocol-features")(
+    "N31",
+    "the change feed skips a commit whose record also holds a rollback",
+    "store/feed/rows",
+    "isChange(write) && !isIngested",
+    "isChange(write) && !write.overlappedRollback && !isIngested",
+  ),
+  bugsOf("the guarantees of keyspaces", "protocol-features")(
+    "N32",
+    "the holders of a shared lock keep their keyspace prefix in a reply",
+    "protocol/message-keys",
+    "lockInfo sharedLockInfos info",
+    "lockInfo info",
+  ),
+  bugsOf("the guarantees of permissions", "protocol-transactions")(
+    "N33",
+    "a pessimistic rollback without keys reaches beyond the user's grants",
+    "access/keys",
+    'if (method !== "KvResolveLock" && method !== "KVPessimisticRollback")',
+    'if (method !== "KvResolveLock")',
+  ),
 ];

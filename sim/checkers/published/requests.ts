@@ -16,6 +16,7 @@ import { safeTsIn } from "./resolved-ts.ts";
 import { checkMaxTsOfWrite, protectedTs } from "./scheduler.ts";
 import { type OpenRequest, groupRecord, type TimestampedRead, publishedOf } from "./state.ts";
 import { type StoreStep, verify, replicaIn } from "./step.ts";
+import { checkTouchedKeys } from "./touched-keys.ts";
 import { checkPageSize } from "../resources/sizes.ts";
 
 const RECENT_READS = 32;
@@ -54,6 +55,7 @@ export function checkReply(step: StoreStep, ticket: Ticket, reply: TikvReply | u
   if (reply !== undefined) {
     checkRegionError(step, request, reply);
     checkMaxTsOfWrite(step, request, reply);
+    checkTouchedKeys(step, ticket, call, reply);
   }
   const context = contextOf(call);
   if (context === undefined || reply === undefined || !returnsData(reply)) return;

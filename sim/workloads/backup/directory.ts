@@ -1,4 +1,7 @@
 /** Backup directories in memory, whose writes take time and can fail. */
+import type { Key } from "../../../engine/base/bytes.ts";
+import type { KeyRange } from "../../../engine/base/range.ts";
+import { type Chain, readChain } from "../../../engine/client/backup/chain.ts";
 import { writeU32 } from "../../../engine/base/big-endian.ts";
 import { crc32 } from "../../../engine/base/checksum.ts";
 import { type Digest, DIGEST_BYTES, type Directory } from "../../../engine/client/backup/ports.ts";
@@ -39,4 +42,12 @@ export class Volume {
       folder: (name) => this.directory(`${path}/${name}`),
     };
   }
+}
+
+export async function valuesIn(chain: Chain, range: KeyRange): Promise<Map<Key, Uint8Array>> {
+  const values = new Map<Key, Uint8Array>();
+  for await (const chunk of readChain(chain, range, crcDigest)) {
+    for (const { key, value } of chunk) values.set(key, value!);
+  }
+  return values;
 }

@@ -3,6 +3,7 @@
  * keyspace. The files and the copy must equal a snapshot that was read at the time.
  */
 import { Key, keyFromBytes, prefixEnd } from "../../../engine/base/bytes.ts";
+import { DEFAULT_KEYSPACE } from "../../../engine/base/keyspace.ts";
 import type { Timestamp } from "../../../engine/base/timestamp.ts";
 import { takeBackup } from "../../../engine/client/backup/backup.ts";
 import { type Chain, openChain, readChain } from "../../../engine/client/backup/chain.ts";
@@ -14,13 +15,16 @@ import type { Directory, Run } from "../../../engine/client/backup/ports.ts";
 import { restoreBackup } from "../../../engine/client/backup/restore.ts";
 import { RESTORED_PREFIX } from "../../checkers/backups.ts";
 import { passed, violated } from "../../checkers/verdict.ts";
+import { firstKeyspace } from "../../cluster/keyspaces.ts";
+import { seededDraws } from "../../decisions/decisions.ts";
+import { finalTasks } from "../../liveness/final-tasks.ts";
 import type { Client, World } from "../../kernel/world.ts";
-import { below, pick } from "../../random.ts";
+import { below, pick, type Random } from "../../random.ts";
 import { asyncClient } from "../async-client.ts";
 import { countOutcome } from "../../checkers/history.ts";
 import { KEYSPACES } from "../keyspaces/workload.ts";
 import { crcDigest, Volume } from "./directory.ts";
-import { judgeFailure, simulatedRun } from "./host.ts";
+import { judgeFailure, rethrowUnlessExplained, simulatedRun } from "./host.ts";
 
 const THINK_US = 1_000_000;
 const TTL_SECONDS = 4;
@@ -39,33 +43,51 @@ export function keyspaceBackupClient(
 ): Client {
   const fail = (text: string): void =>
     violated(world, "backups", `${name}: ${text}`, { nodes: [name] });
-  return asyncClient(world, node, name, (ports, operate) =>
-    operate(THINK_US, async (random, number) => {
-      const volume = new Volume();
-      const newRun = (): Run => simulatedRun(world, ports, volume, random, TTL_SECONDS, "none");
-      const [source, target] = [pick(random, KEYSPACES), pick(random, KEYSPACES)];
+  return asyncClient(world, node, name, (ports, operate) => {
+    const copyKeyspace = async (
+      random: Random,
+      number: number | "final",
+    ): Promise<"ok" | "refused"> => {
+      const [volume, interruption] = [new Volume(), number === "final" ? number : "none"] as const;
+      const newRun = (): Run =>
+        simulatedRun(world, ports, volume, random, TTL_SECONDS, interruption);
+      // The faults may have kept the others from being created.
+      const known = number === "final" ? [DEFAULT_KEYSPACE, firstKeyspace(world)!] : KEYSPACES;
+      const [source, target] = [pick(random, known), pick(random, known)];
       const compare = (found: string, held: string): void => {
         if (found === held) passed(world, "backups");
         else fail(`a backup of keyspace ${source} gives [${found}], not [${held}]`);
       };
-      const work = async (): Promise<"ok" | "refused"> => {
-        const take = kind === "backup: full" ? takeSnapshot : takeLog;
-        const [chain, held] = (await take(newRun, source, volume.directory("backup"))) ?? [];
-        if (chain === undefined || held === undefined) return "refused";
-        compare(await textOf(readChain(chain, COMPARED, crcDigest), 0), held);
-        if (below(random, 2) === 0) return "ok";
-        const [run, addPrefix] = [newRun(), Key(`${RESTORED_PREFIX}${target}/${name}/${number}/`)];
-        const flags = { range: COMPARED, keyspace: target, resume: false, verify: false };
-        await restoreBackup(run, { chain, addPrefix, ...flags });
-        const data = dataOf(run, target);
-        const copy = data.scan({ start: addPrefix, end: prefixEnd(addPrefix) }, await data.now());
-        compare(await textOf(copy, addPrefix.length), held);
-        return "ok";
-      };
-      const outcome = await work().catch((error: unknown) => judgeFailure(error, fail));
+      const take = kind === "backup: full" ? takeSnapshot : takeLog;
+      const [chain, held] = (await take(newRun, source, volume.directory("backup"))) ?? [];
+      if (chain === undefined || held === undefined) return "refused";
+      compare(await textOf(readChain(chain, COMPARED, crcDigest), 0), held);
+      if (below(random, 2) === 0) return "ok";
+      const [restore, addPrefix] = [
+        newRun(),
+        Key(`${RESTORED_PREFIX}${target}/${name}/${number}/`),
+      ];
+      const flags = { range: COMPARED, keyspace: target, resume: false, verify: false };
+      await restoreBackup(restore, { chain, addPrefix, ...flags });
+      const data = dataOf(restore, target);
+      const copy = data.scan({ start: addPrefix, end: prefixEnd(addPrefix) }, await data.now());
+      compare(await textOf(copy, addPrefix.length), held);
+      return "ok";
+    };
+    const run = async (): Promise<void> => {
+      const random = seededDraws(world.decisions, `client/${name}/final`);
+      let outcome;
+      do outcome = await copyKeyspace(random, "final").catch(rethrowUnlessExplained);
+      while (outcome === "refused");
+    };
+    finalTasks(world).push({ client: name, check: "backups", what: "a keyspace's backup", run });
+    return operate(THINK_US, async (random, number) => {
+      const outcome = await copyKeyspace(random, number).catch((error: unknown) =>
+        judgeFailure(error, fail),
+      );
       countOutcome(world, name, kind, outcome);
-    }),
-  );
+    });
+  });
 }
 
 async function takeSnapshot(

@@ -6,7 +6,7 @@
  */
 import { Key, keyFromBytes, prefixEnd } from "../../../engine/base/bytes.ts";
 import type { Timestamp } from "../../../engine/base/timestamp.ts";
-import { type Chain, openChain, readChain } from "../../../engine/client/backup/chain.ts";
+import { type Chain, openChain } from "../../../engine/client/backup/chain.ts";
 import { followBackup } from "../../../engine/client/backup/follow.ts";
 import { MANIFEST } from "../../../engine/client/backup/manifest.ts";
 import { chainAt, checkLog, logExtent } from "../../../engine/client/backup/point-in-time.ts";
@@ -24,7 +24,7 @@ import { asyncClient } from "../async-client.ts";
 import { countOutcome } from "../../checkers/history.ts";
 import { type Library, libraryOf, PATIENCE } from "../library.ts";
 import { hasClockFaults, transactionalPrefixes } from "./client.ts";
-import { crcDigest, Volume } from "./directory.ts";
+import { crcDigest, valuesIn, Volume } from "./directory.ts";
 import { type Interruption, judgeFailure, rethrowUnlessExplained, simulatedRun } from "./host.ts";
 import { OwnKeys } from "./own-keys.ts";
 import { clientState } from "../../cluster/client-state.ts";
@@ -187,7 +187,9 @@ class FollowedBackup {
       countOutcome(this.#world, this.#name, "log backup: point", isListed ? "refused" : "ok");
       if (isListed) continue;
       const isRestored = i === 0 && below(random, 3) === 0;
-      const values = await (isRestored ? this.#restore(run, point.chain, id) : read(point.chain));
+      const values = await (isRestored
+        ? this.#restore(run, point.chain, id)
+        : valuesIn(point.chain, point.chain[0]));
       const what = `${isRestored ? "the restore of " : ""}the log of "${this.#prefix}"`;
       const { start, end } = snapshot;
       if (this.#own === undefined) {
@@ -246,12 +248,4 @@ class FollowedBackup {
   #fail(text: string): void {
     violated(this.#world, "backups", `${this.#name}: ${text}`, { nodes: [this.#name] });
   }
-}
-
-async function read(chain: Chain): Promise<Map<Key, Uint8Array>> {
-  const values = new Map<Key, Uint8Array>();
-  for await (const chunk of readChain(chain, chain[0], crcDigest)) {
-    for (const { key, value } of chunk) values.set(key, value!);
-  }
-  return values;
 }

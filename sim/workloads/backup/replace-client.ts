@@ -9,11 +9,13 @@ import { restoreBackup } from "../../../engine/client/backup/restore.ts";
 import type { TxnClient } from "../../../engine/client/txn-client.ts";
 import { RESTORED_PREFIX, recordedBackups } from "../../checkers/backups.ts";
 import { violated } from "../../checkers/verdict.ts";
+import { seededDraws } from "../../decisions/decisions.ts";
+import { finalTasks } from "../../liveness/final-tasks.ts";
 import { below, type Random } from "../../random.ts";
 import { asyncClient } from "../async-client.ts";
 import { libraryOf, PATIENCE } from "../library.ts";
 import { Volume } from "./directory.ts";
-import { judgeFailure, simulatedRun } from "./host.ts";
+import { judgeFailure, rethrowUnlessExplained, simulatedRun } from "./host.ts";
 import type { Client, World } from "../../kernel/world.ts";
 import { countOutcome } from "../../checkers/history.ts";
 
@@ -29,10 +31,10 @@ export function replaceClient(world: World, node: number, name: string): Client 
       violated(world, "backups", `${name}: ${text}`, { nodes: [name] });
 
     // Each round has its own prefix, which no undetermined commit of an earlier one can change.
-    const prepare = async (random: Random, path: string): Promise<Chain> => {
+    const prepare = async (random: Random, path: string, final?: "final"): Promise<Chain> => {
       const start = Key(`${RESTORED_PREFIX}${path}/`);
       await change(txn, random, start, "saved");
-      const run = simulatedRun(world, ports, volume, random, GC_TTL_SECONDS, "none");
+      const run = simulatedRun(world, ports, volume, random, GC_TTL_SECONDS, final ?? "none");
       const [directory, range] = [volume.directory(path), { start, end: prefixEnd(start) }];
       const request = { directory, range, bases: [], resume: false, verify: false };
       const chain = await takeBackup(run, request);
@@ -40,9 +42,12 @@ export function replaceClient(world: World, node: number, name: string): Client 
       return chain;
     };
 
-    const replace = async (random: Random, chain: Chain): Promise<void> => {
+    const replace = async (random: Random, chain: Chain, final?: "final"): Promise<void> => {
       const request = { chain, addPrefix: EMPTY_KEY, replace: true, resume: false, verify: false };
-      await restoreBackup(simulatedRun(world, ports, volume, random, GC_TTL_SECONDS), request);
+      await restoreBackup(
+        simulatedRun(world, ports, volume, random, GC_TTL_SECONDS, final),
+        request,
+      );
       const [{ start, end, timestamp, directory }] = chain;
       const values = new Map<Key, Uint8Array>();
       for await (const { key, value } of txn.scan({ ...PATIENCE, prefix: start }))
@@ -52,6 +57,11 @@ export function replaceClient(world: World, node: number, name: string): Client 
     };
 
     let pending: Chain | undefined;
+    const finish = async (random: Random): Promise<void> =>
+      replace(random, pending ?? (await prepare(random, `${name}/final`, "final")), "final");
+    const run = (): Promise<void> =>
+      finish(seededDraws(world.decisions, `client/${name}/final`)).catch(rethrowUnlessExplained);
+    finalTasks(world).push({ client: name, check: "backups", what: "a restore in place", run });
     await operate(THINK_US, async (random, number) => {
       let outcome: "ok" | "unknown" | "refused" = "ok";
       try {

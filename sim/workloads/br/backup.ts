@@ -26,6 +26,7 @@ export async function backUp(
   cluster: Cluster,
   services: StoreServices,
   request: BackupRequest,
+  outlastsFaults: boolean,
 ): Promise<{ readonly ranges?: readonly (readonly File[])[]; readonly errors: readonly string[] }> {
   const ranges: (readonly File[])[] = [];
   const errors: string[] = [];
@@ -33,7 +34,7 @@ export async function backUp(
   let { subRanges } = request;
   for (
     let round = 0;
-    round < ROUNDS && clientState(world).clientsActive && errors.length === 0;
+    round < ROUNDS && (outlastsFaults || clientState(world).clientsActive) && errors.length === 0;
     round++
   ) {
     const asked = { ...request, subRanges, context: Context.make({ resolvedLocks }) };

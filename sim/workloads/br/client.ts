@@ -3,6 +3,7 @@
  * their restore under a new prefix. `checkers/backups.ts` compares the results with the history.
  */
 import { concatBytes, Key, keyFromBytes, prefixEnd } from "../../../engine/base/bytes.ts";
+import { allows } from "../../../engine/base/features.ts";
 import { IV_BYTES } from "../../../engine/br/cipher.ts";
 import { BrError, DEFAULT_BR } from "../../../engine/br/ports.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
@@ -18,8 +19,9 @@ import { COPY_PREFIX, COPY_PREFIX_BYTES, recordedBackups } from "../../checkers/
 import { passed, violated } from "../../checkers/verdict.ts";
 import { pickNamed } from "../../decisions/choices.ts";
 import { seededDraws } from "../../decisions/decisions.ts";
+import { finalTasks } from "../../liveness/final-tasks.ts";
 import type { Client, World } from "../../kernel/world.ts";
-import { below, pick, type Random } from "../../random.ts";
+import { below, MEDIAN, pick, type Random } from "../../random.ts";
 import { asyncClient } from "../async-client.ts";
 import { holdGc } from "../gc-hold.ts";
 import { countOutcome } from "../../checkers/history.ts";
@@ -54,6 +56,8 @@ interface Chain {
 export function brClient(world: World, node: number, name: string, workload: Workload): Client {
   return asyncClient(world, node, name, async (ports, operate) => {
     const operator = new Operator(world, node, name, ports, workload);
+    const run = (): Promise<void> => operator.finish();
+    finalTasks(world).push({ client: name, check: "backups", what: "a restore of BR", run });
     await operate(THINK_US, async (random, number) => {
       const kind = operator.choose(pickNamed<(typeof KINDS)[number][1]>(random, "kind", KINDS));
       operator.services.random = random;
@@ -76,6 +80,7 @@ class Operator {
   /** What is left of the restore in progress. */
   #steps: { readonly restore: Restore; readonly files: readonly File[] }[] | undefined;
   #target = Key("");
+  #isFinal = false;
 
   constructor(world: World, node: number, name: string, ports: Ports, workload: Workload) {
     const random = seededDraws(world.decisions, `client/${name}/br`);
@@ -104,6 +109,22 @@ class Operator {
     return drawn === "incremental" && this.#chain.backups.length >= MAX_CHAIN ? "full" : drawn;
   }
 
+  /** After the faults: repeats its steps, as BR does, until a restore is complete. */
+  async finish(): Promise<void> {
+    const { stores } = this.#world;
+    if (stores.some(({ state }) => state && !allows(state.storage.log.level, "table_ingestion")))
+      return;
+    const random = seededDraws(this.#world.decisions, `client/${this.#name}/final`);
+    this.#isFinal = true;
+    this.services.random = MEDIAN;
+    for (;;) {
+      const restores = this.#chain !== undefined;
+      const work = restores ? this.restore(random, "final") : this.backUp(random, "full");
+      if ((await work.catch((error: unknown) => this.judge(error))) && restores) return;
+      await this.#library.cluster.ports.clock.sleep(THINK_US / 1000, undefined);
+    }
+  }
+
   async backUp(random: Random, kind: "full" | "incremental"): Promise<boolean> {
     const { cluster, txn } = this.#library;
     const base = kind === "full" ? this.#emptyChain(random) : this.#chain!;
@@ -122,7 +143,13 @@ class Operator {
       storageBackend: storageAt("/backups"),
       cipherInfo,
     });
-    const { ranges, errors } = await backUp(this.#world, cluster, this.services, request);
+    const { ranges, errors } = await backUp(
+      this.#world,
+      cluster,
+      this.services,
+      request,
+      this.#isFinal,
+    );
     const unexpected = errors.find((text) => !/^(the storage failed|GC life time)/.test(text));
     if (unexpected !== undefined) this.#fail(`a backup failed: ${unexpected}`);
     if (errors.some((text) => text.startsWith("GC life time"))) this.#chain = undefined;
@@ -137,7 +164,7 @@ class Operator {
     return true;
   }
 
-  async restore(random: Random, number: number): Promise<boolean> {
+  async restore(random: Random, number: number | "final"): Promise<boolean> {
     const { txn } = this.#library;
     if (this.#steps === undefined) {
       const { backups, cipherInfo } = this.#chain!;
@@ -157,7 +184,7 @@ class Operator {
     }
     for (; this.#steps.length > 0; this.#steps.shift()) {
       const { restore, files } = this.#steps[0]!;
-      if (!clientState(this.#world).clientsActive) return false;
+      if (!this.#isFinal && !clientState(this.#world).clientsActive) return false;
       const restoring = this.#restorer.restore(restore, files);
       if (!(await restoring.catch((error: unknown) => this.#repair(error)))) return false;
     }

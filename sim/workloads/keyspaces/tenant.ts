@@ -13,7 +13,7 @@ import { GetGCStateRequest } from "../../../engine/protocol/gen/pdpb.ts";
 import { type KeyspaceChecker, VERSIONED_KEYS } from "../../checkers/keyspaces.ts";
 import type { World } from "../../kernel/world.ts";
 import { chance, pick, type Random } from "../../random.ts";
-import { failureOf, PATIENCE, readerOf } from "../library.ts";
+import { libraryOf, failureOf, PATIENCE, readerOf } from "../library.ts";
 import { putAndList } from "./plugin.ts";
 import { endpointsOf } from "../../kernel/endpoints.ts";
 
@@ -31,7 +31,7 @@ export class Tenant {
   #past: { readonly at: Timestamp; readonly number: number; isHeld: boolean } | undefined;
 
   constructor(world: World, ports: Ports, keyspace: string, checker: KeyspaceChecker) {
-    this.cluster = new Cluster(ports, endpointsOf(world), "transactional", keyspace);
+    this.cluster = libraryOf(world, ports, keyspace).cluster;
     this.checker = checker;
     this.#rawCluster = new Cluster(ports, endpointsOf(world), "raw", keyspace);
     this.#raw = new RawClient(this.#rawCluster);

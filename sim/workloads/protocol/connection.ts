@@ -16,12 +16,15 @@ import { storeAt } from "../async-client.ts";
 import * as idMap from "../../../engine/base/id-map.ts";
 import { answerOf, endpointsOf } from "../../kernel/endpoints.ts";
 import { clientState } from "../../cluster/client-state.ts";
+import { firstKeyspace } from "../../cluster/keyspaces.ts";
 import type { WorkloadContext } from "../spec.ts";
 
 const CALL_US = 1_500_000;
 
 /** Where the attempts of a call are recorded. */
 interface Recording {
+  /** With the keys of the round, which have no keyspace prefix. */
+  readonly call: TikvCall;
   readonly attempts: StoreAttempt[];
   readonly bounds: KeyRange;
 }
@@ -31,7 +34,10 @@ export class Connection {
   readonly node: number;
   readonly name: string;
   readonly cluster: Cluster;
-  readonly recordings: Map<TikvCall, Recording> = new Map();
+  readonly ports: Ports;
+  readonly keyspace: string | undefined;
+  /** By the context of the request. */
+  readonly recordings: Map<unknown, Recording> = new Map();
   splitsLeft: number;
   /** Replies of flow control so far. */
   throttled = 0;
@@ -52,6 +58,8 @@ export class Connection {
     this.world = world;
     this.node = node;
     this.name = name;
+    this.ports = ports;
+    this.keyspace = firstKeyspace(world);
     this.splitsLeft = scenario.workload.splits;
     this.#hasFaults = scenario.faults.length > 0 || scenario.network !== "calm";
     const space = scenario.workload.protocol === "raw" ? "raw" : "transactional";
@@ -60,6 +68,7 @@ export class Connection {
       { ...ports, log: undefined, transport: { ...ports.transport, tikv } },
       endpointsOf(world),
       space,
+      this.keyspace,
     );
   }
 
@@ -93,8 +102,8 @@ export class Connection {
   }
 
   async #attempt(address: string, call: TikvCall): Promise<Answer<TikvReply>> {
-    const recording = this.recordings.get(call);
-    this.recordings.delete(call);
+    const recording = this.recordings.get(contextOf(call));
+    this.recordings.delete(contextOf(call));
     const store = storeAt(this.world, address);
     if (store?.kind !== "store")
       return { ok: false, reason: "refused", code: UNAVAILABLE, message: "no such host" };
@@ -102,7 +111,7 @@ export class Connection {
     const { incarnation } = store;
     const wallMs = (): number => readClock(store.clock, this.world.timeUs).wallMs;
     const attempt: StoreAttempt = {
-      call,
+      call: recording.call,
       start: this.position(),
       end: Infinity,
       response: undefined,
@@ -114,7 +123,8 @@ export class Connection {
     };
     recording.attempts.push(attempt);
     const outcome = await this.call(store, call);
-    const response = outcome.type === "reply" ? outcome.reply.response : outcome;
+    const response =
+      outcome.type === "reply" ? this.cluster.keys.response(outcome.reply as TikvReply) : outcome;
     const { regionError } = response as Partial<GetResponse>;
     if (outcome.type === "lost" || regionError?.undeterminedResult !== undefined)
       return answerOf(outcome);
@@ -137,9 +147,15 @@ export class Connection {
   }
 }
 
+/** Each attempt has its own, and keeps it when its keys get a prefix. */
+export const contextOf = ({ request }: TikvCall): unknown =>
+  "context" in request ? request.context : undefined;
+
 const isRunning = ({ state }: StoreMachine, call: TikvCall): boolean =>
   state !== undefined &&
-  idMap.values(state.scheduler.running).some((running) => running.call === call);
+  idMap
+    .values(state.scheduler.running)
+    .some((running) => contextOf(running.call) === contextOf(call));
 
 /**
  * True if the request may still take effect. PD gives UNAVAILABLE also for what it has proposed.

@@ -1,6 +1,5 @@
 /** A round of requests to stores, on keys that no other round uses. */
 import { EMPTY_BYTES, Key, prefixEnd } from "../../../engine/base/bytes.ts";
-import { encodeMemcomparable } from "../../../engine/base/memcomparable.ts";
 import type { KeyRange } from "../../../engine/base/range.ts";
 import type { Backoff } from "../../../engine/client/backoff.ts";
 import { REPEATABLE } from "../../../engine/client/cluster.ts";
@@ -13,6 +12,7 @@ import { namedKeys } from "../../checkers/protocol/store-attempt.ts";
 import type { StoreAttempt } from "../../checkers/protocol/store-attempt.ts";
 import type { StoreMachine } from "../../kernel/world.ts";
 import { sample } from "../../random.ts";
+import { contextOf } from "./connection.ts";
 import { bytesOf, hasManyLost, joinAll, Round } from "./round.ts";
 
 export type StoreMethod = TikvCall["method"];
@@ -82,7 +82,7 @@ export class StoreRound extends Round {
       const call = storeCall(method, fields, { ...route, ...this.#hints, isRetryRequest });
       isRetryRequest = true;
       if (method !== "SplitRegion")
-        recordings.set(call, { attempts: this.attempts, bounds: located });
+        recordings.set(contextOf(call), { call, attempts: this.attempts, bounds: located });
       return call;
     });
     return sent.type === "reply" ? sent.response : undefined;
@@ -137,7 +137,7 @@ export class StoreRound extends Round {
       ? { splitKey: key, isRawKv }
       : { splitKeys: this.oneOf<Key[]>([[key], [key, key]]), isRawKv };
     const { regions } = await this.send(key, "SplitRegion", fields);
-    this.expect(fields, regions.at(-1)?.startKey, isRawKv ? key : encodeMemcomparable(key));
+    this.expect(fields, regions.at(-1)?.startKey, this.connection.cluster.keys.regionKey(key));
   }
 
   /** One unrecorded call to one store. A gRPC status is returned like a response. */

@@ -25,6 +25,7 @@ import { StoreRound } from "./store-round.ts";
 import { txnClientRound } from "./txn-client.ts";
 import { manyKeysRound, manyVersionsRound } from "./txn/bulk.ts";
 import { contentionRound } from "./txn/contention.ts";
+import { featureRound } from "./txn/features.ts";
 import { importServiceRound } from "./txn/import-service.ts";
 import { handoverRound } from "./txn/leaders.ts";
 import { deadlineRound, limitsRound, memoryLockRound } from "./txn/limits.ts";
@@ -36,6 +37,7 @@ import { TxnRound } from "./txn/txn-round.ts";
 import { cleanStopRound } from "./txn/clean-stop.ts";
 import type { ProtocolWorkload, WorkloadContext } from "../spec.ts";
 import type { Audit } from "../../liveness/phase.ts";
+import { useKeyspaces } from "../../cluster/keyspaces.ts";
 import { simulates } from "../../old-schedules.ts";
 
 interface RoundKind {
@@ -52,6 +54,8 @@ const kind = <R>(
 ): RoundKind => ({ name, run: (...args) => body(new Type(...args)) });
 
 const CONTENTION = kind("contention", TxnRound, contentionRound);
+
+const FEATURES = kind("watches and backups", TxnRound, featureRound);
 
 const TXN_CLIENT = kind("TxnClient calls", StoreRound, txnClientRound);
 
@@ -71,6 +75,7 @@ const ROUNDS: Readonly<Record<ProtocolWorkload, Mixture>> = {
     [5, CONTENTION],
     [1, TXN_CLIENT],
   ],
+  features: [[1, FEATURES]],
   scheduler: [
     [0, CONTENTION],
     [5, kind("lock waits", TxnRound, lockWaitRound)],
@@ -109,6 +114,8 @@ export function protocolClient(
   name: string,
   scenario: WorkloadContext,
 ): Client {
+  const { protocolKeyspace } = scenario.workload;
+  if (protocolKeyspace !== undefined) useKeyspaces(world, [protocolKeyspace]);
   const rounds = ROUNDS[scenario.workload.protocol!].filter(
     ([, one]) => one !== DESTROYED_RANGE || simulates(world.knobs, "destroyed ranges"),
   );
@@ -143,7 +150,8 @@ export function protocolAudit(world: World, node: number, scenario: WorkloadCont
     connection.splitsLeft = 0;
     audit.doing = `runs a round of ${first.name}`;
     await untilItSucceeds(ports, () => first.run(connection, random, number++));
-    if (first === CONTENTION) await clearLocks(world, ports, connection.cluster, audit);
+    if (first === CONTENTION || first === FEATURES)
+      await clearLocks(world, ports, connection.cluster, audit);
     audit.done = true;
   });
   const audit: Audit = { client, doing: "starts", done: false, seen: new Map() };

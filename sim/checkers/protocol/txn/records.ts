@@ -158,7 +158,10 @@ export const writeConflict = (
   loser: { readonly key: Key; readonly startTs: bigint; readonly primary?: Key },
   winner: { readonly startTs?: unknown; readonly commitTs?: unknown },
 ): Expected => ({
-  retryable: new RegExp(`^WriteConflict . start_ts: ${loser.startTs}, .* key: ${hex(loser.key)}, `),
+  // A client removes the prefix of its keyspace from fields, but not from text.
+  retryable: new RegExp(
+    `^WriteConflict . start_ts: ${loser.startTs}, .* key: (78.{6})?${hex(loser.key)}, `,
+  ),
   conflict: {
     ...loser,
     conflictTs: winner.startTs,

@@ -14,6 +14,11 @@ import type { Txn, TxnRound } from "./txn-round.ts";
 const SUFFIXES: readonly string[] = ["a", "a\0", "b", "c\xff", "d"];
 
 export async function contentionRound(round: TxnRound): Promise<void> {
+  await contend(round);
+  await finishRound(round, round.keys);
+}
+
+export async function contend(round: TxnRound): Promise<void> {
   round.keys = SUFFIXES.slice(0, between(round.random, 2, SUFFIXES.length)).map((suffix) =>
     Key(round.prefix + suffix),
   );
@@ -57,7 +62,6 @@ export async function contentionRound(round: TxnRound): Promise<void> {
       .finally(() => (isWriting = false)),
     disturb(),
   ]);
-  await finishRound(round, round.keys);
 }
 
 /** Commits a transaction at the start timestamp of another, which rolls back before or after. */

@@ -17,14 +17,24 @@ import { readSnapshot } from "./readers.ts";
 import { settleAll } from "./resolver.ts";
 import type { TxnRound } from "./txn-round.ts";
 
-export async function finishRound(round: TxnRound, inspected: readonly Key[]): Promise<void> {
+type Task = (round: TxnRound) => Promise<void>;
+
+/** Ends all transactions. True if the history is legal and no request may still take effect. */
+export async function checkSettled(round: TxnRound, inspected: readonly Key[]): Promise<boolean> {
   await round.inspect(inspected);
   await settleAll(round);
   await round.inspect(inspected);
-  if (!(await round.check(true)) || round.attempts.some(({ end }) => end === Infinity)) return;
-  // These cannot be given up halfway, or need to know when they are complete.
-  const calm = round.connection.isCalm && round.world.knobs.regionEntries > 1000 ? 1 : 0;
-  const task = pickWeighted<((round: TxnRound) => Promise<void>) | undefined>(round.random, [
+  return (await round.check(true)) && round.attempts.every(({ end }) => end !== Infinity);
+}
+
+/** Most tasks need this: they cannot be given up halfway, or must know when they are complete. */
+export const isUndisturbed = ({ connection, world }: TxnRound): boolean =>
+  connection.isCalm && world.knobs.regionEntries > 1000;
+
+export async function finishRound(round: TxnRound, inspected: readonly Key[]): Promise<void> {
+  if (!(await checkSettled(round, inspected))) return;
+  const calm = isUndisturbed(round) ? 1 : 0;
+  const task = pickWeighted<Task | undefined>(round.random, [
     [round.keys.length > 5 ? 0 : 5, undefined],
     [2, deleteSomeRange],
     [calm, destroySomeRange],
@@ -32,7 +42,14 @@ export async function finishRound(round: TxnRound, inspected: readonly Key[]): P
     [2 * calm, ingestVersions],
     [round.connection.hasLeftovers ? 0 : 2 * calm, collectGarbage],
   ]);
-  if (task === undefined) return;
+  if (task !== undefined) await runMaintenance(round, task, inspected);
+}
+
+export async function runMaintenance(
+  round: TxnRound,
+  task: Task,
+  inspected: readonly Key[],
+): Promise<void> {
   round.restart(round.rows!);
   await task(round);
   await round.inspect(inspected);
@@ -122,7 +139,7 @@ async function destroyRange(
   });
 }
 
-async function flashBack(round: TxnRound): Promise<void> {
+export async function flashBack(round: TxnRound): Promise<void> {
   const version = round.oneOf(round.timestamps);
   await leaveLocks(round);
   const key = round.oneOf(round.keys);

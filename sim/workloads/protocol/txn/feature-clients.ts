@@ -1,0 +1,176 @@
+/** Runs the watches and backups of one round. Their requests are not part of its history. */
+import { type Key, keyFromBytes, keyToBytes } from "../../../../engine/base/bytes.ts";
+import type { KeyRange } from "../../../../engine/base/range.ts";
+import type { Timestamp } from "../../../../engine/base/timestamp.ts";
+import { DEFAULT_BR } from "../../../../engine/br/ports.ts";
+import { takeBackup } from "../../../../engine/client/backup/backup.ts";
+import { openChain } from "../../../../engine/client/backup/chain.ts";
+import { followBackup } from "../../../../engine/client/backup/follow.ts";
+import { chainAt, logExtent } from "../../../../engine/client/backup/point-in-time.ts";
+import { DEFAULT_SIZES, type Directory, type Run } from "../../../../engine/client/backup/ports.ts";
+import { Cluster } from "../../../../engine/client/cluster.ts";
+import { ClientError } from "../../../../engine/client/errors.ts";
+import type { Ports, Transport } from "../../../../engine/client/ports.ts";
+import { Ending } from "../../../../engine/client/signals.ts";
+import { TxnClient } from "../../../../engine/client/txn-client.ts";
+import { BackupRequest } from "../../../../engine/protocol/gen/brpb.ts";
+import { UNAVAILABLE } from "../../../../engine/protocol/status.ts";
+import { checkedStream } from "../../../checkers/feed-streams.ts";
+import { endpointsOf } from "../../../kernel/endpoints.ts";
+import { crcDigest, valuesIn, Volume } from "../../backup/directory.ts";
+import { simulatedRun } from "../../backup/host.ts";
+import { applyFiles, backUp } from "../../br/backup.ts";
+import { storageAt } from "../../br/restore.ts";
+import { StoreServices } from "../../br/services.ts";
+import { failureOf } from "../../library.ts";
+import type { TxnRound } from "./txn-round.ts";
+
+/** A value is `none`, or follows `=`. */
+export type Change = readonly [commitTs: bigint, key: Key, value: string, previous: string];
+
+type Values = ReadonlyMap<Key, Uint8Array>;
+/** Each call takes a backup on top of the last one. */
+type Backups = (ts: Timestamp) => Promise<Values>;
+/** Undefined before the log's snapshot, and in a gap. */
+type Log = (range: KeyRange, ts: Timestamp) => Promise<Values | undefined>;
+
+const GC_TTL_SECONDS = 30;
+const WAIT_MS = 15_000;
+
+export class FeatureClients {
+  /** False while the model has to see every change of a lock. */
+  mayResolveLocks = false;
+  readonly #round: TxnRound;
+  readonly #ports: Ports;
+  readonly #cluster: Cluster;
+  readonly #txn: TxnClient;
+  readonly #volume = new Volume();
+  readonly #tasks: (readonly [Run["stop"], Promise<void>])[] = [];
+
+  constructor(round: TxnRound) {
+    const { world, name, ports, keyspace } = round.connection;
+    const refusal = { ok: false, reason: "refused", code: UNAVAILABLE, message: "busy" } as const;
+    const transport: Transport = {
+      ...ports.transport,
+      tikv: (address, call, options) =>
+        call.method === "KvCheckTxnStatus" && !this.mayResolveLocks
+          ? Promise.resolve(refusal)
+          : ports.transport.tikv(address, call, options),
+      feed: (address) =>
+        checkedStream(world, { deliveries: [] }, name, ports.transport.feed!(address)),
+    };
+    this.#round = round;
+    this.#ports = { ...ports, transport };
+    this.#cluster = new Cluster(this.#ports, endpointsOf(world), "transactional", keyspace);
+    this.#txn = new TxnClient(this.#cluster);
+  }
+
+  /** Starts a watch. The result waits for it to reach a timestamp. */
+  watch(range: KeyRange, from: bigint, snapshot: boolean): (to: bigint) => Promise<Change[]> {
+    const [start, end, signal] = [keyToBytes(range.start), keyToBytes(range.end), new Ending()];
+    const events = this.#txn.watch({ start, end, from, snapshot, signal, progress: true });
+    const all: Change[] = [];
+    let position = 0n;
+    this.#start(signal, async () => {
+      for await (const { commitTs, changes } of events) {
+        for (const { key, value, previous } of changes)
+          all.push([commitTs, keyFromBytes(key), textOf(value), textOf(previous)]);
+        position = commitTs;
+      }
+    });
+    return (to) => this.#round.until("a watch", WAIT_MS, () => position >= to).then(() => all);
+  }
+
+  /** Starts a log backup. The result waits for it to reach a timestamp, and stops it. */
+  async follow(whole: KeyRange): Promise<(to: bigint) => Promise<Log>> {
+    const [round, run, directory] = [this.#round, this.#run(), this.#volume.directory("log")];
+    let position = 0n;
+    this.#start(run.stop, () =>
+      followBackup(run, {
+        directory,
+        keyspace: round.connection.keyspace,
+        range: whole,
+        bases: [],
+        verify: false,
+        flushIntervalMs: 0,
+        onStatus: ({ timestamp }) => void (position = timestamp),
+        onGap: () => undefined,
+        onRetry: () => undefined,
+      }),
+    );
+    await round.until("a log backup to begin", WAIT_MS, () => position > 0n);
+    return async (to) => {
+      await round.until("a log backup", WAIT_MS, () => position >= to);
+      run.stop.abort();
+      return this.#readLog(directory);
+    };
+  }
+
+  backups(range: KeyRange): Backups {
+    const { keyspace } = this.#round.connection;
+    let bases: readonly Directory[] = [];
+    return async (timestamp) => {
+      const directory = this.#volume.directory(`backup ${timestamp}`);
+      const request = { directory, keyspace, range, timestamp, bases, resume: false, verify: true };
+      bases = [directory, ...bases];
+      return valuesIn(await takeBackup(this.#run(), request), range);
+    };
+  }
+
+  brBackups({ start, end }: KeyRange): Backups {
+    const { world, node } = this.#round.connection;
+    const config = { ...DEFAULT_BR, pageBytes: this.#round.oneOf([1, 4000]) };
+    const services = new StoreServices(world, node, this.#ports, config);
+    const values = new Map<Key, Uint8Array>();
+    let request = BackupRequest.make({
+      subRanges: [{ startKey: start, endKey: end }],
+      storageBackend: storageAt("/backups"),
+    });
+    return async (endVersion) => {
+      request = { ...request, startVersion: request.endVersion, endVersion };
+      const { ranges, errors } = await backUp(world, this.#cluster, services, request, true);
+      this.#round.report(errors[0]);
+      if (ranges === undefined) throw new ClientError("timeout", "BR has not covered its range");
+      for (const files of ranges) this.#round.report(await applyFiles(services, files, values));
+      return values;
+    };
+  }
+
+  async close(): Promise<void> {
+    for (const [stop] of this.#tasks) stop.abort();
+    await Promise.all(this.#tasks.map(([, task]) => task));
+  }
+
+  async #readLog(directory: Directory): Promise<Log> {
+    const run = this.#run();
+    const chain = await openChain(directory, [], crcDigest);
+    const log = await logExtent(run, chain[0]);
+    let reads = 0;
+    return async (range, timestamp) => {
+      if (timestamp < chain[0].timestamp) return undefined;
+      const scratch = this.#volume.directory(`scratch ${reads++}`);
+      const point = await chainAt(run, { chain, log, timestamp, range, scratch });
+      return point.gaps.length > 0 ? undefined : valuesIn(point.chain, range);
+    };
+  }
+
+  #start(stop: Run["stop"], work: () => Promise<void>): void {
+    const task = failureOf(work()).then(
+      (failure) => {
+        if (!stop.aborted && failure?.reason !== "timeout")
+          this.#round.report(`a watch or log backup has ended: ${failure?.message}`);
+      },
+      (error: unknown) => this.#round.report(String(error)),
+    );
+    this.#tasks.push([stop, task]);
+  }
+
+  #run(): Run {
+    const { world, random } = this.#round;
+    const run = simulatedRun(world, this.#ports, this.#volume, random, GC_TTL_SECONDS, "final");
+    return this.#round.oneIn(2) ? run : { ...run, sizes: DEFAULT_SIZES };
+  }
+}
+
+const textOf = (value: Uint8Array | undefined): string =>
+  value === undefined ? "none" : `=${keyFromBytes(value)}`;
