@@ -7,6 +7,8 @@ import { NODE_20_FLAGS } from "../simhost/cli/compiler-flags.ts";
 export const testFlags = (version: string = process.version): readonly string[] => [
   "--max-semi-space-size=32",
   "--single-threaded-gc",
+  "--no-incremental-marking",
+  "--heap-growing-percent=300",
   "--always-sparkplug",
   "--no-flush-bytecode",
   "--retain-maps-for-n-gc=1000000",

@@ -8,7 +8,7 @@ import { storeCalled } from "../cluster/targets.ts";
 import { leaderOf, order } from "../cluster/admin.ts";
 import { type InjectedFault, type TimedFault, lasting } from "./definition.ts";
 import { leftOutOf } from "../cluster/left-out.ts";
-import { on } from "../kernel/run-state.ts";
+import { on, type PerRun, perRun } from "../kernel/run-state.ts";
 import { AWAITING_CONVERGENCE } from "../cluster/phases.ts";
 
 interface StoreDrain {
@@ -17,6 +17,8 @@ interface StoreDrain {
 }
 
 const REPLACEMENT_US = 200_000;
+
+const drainedStores: PerRun<Set<number>> = perRun(() => new Set());
 
 export const DRAIN_STORE: TimedFault<{ readonly type: "drain_store" }, StoreDrain> = {
   types: ["drain_store"],
@@ -37,6 +39,7 @@ export function drain(world: World, faultEvent: StoreDrain): InjectedFault | und
   const store = storeCalled(world, faultEvent.store);
   if (leader === undefined || store === undefined || store.id === 0) return undefined;
   order(world, leader, { type: "set_store_state", store: store.id, state: "offline" });
+  drainedStores(world).add(store.id);
   const end = (): void => endDrain(world, store.id);
   return { end };
 }
@@ -49,6 +52,9 @@ export function drain(world: World, faultEvent: StoreDrain): InjectedFault | und
 export function endDrains(world: World): void {
   const leader = leaderOf(world);
   if (leader?.state === undefined) return;
+  // An administrator may have deleted a tombstone before its store is replaced.
+  for (const id of leader.state.catalog.removedStores)
+    if (drainedStores(world).has(id)) replaceStore(world, id);
   for (const { id, state } of leader.state.catalog.stores) {
     if (world.stores.some((store) => store.id === id)) {
       if (state !== StoreState.Up) endDrain(world, id);
@@ -65,10 +71,13 @@ const wasLost = ({ stores }: World, id: number): boolean =>
 function endDrain(world: World, store: number): void {
   const leader = leaderOf(world);
   if (leader === undefined || store === 0) return;
-  const machine = world.stores.find(({ id }) => id === store);
   const known = leader.state?.catalog.stores.find(({ id }) => id === store);
-  if (known?.state !== StoreState.Tombstone)
-    return order(world, leader, { type: "set_store_state", store, state: "up" });
+  if (known?.state === StoreState.Tombstone) replaceStore(world, store);
+  else order(world, leader, { type: "set_store_state", store, state: "up" });
+}
+
+function replaceStore(world: World, store: number): void {
+  const machine = world.stores.find(({ id }) => id === store);
   if (machine === undefined || leftOutOf(world).has(machine)) return;
   narrate(world.trace, world.timeUs, "cluster", `${machine.name} is a tombstone, and is replaced`);
   loseDisk(world, machine, "it was drained and replaced");

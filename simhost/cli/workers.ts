@@ -19,12 +19,15 @@ export const COVERAGE_FLAG: string = `--import=${new URL("../coverage/probe.js",
  * doubling it costs 125 MB for a few percent. Single-threaded GC (each core has a worker) and
  * baseline compilation (most functions are too cold to optimise) save a seventh. Keeping bytecode
  * saves a twentieth. Keeping object shapes, and so optimised code, across runs with one compiler
- * thread saves a twelfth. Less inlining saves compilation. `sim.ts` calls the collector itself.
+ * thread saves a twelfth. Less inlining saves compilation. Rare full collections, each in one
+ * piece, save a twentieth. `sim.ts` calls the collector itself.
  */
 export const WORKER_FLAGS: readonly string[] = [
   "--max-old-space-size=1024",
   "--max-semi-space-size=32",
   "--single-threaded-gc",
+  "--no-incremental-marking",
+  "--heap-growing-percent=300",
   "--always-sparkplug",
   "--no-flush-bytecode",
   "--retain-maps-for-n-gc=1000000",
