@@ -36,5 +36,6 @@ export const hibernation: Scenario = {
   livenessMs: 60_000,
   settings: "drawn",
   extreme: ["hibernateMs"],
+  hasSmallLimits: true,
   buggify: true,
 };

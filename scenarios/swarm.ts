@@ -117,9 +117,13 @@ const FOREIGN: readonly Fault["type"][] = [
   "full_disk",
 ];
 
-/** For the scenario of one feature: about every second seed has a fault that it does not list. */
+/**
+ * For the scenario of one feature: about every second seed has a fault that it does not list, and
+ * every second has small limits.
+ */
 export const withForeignFaults = (scenario: Scenario): Scenario => ({
   ...scenario,
+  hasSmallLimits: true,
   faults: [
     ...scenario.faults,
     ...EVERYTHING.filter(({ type }) => FOREIGN.includes(type)).map((fault) => ({

@@ -11,6 +11,14 @@ type SmallValues = Readonly<Record<keyof FieldOverrides, readonly number[]>>;
 
 const LIMITS: SmallValues = {
   "store.maxElections": [1, 2],
+  "store.limits.maxVisits": [1, 3],
+  "store.limits.maxPolls": [1, 2],
+  "store.limits.maxHeartbeats": [1],
+  "store.limits.maxSettled": [1, 2],
+  "store.limits.maxWithdrawals": [1],
+  "store.limits.maxFeedScans": [1, 2],
+  "store.limits.maxReadTasks": [2, 8],
+  "store.limits.maxIngestions": [1],
   "store.region.maxSnapshots": [1, 2],
   "store.split.atOnce": [1, 10],
   "store.space.logBytes": [4000],

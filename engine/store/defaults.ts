@@ -124,6 +124,16 @@ export function defaultStoreSettings(base: BaseSettings = DEFAULT_BASE): StoreSe
     reads: defaultReads(memoryBytes),
     hibernation: { idleMs: 2 * electionMs, checkMs: 30 * electionMs },
     maxElections: DEFAULT_MAX_ELECTIONS,
+    limits: {
+      maxVisits: 1024,
+      maxPolls: 128,
+      maxHeartbeats: 64,
+      maxSettled: 4096,
+      maxWithdrawals: 1024,
+      maxFeedScans: 10_000,
+      maxReadTasks: 16_384,
+      maxIngestions: 4,
+    },
     feed: {
       resolveMs: 1000,
       quotaBytes: Math.min(512 * MIB, Math.floor(memoryBytes / 8)),

@@ -158,6 +158,7 @@ export interface StoreConfig {
   readonly hibernation?: HibernationConfig | undefined;
   /** How many elections and wake-ups without a request may be in progress; 256 by default. */
   readonly maxElections?: number;
+  readonly limits: WorkLimits;
   /** The names of the coprocessor plugins that the driver can run. */
   readonly plugins?: readonly string[];
   readonly feed: FeedConfig;
@@ -274,4 +275,22 @@ export interface HibernationConfig {
   readonly idleMs: number;
   /** Hibernating leaders check their followers at least this often. */
   readonly checkMs: number;
+}
+
+/** Only thousands of regions or requests reach the defaults, so the simulator lowers them. */
+export interface WorkLimits {
+  /** Regions that a periodic pass visits in one tick. */
+  readonly maxVisits: number;
+  /** Of those, the leaders that poll their followers, and that send a heartbeat to PD. */
+  readonly maxPolls: number;
+  readonly maxHeartbeats: number;
+  /** Leaders that begin to hibernate in one tick. */
+  readonly maxSettled: number;
+  /** With more unacknowledged withdrawals, a new epoch withdraws all support at once. */
+  readonly maxWithdrawals: number;
+  /** Pending incremental scans of the change feed. */
+  readonly maxFeedScans: number;
+  readonly maxReadTasks: number;
+  /** Uploads that the store builds, sends or checks at a time. */
+  readonly maxIngestions: number;
 }

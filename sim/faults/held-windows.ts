@@ -32,13 +32,19 @@ const HOLDS = [50, 200, 600, 1500];
 /** Of seeds, in millionths. A write wakes a region, so the others send only reads. */
 const WRITES_CHANCE = 500_000;
 
+interface HoldSpec {
+  readonly type: "hold_window";
+  /** Each event waits for one of these. By default it waits for any three. */
+  readonly windows?: readonly Window[];
+}
+
 /** `lasts` is how long it waits for a window. */
-export const HOLD_WINDOW: TimedFault<{ readonly type: "hold_window" }, HeldWindow> = {
+export const HOLD_WINDOW: TimedFault<HoldSpec, HeldWindow> = {
   types: ["hold_window"],
   events: { hold_window: { windows: "list", holdUs: "number" } },
-  draw: ({ knobs }, random) => ({
+  draw: ({ knobs }, random, { windows }) => ({
     type: "hold_window",
-    windows: sample(random, WINDOWS, 3),
+    windows: windows === undefined ? sample(random, WINDOWS, 3) : [pick(random, windows)],
     holdUs: pick(random, HOLDS) * knobs.electionMs,
   }),
   inject: awaitWindow,

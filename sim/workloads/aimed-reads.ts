@@ -65,6 +65,10 @@ function transactionalReads(context: kv.Context, key: Key, version: bigint): rea
       request: kv.BufferBatchGetRequest.make({ context, keys: [key], version }),
     },
     { method: "MvccGetByKey", request: kv.MvccGetByKeyRequest.make({ context, key }) },
+    {
+      method: "MvccGetByStartTs",
+      request: kv.MvccGetByStartTsRequest.make({ context, startTs: version }),
+    },
   ];
 }
 
@@ -72,6 +76,7 @@ function rawReads(context: kv.Context, key: Key): readonly TikvCall[] {
   const range = { startKey: key, endKey: keyAfter(key) };
   return [
     { method: "RawGet", request: kv.RawGetRequest.make({ context, key }) },
+    { method: "RawGetKeyTTL", request: kv.RawGetKeyTTLRequest.make({ context, key }) },
     { method: "RawBatchGet", request: kv.RawBatchGetRequest.make({ context, keys: [key] }) },
     { method: "RawScan", request: kv.RawScanRequest.make({ context, ...range, limit: 1 }) },
     {

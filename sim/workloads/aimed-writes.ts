@@ -36,7 +36,7 @@ function transactionalWrites(context: kv.Context, key: Key, ts: bigint): readonl
   const keys = { ...common, keys: [key] };
   const primary = { ...common, primaryLock: key };
   const status = { context, primaryKey: key, lockTs: ts, currentTs: ts, rollbackIfNotExist: true };
-  // Neither of these leaves a lock, because the key has no value.
+  // None of these leaves a lock, because the key has no value.
   const lock = kv.PessimisticLockRequest.make({
     ...primary,
     mutations: [kv.Mutation.make({ op: kv.Op.PessimisticLock, key })],
@@ -48,6 +48,17 @@ function transactionalWrites(context: kv.Context, key: Key, ts: bigint): readonl
   return [
     { method: "KvPessimisticLock", request: lock },
     { method: "KvPrewrite", request: kv.PrewriteRequest.make({ ...primary, mutations }) },
+    {
+      method: "KvFlush",
+      request: kv.FlushRequest.make({
+        context,
+        mutations,
+        primaryKey: key,
+        startTs: ts,
+        minCommitTs: ts + 1n,
+        generation: 1,
+      }),
+    },
     {
       method: "KVPessimisticRollback",
       request: kv.PessimisticRollbackRequest.make({ ...keys, forUpdateTs: ts }),

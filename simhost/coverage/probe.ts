@@ -1,6 +1,7 @@
 /**
  * Records V8's block coverage in a worker. It is loaded with `--import`, before the engine, so that
- * functions which run while a module loads are counted. Without call counts V8 still optimises.
+ * functions which run while a module loads are counted. Without call counts, V8 omits a function
+ * that it has reported before if all its blocks have run since.
  */
 import { type Profiler, Session } from "node:inspector";
 import type { RanBlock } from "./places.ts";
@@ -8,7 +9,7 @@ import type { RanBlock } from "./places.ts";
 const session = new Session();
 session.connect();
 session.post("Profiler.enable");
-session.post("Profiler.startPreciseCoverage", { callCount: false, detailed: true });
+session.post("Profiler.startPreciseCoverage", { callCount: true, detailed: true });
 
 const taken = new Set<string>();
 

@@ -65,6 +65,25 @@ test("nested functions and modules that were never loaded count as never run", (
   });
 });
 
+test("a branch counts if it first runs in a later seed, with all others of its function", () => {
+  const files = {
+    "package.json": '{ "type": "module" }',
+    "main.js": `import { admit } from "./engine/a.js";
+      import { takeBlocks } from "${PROBE}";
+      admit(1);
+      const first = await takeBlocks();
+      admit(1); admit(9);
+      console.log(JSON.stringify([...first, ...(await takeBlocks())]));`,
+    "engine/a.js": "const MAX_N = 5; export function admit(n) { if (n > MAX_N) n = 0; }",
+  };
+  inFolder(files, (root) => {
+    const output = execFileSync(process.execPath, ["--import", PROBE, join(root, "main.js")]);
+    const ran = JSON.parse(output.toString()) as RanBlock[];
+    const [limit] = listPlaces(join(root, "engine"), join(root, "no sources"), ["limit"], ran);
+    assert.is(limit?.ran, true);
+  });
+});
+
 const BRANCHES = {
   "package.json": '{ "type": "module" }',
   "main.js": `import { admit, check } from "./engine/a.js";

@@ -26,6 +26,7 @@ import {
 } from "../../engine/store/index.ts";
 import { isLeader } from "../../engine/raft/query.ts";
 import type { Random } from "../../sim/disk/content.ts";
+import { DEFAULT_STORE } from "../../engine/store/defaults.ts";
 import { runStoreJob as jobCode } from "../../engine/store/disk/jobs.ts";
 import type { Job } from "../../engine/storage/lsm/types.ts";
 import { TableCache } from "../../engine/storage/table/cache.ts";
@@ -34,6 +35,7 @@ import { ScriptedPlacement } from "./driver.ts";
 import { DEFAULT_LSM } from "../../engine/storage/lsm/config.ts";
 
 export const testConfig = (n: number): StoreConfig => ({
+  limits: DEFAULT_STORE.limits,
   address: `127.0.0.1:${20160 + n}`,
   statusAddress: `127.0.0.1:${20180 + n}`,
   version: "8.5.0",

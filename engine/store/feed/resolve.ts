@@ -25,8 +25,6 @@ import { activeOf, checkSubscriptions, MAX_SUBSCRIPTIONS, queueNotice } from "./
 import { regionFeedOf, setRegionFeed, setSubscription, streamOf } from "./subscriptions.ts";
 import { type FeedTurn, setFeeds } from "./turn.ts";
 
-const REGIONS_PER_TICK = 1024;
-
 export function tickRound(turn: FeedTurn): void {
   const { round, count } = turn.feeds;
   const { monotonicMs } = turn.now;
@@ -64,7 +62,7 @@ function continueRound(turn: FeedTurn, from: number): void {
   const hibernating: Replica[] = [];
   let visits = 0;
   const next = idMap.findId(regions, from, ({ region }) => {
-    if (visits++ === REGIONS_PER_TICK) return true;
+    if (visits++ === turn.settings.limits.maxVisits) return true;
     if (checkSubscriptions(turn, region) === undefined) return false;
     const replica = turn.replicas.get(region) as Replica;
     if (hasLease(turn, replica)) turn.events.push({ type: "confirmed", region, ts: round.ts });

@@ -25,8 +25,6 @@ import type { FeedStream } from "./state.ts";
 import * as subscriptions from "./subscriptions.ts";
 import { type FeedTurn, setFeeds } from "./turn.ts";
 
-const MAX_SCANS = 10_000;
-
 export function isFeedInput(
   { feeds }: FeedTurn,
   input: StreamInput<StoreStreamCall>,
@@ -136,7 +134,8 @@ function refusalOf(
     return finalError("the change feed carries only transactional keys (kv_api TiDB)");
   if (subscriptions.subscriptionsNamed(turn, ticket, requestId, regionId).length > 0)
     return FeedError.make({ duplicateRequest: { regionId } });
-  if (turn.feeds.scans >= MAX_SCANS) return busyError(`${MAX_SCANS} incremental scans are pending`);
+  if (turn.feeds.scans >= turn.settings.limits.maxFeedScans)
+    return busyError(`${turn.feeds.scans} incremental scans are pending`);
   if (turn.feeds.count >= subscriptions.MAX_SUBSCRIPTIONS)
     return busyError("too many subscriptions");
   return undefined;

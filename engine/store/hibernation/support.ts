@@ -29,9 +29,6 @@ import { recordRoundTrip } from "./grace.ts";
 import { setHibernation } from "./state.ts";
 import type { HibernationTurn } from "./turn.ts";
 
-/** With more unacknowledged withdrawals, a new epoch withdraws all support at once. */
-const MAX_WITHDRAWALS = 1024;
-
 export function hibernateRequest(
   turn: HibernationTurn,
   to: StoreId,
@@ -69,7 +66,8 @@ export function withGivenSupport(
     // Applying the entries of another region in this request may have woken it again.
     if (turn.replicas.awakeEntry(region) === undefined) withdrawn = idMap.remove(withdrawn, region);
   }
-  if (withdrawn.size > MAX_WITHDRAWALS) [epoch, withdrawn] = [number, idMap.empty()];
+  if (withdrawn.size > turn.settings.limits.maxWithdrawals)
+    [epoch, withdrawn] = [number, idMap.empty()];
   const { seenAt, neededAt, received } = contact;
   setContact(turn, to, { seenAt, neededAt, given: { epoch, number, withdrawn }, received });
   const { start: requesterStart, sentAt } = request;

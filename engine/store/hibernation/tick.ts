@@ -20,12 +20,8 @@ import { type Pass, setHibernation } from "./state.ts";
 import { isPaced, wakeInTurn } from "./wake-queue.ts";
 import type { HibernationTurn } from "./turn.ts";
 
-/** Limits per tick. Waking is slow enough that elections do not delay the keepalives. */
-const MAX_VISITS = 1024;
-const MAX_POLLS = 128;
-const MAX_SETTLED = 4096;
+/** Per tick. Waking is slow enough that elections do not delay the keepalives. */
 const MAX_WAKES = 16;
-const MAX_HEARTBEATS = 64;
 /** Heartbeats of hibernating regions wait while this many PD calls are in flight. */
 const MAX_PD_CALLS = 128;
 /** A hibernating leader sends one region heartbeat in this many intervals. */
@@ -39,7 +35,8 @@ export function tickHibernation(turn: HibernationTurn): void {
   const { hibernation: config, tickMs } = turn.settings;
   if (config === undefined || !allows(turn.level, "hibernation")) return;
   const { size } = turn.replicas.activity.hibernating;
-  const expiryMs = MISSED_CHECKS * Math.max(config.checkMs, (size / MAX_POLLS) * tickMs);
+  const expiryMs =
+    MISSED_CHECKS * Math.max(config.checkMs, (size / turn.settings.limits.maxPolls) * tickMs);
   tickLiveness(turn, 2 * expiryMs);
   expirePolls(turn);
   if (turn.pd.stoppingSince === undefined && !allows(turn.level, "leader_leases"))
@@ -62,7 +59,7 @@ export function pollSettledLeaders(turn: HibernationTurn): void {
   const settled: Replica[] = [];
   for (const replica of turn.replicas.active()) {
     if (requiredFollowers(turn, replica) === undefined || !canPoll(turn, replica)) continue;
-    if (settled.push(replica) === MAX_SETTLED) break;
+    if (settled.push(replica) === turn.settings.limits.maxSettled) break;
   }
   pollFollowers(turn, settled, ZERO_TIMESTAMP);
 }
@@ -78,14 +75,15 @@ function pollIdleLeaders(turn: HibernationTurn, { idleMs }: HibernationConfig): 
     if (lastIndex !== replica.raft.log.last) markBusy(turn, replica);
     else if (turn.now.monotonicMs - busyAt >= waitMs && canPoll(turn, replica)) {
       if (requiredFollowers(turn, replica) !== undefined) idle.push(replica);
-      if (idle.length === MAX_POLLS) break;
+      if (idle.length === turn.settings.limits.maxPolls) break;
     }
   }
   pollFollowers(turn, idle, ZERO_TIMESTAMP);
 }
 
 /** Queueing a replica is much cheaper than waking it. */
-const maxWakes = (turn: HibernationTurn): number => (isPaced(turn) ? MAX_VISITS : MAX_WAKES);
+const maxWakes = (turn: HibernationTurn): number =>
+  isPaced(turn) ? turn.settings.limits.maxVisits : MAX_WAKES;
 
 function failOver(turn: HibernationTurn): void {
   const { failover: pass, isFailoverDue } = turn.hibernation;
@@ -134,7 +132,7 @@ function checkRegions(
         // A leader sends nothing to a peer that it removes.
         askMembership(turn, regionId(replica));
       }
-      return leaders.length < MAX_POLLS && woken < maxWakes(turn);
+      return leaders.length < turn.settings.limits.maxPolls && woken < maxWakes(turn);
     },
   );
   if (check === pass) return;
@@ -152,7 +150,11 @@ function resolveChangedLeaders(turn: HibernationTurn): void {
   const unleased: Replica[] = [];
   let visits = 0;
   const next = idMap.findId(turn.replicas.worklists.unresolved, resolveFrom, (region) => {
-    if (visits++ === MAX_VISITS || unleased.length === MAX_POLLS) return true;
+    if (
+      visits++ === turn.settings.limits.maxVisits ||
+      unleased.length === turn.settings.limits.maxPolls
+    )
+      return true;
     const replica = turn.replicas.get(region);
     if (replica === undefined || !isLeader(replica.raft) || safeTsOf(turn, replica) >= ts)
       return false;
@@ -180,7 +182,7 @@ function sendHeartbeats(turn: HibernationTurn): void {
   const report = advance(turn, pass, isDue, (replica) => {
     if (!isLeader(replica.raft) || replica.reportedAt >= staleBefore) return true;
     reportRegion(turn, replica);
-    return ++sent < MAX_HEARTBEATS;
+    return ++sent < turn.settings.limits.maxHeartbeats;
   });
   if (report !== pass) setHibernation(turn, { report });
 }
@@ -190,7 +192,7 @@ function reportChanges(turn: HibernationTurn): number {
   let count = 0;
   for (const [, region] of idMap.entries(turn.replicas.worklists.unreported)) {
     reportRegion(turn, turn.replicas.get(region)!);
-    if (++count === MAX_HEARTBEATS) break;
+    if (++count === turn.settings.limits.maxHeartbeats) break;
   }
   return count;
 }
@@ -206,7 +208,8 @@ function advance(
   const startedAt = pass.after === undefined ? turn.now.monotonicMs : pass.startedAt;
   let visits = 0;
   for (const replica of turn.replicas.after(pass.after ?? 0)) {
-    if (!visit(replica) || ++visits === MAX_VISITS) return { startedAt, after: replica.region.id };
+    if (!visit(replica) || ++visits === turn.settings.limits.maxVisits)
+      return { startedAt, after: replica.region.id };
   }
   return { startedAt, after: undefined };
 }

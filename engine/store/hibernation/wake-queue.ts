@@ -24,8 +24,6 @@ import { DEFAULT_MAX_ELECTIONS } from "../defaults.ts";
 
 /** Replicas that leave the queue in a tick that is on time. */
 const STARTS_PER_TICK = 16;
-/** Entries of the queue that a tick looks at. */
-const MAX_VISITS = 1024;
 /** A region that does not hibernate gives up its slot after this many election timeouts. */
 const SLOT_TIMEOUTS = 10;
 
@@ -95,7 +93,7 @@ export function tickWakeQueue(turn: HibernationTurn, sinceTickMs: number): void 
   if (free <= 0) return;
   let { round, roundAt } = turn.hibernation;
   if (roundAt === round.length) [round, roundAt] = [shuffledQueue(turn), 0];
-  const end = Math.min(round.length, roundAt + MAX_VISITS);
+  const end = Math.min(round.length, roundAt + turn.settings.limits.maxVisits);
   for (; roundAt < end && free > 0; roundAt++) {
     if (dequeue(turn, round[roundAt] as RegionId)) free -= 1;
   }

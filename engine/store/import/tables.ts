@@ -37,8 +37,6 @@ import type { Checking, IngestJob, Sending, Upload } from "./state.ts";
 import type { ImportTurn } from "./turn.ts";
 import { fail } from "../../region/propose.ts";
 
-/** Uploads that one store builds, sends or checks at a time. */
-const MAX_INGESTIONS = 4;
 const WAIT_MS = 20;
 
 export function takesTables(turn: ImportTurn, { uploads, context }: IngestJob): boolean {
@@ -60,7 +58,7 @@ export function beginTables(turn: ImportTurn, job: IngestJob): void {
     (one) => one.type === "ingest" && one.tables !== undefined,
   );
   const now = turn.now.monotonicMs;
-  if (running.length >= MAX_INGESTIONS) {
+  if (running.length >= turn.settings.limits.maxIngestions) {
     return setJob(turn, { ...job, retryAt: now + WAIT_MS, activeAt: now });
   }
   const { maxTs: commitVersion, keys, isRaw } = job.uploads[0]!;

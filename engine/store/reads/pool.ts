@@ -30,7 +30,6 @@ import { EMPTY_POOL } from "./state.ts";
 import { isMvcc, type ReadTask, runTask, type TaskStep } from "./task.ts";
 import type { ReadsTurn } from "./turn.ts";
 
-const MAX_TASKS = 16_384;
 /** The deadline of a read that names none. */
 const DEFAULT_DEADLINE_MS = 60_000;
 const BACKOFF_MS = 100;
@@ -71,7 +70,7 @@ export function startRead(
   if (runsNow && !isGet) task = run(turn, task, "newReads", true);
   if (task === undefined) return;
   const { tasks } = turn.readPool;
-  if (tasks.length + work.suspendedReads.length >= MAX_TASKS) {
+  if (tasks.length + work.suspendedReads.length >= turn.settings.limits.maxReadTasks) {
     fail(turn, task, serverIsBusy("the read queue is full", BACKOFF_MS));
   } else {
     // Without memory for its first part, the read starts again later.
