@@ -148,4 +148,11 @@ export const APPLICATION_BUGS: readonly PlantedBug[] = [
     'if (method !== "KvResolveLock" && method !== "KVPessimisticRollback")',
     'if (method !== "KvResolveLock")',
   ),
+  bugsOf("design note 020", "transitions")(
+    "N34",
+    "a store forgets too long a list of withdrawals, and keeps its epoch of support",
+    "store/hibernation/support",
+    "[epoch, withdrawn] = [number, idMap.empty()];",
+    "withdrawn = idMap.empty();",
+  ),
 ];

@@ -22,7 +22,7 @@ import { checkResolvedTs, checkSharedTs, checkNewCommits } from "./resolved-ts.t
 import { checkScheduler } from "./scheduler.ts";
 import { groupRecord, processRecord } from "./state.ts";
 import { type StoreStep, type PlacementStep, type Step, type PeerStep, replicaIn } from "./step.ts";
-import { recordSupport } from "./support.ts";
+import { checkWithdrawals, recordSupport } from "./support.ts";
 import { checkVotes } from "./votes.ts";
 import { checkAccounting } from "../resources/accounting.ts";
 import {
@@ -86,8 +86,10 @@ export function observeStore(
 function checkStoreEffect(step: StoreStep, effect: StoreEffect): void {
   switch (effect.type) {
     case "send":
-      if (effect.message.type === "hibernate_response")
+      if (effect.message.type === "hibernate_response") {
         recordSupport(step, effect.to, effect.message);
+        checkWithdrawals(step, effect.to, effect.message);
+      }
       return checkMessage(step, effect.message);
     case "reply":
       checkLockReply(step, effect.ticket, effect.reply);

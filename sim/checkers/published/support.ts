@@ -1,9 +1,10 @@
 /** A store's support renews a lease only for the followers that hibernate when it responds. */
 import * as idMap from "../../../engine/base/id-map.ts";
+import type { StoreId } from "../../../engine/base/ids.ts";
 import type { HibernateResponse } from "../../../engine/region/hibernation-messages.ts";
 import { storeOf } from "../../../engine/region/replica.ts";
 import { groupRecord, responsesOf } from "./state.ts";
-import type { StoreStep } from "./step.ts";
+import { type StoreStep, verify } from "./step.ts";
 
 /** Counts the response to store `to` as a heartbeat response of each of those followers. */
 export function recordSupport(step: StoreStep, to: number, response: HibernateResponse): void {
@@ -24,5 +25,26 @@ export function recordSupport(step: StoreStep, to: number, response: HibernateRe
   for (const { region, term } of regions) {
     const replica = idMap.get(step.before.replicas.byId, region);
     if (replica !== undefined) record(region, replica.peer.id, term);
+  }
+}
+
+/** Within an epoch, each response repeats the withdrawals that `to` has not acknowledged. */
+export function checkWithdrawals(step: StoreStep, to: StoreId, response: HibernateResponse): void {
+  const given = step.before.replicas.activity.contacts.get(to)?.given;
+  if (given === undefined || given.withdrawn.size === 0 || given.epoch !== response.support?.epoch)
+    return;
+  const requests = step.inputs.flatMap((input) =>
+    input.type === "received" && input.from === to && input.message.type === "hibernate_request"
+      ? input.message
+      : [],
+  );
+  for (const { region, after } of idMap.values(given.withdrawn)) {
+    const mayHaveEnded = requests.some(
+      ({ support, regions }) =>
+        after < (support?.ackedNumber ?? 0) || regions.some((one) => one.region === region),
+    );
+    const isLost = !mayHaveEnded && !response.rejected.includes(region);
+    const problem = `renews its support for store ${to} without its withdrawal`;
+    verify(step, "store reports", isLost ? problem : undefined, region);
   }
 }

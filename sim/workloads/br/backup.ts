@@ -32,11 +32,8 @@ export async function backUp(
   const errors: string[] = [];
   const resolvedLocks: bigint[] = [];
   let { subRanges } = request;
-  for (
-    let round = 0;
-    round < ROUNDS && (outlastsFaults || clientState(world).clientsActive) && errors.length === 0;
-    round++
-  ) {
+  const goesOn = (): boolean => outlastsFaults || clientState(world).clientsActive;
+  for (let round = 0; round < ROUNDS && goesOn() && errors.length === 0; round++) {
     const asked = { ...request, subRanges, context: Context.make({ resolvedLocks }) };
     const locks: LockInfo[] = [];
     const respond = (response: BackupResponse): Promise<void> => {

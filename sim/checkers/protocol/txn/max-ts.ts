@@ -24,14 +24,20 @@ export const calculatesCommitTs = (
 ): call is Extract<TikvCall, { method: "KvPrewrite" }> =>
   call.method === "KvPrewrite" && (call.request.useAsyncCommit || call.request.tryOnePc);
 
+export interface MaxTsValues {
+  readonly values: readonly bigint[];
+  /** Below it only for a prewrite that falls back to two phases, and so need not wait for PD. */
+  readonly low: bigint;
+}
+
 /** The values that `max_ts` may have had for a prewrite, as far as the history tells them apart. */
 export function possibleMaxTs(
   attempt: TxnAttempt,
   history: readonly TxnAttempt[],
   lastIssued: bigint,
-): bigint[] {
+): MaxTsValues {
   const { call, start, keys, maxTs = lastIssued } = attempt;
-  if (!calculatesCommitTs(call)) return [0n];
+  if (!calculatesCommitTs(call)) return { values: [0n], low: 0n };
   const earlier = history.filter(
     (one) => one.end < start && one.keys.some((key) => keys.includes(key)),
   );
@@ -40,7 +46,7 @@ export function possibleMaxTs(
   const { startVersion, maxCommitTs } = call.request;
   const shown = [attempt, ...history].flatMap((one) => shownCommitTs(one, startVersion));
   const all = [...shown.map((ts) => ts - 1n), high, low, maxCommitTs - 1n];
-  return [...new Set(all)].filter((ts) => ts >= low && ts <= high);
+  return { values: [...new Set(all)].filter((ts) => ts >= 0n && ts <= high), low };
 }
 
 /** After this request no commit timestamp of its keys may be calculated at or below these. */

@@ -7,6 +7,7 @@ import { inRange } from "../../../../engine/base/bytes.ts";
 import type { Key } from "../../../../engine/base/bytes.ts";
 import type {
   GetRequest,
+  PrewriteResponse,
   ResolveLockResponse,
   ScanResponse,
 } from "../../../../engine/protocol/gen/kvrpcpb.ts";
@@ -18,7 +19,7 @@ import type { StoreAttempt } from "../store-attempt.ts";
 import { modelCommit, modelResolve, modelRollback } from "./endings.ts";
 import { isSharedLock, modelLock, modelUnlock } from "./locking.ts";
 import { modelFlashback, modelIngest, modelPrepareFlashback } from "./maintenance.ts";
-import { metMemoryLock, possibleMaxTs } from "./max-ts.ts";
+import { metMemoryLock, possibleMaxTs, type MaxTsValues } from "./max-ts.ts";
 import type { TxnAttempt } from "./max-ts.ts";
 import { modelFlush, modelPrewrite } from "./prewrite.ts";
 import {
@@ -60,17 +61,20 @@ export function checkTxnHistory(history: TxnHistory): SearchResult<Rows> {
     )
     .map((attempt): TxnAttempt => ({ keys: coveredKeys(attempt, all), ...attempt }))
     .filter((attempt) => !metMemoryLock(attempt, attempts));
-  const maxTsValues = new Map<number, bigint[]>();
+  const maxTsValues = new Map<number, MaxTsValues>();
 
   function* transitions(rows: Rows, attempt: TxnAttempt): Iterable<Transition<Rows>> {
     const { call, start, keys } = attempt;
     if (!maxTsValues.has(start))
       maxTsValues.set(start, possibleMaxTs(attempt, executed, lastIssued));
+    const { values, low } = maxTsValues.get(start)!;
     const losable = mayLoseLocks && !SNAPSHOT_READS.has(call.method) ? keys : [];
     for (const before of withLostLocks(rows, losable)) {
-      for (const maxTs of maxTsValues.get(start)!) {
+      for (const maxTs of values) {
         const table = new Table(before);
         const expected = execute(table, attempt, maxTs);
+        const { minCommitTs = 0n, onePcCommitTs = 0n } = expected as Partial<PrewriteResponse>;
+        if (maxTs < low && minCommitTs + onePcCommitTs > 0n) continue;
         // A lock is lost only when a request depends on that.
         if (attempt.response !== undefined || table.rows !== before)
           yield { state: table.rows, expected };
