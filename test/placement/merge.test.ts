@@ -7,7 +7,7 @@ import { runningOperators } from "../../engine/placement/admin/queries.ts";
 import { buildTag } from "../../engine/base/features.ts";
 import { DEFAULT_RULE } from "../../engine/placement/policy/rules.ts";
 import type { Settings } from "../../engine/placement/policy/settings.ts";
-import { Peer, Region, Store } from "../../engine/protocol/gen/metapb.ts";
+import { Peer, PeerRole, Region, Store } from "../../engine/protocol/gen/metapb.ts";
 import * as pdpb from "../../engine/protocol/gen/pdpb.ts";
 import { suite } from "../harness.ts";
 
@@ -109,6 +109,24 @@ test("a rollback ends both operators and restarts the interval", () => {
   pd.report(at(pd.regions[1]!, 7), 5);
   assert.is(pd.run(2500), "");
   assert.is(pd.run(2000), "10+20 20+10");
+});
+
+test("an ordered merge is cancelled when its source gains a peer or no longer adjoins", () => {
+  const learner = Peer.make({ id: 24, storeId: 4, role: PeerRole.Learner });
+  for (const change of [
+    (one: Region) => ({
+      ...one,
+      regionEpoch: { confVer: 6, version: 5 },
+      peers: [...one.peers, learner],
+    }),
+    (one: Region) => ({ ...at(one, 6), startKey: encodeKey("h" as Key) }),
+  ]) {
+    const pd = new Fixture([100, 5, 200]);
+    pd.merge(20, 10);
+    assert.is(pd.report(pd.regions[1]!, 5), 10);
+    assert.is(pd.report(change(pd.regions[1]!), 5), undefined);
+    assert.ok([...runningOperators(pd.context)].every(({ plan }) => plan.partner === undefined));
+  }
 });
 
 test("sizes and settings decide whether and where a region merges", () => {

@@ -6,6 +6,7 @@ import { unreachable } from "../../../base/assert.ts";
 import { ConfChangeType } from "../../../protocol/gen/eraftpb.ts";
 import { Peer, PeerRole } from "../../../protocol/gen/metapb.ts";
 import type { ChangePeer } from "../../../protocol/gen/pdpb.ts";
+import { areMergeable } from "../../../region/merge/state.ts";
 import { isJoint, isVoter } from "../../catalog/peer.ts";
 import { confVerOf, type RegionInfo, versionOf } from "../../catalog/registry.ts";
 import { isDown, isPending } from "../cluster/health.ts";
@@ -92,7 +93,7 @@ function isStale({ plan, current, order, confVer, version }: Operator, info: Reg
   if (versions === 0 && confVerOf(info.region) === confVer) return false;
   if (order?.type === "rearrange") return !info.region.peers.some(isJoint);
   // Preparing a merge raises the version once; rolling it back raises it again.
-  if (order?.type === "merge") return versions > 1;
+  if (order?.type === "merge") return versions > 1 || !areMergeable(info.region, order.target);
   if (order !== undefined) return true;
   const step = plan.steps[current]!;
   return (
