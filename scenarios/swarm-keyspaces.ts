@@ -5,7 +5,8 @@ import { NO_WORKLOAD } from "../sim/workloads/spec.ts";
 
 /**
  * The keyspaces' own clients always split, read from any replica, delete ranges and collect
- * garbage. The drawn workloads use TiDB's keys, which need no keyspace; backups are of keyspaces.
+ * garbage. The drawn workloads use TiDB's keys, which need no keyspace. Backups and watches are of
+ * keyspaces.
  */
 export const swarmKeyspaces: Scenario = {
   ...swarmTransactions,
@@ -26,6 +27,7 @@ export const swarmKeyspaces: Scenario = {
     "etcd",
     "GC barriers",
     "rare reads",
+    "change feed",
     "permissions",
     "encryption",
   ],

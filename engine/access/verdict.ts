@@ -3,7 +3,7 @@ import { EMPTY_KEY, escaped, type Key } from "../base/bytes.ts";
 import type { KeyRange } from "../base/range.ts";
 import { likelyTupleText } from "../base/tuple-text.ts";
 import { isMvccRead, isMvccWrite, REFUSE } from "../mvcc/command/refuse.ts";
-import { Error as RegionError, RaftEntryTooLarge } from "../protocol/gen/errorpb.ts";
+import { Error as RegionError, NotLeader, RaftEntryTooLarge } from "../protocol/gen/errorpb.ts";
 import { KeyError } from "../protocol/gen/kvrpcpb.ts";
 import { TIKV_SERVICE, type TikvCall, type TikvReply } from "../protocol/services.ts";
 import { DENIED, PERMISSION_DENIED, UNAVAILABLE } from "../protocol/status.ts";
@@ -59,8 +59,11 @@ export function refusalReply(method: TikvCall["method"], refusal: Refusal): Tikv
   const { message } = statusOf(refusal);
   const empty = TIKV_SERVICE.methods[method].response.make();
   if (!("regionError" in empty)) return undefined;
-  if (refusal.type === "undecided")
-    return regionErrorReply(method, serverIsBusy(message, BACKOFF_MS));
+  if (refusal.type === "undecided") {
+    // The store may be cut off and no longer lead. `ServerIsBusy` alone would keep clients with it.
+    const error = { ...serverIsBusy(message, BACKOFF_MS), notLeader: NotLeader.make() };
+    return regionErrorReply(method, error);
+  }
   if (isMvccRead(method) || isMvccWrite(method))
     return { method, response: REFUSE[method](KeyError.make({ abort: message })) } as TikvReply;
   // client-go does not read the error of a checksum.

@@ -10,7 +10,7 @@ import { healthOf } from "../../engine/placement/schedule/cluster/health.ts";
 import type { Leadership } from "../../engine/placement/leadership.ts";
 import { isRearranging } from "../../engine/placement/admin/operators.ts";
 import { byId } from "../../engine/placement/catalog/registry.ts";
-import type { Peer, Region } from "../../engine/protocol/gen/metapb.ts";
+import { type Peer, type Region, StoreState } from "../../engine/protocol/gen/metapb.ts";
 import type { RaftState } from "../../engine/raft/state.ts";
 import type { Machine, PlacementMachine, World } from "../kernel/world.ts";
 import { EMPTY_KEY, escaped, type Key } from "../../engine/base/bytes.ts";
@@ -255,8 +255,15 @@ function hasRoom(world: World, { peers }: Region): boolean {
   const taken = world.stores
     .filter(({ id }) => peers.some(({ storeId }) => storeId === id))
     .map(({ node }) => hostOf(world.knobs, node));
+  const known = leaderOf(world, driversOf(world))?.state.catalog.stores ?? [];
+  // A tombstone that is left out is not replaced.
+  const isTombstone = (id: number): boolean =>
+    known.some((store) => store.id === id && store.state === StoreState.Tombstone);
   return world.stores.some(
-    (store) => takesPart(world, store) && !taken.includes(hostOf(world.knobs, store.node)),
+    (store) =>
+      takesPart(world, store) &&
+      !isTombstone(store.id) &&
+      !taken.includes(hostOf(world.knobs, store.node)),
   );
 }
 

@@ -12,6 +12,9 @@ import { passed, violated } from "./verdict.ts";
 import { type ArchivedVersion, sharedArchive, type VersionArchive } from "./version-archive.ts";
 import { unlessExpired } from "./expiry.ts";
 
+/** Of the keys that the change feed's workload writes. */
+export const FEED_PREFIX = "feed";
+
 /** Mutable: what one subscription, or one watch with its resumptions, has delivered. */
 export interface Delivery {
   readonly client: string;
@@ -24,6 +27,8 @@ export interface Delivery {
   readonly changes: Map<string, FeedChange & { readonly commitTs: bigint }>;
   /** Of a watch: when it knew `from`. It must fail at any later gap. */
   readonly startedUs: number | undefined;
+  /** Of a watch: when its snapshot began to arrive. That reflects the unrecorded gaps so far. */
+  snapshotUs?: number;
 }
 
 /** Mutable: one for each run with watchers. */
@@ -48,7 +53,7 @@ export function deliver({ changes }: Delivery, commitTs: bigint, change: FeedCha
   changes.set(`${commitTs}/${change.key}`, { ...change, commitTs });
 }
 
-/** True if an ingestion or a range deletion may have changed the user's `key`. */
+/** True if an ingestion or a range deletion may have changed `key`, which is not encoded. */
 export function isInGap({ archive }: FeedChecker, key: Key): boolean {
   const encoded = encodeKey(key);
   return archive.gaps.some(({ start, end }) => inRange(encoded, start, end));
@@ -76,7 +81,7 @@ export function checkDeliveries(world: World, checker: FeedChecker): void {
 function problemOf(
   checker: FeedChecker,
   history: readonly [Key, Key, ArchivedVersion[]][],
-  { range, from, resolvedTs, changes, startedUs }: Delivery,
+  { range, from, resolvedTs, changes, startedUs, snapshotUs = 0 }: Delivery,
 ): [rule: number, text: string] | undefined {
   const unmatched = new Map(changes);
   for (const [key, encoded, versions] of history) {
@@ -100,6 +105,7 @@ function problemOf(
   }
   for (const gap of checker.archive.gaps) {
     if (startedUs === undefined || !gap.isCertain || gap.atUs <= startedUs) continue;
+    if (!gap.isRecorded && gap.atUs <= snapshotUs) continue;
     const isPassed = checker.samples.some(
       ({ askedUs, ts }) => askedUs > gap.atUs && ts <= resolvedTs,
     );

@@ -6,8 +6,10 @@
 import { escaped, type Key, keyFromBytes, keyToBytes } from "../../engine/base/bytes.ts";
 import type { KeyMode } from "../../engine/base/keyspace.ts";
 import type { KeyValue } from "../../engine/client/bytes.ts";
+import { watchedKeyspace } from "../cluster/keyspaces.ts";
 import type { World } from "../kernel/world.ts";
 import { RESTORED_PREFIX } from "./backups.ts";
+import { FEED_PREFIX } from "./feed.ts";
 import { passed, violated } from "./verdict.ts";
 
 /** Each transaction writes all of these, with its number. */
@@ -58,11 +60,15 @@ export class KeyspaceChecker {
 
   #numbers(mode: KeyMode, pairs: readonly KeyValue[]): ReadonlyMap<string, number> {
     const found = new Map<string, number>();
+    const isWatched =
+      mode === "transactional" && watchedKeyspace(this.#world).name === this.#keyspace;
     let last: Key | undefined;
     for (const pair of pairs) {
       const [key, value] = [keyFromBytes(pair.key), keyFromBytes(pair.value)];
       // A backup of any keyspace may have been restored into this one.
       if (key.startsWith(`${RESTORED_PREFIX}${this.#keyspace}/`)) continue;
+      // The change feed's checker judges these.
+      if (isWatched && key.startsWith(FEED_PREFIX)) continue;
       const number = Number.parseInt(value, 10);
       const isOwn = value === keyFromBytes(this.value(mode, key, number));
       this.expect(

@@ -7,6 +7,7 @@
 import type { LogIndex } from "../../engine/base/ids.ts";
 import { decodeKey, keyOfVersion, timestampOfVersion } from "../../engine/mvcc/keys.ts";
 import { decodeWrite, isChange } from "../../engine/mvcc/record/write.ts";
+import type { KeyspaceScope } from "../../engine/protocol/gen/pdpb.ts";
 import { entryAt, termAt } from "../../engine/raft/log.ts";
 import type { RaftState } from "../../engine/raft/state.ts";
 import { decodeEntry } from "../../engine/region/command.ts";
@@ -28,18 +29,33 @@ import { PLACEMENT_CHANGED } from "../kernel/events.ts";
 export const allowedGc: PerRun<{ safePoint: bigint; keyspaceSafePoints: KeyspaceSafePoints }> =
   perRun(() => ({ safePoint: 0n, keyspaceSafePoints: new Map() }));
 
-const highest: PerRun<{ transaction: bigint }> = perRun(() => ({ transaction: 0n }));
+/** By keyspace id. */
+const transactionSafePoints: PerRun<Map<number | undefined, bigint>> = perRun(() => new Map());
 
 /** PD accepts no GC barrier below it. */
-export const transactionSafePoint = (world: World): bigint => highest(world).transaction;
+export const transactionSafePoint = (world: World, keyspace: number | undefined): bigint =>
+  transactionSafePoints(world).get(keyspace) ?? 0n;
+
+/** A barrier in another scope protects nothing. The default keyspace shares the unified scope. */
+export function barrierScopeProblem(
+  scope: KeyspaceScope | undefined,
+  keyspace: number | undefined,
+): string | undefined {
+  const named = scope?.keyspace?.case === "keyspaceId" ? scope.keyspace.value : undefined;
+  if ((named ?? 0) === (keyspace ?? 0)) return undefined;
+  return `a GC barrier for keyspace ${keyspace ?? "none"} names the scope ${named ?? "none"}`;
+}
 
 export function watchSafePoints(world: World): void {
   on(world, PLACEMENT_CHANGED, (_world, _machine, { catalog }) => {
     noteSafePoint(world, catalog.safePoints.gc);
-    const { transaction } = catalog.safePoints;
-    if (transaction > transactionSafePoint(world)) highest(world).transaction = transaction;
+    noteTransactionSafePoint(world, undefined, catalog.safePoints.transaction);
     noteKeyspaceSafePoints(world, catalog);
   });
+}
+
+function noteTransactionSafePoint(world: World, keyspace: number | undefined, ts: bigint): void {
+  if (ts > transactionSafePoint(world, keyspace)) transactionSafePoints(world).set(keyspace, ts);
 }
 
 /** The placement driver has moved the point, or not. */
@@ -49,7 +65,10 @@ export function noteSafePoint(world: World, safePoint: bigint): void {
 
 export function noteKeyspaceSafePoints(world: World, catalog: Catalog): void {
   if (!isApiV2(catalog.stores)) return;
-  const points = listKeyspaces(catalog.keyspaces).map(
+  const keyspaces = listKeyspaces(catalog.keyspaces);
+  for (const { id, safePoints = catalog.safePoints } of keyspaces)
+    noteTransactionSafePoint(world, id, safePoints.transaction);
+  const points = keyspaces.map(
     ({ id, safePoints = catalog.safePoints }) => [id, Timestamp(safePoints.gc)] as const,
   );
   allowedGc(world).keyspaceSafePoints = mergeSafePoints(

@@ -42,6 +42,8 @@ export interface ArchivedGap extends KeyRange {
   readonly atUs: number;
   /** False if its entry may have been void. */
   readonly isCertain: boolean;
+  /** False below feature level 3, where regions keep no list of gaps. */
+  readonly isRecorded: boolean;
 }
 
 const emptyArchive = (): VersionArchive => ({
@@ -86,14 +88,20 @@ function archiveEntries(
     const { type, data } = entryAt(raft.log, index as LogIndex);
     const entry = type === "normal" && data.length > 0 ? decodeEntry(data, wire) : undefined;
     if (entry?.type === "ingest")
-      archive.gaps.push({ start: entry.start, end: entry.end, atUs: timeUs, isCertain: false });
+      archive.gaps.push({
+        start: entry.start,
+        end: entry.end,
+        atUs: timeUs,
+        isCertain: false,
+        isRecorded: true,
+      });
     if (entry?.type !== "write") continue;
     const puts = entry.operations.filter((operation) => operation.type === "put");
     for (const { cf, key, value } of puts) if (cf === "default") archive.values.set(key, value);
     for (const { cf, key } of puts) if (cf === "write") archiveRecord(archive, view, key);
     const isCertain = entry.version === region.regionEpoch?.version;
     for (const range of entry.operations.flatMap(gapOf))
-      archive.gaps.push({ ...range, atUs: timeUs, isCertain });
+      archive.gaps.push({ ...range, atUs: timeUs, isCertain, isRecorded: entry.hasGaps === true });
   }
 }
 

@@ -155,4 +155,18 @@ export const APPLICATION_BUGS: readonly PlantedBug[] = [
     "[epoch, withdrawn] = [number, idMap.empty()];",
     "withdrawn = idMap.empty();",
   ),
+  bugsOf("design note 035", "swarm-keyspaces")(
+    "N35",
+    "a watch reads its snapshot below feature level 3",
+    "client/feed/watch",
+    "await awaitChangeFeed(cluster, followed);",
+    "await Promise.resolve(awaitChangeFeed);",
+  ),
+  bugsOf("design note 035", "swarm-keyspaces")(
+    "N36",
+    "a watch sets its GC barrier outside its keyspace",
+    "client/feed/gc-hold",
+    "keyspaceScope: await placement.gcScope(backoff),",
+    "keyspaceScope: undefined,",
+  ),
 ];

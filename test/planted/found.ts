@@ -21,6 +21,16 @@ export const FOUND_BUGS: readonly PlantedBug[] = [
     replace:
       'draft.electionAtMs = turn.now + draft.timeoutMs;\n    hold(turn, from, { type: "vote_response"',
   }),
+  found(
+    "expired-policy",
+    "a store without a current access policy keeps its clients",
+    "swarm-keyspaces",
+    {
+      file: "engine/access/verdict.ts",
+      find: "notLeader: NotLeader.make() }",
+      replace: "notLeader: NotLeader && undefined }",
+    },
+  ),
   found("only-voter", "a restarted only voter elects itself at once", "rearrangements", {
     file: "engine/raft/lease.ts",
     find: "return index > state.commit || !isSoleVoter(",

@@ -9,6 +9,7 @@
 import { hullOf, isEmptyRange, type KeyRange, within } from "../../base/range.ts";
 import { physicalOf, type Timestamp } from "../../base/timestamp.ts";
 import { ClientError } from "../errors.ts";
+import { awaitChangeFeed } from "../feed/availability.ts";
 import { type FeedCommit, followChanges, isTemporary } from "../feed/consumer.ts";
 import { takeBackup } from "./backup.ts";
 import type { Stored } from "./chain.ts";
@@ -70,6 +71,8 @@ export async function followBackup(run: Run, request: FollowRequest): Promise<vo
   }
   let backup = plan;
   if (state !== "complete") {
+    const feed = { start: plan.start, end: plan.end, from: now, previous: false, signal: run.stop };
+    await awaitChangeFeed(data.cluster, feed);
     const onCopied = (): Promise<void> => {
       hold.advance(plan.timestamp);
       return hold.during(() => Promise.resolve());

@@ -15,6 +15,7 @@ import type { Signal } from "../ports.ts";
 import type { LockResolver } from "../resolver.ts";
 import { Snapshot } from "../snapshot.ts";
 import type { GapEvent } from "./assembler.ts";
+import { awaitChangeFeed } from "./availability.ts";
 import type { FeedChange } from "./backlog.ts";
 import { followChanges } from "./consumer.ts";
 import { GcHolds } from "./gc-hold.ts";
@@ -155,18 +156,17 @@ async function* eventsOf(
         "expired",
         `position ${from} is below the GC safe point ${transaction}`,
       );
+    const timeoutMs = options.timeoutMs ?? undefined;
+    const followed = { ...range, from, previous: true, signal: signal ?? undefined, timeoutMs };
+    if (options.snapshot === true) await awaitChangeFeed(cluster, followed);
     const snapshot = new Snapshot(cluster, resolver, from, {});
     for await (const page of options.snapshot === true ? pagesOf(snapshot, range, options) : []) {
       yield page;
       await holds.move(hold, from);
     }
     const feed = followChanges(cluster, {
-      ...range,
-      from,
-      previous: true,
-      signal: signal ?? undefined,
+      ...followed,
       bufferBytes: options.bufferBytes ?? undefined,
-      timeoutMs: options.timeoutMs ?? undefined,
       link:
         cluster.ports.replaysLevel3 === true
           ? undefined

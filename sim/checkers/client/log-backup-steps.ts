@@ -15,12 +15,13 @@ import {
 } from "../../../engine/client/backup/log-segment.ts";
 import type { Digest, Directory } from "../../../engine/client/backup/ports.ts";
 import type { Ports } from "../../../engine/client/ports.ts";
-import { encodeBound } from "../../../engine/mvcc/keys.ts";
+import { encodeKey } from "../../../engine/mvcc/keys.ts";
 import type { PdCall } from "../../../engine/protocol/services.ts";
+import { type ClientKeyspace, clientKeyspace } from "../../cluster/keyspaces.ts";
 import type { World } from "../../kernel/world.ts";
 import { type Delivery, isSame } from "../feed.ts";
 import { checkedStream } from "../feed-streams.ts";
-import { transactionSafePoint } from "../safe-points.ts";
+import { barrierScopeProblem, transactionSafePoint } from "../safe-points.ts";
 import { passed, violated } from "../verdict.ts";
 import { unresolvedKey } from "./resolved-ranges.ts";
 
@@ -30,15 +31,17 @@ export class LogBackupSteps {
   readonly #name: string;
   readonly #directory: Directory;
   readonly #digest: Digest;
+  readonly #keyspace: ClientKeyspace;
   readonly #subscriptions: Delivery[] = [];
   /** The end of the last segment. */
   #storedTs: bigint | undefined;
 
-  constructor(world: World, name: string, directory: Directory, digest: Digest) {
+  constructor(world: World, name: string, directory: Directory, digest: Digest, keyspace?: string) {
     this.#world = world;
     this.#name = name;
     this.#directory = directory;
     this.#digest = digest;
+    this.#keyspace = clientKeyspace(keyspace);
   }
 
   /** The ports that the backup must use. */
@@ -70,9 +73,10 @@ export class LogBackupSteps {
 
   #checkBarrier({ method, request }: PdCall): void {
     if (method !== "SetGCBarrier" || !request.barrierId.startsWith("rutile-log-")) return;
-    const stored = this.#storedTs;
+    const [stored, { id }] = [this.#storedTs, this.#keyspace];
+    this.#report(barrierScopeProblem(request.keyspaceScope, id));
     // Once GC has passed the log, it goes on at a later time with a gap.
-    if (stored === undefined || stored < transactionSafePoint(this.#world)) return;
+    if (stored === undefined || stored < transactionSafePoint(this.#world, id)) return;
     const problem = `the GC barrier moves to ${request.barrierTs}, and the log ends at ${stored}`;
     this.#report(request.barrierTs > stored ? problem : undefined);
   }
@@ -84,19 +88,21 @@ export class LogBackupSteps {
     const previous = this.#storedTs ?? backup.timestamp;
     this.#storedTs = to;
     if (from !== previous) return `begins at ${from}, and the log ended at ${previous}`;
+    const { prefixed, encodedRange } = this.#keyspace;
     const stored = new Map<string, Entry>();
     for await (const chunk of changesOf(backup, segment, timestampKey(to + 1n), this.#digest))
-      for (const entry of chunk) stored.set(`${commitTsOf(entry)}/${userKeyOf(entry)}`, entry);
+      for (const entry of chunk)
+        stored.set(`${commitTsOf(entry)}/${prefixed(userKeyOf(entry))}`, entry);
     if (gaps.some(({ start, end }) => start === backup.start && end === backup.end))
       return undefined;
-    const range = { start: encodeBound(backup.start), end: encodeBound(backup.end) };
-    const key = unresolvedKey(this.#subscriptions, range, from, to);
+    const key = unresolvedKey(this.#subscriptions, encodedRange(backup), from, to);
     if (key !== undefined)
       return `ends at ${to}, which no store has resolved for "${escaped(key)}"`;
     return this.#difference(segment, stored);
   }
 
   #difference({ from, to, gaps }: Segment, stored: ReadonlyMap<string, Entry>): string | undefined {
+    const { prefixed, encodedRange } = this.#keyspace;
     const received = new Map(
       this.#subscriptions
         .flatMap(({ changes }) => [...changes])
@@ -104,8 +110,8 @@ export class LogBackupSteps {
     );
     for (const id of new Set([...received.keys(), ...stored.keys()])) {
       const [change, entry] = [received.get(id), stored.get(id)];
-      const key = change?.key ?? userKeyOf(entry!);
-      if (gaps.some(({ start, end }) => inRange(key, start, end))) continue;
+      const key = encodeKey(change?.key ?? prefixed(userKeyOf(entry!)));
+      if (gaps.map(encodedRange).some(({ start, end }) => inRange(key, start, end))) continue;
       if (change === undefined || entry === undefined || !isSame(change.value, entry.value))
         return `differs from what was received in the change ${escaped(id as Key)}`;
     }

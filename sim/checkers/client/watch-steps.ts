@@ -5,11 +5,12 @@
 import { escaped } from "../../../engine/base/bytes.ts";
 import { MAX_TIMESTAMP } from "../../../engine/base/timestamp.ts";
 import type { PdCall } from "../../../engine/protocol/services.ts";
+import { watchedKeyspace } from "../../cluster/keyspaces.ts";
 import type { World } from "../../kernel/world.ts";
 import type { Delivery, FeedChecker } from "../feed.ts";
 import { passed, violated } from "../verdict.ts";
 import { unresolvedKey } from "./resolved-ranges.ts";
-import { transactionSafePoint } from "../safe-points.ts";
+import { barrierScopeProblem, transactionSafePoint } from "../safe-points.ts";
 
 /** Mutable: a watch that the barrier must protect. */
 interface Hold {
@@ -30,10 +31,13 @@ export class WatchSteps {
 
   onPdCall({ method, request }: PdCall): void {
     if (method !== "SetGCBarrier" && method !== "DeleteGCBarrier") return;
+    const { id } = watchedKeyspace(this.#world);
+    const problem = barrierScopeProblem(request.keyspaceScope, id);
+    if (problem !== undefined) violated(this.#world, "watch steps", problem, { nodes: [] });
     const barrierTs = method === "SetGCBarrier" ? request.barrierTs : MAX_TIMESTAMP;
     for (const hold of this.#holds.values()) {
       if (barrierTs <= hold.position || this.#world.timeUs >= hold.untilUs) continue;
-      hold.isPassed ||= hold.position >= transactionSafePoint(this.#world);
+      hold.isPassed ||= hold.position >= transactionSafePoint(this.#world, id);
     }
   }
 

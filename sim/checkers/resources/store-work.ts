@@ -32,8 +32,9 @@ function isNeedless(
       return !leads || nowMs - resolver.askedAt < after.config.resolveMs;
     }
     case "oracle":
-      // A request that was throttled has its timestamp checked at a tick.
+      // A throttled request or a batch of an ingestion has its timestamp checked at a tick.
       if (inputs[0]?.type !== "tick" || before.flow.queue.length > 0) return false;
+      if (before.imports.jobs.length > 0) return false;
       if (waiters.length > 0 || after.timestamps.waiters.length > 0) return false;
       return nowMs - (oracle.sample?.askedAt ?? -Infinity) < after.config.maxTs.syncMs;
     case "max_timestamp": {

@@ -14,6 +14,7 @@ import { chainAt, logExtent } from "../../../engine/client/backup/point-in-time.
 import type { Directory, Run } from "../../../engine/client/backup/ports.ts";
 import { restoreBackup } from "../../../engine/client/backup/restore.ts";
 import { RESTORED_PREFIX } from "../../checkers/backups.ts";
+import { LogBackupSteps } from "../../checkers/client/log-backup-steps.ts";
 import { passed, violated } from "../../checkers/verdict.ts";
 import { firstKeyspace } from "../../cluster/keyspaces.ts";
 import { seededDraws } from "../../decisions/decisions.ts";
@@ -49,17 +50,20 @@ export function keyspaceBackupClient(
       number: number | "final",
     ): Promise<"ok" | "refused"> => {
       const [volume, interruption] = [new Volume(), number === "final" ? number : "none"] as const;
-      const newRun = (): Run =>
-        simulatedRun(world, ports, volume, random, TTL_SECONDS, interruption);
       // The faults may have kept the others from being created.
       const known = number === "final" ? [DEFAULT_KEYSPACE, firstKeyspace(world)!] : KEYSPACES;
       const [source, target] = [pick(random, known), pick(random, known)];
+      const directory = volume.directory("backup");
+      const steps = new LogBackupSteps(world, name, directory, crcDigest, source);
+      volume.afterWrite = (file) => steps.onFileStored(file);
+      const newRun = (): Run =>
+        simulatedRun(world, steps.observe(ports), volume, random, TTL_SECONDS, interruption);
       const compare = (found: string, held: string): void => {
         if (found === held) passed(world, "backups");
         else fail(`a backup of keyspace ${source} gives [${found}], not [${held}]`);
       };
       const take = kind === "backup: full" ? takeSnapshot : takeLog;
-      const [chain, held] = (await take(newRun, source, volume.directory("backup"))) ?? [];
+      const [chain, held] = (await take(newRun, source, directory)) ?? [];
       if (chain === undefined || held === undefined) return "refused";
       compare(await textOf(readChain(chain, COMPARED, crcDigest), 0), held);
       if (below(random, 2) === 0) return "ok";
@@ -109,10 +113,10 @@ async function takeLog(newRun: () => Run, keyspace: string, directory: Directory
   let reading: Promise<readonly [Timestamp, string]> | undefined;
   let wanted: Timestamp | undefined;
   const read = async (): Promise<readonly [Timestamp, string]> => {
+    void clock.sleep(5 * FOLLOW_MS, run.stop).then(() => run.stop.abort());
     await clock.sleep(FOLLOW_MS, run.stop);
     return readNow(run, keyspace);
   };
-  void clock.sleep(5 * FOLLOW_MS, run.stop).then(() => run.stop.abort());
   await followBackup(run, {
     directory,
     keyspace,

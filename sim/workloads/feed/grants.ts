@@ -11,8 +11,13 @@ import { TIKV_SERVICE } from "../../../engine/protocol/services.ts";
 const NAME = "watcher";
 
 /** The policy never changes, so the check is made on the client's side of the network. */
-export function withGrants(transport: Transport, prefixes: readonly string[]): Transport {
-  const grants = prefixes.map((prefix) => Grant.make({ prefix: Key(prefix) }));
+export function withGrants(
+  transport: Transport,
+  prefixes: readonly string[],
+  keyspaceId?: number,
+): Transport {
+  const keyspace = keyspaceId === undefined ? {} : { hasKeyspace: true, keyspaceId };
+  const grants = prefixes.map((prefix) => Grant.make({ ...keyspace, prefix: Key(prefix) }));
   const policy = AccessPolicy.make({
     users: [User.make({ name: NAME, roles: [NAME] })],
     roles: [Role.make({ name: NAME, grants })],

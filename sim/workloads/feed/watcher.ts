@@ -8,7 +8,6 @@ import type { KeyRange } from "../../../engine/base/range.ts";
 import type { ClientError } from "../../../engine/client/errors.ts";
 import type { Change, WatchEvent } from "../../../engine/client/feed/watch.ts";
 import { Ending } from "../../../engine/client/signals.ts";
-import { encodeBound } from "../../../engine/mvcc/keys.ts";
 import { DENIED } from "../../../engine/protocol/status.ts";
 import { deliver, type Delivery, type FeedChecker } from "../../checkers/feed.ts";
 import { feedViolated, isInGap, isSame } from "../../checkers/feed.ts";
@@ -18,6 +17,7 @@ import { between, chance, pick, type Random } from "../../random.ts";
 import { countOutcome } from "../../checkers/history.ts";
 import { failureOf, type Library, PATIENCE } from "../library.ts";
 import { DELETED_PREFIX, WRITTEN_PREFIX } from "./writer.ts";
+import { watchedKeyspace } from "../../cluster/keyspaces.ts";
 import { clientState } from "../../cluster/client-state.ts";
 import type { WatchSteps } from "../../checkers/client/watch-steps.ts";
 import { unlessExpired } from "../../checkers/expiry.ts";
@@ -173,7 +173,7 @@ export class Watcher {
     const delivery: Delivery = {
       client: this.name,
       what: `the watch of ${this.name} from ${from}`,
-      range: { start: encodeBound(range.start), end: encodeBound(range.end) },
+      range: watchedKeyspace(this.#world).encodedRange(range),
       from,
       resolvedTs: from,
       changes: new Map(),
@@ -190,12 +190,13 @@ export class Watcher {
       feedViolated(this.#world, this.name, 7, text);
     }
     for (const change of changes) {
-      const key = keyFromBytes(change.key);
+      const key = this.#storedKey(change.key);
       if (hasSnapshot) deliver(delivery, commitTs, { ...change, key });
       if (change.value === undefined) pairs.delete(key);
       else pairs.set(key, change);
     }
     delivery.resolvedTs = commitTs;
+    delivery.snapshotUs ??= this.#world.timeUs;
     copy.hasSnapshot = partial !== true;
   }
 
@@ -205,7 +206,7 @@ export class Watcher {
     const bounds = { start: keyToBytes(range.start), end: keyToBytes(range.end) };
     const read = new Map<Key, Uint8Array>();
     for await (const { key, value } of snapshot.scan({ ...bounds, ...TIMEOUT }))
-      read.set(keyFromBytes(key), value);
+      read.set(this.#storedKey(key), value);
     const wrong = [...read.keys(), ...pairs.keys()].find(
       (key) =>
         !isSame(read.get(key), unlessExpired(pairs.get(key), snapshot.timestamp)?.value) &&
@@ -214,6 +215,10 @@ export class Watcher {
     if (wrong === undefined) return;
     const text = `${delivery.what} differs at "${escaped(wrong)}" from the snapshot ${snapshot.timestamp}`;
     feedViolated(this.#world, this.name, 7, text);
+  }
+
+  #storedKey(key: Uint8Array): Key {
+    return watchedKeyspace(this.#world).prefixed(keyFromBytes(key));
   }
 
   #onFailure({ reason, message }: ClientError): void {

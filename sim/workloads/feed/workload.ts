@@ -19,6 +19,7 @@ import { withGrants } from "./grants.ts";
 import { GRANTED_PREFIXES, Watcher } from "./watcher.ts";
 import { feedWriter } from "./writer.ts";
 import { WatchSteps } from "../../checkers/client/watch-steps.ts";
+import { watchedKeyspace } from "../../cluster/keyspaces.ts";
 import { leftOutOf } from "../../cluster/left-out.ts";
 import { unavailableOf } from "../../cluster/unavailable.ts";
 import { simulates } from "../../old-schedules.ts";
@@ -63,8 +64,9 @@ export class FeedWorkload {
         },
         feed: (address) => checkedStream(world, checker, name, ports.transport.feed!(address)),
       };
-      const transport = hasGrants ? withGrants(checked, GRANTED_PREFIXES) : checked;
-      const library = libraryOf(world, { ...ports, transport });
+      const keyspace = watchedKeyspace(world);
+      const transport = hasGrants ? withGrants(checked, GRANTED_PREFIXES, keyspace.id) : checked;
+      const library = libraryOf(world, { ...ports, transport }, keyspace.name);
       await Promise.all(own.map((watcher) => watcher.run(library)));
     };
     // Convergence does not wait for it.

@@ -7,15 +7,17 @@ import { Backoff } from "../../../engine/client/backoff.ts";
 import { REPEATABLE } from "../../../engine/client/cluster.ts";
 import * as kv from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../../engine/protocol/services.ts";
+import { watchedKeyspace } from "../../cluster/keyspaces.ts";
 import type { Client, World } from "../../kernel/world.ts";
 import { below, chance, pick, type Random } from "../../random.ts";
 import { asyncClient } from "../async-client.ts";
+import { FEED_PREFIX } from "../../checkers/feed.ts";
 import { countOutcome } from "../../checkers/history.ts";
 import { failureOf, type Library, libraryOf, mixOf, modeOf, PATIENCE } from "../library.ts";
 
-export const WRITTEN_PREFIX = "feed/";
+export const WRITTEN_PREFIX: string = `${FEED_PREFIX}/`;
 /** Only abandoned locks lie here, so that a range deletion removes no acknowledged write. */
-export const DELETED_PREFIX = "feed-deleted/";
+export const DELETED_PREFIX: string = `${FEED_PREFIX}-deleted/`;
 
 const KEYS = 6;
 const THINK_US = 120_000;
@@ -26,7 +28,7 @@ type Operation = (library: Library, random: Random, tag: string) => Promise<void
 
 export function feedWriter(world: World, node: number, name: string): Client {
   return asyncClient(world, node, name, async (ports, operate) => {
-    const library = libraryOf(world, ports);
+    const library = libraryOf(world, ports, watchedKeyspace(world).name);
     await operate(THINK_US, async (random, number) => {
       const [kind, run] = pick(random, number % 8 === 7 ? RARE : USUAL);
       const failure = await failureOf(run(library, random, `${number}`));

@@ -6,7 +6,7 @@ import { collectorScopes } from "../../../engine/placement/index.ts";
 import { keyspaceById } from "../../../engine/placement/keyspaces/keyspaces.ts";
 import { KeyspaceChecker } from "../../checkers/keyspaces.ts";
 import { pickNamed } from "../../decisions/choices.ts";
-import { useKeyspaces } from "../../cluster/keyspaces.ts";
+import { CREATED_KEYSPACES, keyspaceId, useKeyspaces } from "../../cluster/keyspaces.ts";
 import { installPlugins } from "../../kernel/machines/plugins.ts";
 import type { Client, World } from "../../kernel/world.ts";
 import type { Random } from "../../random.ts";
@@ -17,10 +17,8 @@ import { TENANT_PLUGINS } from "./plugin.ts";
 import { Tenant } from "./tenant.ts";
 import { leaderOf, order } from "../../cluster/admin.ts";
 
-/** An administrator creates these with the ids 1 and 2, so they adjoin the default keyspace. */
-const CREATED = ["one", "two"];
 const PRE_ALLOCATED = "three";
-export const KEYSPACES: readonly string[] = [DEFAULT_KEYSPACE, ...CREATED, PRE_ALLOCATED];
+export const KEYSPACES: readonly string[] = [DEFAULT_KEYSPACE, ...CREATED_KEYSPACES, PRE_ALLOCATED];
 
 const PLAN: CollectionPlan = { lifeTimeMs: 300, intervalMs: 300, longestMs: 60_000 };
 
@@ -42,7 +40,7 @@ export function createKeyspaces(world: World): boolean {
   const leader = leaderOf(world);
   if (leader?.state === undefined) return false;
   const { keyspaces } = leader.state.catalog;
-  const missing = CREATED.map((name, i) => ({ name, id: i + 1 })).filter(
+  const missing = CREATED_KEYSPACES.map((name) => ({ name, id: keyspaceId(name) })).filter(
     ({ id }) => keyspaceById(keyspaces, id) === undefined,
   );
   for (const named of missing) {

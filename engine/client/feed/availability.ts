@@ -1,0 +1,26 @@
+/**
+ * Below feature level 3 a range deletion leaves no gap. It removes all versions, so a snapshot that
+ * is read once the stores serve the change feed reflects every such deletion.
+ */
+import { allows } from "../../base/features.ts";
+import { Backoff, TIMEOUT_MS } from "../backoff.ts";
+import type { Cluster } from "../cluster.ts";
+import { type FeedOptions, followChanges } from "./consumer.ts";
+
+/** Call before reading a snapshot that the feed will continue. It fails as the feed would. */
+export async function awaitChangeFeed(
+  cluster: Cluster,
+  options: Pick<FeedOptions, "start" | "end" | "from" | "previous" | "signal" | "timeoutMs">,
+): Promise<void> {
+  const { ports, placement } = cluster;
+  if (ports.replaysLevel3 === true) return;
+  const backoff = new Backoff(ports, options.timeoutMs ?? TIMEOUT_MS, options.signal);
+  const { featureLevel } = await placement.call(backoff, "IsBootstrapped", (header) => ({
+    method: "IsBootstrapped",
+    request: { header },
+  }));
+  if (allows(featureLevel, "change_feed")) return;
+  // TiKV's PD names no level, so the stores are asked.
+  for await (const event of followChanges(cluster, { ...options, isLog: true }))
+    if (event.type === "resolved") return;
+}
