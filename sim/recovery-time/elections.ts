@@ -22,6 +22,14 @@ const POLL_US = 100_000;
  */
 const ELECTION_TIMEOUTS = 7;
 
+/** A store with few slots elects in rounds: a region keeps its slot until it hibernates again. */
+function allowedTimeouts({ stores }: World): number {
+  const rounds = stores.map((store) =>
+    Math.ceil(replicasOf(store).length / (store.config.maxElections ?? Infinity)),
+  );
+  return ELECTION_TIMEOUTS + Math.max(1, ...rounds) - 1;
+}
+
 /** A leader loses power. Its regions may be hibernating. */
 export async function testFailover(world: World, random: Random): Promise<void> {
   const stores = world.stores.filter((store) =>
@@ -32,11 +40,11 @@ export async function testFailover(world: World, random: Random): Promise<void> 
   if (failed === undefined) return;
   narrate(world.trace, world.timeUs, "phase", `recovery test: ${failed.name} loses power`);
   crash(world, failed, "power");
-  await awaitLeaders(world, "failover time", `${failed.name} failed`, ELECTION_TIMEOUTS);
+  await awaitLeaders(world, "failover time", `${failed.name} failed`, allowedTimeouts(world));
 }
 
 export const testRestart = (world: World): Promise<void> =>
-  restartAndAwaitLeaders(world, ELECTION_TIMEOUTS);
+  restartAndAwaitLeaders(world, allowedTimeouts(world));
 
 export async function restartAndAwaitLeaders(world: World, timeouts: number): Promise<void> {
   narrate(world.trace, world.timeUs, "phase", "recovery test: all servers restart");
