@@ -1,4 +1,5 @@
 /** Once faults and clients have stopped, scheduling must come to rest, with the stores balanced. */
+import * as idMap from "../../engine/base/id-map.ts";
 import { storePolicy } from "../../engine/placement/policy/policy.ts";
 import { passed, violated } from "../checkers/verdict.ts";
 import { hostOf } from "../configs.ts";
@@ -26,12 +27,13 @@ export async function awaitBalance(world: World, livenessMs: number): Promise<vo
     if (world.checks.violation !== undefined || world.phase === "over") return;
     const scheduling = leaderOf(world)?.state?.leadership?.scheduling;
     if (scheduling?.running.size !== 0 || scheduling.totals !== totals) quietSinceUs = world.timeUs;
+    if (hasBusyStore(world)) quietSinceUs = world.timeUs;
     totals = scheduling?.totals;
     if (quietSinceUs > deadlineUs)
       return violated(
         world,
         "balance",
-        `an idle cluster still runs operators after ${WITHIN_US / 1e6} s`,
+        `an idle cluster still runs operators or reports an overload after ${WITHIN_US / 1e6} s`,
         {},
       );
   }
@@ -41,6 +43,12 @@ export async function awaitBalance(world: World, livenessMs: number): Promise<vo
   const problem = imbalance(world, stores);
   if (problem === undefined) passed(world, "balance");
   else violated(world, "balance", problem, {});
+}
+
+/** Balancing pauses for some time after an overload. */
+function hasBusyStore(world: World): boolean {
+  const contacts = leaderOf(world)?.state?.leadership?.lastContact ?? idMap.empty();
+  return world.stores.some(({ id }) => idMap.get(contacts, id)?.stats?.isBusy === true);
 }
 
 /** The stores without weights or evictions. None where placement rules or lost data decide. */

@@ -41,7 +41,7 @@ export function checkPendingCommits(
   // A read of the latest version raises no `max_ts`, so only earlier writes concern it.
   const isLatest = ts === MAX_TIMESTAMP;
   if (isLatest ? leader !== step.after || !hasArrivedIn(step, call) : ts > request.issuedTs) return;
-  const { id } = replica.region;
+  const { id, startKey, endKey } = replica.region;
   for (const { ticket, region, memoryLocks, operations } of idMap.values(
     leader.scheduler.running,
   )) {
@@ -49,7 +49,10 @@ export function checkPendingCommits(
     if (region !== id || memoryLocks.length === 0 || operations.length === 0) continue;
     if (isLatest && idMap.get(step.before.scheduler.running, ticket)?.memoryLocks !== memoryLocks)
       continue;
-    const passed = memoryLocks.find((lock) => blocks(lock, call, step.after))?.lock;
+    // A split may have taken keys of the write, and a scan ends with its region.
+    const passed = memoryLocks.find(
+      (lock) => inRange(lock.key, startKey, endKey) && blocks(lock, call, step.after),
+    )?.lock;
     const problem =
       passed &&
       `serves ${call.method} at ${ts} while transaction ${passed.startTs} is committing one of its keys at ${passed.minCommitTs}`;
