@@ -72,7 +72,7 @@ export async function followBackup(run: Run, request: FollowRequest): Promise<vo
   let backup = plan;
   if (state !== "complete") {
     const feed = { start: plan.start, end: plan.end, from: now, previous: false, signal: run.stop };
-    await awaitChangeFeed(data.cluster, feed);
+    await awaitChangeFeed(data.cluster, { ...feed, bufferBytes: run.sizes.feedBytes });
     const onCopied = (): Promise<void> => {
       hold.advance(plan.timestamp);
       return hold.during(() => Promise.resolve());

@@ -10,7 +10,7 @@ import { type FeedOptions, followChanges } from "./consumer.ts";
 /** Call before reading a snapshot that the feed will continue. It fails as the feed would. */
 export async function awaitChangeFeed(
   cluster: Cluster,
-  options: Pick<FeedOptions, "start" | "end" | "from" | "previous" | "signal" | "timeoutMs">,
+  options: Omit<FeedOptions, "isLog" | "link">,
 ): Promise<void> {
   const { ports, placement } = cluster;
   if (ports.replaysLevel3 === true) return;
@@ -20,7 +20,7 @@ export async function awaitChangeFeed(
     request: { header },
   }));
   if (allows(featureLevel, "change_feed")) return;
-  // TiKV's PD names no level, so the stores are asked.
+  // TiKV's PD names no level, so the stores are asked. With `isLog`, no large commit ends the wait.
   for await (const event of followChanges(cluster, { ...options, isLog: true }))
     if (event.type === "resolved") return;
 }

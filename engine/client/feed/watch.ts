@@ -156,8 +156,14 @@ async function* eventsOf(
         "expired",
         `position ${from} is below the GC safe point ${transaction}`,
       );
-    const timeoutMs = options.timeoutMs ?? undefined;
-    const followed = { ...range, from, previous: true, signal: signal ?? undefined, timeoutMs };
+    const followed = {
+      ...range,
+      from,
+      previous: true,
+      signal: signal ?? undefined,
+      bufferBytes: options.bufferBytes ?? undefined,
+      timeoutMs: options.timeoutMs ?? undefined,
+    };
     if (options.snapshot === true) await awaitChangeFeed(cluster, followed);
     const snapshot = new Snapshot(cluster, resolver, from, {});
     for await (const page of options.snapshot === true ? pagesOf(snapshot, range, options) : []) {
@@ -166,7 +172,6 @@ async function* eventsOf(
     }
     const feed = followChanges(cluster, {
       ...followed,
-      bufferBytes: options.bufferBytes ?? undefined,
       link:
         cluster.ports.replaysLevel3 === true
           ? undefined
