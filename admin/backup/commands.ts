@@ -20,7 +20,7 @@ import { type BoundFlags, parseBounds, parseKey, parsePrefix, subspaceHint } fro
 import { type Connection, type ConnectionFlags, connectionOf } from "../cli/connection.ts";
 import { CommandError, EXIT } from "../cli/failure.ts";
 import { reachCluster } from "../cli/pd-http.ts";
-import { printable, printableJson } from "../../runtime/cli/printable.ts";
+import { printable, printableJson } from "../../runtime/printable.ts";
 import type { Address } from "../../runtime/network/address.ts";
 import {
   CLUSTER_FILE,

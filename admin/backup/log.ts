@@ -16,7 +16,7 @@ import {
   logExtent,
 } from "../../engine/client/backup/point-in-time.ts";
 import { BackupError, refuse, type Run } from "../../engine/client/backup/ports.ts";
-import { printableJson } from "../../runtime/cli/printable.ts";
+import { printableJson } from "../../runtime/printable.ts";
 import type { Address } from "../../runtime/network/address.ts";
 import { problemOf } from "../../runtime/problem.ts";
 import { BackupDirectory } from "../../runtime/backup/directory.ts";

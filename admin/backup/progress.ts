@@ -1,6 +1,6 @@
 /** Prints the progress of a backup or restore on standard error. */
 import type { Progress } from "../../engine/client/backup/ports.ts";
-import { printable } from "../../runtime/cli/printable.ts";
+import { printable } from "../../runtime/printable.ts";
 
 const TERMINAL_INTERVAL_MS = 250;
 const LOG_INTERVAL_MS = 5000;

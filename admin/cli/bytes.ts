@@ -4,7 +4,7 @@
  */
 import { Option } from "commander";
 import { CommandError, EXIT } from "./failure.ts";
-import { printableBytes } from "../../runtime/cli/printable.ts";
+import { printableBytes } from "../../runtime/printable.ts";
 
 const ENCODINGS = ["escaped", "literal", "hex", "base64", "tuple"] as const;
 /**

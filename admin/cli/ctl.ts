@@ -6,7 +6,7 @@ import { existsSync, readdirSync, statSync } from "node:fs";
 import type { Command } from "commander";
 import { dump, stringify } from "../ctl/dump.ts";
 import { OneFile } from "../ctl/one-file.ts";
-import { plural, sizeText } from "../../runtime/cli/text.ts";
+import { plural, sizeText } from "../../runtime/text.ts";
 import { isOurs, verify } from "../ctl/verify.ts";
 import type { Finding, Progress, Report } from "../ctl/verify.ts";
 import { escaped, keyToBytes } from "../../engine/base/bytes.ts";

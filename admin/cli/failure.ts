@@ -1,6 +1,6 @@
 /** The exit statuses of commands that talk to a cluster, and how such a command fails. */
 import { ClientError } from "../../engine/client/errors.ts";
-import { printable } from "../../runtime/cli/printable.ts";
+import { printable } from "../../runtime/printable.ts";
 
 export const EXIT = {
   /** The command ran and the answer is no: not found, damaged, degraded. */

@@ -2,7 +2,7 @@
 import { type Key, keyFromBytes, keyToBytes, prefixEnd } from "../../engine/base/bytes.ts";
 import type { KeyRange } from "../../engine/base/range.ts";
 import { tupleText } from "../../engine/base/tuple-text.ts";
-import { printable } from "../../runtime/cli/printable.ts";
+import { printable } from "../../runtime/printable.ts";
 import { type EncodingFlags, formatBytes, parseBytes } from "./bytes.ts";
 import { CommandError, EXIT } from "./failure.ts";
 import { parseTuple } from "./tuple.ts";

@@ -20,7 +20,7 @@ import { pdRequest, reachCluster } from "./pd-http.ts";
 import { type ConnectionFlags, addConnectionFlags, connectionOf } from "./connection.ts";
 import { CommandError, EXIT, runCommand } from "./failure.ts";
 import { as } from "../../runtime/cli/flags.ts";
-import { printableJson } from "../../runtime/cli/printable.ts";
+import { printableJson } from "../../runtime/printable.ts";
 import { runningStore, stoppedStore, readInventory } from "./store-inventories.ts";
 import { masterKeyOption } from "./master-key.ts";
 

@@ -7,7 +7,7 @@ import { describeRecord } from "../../engine/storage/describe.ts";
 import { decodeBatch } from "../../engine/storage/log/record.ts";
 import { decodeEdit } from "../../engine/storage/lsm/manifest/edit.ts";
 import type { TableMeta } from "../../engine/storage/table/types.ts";
-import { plural, sizeText } from "../../runtime/cli/text.ts";
+import { plural, sizeText } from "../../runtime/text.ts";
 
 export interface Contents {
   readonly lines: readonly string[];

@@ -14,7 +14,7 @@ import { tableText, tableValue } from "./contents.ts";
 import { framesOf } from "./frames.ts";
 import type { DiskReader } from "../../engine/storage/disk.ts";
 import { tableByItself } from "./table-file.ts";
-import { plural } from "../../runtime/cli/text.ts";
+import { plural } from "../../runtime/text.ts";
 
 export interface DumpOptions {
   readonly json: boolean;

@@ -2,7 +2,7 @@
 import type { DiskReader } from "../../engine/storage/disk.ts";
 import { readDictionary } from "../../engine/storage/encryption/dictionary.ts";
 import { isDataFile, readEncryptionHeader } from "../../engine/storage/encryption/header.ts";
-import { plural, sizeText } from "../../runtime/cli/text.ts";
+import { plural, sizeText } from "../../runtime/text.ts";
 
 interface Amount {
   files: number;

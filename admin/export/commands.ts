@@ -5,7 +5,7 @@ import { pipeline } from "node:stream/promises";
 import { EVERYWHERE } from "../../engine/base/range.ts";
 import { physicalOf, type Timestamp } from "../../engine/base/timestamp.ts";
 import { ClientError } from "../../engine/client/errors.ts";
-import { plural } from "../../runtime/cli/text.ts";
+import { plural } from "../../runtime/text.ts";
 import { problemOf } from "../../runtime/problem.ts";
 import { CommandError } from "../cli/failure.ts";
 import { subspaceHint } from "../cli/keys.ts";

@@ -7,7 +7,7 @@ import { type Key, keyFromBytes, keyToBytes } from "../../engine/base/bytes.ts";
 import { PHYSICAL_COUNT } from "../../engine/base/timestamp.ts";
 import { tupleText } from "../../engine/base/tuple-text.ts";
 import type { Pair } from "../../engine/client/bytes.ts";
-import { printableJson } from "../../runtime/cli/printable.ts";
+import { printableJson } from "../../runtime/printable.ts";
 import { isText } from "../../runtime/client/typed/codecs.ts";
 import { parseBytes } from "../cli/bytes.ts";
 import { packParts, parseParts, type TypedPart } from "../cli/tuple.ts";

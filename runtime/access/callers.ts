@@ -5,7 +5,7 @@ import type { AccessPolicy } from "../../engine/protocol/gen/accesspb.ts";
 import type { PermissionSettings } from "../config/permissions.ts";
 import type { Client } from "../network/tls.ts";
 import type { AuditLog } from "./audit.ts";
-import { callersIn } from "./forwarded.ts";
+import { callersIn } from "../service/callers-header.ts";
 
 const MAX_CACHED_NAMES = 4096;
 

@@ -6,7 +6,7 @@ import type { ServerCall } from "../grpc/server-call.ts";
 import { methodName } from "../service/handler.ts";
 import { BACKGROUND_TIMERS } from "../timers.ts";
 import type { Callers } from "./callers.ts";
-import { CALLERS_HEADER } from "./forwarded.ts";
+import { CALLERS_HEADER } from "../service/callers-header.ts";
 
 export const createCallChecks = (callers: Callers): CallChecks<ServerCall> =>
   new CallChecks({

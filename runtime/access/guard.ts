@@ -16,7 +16,7 @@ import { clientOf } from "../network/tls.ts";
 import { AuditLog } from "./audit.ts";
 import { Callers } from "./callers.ts";
 import { createCallChecks } from "./calls.ts";
-import { CALLERS_HEADER } from "./forwarded.ts";
+import { CALLERS_HEADER } from "../service/callers-header.ts";
 import { routeClass } from "./routes.ts";
 
 export interface Guard {

@@ -1,7 +1,7 @@
 /** What all our command lines have in common: one line for an error, and status 2 after it. */
 import { constants } from "node:os";
 import { Command, CommanderError } from "commander";
-import { printable } from "./printable.ts";
+import { printable } from "../printable.ts";
 import { USAGE_STATUS } from "./serve.ts";
 
 export interface Output {

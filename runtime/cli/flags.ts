@@ -9,7 +9,7 @@ import type { Upstream } from "../config/upstream.ts";
 import { describeExpiry, expiryOf } from "../network/certificate-expiry.ts";
 import type { NodeTls } from "../network/tls.ts";
 import { type Output, STANDARD } from "./command-line.ts";
-import { printable } from "./printable.ts";
+import { printable } from "../printable.ts";
 import { describeIgnored, refuseUsage } from "./serve.ts";
 
 /** Reads a flag's text as `kind`, for commander's `argParser`. See `withoutEmpty`. */

@@ -6,7 +6,7 @@ import { openLog } from "../log.ts";
 import type { Logger, NodeLogger } from "../log.ts";
 import type { Failed, PageReply, PageRequest, Started } from "../node/node.ts";
 import { RUTILE_VERSION } from "../version.ts";
-import { printable } from "./printable.ts";
+import { printable } from "../printable.ts";
 import { limitInlining, optimiseEarly } from "./v8-flags.ts";
 
 /** What the shell is told of a node that could not start or could not go on. */

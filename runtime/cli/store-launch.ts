@@ -7,20 +7,11 @@ import { randomInt } from "node:crypto";
 import { getHeapStatistics } from "node:v8";
 import { Worker, type ResourceLimits } from "node:worker_threads";
 import { currentHeap, heapShortage, largerHeap, memoryShares } from "../config/memory.ts";
-import { tikvSettings, type TikvFile, type TikvFlags } from "../config/tikv.ts";
+import { tikvSettings } from "../config/tikv.ts";
 import { describeError } from "../log.ts";
+import type { StoreLaunch } from "../supervisor/store-process.ts";
 import { FAILED_STATUS, refuseUsage, serve } from "./serve.ts";
 import { letSmallHeapGrow } from "./v8-flags.ts";
-
-/** Plain data, so that it can be sent to a thread or a process. */
-export interface StoreLaunch {
-  readonly flags: TikvFlags;
-  readonly file: TikvFile;
-  /** Keys and flags without effect, for a warning. */
-  readonly ignored: readonly string[];
-  /** Set for a store that has a supervisor. */
-  readonly storeIndex?: number;
-}
 
 /** An event of `process` and its argument. */
 export type RelayedEvent = readonly [name: string, argument: unknown];

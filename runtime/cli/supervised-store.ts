@@ -1,7 +1,8 @@
 /**
  * The entry point of a store that `tikv-server --stores` starts. Its settings come as a message.
  */
-import { launchStore, type StoreLaunch } from "./store-launch.ts";
+import type { StoreLaunch } from "../supervisor/store-process.ts";
+import { launchStore } from "./store-launch.ts";
 
 // A killed supervisor is a crashed node. A slow stop would keep the next one from starting.
 process.on("disconnect", () => process.kill(process.pid, "SIGKILL"));

@@ -6,7 +6,7 @@ import type {
   RegionProblem,
   StoreRow,
 } from "../../engine/placement/admin/dashboard-types.ts";
-import { plural } from "../cli/text.ts";
+import { plural } from "../text.ts";
 import { shortText } from "./text.ts";
 
 const MAX_NAMED_STORES = 8;

@@ -8,7 +8,7 @@ import type { BorderKeyspace } from "../../engine/placement/admin/dashboard-type
 import type { Catalog } from "../../engine/placement/catalog/catalog.ts";
 import { isApiV2 } from "../../engine/placement/catalog/stores.ts";
 import { keyspaceById } from "../../engine/placement/keyspaces/keyspaces.ts";
-import { printable, printableBytes } from "../cli/printable.ts";
+import { printable, printableBytes } from "../printable.ts";
 
 /** Of each end: long keys often differ only in their last bytes. */
 const KEPT = 48;

@@ -12,7 +12,7 @@ import { NO_ENCRYPTION } from "../../engine/storage/encryption/keys.ts";
 import { pressure } from "../../engine/storage/lsm/pressure.ts";
 import { TAIL_CUT } from "../../engine/storage/open.ts";
 import * as store from "../../engine/store/index.ts";
-import { openNodeDisk } from "../encryption/node-keys.ts";
+import { openNodeDisk } from "../files/node-keys.ts";
 import { FileDisk } from "../files/disk.ts";
 import { MemoryDisk } from "../files/memory-disk.ts";
 import type { NodeDisk } from "../files/node-disk.ts";

@@ -2,8 +2,6 @@
  * When a certificate stops being accepted: at its own expiry, or at that of an authority above it.
  */
 import { X509Certificate } from "node:crypto";
-import type { Family } from "../metrics/registry.ts";
-import type { Certificates } from "./tls.ts";
 
 export interface Expiry {
   /** Names the certificate of the chain that expires first. */
@@ -68,14 +66,3 @@ export function describeExpiry(expiry: Expiry | undefined, nowMs: number): strin
   const time = new Date(expiry.atMs).toISOString().replace(".000", "");
   return `${expiry.subject} ${hasExpired(expiry, nowMs) ? "expired" : "expires"} at ${time}`;
 }
-
-/** Follows reloads. It has no sample without TLS. */
-export const expiryFamily = (tls: Certificates | undefined): Family => ({
-  name: "tls_certificate_expiry_timestamp_seconds",
-  help: "When this node's certificate, or an authority of its chain, expires",
-  type: "gauge",
-  read() {
-    const expiry = tls && expiryOf(tls);
-    return expiry === undefined ? [] : [{ value: expiry.atMs / 1000 }];
-  },
-});

@@ -1,6 +1,6 @@
 /** The engine knows members by their peer URLs. This adds their client URLs to its replies. */
 import type { PlacementReply } from "../../engine/placement/index.ts";
-import type { MemberDirectory } from "../network/member-directory.ts";
+import type { MemberDirectory } from "../peers/member-directory.ts";
 
 export function withClientUrls(reply: PlacementReply, directory: MemberDirectory): unknown {
   if (reply.method === "MemberList") {

@@ -15,7 +15,7 @@ import { readClocks } from "../clock.ts";
 import type { Driver } from "../driver.ts";
 import { HttpError, json } from "../http/server.ts";
 import type { Answer, Page } from "../http/server.ts";
-import type { MemberDirectory } from "../network/member-directory.ts";
+import type { MemberDirectory } from "../peers/member-directory.ts";
 import type { NodeTls } from "../network/tls.ts";
 
 export interface ApiContext {

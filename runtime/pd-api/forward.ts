@@ -7,7 +7,7 @@ import type { Answer, HttpRequest, Page } from "../http/server.ts";
 import { clientTls } from "../network/tls.ts";
 import type { NodeTls } from "../network/tls.ts";
 import type { ApiContext } from "./context.ts";
-import { CALLERS_HEADER, withCaller } from "../access/forwarded.ts";
+import { CALLERS_HEADER, withCaller } from "../service/callers-header.ts";
 
 export const CALLER = "x-caller-id";
 const FORWARDED = "pd-redirector";

@@ -10,7 +10,7 @@ import type { Handler, ServerCall } from "../grpc/server-call.ts";
 import { formatAddress, parseAddress } from "../network/address.ts";
 import { clientTls } from "../network/tls.ts";
 import type { NodeTls } from "../network/tls.ts";
-import { CALLERS_HEADER, withCaller } from "../access/forwarded.ts";
+import { CALLERS_HEADER, withCaller } from "./callers-header.ts";
 
 export interface Forwarder {
   /** Forwards the calls that name a target, and gives the rest to `own`. */

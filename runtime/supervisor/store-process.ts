@@ -4,10 +4,20 @@
  * supervisor, and ends when its channel to the supervisor closes.
  */
 import { type ChildProcess, fork } from "node:child_process";
-import type { StoreLaunch } from "../cli/store-launch.ts";
+import type { TikvFile, TikvFlags } from "../config/tikv.ts";
 import type { Page } from "../http/server.ts";
 import type { Logger } from "../log.ts";
 import type { PageReply, PageRequest } from "../node/node.ts";
+
+/** Plain data, so that it can be sent to a thread or a process. */
+export interface StoreLaunch {
+  readonly flags: TikvFlags;
+  readonly file: TikvFile;
+  /** Keys and flags without effect, for a warning. */
+  readonly ignored: readonly string[];
+  /** Set for a store that has a supervisor. */
+  readonly storeIndex?: number;
+}
 
 const ENTRY = new URL("../cli/supervised-store.js", import.meta.url);
 const FIRST_DELAY_MS = 100;

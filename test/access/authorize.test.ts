@@ -21,7 +21,7 @@ import {
   TIKV_SERVICE,
   type TikvCall,
 } from "../../engine/protocol/services.ts";
-import { callersIn, CALLERS_HEADER, withCaller } from "../../runtime/access/forwarded.ts";
+import { callersIn, CALLERS_HEADER, withCaller } from "../../runtime/service/callers-header.ts";
 import type { Service } from "../../runtime/grpc/method.ts";
 import { suite } from "../harness.ts";
 

@@ -14,7 +14,7 @@ import { Context, KvPair, Mutation } from "../../engine/protocol/gen/kvrpcpb.ts"
 import { RequestHeader } from "../../engine/protocol/gen/pdpb.ts";
 import { RESOURCE_MANAGER_SERVICE } from "../../engine/protocol/gen/resource_manager.ts";
 import * as services from "../../engine/protocol/services.ts";
-import { CALLERS_HEADER } from "../../runtime/access/forwarded.ts";
+import { CALLERS_HEADER } from "../../runtime/service/callers-header.ts";
 import { UNCLASSIFIED } from "../../runtime/access/guard.ts";
 import { dashboardRoutes } from "../../runtime/dashboard/routes.ts";
 import { createGrpcClient, type GrpcClient } from "../../runtime/grpc/client.ts";

@@ -8,11 +8,8 @@ import { certificateWarnings } from "../../admin/ctl/live/certificates.ts";
 import { pdSettings } from "../../runtime/config/pd.ts";
 import { tikvSettings } from "../../runtime/config/tikv.ts";
 import { formatAddress } from "../../runtime/network/address.ts";
-import {
-  describeExpiry,
-  expiryFamily,
-  expiryOf,
-} from "../../runtime/network/certificate-expiry.ts";
+import { describeExpiry, expiryOf } from "../../runtime/network/certificate-expiry.ts";
+import { expiryFamily } from "../../runtime/status/certificate-status.ts";
 import { expiryLog } from "../../runtime/network/certificate-reload.ts";
 import { listen } from "../../runtime/network/demux.ts";
 import type { Listener } from "../../runtime/network/demux.ts";

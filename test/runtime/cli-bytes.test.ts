@@ -2,7 +2,7 @@ import fc from "fast-check";
 import * as assert from "uvu/assert";
 import { formatBytes, parseBytes } from "../../admin/cli/bytes.ts";
 import { connectionOf } from "../../admin/cli/connection.ts";
-import { printableJson } from "../../runtime/cli/printable.ts";
+import { printableJson } from "../../runtime/printable.ts";
 import { parseTimestamp, parseTimestampOrLatest } from "../../admin/cli/time.ts";
 import { parseTtl } from "../../admin/ctl/live/input.ts";
 import { parseCursor } from "../../admin/ctl/live/paging.ts";

@@ -7,7 +7,7 @@ import { formatKey, parseKey } from "../../admin/cli/keys.ts";
 import { readBatches } from "../../admin/export/reader.ts";
 import { formatRecord, parseRecord } from "../../admin/export/record.ts";
 import { Key, keyFromBytes } from "../../engine/base/bytes.ts";
-import { printable } from "../../runtime/cli/printable.ts";
+import { printable } from "../../runtime/printable.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("tuple keys and JSON lines");

@@ -4,7 +4,7 @@ import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import * as assert from "uvu/assert";
 import { fetchText } from "../../runtime/http/client.ts";
-import { pageAt } from "../../runtime/network/member-directory.ts";
+import { pageAt } from "../../runtime/peers/member-directory.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("runtime/http client");

@@ -1,6 +1,6 @@
 import * as assert from "uvu/assert";
 import { GetMembersRequest, TsoRequest } from "../../engine/protocol/gen/pdpb.ts";
-import { sharingTimestamps } from "../../runtime/network/placement-client.ts";
+import { sharingTimestamps } from "../../runtime/peers/placement-client.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("runtime: a store's calls to PD");

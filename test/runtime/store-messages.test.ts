@@ -1,7 +1,7 @@
 import * as assert from "uvu/assert";
 import { hex } from "../../engine/base/bytes.ts";
 import type { StoreMessage } from "../../engine/store/index.ts";
-import { StoreMessages } from "../../runtime/network/store-messages.ts";
+import { StoreMessages } from "../../runtime/peers/store-messages.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("runtime/store messages");

@@ -1,7 +1,7 @@
 /** Prints a command's result, as tables for people or as one JSON object. */
 import { formatBytes } from "../../cli/bytes.ts";
 import type { EncodingFlags } from "../../cli/bytes.ts";
-import { printable, printableJson } from "../../../runtime/cli/printable.ts";
+import { printable, printableJson } from "../../../runtime/printable.ts";
 import { likelyTupleText } from "../../../engine/base/tuple-text.ts";
 import type { Key } from "../../../engine/base/bytes.ts";
 

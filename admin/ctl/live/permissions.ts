@@ -1,7 +1,7 @@
 /** `ctl user`, `ctl role` and `ctl permissions`. A change returns when the stores have it. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { hex } from "../../../engine/base/bytes.ts";
-import { plural } from "../../../runtime/cli/text.ts";
+import { plural } from "../../../runtime/text.ts";
 import type {
   ChangeJson,
   GrantJson,

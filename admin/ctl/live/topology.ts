@@ -9,7 +9,7 @@ import type {
 import { EXIT } from "../../cli/failure.ts";
 import { pdRequest } from "../../cli/pd-http.ts";
 import { decodeBorder, namedBorder } from "../../../runtime/dashboard/text.ts";
-import { sizeText } from "../../../runtime/cli/text.ts";
+import { sizeText } from "../../../runtime/text.ts";
 import { formatKey } from "../../cli/keys.ts";
 import { readKey, usage } from "./input.ts";
 import { note, print, table } from "./output.ts";

@@ -6,13 +6,13 @@ import {
   rotateKey,
 } from "../../engine/storage/encryption/keys.ts";
 import type { EncryptionLayer } from "../../engine/storage/encryption/layer.ts";
-import { type FileDisk, type OpenDisk, openDisk } from "../files/disk.ts";
-import { probeLocks } from "../files/lock.ts";
-import type { OperationFailure } from "../files/operations.ts";
-import { MAX_OPEN } from "../files/pool.ts";
+import { type FileDisk, type OpenDisk, openDisk } from "./disk.ts";
+import { probeLocks } from "./lock.ts";
+import type { OperationFailure } from "./operations.ts";
+import { MAX_OPEN } from "./pool.ts";
 import type { Logger } from "../log.ts";
 import { problemOf } from "../problem.ts";
-import { NODE_CIPHER } from "./cipher.ts";
+import { NODE_CIPHER } from "../encryption/cipher.ts";
 
 const MAX_CHECK_MS = 600_000;
 

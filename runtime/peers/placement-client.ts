@@ -16,8 +16,8 @@ import { createGrpcClient } from "../grpc/client.ts";
 import type { ClientStream, GrpcClient } from "../grpc/client.ts";
 import type { Method } from "../grpc/method.ts";
 import type { Logger } from "../log.ts";
-import { clientTls } from "./tls.ts";
-import type { NodeTls } from "./tls.ts";
+import { clientTls } from "../network/tls.ts";
+import type { NodeTls } from "../network/tls.ts";
 
 export interface PlacementClient {
   /** Never rejects. */

@@ -6,7 +6,7 @@ import { memberId, type PdSettings } from "../config/pd.ts";
 import type { Driver } from "../driver.ts";
 import type { Logger } from "../log.ts";
 import { list, object, string, unsigned } from "../pd-api/input.ts";
-import { pageAt } from "./member-directory.ts";
+import { pageAt } from "../peers/member-directory.ts";
 
 const RETRY_MS = 500;
 

@@ -5,8 +5,8 @@
 import { fetchText } from "../http/client.ts";
 import { json } from "../http/server.ts";
 import type { Answer } from "../http/server.ts";
-import { clientTls } from "./tls.ts";
-import type { NodeTls } from "./tls.ts";
+import { clientTls } from "../network/tls.ts";
+import type { NodeTls } from "../network/tls.ts";
 
 /** Where a member says who it is. */
 export const MEMBER_PATH = "/rutile/member";

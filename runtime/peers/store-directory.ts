@@ -3,8 +3,8 @@
  * connection fails.
  */
 import { GetStoreRequest, RequestHeader } from "../../engine/protocol/gen/pdpb.ts";
-import { parseAddress } from "./address.ts";
-import type { Address } from "./address.ts";
+import { parseAddress } from "../network/address.ts";
+import type { Address } from "../network/address.ts";
 import type { PlacementClient } from "./placement-client.ts";
 
 export interface StoreDirectory {
