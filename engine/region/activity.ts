@@ -12,7 +12,7 @@ export interface Activity {
   readonly hibernating: idMap.IdMap<number>;
   /** Hibernating leaders with writes that their followers are not known to have applied. */
   readonly replicating: idMap.IdMap<Replicating>;
-  /** Replicas that are not ticked until they get a slot (`store/hibernation/wake-queue.ts`). */
+  /** Replicas that are not ticked until they get a slot (`store/leases/wake-queue.ts`). */
   readonly queued: idMap.IdMap<Queued>;
   /** The stores that share a hibernating region with this one. */
   readonly contacts: ReadonlyMap<StoreId, Contact>;
@@ -46,7 +46,7 @@ export interface Queued {
 }
 
 export interface Contact {
-  /** When the store last sent a hibernation message. */
+  /** When the store last sent a lease message. */
   readonly seenAt: number;
   /** When a region last depended on it. */
   readonly neededAt: number;

@@ -7,7 +7,7 @@
  *   peer_removed    [3, region, from, to, confVer, version]
  *   about waits     [4, message], the tuple of concurrency/messages.ts
  *   safe_timestamps [5, [[region, version, index, timestamp], …]]
- *   hibernation     [6, …] and [7, …], the tuples of hibernation-messages.ts
+ *   leases          [6, …] and [7, …], the tuples of lease-messages.ts
  *   shared ts       [8, …] and [9, …], the tuples of shared-ts-messages.ts
  *   merge_ready     [10, region, from, to, version]
  *   disk_full       [16]
@@ -42,11 +42,11 @@ import {
 } from "./shared-ts-messages.ts";
 import type { SafeTimestamp, SnapshotAck, SnapshotChunk, StoreMessage } from "./types.ts";
 import {
-  HIBERNATE_REQUEST,
-  HIBERNATE_RESPONSE,
-  hibernationFromTuple,
-  hibernationToTuple,
-} from "./hibernation-messages.ts";
+  LEASE_REQUEST,
+  LEASE_RESPONSE,
+  leaseMessageFromTuple,
+  leaseMessageToTuple,
+} from "./lease-messages.ts";
 import {
   DESTROY_RANGE_REQUEST,
   DESTROY_RANGE_RESPONSE,
@@ -91,7 +91,7 @@ function toTuple(m: StoreMessage): readonly unknown[] {
       return [DISK_FULL];
     case "hibernate_request":
     case "hibernate_response":
-      return hibernationToTuple(m);
+      return leaseMessageToTuple(m);
     case "destroy_range_request":
     case "destroy_range_response":
       return destroyRangeToTuple(m);
@@ -146,7 +146,7 @@ function fromTuple(value: unknown): StoreMessage {
   if (!Array.isArray(value)) return malformed("store message: not a tuple");
   const t = value as readonly unknown[];
   if (t[0] === DISK_FULL) return { type: "disk_full" };
-  if (t[0] === HIBERNATE_REQUEST || t[0] === HIBERNATE_RESPONSE) return hibernationFromTuple(t);
+  if (t[0] === LEASE_REQUEST || t[0] === LEASE_RESPONSE) return leaseMessageFromTuple(t);
   if (t[0] === DESTROY_RANGE_REQUEST || t[0] === DESTROY_RANGE_RESPONSE)
     return destroyRangeFromTuple(t);
   if (isIngestTag(t[0])) return ingestFromTuple(t);

@@ -12,7 +12,7 @@ import type { DetectorMessage } from "../concurrency/messages.ts";
 import type { RawMode } from "../raw/command.ts";
 import type { DestroyRangeMessage } from "./destroy-range-messages.ts";
 import type { SharedTsMessage } from "./shared-ts-messages.ts";
-import type { HibernationMessage } from "./hibernation-messages.ts";
+import type { LeaseMessage } from "./lease-messages.ts";
 import type { IngestMessage } from "./ingest-messages.ts";
 
 /** What stores say to each other. Encoded by `codec.ts`; may be lost, late, repeated, reordered. */
@@ -21,7 +21,7 @@ export type StoreMessage =
   | SnapshotChunk
   | SnapshotAck
   | PeerRemoved
-  | HibernationMessage
+  | LeaseMessage
   | DestroyRangeMessage
   | IngestMessage
   /** The sender has less free space than its reserve (`store/flow/disk-full.ts`). */

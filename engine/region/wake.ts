@@ -1,4 +1,4 @@
-/** Wakes hibernating and queued replicas (docs/design/020-hibernation.md). */
+/** Wakes hibernating and queued replicas (docs/design/020-leases.md). */
 import { allows } from "../base/features.ts";
 import type { PeerId } from "../base/ids.ts";
 import * as idMap from "../base/id-map.ts";
@@ -57,7 +57,7 @@ export const wakeForInput = (turn: Turn, replica: Replica, input: RaftInput): Re
 
 /**
  * Returns the replica that proposes clients' writes. A hibernating leader with a lease needs no
- * timer for them: `store/hibernation/replication.ts` wakes it if they make no progress.
+ * timer for them: `store/leases/replication.ts` wakes it if they make no progress.
  */
 export function prepareForWrites(turn: Turn, replica: Replica, entries: number): Replica {
   if (isReplicating(turn, replica)) return replica;

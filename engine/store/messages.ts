@@ -13,7 +13,7 @@ import type { StoreTurn } from "./turn.ts";
 import { onMergeReady } from "./replicas/merges.ts";
 import { lacksSpaceFor, onDiskFull } from "./flow/disk-full.ts";
 import { wake } from "../region/wake.ts";
-import { onHibernationMessage } from "./hibernation/polls.ts";
+import { onLeaseMessage } from "./leases/polls.ts";
 import { onIngestChunk, onIngestRelease } from "./import/receive.ts";
 import { onIngestAck } from "./import/send.ts";
 import { onEnvelope, onRemoved } from "./replicas/raft-messages.ts";
@@ -30,7 +30,7 @@ export function onMessage(turn: StoreTurn, from: StoreId, message: StoreMessage)
     return;
   }
   if (message.type === "hibernate_request" || message.type === "hibernate_response") {
-    onHibernationMessage(turn, from, message);
+    onLeaseMessage(turn, from, message);
     return;
   }
   if (message.type === "destroy_range_request" || message.type === "destroy_range_response") {

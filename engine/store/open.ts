@@ -39,8 +39,8 @@ import { type MergeState, type Merging, mergingFrom } from "../region/merge/stat
 import { initialSpaceState } from "./space/state.ts";
 import { EMPTY_POOL } from "./reads/state.ts";
 import { NO_DELAYS } from "../raft/delays.ts";
-import { initialHibernation } from "./hibernation/state.ts";
-import { queueRecovered } from "./hibernation/wake-queue.ts";
+import { initialLeases } from "./leases/state.ts";
+import { queueRecovered } from "./leases/wake-queue.ts";
 import { noLoad } from "./load/state.ts";
 import { NO_IMPORTS } from "./import/state.ts";
 import { NO_KEYSPACE_SAFE_POINTS } from "../base/keyspace.ts";
@@ -98,7 +98,7 @@ export function open(tables: TableCache, config: StoreConfig, now: Now): OpenSto
     gc: initialGcState(),
     sizes: noSizes(),
     load: noLoad(),
-    hibernation: initialHibernation(),
+    leases: initialLeases(),
     delays: NO_DELAYS,
     waiters: noWaiters(),
     readPool: EMPTY_POOL,

@@ -25,7 +25,7 @@ import { withoutProblems } from "../base/problems.ts";
 import { noteProblem } from "../region/turn.ts";
 import { onMark } from "./pd/directory-marks.ts";
 import { checkedAnswer } from "./pd/response-checks.ts";
-import { requestFullReport } from "./hibernation/tick.ts";
+import { requestFullReport } from "./leases/tick.ts";
 import { onGapTimestamp } from "./feed/gaps.ts";
 import { onFeedTimestamp } from "./feed/resolve.ts";
 import { onAccessPolicy } from "./pd/access-policy.ts";

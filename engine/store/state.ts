@@ -15,7 +15,7 @@ import type { StoreConfig } from "./types.ts";
 import type { SpaceState } from "./space/state.ts";
 import type { ReadPool } from "./reads/state.ts";
 import type { Drain } from "./drain/state.ts";
-import type { HibernationState } from "./hibernation/state.ts";
+import type { LeasesState } from "./leases/state.ts";
 import type { Imports } from "./import/state.ts";
 import type { KeyspaceSafePoints } from "../base/keyspace.ts";
 import type { Problems } from "../base/problems.ts";
@@ -53,7 +53,7 @@ export interface StoreState {
   readonly gc: GcState;
   readonly sizes: Sizes;
   readonly load: Load;
-  readonly hibernation: HibernationState;
+  readonly leases: LeasesState;
   readonly delays: Delays;
   /** The readers that wait for the disk. */
   readonly waiters: Waiters;

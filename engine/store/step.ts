@@ -29,7 +29,7 @@ import { onTick, retryWrites } from "./tick.ts";
 import { adoptLevel } from "./disk/feature-level.ts";
 import { resumeReads, yieldIfSuspended } from "./reads/pool.ts";
 import { cancelScan } from "./scheduler/budget.ts";
-import { recordReachability } from "./hibernation/grace.ts";
+import { recordReachability } from "./leases/grace.ts";
 import { beginDrain } from "./drain/transfers.ts";
 import { recordFlow } from "./load/events.ts";
 import type { StepPorts } from "./reads/state.ts";

@@ -35,11 +35,11 @@ import type { StoreTurn } from "./turn.ts";
 import { tickMerge } from "./replicas/merges.ts";
 import { limitSnapshots } from "./reads/pool.ts";
 import { tickDrain } from "./drain/transfers.ts";
-import { pollSettledLeaders, tickHibernation } from "./hibernation/tick.ts";
-import { checkReplication } from "./hibernation/replication.ts";
-import { graceOf } from "./hibernation/grace.ts";
-import { discountStall } from "./hibernation/stall.ts";
-import { deferElection, tickWakeQueue } from "./hibernation/wake-queue.ts";
+import { pollSettledLeaders, tickLeases } from "./leases/tick.ts";
+import { checkReplication } from "./leases/replication.ts";
+import { graceOf } from "./leases/grace.ts";
+import { discountStall } from "./leases/stall.ts";
+import { deferElection, tickWakeQueue } from "./leases/wake-queue.ts";
 import { sumFlow } from "./load/flow.ts";
 import { inspectDisk } from "./load/health.ts";
 import { tickImports } from "./import/service.ts";
@@ -79,7 +79,7 @@ export function onTick(turn: StoreTurn): void {
   } else {
     continueRegistration(turn);
   }
-  tickHibernation(turn);
+  tickLeases(turn);
   tickFeeds(turn);
   tickGc(turn);
   tickSpace(turn);

@@ -18,7 +18,7 @@ import type { SplitTurn } from "./split/turn.ts";
 import type { LoadTurn } from "./load/turn.ts";
 import type { SpaceTurn } from "./space/turn.ts";
 import type { GcTurn } from "./gc/turn.ts";
-import type { HibernationTurn } from "./hibernation/turn.ts";
+import type { LeasesTurn } from "./leases/turn.ts";
 import type { DrainTurn } from "./drain/turn.ts";
 import type { RecoveryTurn } from "./recovery/turn.ts";
 import type { FeedTurn } from "./feed/turn.ts";
@@ -43,7 +43,7 @@ export type StoreTurn = StepTurn &
   LoadTurn &
   SpaceTurn &
   GcTurn &
-  HibernationTurn &
+  LeasesTurn &
   FeedTurn &
   DrainTurn &
   RecoveryTurn;

@@ -155,7 +155,7 @@ export interface StoreConfig {
   /** Overrides the default work budgets of reads. */
   readonly reads?: ReadConfig;
   /** Without it no region with a replica on this store hibernates. */
-  readonly hibernation?: HibernationConfig | undefined;
+  readonly hibernation?: LeasesConfig | undefined;
   /** How many elections and wake-ups without a request may be in progress; 256 by default. */
   readonly maxElections?: number;
   readonly limits: WorkLimits;
@@ -270,7 +270,7 @@ export interface ReadConfig {
   readonly replyBytes: number;
 }
 
-export interface HibernationConfig {
+export interface LeasesConfig {
   /** A region hibernates after this long without requests or log entries. */
   readonly idleMs: number;
   /** Hibernating leaders check their followers at least this often. */

@@ -151,7 +151,7 @@ export const APPLICATION_BUGS: readonly PlantedBug[] = [
   bugsOf("design note 020", "transitions")(
     "N34",
     "a store forgets too long a list of withdrawals, and keeps its epoch of support",
-    "store/hibernation/support",
+    "store/leases/support-exchange",
     "[epoch, withdrawn] = [number, idMap.empty()];",
     "withdrawn = idMap.empty();",
   ),

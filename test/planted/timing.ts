@@ -67,7 +67,7 @@ export const TIMING_BUGS: readonly PlantedBug[] = [
     tier: 1,
     edits: [
       {
-        file: "engine/store/hibernation/wake-queue.ts",
+        file: "engine/store/leases/wake-queue.ts",
         find: "return queued.size > 0 || awake.size + hibernating.size > limitOf(turn);",
         replace: "return queued.size + awake.size + hibernating.size < 0;",
       },
@@ -95,7 +95,7 @@ export const TIMING_BUGS: readonly PlantedBug[] = [
     tier: 1,
     edits: [
       {
-        file: "engine/store/hibernation/support.ts",
+        file: "engine/store/leases/support-exchange.ts",
         find: "id: old?.start === start && old.epoch === epoch ? old.id : nextSerial(turn),",
         replace: "id: old?.id ?? nextSerial(turn),",
       },
@@ -137,7 +137,7 @@ export const TIMING_BUGS: readonly PlantedBug[] = [
     tier: 1,
     edits: [
       {
-        file: "engine/store/hibernation/replication.ts",
+        file: "engine/store/leases/replication.ts",
         find: "of stalled) wake(",
         replace: "of stalled.slice(0, 0)) wake(",
       },
@@ -165,7 +165,7 @@ export const TIMING_BUGS: readonly PlantedBug[] = [
     tier: 1,
     edits: [
       {
-        file: "engine/store/hibernation/grace.ts",
+        file: "engine/store/leases/grace.ts",
         find: "? 0 : graceForStore(",
         replace: "? 0 : 100 * graceForStore(",
       },

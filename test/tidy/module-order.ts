@@ -53,7 +53,7 @@ const MODULE_ORDERS: readonly ModuleOrder[] = [
       "gc/",
       "replicas/",
       "heartbeats/",
-      "hibernation/",
+      "leases/",
       "feed/",
       "drain/",
       "recovery/",

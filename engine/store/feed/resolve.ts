@@ -14,7 +14,7 @@ import { committed } from "../../raft/query.ts";
 import { isMergeSource } from "../../region/merge/state.ts";
 import type { Replica } from "../../region/replica.ts";
 import { isHibernating } from "../../region/wake.ts";
-import { canPoll, pollFollowers } from "../hibernation/polls.ts";
+import { canPoll, pollFollowers } from "../leases/polls.ts";
 import { isPdCallPending } from "../pd/calls.ts";
 import { hasLease } from "../resolved-ts/rounds.ts";
 import { raiseMaxTs } from "../timestamps/max-ts.ts";

@@ -1,10 +1,10 @@
 /** The part of a step that is visible to the change feed. */
 import type { Uses } from "../context.ts";
-import type { HibernationTurn } from "../hibernation/turn.ts";
+import type { LeasesTurn } from "../leases/turn.ts";
 import type { ReadsTurn } from "../reads/turn.ts";
 import type { Feeds } from "./state.ts";
 
-export interface FeedTurn extends Uses<HibernationTurn & ReadsTurn> {
+export interface FeedTurn extends Uses<LeasesTurn & ReadsTurn> {
   feeds: Feeds;
   /** How many of the step's events the feed has handled. */
   feedEventCount: number;

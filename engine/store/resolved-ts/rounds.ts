@@ -84,7 +84,7 @@ export function onResolvedTimestamp(turn: ResolverTurn, response: TsoResponse | 
   raiseMaxTs(turn, ts);
   setResolver(turn, { ts });
   advanceSharedTs(turn);
-  // `hibernation/tick.ts` visits the other leaders.
+  // `leases/tick.ts` visits the other leaders.
   const leaders = turn.replicas.active().filter((replica) => hasLease(turn, replica));
   queueLockScans(turn, leaders, ts);
   continueScans(turn);

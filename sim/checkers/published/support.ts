@@ -1,13 +1,13 @@
 /** A store's support renews a lease only for the followers that hibernate when it responds. */
 import * as idMap from "../../../engine/base/id-map.ts";
 import type { StoreId } from "../../../engine/base/ids.ts";
-import type { HibernateResponse } from "../../../engine/region/hibernation-messages.ts";
+import type { LeaseResponse } from "../../../engine/region/lease-messages.ts";
 import { storeOf } from "../../../engine/region/replica.ts";
 import { groupRecord, responsesOf } from "./state.ts";
 import { type StoreStep, verify } from "./step.ts";
 
 /** Counts the response to store `to` as a heartbeat response of each of those followers. */
-export function recordSupport(step: StoreStep, to: number, response: HibernateResponse): void {
+export function recordSupport(step: StoreStep, to: number, response: LeaseResponse): void {
   const { support, regions } = response;
   if (support === undefined) return;
   const record = (region: number, peer: number, term: number): void => {
@@ -29,7 +29,7 @@ export function recordSupport(step: StoreStep, to: number, response: HibernateRe
 }
 
 /** Within an epoch, each response repeats the withdrawals that `to` has not acknowledged. */
-export function checkWithdrawals(step: StoreStep, to: StoreId, response: HibernateResponse): void {
+export function checkWithdrawals(step: StoreStep, to: StoreId, response: LeaseResponse): void {
   const given = step.before.replicas.activity.contacts.get(to)?.given;
   if (given === undefined || given.withdrawn.size === 0 || given.epoch !== response.support?.epoch)
     return;

@@ -1,5 +1,5 @@
 /**
- * The messages of hibernation, each for many regions. Feature level 2; the last items, level 4.
+ * The messages of leases between stores, each for many regions. Feature level 2; the last items, level 4.
  *
  *   hibernate_request   [6, timestamp, [[region, term, index], …], support?]
  *     support           [start, sentAt, isHeard, acknowledged start, acknowledged number]
@@ -19,8 +19,8 @@ import {
   malformed,
 } from "../base/wire.ts";
 
-export const HIBERNATE_REQUEST = 6;
-export const HIBERNATE_RESPONSE = 7;
+export const LEASE_REQUEST = 6;
+export const LEASE_RESPONSE = 7;
 
 /** The sender leads `region` in `term`, and its log ends at `index`. */
 export interface IdleRegion {
@@ -30,7 +30,7 @@ export interface IdleRegion {
 }
 
 /** Asks followers to hibernate, or to go on doing so. Without regions it is a keepalive. */
-export interface HibernateRequest {
+export interface LeaseRequest {
   readonly type: "hibernate_request";
   /** The timestamp that the leaders want to resolve, or 0. */
   readonly ts: Timestamp;
@@ -60,7 +60,7 @@ export interface SupportResponse {
   readonly number: number;
 }
 
-export interface HibernateResponse {
+export interface LeaseResponse {
   readonly type: "hibernate_response";
   readonly ts: Timestamp;
   /** Those that hibernate on the sender. */
@@ -70,30 +70,30 @@ export interface HibernateResponse {
   readonly support?: SupportResponse | undefined;
 }
 
-export type HibernationMessage = HibernateRequest | HibernateResponse;
+export type LeaseMessage = LeaseRequest | LeaseResponse;
 
-export function hibernationToTuple(m: HibernationMessage): readonly unknown[] {
+export function leaseMessageToTuple(m: LeaseMessage): readonly unknown[] {
   const regions: unknown[] = [];
   for (const { region, term, index } of m.regions) {
     if (m.support === undefined) regions.push([region, term, index]);
     else regions.push(region, term, index);
   }
   if (m.type === "hibernate_request") {
-    if (m.support === undefined) return [HIBERNATE_REQUEST, m.ts, regions];
+    if (m.support === undefined) return [LEASE_REQUEST, m.ts, regions];
     const { start, sentAt, isHeard, ackedStart, ackedNumber } = m.support;
-    return [HIBERNATE_REQUEST, m.ts, regions, [start, sentAt, isHeard, ackedStart, ackedNumber]];
+    return [LEASE_REQUEST, m.ts, regions, [start, sentAt, isHeard, ackedStart, ackedNumber]];
   }
-  if (m.support === undefined) return [HIBERNATE_RESPONSE, m.ts, regions, m.rejected];
+  if (m.support === undefined) return [LEASE_RESPONSE, m.ts, regions, m.rejected];
   const { requesterStart, sentAt, start, epoch, number } = m.support;
   const support = [requesterStart, sentAt, start, epoch, number];
-  return [HIBERNATE_RESPONSE, m.ts, regions, m.rejected, support];
+  return [LEASE_RESPONSE, m.ts, regions, m.rejected, support];
 }
 
-export function hibernationFromTuple(tuple: readonly unknown[]): HibernationMessage {
+export function leaseMessageFromTuple(tuple: readonly unknown[]): LeaseMessage {
   const ts = expectTimestamp(tuple[1], "timestamp");
-  const hasSupport = tuple.length > (tuple[0] === HIBERNATE_REQUEST ? 3 : 4);
+  const hasSupport = tuple.length > (tuple[0] === LEASE_REQUEST ? 3 : 4);
   const regions = hasSupport ? flatRegions(tuple[2]) : expectList(tuple[2], idleRegion, "regions");
-  if (tuple[0] === HIBERNATE_REQUEST) {
+  if (tuple[0] === LEASE_REQUEST) {
     return hasSupport
       ? { type: "hibernate_request", ts, regions, support: supportRequest(tuple[3]) }
       : { type: "hibernate_request", ts, regions };

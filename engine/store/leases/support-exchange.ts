@@ -1,5 +1,5 @@
 /**
- * The support fields of hibernation's messages, which keep the rules of `region/support.ts`
+ * The support fields of lease messages, which keep the rules of `region/support.ts`
  * although messages are lost, repeated and reordered, and stores restart.
  */
 import { allows } from "../../base/features.ts";
@@ -18,23 +18,23 @@ import {
 } from "../../region/activity.ts";
 import { storeIdOf } from "../../region/descriptor.ts";
 import type {
-  HibernateRequest,
-  HibernateResponse,
+  LeaseRequest,
+  LeaseResponse,
   IdleRegion,
   SupportRequest,
   SupportResponse,
-} from "../../region/hibernation-messages.ts";
+} from "../../region/lease-messages.ts";
 import { type Replica, withRaft } from "../../region/replica.ts";
 import { recordRoundTrip } from "./grace.ts";
-import { setHibernation } from "./state.ts";
-import type { HibernationTurn } from "./turn.ts";
+import { setLeases } from "./state.ts";
+import type { LeasesTurn } from "./turn.ts";
 
-export function hibernateRequest(
-  turn: HibernationTurn,
+export function leaseRequest(
+  turn: LeasesTurn,
   to: StoreId,
   ts: Timestamp,
   regions: readonly IdleRegion[],
-): HibernateRequest {
+): LeaseRequest {
   if (!allows(turn.level, "leader_leases")) return { type: "hibernate_request", ts, regions };
   const { seenAt = NEVER_MS, received } = turn.replicas.activity.contacts.get(to) ?? {};
   const sentAt = turn.now.monotonicMs;
@@ -50,12 +50,12 @@ export function hibernateRequest(
 
 /** Adds support to the response for `to`, whose request this step has recorded as contact. */
 export function withGivenSupport(
-  turn: HibernationTurn,
+  turn: LeasesTurn,
   to: StoreId,
   contact: Contact,
   request: SupportRequest,
-  { ts, regions, rejected }: HibernateResponse,
-): HibernateResponse {
+  { ts, regions, rejected }: LeaseResponse,
+): LeaseResponse {
   const number = nextSerial(turn);
   let { epoch = number, withdrawn = idMap.empty<Withdrawal>() } = contact.given ?? {};
   const acked = request.ackedStart === turn.seed ? request.ackedNumber : 0;
@@ -82,10 +82,10 @@ export function withGivenSupport(
 
 /** Applies a response to the leaders that it concerns. False if it is outdated, and was ignored. */
 export function receiveSupport(
-  turn: HibernationTurn,
+  turn: LeasesTurn,
   from: StoreId,
   support: SupportResponse,
-  { regions, rejected }: HibernateResponse,
+  { regions, rejected }: LeaseResponse,
 ): boolean {
   if (support.requesterStart === turn.seed) recordRoundTrip(turn, support.sentAt);
   const contact = turn.replicas.activity.contacts.get(from);
@@ -115,7 +115,7 @@ export function receiveSupport(
 }
 
 function isCurrent(
-  { now, config, seed }: HibernationTurn,
+  { now, config, seed }: LeasesTurn,
   known: ReceivedSupport | undefined,
   { requesterStart, sentAt, start, number }: SupportResponse,
 ): boolean {
@@ -127,23 +127,23 @@ function isCurrent(
   return start === known.start ? number > known.number : sentAt > known.startSeenAt;
 }
 
-function leaderOf({ replicas }: HibernationTurn, region: RegionId): Replica | undefined {
+function leaderOf({ replicas }: LeasesTurn, region: RegionId): Replica | undefined {
   const replica = replicas.get(region);
   return replica !== undefined && isLeader(replica.raft) ? replica : undefined;
 }
 
-function setSupport(turn: HibernationTurn, replica: Replica, store: StoreId, epoch: number): void {
+function setSupport(turn: LeasesTurn, replica: Replica, store: StoreId, epoch: number): void {
   const peer = replica.region.peers.find((one) => storeIdOf(one) === store);
   const raft =
     peer === undefined ? replica.raft : withSupport(replica.raft, peer.id as PeerId, epoch);
   if (raft !== replica.raft) turn.replicas.put(withRaft(replica, raft));
 }
 
-function nextSerial(turn: HibernationTurn): number {
-  setHibernation(turn, { serial: turn.hibernation.serial + 1 });
-  return turn.hibernation.serial;
+function nextSerial(turn: LeasesTurn): number {
+  setLeases(turn, { serial: turn.leases.serial + 1 });
+  return turn.leases.serial;
 }
 
-function setContact({ replicas }: HibernationTurn, store: StoreId, contact: Contact): void {
+function setContact({ replicas }: LeasesTurn, store: StoreId, contact: Contact): void {
   replicas.activity = withContactOf(replicas.activity, store, contact);
 }

@@ -8,7 +8,7 @@ import type { Replica } from "../../region/replica.ts";
 import { hasBackgroundWork, isLeaderSilent, isReplicating, seenAt } from "../../region/wake.ts";
 import { isSynced } from "../timestamps/max-ts.ts";
 import { graceOf } from "./grace.ts";
-import type { HibernationTurn } from "./turn.ts";
+import type { LeasesTurn } from "./turn.ts";
 import { lacksGapTimestamp } from "../../region/feed-gaps.ts";
 
 /** True if ticks would do nothing for the replica but send heartbeats or wait for them. */
@@ -24,7 +24,7 @@ export const isIdle = (replica: Replica): boolean =>
  * must be awake.
  */
 export function requiredFollowers(
-  turn: HibernationTurn,
+  turn: LeasesTurn,
   replica: Replica,
 ): readonly PeerId[] | undefined {
   if (!isLeader(replica.raft) || !isIdle(replica) || !isSynced(turn, replica)) return undefined;
@@ -35,7 +35,7 @@ export function requiredFollowers(
  * Undefined if one of them lacks the entry at `index`, or if they form no quorum with the leader.
  */
 export function liveFollowers(
-  turn: HibernationTurn,
+  turn: LeasesTurn,
   replica: Replica,
   index: number,
 ): readonly PeerId[] | undefined {
@@ -54,7 +54,7 @@ export function liveFollowers(
 }
 
 /** True if a hibernating replica has lost its leader or its quorum, or a live follower lags. */
-export const mustWake = (turn: HibernationTurn, replica: Replica): boolean =>
+export const mustWake = (turn: LeasesTurn, replica: Replica): boolean =>
   isLeader(replica.raft)
     ? !isReplicating(turn, replica) && requiredFollowers(turn, replica) === undefined
     : isLeaderSilent(turn, replica, graceOf(turn, replica));

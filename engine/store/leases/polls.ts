@@ -13,12 +13,12 @@ import { withHibernating, withReplicating } from "../../region/activity.ts";
 import { storeIdOf } from "../../region/descriptor.ts";
 import { drive } from "../../region/drive.ts";
 import type {
-  HibernateRequest,
-  HibernateResponse,
-  HibernationMessage,
+  LeaseRequest,
+  LeaseResponse,
+  LeaseMessage,
   IdleRegion,
   SupportRequest,
-} from "../../region/hibernation-messages.ts";
+} from "../../region/lease-messages.ts";
 import { regionId, type Replica, storeOf, withRaft } from "../../region/replica.ts";
 import { isHibernating, isQueued } from "../../region/wake.ts";
 import { queueLockScans } from "../resolved-ts/rounds.ts";
@@ -26,32 +26,28 @@ import { refreshSize } from "../split/checker.ts";
 import { isIdle, requiredFollowers } from "./idleness.ts";
 import { recordContact, watchStore } from "./liveness.ts";
 import { reportSoon } from "../pd/report-soon.ts";
-import { type Poll, setHibernation } from "./state.ts";
-import { hibernateRequest, receiveSupport, withGivenSupport } from "./support.ts";
+import { type Poll, setLeases } from "./state.ts";
+import { leaseRequest, receiveSupport, withGivenSupport } from "./support-exchange.ts";
 import { wakeInTurn } from "./wake-queue.ts";
-import type { HibernationTurn } from "./turn.ts";
+import type { LeasesTurn } from "./turn.ts";
 import { assert } from "../../base/assert.ts";
 
 /**
  * False while this leader has work in flight, or waits for responses. With leader leases, a request
  * for an earlier index does not count: writes do not wait for it.
  */
-export function canPoll(turn: HibernationTurn, replica: Replica): boolean {
+export function canPoll(turn: LeasesTurn, replica: Replica): boolean {
   if (!isQuiescent(replica.raft)) return false;
-  const poll = idMap.get(turn.hibernation.polls, regionId(replica));
+  const poll = idMap.get(turn.leases.polls, regionId(replica));
   if (poll === undefined) return true;
   return poll.index !== replica.raft.log.last && allows(turn.level, "leader_leases");
 }
 
 /** Sends one request to each store with a follower of these leaders. */
-export function pollFollowers(
-  turn: HibernationTurn,
-  leaders: readonly Replica[],
-  ts: Timestamp,
-): void {
+export function pollFollowers(turn: LeasesTurn, leaders: readonly Replica[], ts: Timestamp): void {
   if (leaders.length === 0) return;
   const byStore = new Map<StoreId, IdleRegion[]>();
-  const polls = idMap.edit(turn.hibernation.polls);
+  const polls = idMap.edit(turn.leases.polls);
   const sentAt = turn.now.monotonicMs;
   for (const replica of leaders) {
     assert(isLeader(replica.raft), "only a leader polls its followers");
@@ -69,34 +65,30 @@ export function pollFollowers(
       else regions.push(idle);
     }
   }
-  setHibernation(turn, { polls: polls.done() });
+  setLeases(turn, { polls: polls.done() });
   for (const [to, regions] of byStore) {
     if (to === turn.store) {
       onResponse(turn, to, { type: "hibernate_response", ts, regions, rejected: [] });
     } else {
       watchStore(turn, to);
-      turn.effects.push({ type: "send", to, message: hibernateRequest(turn, to, ts, regions) });
+      turn.effects.push({ type: "send", to, message: leaseRequest(turn, to, ts, regions) });
     }
   }
 }
 
 /** Forgets requests without enough responses, so that they are sent again. */
-export function expirePolls(turn: HibernationTurn): void {
-  const { polls } = turn.hibernation;
+export function expirePolls(turn: LeasesTurn): void {
+  const { polls } = turn.leases;
   if (polls.size === 0) return;
   const left = idMap.edit(polls);
   for (const [region, { sentAt }] of idMap.entries(polls)) {
     if (turn.now.monotonicMs - sentAt >= turn.config.raft.electionMs) left.remove(region);
   }
-  setHibernation(turn, { polls: left.done() });
+  setLeases(turn, { polls: left.done() });
 }
 
-export function onHibernationMessage(
-  turn: HibernationTurn,
-  from: StoreId,
-  message: HibernationMessage,
-): void {
-  // A store with hibernation switched off does not respond, which keeps its regions awake.
+export function onLeaseMessage(turn: LeasesTurn, from: StoreId, message: LeaseMessage): void {
+  // A store with `hibernate-regions` off does not respond, which keeps its regions awake.
   if (turn.settings.hibernation === undefined) return;
   if (message.regions.length > 0) watchStore(turn, from);
   if (message.type === "hibernate_request") return onRequest(turn, from, message);
@@ -107,9 +99,9 @@ export function onHibernationMessage(
 }
 
 function onRequest(
-  turn: HibernationTurn,
+  turn: LeasesTurn,
   from: StoreId,
-  { ts, regions: requested, support }: HibernateRequest,
+  { ts, regions: requested, support }: LeaseRequest,
 ): void {
   // The leaders of a store that cannot hear this one step down, and its followers must notice.
   const isContact = support?.isHeard !== false;
@@ -133,7 +125,7 @@ function onRequest(
 
 /** Lets the follower hibernate if it has applied exactly the leader's log. */
 function accepts(
-  turn: HibernationTurn,
+  turn: LeasesTurn,
   from: StoreId,
   idle: IdleRegion,
   support: SupportRequest | undefined,
@@ -149,11 +141,11 @@ function accepts(
 }
 
 function onResponse(
-  turn: HibernationTurn,
+  turn: LeasesTurn,
   from: StoreId,
-  { ts, regions, rejected, support }: HibernateResponse,
+  { ts, regions, rejected, support }: LeaseResponse,
 ): void {
-  const polls = idMap.edit(turn.hibernation.polls);
+  const polls = idMap.edit(turn.leases.polls);
   const confirmed: Replica[] = [];
   for (const { region, term, index } of regions) {
     const known = polls.get(region);
@@ -181,7 +173,7 @@ function onResponse(
   for (const region of support === undefined ? [] : rejected) {
     if (polls.get(region)?.accepted.includes(from) === true) polls.remove(region);
   }
-  setHibernation(turn, { polls: polls.done() });
+  setLeases(turn, { polls: polls.done() });
   for (const replica of confirmed)
     turn.events.push({ type: "confirmed", region: regionId(replica), ts });
   // A later timestamp is the change feed's.
@@ -194,14 +186,14 @@ function onResponse(
 }
 
 /** Resolving a timestamp takes a quorum; going to sleep takes every live follower. */
-function isComplete(turn: HibernationTurn, replica: Replica, { ts, accepted }: Poll): boolean {
+function isComplete(turn: LeasesTurn, replica: Replica, { ts, accepted }: Poll): boolean {
   const hasAccepted = (peer: PeerId): boolean =>
     accepted.some((store) => store === storeOf(replica, peer));
   if (ts === ZERO_TIMESTAMP) return requiredFollowers(turn, replica)?.every(hasAccepted) === true;
   return quorumValue(configuration(replica.raft), (voter) => (hasAccepted(voter) ? 1 : 0)) === 1;
 }
 
-function hibernateLeader(turn: HibernationTurn, replica: Replica, { region, sentAt }: Poll): void {
+function hibernateLeader(turn: LeasesTurn, replica: Replica, { region, sentAt }: Poll): void {
   const awake = idMap.get(turn.replicas.activity.awake, region);
   if (awake !== undefined && awake.busyAt > sentAt) return;
   refreshSize(turn, replica);
@@ -209,16 +201,16 @@ function hibernateLeader(turn: HibernationTurn, replica: Replica, { region, sent
   reportSoon(turn, region);
 }
 
-function endReplication({ replicas }: HibernationTurn, region: RegionId): void {
+function endReplication({ replicas }: LeasesTurn, region: RegionId): void {
   const { activity } = replicas;
   replicas.activity = withReplicating(activity, idMap.remove(activity.replicating, region));
 }
 
-function hibernate({ replicas, now }: HibernationTurn, region: RegionId): void {
+function hibernate({ replicas, now }: LeasesTurn, region: RegionId): void {
   replicas.activity = withHibernating(replicas.activity, region, now.monotonicMs);
 }
 
-function matching(turn: HibernationTurn, { region, term, index }: IdleRegion): Replica | undefined {
+function matching(turn: LeasesTurn, { region, term, index }: IdleRegion): Replica | undefined {
   const replica = turn.replicas.get(region);
   return replica?.raft.term === term && replica.raft.log.last === index ? replica : undefined;
 }

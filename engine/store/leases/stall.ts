@@ -6,15 +6,15 @@ import { allows } from "../../base/features.ts";
 import { withLateTick } from "../../raft/delays.ts";
 import { withStall } from "../../raft/quiescence.ts";
 import { withRaft } from "../../region/replica.ts";
-import { setHibernation } from "./state.ts";
+import { setLeases } from "./state.ts";
 import { isPaced } from "./wake-queue.ts";
-import type { HibernationTurn } from "./turn.ts";
+import type { LeasesTurn } from "./turn.ts";
 
 /** Call first in a tick. Returns the time since the previous one. */
-export function discountStall(turn: HibernationTurn): number {
+export function discountStall(turn: LeasesTurn): number {
   const now = turn.now.monotonicMs;
-  const sinceTickMs = now - (turn.hibernation.tickedAt ?? now);
-  setHibernation(turn, { tickedAt: now });
+  const sinceTickMs = now - (turn.leases.tickedAt ?? now);
+  setLeases(turn, { tickedAt: now });
   const stallMs = sinceTickMs - turn.settings.tickMs;
   const { heartbeatMs, electionMs } = turn.config.raft;
   const adapts = allows(turn.level, "adaptive_timeouts");

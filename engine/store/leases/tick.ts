@@ -1,5 +1,5 @@
 /**
- * The periodic work of hibernation. A tick visits the replicas that are awake and a bounded number
+ * The periodic work of leases. A tick visits the replicas that are awake and a bounded number
  * of the others.
  */
 import { allows } from "../../base/features.ts";
@@ -15,10 +15,10 @@ import { safeTsOf } from "../resolved-ts/safe-ts.ts";
 import { isIdle, mustWake, requiredFollowers } from "./idleness.ts";
 import { tickLiveness } from "./liveness.ts";
 import { canPoll, expirePolls, pollFollowers } from "./polls.ts";
-import type { HibernationConfig } from "../types.ts";
-import { type Pass, setHibernation } from "./state.ts";
+import type { LeasesConfig } from "../types.ts";
+import { type Pass, setLeases } from "./state.ts";
 import { isPaced, wakeInTurn } from "./wake-queue.ts";
-import type { HibernationTurn } from "./turn.ts";
+import type { LeasesTurn } from "./turn.ts";
 
 /** Per tick. Waking is slow enough that elections do not delay the keepalives. */
 const MAX_WAKES = 16;
@@ -31,7 +31,7 @@ const MISSED_CHECKS = 3;
 /** Before that it asks PD, once a check is this many election timeouts late. */
 const LATE_CHECK_TIMEOUTS = 5;
 
-export function tickHibernation(turn: HibernationTurn): void {
+export function tickLeases(turn: LeasesTurn): void {
   const { hibernation: config, tickMs } = turn.settings;
   if (config === undefined || !allows(turn.level, "hibernation")) return;
   const { size } = turn.replicas.activity.hibernating;
@@ -53,7 +53,7 @@ export function tickHibernation(turn: HibernationTurn): void {
  * are ticked: one request to each store then replaces the empty appends that carry the commit
  * indexes.
  */
-export function pollSettledLeaders(turn: HibernationTurn): void {
+export function pollSettledLeaders(turn: LeasesTurn): void {
   if (turn.settings.hibernation === undefined || !allows(turn.level, "leader_leases")) return;
   if (turn.pd.stoppingSince !== undefined) return;
   const settled: Replica[] = [];
@@ -64,7 +64,7 @@ export function pollSettledLeaders(turn: HibernationTurn): void {
   pollFollowers(turn, settled, ZERO_TIMESTAMP);
 }
 
-function pollIdleLeaders(turn: HibernationTurn, { idleMs }: HibernationConfig): void {
+function pollIdleLeaders(turn: LeasesTurn, { idleMs }: LeasesConfig): void {
   const idle: Replica[] = [];
   const paced = isPaced(turn);
   for (const { region, busyAt, lastIndex } of idMap.values(turn.replicas.activity.awake)) {
@@ -82,11 +82,11 @@ function pollIdleLeaders(turn: HibernationTurn, { idleMs }: HibernationConfig): 
 }
 
 /** Queueing a replica is much cheaper than waking it. */
-const maxWakes = (turn: HibernationTurn): number =>
+const maxWakes = (turn: LeasesTurn): number =>
   isPaced(turn) ? turn.settings.limits.maxVisits : MAX_WAKES;
 
-function failOver(turn: HibernationTurn): void {
-  const { failover: pass, isFailoverDue } = turn.hibernation;
+function failOver(turn: LeasesTurn): void {
+  const { failover: pass, isFailoverDue } = turn.leases;
   if (!isFailoverDue && pass.after === undefined) return;
   let woken = 0;
   const failover = advance(turn, pass, isFailoverDue, (replica) => {
@@ -94,16 +94,12 @@ function failOver(turn: HibernationTurn): void {
     wakeInTurn(turn, replica, "failover");
     return ++woken < maxWakes(turn);
   });
-  setHibernation(turn, { failover, isFailoverDue: isFailoverDue && pass.after !== undefined });
+  setLeases(turn, { failover, isFailoverDue: isFailoverDue && pass.after !== undefined });
 }
 
-function checkRegions(
-  turn: HibernationTurn,
-  { checkMs }: HibernationConfig,
-  expiryMs: number,
-): void {
+function checkRegions(turn: LeasesTurn, { checkMs }: LeasesConfig, expiryMs: number): void {
   const now = turn.now.monotonicMs;
-  const { check: pass, checkedTs } = turn.hibernation;
+  const { check: pass, checkedTs } = turn.leases;
   const { ts } = turn.resolver;
   const overdueMs = checkMs + LATE_CHECK_TIMEOUTS * turn.config.raft.electionMs;
   const hasLeases = allows(turn.level, "leader_leases");
@@ -137,13 +133,13 @@ function checkRegions(
   );
   if (check === pass) return;
   const resolves = !hasLeases && pass.after === undefined;
-  setHibernation(turn, { check, checkedTs: resolves ? ts : checkedTs });
+  setLeases(turn, { check, checkedTs: resolves ? ts : checkedTs });
   pollFollowers(turn, leaders, hasLeases ? ZERO_TIMESTAMP : ts);
 }
 
 /** Visits the leaders that do not share the store's resolved ts (`resolved-ts/shared.ts`). */
-function resolveChangedLeaders(turn: HibernationTurn): void {
-  const { resolveFrom, checkedTs } = turn.hibernation;
+function resolveChangedLeaders(turn: LeasesTurn): void {
+  const { resolveFrom, checkedTs } = turn.leases;
   const { ts } = turn.resolver;
   if (resolveFrom === 0 && ts === checkedTs) return;
   const leased: Replica[] = [];
@@ -162,16 +158,16 @@ function resolveChangedLeaders(turn: HibernationTurn): void {
     else if (isHibernating(turn, replica) && isIdle(replica)) unleased.push(replica);
     return false;
   });
-  setHibernation(turn, { resolveFrom: next ?? 0, checkedTs: resolveFrom === 0 ? ts : checkedTs });
+  setLeases(turn, { resolveFrom: next ?? 0, checkedTs: resolveFrom === 0 ? ts : checkedTs });
   if (leased.length > 0) queueLockScans(turn, leased, ts);
   pollFollowers(turn, unleased, ts);
 }
 
-function sendHeartbeats(turn: HibernationTurn): void {
+function sendHeartbeats(turn: LeasesTurn): void {
   if (turn.pd.calls.byTicket.size >= MAX_PD_CALLS) return;
   const now = turn.now.monotonicMs;
   const { regionHeartbeatMs } = turn.settings;
-  const { report: pass, fullReportAt } = turn.hibernation;
+  const { report: pass, fullReportAt } = turn.leases;
   const periodMs = HEARTBEAT_INTERVALS * regionHeartbeatMs;
   // With leases, changes are reported by themselves, and one pass in each period repeats the rest.
   const hasLeases = allows(turn.level, "leader_leases");
@@ -184,11 +180,11 @@ function sendHeartbeats(turn: HibernationTurn): void {
     reportRegion(turn, replica);
     return ++sent < turn.settings.limits.maxHeartbeats;
   });
-  if (report !== pass) setHibernation(turn, { report });
+  if (report !== pass) setLeases(turn, { report });
 }
 
 /** Returns how many regions it has visited. */
-function reportChanges(turn: HibernationTurn): number {
+function reportChanges(turn: LeasesTurn): number {
   let count = 0;
   for (const [, region] of idMap.entries(turn.replicas.worklists.unreported)) {
     reportRegion(turn, turn.replicas.get(region)!);
@@ -199,7 +195,7 @@ function reportChanges(turn: HibernationTurn): number {
 
 /** Continues a pass, or starts one if it is due. `visit` returns false to end this tick's part. */
 function advance(
-  turn: HibernationTurn,
+  turn: LeasesTurn,
   pass: Pass,
   isDue: boolean,
   visit: (replica: Replica) => boolean,
@@ -215,6 +211,6 @@ function advance(
 }
 
 /** Makes every hibernating leader send a region heartbeat. */
-export function requestFullReport(turn: HibernationTurn): void {
-  setHibernation(turn, { fullReportAt: turn.now.monotonicMs });
+export function requestFullReport(turn: LeasesTurn): void {
+  setLeases(turn, { fullReportAt: turn.now.monotonicMs });
 }

@@ -4,17 +4,17 @@ import { ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import { NEVER_MS } from "../../raft/progress.ts";
 import { type Contact, withContactOf } from "../../region/activity.ts";
 import { graceForStore } from "./grace.ts";
-import { setHibernation } from "./state.ts";
-import { hibernateRequest } from "./support.ts";
-import type { HibernationTurn } from "./turn.ts";
+import { setLeases } from "./state.ts";
+import { leaseRequest } from "./support-exchange.ts";
+import type { LeasesTurn } from "./turn.ts";
 
 /** Starts or continues the exchange of keepalives with `store`. */
-export function watchStore(turn: HibernationTurn, store: StoreId): void {
+export function watchStore(turn: LeasesTurn, store: StoreId): void {
   const { seenAt = NEVER_MS, given, received } = turn.replicas.activity.contacts.get(store) ?? {};
   setContact(turn, store, { seenAt, neededAt: turn.now.monotonicMs, given, received });
 }
 
-export function recordContact(turn: HibernationTurn, store: StoreId): void {
+export function recordContact(turn: LeasesTurn, store: StoreId): void {
   const contact = turn.replicas.activity.contacts.get(store);
   if (contact === undefined) return;
   const { neededAt, given, received } = contact;
@@ -22,10 +22,10 @@ export function recordContact(turn: HibernationTurn, store: StoreId): void {
 }
 
 /** Sends keepalives, and notices stores that have failed or returned. */
-export function tickLiveness(turn: HibernationTurn, expiryMs: number): void {
+export function tickLiveness(turn: LeasesTurn, expiryMs: number): void {
   const now = turn.now.monotonicMs;
   const { heartbeatMs, electionMs } = turn.config.raft;
-  const { keepaliveAt, silent: before } = turn.hibernation;
+  const { keepaliveAt, silent: before } = turn.leases;
   const isDue = now - keepaliveAt >= heartbeatMs;
   const silent: StoreId[] = [];
   for (const [to, { seenAt, neededAt, given, received }] of turn.replicas.activity.contacts) {
@@ -35,7 +35,7 @@ export function tickLiveness(turn: HibernationTurn, expiryMs: number): void {
         turn.effects.push({
           type: "send",
           to,
-          message: hibernateRequest(turn, to, ZERO_TIMESTAMP, []),
+          message: leaseRequest(turn, to, ZERO_TIMESTAMP, []),
         });
     } else if (isSilent || (given ?? received) === undefined) {
       // Until it is silent, a promise or the order of responses may depend on the contact.
@@ -43,16 +43,12 @@ export function tickLiveness(turn: HibernationTurn, expiryMs: number): void {
     }
     if (isSilent) silent.push(to);
   }
-  if (isDue) setHibernation(turn, { keepaliveAt: now });
+  if (isDue) setLeases(turn, { keepaliveAt: now });
   if (silent.length !== before.length || silent.some((store, i) => store !== before[i])) {
-    setHibernation(turn, { silent, isFailoverDue: true });
+    setLeases(turn, { silent, isFailoverDue: true });
   }
 }
 
-function setContact(
-  { replicas }: HibernationTurn,
-  store: StoreId,
-  contact: Contact | undefined,
-): void {
+function setContact({ replicas }: LeasesTurn, store: StoreId, contact: Contact | undefined): void {
   replicas.activity = withContactOf(replicas.activity, store, contact);
 }

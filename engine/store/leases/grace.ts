@@ -3,28 +3,24 @@ import { allows } from "../../base/features.ts";
 import type { StoreId } from "../../base/ids.ts";
 import { graceMs, NO_DELAYS, withDelay, withReachability } from "../../raft/delays.ts";
 import { type Replica, storeOf } from "../../region/replica.ts";
-import type { HibernationTurn } from "./turn.ts";
+import type { LeasesTurn } from "./turn.ts";
 
 export const graceForStore = (
-  { delays, now, config }: HibernationTurn,
+  { delays, now, config }: LeasesTurn,
   store: StoreId | undefined,
 ): number => graceMs(delays, now.monotonicMs, config.raft.electionMs, store);
 
 /** A follower waits for its leader, and the other roles for a quorum. */
-export const graceOf = (turn: HibernationTurn, replica: Replica): number =>
+export const graceOf = (turn: LeasesTurn, replica: Replica): number =>
   turn.delays === NO_DELAYS ? 0 : graceForStore(turn, storeOf(replica, replica.raft.leader));
 
 /** A keepalive waits in the same queues, sockets and steps as Raft's messages. */
-export function recordRoundTrip(turn: HibernationTurn, sentAt: number): void {
+export function recordRoundTrip(turn: LeasesTurn, sentAt: number): void {
   const now = turn.now.monotonicMs;
   turn.delays = withDelay(turn.delays, now, now - sentAt, turn.config.raft.electionMs);
 }
 
-export function recordReachability(
-  turn: HibernationTurn,
-  store: StoreId,
-  isReachable: boolean,
-): void {
+export function recordReachability(turn: LeasesTurn, store: StoreId, isReachable: boolean): void {
   if (allows(turn.level, "adaptive_timeouts"))
     turn.delays = withReachability(turn.delays, store, isReachable);
 }

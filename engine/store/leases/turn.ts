@@ -1,11 +1,11 @@
-/** The part of a step that is visible to hibernation. */
+/** The part of a step that is visible to leases. */
 import type { Delays } from "../../raft/delays.ts";
 import type { Uses } from "../context.ts";
 import type { HeartbeatsTurn } from "../heartbeats/turn.ts";
 import type { ResolverTurn } from "../resolved-ts/turn.ts";
-import type { HibernationState } from "./state.ts";
+import type { LeasesState } from "./state.ts";
 
-export interface HibernationTurn extends Uses<HeartbeatsTurn & ResolverTurn> {
-  hibernation: HibernationState;
+export interface LeasesTurn extends Uses<HeartbeatsTurn & ResolverTurn> {
+  leases: LeasesState;
   delays: Delays;
 }

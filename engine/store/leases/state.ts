@@ -1,10 +1,10 @@
-/** The settings and state of hibernation (docs/design/020-hibernation.md). Times are monotonic. */
+/** The state of leases between stores (docs/design/020-leases.md). Times are monotonic. */
 import type { RegionId, StoreId } from "../../base/ids.ts";
 import { type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import * as idMap from "../../base/id-map.ts";
-import type { IdleRegion } from "../../region/hibernation-messages.ts";
+import type { IdleRegion } from "../../region/lease-messages.ts";
 
-export interface HibernationState {
+export interface LeasesState {
   /** Requests that wait for responses, by region. */
   readonly polls: idMap.IdMap<Poll>;
   readonly keepaliveAt: number;
@@ -55,7 +55,7 @@ export interface Pass {
 
 const NO_PASS: Pass = { startedAt: Number.NEGATIVE_INFINITY, after: undefined };
 
-export const initialHibernation = (): HibernationState => ({
+export const initialLeases = (): LeasesState => ({
   polls: idMap.empty(),
   keepaliveAt: Number.NEGATIVE_INFINITY,
   serial: 0,
@@ -73,12 +73,9 @@ export const initialHibernation = (): HibernationState => ({
   tickedAt: undefined,
 });
 
-export function setHibernation(
-  turn: { hibernation: HibernationState },
-  change: Partial<HibernationState>,
-): void {
-  const old = turn.hibernation;
-  turn.hibernation = {
+export function setLeases(turn: { leases: LeasesState }, change: Partial<LeasesState>): void {
+  const old = turn.leases;
+  turn.leases = {
     polls: change.polls ?? old.polls,
     keepaliveAt: change.keepaliveAt ?? old.keepaliveAt,
     serial: change.serial ?? old.serial,

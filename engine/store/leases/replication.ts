@@ -12,12 +12,12 @@ import { isSynced } from "../timestamps/max-ts.ts";
 import { graceForStore } from "./grace.ts";
 import { liveFollowers } from "./idleness.ts";
 import { canPoll, pollFollowers } from "./polls.ts";
-import type { HibernationTurn } from "./turn.ts";
+import type { LeasesTurn } from "./turn.ts";
 
 /**
  * Call before the replicas are ticked, so that a leader that wakes sends its heartbeats at once.
  */
-export function checkReplication(turn: HibernationTurn): void {
+export function checkReplication(turn: LeasesTurn): void {
   const { replicas } = turn;
   const { replicating } = replicas.activity;
   if (replicating.size === 0) return;
@@ -41,7 +41,7 @@ export function checkReplication(turn: HibernationTurn): void {
   pollFollowers(turn, idle, ZERO_TIMESTAMP);
 }
 
-const hasReplicated = (turn: HibernationTurn, replica: Replica, index: number): boolean =>
+const hasReplicated = (turn: LeasesTurn, replica: Replica, index: number): boolean =>
   replica.applied >= index &&
   !lacksGapTimestamp(replica.region) &&
   isSynced(turn, replica) &&

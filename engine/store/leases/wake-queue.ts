@@ -18,8 +18,8 @@ import { hasBackgroundWork, isRequested, wake } from "../../region/wake.ts";
 import { isSynced } from "../timestamps/max-ts.ts";
 import { graceOf } from "./grace.ts";
 import { mustWake } from "./idleness.ts";
-import { setHibernation, type Slot } from "./state.ts";
-import type { HibernationTurn } from "./turn.ts";
+import { setLeases, type Slot } from "./state.ts";
+import type { LeasesTurn } from "./turn.ts";
 import { DEFAULT_MAX_ELECTIONS } from "../defaults.ts";
 
 /** Replicas that leave the queue in a tick that is on time. */
@@ -27,17 +27,17 @@ const STARTS_PER_TICK = 16;
 /** A region that does not hibernate gives up its slot after this many election timeouts. */
 const SLOT_TIMEOUTS = 10;
 
-const limitOf = ({ settings }: HibernationTurn): number =>
+const limitOf = ({ settings }: LeasesTurn): number =>
   settings.maxElections ?? DEFAULT_MAX_ELECTIONS;
 
 /** True if the store has more replicas than slots, or had when those in the queue entered it. */
-export function isPaced(turn: HibernationTurn): boolean {
+export function isPaced(turn: LeasesTurn): boolean {
   const { awake, hibernating, queued } = turn.replicas.activity;
   return queued.size > 0 || awake.size + hibernating.size > limitOf(turn);
 }
 
 /** After a start, no replica has a leader. */
-export function queueRecovered(turn: HibernationTurn): void {
+export function queueRecovered(turn: LeasesTurn): void {
   if (!isPaced(turn)) return;
   for (const replica of turn.replicas.active()) {
     if (canWait(replica)) enqueue(turn, replica, "election");
@@ -45,25 +45,21 @@ export function queueRecovered(turn: HibernationTurn): void {
 }
 
 /** Wakes a hibernating replica that no request waits for: at once, or when it has a slot. */
-export function wakeInTurn(
-  turn: HibernationTurn,
-  replica: Replica,
-  reason: "failover" | "check",
-): void {
+export function wakeInTurn(turn: LeasesTurn, replica: Replica, reason: "failover" | "check"): void {
   if (isPaced(turn)) enqueue(turn, replica, reason);
   else wake(turn, replica);
 }
 
 /** Queues a replica whose election is due, unless it gets a slot. True if it was queued. */
-export function deferElection(turn: HibernationTurn, replica: Replica): boolean {
+export function deferElection(turn: LeasesTurn, replica: Replica): boolean {
   const { raft } = replica;
   if (isLeader(raft) || turn.now.monotonicMs < raft.electionAtMs) return false;
   if (turn.now.monotonicMs < electionDueMs(raft, graceOf(turn, replica))) return false;
   if (!isPaced(turn) || !canWait(replica)) return false;
   const region = regionId(replica);
-  const slot = idMap.get(turn.hibernation.slots, region);
+  const slot = idMap.get(turn.leases.slots, region);
   // A slot is good for one attempt, so that regions without a quorum cannot block the others.
-  const others = idMap.remove(turn.hibernation.slots, region);
+  const others = idMap.remove(turn.leases.slots, region);
   const mayCampaign =
     slot?.hasCampaigned === false ||
     (isRequested(turn, replica)
@@ -73,36 +69,36 @@ export function deferElection(turn: HibernationTurn, replica: Replica): boolean 
     takeSlot(turn, replica, true);
     return false;
   }
-  setHibernation(turn, { slots: others });
+  setLeases(turn, { slots: others });
   enqueue(turn, replica, "election");
   return true;
 }
 
 /** Hands free slots to queued replicas: fewer, the longer ago the previous tick was. */
-export function tickWakeQueue(turn: HibernationTurn, sinceTickMs: number): void {
+export function tickWakeQueue(turn: LeasesTurn, sinceTickMs: number): void {
   releaseSlots(turn);
   const { size } = turn.replicas.activity.queued;
   if (size === 0) {
-    if (turn.hibernation.round.length > 0) setHibernation(turn, { round: [], roundAt: 0 });
+    if (turn.leases.round.length > 0) setLeases(turn, { round: [], roundAt: 0 });
     return;
   }
   const { tickMs } = turn.settings;
   const starts = isRequestWaiting(turn) ? STARTS_PER_TICK / 4 : STARTS_PER_TICK;
   const share = Math.ceil((starts * tickMs) / Math.max(tickMs, sinceTickMs));
-  let free = Math.min(share, limitOf(turn) - turn.hibernation.slots.size);
+  let free = Math.min(share, limitOf(turn) - turn.leases.slots.size);
   if (free <= 0) return;
-  let { round, roundAt } = turn.hibernation;
+  let { round, roundAt } = turn.leases;
   if (roundAt === round.length) [round, roundAt] = [shuffledQueue(turn), 0];
   const end = Math.min(round.length, roundAt + turn.settings.limits.maxVisits);
   for (; roundAt < end && free > 0; roundAt++) {
     if (dequeue(turn, round[roundAt] as RegionId)) free -= 1;
   }
-  setHibernation(turn, { round, roundAt });
+  setLeases(turn, { round, roundAt });
 }
 
 /** True if a region with a request is electing its leader. Other elections would delay it. */
-function isRequestWaiting(turn: HibernationTurn): boolean {
-  for (const { region } of idMap.values(turn.hibernation.slots)) {
+function isRequestWaiting(turn: LeasesTurn): boolean {
+  for (const { region } of idMap.values(turn.leases.slots)) {
     const replica = turn.replicas.get(region);
     if (replica === undefined || leader(replica.raft) !== undefined) continue;
     if (isRequested(turn, replica)) return true;
@@ -116,12 +112,12 @@ const canWait = (replica: Replica): boolean =>
   !isApplyDue(replica.raft) &&
   !isDetached(replica);
 
-function enqueue({ replicas }: HibernationTurn, replica: Replica, reason: Queued["reason"]): void {
+function enqueue({ replicas }: LeasesTurn, replica: Replica, reason: Queued["reason"]): void {
   replicas.activity = withQueued(replicas.activity, { region: regionId(replica), reason });
 }
 
 /** False if the replica has left the queue or no longer needs to wake. */
-function dequeue(turn: HibernationTurn, region: RegionId): boolean {
+function dequeue(turn: LeasesTurn, region: RegionId): boolean {
   const { replicas } = turn;
   const queued = idMap.get(replicas.activity.queued, region);
   const replica = replicas.get(region);
@@ -138,7 +134,7 @@ function dequeue(turn: HibernationTurn, region: RegionId): boolean {
 }
 
 /** Each store has its own order, so that two peers seldom campaign at the same time. */
-function shuffledQueue({ replicas, seed, store, now }: HibernationTurn): readonly RegionId[] {
+function shuffledQueue({ replicas, seed, store, now }: LeasesTurn): readonly RegionId[] {
   const regions = idMap.values(replicas.activity.queued).map(({ region }) => region);
   let prng = seeded((seed ^ Math.imul(store, 0x9e3779b1) ^ Math.floor(now.monotonicMs)) >>> 0);
   for (let i = regions.length - 1; i > 0; i--) {
@@ -149,23 +145,23 @@ function shuffledQueue({ replicas, seed, store, now }: HibernationTurn): readonl
   return regions;
 }
 
-function takeSlot(turn: HibernationTurn, replica: Replica, hasCampaigned: boolean): void {
+function takeSlot(turn: LeasesTurn, replica: Replica, hasCampaigned: boolean): void {
   const slot = { region: regionId(replica), since: turn.now.monotonicMs, hasCampaigned };
-  setHibernation(turn, { slots: idMap.set(turn.hibernation.slots, slot.region, slot) });
+  setLeases(turn, { slots: idMap.set(turn.leases.slots, slot.region, slot) });
 }
 
-function releaseSlots(turn: HibernationTurn): void {
-  const { slots } = turn.hibernation;
+function releaseSlots(turn: LeasesTurn): void {
+  const { slots } = turn.leases;
   if (slots.size === 0) return;
   const left = idMap.edit(slots);
   for (const [region, slot] of idMap.entries(slots)) {
     if (!idMap.has(turn.replicas.activity.awake, region) || isDone(turn, slot)) left.remove(region);
   }
-  setHibernation(turn, { slots: left.done() });
+  setLeases(turn, { slots: left.done() });
 }
 
 /** True if the replica is awake for another reason than the one it got its slot for. */
-function isDone(turn: HibernationTurn, { region, since }: Slot): boolean {
+function isDone(turn: LeasesTurn, { region, since }: Slot): boolean {
   const replica = turn.replicas.get(region);
   if (replica === undefined) return true;
   const { raft, outgoing } = replica;
