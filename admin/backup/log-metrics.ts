@@ -30,21 +30,33 @@ export async function serveLogMetrics(
   const field = (name: "gaps" | "changes" | "bytes"): Family["read"] => {
     return () => [{ value: report()?.[name] ?? 0 }];
   };
-  add("following", "1 once the snapshot is complete and its files are checked", () => [
-    { value: Number(report() !== undefined) },
-  ]);
+  add(
+    "following",
+    "1 once the log backup's initial snapshot is complete and verified, else 0",
+    () => [{ value: Number(report() !== undefined) }],
+  );
   add(
     "lag_seconds",
-    "Age of the end of the stored log, by the oracle and by the wall clock",
+    "Seconds by which the log backup is behind the timestamp oracle, and behind the wall clock",
     of(({ lagMs, wallLagMs }) => [
       { labels: { clock: "oracle" }, value: lagMs / 1000 },
       { labels: { clock: "wall" }, value: wallLagMs / 1000 },
     ]),
   );
-  add("flush_interval_seconds", "--flush-interval", () => [{ value: flushIntervalMs / 1000 }]);
-  add("inexact_ranges", "Key ranges that are inexact at the end of the log", field("gaps"));
-  add("changes_total", "Changes that this run has stored", field("changes"));
-  add("bytes_total", "Bytes that this run has added to the log", field("bytes"));
+  add("flush_interval_seconds", "The log backup's --flush-interval, in seconds", () => [
+    { value: flushIntervalMs / 1000 },
+  ]);
+  add(
+    "inexact_ranges",
+    "Key ranges that the log backup cannot restore to its latest time",
+    field("gaps"),
+  );
+  add(
+    "changes_total",
+    "Key changes stored in the log backup since this process started",
+    field("changes"),
+  );
+  add("bytes_total", "Bytes written to the log backup since this process started", field("bytes"));
 
   const http = createHttpServer(new Map([["/metrics", () => metrics.page()]]));
   const listening = await listen(address, { http1: (socket) => http.accept(socket) });

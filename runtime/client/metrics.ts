@@ -1,4 +1,4 @@
-/** What clients do, for Prometheus: calls, pauses, commits and locks in the way, counted. */
+/** Prometheus metrics of clients: RPCs, backoffs, commits and resolved locks. */
 import type { Registry } from "prom-client";
 import type { ClientEvent } from "../../engine/client/events.ts";
 import type { Answer, CallOptions, Transport } from "../../engine/client/ports.ts";
@@ -11,24 +11,32 @@ import type { Sample } from "../metrics/families.ts";
 export class ClientMetrics {
   readonly #calls = new LatencyTable();
   readonly #commits = new LatencyTable();
-  readonly #pauses = new Tally();
-  readonly #pausedSeconds = new Tally();
+  readonly #backoffs = new Tally();
+  readonly #backoffSeconds = new Tally();
   readonly #cleared = new Tally();
 
   /** A registry takes one of these: clients share it. */
   constructor(registry: Registry) {
     const families = familiesIn(registry);
-    const calls = "RPCs to stores and the placement driver";
+    const calls = "client RPCs to stores and PD";
     families.addLatency("rutile_client_request_duration_seconds", calls, this.#calls);
-    const commits = "Commits, by mode or failure reason";
+    const commits = "transaction commits";
     families.addLatency("rutile_client_commit_duration_seconds", commits, this.#commits);
     const counter = (name: string, help: string, tally: Tally): void =>
       families.add({ name, help, type: "counter", read: () => tally.samples() });
-    counter("rutile_client_backoff_total", "Backoffs before a retry", this.#pauses);
-    counter("rutile_client_backoff_seconds_total", "Time spent in backoff", this.#pausedSeconds);
+    counter(
+      "rutile_client_backoff_total",
+      "Backoffs of the client before a retry, by kind of error",
+      this.#backoffs,
+    );
+    counter(
+      "rutile_client_backoff_seconds_total",
+      "Seconds that the client has spent in backoff, by kind of error",
+      this.#backoffSeconds,
+    );
     counter(
       "rutile_client_locks_cleared_total",
-      "Locks of other transactions resolved",
+      "Locks of other transactions that the client has resolved, by outcome",
       this.#cleared,
     );
   }
@@ -37,8 +45,8 @@ export class ClientMetrics {
   take(event: ClientEvent): void {
     switch (event.message) {
       case "back off":
-        this.#pauses.add(event.class, 1);
-        this.#pausedSeconds.add(event.class, event.ms / 1000);
+        this.#backoffs.add(event.class, 1);
+        this.#backoffSeconds.add(event.class, event.ms / 1000);
         return;
       case "committed":
         this.#commits.observe(event.how, event.ms, false);

@@ -5,13 +5,13 @@
 import type { Metric, Registry } from "prom-client";
 import { BUCKETS, type LatencyTable } from "./latency.ts";
 
-/** One sample of a family: its labels and value. */
+/** One sample of a metric family. */
 export interface Sample {
   readonly labels?: Readonly<Record<string, string>>;
   readonly value: number;
 }
 
-/** A family of samples that is asked for at each scrape. */
+/** A metric family whose samples are read at each scrape. */
 export interface Family {
   readonly name: string;
   readonly help: string;
@@ -21,19 +21,19 @@ export interface Family {
 
 export interface Families {
   add(family: Family): void;
-  /** A histogram by `type` of what `table` has seen, and beside it a counter of failures. */
-  addLatency(name: string, help: string, table: LatencyTable): void;
+  /** Adds a latency histogram and a failure counter. `subject` names the calls, in the plural. */
+  addLatency(name: string, subject: string, table: LatencyTable): void;
 }
 
-/** Families in a registry of somebody else's. */
+/** Adds families to an existing registry. */
 export function familiesIn(registry: Registry): Families {
   return {
     add: (family) => addFamily(registry, family),
-    addLatency(name, help, table) {
-      registry.registerMetric(histogram(name, help, table));
+    addLatency(name, subject, table) {
+      registry.registerMetric(histogram(name, `Duration of ${subject}, in seconds`, table));
       addFamily(registry, {
         name: name.replace(/_duration_seconds$/, "_fail_total"),
-        help: `${help}: those that failed`,
+        help: `Number of failed ${subject}`,
         type: "counter",
         read: () =>
           [...table.entries()].map(([type, { failed }]) => ({ labels: { type }, value: failed })),
@@ -57,7 +57,7 @@ function addFamily(registry: Registry, { name, help, type, read }: Family): void
   registry.registerMetric(metric as unknown as Metric);
 }
 
-/** prom-client's histogram counts by itself at each observation: this one is only its shape. */
+/** Has the shape of prom-client's histogram, but reads its buckets from `table`. */
 function histogram(name: string, help: string, table: LatencyTable): Metric {
   const get = (): Promise<object> => {
     const values: object[] = [];

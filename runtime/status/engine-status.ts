@@ -1,6 +1,6 @@
 /**
- * What the storage engine of a store says of itself: room, memory, and how far it is behind, for
- * `/status`; the same with its levels, caches and jobs under TiKV's names for `/metrics`.
+ * The storage engine's part of `/status` (disk space, memory, write pressure), and its metrics
+ * (levels, caches, jobs) under TiKV's names.
  */
 import type { StoreState } from "../../engine/store/index.ts";
 import { pressure } from "../../engine/storage/lsm/pressure.ts";
@@ -9,10 +9,10 @@ import { COLUMN_FAMILIES } from "../../engine/storage/types.ts";
 import type { JobRunner } from "../jobs/jobs.ts";
 import type { Family, Sample } from "../metrics/registry.ts";
 
-/** Levels below 0 are runs of disjoint tables; there are never more. */
+/** The number of levels of the LSM tree. */
 const LEVELS = 7;
 
-/** TiKV has two engines in a store; ours is the one with the data. */
+/** TiKV labels its data engine `kv` and its log engine `raft`. */
 const KV = { db: "kv" } as const;
 
 export interface ObservedEngine {
@@ -23,7 +23,7 @@ export interface ObservedEngine {
   readonly jobs: JobRunner;
 }
 
-/** Bytes in memory that count for the store's budget. */
+/** Bytes that count towards the store's memory limit. */
 function memoryOf(state: StoreState, tables: TableCache): Readonly<Record<string, number>> {
   const { memtableBytes, frozenBytes } = pressure(state.storage);
   return {
@@ -45,7 +45,7 @@ export function engineStatus({ state, tables, network }: ObservedEngine): object
       capacity_bytes: capacityBytes,
       free_bytes: now.disk.freeBytes,
       reserve_bytes: throttle.reserveBytes,
-      /** Below the reserve writes are refused until there is room again. */
+      /** Writes are refused while the free space is below the reserve. */
       full: now.disk.freeBytes < throttle.reserveBytes,
     },
     memory: {
@@ -57,7 +57,7 @@ export function engineStatus({ state, tables, network }: ObservedEngine): object
       level_zero_tables: levelZero,
       pending_compaction_bytes: debtBytes,
       writes_waiting: now.flow.queue.length,
-      /** The disk has refused tables; they are tried again by and by. */
+      /** Writing a table has failed, and will be retried. */
       stalled,
     },
     quarantined_regions: [...now.storage.tree.quarantined],
@@ -82,42 +82,60 @@ export function engineFamilies({
     type: "counter",
   });
   const one = (value: number): readonly Sample[] => [{ labels: KV, value }];
-  const behind = (): ReturnType<typeof pressure> => pressure(state().storage);
+  const backlog = (): ReturnType<typeof pressure> => pressure(state().storage);
   return [
-    gauge("size_bytes", "Bytes of all tables", () => perFamily(state(), (sizes) => sum(sizes))),
-    gauge("num_files_at_level", "Tables of each level", () =>
+    gauge("size_bytes", "Size of the SST files of each column family, in bytes", () =>
+      perFamily(state(), (sizes) => sum(sizes)),
+    ),
+    gauge("num_files_at_level", "Number of SST files in each column family and LSM level", () =>
       perLevel(state(), (tableSizes) => tableSizes.length),
     ),
-    gauge("level_bytes", "Bytes of each level", () => perLevel(state(), sum)),
-    gauge("memory_bytes", "Bytes in memory that count for the budget", () =>
+    gauge(
+      "level_bytes",
+      "Size of the SST files in each column family and LSM level, in bytes",
+      () => perLevel(state(), sum),
+    ),
+    gauge("memory_bytes", "Bytes that count towards the store's memory limit, by component", () =>
       Object.entries({ ...memoryOf(state(), tables), ...network?.() }).map(([type, value]) => ({
         labels: { ...KV, type },
         value,
       })),
     ),
-    gauge("block_cache_size_bytes", "Bytes of tables that are remembered", () =>
+    gauge("block_cache_size_bytes", "Size of the block cache's content, in bytes", () =>
       one(tables.usedBytes),
     ),
-    counter("cache_efficiency", "Blocks that were looked for", () => [
+    counter("cache_efficiency", "Block cache hits and misses", () => [
       { labels: { ...KV, type: "block_cache_hit" }, value: tables.hits },
       { labels: { ...KV, type: "block_cache_miss" }, value: tables.misses },
     ]),
-    counter("disk_reads", "Reads of the store's thread", () => [
-      { labels: { ...KV, type: "blocking" }, value: tables.reads.blockingReads },
-      { labels: { ...KV, type: "async" }, value: tables.reads.asyncReads },
-    ]),
-    gauge("disk_reads_in_flight", "Asynchronous reads that have not completed", () =>
+    counter(
+      "disk_reads",
+      "Reads of SST files by the store's main thread, blocking or asynchronous",
+      () => [
+        { labels: { ...KV, type: "blocking" }, value: tables.reads.blockingReads },
+        { labels: { ...KV, type: "async" }, value: tables.reads.asyncReads },
+      ],
+    ),
+    gauge("disk_reads_in_flight", "Asynchronous reads of SST files that have not completed", () =>
       one(state().waiters.inFlight),
     ),
-    gauge("num_immutable_mem_table", "Layers that wait for their turn", () => one(behind().layers)),
-    gauge("pending_compaction_bytes", "Bytes of levels 0 and 1 that should have gone down", () =>
-      one(behind().debtBytes),
+    gauge("num_immutable_mem_table", "Immutable memtables waiting to be flushed", () =>
+      one(backlog().layers),
     ),
-    gauge("write_stall", "1 where the disk refuses tables", () => one(behind().stalled ? 1 : 0)),
-    counter("flow_bytes", "Bytes of tables that were written by flushes", () => [
+    gauge(
+      "pending_compaction_bytes",
+      "Bytes in LSM levels 0 and 1 that are due for compaction",
+      () => one(backlog().debtBytes),
+    ),
+    gauge(
+      "write_stall",
+      "1 while flushes or compactions are stalled by a failed disk write, else 0",
+      () => one(backlog().stalled ? 1 : 0),
+    ),
+    counter("flow_bytes", "Bytes written to SST files by memtable flushes", () => [
       { labels: { ...KV, type: "flush" }, value: jobs.counts.flush.writtenBytes },
     ]),
-    counter("compaction_flow_bytes", "Bytes that compactions have read and written", () => [
+    counter("compaction_flow_bytes", "Bytes read and written by compactions", () => [
       { labels: { ...KV, type: "bytes_read" }, value: jobs.counts.compaction.readBytes },
       { labels: { ...KV, type: "bytes_written" }, value: jobs.counts.compaction.writtenBytes },
     ]),
@@ -138,33 +156,35 @@ function jobFamilies(jobs: JobRunner, counter: Make, gauge: Make): readonly Fami
   return [
     counter(
       "event_total",
-      "Flushes, compactions and extractions that were done",
+      "Completed storage jobs: flushes, compactions and extractions of snapshots",
       each(({ done }) => done),
     ),
     counter(
       "event_fail_total",
-      "Those that could not be done",
+      "Failed storage jobs: flushes, compactions and extractions of snapshots",
       each(({ failed }) => failed),
     ),
     gauge(
       "num_running",
-      "Those under way",
+      "Running storage jobs: flushes, compactions and extractions of snapshots",
       each(({ running }) => running),
     ),
     counter(
       "event_seconds_total",
-      "Time that they took",
+      "Seconds spent in storage jobs: flushes, compactions and extractions of snapshots",
       each(({ milliseconds }) => milliseconds / 1000),
     ),
-    gauge("flush_slice_max_seconds", "The longest that a flush has held up the event loop", () => [
-      { labels: KV, value: jobs.longestSliceMs / 1000 },
-    ]),
+    gauge(
+      "flush_slice_max_seconds",
+      "Longest time for which a memtable flush has blocked the event loop, in seconds",
+      () => [{ labels: KV, value: jobs.longestSliceMs / 1000 }],
+    ),
   ];
 }
 
 const sum = (sizes: readonly number[]): number => sizes.reduce((total, size) => total + size, 0);
 
-/** A sample for each family and level, of the sizes of its tables. */
+/** One sample for each column family and level, computed from the sizes of its tables. */
 function perLevel(state: StoreState, value: (sizes: readonly number[]) => number): Sample[] {
   const { levels } = state.storage.tree.version;
   return COLUMN_FAMILIES.flatMap((cf) =>

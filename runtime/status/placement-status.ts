@@ -66,16 +66,16 @@ function clusterSamples(state: PlacementState): readonly Sample[] {
 function placementMetrics({ driver, grpc, transport, calls }: Observed): Metrics {
   const metrics = createMetrics();
   const state = (): PlacementState => driver.state;
-  metrics.addLatency("pd_grpc_msg_duration_seconds", "Duration of gRPC calls", calls);
+  metrics.addLatency("pd_grpc_msg_duration_seconds", "gRPC requests to the PD member", calls);
   metrics.add({
     name: "pd_cluster_status",
-    help: "The cluster as this member knows it",
+    help: "Number of stores in each state, of regions and of region leaders; PD followers report only regions",
     type: "gauge",
     read: () => clusterSamples(state()),
   });
   metrics.add({
     name: "pd_schedule_operators_count",
-    help: "Operators that have ended under this leader",
+    help: "Scheduling operators that have ended since this member became PD leader, by type and result",
     type: "counter",
     read() {
       const { leadership } = state();
@@ -90,13 +90,13 @@ function placementMetrics({ driver, grpc, transport, calls }: Observed): Metrics
   });
   metrics.add({
     name: "pd_tso_saved_seconds",
-    help: "No timestamp at or beyond this has been granted",
+    help: "The persisted upper bound of the timestamp oracle (TSO), in Unix seconds",
     type: "gauge",
     read: () => [{ value: engine.catalogOf(state()).windowEnd / 1000 }],
   });
   metrics.add({
     name: "pd_tso_clock_offset_seconds",
-    help: "How far timestamps are ahead of the leader's clock; negative if they are behind",
+    help: "Seconds by which the timestamp oracle (TSO) is ahead of the PD leader's clock; negative if behind",
     type: "gauge",
     read: () => {
       const { leadership } = state();
@@ -106,20 +106,32 @@ function placementMetrics({ driver, grpc, transport, calls }: Observed): Metrics
   });
   metrics.add({
     name: "pd_server_is_leader",
-    help: "1 if this member is the leader",
+    help: "1 if this member is the PD leader, else 0",
     type: "gauge",
     read: () => [{ value: engine.isLeader(state()) ? 1 : 0 }],
   });
   for (const [name, help, read] of [
-    ["pd_server_step_total", "Steps of the placement state machine", () => driver.counts.steps],
-    ["pd_server_input_total", "Inputs of those steps", () => driver.counts.inputs],
-    ["pd_server_dropped_total", "Messages to members dropped", () => transport.load().dropped],
+    [
+      "pd_server_step_total",
+      "Steps of the PD member's state machine; each handles a batch of inputs",
+      () => driver.counts.steps,
+    ],
+    [
+      "pd_server_input_total",
+      "Inputs handled by the PD member's state machine: requests, messages, disk completions and ticks",
+      () => driver.counts.inputs,
+    ],
+    [
+      "pd_server_dropped_total",
+      "Messages to other PD members that were dropped before sending",
+      () => transport.load().dropped,
+    ],
   ] as const) {
     metrics.add({ name, help, type: "counter", read: () => [{ value: read() }] });
   }
   metrics.add({
     name: "pd_grpc_connections",
-    help: "Open client connections",
+    help: "Open gRPC connections to the PD member",
     type: "gauge",
     read: () => [{ value: grpc.load().sessions }],
   });

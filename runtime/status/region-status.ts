@@ -15,7 +15,7 @@ export function metricsWithRegionStatus(metrics: Metrics, state: () => Placement
   let scan: Promise<readonly Sample[]> | undefined;
   metrics.add({
     name: "pd_regions_status",
-    help: "Regions that fail each replica check; only on the leader",
+    help: "Number of regions with a missing, extra, down, pending or offline peer; reported by the PD leader",
     type: "gauge",
     read: () => samples,
   });

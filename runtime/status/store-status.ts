@@ -1,4 +1,4 @@
-/** The store's status port: what it is doing, for people and for Prometheus. */
+/** The routes of a store's status port, and its metrics. */
 import * as engine from "../../engine/store/index.ts";
 import type { StoreInput, StoreState } from "../../engine/store/index.ts";
 import { isLeader } from "../../engine/raft/query.ts";
@@ -27,7 +27,7 @@ import { TIMERS } from "../timers.ts";
 /** TiDB logs two warnings every 12 s unless `/config` has this interval. */
 const NO_LOG_BACKUP = { "log-backup.enable": false, "log-backup.max-flush-interval": "3m" };
 
-/** What there is to be asked. Nothing here changes any of it. */
+/** The parts of the store that the routes read. No route modifies them. */
 export interface Observed {
   readonly settings: TikvSettings;
   readonly driver: Driver<StoreState, StoreInput>;
@@ -89,7 +89,7 @@ async function metricsPage(metrics: Metrics, labels: string | null): Promise<Pag
 function statusOf(state: StoreState): object {
   const replicas = engine.replicas(state);
   const identity = engine.identity(state);
-  const trouble = engine.diskFailure(state);
+  const failure = engine.diskFailure(state);
   return {
     name: "Rutile",
     version: RUTILE_VERSION,
@@ -99,16 +99,16 @@ function statusOf(state: StoreState): object {
     joined: engine.isJoined(state),
     regions: replicas.length,
     leaders: replicas.filter(({ raft }) => isLeader(raft)).length,
-    /** Why the store takes no writes, and since which file; null where it does. */
-    trouble: trouble ?? null,
-    /** Replicas that serve nobody until a healthy one replaces them: which, and what is damaged. */
+    /** The fatal disk error and its file, or null. */
+    trouble: failure ?? null,
+    /** Damaged replicas, which are out of service until a snapshot replaces them. */
     damage: engine.damage(state),
     collection: collectionOf(state),
     labels: Object.fromEntries(state.config.labels.map(({ key, value }) => [key, value])),
   };
 }
 
-/** Timestamps in text: they are greater than numbers of JSON are exact. */
+/** Timestamps are strings, because JSON numbers would round them. */
 const collectionOf = ({ safePoint, gc }: StoreState): object => ({
   txn_safe_point: safePoint === undefined ? null : String(safePoint),
   gc_safe_point: String(gc.safePoint),
@@ -118,17 +118,17 @@ const collectionOf = ({ safePoint, gc }: StoreState): object => ({
 
 function storeMetrics({ driver, grpc, transport, calls }: Observed): Metrics {
   const metrics = createMetrics();
-  metrics.addLatency("tikv_grpc_msg_duration_seconds", "Duration of gRPC messages", calls);
+  metrics.addLatency("tikv_grpc_msg_duration_seconds", "gRPC requests to the store", calls);
   metrics.add({
     name: "tikv_storage_command_total",
-    help: "Commands that were answered",
+    help: "gRPC requests that the store has answered, by method",
     type: "counter",
     read: () =>
       [...calls.entries()].map(([type, { count }]) => ({ labels: { type }, value: count })),
   });
   metrics.add({
     name: "tikv_raftstore_region_count",
-    help: "Replicas on this store, and those that lead",
+    help: "Number of region replicas on this store, and of leaders among them",
     type: "gauge",
     read() {
       const replicas = engine.replicas(driver.state);
@@ -141,7 +141,7 @@ function storeMetrics({ driver, grpc, transport, calls }: Observed): Metrics {
   });
   metrics.add({
     name: "tikv_store_size_bytes",
-    help: "Disk space; writes are refused while less is available than is reserved",
+    help: "Disk capacity, available and reserved space in bytes; writes are refused while available is below reserved",
     type: "gauge",
     read() {
       const { capacityBytes, throttle, storesOnDisk = 1 } = driver.state.config;
@@ -155,20 +155,32 @@ function storeMetrics({ driver, grpc, transport, calls }: Observed): Metrics {
   for (const [name, help, read] of [
     [
       "tikv_store_swept_records_total",
-      "Versions and values of old that the sweep has removed",
+      "Old MVCC versions and their values removed by the GC worker",
       () => driver.state.gc.removed,
     ],
-    ["tikv_raftstore_step_total", "Steps of the store's machine", () => driver.counts.steps],
-    ["tikv_raftstore_input_total", "Inputs of those steps", () => driver.counts.inputs],
-    ["tikv_raftstore_effect_total", "Effects of those steps", () => driver.counts.effects],
+    [
+      "tikv_raftstore_step_total",
+      "Steps of the store's state machine; each handles a batch of inputs",
+      () => driver.counts.steps,
+    ],
+    [
+      "tikv_raftstore_input_total",
+      "Inputs handled by the store's state machine: requests, messages, disk completions and ticks",
+      () => driver.counts.inputs,
+    ],
+    [
+      "tikv_raftstore_effect_total",
+      "Outputs of the store's state machine, such as replies, messages and disk writes",
+      () => driver.counts.effects,
+    ],
     [
       "tikv_raftstore_busy_seconds_total",
-      "Time spent in steps and their effects",
+      "Seconds that the store's main thread has spent in its state machine and in performing its outputs",
       () => driver.counts.busyMs / 1000,
     ],
     [
       "tikv_server_raft_client_dropped_total",
-      "Messages to other stores that were dropped",
+      "Raft and other messages to other stores that were dropped before sending",
       () => transport.load().dropped,
     ],
   ] as const) {
@@ -177,51 +189,63 @@ function storeMetrics({ driver, grpc, transport, calls }: Observed): Metrics {
   for (const [name, help, read] of [
     [
       "tikv_gcworker_autogc_safe_point",
-      "What nobody at or above this timestamp sees is collected",
+      "The GC safe point, as a TSO timestamp; MVCC versions that were replaced before it are removed",
       () => Number(driver.state.gc.safePoint),
     ],
-    ["tikv_grpc_connections", "Open client connections", () => grpc.load().sessions],
-    ["tikv_grpc_calls_in_flight", "Calls that were not answered yet", () => grpc.load().calls],
+    ["tikv_grpc_connections", "Open gRPC connections to the store", () => grpc.load().sessions],
+    [
+      "tikv_grpc_calls_in_flight",
+      "gRPC calls that the store has not answered yet",
+      () => grpc.load().calls,
+    ],
     [
       "tikv_server_raft_client_queued_bytes",
-      "Bytes that wait to be sent to other stores",
+      "Bytes of Raft and other messages queued for sending to other stores",
       () => transport.load().queuedBytes,
     ],
     [
       "tikv_store_damaged_regions",
-      "Replicas that are out of service because their data is damaged",
+      "Region replicas that are out of service because their data is damaged",
       () => engine.damage(driver.state).length,
     ],
     [
       "tikv_store_disk_free_bytes",
-      "Bytes of the file system that the store may still fill",
+      "Free disk space available to the store, in bytes",
       () => driver.state.disk.freeBytes,
     ],
     [
       "tikv_store_writes_waiting",
-      "Writes queued by flow control",
+      "Write requests queued by flow control",
       () => driver.state.flow.queue.length,
     ],
     [
       "tikv_store_reads_suspended",
-      "Reads that continue in a later step",
+      "Long read requests that have yielded the main thread and wait to continue",
       () => driver.state.readPool.tasks.length,
     ],
-    ["tikv_cdc_subscriptions", "Subscriptions of the change feed", () => driver.state.feeds.count],
-    ["tikv_cdc_scan_tasks", "Incremental scans in progress", () => driver.state.feeds.scans],
+    [
+      "tikv_cdc_subscriptions",
+      "Region subscriptions of the change feed (CDC)",
+      () => driver.state.feeds.count,
+    ],
+    [
+      "tikv_cdc_scan_tasks",
+      "Incremental scans of the change feed (CDC) in progress",
+      () => driver.state.feeds.scans,
+    ],
     [
       "tikv_cdc_sink_memory_bytes",
-      "Unsent rows and tracked locks of the change feed",
+      "Bytes of unsent rows and tracked locks in the change feed (CDC)",
       () => driver.state.feeds.bytes,
     ],
     [
       "tikv_store_regions_hibernated",
-      "Replicas that hibernate",
+      "Region replicas that need no Raft ticks or heartbeats, because a lease between stores covers them",
       () => driver.state.replicas.activity.hibernating.size,
     ],
     [
       "tikv_store_disk_trouble",
-      "1 after a fatal disk error",
+      "1 if the store has stopped serving after a fatal disk error, else 0",
       () => (engine.diskFailure(driver.state) === undefined ? 0 : 1),
     ],
   ] as const) {

@@ -73,13 +73,13 @@ function supervisorMetrics(stores: readonly StoreProcess[]): Registry {
   for (const [name, help, type, read] of [
     [
       "tikv_node_store_up",
-      "1 while the store's process listens",
+      "1 while the process of this store of the node is running and listening, else 0",
       "gauge",
       (store: StoreProcess) => Number(store.state === "running"),
     ],
     [
       "tikv_node_store_restarts_total",
-      "Restarts of the store's process",
+      "Restarts of this store's process by the node's supervisor",
       "counter",
       (store: StoreProcess) => store.restarts,
     ],
