@@ -153,7 +153,8 @@ export function violated(
   about: Subject,
   detail?: string,
 ): void {
-  if (world.checks.violation !== undefined || world.checks.ignored.has(check)) return;
+  const { violation, error, ignored } = world.checks;
+  if (violation !== undefined || error !== undefined || ignored.has(check)) return;
   const { timeUs } = world;
   const answers = (about.operations ?? []).map(({ endUs }) => endUs).filter(Number.isFinite);
   const happenedUs = answers.length > 0 ? Math.max(...answers) : timeUs;

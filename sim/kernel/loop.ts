@@ -21,6 +21,7 @@ export async function runUntil(
   const { queue, due, checks, trace } = world;
   if (world.needsDrain) await settle(world);
   while (nextTime(queue) <= untilUs && checks.violation === undefined) {
+    if (checks.error !== undefined) throw checks.error;
     if (world.events >= untilEvents) return;
     if (world.breakpoint !== undefined && world.events >= world.breakpoint.holdAt) {
       await world.breakpoint.hold(world);
@@ -36,6 +37,7 @@ export async function runUntil(
     // Few events settle a promise, and a wait after each would cost more than the event.
     if (world.needsDrain) await settle(world);
   }
+  if (checks.error !== undefined) throw checks.error;
   if (checks.violation === undefined) world.timeUs = Math.max(world.timeUs, untilUs);
 }
 

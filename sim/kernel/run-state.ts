@@ -1,4 +1,5 @@
 /** State and events that belong to one run. Modules declare their own, so `World` lists none. */
+import { failSimulator } from "./simulator-error.ts";
 import type { World } from "./world.ts";
 
 /** Returns a module's mutable state in a run. */
@@ -43,5 +44,10 @@ export function emit<Args extends unknown[]>(
   type: EventType<Args>,
   ...args: NoInfer<Args>
 ): void {
-  for (const listener of type(world).listeners) listener(world, ...args);
+  try {
+    for (const listener of type(world).listeners) listener(world, ...args);
+  } catch (error) {
+    failSimulator(world, error);
+    if (world.checks.error !== undefined) throw world.checks.error;
+  }
 }

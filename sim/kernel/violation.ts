@@ -34,6 +34,8 @@ export interface Violation {
 /** Mutable: one for each run. */
 export interface Checks {
   violation: Violation | undefined;
+  /** The simulator's own failure (`simulator-error.ts`). No violation is recorded after it. */
+  error?: Error;
   /** Checks whose violations do not end the run. */
   ignored: ReadonlySet<string>;
   /** How often each check has passed. */

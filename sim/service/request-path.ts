@@ -16,6 +16,7 @@ import { reached } from "../coverage-points.ts";
 import { seededDraws, settle } from "../decisions/decisions.ts";
 import { CONNECTION_LOST } from "../kernel/channel.ts";
 import { SERVER_OPENED, STORE_STEPPED } from "../kernel/events.ts";
+import { guarded } from "../kernel/machines/machine.ts";
 import { type RequestPath, type ServedStream, serviceOf } from "../kernel/request-path.ts";
 import { emit, on } from "../kernel/run-state.ts";
 import { sendAnswer } from "../kernel/transport.ts";
@@ -37,7 +38,9 @@ export function drawRequestPath(world: World, share: number): void {
   const drawn = chance(seededDraws(world.decisions, "knob/requestPath"), share);
   if (!settle<boolean>(world.decisions, "requestPath", drawn, false)) return;
   serviceOf(world).path = new SimulatedPath(world);
-  on(world, STORE_STEPPED, (_, { machine }) => serverOf(world, machine).requests.afterStep());
+  on(world, STORE_STEPPED, (_, { machine }) =>
+    guarded(world, machine, () => serverOf(world, machine).requests.afterStep()),
+  );
   on(world, SERVER_OPENED, (_, machine) => {
     if (machine.kind === "store") probeReadiness(world, machine);
   });

@@ -23,6 +23,7 @@ import { simulates } from "../old-schedules.ts";
 import { seededDraws } from "../decisions/decisions.ts";
 import { schedule } from "../kernel/event-queue.ts";
 import type { Client, Machine, Outcome, World } from "../kernel/world.ts";
+import { failSimulator, isFromChecker } from "../kernel/simulator-error.ts";
 import { nextOperation } from "./operations.ts";
 import type { Random } from "../random.ts";
 import { beginCall } from "../kernel/transport.ts";
@@ -165,6 +166,7 @@ export function asyncClient(
         simulates(world.knobs, "timestamp batching") ? batchingTimestamps(ports) : ports,
         operate,
       ).catch((error: unknown) => {
+        if (error instanceof Error && isFromChecker(error)) return failSimulator(world, error);
         const { message, stack } = error instanceof Error ? error : new Error(String(error));
         violated(world, "assertions", `${name} threw: ${message}`, { nodes: [name] }, stack);
       });

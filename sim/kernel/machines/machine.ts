@@ -19,6 +19,7 @@ import { BASE_LEVELS, type PeerLevels } from "../../../engine/base/features.ts";
 import { EncryptedDisk } from "../../disk/encrypted-disk.ts";
 import { emit } from "../run-state.ts";
 import { ENGINE_THREW } from "../events.ts";
+import { failSimulator, isFromChecker } from "../simulator-error.ts";
 import { serviceOf } from "../request-path.ts";
 
 /** The delay of a late step, as from a pause of the garbage collector. */
@@ -131,11 +132,12 @@ export function cancel(world: World, call: Call): void {
 }
 
 /** Runs engine code, and emits any error that it throws. */
-function guarded(world: World, machine: Machine, body: () => void): void {
+export function guarded(world: World, machine: Machine, body: () => void): void {
   try {
     body();
   } catch (error) {
     if (!(error instanceof Error)) throw error;
-    emit(world, ENGINE_THREW, machine, error);
+    if (isFromChecker(error)) failSimulator(world, error);
+    else emit(world, ENGINE_THREW, machine, error);
   }
 }

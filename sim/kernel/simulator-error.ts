@@ -1,0 +1,25 @@
+/**
+ * An exception in a checker, fault or recorder is a bug of the simulator. It rejects the run, and
+ * is never reported as a violation by the engine.
+ */
+import type { World } from "./world.ts";
+
+export class SimulatorError extends Error {
+  override readonly name = "SimulatorError";
+
+  constructor(cause: unknown) {
+    super(`a bug in the simulator: ${String(cause)}`, { cause });
+  }
+}
+
+/**
+ * Keeps the error for the event loop to throw, because the engine or a client may be on the stack
+ * and catch it. An earlier failure has precedence: checkers need not handle the state that it left.
+ */
+export function failSimulator({ checks }: World, cause: unknown): void {
+  if (checks.violation === undefined) checks.error ??= new SimulatorError(cause);
+}
+
+/** Clients and disks call some checkers directly, so only the stack tells whose exception it is. */
+export const isFromChecker = ({ stack = "" }: Error): boolean =>
+  /^ +at (?!async ).*\bsim[\\/]checkers[\\/]/m.test(stack);

@@ -1,0 +1,74 @@
+import { setImmediate as drain } from "node:timers/promises";
+import * as assert from "uvu/assert";
+import { assert as ensure } from "../../engine/base/assert.ts";
+import { calm } from "../../scenarios/calm.ts";
+import { noteCall } from "../../sim/checkers/authors.ts";
+import { violated } from "../../sim/checkers/verdict.ts";
+import { STORE_STEPPED } from "../../sim/kernel/events.ts";
+import { guarded } from "../../sim/kernel/machines/machine.ts";
+import { emit, eventType, on } from "../../sim/kernel/run-state.ts";
+import type { World } from "../../sim/kernel/world.ts";
+import { runSeed } from "../../sim/run.ts";
+import { asyncClient } from "../../sim/workloads/async-client.ts";
+import { suite } from "../harness.ts";
+
+const test = suite("sim/simulator-errors");
+
+/** Runs `start` in a calm run. Returns the violation, or the error that rejects the run. */
+function reportOf(start: (world: World) => unknown): Promise<string> {
+  const driver = {
+    nodes: 1,
+    drain: () => drain(),
+    start: async (world: World) => void start(world),
+    finish: () => Promise.resolve(),
+    close: () => undefined,
+  };
+  return runSeed({ ...calm, safetyMs: 500, driver: () => driver }, "1", drain).then(
+    ({ violation }) => `${violation?.check}: ${violation?.text}`,
+    String,
+  );
+}
+
+const fail = (): void => ensure(false, "the model is wrong");
+const startClient = (world: World, body: () => void): void =>
+  asyncClient(world, world.servers.length, "client", async () => body()).start();
+const SIMULATOR = /^SimulatorError: a bug in the simulator: /;
+
+test("an exception of a listener during a step rejects the run", async () => {
+  const report = await reportOf((world) => on(world, STORE_STEPPED, fail));
+  assert.match(report, SIMULATOR);
+  assert.match(report, "the model is wrong");
+});
+
+test("a client that catches a listener's exception does not hide it", async () => {
+  const event = eventType<[]>();
+  const report = await reportOf((world) => {
+    on(world, event, fail);
+    startClient(world, () => assert.throws(() => emit(world, event)));
+  });
+  assert.match(report, SIMULATOR);
+});
+
+test("an exception of a checker that a client or a server calls rejects the run", async () => {
+  const check = (): void => noteCall(new Map(), "client", undefined as never);
+  assert.match(await reportOf((world) => startClient(world, check)), SIMULATOR);
+  assert.match(await reportOf((world) => guarded(world, world.stores[0]!, check)), SIMULATOR);
+});
+
+test("an exception of the engine or the client library is still a violation", async () => {
+  assert.match(
+    await reportOf((world) => guarded(world, world.stores[0]!, fail)),
+    /^assertions: store 1: an assertion failed/,
+  );
+  assert.match(await reportOf((world) => startClient(world, fail)), /^assertions: client threw/);
+});
+
+test("a violation stays the verdict if a listener then throws", async () => {
+  const report = await reportOf((world) => {
+    on(world, STORE_STEPPED, () => violated(world, "answers", "wrong", {}));
+    on(world, STORE_STEPPED, fail);
+  });
+  assert.is(report, "answers: wrong");
+});
+
+test.run();
