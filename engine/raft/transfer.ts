@@ -5,6 +5,7 @@
 import type { PeerId } from "../base/ids.ts";
 import type { Turn } from "./turn.ts";
 import type { Progress } from "./progress.ts";
+import type { Draft } from "./state.ts";
 import type { TimeoutNow } from "./types.ts";
 import { assert } from "../base/assert.ts";
 import { inForce, isVoter } from "./configuration.ts";
@@ -75,13 +76,26 @@ export function continueTransfer(turn: Turn, graceMs: number): void {
  * read-index rounds must then not postpone it, or steady reads would do so forever.
  */
 export function needsHeartbeatTick(turn: Turn): boolean {
-  const { transfer, dataLost, durable, commit } = turn.draft;
-  return transfer !== undefined || dataLost || (durable < commit && isHeldUp(turn, 0));
+  const { transfer, dataLost } = turn.draft;
+  return transfer !== undefined || dataLost || (isDiskBehind(turn.draft) && isHeldUp(turn, 0));
 }
 
-/** Tracks since when `durable` has been stuck below the commit index. */
+/**
+ * True if other peers have written what this leader has not. One follower alone commits nothing,
+ * but it can be elected by the voters that this leader does not reach.
+ */
+function isDiskBehind({ durable, commit, peers, history }: Draft): boolean {
+  if (durable < commit) return true;
+  const { configuration } = inForce(history);
+  return (
+    configuration.voters.length > 2 &&
+    peers.some(({ peer, matched }) => durable < matched && isVoter(configuration, peer))
+  );
+}
+
+/** Tracks since when `durable` has been stuck behind other peers. */
 function watchDisk({ draft, now }: Turn): void {
-  if (draft.durable >= draft.commit || draft.durable !== draft.heldUpAt) {
+  if (!isDiskBehind(draft) || draft.durable !== draft.heldUpAt) {
     draft.heldUpAt = draft.durable;
     draft.heldUpMs = now;
   }

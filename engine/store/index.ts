@@ -12,6 +12,7 @@ export { open, type OpenStore } from "./open.ts";
 export {
   damage,
   hasBackgroundWork,
+  hasHungDisk,
   hasOtherPeers,
   identity,
   isDrained,

@@ -13,6 +13,7 @@ import type { StoreState } from "./state.ts";
 import type { StoreDiskFailure } from "./types.ts";
 import type { PeerLevels } from "../base/features.ts";
 import { supportedLevel } from "./disk/feature-level.ts";
+import { isDiskHung } from "./load/hung-disk.ts";
 import { isSynced } from "./timestamps/max-ts.ts";
 
 /** All replicas, in ascending order of region. */
@@ -54,6 +55,9 @@ export const hasBackgroundWork = ({ gc, space, feeds, replicas }: StoreState): b
 
 /** The write error that has stopped the store, if any. */
 export const diskFailure = (state: StoreState): StoreDiskFailure | undefined => state.disk.failure;
+
+/** Whether a read or a log write has been in flight for several election timeouts. */
+export const hasHungDisk = (state: StoreState): boolean => isDiskHung(state.load.health);
 
 /** True once the store has handed over all that it can. */
 export const isDrained = ({ drain, disk }: StoreState): boolean =>

@@ -55,7 +55,7 @@ export function onTick(turn: StoreTurn): void {
   retryWrites(turn);
   tickIdle(turn);
   sumFlow(turn);
-  inspectDisk(turn);
+  inspectDisk(turn, turn.before.waiters);
   checkReplication(turn);
   pollSettledLeaders(turn);
   tickReplicas(turn);

@@ -62,6 +62,8 @@ const PING_EVERY_MS = 10_000;
 const PING_WITHIN_MS = 5000;
 /** TCP repeats its first packet ever more seldom: a new attempt is sooner through. */
 const CONNECT_WITHIN_MS = 5000;
+/** Stream ids end at 2^31 and are not reused (RFC 9113, 5.1.1). Beyond this, calls reconnect. */
+const LAST_STREAM_ID = 2 ** 30;
 
 /** TLS options, as PEM text. Without `ca`, the system's authorities are trusted. */
 export interface TlsOptions {
@@ -79,6 +81,15 @@ export interface TlsOptions {
 export function createGrpcClient(address: string, tls?: TlsOptions): GrpcClient {
   const frames = new FrameWriter();
   let session: ClientHttp2Session | undefined;
+  /** Connections without stream ids left, until their calls have ended. */
+  const retired = new Set<ClientHttp2Session>();
+
+  const retire = (old: ClientHttp2Session): void => {
+    session = undefined;
+    retired.add(old.once("close", () => retired.delete(old)));
+    // Closing at once would refuse the calls whose headers are not sent yet.
+    setImmediate(() => old.close());
+  };
 
   const sessionNow = (): ClientHttp2Session => {
     if (session !== undefined && !session.closed && !session.destroyed) return session;
@@ -93,7 +104,9 @@ export function createGrpcClient(address: string, tls?: TlsOptions): GrpcClient 
   ): ClientStream<Request> => {
     const call = new ClientCall(method, events, frames);
     try {
-      call.start(sessionNow(), address, options);
+      const current = sessionNow();
+      call.start(current, address, options);
+      if (call.streamId > LAST_STREAM_ID) retire(current);
     } catch (error) {
       // The address is none, or a certificate. Told later, as every end: nobody has the call yet.
       queueMicrotask(() => call.fail((error as Error).message));
@@ -127,6 +140,7 @@ export function createGrpcClient(address: string, tls?: TlsOptions): GrpcClient 
       });
     },
     close() {
+      for (const old of retired) old.destroy();
       session?.destroy();
       session = undefined;
     },
@@ -248,6 +262,11 @@ class ClientCall<Request, Response> implements ClientStream<Request> {
     if (this.#ended || this.#halfClosed) return;
     this.#outgoing.push(this.#frames.frame(this.#method.request, message));
     this.#flushSoon();
+  }
+
+  /** 0 while the connection is being made. */
+  get streamId(): number {
+    return this.#stream?.id ?? 0;
   }
 
   get unsentBytes(): number {

@@ -91,6 +91,14 @@ export const extentsOf = ({ byFile }: Waiters, file: FileName): readonly Extent[
 export const resultOf = ({ byTicket }: Waiters, { ticket }: Extent): DiskRead | undefined =>
   idMap.get(byTicket, ticket)?.result;
 
+/** The oldest read in flight. */
+export function oldestRead({ byTicket, inFlight }: Waiters): Ticket | undefined {
+  if (inFlight === 0) return undefined;
+  for (const [, { extent, result }] of idMap.entries(byTicket))
+    if (result === undefined) return extent.ticket;
+  return undefined;
+}
+
 /** The changes of one step. The value that it starts from stays as it is. */
 export class WaitersEdit implements Waiters {
   readonly byKind: Map<string, idMap.IdMap<Waiter>>;

@@ -1,5 +1,6 @@
 /** Answers calls with errors. */
 import type { Ticket } from "../../base/ids.ts";
+import { NotLeader } from "../../protocol/gen/errorpb.ts";
 import type { TikvCall } from "../../protocol/services.ts";
 import { diskFull, type RegionError, regionErrorReply, serverIsBusy } from "../../region/errors.ts";
 import { reply } from "../../region/turn.ts";
@@ -20,8 +21,11 @@ export function refuse(turn: AdmissionTurn, ticket: Ticket, code: number, messag
   turn.effects.push({ type: "refuse", ticket, code, message });
 }
 
+/** Clients stay with a store that is only busy or full, so the error also has `NotLeader`. */
 export function diskFailureError(turn: Uses<DiskTurn>): RegionError {
-  return turn.disk.failure?.reason === "no_space"
-    ? diskFull(turn.store, `no space for ${turn.disk.failure.file}`)
-    : serverIsBusy(`the disk has failed at ${turn.disk.failure?.file ?? "start"}`, 1000);
+  const error =
+    turn.disk.failure?.reason === "no_space"
+      ? diskFull(turn.store, `no space for ${turn.disk.failure.file}`)
+      : serverIsBusy(`the disk has failed at ${turn.disk.failure?.file ?? "start"}`, 1000);
+  return { ...error, notLeader: NotLeader.make() };
 }

@@ -5,6 +5,7 @@ import * as idMap from "../../base/id-map.ts";
 import { PeerStat, QueryStats, type StoreStats } from "../../protocol/gen/pdpb.ts";
 import { splitByLoad, withSamples } from "./split.ts";
 import type { Counters, FlowEvent } from "./state.ts";
+import { slowScoreOf } from "./health.ts";
 import type { LoadTurn } from "./turn.ts";
 
 const MAX_OPEN_READS = 1024;
@@ -67,7 +68,7 @@ const copyOf = (region: number, old: Readonly<Counters> | undefined): Counters =
 export function takeLoadStats(turn: LoadTurn): Partial<StoreStats> {
   if (!allows(turn.level, "scheduling")) return {};
   const { events, window, health } = turn.load;
-  const slowScore = Math.round(health.slowScore);
+  const slowScore = slowScoreOf(health);
   const nowMs = turn.now.monotonicMs;
   const intervalMs = Math.max(turn.settings.storeHeartbeatMs, 1000);
   const elapsedMs = window.sinceMs === undefined ? intervalMs : nowMs - window.sinceMs;

@@ -60,6 +60,16 @@ export interface Health {
   readonly awaited: Ticket | undefined;
   /** Of this round's inspections. */
   readonly timeouts: number;
+  /** The oldest read and the oldest log write in flight. */
+  readonly read: Wait | undefined;
+  readonly write: Wait | undefined;
+}
+
+/** How long a disk operation has been the oldest of its kind. */
+export interface Wait {
+  readonly ticket: Ticket;
+  readonly ms: number;
+  readonly isHung: boolean;
 }
 
 export const noLoad = (): Load => ({
@@ -76,5 +86,7 @@ export const noLoad = (): Load => ({
     inspectedAt: Number.NEGATIVE_INFINITY,
     awaited: undefined,
     timeouts: 0,
+    read: undefined,
+    write: undefined,
   },
 });

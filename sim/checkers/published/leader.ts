@@ -103,7 +103,8 @@ function transferProblem({ step, before, after }: PeerStep): Problem {
   if (step.nowMs - dataLostMs < config.electionMs)
     return `transfers to peer ${transfer.to}, which has lost its data`;
   const [input] = step.inputs;
-  const isHealthy = !after.dataLost && before.durable >= before.commit;
+  const written = Math.max(before.commit, ...before.peers.map(({ matched }) => matched));
+  const isHealthy = !after.dataLost && before.durable >= written;
   if (
     "pd" in step.after &&
     step.after.pd.stoppingSince === undefined &&
