@@ -2,7 +2,7 @@
  * The storage engine's part of `/status` (disk space, memory, write pressure), and its metrics
  * (levels, caches, jobs) under TiKV's names.
  */
-import type { StoreState } from "../../engine/store/index.ts";
+import { hasHungDisk, type StoreState } from "../../engine/store/index.ts";
 import { pressure } from "../../engine/storage/lsm/pressure.ts";
 import type { TableCache } from "../../engine/storage/table/cache.ts";
 import { COLUMN_FAMILIES } from "../../engine/storage/types.ts";
@@ -131,6 +131,9 @@ export function engineFamilies({
       "write_stall",
       "1 while flushes or compactions are stalled by a failed disk write, else 0",
       () => one(backlog().stalled ? 1 : 0),
+    ),
+    gauge("disk_hung", "1 while a disk read or a log write does not complete, else 0", () =>
+      one(hasHungDisk(state()) ? 1 : 0),
     ),
     counter("flow_bytes", "Bytes written to SST files by memtable flushes", () => [
       { labels: { ...KV, type: "flush" }, value: jobs.counts.flush.writtenBytes },

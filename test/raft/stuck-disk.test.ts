@@ -6,12 +6,16 @@ import type { Member } from "./conversation.ts";
 
 const test = suite("raft: stuck disk");
 
-/** Runs heartbeats that all followers answer, and returns the targets of `TimeoutNow`. */
-function tellsToCampaign(leader: Member, heartbeats: number): (number | undefined)[] {
+/** Runs heartbeats that `peers` answer, and returns the targets of `TimeoutNow`. */
+function tellsToCampaign(
+  leader: Member,
+  heartbeats: number,
+  peers = [2, 3],
+): (number | undefined)[] {
   const told: (number | undefined)[] = [];
   for (let i = 0; i < heartbeats; i++) {
     leader.tick(100);
-    for (const peer of [2, 3]) leader.receive(peer, echo(1, leader.now));
+    for (const peer of peers) leader.receive(peer, echo(1, leader.now));
     told.push(leader.sent("timeout_now")[0]?.to);
   }
   return told.filter((peer) => peer !== undefined);
@@ -25,6 +29,15 @@ test("a leader with a stuck disk transfers its leadership within two election ti
   equal(tellsToCampaign(leader, 9), []);
   const [first] = tellsToCampaign(leader, 11);
   is(first, 2);
+});
+
+test("a leader with a stuck disk transfers to the only follower that it reaches", () => {
+  const leader = settledLeader();
+  leader.propose("a");
+  leader.receive(3, accepted(1, 2));
+  is(leader.state.commit, 1);
+  equal(tellsToCampaign(leader, 9, [3]), []);
+  is(tellsToCampaign(leader, 11, [3])[0], 3);
 });
 
 test("a slow disk that makes progress causes no transfer", () => {

@@ -1,5 +1,7 @@
 /** The gRPC client against an independent server, grpc-js, and against a server that goes away. */
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
+import http2 from "node:http2";
+import { syncBuiltinESMExports } from "node:module";
 import type { Socket } from "node:net";
 import * as grpc from "@grpc/grpc-js";
 import * as assert from "uvu/assert";
@@ -54,6 +56,37 @@ test("a unary call returns the answer, or the status with its text", async () =>
   assert.equal(await client.unary(Unary, "fail"), { ok: false, code: 9, message: "Zürich 100%" });
   client.close();
   server.close();
+});
+
+test("a connection is replaced before its stream ids run out, and its streams go on", async () => {
+  const server = await startOtherServer();
+  const { connect } = http2;
+  const sessions: http2.ClientHttp2Session[] = [];
+  http2.connect = ((...given: Parameters<typeof connect>) => {
+    sessions.push(connect(...given));
+    return sessions.at(-1);
+  }) as typeof connect;
+  syncBuiltinESMExports();
+  const client = createGrpcClient(server.address);
+  try {
+    const heard: string[] = [];
+    let ended: (end: Status) => void = () => undefined;
+    const end = new Promise<Status>((resolve) => (ended = resolve));
+    const chat = client.stream(Chat, { message: (text) => void heard.push(text), ended });
+    await client.unary(Unary, "first");
+    (sessions[0] as unknown as { setNextStreamID(id: number): void }).setNextStreamID(2 ** 31 - 9);
+    const answers = await Promise.all(Array.from({ length: 20 }, () => client.unary(Unary, "a")));
+    assert.equal(answers, Array(20).fill({ ok: true, response: "A" }));
+    assert.is(sessions.length, 2);
+    chat.send("late");
+    chat.halfClose();
+    assert.equal([(await end).code, heard], [0, ["LATE"]]);
+  } finally {
+    http2.connect = connect;
+    syncBuiltinESMExports();
+    client.close();
+    server.close();
+  }
 });
 
 test("a connection may break in the moment it is made", async () => {
