@@ -1,5 +1,5 @@
 import type { Scenario } from "../sim/scenario.ts";
-import { LATE_TRANSACTION_CALLS, STORE_PARTITIONS } from "./common.ts";
+import { CHANCE, LATE_TRANSACTION_CALLS, STORE_PARTITIONS } from "./common.ts";
 import { mergesTransactions, merges } from "./merges.ts";
 
 export const changeFeed: Scenario = {
@@ -15,4 +15,27 @@ export const changeFeed: Scenario = {
   ],
   safetyMs: 12_000,
   extreme: ["readSliceWork"],
+};
+
+/** A commit is applied again only if it was the last entry of its region, so writes are sparse. */
+export const feedRestarts: Scenario = {
+  ...changeFeed,
+  name: "feed-restarts",
+  summary: "watches register with restarted leaders that have not applied their logs yet",
+  cluster: { stores: [3], members: [1], replicas: [3] },
+  workload: { ...changeFeed.workload, recorded: 1, thinkMs: 800, splits: 12 },
+  faults: [
+    { type: "blackout", chance: CHANCE, every: [3000, 6000], lasts: [50, 300], steady: true },
+    {
+      type: "hold",
+      types: ["append_response"],
+      chance: CHANCE,
+      every: [500, 2000],
+      lasts: [200, 700],
+      steady: true,
+    },
+  ],
+  network: "calm",
+  safetyMs: 25_000,
+  settings: "usual",
 };

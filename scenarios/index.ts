@@ -5,7 +5,7 @@ import { bank } from "./bank.ts";
 import { bridgePartitions } from "./bridge-partitions.ts";
 import { briefStays } from "./brief-stays.ts";
 import { calm } from "./calm.ts";
-import { changeFeed } from "./change-feed.ts";
+import { changeFeed, feedRestarts } from "./change-feed.ts";
 import { churn, churnTransactions } from "./churn.ts";
 import { clockTrouble } from "./clock-trouble.ts";
 import { crashStorm } from "./crash-storm.ts";
@@ -116,6 +116,7 @@ export const SCENARIOS: readonly Scenario[] = [
   flashbacks,
   ingestion,
   withForeignFaults(changeFeed),
+  feedRestarts,
   tableIngestion,
   keyspaces,
   withForeignFaults(permissions),

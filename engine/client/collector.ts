@@ -144,8 +144,11 @@ const rangeOf = (keyspace: number | undefined): KeyRange =>
 export interface LockScope {
   /** In the user's form. No request scans beyond them. */
   readonly keys: KeyRange;
-  /** Returns false if any of the locks is alive. */
-  readonly resolve: (backoff: Backoff, locks: readonly LockInfo[]) => Promise<boolean>;
+  /** With "recheck" the locks that are left are counted as alive. "stop" ends the whole scan. */
+  readonly resolve: (
+    backoff: Backoff,
+    locks: readonly LockInfo[],
+  ) => Promise<"next" | "recheck" | "stop">;
 }
 
 /**
@@ -167,7 +170,7 @@ export async function clearLocks(
   const scope: LockScope = given ?? {
     keys: EVERYWHERE,
     resolve: async (backoff, locks) =>
-      (await resolver.resolve(backoff, locks, ZERO_TIMESTAMP)) === 0,
+      (await resolver.resolve(backoff, locks, ZERO_TIMESTAMP)) === 0 ? "next" : "recheck",
   };
   let oldest: Timestamp | undefined;
   let cleared = 0;
@@ -177,6 +180,7 @@ export async function clearLocks(
     const located = await cluster.locatePlace(backoff, place);
     const region = await clearRegion(cluster, scope, target, located, backoff, selects);
     if (region === undefined) continue;
+    if (region === "stop") return { oldest, cleared };
     cleared += region.cleared;
     oldest = older(oldest, region.oldest);
     place = located.route.region.endKey;
@@ -195,7 +199,7 @@ async function clearRegion(
   located: Located,
   backoff: Backoff,
   selects: (lock: LockInfo) => boolean,
-): Promise<Clearing | undefined> {
+): Promise<Clearing | "stop" | undefined> {
   /** An empty start is that of the region: its bounds need not be keys of transactions. */
   const page = async (startKey: Key): Promise<readonly LockInfo[] | undefined> => {
     const fields = { maxVersion: target, startKey, endKey: keys.end, limit: PAGE };
@@ -220,7 +224,9 @@ async function clearRegion(
     const last = locks.at(-1);
     if (last === undefined) return { oldest, cleared };
     const selected = locks.filter(selects);
-    const left = (await resolve(backoff, selected)) ? [] : await page(startKey);
+    const verdict = await resolve(backoff, selected);
+    if (verdict === "stop") return verdict;
+    const left = verdict === "next" ? [] : await page(startKey);
     if (left === undefined) return undefined;
     const alive = left.filter((lock) => lock.key <= last.key && selects(lock));
     for (const { lockVersion } of alive) oldest = older(oldest, Timestamp(lockVersion));

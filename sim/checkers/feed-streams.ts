@@ -18,6 +18,8 @@ const { PREWRITE, COMMIT, ROLLBACK, COMMITTED, INITIALIZED } = Event_LogType;
 interface Subscription {
   readonly delivery: Delivery;
   readonly regionId: number;
+  /** Rutile's clients ask for it. TiKV's expect a `COMMIT` also at or below the checkpoint. */
+  readonly isComplete: boolean;
   isInitialized: boolean;
   isIdle: boolean;
   /** Events may still arrive, but the store no longer counts it among the idle ones. */
@@ -55,6 +57,7 @@ export function checkedStream(
       const subscription = {
         delivery,
         regionId,
+        isComplete: request.complete,
         isInitialized: false,
         isIdle: false,
         isDeregistered: false,
@@ -127,7 +130,7 @@ function onRow(subscription: Subscription, row: Event_Row): Problem {
   if (type === PREWRITE || type === ROLLBACK) return undefined;
   const source = type === COMMITTED ? row : open;
   if (source === undefined) return [2, `commits ${what} without its prewrite`];
-  if (type === COMMIT && commitTs <= delivery.from) return undefined;
+  if (type === COMMIT && commitTs <= delivery.from && !subscription.isComplete) return undefined;
   if (commitTs <= delivery.resolvedTs)
     return [1, `commits ${what} at ${commitTs}, after it has resolved ${delivery.resolvedTs}`];
   deliver(delivery, commitTs, changeOf(source, commitTs));

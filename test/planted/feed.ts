@@ -155,4 +155,24 @@ export const FEED_BUGS: readonly PlantedBug[] = [
       replace: "this.#joined < 0;",
     },
   ),
+  {
+    ...bug(
+      "F14",
+      1,
+      "a new leader sends a commit that it applies again, which ends the watch",
+      "Rutile 0.4.0",
+      edit("errors", "appliedTerm === term(raft)", "appliedTerm <= term(raft)"),
+      edit(
+        "rows",
+        "request.complete && commitTs <= resolvedTs",
+        "request.complete && commitTs < 0n",
+      ),
+      {
+        file: "engine/client/feed/assembler.ts",
+        find: "const isReplayed = ts <= checkpointTs",
+        replace: "const isReplayed = ts < 0n",
+      },
+    ),
+    scenarios: ["feed-restarts"],
+  },
 ];

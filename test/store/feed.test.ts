@@ -103,6 +103,22 @@ test("a scan is followed by live rows of the range, until the subscription is de
   assert.equal(store.read(), []);
 });
 
+test("a commit at or below the checkpoint ends its prewrite as a rollback, except for TiKV's clients", () => {
+  for (const complete of [true, false]) {
+    const store = new Store();
+    const [key, context, startVersion] = [Key("a"), store.context("a"), store.timestamp()];
+    const mutations = [kv.Mutation.make({ key, value: bytes("1") })];
+    const fields = { context, mutations, primaryLock: key, startVersion };
+    store.send({ method: "KvPrewrite", request: kv.PrewriteRequest.make(fields) });
+    const commitVersion = store.timestamp();
+    store.request({ complete, checkpointTs: commitVersion });
+    assert.equal(store.read().slice(-2), ["PREWRITE a >1", INITIALIZED]);
+    const commit = kv.CommitRequest.make({ context, keys: [key], startVersion, commitVersion });
+    store.send({ method: "KvCommit", request: commit });
+    assert.is(store.read()[0], complete ? "ROLLBACK a >" : "COMMIT a >");
+  }
+});
+
 test("an old client gets resolved timestamps alone, and the whole region for unencoded keys", () => {
   const store = new Store();
   store.write(["a"], "1");

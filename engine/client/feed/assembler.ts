@@ -1,6 +1,6 @@
 /** Turns the messages of subscriptions into commits, gaps and the resolved timestamps of spans. */
 import type { Key } from "../../base/bytes.ts";
-import { Timestamp } from "../../base/timestamp.ts";
+import { MAX_TIMESTAMP, Timestamp } from "../../base/timestamp.ts";
 import type { ChangeDataEvent, Error as FeedError, Event_Row } from "../../protocol/gen/cdcpb.ts";
 import { Event_LogType, Event_Row_OpType } from "../../protocol/gen/cdcpb.ts";
 import { type FeedGap, FeedGap_Cause } from "../../protocol/gen/metapb.ts";
@@ -132,6 +132,7 @@ export class Assembler {
     const { span, missedTs } = subscription;
     if (ts <= span.resolvedTs) return;
     span.failures = 0;
+    subscription.activeTs = MAX_TIMESTAMP;
     if (missedTs === undefined || ts < missedTs) return void (span.resolvedTs = ts);
     // That transaction has no locks left, so a new scan finds it as committed.
     if (missedTs > span.resolvedTs) span.resolvedTs = Timestamp(missedTs - 1n);
@@ -158,7 +159,10 @@ export class Assembler {
   #onRow(subscription: Subscription, row: Event_Row): void {
     const { type, startTs, commitTs } = row;
     const key = this.#cluster.keys.withoutPrefix(row.key);
+    if (subscription.isInitialized && row.gap === undefined && startTs < subscription.activeTs)
+      subscription.activeTs = startTs;
     if (row.gap !== undefined) this.#onGap(row.gap);
+    else if (type === Event_LogType.INITIALIZED) subscription.isInitialized = true;
     else if (type === Event_LogType.COMMITTED)
       this.#commit(subscription, key, commitTs, changeOf(key, row));
     else if (type === Event_LogType.PREWRITE) {
@@ -185,8 +189,10 @@ export class Assembler {
   }
 
   #commit(subscription: Subscription, key: Key, ts: bigint, change: FeedChange | undefined): void {
-    if (ts <= this.#from) return;
-    const { span, lacksPrewrites, missedTs } = subscription;
+    const { span, checkpointTs, lacksPrewrites, missedTs } = subscription;
+    // Up to 0.4.0, a new leader sends the commits that it applies again. They were received before.
+    const isReplayed = ts <= checkpointTs && span.resolvedTs === checkpointTs;
+    if (ts <= this.#from || isReplayed) return;
     const isLate = ts <= this.position;
     if (change !== undefined && !isLate) return this.backlog.add(Timestamp(ts), change);
     if (ts > this.backlog.horizon) return;

@@ -14,7 +14,8 @@ export async function awaitChangeFeed(
 ): Promise<void> {
   const { ports, placement } = cluster;
   if (ports.replaysLevel3 === true) return;
-  const backoff = new Backoff(ports, options.timeoutMs ?? TIMEOUT_MS, options.signal);
+  const { outlastsOutage, timeoutMs = outlastsOutage === true ? Infinity : TIMEOUT_MS } = options;
+  const backoff = new Backoff(ports, timeoutMs, options.signal);
   const { featureLevel } = await placement.call(backoff, "IsBootstrapped", (header) => ({
     method: "IsBootstrapped",
     request: { header },

@@ -3,7 +3,12 @@
  * once and in order, when all regions have resolved it. It reads only while its caller asks.
  */
 import type { KeyRange } from "../../base/range.ts";
-import { composeTimestamp, physicalOf, type Timestamp } from "../../base/timestamp.ts";
+import {
+  composeTimestamp,
+  MAX_TIMESTAMP,
+  physicalOf,
+  type Timestamp,
+} from "../../base/timestamp.ts";
 import { Backoff, TIMEOUT_MS } from "../backoff.ts";
 import type { Cluster } from "../cluster.ts";
 import { ClientError } from "../errors.ts";
@@ -33,6 +38,8 @@ export interface FeedOptions extends KeyRange {
   readonly isLog?: boolean;
   /** Fails if the position stands still for this long. By default only if no store has answered. */
   readonly timeoutMs?: number | undefined;
+  /** Without `timeoutMs` it also waits for the first answer, unless the feature level is too low. */
+  readonly outlastsOutage?: boolean;
   /** Without it the feed has streams of its own. */
   readonly link?: FeedLink | undefined;
 }
@@ -94,13 +101,14 @@ class Consumer {
 
   async next(): Promise<FeedEvent> {
     const { ports } = this.#cluster;
-    const { signal, timeoutMs, link } = this.#options;
+    const { signal, timeoutMs, outlastsOutage, link } = this.#options;
     const [spans, assembler] = [this.#spans, this.#assembler];
     const patience = new Backoff(ports, timeoutMs ?? Infinity, signal);
     const first = new Backoff(ports, timeoutMs ?? TIMEOUT_MS, signal);
     let checkAtMs = ports.clock.nowMs() + STALL_MS;
     for (;;) {
-      const backoff = assembler.hasConnected ? patience : first;
+      const waits = outlastsOutage === true && !assembler.problem.includes("needs feature level");
+      const backoff = assembler.hasConnected || waits ? patience : first;
       backoff.noteFailure(assembler.problem || `the feed stands at ${assembler.position}`);
       const leftMs = backoff.timeoutMs(STALL_MS);
       this.#arrival = new Ending();
@@ -166,8 +174,10 @@ class Consumer {
       const { subscription, start } = span;
       if (subscription === undefined) continue;
       const { region, peer } = subscription.route;
+      const { activeTs } = subscription;
+      subscription.activeTs = MAX_TIMESTAMP;
       try {
-        const denial = await clearStalledLocks(cluster, target, backoff, span);
+        const denial = await clearStalledLocks(cluster, target, backoff, span, activeTs);
         if (denial !== undefined) this.#assembler.problem = denial;
       } finally {
         const route = cluster.regions.get(cluster.keys.regionKey(start));

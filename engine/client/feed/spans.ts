@@ -36,6 +36,11 @@ export interface Subscription {
   readonly prewrites: Map<Key, { readonly startTs: bigint; readonly change: FeedChange }>;
   prewriteBytes: number;
   readonly requestId: bigint;
+  readonly checkpointTs: Timestamp;
+  /** True once the incremental scan has ended. */
+  isInitialized: boolean;
+  /** The oldest transaction with a live row since the last resolved ts or check for a stall. */
+  activeTs: bigint;
   /** True once prewrites were dropped for lack of memory. */
   lacksPrewrites: boolean;
   /** The least timestamp at which one of those has committed. */
@@ -193,6 +198,9 @@ export class Spans {
       prewrites: new Map(),
       prewriteBytes: 0,
       requestId,
+      checkpointTs: span.resolvedTs,
+      isInitialized: false,
+      activeTs: MAX_TIMESTAMP,
       lacksPrewrites: false,
       missedTs: undefined,
     };

@@ -3,15 +3,15 @@
  * feed's range, and a commit that is still running must not be rolled back.
  */
 import { inRange } from "../../base/bytes.ts";
-import type { KeyRange } from "../../base/range.ts";
-import { type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
-import type { LockInfo } from "../../protocol/gen/kvrpcpb.ts";
+import { Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
+import { type LockInfo, Op } from "../../protocol/gen/kvrpcpb.ts";
 import { DENIED } from "../../protocol/status.ts";
 import type { Backoff } from "../backoff.ts";
 import type { Cluster } from "../cluster.ts";
 import { clearLocks } from "../collector.ts";
 import { ClientError } from "../errors.ts";
 import { LockResolver } from "../resolver.ts";
+import type { Span } from "./spans.ts";
 
 /**
  * Heartbeats extend only the primary lock. While that is missing, the others count as alive for
@@ -19,33 +19,50 @@ import { LockResolver } from "../resolver.ts";
  */
 const MISSING_PRIMARY_MS = 20_000;
 
-/** Returns the denial, if a lock stays because its primary lies outside the user's grants. */
+/**
+ * The span waits for a running transaction anyway, so only older ones are looked at: the cost does
+ * not grow with the running one's size. `activeTs` is one that is known to make progress.
+ *
+ * Returns the denial, if a lock stays because its primary lies outside the user's grants.
+ */
 export async function clearStalledLocks(
   cluster: Cluster,
   target: Timestamp,
   backoff: Backoff,
-  { start, end }: KeyRange,
+  { start, end, resolvedTs }: Span,
+  activeTs: bigint,
 ): Promise<string | undefined> {
   const resolver = new LockResolver(cluster);
   let denial: string | undefined;
-  const resolve = async (_: Backoff, locks: readonly LockInfo[]): Promise<boolean> => {
-    let isClear = true;
+  let runningTs = activeTs;
+  const resolve = async (_: Backoff, locks: readonly LockInfo[]): Promise<"next" | "stop"> => {
+    const before = runningTs;
     for (const own of byTransaction(locks)) {
       try {
-        if ((await resolver.liveLocks(backoff, own, ZERO_TIMESTAMP)).length > 0) isClear = false;
+        const live = await resolver.liveLocks(backoff, own, ZERO_TIMESTAMP);
+        const { lockVersion } = own[0]!;
+        if (live.length > 0 && own.some(holdsFeed) && lockVersion < runningTs)
+          runningTs = lockVersion;
       } catch (error) {
         if (!(error instanceof ClientError) || !error.message.startsWith(DENIED)) throw error;
         denial = `cannot clear a lock of transaction ${own[0]!.lockVersion}: ${error.message}`;
       }
     }
-    return isClear;
+    return runningTs < before ? "stop" : "next";
   };
   const keys = { start, end };
   const selects = ({ key }: LockInfo): boolean => inRange(key, start, end);
   const places = cluster.keys.regionRange(keys);
-  await clearLocks(cluster, target, () => backoff, places, selects, { keys, resolve });
+  while (runningTs - 1n > resolvedTs) {
+    const before = runningTs;
+    const upTo = runningTs <= target ? Timestamp(runningTs - 1n) : target;
+    await clearLocks(cluster, upTo, () => backoff, places, selects, { keys, resolve });
+    if (runningTs === before) break;
+  }
   return denial;
 }
+
+const holdsFeed = ({ lockType }: LockInfo): boolean => lockType === Op.Put || lockType === Op.Del;
 
 function byTransaction(locks: readonly LockInfo[]): Iterable<readonly LockInfo[]> {
   const groups = new Map<bigint, LockInfo[]>();

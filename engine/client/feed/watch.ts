@@ -5,7 +5,7 @@ import { isEmptyRange, type KeyRange, within } from "../../base/range.ts";
 import { MAX_TIMESTAMP, Timestamp } from "../../base/timestamp.ts";
 import { isExpiredAt } from "../../mvcc/expiry.ts";
 import { misuse, whole } from "../arguments.ts";
-import { Backoff, TIMEOUT_MS } from "../backoff.ts";
+import { Backoff } from "../backoff.ts";
 import { type BytesLike, keyOf, keyText, withExpiry } from "../bytes.ts";
 import type { Cluster } from "../cluster.ts";
 import { ClientError } from "../errors.ts";
@@ -19,6 +19,7 @@ import { awaitChangeFeed } from "./availability.ts";
 import type { FeedChange } from "./backlog.ts";
 import { followChanges } from "./consumer.ts";
 import { GcHolds } from "./gc-hold.ts";
+import { firstPosition } from "./first-position.ts";
 import { SharedFeed } from "./shared-feed.ts";
 
 /** What a watch follows, and from when. */
@@ -123,14 +124,14 @@ async function startOf(cluster: Cluster, options: WatchOptions): Promise<Start> 
   const from = options.from ?? undefined;
   if (from !== undefined && (from <= 0n || from >= MAX_TIMESTAMP))
     misuse("from", "a positive 64-bit bigint, such as a commitTs", from);
-  const now = await cluster.placement.timestamp(backoffOf(cluster, options));
+  const { now, atCall } = await firstPosition(cluster, options);
   if (from !== undefined && from > now)
     misuse("from", `at most the current timestamp ${now}`, from);
-  return { range, from: Timestamp(from ?? now) };
+  return { range, from: Timestamp(from ?? (options.snapshot === true ? now : atCall)) };
 }
 
 const backoffOf = ({ ports }: Cluster, { timeoutMs, signal }: WatchOptions): Backoff =>
-  new Backoff(ports, timeoutMs ?? TIMEOUT_MS, signal);
+  new Backoff(ports, timeoutMs ?? Infinity, signal);
 
 /** How long a watch may go without a resolved ts while nothing changes. */
 function restMsOf({ progress, holdMs, timeoutMs }: WatchOptions): number {
@@ -163,6 +164,7 @@ async function* eventsOf(
       signal: signal ?? undefined,
       bufferBytes: options.bufferBytes ?? undefined,
       timeoutMs: options.timeoutMs ?? undefined,
+      outlastsOutage: true,
     };
     if (options.snapshot === true) await awaitChangeFeed(cluster, followed);
     const snapshot = new Snapshot(cluster, resolver, from, {});
@@ -209,7 +211,8 @@ function changeAt(commitTs: Timestamp, change: FeedChange): Change {
 
 async function* pagesOf(snapshot: Snapshot, range: KeyRange, options: WatchOptions): Events {
   const commitTs = snapshot.timestamp;
-  const { timeoutMs = TIMEOUT_MS, signal } = options;
+  const { signal } = options;
+  const timeoutMs = options.timeoutMs ?? Infinity;
   const bounds = { start: keyToBytes(range.start), end: keyToBytes(range.end) };
   let changes: Change[] = [];
   let bytes = 0;

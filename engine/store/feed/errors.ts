@@ -7,6 +7,7 @@ import { keyErrorOf } from "../../mvcc/refusal.ts";
 import { type ChangeDataRequest, Error as FeedError } from "../../protocol/gen/cdcpb.ts";
 import { ServerIsBusy } from "../../protocol/gen/errorpb.ts";
 import { Context } from "../../protocol/gen/kvrpcpb.ts";
+import { term } from "../../raft/query.ts";
 import type { Replica } from "../../region/replica.ts";
 import type { ReadResult } from "../../storage/table/cache.ts";
 import { checkContext } from "../admission/checks.ts";
@@ -25,6 +26,15 @@ export function regionErrorOf(
     ? FeedError.make({ regionNotFound: { regionId } })
     : FeedError.make({ notLeader, epochNotMatch });
 }
+
+/**
+ * Until a leader has applied an entry of its term, it would send old commits and gaps as new ones.
+ * The error names no leader, because this one may never reach a quorum.
+ */
+export const replayErrorOf = ({ appliedTerm, raft, region }: Replica): FeedError | undefined =>
+  appliedTerm === term(raft)
+    ? undefined
+    : FeedError.make({ notLeader: { regionId: region.id, leader: undefined } });
 
 /** The replica leads again, but others may have led in between. */
 export const staleLeaderError = ({ region, peer }: Replica): FeedError =>

@@ -17,7 +17,7 @@ import { term } from "../../raft/query.ts";
 import { isRawOnly } from "../../raw/keys.ts";
 import type { Replica } from "../../region/replica.ts";
 import { takeTicket } from "../context.ts";
-import { busyError, finalError, regionErrorOf } from "./errors.ts";
+import { busyError, finalError, regionErrorOf, replayErrorOf } from "./errors.ts";
 import { handleFeedEvents } from "./live.ts";
 import { tickRound } from "./resolve.ts";
 import { canSend } from "./send.ts";
@@ -90,7 +90,10 @@ function register(turn: FeedTurn, stream: FeedStream, request: ChangeDataRequest
   handleFeedEvents(turn);
   const region = request.regionId as RegionId;
   const found = turn.replicas.get(region);
-  const error = refusalOf(turn, stream, request) ?? regionErrorOf(turn, found, request);
+  const error =
+    refusalOf(turn, stream, request) ??
+    regionErrorOf(turn, found, request) ??
+    replayErrorOf(found as Replica);
   if (error !== undefined) return subscriptions.queueError(turn, stream.ticket, request, error);
   const { region: descriptor, raft } = found as Replica;
   const { startKey: start, endKey: end } = request;
