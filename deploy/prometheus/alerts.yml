@@ -26,12 +26,20 @@ groups:
           description: No transaction can begin. Start a majority of the members.
 
       - alert: RutileStoreDisconnected
-        expr: sum(pd_cluster_status{type=~"store_disconnected_count|store_down_count"}) > 0
+        expr: max by (store, address) (pd_store_unavailable) > 0
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: The placement driver gets no heartbeats from {{ $value }} stores.
-          description: Find them with rutile ctl stores.
+          summary: Store {{ $labels.store }} at {{ $labels.address }} cannot serve.
+          description: It is cut off from PD or from other stores, or its disk is full. rutile ctl health has the cause.
+
+      - alert: RutileMemberUnavailable
+        expr: max by (member) (pd_member_unavailable) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: Placement member {{ $labels.member }} does not count towards the quorum.
+          description: Stop no other member. rutile ctl health has the cause.
 
       - alert: RutileDiskFailed
         expr: tikv_store_disk_trouble > 0

@@ -30,6 +30,9 @@ export const NO_PROBLEMS: Problems = [];
 /** No node logs this unless a data directory was restored, cloned or edited. */
 export const INCONSISTENT = "state is inconsistent with another node's";
 
+/** A store's leaders get no response from the subject, another store. PD marks that store. */
+export const SILENT_STORE = "a store does not answer Raft messages";
+
 /** Subjects that are kept for one message. */
 const MAX_SUBJECTS = 4;
 const LOG_EVERY_MS = 60_000;

@@ -247,8 +247,9 @@ function tellMissing(turn: Turn, { complaint, promises }: Joining): void {
 
 /** Tells the operator, once, why this member takes no part, and what there is to do. */
 function complain(turn: Turn, reason: string, fields: { readonly remedy?: string }): void {
-  if (turn.draft.joining?.complaint === reason) return;
-  amend(turn, { complaint: reason });
+  const complaint = fields.remedy === undefined ? reason : `${reason}; ${fields.remedy}`;
+  if (turn.draft.joining?.complaint === complaint) return;
+  amend(turn, { complaint });
   const message = "this member cannot join the cluster";
   turn.effects.push({ type: "log", level: "error", message, fields: { reason, ...fields } });
 }

@@ -19,8 +19,14 @@ const DEGRADING: readonly (readonly [RegionProblem, string])[] = [
   ["miss-peer", "with too few replicas"],
 ];
 
+const STILL_SERVING = new Set(["no heartbeat yet", "low space", "slow", "damaged replicas"]);
+
 export const storeProblems = ({ state, warnings }: StoreRow): readonly string[] =>
   state === "Down" || state === "Disconnected" ? [state.toLowerCase()] : warnings;
+
+/** True if the store cannot count towards a quorum. A new leader gives it time to report. */
+export const isUnavailable = (store: StoreRow): boolean =>
+  storeProblems(store).some((problem) => !STILL_SERVING.has(problem));
 
 export function healthOf(
   members: readonly MemberRow[],
@@ -30,8 +36,8 @@ export function healthOf(
   reported: readonly string[] = [],
 ): Health {
   const problems = regions.count === 0 ? ["no store has bootstrapped the cluster yet"] : [];
-  for (const { name, reachable } of members) {
-    if (!reachable) problems.push(`placement member ${name} is unreachable`);
+  for (const { name, problem } of members) {
+    if (problem !== undefined) problems.push(`placement member ${name} ${problem}`);
   }
   const unhealthy = stores.filter((store) => storeProblems(store).length > 0);
   for (const store of unhealthy.slice(0, MAX_NAMED_STORES)) {

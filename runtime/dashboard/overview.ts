@@ -47,7 +47,10 @@ export async function overviewOf(
   return {
     clusterId: String(context.catalog.clusterId ?? 0n),
     version: RUTILE_VERSION,
-    health: healthOf(members, stores, regions, holes, reportedProblems(context)),
+    health: healthOf(members, stores, regions, holes, [
+      ...missingMember(context, members),
+      ...reportedProblems(context),
+    ]),
     members,
     stores: {
       count: stores.length,
@@ -66,6 +69,12 @@ export async function overviewOf(
     finishedOperators: finishedOperators(context).slice(-MAX_FINISHED).reverse().map(row),
   };
 }
+
+/** Two members tolerate no failure. That is a problem if the cluster has had more. */
+const missingMember = ({ catalog }: CallContext, members: readonly MemberRow[]): string[] =>
+  members.length === 2 && catalog.peers.length > 2
+    ? ["only two placement members are left, and both are needed for a quorum: add a third"]
+    : [];
 
 async function checkRegions(
   context: CallContext,

@@ -84,6 +84,7 @@ function localMembers({ driver: { state }, members }: ApiContext): Members {
       url: shortText(members.clientUrls(name)[0] ?? ""),
       leader: name === leader?.name,
       reachable: members.answers(name),
+      problem: members.problem(name),
     })),
   };
 }

@@ -4,7 +4,7 @@ import type { StoreRow } from "../../engine/placement/admin/dashboard-types.ts";
 import { storeStatuses } from "../../engine/placement/admin/queries.ts";
 import type { CallContext } from "../../engine/placement/calls/answer.ts";
 import { viewOf } from "../../engine/placement/schedule/cluster/view.ts";
-import { describeProblems } from "../../engine/base/problems.ts";
+import { describeProblems, SILENT_STORE } from "../../engine/base/problems.ts";
 
 export const MIB: number = 2 ** 20;
 
@@ -20,6 +20,7 @@ export function isStoreLive(context: CallContext, id: number): boolean {
 /** By id, without tombstones. */
 export function storeRows(context: CallContext): StoreRow[] {
   const present = storeStatuses(context).filter(({ stateName }) => stateName !== "Tombstone");
+  const silent = silentStores(context);
   return present.map(({ store, stateName, stats, lastHeartbeatMs, load, flow, isLowSpace }) => ({
     id: store.id,
     address: store.address,
@@ -28,6 +29,9 @@ export function storeRows(context: CallContext): StoreRow[] {
       "no heartbeat": stateName === "Offline" && !isStoreLive(context, store.id),
       // A new leader takes every store for `Up`, even one that has long been dead.
       "no heartbeat yet": stateName === "Up" && stats === undefined,
+      "does not answer other stores": silent.has(`store ${store.id}`),
+      // A store reports no available space once it has reached its reserve.
+      "disk full": stats !== undefined && stats.capacity > 0 && stats.available === 0,
       "low space": isLowSpace,
       slow: context.scheduling.slowStore === store.id,
       "damaged replicas": (stats?.damagedRegionsId.length ?? 0) > 0,
@@ -46,13 +50,26 @@ export function storeRows(context: CallContext): StoreRow[] {
   }));
 }
 
-/** What the leader and the live stores have logged as unable to progress. */
-export function reportedProblems(context: CallContext): readonly string[] {
-  const { catalog, leadership, problems, now } = context;
-  const ofStores = catalog.stores
+/** The problems in the last heartbeats of the live stores. */
+const storeReports = (context: CallContext): { readonly id: number; readonly line: string }[] =>
+  context.catalog.stores
     .filter(({ id }) => isStoreLive(context, id))
     .flatMap(({ id }) =>
-      (idMap.get(leadership.lastContact, id)?.problems ?? []).map((line) => `store ${id}: ${line}`),
+      (idMap.get(context.leadership.lastContact, id)?.problems ?? []).map((line) => ({ id, line })),
     );
-  return [...describeProblems(problems, now), ...ofStores];
-}
+
+/** The subjects, such as `store 3`, of the reports that a store does not answer. */
+const silentStores = (context: CallContext): ReadonlySet<string | undefined> =>
+  new Set(
+    storeReports(context)
+      .filter(({ line }) => line.startsWith(SILENT_STORE))
+      .map(({ line }) => line.split(": ")[1]),
+  );
+
+/** The problems that the leader and the live stores have logged, but for those in `storeRows`. */
+export const reportedProblems = (context: CallContext): readonly string[] => [
+  ...describeProblems(context.problems, context.now),
+  ...storeReports(context)
+    .filter(({ line }) => !line.startsWith(SILENT_STORE))
+    .map(({ id, line }) => `store ${id}: ${line}`),
+];

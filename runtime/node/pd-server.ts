@@ -28,8 +28,10 @@ import type { Health } from "../service/health.ts";
 import { createHttpServer } from "../http/server.ts";
 import type { HttpServer } from "../http/server.ts";
 import type { Logger } from "../log.ts";
-import { createMemberDirectory, MEMBER_PATH, memberAnswer } from "../peers/member-directory.ts";
+import { createMemberDirectory, MEMBER_PATH } from "../peers/member-directory.ts";
 import type { MemberDirectory } from "../peers/member-directory.ts";
+import { MemberChecks } from "../peers/member-problems.ts";
+import { readClocks } from "../clock.ts";
 import { LatencyTable } from "../metrics/latency.ts";
 import { createTransport } from "../peers/network.ts";
 import type { Transport } from "../peers/network.ts";
@@ -136,10 +138,12 @@ class Member {
     });
     this.#driver = this.#host.driver;
     const { name, clientUrls, tls } = settings;
+    const checks = new MemberChecks();
     this.#members = createMemberDirectory(
       name,
       clientUrls,
       () => engine.membersOf(this.#driver.state),
+      () => checks.problems(this.#driver.state, readClocks().monotonicMs),
       tls,
     );
     this.#health = createHealth([PD_SERVICE.name]);
@@ -173,7 +177,7 @@ class Member {
       call: ({ method, request }) => this.#host.requests.outcome(method, request),
     });
     this.#http = createHttpServer(this.#guard.routes(routes));
-    const own = new Map([[MEMBER_PATH, memberAnswer(name, clientUrls)]]);
+    const own = new Map([[MEMBER_PATH, () => this.#members.page()]]);
     this.#peerHttp = createHttpServer(this.#guard.routes(own, "node"));
   }
 

@@ -44,6 +44,6 @@ function healthOf({ driver, members }: ApiContext): readonly object[] {
     name,
     member_id: id,
     client_urls: members.clientUrls(name),
-    health: members.answers(name),
+    health: members.problem(name) === undefined,
   }));
 }

@@ -1,79 +1,98 @@
 /**
- * Where clients reach the other members of the placement driver. Members are configured with each
- * other's peer URLs alone; each tells its client URLs on its peer port, and is asked until it did.
+ * The client URLs and the health of the PD members. Members are configured only with each other's
+ * peer URLs. Each serves its client URLs and the problems that it has observed on its peer port,
+ * and polls the others for theirs.
  */
 import { fetchText } from "../http/client.ts";
 import { json } from "../http/server.ts";
-import type { Answer } from "../http/server.ts";
+import type { Page } from "../http/server.ts";
 import { clientTls } from "../network/tls.ts";
 import type { NodeTls } from "../network/tls.ts";
+import type { MemberProblems } from "./member-problems.ts";
 
-/** Where a member says who it is. */
+/** The route of `MemberDirectory.page`, on the peer port. */
 export const MEMBER_PATH = "/rutile/member";
 
 export interface MemberDirectory {
-  /** What is known of the member with this name; empty where it has not answered yet. */
+  /** Empty until the member has answered. */
   clientUrls(name: string): readonly string[];
-  /** Whether the member answered when it was last asked. This one always does. */
+  /** Whether the member answered the last poll. Always true of this member. */
   answers(name: string): boolean;
+  /** Why the member cannot count towards a quorum, by its own report or another member's. */
+  problem(name: string): string | undefined;
+  page(): Page;
   stop(): void;
 }
 
-interface Known {
+interface Member {
   readonly name: string;
   readonly peerUrls: readonly string[];
   readonly clientUrls: readonly string[];
 }
 
-const ASK_EVERY_MS = 500;
-const REFRESH_EVERY_MS = 3000;
-const ASK_WITHIN_MS = 1000;
-const MAX_PAGE_BYTES = 1 << 20;
+interface Report {
+  readonly clientUrls: readonly string[];
+  readonly problems: MemberProblems;
+}
 
-export const memberAnswer =
-  (name: string, clientUrls: readonly string[]): Answer =>
-  () =>
-    json({ name, client_urls: clientUrls });
+/** While a member has a problem, and otherwise. */
+const FAST_POLL_MS = 500;
+const POLL_MS = 3000;
+const POLL_TIMEOUT_MS = 1000;
+const MAX_PAGE_BYTES = 1 << 20;
+const MAX_PROBLEM_LENGTH = 512;
 
 export function createMemberDirectory(
   self: string,
   clientUrls: readonly string[],
-  members: () => readonly Known[],
+  members: () => readonly Member[],
+  localProblems: () => MemberProblems,
   tls: NodeTls | undefined,
 ): MemberDirectory {
-  const known = new Map<string, readonly string[]>([[self, clientUrls]]);
-  let answering = new Set([self]);
-  let refreshedAt = 0;
+  const urls = new Map<string, readonly string[]>([[self, clientUrls]]);
+  /** Of the last poll. Undefined for a member that did not answer. */
+  let reports = new Map<string, Report | undefined>();
+  let polledAt = 0;
   let timer: NodeJS.Timeout | undefined;
   let stopped = false;
-  const refresh = async (): Promise<void> => {
-    const others = members().filter(({ name }) => name !== self);
-    const isDue = performance.now() - refreshedAt >= REFRESH_EVERY_MS;
-    if (isDue || others.some(({ name }) => !answering.has(name))) await askAll(others);
-    if (stopped) return;
-    timer = setTimeout(() => void refresh(), ASK_EVERY_MS);
-    timer.unref();
-  };
-  const askAll = async (others: readonly Known[]): Promise<void> => {
-    refreshedAt = performance.now();
-    const answered = new Set([self]);
-    await Promise.all(
-      others.map(async ({ name, peerUrls }) => {
-        for (const url of peerUrls) {
-          const urls = await askMember(url, name, tls);
-          if (urls === undefined) continue;
-          known.set(name, urls);
-          answered.add(name);
-        }
-      }),
+  const answers = (name: string): boolean => name === self || reports.get(name) !== undefined;
+  const problem = (name: string): string | undefined => {
+    if (!answers(name)) return "is unreachable";
+    const local = localProblems();
+    const own = (name === self ? local : reports.get(name)?.problems)?.get(name);
+    // A member with a problem of its own may be wrong about the others.
+    const others = [...reports].map(([by, report]) =>
+      report?.problems.has(by) === false ? report.problems.get(name) : undefined,
     );
-    answering = answered;
+    return own ?? local.get(name) ?? others.find((found) => found !== undefined);
   };
-  void refresh();
+  const poll = async (): Promise<void> => {
+    const hasProblem = members().some(({ name }) => problem(name) !== undefined);
+    if (hasProblem || performance.now() - polledAt >= POLL_MS) {
+      polledAt = performance.now();
+      const others = members().filter(({ name }) => name !== self);
+      const fetching = others.map(async (member) => {
+        const report = await fetchReport(member, tls);
+        if (report !== undefined) urls.set(member.name, report.clientUrls);
+        return [member.name, report] as const;
+      });
+      reports = new Map(await Promise.all(fetching));
+    }
+    if (!stopped) timer = setTimeout(() => void poll(), FAST_POLL_MS).unref();
+  };
+  void poll();
   return {
     clientUrls: (name) =>
-      known.get(name) ?? members().find((one) => one.name === name)?.clientUrls ?? [],
-    answers: (name) => answering.has(name),
+      urls.get(name) ?? members().find((one) => one.name === name)?.clientUrls ?? [],
+    answers,
+    problem,
+    page() {
+      const unreachable = [...reports.keys()]
+        .filter((name) => !answers(name))
+        .map((name) => [name, `is unreachable from ${self}`] as const);
+      const problems = Object.fromEntries([...localProblems(), ...unreachable]);
+      return json({ name: self, client_urls: clientUrls, problems });
+    },
     stop() {
       stopped = true;
       clearTimeout(timer);
@@ -81,23 +100,29 @@ export function createMemberDirectory(
   };
 }
 
-/** Undefined where the member does not answer, or is another one. */
-async function askMember(
-  url: string,
-  name: string,
+/** Undefined if the member does not answer, or another one answers at its URLs. */
+async function fetchReport(
+  { name, peerUrls }: Member,
   tls: NodeTls | undefined,
-): Promise<readonly string[] | undefined> {
-  try {
-    const said = JSON.parse(await pageAt(url, MEMBER_PATH, tls)) as {
-      name?: unknown;
-      client_urls?: unknown;
-    };
-    if (said.name !== name || !Array.isArray(said.client_urls)) return undefined;
-    return said.client_urls.filter((item): item is string => typeof item === "string");
-  } catch {
-    // It is down or is starting; it will be asked again.
-    return undefined;
+): Promise<Report | undefined> {
+  for (const url of peerUrls) {
+    try {
+      const page = JSON.parse(await pageAt(url, MEMBER_PATH, tls)) as Record<string, unknown>;
+      const clientUrls = page["client_urls"];
+      if (page["name"] !== name || !Array.isArray(clientUrls)) continue;
+      // Releases up to 0.4.0 report no problems.
+      const problems = Object.entries(page["problems"] ?? {}).map(
+        ([member, text]) => [member, String(text).slice(0, MAX_PROBLEM_LENGTH)] as const,
+      );
+      return {
+        clientUrls: clientUrls.filter((item) => typeof item === "string"),
+        problems: new Map(problems),
+      };
+    } catch {
+      // The member is down or starting. The next poll tries again.
+    }
   }
+  return undefined;
 }
 
 /** The body of a member's reply, whatever its status. */
@@ -105,7 +130,7 @@ export async function pageAt(
   url: string,
   path: string,
   tls: NodeTls | undefined,
-  timeoutMs: number = ASK_WITHIN_MS,
+  timeoutMs: number = POLL_TIMEOUT_MS,
 ): Promise<string> {
   const call = { path, tls: tls && clientTls(tls), timeoutMs, maxBytes: MAX_PAGE_BYTES };
   return (await fetchText(url, call)).text;

@@ -19,6 +19,7 @@ import { registryOf } from "../pd-api/context.ts";
 import type { ApiContext } from "../pd-api/context.ts";
 import { withLogLevel } from "../pd-api/log-level.ts";
 import { pdApiRoutes } from "../pd-api/router.ts";
+import { healthFamilies } from "./health-status.ts";
 import { metricsWithRegionStatus } from "./region-status.ts";
 
 const SET_CONFIG = "POST /pd/api/v1/config";
@@ -33,7 +34,8 @@ export interface Observed extends ApiContext {
 
 export function placementRoutes(observed: Observed): Routes {
   const metrics = placementMetrics(observed);
-  metrics.add(expiryFamily(observed.tls));
+  for (const family of [expiryFamily(observed.tls), ...healthFamilies(observed)])
+    metrics.add(family);
   const api = new Map(pdApiRoutes(observed));
   return new Map([
     ...api,

@@ -3,7 +3,14 @@ import fc from "fast-check";
 import * as assert from "uvu/assert";
 import { borderAt, Model } from "../../bench/scale/model.ts";
 import { EMPTY_KEY, hex, Key } from "../../engine/base/bytes.ts";
-import { PeerStat, QueryStats, StoreStats } from "../../engine/protocol/gen/pdpb.ts";
+import {
+  PeerStat,
+  QueryStats,
+  StoreHeartbeatRequest,
+  StoreStats,
+} from "../../engine/protocol/gen/pdpb.ts";
+import { SILENT_STORE } from "../../engine/base/problems.ts";
+import { isUnavailable } from "../../runtime/dashboard/health.ts";
 import { HeatHistory, SAMPLE_MS, WINDOWS } from "../../runtime/dashboard/heat-history.ts";
 import { project } from "../../runtime/dashboard/heat-sample.ts";
 import type { Axis, Sample } from "../../runtime/dashboard/heat-sample.ts";
@@ -62,6 +69,33 @@ test("health follows the stores, and replies stay small at 12,000 regions", asyn
   const page = await listRegions(model.member.context, filter);
   assert.equal([page.regions.length, page.next], [10_000, hex(borderAt(10_000))]);
   assert.is((await listRegions(model.member.context, { ...filter, store: 4 })).regions.length, 1);
+});
+
+test("a store that sends heartbeats is named if its peers cannot reach it, or its disk is full", async () => {
+  const model = modelOf(3);
+  model.run(500);
+  const { member } = model;
+  const heartbeat = (storeId: number, available: number, problems: string[]): void => {
+    const stats = StoreStats.make({ storeId, capacity: 2 ** 40, available });
+    const request = StoreHeartbeatRequest.make({ header: member.header, stats, problems });
+    member.send("StoreHeartbeat", request, () => undefined);
+  };
+  model.stores[0]!.heartbeatAtMs = model.stores[1]!.heartbeatAtMs = Number.POSITIVE_INFINITY;
+  heartbeat(1, 2 ** 40, [`${SILENT_STORE}: store 3: cut off`]);
+  heartbeat(2, 0, []);
+  model.run(100);
+  const { health, stores } = await overviewOf(member.context, []);
+  assert.equal(health, {
+    status: "degraded",
+    problems: [
+      "store 2 at store2:20002: disk full, low space",
+      "store 3 at store3:20003: does not answer other stores",
+    ],
+  });
+  assert.equal(
+    stores.rows.filter(isUnavailable).map(({ id }) => id),
+    [2, 3],
+  );
 });
 
 test("a hot region among 10,000 keeps its rate, and unlisted load is spread", async () => {

@@ -5,6 +5,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
+import type { Members } from "../../engine/placement/admin/dashboard-types.ts";
 import { pdSettings } from "../../runtime/config/pd.ts";
 import type { RunningNode } from "../../runtime/node/node.ts";
 import { startPdServer } from "../../runtime/node/pd-server.ts";
@@ -65,9 +66,31 @@ test("an empty member waits until the old one is removed, and then serves again"
       Promise.resolve(lines.some((line) => /^pd2: .*DELETE .*members\/name\/pd2/.test(line)));
     await eventually("the operator is told what to do", isTold);
     assert.not(await isHealthy("pd2"));
+    const get = async (name: string, path: string): Promise<string> =>
+      (await fetch(url(name, "client") + path, { headers })).text();
+    await eventually("the overview names pd2 and the remedy", async () =>
+      /placement member pd2 has not joined: .*DELETE/.test(
+        await get("pd1", "/dashboard/api/overview"),
+      ),
+    );
+    for (const name of ["pd1", "pd3"]) {
+      await eventually(`${name} reports only pd2 as unhealthy`, async () => {
+        const all = JSON.parse(await get(name, "/pd/api/v1/health")) as {
+          name: string;
+          health: boolean;
+        }[];
+        return all.every((member) => member.health === (member.name !== "pd2"));
+      });
+    }
+    const metrics = (await get("pd1", "/metrics")) + (await get("pd3", "/metrics"));
+    assert.match(metrics, 'pd_member_unavailable{member="pd2"} 1');
     assert.match(await remove("pd4"), "not found, pd: pd4");
     await eventually("pd2 is removed", async () => (await remove("pd2")) === "removed, pd: pd2");
     await eventually("pd2 has a leader", () => isHealthy("pd2"));
+    await eventually("no member has a problem", async () => {
+      const { members } = JSON.parse(await get("pd1", "/dashboard/api/members")) as Members;
+      return members.length === 3 && members.every(({ problem }) => problem === undefined);
+    });
   } finally {
     for (const node of nodes.values()) await node.stop();
     rmSync(directory, { recursive: true });

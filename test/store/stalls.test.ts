@@ -7,6 +7,7 @@ import {
   StoreHeartbeatResponse,
 } from "../../engine/protocol/gen/pdpb.ts";
 import { suite } from "../harness.ts";
+import { RunningCluster } from "./clients.ts";
 import type { Cluster, Node } from "./harness.ts";
 import { MergeCluster } from "./merge-cluster.ts";
 import { keys, KIB, leaveFree, RESERVE, SpaceCluster } from "./space-kit.ts";
@@ -50,6 +51,33 @@ test("the leader of a new region reports at once that its followers are no longe
   cluster.split("c");
   is(reports.join(), "2,0");
 });
+
+for (const change of [{}, { hibernation: { idleMs: 1000, checkMs: 60_000 } }]) {
+  const mode = "hibernation" in change ? "with" : "without";
+  test(`a leader names a store that is cut off for as long as it is, ${mode} leases`, () => {
+    const cluster = new RunningCluster(3, change);
+    const all = (): string => cluster.nodes.map((node) => problemsOn(cluster, node)).join("");
+    const { node: leader } = cluster.leaderAt("");
+    const cut = cluster.nodes.find((node) => node !== leader)!;
+    cluster.run(10_000);
+    is(all(), "");
+    const perform = cluster.perform.bind(cluster);
+    cluster.perform = (node, effects) =>
+      perform(node, node === cut ? effects.filter(({ type }) => type !== "send") : effects);
+    cut.misses = () => true;
+    const expected = `a store does not answer Raft messages: store ${cut.state!.identity!.store}: it is down, frozen or cut off from this store`;
+    cluster.run(5000);
+    is(all(), expected);
+    for (let i = 0; i < 20; i++) {
+      cluster.run(10_000);
+      is(problemsOn(cluster, leader), expected);
+    }
+    cluster.perform = perform;
+    cut.misses = () => false;
+    cluster.run(5000);
+    is(all(), "");
+  });
+}
 
 test("a merge that waits for a replica is reported", () => {
   const cluster = new MergeCluster();

@@ -117,10 +117,11 @@ function showStatus(tone: Tone, title: string, details: readonly string[]): void
   update(status, element("strong", {}, title), element("ul", {}, ...items));
 }
 
-function memberBadge({ name, url, leader, reachable }: MemberRow): HTMLElement {
-  const made = reachable
-    ? badge(leader ? "good" : "plain", `${name} ${leader ? "leader" : "follower"}`)
-    : badge("bad", `${name} unreachable`);
+function memberBadge({ name, url, leader, reachable, problem }: MemberRow): HTMLElement {
+  const made =
+    problem === undefined
+      ? badge(leader ? "good" : "plain", `${name} ${leader ? "leader" : "follower"}`)
+      : badge("bad", `${name} ${reachable ? "unhealthy" : "unreachable"}`);
   made.title = url;
   return made;
 }

@@ -16,6 +16,8 @@ export interface MemberRow {
   readonly url: string;
   readonly leader: boolean;
   readonly reachable: boolean;
+  /** Why it cannot count towards a quorum, such as `knows no leader`. */
+  readonly problem?: string | undefined;
 }
 
 /** As seen by the member `self`. */

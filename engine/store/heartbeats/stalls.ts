@@ -1,31 +1,68 @@
 /** Finds replicas that make no progress, for the log and for `ctl health`. */
 import { allows } from "../../base/features.ts";
-import { describeProblems, withoutProblems } from "../../base/problems.ts";
+import type { StoreId } from "../../base/ids.ts";
+import { describeProblems, SILENT_STORE, withoutProblems } from "../../base/problems.ts";
 import { firstIndex, isLeader, leader } from "../../raft/query.ts";
 import type { Progress } from "../../raft/progress.ts";
 import { isInitialized } from "../../region/descriptor.ts";
 import { isDetached } from "../../region/detached.ts";
 import { type Replica, storeOf } from "../../region/replica.ts";
 import { noteProblem } from "../../region/turn.ts";
+import { isHibernating, raftWithContact } from "../../region/wake.ts";
 import { isStoreFull } from "../flow/disk-full.ts";
 import type { HeartbeatsTurn } from "./turn.ts";
 
 const NO_LEADER = "a replica has no leader";
 const PENDING = "a peer stays pending";
 const MERGING = "a merge does not finish";
-const GRACE_MS = { [NO_LEADER]: 30_000, [PENDING]: 60_000, [MERGING]: 60_000 } as const;
+const GRACE_MS = {
+  [NO_LEADER]: 30_000,
+  [PENDING]: 60_000,
+  [MERGING]: 60_000,
+  // Two heartbeats must observe it, because this process may have been paused before the first.
+  [SILENT_STORE]: 1000,
+} as const;
+/** After this many election timeouts without a response, a store counts as silent. */
+const SILENT_TIMEOUTS = 2;
 
 /** Runs with each store heartbeat, and returns the problems that it is to carry. */
 export function checkStalls(turn: HeartbeatsTurn, replicas: readonly Replica[]): readonly string[] {
   for (const replica of replicas) {
     if (isInitialized(replica.region) && !isDetached(replica)) checkReplica(turn, replica);
   }
+  checkSilentStores(turn);
   const { now } = turn;
   turn.problems = withoutProblems(
     turn.problems,
     ({ message, lastMs }) => message in GRACE_MS && lastMs < now.monotonicMs,
   );
   return allows(turn.level, "store_problems") ? describeProblems(turn.problems, now) : [];
+}
+
+/** Reports the stores that none of this store's leaders hears from. They may still reach PD. */
+function checkSilentStores(turn: HeartbeatsTurn): void {
+  const sinceMs = turn.now.monotonicMs - SILENT_TIMEOUTS * turn.config.raft.electionMs;
+  const { contacts } = turn.replicas.activity;
+  const hasSilentContact = [...contacts.values()].some(({ seenAt }) => seenAt < sinceMs);
+  const isHeard = new Map<StoreId, boolean>();
+  for (const replica of hasSilentContact ? turn.replicas.all() : turn.replicas.active()) {
+    if (!isLeader(replica.raft) || isDetached(replica)) continue;
+    const { peers } = isHibernating(turn, replica) ? raftWithContact(turn, replica) : replica.raft;
+    for (const { peer, heardMs } of peers) {
+      const store = storeOf(replica, peer);
+      if (store === undefined || isHeard.get(store) === true) continue;
+      isHeard.set(store, Math.max(heardMs, contacts.get(store)?.seenAt ?? heardMs) >= sinceMs);
+    }
+  }
+  for (const [store, heard] of isHeard) {
+    if (heard) continue;
+    noteProblem(turn, {
+      message: SILENT_STORE,
+      subject: `store ${store}`,
+      cause: "it is down, frozen or cut off from this store",
+      graceMs: GRACE_MS[SILENT_STORE],
+    });
+  }
 }
 
 function checkReplica(turn: HeartbeatsTurn, replica: Replica): void {

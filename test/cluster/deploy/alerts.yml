@@ -6,7 +6,8 @@ tests:
       - { series: 'up{job="rutile-store"}', values: 1x30 0x30 }
       - { series: tikv_node_store_up, values: 1x30 0x30 }
       - { series: pd_server_is_leader, values: 1x30 0x30 }
-      - { series: 'pd_cluster_status{type="store_down_count"}', values: 0x30 1x30 }
+      - { series: 'pd_store_unavailable{store="1",address="a"}', values: 0x30 1x30 }
+      - { series: 'pd_member_unavailable{member="pd1"}', values: 0x30 1x30 }
       - { series: 'pd_regions_status{type="miss-peer-region-count"}', values: 0x30 1x30 }
       - { series: tikv_store_disk_trouble, values: 0x30 1x30 }
       - { series: 'tikv_store_size_bytes{type="capacity"}', values: 100x60 }
@@ -25,7 +26,7 @@ tests:
       - { expr: ALERTS, eval_time: 30m, exp_samples: [] }
       - expr: count(count by (alertname) (ALERTS{alertstate="firing"}))
         eval_time: 60m
-        exp_samples: [{ labels: "{}", value: 13 }]
+        exp_samples: [{ labels: "{}", value: 14 }]
   - interval: 1m
     input_series:
       # The timestamp of one hour after the epoch.
