@@ -104,9 +104,13 @@ export const replyTooLarge = (regionId: number, entrySize: number, limit: number
     raftEntryTooLarge: RaftEntryTooLarge.make({ regionId, entrySize }),
   });
 
-export const raftEntryTooLarge = (regionId: number, entrySize: number): RegionError =>
+export const raftEntryTooLarge = (
+  regionId: number,
+  entrySize: number,
+  limit: number,
+): RegionError =>
   RegionError.make({
-    message: `raft entry is too large, region ${regionId}, entry size ${entrySize}`,
+    message: `raft entry is too large, region ${regionId}, entry size ${entrySize}, limit ${limit} (raftstore.raft-entry-max-size)`,
     raftEntryTooLarge: RaftEntryTooLarge.make({ regionId, entrySize }),
   });
 

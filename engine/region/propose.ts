@@ -69,7 +69,7 @@ export function pack(
     }
     const size = sizeOf(write.commands);
     if (size > turn.config.maxEntryBytes) {
-      fail(turn, write.part, raftEntryTooLarge(replica.region.id, size));
+      fail(turn, write.part, raftEntryTooLarge(replica.region.id, size, turn.config.maxEntryBytes));
       continue;
     }
     if (bytes + size > turn.config.batchBytes) close();

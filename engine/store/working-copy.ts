@@ -95,6 +95,7 @@ export function openTurn(
       waitQueues: scheduler.waitQueues,
       destroying: scheduler.destroying,
       ingesting: scheduler.ingesting,
+      deleting: scheduler.deleting,
     },
     deadlock: state.deadlock,
     space: state.space,

@@ -30,4 +30,18 @@ export const OPERATION_BUGS: readonly PlantedBug[] = [
     ],
     scenarios: ["merges"],
   },
+  {
+    id: "O03",
+    name: "a commit is evaluated while a deletion of its range is in the log",
+    source: "Rutile 0.4.0",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/store/scheduler/deleting.ts",
+        find: "if (found === undefined) return false;",
+        replace: "if (found === undefined || keys.length > 0) return false;",
+      },
+    ],
+    scenarios: ["protocol-transactions"],
+  },
 ];

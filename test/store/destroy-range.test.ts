@@ -1,7 +1,11 @@
 import * as assert from "uvu/assert";
 import type { Key } from "../../engine/base/bytes.ts";
 import type { Ticket } from "../../engine/base/ids.ts";
-import { Context, UnsafeDestroyRangeRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
+import {
+  Context,
+  DeleteRangeRequest,
+  UnsafeDestroyRangeRequest,
+} from "../../engine/protocol/gen/kvrpcpb.ts";
 import { suite } from "../harness.ts";
 import { commitCall, getCall, LATE, prewriteCall, said } from "./calls.ts";
 import { RunningCluster } from "./clients.ts";
@@ -102,6 +106,32 @@ test("nothing is forwarded below feature level 3", () => {
   assert.is(cluster.errorOf(cluster.begin(cluster.followers[0])), "");
   assert.equal(cluster.values(), ["v", "v", "v"]);
 });
+
+for (const method of ["KvDeleteRange", "UnsafeDestroyRange"] as const) {
+  test(`a commit behind ${method} in the log leaves no record; other keys do not wait`, () => {
+    const cluster = new Destroyer();
+    const { leader } = cluster;
+    const [context, startTs] = [cluster.context(), LATE + 2n];
+    const values = { b: "short", d: "long".repeat(300), f: "outside" };
+    for (const [key, value] of Object.entries(values))
+      assert.is(said(cluster.send(prewriteCall(context, key, value, startTs))), "done");
+    for (const node of cluster.followers) node.misses = ({ type }) => type === "raft";
+    const request = DeleteRangeRequest.make({ context, startKey: "b" as Key, endKey: "f" as Key });
+    if (method === "KvDeleteRange") cluster.ask(leader, { method, request });
+    else cluster.begin(leader);
+    const commits = Object.keys(values).map((key) =>
+      cluster.ask(leader, commitCall(context, key, startTs, startTs + 1n)),
+    );
+    assert.equal(leader.state?.scheduler.deleting[0]?.waiting, commits.slice(0, 2));
+    for (const node of cluster.followers) node.misses = () => false;
+    cluster.run(1000);
+    const isDone = commits.map((ticket) => said(cluster.replies.get(ticket)!) === "done");
+    assert.equal(isDone, [false, false, true]);
+    const read = (key: string): string => said(cluster.send(getCall(context, key, startTs + 2n)));
+    assert.equal(Object.keys(values).map(read), ["none", "none", "outside"]);
+    assert.equal(leader.state?.scheduler.deleting, []);
+  });
+}
 
 test("a call for another cluster destroys nothing", () => {
   const cluster = new Destroyer();

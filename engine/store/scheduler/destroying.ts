@@ -30,6 +30,7 @@ import { reply, type ApplyResult } from "../../region/turn.ts";
 import { refuse } from "../admission/errors.ts";
 import { takeTicket } from "../context.ts";
 import { addToBatch } from "./batch.ts";
+import { endDeletion, noteDeletion } from "./deleting.ts";
 import type { SchedulerTurn } from "./turn.ts";
 import type { Destruction } from "./state.ts";
 
@@ -118,6 +119,7 @@ function begin(
     const { operations } = deleteRange(request, bounds);
     if (operations.length === 0) continue;
     addToBatch(turn, replica, operations, { ticket, method: "KvDeleteRange", commands: 0 });
+    noteDeletion(turn, ticket, operations);
     left += 1;
   }
   const deadlineAt = turn.now.monotonicMs + FORWARD_TIMEOUT_MS;
@@ -130,6 +132,7 @@ export function onDestroyed(turn: SchedulerTurn, { ticket, error }: ApplyResult)
   if (under === undefined) return;
   const left = under.left - 1;
   assert(left >= 0, "each region settles its part once");
+  if (left === 0) endDeletion(turn, ticket);
   update(turn, { ...under, left, problem: under.problem || (error?.message ?? "") });
 }
 

@@ -21,6 +21,14 @@ export interface Scheduler {
   readonly destroying: Destroying;
   /** See `ingesting.ts`. */
   readonly ingesting: readonly (KeyRange & { readonly ticket: Ticket })[];
+  /** See `deleting.ts`. */
+  readonly deleting: readonly PendingDeletion[];
+}
+
+interface PendingDeletion extends KeyRange {
+  readonly ticket: Ticket;
+  /** The writes that wait for it, in order of arrival. */
+  readonly waiting: readonly Ticket[];
 }
 
 export const emptyScheduler = (): Scheduler => ({
@@ -28,6 +36,7 @@ export const emptyScheduler = (): Scheduler => ({
   waitQueues: noWaiters(),
   destroying: tree.empty(),
   ingesting: [],
+  deleting: [],
 });
 
 export const runningOf = ({ running }: Scheduler, ticket: Ticket): Running | undefined =>

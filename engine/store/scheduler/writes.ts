@@ -35,6 +35,7 @@ import { admit, checkContext } from "../admission/checks.ts";
 import { answerError } from "../admission/errors.ts";
 import { isSynced, showLocks, forgetLocks } from "../timestamps/max-ts.ts";
 import { addToBatch } from "./batch.ts";
+import { awaitDeletion, endDeletion, noteDeletion } from "./deleting.ts";
 import { expireDestructions, onDestroyed } from "./destroying.ts";
 import {
   admitFlashback,
@@ -181,7 +182,7 @@ function evaluateCall(turn: SchedulerTurn, ticket: Ticket): void {
     else nextPart(turn, running, replica);
   } else if (needsSyncedMaxTs(call) && !isSynced(turn, replica)) {
     endWith(turn, running, maxTimestampNotSynced());
-  } else {
+  } else if (!awaitDeletion(turn, ticket, running.part.keys)) {
     const rejection = rejectionByIngestion(turn, running.part.keys);
     if (rejection !== undefined) endWith(turn, running, rejection);
     else evaluatePart(turn, running, running.part, replica);
@@ -290,7 +291,7 @@ function replicate(
   assert(isLeader(replica.raft), "only a leader replicates a write");
   const size = sizeOf(operations);
   if (size > turn.config.maxEntryBytes) {
-    endWith(turn, running, raftEntryTooLarge(replica.region.id, size));
+    endWith(turn, running, raftEntryTooLarge(replica.region.id, size, turn.config.maxEntryBytes));
     return;
   }
   showLocks(turn, memoryLocks);
@@ -298,6 +299,7 @@ function replicate(
   const progress = { part, response, memoryLocks, released, operations, skipped };
   setRunning(turn, withProgress(running, progress));
   addToBatch(turn, replica, operations, { ticket, method: call.method, commands: 0 });
+  noteDeletion(turn, ticket, operations);
 }
 
 /** The command's entry was applied, or the command has failed. */
@@ -308,6 +310,7 @@ function onApplyResult(turn: SchedulerTurn, { ticket, error }: ApplyResult): voi
     onIngestSettled(turn, { ticket, error });
     return;
   }
+  endDeletion(turn, ticket);
   forgetLocks(turn, running.memoryLocks);
   if (error !== undefined) {
     endWith(turn, running, error);
@@ -371,5 +374,6 @@ export function retry(turn: SchedulerTurn, running: Running): void {
 export function abandonWrites(turn: SchedulerTurn, error: RegionError): void {
   for (const result of turn.applyResults.splice(0)) onApplyResult(turn, result);
   for (const running of idMap.values(turn.scheduler.running)) endWith(turn, running, error);
+  turn.scheduler.deleting = [];
   expireDestructions(turn, Number.POSITIVE_INFINITY);
 }

@@ -46,6 +46,7 @@ function* storeItems(world: World, machine: StoreMachine, state: StoreState): It
   for (const { staged } of imports.incoming) yield `incoming tables ${staged.id}`;
   for (const { id } of storage.tree.staged) yield `staged tables ${id}`;
   for (const { ticket } of scheduler.ingesting) yield `the closed range of ingestion ${ticket}`;
+  for (const { ticket } of scheduler.deleting) yield `the range of deletion ${ticket}`;
   for (const { ticket } of [...disk.unsynced, ...disk.fileWrites]) yield `disk write ${ticket}`;
   for (const [, { ticket, purpose }] of tree.entries(state.pd.calls.byTicket))
     yield `PD call ${ticket} (${purpose.type})`;

@@ -37,6 +37,7 @@ export async function finishRound(round: TxnRound, inspected: readonly Key[]): P
   const task = pickWeighted<Task | undefined>(round.random, [
     [round.keys.length > 5 ? 0 : 5, undefined],
     [2, deleteSomeRange],
+    [3, deleteDuringCommit],
     [calm, destroySomeRange],
     [3 * calm, flashBack],
     [2 * calm, ingestVersions],
@@ -78,6 +79,17 @@ async function deleteSomeRange(round: TxnRound): Promise<void> {
     const { start, end } = within({ start: startKey, end: endKey }, region);
     return { startKey: start, endKey: end, notifyOnly };
   });
+}
+
+/** The commit arrives while the deletion is in the log, and must not be applied behind it. */
+async function deleteDuringCommit(round: TxnRound): Promise<void> {
+  const key = round.oneOf(round.keys);
+  const { startTs: startVersion } = await prewritePlain(round, [key], () => Op.Put);
+  const commitVersion = await round.timestamp();
+  await Promise.all([
+    round.send(key, "KvDeleteRange", { startKey: key, endKey: keyAfter(key) }),
+    round.send(key, "KvCommit", { keys: [key], startVersion, commitVersion }),
+  ]);
 }
 
 function requireCalm({ connection }: TxnRound): void {
