@@ -89,10 +89,10 @@ const transactional = (client: TxnClient, range: KeyRange, options: ReadOptions)
       yield { key: keyFromBytes(key), value, expiresAtMs };
   },
   async write(pairs, overwrite) {
-    const written = await commitEntries(client, options, async (t) =>
-      absent(pairs, overwrite ? [] : await t.batchGet(keysOf(pairs), options), 1),
+    const entries = pairs.map((pair) => ({ ...pair, expiresAt: pair.expiresAtMs }));
+    return await commitEntries(client, options, entries, async (t, part) =>
+      absent(part, overwrite ? [] : await t.batchGet(keysOf(part), options), 1),
     );
-    return written.length;
   },
 });
 

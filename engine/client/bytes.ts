@@ -3,6 +3,7 @@ import { escaped, type Key, keyFromBytes, keyToBytes } from "../base/bytes.ts";
 import { likelyTupleText } from "../base/tuple-text.ts";
 import { readUtf8, utf8Size, writeUtf8 } from "../protocol/utf8.ts";
 import { misuse } from "./arguments.ts";
+import { ClientError } from "./errors.ts";
 
 /** Bytes, or text that stands for its UTF-8 bytes. */
 export type BytesLike = Uint8Array | string;
@@ -11,9 +12,17 @@ export type BytesLike = Uint8Array | string;
 export const bytesOf = (value: BytesLike): Uint8Array =>
   typeof value === "string" ? utf8(value) : new Uint8Array(given(value));
 
+/** Far above what stores accept by default. Encoding a longer key would block the process. */
+export const MAX_KEY_BYTES: number = 4 << 20;
+
 export function keyOf(key: BytesLike): Key {
-  if (typeof key !== "string") return keyFromBytes(given(key));
-  return NOT_ASCII.test(key) ? keyFromBytes(utf8(key)) : (key as Key);
+  const plain = typeof key === "string" ? key : given(key);
+  if (plain.length > MAX_KEY_BYTES) {
+    const text = `max key size exceeded, size: ${plain.length}, limit of the client: ${MAX_KEY_BYTES}`;
+    throw new ClientError("refused", `${text} (storage.max-key-size is 8 KiB by default)`);
+  }
+  if (typeof plain !== "string") return keyFromBytes(plain);
+  return NOT_ASCII.test(plain) ? keyOf(utf8(plain)) : (plain as Key);
 }
 
 const NOT_ASCII = /[\u0080-\uffff]/;

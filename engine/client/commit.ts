@@ -31,6 +31,7 @@ import type { CommitMode } from "./events.ts";
 import { describeLock, keyFailure, lockConflict, prewriteFailure } from "./key-errors.ts";
 import { splitBatches, forEachBatch, mapBatches, itself, sendAll, sizeOfKey } from "./batches.ts";
 import { isOneRequest, isSmall, mutationOf, sizeOf } from "./mutations.ts";
+import { withLargestPair } from "./reply-size.ts";
 import type { LockResolver } from "./resolver.ts";
 import { Verdict } from "./verdict.ts";
 
@@ -168,7 +169,8 @@ export class Committer {
         rest = batches.filter((_, i) => done[i] !== true).flatMap(({ items }) => items);
       }
       return state;
-    } catch (error) {
+    } catch (cause) {
+      const error = withLargestPair(cause, () => this.#plan.writes.map((w) => mutationOf(...w)));
       if (!calculated) throw error;
       // A lost prewrite may have been all that a calculated commit needs.
       const committedAt = await this.#verdict.of(backoff, error);

@@ -23,13 +23,14 @@ import { listOf, pairsOf, whole } from "./arguments.ts";
 import { Backoff, TIMEOUT_MS } from "./backoff.ts";
 import { type BytesLike, bytesOf, type KeyValue, keyOf, keyValue } from "./bytes.ts";
 import { type Cluster, type ResponseOf, ONCE, REPEATABLE } from "./cluster.ts";
+import { refuseIgnored } from "./delete-options.ts";
 import { ClientError } from "./errors.ts";
 import { keyFailure } from "./key-errors.ts";
 import { RAW_PUT_RULES, RAW_RULES, RAW_SCAN_RULES } from "./options.ts";
 import { pageOf, type RangeOptions, scan } from "./paging.ts";
 import { forEachBatch, itself, type Batch, sizeOfKey } from "./batches.ts";
 import type { Signal } from "./ports.ts";
-import { readInPages, TARGET_BYTES } from "./reply-size.ts";
+import { readInPages, TARGET_BYTES, withLargestPair } from "./reply-size.ts";
 import { type CoprocessorOptions, mapRegions, type RegionResult } from "./coprocessor.ts";
 
 /** For one operation. */
@@ -120,7 +121,7 @@ export class RawClient {
           cf: cfOf(options),
           ttl,
         }),
-      }));
+      })).catch(naming([{ key: at, value: bytes }]));
       succeed(response.error);
     });
   }
@@ -152,13 +153,14 @@ export class RawClient {
         if (sent.type === "moved") return items;
         succeed(sent.response.error);
         return [];
-      });
+      }).catch(naming(all));
     });
   }
 
   /** Removes the key; one that is not there is no error. As `put` it is repeated. */
   delete(key: BytesLike, options: RawOptions = {}): Promise<void> {
     return this.#cluster.trace("delete", key, async () => {
+      refuseIgnored("delete", options, RAW_RULES);
       const at = keyOf(key);
       const response = await this.#one(at, options, (context) => ({
         method: "RawDelete",
@@ -171,6 +173,7 @@ export class RawClient {
   /** Removes these keys; atomic within a region only. */
   batchDelete(keys: readonly BytesLike[], options: RawOptions = {}): Promise<void> {
     return this.#cluster.trace("batchDelete", undefined, async () => {
+      refuseIgnored("batchDelete", options, RAW_RULES);
       await this.#each(keys, options, async (backoff, { located, items }) => {
         const sent = await this.#cluster.sendTo(backoff, located, REPEATABLE, (context) => ({
           method: "RawBatchDelete",
@@ -195,6 +198,7 @@ export class RawClient {
     options: RawOptions = {},
   ): Promise<void> {
     return this.#cluster.trace("deleteRange", undefined, async () => {
+      refuseIgnored("deleteRange", options, RAW_RULES);
       const backoff = this.#backoff(options);
       if (arguments.length < 2) {
         throw new ClientError(
@@ -234,18 +238,20 @@ export class RawClient {
       const previousValue = expected === undefined ? EMPTY_BYTES : bytesOf(expected);
       const ttl = this.#ttlOf(options);
       const backoff = this.#backoff(options);
-      const response = await this.#cluster.send(backoff, at, ONCE, (context) => ({
-        method: "RawCompareAndSwap",
-        request: RawCASRequest.make({
-          context,
-          key: at,
-          value: bytes,
-          previousNotExist: expected === undefined,
-          previousValue,
-          cf: cfOf(options),
-          ttl,
-        }),
-      }));
+      const response = await this.#cluster
+        .send(backoff, at, ONCE, (context) => ({
+          method: "RawCompareAndSwap",
+          request: RawCASRequest.make({
+            context,
+            key: at,
+            value: bytes,
+            previousNotExist: expected === undefined,
+            previousValue,
+            cf: cfOf(options),
+            ttl,
+          }),
+        }))
+        .catch(naming([{ key: at, value: bytes }]));
       succeed(response.error);
       const previous = response.previousNotExist ? undefined : response.previousValue;
       return { swapped: response.succeed, previous };
@@ -325,6 +331,12 @@ export class RawClient {
 
 /** TiKV serializes a write with `compareAndSwap` only if it has this flag. */
 const ATOMIC = { forCas: true } as const;
+
+const naming =
+  (pairs: readonly Pick<KvPair, "key" | "value">[]) =>
+  (error: unknown): never => {
+    throw withLargestPair(error, () => pairs);
+  };
 
 const cfOf = ({ columnFamily }: RawOptions): string => columnFamily ?? "";
 

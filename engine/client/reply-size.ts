@@ -2,9 +2,10 @@
  * Bounds replies in bytes. TiKV's protocol limits a read only by its number of pairs, so the client
  * derives that number from the last reply, and lowers it when a reply is refused as too large.
  */
-import type { Key } from "../base/bytes.ts";
 import type { KvPair } from "../protocol/gen/kvrpcpb.ts";
 import { payloadBytes } from "../protocol/sizes.ts";
+import { type Key, keyToBytes } from "../base/bytes.ts";
+import { keyText } from "./bytes.ts";
 import { ClientError } from "./errors.ts";
 
 /** Rutile's stores end a scan's page at this size; TiKV ignores the field that asks for it. */
@@ -14,9 +15,23 @@ const GROWTH_FACTOR = 4;
 
 /** A request or its reply exceeds a size limit; sending it again cannot help. */
 export class MessageTooLarge extends ClientError {
-  constructor(message: string) {
-    super("refused", message);
+  constructor(message: string, key?: Uint8Array) {
+    super("refused", message, key);
   }
+}
+
+/** Adds the largest of the written `pairs` to an error about size. Other errors are unchanged. */
+export function withLargestPair(
+  error: unknown,
+  pairs: () => readonly { readonly key: Key; readonly value: Uint8Array }[],
+): unknown {
+  if (!(error instanceof MessageTooLarge)) return error;
+  const { key, value } = pairs().reduce((a, b) =>
+    b.key.length + b.value.length > a.key.length + a.value.length ? b : a,
+  );
+  const name = key.length > 100 ? `${keyText(key.slice(0, 100) as Key)}...` : keyText(key);
+  const text = `cannot write key ${name} with a value of ${value.length} bytes: ${error.message}`;
+  return new MessageTooLarge(text, keyToBytes(key));
 }
 
 export class ReplySizer {

@@ -163,7 +163,7 @@ export class Retrier {
 /** What another attempt may not meet again, as it begins later. */
 const PASSING: ReadonlySet<FailureReason> = new Set(["conflict", "deadlock", "expired"]);
 
-const mayPass = (error: unknown): error is ClientError =>
+export const mayPass = (error: unknown): error is ClientError =>
   error instanceof ClientError && PASSING.has(error.reason);
 
 /** A body that has committed by itself and fails afterwards must not run again. */

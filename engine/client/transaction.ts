@@ -12,11 +12,12 @@ import { type BytesLike, bytesOf, type KeyValue, keyOf, userPair, withExpiry } f
 import type { Cluster } from "./cluster.ts";
 import { Committer } from "./commit.ts";
 import { planOf } from "./commit-plan.ts";
+import { refuseIgnored } from "./delete-options.ts";
 import { ClientError } from "./errors.ts";
 import { Heartbeat } from "./heartbeat.ts";
 import { existsError } from "./key-errors.ts";
 import { PessimisticLocks } from "./locking.ts";
-import { CALL_RULES, isSignal, PUT_RULES, SCAN_RULES } from "./options.ts";
+import { CALL_RULES, isSignal, PUT_RULES, RETRY_RULES, SCAN_RULES } from "./options.ts";
 import { PAGE, type Page, type PageRequest, scan } from "./paging.ts";
 import type { Signal } from "./ports.ts";
 import { ReadValidation } from "./read-validation.ts";
@@ -215,6 +216,7 @@ export class Transaction {
 
   /** As `put`; a key that is not there is no error. */
   async delete(key: BytesLike, options: ReadOptions = {}): Promise<void> {
+    refuseIgnored("delete", options, RETRY_RULES);
     await this.#write(keyOf(key), { type: "delete" }, options);
   }
 

@@ -2,13 +2,21 @@
  * The transactional API: snapshots of any instant, and transactions.
  */
 import type { Timestamp } from "../base/timestamp.ts";
-import { listOf } from "./arguments.ts";
+import { isAbsent, listOf, misuse } from "./arguments.ts";
 import { Backoff, TIMEOUT_MS } from "./backoff.ts";
 import { type BytesLike, bytesOf, type KeyValue, keyOf, userPair } from "./bytes.ts";
 import type { Cluster } from "./cluster.ts";
+import { refuseIgnored } from "./delete-options.ts";
 import { deleteRange, type DeleteRangeOptions } from "./delete-range.ts";
 import { type WatchEvent, Watches, type WatchOptions } from "./feed/watch.ts";
-import { BEGIN_RULES, CALL_RULES, isRecord, SCAN_RULES, SNAPSHOT_RULES } from "./options.ts";
+import {
+  BEGIN_RULES,
+  CALL_RULES,
+  isRecord,
+  RETRY_RULES,
+  SCAN_RULES,
+  SNAPSHOT_RULES,
+} from "./options.ts";
 import { scan } from "./paging.ts";
 import type { Signal } from "./ports.ts";
 import type { ReplicaOptions } from "./reading.ts";
@@ -135,6 +143,7 @@ export class TxnClient {
   /** Deletes one key in a transaction of its own. A key that does not exist is no error. */
   delete(key: BytesLike, options: RetryOptions = {}): Promise<void> {
     return this.#cluster.trace("delete", key, async () => {
+      refuseIgnored("delete", options, RETRY_RULES);
       const fixed = bytesOf(key);
       await this.#retrier.run((t) => t.delete(fixed, options), options, resultOf);
     });
@@ -142,14 +151,18 @@ export class TxnClient {
 
   /**
    * Deletes the keys of a range in ascending order, in transactions of at most 256 keys, and
-   * returns their number. After an error, the earlier transactions stay committed: call it again.
+   * returns their number. A conflict halves the transaction, and `attempts` applies to single keys.
+   * After an error, the earlier transactions stay committed: call it again.
    */
   deleteRange(options: DeleteRangeOptions): Promise<number> {
-    return this.#cluster.trace("deleteRange", undefined, () =>
-      deleteRange(this.#cluster.options, options, (body) =>
-        this.#retrier.run(body, options, resultOf),
-      ),
-    );
+    return this.#cluster.trace("deleteRange", undefined, async () => {
+      const second: unknown = arguments[1];
+      if (isRecord(second) && !Object.values(second).every(isAbsent))
+        misuse("the options of deleteRange", "in its first argument", second);
+      return await deleteRange(this.#cluster.options, options, (body, retry) =>
+        this.#retrier.run(body, retry, resultOf),
+      );
+    });
   }
 
   /**

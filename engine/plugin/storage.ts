@@ -11,6 +11,7 @@ import {
   keyValue,
 } from "../client/bytes.ts";
 import type { ResponseOf } from "../client/cluster.ts";
+import { refuseIgnored } from "../client/delete-options.ts";
 import { keyFailure } from "../client/key-errors.ts";
 import type { Error as RegionError } from "../protocol/gen/errorpb.ts";
 import * as rpc from "../protocol/gen/kvrpcpb.ts";
@@ -93,6 +94,7 @@ export class RegionStorage implements PluginStorage {
   }
 
   async deleteRange(range: PluginRange): Promise<void> {
+    refuseIgnored("deleteRange", range, { start: true, end: true });
     const request = rpc.RawDeleteRangeRequest.make(boundsOf(range));
     await this.#send({ method: "RawDeleteRange", request });
   }

@@ -174,7 +174,7 @@ class Restore {
         return found && { key: found.key, value: undefined, expiresAt: 0 };
       });
       for await (const batch of batchesOf(changes, run.sizes.batchBytes)) {
-        await commitEntries(client, options, () => batch);
+        await commitEntries(client, options, batch);
         const puts = batch.filter(({ value }) => value !== undefined);
         count(puts, progress);
         deleted += batch.length - puts.length;

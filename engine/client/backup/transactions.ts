@@ -3,26 +3,32 @@
  * locks and grants, and watches and the log of a backup see them.
  */
 import { keyToBytes } from "../../base/bytes.ts";
+import { commitInParts } from "../bulk-writes.ts";
 import type { RetryOptions } from "../retries.ts";
 import { Transaction } from "../transaction.ts";
 import type { TxnClient } from "../txn-client.ts";
 import type { Entry } from "./entries.ts";
 
-/** Commits the entries that `select` returns. It is called again after a conflict. */
-export async function commitEntries(
+/**
+ * Commits the entries, or those of them that `select` returns, and returns their number. After a
+ * conflict, `select` is called again for smaller parts.
+ */
+export const commitEntries = <T extends Entry>(
   client: TxnClient,
   options: RetryOptions,
-  select: (transaction: Transaction) => readonly Entry[] | Promise<readonly Entry[]>,
-): Promise<readonly Entry[]> {
-  const { transaction, entries } = await client.transaction(async (t) => {
-    const selected = await select(t);
-    for (const { key, value, expiresAt } of selected) {
-      if (value === undefined) await t.delete(keyToBytes(key));
-      else await Transaction.putUntil(t, key, value, expiresAt);
-    }
-    return { transaction: t, entries: selected };
-  }, options);
-  // The command may exit next, which would leave the locks of secondary keys.
-  await transaction.settled();
-  return entries;
-}
+  entries: readonly T[],
+  select?: (transaction: Transaction, part: readonly T[]) => Promise<readonly Entry[]>,
+): Promise<number> =>
+  commitInParts(entries, options, async (part, retry) => {
+    const { transaction, count } = await client.transaction(async (t) => {
+      const selected = select === undefined ? part : await select(t, part);
+      for (const { key, value, expiresAt } of selected) {
+        if (value === undefined) await t.delete(keyToBytes(key));
+        else await Transaction.putUntil(t, key, value, expiresAt);
+      }
+      return { transaction: t, count: selected.length };
+    }, retry);
+    // The command may exit next, which would leave the locks of secondary keys.
+    await transaction.settled();
+    return count;
+  });

@@ -5,6 +5,7 @@
 import { compareBytes, keyFromBytes } from "../../../engine/base/bytes.ts";
 import { isAbsent, isObject, listOf, misuse } from "../../../engine/client/arguments.ts";
 import { keyText, withExpiry } from "../../../engine/client/bytes.ts";
+import { refuseIgnored } from "../../../engine/client/delete-options.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
 import type { WatchEvent, WatchOptions } from "../../../engine/client/feed/watch.ts";
 import {
@@ -229,16 +230,14 @@ export class Subspace<Key, Value> {
     to: Transaction | TxnClient,
     options: SubspaceClearOptions<Key> = {},
   ): Promise<number> {
+    refuseIgnored("clear", options, DELETE_RANGE_RULES);
     const range = { ...options, ...this.#rangeOf(options, DELETE_RANGE_RULES) };
-    for (const name of ["after", "limit"]) {
-      const value = (options as Record<string, unknown>)[name];
-      if (!isAbsent(value)) misuse(name, "left out: clear deletes the whole range", value);
-    }
     checked(to, "delete");
     if ("deleteRange" in to) return await to.deleteRange(range);
     const keys: Uint8Array[] = [];
     for await (const { key } of to.scan({ ...range, keysOnly: true })) keys.push(key);
-    for (const key of keys) await to.delete(key, options);
+    const { prefix: _prefix, start: _start, end: _end, ...call } = options;
+    for (const key of keys) await to.delete(key, call);
     return keys.length;
   }
 

@@ -1,0 +1,36 @@
+/**
+ * Writes many keys that need not be atomic, while others keep writing them. Repeating a large
+ * transaction would only conflict again, so it is halved instead. The transaction of a single key
+ * is retried as usual, with that key locked.
+ */
+import { mayPass, type RetryOptions } from "./retries.ts";
+
+/** Runs one transaction for `part` with `options`, and returns a count. */
+export type CommitPart<T> = (part: readonly T[], options: RetryOptions) => Promise<number>;
+
+/** Commits `items` in their order, in one transaction if it can. Returns the sum of the counts. */
+export async function commitInParts<T>(
+  items: readonly T[],
+  options: RetryOptions,
+  commit: CommitPart<T>,
+): Promise<number> {
+  if (items.length === 0) return 0;
+  if (items.length === 1) return commit(items, options);
+  try {
+    return await commit(items, { ...options, attempts: 1 });
+  } catch (error) {
+    if (!mayPass(error)) throw error;
+    return commitInHalves(items, options, commit);
+  }
+}
+
+/** For `items` whose transaction has had a conflict. */
+export async function commitInHalves<T>(
+  items: readonly T[],
+  options: RetryOptions,
+  commit: CommitPart<T>,
+): Promise<number> {
+  const half = Math.ceil(items.length / 2);
+  const first = await commitInParts(items.slice(0, half), options, commit);
+  return first + (await commitInParts(items.slice(half), options, commit));
+}
