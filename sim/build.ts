@@ -65,7 +65,6 @@ import { REQUEST_SENT } from "./kernel/events.ts";
 import type { Audit } from "./liveness/phase.ts";
 import type { SwarmFeature } from "./feature-names.ts";
 import { drawRequestPath } from "./service/request-path.ts";
-import { simulates } from "./old-schedules.ts";
 import { withDrawnVariant } from "./variants.ts";
 
 export interface Options {
@@ -134,7 +133,7 @@ export function build(written: Scenario, seed: string, drain: Drain, options: Op
   const features = drawFeatures(decisions, variant);
   const featured = withFeatures(variant, features);
   const knobs = drawKnobs(decisions, featured, schedule.byReference === true);
-  const scenario = withDrawnLength(decisions, knobs, featured);
+  const scenario = withDrawnLength(decisions, featured);
   const profile = drawProfile(decisions, scenario);
   const nodes = knobs.stores + knobs.members + clientCount(scenario) + options.guests;
   const stores: StoreMachine[] = [];
@@ -143,7 +142,7 @@ export function build(written: Scenario, seed: string, drain: Drain, options: Op
   const world: World = {
     seed,
     knobs,
-    timing: drawTiming(decisions, knobs, scenario.settings === "usual"),
+    timing: drawTiming(decisions, scenario.settings === "usual"),
     decisions,
     queue: emptyQueue(),
     due: { time: 0, sequence: 0, event: { type: "action", name: "none", run: () => undefined } },
@@ -264,8 +263,7 @@ function diskFor(world: World, name: string, { encrypted }: Scenario): Simulated
         )
       : new SimulatedDisk();
   if (disk instanceof EncryptedDisk) disk.changesMethod = world.knobs.changesEncryption;
-  disk.hasOldRepairs = !simulates(world.knobs, "stale page cache");
-  if (!disk.hasOldRepairs) disk.staleCaching = 0.75;
+  disk.staleCaching = 0.75;
   return disk;
 }
 

@@ -11,7 +11,6 @@ import type { SharedConfig } from "../engine/raft/config.ts";
 import type { StorageConfig } from "../engine/storage/types.ts";
 import { DEFAULT_STORE, splitLimit, type StoreSettings } from "../engine/store/defaults.ts";
 import type { StoreConfig } from "../engine/store/types.ts";
-import { storeConfigAtLevel, placementConfigAtLevel } from "./old-schedules.ts";
 import { withOverrides } from "./small-limits.ts";
 import type { Knobs } from "./kernel/knobs.ts";
 
@@ -51,7 +50,7 @@ export function storeConfig(knobs: Knobs, i: number, seed: number): StoreConfig 
     capacityBytes: 1 << 30,
     seed,
   };
-  return withOverrides("store", storeConfigAtLevel(config, knobs), knobs);
+  return withOverrides("store", config, knobs);
 }
 
 function storeSettings(knobs: Knobs): StoreSettings {
@@ -61,7 +60,6 @@ function storeSettings(knobs: Knobs): StoreSettings {
     tickMs: knobs.tickMs,
     storeHeartbeatMs: knobs.storeHeartbeatMs,
     regionHeartbeatMs: knobs.regionHeartbeatMs,
-    reportsCatchUp: knobs.reportsCatchUp,
     resolveMs: knobs.resolvedTs ? knobs.resolveMs : 0,
     collection: {
       ...collection,
@@ -103,7 +101,6 @@ function storeSettings(knobs: Knobs): StoreSettings {
       raw: { ttlEnabled: knobs.ttlEnabled },
       batchBytes: knobs.batchBytes,
       chunkBytes: knobs.chunkBytes,
-      wholeTables: knobs.wholeTables,
       chunkRetryMs: knobs.chunkRetryMs,
       snapshotGiveUpMs: knobs.snapshotGiveUpMs,
       retainedEntries: knobs.retainedEntries,
@@ -184,7 +181,7 @@ export function placementConfig(
           operatorMs: 5 * knobs.storeHeartbeatMs,
         }),
   };
-  return withOverrides("placement", placementConfigAtLevel(config, knobs), knobs);
+  return withOverrides("placement", config, knobs);
 }
 
 /** Low enough to be reached with a few empty regions. */

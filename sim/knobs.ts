@@ -15,7 +15,6 @@ import { allows, BASE_LEVEL, LATEST_LEVEL } from "../engine/base/features.ts";
 import { DEFAULT_CONFIG } from "../engine/placement/config.ts";
 import { DEFAULT_SETTINGS } from "../engine/placement/policy/settings.ts";
 import { DEFAULT_STORE } from "../engine/store/defaults.ts";
-import { oldKnobs, simulates, levelOf, oldUsualKnobs } from "./old-schedules.ts";
 import { withSmallLimits } from "./small-limits.ts";
 import type { Knobs } from "./kernel/knobs.ts";
 import type { NetworkProfile } from "./decisions/schedule.ts";
@@ -45,15 +44,13 @@ const PRODUCTION_TIMERS_CHANCE = 150_000;
 /** The settings that are not drawn in this run. A scenario that fixes a timer keeps its own. */
 function fixedKnobs(decisions: Decisions, scenario: Scenario): Partial<Knobs> {
   const { knobs = {} } = scenario;
-  const old = oldKnobs(decisions.schedule, scenario);
-  if (old !== undefined) return { ...knobs, ...old };
   const fixesTimer = (Object.keys(PRODUCTION_TIMERS) as (keyof Knobs)[]).some(
     (name) => name in knobs && knobs[name] !== PRODUCTION_TIMERS[name],
   );
   const random = seededDraws(decisions, "knob/productionTimers");
   const drawn = !fixesTimer && chance(random, PRODUCTION_TIMERS_CHANCE);
   const productionTimers =
-    knobs.productionTimers ?? settle<boolean>(decisions, "productionTimers", drawn, false);
+    knobs.productionTimers ?? settle<boolean>(decisions, "productionTimers", drawn, !fixesTimer);
   return { ...(productionTimers ? PRODUCTION_TIMERS : {}), ...knobs, productionTimers };
 }
 
@@ -98,13 +95,11 @@ export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference:
   const drawn = chance(seededDraws(decisions, "knob"), 500_000);
   const odd = scenario.settings === "odd" || (drawn && scenario.settings === "drawn");
   const given = fixedKnobs(decisions, scenario);
-  const former = oldUsualKnobs(decisions.schedule);
   /**
    * The usual value; one of the extremes in odd seeds every other time, and where the scenario is
    * about it.
    */
-  const setting = <T extends Choice>(name: keyof Knobs, value: T, extremes: readonly T[]): T => {
-    const usual = (former[name] as T | undefined) ?? value;
+  const setting = <T extends Choice>(name: keyof Knobs, usual: T, extremes: readonly T[]): T => {
     const fixed = given[name] as T | undefined;
     if (fixed !== undefined) return settle(decisions, name, fixed, fixed);
     const random = seededDraws(decisions, `knob/${name}`);
@@ -126,6 +121,10 @@ export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference:
   const wantedHosts = settle(decisions, "hosts", drawnHosts, Math.min(...(shape.hosts ?? [0])));
   const hosts = wantedHosts < stores ? wantedHosts : 0;
   const partitionBlocks = pick(seededDraws(decisions, "knob/partitionBlocks"), [2, 4, 128]);
+  const preallocateBytes = pick(
+    seededDraws(decisions, "knob/preallocateBytes"),
+    [0, 2048, 8192, 8192],
+  );
   const electionMs = setting("electionMs", 1000, [600, 2000]);
   const knobs: Knobs = {
     stores,
@@ -149,7 +148,7 @@ export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference:
     maxInflightMessages: setting("maxInflightMessages", 256, [1, 2, 8]),
     maxInflightBytes: setting("maxInflightBytes", 16 << 20, [500, 10_000]),
     segmentBytes: setting("segmentBytes", 1 << 20, [2000, 20_000, 200_000]),
-    preallocateBytes: sized("preallocateBytes", [0, 2048, 8192, 8192]),
+    preallocateBytes: settle(decisions, "preallocateBytes", preallocateBytes, 8192),
     sliceBytes: setting("sliceBytes", 1 << 16, [200, 4000]),
     freezeLogBytes: setting("freezeLogBytes", 1 << 15, [2000, 8000, 1 << 24]),
     memtableBytes: setting("memtableBytes", 1 << 15, [2000, 8000, 1 << 24]),
@@ -162,8 +161,7 @@ export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference:
     compression: setting("compression", "none", ["lz4"]),
     compressFrom: setting("compressFrom", 7, [1, 2]),
     filterBits: setting("filterBits", 10, [0, 1]),
-    // A schedule without the setting has no partitions.
-    partitionBlocks: settle(decisions, "partitionBlocks", partitionBlocks, 1 << 30),
+    partitionBlocks: settle(decisions, "partitionBlocks", partitionBlocks, 128),
     tableBytes: setting("tableBytes", 1 << 13, [300, 2000, 1 << 20]),
     levelZeroTables: setting("levelZeroTables", 4, [1, 2, 8]),
     levelBytes: setting("levelBytes", 1 << 14, [500, 4000, 1 << 20]),
@@ -192,7 +190,6 @@ export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference:
     resolveMs: setting("resolveMs", 500, [50, 3000]),
     pollMs: given.pollMs ?? (scenario.extreme.includes("pollMs") ? 8000 : 1000),
     regionHeartbeatMs: setting("regionHeartbeatMs", 1000, [200, 3000]),
-    reportsCatchUp: settle(decisions, "reportsCatchUp", true, false),
     storeHeartbeatMs: given.storeHeartbeatMs ?? 1000,
     storeLimit: given.storeLimit ?? 4,
     lineBytes: setting("lineBytes", 1 << 14, [0]),
@@ -204,17 +201,11 @@ export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference:
         : scenario.workload.churn === "raw",
     readSliceWork: setting("readSliceWork", 256 << 10, [1500, 6000]),
     hibernateMs: setting("hibernateMs", 3000, [0, 100, 500]),
-    balances: settle(
-      decisions,
-      "balances",
-      scenario.scheduling !== undefined && simulates(levelOf(decisions.schedule), "balance limits"),
-      false,
-    ),
+    balances: settle(decisions, "balances", scenario.scheduling !== undefined, false),
     spreadsReplicas: setting("spreadsReplicas", false, [true]),
     mergeIntervalMs: scenario.faults.some(({ type }) => type === "merge_region")
       ? setting("mergeIntervalMs", 4000, [500, 10_000])
       : setting("mergeIntervalMs", 8000, [2000]),
-    wholeTables: settle(decisions, "wholeTables", true, false),
     ingestBytes: setting("ingestBytes", 1 << 20, [1, 200]),
     maxTombstones: setting("maxTombstones", 1024, [3]),
     compactionFilter: flag("compactionFilter", true),

@@ -6,9 +6,7 @@
 import { type Decisions, seededDraws, settle } from "./decisions/decisions.ts";
 import { pickWeighted, type Span } from "./random.ts";
 import type { Scenario, RunLength } from "./scenario.ts";
-import type { Knobs } from "./kernel/knobs.ts";
 import type { Fault } from "./faults/fault-event.ts";
-import { simulates } from "./old-schedules.ts";
 
 /** What the scenario's duration, the intervals of its faults and their durations are divided by. */
 const DIVISORS = {
@@ -17,10 +15,10 @@ const DIVISORS = {
 } as const;
 
 /** The scenario with the length of the setting `length`; as written in a schedule without it. */
-export function withDrawnLength(decisions: Decisions, knobs: Knobs, scenario: Scenario): Scenario {
+export function withDrawnLength(decisions: Decisions, scenario: Scenario): Scenario {
   const { lengths, bursts, safetyMs, faults } = scenario;
   if (lengths === undefined || bursts === undefined) return scenario;
-  if (scenario.hasFixedDuration === true || !simulates(knobs, "run lengths")) return scenario;
+  if (scenario.hasFixedDuration === true) return scenario;
   const drawn = pickWeighted(seededDraws(decisions, "knob/length"), lengths);
   const length = settle<RunLength>(decisions, "length", drawn, "long");
   if (length !== "short" && length !== "medium") return scenario;

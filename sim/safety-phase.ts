@@ -11,7 +11,6 @@ import { narrate } from "./trace/trace.ts";
 import { runUntil } from "./kernel/loop.ts";
 import { faultLimits } from "./cluster/fault-limits.ts";
 import { historyOf } from "./checkers/history.ts";
-import { simulates } from "./old-schedules.ts";
 
 export interface Progress {
   /** Operations on data that succeeded before the faults ended. */
@@ -126,8 +125,5 @@ function wantedOperations(
 }
 
 /** The faults of a script, a user's file or a schedule are never suspended. */
-const hasDrawnFaults = ({ decisions, knobs }: World, { digest, faultRules }: Scenario): boolean =>
-  digest === undefined &&
-  faultRules === undefined &&
-  isDrawn(decisions, "fault") &&
-  simulates(knobs, "fault suspension");
+const hasDrawnFaults = ({ decisions }: World, { digest, faultRules }: Scenario): boolean =>
+  digest === undefined && faultRules === undefined && isDrawn(decisions, "fault");

@@ -4,17 +4,20 @@
  */
 import { Decoder, Encoder } from "@msgpack/msgpack";
 import { type FaultEvent, eventFields } from "./faults/fault-event.ts";
-import type {
-  PlannedDelivery,
-  PlannedOperation,
-  PlannedFaultEvent,
-  Schedule,
+import {
+  drawnNames,
+  type PlannedDelivery,
+  type PlannedOperation,
+  type PlannedFaultEvent,
+  type Schedule,
 } from "./decisions/schedule.ts";
 import { BASE_LEVEL, LATEST_LEVEL } from "../engine/base/features.ts";
 import type { Choice } from "./random.ts";
 import type { FieldKind } from "./faults/definition.ts";
 
 export const SCHEDULE_VERSION = 1;
+/** The level of release 0.4.0. */
+const LAST_PINNED_LEVEL = 4;
 
 export interface ScheduleFile {
   readonly scenario: string;
@@ -67,20 +70,26 @@ export function decodeSchedule(bytes: Uint8Array): DecodedSchedule {
     const faultEvent = knownFaultEvent({ ...planned.strike });
     return faultEvent === undefined ? [] : [{ ...planned, strike: faultEvent }];
   });
-  // A schedule replays at the level of the build that saved it: later features would change the
-  // run.
-  const featureLevel =
-    typeof value["featureLevel"] === "number" ? value["featureLevel"] : BASE_LEVEL;
-  const older = featureLevel < LATEST_LEVEL && { settings: { featureLevel, ...schedule.settings } };
+  const isOlder = Number(value["featureLevel"] ?? BASE_LEVEL) <= LAST_PINNED_LEVEL;
   const file = {
     scenario,
     seed,
     check,
     text,
-    schedule: { ...schedule, ...older, strikes: faultEvents },
+    schedule: { ...(isOlder ? withCurrentSettings(schedule) : schedule), strikes: faultEvents },
   };
   const leftOut = schedule.strikes.length - faultEvents.length;
   return { ok: true, file, leftOut, hadStrategy: strategy !== undefined };
+}
+
+/**
+ * Releases up to 0.4.0 pinned a schedule to their feature level, and named production's timers
+ * instead of the short ones.
+ */
+function withCurrentSettings(schedule: Schedule): Schedule {
+  const { featureLevel: _, ...settings } = schedule.settings ?? {};
+  const isDrawn = drawnNames(schedule.drawn).has("knob/productionTimers");
+  return { ...schedule, settings: isDrawn ? settings : { productionTimers: false, ...settings } };
 }
 
 function problemOf(value: Readonly<Record<string, unknown>>): string | undefined {

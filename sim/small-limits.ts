@@ -4,7 +4,6 @@
  */
 import { type Decisions, seededDraws, settle } from "./decisions/decisions.ts";
 import type { FieldOverrides, Knobs } from "./kernel/knobs.ts";
-import { simulates } from "./old-schedules.ts";
 import { chance, pick } from "./random.ts";
 
 type SmallValues = Readonly<Record<keyof FieldOverrides, readonly number[]>>;
@@ -61,7 +60,6 @@ export const smallValuesOf = ({ productionTimers }: Knobs): SmallValues =>
   productionTimers ? LIMITS : { ...LIMITS, ...PERIODS };
 
 export function withSmallLimits(decisions: Decisions, knobs: Knobs): Knobs {
-  if (!simulates(knobs, "small limits")) return knobs;
   const hasAny = chance(seededDraws(decisions, "knob/small limits"), SEED_CHANCE);
   const drawn = Object.entries(smallValuesOf(knobs)).map(([path, values]) => {
     const random = seededDraws(decisions, `knob/${path}`);

@@ -15,7 +15,6 @@ import { historyOf } from "./checkers/history.ts";
 import { transactionAuthors } from "./checkers/authors.ts";
 import type { Fault } from "./faults/fault-event.ts";
 import { SWARM_FEATURES, type SwarmFeature } from "./feature-names.ts";
-import { drawsFeature } from "./old-schedules.ts";
 
 /** What became of a feature in one run. `unused`: it was on and did not happen. */
 export type FeatureUse = "off" | "unused" | "happened";
@@ -282,7 +281,6 @@ export function drawFeatures(
   return features.filter((feature) => {
     const definition = DEFINITIONS[feature];
     const isDefault = definition.disable !== undefined;
-    if (!drawsFeature(decisions.schedule, feature)) return isDefault;
     const share = definition.chance / (isDefault ? 1 : featureRarity);
     const drawn = chance(seededDraws(decisions, `knob/feature/${feature}`), share);
     return settle(decisions, `feature/${feature}`, drawn, isDefault);

@@ -162,7 +162,6 @@ export class Backoff {
     let ms = Math.max(atLeastMs, this.#draw(CLASSES[kind], attempt));
     const leftMs = this.#deadlineMs - this.#ports.clock.nowMs();
     if (ms >= leftMs) {
-      if (this.#ports.replaysLevel3 === true) throw this.#timeout();
       // The caller has granted the time, so a shorter pause leaves room for another attempt.
       ms = leftMs / 2;
       if (ms < Math.max(atLeastMs, LAST_ATTEMPT_MS)) {

@@ -49,10 +49,6 @@ export class Heartbeat {
   /** Starts heartbeats before the prewrite, and returns the time to live for its requests. */
   startCommit(primary: Key, keys: number, bytes: number): () => number {
     [this.#keys, this.#bytes] = [keys, bytes];
-    if (this.#cluster.ports.replaysLevel3 === true) {
-      const fixed = this.ttlMs();
-      return () => fixed;
-    }
     void this.#run(primary, this.#stopped);
     return () => this.ttlMs();
   }
@@ -69,7 +65,7 @@ export class Heartbeat {
   async #run(primary: Key, signal: Signal | undefined): Promise<void> {
     if (this.#isStarted) return;
     this.#isStarted = true;
-    const { clock, log, closed, replaysLevel3 } = this.#cluster.ports;
+    const { clock, log, closed } = this.#cluster.ports;
     const everyMs = lockTtlOf(this.#options, 0, this.#bytes) / 2;
     for (let pauseMs = everyMs; ;) {
       await clock.sleep(pauseMs, signal);
@@ -81,7 +77,7 @@ export class Heartbeat {
       } catch (error) {
         log?.({ message: "heartbeat failed", because: String(error) });
       }
-      if (replaysLevel3 !== true) pauseMs = Math.max(0, sentMs + everyMs - clock.nowMs());
+      pauseMs = Math.max(0, sentMs + everyMs - clock.nowMs());
     }
   }
 

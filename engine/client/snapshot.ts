@@ -327,8 +327,8 @@ export function checkedTimestamp(value: unknown): Timestamp {
 }
 
 /** True if the oracle must confirm that it has reached `at`. */
-export const mayBeFuture = ({ ports, placement }: Cluster, at: Timestamp): boolean =>
-  ports.trustsTimestamps !== true && at > placement.latest && at !== MAX_TIMESTAMP;
+export const mayBeFuture = ({ placement }: Cluster, at: Timestamp): boolean =>
+  at > placement.latest && at !== MAX_TIMESTAMP;
 
 const errorsOf = (pairs: readonly KvPair[]): readonly KeyError[] =>
   pairs.map(({ error }) => error).filter((error) => error !== undefined);

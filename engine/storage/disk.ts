@@ -111,8 +111,6 @@ export interface DiskReader {
    * it started, and never write different bytes after a truncation.
    */
   readonly isEncrypted?: boolean;
-  /** Set only by the disks of schedules up to release 0.3.0: `open` leaves out `tails.ts`. */
-  readonly hasOldRepairs?: boolean;
   /** All files, in ascending order of name. */
   list(): readonly FileName[];
   /** Size in bytes, or undefined where there is no such file. */

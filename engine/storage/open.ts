@@ -74,7 +74,7 @@ export function open(
   const recovered = recoveredGroups(groups, applied);
   const named = tablesNamed(facts, recovered);
   const damage = unusableTables(reader, named);
-  const tails = reader.hasOldRepairs === true ? [] : tailRepairs(reader, replay, manifest);
+  const tails = tailRepairs(reader, replay, manifest);
   const others = repairs(replay, manifest, files, named);
   const operations = [...tails, ...others];
   const ticket = Ticket(1);

@@ -48,7 +48,7 @@ export function withSpaceReserved(state: StorageState, reader: DiskReader): Stor
   const { config, log } = state;
   const last = log.segments.at(-1);
   const free = reader.free();
-  if (last === undefined || reader.hasOldRepairs === true) return state;
+  if (last === undefined) return state;
   if (free >= (config.preallocateBytes ?? 0) + BLOCK_BYTES) return state;
   const room = free + (reader.size(last.file) ?? 0) - last.size;
   const roomBytes = room - (room % BLOCK_BYTES) - ENCRYPTION_HEADER_BYTES;

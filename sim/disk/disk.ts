@@ -49,7 +49,6 @@ const DONE: DiskResult = { ok: true };
 export class SimulatedDisk implements DiskReader {
   /** Chance that a failed sync leaves its pages readable; see `Content.failSync`. */
   staleCaching = 0;
-  hasOldRepairs = false;
   #model: DiskModel;
   #directory = new Directory();
   #tracks = new Tracks();
@@ -285,7 +284,6 @@ export class SimulatedDisk implements DiskReader {
     disk.#directory = this.#directory.clone();
     disk.#tracks = this.#tracks.clone();
     disk.staleCaching = this.staleCaching;
-    disk.hasOldRepairs = this.hasOldRepairs;
     disk.#used = this.#used;
     disk.#readingUs = this.#readingUs;
     disk.#syncsToFail = this.#syncsToFail;

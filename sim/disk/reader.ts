@@ -7,7 +7,6 @@ export const readerOf = (
   read: DiskReader["read"],
 ): DiskReader => ({
   isEncrypted: disk.isEncrypted === true,
-  hasOldRepairs: disk.hasOldRepairs === true,
   list: () => disk.list(),
   size: (file) => disk.size(file),
   read,

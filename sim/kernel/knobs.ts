@@ -86,8 +86,6 @@ export interface Knobs extends FieldOverrides {
   /** The interval of polls for the safe points. */
   readonly pollMs: number;
   readonly regionHeartbeatMs: number;
-  /** False in schedules that were saved before leaders reported a peer that has caught up. */
-  readonly reportsCatchUp: boolean;
   /** PD's timeouts for stores and operators are multiples of it. */
   readonly storeHeartbeatMs: number;
   /** Peers a minute that a store may gain or lose where the run `balances`. */
@@ -104,8 +102,6 @@ export interface Knobs extends FieldOverrides {
   readonly maxTombstones: number;
   /** From this size on an upload is ingested as tables. */
   readonly ingestBytes: number;
-  /** False in schedules that were saved before snapshots reused tables. */
-  readonly wholeTables: boolean;
   /** Interval of space reclamation; 0: off. */
   readonly spaceCheckMs: number;
   readonly ttlEnabled: boolean;

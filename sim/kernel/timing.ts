@@ -9,8 +9,7 @@ import type { StoreEffect } from "../../engine/store/types.ts";
 import { type Decisions, seededDraws, settle } from "../decisions/decisions.ts";
 import type { Machine, World } from "./world.ts";
 import { pick } from "../random.ts";
-import type { Timing, Knobs } from "./knobs.ts";
-import { simulates } from "../old-schedules.ts";
+import type { Timing } from "./knobs.ts";
 
 /** Microseconds, of the order of a real node's. A step itself costs `turnUs`. */
 const INPUT_US = 5;
@@ -22,23 +21,20 @@ const SSD_READ_US = 100;
 /** Reads are asynchronous, change between both paths, or block. */
 const PAGE_CACHE_PERCENTS = [0, 0, 60, 100];
 
-export function drawTiming(decisions: Decisions, knobs: Knobs, isUsual: boolean): Timing {
+export function drawTiming(decisions: Decisions, isUsual: boolean): Timing {
   const setting = (name: keyof Timing, usual: number, others: readonly number[]): number => {
-    if (!simulates(knobs, "timed work")) return 0;
     const choices = isUsual ? [usual] : [usual, usual, usual, ...others];
     return settle(decisions, name, pick(seededDraws(decisions, `knob/${name}`), choices), 0);
   };
   return {
     cpuFactor: setting("cpuFactor", 1, [5]),
     readUs: setting("readUs", SSD_READ_US, [5 * SSD_READ_US]),
-    pageCachePercent: simulates(knobs, "timed work")
-      ? settle(
-          decisions,
-          "pageCachePercent",
-          pick(seededDraws(decisions, "knob/pageCachePercent"), PAGE_CACHE_PERCENTS),
-          -1,
-        )
-      : -1,
+    pageCachePercent: settle(
+      decisions,
+      "pageCachePercent",
+      pick(seededDraws(decisions, "knob/pageCachePercent"), PAGE_CACHE_PERCENTS),
+      -1,
+    ),
   };
 }
 

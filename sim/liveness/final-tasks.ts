@@ -3,7 +3,6 @@ import { type CheckName, passed, violated } from "../checkers/verdict.ts";
 import { runUntil } from "../kernel/loop.ts";
 import { type PerRun, perRun } from "../kernel/run-state.ts";
 import type { World } from "../kernel/world.ts";
-import { simulates } from "../old-schedules.ts";
 import { narrate } from "../trace/trace.ts";
 
 export interface FinalTask {
@@ -24,7 +23,7 @@ export async function runFinalTasks(
   isDataLost: () => boolean,
 ): Promise<void> {
   const running = new Set(finalTasks(world));
-  if (running.size === 0 || !simulates(world.knobs, "final tasks") || isDataLost()) return;
+  if (running.size === 0 || isDataLost()) return;
   const fail = ({ client, check, what }: FinalTask, problem: string): void => {
     if (isDataLost()) return;
     violated(world, check, `${client}: after the faults, ${what} ${problem}`, { nodes: [client] });

@@ -37,7 +37,6 @@ import {
   readerOf,
 } from "./library.ts";
 import { clientState } from "../cluster/client-state.ts";
-import { simulates } from "../old-schedules.ts";
 
 /** What all clients of the bank share. */
 export interface Bank {
@@ -159,8 +158,7 @@ async function transfer(
   const inserts = decide(random, "inserts", chance(random, 500_000));
   const drawnMs = chance(random, 30_000) ? below(random, LONG_THOUGHT_MS) : 0;
   const thoughtMs = decide(random, "thoughtMs", drawnMs);
-  const readsSnapshot =
-    simulates(world.knobs, "snapshot reads in transfers") && one.amount % 4 === 0;
+  const readsSnapshot = one.amount % 4 === 0;
   const body = async (transaction: Transaction): Promise<void> => {
     one.startTs = transaction.startTs;
     for (const account of accounts) {

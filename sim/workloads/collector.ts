@@ -16,7 +16,6 @@ import { ClientError } from "../../engine/client/errors.ts";
 import { type GcWorker, runGcWorker } from "../../engine/client/gc-worker.ts";
 import { Ending } from "../../engine/client/signals.ts";
 import { runsCollector, collectorScopes } from "../../engine/placement/index.ts";
-import { simulates } from "../old-schedules.ts";
 
 const MAX_ROUNDS_PER_LIFE_TIME = 40;
 
@@ -36,8 +35,7 @@ export function collectorClient(
   return asyncClient(world, node, name, async (ports, operate) => {
     const { cluster } = libraryOf(world, withRefusals(world, ports, "GC"));
     await operate(plan.intervalMs * 1000, async (_, number) => {
-      if (number % 4 === 3 && simulates(world.knobs, "GC workers"))
-        return runWorkers(world, name, cluster, plan);
+      if (number % 4 === 3) return runWorkers(world, name, cluster, plan);
       const failure = await failureOf(collect(cluster, plan, undefined));
       countOutcome(world, name, "collect", failure === undefined ? "ok" : "refused");
     });
@@ -61,10 +59,7 @@ export async function runWorkers(
   const workers = world.members.map((member) => {
     const leads = (): boolean => member.state !== undefined && runsCollector(member.state);
     const scopes: GcWorker["scopes"] = () => collectorScopes(member.state!, plan);
-    const wallMs = (): number =>
-      simulates(world.knobs, "GC clock bound")
-        ? readClock(member.clock, world.timeUs).wallMs
-        : Infinity;
+    const wallMs = (): number => readClock(member.clock, world.timeUs).wallMs;
     return runGcWorker({ cluster, plan, leads, scopes, wallMs, report }, stop);
   });
   const timeout = cluster.ports.clock.sleep(WORKERS_MS, stop).then(() => stop.abort());

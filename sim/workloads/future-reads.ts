@@ -3,13 +3,19 @@
  * must not affect other clients.
  */
 import type { Key } from "../../engine/base/bytes.ts";
-import { MAX_TIMESTAMP, composeTimestamp, physicalOf } from "../../engine/base/timestamp.ts";
+import {
+  MAX_TIMESTAMP,
+  composeTimestamp,
+  physicalOf,
+  type Timestamp,
+} from "../../engine/base/timestamp.ts";
+import { LockResolver } from "../../engine/client/resolver.ts";
+import { Snapshot } from "../../engine/client/snapshot.ts";
 import type { Client, World } from "../kernel/world.ts";
 import { pick, type Random } from "../random.ts";
 import { asyncClient } from "./async-client.ts";
 import { countOutcome } from "../checkers/history.ts";
 import { failureOf, libraryOf, PATIENCE, readerOf } from "./library.ts";
-import { simulates } from "../old-schedules.ts";
 
 const MINUTE_MS = 60_000;
 /** Beyond `max-drift` and any injected clock step. */
@@ -28,16 +34,16 @@ export function strayClient(
   draw: (random: Random) => Key,
 ): Client {
   return asyncClient(world, node, name, async (ports, operate) => {
-    const { txn } = libraryOf(world, { ...ports, trustsTimestamps: true });
-    const distances = simulates(world.knobs, "timestamp validation")
-      ? [...AHEAD_MS, ...NEAR_MS]
-      : AHEAD_MS;
+    const { txn, cluster } = libraryOf(world, ports);
+    const resolver = new LockResolver(cluster);
     await operate(THINK_US, async (random) => {
       const read = async (): Promise<void> => {
-        const ahead = physicalOf(await txn.timestamp(PATIENCE)) + pick(random, distances);
+        const ahead =
+          physicalOf(await txn.timestamp(PATIENCE)) + pick(random, [...AHEAD_MS, ...NEAR_MS]);
         const stray = pick(random, [composeTimestamp(ahead, 0), pick(random, ABSURD)]);
         const from = readerOf(random);
-        const snapshot = await txn.snapshot(stray, { ...PATIENCE, ...from });
+        // `txn.snapshot` would refuse the timestamp before a store sees it.
+        const snapshot = new Snapshot(cluster, resolver, stray as Timestamp, from);
         await snapshot.get(draw(random), PATIENCE);
       };
       const failure = await failureOf(read());

@@ -5,7 +5,6 @@ import { regionErrorReply } from "../../engine/region/errors.ts";
 import { seededDraws, settle } from "../decisions/decisions.ts";
 import type { InternalJob } from "../kernel/request-path.ts";
 import type { World } from "../kernel/world.ts";
-import { simulates } from "../old-schedules.ts";
 import { chance } from "../random.ts";
 import { drawRefusal } from "../service/refusals.ts";
 
@@ -13,8 +12,7 @@ import { drawRefusal } from "../service/refusals.ts";
 const CHANCE = 300_000;
 
 export function withRefusals(world: World, ports: Ports, job: InternalJob): Ports {
-  const { decisions, knobs, stores } = world;
-  if (!simulates(knobs, "refusals of tools")) return ports;
+  const { decisions, stores } = world;
   const drawn = chance(seededDraws(decisions, `knob/refusals/${job}`), CHANCE);
   if (!settle<boolean>(decisions, `refusals/${job}`, drawn, false)) return ports;
   const tikv: Ports["transport"]["tikv"] = async (address, call, options) => {

@@ -186,21 +186,11 @@ test("about one seed in seven has all of production's timers, unless its scenari
   assert.ok(share > 0.12 && share < 0.18, String(share));
 });
 
-test("a schedule of release 0.2.0 keeps the configuration of that release", () => {
-  const schedule = { ...WHOLE, drawn: [], settings: { featureLevel: 2 } };
-  const old = drawn(byName(SCENARIOS, "bank"), 1, schedule);
-  const expected = {
-    "store.space.checkMs": 0,
-    "store.space.gcSpeedup": 1,
-    "store.split.rawBorders": true,
-    "store.storage.lsm.compressFrom": 2,
-    "placement.buriesDrained": undefined,
-    "placement.schedulers": [],
-    "placement.schedule.split-merge-interval": 3_600_000,
-  };
+test("a schedule that names no setting has production's timers and switches", () => {
+  const shrunk = drawn(byName(SCENARIOS, "bank"), 1, { ...WHOLE, drawn: [] });
   assert.equal(
-    Object.fromEntries(Object.keys(expected).map((one) => [one, old.get(one)])),
-    expected,
+    TIMERS.filter((field) => !isDefault(shrunk, field)),
+    [],
   );
 });
 

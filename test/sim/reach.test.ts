@@ -37,7 +37,7 @@ test("a short run repeats its transition, and every kind of read meets a held wi
   assert.not.match(list, /^uncommitted term: Coprocessor/m);
 });
 
-test("seeds of the swarm have disasters and small limits, and older schedules have neither", () => {
+test("seeds of the swarm have disasters and small limits, and a schedule that names neither has none", () => {
   const drawn = (schedule: Schedule): readonly number[] => {
     const all = SEEDS.map((seed) => build(swarm, seed, drain, { ...DEFAULT_OPTIONS, schedule }));
     const limits = all.map(({ world }) => world.stores[0]!.config.maxElections! <= 2);
@@ -45,7 +45,6 @@ test("seeds of the swarm have disasters and small limits, and older schedules ha
   };
   assert.equal(drawn(WHOLE), [3, 2]);
   assert.equal(drawn({ ...WHOLE, drawn: [] }), [1, 1]);
-  assert.equal(drawn({ ...WHOLE, settings: { featureLevel: 3 } }), [1, 1]);
 });
 
 test("a user's simulation accepts the keys and entries of production, and has leases", () => {

@@ -10,7 +10,6 @@ import { createDecisionLog } from "../../sim/decisions/decision-log.ts";
 import { decisionsOf } from "../../sim/decisions/decisions.ts";
 import { laidDown } from "../../sim/decisions/laid-down.ts";
 import { type Schedule, WHOLE } from "../../sim/decisions/schedule.ts";
-import { OLD_FEATURES } from "../../sim/old-schedules.ts";
 import { runSeed } from "../../sim/run.ts";
 import type { Scenario } from "../../sim/scenario.ts";
 import { drawFeatures } from "../../sim/swarm-features.ts";
@@ -44,18 +43,13 @@ test("any two or three features are on together as often as independence predict
   }
 });
 
-test("a schedule keeps its features, and an older one has those that the swarm always had", () => {
+test("a schedule keeps its features, and one that names none has those that production has", () => {
   const always = ["stale reads", "follower reads", "splits", "merges", "balancing"];
   for (let seed = 1; seed <= 20; seed++) {
     const log = createDecisionLog();
     const drawn = drawFeatures(decisionsOf(`other/${seed}`, WHOLE, log), swarmTransactions);
     assert.equal(featuresOf(seed, laidDown(log)), drawn);
     assert.equal(featuresOf(seed, laidDown(createDecisionLog())), always);
-    assert.equal(featuresOf(seed, { ...WHOLE, settings: { featureLevel: 1 } }), always);
-    assert.equal(
-      featuresOf(seed, { ...WHOLE, settings: { featureLevel: 2 } }),
-      featuresOf(seed).filter((feature) => OLD_FEATURES.includes(feature)),
-    );
   }
 });
 

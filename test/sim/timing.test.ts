@@ -84,13 +84,9 @@ test("throughput that stays low after an overload is a violation", async () => {
   assert.match(violation(world), /after an overload 20 writes take/);
 });
 
-test("a schedule of an earlier level, or without the settings, has no costs, new faults or short runs", () => {
+test("a schedule without the settings has no costs, new faults or short runs", () => {
   const built = (seed: number, given: Schedule): ReturnType<typeof build> =>
     build(swarm, String(seed), drain, { ...DEFAULT_OPTIONS, schedule: given });
-  const older: readonly Schedule[] = [
-    { ...WHOLE, settings: { featureLevel: 2 } },
-    { ...WHOLE, drawn: ["fault"] },
-  ];
   const lengths = new Set<number>();
   const hasNewFault = ({ world, scenario }: ReturnType<typeof build>): boolean =>
     startFaults(world, scenario).some((type) => /lagging_leader|overload|slow_cpu/.test(type));
@@ -100,11 +96,10 @@ test("a schedule of an earlier level, or without the settings, has no costs, new
     assert.ok(current.world.timing.cpuFactor > 0);
     lengths.add(current.scenario.safetyMs);
     if (hasNewFault(current)) withNewFaults += 1;
-    for (const old of older.map((one) => built(seed, one))) {
-      assert.equal(old.world.timing, { cpuFactor: 0, readUs: 0, pageCachePercent: -1 });
-      assert.is(old.scenario.safetyMs, swarm.safetyMs);
-      assert.not(hasNewFault(old));
-    }
+    const shrunk = built(seed, { ...WHOLE, drawn: ["fault"] });
+    assert.equal(shrunk.world.timing, { cpuFactor: 0, readUs: 0, pageCachePercent: -1 });
+    assert.is(shrunk.scenario.safetyMs, swarm.safetyMs);
+    assert.not(hasNewFault(shrunk));
   }
   assert.is(lengths.size, 3);
   assert.ok(withNewFaults > 10);

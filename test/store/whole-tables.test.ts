@@ -16,9 +16,9 @@ const TABLE_BYTES = 4096;
 
 class Stores extends RunningCluster {
   constructor(count: number) {
-    const { region, storage } = testConfig(1);
+    const { storage } = testConfig(1);
     const lsm = { ...DEFAULT_LSM, tableBytes: TABLE_BYTES };
-    super(count, { region: { ...region, wholeTables: true }, storage: { ...storage, lsm } }, 3);
+    super(count, { storage: { ...storage, lsm } }, 3);
   }
 
   get follower(): Node {

@@ -13,7 +13,6 @@ export async function awaitChangeFeed(
   options: Omit<FeedOptions, "isLog" | "link">,
 ): Promise<void> {
   const { ports, placement } = cluster;
-  if (ports.replaysLevel3 === true) return;
   const { outlastsOutage, timeoutMs = outlastsOutage === true ? Infinity : TIMEOUT_MS } = options;
   const backoff = new Backoff(ports, timeoutMs, options.signal);
   const { featureLevel } = await placement.call(backoff, "IsBootstrapped", (header) => ({

@@ -174,10 +174,7 @@ async function* eventsOf(
     }
     const feed = followChanges(cluster, {
       ...followed,
-      link:
-        cluster.ports.replaysLevel3 === true
-          ? undefined
-          : shared.link(restMsOf(options), options.bufferBytes ?? undefined),
+      link: shared.link(restMsOf(options), options.bufferBytes ?? undefined),
     });
     let position = from;
     for await (const event of feed) {

@@ -11,8 +11,8 @@ const limitOf = ({ config }: Turn): number => config.maxSnapshots ?? DEFAULT_MAX
 /**
  * Receivers below level 3 take one piece at a time, and need tables that range-delete the region.
  */
-export const sendsWholeTables = ({ config, level }: Turn): boolean =>
-  config.wholeTables === true && allows(level, "whole_table_snapshots");
+export const sendsWholeTables = ({ level }: Turn): boolean =>
+  allows(level, "whole_table_snapshots");
 
 /** How many more regions may have tables made for their followers. */
 export const freeSendSlots = (turn: Turn): number => limitOf(turn) - turn.replicas.sendingCount;

@@ -200,10 +200,6 @@ export class DiskReads implements DiskReader {
     return fill;
   }
 
-  get hasOldRepairs(): boolean {
-    return this.#disk.hasOldRepairs === true;
-  }
-
   get isEncrypted(): boolean {
     return this.#disk.isEncrypted === true;
   }

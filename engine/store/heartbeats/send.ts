@@ -177,6 +177,4 @@ function pendingPeersOf({ now, config }: HeartbeatsTurn, replica: Replica): read
  * PD and BR wait for a report without them.
  */
 const hasCaughtUp = (turn: HeartbeatsTurn, replica: Replica): boolean =>
-  replica.reportedPending > 0 &&
-  turn.settings.reportsCatchUp === true &&
-  pendingPeersOf(turn, replica).length < replica.reportedPending;
+  replica.reportedPending > 0 && pendingPeersOf(turn, replica).length < replica.reportedPending;

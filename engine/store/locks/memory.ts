@@ -4,7 +4,6 @@
  */
 import { nextTerm, type RegionId } from "../../base/ids.ts";
 import * as idMap from "../../base/id-map.ts";
-import * as tree from "../../base/tree.ts";
 import type { Tree } from "../../base/tree.ts";
 import type { MvccWrite } from "../../mvcc/calls.ts";
 import { isLeader, isTransferring, role, term } from "../../raft/query.ts";
@@ -104,17 +103,14 @@ export function proposeMemoryLocks(turn: LocksTurn, replica: Replica): Replica |
   const data = encodeEntry({ type: "write", version, operations }, turn.wire);
   const next = propose(turn, replica, [{ data, parts: [] }]);
   const isDropped = next?.raft.log.last === replica.raft.log.last && !isTransferring(replica.raft);
-  return isDropped && turn.settings.pessimistic.dropsLatchedLocks !== true ? undefined : next;
+  return isDropped ? undefined : next;
 }
 
 /** Leaves out the locks that an earlier entry replaces: a copy behind it would bring them back. */
 function locksToPropose(turn: LocksTurn, replica: Replica): readonly KvOperation[] {
-  const isByLatch = turn.settings.pessimistic.dropsLatchedLocks === true;
-  if (!isByLatch) dropReplacedLocks(turn);
+  dropReplacedLocks(turn);
   let held = heldBy(turn, replica);
   if (held === undefined) return [];
-  if (isByLatch)
-    return recordsOf(held).filter(({ key }) => !tree.has(turn.locks.latches.queues, key));
   for (const { source } of replica.pending)
     if (source?.type === "write") held = supersede(held, source.operations);
   return recordsOf(held);

@@ -11,7 +11,6 @@ import { withRefusals } from "../refused-calls.ts";
 import { crcDigest, type Volume } from "./directory.ts";
 import { endpointsOf } from "../../kernel/endpoints.ts";
 import { clientState } from "../../cluster/client-state.ts";
-import { simulates } from "../../old-schedules.ts";
 
 const INTERRUPTIONS = ["none", "none", "none", "signal", "kill", "full disk"] as const;
 
@@ -23,9 +22,6 @@ const FINAL_TIMEOUT_MS = 45_000;
 
 /** Holds two changes. */
 const SMALL_FEED_BYTES = 1000;
-
-export const meetsLargeCommits = ({ knobs }: World): boolean =>
-  simulates(knobs, "backups of large commits");
 
 export function simulatedRun(
   world: World,
@@ -64,7 +60,7 @@ export function simulatedRun(
   const own: Ports = { ...ports, transport: { ...ports.transport, tikv }, closed: killed };
   const concurrency = pick(random, [1, 3]);
   const fileBytes = pick(random, [200, 2000]);
-  const overflows = (fileBytes === 200 || isFinal) && meetsLargeCommits(world);
+  const overflows = fileBytes === 200 || isFinal;
   return {
     connect: (mode, keyspace) => new Cluster(own, endpointsOf(world), mode, keyspace),
     digest: crcDigest,
@@ -77,7 +73,7 @@ export function simulatedRun(
       pageKeys: pick(random, [4, 16, 256]),
       batchBytes: pick(random, [200, 4000]),
       regionBytes: pick(random, [200, 1000, 1 << 20, 1 << 20]),
-      uploadBytes: world.knobs.wholeTables ? 1000 : 0,
+      uploadBytes: 1000,
       feedBytes: overflows ? SMALL_FEED_BYTES : DEFAULT_SIZES.feedBytes,
     },
     onPhase: () => undefined,

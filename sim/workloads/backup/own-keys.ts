@@ -13,7 +13,6 @@ import {
 import type { World } from "../../kernel/world.ts";
 import { pick, type Random } from "../../random.ts";
 import { failureOf, type Library, PATIENCE } from "../library.ts";
-import { meetsLargeCommits } from "./host.ts";
 import { endpointsOf } from "../../kernel/endpoints.ts";
 
 const STEP_MS = 250;
@@ -30,7 +29,6 @@ export class OwnKeys {
   readonly #deletable: Key[] = [];
   /** The keys at times when no change was in progress. */
   readonly #history = new Map<Timestamp, readonly Key[]>();
-  readonly #hasLargeCommits: boolean;
   #unanswered = 0;
   #written = 0;
   /** False once the outcome of a change is unknown. */
@@ -45,7 +43,6 @@ export class OwnKeys {
     const counting = { ...ports, transport: { ...ports.transport, tikv } };
     this.#prefix = prefix;
     this.#txn = txn;
-    this.#hasLargeCommits = meetsLargeCommits(world);
     this.#cluster = new Cluster(counting, endpointsOf(world), "transactional");
   }
 
@@ -77,7 +74,7 @@ export class OwnKeys {
     const nextKey = (): Key => Key(`${this.#prefix}${1000 + this.#written++}`);
     const key = nextKey();
     if (kind === "commit") {
-      const isLarge = mustBeLarge || (this.#hasLargeCommits && this.#written % 3 === 0);
+      const isLarge = mustBeLarge || this.#written % 3 === 0;
       const keys = [key, ...Array.from({ length: isLarge ? LARGE_COMMIT_KEYS - 1 : 0 }, nextKey)];
       await this.#txn.transaction((t) => Promise.all(keys.map((one) => t.put(one, one))), PATIENCE);
       for (const one of keys) this.#keys.add(one);

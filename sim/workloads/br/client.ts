@@ -31,7 +31,6 @@ import { type Restore, Restorer, storageAt } from "./restore.ts";
 import { StoreServices, withKeyStream } from "./services.ts";
 import type { Workload } from "../spec.ts";
 import { clientState } from "../../cluster/client-state.ts";
-import { simulates } from "../../old-schedules.ts";
 
 const THINK_US = 300_000;
 const KINDS = [
@@ -87,7 +86,6 @@ class Operator {
     const sizes = { fileBytes: pick(random, [300, 3000]), pageBytes: pick(random, [200, 4000]) };
     const config = below(random, 4) === 0 ? DEFAULT_BR : { ...DEFAULT_BR, ...sizes };
     const parts =
-      simulates(world.knobs, "BR reads in parts") &&
       config !== DEFAULT_BR &&
       below(seededDraws(world.decisions, `client/${name}/br parts`), 2) === 0;
     this.services = new StoreServices(

@@ -22,7 +22,6 @@ import { WatchSteps } from "../../checkers/client/watch-steps.ts";
 import { watchedKeyspace } from "../../cluster/keyspaces.ts";
 import { leftOutOf } from "../../cluster/left-out.ts";
 import { unavailableOf } from "../../cluster/unavailable.ts";
-import { simulates } from "../../old-schedules.ts";
 
 const POLL_US = 100_000;
 
@@ -47,11 +46,9 @@ export class FeedWorkload {
   /** It has two watchers, which share its streams and its GC barrier. */
   #watchingClient(node: number, name: string): Client {
     const [world, checker] = [this.#world, this.#checker];
-    const isOld = !simulates(world.knobs, "watch variations");
-    const hasGrants =
-      !isOld && chance(seededDraws(world.decisions, `client/${name}/grants`), 400_000);
+    const hasGrants = chance(seededDraws(world.decisions, `client/${name}/grants`), 400_000);
     const steps = new WatchSteps(world, checker);
-    const own = (isOld ? [false] : [false, true]).map(
+    const own = [false, true].map(
       (isQuiet) => new Watcher(world, name, checker, steps, { hasGrants, isQuiet }),
     );
     this.#watchers.push(...own);

@@ -38,7 +38,6 @@ import { cleanStopRound } from "./txn/clean-stop.ts";
 import type { ProtocolWorkload, WorkloadContext } from "../spec.ts";
 import type { Audit } from "../../liveness/phase.ts";
 import { useKeyspaces } from "../../cluster/keyspaces.ts";
-import { simulates } from "../../old-schedules.ts";
 
 interface RoundKind {
   readonly name: string;
@@ -116,9 +115,7 @@ export function protocolClient(
 ): Client {
   const { protocolKeyspace } = scenario.workload;
   if (protocolKeyspace !== undefined) useKeyspaces(world, [protocolKeyspace]);
-  const rounds = ROUNDS[scenario.workload.protocol!].filter(
-    ([, one]) => one !== DESTROYED_RANGE || simulates(world.knobs, "destroyed ranges"),
-  );
+  const rounds = ROUNDS[scenario.workload.protocol!];
   return asyncClient(world, node, name, async (ports, operate) => {
     const connection = new Connection(world, scenario, { node, name }, ports);
     await operate(scenario.workload.thinkMs * 1000, async (random, number) => {
