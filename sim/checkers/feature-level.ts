@@ -11,6 +11,7 @@ import type { Machine, World } from "../kernel/world.ts";
 import { BASE_FORMATS } from "./base-formats.ts";
 import { LEVEL_2_FORMATS } from "./level-2-formats.ts";
 import { LEVEL_3_FORMATS } from "./level-3-formats.ts";
+import { LEVEL_4_FORMATS } from "./level-4-formats.ts";
 import type { LevelFormats, Shape } from "./shapes.ts";
 import { passed, violated } from "./verdict.ts";
 import { isSurvivor } from "../../engine/placement/recovery/state.ts";
@@ -22,6 +23,7 @@ const RELEASED: ReadonlyMap<FeatureLevel, LevelFormats> = new Map([
   [1, BASE_FORMATS],
   [2, LEVEL_2_FORMATS],
   [3, LEVEL_3_FORMATS],
+  [4, LEVEL_4_FORMATS],
 ]);
 
 export const isOldBuild = ({ knobs }: World, { config }: Machine): boolean =>
@@ -31,8 +33,8 @@ export const isUpgrading = (world: World): boolean =>
   world.knobs.upgrades && world.servers.some((machine) => isOldBuild(world, machine));
 
 /**
- * The formats that the nodes are limited to: during an upgrade, and throughout a run at level 2 or
- * 3. Undefined if they may use all of this build's.
+ * The formats that the nodes are limited to: during an upgrade, and throughout a run at a released
+ * level above 1. Undefined if they may use all of this build's.
  */
 function frozenFormats(world: World): LevelFormats | undefined {
   const { featureLevel, firstLevel } = world.knobs;

@@ -35,10 +35,11 @@ import {
   is,
   type LevelFormats,
   list,
+  type Shape,
   tuple,
 } from "./shapes.ts";
 
-const REGION_ENTRY = entryOf(
+export const REGION_ENTRY_3: Shape = entryOf(
   either(
     bytes((data) => data[0] === 8),
     REGION_COMMAND_2,
@@ -46,8 +47,8 @@ const REGION_ENTRY = entryOf(
   ),
   REGION_CONTEXT,
 );
-const STORE_MESSAGE_3 = either(
-  storeMessageOf(REGION_ENTRY, SNAPSHOT_HEAD),
+export const STORE_MESSAGE_3: Shape = either(
+  storeMessageOf(REGION_ENTRY_3, SNAPSHOT_HEAD),
   STORE_MESSAGE,
   tuple(is(20), ...atoms(3), list(flat(2))),
   tuple(is(21), ...atoms(4)),
@@ -57,14 +58,14 @@ const STORE_MESSAGE_3 = either(
 );
 const STAGED_TABLES = list(tuple(...atoms(3), list(TABLE)));
 
-const COMMAND_3 = either(
+export const COMMAND_3: Shape = either(
   COMMAND,
   tuple(is(17), is(3)),
   tuple(is(18), either(tuple(is(3), atom), tuple(is(4), list(flat(2))))),
   tuple(is(20), list(either(POLICY_CHANGE, tuple(is(11), SETTINGS, atom), tuple(is(12), atom)))),
   tuple(is(36), atom),
 );
-const PAGE_3 = either(
+export const PAGE_3: Shape = either(
   PAGE,
   tuple(is("access"), atom),
   tuple(is("temporary_settings"), list(tuple(SETTING_NAME, tuple(SETTING_VALUE, atom)))),
@@ -75,7 +76,7 @@ const { fileName, magic } = LEVEL_2_FORMATS;
 export const LEVEL_3_FORMATS: LevelFormats = {
   store: {
     message: encoded(STORE_MESSAGE_3),
-    log: batchOf(REGION_ENTRY, SNAPSHOT_HEAD, either(EMPTY, REPLICA_META)),
+    log: batchOf(REGION_ENTRY_3, SNAPSHOT_HEAD, either(EMPTY, REPLICA_META)),
     manifest: either(editOf(REPLICA_META), editOf(REPLICA_META, STAGED_TABLES)),
   },
   ...placementFormats(COMMAND_3, PAGE_3, is(2, 3)),

@@ -10,7 +10,7 @@ import { Mutation, Op } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { BackupDirectory, sha256 } from "../../runtime/backup/directory.ts";
 import { scratch, using } from "../embedded/databases.ts";
 import { suite } from "../harness.ts";
-import { DELETED, fixtureOf, PAIRS } from "../upgrade/fixture.ts";
+import { DELETED, expiryOf, fixtureOf, PAIRS } from "../upgrade/fixture.ts";
 import { entry, GOLDEN, messageOf, pairsOf, writeBackup, YEAR_2200 } from "./fixtures.ts";
 import { prefixed, Site } from "./site.ts";
 
@@ -38,13 +38,15 @@ async function prewrite(keys: readonly string[], lockTtl: number): Promise<bigin
   return startVersion;
 }
 
-test("the full and the incremental backup of releases 0.2.0 and 0.3.0 are restored", async () => {
+test("the full and the incremental backup of releases 0.2.0 to 0.4.0 are restored", async () => {
   const site = new Site({});
   for (const [release, name, pairs] of [
     ["0.2.0", "full", PAIRS],
     ["0.2.0", "incremental", PAIRS.slice(DELETED)],
     ["0.3.0", "full", PAIRS],
     ["0.3.0", "incremental", PAIRS.slice(DELETED)],
+    ["0.4.0", "full", PAIRS],
+    ["0.4.0", "incremental", PAIRS.slice(DELETED)],
   ] as const) {
     const directory = new BackupDirectory(join(fixtureOf(release, "backups"), name));
     const prefix = `${release}/${name}/`;
@@ -53,6 +55,8 @@ test("the full and the incremental backup of releases 0.2.0 and 0.3.0 are restor
       await site.read(prefix),
       pairs.map((pair) => pair.join("=")),
     );
+    const found = await site.txn((client) => client.getWithCommitTs(`${prefix}key/1015`));
+    assert.is(found?.expiresAtMs, expiryOf(release, "key/1015"));
   }
 });
 

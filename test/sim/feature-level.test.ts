@@ -8,6 +8,7 @@ import { BASE_FORMATS } from "../../sim/checkers/base-formats.ts";
 import { isUpgrading } from "../../sim/checkers/feature-level.ts";
 import { LEVEL_2_FORMATS } from "../../sim/checkers/level-2-formats.ts";
 import { LEVEL_3_FORMATS } from "../../sim/checkers/level-3-formats.ts";
+import { LEVEL_4_FORMATS } from "../../sim/checkers/level-4-formats.ts";
 import { crash, startLater } from "../../sim/kernel/machines/process.ts";
 import { runUntil } from "../../sim/kernel/loop.ts";
 import { suite } from "../harness.ts";
@@ -71,7 +72,28 @@ test("level 3 has the commands and sections of release 0.3.0, and no later ones"
   assert.not(store.message(wire.encode([22, 1, "", "", ""]), wire));
 });
 
-for (const firstLevel of [1, 2, 3]) {
+test("level 4 has the messages and sections of release 0.4.0, and no later ones", () => {
+  const wire = createWire();
+  const { store, placement, catalogChunk } = LEVEL_4_FORMATS;
+  const isLogged = (command: unknown): boolean =>
+    placement.log(wire.encode([1, [[1, 1, null, [[5, 2, 0, wire.encode(command)]]]]]), wire);
+  assert.ok(isLogged([17, 4]));
+  assert.not(isLogged([17, 5]));
+  assert.ok(catalogChunk(wire.encode([["removed_stores", [4]]]), wire));
+  assert.not(catalogChunk(wire.encode([["quotas", []]]), wire));
+  assert.ok(store.message(wire.encode([7, 1n, [2, 6, 9], [], [1, 2, 3, 4, 5]]), wire));
+  assert.not(store.message(wire.encode([7, 1n, [2, 6, 9], [], [1, 2, 3, 4, 5, 6]]), wire));
+  const isSent = (kind: number, ...rest: number[]): boolean =>
+    store.message(Uint8Array.of(1, kind, 2, 3, 4, 1, 1, 6, ...new Uint8Array(8), ...rest), wire);
+  const append = (entry: Uint8Array): number[] => [0, 0, 5, 6, 5, 1, 6, 0, entry.length, ...entry];
+  assert.ok(isSent(1, 9));
+  assert.not(isSent(1, 9, 9));
+  assert.not(isSent(2, 9));
+  assert.ok(isSent(0, ...append(wire.encode([4, 1, 0n]))));
+  assert.not(isSent(0, ...append(wire.encode([40, 1, 0n]))));
+});
+
+for (const firstLevel of [1, 2, 3, 4]) {
   test(`a store that takes the new level beside a node of level ${firstLevel} is caught`, async () => {
     const scenario = { ...THREE, faults: rollingUpgrade.faults };
     const schedule = { ...QUICK.schedule, settings: { firstLevel } };

@@ -1,4 +1,4 @@
-/** At feature levels 2 and 3, this build writes and sends only what their releases read. */
+/** At feature levels 2 to 4, this build writes and sends only what their releases read. */
 import { setImmediate as drain } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import { SCENARIOS } from "../../scenarios/index.ts";
@@ -21,9 +21,10 @@ const NAMES: Readonly<Record<number, readonly string[]>> = {
     "unsafe-recovery",
   ],
   3: ["administration", "change-feed", "old-copies", "permissions", "table-ingestion"],
+  4: ["change-feed", "lease-support", "unsafe-recovery"],
 };
 
-for (const featureLevel of [2, 3]) {
+for (const featureLevel of [2, 3, 4]) {
   for (const name of NAMES[featureLevel]!) {
     test(`${name} keeps to the formats of level ${featureLevel}`, async () => {
       const scenario = SCENARIOS.find((one) => one.name === name)!;

@@ -10,12 +10,14 @@ import { hex, Key } from "../../engine/base/bytes.ts";
 import { LATEST_LEVEL } from "../../engine/base/features.ts";
 import { encodeMemcomparable } from "../../engine/base/memcomparable.ts";
 import { Timestamp } from "../../engine/base/timestamp.ts";
+import type { KeyValue } from "../../engine/client/bytes.ts";
 import { connectRaw, connectTxn } from "../../runtime/client/index.ts";
 import { open } from "../../runtime/embedded/index.ts";
 import { etcdValueOf, placementOf } from "../backup/placement.ts";
 import { suite } from "../harness.ts";
 import {
   DELETED,
+  expiryOf,
   type Facts,
   fixtureOf,
   KEYSPACE,
@@ -31,14 +33,22 @@ import { eventually } from "../runtime/eventually.ts";
 
 const test = suite("upgrade/directories");
 
-async function pairsOf(
-  scan: AsyncIterable<{ key: Uint8Array; value: Uint8Array }>,
-): Promise<string[][]> {
-  const pairs: string[][] = [];
-  for await (const { key, value } of scan)
-    pairs.push([key, value].map((bytes) => Buffer.from(bytes).toString()));
+/** Each key with its value, and its expiry if it has one. */
+async function pairsOf(scan: AsyncIterable<KeyValue>): Promise<unknown[][]> {
+  const pairs: unknown[][] = [];
+  for await (const { key, value, expiresAtMs } of scan) {
+    const texts = [key, value].map((bytes) => Buffer.from(bytes).toString());
+    pairs.push(expiresAtMs === undefined ? texts : [...texts, expiresAtMs]);
+  }
   return pairs;
 }
+
+/** `PAIRS` as transactions of `release` wrote them. */
+const writtenBy = (release: Release): unknown[][] =>
+  PAIRS.map((pair) => [...pair, expiryOf(release, pair[0])].filter((item) => item !== undefined));
+
+const runCli = (...args: string[]): Promise<unknown> =>
+  promisify(execFile)(process.execPath, [CURRENT_CLI, ...args]);
 
 const withFixture = (
   release: Release,
@@ -74,11 +84,11 @@ for (const kind of ["txn", "encrypted"] as const)
             ["lock/secondary", "1"],
           ];
           assert.equal(await pairsOf((await client.snapshot()).scan()), [
-            ...PAIRS.slice(DELETED),
+            ...writtenBy(release).slice(DELETED),
             ...committed,
           ]);
           const old = await client.snapshot(Timestamp(BigInt(facts.beforeDeletes)));
-          assert.equal(await pairsOf(old.scan()), PAIRS);
+          assert.equal(await pairsOf(old.scan()), writtenBy(release));
           // The borders of placement rules, from `t` on, may split further regions.
           const starts = (await member.regionStarts()).filter((start) => start < "74");
           assert.equal(starts, ["", hex(encodeMemcomparable(Key("key/1080"))).toUpperCase()]);
@@ -123,7 +133,7 @@ for (const release of releasesWith("keyspaces")) {
         assert.ok(((await raw.client.ttl("key/1010")) ?? 0) > 0);
         assert.equal(
           await pairsOf((await txn.client.snapshot()).scan()),
-          PAIRS.slice(0, 2 * DELETED),
+          writtenBy(release).slice(0, 2 * DELETED),
         );
       } finally {
         raw.close();
@@ -132,59 +142,72 @@ for (const release of releasesWith("keyspaces")) {
     }));
 }
 
-for (const name of ["closed", "killed"]) {
-  test(`0.3.0: an embedded database that was ${name} opens, takes a write and opens again`, () =>
-    withNodes(async ({ directory }) => {
-      cpSync(join(fixtureOf("0.3.0", "embedded"), name), directory, { recursive: true });
-      for (const added of [[], [["new", "1"]]]) {
-        const { client, close } = await open(directory);
-        try {
-          assert.equal(await pairsOf(client.scan()), [...PAIRS.slice(DELETED), ...added]);
-          await client.put("new", "1");
-        } finally {
-          await close();
+for (const release of ["0.3.0", "0.4.0"] as const) {
+  for (const name of ["closed", "killed"]) {
+    test(`${release}: an embedded database that was ${name} opens, takes a write and opens again`, () =>
+      withNodes(async ({ directory }) => {
+        cpSync(join(fixtureOf(release, "embedded"), name), directory, { recursive: true });
+        for (const added of [[], [["new", "1"]]]) {
+          const { client, close } = await open(directory);
+          try {
+            assert.equal(await pairsOf(client.scan()), [
+              ...writtenBy(release).slice(DELETED),
+              ...added,
+            ]);
+            await client.put("new", "1");
+          } finally {
+            await close();
+          }
         }
+      }));
+  }
+
+  test(`${release}: a followed backup is continued, and restored to times of both releases`, () =>
+    withFixture(release, "txn", async ({ address }, _store, facts, scratch) => {
+      const backup = join(scratch, "followed");
+      cpSync(join(fixtureOf(release, "backups"), "followed"), backup, { recursive: true });
+      const { client, close } = connectTxn([address]);
+      const flags = ["--pd", address, "--follow", "--flush-interval", "1s", "--json"];
+      const follower = spawn(process.execPath, [CURRENT_CLI, "backup", backup, ...flags]);
+      const ended = once(follower, "close");
+      let output = "";
+      follower.stdout.on("data", (data) => (output += data));
+      follower.stderr.on("data", (data) => (output += data));
+      try {
+        await client.put("key/new", "1");
+        const now = await client.timestamp();
+        await eventually("the log has caught up", () => {
+          assert.is(follower.exitCode, null, output);
+          const ends = [...output.matchAll(/"timestamp":"(\d+)".*"gaps":0/g)];
+          return BigInt(ends.at(-1)?.[1] ?? 0) > now;
+        });
+        follower.kill();
+        await ended;
+        for (const [at, pairs] of [
+          [facts.beforeDeletes, writtenBy(release)],
+          [facts.afterDeletes, writtenBy(release).slice(DELETED)],
+          [now, [...writtenBy(release).slice(DELETED), ["key/new", "1"]]],
+        ] as const) {
+          const restore = ["restore", backup, "--pd", address, `--at=${at}`, `--add-prefix=${at}/`];
+          await runCli(...restore, "--verify");
+          assert.equal(
+            await pairsOf(client.scan({ prefix: `${at}/key/` })),
+            pairs.map(([key, ...rest]) => [`${at}/${String(key)}`, ...rest]),
+          );
+        }
+      } finally {
+        follower.kill("SIGKILL");
+        close();
       }
     }));
 }
 
-test("0.3.0: a followed backup is continued, and restored to times of both releases", () =>
-  withFixture("0.3.0", "txn", async ({ address }, _store, facts, scratch) => {
-    const backup = join(scratch, "followed");
-    cpSync(join(fixtureOf("0.3.0", "backups"), "followed"), backup, { recursive: true });
-    const { client, close } = connectTxn([address]);
-    const flags = ["--pd", address, "--follow", "--flush-interval", "1s", "--json"];
-    const follower = spawn(process.execPath, [CURRENT_CLI, "backup", backup, ...flags]);
-    const ended = once(follower, "close");
-    let output = "";
-    follower.stdout.on("data", (data) => (output += data));
-    follower.stderr.on("data", (data) => (output += data));
-    try {
-      await client.put("key/new", "1");
-      const now = await client.timestamp();
-      await eventually("the log has caught up", () => {
-        assert.is(follower.exitCode, null, output);
-        const ends = [...output.matchAll(/"timestamp":"(\d+)".*"gaps":0/g)];
-        return BigInt(ends.at(-1)?.[1] ?? 0) > now;
-      });
-      follower.kill();
-      await ended;
-      for (const [at, pairs] of [
-        [facts.beforeDeletes, PAIRS],
-        [facts.afterDeletes, PAIRS.slice(DELETED)],
-        [now, [...PAIRS.slice(DELETED), ["key/new", "1"]]],
-      ] as const) {
-        const restore = ["restore", backup, "--pd", address, `--at=${at}`, `--add-prefix=${at}/`];
-        await promisify(execFile)(process.execPath, [CURRENT_CLI, ...restore, "--verify"]);
-        assert.equal(
-          await pairsOf(client.scan({ prefix: `${at}/key/` })),
-          pairs.map(([key, value]) => [`${at}/${key}`, value]),
-        );
-      }
-    } finally {
-      follower.kill("SIGKILL");
-      close();
-    }
+test("0.4.0: an export file is imported with its expiry times", () =>
+  withNodes(async ({ directory }) => {
+    await runCli("ctl", "import", fixtureOf("0.4.0", "export.jsonl"), "--data-dir", directory);
+    const { client, close } = await open(directory);
+    const pairs = await pairsOf(client.scan()).finally(close);
+    assert.equal(pairs, writtenBy("0.4.0").slice(DELETED));
   }));
 
 test.run();

@@ -1,6 +1,6 @@
 /** What the directories named after releases hold. `make-fixtures.ts` wrote them. */
 import { fileURLToPath } from "node:url";
-import type { Release } from "../../bench/released.ts";
+import { type Release, RELEASES } from "../../bench/released.ts";
 
 /**
  * A cluster of transactional data, of raw data with TTL, of API V2 (since 0.2.0), or of
@@ -12,14 +12,18 @@ export const KINDS: Readonly<Record<Release, readonly Kind[]>> = {
   "0.1.0": ["txn", "ttl"],
   "0.2.0": ["txn", "ttl", "keyspaces"],
   "0.3.0": ["txn", "ttl", "keyspaces", "encrypted"],
+  "0.4.0": ["txn", "ttl", "keyspaces", "encrypted"],
 };
 
 /**
  * `backups` are those of the cluster `txn`: `full` before its deletes, `incremental` after them,
  * and since 0.3.0 `followed` across them. `embedded` has the databases `closed` and `killed`.
+ * Since 0.4.0, `export.jsonl` is an export of `txn` after its deletes.
  */
-export const fixtureOf = (release: Release, name: Kind | "backups" | "embedded"): string =>
-  fileURLToPath(new URL(`../../../test/upgrade/${release}/${name}`, import.meta.url));
+export const fixtureOf = (
+  release: Release,
+  name: Kind | "backups" | "embedded" | "export.jsonl",
+): string => fileURLToPath(new URL(`../../../test/upgrade/${release}/${name}`, import.meta.url));
 
 const STORAGE: Readonly<Record<Kind, string>> = {
   txn: "enable-ttl = false",
@@ -50,6 +54,10 @@ export const PAIRS: readonly (readonly [string, string])[] = Array.from({ length
 /** The first so many pairs were deleted at the end. */
 export const DELETED = 10;
 export const TTL_SECONDS: number = 50 * 365 * 86_400;
+
+/** When the transactional value of `key` expires. Since 0.4.0, every tenth of `PAIRS` does. */
+export const expiryOf = (release: Release, key: string): number | undefined =>
+  RELEASES[release].level >= 4 && key.endsWith("5") ? Date.UTC(2100, 0) : undefined;
 
 /** `facts.json` */
 export interface Facts {

@@ -13,6 +13,7 @@ import { Key } from "../../engine/base/bytes.ts";
 import { Backoff } from "../../engine/client/backoff.ts";
 import { Cluster, REPEATABLE } from "../../engine/client/cluster.ts";
 import { RawClient } from "../../engine/client/raw-client.ts";
+import { Transaction } from "../../engine/client/transaction.ts";
 import { TxnClient } from "../../engine/client/txn-client.ts";
 import * as kv from "../../engine/protocol/gen/kvrpcpb.ts";
 import { RequestHeader } from "../../engine/protocol/gen/pdpb.ts";
@@ -21,6 +22,7 @@ import { chance, GrpcTransport, MonotonicClock } from "../../runtime/client/tran
 import { addPlacement, api, placementOf } from "../backup/placement.ts";
 import {
   DELETED,
+  expiryOf,
   type Facts,
   fixtureOf,
   KEYSPACE,
@@ -40,6 +42,12 @@ const transport = new GrpcTransport();
 const ports = { transport, clock: new MonotonicClock(), random: chance, log: undefined };
 const backoff = (): Backoff => new Backoff(ports, 60_000, undefined);
 const options = { timeoutMs: 60_000, signal: undefined };
+
+function put(t: Transaction, key: string, value: string): Promise<void> {
+  const expiresAtMs = expiryOf(release, key);
+  if (expiresAtMs === undefined) return t.put(key, value);
+  return Transaction.putUntil(t, Key(key), Buffer.from(value), expiresAtMs);
+}
 
 /** Two locks whose owner is gone: one of a committed transaction, one of an unfinished one. */
 async function leaveLocks({ placement }: Cluster, store: Node): Promise<void> {
@@ -109,7 +117,11 @@ async function follow({ address }: Node): Promise<(ts: bigint) => Promise<void>>
   const directory = join(fixtureOf(release, "backups"), "followed");
   rmSync(directory, { recursive: true, force: true });
   const flags = ["--pd", address, "--follow", "--flush-interval", "1s", "--json"];
-  const child = spawn(process.execPath, [cli, "backup", directory, ...flags]);
+  // With small files, a small commit needs a segment with parts. The sizes have no flag.
+  const sizes = JSON.stringify(new URL("../engine/client/backup/ports.js", pathToFileURL(cli)));
+  const shrink = `data:text/javascript,(await import(${sizes})).DEFAULT_SIZES.fileBytes = 8192`;
+  const preload = RELEASES[release].level >= 4 ? ["--import", shrink] : [];
+  const child = spawn(process.execPath, [...preload, cli, "backup", directory, ...flags]);
   let output = "";
   for (const stream of [child.stdout, child.stderr]) stream.on("data", (data) => (output += data));
   const end = (): bigint =>
@@ -122,6 +134,16 @@ async function follow({ address }: Node): Promise<(ts: bigint) => Promise<void>>
   };
 }
 
+/** Writes the same values again: a log segment with parts, and then one with expiry times. */
+async function rewrite(txn: TxnClient): Promise<void> {
+  for (const expires of [false, true]) {
+    const pairs = PAIRS.filter(([key]) => (expiryOf(release, key) !== undefined) === expires);
+    await txn.transaction(async (t) => {
+      for (const [key, value] of pairs.slice(0, 60)) await put(t, key, value);
+    });
+  }
+}
+
 const isKept = (path: string): boolean =>
   !/^lock\.|^space_placeholder|\.toml$/.test(basename(path));
 
@@ -130,12 +152,17 @@ function writeEmbedded(name: "closed" | "killed", scratch: string): void {
   const program = `
     const { open } = await import(${JSON.stringify(entry)});
     const { client, close } = await open(${JSON.stringify(join(scratch, name))});
-    const pairs = ${JSON.stringify(PAIRS)};
-    for (const [key, value] of pairs) await client.put(key, value);
+    const pairs = ${JSON.stringify(PAIRS.map((pair) => [...pair, expiryOf(release, pair[0])]))};
+    for (const [key, value, until] of pairs) {
+      // expireInMs allows only ten years.
+      await client.transaction((t) =>
+        until ? t.constructor.putUntil(t, key, Buffer.from(value), until) : t.put(key, value));
+    }
     for (const [key] of pairs.slice(0, ${DELETED})) await client.delete(key);
     ${name === "closed" ? "await close()" : 'process.kill(process.pid, "SIGKILL")'};`;
   writeFileSync(join(scratch, "program.mjs"), program);
-  spawnSync(process.execPath, [join(scratch, "program.mjs")], { stdio: "inherit" });
+  const run = spawnSync(process.execPath, [join(scratch, "program.mjs")], { stdio: "inherit" });
+  if (run.status !== (name === "closed" ? 0 : null)) fail(`the database "${name}" is incomplete`);
   const target = join(fixtureOf(release, "embedded"), name);
   rmSync(target, { recursive: true, force: true });
   cpSync(join(scratch, name), target, { recursive: true, filter: isKept });
@@ -159,10 +186,11 @@ for (const kind of KINDS[release]) {
     const raw = new RawClient(new Cluster(ports, [member.address], "raw", keyspace));
     const isTransactional = kind === "txn" || kind === "encrypted";
     const hasLevel2 = kind === "txn" && !isFirst;
+    const hasLevel4 = kind === "txn" && RELEASES[release].level >= 4;
     const safePoint = await txn.timestamp();
     for (const [key, value] of kind === "keyspaces" ? PAIRS.slice(0, 2 * DELETED) : PAIRS) {
       if (!isTransactional) await raw.put(key, value, { ttlSeconds: TTL_SECONDS });
-      if (kind !== "ttl") await txn.transaction((t) => t.put(key, value));
+      if (kind !== "ttl") await txn.transaction((t) => put(t, key, value));
     }
     const stopFollowing =
       kind === "txn" && RELEASES[release].level >= 3 ? await follow(member) : undefined;
@@ -172,10 +200,16 @@ for (const kind of KINDS[release]) {
     if (hasLevel2) backUp(member, "full");
     if (!isTransactional) await raw.deleteRange("key/", PAIRS[DELETED]![0]);
     else {
+      if (hasLevel4) await rewrite(txn);
       for (const [key] of PAIRS.slice(0, DELETED)) await txn.transaction((t) => t.delete(key));
       if (stopFollowing) await stopFollowing((afterDeletes = await txn.timestamp()));
       if (hasLevel2)
         backUp(member, "incremental", "--base", join(fixtureOf(release, "backups"), "full"));
+      if (hasLevel4) {
+        const file = fixtureOf(release, "export.jsonl");
+        rmSync(file, { force: true });
+        execFileSync(process.execPath, [cli, "ctl", "export", file, "--pd", member.address]);
+      }
       await leaveLocks(cluster, store);
     }
     if (hasLevel2) await splitAndMerge(cluster, member);
