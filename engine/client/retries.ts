@@ -103,7 +103,7 @@ export class Retrier {
           if (attempt >= (options.attempts ?? ATTEMPTS)) throw exhausted(error, attempt);
           await this.#pause(attempt, options);
           if (contention !== undefined && locks?.hasExpired === true) contention.lockFailures += 1;
-          if (error.key === undefined || this.#cluster.ports.replaysLevel3 === true) continue;
+          if (error.key === undefined) continue;
           const key = Transaction.contendedKey(transaction, keyOf(error.key));
           contention ??= await this.#enterQueue(key, bodyMs, options);
           contention.keys = [...new Set([...contention.keys, key])].slice(-MAX_LOCKED_KEYS);

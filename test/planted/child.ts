@@ -1,5 +1,5 @@
 /** Work in processes of their own: the modules of a copy that has a bug are not ours. */
-import { execFile, fork } from "node:child_process";
+import { fork } from "node:child_process";
 import { WORKER_FLAGS } from "../../simhost/cli/workers.ts";
 
 /** A process that does one task after another. It does not outlive this one. */
@@ -36,20 +36,6 @@ export function startHelper<Task extends object, Answer>(
 export function answer(work: (task: never) => Promise<object>): void {
   process.once("disconnect", () => process.exit());
   process.on("message", (task) => void work(task as never).then((made) => process.send?.(made)));
-}
-
-/** Runs a script to its end. It does not outlive this process either. */
-export function run(script: string, args: readonly string[]): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const options = { maxBuffer: 1 << 24 };
-    const child = execFile(process.execPath, [script, ...args], options, (error) => {
-      process.off("exit", end);
-      if (error) reject(error);
-      else resolve();
-    });
-    const end = (): void => void child.kill();
-    process.on("exit", end);
-  });
 }
 
 /** Does all of `work`, `jobs` at a time; gives what came of each, in order. */

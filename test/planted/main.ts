@@ -8,15 +8,20 @@ import { fileURLToPath } from "node:url";
 import { endWithReader } from "../../runtime/cli/command-line.ts";
 import { BUDGETS, type PlantedBug } from "./bug.ts";
 import { inTurns } from "./child.ts";
+import { enginesOf } from "./engines.ts";
+import type { Failure } from "./hunt.ts";
 import { startHunter, startsOf } from "./hunting.ts";
-import { keep, replayerOf } from "./kept.ts";
+import { keep, replayKept, wholeRunOf } from "./kept.ts";
 import { type Options, run } from "./options.ts";
 import { writePages } from "./pages.ts";
 import { planting } from "./plant.ts";
-import { raiseLevel } from "./raise-level.ts";
 import { record } from "./recording.ts";
 import { refresh } from "./refresh.ts";
 import { HEADLINE, huntText, lineOf, reportAlarms, type Row, rowOf } from "./report.ts";
+import { runUnitTest, UNIT_TESTS } from "./unit-tests.ts";
+
+/** Enough for most: a run that fails only at its end takes seconds. */
+const SHRINK_RUNS = 600;
 
 const root = fileURLToPath(new URL("../../..", import.meta.url));
 
@@ -37,10 +42,18 @@ function huntFor(bug: PlantedBug, options: Options): Promise<Row> {
     });
     const all = await inTurns(hunts, jobs);
     const caught = all.find((hunted) => hunted.caught !== undefined)?.caught;
-    if (options.keep && caught !== undefined)
-      console.error(await keep(copy, root, bug, caught, options.runs));
+    if (options.keep && caught !== undefined) await keepShrunk(bug, caught, options);
     return rowOf(all, seeds);
   });
+}
+
+async function keepShrunk(bug: PlantedBug, caught: Failure, { runs }: Options): Promise<void> {
+  const engines = await enginesOf(root, [bug]);
+  const { file } = await engines.withBug(bug, (play) =>
+    play(wholeRunOf(caught), runs ?? SHRINK_RUNS),
+  );
+  engines.end();
+  console.error(`${bug.id}: ${(await keep(root, bug, file)) ? "kept" : "not kept"}`);
 }
 
 async function hunt(bugs: readonly PlantedBug[], options: Options): Promise<number> {
@@ -58,30 +71,24 @@ async function hunt(bugs: readonly PlantedBug[], options: Options): Promise<numb
 
 /** Ends as the tests do, whose numbers `.ci/run` adds up. */
 async function replay(bugs: readonly PlantedBug[], options: Options): Promise<number> {
-  const replayer = await replayerOf(root, bugs);
+  const engines = await enginesOf(root, bugs);
+  const check = (bug: PlantedBug): Promise<string | undefined> =>
+    UNIT_TESTS.has(bug.id)
+      ? runUnitTest(root, bug)
+      : engines.withBug(bug, (play) =>
+          options.refresh ? refresh(root, bug, play, options) : replayKept(root, bug, play),
+        );
   const replays = bugs.map((bug) => async () => {
-    let problem = await replayer.replay(bug).catch(String);
-    if (problem !== undefined && options.refresh)
-      problem = await refresh(root, bug, options).catch(String);
+    const problem = await check(bug).catch(String);
     console.log(`${bug.id} ${problem ?? "still fails"}`);
     return problem;
   });
   const problems = await inTurns(replays, options.jobs);
-  replayer.end();
+  engines.end();
   if (options.refresh) writePages(root);
   const failed = problems.filter((problem) => problem !== undefined).length;
   console.log(`${bugs.length - failed} passed, ${failed} failed`);
   return failed > 0 ? 1 : 0;
-}
-
-/** A schedule that stays at its level is no failure. `--refresh` then repairs the outdated ones. */
-async function raiseLevels(bugs: readonly PlantedBug[], options: Options): Promise<number> {
-  const raises = bugs.map((bug) => async () => {
-    const outcome = await raiseLevel(root, bug, options);
-    if (outcome !== undefined) console.log(`${bug.id} ${outcome}`);
-  });
-  await inTurns(raises, options.jobs);
-  return options.refresh ? replay(bugs, options) : 0;
 }
 
 /** Runs a command of the simulator with the bug in the copy; its exit status is ours. */
@@ -104,7 +111,6 @@ process.on("SIGTERM", () => process.exit(143));
 process.exitCode = await run(process.argv.slice(2), {
   hunt,
   replay,
-  raiseLevel: raiseLevels,
   record: (bugs, { jobs, renew = false }) => record(root, bugs, { jobs, renew }),
   simulate: (bug, argv) =>
     planting(root, bug, (copy) => simulate(bug, copy, argv), argv[0] !== "replay"),

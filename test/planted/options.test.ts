@@ -18,7 +18,6 @@ async function asked(line: string): Promise<Asked> {
   const acts = {
     hunt: noting("hunt"),
     replay: noting("replay"),
-    raiseLevel: noting("raise"),
     record: noting("record"),
     simulate: (bug: PlantedBug, argv: readonly string[]) => {
       Object.assign(got, { act: "simulate", bugs: [bug], argv });
@@ -64,12 +63,6 @@ test("what is kept is played, and what is measured is recorded, of all bugs or o
   assert.equal([all.act, all.bugs], ["replay", [...BUGS, ...FOUND_BUGS]]);
   assert.equal([some.act, ids(some), some.options?.jobs], ["record", ["S01"], 3]);
   assert.equal([again.act, again.options?.renew], ["record", true]);
-});
-
-test("levels are raised for planted and found bugs, with a number of variations", async () => {
-  const [all, one] = [await asked("--raise-level"), await asked("only-voter --raise-level 3")];
-  assert.equal([all.act, all.bugs], ["raise", [...BUGS, ...FOUND_BUGS]]);
-  assert.equal([one.act, ids(one), one.options?.raiseLevel], ["raise", ["only-voter"], 3]);
 });
 
 test("a command of the simulator is run with one bug, whatever its own flags are", async () => {

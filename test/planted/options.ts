@@ -21,10 +21,8 @@ export interface Options {
   readonly keep?: true;
   /** The schedules that are kept are played. */
   readonly replay?: true;
-  /** Like `replay`, but replaces each schedule that no longer fails. */
+  /** Like `replay`, but records each schedule again, and replaces a schedule that no longer fails . */
   readonly refresh?: true;
-  /** Records the schedules of earlier feature levels again; a number of variations may be given. */
-  readonly raiseLevel?: true | number;
   /** Most runs for shrinking one failure. */
   readonly runs?: number;
   /** Every bug is hunted, and the table is made of the record. */
@@ -37,7 +35,6 @@ export interface Options {
 export interface Acts {
   readonly hunt: (bugs: readonly PlantedBug[], options: Options) => Promise<number>;
   readonly replay: (bugs: readonly PlantedBug[], options: Options) => Promise<number>;
-  readonly raiseLevel: (bugs: readonly PlantedBug[], options: Options) => Promise<number>;
   readonly record: (bugs: readonly PlantedBug[], options: Options) => Promise<number>;
   /** Runs a command of the simulator with the bug in place. */
   readonly simulate: (bug: PlantedBug, argv: readonly string[]) => Promise<number>;
@@ -54,13 +51,12 @@ export async function run(argv: readonly string[], acts: Acts, output?: Output):
     .argument("[bugs...]", "as R01 T09 (default: all)", eachBug)
     .addHelpText("after", `\nBugs: ${ALL_BUGS.map(({ id }) => id).join(" ")}`);
   declareFlags(program).action(async (named: readonly PlantedBug[], options: Options) => {
-    const raises = options.raiseLevel !== undefined;
     const replays = options.replay ?? options.refresh ?? false;
-    const bugs = (raises || replays || named.length > 0 ? ALL_BUGS : BUGS).filter(
+    const bugs = (replays || named.length > 0 ? ALL_BUGS : BUGS).filter(
       (bug) => named.length === 0 || named.includes(bug),
     );
     const act = replays ? acts.replay : options.table ? acts.record : acts.hunt;
-    status = await (raises ? acts.raiseLevel : act)(bugs, options);
+    status = await act(bugs, options);
   });
   program
     .command("sim")
@@ -94,18 +90,9 @@ const declareFlags = (program: Command): Command =>
     .option("--keep", "cut down what the first hunt catches, and keep the schedule for --replay")
     .option(
       "--refresh",
-      "replay, and replace the schedules that no longer fail (--cpu defaults to 120)",
+      "record the kept schedules again, and replace those that no longer fail (--cpu defaults to 120)",
     )
-    .addOption(
-      new Option(
-        "--raise-level [variations]",
-        "record the schedules of earlier feature levels at the current one, where the same check " +
-          "still fails (default: 4 variations of each; with --cpu, also seeds)",
-      )
-        .argParser(whole(0))
-        .conflicts(["replay", "table", "keep"]),
-    )
-    .option("--runs <n>", "most runs for shrinking (default: 600, or 60 with --refresh)", whole(1))
+    .option("--runs <n>", "most runs for shrinking (default: 600, or 30 with --refresh)", whole(1))
     .addOption(
       new Option("--replay", "play the schedules that are kept: each must still fail").conflicts([
         ...OF_HUNTS,

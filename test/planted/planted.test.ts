@@ -1,14 +1,16 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { decode } from "@msgpack/msgpack";
 import * as assert from "uvu/assert";
 import { LATEST_LEVEL } from "../../engine/base/features.ts";
 import { afterRun, suite } from "../harness.ts";
 import { BUGS } from "./bugs.ts";
 import { FOUND_BUGS } from "./found.ts";
 import { bugCalled } from "./entries.ts";
-import { candidatesOf, COMPATIBILITY, levelOf } from "./raise-level.ts";
-import { keptOf, replayerOf } from "./kept.ts";
+import { enginesOf } from "./engines.ts";
+import { fileOf, keptOf, replayKept } from "./kept.ts";
+import { UNIT_TESTS } from "./unit-tests.ts";
 import { problemOf } from "./plant.ts";
 
 const test = suite("planted bugs");
@@ -32,13 +34,14 @@ test("every kept schedule has edits that restore its bug", () => {
   assert.equal(withoutEdits, []);
 });
 
-test("schedules of both released levels are kept, and their candidates have the current one", () => {
-  const kept = COMPATIBILITY.map((id) => keptOf(root, bugCalled(id))!);
-  assert.equal(new Set(kept.map(levelOf)), new Set([1, 2]));
-  for (const old of kept) {
-    const candidates = candidatesOf(old, 2);
-    assert.equal(new Set(candidates.map(levelOf)), new Set([LATEST_LEVEL]));
-    assert.equal(candidates[0]?.schedule.strikes, old.schedule.strikes);
+test("each bug has a unit test or a schedule, which was recorded at the latest level", () => {
+  for (const bug of [...BUGS, ...FOUND_BUGS]) {
+    const kept = keptOf(root, bug);
+    assert.is(kept === undefined, UNIT_TESTS.has(bug.id), bug.id);
+    if (kept === undefined) continue;
+    const saved = decode(readFileSync(fileOf(root, bug))) as { featureLevel?: number };
+    assert.is(saved.featureLevel, LATEST_LEVEL, bug.id);
+    assert.is(kept.schedule.settings?.["featureLevel"], undefined, bug.id);
   }
 });
 
@@ -54,17 +57,21 @@ const CANARIES: readonly (readonly [check: string, id: string])[] = [
   ["convergence", "R06"],
 ];
 
-const replayer = await replayerOf(
+const engines = await enginesOf(
   root,
   CANARIES.map(([, id]) => bugCalled(id)),
 );
-afterRun(() => replayer.end());
+afterRun(() => engines.end());
 
 for (const [check, id] of CANARIES) {
   test(`a bug that violates ${check} is caught by that check`, async () => {
     const bug = bugCalled(id);
     assert.is(keptOf(root, bug)?.check, check);
-    assert.is(await replayer.replay(bug), undefined, bug.name);
+    assert.is(
+      await engines.withBug(bug, (play) => replayKept(root, bug, play)),
+      undefined,
+      bug.name,
+    );
   });
 }
 

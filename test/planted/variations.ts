@@ -1,41 +1,21 @@
-/** Variations of a kept schedule, and the search among them for one that shows its bug. */
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
-import { encodeSchedule, type ScheduleFile } from "../../sim/schedule-file.ts";
-import { play } from "../sim/playing.ts";
-import type { PlantedBug } from "./bug.ts";
-import { startHelper } from "./child.ts";
-import { fileOf } from "./kept.ts";
-import type { Replayed } from "./replay.ts";
+/** Variations of a kept schedule, among which one may show its bug on a changed engine. */
+import type { ScheduleFile } from "../../sim/schedule-file.ts";
 
 /**
- * Keeps the first candidate that violates its check in `copy`, which has the bug, and passes
- * without the bug. Returns how many were tried, if one was kept.
+ * The schedule itself, then without end: all its times moved by 1 ms or more, another seed, and
+ * another seed that also draws the delays of messages and disks.
  */
-export async function keepFirstFailing(
-  root: string,
-  copy: string,
-  bug: PlantedBug,
-  candidates: readonly ScheduleFile[],
-): Promise<number | undefined> {
-  const player = startHelper<ScheduleFile, Replayed>(join(copy, "dist/test/planted/replay.js"));
-  try {
-    for (const [i, file] of candidates.entries()) {
-      const { check, text = "" } = await player.ask(file);
-      if (check !== file.check || (await play(file)) !== undefined) continue;
-      writeFileSync(fileOf(root, bug), encodeSchedule({ ...file, text }));
-      return i + 1;
-    }
-    return undefined;
-  } finally {
-    player.end();
+export function* variationsOf(file: ScheduleFile): Iterable<ScheduleFile> {
+  yield file;
+  const drawn = [...new Set([...file.schedule.drawn, "net", "disk"])];
+  for (let nth = 1; ; nth++) {
+    yield movedBy(file, Math.ceil(nth / 2) ** 2 * (nth % 2 === 1 ? 1000 : -1000));
+    yield { ...file, seed: String(nth) };
+    yield { ...file, seed: String(nth), schedule: { ...file.schedule, drawn } };
   }
 }
 
-/** Alternates between another seed, and the same seed with all times moved by 1 ms to 1 s. */
-export function variationOf(file: ScheduleFile, nth: number): ScheduleFile {
-  if (nth % 2 === 0) return { ...file, seed: String(nth / 2) };
-  const byUs = Math.ceil(nth / 4) ** 3 * (nth % 4 === 1 ? 1000 : -1000);
+function movedBy(file: ScheduleFile, byUs: number): ScheduleFile {
   const move = <T extends { readonly atUs: number }>(one: T): T => ({
     ...one,
     atUs: Math.max(0, one.atUs + byUs),

@@ -8,14 +8,11 @@ import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { type Module, SourceTextModule, SyntheticModule } from "node:vm";
-import type { ScheduleFile } from "../../sim/schedule-file.ts";
+import type { Replay } from "./replay.ts";
 import { type Files, SWITCH } from "./switches.ts";
 
 /** By absolute path. The answer lists the switches that were asked while the modules loaded. */
 export type Load = Files;
-
-/** `id` is the bug to switch on. */
-export type Replay = ScheduleFile & { readonly id: string };
 
 const [edited] = (await once(process, "message")) as [Load];
 const modules = new Map<string, Module | Promise<Module>>();

@@ -40,7 +40,7 @@ test("a malformed snapshot header is reported on both stores, and the peer as pe
 });
 
 test("the leader of a new region reports at once that its followers are no longer pending", () => {
-  const cluster = new MergeCluster({ reportsCatchUp: true, regionHeartbeatMs: 60_000 });
+  const cluster = new MergeCluster({ regionHeartbeatMs: 60_000 });
   const answer = cluster.placement.answer.bind(cluster.placement);
   const reports: number[] = [];
   cluster.placement.answer = (call) => {

@@ -1,0 +1,42 @@
+/** A schedule of each release loads with all its faults and operations, and runs on today's engine. */
+import { readFileSync } from "node:fs";
+import { setImmediate as drain } from "node:timers/promises";
+import { decode } from "@msgpack/msgpack";
+import * as assert from "uvu/assert";
+import { LATEST_LEVEL } from "../../engine/base/features.ts";
+import { SCENARIOS } from "../../scenarios/index.ts";
+import { DEFAULT_OPTIONS } from "../../sim/build.ts";
+import { createDecisionLog } from "../../sim/decisions/decision-log.ts";
+import { laidDown } from "../../sim/decisions/laid-down.ts";
+import type { Schedule } from "../../sim/decisions/schedule.ts";
+import { runSeed } from "../../sim/run.ts";
+import { byName } from "../../sim/scenario.ts";
+import type { ScheduleFile } from "../../sim/schedule-file.ts";
+import { suite } from "../harness.ts";
+import { scheduleIn } from "../sim/playing.ts";
+
+const test = suite("upgrade/schedules");
+
+const namesOf = ({ strikes, operations }: Schedule): string[] =>
+  [
+    ...strikes.map(({ name }) => name),
+    ...operations.map((one) => `${one.client} ${one.number}`),
+  ].sort();
+
+for (const release of ["0.1.0", "0.2.0", "0.3.0", "0.4.0"]) {
+  test(`a schedule of ${release} runs whole at the latest level`, async () => {
+    const path = new URL(`../../../test/upgrade/schedules/${release}.schedule`, import.meta.url);
+    const bytes = readFileSync(path);
+    const saved = namesOf((decode(bytes) as ScheduleFile).schedule);
+    const { scenario, seed, schedule } = scheduleIn(bytes);
+    assert.equal(namesOf(schedule), saved);
+    const decisionLog = createDecisionLog();
+    const options = { ...DEFAULT_OPTIONS, schedule, decisionLog };
+    const { violation, knobs } = await runSeed(byName(SCENARIOS, scenario), seed, drain, options);
+    assert.is(violation?.text, undefined);
+    assert.equal([knobs.featureLevel, knobs.productionTimers], [LATEST_LEVEL, false]);
+    assert.equal(namesOf(laidDown(decisionLog)), saved);
+  });
+}
+
+test.run();
