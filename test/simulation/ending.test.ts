@@ -7,34 +7,46 @@ import { CALM, failureOf } from "./programs.ts";
 
 const test = suite("simulation/ending");
 
+const isFault = (line: string): boolean => / fault {4}/.test(line);
+
 test("after heal nothing fails any more, whatever went wrong before", async () => {
-  await simulate(
-    async ({ sleep, heal, txn }) => {
-      await sleep(3000);
+  const { story } = await simulate(
+    async ({ sleep, heal, note, txn }) => {
+      await sleep(10_000);
       await Promise.all([heal(), heal()]);
       await heal();
+      note("healed");
       for (let i = 0; i < 20; i++) {
         await txn.transaction((t) => t.put(`key ${i}`, "value"), { timeoutMs: 2000, attempts: 1 });
       }
     },
     { ...CALM, faults: ["blackouts", "partitions"] },
   );
+  const healed = story.findIndex((line) => line.endsWith("healed"));
+  assert.ok(story.slice(0, healed).some(isFault));
+  assert.equal(story.slice(healed).filter(isFault), []);
+  assert.is(story.slice(healed).filter((line) => line.endsWith("has succeeded")).length, 20);
 });
 
 test("heal waits for the cluster while other processes go on writing", async () => {
-  await simulate(
+  const { value } = await simulate(
     async ({ process, sleep, heal }) => {
-      const work = { isOver: false };
+      const work = { isOver: false, writes: 0 };
       const worker = process(async ({ txn }) => {
-        for (let i = 0; !work.isOver; i++) await txn.transaction((t) => t.put("key", String(i)));
+        for (; !work.isOver; work.writes++)
+          await txn.transaction((t) => t.put("key", String(work.writes)));
       });
       await sleep(1000);
+      const before = work.writes;
       await heal();
+      const during = work.writes - before;
       work.isOver = true;
       await worker;
+      return during;
     },
     { ...CALM, faults: ["late-messages"] },
   );
+  assert.ok(value > 0, "the worker wrote during heal");
 });
 
 test("a process that is still at work when the code returns is stopped", async () => {
@@ -52,28 +64,46 @@ test("a process that is still at work when the code returns is stopped", async (
 });
 
 test("a commit that is still on its way when the code ends is no broken promise", async () => {
-  for (let seed = 1; seed <= 10; seed++) {
-    await simulate(
-      async ({ txn, split, heal }) => {
-        await split("m");
-        await heal();
-        await txn.transaction(async (t) => {
-          await t.put("a", "1");
-          await t.put("z", "2");
-        });
-      },
-      { seed, faults: [], members: 1 },
-    );
+  const commit = Reflect.get(Committer.prototype, "commit");
+  // A crashed or ended process never finishes the background work of its commits.
+  let [begun, finished] = [0, 0];
+  Committer.prototype.commit = async function (backoff): Promise<Committed> {
+    const done = await commit.call(this, backoff);
+    begun += 1;
+    return { ...done, rest: (later) => done.rest(later).then(() => void (finished += 1)) };
+  };
+  try {
+    for (let seed = 1; seed <= 10; seed++) {
+      await simulate(
+        async ({ txn, split, heal }) => {
+          await split("m");
+          await heal();
+          await txn.transaction(async (t) => {
+            await t.put("a", "1");
+            await t.put("z", "2");
+          });
+        },
+        { seed, faults: [], members: 1 },
+      );
+    }
+  } finally {
+    Committer.prototype.commit = commit;
   }
+  assert.is(begun, 10);
+  assert.ok(finished < begun, "every commit had finished before the code ended");
 });
 
 test("raw keys lie beside those of transactions", async () => {
-  await simulate(async ({ txn, raw }) => {
-    await txn.transaction((t) => t.put("t/key", "value"));
-    await raw.put("r/key", "value");
-    await raw.batchPut([["r/another key", "value"]]);
-    await raw.compareAndSwap("r/swapped", undefined, "value");
+  const { value } = await simulate(async ({ txn, raw }) => {
+    await txn.transaction((t) => t.put("t/key", "committed"));
+    await raw.put("r/key", "put");
+    await raw.batchPut([["r/another key", "batched"]]);
+    await raw.compareAndSwap("r/swapped", undefined, "swapped");
+    const rawValues = ["r/key", "r/another key", "r/swapped"].map((key) => raw.get(key));
+    return Promise.all([txn.get("t/key"), ...rawValues]);
   }, CALM);
+  const texts = value.map((bytes) => new TextDecoder().decode(bytes));
+  assert.equal(texts, ["committed", "put", "batched", "swapped"]);
 });
 
 test("heal waits in setup too, and faults begin afterwards", async () => {
@@ -82,7 +112,7 @@ test("heal waits in setup too, and faults begin afterwards", async () => {
     faults: ["elections"],
     setup: ({ heal }) => heal(),
   });
-  assert.ok(story.some((line) => / fault {4}/.test(line)));
+  assert.ok(story.some(isFault));
 });
 
 test("a broken promise of the cluster is told even where the code fails", async () => {
