@@ -214,6 +214,7 @@ export class OptionChecker {
 function ignoredOption(name: string, known: OptionRules): string {
   const text = `ignores the unknown option ${JSON.stringify(name)}`;
   const isExpiry =
+    /^(?:expir|ttl)/i.test(name) ||
     intendedOption(name, RAW_PUT_RULES) === "ttlSeconds" ||
     intendedOption(name, PUT_RULES) === "expireInMs";
   if (!isExpiry) return text;

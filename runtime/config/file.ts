@@ -71,7 +71,8 @@ export function parseConfig<const S extends Schema>(
   } catch (error) {
     if (!(error instanceof TomlError)) throw error;
     const [reason] = error.message.replace(/^Invalid TOML document: /, "").split("\n");
-    return { ok: false, detail: `${file}:${error.line}: ${reason}` };
+    const hint = hintAt(text.split("\n")[error.line - 1] ?? "");
+    return { ok: false, detail: `${file}:${error.line}: ${reason}${hint}` };
   }
   const keys = [...Object.keys(schema), ...upstream.keys, ...upstream.restricted.keys()];
   const names = new Set(
@@ -86,6 +87,17 @@ export function parseConfig<const S extends Schema>(
     ([path, reason]) => `${file}:${lineOf(text, path)}: ${reason}`,
   );
   return { ok: false, detail: lines.join("\n"), values };
+}
+
+/** Text that is copied from a web page has spaces and quotes that only look like those of TOML. */
+function hintAt(line: string): string {
+  const syntax = line.replaceAll(/"(?:\\.|[^"\\])*"|'[^']*'|#.*/g, "");
+  const found = /(?! )[\p{Z}\p{Cf}\p{Pi}\p{Pf}]/u.exec(syntax)?.[0];
+  if (found === undefined) return "";
+  const code = `U+${found.codePointAt(0)?.toString(16).toUpperCase().padStart(4, "0")}`;
+  if (/\p{P}/u.test(found)) return `; replace the typographic quote (${code}) with "`;
+  const name = found === "\u00a0" ? "no-break space" : "invisible character";
+  return `; replace the ${name} (${code}) with a space`;
 }
 
 function readKey(reading: Reading, path: string, value: unknown): void {

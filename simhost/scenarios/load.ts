@@ -97,6 +97,10 @@ async function importDefault(path: string): Promise<unknown> {
   const url = pathToFileURL(path).href;
   providePackage(url);
   const module = (await import(url).catch((error: unknown) => {
+    // Node.js 20 reports the error of an imported CommonJS module a second time, with status 1.
+    process.on("unhandledRejection", (reason) => {
+      if (reason !== error) throw reason;
+    });
     throw error instanceof Error
       ? new Error(describeImportError(error, path, url), { cause: error })
       : error;
@@ -107,7 +111,7 @@ async function importDefault(path: string): Promise<unknown> {
 
 function describeImportError(error: NodeJS.ErrnoException, path: string, url: string): string {
   if (error.code === "ERR_UNKNOWN_FILE_EXTENSION") {
-    return `Node.js ${process.version} cannot import TypeScript; compile the file or use .mjs`;
+    return `Node.js ${process.version} cannot import TypeScript; install tsx and set NODE_OPTIONS="--import tsx", compile the file, or use .mjs`;
   }
   if (error.message.startsWith("Cannot find package 'rutile'")) {
     return "cannot find the package rutile: install it in the scenario's project";

@@ -33,6 +33,6 @@ export function resolve<T>(
   context: object,
   next: (specifier: string, context: object) => T,
 ): T {
-  const isOwn = specifier.startsWith("rutile/");
+  const isOwn = specifier === "rutile" || specifier.startsWith("rutile/");
   return next(specifier, isOwn ? { ...context, parentURL: import.meta.url } : context);
 }

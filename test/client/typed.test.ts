@@ -108,7 +108,10 @@ test("a wrong key, value or argument is misuse", () =>
       ["cannot be given this value", () => space.put(client, ["a", 1], untyped(1n))],
       ["cannot decode", () => space.get(client, ["bad", 1])],
       ["the first argument", () => space.get(untyped(["a", 1]), untyped({}))],
-      ["that has insert()", () => space.insert(untyped(client), ["a", 1], 1)],
+      [
+        "insert() needs a transaction, not a client",
+        () => space.insert(untyped(client), ["a", 1], 1),
+      ],
       ["the type of a key part", () => subspace("x", { key: untyped(["number"]), value: none })],
       ["must be a codec", () => subspace("x", { key: [], value: untyped(codecs.json) })],
     ];
@@ -211,11 +214,17 @@ test("calls that do less than they say work, with one warning each", () =>
     const warnings: string[] = [];
     const client = cluster.clientOf({ ...ports, warn: (text) => void warnings.push(text) });
     await client.put("k", "v", untyped({ ttlSeconds: 1 }));
+    await client.put("k", "v", untyped({ expiresAtMs: 1 }));
     assert.equal(await all(client.scan({ start: "z", end: "a", reverse: true })), []);
     assert.is((await all(client.scan({ prefix: "k", after: "j" }))).length, 1);
     assert.ok(await client.transaction((t) => t.put("k", "inner").then(() => t.commit())));
     assert.equal(await client.get("k"), utf8("inner"));
-    const expected = ["will not expire", "start is above end", "remove the body's commit()"];
+    const expected = [
+      "will not expire",
+      '"expiresAtMs", so the key will not expire',
+      "start is above end",
+      "remove the body's commit()",
+    ];
     assert.is(warnings.length, expected.length, warnings.join("\n"));
     expected.forEach((text, i) => assert.match(warnings[i]!, text));
   }));

@@ -80,6 +80,9 @@ test("a scenario imports rutile/sim where the package is not installed", () => {
 test("a file that does not load is a usage error with its line", () => {
   write("bad.mjs", "\nexport default { a b };");
   assert.match(sim(2, "bad.mjs"), /^error: bad\.mjs: line 2: .*\n$/);
+  write("bad.cjs", 'throw new TypeError("a wrong field");');
+  write("imports.mjs", 'export { default } from "./bad.cjs";');
+  assert.match(sim(2, "imports.mjs"), /^error: imports\.mjs: a wrong field\n$/);
   write("bad.json", '{\n"duration": "1s",\n}');
   assert.match(sim(2, "bad.json"), /^error: bad\.json: invalid JSON in line 3: .*\n$/);
 });

@@ -357,4 +357,15 @@ test("a line of the log is one line in TiKV's format", () => {
   assert.is(rest.join("] "), '[WARN] ["a peer\\nis lost"] [peer=3] [reason="no route"]\n');
 });
 
+test("a syntax error names a character that only looks like a space or a quote", () => {
+  const detailOf = (line: string): string => {
+    const loaded = parseConfig(`[log]\n${line}\n`, "a.toml", TIKV_SCHEMA);
+    return loaded.ok ? "" : loaded.detail;
+  };
+  assert.match(detailOf('level =\u00a0"info"'), /^a\.toml:2: .*no-break space \(U\+00A0\)/);
+  assert.match(detailOf('\u200blevel = "info"'), "invisible character (U+200B)");
+  assert.match(detailOf("level = \u201cinfo\u201d"), "typographic quote (U+201C)");
+  assert.not.match(detailOf('level = "\u00a0" x # \u00a0'), "replace");
+});
+
 test.run();

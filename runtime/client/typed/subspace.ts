@@ -327,6 +327,10 @@ export class Subspace<Key, Value> {
 /** Untyped callers leave out the first argument, or pass a client where a transaction is needed. */
 function checked<Target>(target: Target, method: string): Target {
   if (isObject(target) && typeof target[method] === "function") return target;
+  if (isObject(target) && typeof target["transaction"] === "function") {
+    const remedy = "call it inside client.transaction(async (t) => ...), and pass t";
+    throw new ClientError("misuse", `${method}() needs a transaction, not a client: ${remedy}`);
+  }
   return misuse("the first argument", `a transaction or client that has ${method}()`, target);
 }
 
