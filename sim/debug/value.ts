@@ -7,6 +7,7 @@ import { escaped, type Key, keyToBytes } from "../../engine/base/bytes.ts";
 import * as idMap from "../../engine/base/id-map.ts";
 import * as tree from "../../engine/base/tree.ts";
 import { Node } from "../../engine/base/tree-node.ts";
+import { quotedKey, storedTupleText } from "../trace/key-text.ts";
 
 /** Characters of a line: more is to be looked at part by part. */
 const MOST_LENGTH = 400;
@@ -35,6 +36,8 @@ const isIdMap = (value: object): value is idMap.IdMap<unknown> =>
 /** An id where the key may be one (`idKey`). */
 function keyText(key: Key): string {
   if (key === "") return '""';
+  const tuple = storedTupleText(key);
+  if (tuple !== undefined) return tuple;
   const id = key.length === 8 ? readSafeU64(keyToBytes(key), 0) : undefined;
   return id === undefined ? escaped(key) : String(id);
 }
@@ -59,7 +62,7 @@ export function textOf(value: unknown, most: number = MOST_LENGTH): string {
   if (value instanceof Uint8Array) {
     return `${value.length} bytes "${escaped(value.subarray(0, Math.max(0, most)))}"`;
   }
-  if (typeof value === "string") return /^\w+$/.test(value) ? value : `"${escaped(value as Key)}"`;
+  if (typeof value === "string") return /^\w+$/.test(value) ? value : quotedKey(value as Key);
   if (typeof value !== "object" || value === null) return String(value);
   const [open, close] = Array.isArray(value) ? "[]" : "{}";
   let text = open as string;

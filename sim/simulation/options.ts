@@ -40,7 +40,7 @@ export interface SimulationOptions {
   readonly keyspace?: string | readonly string[];
   /** Most processes that the code may start beside its first one. Default: 8. */
   readonly processes?: number;
-  /** Virtual milliseconds that the code may take. Default: 600,000. */
+  /** Virtual milliseconds that the code may take, sleeps included. Default: 600,000. */
   readonly limitMs?: number;
   /**
    * Faults one by one, as an earlier run has had them, instead of those that the seed draws: from

@@ -15,6 +15,7 @@ import { seededDraws } from "../decisions/decisions.ts";
 import { isGone } from "../cluster/targets.ts";
 import type { Client, Guest, Machine, World } from "../kernel/world.ts";
 import { join, storeAt } from "../workloads/async-client.ts";
+import { namingStores } from "./store-names.ts";
 import { tellEvent, tellLost } from "./story.ts";
 import { firstKeyspace } from "../cluster/keyspaces.ts";
 import { endpointsOf, memberAt } from "../kernel/endpoints.ts";
@@ -34,7 +35,10 @@ export interface SimulatedProcess {
   readonly nowMs: () => number;
   /** A clock of its machine that never jumps or goes back, in whole milliseconds from any start. */
   readonly monotonicMs: () => number;
-  /** Sleeps in virtual time, which costs none. Takes unusual numbers as `setTimeout` does. */
+  /**
+   * Sleeps in virtual time. The servers go on ticking, so an idle virtual minute costs about one
+   * second of CPU, and it counts against `limitMs`. Takes unusual numbers as `setTimeout` does.
+   */
   readonly sleep: (ms: number) => Promise<void>;
   /** Uniform in [0, 1), from the seed and the process's name alone. */
   readonly random: () => number;
@@ -83,7 +87,7 @@ export function processOf(
   const joined = join(world, name, place);
   const client = world.clients[place] as Client;
   client.guest = guest;
-  const ports = { ...portsOf(world, client, joined), observer };
+  const ports = { ...portsOf(world, client, joined), observer: namingStores(world, observer) };
   const endpoints = endpointsOf(world);
   const cluster = new Cluster(ports, endpoints, "transactional", firstKeyspace(world));
   // Not the library's: one retry more or less must not change what the program draws.

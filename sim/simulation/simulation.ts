@@ -20,6 +20,7 @@ import { type Held, type History, historyOf } from "./history.ts";
 import { pictureOf } from "./picture.ts";
 import { RECOVERY_MS, type SimulationOptions, scenarioOf } from "./options.ts";
 import type { SimulatedProcess } from "./process.ts";
+import { nameStoresIn } from "./store-names.ts";
 import { type ProcessOptions, type RunningProcess, Supervisor } from "./supervisor.ts";
 import { installPlugins, type Plugins } from "../kernel/machines/plugins.ts";
 import { useKeyspaces } from "../cluster/keyspaces.ts";
@@ -252,7 +253,7 @@ async function follow<T>(
       code.end = { type: "returned", value };
     },
     (error: unknown) => {
-      code.end = { type: "threw", error };
+      code.end = { type: "threw", error: nameStoresIn(world, error) };
     },
   );
   world.needsDrain = true;

@@ -99,8 +99,8 @@ export function develop(world: World, timeline: Recorder, scenario: string): Tim
 /** Servers and clients as lanes, in the order of their numbers in the network. */
 export const nodesOf = (world: World): TimelineNode[] =>
   [...world.servers, ...world.clients].map(({ name, ...one }): TimelineNode => {
-    const kind = "kind" in one ? one.kind : "client";
-    return { name, kind };
+    if ("kind" in one) return { name, kind: one.kind };
+    return { name, kind: "client", ...(one.guest && { isApplication: true }) };
   });
 
 function messagesOf(timeline: Recorder): Timeline["messages"] {

@@ -35,6 +35,8 @@ export interface Timeline {
 export interface TimelineNode {
   readonly name: string;
   readonly kind: "store" | "placement" | "client";
+  /** Set for a client that runs a user's code. */
+  readonly isApplication?: boolean;
 }
 
 /** In order of sending. */

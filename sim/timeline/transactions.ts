@@ -2,11 +2,12 @@
  * Infers transactions and snapshot reads from clients' calls. Commit outcomes come from
  * `authors.ts`.
  */
-import { escaped, type Key } from "../../engine/base/bytes.ts";
+import type { Key } from "../../engine/base/bytes.ts";
 import { composeTimestamp } from "../../engine/base/timestamp.ts";
 import { type Author, type Intent, transactionAuthors } from "../checkers/authors.ts";
 import type { Call, Outcome, World } from "../kernel/world.ts";
 import { nameOf } from "../kernel/names.ts";
+import { clientKeyText } from "../trace/key-text.ts";
 
 /** One transaction. Mutable. */
 interface Noted {
@@ -181,9 +182,11 @@ function actsOf({ locked, read, scanned }: Noted, author: Author | undefined): s
   ).flatMap(([verb, keys]) => {
     const others = keys.filter((key) => !named.has(key));
     for (const key of others) named.add(key);
-    return others.length === 0 ? [] : `${verb} ${[...new Set(others)].map(escaped).join(", ")}`;
+    return others.length === 0
+      ? []
+      : `${verb} ${[...new Set(others)].map(clientKeyText).join(", ")}`;
   });
-  if (scanned !== undefined) acts.push(`scan ${scanned.map(escaped).join(" to ")}`);
+  if (scanned !== undefined) acts.push(`scan ${scanned.map(clientKeyText).join(" to ")}`);
   return acts;
 }
 

@@ -1,6 +1,6 @@
 /** A region's descriptor for people. */
-import { escaped } from "../../engine/base/bytes.ts";
 import { PeerRole, PeerRoleName, type Region } from "../../engine/protocol/gen/metapb.ts";
+import { quotedKey } from "./key-text.ts";
 
 /** Both counters of the epoch: `3.5` after three changes of the range and five of the members. */
 export const epochText = ({ regionEpoch }: Region): string =>
@@ -17,4 +17,4 @@ export const membersText = ({ peers }: Region): string =>
 
 /** `["k", "m")`; no key at the end stands for the end of all keys. */
 export const rangeText = ({ startKey, endKey }: Region): string =>
-  `["${escaped(startKey)}", "${escaped(endKey)}")`;
+  `[${quotedKey(startKey)}, ${quotedKey(endKey)})`;

@@ -19,6 +19,7 @@ import {
   type SimulationRun,
   storyOf,
 } from "../../sim/simulation/simulation.ts";
+import { withoutMiddleCommits } from "../../sim/simulation/story.ts";
 import { smallest } from "../../sim/simulation/shrinking.ts";
 import { writePicture } from "../pages/picture.ts";
 import { type Ambient, Guard } from "./guard.ts";
@@ -71,7 +72,7 @@ export interface SimulationResult<T> {
   readonly events: number;
   /** Elapsed virtual time. */
   readonly virtualMs: number;
-  /** A line for each fault, change of leader and note. */
+  /** A line for each fault, change of leader, commit and note. */
   readonly story: readonly string[];
 }
 
@@ -85,7 +86,12 @@ export class SimulationError extends Error {
   constructor(problem: string, options: SimulationOptions, failed: Failed, cause?: unknown) {
     const { setup: _, html: __, plugins: ___, ...given } = { seed: DEFAULTS.seed, ...options };
     const again = `To reproduce: ${JSON.stringify(given)}`;
-    const message = [problem, endOf(failed.story), ...decided(given), again].join("\n\n");
+    const message = [
+      problem,
+      endOf(withoutMiddleCommits(failed.story)),
+      ...decided(given),
+      again,
+    ].join("\n\n");
     super(message, cause === undefined ? undefined : { cause });
     this.#options = options;
     this.#failed = failed;
@@ -96,7 +102,7 @@ export class SimulationError extends Error {
     return this.#options;
   }
 
-  /** A line for each fault, change of leader and note; the message has the last ones. */
+  /** A line for each fault, change of leader, commit and note; the message has the last ones. */
   get story(): readonly string[] {
     return this.#failed.story;
   }
@@ -258,7 +264,7 @@ function problemsOf(end: End<unknown>, limitMs: number): string[] {
     case "threw":
       return [end.error instanceof Error ? end.error.message : String(end.error)];
     case "late":
-      return [`the code has not returned in ${limitMs} virtual milliseconds`];
+      return [`the code has not returned in ${limitMs} virtual milliseconds (the option limitMs)`];
     case "idle":
       return [end.why];
     default:

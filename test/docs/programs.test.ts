@@ -41,8 +41,9 @@ test("each program passes strict TypeScript, and prints what its comments say", 
     }
     const outcome = await runNode(folder, ["example.js"]);
     assert.equal(outcome, { status: 0, output: promisedBy(text).join("\n") }, name);
-    if (/expireInMs|tracingChannel/.test(text))
-      await printsInOtherModes(name, folder, outcome.output);
+    const isOnCluster = /expireInMs|tracingChannel/.test(text);
+    if (isOnCluster || name.includes("recipes.md"))
+      await printsInOtherModes(name, folder, outcome.output, isOnCluster);
   }
 });
 
@@ -55,18 +56,23 @@ async function passesInAllModes(name: string, folder: string): Promise<void> {
   assert.ok(status === 0 && /^# pass 3$/m.test(output), `${name}: ${output}`);
 }
 
-/** Runs a compiled program that opens an embedded database on a cluster, and simulated. */
-async function printsInOtherModes(name: string, folder: string, output: string): Promise<void> {
+/** Runs a compiled program that opens an embedded database simulated, and perhaps on a cluster. */
+async function printsInOtherModes(
+  name: string,
+  folder: string,
+  output: string,
+  isOnCluster: boolean,
+): Promise<void> {
   const lines = readFileSync(join(folder, "example.js"), "utf8").split("\n");
   const [imports, body] = [true, false].map((isImport) =>
     lines.filter((line) => line.startsWith("import ") === isImport).join("\n"),
   ) as [string, string];
-  const cluster = await startSmallCluster();
-  const connected = body.replace(/await open\(.*\)/, `connectTxn("${cluster.pd}")`);
+  const cluster = isOnCluster ? await startSmallCluster() : undefined;
+  const connected = body.replace(/await open\(.*\)/, `connectTxn("${cluster?.pd}")`);
   assert.is.not(connected, body, name);
   const options = `{ seed: 1, faults: [], ambient: "simulate" }`;
   const modes = {
-    cluster: `import { connectTxn } from "rutile/client";\n${connected}`,
+    ...(cluster && { cluster: `import { connectTxn } from "rutile/client";\n${connected}` }),
     simulated: `import { simulate } from "rutile/sim";\nawait simulate(async () => {${body}\n}, ${options});`,
   };
   try {
@@ -79,7 +85,7 @@ async function printsInOtherModes(name: string, folder: string, output: string):
       );
     }
   } finally {
-    await cluster.stop();
+    await cluster?.stop();
   }
 }
 

@@ -91,6 +91,16 @@ test("leaders of one time have bands of their own, with room for their names", (
   });
 });
 
+test("an application's processes get the first lanes, and more room than the servers", () => {
+  const timeline = smallTimeline();
+  const nodes = timeline.nodes.map((one) => ({ ...one, isApplication: one.kind === "client" }));
+  const scene = sceneOf({ ...timeline, nodes });
+  const { order, top, high, total } = layoutOf(scene, viewOf(scene.timeline), 900, 700);
+  assert.equal(order, [3, 0, 1, 2]);
+  assert.is(top[3], 0);
+  assert.ok(high[3]! > total / 2);
+});
+
 test("a band stays on its line in later cuts of the film", () => {
   const kept: KeptLines = new Map();
   const timeline = leadingMany(2);

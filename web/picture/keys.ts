@@ -123,15 +123,15 @@ function chosenOr({ view }: Controls, middle: number): number {
 }
 
 function lane(stage: Controls, by: 1 | -1): void {
-  const { view, scene } = stage;
+  const { view } = stage;
   const { choice } = view;
   const middle = (view.beginUs + view.endUs) / 2;
-  const count = scene.timeline.nodes.length;
-  let node = choice?.type === "moment" ? choice.node + by : by > 0 ? 0 : count - 1;
-  while (view.idle.has(node)) node += by;
-  if (node < 0 || node >= count) return;
-  const timeUs = chosenOr(stage, middle);
   const { layout } = stage.painting();
+  const { order } = layout;
+  const first = by > 0 ? 0 : order.length - 1;
+  const node = order[choice?.type === "moment" ? order.indexOf(choice.node) + by : first];
+  if (node === undefined) return;
+  const timeUs = chosenOr(stage, middle);
   const top = layout.top[node] ?? 0;
   const room = layout.height - 90;
   if (top < view.scroll) view.scroll = top;

@@ -9,6 +9,9 @@ export const HEAD_HEIGHT = 54;
 export const FOOT_HEIGHT = 40;
 const SERVER_HEIGHT = 74;
 const CLIENT_HEIGHT = 46;
+/** Beside an application, servers get smaller lanes. Its processes share at least as much room. */
+const SMALL_SERVER_HEIGHT = 36;
+const APPLICATION_HEIGHT = 74;
 /** A band of a leader with the gap below it: what is written on it can be read. */
 const BAND_HEIGHT = 11;
 const MOST_BAND_HEIGHT = 14;
@@ -18,6 +21,8 @@ const BAND_MARGIN = 3;
 export interface Layout {
   readonly width: number;
   readonly height: number;
+  /** The nodes that have a lane, from the top: an application's processes come first. */
+  readonly order: readonly number[];
   /** By node: where its lane begins and how high it is, before scrolling; 0 high where hidden. */
   readonly top: readonly number[];
   readonly high: readonly number[];
@@ -28,32 +33,41 @@ export interface Layout {
 
 export function layoutOf(scene: Scene, view: View, width: number, height: number): Layout {
   const { nodes } = scene.timeline;
+  const shown = [...nodes.keys()].filter((node) => !view.idle.has(node));
+  const processes = shown.filter((node) => nodes[node]?.isApplication === true);
+  const order = [...processes, ...shown.filter((node) => !processes.includes(node))];
+  const serverHalf = (processes.length > 0 ? SMALL_SERVER_HEIGHT : SERVER_HEIGHT) / 2;
   /** What is above the line of messages has room for the bands; what is below it has not. */
-  const halves = nodes.map(({ kind }, node): readonly [above: number, below: number] => {
-    if (view.idle.has(node)) return [0, 0];
+  const halves = nodes.map(({ kind, isApplication }, node): Halves => {
+    if (view.idle.has(node) || isApplication === true) return [0, 0];
     if (kind === "client") return [CLIENT_HEIGHT / 2, CLIENT_HEIGHT / 2];
     const bands = linesOf(scene, view, node) * BAND_HEIGHT + 2 * BAND_MARGIN;
-    return [Math.max(SERVER_HEIGHT / 2, bands), SERVER_HEIGHT / 2];
+    return [Math.max(serverHalf, bands), serverHalf];
   });
-  const wanted = halves.reduce((sum, [above, below]) => sum + above + below, 0);
+  const half = Math.max(APPLICATION_HEIGHT, (1.1 * heightOf(halves)) / processes.length) / 2;
+  for (const node of processes) halves[node] = [half, half];
   const room = height - HEAD_HEIGHT - FOOT_HEIGHT;
-  const stretch = Math.max(0.72, Math.min(2.2, room / Math.max(1, wanted)));
-  const top: number[] = [];
-  const high: number[] = [];
-  const middle: number[] = [];
+  const stretch = Math.max(0.72, Math.min(2.2, room / Math.max(1, heightOf(halves))));
+  const top = nodes.map(() => 0);
+  const [high, middle] = [[...top], [...top]];
   let total = 0;
-  halves.forEach(([above, below], node) => {
+  for (const node of order) {
+    const [above, below] = halves[node] as Halves;
     const lines = nodes[node]?.kind === "client" ? 0 : linesOf(scene, view, node);
-    const upper =
-      above === 0 ? 0 : Math.max(above * stretch, lines * BAND_HEIGHT + 2 * BAND_MARGIN);
-    top.push(total);
-    middle.push(upper);
-    high.push(upper + below * stretch);
+    const upper = Math.max(above * stretch, lines * BAND_HEIGHT + 2 * BAND_MARGIN);
+    top[node] = total;
+    middle[node] = upper;
+    high[node] = upper + below * stretch;
     total += upper + below * stretch;
-  });
+  }
   view.scroll = Math.max(0, Math.min(view.scroll, total - room));
-  return { width, height, top, high, middle, total };
+  return { width, height, order, top, high, middle, total };
 }
+
+type Halves = readonly [above: number, below: number];
+
+const heightOf = (lanes: readonly Halves[]): number =>
+  lanes.reduce((sum, [above, below]) => sum + above + below, 0);
 
 /** The line of a lane on which messages begin and end. */
 export const lineY = (layout: Layout, view: View, node: number): number =>

@@ -9,11 +9,11 @@ export function paintLabels({ context, pen, scene, view, layout }: Painting): vo
   context.beginPath();
   context.rect(0, HEAD_HEIGHT, LABEL_WIDTH, layout.height - HEAD_HEIGHT - FOOT_HEIGHT);
   context.clip();
-  scene.timeline.nodes.forEach(({ name, kind }, node) => {
+  scene.timeline.nodes.forEach(({ name, kind, isApplication }, node) => {
     if (view.idle.has(node)) return;
     const chosen = view.choice?.type === "moment" && view.choice.node === node;
     context.fillStyle = chosen || view.node === node ? pen.select : pen.text;
-    context.font = kind === "client" ? pen.normal : pen.bold;
+    context.font = kind === "client" && isApplication !== true ? pen.normal : pen.bold;
     context.fillText(name, 8, lineY(layout, view, node) + 4);
     if (!scene.astray.has(node)) return;
     context.font = pen.small;

@@ -54,13 +54,10 @@ export function paint(painting: Painting): number {
   return inSight;
 }
 
-function paintLanes({ context, pen, scene, view, layout }: Painting): void {
-  let striped = false;
-  scene.timeline.nodes.forEach((_, node) => {
-    if (view.idle.has(node)) return;
+function paintLanes({ context, pen, view, layout }: Painting): void {
+  layout.order.forEach((node, place) => {
     const y = topY(layout, view, node);
-    striped = !striped;
-    context.fillStyle = striped ? pen.lane : pen.ground;
+    context.fillStyle = place % 2 === 0 ? pen.lane : pen.ground;
     context.fillRect(0, y, layout.width, layout.high[node] as number);
     context.fillStyle = pen.line;
     context.fillRect(LABEL_WIDTH, lineY(layout, view, node), layout.width, 1);
@@ -233,7 +230,7 @@ function paintBars({ context, pen, scene, view, layout }: Painting): void {
 export function barBox(layout: Layout, view: View, bar: Bar): readonly [number, number] {
   const high = layout.high[bar.node] as number;
   const y = topY(layout, view, bar.node);
-  if (bar.kind === "operation") return [y + 2, Math.min(12, high * 0.3)];
+  if (bar.kind === "operation") return [y + 2, Math.min(Math.max(12, high * 0.14), high * 0.3)];
   const height = Math.min(10, (high * 0.44) / 4);
   return [y + high * 0.52 + (bar.line - 1) * height, Math.max(2, height - 1)];
 }

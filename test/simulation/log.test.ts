@@ -1,0 +1,72 @@
+import * as assert from "uvu/assert";
+import { codecs, simulate, subspace } from "rutile/sim";
+import { type Key, keyFromBytes } from "../../engine/base/bytes.ts";
+import { descendingSuffix, encodeMemcomparable } from "../../engine/base/memcomparable.ts";
+import { Region } from "../../engine/protocol/gen/metapb.ts";
+import { textOf } from "../../sim/debug/value.ts";
+import type { Schedule } from "../../sim/decisions/schedule.ts";
+import { clientKeyText } from "../../sim/trace/key-text.ts";
+import { rangeText } from "../../sim/trace/region-text.ts";
+import { databaseKeys } from "../../simhost/simulation/database-keys.ts";
+import { suite } from "../harness.ts";
+import { CALM, failureOf } from "./programs.ts";
+
+const test = suite("simulation/log");
+
+const orders = subspace("orders", { key: ["integer"], value: codecs.text });
+
+test("a message has the commits next to each other line, and the story has all", async () => {
+  const { message, story } = await failureOf(async ({ txn, note }) => {
+    for (let id = 1; id <= 60; id++) {
+      await orders.put(txn, [id], "new");
+      if (id === 10) note("crash");
+    }
+    throw new Error("wrong");
+  });
+  assert.is(story.filter((line) => line.endsWith("has succeeded")).length, 60);
+  assert.match(message, /\["orders",10\] has succeeded\n.*crash\n.*\["orders",11\] has succeeded/);
+  assert.match(message, /\["orders",12\].*\n *… 46 more commits\n.*\["orders",59\]/);
+});
+
+test("the log and the client's errors call a store by the same name", async () => {
+  const strikes = [1, 2, 3].map((n) => ({
+    name: `fault/crash ${n}`,
+    atUs: 3e6,
+    lastsUs: 3e6,
+    strike: { type: "crash", machine: `store ${n}`, power: false },
+  }));
+  const schedule = { drawn: ["start"], settings: {}, strikes, operations: [], fates: [] };
+  let differing = 0;
+  for (let seed = 1; seed <= 4; seed++) {
+    const { story, value } = await simulate(
+      async ({ txn, sleep }) => {
+        const t = await txn.begin();
+        await t.put("k", (await t.get("k")) ?? "v");
+        await sleep(3000);
+        return t.commit({ timeoutMs: 2 }).catch(String);
+      },
+      { ...CALM, seed, faults: ["crashes"], schedule: schedule as Schedule },
+    );
+    const [named = "no store", name, id] = /store (\d) \(id (\d+)\)/.exec(String(value)) ?? [];
+    const log = story.join("\n");
+    assert.match(log, `no answer from store ${name} to KvPrewrite`);
+    assert.ok(story.some((line) => line.includes("commit of k") && line.includes(named)));
+    if (name !== id) differing += 1;
+  }
+  assert.ok(differing > 0, "every store's id was its number");
+});
+
+test("tuples are shown in keyspaces, scan bounds, region boundaries and stored keys", () => {
+  const key = keyFromBytes(orders.pack([7]));
+  assert.is(clientKeyText(key), '["orders",7]');
+  assert.is(clientKeyText(`${key}\xff` as Key), '["orders",7]+\\xff');
+  assert.is(clientKeyText(`x\0\0\x02${key}` as Key), 'keyspace 2 ["orders",7]');
+  assert.is(clientKeyText(databaseKeys(1).add(key)), 'database 1 ["orders",7]');
+  assert.is(clientKeyText("plain" as Key), "plain");
+  const stored = encodeMemcomparable(key);
+  assert.is(rangeText(Region.make({ startKey: stored })), '[["orders",7], "")');
+  assert.is(textOf({ key, other: "\x01" }), '{key: ["orders",7], other: "\\x01"}');
+  assert.is(textOf(stored + descendingSuffix(5n)), '["orders",7]@5');
+});
+
+test.run();
