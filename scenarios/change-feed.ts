@@ -2,6 +2,8 @@ import type { Scenario } from "../sim/scenario.ts";
 import { CHANCE, LATE_TRANSACTION_CALLS, STORE_PARTITIONS } from "./common.ts";
 import { mergesTransactions, merges } from "./merges.ts";
 
+const STEADY = { chance: CHANCE, steady: true } as const;
+
 export const changeFeed: Scenario = {
   ...merges,
   name: "change-feed",
@@ -17,22 +19,32 @@ export const changeFeed: Scenario = {
   extreme: ["readSliceWork"],
 };
 
-/** A commit is applied again only if it was the last entry of its region, so writes are sparse. */
+/**
+ * A commit is applied again only if it was the last entry of its region, so writes are sparse. The
+ * slow disk lets watches register between the election and that.
+ */
 export const feedRestarts: Scenario = {
   ...changeFeed,
   name: "feed-restarts",
   summary: "watches register with restarted leaders that have not applied their logs yet",
-  cluster: { stores: [3], members: [1], replicas: [3] },
-  workload: { ...changeFeed.workload, recorded: 1, thinkMs: 800, splits: 12 },
+  cluster: { stores: [1], members: [1], replicas: [1] },
+  workload: { ...changeFeed.workload, recorded: 1, thinkMs: 1500, splits: 6 },
   faults: [
-    { type: "blackout", chance: CHANCE, every: [3000, 6000], lasts: [50, 300], steady: true },
     {
-      type: "hold",
-      types: ["append_response"],
-      chance: CHANCE,
+      type: "crash",
+      of: "stores",
+      power: "never",
+      every: [4000, 6000],
+      lasts: [50, 300],
+      ...STEADY,
+    },
+    {
+      type: "slow_disk",
+      of: "one",
+      times: [250],
       every: [500, 2000],
-      lasts: [200, 700],
-      steady: true,
+      lasts: [2000, 4000],
+      ...STEADY,
     },
   ],
   network: "calm",

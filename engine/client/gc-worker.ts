@@ -13,6 +13,8 @@ export interface GcWorker {
   readonly plan: CollectionPlan;
   /** Before the first check; by default the time between two checks. */
   readonly firstWaitMs?: number | undefined;
+  /** Called after each check, whether or not a round was due. */
+  readonly checked?: (() => void) | undefined;
   /** `runsCollector` of the member's current state. */
   readonly leads: () => boolean;
   /** `collectorScopes` of the member's current state. */
@@ -35,6 +37,7 @@ export async function runGcWorker(worker: GcWorker, stop: Signal): Promise<void>
     for (const scope of worker.leads() ? worker.scopes() : []) {
       if (worker.leads() && !stop.aborted) await runRound(worker, scope, stop);
     }
+    worker.checked?.();
   }
 }
 

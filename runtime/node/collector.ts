@@ -21,6 +21,8 @@ export interface CollectorHost {
 }
 
 export interface Collector {
+  /** True once the first round has ended, or was not due. */
+  hasChecked(): boolean;
   stop(): Promise<void>;
 }
 
@@ -31,11 +33,13 @@ export function startCollector(host: CollectorHost): Collector {
   const stopping = new AbortController();
   const ports = { transport, clock, random: chance, log: undefined, closed: stopping.signal };
   const cluster = new Cluster(ports, endpoints, "transactional");
+  let hasChecked = false;
   const running = runGcWorker(
     {
       cluster,
       plan,
       firstWaitMs,
+      checked: () => void (hasChecked = true),
       leads,
       scopes,
       wallMs: () => Date.now(),
@@ -44,6 +48,7 @@ export function startCollector(host: CollectorHost): Collector {
     stopping.signal,
   );
   return {
+    hasChecked: () => hasChecked,
     async stop() {
       stopping.abort();
       transport.close();

@@ -1,5 +1,6 @@
 /** The Raft log is bounded in bytes, and the files of an idle store by its live data. */
 import { nextIndex } from "../../engine/base/ids.ts";
+import type { Timestamp } from "../../engine/base/timestamp.ts";
 import { slice } from "../../engine/raft/log.ts";
 import { isLive } from "../../engine/raw/value.ts";
 import { isInitialized } from "../../engine/region/descriptor.ts";
@@ -60,12 +61,26 @@ export function excessSpace(world: World, store: Store, factor = 1): string | un
   const zeros = state.config.storage.preallocateBytes ?? 0;
   const logLimit = factor * state.config.space.logBytes + largestSegment(state) + zeros;
   if (log > logLimit) return `${name} has ${log} bytes of Raft log; the limit is ${logLimit}`;
+  return excessTables(world, store, factor);
+}
+
+/** The same for tables alone. `safePoint` is PD's, if the store may not have learnt it. */
+export function excessTables(
+  world: World,
+  store: Store,
+  factor: number,
+  { slackBytes = SLACK_BYTES, safePoint }: { slackBytes?: number; safePoint?: Timestamp } = {},
+): string | undefined {
+  const { state, name } = store;
+  if (state === undefined) return undefined;
+  const disk = store.disk.observer();
   const tables = disk.list().filter((file) => tableNumber(file) !== undefined);
-  const overhead = TABLE_BYTES * tables.length + SLACK_BYTES;
-  if (sizeOf(tables) <= factor * overhead) return undefined;
-  const live = liveBytes(world, store, state);
-  if (sizeOf(tables) <= factor * (1.5 * live + overhead)) return undefined;
-  return `${name} has ${sizeOf(tables)} bytes of tables for ${live} bytes of live data`;
+  const bytes = tables.reduce((sum, file) => sum + (disk.size(file) ?? 0), 0);
+  const overhead = TABLE_BYTES * tables.length + slackBytes;
+  if (bytes <= factor * overhead) return undefined;
+  const live = liveBytes(world, store, state, safePoint ?? state.gc.safePoint);
+  if (bytes <= factor * (1.5 * live + overhead)) return undefined;
+  return `${name} has ${bytes} bytes of tables for ${live} bytes of live data`;
 }
 
 /** One batch may exceed the configured size of a segment. */
@@ -73,14 +88,14 @@ const largestSegment = ({ storage }: StoreState): number =>
   storage.log.segments.reduce((most, { size }) => Math.max(most, size), 0);
 
 /** The data of the store's replicas, without expired values and versions below the safe point. */
-function liveBytes(world: World, store: Store, state: StoreState): number {
+function liveBytes(world: World, store: Store, state: StoreState, safePoint: Timestamp): number {
   const view = stackView(stackOf(state.storage), store.watched);
   const nowSeconds = readClock(store.clock, world.timeUs).wallMs / 1000;
   const { ttlEnabled } = state.config.region.raw;
   let bytes = 0;
   for (const { region } of replicas(state)) {
     if (!isInitialized(region)) continue;
-    const garbage = garbageOf(view, region.startKey, region.endKey, state.gc.safePoint);
+    const garbage = garbageOf(view, region.startKey, region.endKey, safePoint);
     for (const cf of COLUMN_FAMILIES) {
       const cursor = view.cursor(cf, { lower: region.startKey, upper: region.endKey });
       for (cursor.seek(region.startKey); cursor.valid; cursor.next()) {

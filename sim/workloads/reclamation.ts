@@ -6,6 +6,7 @@ import type { Client, World } from "../kernel/world.ts";
 import { narrate } from "../trace/trace.ts";
 import { asyncClient } from "./async-client.ts";
 import { failureOf, libraryOf } from "./library.ts";
+import { reclaimInShortLives } from "./short-lives.ts";
 import { runUntil } from "../kernel/loop.ts";
 import { leftOutOf } from "../cluster/left-out.ts";
 import { unavailableOf } from "../cluster/unavailable.ts";
@@ -32,7 +33,10 @@ export async function awaitReclamation(world: World, auditor: Client): Promise<v
     await runUntil(world, world.timeUs + POLL_S * 1_000_000);
     if (world.phase === "over") return;
     const store = stores.find((one) => excessSpace(world, one) !== undefined);
-    if (store === undefined) return passed(world, "disk space", stores.length);
+    if (store === undefined) {
+      passed(world, "disk space", stores.length);
+      return world.knobs.ttlEnabled ? undefined : reclaimInShortLives(world, auditor, stores);
+    }
     if (idleS < withinS) continue;
     const text = `after ${withinS} idle seconds ${excessSpace(world, store)}`;
     violated(world, "disk space", text, { nodes: [store.name] });

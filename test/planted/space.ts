@@ -3,6 +3,20 @@ import type { PlantedBug } from "./bug.ts";
 
 export const SPACE_BUGS: readonly PlantedBug[] = [
   {
+    id: "S52",
+    name: "a store that restarts every second never frees disk space",
+    source: "Rutile 0.4.0",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/store/space/catch-up.ts",
+        find: "<= catchUpBytes(turn.settings))",
+        replace: "<= Infinity)",
+      },
+    ],
+    scenarios: ["churn-transactions"],
+  },
+  {
     id: "S18",
     name: "tables with deleted data are compacted only when more writes arrive",
     source: "TiKV #11575",

@@ -38,7 +38,7 @@ export interface FeedOptions extends KeyRange {
   readonly isLog?: boolean;
   /** Fails if the position stands still for this long. By default only if no store has answered. */
   readonly timeoutMs?: number | undefined;
-  /** Without `timeoutMs` it also waits for the first answer, unless the feature level is too low. */
+  /** Without `timeoutMs` it waits for a first answer too, unless the feature level is too low. */
   readonly outlastsOutage?: boolean;
   /** Without it the feed has streams of its own. */
   readonly link?: FeedLink | undefined;

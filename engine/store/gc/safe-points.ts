@@ -10,13 +10,15 @@ import { advanceKeyspaceSafePoints, advanceSafePoint } from "../../region/safe-p
 import { header } from "../pd/header.ts";
 import { stepDisk } from "../disk/io.ts";
 import { callPd, isPdCallPending } from "../pd/calls.ts";
+import { isCatchingUp, periodMs } from "../space/catch-up.ts";
+import { startProbes } from "./probes.ts";
 import { startGcRound } from "./worker.ts";
 import { type KeyspaceSafePoints, mergeSafePoints } from "../../base/keyspace.ts";
 import type { GcTurn } from "./turn.ts";
 
 /** Polls every `pollMs`, and at every tick until the first response. */
 export function pollSafePoints(turn: GcTurn): void {
-  const { pollMs } = turn.settings.collection;
+  const pollMs = periodMs(turn, turn.settings.collection.pollMs);
   const now = turn.now.monotonicMs;
   if (turn.safePoint !== undefined && now - turn.gc.polledAt < pollMs) return;
   if (isPdCallPending(turn, { type: "safe_points" })) return;
@@ -62,5 +64,6 @@ function advance(turn: GcTurn, gcState: GCState, keyspaces: KeyspaceSafePoints):
     const filter = { type: "garbage", safePoint: gcSafePoint, keyspaces } as const;
     stepDisk(turn, { type: "filter", cf: "write", filter });
   }
+  if (isCatchingUp(turn)) startProbes(turn);
   if (turn.gc.round === undefined) startGcRound(turn);
 }

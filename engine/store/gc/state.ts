@@ -13,10 +13,23 @@ export interface GcState {
   /** Monotonic time of the last request for the safe points. */
   readonly polledAt: number;
   readonly round: GcRound | undefined;
+  /** They precede the round while the store catches up after a start. */
+  readonly probes: Probes | undefined;
   /** The last complete scan of each region, by `idKey`. */
   readonly scanned: tree.Tree<RegionScan>;
   /** Versions and values deleted since the store started. */
   readonly removed: number;
+}
+
+/** Sweeps from random keys (`probes.ts`). */
+export interface Probes {
+  /** How many more batches may find little garbage. */
+  readonly left: number;
+  /** How many keys have been drawn. */
+  readonly drawn: number;
+  /** Where the next batch begins; undefined if a key must be drawn. */
+  readonly from: Key | undefined;
+  readonly hasFoundGarbage: boolean;
 }
 
 /** A scan of all regions of the store, in ascending order of id. */
@@ -51,6 +64,7 @@ export const shaped = (gc: GcState): GcState => ({
   keyspaces: gc.keyspaces,
   polledAt: gc.polledAt,
   round: gc.round,
+  probes: gc.probes,
   scanned: gc.scanned,
   removed: gc.removed,
 });
@@ -60,6 +74,7 @@ export const initialGcState = (): GcState => ({
   keyspaces: NO_KEYSPACE_SAFE_POINTS,
   polledAt: Number.NEGATIVE_INFINITY,
   round: undefined,
+  probes: undefined,
   scanned: tree.empty(),
   removed: 0,
 });

@@ -1,27 +1,21 @@
 /**
  * The GC worker: scans all replicas of the store, a batch per tick, and deletes old versions.
  *
- * Its deletes go straight into the memtable, not through Raft. If a crash loses them, the next
- * round repeats them.
+ * If a crash loses its deletes, the next round repeats them.
  */
 import { idKey } from "../../base/big-endian.ts";
 import * as tree from "../../base/tree.ts";
 import { inRange } from "../../base/bytes.ts";
 import { earlierExpiry, isExpiredAt } from "../../mvcc/expiry.ts";
-import { sweep, type Swept } from "../../mvcc/sweep.ts";
 import { isInitialized } from "../../region/descriptor.ts";
 import { type Replica, regionId } from "../../region/replica.ts";
-import { isWaiting, tryRead } from "../../region/try-read.ts";
-import { stackView } from "../../storage/lsm/reading/view.ts";
-import { ENTRY_WORK, ReadBudget } from "../../storage/read-budget.ts";
-import type { ReadView } from "../../storage/table/cache.ts";
+import { isWaiting } from "../../region/try-read.ts";
 import { admitsDeletes, throttlingOf } from "../flow/control.ts";
+import { sweepBatch } from "./batch.ts";
+import { tickProbes } from "./probes.ts";
 import type { GcRound, PartialScan } from "./state.ts";
 import type { GcTurn } from "./turn.ts";
 import { assert } from "../../base/assert.ts";
-
-/** A batch skips about this many tombstones, besides the records that it scans. */
-const TOMBSTONES_PER_BATCH = 8192;
 
 export function startGcRound(turn: GcTurn): void {
   const { safePoint, keyspaces } = turn.gc;
@@ -35,6 +29,7 @@ export function tickGc(turn: GcTurn): void {
   if (isWaiting(turn, "gc", 0)) return;
   if (!admitsDeletes(turn) || throttlingOf(turn).type === "slow") return;
   assert(round.safePoint <= turn.gc.safePoint, "the GC safe point never falls");
+  if (turn.gc.probes !== undefined) return tickProbes(turn, turn.gc.probes);
   let left = batchRecords(turn, round);
   for (const replica of turn.replicas.after(round.done)) {
     if (left <= 0) return;
@@ -65,22 +60,15 @@ function scanRegion(turn: GcTurn, round: GcRound, replica: Replica, limit: numbe
   if (resumed === undefined && hasNoGarbage(turn, replica)) return 0;
 
   const range = { start: resumed?.from ?? startKey, end: endKey };
-  const budget = new ReadBudget((4 * limit + TOMBSTONES_PER_BATCH) * ENTRY_WORK, "write");
-  const stack = turn.data.current();
-  const options = { keyspaces, budget, within: resumed?.within };
-  const sweepBatch = (view: ReadView): Swept =>
-    sweep(stackView(stack, view, budget), range, safePoint, limit, options);
-  const read = tryRead(turn, "gc", 0, sweepBatch, true);
+  const read = sweepBatch(turn, range, round, limit, resumed?.within);
   if (read.type === "pending") turn.gc = before;
   if (read.type !== "value") return limit;
   const batch = read.value;
-  for (const operation of batch.operations) turn.data.perform(operation);
-  const removed = turn.gc.removed + batch.operations.length;
   const applied = resumed?.applied ?? replica.applied;
   const expiresAtMs = earlierExpiry(batch.expiresAtMs ?? 0, resumed?.expiresAtMs ?? 0);
   const scan = { applied, hasNewer: batch.newer || resumed?.hasNewer === true, expiresAtMs };
   if (batch.next === undefined) {
-    turn.gc = { ...turn.gc, removed, scanned: tree.set(turn.gc.scanned, idKey(region), scan) };
+    turn.gc = { ...turn.gc, scanned: tree.set(turn.gc.scanned, idKey(region), scan) };
     // An empty region also has a cost.
     return batch.looked + 1;
   }
@@ -90,7 +78,7 @@ function scanRegion(turn: GcTurn, round: GcRound, replica: Replica, limit: numbe
     done: region - 1,
     current: { ...scan, region, from: batch.next, within: batch.within },
   };
-  turn.gc = { ...turn.gc, removed, round: next };
+  turn.gc = { ...turn.gc, round: next };
   return limit;
 }
 

@@ -12,6 +12,7 @@ import { readSample, type Sample, sampleCount } from "../../storage/table/sampli
 import type { Entry, TableMeta } from "../../storage/table/types.ts";
 import { stepDisk } from "../disk/io.ts";
 import { BackgroundReader } from "./background-reader.ts";
+import { isCatchingUp, rotated } from "./catch-up.ts";
 import type { Tally } from "./state.ts";
 import { entryExpiry, hasExpired, isUnflushed, leaderOf, mayExpire, queueTtlScan } from "./ttl.ts";
 import type { Key } from "../../base/bytes.ts";
@@ -38,7 +39,11 @@ export function startSampling(turn: SpaceTurn): void {
     const known = tree.get(space.samples, idKey(number));
     if (known !== undefined) samples.set(idKey(number), known);
   }
-  const pass = { tables, at: 0, tally: EMPTY_TALLY };
+  const pass = {
+    tables: isCatchingUp(turn) ? rotated(turn, tables) : tables,
+    at: 0,
+    tally: EMPTY_TALLY,
+  };
   turn.space = { ...space, pass, sampled: version, samples: samples.done() };
 }
 

@@ -4,10 +4,10 @@
  */
 import { isEmpty } from "../../storage/lsm/memtable/memtable.ts";
 import type { Memtable } from "../../storage/lsm/types.ts";
-import { COLUMN_FAMILIES } from "../../storage/types.ts";
 import { stepDisk } from "../disk/io.ts";
 import { isMemoryLow } from "../flow/control.ts";
 import { isDiskFull, reportDiskFull } from "../flow/disk-full.ts";
+import { isCatchingUp, periodMs, tableBytesOf, tickCatchUp } from "./catch-up.ts";
 import { limitLog } from "./log-limit.ts";
 import { truncateFlushedLogs } from "./log-retention.ts";
 import { continueSampling, startSampling } from "./obsolete-data.ts";
@@ -25,11 +25,13 @@ const MERGE_SHARE = 3 / 4;
 
 export function tickSpace(turn: SpaceTurn): void {
   const { checkMs } = turn.settings.space;
+  tickCatchUp(turn);
   if (checkMs === 0) return;
   limitMerges(turn);
   reportDiskFull(turn);
   const intervalMs = isDiskFull(turn) ? Math.min(checkMs, FULL_CHECK_MS) : checkMs;
-  if (turn.now.monotonicMs - turn.space.checkedAt >= intervalMs) check(turn);
+  if (turn.now.monotonicMs - turn.space.checkedAt >= periodMs(turn, intervalMs)) check(turn);
+  else if (isCatchingUp(turn) && hasUnsampledTables(turn)) startSampling(turn);
   continueSampling(turn);
   deleteExpired(turn);
 }
@@ -39,7 +41,10 @@ function check(turn: SpaceTurn): void {
   const { checkMs } = turn.settings.space;
   const isIdle = turn.disk.idle.notified;
   let { flushedAt } = turn.space;
-  const isDue = (isIdle && !isWorthKeeping(turn.storage.memtable)) || isDiskFull(turn);
+  const { memtable } = turn.storage;
+  const hasEarlyDeletes =
+    isCatchingUp(turn) && memtable.hasDeletes && now - flushedAt >= 2 * periodMs(turn, checkMs);
+  const isDue = (isIdle && !isWorthKeeping(memtable)) || isDiskFull(turn) || hasEarlyDeletes;
   if (isDue || now - flushedAt >= CHECKS_PER_FLUSH * checkMs) {
     if (hasUnflushed(turn)) turn.wantsFreeze = true;
     flushedAt = now;
@@ -54,6 +59,9 @@ function check(turn: SpaceTurn): void {
 const isWorthKeeping = ({ bytes, hasDeletes }: Memtable): boolean =>
   bytes >= KEPT_MEMTABLE_BYTES && !hasDeletes;
 
+const hasUnsampledTables = ({ storage: { tree }, space }: SpaceTurn): boolean =>
+  space.sampled !== tree.version && tree.toPurge.length === 0;
+
 const hasUnflushed = (turn: SpaceTurn): boolean =>
   !isEmpty(turn.storage.memtable) ||
   turn.replicas.all().some(({ applied, flushed }) => applied > flushed);
@@ -61,10 +69,8 @@ const hasUnflushed = (turn: SpaceTurn): boolean =>
 /** Updates the tree's limit when free space has changed by more than an eighth. */
 function limitMerges(turn: SpaceTurn): void {
   const { version, maxMergeBytes } = turn.storage.tree;
-  let tableBytes = 0;
-  for (const cf of COLUMN_FAMILIES) for (const level of version.sums[cf]) tableBytes += level.bytes;
   const room = (MERGE_SHARE * turn.disk.freeBytes) / turn.storage.config.lsm.compactions;
-  const bytes = room > 2 * tableBytes ? Infinity : Math.floor(room);
+  const bytes = room > 2 * tableBytesOf(version) ? Infinity : Math.floor(room);
   if (bytes >= (7 / 8) * maxMergeBytes && bytes <= (9 / 8) * maxMergeBytes) return;
   stepDisk(turn, { type: "limit_merges", bytes });
 }

@@ -7,6 +7,8 @@ import type { TableMeta } from "../../storage/table/types.ts";
 
 /** Times are monotonic milliseconds. */
 export interface SpaceState {
+  /** Undefined once the store no longer catches up (`catch-up.ts`). */
+  readonly startedAt: number | undefined;
   readonly checkedAt: number;
   /** When a check last flushed the memtable or found nothing to flush. */
   readonly flushedAt: number;
@@ -43,6 +45,7 @@ export interface TtlScan {
 }
 
 export const initialSpaceState = (nowMs: number): SpaceState => ({
+  startedAt: nowMs,
   checkedAt: nowMs,
   flushedAt: nowMs,
   pass: undefined,

@@ -19,6 +19,7 @@ import type { ReadView } from "../../storage/table/cache.ts";
 import { type Entry, type TableMeta, TOMBSTONE } from "../../storage/table/types.ts";
 import { admitsDeletes } from "../flow/control.ts";
 import { BackgroundReader } from "./background-reader.ts";
+import { rotated } from "./catch-up.ts";
 import { hasExpiry } from "../../raw/keys.ts";
 import { meets } from "../../storage/lsm/run.ts";
 import type { SpaceTurn } from "./turn.ts";
@@ -64,9 +65,8 @@ export function deleteExpired(turn: SpaceTurn): void {
   let { tables, from, fullScanAt } = turn.space.ttl;
   if (tables.length === 0) {
     if (turn.now.monotonicMs - fullScanAt < FULL_SCAN_MS) return;
-    tables = turn.storage.tree.version.levels.default
-      .flat()
-      .filter((table) => mayExpire(turn, table));
+    const all = turn.storage.tree.version.levels.default.flat();
+    tables = rotated(turn, all).filter((table) => mayExpire(turn, table));
     fullScanAt = turn.now.monotonicMs;
   }
   const reader = new BackgroundReader();

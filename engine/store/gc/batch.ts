@@ -1,0 +1,32 @@
+/** One batch of the GC sweep. Its deletes go straight into the memtable, not through Raft. */
+import type { KeyRange } from "../../base/range.ts";
+import { sweep, type Swept, type WithinKey } from "../../mvcc/sweep.ts";
+import { tryRead } from "../../region/try-read.ts";
+import { stackView } from "../../storage/lsm/reading/view.ts";
+import { ENTRY_WORK, ReadBudget } from "../../storage/read-budget.ts";
+import type { ReadResult, ReadView } from "../../storage/table/cache.ts";
+import type { GcRound } from "./state.ts";
+import type { GcTurn } from "./turn.ts";
+
+/** A batch skips about this many tombstones, besides the records that it scans. */
+const TOMBSTONES_PER_BATCH = 8192;
+
+/** Scans about `limit` records of `range`, which must lie in one replica. */
+export function sweepBatch(
+  turn: GcTurn,
+  range: KeyRange,
+  { safePoint, keyspaces }: Pick<GcRound, "safePoint" | "keyspaces">,
+  limit: number,
+  within?: WithinKey,
+): ReadResult<Swept> {
+  const budget = new ReadBudget((4 * limit + TOMBSTONES_PER_BATCH) * ENTRY_WORK, "write");
+  const stack = turn.data.current();
+  const scan = (view: ReadView): Swept =>
+    sweep(stackView(stack, view, budget), range, safePoint, limit, { keyspaces, budget, within });
+  const read = tryRead(turn, "gc", 0, scan, true);
+  if (read.type !== "value") return read;
+  const { operations } = read.value;
+  for (const operation of operations) turn.data.perform(operation);
+  turn.gc = { ...turn.gc, removed: turn.gc.removed + operations.length };
+  return read;
+}

@@ -1,0 +1,76 @@
+/** Stores must give their disk space back also if each of them runs for only a second at a time. */
+import type { Timestamp } from "../../engine/base/timestamp.ts";
+import { collect } from "../../engine/client/collector.ts";
+import type { Ports } from "../../engine/client/ports.ts";
+import { excessTables } from "../checkers/space.ts";
+import { passed, violated } from "../checkers/verdict.ts";
+import { runUntil } from "../kernel/loop.ts";
+import { crash, startLater } from "../kernel/machines/process.ts";
+import type { Client, StoreMachine, World } from "../kernel/world.ts";
+import { converge } from "../liveness/phase.ts";
+import { narrate } from "../trace/trace.ts";
+import { asyncClient } from "./async-client.ts";
+import { failureOf, libraryOf } from "./library.ts";
+
+const LIFE_US = 1_000_000;
+const LIVES = 40;
+const PATIENCE_US = 60_000_000;
+const POLL_US = 20_000;
+const KEYS = 16;
+const VERSIONS = 8;
+const VALUE = new Uint8Array(3000);
+/** A store with fewer memtables' worth of tables waits for its usual checks. */
+const SLACK_MEMTABLES = 5;
+
+export async function reclaimInShortLives(
+  world: World,
+  auditor: Client,
+  stores: readonly StoreMachine[],
+): Promise<void> {
+  const isRunning = (): boolean => world.checks.violation === undefined && world.phase !== "over";
+  const slackBytes = SLACK_MEMTABLES * world.knobs.memtableBytes;
+  if (slackBytes > (KEYS * VERSIONS * VALUE.length) / 2) return;
+  narrate(world.trace, world.timeUs, "phase", "stores restart every second; GC must go on");
+  const made: { safePoint?: Timestamp } = {};
+  asyncClient(world, auditor.node, auditor.name, async (ports) => {
+    await failureOf(makeGarbage(world, ports).then((point) => Object.assign(made, point)));
+  }).start();
+  const untilUs = world.timeUs + PATIENCE_US;
+  while (isRunning() && made.safePoint === undefined && world.timeUs < untilUs)
+    await runUntil(world, world.timeUs + POLL_US);
+  const { safePoint } = made;
+  for (let life = 1; safePoint !== undefined && isRunning(); life++) {
+    for (const store of stores) {
+      crash(world, store, "process");
+      startLater(world, store, 1000);
+    }
+    await runUntil(world, world.timeUs + LIFE_US);
+    const excess = stores.flatMap(
+      (store) => excessTables(world, store, 1, { slackBytes, safePoint }) ?? [],
+    );
+    if (excess.length === 0) {
+      passed(world, "disk space", stores.length);
+      await converge(world, PATIENCE_US / 1000, "the restarts ended");
+      return;
+    }
+    const text = `after ${life} short runs ${excess[0]}`;
+    if (life === LIVES)
+      violated(world, "disk space", text, { nodes: stores.map(({ name }) => name) });
+  }
+}
+
+async function makeGarbage(world: World, ports: Ports): Promise<{ safePoint?: Timestamp }> {
+  const { cluster, txn } = libraryOf(world, ports);
+  for (let version = 0; version < VERSIONS; version++) {
+    await txn.transaction(async (transaction) => {
+      for (let key = 0; key < KEYS; key++) await transaction.put(`short-lives/${key}`, VALUE);
+    });
+  }
+  await ports.clock.sleep(200, undefined);
+  const round = await collect(
+    cluster,
+    { lifeTimeMs: 1, intervalMs: 1, longestMs: 60_000 },
+    undefined,
+  );
+  return round === undefined ? {} : { safePoint: round.points.garbage };
+}
