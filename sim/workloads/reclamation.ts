@@ -6,7 +6,7 @@ import type { Client, World } from "../kernel/world.ts";
 import { narrate } from "../trace/trace.ts";
 import { asyncClient } from "./async-client.ts";
 import { failureOf, libraryOf } from "./library.ts";
-import { reclaimInShortLives } from "./short-lives.ts";
+import { reclaimInShortRuns } from "./short-runs.ts";
 import { runUntil } from "../kernel/loop.ts";
 import { leftOutOf } from "../cluster/left-out.ts";
 import { unavailableOf } from "../cluster/unavailable.ts";
@@ -35,7 +35,7 @@ export async function awaitReclamation(world: World, auditor: Client): Promise<v
     const store = stores.find((one) => excessSpace(world, one) !== undefined);
     if (store === undefined) {
       passed(world, "disk space", stores.length);
-      return world.knobs.ttlEnabled ? undefined : reclaimInShortLives(world, auditor, stores);
+      return world.knobs.ttlEnabled ? undefined : reclaimInShortRuns(world, auditor, stores);
     }
     if (idleS < withinS) continue;
     const text = `after ${withinS} idle seconds ${excessSpace(world, store)}`;

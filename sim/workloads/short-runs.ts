@@ -12,8 +12,8 @@ import { narrate } from "../trace/trace.ts";
 import { asyncClient } from "./async-client.ts";
 import { failureOf, libraryOf } from "./library.ts";
 
-const LIFE_US = 1_000_000;
-const LIVES = 40;
+const RUN_US = 1_000_000;
+const RUNS = 40;
 const PATIENCE_US = 60_000_000;
 const POLL_US = 20_000;
 const KEYS = 16;
@@ -22,7 +22,7 @@ const VALUE = new Uint8Array(3000);
 /** A store with fewer memtables' worth of tables waits for its usual checks. */
 const SLACK_MEMTABLES = 5;
 
-export async function reclaimInShortLives(
+export async function reclaimInShortRuns(
   world: World,
   auditor: Client,
   stores: readonly StoreMachine[],
@@ -39,12 +39,12 @@ export async function reclaimInShortLives(
   while (isRunning() && made.safePoint === undefined && world.timeUs < untilUs)
     await runUntil(world, world.timeUs + POLL_US);
   const { safePoint } = made;
-  for (let life = 1; safePoint !== undefined && isRunning(); life++) {
+  for (let run = 1; safePoint !== undefined && isRunning(); run++) {
     for (const store of stores) {
       crash(world, store, "process");
       startLater(world, store, 1000);
     }
-    await runUntil(world, world.timeUs + LIFE_US);
+    await runUntil(world, world.timeUs + RUN_US);
     const excess = stores.flatMap(
       (store) => excessTables(world, store, 1, { slackBytes, safePoint }) ?? [],
     );
@@ -53,8 +53,8 @@ export async function reclaimInShortLives(
       await converge(world, PATIENCE_US / 1000, "the restarts ended");
       return;
     }
-    const text = `after ${life} short runs ${excess[0]}`;
-    if (life === LIVES)
+    const text = `after ${run} short runs ${excess[0]}`;
+    if (run === RUNS)
       violated(world, "disk space", text, { nodes: stores.map(({ name }) => name) });
   }
 }
@@ -63,7 +63,7 @@ async function makeGarbage(world: World, ports: Ports): Promise<{ safePoint?: Ti
   const { cluster, txn } = libraryOf(world, ports);
   for (let version = 0; version < VERSIONS; version++) {
     await txn.transaction(async (transaction) => {
-      for (let key = 0; key < KEYS; key++) await transaction.put(`short-lives/${key}`, VALUE);
+      for (let key = 0; key < KEYS; key++) await transaction.put(`short-runs/${key}`, VALUE);
     });
   }
   await ports.clock.sleep(200, undefined);
