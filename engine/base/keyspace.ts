@@ -21,6 +21,13 @@ export const DEFAULT_KEYSPACE = "DEFAULT";
 export const KEYSPACE_NAME_RULE = "1 to 20 letters, digits, - or _";
 export const API_MISMATCH = "API version mismatch";
 
+/**
+ * `metapb.Store.api_version` of a store with API version 1, by its `storage.enable-ttl`. Releases
+ * up to 0.4.0 send 0 in both cases, and take these values for version 1.
+ */
+export const V1_WITH_TTL = 1;
+export const V1_WITHOUT_TTL = 3;
+
 const MODE_BYTES = { raw: 0x72, transactional: 0x78 } as const;
 
 export const isKeyspaceName = (name: unknown): name is string =>

@@ -1,5 +1,4 @@
 /** A member that runs late waits longer for the others (`raft/delays.ts`). */
-import { allows } from "../base/features.ts";
 import { graceMs, withLateTick } from "../raft/delays.ts";
 import { leader } from "../raft/query.ts";
 import { withStall } from "../raft/quiescence.ts";
@@ -15,13 +14,11 @@ export function graceOf({ delays, raft }: PlacementState, nowMs: number): number
 
 /** The time for which the member did not run does not count towards its timeouts. */
 export function tickRaft({ draft, now: { monotonicMs: now }, raftInputs }: Turn): void {
-  if (allows(draft.catalog.level, "adaptive_timeouts")) {
-    const { heartbeatMs, electionMs } = draft.raft.config;
-    // Ticks come at least once in a heartbeat interval.
-    const stallMs = now - (draft.tickedAt ?? now) - heartbeatMs;
-    draft.tickedAt = now;
-    draft.delays = withLateTick(draft.delays, now, stallMs, electionMs);
-    if (stallMs >= heartbeatMs) draft.raft = withStall(draft.raft, now, stallMs);
-  }
+  const { heartbeatMs, electionMs } = draft.raft.config;
+  // Ticks come at least once in a heartbeat interval.
+  const stallMs = now - (draft.tickedAt ?? now) - heartbeatMs;
+  draft.tickedAt = now;
+  draft.delays = withLateTick(draft.delays, now, stallMs, electionMs);
+  if (stallMs >= heartbeatMs) draft.raft = withStall(draft.raft, now, stallMs);
   raftInputs.push({ type: "tick", graceMs: graceOf(draft, now) });
 }

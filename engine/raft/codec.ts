@@ -17,11 +17,13 @@ import type { LogIndex, PeerId, Term, Ticket } from "../base/ids.ts";
 import type { Wire } from "../base/wire.ts";
 import type {
   AppendRequest,
+  AppendResponse,
   Configuration,
   ConfigurationChange,
   ConfigurationEntry,
   Entry,
   HardState,
+  HeartbeatResponse,
   MemberChange,
   RaftMessage,
   SnapshotMetadata,
@@ -130,11 +132,11 @@ export function messageToTuple(m: RaftMessage): Tuple {
       return [tag, term, previousIndex, previousTerm, entriesToTuple(m.entries), commit, sentAt];
     }
     case "append_response":
-      return [tag, m.term, m.index, m.rejected, m.hintIndex, m.hintTerm, m.sentAt];
+      return withLength([tag, m.term, m.index, m.rejected, m.hintIndex, m.hintTerm, m.sentAt], m);
     case "heartbeat_request":
       return [tag, m.term, m.commit, m.sentAt, m.round];
     case "heartbeat_response":
-      return [tag, m.term, m.sentAt, m.round];
+      return withLength([tag, m.term, m.sentAt, m.round], m);
     case "snapshot":
       return [tag, m.term, snapshotMetadataToTuple(m.metadata)];
     case "read_index_request":
@@ -148,6 +150,22 @@ export function messageToTuple(m: RaftMessage): Tuple {
     default:
       return unreachable(m);
   }
+}
+
+function withLength(tuple: unknown[], { promiseMs }: { readonly promiseMs?: number }): Tuple {
+  if (promiseMs !== undefined) tuple.push(promiseMs);
+  return tuple;
+}
+
+/** Adds the length of a promise, if one follows the `count` items that `m` was read from. */
+function readLength(
+  m: AppendResponse | HeartbeatResponse,
+  tuple: readonly unknown[],
+  count: number,
+): RaftMessage | undefined {
+  if (tuple.length === count) return m;
+  const promiseMs = tuple[count];
+  return tuple.length === count + 1 && isCount(promiseMs) ? { ...m, promiseMs } : undefined;
 }
 
 export function messageFromTuple(value: unknown): RaftMessage | undefined {
@@ -182,8 +200,12 @@ export function messageFromTuple(value: unknown): RaftMessage | undefined {
     }
     case TAGS.heartbeat_response: {
       const [, , sentAt, round] = tuple;
-      if (tuple.length !== 4 || !isTime(sentAt) || !isCount(round)) return undefined;
-      return { type: "heartbeat_response", term: term as Term, sentAt, round };
+      if (!isTime(sentAt) || !isCount(round)) return undefined;
+      return readLength(
+        { type: "heartbeat_response", term: term as Term, sentAt, round },
+        tuple,
+        4,
+      );
     }
     case TAGS.snapshot: {
       const metadata = snapshotMetadataFromTuple(tuple[2]);
@@ -258,9 +280,9 @@ function appendRequest(tuple: readonly unknown[], term: Term): AppendRequest | u
 
 function appendResponse(tuple: readonly unknown[], term: Term): RaftMessage | undefined {
   const [, , index, rejected, hintIndex, hintTerm, sentAt] = tuple;
-  if (tuple.length !== 7 || !isCount(index) || typeof rejected !== "boolean") return undefined;
+  if (!isCount(index) || typeof rejected !== "boolean") return undefined;
   if (!isCount(hintIndex) || !isCount(hintTerm) || !isTime(sentAt)) return undefined;
-  return {
+  const response: AppendResponse = {
     type: "append_response",
     term,
     index: index as LogIndex,
@@ -269,6 +291,7 @@ function appendResponse(tuple: readonly unknown[], term: Term): RaftMessage | un
     hintTerm: hintTerm as Term,
     sentAt,
   };
+  return readLength(response, tuple, 7);
 }
 
 /** [term, type, data, term, type, data, …]: the indexes follow from the previous one. */

@@ -31,8 +31,8 @@ import { appendOwn, dropHeld } from "./writing.ts";
 export function electionDueMs(state: RaftState | Draft, graceMs: number): number {
   const { role, leader, electionAtMs, heardMs, timeoutMs } = state;
   if (role === "candidate") return electionAtMs + graceMs;
-  if (leader === NOBODY || graceMs === 0) return electionAtMs;
-  return Math.max(electionAtMs, heardMs + timeoutMs + graceMs);
+  const waitMs = Math.max(leader === NOBODY ? 0 : graceMs, state.extraPromiseMs);
+  return waitMs === 0 ? electionAtMs : Math.max(electionAtMs, heardMs + timeoutMs + waitMs);
 }
 
 /** The election timeout has passed without a message from a leader. */

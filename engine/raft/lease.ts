@@ -1,9 +1,9 @@
 /**
  * Leader leases. A follower that hears from a leader promises to vote for no other candidate for
  * one election timeout of its own clock. The leader measures its lease from when it *sent* a
- * message that a quorum has echoed, and `leaseMs` is shorter than that timeout. So the lease ends
- * before a quorum can elect another leader, if clocks drift by less than the difference. Only
- * monotonic clocks are used.
+ * message that a quorum has echoed, and counts on less than each follower has promised
+ * (`promise.ts`). So the lease ends before a quorum can elect another leader, if clocks drift by
+ * less than the difference. Only monotonic clocks are used.
  *
  * Two events could bypass the promise. In a leader transfer, voters ignore it. The leader therefore
  * ends its lease first, and freezes its `sentAt` until the transfer is over. A voter that has seen
@@ -15,7 +15,7 @@ import type { LogIndex, PeerId } from "../base/ids.ts";
 import type { Turn } from "./turn.ts";
 import type { VoteRequest } from "./types.ts";
 import { inForce, isSoleVoter } from "./configuration.ts";
-import { NEVER_MS } from "./progress.ts";
+import { NEVER_MS, type Progress } from "./progress.ts";
 import { quorumValue } from "./quorum.ts";
 
 /** The `sentAt` for a leader's messages. It is frozen during a transfer. */
@@ -46,7 +46,11 @@ function quorumEchoedMs(state: RaftState | Draft, now: number): number {
 export function leaseValid(state: RaftState, now: number): boolean {
   if (state.role !== "leader" || !state.config.checkQuorum) return false;
   if (state.transfer !== undefined || state.applied < state.termStart) return false;
-  return now < quorumEchoedMs(state, now) + state.config.leaseMs;
+  const untilMs = quorumValue(inForce(state.history).configuration, (voter) => {
+    if (voter === state.config.id) return now + state.config.leaseMs;
+    return progressOf(state, voter)?.leaseUntilMs ?? NEVER_MS;
+  });
+  return now < untilMs;
 }
 
 /**
@@ -75,7 +79,7 @@ export function isPromised(state: RaftState | Draft, now: number): boolean {
   if (isQuiet(state, now)) return true;
   const { electionMs } = state.config;
   if (state.role === "leader") return now - quorumHeardMs(state, now) < electionMs;
-  return now - state.heardMs < electionMs;
+  return now - state.heardMs < electionMs + state.extraPromiseMs;
 }
 
 /**
@@ -84,7 +88,7 @@ export function isPromised(state: RaftState | Draft, now: number): boolean {
  * the change removes may still hold a lease on this peer's promise.
  */
 export function isQuiet(state: RaftState | Draft, now: number): boolean {
-  if (now >= state.quietUntilMs || !state.config.checkQuorum) return false;
+  if (now >= state.quietUntilMs + state.extraPromiseMs || !state.config.checkQuorum) return false;
   const { index, configuration } = inForce(state.history);
   return index > state.commit || !isSoleVoter(configuration, state.config.id);
 }
@@ -102,10 +106,7 @@ export function promiseForbids(turn: Turn, request: VoteRequest): boolean {
   return request.transfer < heardSentAt;
 }
 
-function progressOf(
-  state: RaftState | Draft,
-  peer: PeerId,
-): { readonly heardMs: number; readonly echoedMs: number } | undefined {
+function progressOf(state: RaftState | Draft, peer: PeerId): Progress | undefined {
   for (const progress of state.peers) if (progress.peer === peer) return progress;
   return undefined;
 }

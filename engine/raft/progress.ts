@@ -33,8 +33,10 @@ export interface Progress {
   readonly commitSent: LogIndex;
   /** When anything last came from the member, on the leader's clock. Check-quorum counts by it. */
   readonly heardMs: number;
-  /** The latest `sentAt` that the member has echoed. The lease counts by it. */
+  /** The latest `sentAt` that the member has echoed. */
   readonly echoedMs: number;
+  /** Until when its promises count towards the lease. */
+  readonly leaseUntilMs: number;
   /** The epoch in which the member's store supports this leader (`quiescence.ts`); 0 for none. */
   readonly supportEpoch: number;
   /** The latest read-index round that the member has confirmed. */
@@ -64,6 +66,7 @@ export function newProgress(peer: PeerId, next: LogIndex, nowMs: number): Mutabl
     // In its favour: it has a whole election timeout to be heard.
     heardMs: nowMs,
     echoedMs: NEVER_MS,
+    leaseUntilMs: NEVER_MS,
     supportEpoch: 0,
     round: 0,
     dataLostMs: NEVER_MS,
@@ -85,6 +88,7 @@ export function copyProgress(progress: Progress): MutableProgress {
     commitSent: progress.commitSent,
     heardMs: progress.heardMs,
     echoedMs: progress.echoedMs,
+    leaseUntilMs: progress.leaseUntilMs,
     supportEpoch: progress.supportEpoch,
     round: progress.round,
     dataLostMs: progress.dataLostMs,

@@ -47,14 +47,14 @@ export function withStall(state: RaftState, nowMs: number, stallMs: number): Raf
 }
 
 /**
- * The state as if each peer had last sent a message at `contactMs`, and each follower had echoed
- * `echoMs`.
+ * The state as if each peer had last sent a message at `contactMs`, and each follower the response
+ * that `echoOf` describes.
  */
 export function withContact(
   state: RaftState,
   nowMs: number,
   contactMs: (peer: PeerId) => number,
-  echoMs: (follower: Progress) => number,
+  echoOf: (follower: Progress) => Pick<Progress, "echoedMs" | "leaseUntilMs"> | undefined,
 ): RaftState {
   const draft = draftOf(state);
   if (state.role === "leader") {
@@ -62,7 +62,11 @@ export function withContact(
     draft.peers = state.peers.map((peer) => {
       const copy = copyProgress(peer);
       copy.heardMs = Math.max(peer.heardMs, contactMs(peer.peer));
-      copy.echoedMs = Math.max(peer.echoedMs, echoMs(peer));
+      const echo = echoOf(peer);
+      if (echo !== undefined && echo.echoedMs > peer.echoedMs) {
+        copy.echoedMs = echo.echoedMs;
+        copy.leaseUntilMs = echo.leaseUntilMs;
+      }
       return copy;
     });
   } else {

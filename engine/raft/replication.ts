@@ -13,6 +13,7 @@ import { inForce } from "./configuration.ts";
 import { sendStamp } from "./lease.ts";
 import * as logs from "./log.ts";
 import * as progress from "./progress.ts";
+import { leaseEnd } from "./promise.ts";
 import { quorumValue } from "./quorum.ts";
 import { sendTimeoutNow } from "./transfer.ts";
 import { editPeer, placeOf, send, reject } from "./turn.ts";
@@ -113,12 +114,12 @@ export function sendHeartbeats(turn: Turn): void {
 }
 
 export function onHeartbeatResponse(turn: Turn, from: PeerId, m: HeartbeatResponse): void {
-  const { draft, now } = turn;
+  const { draft } = turn;
   const at = placeOf(turn, from);
   if (draft.role !== "leader") return reject(turn, from, m, "not_leader");
   if (at < 0) return reject(turn, from, m, "not_member");
   const peer = editPeer(turn, at);
-  noteHeard(peer, m.sentAt, now);
+  noteHeard(turn, peer, m);
   peer.round = Math.max(peer.round, m.round);
   peer.waiting = false;
   if (peer.state === "snapshot") return;
@@ -130,7 +131,7 @@ export function onHeartbeatResponse(turn: Turn, from: PeerId, m: HeartbeatRespon
 }
 
 export function onAppendResponse(turn: Turn, from: PeerId, m: AppendResponse): void {
-  const { draft, now } = turn;
+  const { draft } = turn;
   const at = placeOf(turn, from);
   if (draft.role !== "leader") return reject(turn, from, m, "not_leader");
   if (at < 0) return reject(turn, from, m, "not_member");
@@ -141,7 +142,7 @@ export function onAppendResponse(turn: Turn, from: PeerId, m: AppendResponse): v
     peer.matched = 0 as LogIndex;
     progress.becomeProbe(peer, nextIndex(m.index));
   }
-  noteHeard(peer, m.sentAt, now);
+  noteHeard(turn, peer, m);
   turn.flush = true;
   if (m.rejected) onRejected(turn, peer, m);
   else onAccepted(turn, peer, m.index);
@@ -175,10 +176,16 @@ function onRejected(turn: Turn, peer: MutableProgress, m: AppendResponse): void 
   progress.becomeProbe(peer, minIndex(m.index, nextIndex(agreement)));
 }
 
-function noteHeard(peer: MutableProgress, sentAt: number, now: number): void {
+function noteHeard(
+  { draft, now }: Turn,
+  peer: MutableProgress,
+  { sentAt, promiseMs }: AppendResponse | HeartbeatResponse,
+): void {
   peer.heardMs = now;
   // A `sentAt` in the future did not come from this clock, and must not extend the lease.
-  if (sentAt > peer.echoedMs && sentAt <= now) peer.echoedMs = sentAt;
+  if (sentAt <= peer.echoedMs || sentAt > now) return;
+  peer.echoedMs = sentAt;
+  peer.leaseUntilMs = leaseEnd(draft.config, sentAt, promiseMs);
 }
 
 /** Commits the highest index durable on a quorum, if it is of the current term (section 5.4.2). */

@@ -28,7 +28,7 @@ export function start(config: RaftConfig, from: SnapshotMetadata, nowMs: number)
     [{ index, configuration }],
     index,
     nowMs,
-    nowMs,
+    NEVER_MS,
   );
 }
 
@@ -167,6 +167,7 @@ function member(
     heardTerm: 0 as Term,
     heardSentAt: NEVER_MS,
     quietUntilMs,
+    extraPromiseMs: 0,
     votes: NO_VOTES,
     campaigns: 0,
     peers: NO_PEERS,

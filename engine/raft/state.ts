@@ -88,6 +88,8 @@ export interface RaftState {
   readonly heardSentAt: number;
   /** The end of the quiet period after a restart, in which this peer does not vote (`lease.ts`). */
   readonly quietUntilMs: number;
+  /** Added to the quiet period and to each promise (`promise.ts`). */
+  readonly extraPromiseMs: number;
   /** The responses in the current election or pre-vote. */
   readonly votes: readonly Vote[];
   /** Elections begun since a leader was last heard. */
@@ -212,6 +214,7 @@ export function draftOf(state: RaftState): Draft {
     heardTerm: state.heardTerm,
     heardSentAt: state.heardSentAt,
     quietUntilMs: state.quietUntilMs,
+    extraPromiseMs: state.extraPromiseMs,
     votes: state.votes,
     campaigns: state.campaigns,
     peers: state.peers,

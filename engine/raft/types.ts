@@ -138,6 +138,8 @@ export interface AppendResponse {
   readonly hintIndex: LogIndex;
   readonly hintTerm: Term;
   readonly sentAt: number;
+  /** The length of the promise that this renews, unless it is the default (`promise.ts`). */
+  readonly promiseMs?: number;
 }
 
 export interface HeartbeatRequest {
@@ -155,12 +157,11 @@ export interface HeartbeatResponse {
   readonly term: Term;
   readonly sentAt: number;
   readonly round: number;
+  /** The length of the promise that this renews, unless it is the default (`promise.ts`). */
+  readonly promiseMs?: number;
 }
 
-/**
- * Offered by the region once it has received all data of the snapshot. The data travels outside
- * Raft.
- */
+/** Offered by the region once it has all data of the snapshot, which travels outside Raft. */
 export interface SnapshotMessage {
   readonly type: "snapshot";
   readonly term: Term;
@@ -349,17 +350,14 @@ export interface RaftConfig {
   /** A follower campaigns after [electionMs, 2 * electionMs) without a leader. */
   readonly electionMs: number;
   /**
-   * How long a leader may serve reads after a quorum heard from it. Less than `electionMs` by more
-   * than two clocks can drift apart in that time.
+   * How long a leader may serve reads after a quorum heard from it, at most (`promise.ts`). Less
+   * than `electionMs`.
    */
   readonly leaseMs: number;
   readonly preVote: boolean;
   readonly checkQuorum: boolean;
   readonly priority: number;
-  /**
-   * Largest bytes of entries in one append message, and of one `apply` page (each holds at least
-   * one entry).
-   */
+  /** Most bytes of entries in an append, and in an `apply` page. Each holds at least one entry. */
   readonly maxAppendBytes: number;
   readonly maxApplyBytes: number;
   /** Unacknowledged append messages to one follower, and the bytes in them. */

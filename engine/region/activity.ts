@@ -81,6 +81,8 @@ export interface ReceivedSupport {
   readonly startSeenAt: number;
   /** When the request was sent that this response answered. */
   readonly echoedMs: number;
+  /** Until when that response counts towards leases. */
+  readonly leaseUntilMs: number;
 }
 
 export const noActivity = (): Activity => ({

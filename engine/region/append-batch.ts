@@ -6,6 +6,7 @@
  *   record    kind, region, from, to, confVer, version, term, sentAt, then by kind:
  *   0 append  startKey, endKey, previousIndex, previousTerm, commit, count, (term, type, data)…
  *   1 accept  index
+ *   2 accept  index, promiseMs (feature level 5)
  *
  * An acknowledgement has no range, because it never creates a replica.
  */
@@ -20,7 +21,7 @@ import type { RaftEnvelope, StoreMessage } from "./types.ts";
 export type AppendEnvelope = RaftEnvelope & { readonly message: AppendRequest | AppendResponse };
 
 const MARK = 1;
-const [APPEND, ACCEPT] = [0, 1];
+const [APPEND, ACCEPT, ACCEPT_WITH_LENGTH] = [0, 1, 2];
 /** The most records and entries in a batch that is read. Each costs an object. */
 const MAX_ITEMS = 1 << 19;
 
@@ -38,11 +39,16 @@ export function encodeAppendBatch(envelopes: readonly AppendEnvelope[], w: Write
   const time = new DataView(new ArrayBuffer(8));
   for (let i = envelopes.length - 1; i >= 0; i--) {
     const { region, from, to, confVer, version, startKey, endKey, message } = envelopes[i]!;
+    let kind = APPEND;
     if (message.type === "append_request") {
       writeEntries(w, message);
       writeBoundary(w, endKey);
       writeBoundary(w, startKey);
-    } else safe64(w, message.index);
+    } else {
+      kind = message.promiseMs === undefined ? ACCEPT : ACCEPT_WITH_LENGTH;
+      if (message.promiseMs !== undefined) safe64(w, message.promiseMs);
+      safe64(w, message.index);
+    }
     time.setFloat64(0, message.sentAt, true);
     const at = reserve(w, 8);
     for (let byte = 0; byte < 8; byte++) w.buffer[at + byte] = time.getUint8(byte);
@@ -52,7 +58,7 @@ export function encodeAppendBatch(envelopes: readonly AppendEnvelope[], w: Write
     safe64(w, to);
     safe64(w, from);
     safe64(w, region);
-    safe64(w, message.type === "append_request" ? APPEND : ACCEPT);
+    safe64(w, kind);
   }
   safe64(w, MARK);
   return writtenView(w);
@@ -101,11 +107,11 @@ function readEnvelope(r: read.Reader, view: DataView): AppendEnvelope {
   const version = read.safeUint64(r);
   const term = read.safeUint64(r) as Term;
   const sentAt = r.at + 8 <= view.byteLength ? view.getFloat64(r.at, true) : Number.NaN;
-  if (!Number.isFinite(sentAt) || kind > ACCEPT) read.fail(r, "a record is malformed");
+  if (!Number.isFinite(sentAt) || kind > ACCEPT_WITH_LENGTH) read.fail(r, "a record is malformed");
   r.at += 8;
   const startKey = kind === APPEND ? read.key(r) : EMPTY_KEY;
   const endKey = kind === APPEND ? read.key(r) : EMPTY_KEY;
-  const message = kind === APPEND ? readAppend(r, term, sentAt) : readAccept(r, term, sentAt);
+  const message = kind === APPEND ? readAppend(r, term, sentAt) : readAccept(r, kind, term, sentAt);
   return { type: "raft", region, from, to, confVer, version, startKey, endKey, message };
 }
 
@@ -131,12 +137,15 @@ function readAppend(r: read.Reader, term: Term, sentAt: number): AppendRequest {
   return { type: "append_request", term, previousIndex, previousTerm, entries, commit, sentAt };
 }
 
-const readAccept = (r: read.Reader, term: Term, sentAt: number): AppendResponse => ({
-  type: "append_response",
-  term,
-  index: read.safeUint64(r) as LogIndex,
-  rejected: false,
-  hintIndex: 0 as LogIndex,
-  hintTerm: 0 as Term,
-  sentAt,
-});
+function readAccept(r: read.Reader, kind: number, term: Term, sentAt: number): AppendResponse {
+  const accept: AppendResponse = {
+    type: "append_response",
+    term,
+    index: read.safeUint64(r) as LogIndex,
+    rejected: false,
+    hintIndex: 0 as LogIndex,
+    hintTerm: 0 as Term,
+    sentAt,
+  };
+  return kind === ACCEPT ? accept : { ...accept, promiseMs: read.safeUint64(r) };
+}

@@ -4,6 +4,7 @@
  */
 import { unreachable } from "../base/assert.ts";
 import { nextIndex, type PeerId, type Term } from "../base/ids.ts";
+import { keepingPromises } from "../raft/promise.ts";
 import { withRejection } from "../raft/rejections.ts";
 import { step } from "../raft/step.ts";
 import type { RaftEffect, RaftInput } from "../raft/types.ts";
@@ -44,7 +45,8 @@ export function drive(
       ? prepareForWrites(turn, replica, proposals.length)
       : wakeForInput(turn, replica, input);
   for (let i = 0; i < inputs.length && current !== undefined; i++) {
-    const next = step(current.raft, turn.now.monotonicMs, inputs[i] as RaftInput);
+    const raft = keepingPromises(current.raft, turn.promises);
+    const next = step(raft, turn.now.monotonicMs, inputs[i] as RaftInput);
     if (next.state !== current.raft) current = withRaft(current, next.state);
     for (const effect of next.effects) {
       current = perform(turn, current, effect, inputs, proposals);

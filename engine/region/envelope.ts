@@ -1,5 +1,6 @@
 /** Raft messages on their way to the store of the peer they are for. */
 import type { PeerId } from "../base/ids.ts";
+import { withPromiseLength } from "../raft/promise.ts";
 import type { RaftMessage } from "../raft/types.ts";
 import { epochOf } from "./descriptor.ts";
 import { type Replica, regionId, storeOf } from "./replica.ts";
@@ -23,7 +24,7 @@ export function sendMessage(turn: Turn, replica: Replica, to: PeerId, message: R
       version,
       startKey,
       endKey,
-      message,
+      message: withPromiseLength(message, turn.promises),
     },
   });
 }

@@ -1,10 +1,11 @@
 /**
- * The messages of leases between stores, each for many regions. Feature level 2; the last items, level 4.
+ * The messages of leases between stores, each for many regions. Feature level 2; `support`, level
+ * 4; `promiseMs`, level 5.
  *
  *   hibernate_request   [6, timestamp, [[region, term, index], …], support?]
  *     support           [start, sentAt, isHeard, acknowledged start, acknowledged number]
  *   hibernate_response  [7, timestamp, [[region, term, index], …], [rejected region, …], support?]
- *     support           [requester's start, sentAt, start, epoch, number]
+ *     support           [requester's start, sentAt, start, epoch, number, promiseMs?]
  *
  * With support, the regions are one flat list: [region, term, index, region, …].
  */
@@ -58,6 +59,8 @@ export interface SupportResponse {
   readonly epoch: number;
   /** Rises with each response of a start. */
   readonly number: number;
+  /** The length of the promises, unless it is the default (`raft/promise.ts`). */
+  readonly promiseMs?: number;
 }
 
 export interface LeaseResponse {
@@ -84,8 +87,9 @@ export function leaseMessageToTuple(m: LeaseMessage): readonly unknown[] {
     return [LEASE_REQUEST, m.ts, regions, [start, sentAt, isHeard, ackedStart, ackedNumber]];
   }
   if (m.support === undefined) return [LEASE_RESPONSE, m.ts, regions, m.rejected];
-  const { requesterStart, sentAt, start, epoch, number } = m.support;
+  const { requesterStart, sentAt, start, epoch, number, promiseMs } = m.support;
   const support = [requesterStart, sentAt, start, epoch, number];
+  if (promiseMs !== undefined) support.push(promiseMs);
   return [LEASE_RESPONSE, m.ts, regions, m.rejected, support];
 }
 
@@ -120,14 +124,17 @@ function supportRequest(value: unknown): SupportRequest {
 }
 
 function supportResponse(value: unknown): SupportResponse {
-  const [requesterStart, sentAt, start, epoch, number] = expectTuple(value, 5, "support");
-  return {
+  const hasLength = Array.isArray(value) && value.length === 6;
+  const items = expectTuple(value, hasLength ? 6 : 5, "support");
+  const [requesterStart, sentAt, start, epoch, number, promiseMs] = items;
+  const support = {
     requesterStart: expectCount(requesterStart, "requester's start"),
     sentAt: expectTime(sentAt),
     start: expectCount(start, "start"),
     epoch: expectCount(epoch, "epoch"),
     number: expectCount(number, "number"),
   };
+  return hasLength ? { ...support, promiseMs: expectCount(promiseMs, "promiseMs") } : support;
 }
 
 const expectTime = (value: unknown): number =>

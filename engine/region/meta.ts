@@ -3,6 +3,7 @@
  *
  *   replica     [0, descriptor (metapb.Region bytes), own peer id, merge state?]
  *   tombstone   [1, region, peer, confVer, version, merged into?]
+ *   of region 0 [1, 0, peer, confVer, version, promiseMs?]
  */
 import { assert } from "../base/assert.ts";
 import type { RegionId } from "../base/ids.ts";
@@ -38,6 +39,7 @@ export const encodeTombstone = (tombstone: Tombstone, wire: Wire): Uint8Array =>
     tombstone.confVer,
     tombstone.version,
     ...(tombstone.mergedInto === undefined ? [] : [tombstone.mergedInto]),
+    ...(tombstone.promiseMs === undefined ? [] : [tombstone.promiseMs]),
   ]);
 
 /** Decodes what came out of a checksummed file. */
@@ -46,12 +48,13 @@ export function decodeMeta(bytes: Uint8Array, wire: Wire): ReplicaMeta {
   assert(decoded.ok && Array.isArray(decoded.value), "a replica's meta is a tuple");
   const [kind, first, second, third, fourth, fifth] = decoded.value as readonly unknown[];
   if (kind === TOMBSTONE) {
+    const last = first === 0 ? { promiseMs: fifth as number } : { mergedInto: fifth as RegionId };
     const tombstone = {
       region: first as RegionId,
       peer: second as number,
       confVer: third as number,
       version: fourth as number,
-      ...(fifth === undefined ? {} : { mergedInto: fifth as RegionId }),
+      ...(fifth === undefined ? {} : last),
     };
     return { type: "tombstone", tombstone };
   }

@@ -48,6 +48,8 @@ export interface Sleeping extends RecoveredGroup {
 /** A replica that was here and may not come back: this peer, or an older one of the region. */
 export interface Tombstone {
   readonly region: RegionId;
+  /** Only for region 0 (`store/leases/promises.ts`). */
+  readonly promiseMs?: number;
   readonly peer: number;
   readonly confVer: number;
   readonly version: number;

@@ -13,7 +13,7 @@ import { NEVER_MS, type Progress } from "../raft/progress.ts";
 import { isLeader, leaseReadIndex } from "../raft/query.ts";
 import { withContact } from "../raft/quiescence.ts";
 import type { RaftState } from "../raft/state.ts";
-import { type Activity, type Contact, withContactOf } from "./activity.ts";
+import { type Activity, type Contact, type ReceivedSupport, withContactOf } from "./activity.ts";
 import { regionId, type Replica, storeOf } from "./replica.ts";
 import type { Turn } from "./turn.ts";
 
@@ -31,9 +31,13 @@ export const creditedRaft = (activity: Activity, replica: Replica, nowMs: number
     (follower) => supportEcho(activity, replica, follower),
   );
 
-function supportEcho(activity: Activity, replica: Replica, follower: Progress): number {
+function supportEcho(
+  activity: Activity,
+  replica: Replica,
+  follower: Progress,
+): ReceivedSupport | undefined {
   const received = contactOf(activity, replica, follower.peer)?.received;
-  return received?.id === follower.supportEpoch ? received.echoedMs : NEVER_MS;
+  return received?.id === follower.supportEpoch ? received : undefined;
 }
 
 /**

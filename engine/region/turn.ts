@@ -5,6 +5,7 @@ import type { Timestamp } from "../base/timestamp.ts";
 import type { Wire } from "../base/wire.ts";
 import type { Region } from "../protocol/gen/metapb.ts";
 import type { TikvReply } from "../protocol/services.ts";
+import type { Promises } from "../raft/promise.ts";
 import type { RejectionLog } from "../raft/rejections.ts";
 import type { DiskOperation, DiskReader } from "../storage/disk.ts";
 import type { ApplyState, IngestionId, StagedTables } from "../storage/lsm/types.ts";
@@ -32,6 +33,8 @@ export interface Turn {
    * `store/disk/feature-level.ts` changes it.
    */
   readonly level: FeatureLevel;
+  /** Only `store/leases/promises.ts` changes it. */
+  readonly promises: Promises;
   readonly store: StoreId;
   readonly config: RegionConfig;
   /**

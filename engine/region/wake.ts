@@ -1,5 +1,4 @@
 /** Wakes hibernating and queued replicas (docs/design/020-leases.md). */
-import { allows } from "../base/features.ts";
 import type { PeerId } from "../base/ids.ts";
 import * as idMap from "../base/id-map.ts";
 import { NEVER_MS } from "../raft/progress.ts";
@@ -63,7 +62,7 @@ export function prepareForWrites(turn: Turn, replica: Replica, entries: number):
   if (isReplicating(turn, replica)) return replica;
   const since = turn.now.monotonicMs;
   const { raft } = replica;
-  const hasLease = allows(turn.level, "leader_leases") && leaseReadIndex(raft, since) !== undefined;
+  const hasLease = isSupported(raft) && leaseReadIndex(raft, since) !== undefined;
   if (!hasLease || !isHibernating(turn, replica) || isQueued(turn, replica))
     return wake(turn, replica);
   const { activity } = turn.replicas;
@@ -75,6 +74,10 @@ export function prepareForWrites(turn: Turn, replica: Replica, entries: number):
   );
   return replica;
 }
+
+/** An append wakes a follower that gives no support, and that one needs heartbeats. */
+const isSupported = ({ peers }: RaftState): boolean =>
+  peers.length === 0 || peers.some(({ supportEpoch }) => supportEpoch !== 0);
 
 /** Heartbeats still in flight when a region hibernates must not wake it again. */
 function wakesReplica(turn: Turn, replica: Replica, input: RaftInput): boolean {
@@ -147,7 +150,7 @@ export function markBusy(turn: Turn, replica: Replica): void {
 
 /** Returns the replica that serves a client's request. A leader with a lease is left as it is. */
 export function prepareForRequest(turn: Turn, replica: Replica): Replica {
-  const raft = allows(turn.level, "leader_leases") ? leasedRaft(turn, replica) : undefined;
+  const raft = leasedRaft(turn, replica);
   if (raft === undefined) return wakeForRequest(turn, replica);
   if (raft === replica.raft) return replica;
   const renewed = withRaft(replica, raft);

@@ -2,6 +2,7 @@
  * The default settings of a store. The runtime applies a configuration file to them, and the
  * simulator scales them. Those of a placement member are in `placement/config.ts`.
  */
+import { LEASE_PERCENT } from "../raft/promise.ts";
 import { DEFAULT_MAX_SNAPSHOTS } from "../region/snapshot/limit.ts";
 import { DEFAULT_LSM } from "../storage/lsm/config.ts";
 import type { SizeLimit, StoreConfig, ReadConfig, LoadConfig, PermissionsConfig } from "./types.ts";
@@ -56,12 +57,6 @@ export const DEFAULT_BASE: BaseSettings = {
   freezeLogBytes: 128 * MIB,
   electionMs: 1000,
 };
-
-/**
- * The part of an election timeout that a lease may last. It is safe between two clocks of which one
- * runs up to a quarter faster than the other.
- */
-export const LEASE_PERCENT = 80;
 
 /** A region is split when it is half as large again as a part, as in TiKV. */
 export const splitLimit = (part: number): SizeLimit => ({ part, max: Math.floor(part * 1.5) });

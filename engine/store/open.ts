@@ -9,6 +9,7 @@ import type { Now } from "../base/time.ts";
 import * as tree from "../base/tree.ts";
 import { createWire } from "../base/wire.ts";
 import { Peer, type Region } from "../protocol/gen/metapb.ts";
+import { promisesAtStart } from "../raft/promise.ts";
 import { restore } from "../raft/start.ts";
 import type { Configuration, HardState } from "../raft/types.ts";
 import { readMembers } from "../region/members.ts";
@@ -39,6 +40,7 @@ import { type MergeState, type Merging, mergingFrom } from "../region/merge/stat
 import { initialSpaceState } from "./space/state.ts";
 import { EMPTY_POOL } from "./reads/state.ts";
 import { NO_DELAYS } from "../raft/delays.ts";
+import { recoverPromises } from "./leases/promises.ts";
 import { initialLeases } from "./leases/state.ts";
 import { queueRecovered } from "./leases/wake-queue.ts";
 import { noLoad } from "./load/state.ts";
@@ -99,6 +101,7 @@ export function open(tables: TableCache, config: StoreConfig, now: Now): OpenSto
     sizes: noSizes(),
     load: noLoad(),
     leases: initialLeases(),
+    promises: promisesAtStart(config.region.raft.electionMs),
     delays: NO_DELAYS,
     waiters: noWaiters(),
     readPool: EMPTY_POOL,
@@ -121,6 +124,7 @@ export function open(tables: TableCache, config: StoreConfig, now: Now): OpenSto
     if (turn.replicas.tombstone(id as RegionId)?.mergedInto === id) clearUnowned(turn, region);
   }
   recoverMark(turn);
+  recoverPromises(turn);
   recoverQuarantine(turn, begun, known.regions, recovered);
   queueRecovered(turn);
   const { state, effects } = closeTurn(turn);

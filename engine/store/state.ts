@@ -15,6 +15,7 @@ import type { StoreConfig } from "./types.ts";
 import type { SpaceState } from "./space/state.ts";
 import type { ReadPool } from "./reads/state.ts";
 import type { Drain } from "./drain/state.ts";
+import type { Promises } from "../raft/promise.ts";
 import type { LeasesState } from "./leases/state.ts";
 import type { Imports } from "./import/state.ts";
 import type { KeyspaceSafePoints } from "../base/keyspace.ts";
@@ -54,6 +55,7 @@ export interface StoreState {
   readonly sizes: Sizes;
   readonly load: Load;
   readonly leases: LeasesState;
+  readonly promises: Promises;
   readonly delays: Delays;
   /** The readers that wait for the disk. */
   readonly waiters: Waiters;

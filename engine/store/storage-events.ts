@@ -11,6 +11,7 @@ import { warnOfFailedWrite } from "../storage/write-warning.ts";
 import type { StorageEffect } from "../storage/types.ts";
 import { onFlushed } from "./space/flush.ts";
 import { onRegistrationDurable } from "./pd/registration.ts";
+import { onPromiseDurable } from "./leases/promises.ts";
 import type { StoreTurn } from "./turn.ts";
 import { trimTombstones } from "./replicas/tombstones.ts";
 import { onPiecesWritten, onTablesStaged } from "./import/receive.ts";
@@ -101,6 +102,7 @@ function takeFileWriter(turn: StoreTurn, ticket: Ticket): Replica | undefined {
 /** Notifies the Raft groups whose log batches up to `ticket` are durable. */
 function onDurable(turn: StoreTurn, ticket: Ticket): void {
   onRegistrationDurable(turn, ticket);
+  onPromiseDurable(turn, ticket);
   const done = turn.disk.unsynced.filter((batch) => batch.ticket <= ticket);
   if (done.length === 0) return;
   turn.disk.unsynced = turn.disk.unsynced.slice(done.length);

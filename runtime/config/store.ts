@@ -1,8 +1,8 @@
 /** The engine's `StoreConfig` from a configuration file, and the file's bounds and consistency. */
+import { LEASE_PERCENT } from "../../engine/raft/promise.ts";
 import {
   DEFAULT_STORE,
   defaultStoreSettings,
-  LEASE_PERCENT,
   type StoreSettings,
 } from "../../engine/store/defaults.ts";
 import type { StoreConfig } from "../../engine/store/index.ts";

@@ -48,6 +48,7 @@ import { checkingFeatures } from "../service/change-feed.ts";
 import { auditLogProblem } from "../access/audit.ts";
 import { createGuard, type Guard } from "../access/guard.ts";
 import { openNodeDisk } from "../files/node-keys.ts";
+import { fitTimeouts, olderTimeouts } from "./older-timeouts.ts";
 import { type OpenedStore, openStore, StoreHost } from "./store-host.ts";
 
 const HANDOVER_MS = 20_000;
@@ -104,7 +105,8 @@ async function startOnDisk(
     return { ok: false, detail };
   };
   const config = settings.store(client.listener.address, status.listener.address);
-  const opened = openStore(disk, { ...config, plugins: [...plugins.files.keys()] });
+  const files = [...plugins.files.keys()];
+  const opened = await openBesideOlder(settings, disk, { ...config, plugins: files }, logger);
   if (typeof opened === "string") return refused(opened);
   store = new Store(settings, opened, logger, failed, plugins.files);
   store.start();
@@ -128,6 +130,29 @@ async function startOnDisk(
     logger.log("info", "the store has stopped");
   };
   return { ok: true, node: { endpoints, stop, page: (target) => running.http.get(target) } };
+}
+
+async function openBesideOlder(
+  { pdEndpoints, tls }: TikvSettings,
+  disk: FileDisk,
+  config: engine.StoreConfig,
+  logger: Logger,
+): Promise<OpenedStore | string> {
+  const opened = openStore(disk, config);
+  if (typeof opened === "string" || opened.state.storage.log.level >= 5) return opened;
+  const { region } = config;
+  const fitted = fitTimeouts(region.raft, await olderTimeouts(pdEndpoints, config.address, tls));
+  if (fitted === undefined) return opened;
+  logger.log(
+    "warn",
+    "stores of an older release have other election timeouts; until its next start this store uses these",
+    {
+      election_timeout_ms: fitted.electionMs,
+      lease_ms: fitted.leaseMs,
+    },
+  );
+  // Opening changes nothing before its effects are performed.
+  return openStore(disk, { ...config, region: { ...region, raft: { ...region.raft, ...fitted } } });
 }
 
 class Store {

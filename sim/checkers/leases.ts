@@ -79,10 +79,10 @@ function checkPromise(
   const leader = elected === undefined ? undefined : group.members.get(elected);
   const held = leader && creditedState(world, group, leader);
   if (leader === undefined || held?.raft.term !== before.term) return;
-  const { peers, transfer, config } = held.raft;
+  const { peers, transfer } = held.raft;
   const progress = peers.find(({ peer }) => peer === member.peer);
-  if (progress === undefined || progress.supportEpoch === 0) return;
-  if (transfer !== undefined || held.nowMs >= progress.echoedMs + config.leaseMs)
+  if (progress === undefined) return;
+  if (transfer !== undefined || held.nowMs >= progress.leaseUntilMs)
     return passed(world, "disjoint leases");
   violated(
     world,

@@ -1,8 +1,4 @@
-/**
- * A server is restarted with another configuration: other sizes, windows and patience. Timeouts of
- * elections only get longer, and leases stay, as leases rest on nobody being less patient than the
- * cluster was configured for.
- */
+/** A server is restarted with other sizes, windows and timeouts. */
 import { placementConfig, storeConfig } from "../configs.ts";
 import { isAlive } from "../kernel/inbox.ts";
 import { crash, startLater } from "../kernel/machines/process.ts";
@@ -58,7 +54,9 @@ function reconfigure(
   const machine = machineCalled(world, name);
   if (machine === undefined || !isAlive(machine)) return undefined;
   crash(world, machine, "process");
-  change(machine, { ...world.knobs, ...settings });
+  const { knobs } = world;
+  const leaseMs = (knobs.leaseMs * (settings.electionMs ?? knobs.electionMs)) / knobs.electionMs;
+  change(machine, { ...knobs, leaseMs: Math.floor(leaseMs), ...settings });
   startLater(world, machine, lastsUs);
   return { end: undefined };
 }

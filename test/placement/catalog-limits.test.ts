@@ -1,5 +1,6 @@
 /** What PD stores is bounded, each item and in total, and a catalog above a limit can shrink. */
 import * as assert from "uvu/assert";
+import { V1_WITH_TTL, V1_WITHOUT_TTL } from "../../engine/base/keyspace.ts";
 import type { Key } from "../../engine/base/bytes.ts";
 import { LATEST_LEVEL } from "../../engine/base/features.ts";
 import { PeerId, Ticket } from "../../engine/base/ids.ts";
@@ -175,6 +176,22 @@ test("expired barriers make room although no safe point advances", () => {
   assert.is(setBarrier(cluster, "new"), "");
   const { barriers, transaction } = cluster.stateOf(1).catalog.safePoints;
   assert.equal([barriers.map(({ id }) => id), transaction], [["new"], 0n]);
+});
+
+test("a new store is refused if its enable-ttl differs from that of the stores that state one", () => {
+  for (const [first, other, message] of [
+    [V1_WITH_TTL, V1_WITHOUT_TTL, "storage.enable-ttl = false, the cluster has true"],
+    [V1_WITHOUT_TTL, V1_WITH_TTL, "storage.enable-ttl = true, the cluster has false"],
+  ] as const) {
+    const cluster = bootstrapped();
+    const put = (id: number, apiVersion: number): string =>
+      cluster.call("PutStore", { store: storeOf(id, { apiVersion }) }).header?.error?.message ?? "";
+    assert.is(put(2, first), "");
+    assert.match(put(3, other), message);
+    assert.is(put(4, first), "");
+    assert.is(put(5, 0), "", "a store of an earlier release");
+    assert.is(put(5, other), "", "a known store after its upgrade");
+  }
 });
 
 test("stores are bounded in size and number, and a known one always registers again", () => {

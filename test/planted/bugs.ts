@@ -51,8 +51,8 @@ export const BUGS: readonly PlantedBug[] = [
       },
       {
         file: "engine/region/drive.ts",
-        find: "const next = step(current.raft, turn.now.monotonicMs, inputs[i] as RaftInput);",
-        replace: "const next = step(current.raft, turn.now.wallMs, inputs[i] as RaftInput);",
+        find: "const next = step(raft, turn.now.monotonicMs, inputs[i] as RaftInput);",
+        replace: "const next = step(raft, turn.now.wallMs, inputs[i] as RaftInput);",
       },
     ],
     scenarios: ["clock-trouble"],

@@ -33,10 +33,31 @@ test("C01: a lease counts from when the message was sent, not from when its echo
   leader.now += 500;
   leader.receive(2, echo(1, 5100));
   ok(holds(leader));
-  leader.now = 5100 + 899;
+  leader.now = 5100 + 799;
   ok(holds(leader));
   leader.now += 1;
   ok(!holds(leader));
+});
+
+test("a lease lasts 80 % of the promise that an echo states, and at most its own length", () => {
+  for (const [promiseMs, leaseMs] of [
+    [500, 400],
+    [5000, 900],
+  ] as const) {
+    const leader = settledLeader();
+    leader.tick(600);
+    leader.receive(2, {
+      type: "heartbeat_response",
+      term: leader.state.term,
+      sentAt: 5600,
+      round: 0,
+      promiseMs,
+    });
+    leader.now = 5600 + leaseMs - 1;
+    ok(holds(leader));
+    leader.now += 1;
+    ok(!holds(leader));
+  }
 });
 
 test("C01: a leader's lease expires while the leader is paused", () => {

@@ -82,12 +82,12 @@ for (const kind of ["hibernating", "awake"]) {
   });
 }
 
-test("below feature level 4, the same pauses replace the leader", () => {
-  const stores = group(new RunningCluster(3, {}, 3));
+test("the grace needs no feature level", () => {
+  const stores = group(new RunningCluster(3, {}, 1));
   const before = terms(stores);
   overload(stores);
   pause(stores.cluster, [stores.leader], 3000);
-  assert.not.equal(terms(stores), before);
+  assert.equal(terms(stores), before);
 });
 
 test("the grace of an overloaded leader does not lengthen its lease", () => {

@@ -134,6 +134,19 @@ test("a value above the limit, as an entry that is too large", () => {
   assert.ok((regionError?.raftEntryTooLarge?.entrySize ?? 0) > 9 << 20);
 });
 
+test("locks that a leader with a higher entry limit has accepted can be committed", () => {
+  const store = new Store();
+  const { cluster, node } = store;
+  const key = "k".repeat(2000);
+  assert.is(said(cluster.call(node, prewriteCall(store.context(), key, "v", LATE))), "done");
+  node.config = { ...node.config, region: { ...node.config.region, maxEntryBytes: 1000 } };
+  cluster.start(node);
+  cluster.run(5000);
+  const other = prewriteCall(store.context(), `${key}2`, "v", LATE);
+  assert.match(said(cluster.call(node, other)), /too large/i);
+  assert.is(said(cluster.call(node, commitCall(store.context(), key, LATE, LATE + 1n))), "done");
+});
+
 /** What calls are told in the end, in their order. */
 const answersTo = ({ cluster }: Store, tickets: readonly Ticket[]): readonly string[] =>
   tickets.map((ticket) => said(cluster.replies.get(ticket)));

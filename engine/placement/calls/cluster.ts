@@ -41,7 +41,7 @@ import { presentMembers } from "../catalog/peers.ts";
 import { isRemoved, removalMessage } from "../catalog/removed-stores.ts";
 import type { PlacementConfig } from "../config.ts";
 import { takeIds } from "../leadership.ts";
-import { checkLevel, checkStore, storeById } from "../catalog/stores.ts";
+import { checkLevel, checkStore, checkTtl, storeById } from "../catalog/stores.ts";
 import type { Member } from "../types.ts";
 import { onStoreHeartbeat } from "../schedule/dispatch.ts";
 import { allows } from "../../base/features.ts";
@@ -152,6 +152,9 @@ export function putStore(context: CallContext, request: PutStoreRequest): Answer
     noteProblem(context, { message: "a store cannot register", subject, cause, graceMs: 0 });
     return failure(context.catalog, "PutStore", "store_tombstone", cause);
   }
+  const mismatch = checkTtl(context.catalog.stores, store);
+  if (mismatch !== undefined)
+    return failure(context.catalog, "PutStore", "incompatible_version", mismatch);
   const problem = checkDirectory(context, store);
   if (problem === undefined) return propose({ type: "put_store", store });
   noteProblem(context, inconsistency(`store ${store.id}`, problem));

@@ -10,6 +10,7 @@ import type { Refusal } from "./command.ts";
 import { compareVersions, formatVersion, isCompatible, parseVersion } from "./version.ts";
 import type { Version } from "./version.ts";
 import { type FeatureLevel, levelOfTag } from "../../base/features.ts";
+import { V1_WITH_TTL, V1_WITHOUT_TTL } from "../../base/keyspace.ts";
 import { APIVersion } from "../../protocol/gen/kvrpcpb.ts";
 
 /** `stores` are in ascending order of id. */
@@ -100,6 +101,19 @@ export function checkLevel(
   if (supported >= level) return undefined;
   const message = `the cluster is at feature level ${level} and this store supports only level ${supported}: upgrade the store`;
   return { reason: "incompatible_version", message };
+}
+
+/**
+ * Refuses a new store that would read the cluster's raw values in the other format. A store cannot
+ * change the setting later. Only the leader checks this, because earlier releases apply without it.
+ */
+export function checkTtl(stores: readonly Store[], store: Store): string | undefined {
+  if (storeById(stores, store.id) !== undefined) return undefined;
+  const has = (version: number): boolean => stores.some(({ apiVersion }) => apiVersion === version);
+  const hasTtl = store.apiVersion === V1_WITH_TTL;
+  if (!hasTtl && store.apiVersion !== V1_WITHOUT_TTL) return undefined;
+  if (has(store.apiVersion) || !has(hasTtl ? V1_WITHOUT_TTL : V1_WITH_TTL)) return undefined;
+  return `the store has storage.enable-ttl = ${hasTtl}, the cluster has ${!hasTtl}; change the setting and use an empty data directory`;
 }
 
 /** What is wrong with `store` by itself. */

@@ -54,6 +54,16 @@ export function isRawInside(
   return false;
 }
 
+/** The greatest `raft-entry-max-size`: half of the largest message between stores. */
+export const MAX_ENTRY_BYTES: number = 32 << 20;
+
+/** True if this store's size limits apply. Other calls finish or undo what a store has accepted. */
+export const takesNewData = ({ method }: MvccWrite): boolean =>
+  method === "KvPrewrite" ||
+  method === "KvPessimisticLock" ||
+  method === "KvFlush" ||
+  method === "KvImport";
+
 /** Refuses what no evaluation could accept. As in TiKV, the encoded length of a key counts. */
 export function refuseInvalid(
   turn: AdmissionTurn,

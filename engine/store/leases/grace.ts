@@ -1,5 +1,4 @@
 /** How much longer than an election timeout a store waits for the others (`raft/delays.ts`). */
-import { allows } from "../../base/features.ts";
 import type { StoreId } from "../../base/ids.ts";
 import { graceMs, NO_DELAYS, withDelay, withReachability } from "../../raft/delays.ts";
 import { type Replica, storeOf } from "../../region/replica.ts";
@@ -21,6 +20,5 @@ export function recordRoundTrip(turn: LeasesTurn, sentAt: number): void {
 }
 
 export function recordReachability(turn: LeasesTurn, store: StoreId, isReachable: boolean): void {
-  if (allows(turn.level, "adaptive_timeouts"))
-    turn.delays = withReachability(turn.delays, store, isReachable);
+  turn.delays = withReachability(turn.delays, store, isReachable);
 }

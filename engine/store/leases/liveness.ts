@@ -30,6 +30,7 @@ export function tickLiveness(turn: LeasesTurn, expiryMs: number): void {
   const silent: StoreId[] = [];
   for (const [to, { seenAt, neededAt, given, received }] of turn.replicas.activity.contacts) {
     const isSilent = now - seenAt >= electionMs + graceForStore(turn, to);
+    const mayPromise = !isSilent || now - seenAt < electionMs + turn.promises.extraMs;
     if (now - neededAt < expiryMs) {
       if (isDue)
         turn.effects.push({
@@ -37,7 +38,7 @@ export function tickLiveness(turn: LeasesTurn, expiryMs: number): void {
           to,
           message: leaseRequest(turn, to, ZERO_TIMESTAMP, []),
         });
-    } else if (isSilent || (given ?? received) === undefined) {
+    } else if (!mayPromise || (given ?? received) === undefined) {
       // Until it is silent, a promise or the order of responses may depend on the contact.
       setContact(turn, to, undefined);
     }

@@ -2,7 +2,6 @@
  * The exchange in which a leader and its followers agree to hibernate. Repeated with a timestamp,
  * it proves what a lease would: no later leader was elected before that timestamp was drawn.
  */
-import { allows } from "../../base/features.ts";
 import type { PeerId, RegionId, StoreId } from "../../base/ids.ts";
 import { type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import * as idMap from "../../base/id-map.ts";
@@ -33,14 +32,12 @@ import type { LeasesTurn } from "./turn.ts";
 import { assert } from "../../base/assert.ts";
 
 /**
- * False while this leader has work in flight, or waits for responses. With leader leases, a request
- * for an earlier index does not count: writes do not wait for it.
+ * False while this leader has work in flight, or waits for responses. A request for an earlier
+ * index does not count: writes do not wait for it.
  */
 export function canPoll(turn: LeasesTurn, replica: Replica): boolean {
   if (!isQuiescent(replica.raft)) return false;
-  const poll = idMap.get(turn.leases.polls, regionId(replica));
-  if (poll === undefined) return true;
-  return poll.index !== replica.raft.log.last && allows(turn.level, "leader_leases");
+  return idMap.get(turn.leases.polls, regionId(replica))?.index !== replica.raft.log.last;
 }
 
 /** Sends one request to each store with a follower of these leaders. */
@@ -55,10 +52,8 @@ export function pollFollowers(turn: LeasesTurn, leaders: readonly Replica[], ts:
     const [region, term, index] = [regionId(replica), replica.raft.term, replica.raft.log.last];
     polls.set(region, { region, term, index, ts, sentAt, accepted: [] });
     const idle = { region, term, index };
-    if (allows(turn.level, "leader_leases")) {
-      const raft = withCommitSent(replica.raft);
-      if (raft !== replica.raft) turn.replicas.put(withRaft(replica, raft));
-    }
+    const raft = withCommitSent(replica.raft);
+    if (raft !== replica.raft) turn.replicas.put(withRaft(replica, raft));
     for (const peer of replica.region.peers) {
       const regions = byStore.get(storeIdOf(peer));
       if (regions === undefined) byStore.set(storeIdOf(peer), [idle]);

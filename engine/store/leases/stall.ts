@@ -2,12 +2,10 @@
  * A store that was not running could not hear its peers. It adds that time to its timeouts, or its
  * leaders would step down and its followers campaign, and cause the next stall. No lease changes.
  */
-import { allows } from "../../base/features.ts";
 import { withLateTick } from "../../raft/delays.ts";
 import { withStall } from "../../raft/quiescence.ts";
 import { withRaft } from "../../region/replica.ts";
 import { setLeases } from "./state.ts";
-import { isPaced } from "./wake-queue.ts";
 import type { LeasesTurn } from "./turn.ts";
 
 /** Call first in a tick. Returns the time since the previous one. */
@@ -17,9 +15,8 @@ export function discountStall(turn: LeasesTurn): number {
   setLeases(turn, { tickedAt: now });
   const stallMs = sinceTickMs - turn.settings.tickMs;
   const { heartbeatMs, electionMs } = turn.config.raft;
-  const adapts = allows(turn.level, "adaptive_timeouts");
-  if (adapts) turn.delays = withLateTick(turn.delays, now, stallMs, electionMs);
-  if (stallMs < heartbeatMs || !(adapts || isPaced(turn))) return sinceTickMs;
+  turn.delays = withLateTick(turn.delays, now, stallMs, electionMs);
+  if (stallMs < heartbeatMs) return sinceTickMs;
   const { replicas } = turn;
   for (const replica of replicas.active()) {
     replicas.put(withRaft(replica, withStall(replica.raft, now, stallMs)));

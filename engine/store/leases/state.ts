@@ -1,5 +1,5 @@
 /** The state of leases between stores (docs/design/020-leases.md). Times are monotonic. */
-import type { RegionId, StoreId } from "../../base/ids.ts";
+import type { RegionId, StoreId, Ticket } from "../../base/ids.ts";
 import { type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import * as idMap from "../../base/id-map.ts";
 import type { IdleRegion } from "../../region/lease-messages.ts";
@@ -16,9 +16,9 @@ export interface LeasesState {
   readonly failover: Pass;
   /** True if `silent` has changed since that pass began. */
   readonly isFailoverDue: boolean;
-  /** Confirms leaderships. Without leader leases, it also resolves the resolver's timestamp. */
+  /** Confirms leaderships. */
   readonly check: Pass;
-  /** Where the pass continues that does so with leader leases; 0 between passes. */
+  /** Where the pass continues that resolves the resolver's timestamp; 0 between passes. */
   readonly resolveFrom: number;
   /** The resolver's timestamp when the pass that resolves it began. */
   readonly checkedTs: Timestamp;
@@ -32,6 +32,8 @@ export interface LeasesState {
   readonly round: readonly RegionId[];
   readonly roundAt: number;
   readonly tickedAt: number | undefined;
+  /** The write of the length of promises. A start needs one at most. */
+  readonly promiseWrite: Ticket | undefined;
 }
 
 export interface Slot {
@@ -71,6 +73,7 @@ export const initialLeases = (): LeasesState => ({
   round: [],
   roundAt: 0,
   tickedAt: undefined,
+  promiseWrite: undefined,
 });
 
 export function setLeases(turn: { leases: LeasesState }, change: Partial<LeasesState>): void {
@@ -91,5 +94,6 @@ export function setLeases(turn: { leases: LeasesState }, change: Partial<LeasesS
     round: change.round ?? old.round,
     roundAt: change.roundAt ?? old.roundAt,
     tickedAt: change.tickedAt ?? old.tickedAt,
+    promiseWrite: change.promiseWrite ?? old.promiseWrite,
   };
 }

@@ -2,12 +2,12 @@
  * The support fields of lease messages, which keep the rules of `region/support.ts`
  * although messages are lost, repeated and reordered, and stores restart.
  */
-import { allows } from "../../base/features.ts";
 import * as idMap from "../../base/id-map.ts";
 import type { PeerId, RegionId, StoreId } from "../../base/ids.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
 import { inForce } from "../../raft/configuration.ts";
 import { NEVER_MS } from "../../raft/progress.ts";
+import { leaseEnd } from "../../raft/promise.ts";
 import { isLeader, isTransferring } from "../../raft/query.ts";
 import { withSupport } from "../../raft/quiescence.ts";
 import {
@@ -26,6 +26,7 @@ import type {
 } from "../../region/lease-messages.ts";
 import { type Replica, withRaft } from "../../region/replica.ts";
 import { recordRoundTrip } from "./grace.ts";
+import { olderProtocol } from "./older-levels.ts";
 import { setLeases } from "./state.ts";
 import type { LeasesTurn } from "./turn.ts";
 
@@ -35,7 +36,6 @@ export function leaseRequest(
   ts: Timestamp,
   regions: readonly IdleRegion[],
 ): LeaseRequest {
-  if (!allows(turn.level, "leader_leases")) return { type: "hibernate_request", ts, regions };
   const { seenAt = NEVER_MS, received } = turn.replicas.activity.contacts.get(to) ?? {};
   const sentAt = turn.now.monotonicMs;
   const support = {
@@ -45,7 +45,8 @@ export function leaseRequest(
     ackedStart: received?.start ?? 0,
     ackedNumber: received?.number ?? 0,
   };
-  return { type: "hibernate_request", ts, regions, support };
+  const request = { type: "hibernate_request", ts, regions, support } as const;
+  return olderProtocol(turn)?.request(request) ?? request;
 }
 
 /** Adds support to the response for `to`, whose request this step has recorded as contact. */
@@ -71,12 +72,14 @@ export function withGivenSupport(
   const { seenAt, neededAt, received } = contact;
   setContact(turn, to, { seenAt, neededAt, given: { epoch, number, withdrawn }, received });
   const { start: requesterStart, sentAt } = request;
+  const support = { requesterStart, sentAt, start: turn.seed, epoch, number };
+  const promiseMs = turn.promises.statedMs;
   return {
     type: "hibernate_response",
     ts,
     regions,
     rejected: [...rejected, ...idMap.values(withdrawn).map(({ region }) => region)],
-    support: { requesterStart, sentAt, start: turn.seed, epoch, number },
+    support: promiseMs === undefined ? support : { ...support, promiseMs },
   };
 }
 
@@ -99,6 +102,7 @@ export function receiveSupport(
     id: old?.start === start && old.epoch === epoch ? old.id : nextSerial(turn),
     startSeenAt: old?.start === start ? old.startSeenAt : turn.now.monotonicMs,
     echoedMs: sentAt,
+    leaseUntilMs: leaseEnd(turn.config.raft, sentAt, support.promiseMs),
   };
   setContact(turn, from, { seenAt, neededAt, given, received });
   for (const { region, term, index } of regions) {

@@ -2,18 +2,19 @@
  * The periodic work of leases. A tick visits the replicas that are awake and a bounded number
  * of the others.
  */
-import { allows } from "../../base/features.ts";
 import { ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import * as idMap from "../../base/id-map.ts";
 import { isLeader } from "../../raft/query.ts";
 import { regionId, type Replica } from "../../region/replica.ts";
-import { isHibernating, isRequested, markBusy } from "../../region/wake.ts";
+import { isHibernating } from "../../region/wake.ts";
 import { reportRegion } from "../heartbeats/send.ts";
 import { askMembership } from "../replicas/membership.ts";
 import { hasLease, queueLockScans } from "../resolved-ts/rounds.ts";
 import { safeTsOf } from "../resolved-ts/safe-ts.ts";
 import { isIdle, mustWake, requiredFollowers } from "./idleness.ts";
 import { tickLiveness } from "./liveness.ts";
+import { olderProtocol } from "./older-levels.ts";
+import { tickPromises } from "./promises.ts";
 import { canPoll, expirePolls, pollFollowers } from "./polls.ts";
 import type { LeasesConfig } from "../types.ts";
 import { type Pass, setLeases } from "./state.ts";
@@ -32,53 +33,34 @@ const MISSED_CHECKS = 3;
 const LATE_CHECK_TIMEOUTS = 5;
 
 export function tickLeases(turn: LeasesTurn): void {
+  tickPromises(turn);
   const { hibernation: config, tickMs } = turn.settings;
-  if (config === undefined || !allows(turn.level, "hibernation")) return;
+  if (config === undefined) return;
   const { size } = turn.replicas.activity.hibernating;
   const expiryMs =
     MISSED_CHECKS * Math.max(config.checkMs, (size / turn.settings.limits.maxPolls) * tickMs);
   tickLiveness(turn, 2 * expiryMs);
   expirePolls(turn);
-  if (turn.pd.stoppingSince === undefined && !allows(turn.level, "leader_leases"))
-    pollIdleLeaders(turn, config);
   if (size === 0) return;
   failOver(turn);
-  if (allows(turn.level, "leader_leases")) resolveChangedLeaders(turn);
+  resolveChangedLeaders(turn);
   checkRegions(turn, config, expiryMs);
   sendHeartbeats(turn);
 }
 
 /**
- * With leader leases, a leader hibernates as soon as its log is applied. Call before the replicas
- * are ticked: one request to each store then replaces the empty appends that carry the commit
- * indexes.
+ * A leader hibernates as soon as its log is applied. Call before the replicas are ticked: one
+ * request to each store then replaces the empty appends that carry the commit indexes.
  */
 export function pollSettledLeaders(turn: LeasesTurn): void {
-  if (turn.settings.hibernation === undefined || !allows(turn.level, "leader_leases")) return;
-  if (turn.pd.stoppingSince !== undefined) return;
+  if (turn.settings.hibernation === undefined || turn.pd.stoppingSince !== undefined) return;
   const settled: Replica[] = [];
   for (const replica of turn.replicas.active()) {
     if (requiredFollowers(turn, replica) === undefined || !canPoll(turn, replica)) continue;
+    if (olderProtocol(turn)?.staysAwake(turn, replica) === true) continue;
     if (settled.push(replica) === turn.settings.limits.maxSettled) break;
   }
   pollFollowers(turn, settled, ZERO_TIMESTAMP);
-}
-
-function pollIdleLeaders(turn: LeasesTurn, { idleMs }: LeasesConfig): void {
-  const idle: Replica[] = [];
-  const paced = isPaced(turn);
-  for (const { region, busyAt, lastIndex } of idMap.values(turn.replicas.activity.awake)) {
-    const replica = turn.replicas.get(region);
-    if (replica === undefined || !isLeader(replica.raft)) continue;
-    // Without clients, the region may hold a slot: it stays only for its next tick's heartbeat.
-    const waitMs = paced && !isRequested(turn, replica) ? Math.min(1, idleMs) : idleMs;
-    if (lastIndex !== replica.raft.log.last) markBusy(turn, replica);
-    else if (turn.now.monotonicMs - busyAt >= waitMs && canPoll(turn, replica)) {
-      if (requiredFollowers(turn, replica) !== undefined) idle.push(replica);
-      if (idle.length === turn.settings.limits.maxPolls) break;
-    }
-  }
-  pollFollowers(turn, idle, ZERO_TIMESTAMP);
 }
 
 /** Queueing a replica is much cheaper than waking it. */
@@ -99,42 +81,34 @@ function failOver(turn: LeasesTurn): void {
 
 function checkRegions(turn: LeasesTurn, { checkMs }: LeasesConfig, expiryMs: number): void {
   const now = turn.now.monotonicMs;
-  const { check: pass, checkedTs } = turn.leases;
-  const { ts } = turn.resolver;
+  const { check: pass } = turn.leases;
   const overdueMs = checkMs + LATE_CHECK_TIMEOUTS * turn.config.raft.electionMs;
-  const hasLeases = allows(turn.level, "leader_leases");
   const leaders: Replica[] = [];
   let woken = 0;
-  const check = advance(
-    turn,
-    pass,
-    (!hasLeases && ts !== checkedTs) || now - pass.startedAt >= checkMs,
-    (replica) => {
-      const asleepAt = idMap.get(turn.replicas.activity.hibernating, regionId(replica));
-      if (asleepAt === undefined) return true;
-      const confirmedAt = hasLeases ? Math.max(asleepAt, replica.raft.heardMs) : asleepAt;
-      const leads = isLeader(replica.raft);
-      const isExpired = !leads && now - confirmedAt >= expiryMs;
-      if (isExpired || mustWake(turn, replica)) {
-        wakeInTurn(turn, replica, isExpired ? "check" : "failover");
-        woken += 1;
-      } else if (leads && canPoll(turn, replica)) {
-        leaders.push(replica);
-      } else if (
-        !leads &&
-        now - confirmedAt >= overdueMs &&
-        turn.pd.calls.byTicket.size < MAX_PD_CALLS
-      ) {
-        // A leader sends nothing to a peer that it removes.
-        askMembership(turn, regionId(replica));
-      }
-      return leaders.length < turn.settings.limits.maxPolls && woken < maxWakes(turn);
-    },
-  );
+  const check = advance(turn, pass, now - pass.startedAt >= checkMs, (replica) => {
+    const asleepAt = idMap.get(turn.replicas.activity.hibernating, regionId(replica));
+    if (asleepAt === undefined) return true;
+    const confirmedAt = Math.max(asleepAt, replica.raft.heardMs);
+    const leads = isLeader(replica.raft);
+    const isExpired = !leads && now - confirmedAt >= expiryMs;
+    if (isExpired || mustWake(turn, replica)) {
+      wakeInTurn(turn, replica, isExpired ? "check" : "failover");
+      woken += 1;
+    } else if (leads && canPoll(turn, replica)) {
+      leaders.push(replica);
+    } else if (
+      !leads &&
+      now - confirmedAt >= overdueMs &&
+      turn.pd.calls.byTicket.size < MAX_PD_CALLS
+    ) {
+      // A leader sends nothing to a peer that it removes.
+      askMembership(turn, regionId(replica));
+    }
+    return leaders.length < turn.settings.limits.maxPolls && woken < maxWakes(turn);
+  });
   if (check === pass) return;
-  const resolves = !hasLeases && pass.after === undefined;
-  setLeases(turn, { check, checkedTs: resolves ? ts : checkedTs });
-  pollFollowers(turn, leaders, hasLeases ? ZERO_TIMESTAMP : ts);
+  setLeases(turn, { check });
+  pollFollowers(turn, leaders, ZERO_TIMESTAMP);
 }
 
 /** Visits the leaders that do not share the store's resolved ts (`resolved-ts/shared.ts`). */
@@ -169,12 +143,10 @@ function sendHeartbeats(turn: LeasesTurn): void {
   const { regionHeartbeatMs } = turn.settings;
   const { report: pass, fullReportAt } = turn.leases;
   const periodMs = HEARTBEAT_INTERVALS * regionHeartbeatMs;
-  // With leases, changes are reported by themselves, and one pass in each period repeats the rest.
-  const hasLeases = allows(turn.level, "leader_leases");
-  let sent = hasLeases ? reportChanges(turn) : 0;
-  const staleBefore = Math.max(now - (hasLeases ? periodMs / 2 : periodMs), fullReportAt);
-  const passMs = hasLeases ? periodMs : regionHeartbeatMs;
-  const isDue = now - pass.startedAt >= passMs || pass.startedAt < fullReportAt;
+  // Changes are reported by themselves, and one pass in each period repeats the rest.
+  let sent = reportChanges(turn);
+  const staleBefore = Math.max(now - periodMs / 2, fullReportAt);
+  const isDue = now - pass.startedAt >= periodMs || pass.startedAt < fullReportAt;
   const report = advance(turn, pass, isDue, (replica) => {
     if (!isLeader(replica.raft) || replica.reportedAt >= staleBefore) return true;
     reportRegion(turn, replica);

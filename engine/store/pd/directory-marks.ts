@@ -9,7 +9,7 @@ import { ZERO_TIMESTAMP, maxTimestamp } from "../../base/timestamp.ts";
 import type { CatalogMark, StoreEvidence } from "../../protocol/gen/recoverypb.ts";
 import { logRecords } from "../disk/io.ts";
 import { NO_MARKS } from "./state.ts";
-import { WATERMARK, tombstoneWatermark, writeTombstone } from "../disk/tombstone-records.ts";
+import { WATERMARK, amendWatermark } from "../disk/tombstone-records.ts";
 import type { PdTurn } from "./turn.ts";
 
 export function recoverMark(turn: PdTurn): void {
@@ -37,7 +37,7 @@ export function logRecordsWithMark(turn: PdTurn): void {
     return;
   }
   const { leaderSinceMs: confVer, windowEnd: version } = last;
-  writeTombstone(turn, { region: WATERMARK, peer: tombstoneWatermark(turn), confVer, version });
+  amendWatermark(turn, { confVer, version });
   const ticket = logRecords(turn)!;
   turn.pd.marks = { ...turn.pd.marks, writing: { ticket, windowEnd: version } };
 }

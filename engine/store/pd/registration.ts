@@ -42,6 +42,7 @@ import { logRecords, stepDisk } from "../disk/io.ts";
 import { callPdOnce } from "./calls.ts";
 import { takeTicket, type Uses } from "../context.ts";
 import { buildTag, LATEST_LEVEL, allows } from "../../base/features.ts";
+import { V1_WITH_TTL, V1_WITHOUT_TTL } from "../../base/keyspace.ts";
 import { APIVersion } from "../../protocol/gen/kvrpcpb.ts";
 import { inconsistency, withoutProblems } from "../../base/problems.ts";
 import { noteProblem } from "../../region/turn.ts";
@@ -113,6 +114,7 @@ export function describeStore({
   pd,
   store,
 }: Pick<Uses<PdTurn>, "settings" | "pd" | "store">): Store {
+  const { apiV2, ttlEnabled } = config.region.raw;
   return Store.make({
     id: store,
     address: config.address,
@@ -122,7 +124,7 @@ export function describeStore({
     labels: config.labels.map((label) => StoreLabel.make(label)),
     startTimestamp: pd.startedSeconds,
     directoryMark: pd.marks.durable,
-    apiVersion: config.region.raw.apiV2 === true ? APIVersion.V2 : APIVersion.V1,
+    apiVersion: apiV2 === true ? APIVersion.V2 : ttlEnabled ? V1_WITH_TTL : V1_WITHOUT_TTL,
   });
 }
 

@@ -17,7 +17,12 @@ import { header } from "../pd/header.ts";
 import { callPdOnce } from "../pd/calls.ts";
 import type { ReplicasTurn } from "./turn.ts";
 import { MAX_TOMBSTONES } from "../defaults.ts";
-import { WATERMARK, tombstoneWatermark, writeTombstone } from "../disk/tombstone-records.ts";
+import {
+  WATERMARK,
+  amendWatermark,
+  tombstoneWatermark,
+  writeTombstone,
+} from "../disk/tombstone-records.ts";
 import type { TombstoneCheck, PeerCheck } from "../pd/state.ts";
 
 const CHECKS_PER_FLUSH = 256;
@@ -62,15 +67,7 @@ export function onTombstoneCheck(
     const isOutdated = epochOf(current).confVer < tombstone.confVer;
     if (isOutdated || peerById(current, peer as PeerId) !== undefined) return;
   }
-  if (peer > tombstoneWatermark(turn)) {
-    writeTombstone(turn, {
-      region: WATERMARK,
-      confVer: 0,
-      version: 0,
-      ...turn.replicas.tombstone(WATERMARK),
-      peer,
-    });
-  }
+  if (peer > tombstoneWatermark(turn)) amendWatermark(turn, { peer });
   stageRecord(turn, { type: "destroy", region, meta: EMPTY_BYTES });
   turn.replicas.dropTombstone(region);
 }

@@ -59,9 +59,7 @@ function currentSupport(turn: ResolverTurn, store: StoreId | undefined): number 
   const support =
     store === undefined ? store : turn.replicas.activity.contacts.get(store)?.received;
   if (support === undefined) return undefined;
-  return turn.now.monotonicMs < support.echoedMs + turn.config.raft.leaseMs
-    ? support.id
-    : undefined;
+  return turn.now.monotonicMs < support.leaseUntilMs ? support.id : undefined;
 }
 
 /** Adds leaders that have resolved the timestamp of this round, and for which `canShare` holds. */

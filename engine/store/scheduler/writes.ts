@@ -47,7 +47,7 @@ import {
   readdress,
 } from "./flashback.ts";
 import { onIngestSettled, rejectionByIngestion } from "./ingesting.ts";
-import { isInside, refuseInvalid } from "../admission/keys.ts";
+import { isInside, MAX_ENTRY_BYTES, refuseInvalid, takesNewData } from "../admission/keys.ts";
 import { takeInMemory, dropReplacedLocks } from "../locks/memory.ts";
 import {
   awaitOracle,
@@ -290,7 +290,9 @@ function replicate(
 ): void {
   assert(isLeader(replica.raft), "only a leader replicates a write");
   const size = sizeOf(operations);
-  if (size > turn.config.maxEntryBytes) {
+  // Locks may be from a leader with a higher limit, and must be resolved under this one.
+  const limit = takesNewData(running.call) ? turn.config.maxEntryBytes : MAX_ENTRY_BYTES;
+  if (size > limit) {
     endWith(turn, running, raftEntryTooLarge(replica.region.id, size, turn.config.maxEntryBytes));
     return;
   }

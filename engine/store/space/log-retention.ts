@@ -1,5 +1,4 @@
 /** How many flushed entries a region keeps for its followers. `log-limit.ts` bounds their bytes. */
-import { allows } from "../../base/features.ts";
 import { type LogIndex, previousIndex } from "../../base/ids.ts";
 import { firstIndex, progress, termAt } from "../../raft/query.ts";
 import { isDetached } from "../../region/detached.ts";
@@ -15,9 +14,7 @@ import type { SpaceTurn } from "./turn.ts";
  */
 export function truncateFlushedLogs(
   turn: SpaceTurn,
-  replicas: Iterable<Replica> = allows(turn.level, "leader_leases")
-    ? turn.replicas.all()
-    : turn.replicas.active(),
+  replicas: Iterable<Replica> = turn.replicas.all(),
 ): void {
   for (const replica of replicas) {
     const { flushed } = replica;

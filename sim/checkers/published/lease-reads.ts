@@ -10,7 +10,10 @@ export function checkLeaseRead(step: StoreStep, { region, raft }: Replica, isLoc
   const { configuration } = history.at(-1)!;
   const renews = (voter: number): boolean =>
     voter === config.id ||
-    peers.some(({ peer, echoedMs }) => peer === voter && step.nowMs < echoedMs + config.leaseMs);
+    peers.some(
+      ({ peer, echoedMs, leaseUntilMs }) =>
+        peer === voter && step.nowMs < Math.min(leaseUntilMs, echoedMs + config.leaseMs),
+    );
   if (isQuorum(configuration, (voter) => voter === config.id)) return;
   const hasLease =
     raft.role === "leader" &&

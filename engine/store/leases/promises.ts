@@ -1,0 +1,43 @@
+/**
+ * Stores the length of this store's promises (`raft/promise.ts`) in the tombstone of region 0. With
+ * an election timeout of at most the default, nothing is written.
+ */
+import type { Ticket } from "../../base/ids.ts";
+import { DEFAULT_PROMISE_MS, promisesAtStart, updatePromises } from "../../raft/promise.ts";
+import type { Owns } from "../../region/turn.ts";
+import { logRecords } from "../disk/io.ts";
+import { WATERMARK, amendWatermark } from "../disk/tombstone-records.ts";
+import { setLeases } from "./state.ts";
+import type { LeasesTurn } from "./turn.ts";
+
+const lengthToStore = ({ config }: LeasesTurn): number =>
+  Math.max(config.raft.electionMs, DEFAULT_PROMISE_MS);
+
+export function recoverPromises(turn: LeasesTurn): void {
+  const owner: Owns<"promises"> = turn;
+  const storedMs = turn.replicas.tombstone(WATERMARK)?.promiseMs;
+  owner.promises = promisesAtStart(turn.config.raft.electionMs, storedMs);
+  update(turn);
+}
+
+export function tickPromises(turn: LeasesTurn): void {
+  update(turn);
+  const { storedMs, earlierUntil } = turn.promises;
+  const promiseMs = lengthToStore(turn);
+  if (promiseMs === storedMs || turn.now.monotonicMs < earlierUntil) return;
+  if (turn.leases.promiseWrite !== undefined) return;
+  amendWatermark(turn, { promiseMs });
+  setLeases(turn, { promiseWrite: logRecords(turn)! });
+}
+
+export function onPromiseDurable(turn: LeasesTurn, ticket: Ticket): void {
+  const { promiseWrite } = turn.leases;
+  if (promiseWrite !== undefined && promiseWrite <= ticket) update(turn, lengthToStore(turn));
+}
+
+function update(turn: LeasesTurn, storedMs?: number): void {
+  const { promises, config, level, now } = turn;
+  const owner: Owns<"promises"> = turn;
+  const { electionMs } = config.raft;
+  owner.promises = updatePromises(promises, electionMs, level, now.monotonicMs, storedMs);
+}
