@@ -6,7 +6,7 @@ import { assert } from "../base/assert.ts";
 import { EMPTY_KEY, inRange, type Key } from "../base/bytes.ts";
 import type { KeyRange } from "../base/range.ts";
 import type { Error as RegionError } from "../protocol/gen/errorpb.ts";
-import { Context } from "../protocol/gen/kvrpcpb.ts";
+import type { Context } from "../protocol/gen/kvrpcpb.ts";
 import type { TikvCall, TikvReply } from "../protocol/services.ts";
 import type { Backoff } from "./backoff.ts";
 import { finalFailure, isFinal, tooLargeFailure } from "./call-errors.ts";
@@ -15,8 +15,9 @@ import { OptionChecker, RAW_CLIENT_RULES, TXN_CLIENT_RULES } from "./options.ts"
 import { type Endpoints, Placement } from "./placement.ts";
 import type { CallFailure, Observer, Ports } from "./ports.ts";
 import { nearestReader, type ReadFrom, readerOf } from "./reading.ts";
-import { RegionCache, type Route } from "./regions.ts";
+import { contextOf, isEarlier, RegionCache, type Route } from "./regions.ts";
 import { MessageTooLarge } from "./reply-size.ts";
+import { SlowCalls } from "./slow-calls.ts";
 import { StoreCache } from "./stores.ts";
 import { tracerOf } from "./keyspace-errors.ts";
 import { KeyFormat } from "./key-format.ts";
@@ -80,6 +81,7 @@ export class Cluster {
   readonly regions: RegionCache = new RegionCache();
   readonly stores: StoreCache;
   readonly trace: Observer["trace"];
+  readonly #slowCalls: SlowCalls;
 
   /** With the name of a `keyspace`, requests use API version 2. */
   constructor(ports: Ports, endpoints: Endpoints, space: KeySpace, keyspace?: string) {
@@ -90,6 +92,7 @@ export class Cluster {
     this.trace = tracerOf(ports, keyspace);
     this.stores = new StoreCache(ports, this.placement);
     this.keys = new KeyFormat(space, this.placement, ports.keys);
+    this.#slowCalls = new SlowCalls(this, space === "raw");
   }
 
   /** The region that holds `key`. */
@@ -201,7 +204,7 @@ export class Cluster {
       this.placement.checkTimestamp(call);
       const timeoutMs = backoff.timeoutMs(options.timeoutMs);
       const { signal } = backoff;
-      const answer = await this.ports.transport.tikv(address, call, { timeoutMs, signal });
+      const answer = await this.#slowCalls.send(route, address, call, { timeoutMs, signal });
       backoff.reached = true;
       if (answer.ok) {
         this.stores.noteReply(route.peer.storeId);
@@ -282,9 +285,7 @@ export class Cluster {
     backoff: Backoff,
     { region, peer }: Pick<Route, "region" | "peer">,
   ): Promise<Context> {
-    const clusterId = await this.placement.clusterId(backoff);
-    const { id: regionId, regionEpoch } = region;
-    return Context.make({ regionId, regionEpoch, peer, clusterId });
+    return contextOf(region, peer, await this.placement.clusterId(backoff));
   }
 
   /** The store gave no answer, or a status instead of one. */
@@ -307,6 +308,9 @@ export class Cluster {
     if (reason === "lost" && this.stores.noteLoss(route.peer.storeId, route.region.id)) {
       this.regions.turnFrom(route.peer.storeId);
     }
+    // It may be gone for good, or have come back elsewhere: another member is asked meanwhile.
+    this.stores.forgetAddress(route.peer.storeId);
+    this.regions.turnTo(route, undefined);
     if (reason === "lost" && !repeatable) {
       throw new ClientError(
         "undetermined",
@@ -314,9 +318,6 @@ export class Cluster {
       );
     }
     if (reason === "lost") backoff.uncertain = true;
-    // It may be gone for good, or have come back elsewhere: another member is asked meanwhile.
-    this.stores.forgetAddress(route.peer.storeId);
-    this.regions.turnTo(route, undefined);
     await backoff.wait("store_rpc", `store ${route.peer.storeId}: ${message}`);
   }
 
@@ -377,14 +378,7 @@ export class Cluster {
     regions: readonly Route["region"][],
     because: string,
   ): Promise<boolean> {
-    const mine = route.region.regionEpoch;
-    const behind = regions.some(
-      ({ id, regionEpoch }) =>
-        id === route.region.id &&
-        ((regionEpoch?.version ?? 0) < (mine?.version ?? 0) ||
-          (regionEpoch?.confVer ?? 0) < (mine?.confVer ?? 0)),
-    );
-    if (behind) {
+    if (regions.some((other) => isEarlier(other, route.region))) {
       await backoff.wait("region_miss", because);
       return false;
     }

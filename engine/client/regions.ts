@@ -5,6 +5,7 @@
 import { EMPTY_KEY, type Key } from "../base/bytes.ts";
 import * as tree from "../base/tree.ts";
 import type { Tree } from "../base/tree.ts";
+import { Context } from "../protocol/gen/kvrpcpb.ts";
 import type { Peer, Region } from "../protocol/gen/metapb.ts";
 import type { RegionRoute } from "./placement.ts";
 
@@ -15,6 +16,15 @@ export interface Route {
   /** How many members have been asked in vain, one after another. */
   readonly misses: number;
 }
+
+export const contextOf = (region: Region, peer: Peer, clusterId: bigint): Context =>
+  Context.make({ regionId: region.id, regionEpoch: region.regionEpoch, peer, clusterId });
+
+/** True if `other` is an earlier state of `region`. */
+export const isEarlier = (other: Region, { id, regionEpoch }: Region): boolean =>
+  other.id === id &&
+  ((other.regionEpoch?.version ?? 0) < (regionEpoch?.version ?? 0) ||
+    (other.regionEpoch?.confVer ?? 0) < (regionEpoch?.confVer ?? 0));
 
 export class RegionCache {
   #routes: Tree<Route> = tree.empty();

@@ -219,7 +219,7 @@ function answer(turn: Turn, waiting: Pending, outcome: Outcome): void {
   for (const part of waiting.parts) {
     if (outcome.type === "write") turn.applyResults.push({ ticket: part.ticket, error: undefined });
     else if (outcome.type === "void") fail(turn, part, epochNotMatch(outcome.currentRegions));
-    else reply(turn, part.ticket, answerPart(part, outcome, next));
+    else reply(turn, part.ticket, answerPart(part, outcome, part.first ?? next));
     next += part.commands;
   }
 }

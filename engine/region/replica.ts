@@ -63,6 +63,8 @@ export interface Pending {
   readonly parts: readonly PendingPart[];
   /** What the entry was encoded from, so that its proposer need not decode it. */
   readonly source?: RawEntry | WriteEntry | undefined;
+  /** Monotonic time of the first tick at which its proposer no longer led. */
+  readonly deposedAt?: number;
 }
 
 /** One call within an entry, and how many of the entry's commands are its own. */
@@ -70,6 +72,8 @@ export interface PendingPart {
   readonly ticket: Ticket;
   readonly method: RawWriteMethod | MvccWriteMethod | "SplitRegion";
   readonly commands: number;
+  /** The place of its first command, if earlier parts have been removed. */
+  readonly first?: number;
 }
 
 /** Reads that share one read index request. */

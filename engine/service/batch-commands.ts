@@ -129,6 +129,8 @@ class CommandWaiter implements AdmittedWaiter {
   answered(response: unknown, bytes?: number): void {
     // The machine answers a call with the response of its own method.
     const reply = { method: this.#method, response } as TikvReply;
+    const unknown = unknownOutcome(reply);
+    if (unknown !== undefined) return this.call.abort(status.UNAVAILABLE, unknown);
     this.#batch.open -= 1;
     this.#batch.add(this.#requestId, batchResponseOf(reply), bytes);
     this.#batch.ports.observe(this.#method, this.#batch.answeredAt - this.#arrivedAt);
@@ -146,6 +148,15 @@ class CommandWaiter implements AdmittedWaiter {
     this.#batch.add(this.#requestId, NO_ANSWER);
   }
 }
+
+/**
+ * Why the store does not know whether a commit has happened. client-go fails the transaction on
+ * `UndeterminedResult`. After a broken stream it learns the outcome from the next leader.
+ */
+const unknownOutcome = ({ method, response }: TikvReply): string | undefined =>
+  method === "KvPrewrite" || method === "KvCommit"
+    ? response.regionError?.undeterminedResult?.message
+    : undefined;
 
 export function batchHandler<Call extends RpcCall>(ports: BatchPorts<Call>): Handler<Call> {
   return {

@@ -1,5 +1,6 @@
 /** The periodic work of a store: Raft timers, timeouts, heartbeats and garbage collection. */
 import { isOverloaded } from "../raft/delays.ts";
+import { expireProposals } from "../region/deposed.ts";
 import { epochOf } from "../region/descriptor.ts";
 import { canLeave, destroy } from "../region/destroy.ts";
 import { isDetached } from "../region/detached.ts";
@@ -30,6 +31,7 @@ import { tickDetector } from "./deadlock/reporting.ts";
 import { expireDestructions } from "./scheduler/destroying.ts";
 import { tickOracle } from "./timestamps/oracle.ts";
 import { tickWaiters } from "./scheduler/lock-manager.ts";
+import { redirectDiskWaiters } from "./scheduler/hung-reads.ts";
 import { retry } from "./scheduler/writes.ts";
 import type { StoreTurn } from "./turn.ts";
 import { tickMerge } from "./replicas/merges.ts";
@@ -56,6 +58,7 @@ export function onTick(turn: StoreTurn): void {
   tickIdle(turn);
   sumFlow(turn);
   inspectDisk(turn, turn.before.waiters);
+  if (turn.load.health.read?.isHung === true) redirectDiskWaiters(turn, turn.before.waiters);
   checkReplication(turn);
   pollSettledLeaders(turn);
   tickReplicas(turn);
@@ -96,8 +99,10 @@ function tickReplicas(turn: StoreTurn): void {
   startWaitingSnapshots(turn, awake);
   for (const region of awake.map(regionId)) {
     // A merge changes or removes other replicas than the one that is ticked.
-    const replica = turn.replicas.get(region);
+    let replica = turn.replicas.get(region);
     if (replica === undefined || isDetached(replica)) continue;
+    if (replica.pending.length > 0)
+      replica = expireProposals(turn, replica, graceOf(turn, replica));
     if (turn.pd.registration.type !== "joined" && isUnconfirmed(replica)) continue;
     if (isStranger(replica) && canLeave(turn, replica)) {
       logCommit(turn, replica);

@@ -3,13 +3,12 @@
  * leaders, so that no transaction loses a lock and no region waits for an election timeout.
  */
 import { idKey } from "../../base/big-endian.ts";
-import type { PeerId } from "../../base/ids.ts";
 import * as tree from "../../base/tree.ts";
-import { hasLostData } from "../../raft/progress.ts";
-import { configuration, isLeader, quorumActive } from "../../raft/query.ts";
+import { isLeader, quorumActive } from "../../raft/query.ts";
 import { drive } from "../../region/drive.ts";
 import { regionId, type Replica } from "../../region/replica.ts";
 import { heldBy, mayVoidMemoryLocks, proposeMemoryLocks } from "../locks/memory.ts";
+import { transferTargets } from "../scheduler/hand-over.ts";
 import { wake } from "../../region/wake.ts";
 import type { DrainTurn } from "./turn.ts";
 import { announceStop } from "../pd/heartbeat-timer.ts";
@@ -38,7 +37,7 @@ export function tickDrain(turn: DrainTurn): void {
     if (found === undefined || !isLeader(found.raft)) continue;
     const replica = wake(turn, found);
     if (!quorumActive(replica.raft, now)) continue;
-    const targets = targetsOf(turn, replica);
+    const targets = transferTargets(turn, replica);
     const attempt = attempts.get(idKey(id)) ?? 0;
     const { transfer } = replica.raft;
     if (transfer !== undefined && targets.includes(transfer.to)) {
@@ -58,22 +57,6 @@ export function tickDrain(turn: DrainTurn): void {
     }
   }
   turn.drain = { attempts: attempts.done(), isDone: busy === 0 };
-}
-
-/** The live voters that can take over; those that have caught up, if there are any. */
-function targetsOf({ now, config }: DrainTurn, { raft }: Replica): readonly PeerId[] {
-  const { electionMs } = config.raft;
-  const live = raft.peers.filter(
-    (peer) =>
-      configuration(raft).voters.includes(peer.peer) &&
-      peer.state === "replicate" &&
-      now.monotonicMs - peer.heardMs < electionMs &&
-      !hasLostData(peer, now.monotonicMs, electionMs),
-  );
-  const current = live.filter(
-    ({ peer, matched }) => matched >= raft.commit || peer === raft.transfer?.to,
-  );
-  return (current.length > 0 ? current : live).map(({ peer }) => peer);
 }
 
 function dropsLatchedLock(turn: DrainTurn, replica: Replica): boolean {

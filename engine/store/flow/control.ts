@@ -13,6 +13,7 @@ import {
   deadlineExceeded,
 } from "../../region/errors.ts";
 import { fail, sizeOf } from "../../region/propose.ts";
+import type { Replica } from "../../region/replica.ts";
 import { reply } from "../../region/turn.ts";
 import { pressure } from "../../storage/lsm/pressure.ts";
 import { diskFailureError } from "../admission/errors.ts";
@@ -132,10 +133,14 @@ function makesRoom(write: IncomingWrite): boolean {
 /** The error for a write that adds data to a region whose followers' disks are full. */
 function followersFullError(turn: FlowTurn, write: IncomingWrite): RegionError | undefined {
   if (turn.flow.fullStores.size === 0 || makesRoom(write)) return undefined;
-  const id = write.type === "raw" ? write.region : write.call.request.context?.regionId;
-  const replica = id === undefined ? undefined : turn.replicas.get(id as RegionId);
+  const replica = replicaOf(turn, write);
   const store = replica && fullStoreInQuorum(turn, replica.region);
   return store === undefined ? undefined : diskFull(store, "too few replicas have free disk space");
+}
+
+export function replicaOf(turn: FlowTurn, write: IncomingWrite): Replica | undefined {
+  const id = write.type === "raw" ? write.region : write.call.request.context?.regionId;
+  return id === undefined ? undefined : turn.replicas.get(id as RegionId);
 }
 
 export function rejectWrite(turn: FlowTurn, write: IncomingWrite, error: RegionError): void {

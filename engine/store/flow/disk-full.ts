@@ -58,6 +58,12 @@ export function fullStoreInQuorum(turn: FlowTurn, { peers }: Region): StoreId | 
   return undefined;
 }
 
+/** True if the region is known to have a quorum without full stores. */
+export const hasSpaceElsewhere = (turn: FlowTurn, region: Region): boolean =>
+  turn.disk.failure === undefined &&
+  exchangesReports(turn) &&
+  fullStoreInQuorum(turn, region) === undefined;
+
 /** True if this follower drops the message to keep the rest of its reserve. */
 export function lacksSpaceFor(
   turn: FlowTurn,

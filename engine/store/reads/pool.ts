@@ -160,6 +160,20 @@ export function limitSnapshots(turn: ReadsTurn): void {
   turn.readPool = { ...turn.readPool, tasks: tasks.filter((task) => !over.has(task)) };
 }
 
+/** Fails the reads that wait for the disk, in the regions for which `errorFor` has an error. */
+export function failWaitingReads(
+  turn: ReadsTurn,
+  errorFor: (region: number) => RegionError | undefined,
+): void {
+  if (turn.readPool.tasks.length === 0) return;
+  const tasks = turn.readPool.tasks.filter((task) => {
+    const error = awaitsDisk(turn, task) ? errorFor(task.region.id) : undefined;
+    if (error !== undefined) fail(turn, task, error);
+    return error === undefined;
+  });
+  turn.readPool = { ...turn.readPool, tasks };
+}
+
 type Account = "newReads" | "resumedReads";
 
 function resume(turn: ReadsTurn, task: ReadTask, account: Account): ReadTask | undefined {

@@ -2,6 +2,7 @@
 import { entryAt } from "../../../engine/raft/log.ts";
 import type { Progress } from "../../../engine/raft/progress.ts";
 import type { RaftState } from "../../../engine/raft/state.ts";
+import type { StoreState } from "../../../engine/store/index.ts";
 import { responsesOf } from "./state.ts";
 import { type PeerStep, type Problem, verify, isQuorum } from "./step.ts";
 
@@ -108,6 +109,7 @@ function transferProblem({ step, before, after }: PeerStep): Problem {
   if (
     "pd" in step.after &&
     step.after.pd.stoppingSince === undefined &&
+    !hasOldRead(step.after) &&
     step.inputs.length === 1 &&
     input?.type === "tick" &&
     isHealthy
@@ -122,6 +124,9 @@ function transferProblem({ step, before, after }: PeerStep): Problem {
     ? undefined
     : `transfers to peer ${transfer.to}, which is no voter`;
 }
+
+const hasOldRead = ({ waiters, load, config }: StoreState): boolean =>
+  waiters.inFlight > 0 && (load.health.read?.ms ?? 0) >= 3 * config.region.raft.electionMs;
 
 function stepDownProblem({ step, before, after }: PeerStep): Problem {
   const { id, electionMs } = before.config;

@@ -54,7 +54,7 @@ function steadyReplica({ before, after }: StoreStep, region: number): Replica | 
 }
 
 function isNeedless(
-  { before, machine }: StoreStep,
+  { before, after, machine }: StoreStep,
   replica: Replica,
   context: Context,
   error: RegionError,
@@ -67,6 +67,7 @@ function isNeedless(
     return replica.damaged === undefined && !isDetached(replica) && machine.disk.harmed.size === 0;
   }
   if (error.notLeader !== undefined) {
+    if (after.disk.failure !== undefined) return error.notLeader.leader !== undefined;
     const isTransferring =
       (raft.transfer ?? replicaIn(before, region.id)?.raft.transfer) !== undefined;
     return raft.role === "leader" && !(isTransferring && error.notLeader.leader === undefined);

@@ -11,6 +11,7 @@ import { graceMs } from "../../../engine/raft/delays.ts";
 import type { RaftState } from "../../../engine/raft/state.ts";
 import { isDetached } from "../../../engine/region/detached.ts";
 import { type Replica, storeOf } from "../../../engine/region/replica.ts";
+import { findWaiter } from "../../../engine/storage/table/waiters.ts";
 import { contactOf } from "../../../engine/region/support.ts";
 import {
   type StoreStep,
@@ -70,8 +71,13 @@ export function* overdueOnStore(step: StoreStep): Overdue {
   for (const { since } of itemsOf(flow.queue)) {
     if (nowMs > since + config.throttle.lineMs) yield `a write throttled since ${since}`;
   }
-  for (const { deadlineAt } of readPool.tasks) {
+  for (const { deadlineAt, ticket, region } of readPool.tasks) {
     if (nowMs > deadlineAt) yield `a read with deadline ${deadlineAt}`;
+    const replica = after.load.health.read?.isHung ? replicaIn(after, region.id) : undefined;
+    if (replica?.raft.role === "follower" && replica.region.peers.length > 1) {
+      if (findWaiter(after.waiters, "read", ticket)?.awaited.length)
+        yield `read ${ticket} on a follower whose disk hangs`;
+    }
   }
   yield* overdueInScheduler(step);
 }
@@ -133,6 +139,11 @@ function* overdueInReplica(
     yield `a hibernating peer with Raft work after entry ${applied}`;
   }
 
+  for (const { index, parts, deposedAt = -Infinity } of replica.pending) {
+    if (raft.role === "leader" || nowMs <= deposedAt + raft.config.electionMs + grace) continue;
+    if (parts.some(({ method }) => method !== "RawCompareAndSwap"))
+      yield `a write waiting for entry ${index} after its leader was deposed`;
+  }
   for (const { since, index = Infinity } of reads) {
     if (nowMs > since + readTimeoutMs + grace || index <= applied)
       yield `a read waiting since ${since}`;

@@ -41,6 +41,7 @@ export type Rejection =
   | "is busy"
   | "is stopping"
   | "has its leaders evicted"
+  | "has a full disk"
   | "is low on space"
   | "has too many pending peers"
   | "does not match the label constraints"
@@ -74,9 +75,13 @@ function stateRejection(context: FilterContext, store: StoreInfo): Rejection | u
   return stats?.isStopping === true ? "is stopping" : undefined;
 }
 
-export const leaderRejection = (context: FilterContext, store: StoreInfo): Rejection | undefined =>
-  stateRejection(context, store) ??
-  (store.policy.evictLeader ? "has its leaders evicted" : undefined);
+export function leaderRejection(context: FilterContext, store: StoreInfo): Rejection | undefined {
+  const rejection = stateRejection(context, store);
+  if (rejection !== undefined) return rejection;
+  if (store.policy.evictLeader) return "has its leaders evicted";
+  const stats = statsOf(context, store);
+  return stats?.available === 0 && stats.capacity > 0 ? "has a full disk" : undefined;
+}
 
 /** Why a scheduler may not move a peer to the store, its limit aside. */
 export function peerRejection(context: FilterContext, store: StoreInfo): Rejection | undefined {

@@ -6,7 +6,7 @@ import { log } from "../context.ts";
 import { setSlowStore } from "../filters/filters.ts";
 import { leaderCandidates } from "../filters/moves.ts";
 import { leaderScore, statsOf } from "../filters/scores.ts";
-import { addOperator, hasRoom } from "../operators/controller.ts";
+import { addOperator, hasRoom, lastOperator } from "../operators/controller.ts";
 import type { SchedulerContext } from "./selection.ts";
 import { continueScan } from "../timers.ts";
 
@@ -85,7 +85,12 @@ function evict(context: SchedulerContext, store: number, description: string): v
   continueScan(context, `evict/${store}`, regionsOn(registry, store), REGIONS_PER_STORE, (id) => {
     const info = byId(registry, id);
     if (info?.leader?.storeId !== store) return false;
-    const to = minBy(leaderCandidates(context, info), (one) => leaderScore(context, one, 1));
+    const candidates = leaderCandidates(context, info);
+    const failed = timedOutTarget(context, id);
+    const others = candidates.filter((one) => one.id !== failed);
+    const to = minBy(others.length > 0 ? others : candidates, (one) =>
+      leaderScore(context, one, 1),
+    );
     if (to === undefined) return false;
     addOperator(context, info, {
       description,
@@ -95,4 +100,11 @@ function evict(context: SchedulerContext, store: number, description: string): v
     });
     return !hasRoom(context, "leader");
   });
+}
+
+/** The target of the region's last transfer, if that timed out: the leader may not reach it. */
+function timedOutTarget(context: SchedulerContext, region: number): number | undefined {
+  const last = lastOperator(context, region);
+  const step = last?.status === "timeout" ? last.plan.steps[last.current] : undefined;
+  return step?.type === "transfer_leader" ? step.store : undefined;
 }
