@@ -1,6 +1,6 @@
 /** The actions of `rutile backup` and `rutile restore`: from flags to requests, and the summary. */
 import { EVERYWHERE, isEmptyRange, type KeyRange, within } from "../../engine/base/range.ts";
-import type { Timestamp } from "../../engine/base/timestamp.ts";
+import { physicalOf, type Timestamp } from "../../engine/base/timestamp.ts";
 import { takeBackup } from "../../engine/client/backup/backup.ts";
 import {
   type Chain,
@@ -15,6 +15,7 @@ import { MANIFEST } from "../../engine/client/backup/manifest.ts";
 import type { BackupRequest } from "../../engine/client/backup/plan.ts";
 import { type CheckedLog, checkLog, logExtent } from "../../engine/client/backup/point-in-time.ts";
 import { refuse, type Run } from "../../engine/client/backup/ports.ts";
+import { earlyExpiry } from "../../engine/client/backup/early-expiry.ts";
 import { restoreBackup, type RestoreRequest } from "../../engine/client/backup/restore.ts";
 import { type BoundFlags, parseBounds, parseKey, parsePrefix, subspaceHint } from "../cli/keys.ts";
 import { type Connection, type ConnectionFlags, connectionOf } from "../cli/connection.ts";
@@ -88,6 +89,7 @@ export interface RestoreFlags extends CommonFlags {
   readonly permissions?: true;
   readonly at?: Timestamp | "latest";
   readonly allowInexact?: true;
+  readonly allowEarlyExpiry?: true;
 }
 
 /** A resumed restore does not need the barrier of an earlier run. */
@@ -181,11 +183,17 @@ export async function restore(path: string, flags: RestoreFlags): Promise<void> 
       const pd = new PdAccess(run, connection);
       if (await wouldBeOpen(pd, file?.permissions))
         warn("the backup's cluster enforced permissions, but this one does not on every store");
-      const write = async ({ chain, inexact }: Point) => ({
-        result: await restoreBackup(run, { ...request, chain }),
-        timestamp: chain[0].timestamp,
-        inexact,
-      });
+      const write = async ({ chain, inexact }: Point) => {
+        const [{ mode, timestamp }] = chain;
+        if (mode !== "raw" && flags.allowEarlyExpiry !== true) {
+          const loss = await earlyExpiry(run, physicalOf(timestamp));
+          if (loss !== undefined)
+            refuse(
+              `the backup is from a clock that is ahead: ${loss}. Wait that long, or accept it with --allow-early-expiry`,
+            );
+        }
+        return { result: await restoreBackup(run, { ...request, chain }), timestamp, inexact };
+      };
       if (at === undefined && (await lastSegmentNumber(request.chain[0])) > 0) {
         if (fields.replace) refuse(`${directory.path} has a log: choose a time with --at`);
         warn(`${directory.path} has a log, but without --at only its snapshot is restored`);

@@ -58,6 +58,7 @@ export function addRestore(program: Command): void {
       "a time in the backup's log: RFC 3339, a timestamp, or latest",
       parseTimestampOrLatest,
     )
+    .option("--allow-early-expiry", "accept that values expire early if the backup's time is ahead")
     .option("--allow-inexact", "accept a time at which an import or range deletion left a gap")
     .option("--keyspace <name>", "the keyspace to restore into (default: that of the backup)")
     .option(

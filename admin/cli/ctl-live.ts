@@ -89,8 +89,7 @@ export function addLiveCommands(ctl: Command): void {
     new Option("--count <n>", "end after so many events").argParser(whole(1)),
     ...KEYS,
   ]);
-  const implied = new Option("--raw", "implied");
-  add("ttl <key>", "print the time until a raw key expires", ttl, [implied, ...KEYS]);
+  add("ttl <key>", "print the time until a key expires", ttl, [RAW, ...KEYS]);
   add("versions <key>", "list the versions and locks of a key", versions, [...PAGE, ...KEYS]);
   add("locks [key]", "list the locks of a key or a range", locks, [...RANGE, ...PAGE, ...KEYS]);
   add("export <file>", "write keys as JSON lines; - is standard output", exportKeys, [

@@ -4,11 +4,14 @@ import { Timestamp, composeTimestamp, physicalOf } from "../../engine/base/times
 import { notEmpty } from "../../engine/placement/recovery/apply.ts";
 import {
   type Consent,
+  expiryProblem,
   identityProblem,
   missingConsent,
+  skippedMs,
 } from "../../engine/placement/recovery/consent.ts";
 import {
   type Survey,
+  firstTimeMs,
   heldAtLevel,
   joinPages,
   rebuildCatalog,
@@ -30,12 +33,13 @@ interface RecoverFlags extends ConnectionFlags, Consent {
   readonly masterKey?: string;
   readonly allocId?: bigint;
   readonly minTimestamp?: bigint;
+  readonly allowEarlyExpiry?: true;
   readonly dryRun?: true;
   readonly json?: true;
 }
 
 const PATH = "/pd/api/v1/admin/recover-pd";
-const WARN_AHEAD_MS = 10 * 60_000;
+const WARN_AHEAD_MS = 5000;
 
 export function addRecoverPd(ctl: Command): void {
   addConnectionFlags(ctl.command("recover-pd"))
@@ -48,6 +52,7 @@ export function addRecoverPd(ctl: Command): void {
       "--raise-feature-level",
       "accept a higher feature level than the stores had; older releases cannot join afterwards",
     )
+    .option("--allow-early-expiry", "accept that values expire early if timestamps start ahead")
     .option("--alloc-id <id>", "issue only ids above this one", below(52))
     .option("--min-timestamp <ts>", "issue only timestamps above this one", below(62))
     .option("--dry-run", "print the result, and change nothing")
@@ -85,18 +90,24 @@ async function recoverPd(flags: RecoverFlags): Promise<void> {
     const { level } = await pdRequest<{ level: number }>(connection, "/pd/api/v1/feature-level");
     const risk = missingConsent(flags, inventories, survey, level);
     if (risk !== undefined) refuse(risk);
-    if (!survey.isSynced) {
-      process.stderr.write("scanning the stores for their newest timestamps\n");
+    const floor = {
+      id: Number(flags.allocId ?? 0n) + 1,
+      ms: physicalOf(Timestamp(flags.minTimestamp ?? 0n)),
+    };
+    const checksExpiry = flags.allowEarlyExpiry !== true;
+    const skips = skippedMs(inventories, firstTimeMs(inventories, floor.ms), Date.now()) > 0;
+    if (!survey.isSynced || (checksExpiry && skips)) {
+      if (!survey.isSynced)
+        process.stderr.write("scanning the stores for their newest timestamps\n");
       inventories = await Promise.all(
         inventories.map(async (known, i) =>
           joinPages(known, await readInventory(sources[i]!, RECORDS_START)),
         ),
       );
     }
-    const floor = {
-      id: Number(flags.allocId ?? 0n) + 1,
-      ms: physicalOf(Timestamp(flags.minTimestamp ?? 0n)),
-    };
+    const firstMs = firstTimeMs(inventories, floor.ms);
+    const loss = checksExpiry ? expiryProblem(inventories, firstMs, Date.now()) : undefined;
+    if (loss !== undefined) refuse(loss);
     const rebuilt = heldAtLevel(rebuildCatalog(inventories, survey, floor), level);
     const body = { catalog: Buffer.from(RebuiltCatalog.encode(rebuilt)).toString("base64") };
     if (flags.dryRun !== true) await pdRequest(connection, PATH, { method: "POST", body });
@@ -125,6 +136,8 @@ function print(
     ...(policy && { users: policy.users.length, roles: policy.roles.length }),
   };
   const aheadMs = rebuilt.windowEnd - Date.now();
+  const [seconds, minutes] = [Math.round(aheadMs / 1000), Math.round(aheadMs / 60_000)];
+  const ahead = seconds < 120 ? `${seconds} s` : `${minutes} minutes`;
   const warnings = [
     "placement rules, online settings, GC barriers, etcd keys and the list of keyspaces are not recovered",
     "the barrier recover-pd holds garbage collection for 24 hours",
@@ -141,9 +154,7 @@ function print(
       : [
           "the old safe point is unknown, so reads at timestamps from before the recovery are refused",
         ]),
-    ...(aheadMs > WARN_AHEAD_MS
-      ? [`timestamps start ${Math.round(aheadMs / 60_000)} minutes ahead of this machine's clock`]
-      : []),
+    ...(aheadMs > WARN_AHEAD_MS ? [`timestamps start ${ahead} ahead of this machine's clock`] : []),
   ];
   const recovered = flags.dryRun !== true;
   const lines = [

@@ -54,6 +54,8 @@ const FEATURES = {
   append_batches: 4,
   shared_resolved_ts: 4,
   expiry: 4,
+  clock_offset: 5,
+  member_clocks: 5,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -23,6 +23,7 @@ import { composeTimestamp, physicalOf, Timestamp } from "../base/timestamp.ts";
 import type { Backoff } from "./backoff.ts";
 import { ClientError } from "./errors.ts";
 import { LeaderFinder } from "./leader-finder.ts";
+import { OracleClock } from "./oracle-clock.ts";
 import type { Ports } from "./ports.ts";
 import { KeyspaceState, KeyspaceStateName } from "../protocol/gen/keyspacepb.ts";
 
@@ -71,14 +72,14 @@ export class Placement {
   #keyspace: number | undefined;
   /** The greatest timestamp that this client has received; 0 before the first. */
   latest: bigint = 0n;
+  readonly clock: OracleClock;
   readonly #ports: Ports;
   readonly #finder: LeaderFinder;
-  /** The oracle's time as last heard, and when that was here. */
-  #oracle: { readonly ms: number; readonly heardMs: number } | undefined;
 
   constructor(ports: Ports, endpoints: Endpoints, keyspace?: string) {
     this.keyspaceName = keyspace;
     this.#ports = ports;
+    this.clock = new OracleClock(ports);
     this.#finder =
       endpoints instanceof LeaderFinder ? endpoints : new LeaderFinder(ports, endpoints);
   }
@@ -153,7 +154,8 @@ export class Placement {
 
   /** A timestamp greater than every one that was given before it was asked for. */
   async timestamp(backoff: Backoff): Promise<Timestamp> {
-    const { direct, clock } = this.#ports;
+    const { direct } = this.#ports;
+    const askedMs = this.clock.wallMs();
     let issued = direct && (await direct.timestamp());
     if (issued !== undefined) backoff.check();
     else {
@@ -165,7 +167,7 @@ export class Placement {
       issued = composeTimestamp(timestamp.physical, timestamp.logical);
       this.#finder.noteTimestamp(issued);
     }
-    this.#oracle = { ms: physicalOf(issued), heardMs: clock.nowMs() };
+    this.clock.record(physicalOf(issued), askedMs);
     if (issued > this.latest) this.latest = issued;
     return issued;
   }
@@ -177,9 +179,7 @@ export class Placement {
 
   /** Whether `timestamp` is so young that nobody has collected what was there then. */
   isYoung(timestamp: Timestamp): boolean {
-    if (this.#oracle === undefined) return false;
-    const { ms, heardMs } = this.#oracle;
-    return physicalOf(timestamp) > ms + this.#ports.clock.nowMs() - heardMs - YOUNG_MS;
+    return physicalOf(timestamp) > this.clock.monotonicEstimateMs() - YOUNG_MS;
   }
 
   /** How far versions are collected in `keyspace`, by default the client's own. */

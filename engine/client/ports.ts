@@ -15,6 +15,8 @@ export interface Ports {
   readonly transport: Transport;
   readonly direct?: DirectCalls | undefined;
   readonly clock: Clock;
+  /** The application's wall clock, in Unix milliseconds. */
+  readonly wallMs?: () => number;
   readonly random: Random;
   /** Told what the client does; undefined for nobody. */
   readonly log: ((event: ClientEvent) => void) | undefined;

@@ -45,6 +45,8 @@ export class SerializableReads {
   readonly #resolver: LockResolver;
   readonly #startTs: Timestamp;
   readonly #read = new ReadSet();
+  /** Ranges of one key. A scan reports no expiry, so these are checked even if they are locked. */
+  readonly #scanned = new Set<Key>();
   /** Of the values read by key. No lock keeps a value from expiring. */
   #firstExpiry: { readonly key: Key; readonly expiresAtMs: number } | undefined;
 
@@ -58,7 +60,10 @@ export class SerializableReads {
     this.#read.add({ start: key, end: keyAfter(key) });
   }
 
-  readonly addRange = (range: KeyRange): void => this.#read.add(range);
+  readonly addRange = (range: KeyRange): void => {
+    this.#read.add(range);
+    if (isOneKey(range)) this.#scanned.add(range.start);
+  };
 
   readonly addExpiry = (key: Key, expiresAtMs: number): void => {
     if (expiresAtMs !== 0 && expiresAtMs < (this.#firstExpiry?.expiresAtMs ?? Infinity))
@@ -80,7 +85,7 @@ export class SerializableReads {
     const keys = all
       .filter(isOneKey)
       .map(({ start }) => start)
-      .filter((key) => !protectedByLock(key));
+      .filter((key) => this.#scanned.has(key) || !protectedByLock(key));
     const ranges = all.filter((range) => !isOneKey(range));
     const first = this.#firstExpiry;
     if (keys.length + ranges.length === 0 && first === undefined) return undefined;

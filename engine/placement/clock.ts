@@ -1,37 +1,70 @@
-/** Keeps the oracle near the leader's wall clock, and reports when it is not. */
+/** Makes the oracle follow the members' clocks, and reports the clocks that are wrong. */
 import { withoutProblems, withProblem } from "../base/problems.ts";
-import { followStep, leadMs, type Oracle } from "./oracle.ts";
+import type { Now } from "../base/time.ts";
+import { findMember } from "./discovery.ts";
+import { withOracle } from "./leadership.ts";
+import { agreedNow, unconfirmedUntilMs, wallAt } from "./member-clocks.ts";
+import { follow, followExactly, holdUntil, leadMs, type Oracle } from "./oracle.ts";
+import type { PlacementState } from "./state.ts";
 import type { Turn } from "./turn.ts";
 
 const OFF_CLOCK = "timestamps differ from the clock";
-/** A new leader may be ahead by a window. A greater difference than that and this is reported. */
-const MARGIN_MS = 2000;
+const OFF_MEMBERS = "a member's clock differs from the others";
+const TOLERANCE_MS = 5000;
 const GRACE_MS = 3000;
+/** A member that has been silent for longer is not reported. */
+const FRESH_MS = 2000;
 
-export function followClock(turn: Turn, before: Oracle): Oracle {
+export function oracleAt(state: PlacementState, oracle: Oracle, now: Now): Oracle {
+  if (state.config.allowsFakeClock === true) return followExactly(oracle, now);
+  const agreed = agreedNow(state, now);
+  const followed = follow(oracle, agreed);
+  return agreed === now ? followed : holdUntil(followed, unconfirmedUntilMs(state, now));
+}
+
+/** Precedes every use of the oracle in a step. */
+export function followClock({ draft, now, effects }: Turn): void {
+  const { leadership } = draft;
+  if (leadership?.ready !== true) return;
+  const before = leadership.oracle;
+  const oracle = oracleAt(draft, before, now);
+  draft.leadership = withOracle(leadership, oracle);
+  const elapsedMs = now.monotonicMs - before.followed.monotonicMs;
+  const stepMs = oracle.physical - before.physical - elapsedMs;
+  if (stepMs <= TOLERANCE_MS) return;
+  const message = "timestamps have followed a step of the clock, or a suspension";
+  effects.push({ type: "log", level: "warn", message, fields: { seconds: secondsOf(stepMs) } });
+}
+
+export function reportClocks(turn: Turn): void {
   const { draft, now } = turn;
-  const oracle = followStep(before, now);
-  const toleranceMs = draft.config.windowMs + MARGIN_MS;
-  if (oracle.physical - before.physical > toleranceMs) {
-    const fields = { seconds: Math.round((oracle.physical - before.physical) / 1000) };
-    const message = "timestamps were behind the clock, and have caught up";
-    turn.effects.push({ type: "log", level: "warn", message, fields });
-  }
-  const lead = leadMs(oracle, now);
-  if (Math.abs(lead) > toleranceMs) {
-    const problem = { message: OFF_CLOCK, subject: "PD", cause: causeOf(lead), graceMs: GRACE_MS };
+  if (draft.leadership?.ready !== true) return;
+  const { oracle } = draft.leadership;
+  const found = new Set<string>();
+  const report = (message: string, subject: string, cause: string): void => {
+    found.add(subject);
+    const problem = { message, subject, cause, graceMs: GRACE_MS };
     draft.problems = withProblem(draft.problems, problem, turn);
-  } else if (draft.problems.length > 0) {
-    draft.problems = withoutProblems(draft.problems, ({ message }) => message === OFF_CLOCK);
+  };
+  if (leadMs(oracle) > TOLERANCE_MS) {
+    const cause = `they are ${secondsOf(leadMs(oracle))} s ahead, because the clock was set back or they were moved. Values expire on time, but expiresAtMs and times given to --at, --from and AS OF are off by as much`;
+    report(OFF_CLOCK, "PD", cause);
   }
-  return oracle;
+  const agreedMs = agreedNow(draft, now).wallMs;
+  for (const [id, clock] of [
+    [draft.config.id, now] as const,
+    ...(draft.discovery.clocks?.heard ?? []),
+  ]) {
+    const offMs = wallAt(clock, now) - agreedMs;
+    if (Math.abs(offMs) <= TOLERANCE_MS || now.monotonicMs - clock.monotonicMs > FRESH_MS) continue;
+    const cause = `it is ${secondsOf(Math.abs(offMs))} s ${offMs > 0 ? "ahead" : "behind"}. Set it right`;
+    report(OFF_MEMBERS, `member ${findMember(draft, id)?.name ?? id}`, cause);
+  }
+  draft.problems = withoutProblems(
+    draft.problems,
+    ({ message, subject }) =>
+      (message === OFF_CLOCK || message === OFF_MEMBERS) && !found.has(subject),
+  );
 }
 
-function causeOf(lead: number): string {
-  const seconds = Math.round(Math.abs(lead) / 1000);
-  const advice =
-    "Times given to --at, --from and AS OF are off by as much. Check the leader's clock";
-  return lead > 0
-    ? `they are ${seconds} s ahead, and run at half speed until it has caught up. ${advice}`
-    : `they are ${seconds} s behind, and follow if the clock stays ahead. ${advice}`;
-}
+const secondsOf = (ms: number): number => Math.round(ms / 1000);

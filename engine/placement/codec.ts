@@ -7,8 +7,9 @@
  *             then its address, if the sender asks to join
  *   chunk     [3, term, metadata, sequence, last, bytes]
  *   ack       [4, term, index, next]
+ *   clock     [5, wall clock in milliseconds]
  *
- * All but hello end with `from, to` where one of them is not 0.
+ * All but hello and clock end with `from, to` where one of them is not 0.
  */
 import { unreachable } from "../base/assert.ts";
 import {
@@ -34,6 +35,7 @@ const SNAPSHOT = 1;
 const HELLO = 2;
 const CHUNK = 3;
 const ACK = 4;
+const CLOCK = 5;
 
 export const encodeMessage = (message: PlacementMessage, wire: Wire): Uint8Array =>
   wire.encode(tuple(message));
@@ -72,6 +74,8 @@ function tuple(message: PlacementMessage): readonly unknown[] {
     }
     case "catalog_ack":
       return [ACK, message.term, message.index, message.next, ...addressed(message)];
+    case "clock":
+      return [CLOCK, message.wallMs];
     default:
       return unreachable(message);
   }
@@ -125,6 +129,8 @@ function readMessage(value: unknown): PlacementMessage {
         ...betweenPeers(peers),
       };
     }
+    case CLOCK:
+      return { type: "clock", wallMs: expectCount(expectTuple(value, 2, "clock")[1], "clock") };
     case HELLO: {
       const length = Array.isArray(value) && value.length === 5 ? 5 : 4;
       const [, directory, founder, peers, address] = expectTuple(value, length, "hello");

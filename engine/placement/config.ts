@@ -38,6 +38,8 @@ export interface PlacementConfig {
   readonly windowMs: number;
   /** Keeps windows at full length and never jumps, to replay schedules of earlier releases. */
   readonly driftsFromClock?: boolean;
+  /** The wall clock may be a test's fake one. Only for data that ends with its process. */
+  readonly allowsFakeClock?: boolean;
   /** How many ids are reserved at a time. */
   readonly idBatch: number;
   /** How long a call waits for the leader to become able to answer. */
@@ -97,7 +99,7 @@ export const DEFAULT_CONFIG: Omit<PlacementConfig, "members" | "id" | "seed" | "
   },
   maxReplicas: 3,
   locationLabels: [],
-  windowMs: 3_000,
+  windowMs: 1_000,
   idBatch: 1_000,
   holdMs: 1_000,
   storeDisconnectedMs: 20_000,

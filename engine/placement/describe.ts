@@ -15,6 +15,8 @@ export function describeMessage(message: PlacementMessage): string {
       return `chunk ${message.sequence} of snapshot ${message.metadata.index}, ${message.bytes.length} bytes`;
     case "catalog_ack":
       return `snapshot ${message.index}: send chunk ${message.next}`;
+    case "clock":
+      return `clock ${message.wallMs}`;
     case "hello": {
       const { directory, founder, peers } = message;
       if (peers.length > 0) return `hello, the group is ${peers.map(describePeer).join(", ")}`;

@@ -3,6 +3,7 @@
  * duties that keep timestamps, ids and region records coming.
  */
 import { assert, unreachable } from "../base/assert.ts";
+import { allows } from "../base/features.ts";
 import { idKey } from "../base/big-endian.ts";
 import * as tree from "../base/tree.ts";
 import { plusIndex } from "../base/ids.ts";
@@ -20,8 +21,8 @@ import { encodeCommand } from "./catalog/command-codec.ts";
 import type { Outcome } from "./catalog/command.ts";
 import { isUnrecorded, makeReady, win, withIds, withOracle } from "./leadership.ts";
 import type { Held, Leadership, Purpose } from "./leadership.ts";
-import { follow, nextWindow, windowLength, withLimit, withoutProposal } from "./oracle.ts";
-import { followClock } from "./clock.ts";
+import { nextWindow, withLimit, withoutProposal } from "./oracle.ts";
+import { agreedNow } from "./member-clocks.ts";
 import { byId, allReported, loadOf, size } from "./catalog/registry.ts";
 import { afterRaise, afterRebuild } from "./recovery/orders.ts";
 import { amend, withContext, deliver, keepHeld } from "./turn.ts";
@@ -162,8 +163,14 @@ export function onApplied(
 ): void {
   const { catalog, leadership } = turn.draft;
   if (leadership === undefined || leadership.term !== term) return;
+  const { windowMs } = turn.draft.config;
   if (!leadership.ready)
-    turn.draft.leadership = makeReady(leadership, catalog, turn.now, turn.draft.config.windowMs);
+    turn.draft.leadership = makeReady(
+      leadership,
+      catalog,
+      agreedNow(turn.draft, turn.now),
+      windowMs,
+    );
   // The first region comes with the bootstrap, before anyone has reported it.
   else if (size(leadership.registry) === 0) amend(turn, { registry: catalog.regions });
   if (outcome?.type === "raised") turn.draft.leadership = afterRaise(leadership, outcome.windowEnd);
@@ -210,8 +217,10 @@ function conclude(turn: Turn, purpose: Purpose, outcome: Outcome): void {
       return undefined;
     case "cluster":
       return amend(turn, { drawing: false });
-    case "window":
-      return amend(turn, { oracle: withLimit(leadership.oracle, purpose.end) });
+    case "window": {
+      const { windowMs } = turn.draft.config;
+      return amend(turn, { oracle: withLimit(leadership.oracle, purpose.end, turn.now, windowMs) });
+    }
     case "ids":
       assert(outcome.type === "ids", "a reservation yields ids");
       turn.draft.leadership = withIds(leadership, outcome.first, outcome.count);
@@ -315,20 +324,15 @@ function drawCluster(turn: Turn, leadership: Leadership): void {
 }
 
 function extendWindow(turn: Turn): void {
-  const { leadership, config } = turn.draft;
+  const { leadership, config, catalog } = turn.draft;
   assert(leadership !== undefined, "only a leader extends its window");
-  const { now } = turn;
-  let oracle = follow(leadership.oracle, now);
-  let { windowMs } = config;
-  if (config.driftsFromClock !== true) {
-    oracle = followClock(turn, oracle);
-    windowMs = windowLength(oracle, now, windowMs, now.monotonicMs - leadership.sinceMs);
-  }
-  const window = nextWindow(oracle, windowMs);
-  turn.draft.leadership = withOracle(leadership, window?.oracle ?? oracle);
+  const window = nextWindow(leadership.oracle, config.windowMs);
   if (window === undefined) return;
+  turn.draft.leadership = withOracle(leadership, window.oracle);
   const end = window.limit;
-  turn.proposals.push({ command: { type: "save_window", end }, purpose: { type: "window", end } });
+  const offsetMs = allows(catalog.level, "clock_offset") ? Math.ceil(window.oracle.offsetMs) : 0;
+  const command = { type: "save_window", end, ...(offsetMs > 0 && { offsetMs }) } as const;
+  turn.proposals.push({ command, purpose: { type: "window", end } });
 }
 
 function reserveIds(turn: Turn): void {

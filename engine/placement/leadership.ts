@@ -140,7 +140,7 @@ export function win(term: Term, catalog: Catalog, now: Now): Leadership {
     sinceMs: now.monotonicMs,
     ready: false,
     origin: originOf(catalog, catalog.windowEnd, 0),
-    oracle: begin(catalog.windowEnd, now),
+    oracle: begin(catalog, now, 0),
     ids: { next: 0, end: 0, wanted: 0, asked: false, skip: 0 },
     registry: catalog.regions,
     scheduling: initialScheduling(),
@@ -166,7 +166,7 @@ export function makeReady(
   windowMs: number,
 ): Leadership {
   assert(!leadership.ready, "a leadership becomes ready once");
-  const oracle = begin(catalog.windowEnd, now);
+  const oracle = begin(catalog, now, windowMs);
   const origin = originOf(catalog, oracle.physical, windowMs);
   return {
     ...leadership,

@@ -5,6 +5,7 @@ import type { PeerId } from "../base/ids.ts";
 import { findPeer, generationOf, peerOf } from "./catalog/peers.ts";
 import { checkRemoved, findMember, learnAddresses } from "./discovery.ts";
 import { greet, onHello } from "./joining.ts";
+import { onClock } from "./member-clocks.ts";
 import { admit, admitJoining } from "./membership.ts";
 import { onChunk, onSnapshot } from "./snapshot/receive.ts";
 import { onAck } from "./snapshot/send.ts";
@@ -20,6 +21,7 @@ export function onReceived(turn: Turn, member: PeerId, message: PlacementMessage
   if (!draft.opened) return;
   if (message.type === "hello") return receiveHello(turn, member, message);
   if (!isJoined(turn) || findMember(draft, member) === undefined) return;
+  if (message.type === "clock") return onClock(turn, member, message.wallMs);
   // The message may be for an earlier peer of this member.
   if (message.to !== generationOf(draft.raft.config.id)) return;
   const from = peerOf(member, message.from);

@@ -1,11 +1,13 @@
 /**
  * The timestamp oracle of one leadership. A timestamp is (physical milliseconds, logical count).
  *
- * The rule it upholds: every timestamp is greater than every one granted before, by any member.
- * Three things together make it hold. A grant lies below `limit`, which a majority has stored
- * before; a new leader begins at the stored limit; and the value lives inside the leadership, so
- * that losing it drops the value whole. (That a grant is made only while no other leader can exist
- * is the caller's duty: it asks the lease first.)
+ * Every timestamp is greater than every one granted before, by any member. A grant lies below
+ * `limit`, which a majority has stored before; a new leader begins at the stored limit; and the
+ * value lives inside the leadership, so that losing it drops the value whole. (That a grant is made
+ * only while no other leader can exist is the caller's duty: it asks the lease first.)
+ *
+ * Values expire by timestamps, so a grant is never below the oracle's time: the wall clock plus
+ * `offsetMs`. The offset keeps that time running when the clock is behind earlier grants.
  */
 import { assert } from "../base/assert.ts";
 import type { Now } from "../base/time.ts";
@@ -13,24 +15,25 @@ import type { Now } from "../base/time.ts";
 /** Logical counts of one millisecond are below this. */
 export const LOGICAL_END: number = 1 << 18;
 
+/** How far a grant may be ahead of the oracle's time. It stands still until that has caught up. */
+export const MAX_LEAD_MS = 1000;
+
 /**
  * A clock that shows more than this (the year 3084) is not believed further: half of the 46 bits
  * stay in reserve.
  */
 const LAST_BELIEVED_MS = 2 ** 45;
-
-/** An oracle that is ahead of the wall clock by less waits for it. */
-const AHEAD_MS = 1000;
-
-/** A wall clock that is further ahead has been stepped, or the oracle has been held up. */
-const BEHIND_MS = 1000;
-/** A step is followed when it has lasted for this part of its size, and at least `BEHIND_MS`. */
-const STEP_WAIT_RATIO = 100;
+/** A new leader waits for the end of a window up to this long. Release 0.4.0 stores 3 s. */
+const MAX_WAIT_MS = 4000;
 /** The shortest window. It is less than a start of the process takes. */
 const MIN_WINDOW_MS = 10;
+const MAX_EXTRA_MS = 30_000;
+/** An offset shrinks by 0.05 % of the time that passes, the rate at which NTP slews a clock. */
+const SLEW = 1 / 2000;
+const LONG_STEP_MS = 30 * 86_400_000;
 
 export interface Oracle {
-  /** Milliseconds of the last grant, or from where the first one may begin. */
+  /** Milliseconds of the last grant, or from where the next one may begin. */
   readonly physical: number;
   /** The largest count granted in `physical`. */
   readonly logical: number;
@@ -40,10 +43,14 @@ export interface Oracle {
   readonly limit: number;
   /** The highest limit that is stored or on its way. */
   readonly wanted: number;
-  /** The monotonic clock when `physical` last followed the wall clock. */
-  readonly followedMs: number;
-  /** The monotonic clock since when the oracle is more than `BEHIND_MS` behind the wall clock. */
-  readonly behindSinceMs: number | undefined;
+  /** Added to windows while they are used up before they are stored. */
+  readonly extraMs: number;
+  /** Not negative. It has fractions while it shrinks. */
+  readonly offsetMs: number;
+  /** The clocks as last followed. */
+  readonly followed: Now;
+  /** Nothing is granted until the oracle has followed the monotonic clock to this time. */
+  readonly heldUntilMs: number;
 }
 
 export interface Granted {
@@ -52,139 +59,138 @@ export interface Granted {
   readonly logical: number;
 }
 
-/** All oracles are made here, so that they have one shape (`docs/design/001-base-and-tree.md`). */
-const oracleOf = (
-  physical: number,
-  logical: number,
-  limit: number,
-  wanted: number,
-  followedMs: number,
-  behindSinceMs: number | undefined,
-): Oracle => ({ physical, logical, limit, wanted, followedMs, behindSinceMs });
+/** What a leader leaves to its successor. */
+export interface StoredWindow {
+  /** Every grant lies below it. */
+  readonly windowEnd: number;
+  readonly clockOffsetMs: number;
+}
 
+/** For frequent changes, which a spread would slow down (`docs/design/001-base-and-tree.md`). */
 const withTime = (
-  { limit, wanted, behindSinceMs }: Oracle,
+  { limit, wanted, extraMs, heldUntilMs }: Oracle,
   physical: number,
   logical: number,
-  followedMs: number,
-): Oracle => oracleOf(physical, logical, limit, wanted, followedMs, behindSinceMs);
+  offsetMs: number,
+  followed: Now,
+): Oracle => ({ physical, logical, limit, wanted, extraMs, offsetMs, followed, heldUntilMs });
 
-const withWindow = (
-  { physical, logical, followedMs, behindSinceMs }: Oracle,
-  limit: number,
-  wanted: number,
-): Oracle => oracleOf(physical, logical, limit, wanted, followedMs, behindSinceMs);
-
-/** The oracle of a new leader, where every grant of its predecessors lies below `storedLimit`. */
-export function begin(storedLimit: number, now: Now): Oracle {
-  const physical = Math.max(storedLimit, believed(now.wallMs));
-  return oracleOf(physical, 0, 0, 0, now.monotonicMs, undefined);
+/** The oracle of a new leader. It waits rather than skip more than `MAX_LEAD_MS` of a window. */
+export function begin(stored: StoredWindow, now: Now, windowMs: number): Oracle {
+  const { windowEnd, clockOffsetMs } = stored;
+  const wallMs = believed(now.wallMs);
+  const behindMs = windowEnd - wallMs;
+  const offsetMs = isCorrection(clockOffsetMs - behindMs, behindMs) ? 0 : clockOffsetMs;
+  const skippedMs = behindMs - offsetMs;
+  const waits = skippedMs > MAX_LEAD_MS && skippedMs <= Math.max(MAX_WAIT_MS, windowMs);
+  return {
+    physical: Math.max(windowEnd, wallMs + offsetMs),
+    logical: 0,
+    limit: 0,
+    wanted: 0,
+    extraMs: 0,
+    offsetMs,
+    followed: now,
+    heldUntilMs: waits ? now.monotonicMs + skippedMs - 0.9 * MAX_LEAD_MS : -Infinity,
+  };
 }
 
 /**
+ * Whether a clock that was behind has been put right by a step forwards, which leaves it
+ * `behindMs` behind. Any other step is time that has passed while the process was stopped or its
+ * machine was suspended.
+ */
+const isCorrection = (stepMs: number, behindMs: number): boolean =>
+  behindMs <= 2 * MAX_LEAD_MS || (stepMs > LONG_STEP_MS && behindMs < stepMs / 10);
+
+/** Moves to the oracle's time, also beyond the stored window. */
+export function follow(oracle: Oracle, now: Now): Oracle {
+  const { physical, followed } = oracle;
+  const wallMs = believed(now.wallMs);
+  const movedMs = wallMs - believed(followed.wallMs);
+  const elapsedMs = Math.max(0, now.monotonicMs - followed.monotonicMs);
+  let { offsetMs } = oracle;
+  if (movedMs - elapsedMs > MAX_LEAD_MS) {
+    if (isCorrection(movedMs, physical + elapsedMs - wallMs)) offsetMs = 0;
+  } else if (movedMs > 0) offsetMs = Math.max(0, offsetMs - Math.min(movedMs, elapsedMs) * SLEW);
+  if (physical - wallMs - offsetMs > MAX_LEAD_MS && now.monotonicMs >= oracle.heldUntilMs)
+    offsetMs = physical - wallMs + (movedMs < 0 ? Math.floor(elapsedMs) : 0);
+  return at(oracle, now, offsetMs);
+}
+
+/** As `follow`, for a clock that a test may set: time passes exactly when it moves forwards. */
+export function followExactly(oracle: Oracle, now: Now): Oracle {
+  const backMs = believed(oracle.followed.wallMs) - believed(now.wallMs);
+  return at(oracle, now, oracle.offsetMs + Math.max(0, backMs));
+}
+
+function at(oracle: Oracle, now: Now, offsetMs: number): Oracle {
+  const physical = Math.max(oracle.physical, believed(now.wallMs + Math.ceil(offsetMs)));
+  const logical = physical === oracle.physical ? oracle.logical : 0;
+  return withTime(oracle, physical, logical, offsetMs, now);
+}
+
+export const holdUntil = (oracle: Oracle, untilMs: number): Oracle =>
+  untilMs <= oracle.heldUntilMs ? oracle : { ...oracle, heldUntilMs: untilMs };
+
+/** How far the oracle is ahead of a wall clock, by default the one that it follows. */
+export const leadMs = (oracle: Oracle, now: Now = oracle.followed): number =>
+  oracle.physical - believed(now.wallMs);
+
+/**
  * The window to propose now: the first one, or the next where more than half of the last is used
- * up.
+ * up. It ends `windowMs` after the oracle's time, so that repeated starts do not add up.
  */
 export function nextWindow(
   oracle: Oracle,
   windowMs: number,
 ): { readonly oracle: Oracle; readonly limit: number } | undefined {
   assert(windowMs >= 2, "a window has room for a grant");
-  const limit = oracle.physical + windowMs;
-  if (oracle.wanted !== oracle.limit || limit - oracle.limit <= windowMs / 2) return undefined;
-  return { oracle: withWindow(oracle, oracle.limit, limit), limit };
+  const aheadMs = leadMs(oracle) - Math.ceil(oracle.offsetMs);
+  const lengthMs = Math.min(windowMs, Math.max(windowMs - aheadMs, MIN_WINDOW_MS)) + oracle.extraMs;
+  const limit = oracle.physical + lengthMs;
+  if (oracle.wanted !== oracle.limit || limit - oracle.limit <= lengthMs / 2) return undefined;
+  return { oracle: { ...oracle, wanted: limit }, limit };
 }
 
-/**
- * The length of the next window. The next leader begins at its end. An oracle that is ahead of the
- * wall clock therefore reserves no more than half of the `ledMs` that it has led, so that repeated
- * starts do not add up. One that follows a step reserves the step as well.
- */
-export function windowLength(oracle: Oracle, now: Now, windowMs: number, ledMs: number): number {
-  const fromClock = windowMs - leadMs(oracle, now);
-  if (isStepDue(oracle, now)) return fromClock;
-  return Math.min(windowMs, Math.max(fromClock, Math.floor(ledMs / 2), MIN_WINDOW_MS));
-}
-
-/** How far the oracle is ahead of the wall clock; negative if it is behind. */
-export const leadMs = (oracle: Oracle, now: Now): number => oracle.physical - believed(now.wallMs);
-
-export const isBehind = (oracle: Oracle, now: Now): boolean => -leadMs(oracle, now) > BEHIND_MS;
-
-/**
- * Jumps to a wall clock that has stayed far ahead, as far as the stored window allows. The oracle
- * cannot go back, so a larger step must last longer: a wrong clock may be put right meanwhile.
- */
-export function followStep(oracle: Oracle, now: Now): Oracle {
-  if (isStepDue(oracle, now))
-    return advanceTo(oracle, Math.min(believed(now.wallMs), oracle.limit - 1));
-  const lags = isBehind(oracle, now);
-  if (lags === (oracle.behindSinceMs !== undefined)) return oracle;
-  return { ...oracle, behindSinceMs: lags ? now.monotonicMs : undefined };
-}
-
-function isStepDue(oracle: Oracle, now: Now): boolean {
-  const stepMs = -leadMs(oracle, now);
-  if (oracle.behindSinceMs === undefined || stepMs <= BEHIND_MS) return false;
-  return now.monotonicMs - oracle.behindSinceMs >= Math.max(BEHIND_MS, stepMs / STEP_WAIT_RATIO);
-}
-
-/** A window of this leadership is stored. */
-export function withLimit(oracle: Oracle, limit: number): Oracle {
+/** A window of this leadership is stored. Windows grow until they outlast a slow disk. */
+export function withLimit(oracle: Oracle, limit: number, now: Now, windowMs: number): Oracle {
   assert(limit <= oracle.wanted, "a window was asked for before it is stored");
-  return withWindow(oracle, Math.max(oracle.limit, limit), oracle.wanted);
+  const leftMs = limit - oracle.physical - (now.monotonicMs - oracle.followed.monotonicMs);
+  let { extraMs } = oracle;
+  if (leftMs <= 0) extraMs = Math.min(2 * extraMs + windowMs, MAX_EXTRA_MS);
+  else if (leftMs > extraMs + windowMs / 2) extraMs = 0;
+  return { ...oracle, limit: Math.max(oracle.limit, limit), extraMs };
 }
 
 /** The proposal of a window was dropped, so that it must be made again. */
-export function withoutProposal(oracle: Oracle): Oracle {
-  return withWindow(oracle, oracle.limit, oracle.limit);
-}
-
-/**
- * Follows the wall clock. It never goes back with it, and runs at most twice as fast as the
- * monotonic clock, so that a clock that leaps ahead and is put right again leaves little behind.
- * What is left it loses by running at half speed: it must not stand still for long, as the life of
- * locks is told by it.
- */
-export function follow(oracle: Oracle, now: Now): Oracle {
-  const wallMs = believed(now.wallMs);
-  const room = oracle.limit - 1 - oracle.physical;
-  const behind = Math.min(wallMs - oracle.physical, room);
-  const elapsed = now.monotonicMs - oracle.followedMs;
-  const isFarAhead = oracle.physical - wallMs > AHEAD_MS;
-  const due = isFarAhead ? Math.min(elapsed / 2, room) : Math.min(behind, 2 * elapsed);
-  const advance = Math.floor(due);
-  if (advance <= 0) {
-    if (behind > 0) return oracle;
-    // A millisecond of credit: the two clocks do not turn over at the same instant.
-    const followedMs = Math.max(oracle.followedMs, now.monotonicMs - 1);
-    if (followedMs === oracle.followedMs) return oracle;
-    return withTime(oracle, oracle.physical, oracle.logical, followedMs);
-  }
-  return withTime(oracle, oracle.physical + advance, 0, now.monotonicMs);
-}
+export const withoutProposal = (oracle: Oracle): Oracle => ({ ...oracle, wanted: oracle.limit });
 
 /** Moves forward to `physical`. Grants wait until a window beyond it is stored. */
 export function advanceTo(oracle: Oracle, physical: number): Oracle {
   if (physical <= oracle.physical) return oracle;
-  return withTime(oracle, physical, 0, oracle.followedMs);
+  return withTime(oracle, physical, 0, oracle.offsetMs, oracle.followed);
 }
 
-/** Grants `count` timestamps, or undefined where the stored window has no room for them yet. */
+/**
+ * Grants `count` timestamps, or undefined while the oracle is held or the stored window has no room
+ * for them. The oracle must have followed the clock.
+ */
 export function grant(
   oracle: Oracle,
   count: number,
 ): { readonly oracle: Oracle; readonly granted: Granted } | undefined {
   assert(Number.isSafeInteger(count) && count > 0 && count < LOGICAL_END, "a grant fits one ms");
+  if (oracle.followed.monotonicMs < oracle.heldUntilMs) return undefined;
   const fits = oracle.logical + count < LOGICAL_END;
   const physical = fits ? oracle.physical : oracle.physical + 1;
   const logical = fits ? oracle.logical + count : count;
   if (physical >= oracle.limit) return undefined;
-  const next = withTime(oracle, physical, logical, oracle.followedMs);
+  const next = withTime(oracle, physical, logical, oracle.offsetMs, oracle.followed);
   return { oracle: next, granted: { physical, logical } };
 }
 
 /** The reading of a wall clock as far as it can be one. */
-function believed(wallMs: number): number {
+export function believed(wallMs: number): number {
   return wallMs > 0 ? Math.min(Math.floor(wallMs), LAST_BELIEVED_MS) : 0;
 }

@@ -44,6 +44,8 @@ import { notifyWatches, onStream, tickWatches } from "./etcd/watch-streams.ts";
 import { onKeyspaceOrder, preAllocate } from "./keyspaces/admin.ts";
 import { recordMarks } from "./recovery/old-copies.ts";
 import { answerRemovals } from "./admin/removals.ts";
+import { followClock, reportClocks } from "./clock.ts";
+import { sendClock } from "./member-clocks.ts";
 import { accessProblem } from "./calls/access.ts";
 
 export interface Step {
@@ -75,6 +77,8 @@ function handle(turn: Turn, input: PlacementInput): void {
       else if (turn.draft.opened) seekPeer(turn);
       checkRemoved(turn, turn.draft.catalog.peers);
       if (isJoined(turn)) announcePeers(turn);
+      if (isJoined(turn)) sendClock(turn);
+      reportClocks(turn);
       tickSending(turn);
       tickReceiving(turn);
       promoteLearner(turn);
@@ -120,6 +124,7 @@ function settle(turn: Turn): void {
   for (;;) {
     pump(turn);
     handleSnapshotEvents(turn);
+    followClock(turn);
     serve(turn);
     attend(turn);
     proposeLevel(turn);

@@ -31,6 +31,8 @@ export type PlacementMessage =
   | (BetweenPeers & { readonly type: "raft"; readonly message: RaftMessage })
   | CatalogChunk
   | CatalogAck
+  /** The sender's wall clock (`member-clocks.ts`). */
+  | { readonly type: "clock"; readonly wallMs: number }
   /** A snapshot whose catalog fits in one chunk. */
   | (BetweenPeers & {
       readonly type: "snapshot";

@@ -52,21 +52,21 @@ export function inventoryPage(
     concurrency,
   } = state.timestamps;
   const oracleMs = sample === undefined ? 0 : sample.ms + now.monotonicMs - sample.askedAt;
+  const recordedMs = Math.max(
+    1,
+    page.latestMs,
+    state.pd.marks.last?.windowEnd ?? 0,
+    issuedMs(concurrency.maxTs),
+  );
   return {
     ...page,
     clusterId: identity.cluster,
     store: describeStore({ settings: state.config, pd: state.pd, store: identity.store }),
     featureLevel: state.storage.log.level,
     maxId: Math.max(page.maxId, identity.store),
-    latestMs: Math.ceil(
-      Math.max(
-        page.latestMs,
-        state.pd.marks.last?.windowEnd ?? 0,
-        now.wallMs,
-        oracleMs,
-        issuedMs(concurrency.maxTs),
-      ),
-    ),
+    latestMs: Math.ceil(Math.max(recordedMs, now.wallMs, oracleMs)),
+    recordedMs,
+    oracleMs: Math.ceil(oracleMs),
     synced: sample !== undefined && safePoint !== undefined,
     txnSafePoint: [...state.keyspaceSafePoints.values()].reduce(
       (a, b) => maxTimestamp(a, b),
@@ -81,6 +81,7 @@ function replicaPage({ replicas, wire }: StoreState, from: Key): StoreInventory 
   const regions: Region[] = [];
   let maxId = 0;
   let latestMs = 0;
+  let lastExpiryMs = 0;
   let work = 0;
   const first = from.length === 8 ? readSafeU64(keyToBytes(from), 0) : undefined;
   for (const [id, { region, peer, raft, applied }] of idMap.entries(replicas.byId, first)) {
@@ -89,6 +90,7 @@ function replicaPage({ replicas, wire }: StoreState, from: Key): StoreInventory 
         regions,
         maxId,
         latestMs,
+        lastExpiryMs,
         next: (REPLICAS_START + idKey(id)) as Key,
       });
     if (isInitialized(region)) regions.push(region);
@@ -103,14 +105,16 @@ function replicaPage({ replicas, wire }: StoreState, from: Key): StoreInventory 
       const read = type === "normal" && data.length > 0 ? readEntry(data, wire) : undefined;
       const entry = read?.ok === true ? read.value : undefined;
       for (const operation of entry?.type === "write" ? entry.operations : []) {
-        if (operation.type === "put")
-          latestMs = Math.max(latestMs, recordMs(operation.cf, operation.key, operation.value));
+        if (operation.type !== "put") continue;
+        const { cf, key, value } = operation;
+        latestMs = Math.max(latestMs, recordMs(cf, key, value));
+        lastExpiryMs = Math.max(lastExpiryMs, expiryMs(cf, key, value) ?? 0);
       }
     }
   }
   for (const [, { region, peer }] of tree.entries(replicas.tombstones))
     maxId = Math.max(maxId, region, peer);
-  return StoreInventory.make({ regions, maxId, latestMs });
+  return StoreInventory.make({ regions, maxId, latestMs, lastExpiryMs });
 }
 
 function recordPage(
@@ -125,11 +129,20 @@ function recordPage(
     upper: EMPTY_KEY,
   });
   let latestMs = 0;
-  for (cursor.seek(from); cursor.valid; cursor.next())
-    latestMs = Math.max(latestMs, recordMs(cf, cursor.key, cursor.value));
+  let lastExpiryMs = 0;
+  /** The key whose newest value has been seen. */
+  let seen: Key | undefined;
+  for (cursor.seek(from); cursor.valid; cursor.next()) {
+    const { key, value } = cursor;
+    latestMs = Math.max(latestMs, recordMs(cf, key, value));
+    const expiresAtMs = keyOfVersion(key) === seen ? undefined : expiryMs(cf, key, value);
+    if (expiresAtMs === undefined) continue;
+    lastExpiryMs = Math.max(lastExpiryMs, expiresAtMs);
+    if (cf === "write") seen = keyOfVersion(key);
+  }
   const following = cf === "lock" ? "w" : "";
   const next = budget.stoppedAt === undefined ? following : cf.charAt(0) + budget.stoppedAt;
-  return StoreInventory.make({ latestMs, next: next as Key });
+  return StoreInventory.make({ latestMs, lastExpiryMs, next: next as Key });
 }
 
 /** The physical part of a record's newest timestamp; 0 for raw data, which any family may hold. */
@@ -146,6 +159,19 @@ function recordMs(cf: ColumnFamily, key: Key, value: Uint8Array): number {
   if (cf !== "write" || decodeKey(keyOfVersion(key)) === undefined || !decodeWrite(value).ok)
     return 0;
   return issuedMs(timestampOfVersion(key) ?? ZERO_TIMESTAMP);
+}
+
+/** When a record's value expires, 0 for never; undefined if it neither puts nor deletes one. */
+function expiryMs(cf: ColumnFamily, key: Key, value: Uint8Array): number | undefined {
+  if (cf === "lock" && decodeKey(key) !== undefined) {
+    const decoded = decodeLock(value);
+    return decoded.ok ? holdersOf(decoded.lock)[0]?.expiresAtMs : undefined;
+  }
+  if (cf !== "write" || decodeKey(keyOfVersion(key)) === undefined) return undefined;
+  const decoded = decodeWrite(value);
+  if (!decoded.ok) return undefined;
+  const { type, expiresAtMs } = decoded.write;
+  return type === "put" || type === "delete" ? expiresAtMs : undefined;
 }
 
 const issuedMs = (ts: Timestamp): number => (ts < MAX_ISSUED ? physicalOf(ts) : 0);

@@ -4,7 +4,7 @@
  * once. Locks, errors and waits for the disk are left to a step.
  */
 import type { Key } from "../base/bytes.ts";
-import type { Timestamp } from "../base/timestamp.ts";
+import { type Timestamp, ZERO_TIMESTAMP } from "../base/timestamp.ts";
 import * as tree from "../base/tree.ts";
 import { raise } from "../concurrency/concurrency.ts";
 import { get } from "../mvcc/command/get.ts";
@@ -23,10 +23,44 @@ import { DEFAULT_STORE } from "./defaults.ts";
 import type { StoreState } from "./state.ts";
 
 /**
- * The value is a view of stored bytes. Before the next step, the caller must raise `max_ts` to
- * `version` with `withMaxTs`, or a later commit could fall below the read.
+ * Keeps later commits above the local reads. A read must be at or below a timestamp that the oracle
+ * has issued, and the store raises `max_ts` to that timestamp before its next step. It is mutable,
+ * so that a read does not copy the store's state.
  */
-export function getLocally(
+export class LocalReader {
+  #issuedTs: Timestamp = ZERO_TIMESTAMP;
+
+  /** The oracle has issued `ts`. */
+  noteIssued(ts: Timestamp): void {
+    if (ts > this.#issuedTs) this.#issuedTs = ts;
+  }
+
+  /** False if a read at `version` needs a newer timestamp from the oracle first. */
+  covers(version: Timestamp): boolean {
+    return version <= this.#issuedTs;
+  }
+
+  /** The value is a view of stored bytes. */
+  get(
+    state: StoreState,
+    nowMs: number,
+    tables: TableCache,
+    key: Key,
+    version: Timestamp,
+  ): GetResponse | undefined {
+    return this.covers(version) ? getLocally(state, nowMs, tables, key, version) : undefined;
+  }
+
+  /** The state with which the next step must begin. */
+  beforeStep(state: StoreState): StoreState {
+    const { timestamps } = state;
+    if (this.#issuedTs <= timestamps.concurrency.maxTs) return state;
+    const concurrency = raise(timestamps.concurrency, this.#issuedTs);
+    return { ...state, timestamps: { ...timestamps, concurrency } };
+  }
+}
+
+function getLocally(
   state: StoreState,
   nowMs: number,
   tables: TableCache,
@@ -54,11 +88,3 @@ const servesReads = (replica: Replica | undefined, nowMs: number): boolean =>
   !replica.region.isInFlashback &&
   !isDetached(replica) &&
   canReadLocally(replica.raft, nowMs);
-
-/** The oracle must have issued `ts`. */
-export function withMaxTs(state: StoreState, ts: Timestamp): StoreState {
-  const { timestamps } = state;
-  if (ts <= timestamps.concurrency.maxTs) return state;
-  const concurrency = raise(timestamps.concurrency, ts);
-  return { ...state, timestamps: { ...timestamps, concurrency } };
-}

@@ -178,6 +178,7 @@ function connect(
   const ports: Ports = {
     transport: metrics?.measured(transport) ?? transport,
     clock,
+    wallMs: () => Date.now(),
     random: chance,
     log: metrics === undefined ? log : tell,
     warn,

@@ -20,7 +20,7 @@ const HEARTBEAT_MS = 1;
 /** The default would be more than a small machine has. */
 const MEMORY_RESERVE_BYTES = 64 << 20;
 
-export function memberConfig(): PlacementConfig {
+export function memberConfig(inMemory: boolean): PlacementConfig {
   // A member's id is a digest of its name, so `pd-server` needs no flag to adopt the directory.
   const id = memberId(DEFAULT_NAME);
   return {
@@ -33,6 +33,7 @@ export function memberConfig(): PlacementConfig {
     // A start reads the whole log.
     storage: { ...DEFAULT_CONFIG.storage, segmentBytes: 64 << 10 },
     maxReplicas: 1,
+    allowsFakeClock: inMemory,
   };
 }
 

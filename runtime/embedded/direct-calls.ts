@@ -2,7 +2,7 @@
 import type { Key } from "../../engine/base/bytes.ts";
 import { composeTimestamp, type Timestamp } from "../../engine/base/timestamp.ts";
 import type { Direct, DirectCalls } from "../../engine/client/ports.ts";
-import { grantLocally, withOracleAtClock } from "../../engine/placement/local-timestamp.ts";
+import { grantLocally } from "../../engine/placement/local-timestamp.ts";
 import type { GetResponse } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { MemberHost } from "../node/member-host.ts";
 import type { StoreHost } from "../node/store-host.ts";
@@ -15,16 +15,13 @@ export class LocalDirectCalls implements DirectCalls {
   readonly #store: StoreHost;
   readonly #slices: TimeSlices;
   readonly #calls: LocalTransport["calls"];
-  readonly #followsClockSteps: boolean;
 
   constructor(
     member: MemberHost,
     store: StoreHost,
     slices: TimeSlices,
     calls: LocalTransport["calls"],
-    followsClockSteps: boolean,
   ) {
-    this.#followsClockSteps = followsClockSteps;
     this.#member = member.driver;
     this.#store = store;
     this.#slices = slices;
@@ -56,7 +53,7 @@ export class LocalDirectCalls implements DirectCalls {
   }
 
   #get(nowMs: number, key: Key, version: Timestamp): GetResponse | undefined {
-    if (version > this.#store.issuedTs) this.#grant(nowMs);
+    if (!this.#store.reader.covers(version)) this.#grant(nowMs);
     const response = this.#store.get(nowMs, key, version);
     return response && copyOfGet(response);
   }
@@ -65,11 +62,12 @@ export class LocalDirectCalls implements DirectCalls {
     const member = this.#member;
     if (member.isStopped) return undefined;
     const now = { monotonicMs, wallMs: Date.now() };
-    if (this.#followsClockSteps) member.replaceState(withOracleAtClock(member.state, now));
     const result = grantLocally(member.state, now);
     if (result === undefined) return undefined;
     member.replaceState(result.state);
     const { physical, logical } = result.granted;
-    return (this.#store.issuedTs = composeTimestamp(physical, logical));
+    const issued = composeTimestamp(physical, logical);
+    this.#store.reader.noteIssued(issued);
+    return issued;
   }
 }

@@ -67,6 +67,7 @@ const OPEN_RULES: OptionRules = {
   log: rule("a function", (value) => typeof value === "function", "logger"),
 };
 
+const wallMs = (): number => Date.now();
 const warn = (message: string): void => process.emitWarning(message, "RutileWarning");
 
 /**
@@ -116,7 +117,7 @@ export async function open(
   });
   if (typeof nodes === "string") throw new ClientError("refused", nodes);
   const { transport, direct, endpoints } = nodes;
-  const ports = { transport, direct, clock, random: chance, log: undefined, warn };
+  const ports = { transport, direct, clock, wallMs, random: chance, log: undefined, warn };
   const stop = (): Promise<void> => nodes.stop();
   return databaseOf({ ports, endpoints, keyspace: undefined, ending, backUp, stop });
 }

@@ -94,7 +94,7 @@ async function openNodes(options: NodesOptions, disks: NodeDisk[]): Promise<Loca
     opened.disk.readInProcess();
     disks.push(opened.disk);
   }
-  const openedMember = openMember(disks[0]!, memberConfig());
+  const openedMember = openMember(disks[0]!, memberConfig(inMemory));
   if (typeof openedMember === "string") return openedMember;
   const config = storeConfig(inMemory ? undefined : directory, memoryBytes, gcLifeTimeMs);
   const openedStore = openStore(disks[1]!, config);
@@ -148,7 +148,7 @@ class LocalNodes implements Nodes {
     });
     this.transport = this.#newTransport();
     const { calls } = this.transport;
-    this.direct = new LocalDirectCalls(this.#member, this.#store, slices, calls, options.inMemory);
+    this.direct = new LocalDirectCalls(this.#member, this.#store, slices, calls);
     this.#ticker = new Ticker(
       openedStore.state.config.tickMs,
       () => {

@@ -3,8 +3,8 @@
  * waits for its heartbeats.
  */
 
-/** Less than half of the oracle's window, so that no timestamp waits for the next one. */
-const IDLE_TICK_MS = 1000;
+/** Less than the oracle's window, so that a timestamp rarely waits for the next one. */
+const IDLE_TICK_MS = 900;
 /** The database is idle after so many ticks without work. */
 const IDLE_AFTER_TICKS = 10;
 

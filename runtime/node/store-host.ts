@@ -5,7 +5,7 @@
 import { unreachable } from "../../engine/base/assert.ts";
 import type { Key } from "../../engine/base/bytes.ts";
 import type { Ticket } from "../../engine/base/ids.ts";
-import { type Timestamp, ZERO_TIMESTAMP } from "../../engine/base/timestamp.ts";
+import type { Timestamp } from "../../engine/base/timestamp.ts";
 import type { EvalPorts } from "../../engine/coprocessor/expression/ports.ts";
 import type { GetResponse } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { PdCall, StoreStreamCall, TikvCall } from "../../engine/protocol/services.ts";
@@ -66,8 +66,7 @@ export class StoreHost {
   readonly requests: Requests;
   readonly streams: Streams<StoreStreamCall> = new Streams((input) => this.driver.push(input));
   readonly jobs: JobRunner;
-  /** The last timestamp that an oracle in this process has issued. Each step begins above it. */
-  issuedTs: Timestamp = ZERO_TIMESTAMP;
+  readonly reader: engine.LocalReader = new engine.LocalReader();
   readonly #tables: TableCache;
   readonly #disk: NodeDisk;
   readonly #options: StoreHostOptions;
@@ -83,7 +82,7 @@ export class StoreHost {
     this.driver = createDriver<StoreState, StoreInput, StoreEffect>({
       machine: {
         step: (before, now, inputs) =>
-          engine.step(engine.withMaxTs(before, this.issuedTs), now, tables, inputs, coprocessor),
+          engine.step(this.reader.beforeStep(before), now, tables, inputs, coprocessor),
       },
       state,
       effects,
@@ -123,11 +122,11 @@ export class StoreHost {
     this.driver.start();
   }
 
-  /** See `getLocally`. */
+  /** See `LocalReader`. */
   get(nowMs: number, key: Key, version: Timestamp): GetResponse | undefined {
-    if (version > this.issuedTs || this.driver.isStopped) return undefined;
+    if (this.driver.isStopped) return undefined;
     try {
-      return engine.getLocally(this.driver.state, nowMs, this.#tables, key, version);
+      return this.reader.get(this.driver.state, nowMs, this.#tables, key, version);
     } catch (error) {
       this.#fail(error);
       return undefined;

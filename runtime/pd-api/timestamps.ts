@@ -2,11 +2,22 @@
  * Moves the timestamp oracle forward, as BR does before it restores versions of another cluster.
  */
 import { MAX_TIMESTAMP, physicalOf, Timestamp } from "../../engine/base/timestamp.ts";
+import { earlyExpiry } from "../../engine/client/backup/early-expiry.ts";
+import { Cluster, type KeySpace } from "../../engine/client/cluster.ts";
+import { ClientError } from "../../engine/client/errors.ts";
+import { Ending } from "../../engine/client/signals.ts";
+import { membersOf } from "../../engine/placement/index.ts";
 import * as pdpb from "../../engine/protocol/gen/pdpb.ts";
+import { chance, MonotonicClock } from "../client/clock.ts";
+import { GrpcTransport } from "../client/transport.ts";
+import { clientTls } from "../network/tls.ts";
 import { json } from "../http/server.ts";
 import { leaderContext, outcomePage } from "./context.ts";
 import type { ApiContext, Resource } from "./context.ts";
 import { boolean, expected, fieldsOf, string } from "./input.ts";
+
+/** Less than BR waits for an answer. */
+const SEARCH_MS = 20_000;
 
 export function timestampRoutes(api: ApiContext): Resource {
   return {
@@ -23,6 +34,14 @@ export function timestampRoutes(api: ApiContext): Resource {
       if (!keepsLarger && physical < leadership.oracle.physical) {
         return json("the specified ts is smaller than now", 403);
       }
+      const mayExpire = boolean(fields["allow-early-expiry"] ?? false, "allow-early-expiry");
+      const isAhead = catalog.bootstrapped && physical > leadership.oracle.physical;
+      const loss = isAhead && !mayExpire ? await lossOf(api, physical) : undefined;
+      if (loss !== undefined)
+        return json(
+          `${loss}. Wait that long, or send this request with "allow-early-expiry": true`,
+          400,
+        );
       const problem = await api.call({
         method: "SyncMaxTS",
         request: pdpb.SyncMaxTSRequest.make({
@@ -33,4 +52,29 @@ export function timestampRoutes(api: ApiContext): Resource {
       return outcomePage(problem, "Reset ts successfully.");
     },
   };
+}
+
+/** Asks the stores, as a client of the cluster. */
+async function lossOf(
+  { driver, members, tls }: ApiContext,
+  toMs: number,
+): Promise<string | undefined> {
+  const endpoints = membersOf(driver.state)
+    .flatMap(({ name }) => members.clientUrls(name))
+    .map((url) => url.replace(/^https?:\/\//, ""));
+  const [transport, clock] = [new GrpcTransport(tls && clientTls(tls)), new MonotonicClock()];
+  const ports = { transport, clock, random: chance, log: undefined };
+  const connect = (space: KeySpace, keyspace: string | undefined): Cluster =>
+    new Cluster(ports, endpoints, space, keyspace);
+  const stop = new Ending();
+  void clock.sleep(SEARCH_MS, undefined).then(() => stop.abort());
+  try {
+    return await earlyExpiry({ connect, stop, timeoutMs: SEARCH_MS }, toMs);
+  } catch (error) {
+    if (!(error instanceof ClientError)) throw error;
+    return `values may expire too early, and the search for them did not end: ${error.message}`;
+  } finally {
+    transport.close();
+    clock.close();
+  }
 }

@@ -17,6 +17,7 @@ import type {
 import type { PdCall, TikvCall, TikvReply } from "../../engine/protocol/services.ts";
 import type { StoreState } from "../../engine/store/index.ts";
 import type { StoreConfig, StoreInput, StoreMessage } from "../../engine/store/types.ts";
+import type { LocalReader } from "../../engine/store/local-reader.ts";
 import type { TableCache } from "../../engine/storage/table/cache.ts";
 import type { Clock } from "../clock/clock.ts";
 import type { Decisions } from "../decisions/decisions.ts";
@@ -155,6 +156,8 @@ export interface StoreMachine extends Process {
   /** The cache of the running process. Observers read through `watched`, which costs no time. */
   tables: TableCache;
   watched: TableCache;
+  /** Absent until a client has read between the steps of this process. */
+  reader?: LocalReader | undefined;
   /** Absent in a run whose reads are not timed. */
   timedReads?: TimedReads;
   /** For how many replicas each one pays with its steps and Raft messages; normally 1. */

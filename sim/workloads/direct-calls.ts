@@ -2,10 +2,10 @@
  * The direct calls of an embedded database, in a cluster of any shape. The client reaches into any
  * running node between its steps, so that node alone must know whether it may answer.
  */
-import { composeTimestamp } from "../../engine/base/timestamp.ts";
+import { composeTimestamp, type Timestamp } from "../../engine/base/timestamp.ts";
 import type { DirectCalls, Ports } from "../../engine/client/ports.ts";
 import { grantLocally } from "../../engine/placement/local-timestamp.ts";
-import { getLocally, withMaxTs } from "../../engine/store/index.ts";
+import { LocalReader } from "../../engine/store/index.ts";
 import { timestampProblem } from "../checkers/published/allocators.ts";
 import { publishedOf } from "../checkers/published/state.ts";
 import { verify } from "../checkers/published/step.ts";
@@ -20,29 +20,32 @@ export function withDirectCalls(world: World, ports: Ports): Ports {
   if (ports.replaysLevel3 === true) return ports;
   const candidates = <T extends { readonly status: string }>(nodes: readonly T[]): readonly T[] =>
     ports.random.next() < DIRECT_SHARE ? nodes.filter(({ status }) => status === "up") : [];
+  const timestamp = (): Timestamp | undefined => {
+    for (const machine of candidates(world.members)) {
+      const now = readClock(machine.clock, world.timeUs);
+      const result = machine.state && grantLocally(machine.state, now);
+      if (result === undefined) continue;
+      machine.state = result.state;
+      const { physical, logical } = result.granted;
+      const problem = timestampProblem({ world, after: result.state }, physical, logical, 1);
+      verify({ world, machine }, "allocator bounds", problem);
+      return composeTimestamp(physical, logical);
+    }
+    return undefined;
+  };
   const direct: DirectCalls = {
-    timestamp() {
-      for (const machine of candidates(world.members)) {
-        const now = readClock(machine.clock, world.timeUs);
-        const result = machine.state && grantLocally(machine.state, now);
-        if (result === undefined) continue;
-        machine.state = result.state;
-        const { physical, logical } = result.granted;
-        const problem = timestampProblem({ world, after: result.state }, physical, logical, 1);
-        verify({ world, machine }, "allocator bounds", problem);
-        return composeTimestamp(physical, logical);
-      }
-      return undefined;
-    },
+    timestamp,
     get(key, version) {
-      if (version > publishedOf(world).issuedTs) return undefined;
       for (const machine of candidates(world.stores)) {
         const { state, tables, clock } = machine;
         if (state === undefined) continue;
         const { monotonicMs } = readClock(clock, world.timeUs);
-        const response = getLocally(state, monotonicMs, tables, key, version);
+        const reader = (machine.reader ??= new LocalReader());
+        const issued = reader.covers(version) ? undefined : timestamp();
+        // Members that have lost their disks are another cluster's oracle.
+        if (issued === publishedOf(world).issuedTs) reader.noteIssued(issued);
+        const response = reader.get(state, monotonicMs, tables, key, version);
         if (response === undefined) continue;
-        machine.state = withMaxTs(state, version);
         reached(world, "direct get served");
         return response;
       }

@@ -361,6 +361,11 @@ test("PD moves its oracle and takes temporary settings, and a store names its im
   const ahead = (await client.timestamp()) + (60_000n << 18n) + 5n;
   assert.is(await post("admin/reset-ts", { tso: String(ahead) }), 200);
   assert.ok((await client.timestamp()) > ahead);
+  await client.put("session", "v", { expireInMs: 1_800_000 });
+  const later = String(ahead + (60_000n << 18n));
+  assert.is(await post("admin/reset-ts", { tso: later }), 400);
+  assert.is(await post("admin/reset-ts", { tso: later, "allow-early-expiry": true }), 200);
+  await client.delete("session");
   assert.is(await post("admin/reset-ts", { tso: "1" }), 403);
   assert.is(await post("admin/reset-ts", { tso: "1", "force-use-larger": true }), 200);
   for (const tso of [String(ahead * 2n), String(2n ** 64n), "soon", 1]) {

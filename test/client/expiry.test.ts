@@ -73,6 +73,9 @@ test("a serializable transaction conflicts if what it read expires before its co
       [false, "s", (t) => t.get("s")],
       [false, "s", (t) => t.batchGet(["s"])],
       [false, "other", (t) => t.scan({ prefix: "s" }).next()],
+      [false, "s", (t) => t.scan({ start: "s", limit: 1 }).next()],
+      [false, "s", (t) => t.scan({ end: "s\0", reverse: true }).next()],
+      [true, "s", (t) => t.scan({ start: "s", keysOnly: true }).next()],
       [true, "s", (t) => t.getForUpdate("s")],
     ];
     for (const [pessimistic, written, read] of cases) {

@@ -173,6 +173,8 @@ test("keyspaces separate raw data with TTL and transactional data", async () => 
     await ctl(`get k ${plain} --keyspace DEFAULT`, 1);
     await ctl(`delete k --raw ${shop}`);
     await ctl(`get k --raw ${shop}`, 1);
+    assert.match(await ctl(`ttl k ${shop}`), /^3[56]\d\ds\n$/);
+    await ctl(`ttl k --raw ${shop}`, 1);
     assert.match(await ctl(`get k ${plain} --keyspace none`, 4), "none");
     assert.match(await ctl("health --pd " + v2.pd, 3), "may not use TLS");
     assert.match(await ctl(`health ${plain}`, 1), /^degraded\n.*too few replicas/s);

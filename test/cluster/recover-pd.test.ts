@@ -108,6 +108,24 @@ test("directories of release 0.1.0 are recovered, also when timestamps are ahead
     assert.is(await swap(pd, "lock/secondary", "3"), "2");
   }));
 
+test("a recovery that would shorten the life of a value needs a flag", () =>
+  withNodes(async (nodes) => {
+    const members = await nodes.founders(["pd"]);
+    const [pd, store] = [members[0]!, await nodes.store("a", members, FAST_STORE)];
+    await Promise.all(nodes.all.map((node) => node.launch()));
+    const { client, close } = connectTxn([pd.address]);
+    try {
+      await client.put("session", "v", { expireInMs: 3_600_000 });
+      await restartEmpty(members);
+      const ahead = `--min-timestamp=${BigInt(Date.now() + 600_000) << 18n}`;
+      assert.match(await recoverPd(pd, [store], ahead), /^4 .*s ahead.*--allow-early-expiry/s);
+      assert.match(await recoverPd(pd, [store], ahead, "--allow-early-expiry"), /^0 /);
+      assert.is(textOf(await client.get("session")), "v");
+    } finally {
+      close();
+    }
+  }));
+
 test("a keyspace that is created again has its data", () =>
   withNodes(async (nodes) => {
     const pd = await nodes.member("pd", '[keyspace]\npre-alloc = ["shop"]\n');

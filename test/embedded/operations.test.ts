@@ -44,6 +44,18 @@ test("a database runs while timers and clocks are fake", async () => {
   });
 });
 
+test("values live as long as was asked under frozen, suspended and wrong clocks", async () => {
+  const program = fileURLToPath(new URL("clocks.js", import.meta.url));
+  const { status, output } = await runNode(scratch(), [program]);
+  const [exact, warning] = ["frozen true false", "is N s ahead"];
+  assert.equal(output.split("\n"), [
+    ...[exact, exact, warning, exact, "suspended: new"],
+    ...[warning, "set back, 0 minutes later: new", warning, "set back, 6 minutes later: new"],
+    ...[warning, "set back, 8 minutes later: none"],
+  ]);
+  assert.is(status, 0);
+});
+
 test("a backup holds the commits up to its timestamp, while writes go on", () =>
   using(":memory:", async (database) => {
     const path = join(scratch(), "backup");

@@ -1,58 +1,155 @@
+/** A value expires when timestamps reach its time. These tests compare that with true time. */
 import * as assert from "uvu/assert";
 import { describeProblems } from "../../engine/base/problems.ts";
+import { Timestamp } from "../../engine/protocol/gen/pdpb.ts";
 import { suite } from "../harness.ts";
 import { bootstrapped, type Cluster } from "./cluster.ts";
 
 const test = suite("placement/clock");
+const [MINUTE, HOUR, DAY] = [60_000, 3_600_000, 86_400_000];
 
-/** How far a new timestamp is ahead of the member's wall clock. */
-function leadMs(cluster: Cluster): number {
-  const { timestamp } = cluster.call("Tso", { count: 1, dcLocation: "" });
-  return timestamp!.physical - cluster.clock(cluster.node(1)).wallMs;
+const timeOf = (cluster: Cluster): number =>
+  cluster.call("Tso", { count: 1, dcLocation: "" }).timestamp!.physical;
+
+/** How far a new timestamp is ahead of the first member's wall clock. */
+const leadMs = (cluster: Cluster): number =>
+  timeOf(cluster) - cluster.clock(cluster.node(1)).wallMs;
+
+function problemsOf(cluster: Cluster): string {
+  const id = cluster.leader();
+  return describeProblems(cluster.stateOf(id).problems, cluster.clock(cluster.node(id))).join();
 }
 
-const problemsOf = (cluster: Cluster): string =>
-  describeProblems(cluster.stateOf(1).problems, cluster.clock(cluster.node(1))).join();
+/**
+ * Takes timestamps before `event` and for 4 s after it. Between any two, they must advance as true
+ * time does. `event` may return the true time that has passed beside the cluster's.
+ */
+function keepsTime(cluster: Cluster, event: () => number | void): void {
+  cluster.run(1500);
+  const errors = [timeOf(cluster) - cluster.nowMs];
+  const skippedMs = event() ?? 0;
+  for (let i = 0; i < 16; i++) {
+    errors.push(timeOf(cluster) - cluster.nowMs - skippedMs);
+    cluster.run(250);
+  }
+  const spreadMs = Math.max(...errors) - Math.min(...errors);
+  assert.ok(spreadMs <= 1000, `a life is wrong by ${spreadMs} ms`);
+}
 
-test("a clock that was a minute slow is followed within seconds", () => {
-  const cluster = bootstrapped();
-  cluster.node(1).wallOffsetMs += 60_000;
-  cluster.run(2000);
-  assert.ok(Math.abs(leadMs(cluster)) < 100);
-  assert.is(problemsOf(cluster), "");
+function step(cluster: Cluster, ms: number): void {
+  for (const node of cluster.nodes) node.wallOffsetMs += ms;
+}
+
+function restart(cluster: Cluster, stepMs: number): void {
+  for (const { id } of cluster.nodes) cluster.crash(id);
+  step(cluster, stepMs);
+  for (const { id } of cluster.nodes) cluster.start(id);
+}
+
+function transfer(cluster: Cluster, to: number): void {
+  cluster.order(cluster.leader(), { type: "transfer_leadership", to: cluster.node(to).id });
+  cluster.until(() => cluster.leader() === to);
+}
+
+const followerOf = (cluster: Cluster): number => (cluster.leader() % 3) + 1;
+
+for (const size of [1, 3]) {
+  test(`time is kept through a pause, a suspension and restarts of ${size} members`, () => {
+    const cluster = bootstrapped(size);
+    keepsTime(cluster, () => {
+      for (const node of cluster.nodes) node.pausedUntilMs = cluster.nowMs + 12_000;
+      cluster.run(12_000);
+    });
+    for (const ms of [2000, 8 * HOUR]) keepsTime(cluster, () => (step(cluster, ms), ms));
+    for (const ms of [0, HOUR]) keepsTime(cluster, () => (restart(cluster, ms), ms));
+    assert.is(problemsOf(cluster), "");
+  });
+
+  test(`time is kept while the clocks of ${size} members are behind, and that is reported`, () => {
+    const cluster = bootstrapped(size);
+    keepsTime(cluster, () => step(cluster, -DAY));
+    assert.match(problemsOf(cluster), /differ from the clock: PD: they are 86\d{3} s ahead/);
+    keepsTime(cluster, () => (step(cluster, HOUR), HOUR));
+    keepsTime(cluster, () => (restart(cluster, 20 * HOUR), 20 * HOUR));
+    keepsTime(cluster, () => restart(cluster, 0));
+  });
+
+  test(`no time passes when the clocks of ${size} members are put right`, () => {
+    const cluster = bootstrapped(size);
+    for (const ms of [8000, 50 * 365 * DAY]) {
+      keepsTime(cluster, () => step(cluster, -ms));
+      keepsTime(cluster, () => step(cluster, ms));
+      assert.is(problemsOf(cluster), "");
+    }
+    restart(cluster, -DAY);
+    timeOf(cluster);
+    keepsTime(cluster, () => restart(cluster, DAY));
+    assert.ok(Math.abs(leadMs(cluster)) < 100);
+  });
+}
+
+test("one wrong clock of three changes nothing, also in a new leader, and is reported", () => {
+  for (const ms of [DAY, -DAY]) {
+    const cluster = bootstrapped(3);
+    const wrong = cluster.node(cluster.leader());
+    keepsTime(cluster, () => void (wrong.wallOffsetMs = ms));
+    assert.match(problemsOf(cluster), `member pd-${wrong.id}: it is 86400 s`);
+    keepsTime(cluster, () => transfer(cluster, followerOf(cluster)));
+    keepsTime(cluster, () => transfer(cluster, wrong.id));
+    keepsTime(cluster, () => restart(cluster, 0));
+    keepsTime(cluster, () => cluster.crash(cluster.leader()));
+  }
 });
 
-test("a step of a day is reported, and leaves little behind if it is put right soon", () => {
-  const cluster = bootstrapped();
-  cluster.node(1).wallOffsetMs += 86_400_000;
-  cluster.run(4000);
-  assert.match(problemsOf(cluster), /differ from the clock: PD: they are 86\d{3} s behind/);
-  cluster.node(1).wallOffsetMs -= 86_400_000;
-  cluster.run(100);
-  assert.ok(leadMs(cluster) < 4200);
-  assert.is(problemsOf(cluster), "");
+test("a new leader waits for the end of a long window", () => {
+  const cluster = bootstrapped(3, 1, { windowMs: 3000 });
+  for (let i = 0; i < 3; i++) keepsTime(cluster, () => transfer(cluster, followerOf(cluster)));
 });
 
-test("a clock that is set back is reported until it has caught up", () => {
-  const cluster = bootstrapped();
-  cluster.node(1).wallOffsetMs -= 8000;
-  cluster.run(4000);
-  assert.match(problemsOf(cluster), /they are 6 s ahead/);
-  cluster.run(3000);
-  assert.is(problemsOf(cluster), "");
+test("time is kept after the oracle was moved ahead, also by the next leader", () => {
+  const cluster = bootstrapped(3, 1, { checkpointEntries: 4 });
+  const maxTs = Timestamp.make({ physical: timeOf(cluster) + HOUR });
+  cluster.call("SyncMaxTS", { maxTs, skipCheck: true });
+  keepsTime(cluster, () => cluster.crash(cluster.leader()));
 });
 
-test("many quick crashes leave the oracle about one window ahead, and timestamps rise", () => {
+test("an offset shrinks by 0.05 % of the time", () => {
+  const cluster = bootstrapped();
+  step(cluster, -MINUTE);
+  const before = leadMs(cluster);
+  cluster.run(MINUTE);
+  assert.ok(Math.abs(before - leadMs(cluster) - 30) <= 1);
+});
+
+test("a disk that is slower than a window is long delays timestamps, and none is old", () => {
+  const cluster = bootstrapped();
+  const node = cluster.node(1);
+  const request = { header: cluster.header(), count: 1, dcLocation: "" };
+  let granted = 0;
+  for (let i = 0; i < 200; i++) {
+    node.isDiskStalled = i % 25 !== 0;
+    const [askedMs, ticket] = [cluster.clock(node).wallMs, cluster.send(1, "Tso", request)];
+    cluster.run(5);
+    node.isDiskStalled = true;
+    cluster.run(95);
+    const answer = cluster.answers.get(ticket);
+    if (answer?.type !== "reply" || answer.reply.method !== "Tso") continue;
+    assert.ok(answer.reply.response.timestamp!.physical >= askedMs);
+    if (i >= 100) granted += 1;
+  }
+  assert.ok(granted >= 20, `${granted} of 100`);
+});
+
+test("many quick crashes leave the oracle at most a second ahead, and timestamps rise", () => {
   const { raft } = bootstrapped().config(1);
   const cluster = bootstrapped(1, 1, { raft: { ...raft, heartbeatMs: 1 } });
   let last = 0;
   for (let start = 0; start < 50; start++) {
-    cluster.crash(1);
-    cluster.start(1);
-    const { physical } = cluster.call("Tso", { count: 1, dcLocation: "" }).timestamp!;
+    restart(cluster, 0);
+    const physical = timeOf(cluster);
     assert.ok(physical > last);
     last = physical;
-    assert.ok(leadMs(cluster) <= 3100, `after ${start} starts`);
+    assert.ok(leadMs(cluster) <= 1000, `after ${start} starts`);
   }
 });
 

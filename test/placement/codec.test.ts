@@ -51,6 +51,7 @@ test("messages survive their bytes", () => {
     snapshot,
     raft,
     hello,
+    { type: "clock", wallMs: 1_700_000_000_000 } as const,
     { ...snapshot, ...between },
     { ...raft, ...between },
   ]) {

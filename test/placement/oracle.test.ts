@@ -1,8 +1,10 @@
 import fc from "fast-check";
 import * as assert from "uvu/assert";
+import type { Now } from "../../engine/base/time.ts";
 import {
   begin,
   follow,
+  followExactly,
   grant,
   LOGICAL_END,
   nextWindow,
@@ -14,14 +16,22 @@ import { suite } from "../harness.ts";
 const test = suite("placement/oracle");
 const WINDOW_MS = 3_000;
 
+const beginAt = (windowEnd: number, now: Now): Oracle =>
+  begin({ windowEnd, clockOffsetMs: 0 }, now, WINDOW_MS);
+
+const saved = (oracle: Oracle, limit: number): Oracle =>
+  withLimit(oracle, limit, oracle.followed, WINDOW_MS);
+
 /** A leader at `wallMs` whose first window is stored. */
 function ready(wallMs: number, storedLimit = 0): Oracle {
-  return stored(begin(storedLimit, { monotonicMs: 0, wallMs }));
+  return stored(
+    follow(beginAt(storedLimit, { monotonicMs: 0, wallMs }), { monotonicMs: 0, wallMs }),
+  );
 }
 
 function stored(oracle: Oracle): Oracle {
   const window = nextWindow(oracle, WINDOW_MS);
-  return window === undefined ? oracle : withLimit(window.oracle, window.limit);
+  return window === undefined ? oracle : saved(window.oracle, window.limit);
 }
 
 function granted(oracle: Oracle, count: number): { oracle: Oracle; granted: Granted } {
@@ -31,7 +41,7 @@ function granted(oracle: Oracle, count: number): { oracle: Oracle; granted: Gran
 }
 
 test("nothing is granted before a window is stored", () => {
-  assert.is(grant(begin(0, { monotonicMs: 0, wallMs: 1_000 }), 1), undefined);
+  assert.is(grant(beginAt(0, { monotonicMs: 0, wallMs: 1_000 }), 1), undefined);
 });
 
 test("a new leader begins at the stored limit where its clock is behind it", () => {
@@ -61,18 +71,27 @@ test("a wall clock that steps back a little is waited for", () => {
   assert.equal(granted(oracle, 1).granted, { physical: 50_000, logical: 1 });
 });
 
-test("a wall clock that steps far back is met at half the speed of time", () => {
+test("time goes on at full speed when the wall clock steps far back", () => {
   let oracle = ready(50_000);
   for (let at = 1; at <= 1_000; at++) {
     oracle = follow(oracle, { monotonicMs: at, wallMs: 40_000 + at });
   }
-  assert.is(oracle.physical, 50_500);
-  assert.is(follow(oracle, { monotonicMs: 90_000, wallMs: 40_000 }).physical, 52_999);
+  assert.is(oracle.physical, 51_000);
 });
 
-test("a wall clock that leaps ahead is followed at no more than twice the speed of time", () => {
+test("a wall clock that leaps ahead is followed, and nothing is granted before its window", () => {
   const oracle = follow(ready(50_000), { monotonicMs: 100, wallMs: 9_000_000 });
-  assert.is(oracle.physical, 50_200);
+  assert.is(grant(oracle, 1), undefined);
+  assert.is(granted(stored(oracle), 1).granted.physical, 9_000_000);
+});
+
+test("a fake clock moves time by exactly its steps forwards", () => {
+  let oracle = ready(50_000);
+  const times = [50_000, 49_900, 49_950, 10_000, 70_000].map((wallMs, i) => {
+    oracle = followExactly(oracle, { monotonicMs: i * 5000, wallMs });
+    return oracle.physical;
+  });
+  assert.equal(times, [50_000, 50_000, 50_050, 50_050, 110_050]);
 });
 
 test("fractions of a millisecond add up", () => {
@@ -91,11 +110,11 @@ test("a clock that shows no possible time does no harm", () => {
 });
 
 test("one window is asked for at a time, when more than half of the last is used up", () => {
-  const asked = nextWindow(begin(0, { monotonicMs: 0, wallMs: 1_000 }), WINDOW_MS);
+  const asked = nextWindow(beginAt(0, { monotonicMs: 0, wallMs: 1_000 }), WINDOW_MS);
   assert.ok(asked !== undefined);
   assert.is(asked.limit, 4_000);
   assert.is(nextWindow(asked.oracle, WINDOW_MS), undefined);
-  const oracle = withLimit(asked.oracle, 4_000);
+  const oracle = saved(asked.oracle, 4_000);
   const early = follow(oracle, { monotonicMs: 1_500, wallMs: 2_500 });
   assert.is(nextWindow(early, WINDOW_MS), undefined);
   const late = follow(early, { monotonicMs: 1_501, wallMs: 2_501 });
@@ -140,7 +159,7 @@ test("grants only rise, over every leader, clock and lost proposal", () => {
     let now = { monotonicMs: 0, wallMs: 1e9 };
     let durable = 0;
     let proposed: number | undefined;
-    let oracle = begin(durable, now);
+    let oracle = beginAt(durable, now);
     let last: Granted = { physical: -1, logical: 0 };
     for (const event of events) {
       if (event.type === "pass") {
@@ -148,11 +167,11 @@ test("grants only rise, over every leader, clock and lost proposal", () => {
       } else if (event.type === "step") {
         now = { ...now, wallMs: now.wallMs + event.ms };
       } else if (event.type === "elect") {
-        oracle = begin(durable, now);
+        oracle = beginAt(durable, now);
         proposed = undefined;
       } else if (event.type === "store" && proposed !== undefined) {
         durable = Math.max(durable, proposed);
-        oracle = withLimit(oracle, proposed);
+        oracle = saved(oracle, proposed);
         proposed = undefined;
       } else if (event.type === "grant") {
         oracle = follow(oracle, now);

@@ -3,10 +3,11 @@ import * as assert from "uvu/assert";
 import { Key } from "../../engine/base/bytes.ts";
 import {
   type Consent,
+  expiryProblem,
   identityProblem,
   missingConsent,
 } from "../../engine/placement/recovery/consent.ts";
-import { surveyOf } from "../../engine/placement/recovery/rebuild.ts";
+import { firstTimeMs, surveyOf } from "../../engine/placement/recovery/rebuild.ts";
 import { Peer, Region, Store } from "../../engine/protocol/gen/metapb.ts";
 import { StoreInventory } from "../../engine/protocol/gen/recoverypb.ts";
 import { suite } from "../harness.ts";
@@ -53,6 +54,24 @@ test("a cluster whose stores are all at level 1 needs --raise-feature-level", ()
   assert.match(refusal({ allowMissingStores: true }, ...old), "--raise-feature-level");
   assert.is(refusal({ raiseFeatureLevel: true }, ...old), "none");
   assert.is(refusal({}, old[0]!, inventory(2)), "none");
+});
+
+test("time is skipped only within a minute of the loss, and not while values would expire", () => {
+  const LOST_MS = 1_000_000;
+  const outcome = (afterMs: number, fields: Partial<StoreInventory>, floorMs = 0): string => {
+    const nowMs = LOST_MS + afterMs;
+    const known = { latestMs: nowMs, recordedMs: LOST_MS, oracleMs: nowMs };
+    const stores = [inventory(1, known), inventory(2, { ...known, ...fields })];
+    const firstMs = firstTimeMs(stores, floorMs);
+    return `${firstMs - nowMs} ${expiryProblem(stores, firstMs, nowMs) ?? "accepted"}`;
+  };
+  const live = { lastExpiryMs: 2 * LOST_MS };
+  assert.match(outcome(10_000, live), /^50000 .* 50 s ahead.*--allow-early-expiry/);
+  assert.is(outcome(10_000, { lastExpiryMs: LOST_MS + 10_000 }), "50000 accepted");
+  assert.is(outcome(60_000, live), "0 accepted");
+  assert.match(outcome(60_000, live, LOST_MS + 90_000), /^30001 .* 31 s ahead/);
+  assert.match(outcome(60_000, { ...live, latestMs: LOST_MS + 80_000 }), /^20000 .* 20 s ahead/);
+  assert.match(outcome(60_000, { ...live, recordedMs: 0 }), /^60000 .* 60 s ahead/);
 });
 
 test.run();

@@ -10,11 +10,6 @@ export const PLACEMENT_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: "engine/placement/oracle.ts",
-        find: "const behind = Math.min(wallMs - oracle.physical, room);",
-        replace: "const behind = wallMs - oracle.physical;",
-      },
-      {
-        file: "engine/placement/oracle.ts",
         find: "if (physical >= oracle.limit) return undefined;",
         replace: "if (oracle.limit === 0) return undefined;",
       },
@@ -45,12 +40,26 @@ export const PLACEMENT_BUGS: readonly PlantedBug[] = [
       },
       {
         file: "engine/placement/leader.ts",
-        find: "turn.draft.leadership = makeReady(leadership, catalog, turn.now, turn.draft.config.windowMs);",
+        find: "turn.draft.leadership = makeReady(leadership, catalog, agreedNow(turn.draft, turn.now), windowMs);",
         replace:
-          "{\n    const won = makeReady(leadership, catalog, turn.now, turn.draft.config.windowMs);\n    turn.draft.leadership = withOracle(won, turn.draft.oracle ?? won.oracle);\n  }",
+          "{\n    const won = makeReady(leadership, catalog, agreedNow(turn.draft, turn.now), windowMs);\n    turn.draft.leadership = withOracle(won, turn.draft.oracle ?? won.oracle);\n  }",
       },
     ],
     scenarios: ["moving-oracle"],
+  },
+  {
+    id: "P20",
+    name: "the oracle grants old timestamps while its next window is being stored",
+    source: "Rutile 0.4.0",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/placement/oracle.ts",
+        find: "believed(now.wallMs + Math.ceil(offsetMs)));",
+        replace: "Math.min(oracle.limit - 1, believed(now.wallMs + Math.ceil(offsetMs))));",
+      },
+    ],
+    scenarios: ["direct-calls"],
   },
   {
     id: "P04",

@@ -84,6 +84,20 @@ export const READ_BUGS: readonly PlantedBug[] = [
     scenarios: ["direct-calls"],
   },
   {
+    id: "C40",
+    name: "a step after a direct get begins without raising max_ts",
+    source: "design note 010",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/store/local-reader.ts",
+        find: "if (this.#issuedTs <= timestamps.concurrency.maxTs) return state;",
+        replace: "if (this.#issuedTs >= 0n) return state;",
+      },
+    ],
+    scenarios: ["direct-calls"],
+  },
+  {
     id: "C10",
     name: "a scan for locks does not raise max_ts",
     source: "design note 010",

@@ -174,6 +174,7 @@ const PLACEMENT: Rules<PlacementConfig> = {
   maxReplicas: "own",
   locationLabels: "own",
   driftsFromClock: "fixed",
+  allowsFakeClock: "fixed",
   windowMs: "time",
   idBatch: "size",
   holdMs: "time",

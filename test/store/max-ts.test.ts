@@ -172,6 +172,30 @@ test("a reader pushes a lock only to a timestamp that was issued", () => {
   );
 });
 
+test("after a status check above max_commit_ts, other keys fall back if its timestamp is valid", () => {
+  for (const isIssued of [true, false]) {
+    const story = new Story();
+    const { cluster, leader } = story;
+    const lockTs = story.issue();
+    const maxCommitTs = at(physicalOf(lockTs as typeof MAX_TIMESTAMP) + 50);
+    const more = { useAsyncCommit: true, primaryLock: "a" as Key, maxCommitTs };
+    const minCommitTs = (key: string): bigint => {
+      const reply = cluster.call(leader, prewriteCall(story.context(), key, "v", lockTs, more));
+      assert.is(said(reply), "done");
+      return reply.method === "KvPrewrite" ? reply.response.minCommitTs : 0n;
+    };
+    assert.ok(minCommitTs("a") > 0n);
+    if (isIssued) cluster.placement.oracleMs! += 60;
+    const currentTs = maxCommitTs + 1n;
+    const fields = { context: story.context(), primaryKey: "a" as Key, lockTs, currentTs };
+    cluster.call(leader, {
+      method: "KvCheckTxnStatus",
+      request: CheckTxnStatusRequest.make(fields),
+    });
+    assert.is(minCommitTs("z") === 0n, isIssued);
+  }
+});
+
 test("an oracle that has leapt ahead is believed when it has been asked", () => {
   const story = new Story();
   story.cluster.placement.oracleMs = 1e9;

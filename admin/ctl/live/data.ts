@@ -1,5 +1,6 @@
 /** `get`, `put`, `delete`, `ttl` and `scan`, on transactional or raw data. */
 import { keyFromBytes, keyToBytes } from "../../../engine/base/bytes.ts";
+import { physicalOf } from "../../../engine/base/timestamp.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
 import { RawClient } from "../../../engine/client/raw-client.ts";
 import type { Snapshot } from "../../../engine/client/snapshot.ts";
@@ -45,14 +46,44 @@ export async function get(text: string, flags: ReadFlags): Promise<void> {
   });
 }
 
+/** Without `--raw` a raw key is found too, because the command first knew only those. */
 export async function ttl(text: string, flags: KeyFlags): Promise<void> {
   const key = readKey(text, flags);
-  const raw = { ...flags, raw: true } as const;
-  const seconds = await withSession(raw, (s) => new RawClient(s.cluster).ttl(key, s.options));
-  if (seconds === undefined) reportNotFound(raw);
+  const raw = (): Promise<number | undefined> =>
+    withSession({ ...flags, raw: true }, (s) => new RawClient(s.cluster).ttl(key, s.options));
+  const transactional = (): Promise<number | undefined> =>
+    withSession(flags, (session) => transactionalTtl(session, key));
+  const seconds = await firstFound(flags.raw ? [raw] : [raw, transactional]);
+  if (seconds === undefined) {
+    note(flags, flags.raw ? "not found in raw data" : "not found");
+    process.exitCode = EXIT.negative;
+  }
   print(flags, { key: formatKey(key, flags), ttlSeconds: seconds ?? null }, () =>
     seconds === undefined ? [] : [seconds === 0 ? "no expiry" : `${seconds}s`],
   );
+}
+
+/** Fails only if all `reads` are refused: a cluster or a grant may allow only one kind of data. */
+async function firstFound<T>(
+  reads: readonly (() => Promise<T | undefined>)[],
+): Promise<T | undefined> {
+  let refusals = 0;
+  for (const read of reads) {
+    const found = await read().catch((error: unknown) => {
+      const isRefusal = error instanceof ClientError && error.reason === "refused";
+      if (!isRefusal || ++refusals === reads.length) throw error;
+      return undefined;
+    });
+    if (found !== undefined) return found;
+  }
+  return undefined;
+}
+
+async function transactionalTtl(session: Session, key: Uint8Array): Promise<number | undefined> {
+  const snapshot = await snapshotAt(session, undefined);
+  const found = await snapshot.getWithCommitTs(key, session.options);
+  if (found?.expiresAtMs === undefined) return found && 0;
+  return Math.ceil((found.expiresAtMs - physicalOf(snapshot.timestamp)) / 1000);
 }
 
 function reportNotFound(flags: KeyFlags): void {

@@ -11,7 +11,7 @@ import { ClientError } from "../errors.ts";
 import type { ReplyTo } from "../placement.ts";
 import { eitherOf, Ending } from "../signals.ts";
 import type { Scope } from "./manifest.ts";
-import { BackupError, backoffOf, refuse, type Run } from "./ports.ts";
+import { BackupError, backoffOf, type Calling, refuse, type Run } from "./ports.ts";
 
 const RELEASE_WITHIN_MS = 3000;
 const MAX_RENEWAL_MS = 60_000;
@@ -27,7 +27,7 @@ export interface ClusterInfo {
   readonly hasExpiry: boolean;
 }
 
-export async function clusterInfo(run: Run, cluster: Cluster): Promise<ClusterInfo> {
+export async function clusterInfo(run: Calling, cluster: Cluster): Promise<ClusterInfo> {
   const backoff = backoffOf(run, cluster);
   const { stores } = await callPd(cluster, backoff, "GetAllStores", (header) =>
     pdpb.GetAllStoresRequest.make({ header, excludeTombstoneStores: true }),

@@ -60,6 +60,9 @@ export interface Run {
   readonly onPhase: (progress: Readonly<Progress>) => void;
 }
 
+/** The part of a run that calls to the cluster need. */
+export type Calling = Pick<Run, "connect" | "stop" | "timeoutMs">;
+
 export interface Sizes {
   readonly fileBytes: number;
   readonly pageKeys: number;
@@ -100,5 +103,5 @@ export function damaged(directory: Directory, name: string, problem: string): ne
   throw new BackupError("damaged", `the backup is damaged: ${directory.path}/${name} ${problem}`);
 }
 
-export const backoffOf = (run: Run, { ports }: Cluster): Backoff =>
+export const backoffOf = (run: Calling, { ports }: Cluster): Backoff =>
   new Backoff(ports, run.timeoutMs, run.stop);

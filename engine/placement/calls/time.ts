@@ -10,7 +10,7 @@ import { composeTimestamp } from "../../base/timestamp.ts";
 import { failure, header, LATER, propose, refuse, reply } from "./answer.ts";
 import type { Answer, CallContext } from "./answer.ts";
 import { withOracle } from "../leadership.ts";
-import { advanceTo, follow, grant, LOGICAL_END } from "../oracle.ts";
+import { advanceTo, grant, LOGICAL_END } from "../oracle.ts";
 
 /** PD's default `max-gap-reset-ts`. The oracle cannot be moved back. */
 const MAX_ADVANCE_MS = 24 * 3_600_000;
@@ -49,7 +49,7 @@ export function syncMaxTs(context: CallContext, { maxTs }: SyncMaxTSRequest): An
 
 function granted(context: CallContext, count: number): Timestamp | undefined {
   const { leadership } = context;
-  const result = grant(follow(leadership.oracle, context.now), count);
+  const result = grant(leadership.oracle, count);
   if (result === undefined) return undefined;
   context.leadership = withOracle(leadership, result.oracle);
   return Timestamp.make(result.granted);

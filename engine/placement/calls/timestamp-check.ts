@@ -4,8 +4,6 @@
  */
 import { composeTimestamp } from "../../base/timestamp.ts";
 import type { PdMethods } from "../../protocol/gen/pdpb.ts";
-import { withOracle } from "../leadership.ts";
-import { follow } from "../oracle.ts";
 import type { PlacementCall } from "../types.ts";
 import { type Answer, type CallContext, failure, LATER } from "./answer.ts";
 
@@ -13,13 +11,12 @@ import { type Answer, type CallContext, failure, LATER } from "./answer.ts";
 export function checkTimestamp(context: CallContext, call: PlacementCall): Answer | undefined {
   const given = timestampOf(call);
   if (given === undefined) return undefined;
-  const { catalog, leadership, now } = context;
+  const { catalog, leadership } = context;
+  const { oracle } = leadership;
   // Until a window covers it, the time of a new or advanced oracle does not bind its successors.
-  if (leadership.oracle.physical >= leadership.oracle.limit) {
+  if (oracle.physical >= oracle.limit) {
     return given < composeTimestamp(catalog.windowEnd, 0) ? undefined : LATER;
   }
-  const oracle = follow(leadership.oracle, now);
-  context.leadership = withOracle(leadership, oracle);
   const next = composeTimestamp(oracle.physical, oracle.logical) + 1n;
   if (given <= next) return undefined;
   const message = `timestamp ${given} is ahead of the timestamp oracle (${next}): derive it from a timestamp of this cluster, not from a local clock`;

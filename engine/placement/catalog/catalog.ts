@@ -52,6 +52,8 @@ export interface Catalog {
   readonly nextId: number;
   /** Every timestamp ever granted has a physical part below this. */
   readonly windowEnd: number;
+  /** What the oracle added to the wall clock when it saved that window. */
+  readonly clockOffsetMs: number;
   readonly bootstrapped: boolean;
   /**
    * `metapb.Cluster.max_peer_count`: how many replicas a region should have. 0: the configured
@@ -95,6 +97,7 @@ export const emptyCatalog = (peers: readonly MemberPeer[]): Catalog => ({
   clusterId: undefined,
   nextId: FIRST_ID,
   windowEnd: 0,
+  clockOffsetMs: 0,
   bootstrapped: false,
   maxPeerCount: 0,
   clusterVersion: "0.0.0",
@@ -125,6 +128,7 @@ const shaped = (catalog: Catalog): Catalog => ({
   clusterId: catalog.clusterId,
   nextId: catalog.nextId,
   windowEnd: catalog.windowEnd,
+  clockOffsetMs: catalog.clockOffsetMs,
   bootstrapped: catalog.bootstrapped,
   maxPeerCount: catalog.maxPeerCount,
   clusterVersion: catalog.clusterVersion,
@@ -152,7 +156,11 @@ function applied(catalog: Catalog, command: Command): Applied {
       return reserveIds(catalog, command.count);
     case "save_window":
       assert(Number.isSafeInteger(command.end), "a window ends at a whole millisecond");
-      return done({ ...catalog, windowEnd: Math.max(catalog.windowEnd, command.end) });
+      return done({
+        ...catalog,
+        windowEnd: Math.max(catalog.windowEnd, command.end),
+        clockOffsetMs: command.offsetMs ?? 0,
+      });
     case "bootstrap":
       return bootstrap(catalog, command.store, command.region);
     case "put_store":

@@ -5,6 +5,7 @@
  *   draw_cluster            [0, clusterId]          set_max_peers           [7, count]
  *   reserve_ids             [1, count]              set_external_timestamp  [8, timestamp]
  *   save_window             [2, end]                advance_gc              [9, target, false]
+ *   save_window, offset     [37, end, offset]
  *   bootstrap               [3, store, region]      advance_transaction     [10, target, lenient, now]
  *   put_store               [4, store]              set_barrier             [11, id, ts, expiresAt, lenient]
  *   set_store_state         [5, store id, state]    delete_barrier          [12, id]
@@ -60,7 +61,9 @@ function commandTuple(command: Command): readonly unknown[] {
     case "reserve_ids":
       return [1, command.count];
     case "save_window":
-      return [2, command.end];
+      return command.offsetMs === undefined
+        ? [2, command.end]
+        : [37, command.end, command.offsetMs];
     case "bootstrap":
       return [3, Store.encode(command.store), Region.encode(command.region)];
     case "put_store":
@@ -123,6 +126,14 @@ function readCommand(value: unknown): Command {
     return { type: "keyspace", command: readKeyspaceCommand(expectTuple(value, 2, "command")[1]) };
   if (tag === 36)
     return { type: "access", change: message(AccessChange, expectTuple(value, 2, "command")[1]) };
+  if (tag === 37) {
+    const [, end, offset] = expectTuple(value, 3, "command");
+    return {
+      type: "save_window",
+      end: expectCount(end, "window"),
+      offsetMs: expectCount(offset, "clock offset"),
+    };
+  }
   if (tag === 27) return readKeyspaceSafePoint(value);
   const [, a, b, c, d] = expectTuple(value, LENGTHS[tag] ?? 0, "command");
   switch (tag) {

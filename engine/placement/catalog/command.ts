@@ -14,7 +14,7 @@ export type Command =
   | { readonly type: "draw_cluster"; readonly clusterId: bigint }
   | { readonly type: "raise_level"; readonly level: number }
   | { readonly type: "reserve_ids"; readonly count: number }
-  | { readonly type: "save_window"; readonly end: number }
+  | { readonly type: "save_window"; readonly end: number; readonly offsetMs?: number }
   | { readonly type: "bootstrap"; readonly store: Store; readonly region: Region }
   | { readonly type: "put_store"; readonly store: Store }
   | {

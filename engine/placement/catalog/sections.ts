@@ -106,6 +106,12 @@ const REMOVED_STORES: Section = {
   }),
 };
 
+const CLOCK_OFFSET: Section = {
+  name: "clock_offset",
+  page: ({ clockOffsetMs }) => (clockOffsetMs === 0 ? undefined : { data: clockOffsetMs }),
+  load: (catalog, data) => ({ ...catalog, clockOffsetMs: expectCount(data, "clock offset") }),
+};
+
 export const SECTIONS: readonly Section[] = [
   POLICY,
   REGIONS,
@@ -115,4 +121,5 @@ export const SECTIONS: readonly Section[] = [
   ACCESS,
   TEMPORARY_SETTINGS,
   REMOVED_STORES,
+  CLOCK_OFFSET,
 ];

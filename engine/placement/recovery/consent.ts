@@ -2,6 +2,7 @@
 import { escaped } from "../../base/bytes.ts";
 import { BASE_LEVEL, type FeatureLevel, levelOfTag } from "../../base/features.ts";
 import type { StoreInventory } from "../../protocol/gen/recoverypb.ts";
+import { MAX_LEAD_MS } from "../oracle.ts";
 import type { Survey } from "./rebuild.ts";
 import { isUnregistered } from "./state.ts";
 
@@ -45,6 +46,35 @@ export function missingConsent(
       return `no named store has the keys from "${escaped(gap.start)}" to "${escaped(gap.end)}". ${remedy}`;
   }
   return levelProblem(inventories, survey, level, consent.raiseFeatureLevel === true);
+}
+
+/** The lost oracle's time now: by the stores' estimates, or else by the caller's clock. */
+function presentMs(inventories: readonly StoreInventory[], wallMs: number): number {
+  const estimateMs = Math.max(...inventories.map(({ oracleMs }) => oracleMs));
+  return Math.max(estimateMs || wallMs, ...inventories.map(({ recordedMs }) => recordedMs));
+}
+
+/** How much time an oracle skips that starts at `firstMs`; 0 if no more than in a restart. */
+export function skippedMs(
+  inventories: readonly StoreInventory[],
+  firstMs: number,
+  wallMs: number,
+): number {
+  const ms = firstMs - presentMs(inventories, wallMs);
+  return ms > MAX_LEAD_MS ? ms : 0;
+}
+
+/** `inventories` must include the stores' records if time is skipped. */
+export function expiryProblem(
+  inventories: readonly StoreInventory[],
+  firstMs: number,
+  wallMs: number,
+): string | undefined {
+  const seconds = Math.ceil(skippedMs(inventories, firstMs, wallMs) / 1000);
+  const nowMs = presentMs(inventories, wallMs);
+  if (seconds === 0 || inventories.every(({ lastExpiryMs }) => lastExpiryMs <= nowMs))
+    return undefined;
+  return `timestamps would start ${seconds} s ahead, so values would expire that much too early. Check the stores' clocks and repeat the command in ${seconds} s, or accept it with --allow-early-expiry`;
 }
 
 /**

@@ -47,7 +47,7 @@ export function afterRebuild(leadership: Leadership, catalog: Catalog, now: Now)
     sinceMs: now.monotonicMs,
     origin: { ...origin, windowEnd: catalog.windowEnd, nextId: catalog.nextId, skippedIds: 0 },
     ids: { ...ids, next: 0, end: 0 },
-    oracle: { ...oracle, physical: Math.max(oracle.physical, catalog.windowEnd) },
+    oracle: advanceTo(oracle, catalog.windowEnd),
   };
 }
 

@@ -35,6 +35,9 @@ export const joinPages = (earlier: StoreInventory, later: StoreInventory): Store
   regions: later.regions.length === 0 ? earlier.regions : earlier.regions.concat(later.regions),
   maxId: Math.max(earlier.maxId, later.maxId),
   latestMs: Math.max(earlier.latestMs, later.latestMs),
+  recordedMs: Math.max(earlier.recordedMs, later.recordedMs),
+  oracleMs: Math.max(earlier.oracleMs, later.oracleMs),
+  lastExpiryMs: Math.max(earlier.lastExpiryMs, later.lastExpiryMs),
   next: later.next,
 });
 
@@ -55,6 +58,18 @@ export function surveyOf(inventories: readonly StoreInventory[]): Survey {
   return { regions, missingStores: [...missing].sort((a, b) => a - b), missingRanges, isSynced };
 }
 
+/**
+ * Where the oracle starts: a margin after the last time that a store knows of it, and not before
+ * the stores' clocks. A recovery that is later than the margin therefore skips no time.
+ */
+export function firstTimeMs(inventories: readonly StoreInventory[], floorMs: number): number {
+  const hasRecord = inventories.some(({ recordedMs }) => recordedMs > 1);
+  const bounds = inventories.map(({ latestMs, recordedMs }) =>
+    Math.max(latestMs, (hasRecord && recordedMs > 0 ? recordedMs : latestMs) + TIMESTAMP_MARGIN_MS),
+  );
+  return Math.max(floorMs + 1, ...bounds);
+}
+
 /** `inventories` are of one cluster. `floor` has the operator's lower bounds. */
 export function rebuildCatalog(
   inventories: readonly StoreInventory[],
@@ -64,8 +79,7 @@ export function rebuildCatalog(
   const [first] = inventories;
   assert(first?.store !== undefined, "a catalog is rebuilt from at least one store");
   const model = first.store;
-  const windowEnd =
-    Math.max(floor.ms, ...inventories.map(({ latestMs }) => latestMs)) + TIMESTAMP_MARGIN_MS;
+  const windowEnd = firstTimeMs(inventories, floor.ms);
   const highest = (field: "txnSafePoint" | "gcSafePoint"): bigint =>
     inventories.reduce((max, one) => (one[field] > max ? one[field] : max), 0n);
   const [policy] = inventories

@@ -558,6 +558,12 @@ export interface StoreInventory {
   readonly next: Key;
   /** The last that the store has got since its start. Only on the first page. */
   readonly policy: accesspb.AccessPolicy | undefined;
+  /** The latest time that the oracle is known to have reached, at least 1. Older releases send 0. */
+  readonly recordedMs: number;
+  /** The estimate of the oracle's time now; 0 without a timestamp since the store's start. */
+  readonly oracleMs: number;
+  /** When the last of the values found expires. */
+  readonly lastExpiryMs: number;
 }
 
 export const StoreInventory: MessageCodec<StoreInventory> = messageCodec(
@@ -580,6 +586,9 @@ function makeStoreInventory(partial: Partial<StoreInventory> = {}): StoreInvento
     gcSafePoint: partial.gcSafePoint ?? 0n,
     next: partial.next ?? EMPTY_KEY,
     policy: partial.policy,
+    recordedMs: partial.recordedMs ?? 0,
+    oracleMs: partial.oracleMs ?? 0,
+    lastExpiryMs: partial.lastExpiryMs ?? 0,
   };
 }
 
@@ -595,6 +604,9 @@ export function readStoreInventory(r: Reader, end: number): StoreInventory {
   let gcSafePoint: bigint = 0n;
   let next: Key = EMPTY_KEY;
   let policy: accesspb.AccessPolicy | undefined;
+  let recordedMs: number = 0;
+  let oracleMs: number = 0;
+  let lastExpiryMs: number = 0;
   while (r.at < end) {
     const tag = reader.tag(r);
     switch (tag) {
@@ -631,6 +643,15 @@ export function readStoreInventory(r: Reader, end: number): StoreInventory {
       case 90:
         policy = accesspb.readAccessPolicy(r, reader.nestedEnd(r));
         break;
+      case 96:
+        recordedMs = reader.safeUint64(r);
+        break;
+      case 104:
+        oracleMs = reader.safeUint64(r);
+        break;
+      case 112:
+        lastExpiryMs = reader.safeUint64(r);
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -648,10 +669,22 @@ export function readStoreInventory(r: Reader, end: number): StoreInventory {
     gcSafePoint,
     next,
     policy,
+    recordedMs,
+    oracleMs,
+    lastExpiryMs,
   };
 }
 
 export function writeStoreInventory(w: Writer, m: StoreInventory): void {
+  if (m.lastExpiryMs !== 0) {
+    writer.safe64Field(w, 112, m.lastExpiryMs);
+  }
+  if (m.oracleMs !== 0) {
+    writer.safe64Field(w, 104, m.oracleMs);
+  }
+  if (m.recordedMs !== 0) {
+    writer.safe64Field(w, 96, m.recordedMs);
+  }
   if (m.policy !== undefined) {
     const before = w.size;
     accesspb.writeAccessPolicy(w, m.policy);

@@ -6,6 +6,7 @@ import type { Key } from "../../base/bytes.ts";
 import { type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import type { MvccWrite } from "../../mvcc/calls.ts";
 import type { Evaluation, MemoryLock } from "../../mvcc/evaluation.ts";
+import { encodeKey } from "../../mvcc/keys.ts";
 import { newestTimestampOf } from "../../mvcc/timestamps.ts";
 import { Action } from "../../protocol/gen/kvrpcpb.ts";
 import type { TikvReply } from "../../protocol/services.ts";
@@ -42,7 +43,10 @@ export function resolutionTimestampOf(
   }
 }
 
-/** True if a read above `max_ts` would have to see the commit that `locks` were calculated for. */
+/**
+ * True if a read above `max_ts` would have to see the commit that `locks` were calculated for.
+ * A status check counts as a read of the primary, and applies to all keys of its transaction.
+ */
 export function followsRecentRead(
   { timestamps: { reads } }: SchedulerTurn,
   locks: readonly MemoryLock[],
@@ -51,5 +55,9 @@ export function followsRecentRead(
   if (reads === undefined || locks.length === 0) return false;
   let least = locks[0]!.lock.minCommitTs;
   for (const { lock } of locks) if (lock.minCommitTs < least) least = lock.minCommitTs;
-  return hasReadFrom(reads, least, keys);
+  if (reads.maxTs < least) return false;
+  return (
+    hasReadFrom(reads, least, keys) ||
+    hasReadFrom(reads, least, [encodeKey(locks[0]!.lock.primary)])
+  );
 }

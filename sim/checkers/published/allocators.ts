@@ -1,6 +1,7 @@
-/** PD issues timestamps and ids only below bounds that it has committed, and never twice. */
+/** PD issues timestamps and ids only below committed bounds, never twice, and no old time. */
 import { composeTimestamp } from "../../../engine/base/timestamp.ts";
 import type { PlacementReply } from "../../../engine/placement/types.ts";
+import { readClock } from "../../clock/clock.ts";
 import { type PlacementStep, type Problem, verify } from "./step.ts";
 import { publishedOf } from "./state.ts";
 
@@ -42,6 +43,10 @@ export function timestampProblem(
   if (ts > previous) published.issuedTs = ts;
   if (ts - BigInt(count) < previous)
     return `issues ${count} timestamps up to ${ts} after ${previous}`;
+  // Values expire by timestamps. Of several members, the leader may have the wrong clock.
+  const [only, second] = world.members;
+  const lagMs = second === undefined ? readClock(only!.clock, world.timeUs).wallMs - physical : 0;
+  if (lagMs > 0) return `issues a timestamp that is ${lagMs} ms behind its clock`;
   const { windowEnd } = after.catalog;
   return physical < windowEnd
     ? undefined

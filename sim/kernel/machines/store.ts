@@ -60,6 +60,7 @@ export function open(world: World, machine: StoreMachine): void {
     return;
   }
   machine.state = opened.state;
+  machine.reader = undefined;
   // Recovery may block.
   machine.timedReads?.needless.splice(0);
   machine.pdClient = simulates(world.knobs, "PD client") ? pdClientOf(world, machine) : undefined;
@@ -77,7 +78,7 @@ export function turn(world: World, machine: StoreMachine): void {
   const inbox = takeInputs(world, machine);
   if (buggify(world, machine, "cold_cache")) machine.tables.clear();
   const result = engine.step(
-    state,
+    machine.reader?.beforeStep(state) ?? state,
     readClock(machine.clock, world.timeUs),
     machine.tables,
     inbox,
