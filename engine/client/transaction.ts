@@ -4,7 +4,7 @@
  */
 /// <reference lib="esnext.disposable" preserve="true" />
 import { type Key, keyToBytes } from "../base/bytes.ts";
-import { physicalOf, type Timestamp } from "../base/timestamp.ts";
+import type { Timestamp } from "../base/timestamp.ts";
 import { isAbsent, isObject, listOf, whole } from "./arguments.ts";
 import { Backoff, TIMEOUT_MS } from "./backoff.ts";
 import { Buffer, coveredBy, expiryOf, valueOf, type Write } from "./buffer.ts";
@@ -14,6 +14,7 @@ import { Committer } from "./commit.ts";
 import { planOf } from "./commit-plan.ts";
 import { refuseIgnored } from "./delete-options.ts";
 import { ClientError } from "./errors.ts";
+import { correctExpiry, timeIn } from "./expiry.ts";
 import { Heartbeat } from "./heartbeat.ts";
 import { existsError } from "./key-errors.ts";
 import { PessimisticLocks } from "./locking.ts";
@@ -341,23 +342,20 @@ export class Transaction {
         given.type === "lock",
       );
     this.#check();
-    const { expireInMs } = options;
-    const isExpiring = "value" in given && !isAbsent(expireInMs);
-    const write = isExpiring ? { ...given, expiresAtMs: this.#timeIn(expireInMs!) } : given;
-    if (write.type !== "insert") {
-      this.#buffer.set(key, write);
-      return;
+    const { placement } = this.#cluster;
+    const ms = "value" in given && !isAbsent(options.expireInMs) ? options.expireInMs : undefined;
+    const write = ms === undefined ? given : { ...given, expiresAtMs: timeIn(placement, ms) };
+    if (write.type === "insert") {
+      const own = this.#buffer.get(key);
+      const there = own === undefined || own.type === "lock" ? locked : valueOf(own);
+      if (there !== undefined) throw existsError(key);
     }
-    const own = this.#buffer.get(key);
-    const there = own === undefined || own.type === "lock" ? locked : valueOf(own);
-    if (there !== undefined) throw existsError(key);
     // What is locked cannot change any more: whether it exists is known now.
-    this.#buffer.set(key, isPessimistic ? { ...write, type: "put" } : write);
-  }
-
-  /** By the oracle's time. The client's wall clock plays no part. */
-  #timeIn(ms: number): number {
-    return physicalOf(this.startTs) + Math.max(0, this.#heartbeat.ageMs()) + Math.ceil(ms);
+    const isPut = isPessimistic && write.type === "insert";
+    this.#buffer.set(key, isPut ? { ...write, type: "put" } : write);
+    if (ms === undefined) return;
+    const backoff = this.#backoff(options, TIMEOUT_MS, rules);
+    await correctExpiry(placement, backoff, this.#buffer, key, ms);
   }
 
   #lock(key: Key, options: ReadOptions): Promise<Uint8Array | undefined> {
