@@ -1,16 +1,15 @@
-/** Two of three stores fail. The commands go through pd-ctl if `PD_CTL` names its binary. */
+/** Two of three stores fail. `PD_CTL` is the path of pd-ctl. */
 import * as assert from "uvu/assert";
 import { hex, Key } from "../../engine/base/bytes.ts";
 import { encodeKey } from "../../engine/mvcc/keys.ts";
 import { connectRaw } from "../../runtime/client/index.ts";
-import { suite } from "../harness.ts";
+import { skip, suite } from "../harness.ts";
 import { type Node, withNodes } from "../../bench/cluster/nodes.ts";
 import { eventually } from "../runtime/eventually.ts";
 import { FAST_STORE, post, run, textOf, untilVoters } from "./recovery-commands.ts";
 
 const test = suite("cluster/unsafe recovery");
 const PATH = "admin/unsafe/remove-failed-stores";
-const PD_CTL = process.env["PD_CTL"];
 const [M = "", T = ""] = ["m", "t"].map((key) => hex(encodeKey(Key(key))).toUpperCase());
 
 interface Stage {
@@ -18,21 +17,27 @@ interface Stage {
   readonly affected_ranges: readonly Readonly<Record<"start_key" | "end_key" | "loss", string>>[];
 }
 
-const pdCtl = (pd: Node, ...args: string[]): Promise<string> | undefined =>
-  PD_CTL === undefined
-    ? undefined
-    : run(PD_CTL, ["-u", `http://${pd.address}`, "unsafe", "remove-failed-stores", ...args]);
+/** The operator's commands. */
+interface Commands {
+  remove(stores: readonly number[]): Promise<string>;
+  abort(): Promise<string>;
+  stages(): Promise<Stage[]>;
+}
 
-const remove = (pd: Node, stores: readonly number[], timeout: number = 300): Promise<string> =>
-  pdCtl(pd, stores.join(), `--timeout=${timeout}`) ?? post(pd, PATH, { stores, timeout });
+const overHttp = (pd: Node): Commands => ({
+  remove: (stores) => post(pd, PATH, { stores, timeout: 300 }),
+  abort: () => post(pd, `${PATH}/abort`, {}),
+  stages: () => pd.api<Stage[]>(`${PATH}/show`),
+});
 
-async function show(pd: Node): Promise<Stage> {
-  const printed = await pdCtl(pd, "show");
-  return (
-    printed === undefined
-      ? await pd.api<Stage[]>(`${PATH}/show`)
-      : (JSON.parse(printed.slice(2)) as Stage[])
-  ).at(-1)!;
+function withPdCtl(binary: string, { address }: Node): Commands {
+  const pdCtl = (...args: string[]): Promise<string> =>
+    run(binary, ["-u", `http://${address}`, "unsafe", "remove-failed-stores", ...args]);
+  return {
+    remove: (stores) => pdCtl(stores.join(), "--timeout=300"),
+    abort: () => pdCtl("abort"),
+    stages: async () => JSON.parse((await pdCtl("show")).slice(2)) as Stage[],
+  };
 }
 
 /** Keys before "m" are on all stores, those up to "t" only on `b`, and the rest only on `a`. */
@@ -51,9 +56,11 @@ async function placeRanges(pd: Node): Promise<void> {
   await untilVoters(pd, [3, 1, 1]);
 }
 
-test("ranges without a quorum serve again, and exactly these are reported", () =>
+const recover = (commandsFor: (pd: Node) => Commands): Promise<void> =>
   withNodes(async (nodes) => {
     const pd = await nodes.member("pd");
+    const commands = commandsFor(pd);
+    const show = async (): Promise<Stage> => (await commands.stages()).at(-1)!;
     const stores = await Promise.all(
       ["a", "b", "c"].map((name) => nodes.store(name, [pd], FAST_STORE)),
     );
@@ -72,9 +79,9 @@ test("ranges without a quorum serve again, and exactly these are reported", () =
       for (const key of keys) await client.put(key, "old");
       await placeRanges(pd);
       assert.equal(await values(), ["old", "old", "old"]);
-      assert.is((await show(pd)).info, "No on-going recovery.");
-      assert.match(await remove(pd, failed), "may be alive");
-      assert.match(await remove(pd, [999_999]), "store 999999 doesn't exist");
+      assert.is((await show()).info, "No on-going recovery.");
+      assert.match(await commands.remove(failed), "may be alive");
+      assert.match(await commands.remove([999_999]), "store 999999 doesn't exist");
       for (const body of [{}, { stores: "1" }, { stores: [-1] }, { store: [1] }])
         assert.match(await post(pd, PATH, body), /^400 .*stores/);
 
@@ -82,29 +89,25 @@ test("ranges without a quorum serve again, and exactly these are reported", () =
       await eventually("the stores count as failed", async () =>
         (await post(pd, PATH, { stores: [failed[0]], timeout: 1 })).startsWith("200"),
       );
-      await eventually("the run times out", async () => (await show(pd)).info.includes("Failed"));
+      await eventually("the run times out", async () => (await show()).info.includes("Failed"));
       assert.match(
-        (await show(pd)).info,
+        (await show()).info,
         new RegExp(`exceeds timeout.*not reported:.* ${failed[1]}\\b`),
       );
-      assert.match(await remove(pd, failed.slice(0, 1)), "accepted");
-      assert.match(await remove(pd, failed), "already running");
-      assert.match(await (pdCtl(pd, "abort") ?? post(pd, `${PATH}/abort`, {})), "accepted");
+      assert.match(await commands.remove(failed.slice(0, 1)), "accepted");
+      assert.match(await commands.remove(failed), "already running");
+      assert.match(await commands.abort(), "accepted");
 
-      assert.match(await remove(pd, failed), "accepted");
+      assert.match(await commands.remove(failed), "accepted");
       await pd.kill();
       await pd.launch();
       await eventually("PD has a leader", () => pd.output.includes("became PD leader"));
       await eventually(
         "recovery finishes",
-        async () => (await show(pd)).info === "Unsafe recovery Finished",
+        async () => (await show()).info === "Unsafe recovery Finished",
       );
       assert.equal(
-        (await show(pd)).affected_ranges.map((range) => [
-          range.start_key,
-          range.end_key,
-          range.loss,
-        ]),
+        (await show()).affected_ranges.map((range) => [range.start_key, range.end_key, range.loss]),
         [
           ["", M, "possible"],
           [M, T, "all"],
@@ -123,6 +126,14 @@ test("ranges without a quorum serve again, and exactly these are reported", () =
     } finally {
       close();
     }
-  }));
+  });
+
+test("ranges without a quorum serve again, and exactly these are reported", () =>
+  recover(overHttp));
+
+test("pd-ctl does the same", () => {
+  const binary = process.env["PD_CTL"] ?? skip("PD_CTL is not set");
+  return recover((pd) => withPdCtl(binary, pd));
+});
 
 test.run();

@@ -19,7 +19,7 @@ import { openDisk } from "../../runtime/files/disk.ts";
 import type { FileDisk } from "../../runtime/files/disk.ts";
 import type { OperationFailure } from "../../runtime/files/operations.ts";
 import { DirectoryReader } from "../../runtime/files/reader.ts";
-import { suite } from "../harness.ts";
+import { skip, suite } from "../harness.ts";
 import { bytes, conforms } from "./conformance.ts";
 import type { Subject } from "./conformance.ts";
 import { conformsInLanes } from "./lanes.ts";
@@ -28,9 +28,9 @@ const test = suite("files");
 
 const scratch = (): string => mkdtempSync(join(tmpdir(), "rutile-disk-"));
 
-/** What this process has open there, where the system tells; else 0. */
+/** What this process has open there. */
 function openFilesBelow(directory: string): number {
-  if (!existsSync("/proc/self/fd")) return 0;
+  if (!existsSync("/proc/self/fd")) skip("this system does not list open files");
   const links = readdirSync("/proc/self/fd").map((fd) => {
     try {
       return readlinkSync(`/proc/self/fd/${fd}`);
@@ -284,12 +284,12 @@ test("a directory that cannot be made is named", () => {
 });
 
 test("an error of the disk is no_space or io_error, and the queue goes on", async () => {
+  if (!existsSync("/dev/full")) skip("this system has no /dev/full");
   const directory = scratch();
   const disk = opened(directory);
   mkdirSync(join(directory, "folder"));
   // A device that is always full.
-  const hasFull = existsSync("/dev/full");
-  if (hasFull) symlinkSync("/dev/full", join(directory, "full"));
+  symlinkSync("/dev/full", join(directory, "full"));
   const perform = (ticket: number, file: string): Promise<DiskInput> =>
     new Promise((resolve) => {
       disk.perform(
@@ -313,7 +313,7 @@ test("an error of the disk is no_space or io_error, and the queue goes on", asyn
     file: "folder",
   });
   const full = await perform(3, "full");
-  if (hasFull) assert.ok(full.type === "write_failed" && full.reason === "no_space");
+  assert.ok(full.type === "write_failed" && full.reason === "no_space");
   assert.equal(await perform(2, "a"), { type: "written", ticket: 2 });
   await disk.close();
   rmSync(directory, { recursive: true });

@@ -2,7 +2,7 @@
  * Golden transcripts of requests, their responses and their writes. Review the difference before
  * you rewrite a transcript with `UPDATE=1`.
  */
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { is } from "uvu/assert";
 import { suite } from "../harness.ts";
@@ -32,7 +32,7 @@ for (const [name, lines] of Object.entries(TRANSCRIPTS)) {
   test(`${name}: responses and writes match the golden transcript`, () => {
     const file = `${folder}mvcc-${name}.txt`;
     const actual = transcript(lines);
-    if (process.env["UPDATE"] === "1" || !existsSync(file)) writeFileSync(file, actual);
+    if (process.env["UPDATE"] === "1") writeFileSync(file, actual);
     is(actual, readFileSync(file, "utf8"));
   });
 }

@@ -1,0 +1,75 @@
+# The functions of .ci/run, which test/ci.test.ts checks. $work is a directory for their files.
+
+allowed_skips=$(dirname "$(realpath "${BASH_SOURCE[0]}")")/allowed-skips
+installers=()
+
+# Starts an installation in the background.
+start_install() {
+  "$@" &
+  installers+=("$! $*")
+}
+
+# Waits for all installations, and fails if one has failed.
+await_installs() {
+  local installer status=0
+  for installer in "${installers[@]}"; do
+    wait "${installer%% *}" || { echo "# installation failed: ${installer#* }" && status=1; }
+  done
+  installers=()
+  return $status
+}
+
+# Fails if one of these programs is missing.
+require() {
+  local program status=0
+  for program in "$@"; do
+    command -v "$program" >/dev/null || { echo "# $program is not installed" && status=1; }
+  done
+  return $status
+}
+
+# Runs one part and appends the numbers of its closing line "N passed, N failed[, N skipped]" to
+# $work/counts, its lines "skipped TEST: REASON" to $work/skips, and its first errors to
+# $work/failures. A skip counts as a failure unless its reason is a line of allowed-skips.
+part() {
+  local log line passed=0 failed=1 skipped=0 allowed=0 begun=$SECONDS
+  log=$(mktemp -p "$work")
+  "$@" 2>&1 | tee "$log"
+  local status=${PIPESTATUS[0]}
+  line=$(grep -aE '^[0-9]+ passed, [0-9]+ failed' "$log" | tail -n 1)
+  if [[ $line =~ ^([0-9]+)\ passed,\ ([0-9]+)\ failed(,\ ([0-9]+)\ skipped)? ]]; then
+    passed=${BASH_REMATCH[1]} failed=${BASH_REMATCH[2]} skipped=${BASH_REMATCH[4]:-0}
+    # A part that ends badly without a failed test still failed.
+    if [[ $status -ne 0 && $failed -eq 0 ]]; then failed=1; fi
+  fi
+  if [[ $status -ne 0 ]]; then
+    { echo "# $* failed:" && { grep -a -m 3 -A 8 -E 'FAIL|Error' "$log" || tail "$log"; }; } |
+      cut -c 1-200 >>"$work/failures"
+  fi
+  while read -r line; do
+    if grep -qxF -- "${line##*: }" "$allowed_skips"; then
+      allowed=$((allowed + 1))
+      echo "# $line" >>"$work/skips"
+    else
+      echo "# not allowed: $line" >>"$work/failures"
+    fi
+  done < <(grep -a '^skipped ' "$log")
+  if [[ $skipped -gt $allowed ]]; then
+    echo "# $* skipped $((skipped - allowed)) more than .ci/allowed-skips allows" >>"$work/failures"
+    failed=$((failed + skipped - allowed)) skipped=$allowed
+  fi
+  echo "$passed $failed $skipped $((SECONDS - begun)) $*" >>"$work/counts"
+}
+
+# Prints the skips, the failures and the counts of all parts, and fails if a test has failed.
+conclude() {
+  local p f s seconds command passed=0 failed=0 skipped=0
+  touch "$work/skips" "$work/failures"
+  cat "$work/skips" "$work/failures"
+  while read -r p f s seconds command; do
+    echo "# $command: $p passed, $f failed, $s skipped in $seconds s"
+    passed=$((passed + p)) failed=$((failed + f)) skipped=$((skipped + s))
+  done <"$work/counts"
+  echo "$passed passed, $failed failed, $skipped skipped"
+  [[ $failed -eq 0 ]]
+}

@@ -1,0 +1,55 @@
+/** How `.ci/run` judges its installations and the skips of its parts. */
+import { spawnSync } from "node:child_process";
+import { fileURLToPath } from "node:url";
+import * as assert from "uvu/assert";
+import { suite } from "./harness.ts";
+
+const test = suite("ci");
+
+const STEPS = fileURLToPath(new URL("../../.ci/steps.sh", import.meta.url));
+const SETUP = `set -uo pipefail; work=$(mktemp -d); trap 'rm -r "$work"' EXIT; source "$0"`;
+
+function bash(script: string, ...args: string[]): { status: number | null; stdout: string } {
+  return spawnSync("bash", ["-c", `${SETUP}; ${script}`, STEPS, ...args], { encoding: "utf8" });
+}
+
+/** The status and the last line of a run whose only part prints `lines`. */
+function verdictOf(...lines: string[]): unknown[] {
+  const { status, stdout } = bash(`part printf '%s\\n' "$@"; conclude`, ...lines);
+  return [status, stdout.trimEnd().split("\n").at(-1)];
+}
+
+const TIDB = 'skipped "joins: inner": TIDB_SERVER is not set';
+
+test("a skip passes only if its reason is on the list", () => {
+  assert.equal(verdictOf(TIDB, "2 passed, 0 failed, 1 skipped"), [
+    0,
+    "2 passed, 0 failed, 1 skipped",
+  ]);
+  for (const reason of ["ETCD is not set", "Chromium is not installed", "MY_BR is not set", ""]) {
+    assert.equal(
+      verdictOf(TIDB, `skipped "BR is not set": ${reason}`, "2 passed, 0 failed, 2 skipped"),
+      [1, "2 passed, 1 failed, 1 skipped"],
+    );
+  }
+});
+
+test("a skip without a reason fails, and so does a part without counts", () => {
+  assert.equal(verdictOf("2 passed, 0 failed, 1 skipped"), [1, "2 passed, 1 failed, 0 skipped"]);
+  assert.equal(verdictOf(TIDB), [1, "0 passed, 1 failed, 0 skipped"]);
+});
+
+test("a failed installation is named, also if a later one succeeds", () => {
+  const { status, stdout } = bash("start_install false etcd; start_install true; await_installs");
+  assert.equal([status, stdout], [1, "# installation failed: false etcd\n"]);
+  assert.is(bash("start_install true; start_install true; await_installs").status, 0);
+});
+
+test("a missing program is named", () => {
+  const { status, stdout } = bash('require "$work/etcd" bash');
+  assert.is(status, 1);
+  assert.match(stdout, /^# \S+etcd is not installed\n$/);
+  assert.is(bash("require bash").status, 0);
+});
+
+test.run();
