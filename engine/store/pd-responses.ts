@@ -28,6 +28,7 @@ import { checkedAnswer } from "./pd/response-checks.ts";
 import { requestFullReport } from "./leases/tick.ts";
 import { onGapTimestamp } from "./feed/gaps.ts";
 import { onFeedTimestamp } from "./feed/resolve.ts";
+import { onExpiryReported } from "./pd/expiry-report.ts";
 import { onAccessPolicy } from "./pd/access-policy.ts";
 
 export function onPlacementAnswer(turn: StoreTurn, ticket: Ticket, given: PlacementAnswer): void {
@@ -60,6 +61,9 @@ export function onPlacementAnswer(turn: StoreTurn, ticket: Ticket, given: Placem
     case "safe_points":
       if (reply?.method === "GetGCState") onSafePoints(turn, reply.response);
       if (reply?.method === "GetAllKeyspacesGCStates") onAllSafePoints(turn, reply.response);
+      return;
+    case "expiry_report":
+      if (reply?.method === "PutStore") onExpiryReported(turn, reply.response);
       return;
     case "access_policy":
       if (reply?.method === "GetAccessPolicy") onAccessPolicy(turn, pending.at, reply.response);

@@ -26,6 +26,7 @@ import { onRawCoprocessor } from "./admission/plugins.ts";
 import { admitKeys, apiVersionOf, refuseVersion } from "./admission/api-version.ts";
 import { isRawOnly } from "../raw/keys.ts";
 import { onRawRead, onMvccRead } from "./reads/requests.ts";
+import { noteMutations } from "./pd/expiry-report.ts";
 import { onRawWrite } from "./scheduler/raw.ts";
 
 export function onRequest(turn: StoreTurn, ticket: Ticket, given: TikvCall): void {
@@ -74,6 +75,7 @@ export function onRequest(turn: StoreTurn, ticket: Ticket, given: TikvCall): voi
     case "KvPrewrite":
     case "KvPessimisticLock":
     case "KvFlush":
+      noteMutations(turn, call.request.mutations);
       submitWrite(
         turn,
         { type: "transactional", ticket, call },
@@ -81,6 +83,7 @@ export function onRequest(turn: StoreTurn, ticket: Ticket, given: TikvCall): voi
       );
       return;
     case "KvImport":
+      noteMutations(turn, call.request.mutations);
       onImportCall(turn, ticket, call.request);
       return;
     case "KvCommit":

@@ -77,11 +77,11 @@ export function checkedStream(
 }
 
 function onMessage(all: Map<string, Subscription>, message: ChangeDataEvent): Problem {
-  for (const { requestId, regionId, event } of message.events) {
-    if (event?.case === "idleResolvedTs") {
+  for (const { requestId, regionId, event, idle, idleResolvedTs } of message.events) {
+    if (idleResolvedTs !== 0n) {
       for (const { delivery, ...one } of all.values()) {
         const applies = one.isIdle && !one.isDeregistered && one.regionId === regionId;
-        if (applies && event.value > delivery.resolvedTs) delivery.resolvedTs = event.value;
+        if (applies && idleResolvedTs > delivery.resolvedTs) delivery.resolvedTs = idleResolvedTs;
       }
       continue;
     }
@@ -89,7 +89,7 @@ function onMessage(all: Map<string, Subscription>, message: ChangeDataEvent): Pr
     if (subscription === undefined) return [6, `an event of region ${regionId} follows its error`];
     if (subscription.isIdle && event?.case === "entries" && event.value.entries.length > 0)
       return [3, `${subscription.delivery.what} has had rows queued while it counted as idle`];
-    subscription.isIdle = event?.case === "idle";
+    subscription.isIdle = idle !== undefined;
     if (subscription.isIdle && (!subscription.isInitialized || subscription.prewrites.size > 0))
       return [5, `${subscription.delivery.what} is idle during its scan, or with a lock`];
     if (event?.case === "error") all.delete(`${requestId}/${regionId}`);

@@ -76,7 +76,9 @@ class Store extends RunningCluster {
   }
 }
 
-function linesOf({ event }: Event): string[] {
+function linesOf({ event, idle, idleResolvedTs }: Event): string[] {
+  if (idleResolvedTs !== 0n) return ["idleResolvedTs"];
+  if (idle !== undefined) return [event === undefined ? "idle" : `${event.case}, idle`];
   if (event?.case === "resolvedTs") return ["resolved alone"];
   if (event?.case === "error") return [Object.entries(event.value).find(([, set]) => set)![0]];
   if (event?.case !== "entries") return [event?.case ?? "no event"];
@@ -254,6 +256,30 @@ test("a scan leaves out ingested versions, and reports them even if the region h
     "gap",
     INITIALIZED,
   ]);
+});
+
+test("only a log backup that does not declare expiry gets an error, and before such a row", () => {
+  const store = new Store();
+  const log = { complete: true, omitOldValues: true };
+  const kinds = [log, { ...log, knowsExpiry: true }, { complete: true }, { omitOldValues: true }];
+  for (const [i, fields] of kinds.entries()) store.request({ ...fields, requestId: BigInt(i) });
+  store.write(["a"], "1");
+  assert.not(store.read().includes("error, idle"));
+  const [key, op] = [Key("b"), kv.Op.ExpiringPut];
+  const mutations = [kv.Mutation.make({ op, key, expiresAtMs: Date.UTC(2100, 0) })];
+  const fields = { context: store.context("b"), primaryLock: key, startVersion: store.timestamp() };
+  const request = kv.PrewriteRequest.make({ ...fields, mutations });
+  store.send({ method: "KvPrewrite", request }, "b");
+  store.run(50);
+  const events = store.streamEffects.flatMap((effect) =>
+    effect.action === "send" && effect.reply.method === "EventFeedV2"
+      ? effect.reply.response.events
+      : [],
+  );
+  assert.equal(
+    kinds.map((_, i) => events.filter(({ requestId }) => requestId === BigInt(i)).flatMap(linesOf)),
+    [["error, idle", "PREWRITE b >"], ["PREWRITE b >"], ["PREWRITE b >"], ["PREWRITE b >"]],
+  );
 });
 
 test.run();

@@ -75,11 +75,11 @@ export class SharedStream {
   }
 
   #onEvent(given: Event, touched: Set<Member>): void {
-    const { regionId, requestId, event } = given;
-    if (event?.case === "idleResolvedTs") {
+    const { regionId, requestId, idleResolvedTs } = given;
+    if (idleResolvedTs !== 0n) {
       const region = this.#regionOf(regionId);
-      if (event.value > region.ts) region.silentChecks = 0;
-      region.ts = event.value;
+      if (idleResolvedTs > region.ts) region.silentChecks = 0;
+      region.ts = idleResolvedTs;
       region.round += 1;
       for (const idle of region.awake) touched.add(idle.member.catchUp(idle));
       return;
@@ -87,7 +87,7 @@ export class SharedStream {
     const member = this.#members.get(memberIdOf(requestId));
     if (member === undefined) return;
     touched.add(member);
-    if (event?.case === "idle") member.onIdle(requestId, this.#regionOf(regionId));
+    if (given.idle !== undefined) member.onIdle(requestId, this.#regionOf(regionId));
     else member.onEvent(given);
   }
 

@@ -217,6 +217,7 @@ export class Spans {
         endKey,
         requestId,
         complete: true,
+        knowsExpiry: true,
         omitOldValues: this.#omitsOldValues,
       }),
     );

@@ -124,6 +124,8 @@ export interface ChangeDataRequest {
   readonly endTs: bigint;
   /** Not in TiKV. The subscription may become idle: see `Event.idle`. */
   readonly allowsIdle: boolean;
+  /** Not in TiKV. The client reads `Event.Row.expires_at_ms`. */
+  readonly knowsExpiry: boolean;
 }
 
 export const ChangeDataRequest: MessageCodec<ChangeDataRequest> = messageCodec(
@@ -149,6 +151,7 @@ function makeChangeDataRequest(partial: Partial<ChangeDataRequest> = {}): Change
     omitOldValues: partial.omitOldValues ?? false,
     endTs: partial.endTs ?? 0n,
     allowsIdle: partial.allowsIdle ?? false,
+    knowsExpiry: partial.knowsExpiry ?? false,
   };
 }
 
@@ -171,6 +174,7 @@ export function readChangeDataRequest(r: Reader, end: number): ChangeDataRequest
   let omitOldValues: boolean = false;
   let endTs: bigint = 0n;
   let allowsIdle: boolean = false;
+  let knowsExpiry: boolean = false;
   while (r.at < end) {
     const tag = reader.tag(r);
     switch (tag) {
@@ -231,6 +235,9 @@ export function readChangeDataRequest(r: Reader, end: number): ChangeDataRequest
       case 8024:
         allowsIdle = reader.bool(r);
         break;
+      case 8032:
+        knowsExpiry = reader.bool(r);
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -251,10 +258,14 @@ export function readChangeDataRequest(r: Reader, end: number): ChangeDataRequest
     omitOldValues,
     endTs,
     allowsIdle,
+    knowsExpiry,
   };
 }
 
 export function writeChangeDataRequest(w: Writer, m: ChangeDataRequest): void {
+  if (m.knowsExpiry) {
+    writer.boolField(w, 8032, m.knowsExpiry);
+  }
   if (m.allowsIdle) {
     writer.boolField(w, 8024, m.allowsIdle);
   }
@@ -728,10 +739,13 @@ export interface Event {
     | { readonly case: "entries"; readonly value: Event_Entries }
     | { readonly case: "error"; readonly value: Error }
     | { readonly case: "resolvedTs"; readonly value: bigint }
-    | { readonly case: "idle"; readonly value: Event_Idle }
-    | { readonly case: "idleResolvedTs"; readonly value: bigint }
     | undefined;
   readonly requestId: bigint;
+  /** Not in TiKV. Until its next event, `idle_resolved_ts` applies to the subscription. It is
+   * written after `error`: see `engine/store/feed/old-backups.ts`. */
+  readonly idle: Event_Idle | undefined;
+  /** Not in TiKV. The resolved ts of all idle subscriptions of this stream and region. */
+  readonly idleResolvedTs: bigint;
 }
 
 export const Event: MessageCodec<Event> = messageCodec(
@@ -746,6 +760,8 @@ function makeEvent(partial: Partial<Event> = {}): Event {
     regionId: partial.regionId ?? 0,
     event: partial.event,
     requestId: partial.requestId ?? 0n,
+    idle: partial.idle,
+    idleResolvedTs: partial.idleResolvedTs ?? 0n,
   };
 }
 
@@ -755,10 +771,10 @@ export function readEvent(r: Reader, end: number): Event {
     | { readonly case: "entries"; readonly value: Event_Entries }
     | { readonly case: "error"; readonly value: Error }
     | { readonly case: "resolvedTs"; readonly value: bigint }
-    | { readonly case: "idle"; readonly value: Event_Idle }
-    | { readonly case: "idleResolvedTs"; readonly value: bigint }
     | undefined;
   let requestId: bigint = 0n;
+  let idle: Event_Idle | undefined;
+  let idleResolvedTs: bigint = 0n;
   while (r.at < end) {
     const tag = reader.tag(r);
     switch (tag) {
@@ -778,10 +794,10 @@ export function readEvent(r: Reader, end: number): Event {
         requestId = reader.uint64(r);
         break;
       case 8002:
-        event = { case: "idle", value: readEvent_Idle(r, reader.nestedEnd(r)) };
+        idle = readEvent_Idle(r, reader.nestedEnd(r));
         break;
       case 8008:
-        event = { case: "idleResolvedTs", value: reader.uint64(r) };
+        idleResolvedTs = reader.uint64(r);
         break;
       default:
         reader.skip(r, tag);
@@ -792,10 +808,23 @@ export function readEvent(r: Reader, end: number): Event {
     regionId,
     event,
     requestId,
+    idle,
+    idleResolvedTs,
   };
 }
 
 export function writeEvent(w: Writer, m: Event): void {
+  if (m.idleResolvedTs !== 0n) {
+    writer.big64Field(w, 8008, m.idleResolvedTs);
+  }
+  if (m.idle !== undefined) {
+    const before = w.size;
+    writeEvent_Idle(w, m.idle);
+    writer.lengthPrefix(w, 8002, before);
+  }
+  if (m.requestId !== 0n) {
+    writer.big64Field(w, 56, m.requestId);
+  }
   switch (m.event?.case) {
     case "entries": {
       const before = w.size;
@@ -813,21 +842,8 @@ export function writeEvent(w: Writer, m: Event): void {
       writer.big64Field(w, 48, m.event.value);
       break;
     }
-    case "idle": {
-      const before = w.size;
-      writeEvent_Idle(w, m.event.value);
-      writer.lengthPrefix(w, 8002, before);
-      break;
-    }
-    case "idleResolvedTs": {
-      writer.big64Field(w, 8008, m.event.value);
-      break;
-    }
     case undefined:
       break;
-  }
-  if (m.requestId !== 0n) {
-    writer.big64Field(w, 56, m.requestId);
   }
   if (m.regionId !== 0) {
     writer.safe64Field(w, 8, m.regionId);

@@ -177,6 +177,8 @@ export interface Store {
   readonly nodeState: NodeState;
   /** Not in kvproto: 2 for API version 2, otherwise 0. */
   readonly apiVersion: number;
+  /** Not in kvproto: the store has seen a transactional value that expires. Never reset. */
+  readonly hasExpiry: boolean;
   /** Not in kvproto: see `recoverypb.StoreEvidence`. */
   readonly directoryMark: number;
 }
@@ -204,6 +206,7 @@ function makeStore(partial: Partial<Store> = {}): Store {
     physicallyDestroyed: partial.physicallyDestroyed ?? false,
     nodeState: partial.nodeState ?? 0,
     apiVersion: partial.apiVersion ?? 0,
+    hasExpiry: partial.hasExpiry ?? false,
     directoryMark: partial.directoryMark ?? 0,
   };
 }
@@ -223,6 +226,7 @@ export function readStore(r: Reader, end: number): Store {
   let physicallyDestroyed: boolean = false;
   let nodeState: NodeState = 0;
   let apiVersion: number = 0;
+  let hasExpiry: boolean = false;
   let directoryMark: number = 0;
   while (r.at < end) {
     const tag = reader.tag(r);
@@ -269,6 +273,9 @@ export function readStore(r: Reader, end: number): Store {
       case 8000:
         apiVersion = reader.uint32(r);
         break;
+      case 8008:
+        hasExpiry = reader.bool(r);
+        break;
       case 8320:
         directoryMark = reader.safeUint64(r);
         break;
@@ -292,6 +299,7 @@ export function readStore(r: Reader, end: number): Store {
     physicallyDestroyed,
     nodeState,
     apiVersion,
+    hasExpiry,
     directoryMark,
   };
 }
@@ -299,6 +307,9 @@ export function readStore(r: Reader, end: number): Store {
 export function writeStore(w: Writer, m: Store): void {
   if (m.directoryMark !== 0) {
     writer.safe64Field(w, 8320, m.directoryMark);
+  }
+  if (m.hasExpiry) {
+    writer.boolField(w, 8008, m.hasExpiry);
   }
   if (m.apiVersion !== 0) {
     writer.uint32Field(w, 8000, m.apiVersion);

@@ -116,16 +116,15 @@ export function resolveRegion(turn: FeedTurn, region: RegionId): void {
   setRegionFeed(turn, { ...feed, confirmed: undefined, idleTs });
   for (const subscription of activeOf(feed)) {
     if (mayIdle(turn, subscription)) {
-      queueNotice(turn, subscription.stream, subscription.request, { case: "idle", value: {} });
+      queueNotice(turn, subscription.stream, subscription.request, { idle: {} });
       setSubscription(turn, { ...subscription, confirmed: undefined, isIdle: true });
     } else resolveIfReady(turn, subscription);
   }
-  const event = { case: "idleResolvedTs", value: idleTs } as const;
   for (const { stream } of idMap.values((regionFeedOf(turn, region) as RegionFeed).idle)) {
     const { blockedAt = Infinity, notices } = streamOf(turn, stream);
     const isStalled = turn.now.monotonicMs - blockedAt >= turn.settings.feed.stallMs;
     if (!isStalled && notices.length < MAX_SUBSCRIPTIONS)
-      queueNotice(turn, stream, { regionId: region, requestId: 0n }, event);
+      queueNotice(turn, stream, { regionId: region, requestId: 0n }, { idleResolvedTs: idleTs });
     setFeeds(turn, { isUrgent: true });
   }
 }

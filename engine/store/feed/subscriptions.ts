@@ -18,7 +18,7 @@ import { type FeedTurn, setFeeds } from "./turn.ts";
 export const MAX_SUBSCRIPTIONS: number = 1 << 17;
 
 /** Acknowledges a registration, and tells that an idle subscription is active again. */
-export const NO_ROWS: Event["event"] = { case: "entries", value: { entries: [] } };
+export const NO_ROWS: Partial<Event> = { event: { case: "entries", value: { entries: [] } } };
 
 export const regionFeedOf = ({ feeds }: FeedTurn, region: RegionId): RegionFeed | undefined =>
   idMap.get(feeds.regions, region);
@@ -141,7 +141,7 @@ export function queueError(
   request: ChangeDataRequest,
   error: FeedError,
 ): void {
-  queueNotice(turn, ticket, request, { case: "error", value: error });
+  queueNotice(turn, ticket, request, { event: { case: "error", value: error } });
   setFeeds(turn, { isUrgent: true });
 }
 
@@ -149,10 +149,10 @@ export function queueNotice(
   turn: FeedTurn,
   ticket: Ticket,
   { regionId, requestId }: Pick<ChangeDataRequest, "regionId" | "requestId">,
-  event: Event["event"],
+  fields: Partial<Event>,
 ): void {
   const stream = streamOf(turn, ticket);
-  const notices = enqueue(stream.notices, Event.make({ regionId, requestId, event }));
+  const notices = enqueue(stream.notices, Event.make({ regionId, requestId, ...fields }));
   setStream(turn, { ...stream, notices });
 }
 

@@ -66,7 +66,8 @@ export type Registration =
   /** The cluster was bootstrapped before: by this store's region, or by another's? */
   | { readonly type: "compare"; readonly region: Region }
   | { readonly type: "put_store" }
-  | { readonly type: "joined" };
+  /** For `expiry`, see `expiry-report.ts`. */
+  | { readonly type: "joined"; readonly expiry?: "seen" | "reported" };
 
 export interface PdCalls {
   /** By `idKey` of the ticket. */
@@ -91,6 +92,7 @@ export type Purpose =
   | { readonly type: "store_heartbeat" }
   | { readonly type: "safe_points" }
   | { readonly type: "access_policy" }
+  | { readonly type: "expiry_report" }
   | { readonly type: "recovery" }
   | { readonly type: "region_heartbeat"; readonly region: RegionId }
   /** Syncs `max_ts` for a new leader. */
