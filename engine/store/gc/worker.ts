@@ -13,6 +13,7 @@ import { isWaiting } from "../../region/try-read.ts";
 import { admitsDeletes, throttlingOf } from "../flow/control.ts";
 import { sweepBatch } from "./batch.ts";
 import { tickProbes } from "./probes.ts";
+import { noteExpiry } from "../pd/expiry-report.ts";
 import type { GcRound, PartialScan } from "./state.ts";
 import type { GcTurn } from "./turn.ts";
 import { assert } from "../../base/assert.ts";
@@ -66,6 +67,7 @@ function scanRegion(turn: GcTurn, round: GcRound, replica: Replica, limit: numbe
   const batch = read.value;
   const applied = resumed?.applied ?? replica.applied;
   const expiresAtMs = earlierExpiry(batch.expiresAtMs ?? 0, resumed?.expiresAtMs ?? 0);
+  if (expiresAtMs !== 0) noteExpiry(turn);
   const scan = { applied, hasNewer: batch.newer || resumed?.hasNewer === true, expiresAtMs };
   if (batch.next === undefined) {
     turn.gc = { ...turn.gc, scanned: tree.set(turn.gc.scanned, idKey(region), scan) };
