@@ -81,7 +81,7 @@ function linesOf({ event, idle, idleResolvedTs }: Event): string[] {
   if (idle !== undefined) return [event === undefined ? "idle" : `${event.case}, idle`];
   if (event?.case === "resolvedTs") return ["resolved alone"];
   if (event?.case === "error") return [Object.entries(event.value).find(([, set]) => set)![0]];
-  if (event?.case !== "entries") return [event?.case ?? "no event"];
+  if (event?.case !== "entries") return ["no event"];
   if (event.value.entries.length === 0) return ["no rows"];
   return event.value.entries.map(({ type, key, value, oldValue, gap }) =>
     gap ? "gap" : `${Event_LogTypeName(type)} ${key} ${text(oldValue)}>${text(value)}`,

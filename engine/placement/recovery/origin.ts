@@ -2,7 +2,6 @@
  * The catalog as a leader found it. The leader cannot know whether that came from an older copy of
  * its directory, so it skips the ids that could have been issued since the catalog's last window.
  */
-import { allows } from "../../base/features.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 
 export interface Origin {
@@ -22,7 +21,6 @@ const IDS_PER_MS = 10;
 /** The last window was saved `windowMs` before its end. */
 export function originOf(catalog: Catalog, sinceMs: number, windowMs: number): Origin {
   const { windowEnd, nextId } = catalog;
-  const skips = catalog.bootstrapped && allows(catalog.level, "disaster_recovery");
-  const skippedIds = skips ? (sinceMs - windowEnd + windowMs) * IDS_PER_MS : 0;
+  const skippedIds = catalog.bootstrapped ? (sinceMs - windowEnd + windowMs) * IDS_PER_MS : 0;
   return { sinceMs, windowEnd, nextId, skippedIds, recordAtMs: 0 };
 }

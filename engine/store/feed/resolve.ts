@@ -2,7 +2,6 @@
  * The resolved timestamps of subscriptions, by the argument of `concurrency/resolved-ts.ts`. Unlike
  * those of stale reads they scan no data: a subscription tracks the locks of its range.
  */
-import { allows } from "../../base/features.ts";
 import * as idMap from "../../base/id-map.ts";
 import type { RegionId } from "../../base/ids.ts";
 import { composeTimestamp, maxTimestamp, type Timestamp } from "../../base/timestamp.ts";
@@ -115,7 +114,7 @@ export function resolveRegion(turn: FeedTurn, region: RegionId): void {
   const idleTs = maxTimestamp(feed.idleTs, feed.confirmed.ts);
   setRegionFeed(turn, { ...feed, confirmed: undefined, idleTs });
   for (const subscription of activeOf(feed)) {
-    if (mayIdle(turn, subscription)) {
+    if (mayIdle(subscription)) {
       queueNotice(turn, subscription.stream, subscription.request, { idle: {} });
       setSubscription(turn, { ...subscription, confirmed: undefined, isIdle: true });
     } else resolveIfReady(turn, subscription);
@@ -130,13 +129,9 @@ export function resolveRegion(turn: FeedTurn, region: RegionId): void {
 }
 
 /** The first resolved ts follows the scan and the gaps. An unlisted one has sent all its rows. */
-const mayIdle = (
-  { level }: FeedTurn,
-  { request, resolvedTs, isListed, locks }: Subscription,
-): boolean =>
+const mayIdle = ({ request, resolvedTs, isListed, locks }: Subscription): boolean =>
   request.allowsIdle &&
   request.endTs === 0n &&
-  allows(level, "feed_notices") &&
   resolvedTs > request.checkpointTs &&
   !isListed &&
   locks.size === 0;

@@ -106,7 +106,7 @@ function register(turn: FeedTurn, stream: FeedStream, request: ChangeDataRequest
     region,
     id: takeTicket(turn),
     stream: stream.ticket,
-    request: allows(turn.level, "feed_end_ts") ? request : { ...request, endTs: 0n },
+    request,
     term: term(raft),
     range,
     scanFrom: range.start,
@@ -120,7 +120,7 @@ function register(turn: FeedTurn, stream: FeedStream, request: ChangeDataRequest
     isIdle: false,
   });
   // A scan may find nothing for a long time. TiKV's clients expect no event before its rows.
-  if (request.complete && allows(turn.level, "feed_notices"))
+  if (request.complete)
     subscriptions.queueNotice(turn, stream.ticket, request, subscriptions.NO_ROWS);
   return setFeeds(turn, { isUrgent: true });
 }

@@ -12,7 +12,6 @@ import { onSplitOrder } from "../split/checker.ts";
 import { mayVoidMemoryLocks, proposeMemoryLocks } from "../locks/memory.ts";
 import { onMergeOrder } from "../replicas/merges.ts";
 import { isInMerge } from "../../region/merge/propose.ts";
-import { allows } from "../../base/features.ts";
 import { wakeForRequest } from "../../region/wake.ts";
 import type { HeartbeatsTurn } from "./turn.ts";
 
@@ -38,7 +37,7 @@ export function onRegionOrders(
   if (target !== undefined) {
     // PD repeats the order.
     if (mayVoidMemoryLocks(turn, replica)) return;
-    if (allows(turn.level, "scheduling") && !isReplicating(turn, replica, target)) return;
+    if (!isReplicating(turn, replica, target)) return;
     const ready = proposeMemoryLocks(turn, replica);
     if (ready !== undefined) {
       drive(turn, ready, { type: "transfer_leader", to: target.id as PeerId });

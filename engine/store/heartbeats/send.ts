@@ -1,5 +1,4 @@
 /** Sends store and region heartbeats. */
-import { allows } from "../../base/features.ts";
 import type { PeerId, RegionId } from "../../base/ids.ts";
 import { type Peer, PeerRole } from "../../protocol/gen/metapb.ts";
 import {
@@ -81,8 +80,6 @@ function reportStore(turn: HeartbeatsTurn, isBusy: boolean): void {
   const capacity = turn.settings.capacityBytes;
   const freeShare = Math.floor(turn.disk.freeBytes / (turn.settings.storesOnDisk ?? 1));
   const seconds = Math.floor(turn.now.wallMs / 1000);
-  // PD does not know the reserve, which can be any part of the disk.
-  const isReportedFull = isDiskFull(turn) && allows(turn.level, "full_store_reports");
   callPd(
     turn,
     { type: "store_heartbeat" },
@@ -98,7 +95,8 @@ function reportStore(turn: HeartbeatsTurn, isBusy: boolean): void {
           isBusy,
           isStopping: turn.pd.stoppingSince !== undefined,
           capacity,
-          available: isReportedFull ? 0 : Math.min(capacity, freeShare),
+          // PD does not know the reserve, which can be any part of the disk.
+          available: isDiskFull(turn) ? 0 : Math.min(capacity, freeShare),
           regionCount: turn.replicas.count(),
           sendingSnapCount: replicas.reduce((sum, { outgoing }) => sum + outgoing.length, 0),
           damagedRegionsId: replicas.filter(({ damaged }) => damaged !== undefined).map(regionId),

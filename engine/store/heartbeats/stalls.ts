@@ -1,5 +1,4 @@
 /** Finds replicas that make no progress, for the log and for `ctl health`. */
-import { allows } from "../../base/features.ts";
 import type { StoreId } from "../../base/ids.ts";
 import { describeProblems, SILENT_STORE, withoutProblems } from "../../base/problems.ts";
 import { firstIndex, isLeader, leader } from "../../raft/query.ts";
@@ -36,7 +35,7 @@ export function checkStalls(turn: HeartbeatsTurn, replicas: readonly Replica[]):
     turn.problems,
     ({ message, lastMs }) => message in GRACE_MS && lastMs < now.monotonicMs,
   );
-  return allows(turn.level, "store_problems") ? describeProblems(turn.problems, now) : [];
+  return describeProblems(turn.problems, now);
 }
 
 /** Reports the stores that none of this store's leaders hears from. They may still reach PD. */

@@ -1,6 +1,5 @@
 /** `KvImport` from a client: one batch that is written at once, or one part of an upload. */
 import { Key } from "../../base/bytes.ts";
-import { allows } from "../../base/features.ts";
 import type { Ticket } from "../../base/ids.ts";
 import { refuseCall } from "../../mvcc/calls.ts";
 import { expiryProblem } from "../../mvcc/expiry.ts";
@@ -18,6 +17,7 @@ import { answerCaller, discard, ownTicket, setJob, takeUploads } from "./jobs.ts
 import { safePointProblem, UNKNOWN_SAFE_POINT } from "./safe-point.ts";
 import { MAX_JOBS } from "./service.ts";
 import type { Caller, WriteJob } from "./state.ts";
+import { ingestionProblem, isLimitedToLog } from "./old-levels.ts";
 import type { ImportTurn } from "./turn.ts";
 import { appendVersions, emptyUpload, hasRoomForUpload, UUID_BYTES } from "./write.ts";
 
@@ -31,13 +31,11 @@ export function onImportCall(turn: ImportTurn, ticket: Ticket, request: ImportRe
     const error = readIndexNotReady(replica.region.id, UNKNOWN_SAFE_POINT);
     return answerError(turn, ticket, call, error);
   }
-  const detail = allows(turn.level, "ingestion")
-    ? problemOf(turn, request)
-    : "ingestion needs feature level 2: upgrade all nodes";
+  const detail = ingestionProblem(turn) ?? problemOf(turn, request);
   const { context, upload: part, mutations, commitVersion: commitTs } = request;
   if (detail !== undefined) {
     reply(turn, ticket, refuseCall(call.method, { type: "invalid_request", detail }));
-  } else if (part === undefined || !allows(turn.level, "table_ingestion")) {
+  } else if (part === undefined || isLimitedToLog(turn)) {
     submitWrite(turn, { type: "transactional", ticket, call }, deadlineOf(turn, context));
   } else {
     const caller = { ticket, method: call.method, context: context!, isLast: part.last };

@@ -3,7 +3,6 @@
  * tables. If they cannot be ingested the call fails, and the client sends plain batches.
  */
 import { hex } from "../../base/bytes.ts";
-import { allows } from "../../base/features.ts";
 import type { Ticket } from "../../base/ids.ts";
 import { INVALID_ARGUMENT } from "../../protocol/status.ts";
 import { commandsOf, type RawWrite } from "../../raw/request.ts";
@@ -14,6 +13,7 @@ import { admit } from "../admission/checks.ts";
 import { isRawInside } from "../admission/keys.ts";
 import { continueUpload } from "./direct.ts";
 import { abort } from "./jobs.ts";
+import { isLimitedToLog } from "./old-levels.ts";
 import type { ImportTurn } from "./turn.ts";
 import { appendBytes } from "./write.ts";
 
@@ -24,7 +24,7 @@ export function takeRawUpload(
   call: Extract<RawWrite, { readonly method: "RawBatchPut" }>,
 ): boolean {
   const { context, upload: part, cf, pairs } = call.request;
-  if (part === undefined || cf !== "" || !allows(turn.level, "table_ingestion")) return false;
+  if (part === undefined || cf !== "" || isLimitedToLog(turn)) return false;
   const replica = admit(turn, ticket, call, context, true);
   if (replica === undefined || !isRawInside(turn, replica, ticket, call)) return true;
   const { raw, maxKeyBytes, maxEntryBytes } = turn.config;

@@ -2,7 +2,6 @@
  * Dispatches the calls of the ImportSST service, which all arrive as streams, and runs its jobs.
  */
 import { unreachable } from "../../base/assert.ts";
-import { allows } from "../../base/features.ts";
 import type { Ticket } from "../../base/ids.ts";
 import { SSTMeta } from "../../protocol/gen/import_sstpb.ts";
 import type { ImportCall } from "../../protocol/services.ts";
@@ -18,6 +17,7 @@ import { tickSending } from "./send.ts";
 import { canAdvanceTables } from "./tables.ts";
 import { beginWrite, finishWrite, onWriteMessage } from "./write.ts";
 import { isRawOnly } from "../../raw/keys.ts";
+import { ingestionProblem } from "./old-levels.ts";
 import type { ImportTurn } from "./turn.ts";
 
 export const MAX_JOBS = 256;
@@ -87,9 +87,8 @@ function rejectionOf(
       "ingestion is not supported when storage.enable-ttl is set",
     ];
   }
-  if (!allows(turn.level, "ingestion")) {
-    return [status.UNAVAILABLE, "ingestion needs feature level 2: upgrade all nodes"];
-  }
+  const problem = ingestionProblem(turn);
+  if (problem !== undefined) return [status.UNAVAILABLE, problem];
   if (turn.imports.jobs.length < MAX_JOBS) return undefined;
   return [status.RESOURCE_EXHAUSTED, `${MAX_JOBS} import calls are in progress`];
 }

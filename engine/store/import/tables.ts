@@ -10,7 +10,6 @@
  * After an obstacle before the last phase the upload takes the log, which reports real errors.
  */
 import { keyAfter } from "../../base/bytes.ts";
-import { allows } from "../../base/features.ts";
 import type { PeerId, RegionId, Ticket } from "../../base/ids.ts";
 import type { KeyRange } from "../../base/range.ts";
 import { afterVersions, encodeKey } from "../../mvcc/keys.ts";
@@ -34,6 +33,7 @@ import { searchConflicts } from "./conflicts.ts";
 import { ownTicket, setJob, submitBatch } from "./jobs.ts";
 import { beginSending } from "./send.ts";
 import type { Checking, IngestJob, Sending, Upload } from "./state.ts";
+import { isLimitedToLog } from "./old-levels.ts";
 import type { ImportTurn } from "./turn.ts";
 import { fail } from "../../region/propose.ts";
 
@@ -42,8 +42,7 @@ const WAIT_MS = 20;
 export function takesTables(turn: ImportTurn, { uploads, context }: IngestJob): boolean {
   const { bytes, ingested, takesLog, keys, isRaw } = uploads[0]!;
   const least = isRaw ? 0 : (turn.settings.ingestBytes ?? DEFAULT_INGEST_BYTES);
-  if (!allows(turn.level, "table_ingestion") || takesLog || ingested > 0 || bytes < least)
-    return false;
+  if (isLimitedToLog(turn) || takesLog || ingested > 0 || bytes < least) return false;
   // API version 2 checks only the first and the last key here, and has raw keys between TiDB's.
   if (turn.config.raw.apiV2 === true && keys?.[0][0] !== keys?.[1][0]) return false;
   // Flow control rejects the first batch, and the upload is tried again.

@@ -1,6 +1,5 @@
 /** Records the flow of a step's reads and writes. */
 import type { Key } from "../../base/bytes.ts";
-import { allows } from "../../base/features.ts";
 import type { Ticket } from "../../base/ids.ts";
 import type { TikvCall, TikvReply } from "../../protocol/services.ts";
 import type { StoreEffect, StoreInput } from "../types.ts";
@@ -11,7 +10,7 @@ import type { Mutable } from "../context.ts";
 type Reply = Extract<StoreEffect, { readonly type: "reply" }>;
 
 export function recordFlow(turn: LoadTurn, inputs: readonly StoreInput[]): void {
-  if (!allows(turn.level, "scheduling") || !turn.disk.opened) return;
+  if (!turn.disk.opened) return;
   const { window, health } = turn.load;
   const flow = new StepFlow(turn);
   // With API version 2, raw keys are stored encoded like transactional ones.

@@ -1,5 +1,4 @@
 /** Sums the flow by region at each tick, and reports it with the store heartbeat. */
-import { allows } from "../../base/features.ts";
 import type { RegionId } from "../../base/ids.ts";
 import * as idMap from "../../base/id-map.ts";
 import { PeerStat, QueryStats, type StoreStats } from "../../protocol/gen/pdpb.ts";
@@ -66,7 +65,6 @@ const copyOf = (region: number, old: Readonly<Counters> | undefined): Counters =
  * flow, a new window begins, and regions that were read too much are split.
  */
 export function takeLoadStats(turn: LoadTurn): Partial<StoreStats> {
-  if (!allows(turn.level, "scheduling")) return {};
   const { events, window, health } = turn.load;
   const slowScore = slowScoreOf(health);
   const nowMs = turn.now.monotonicMs;

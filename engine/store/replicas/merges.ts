@@ -30,8 +30,7 @@ const PREPARE_TIMEOUTS = 3;
 const MAX_LOG_GAP = 10;
 
 /** For the store's heartbeat: PD must not merge what this store would split again. */
-export function splitThresholds({ level, settings }: ReplicasTurn): Partial<StoreStats> {
-  if (!allows(level, "region_merge")) return {};
+export function splitThresholds({ settings }: ReplicasTurn): Partial<StoreStats> {
   const { bytes, keys } = settings.split;
   return { regionMaxSize: Math.floor(bytes.max), regionMaxKeys: Math.floor(keys.max) };
 }

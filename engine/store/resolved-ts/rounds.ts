@@ -31,7 +31,6 @@ import {
 import type { LockScan } from "./state.ts";
 import { ENTRY_WORK, ReadBudget } from "../../storage/read-budget.ts";
 import { stackView } from "../../storage/lsm/reading/view.ts";
-import { allows } from "../../base/features.ts";
 import type { ResolverTurn } from "./turn.ts";
 import { raiseMaxTs } from "../timestamps/max-ts.ts";
 import { assert } from "../../base/assert.ts";
@@ -46,7 +45,8 @@ export function tickResolvedTs(turn: ResolverTurn): void {
   continueScans(turn);
   const { resolver } = turn;
   const { monotonicMs } = turn.now;
-  const isReportDue = monotonicMs >= resolver.reportAt && reportsAsFollower(turn);
+  // Stores report after any change, also those that lead nothing.
+  const isReportDue = monotonicMs >= resolver.reportAt && turn.pd.registration.type === "joined";
   if (isReportDue && !isPdCallPending(turn, { type: "resolved_report" })) {
     setResolver(turn, { reportAt: Number.POSITIVE_INFINITY });
     reportMinResolvedTs(turn);
@@ -66,10 +66,6 @@ export function tickResolvedTs(turn: ResolverTurn): void {
 
 const isRoundDue = ({ now, settings, resolver }: ResolverTurn): boolean =>
   now.monotonicMs - resolver.askedAt >= settings.resolveMs;
-
-/** Stores report after any change, also those that lead nothing; at level 1, after their scans. */
-const reportsAsFollower = (turn: ResolverTurn): boolean =>
-  allows(turn.level, "hibernation") && turn.pd.registration.type === "joined";
 
 function prune(turn: ResolverTurn): void {
   pruneSharedTs(turn);
@@ -181,8 +177,6 @@ export function continueScans(turn: ResolverTurn): void {
   onSafeTimestamps(turn, found);
   sendToFollowers(turn, found);
   addToSharedTs(turn, unchanged);
-  if (left.length === 0 && under === undefined && !reportsAsFollower(turn))
-    reportMinResolvedTs(turn);
 }
 
 /** True if the scan reads all of the region in one step, for the timestamp of this round. */

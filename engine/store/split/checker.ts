@@ -17,7 +17,6 @@ import type { SplitConfig } from "../types.ts";
 import { ceilMemcomparable } from "../../base/memcomparable.ts";
 import { splitKeys } from "../../region/split.ts";
 import { reportSoon } from "../pd/report-soon.ts";
-import { allows } from "../../base/features.ts";
 import type { SplitTurn } from "./turn.ts";
 import type { RegionSize } from "./state.ts";
 
@@ -51,7 +50,7 @@ export function measureRegions(turn: SplitTurn): void {
 /** GC and compactions shrink a region without a write to it. PD needs to know, to merge it. */
 function recheckNext(turn: SplitTurn): void {
   const { rechecked } = turn.sizes;
-  if (rechecked === undefined || !allows(turn.level, "region_merge")) return;
+  if (rechecked === undefined) return;
   const [replica] = turn.replicas.after(rechecked);
   turn.sizes = { ...turn.sizes, rechecked: replica?.region.id };
   if (replica === undefined || !isLeader(replica.raft) || isToMeasure(turn, replica)) return;
