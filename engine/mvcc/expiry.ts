@@ -3,7 +3,6 @@
  * treats the put as a delete. No clock is involved, so a snapshot stays repeatable, and GC can
  * remove the put once the safe point has reached its expiry.
  */
-import { allows, type FeatureLevel } from "../base/features.ts";
 import { PHYSICAL_COUNT, physicalOf, type Timestamp } from "../base/timestamp.ts";
 import { type Mutation, Op, OpName } from "../protocol/gen/kvrpcpb.ts";
 
@@ -27,16 +26,12 @@ export const isExpiringOp = (op: Op): boolean => op === Op.ExpiringPut || op ===
 
 export const isPutOp = (op: Op): boolean => op === Op.Put || op === Op.Insert || isExpiringOp(op);
 
-/** Why a store at `level` cannot accept the expiry of `mutations`, if it cannot. */
-export function expiryProblem(
-  level: FeatureLevel,
-  mutations: readonly Mutation[],
-): string | undefined {
+/** Why the expiry of `mutations` is invalid, if it is. */
+export function expiryProblem(mutations: readonly Mutation[]): string | undefined {
   for (const { op, expiresAtMs } of mutations) {
     if (!isExpiringOp(op)) {
       if (expiresAtMs !== 0) return `${OpName(op)} cannot have expires_at_ms`;
-    } else if (!allows(level, "expiry")) return NEEDS_LEVEL;
-    else if (expiresAtMs === 0 || expiresAtMs >= PHYSICAL_COUNT) {
+    } else if (expiresAtMs === 0 || expiresAtMs >= PHYSICAL_COUNT) {
       return `expires_at_ms is ${expiresAtMs}`;
     }
   }

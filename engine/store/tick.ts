@@ -48,6 +48,7 @@ import { tickImports } from "./import/service.ts";
 import { startWaitingSnapshots } from "./replicas/snapshots.ts";
 import { requestGapTimestamp } from "./feed/gaps.ts";
 import { tickFeeds } from "./feed/service.ts";
+import { reportExpiry } from "./pd/expiry-report.ts";
 import { pollAccessPolicy } from "./pd/access-policy.ts";
 
 export function onTick(turn: StoreTurn): void {
@@ -78,6 +79,7 @@ export function onTick(turn: StoreTurn): void {
     report(turn, isOverloaded(turn.delays, turn.now.monotonicMs));
     pollSafePoints(turn);
     pollAccessPolicy(turn);
+    reportExpiry(turn);
     tickRecovery(turn);
   } else {
     continueRegistration(turn);

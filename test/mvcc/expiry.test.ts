@@ -5,6 +5,7 @@ import { Key } from "../../engine/base/bytes.ts";
 import { expiryProblem } from "../../engine/mvcc/expiry.ts";
 import { ImportRequest, KvPair, Mutation, Op } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { ScanRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
+import { levelProblem } from "../../engine/store/admission/old-levels.ts";
 import { suite } from "../harness.ts";
 import { Store } from "./store.ts";
 import { parseLine, parseTs, tell } from "./words.ts";
@@ -109,8 +110,10 @@ test("an import stores the expiry, and a batch that differs only in it is no rep
 });
 
 test("a store refuses an expiry below level 4, out of range, or on another operation", () => {
-  const problem = (level: number, op: Op, expiresAtMs: number): string | undefined =>
-    expiryProblem(level, [Mutation.make(), Mutation.make({ op, expiresAtMs })]);
+  const problem = (level: number, op: Op, expiresAtMs: number): string | undefined => {
+    const mutations = [Mutation.make(), Mutation.make({ op, expiresAtMs })];
+    return levelProblem(level, mutations) ?? expiryProblem(mutations);
+  };
   assert.is(problem(4, Op.ExpiringPut, 1), undefined);
   assert.is(problem(3, Op.Put, 0), undefined);
   assert.match(problem(3, Op.ExpiringInsert, 1) ?? "", "feature level 4");

@@ -33,8 +33,15 @@ export function withStore(stores: readonly Store[], store: Store): readonly Stor
   const known = storeById(stores, store.id);
   const state = known?.state ?? StoreState.Up;
   const physicallyDestroyed = known?.physicallyDestroyed ?? false;
+  const hasExpiry = store.hasExpiry || known?.hasExpiry === true;
   const others = stores.filter(({ id }) => id !== store.id);
-  const described = { ...store, state, nodeState: nodeStateOf(state), physicallyDestroyed };
+  const described = {
+    ...store,
+    hasExpiry,
+    state,
+    nodeState: nodeStateOf(state),
+    physicallyDestroyed,
+  };
   return [...others, described].sort((a, b) => a.id - b.id);
 }
 

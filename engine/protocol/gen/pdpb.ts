@@ -4949,7 +4949,7 @@ export interface StoreStats {
   readonly usedMemory: number;
   readonly networkSlowScores: ReadonlyMap<number, number>;
   readonly isStopping: boolean;
-  /** Not in kvproto: the bytes and keys at which the store splits a region; 0 at the base level. */
+  /** Not in kvproto: the bytes and keys at which the store splits a region; 0 in release 0.1.0. */
   readonly regionMaxSize: number;
   readonly regionMaxKeys: number;
 }

@@ -15,8 +15,7 @@ import type { Replica } from "../../region/replica.ts";
 import { answerError } from "./errors.ts";
 import { wireKey } from "../../raw/keys.ts";
 import { type RawRead, type RawWrite, strayKey, strayRange } from "../../raw/request.ts";
-import { allows } from "../../base/features.ts";
-import { Op } from "../../protocol/gen/kvrpcpb.ts";
+import { levelProblem } from "./old-levels.ts";
 import type { AdmissionTurn } from "./turn.ts";
 
 /** True if the keys lie in the region. Otherwise answers `KeyNotInRegion`. */
@@ -77,14 +76,8 @@ export function refuseInvalid(
   }
   const locks = method === "KvPrewrite" || method === "KvPessimisticLock" || method === "KvFlush";
   if (!(locks || method === "KvImport") || footprint.type !== "keys") return undefined;
-  if (
-    !allows(turn.level, "shared_locks") &&
-    call.request.mutations.some(({ op }) => op === Op.SharedLock || op === Op.SharedPessimisticLock)
-  ) {
-    const detail = "shared locks need feature level 2: upgrade all nodes";
-    return refuseCall(method, { type: "invalid_request", detail });
-  }
-  const problem = expiryProblem(turn.level, call.request.mutations);
+  const { mutations } = call.request;
+  const problem = levelProblem(turn.level, mutations) ?? expiryProblem(mutations);
   if (problem !== undefined)
     return refuseCall(method, { type: "invalid_request", detail: problem });
   const { maxKeyBytes } = turn.config;

@@ -17,6 +17,7 @@ import { answerCaller, discard, ownTicket, setJob, takeUploads } from "./jobs.ts
 import { safePointProblem, UNKNOWN_SAFE_POINT } from "./safe-point.ts";
 import { MAX_JOBS } from "./service.ts";
 import type { Caller, WriteJob } from "./state.ts";
+import { levelProblem } from "../admission/old-levels.ts";
 import { ingestionProblem, isLimitedToLog } from "./old-levels.ts";
 import type { ImportTurn } from "./turn.ts";
 import { appendVersions, emptyUpload, hasRoomForUpload, UUID_BYTES } from "./write.ts";
@@ -92,6 +93,6 @@ function problemOf(turn: ImportTurn, request: ImportRequest): string | undefined
   }
   const isSorted = mutations.every(({ key }, i) => i === 0 || mutations[i - 1]!.key < key);
   return isSorted
-    ? expiryProblem(turn.level, mutations)
+    ? (levelProblem(turn.level, mutations) ?? expiryProblem(mutations))
     : "keys must be in strictly ascending order";
 }
