@@ -41,13 +41,14 @@ class Store extends RunningCluster {
     this.settle();
   }
 
-  /** Reads for a while. Repeated lines are given once. */
-  read(): string[] {
+  /** Reads for a while. Repeated lines are given once. `received` gets all events. */
+  read(received: Event[] = []): string[] {
     const lines = new Set<string>();
     for (let i = 0; i < 12; i++) {
       for (const effect of this.streamEffects.splice(0)) {
         if (effect.action !== "send" || effect.reply.method !== "EventFeedV2") continue;
         const { events, resolvedTs } = effect.reply.response;
+        received.push(...events);
         for (const line of resolvedTs ? ["resolved"] : events.flatMap(linesOf)) lines.add(line);
         this.nodes[0]!.inbox.push({ ...STREAM, event: "writable" });
       }
@@ -270,14 +271,14 @@ test("only a log backup that does not declare expiry gets an error, and before s
   const fields = { context: store.context("b"), primaryLock: key, startVersion: store.timestamp() };
   const request = kv.PrewriteRequest.make({ ...fields, mutations });
   store.send({ method: "KvPrewrite", request }, "b");
-  store.run(50);
-  const events = store.streamEffects.flatMap((effect) =>
-    effect.action === "send" && effect.reply.method === "EventFeedV2"
-      ? effect.reply.response.events
-      : [],
-  );
+  const events: Event[] = [];
+  store.read(events);
   assert.equal(
-    kinds.map((_, i) => events.filter(({ requestId }) => requestId === BigInt(i)).flatMap(linesOf)),
+    kinds.map((_, i) =>
+      events
+        .filter(({ requestId, event }) => requestId === BigInt(i) && event?.case !== "resolvedTs")
+        .flatMap(linesOf),
+    ),
     [["error, idle", "PREWRITE b >"], ["PREWRITE b >"], ["PREWRITE b >"], ["PREWRITE b >"]],
   );
 });
