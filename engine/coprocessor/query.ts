@@ -17,7 +17,8 @@ import { executorOf, lacksBody, rowWorkOf } from "./executors/plan.ts";
 import type { Scope } from "./executors/scope.ts";
 import { readOptionsOf, TableRows } from "./executors/table-scan.ts";
 import type { Steps } from "./expression/budget.ts";
-import { type EvalContext, evalContext, type Warning } from "./expression/context.ts";
+import { type EvalContext, evalContext } from "./expression/context.ts";
+import type { Warning } from "./expression/settings.ts";
 import { reject } from "./failure.ts";
 import { decodePlan, type Environment, type Handler } from "./handler.ts";
 import type { Meter } from "./meter.ts";
@@ -157,6 +158,7 @@ function contextOf(
       zone:
         requestZone(dag.timeZoneName, dag.timeZoneOffset, ports.zones) ??
         reject(`unknown time zone ${dag.timeZoneName.slice(0, 64)}`),
+      zoneOfRequest: [dag.timeZoneName, dag.timeZoneOffset],
       nowMs: wallMs,
       divPrecisionIncrement: dag.divPrecisionIncrement ?? 4,
       maxWarnings: dag.maxWarningCount ?? 64,

@@ -5,6 +5,7 @@ import { encodeCodePoint } from "../../engine/coprocessor/text/utf8.ts";
 import { bitsOf } from "../../engine/coprocessor/types/hybrid.ts";
 import { loadCharacterTable, loadWeights } from "./character-table.ts";
 import { loadCharset } from "./charsets.ts";
+import { createOffload } from "./offload.ts";
 import { compileRegexp } from "./regexp.ts";
 import { platformZones } from "./zones.ts";
 
@@ -19,6 +20,7 @@ export const platformPorts: EvalPorts = {
     return (point) => encodeCodePoint(Number(bitsOf(table(point))));
   }),
   regexp: compileRegexp,
+  offload: createOffload(),
 };
 
 function memoized<Name, Result>(load: (name: Name) => Result): (name: Name) => Result {

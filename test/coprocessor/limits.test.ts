@@ -3,12 +3,13 @@ import * as assert from "uvu/assert";
 import { Ticket } from "../../engine/base/ids.ts";
 import { EvalBudget, MAX_ROW_WORK } from "../../engine/coprocessor/expression/budget.ts";
 import { compileExpression } from "../../engine/coprocessor/expression/compile.ts";
-import { evalContext } from "../../engine/coprocessor/expression/context.ts";
+import { EvalFlag, evalContext } from "../../engine/coprocessor/expression/context.ts";
 import type { EvalPorts } from "../../engine/coprocessor/expression/ports.ts";
 import { FieldFlag, MysqlType } from "../../engine/coprocessor/types/field-type.ts";
 import * as tipb from "../../engine/protocol/gen/tipb.ts";
 import { step } from "../../engine/store/index.ts";
 import type { StoreEffect, StoreInput } from "../../engine/store/types.ts";
+import { createOffload } from "../../runtime/coprocessor/offload.ts";
 import { platformPorts } from "../../runtime/coprocessor/ports.ts";
 import * as plans from "../../sim/workloads/table/plans.ts";
 import { suite } from "../harness.ts";
@@ -132,12 +133,13 @@ const cluster = new TableCluster(1);
 cluster.commit(list(40, (id) => putRow([id, id % 4, 40 - id])));
 
 /** The effects, the work and the memory of suspended reads in each step of one query. */
-function stepsOf(executors: readonly tipb.Executor[], ports: EvalPorts = platformPorts) {
+function stepsOf(executors: readonly tipb.Executor[], ports: EvalPorts = platformPorts, flags = 0) {
   const node = cluster.nodes[0]!;
-  const call = cluster.queryCall({ data: plans.encodePlan([plans.tableScan(), ...executors], 1) });
+  const data = plans.encodePlan([plans.tableScan(), ...executors], 1, { flags });
+  const call = cluster.queryCall({ data });
   const [effects, work, bytes]: [StoreEffect[], number[], number[]] = [[], [], []];
   let input: StoreInput = { type: "request", ticket: Ticket(1e6), call };
-  for (let state = node.state!; work.length < 1000; input = { type: "resume" }) {
+  for (let state = node.state!; work.length < 100_000; input = { type: "resume" }) {
     const next = step(state, cluster.now, node.tables, [input], ports);
     ({ state } = next);
     effects.push(...next.effects);
@@ -150,20 +152,21 @@ function stepsOf(executors: readonly tipb.Executor[], ports: EvalPorts = platfor
   throw new Error("the request does not end");
 }
 
+const plansWith = (zero: tipb.Expr): tipb.Executor[] => {
+  const plus = (offset: number): tipb.Expr => call("PlusInt", INT, plans.column(offset), zero);
+  const projection = { exprs: [plus(2)] };
+  return [
+    plans.where(plus(1)),
+    tipb.Executor.make({ tp: tipb.ExecType.TypeProjection, projection }),
+    plans.topN(plus(2), 5),
+    plans.limit(1, { partitionBy: [{ expr: plus(1), desc: false }] }),
+    plans.limit(1, { truncateKeyExpr: [zero] }),
+    plans.sumBy(plus(2), plans.column(1)),
+    plans.sumBy(plans.column(2), plus(1)),
+  ];
+};
+
 test("every executor pauses between costly rows, and gives the result of a cheap plan", () => {
-  const plansWith = (zero: tipb.Expr): tipb.Executor[] => {
-    const plus = (offset: number): tipb.Expr => call("PlusInt", INT, plans.column(offset), zero);
-    const projection = { exprs: [plus(2)] };
-    return [
-      plans.where(plus(1)),
-      tipb.Executor.make({ tp: tipb.ExecType.TypeProjection, projection }),
-      plans.topN(plus(2), 5),
-      plans.limit(1, { partitionBy: [{ expr: plus(1), desc: false }] }),
-      plans.limit(1, { truncateKeyExpr: [zero] }),
-      plans.sumBy(plus(2), plans.column(1)),
-      plans.sumBy(plans.column(2), plus(1)),
-    ];
-  };
   const cheap = plansWith(plans.constant(0));
   // About two slices for each row.
   for (const [i, plan] of plansWith(like(A, `%${"a".repeat(20)}b`)).entries()) {
@@ -173,9 +176,62 @@ test("every executor pauses between costly rows, and gives the result of a cheap
   }
 });
 
+const offloading = (inlineWork: number): EvalPorts => ({
+  ...platformPorts,
+  offload: createOffload(inlineWork),
+});
+const { offload: _, ...INLINE } = platformPorts;
+
+test("every executor leaves costly rows to the worker thread, with the same result", () => {
+  const ports = offloading(100_000);
+  const cheap = plansWith(plans.constant(0));
+  // The second LIKE is costly only for some rows.
+  const text = call("Space", TEXT, call("MultiplyInt", INT, plans.column(1), 300n));
+  for (const zero of [
+    like(A, `%${"a".repeat(40)}b`),
+    call("LikeSig", INT, text, `%${" ".repeat(99)}b`, 92n),
+  ]) {
+    for (const [i, plan] of plansWith(zero).entries()) {
+      const { response, work } = stepsOf([plan], ports);
+      assert.equal(response.data, stepsOf([cheap[i]!]).response.data);
+      assert.ok(Math.max(...work) < 4 * SLICE_WORK, `plan ${i}: ${Math.max(...work)}`);
+    }
+  }
+});
+
+test("no quadratic function takes more than its allowance on the store's thread", () => {
+  const ports = offloading(100_000);
+  for (const [name, expr] of Object.entries(QUADRATIC)) {
+    const projection = { exprs: [expr] };
+    const plan = [
+      plans.limit(2),
+      tipb.Executor.make({ tp: tipb.ExecType.TypeProjection, projection }),
+    ];
+    const { response, work } = stepsOf(plan, ports);
+    assert.is(response.otherError, "");
+    assert.equal(response.data, stepsOf(plan, INLINE).response.data, name);
+    // The first step also compiles the plan.
+    assert.ok(Math.max(...work.slice(1)) < 4 * SLICE_WORK && work[0]! < 4_000_000, name);
+  }
+});
+
+test("an offloaded row gives its warnings once, and its errors", () => {
+  const costly = like(A, `%${"a".repeat(40)}b`);
+  const truncated = call("CastStringAsInt", INT, "1x");
+  const sum = call("PlusInt", INT, truncated, costly);
+  const responseTo = (expr: tipb.Expr, flags: number, ports: EvalPorts): tipb.SelectResponse =>
+    plans.decodeResult(stepsOf([plans.where(expr)], ports, flags).response.data);
+  const ports = offloading(100_000);
+  const warned = responseTo(sum, EvalFlag.TruncateAsWarning, ports);
+  assert.is(warned.warnings.length, 40);
+  assert.equal(warned, responseTo(sum, EvalFlag.TruncateAsWarning, INLINE));
+  const failing = call("PlusInt", INT, costly, truncated);
+  assert.is(responseTo(failing, 0, ports).error?.code, 1292);
+});
+
 test("a suspended query counts its compiled patterns as memory of the read pool", () => {
-  const { bytes } = stepsOf([plans.where(regexp("b", "a{1000}".repeat(10)))]);
-  assert.ok(Math.max(...bytes) > 2_000_000);
+  const { bytes } = stepsOf([plans.where(regexp("b", "a{1000}".repeat(5)))]);
+  assert.ok(Math.max(...bytes) > 1_000_000);
 });
 
 test("an unexpected error fails the request and is logged, unlike an SQL error", () => {

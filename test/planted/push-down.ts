@@ -72,4 +72,18 @@ export const PUSH_DOWN_BUGS: readonly PlantedBug[] = [
     ],
     scenarios: ["plugins"],
   },
+  {
+    id: "X06",
+    name: "a costly row that is evaluated on another thread gets the values of the batch's first row",
+    source: "design note 025",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/coprocessor/executors/offload.ts",
+        find: "columns[offset]![row] ?? null",
+        replace: "columns[offset]![Math.min(row, 0)] ?? null",
+      },
+    ],
+    scenarios: ["coprocessor"],
+  },
 ];

@@ -20,20 +20,26 @@ import { hybridBytes } from "../types/hybrid.ts";
 import { addInts, asSigned, asUnsigned, fitsInt64, type Int, intOf } from "../types/integer.ts";
 import type { Value, ValueOf } from "../types/value.ts";
 import type { Batch } from "./batch.ts";
+import { type Ahead, aheadOf } from "./offload.ts";
 import { compileIn, fixedWorkOf, type Scope } from "./scope.ts";
+
+interface RowCost {
+  /** The fixed work of a row. */
+  readonly work: number;
+  readonly ahead: Ahead | undefined;
+}
 
 interface Accumulator {
   addGroup(): void;
-  /** `groups[i]` is the group of the batch's row `i`, and `work` the fixed work of a row. */
-  update(batch: Batch, groups: readonly number[], budget: EvalBudget, work: number): Steps;
+  /** `groups[i]` is the group of the batch's row `i`. */
+  update(batch: Batch, groups: readonly number[], budget: EvalBudget, cost: RowCost): Steps;
   result(group: number): Value;
 }
 
 /** One column of a partial result. */
-export interface Aggregate extends Accumulator {
+export interface Aggregate extends Accumulator, RowCost {
   readonly type: FieldType;
   readonly reads: readonly number[];
-  readonly work: number;
 }
 
 /** AVG has two columns, the count and the sum; the others have one. */
@@ -44,16 +50,18 @@ export function aggregatesOf(scope: Scope, expr: Expr): readonly Aggregate[] {
   const type = fieldTypeOf(expr.fieldType ?? reject(`the aggregate ${name} has no type`));
   const reads = args.flatMap((arg) => arg.reads);
   const work = fixedWorkOf(expr);
+  const ahead = aheadOf(args);
   const counter = (): Aggregate => ({
     ...count(args),
     type: fieldType(MysqlType.LongLong),
     reads,
     work,
+    ahead,
   });
   if (expr.tp === ExprType.Count) return [counter()];
   if (args.length !== 1)
     reject(`the aggregate ${name} with ${args.length} arguments is not supported`);
-  const aggregate = { ...accumulatorOf(scope, expr.tp, args[0]!, type), type, reads, work };
+  const aggregate = { ...accumulatorOf(scope, expr.tp, args[0]!, type), type, reads, work, ahead };
   return expr.tp === ExprType.Avg ? [counter(), aggregate] : [aggregate];
 }
 
@@ -85,8 +93,9 @@ function count(args: readonly Expression[]): Accumulator {
   const counts: number[] = [];
   return {
     addGroup: () => void counts.push(0),
-    *update({ columns, rows, count }, groups, budget, work) {
+    *update({ columns, rows, count }, groups, budget, { work, ahead }) {
       for (let i = 0; i < count; i++) {
+        if (ahead?.overruns(columns, rows[i]!) === true) yield* ahead.finish();
         let k = 0;
         while (k < nullable.length && nullable[k]!.at(columns, rows[i]!) !== null) k++;
         if (k === nullable.length) counts[groups[i]!]! += 1;
@@ -106,8 +115,9 @@ function fold<K extends Kind>(
   const states: Value<K>[] = [];
   return {
     addGroup: () => void states.push(null),
-    *update({ columns, rows, count }, groups, budget, work) {
+    *update({ columns, rows, count }, groups, budget, { work, ahead }) {
       for (let i = 0; i < count; i++) {
+        if (ahead?.overruns(columns, rows[i]!) === true) yield* ahead.finish();
         const value = read(columns, rows[i]!);
         if (value !== null) states[groups[i]!] = combine(states[groups[i]!]!, value);
         if (budget.endRow(work)) yield;
@@ -175,10 +185,13 @@ function first({ context, meter }: Scope, arg: Expression, type: FieldType): Acc
   const values: Value[] = [];
   return {
     addGroup: () => undefined,
-    *update({ columns, rows, count }, groups, budget, work) {
+    *update({ columns, rows, count }, groups, budget, { work, ahead }) {
       // Groups are numbered in the order of their first rows.
       for (let i = 0; i < count; i++) {
-        if (groups[i] === values.length) values.push(meter.retain(read(columns, rows[i]!)));
+        if (groups[i] === values.length) {
+          if (ahead?.overruns(columns, rows[i]!) === true) yield* ahead.finish();
+          values.push(meter.retain(read(columns, rows[i]!)));
+        }
         if (budget.endRow(work)) yield;
       }
     },

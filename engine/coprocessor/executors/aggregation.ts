@@ -53,7 +53,7 @@ export class Aggregation implements Executor {
     }
     for (const aggregate of this.#aggregates) {
       batch.load(aggregate.reads);
-      yield* aggregate.update(batch, this.#groups, this.#meter.budget, aggregate.work);
+      yield* aggregate.update(batch, this.#groups, this.#meter.budget, aggregate);
     }
   }
 
@@ -79,6 +79,7 @@ export class Aggregation implements Executor {
     const { budget } = this.#meter;
     batch.load(grouping.reads);
     for (let i = 0; i < count; i++) {
+      if (grouping.ahead?.overruns(columns, rows[i]!) === true) yield* grouping.ahead.finish();
       const key = grouping.keyOf(columns, rows[i]!);
       if (isUnhashed(key)) budget.charge(this.#unhashedBytes >> 4);
       if (numbers !== undefined) groups[i] = numbers.get(key) ?? this.#addGroup(key);

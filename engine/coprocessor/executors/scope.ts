@@ -2,12 +2,12 @@
 import { type Expr, ScalarFuncSig } from "../../protocol/gen/tipb.ts";
 import { compileExpression } from "../expression/compile.ts";
 import type { EvalContext } from "../expression/context.ts";
-import type { Expression } from "../expression/expression.ts";
 import { groupKeyOf } from "../expression/ordering.ts";
 import { reject } from "../failure.ts";
 import type { Meter } from "../meter.ts";
 import type { FieldType } from "../types/field-type.ts";
 import type { Columns, Value } from "../types/value.ts";
+import { type Ahead, aheadOf, offloadable, type RowExpression } from "./offload.ts";
 
 export interface Scope {
   /** Of the input. */
@@ -16,8 +16,10 @@ export interface Scope {
   readonly meter: Meter;
 }
 
-export const compileIn = ({ types, context }: Scope, expr: Expr | undefined): Expression =>
-  compileExpression(expr ?? reject("an executor lacks an expression"), types, context);
+export function compileIn({ types, context }: Scope, expr: Expr | undefined): RowExpression {
+  if (expr === undefined) return reject("an executor lacks an expression");
+  return offloadable(compileExpression(expr, types, context), expr, types, context);
+}
 
 /** Per row: of a column, and of a function call. */
 export const COLUMN_WORK = 16;
@@ -51,7 +53,8 @@ export type GroupKey = string | number | bigint | null;
 
 /** Gives rows the same key if they are equal in all expressions, by their collations. */
 export class Grouping {
-  readonly expressions: readonly Expression[];
+  readonly expressions: readonly RowExpression[];
+  readonly ahead: Ahead | undefined;
   readonly reads: readonly number[];
   readonly work: number;
   /** Of the row that `keyOf` saw last. */
@@ -60,6 +63,7 @@ export class Grouping {
 
   constructor(scope: Scope, exprs: readonly (Expr | undefined)[]) {
     this.expressions = exprs.map((expr) => compileIn(scope, expr));
+    this.ahead = aheadOf(this.expressions);
     this.reads = this.expressions.flatMap(({ reads }) => reads);
     this.work = exprs.reduce((sum, expr) => sum + fixedWorkOf(expr), 0);
     this.values = exprs.map(() => null);

@@ -1,25 +1,32 @@
 /** The executors that keep no rows: selection, projection and limit. */
 import type { Limit, Projection, Selection } from "../../protocol/gen/tipb.ts";
 import type { Steps } from "../expression/budget.ts";
-import { compileCondition } from "../expression/compile.ts";
+import { conditionOf } from "../expression/compile.ts";
 import { sizeOf } from "../meter.ts";
 import { Batch, type Executor } from "./batch.ts";
+import { aheadOf } from "./offload.ts";
 import { compileIn, fixedWorkOf, Grouping, type GroupKey, type Scope } from "./scope.ts";
 
-export function selection({ types, context }: Scope, plan: Selection): Executor {
-  const conditions = plan.conditions.map((expr) => ({
-    ...compileCondition(expr, types, context),
-    work: fixedWorkOf(expr),
-  }));
+export function selection(scope: Scope, plan: Selection): Executor {
+  const { types, context } = scope;
+  const conditions = plan.conditions.map((expr) => {
+    const compiled = compileIn(scope, expr);
+    return {
+      ...conditionOf(compiled, context),
+      ahead: aheadOf([compiled]),
+      work: fixedWorkOf(expr),
+    };
+  });
   const { budget } = context;
   return {
     types,
     *push(batch) {
       const { columns, rows } = batch;
-      for (const { reads, test, work } of conditions) {
+      for (const { reads, test, ahead, work } of conditions) {
         batch.load(reads);
         let kept = 0;
         for (let i = 0; i < batch.count; i++) {
+          if (ahead?.overruns(columns, rows[i]!) === true) yield* ahead.finish();
           if (test(columns, rows[i]!)) rows[kept++] = rows[i]!;
           if (budget.endRow(work)) yield;
         }
@@ -31,10 +38,10 @@ export function selection({ types, context }: Scope, plan: Selection): Executor 
 }
 
 export function projection(scope: Scope, plan: Projection): Executor {
-  const expressions = plan.exprs.map((expr) => ({
-    ...compileIn(scope, expr),
-    work: fixedWorkOf(expr),
-  }));
+  const expressions = plan.exprs.map((expr) => {
+    const compiled = compileIn(scope, expr);
+    return { ...compiled, ahead: aheadOf([compiled]), work: fixedWorkOf(expr) };
+  });
   const output = new Batch(expressions.length);
   const { meter } = scope;
   return {
@@ -42,11 +49,12 @@ export function projection(scope: Scope, plan: Projection): Executor {
     *push(batch) {
       const { columns, rows, count } = batch;
       const before = meter.bytes;
-      for (const [offset, { reads, at, work }] of expressions.entries()) {
+      for (const [offset, { reads, at, ahead, work }] of expressions.entries()) {
         batch.load(reads);
         const column = output.columns[offset]!;
         column.fill(null, count);
         for (let i = 0; i < count; i++) {
+          if (ahead?.overruns(columns, rows[i]!) === true) yield* ahead.finish();
           meter.hold(sizeOf((column[i] = at(columns, rows[i]!))));
           if (meter.budget.endRow(work)) yield;
         }
@@ -73,9 +81,15 @@ export function limit(scope: Scope, plan: Limit): Executor {
       left -= kept;
       if (left === 0 && ties !== undefined) {
         batch.load(ties.reads);
-        if (kept > 0) lastKey = ties.keyOf(columns, rows[kept - 1]!);
-        for (; kept < count && ties.keyOf(columns, rows[kept]!) === lastKey; kept++)
+        // The last row within the limit has the key that further rows must have.
+        for (let i = Math.max(kept - 1, 0); i < count; i++) {
+          if (ties.ahead?.overruns(columns, rows[i]!) === true) yield* ties.ahead.finish();
+          const key = ties.keyOf(columns, rows[i]!);
+          if (i < kept) lastKey = key;
+          else if (key === lastKey) kept += 1;
+          else break;
           if (scope.meter.budget.endRow(ties.work)) yield;
+        }
       }
       executor.isSatisfied = left === 0 && (ties === undefined || kept < count);
       batch.count = kept;
@@ -99,6 +113,8 @@ function limitPerPartition(scope: Scope, plan: Limit): Executor {
       batch.load(partitions.reads);
       batch.count = 0;
       for (let i = 0; i < count; i++) {
+        if (partitions.ahead?.overruns(columns, rows[i]!) === true)
+          yield* partitions.ahead.finish();
         const key = partitions.keyOf(columns, rows[i]!);
         if (key !== partition) left = Number(plan.limit);
         partition = key;

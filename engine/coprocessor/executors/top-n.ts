@@ -2,13 +2,13 @@
 import type { TopN as Plan } from "../../protocol/gen/tipb.ts";
 import { ENTRY_WORK } from "../../storage/read-budget.ts";
 import type { Steps } from "../expression/budget.ts";
-import type { Expression } from "../expression/expression.ts";
 import { comparatorOf } from "../expression/ordering.ts";
 import type { Meter } from "../meter.ts";
 import type { FieldType } from "../types/field-type.ts";
 import type { Value } from "../types/value.ts";
 import { Batch, BATCH_ROWS, type Executor } from "./batch.ts";
 import { Least } from "./least.ts";
+import { type Ahead, aheadOf, type RowExpression } from "./offload.ts";
 import { compileIn, fixedWorkOf, Grouping, type GroupKey, type Scope } from "./scope.ts";
 
 /** The sort keys, the row's number, and the row's columns. */
@@ -17,7 +17,8 @@ type Entry = Value[];
 export class TopN implements Executor {
   readonly types: readonly FieldType[];
   readonly isSatisfied: boolean;
-  readonly #keys: readonly Expression[];
+  readonly #keys: readonly RowExpression[];
+  readonly #ahead: Ahead | undefined;
   readonly #partitions: Grouping | undefined;
   readonly #heap: Least<Entry>;
   readonly #meter: Meter;
@@ -41,6 +42,7 @@ export class TopN implements Executor {
             partitionBy.map(({ expr }) => expr),
           )
         : undefined;
+    this.#ahead = aheadOf([...(this.#partitions?.expressions ?? []), ...this.#keys]);
     this.#rowWork = [...orderBy, ...partitionBy].reduce(
       (sum, { expr }) => sum + fixedWorkOf(expr),
       0,
@@ -66,6 +68,7 @@ export class TopN implements Executor {
     const probe: Entry = [null];
     for (let i = 0; i < count; i++) {
       const row = rows[i]!;
+      if (this.#ahead?.overruns(columns, row) === true) yield* this.#ahead.finish();
       const partition = this.#partitions?.keyOf(columns, row);
       if (partition !== this.#partition) yield* this.#emit(Number.POSITIVE_INFINITY);
       this.#partition = partition;

@@ -20,7 +20,7 @@ import type { Evaluator, Expression } from "./expression.ts";
 import { decodeLiteral, signedWord } from "./literal.ts";
 import { truthOf } from "./ordering.ts";
 import { findSignature } from "./registry.ts";
-import { COPY, metered, TEXT } from "./work.ts";
+import { COPY, hasLength, metered, TEXT } from "./work.ts";
 
 export const MAX_EXPRESSION_DEPTH = 1000;
 /**
@@ -62,12 +62,7 @@ export function compileExpression(
   };
 }
 
-export function compileCondition(
-  expr: Expr,
-  columnTypes: readonly FieldType[],
-  context: EvalContext,
-): Condition {
-  const compiled = compileExpression(expr, columnTypes, context);
+export function conditionOf(compiled: Expression, context: EvalContext): Condition {
   const { kind, at, reads } = metered(compiled, TEXT, context.budget);
   if (kind === "int") return { reads, test: (columns, row) => (at(columns, row) ?? 0) !== 0 };
   const isTrue = truthOf<Kind>(kind);
@@ -117,6 +112,8 @@ function compile(
     column: undefined,
     constant: undefined,
     reads,
+    hasVariableCost:
+      hasLength(kind) || args.some((arg) => hasLength(arg.kind) || arg.hasVariableCost === true),
   };
 }
 

@@ -1,9 +1,9 @@
 /** The settings of one request, its warnings, and the rules that choose warning or error. */
 import { UTC } from "../time/zone.ts";
-import type { Zone } from "../time/zone.ts";
 import { ErrorCode, SqlError } from "../types/errors.ts";
 import { EvalBudget } from "./budget.ts";
 import type { EvalPorts } from "./ports.ts";
+import type { EvalSettings, Warning } from "./settings.ts";
 
 /** The bits of `DAGRequest.flags`. */
 export const EvalFlag = {
@@ -36,21 +36,6 @@ export const MAX_RESULT_BYTES: number = 64 * 1024 * 1024;
 const MAX_WARNINGS = 1024;
 const MAX_WARNING_LENGTH = 1024;
 
-export interface Warning {
-  readonly code: number;
-  readonly message: string;
-}
-
-export interface EvalSettings {
-  readonly flags: number;
-  readonly sqlMode: number;
-  readonly zone: Zone;
-  /** The wall clock when the request arrived. */
-  readonly nowMs: number;
-  readonly divPrecisionIncrement: number;
-  readonly maxWarnings: number;
-}
-
 export interface EvalContext extends EvalSettings {
   readonly ports: EvalPorts;
   readonly budget: EvalBudget;
@@ -68,6 +53,7 @@ export function evalContext(
     flags: settings.flags ?? 0,
     sqlMode: settings.sqlMode ?? 0,
     zone: settings.zone ?? UTC,
+    zoneOfRequest: settings.zoneOfRequest ?? ["", 0],
     nowMs: settings.nowMs ?? 0,
     divPrecisionIncrement: Math.min(settings.divPrecisionIncrement ?? 4, 30),
     maxWarnings: Math.min(settings.maxWarnings ?? 64, MAX_WARNINGS),

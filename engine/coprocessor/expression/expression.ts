@@ -20,6 +20,8 @@ export interface Expression {
   readonly constant: Value | undefined;
   /** The offsets of all columns that `at` may read. */
   readonly reads: readonly number[];
+  /** True if it calls a function that reads or makes a string, a JSON document or a vector. */
+  readonly hasVariableCost?: boolean;
 }
 
 /** One use of a function in an expression. */

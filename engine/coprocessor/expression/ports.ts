@@ -1,7 +1,10 @@
 /** What evaluation takes from the platform. The simulator supplies deterministic ones. */
+import type { Expr } from "../../protocol/gen/tipb.ts";
 import type { ZoneSource } from "../time/zone.ts";
-import type { Bytes } from "../types/value.ts";
-import type { EvalBudget } from "./budget.ts";
+import type { FieldType } from "../types/field-type.ts";
+import type { Bytes, Value } from "../types/value.ts";
+import type { EvalBudget, Steps } from "./budget.ts";
+import type { EvalSettings, Warning } from "./settings.ts";
 
 export type HashName = "md5" | "sha1" | "sha224" | "sha256" | "sha384" | "sha512";
 export type ChineseCharset = "gbk" | "gb18030";
@@ -36,7 +39,35 @@ export interface Regexp {
   readonly matches: (text: string) => Iterable<RegexpMatch>;
 }
 
+/** An expression with all that another thread needs to compile it. */
+export interface OffloadedPlan {
+  readonly expr: Expr;
+  readonly types: readonly FieldType[];
+  readonly settings: Omit<EvalSettings, "zone">;
+}
+
+/** The value of one row, or its `SqlError`. */
+export type OffloadedResult =
+  | {
+      readonly ok: true;
+      readonly value: Value;
+      readonly warnings: readonly Warning[];
+      readonly warningCount: number;
+      readonly work: number;
+    }
+  | { readonly ok: false; readonly code: number; readonly message: string };
+
+/** Runs `compileOffloaded` on another thread. */
+export interface Offload {
+  /** The work that one row may take on the store's thread. */
+  readonly inlineWork: number;
+  /** The steps for a row pause at least once, and until its result has come. */
+  readonly prepare: (plan: OffloadedPlan) => (values: readonly Value[]) => Steps<OffloadedResult>;
+}
+
 export interface EvalPorts {
+  /** Without it, every row is evaluated on the store's thread. */
+  readonly offload?: Offload;
   readonly zones: ZoneSource;
   readonly randomBytes: (count: number) => Uint8Array;
   /** The digest in lower-case hexadecimal. */

@@ -1,6 +1,7 @@
 /** Which times a statement accepts, and the warnings or errors for those that it rejects. */
 import { EvalFlag, hasEvalFlag, hasSqlMode, SqlMode, truncated } from "../expression/context.ts";
-import type { EvalContext, Warning } from "../expression/context.ts";
+import type { EvalContext } from "../expression/context.ts";
+import type { Warning } from "../expression/settings.ts";
 import { excerpt } from "../expression/conversion.ts";
 import { ErrorCode } from "../types/errors.ts";
 import type { Bytes } from "../types/value.ts";

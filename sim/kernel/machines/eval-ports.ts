@@ -4,6 +4,7 @@
  */
 import { type Key, keyToBytes } from "../../../engine/base/bytes.ts";
 import { crc64 } from "../../../engine/base/checksum.ts";
+import { compileOffloaded } from "../../../engine/coprocessor/expression/offloaded.ts";
 import type { Charset, EvalPorts } from "../../../engine/coprocessor/expression/ports.ts";
 import { bytesOf } from "../../../engine/coprocessor/text/utf8.ts";
 import type { Zone } from "../../../engine/coprocessor/time/zone.ts";
@@ -33,6 +34,17 @@ const upper = (point: number): string => bytesOf(String.fromCodePoint(point).toU
 const lower = (point: number): string => bytesOf(String.fromCodePoint(point).toLowerCase());
 
 export const SIMULATED_PORTS: EvalPorts = {
+  // The simulator's values are short, so its limit is low. The other thread takes one pause.
+  offload: {
+    inlineWork: 2048,
+    prepare(plan) {
+      let evaluate: ReturnType<typeof compileOffloaded> | undefined;
+      return function* (values) {
+        yield;
+        return (evaluate ??= compileOffloaded(plan, SIMULATED_PORTS))(values);
+      };
+    },
+  },
   zones: (name) => (name === SIMULATED_ZONE ? ZONE : undefined),
   randomBytes: (count) => new Uint8Array(count),
   hash: (name, data) => crc64(keyToBytes((name + data) as Key)).toString(16),

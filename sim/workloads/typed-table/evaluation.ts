@@ -26,6 +26,7 @@ import type { Row } from "./schema.ts";
 
 /** Any time well within the range of TIMESTAMP. Results do not depend on which. */
 const NOW_MS = 1_700_000_000_000;
+const { offload: _, ...INLINE_PORTS } = SIMULATED_PORTS;
 
 export type Settings = Pick<
   DAGRequest,
@@ -46,7 +47,7 @@ export function evaluate(
   plan?: Executor,
 ): Evaluated | undefined {
   const zone = requestZone(settings.timeZoneName, settings.timeZoneOffset, SIMULATED_PORTS.zones)!;
-  const context = evalContext(SIMULATED_PORTS, { ...settings, zone, nowMs: NOW_MS });
+  const context = evalContext(INLINE_PORTS, { ...settings, zone, nowMs: NOW_MS });
   const scope: Scope = { types, context, meter: new Meter(Infinity) };
   const input = new Batch(0).reset(rows.length);
   for (const [i, { tp }] of types.entries()) {

@@ -3,7 +3,7 @@ import * as assert from "uvu/assert";
 import { Key } from "../../../engine/base/bytes.ts";
 import {
   MAX_EXPRESSION_DEPTH,
-  compileCondition,
+  conditionOf,
   compileExpression,
 } from "../../../engine/coprocessor/expression/compile.ts";
 import { evalContext } from "../../../engine/coprocessor/expression/context.ts";
@@ -47,7 +47,7 @@ test("an ENUM column reads as its name or its position", () => {
     call("EQString", INT, column(1n, type), "a"),
     call("GTInt", INT, column(1n, type), 1n),
   ]) {
-    const condition = compileCondition(expr, [INT, type], context);
+    const condition = conditionOf(compileExpression(expr, [INT, type], context), context);
     assert.equal(condition.reads, [1]);
     assert.equal(
       [0, 1, 2, 3].filter((row) => condition.test([[], [1, 2, null, 0]], row)),

@@ -1,7 +1,7 @@
 /** Calls a signature on constants, and shows the result as SQL would. */
 import * as assert from "uvu/assert";
 import { evalContext, EvalFlag } from "../../../engine/coprocessor/expression/context.ts";
-import type { EvalSettings } from "../../../engine/coprocessor/expression/context.ts";
+import type { EvalSettings } from "../../../engine/coprocessor/expression/settings.ts";
 import type { Expression } from "../../../engine/coprocessor/expression/expression.ts";
 import { findSignature } from "../../../engine/coprocessor/expression/registry.ts";
 import { documentOf } from "../../../engine/coprocessor/json/builder.ts";

@@ -57,7 +57,7 @@ test("SUM rounds the result of a cast to FLOAT", () => {
   });
   const sum = aggregatesOf({ context } as Scope, expr)[0]!;
   sum.addGroup();
-  assert.ok(sum.update(new Batch(0).reset(2), [0, 0], context.budget, sum.work).next().done);
+  assert.ok(sum.update(new Batch(0).reset(2), [0, 0], context.budget, sum).next().done);
   assert.is(sum.result(0), 2 * 16_777_216);
 });
 
