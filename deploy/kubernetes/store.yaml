@@ -31,8 +31,9 @@ spec:
   replicas: 3
   # A quorum needs several pods, so none may wait for another to become ready.
   podManagementPolicy: Parallel
-  # A ready store has caught up. This gives leaders time to return before an update stops the next.
-  minReadySeconds: 30
+  # With Parallel, a rolling update would stop a pod while another is not ready. Pods are
+  # therefore updated one by one, as docs/operate/deployment.md describes.
+  updateStrategy: { type: OnDelete }
   selector:
     matchLabels: { app: rutile-store }
   template:

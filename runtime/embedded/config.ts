@@ -17,8 +17,8 @@ export const NO_ADDRESS = "embedded:none";
 /** A group's only voter campaigns one heartbeat interval after its start, and sends none. */
 const HEARTBEAT_MS = 1;
 
-/** The default would be more than a small machine has. */
-const MEMORY_RESERVE_BYTES = 64 << 20;
+/** The default would be more than a small machine or container has. */
+const MEMORY_RESERVE_BYTES = Math.min(64 << 20, Math.floor(MEMORY_DISK_BYTES / 4));
 
 export function memberConfig(inMemory: boolean): PlacementConfig {
   // A member's id is a digest of its name, so `pd-server` needs no flag to adopt the directory.

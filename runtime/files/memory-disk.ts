@@ -1,9 +1,10 @@
 /** The disk port in memory, for `open(":memory:")`. An operation is complete at once. */
-import { totalmem } from "node:os";
+
 import { assert, unreachable } from "../../engine/base/assert.ts";
 import type { Ticket } from "../../engine/base/ids.ts";
 import type { DiskFill, DiskOperation, DiskRead, FileName } from "../../engine/storage/disk.ts";
 import type { Lane, ReadEffect, ReadInput, WriteEffect } from "../../engine/storage/disk.ts";
+import { machineBytes } from "../config/memory.ts";
 import { inMicrotask } from "../microtask.ts";
 import type { Done } from "./disk.ts";
 import type { NodeDisk } from "./node-disk.ts";
@@ -17,8 +18,8 @@ interface MemoryFile {
 
 const MISSING = { ok: false, reason: "missing" } as const;
 
-/** The disk counts as full when its files take half of the machine's memory. */
-export const MEMORY_DISK_BYTES: number = Math.floor(totalmem() / 2);
+/** The disk counts as full when its files take half of the machine's or container's memory. */
+export const MEMORY_DISK_BYTES: number = Math.floor(machineBytes() / 2);
 
 export class MemoryDisk implements NodeDisk {
   readonly directory: string;

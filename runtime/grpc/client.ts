@@ -108,7 +108,7 @@ export function createGrpcClient(address: string, tls?: TlsOptions): GrpcClient 
       call.start(current, address, options);
       if (call.streamId > LAST_STREAM_ID) retire(current);
     } catch (error) {
-      // The address is none, or a certificate. Told later, as every end: nobody has the call yet.
+      // An invalid address or certificate. It is reported asynchronously, like any other end.
       queueMicrotask(() => call.fail((error as Error).message));
     }
     return call;
@@ -147,6 +147,12 @@ export function createGrpcClient(address: string, tls?: TlsOptions): GrpcClient 
   };
 }
 
+/**
+ * Plain connections that the server has accepted but not answered, as one that expects TLS does.
+ */
+const unanswered = new WeakSet<ClientHttp2Session>();
+const TLS_HINT = "; if the server uses TLS, connect with the option tls, or the flag --cacert";
+
 function openSession(address: string, tls: TlsOptions | undefined): ClientHttp2Session {
   if (address === NO_ADDRESS)
     throw new Error("it has only run embedded so far: start tikv-server on its directory");
@@ -163,7 +169,9 @@ function openSession(address: string, tls: TlsOptions | undefined): ClientHttp2S
       return socket;
     },
   });
+  session.once("remoteSettings", () => unanswered.delete(session));
   session.once("connect", () => {
+    if (tls === undefined) unanswered.add(session);
     clearTimeout(connecting);
     // Told a moment later: the other side may have broken the connection by then.
     if (!session.destroyed) session.setLocalWindowSize(WINDOW_BYTES);
@@ -255,7 +263,7 @@ class ClientCall<Request, Response> implements ClientStream<Request> {
     stream.on("trailers", (trailers) => this.#onTrailers(trailers as IncomingHttpHeaders));
     stream.on("data", (chunk: Buffer) => this.#onData(chunk));
     stream.on("error", (error) => (this.#failure = error.message));
-    stream.on("close", () => this.#onClose());
+    stream.on("close", () => this.#onClose(unanswered.has(session) ? TLS_HINT : ""));
   }
 
   send(message: Request): void {
@@ -362,8 +370,8 @@ class ClientCall<Request, Response> implements ClientStream<Request> {
     return this.#ended;
   }
 
-  #onClose(): void {
-    const message = this.#failure === "" ? "the connection was closed" : this.#failure;
+  #onClose(hint: string): void {
+    const message = (this.#failure === "" ? "the connection was closed" : this.#failure) + hint;
     this.#finish(this.#status ?? { code: status.UNAVAILABLE, message });
   }
 

@@ -1,7 +1,7 @@
 import { spawnSync } from "node:child_process";
 import * as assert from "uvu/assert";
 import { skip, suite } from "../harness.ts";
-import { DEPLOY } from "./deploy/definitions.ts";
+import { DEPLOY, readDeployFile } from "./deploy/definitions.ts";
 import { runIsolated } from "./namespaces/isolate.ts";
 
 const test = suite("deploy/");
@@ -15,6 +15,11 @@ test("the compose file's nodes serve, with every metric that the alerts and the 
 
 test("the StatefulSets' nodes pass their probes, and rejoin from another IP address", () => {
   assert.is(run("kubernetes"), "4 nodes serve\n");
+});
+
+test("Kubernetes does not stop pods by itself after an update", () => {
+  for (const file of ["pd.yaml", "store.yaml"])
+    assert.match(readDeployFile(`kubernetes/${file}`), "\n  updateStrategy: { type: OnDelete }\n");
 });
 
 test("the systemd units' nodes serve with the sample configuration", () => {

@@ -82,7 +82,10 @@ test("a server is believed whose certificate is vouched for and names the addres
   await withServer(identity, undefined, async (address) => {
     assert.is(await ask(address, { ca: identity.cert }), "HELLO");
     assert.match(await ask(address, {}), /self-signed certificate/);
-    assert.is.not(await ask(address, undefined), "HELLO", "it does not speak in clear");
+    assert.match(
+      await ask(address, undefined),
+      "if the server uses TLS, connect with the option tls",
+    );
   });
 });
 

@@ -87,7 +87,10 @@ export function refuseVersion(
   method: Method,
   version: APIVersion,
 ): void {
-  const own = apiVersionOf(turn) === APIVersion.V2 ? "2: connect with a keyspace" : "1";
+  const own =
+    apiVersionOf(turn) === APIVersion.V2
+      ? "2: connect with a keyspace (the option keyspace, or the flag --keyspace)"
+      : "1";
   const text = `${API_MISMATCH}: the request has ${APIVersionName(version)}, the store has storage.api-version = ${own}`;
   refuseRequest(turn, ticket, method, text);
 }
