@@ -5,7 +5,8 @@ import { get, put, remove, scan, ttl } from "../ctl/live/data.ts";
 import { health } from "../ctl/live/health.ts";
 import { createKeyspace, listKeyspaces, setKeyspaceState } from "../ctl/live/keyspaces.ts";
 import type { SessionFlags } from "../ctl/live/session.ts";
-import { exportKeys, importKeys } from "../export/commands.ts";
+import { exportKeys } from "../export/commands.ts";
+import { importKeys } from "../export/import.ts";
 import { parseTtl } from "../ctl/live/input.ts";
 import { parseTimestamp } from "./time.ts";
 import { locks, versions } from "../ctl/live/mvcc.ts";
@@ -21,6 +22,11 @@ const GROUP = "On a running cluster:";
 const KEYSPACE = new Option("--keyspace <name>", "the keyspace, in a cluster with API version 2");
 const KEYS = [encodingOption(), KEYSPACE];
 const RAW = new Option("--raw", "raw data instead of transactional data");
+const CF = new Option("--cf <name>", "column family of raw data").choices([
+  "default",
+  "lock",
+  "write",
+]);
 const AT = new Option("--at <timestamp>", "read as of a timestamp or an ISO 8601 time")
   .argParser(parseTimestamp)
   .conflicts("raw");
@@ -94,6 +100,7 @@ export function addLiveCommands(ctl: Command): void {
   add("locks [key]", "list the locks of a key or a range", locks, [...RANGE, ...PAGE, ...KEYS]);
   add("export <file>", "write keys as JSON lines; - is standard output", exportKeys, [
     RAW,
+    CF,
     AT,
     ...RANGE,
     ...KEYS,
@@ -101,10 +108,11 @@ export function addLiveCommands(ctl: Command): void {
   ]);
   add("import <file>", "read keys from JSON lines; - is standard input", importKeys, [
     RAW,
+    CF,
     new Option("--overwrite", "replace the values of keys that exist"),
     KEYSPACE,
     EMBEDDED,
-  ]);
+  ]).hook("preAction", refuseTwoTargets);
   addKeyspaceCommands(ctl);
   add("stores", "list the stores", stores);
   add("regions [key]", "list regions, or find the region of a key", regions, [
@@ -116,6 +124,16 @@ export function addLiveCommands(ctl: Command): void {
     ...KEYS,
   ]);
   add("health", "check members, stores and regions", health);
+}
+
+/** An import that replaces data must not ignore the cluster that it was given. */
+function refuseTwoTargets(command: Command): void {
+  const { overwrite, dataDir } = command.opts();
+  const isGiven = [command, command.parent].some(
+    (one) => one?.getOptionValueSource("pd") === "cli",
+  );
+  if (overwrite === true && dataDir !== undefined && isGiven)
+    command.error("error: --overwrite with --data-dir would ignore --pd: give one target");
 }
 
 function addKeyspaceCommands(ctl: Command): void {

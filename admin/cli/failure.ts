@@ -24,6 +24,8 @@ export class CommandError extends Error {
 
 /** Turns a `CommandError` or `ClientError` into one line on standard error and an exit status. */
 export async function runCommand(body: () => Promise<void>): Promise<void> {
+  // A remark that cannot be printed must not change the status.
+  process.stderr.on("error", () => undefined);
   try {
     await body();
   } catch (error) {

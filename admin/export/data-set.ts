@@ -1,4 +1,5 @@
 /** What export reads and import writes: transactional or raw keys, or an embedded database. */
+import { randomUUID } from "node:crypto";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { equalBytes, keyFromBytes, keyToBytes } from "../../engine/base/bytes.ts";
@@ -9,10 +10,12 @@ import { type Entry, quoted } from "../../engine/client/backup/entries.ts";
 import { checkKeyspace, clusterInfo, GcBarrier } from "../../engine/client/backup/pd-calls.ts";
 import { commitEntries } from "../../engine/client/backup/transactions.ts";
 import type { KeyValue, Pair } from "../../engine/client/bytes.ts";
+import { ClientError } from "../../engine/client/errors.ts";
 import { withKeyspaceName } from "../../engine/client/keyspace-errors.ts";
-import { RawClient } from "../../engine/client/raw-client.ts";
+import { RawClient, type RawOptions } from "../../engine/client/raw-client.ts";
 import type { ReadOptions } from "../../engine/client/snapshot.ts";
 import { TxnClient } from "../../engine/client/txn-client.ts";
+import { NEEDS_LEVEL } from "../../engine/mvcc/expiry.ts";
 import { STORE_DIRECTORY } from "../../runtime/embedded/directory.ts";
 import { withRun } from "../backup/host.ts";
 import { connectionOf } from "../cli/connection.ts";
@@ -24,6 +27,7 @@ import type { NumberedPair } from "./reader.ts";
 
 export interface DataSetFlags extends SessionFlags {
   readonly dataDir?: string;
+  readonly cf?: "default" | "lock" | "write";
 }
 
 export interface DataSet {
@@ -31,8 +35,13 @@ export interface DataSet {
   /** Holds back GC at `at` while `work` runs. */
   readonly keep: (at: Timestamp, work: () => Promise<void>) => Promise<void>;
   readonly scan: (at: Timestamp) => AsyncIterable<Pair>;
+  /** The pairs whose keys are absent. Refuses a key that has another value. */
+  readonly missing: (pairs: readonly NumberedPair[]) => Promise<readonly NumberedPair[]>;
+  /** Changes no data, and fails as a write would for its key's size, its expiry or a grant. */
+  readonly probe: (pair: Pair) => Promise<void>;
   /** Returns how many it has written. Without `overwrite`, these are the keys that were absent. */
   readonly write: (pairs: readonly NumberedPair[], overwrite: boolean) => Promise<number>;
+  readonly remove: (pairs: readonly NumberedPair[]) => Promise<void>;
 }
 
 const GC_TTL_SECONDS = 300;
@@ -50,35 +59,42 @@ export async function withDataSet<T>(
   range: KeyRange,
   work: (data: DataSet) => Promise<T>,
 ): Promise<T> {
-  const { dataDir, keyspace } = flags;
+  const { dataDir, keyspace, cf = "default" } = flags;
+  if (flags.cf !== undefined && !flags.raw) usage("--cf needs --raw");
   if (keyspace === "") usage("--keyspace is empty");
   if (dataDir !== undefined) {
     const { open } = await import("../../runtime/embedded/index.ts");
     const { client, close } = await open(dataDir, { gcLifeTimeMs: EMBEDDED_GC_LIFE_TIME_MS });
-    return work(transactional(client, range, {})).finally(close);
+    return work(transactional(client, range, {}, true)).finally(close);
   }
   const connection = await reachCluster(connectionOf(flags));
   const host = { concurrency: 1, gcTtlSeconds: GC_TTL_SECONDS, quiet: true };
   return withRun(connection, host, async (run) => {
     const mode = flags.raw ? "raw" : "transactional";
-    const scope = { ...range, mode, keyspace, cf: "default" } as const;
+    const scope = { ...range, mode, keyspace, cf } as const;
     const data = new ClusterData(run, scope);
-    checkKeyspace(await clusterInfo(run, data.cluster), scope);
+    const info = await clusterInfo(run, data.cluster);
+    checkKeyspace(info, scope);
     const options = { timeoutMs: run.timeoutMs, signal: run.stop };
     const keep: DataSet["keep"] = (at, read) => {
       const barrier = new GcBarrier(run, data.cluster, `rutile-export-${at}-${process.pid}`, at);
       return barrier.holdDuring(read).finally(() => barrier.release());
     };
     const set = data.isRaw
-      ? raw(data, range, options)
-      : { ...transactional(new TxnClient(data.cluster), range, options), keep };
+      ? raw(data, range, { ...options, columnFamily: cf })
+      : { ...transactional(new TxnClient(data.cluster), range, options, info.hasExpiry), keep };
     return work(set).catch((error: unknown) => {
       throw withKeyspaceName(error, keyspace);
     });
   });
 }
 
-const transactional = (client: TxnClient, range: KeyRange, options: ReadOptions): DataSet => ({
+const transactional = (
+  client: TxnClient,
+  range: KeyRange,
+  options: ReadOptions,
+  hasExpiry: boolean,
+): DataSet => ({
   now: () => client.timestamp(options),
   keep: (_, work) => work(),
   async *scan(at) {
@@ -88,45 +104,73 @@ const transactional = (client: TxnClient, range: KeyRange, options: ReadOptions)
     for await (const { key, value, expiresAtMs = 0 } of snapshot.scan({ ...bounds, ...options }))
       yield { key: keyFromBytes(key), value, expiresAtMs };
   },
-  async write(pairs, overwrite) {
-    const entries = pairs.map((pair) => ({ ...pair, expiresAt: pair.expiresAtMs }));
-    return await commitEntries(client, options, entries, async (t, part) =>
-      absent(part, overwrite ? [] : await t.batchGet(keysOf(part), options), 1),
+  missing: async (pairs) => absent(pairs, await client.batchGet(keysOf(pairs), options)),
+  async probe({ key, expiresAtMs }) {
+    if (expiresAtMs !== 0 && !hasExpiry) throw new ClientError("refused", NEEDS_LEVEL);
+    const t = await client.begin({ ...options, pessimistic: true });
+    await t.lockKeys([keyToBytes(key)], options).finally(() => t.rollback());
+  },
+  write: (pairs, overwrite) =>
+    commitEntries(client, options, entriesOf(pairs, 1), async (t, part) =>
+      overwrite ? part : absent(part, await t.batchGet(keysOf(part), options)),
+    ),
+  async remove(pairs) {
+    await commitEntries(client, options, entriesOf(pairs, 1), async (t, part) =>
+      (await t.batchGet(keysOf(part), options)).map(({ key }) => ({
+        key: keyFromBytes(key),
+        value: undefined,
+        expiresAt: 0,
+      })),
     );
   },
 });
 
-const raw = (data: ClusterData, range: KeyRange, options: ReadOptions): DataSet => ({
-  now: () => data.now(),
-  keep: (_, work) => work(),
-  async *scan(at) {
-    for await (const chunk of data.scan(range, at)) {
-      for (const { key, value, expiresAt } of chunk)
-        yield { key, value: value!, expiresAtMs: expiresAt * 1000 };
-    }
-  },
-  async write(pairs, overwrite) {
-    const client = new RawClient(data.cluster);
-    const present = overwrite ? [] : await client.batchGet(keysOf(pairs), options);
-    const entries = absent(pairs, present, 1000).sort((a, b) => (a.key < b.key ? -1 : 1));
-    await data.ingest(entries, await data.now());
-    return entries.length;
-  },
-});
+function raw(data: ClusterData, range: KeyRange, options: RawOptions): DataSet {
+  const client = new RawClient(data.cluster);
+  const missing: DataSet["missing"] = async (pairs) =>
+    absent(pairs, await client.batchGet(keysOf(pairs), options));
+  return {
+    now: () => data.now(),
+    keep: (_, work) => work(),
+    async *scan(at) {
+      for await (const chunk of data.scan(range, at)) {
+        for (const { key, value, expiresAt } of chunk)
+          yield { key, value: value!, expiresAtMs: expiresAt * 1000 };
+      }
+    },
+    missing,
+    async probe({ key, expiresAtMs }) {
+      // No key has this value, so nothing is swapped.
+      const ttlSeconds = expiresAtMs === 0 ? 0 : 1;
+      await client.compareAndSwap(keyToBytes(key), randomUUID(), "", { ...options, ttlSeconds });
+    },
+    async write(pairs, overwrite) {
+      const entries = entriesOf(overwrite ? pairs : await missing(pairs), 1000);
+      entries.sort((a, b) => (a.key < b.key ? -1 : 1));
+      await data.ingest(entries, await data.now());
+      return entries.length;
+    },
+    remove: (pairs) => client.batchDelete(keysOf(pairs), options),
+  };
+}
 
 const keysOf = (pairs: readonly Pair[]): Uint8Array[] => pairs.map(({ key }) => keyToBytes(key));
 
-/** The pairs that are not `present`. Refuses a key that is present with another value. */
-function absent(
+const entriesOf = (
   pairs: readonly NumberedPair[],
-  present: readonly KeyValue[],
   expiryUnitMs: number,
-): Entry[] {
+): (NumberedPair & Entry)[] =>
+  pairs.map((pair) => ({
+    ...pair,
+    expiresAt: Math.min(Math.ceil(pair.expiresAtMs / expiryUnitMs), Number.MAX_SAFE_INTEGER),
+  }));
+
+/** The pairs that are not `present`. Refuses a key that is present with another value. */
+function absent<T extends NumberedPair>(pairs: readonly T[], present: readonly KeyValue[]): T[] {
   const values = new Map(present.map(({ key, value }) => [keyFromBytes(key), value]));
-  return pairs.flatMap(({ key, value, expiresAtMs, line }) => {
+  return pairs.filter(({ key, value, line }) => {
     const old = values.get(key);
-    if (old === undefined) return { key, value, expiresAt: Math.ceil(expiresAtMs / expiryUnitMs) };
-    if (equalBytes(old, value)) return [];
+    if (old === undefined || equalBytes(old, value)) return old === undefined;
     const text = `line ${line}: key ${quoted(key)} exists with another value (--overwrite replaces it)`;
     throw new CommandError(EXIT.refused, text);
   });

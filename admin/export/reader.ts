@@ -1,7 +1,7 @@
 /** Reads the records of a file of JSON lines in bounded memory. */
 import { isUtf8 } from "node:buffer";
 import type { Pair } from "../../engine/client/bytes.ts";
-import { CommandError } from "../cli/failure.ts";
+import { CommandError, EXIT } from "../cli/failure.ts";
 import { usage } from "../ctl/live/input.ts";
 import { parseRecord } from "./record.ts";
 
@@ -10,27 +10,41 @@ export interface NumberedPair extends Pair {
   readonly line: number;
 }
 
-type Chunks = AsyncIterable<Buffer>;
+type Chunks = AsyncIterable<Buffer> | Iterable<Buffer>;
 
+/** The name of standard input or output. */
+export const STANDARD_STREAM = "-";
 const MAX_LINE_BYTES = 256 << 20;
-const NEWLINE = 0x0a;
+/** Twice the greatest `raftstore.raft-entry-max-size`, which leaves room for base64. */
+const MAX_TEXT_BYTES = 64 << 20;
+const MAX_JSON_VALUES = 1 << 18;
+const [NEWLINE, QUOTE, COMMA, BACKSLASH, LETTER_U] = [0x0a, 0x22, 0x2c, 0x5c, 0x75];
+const [OPEN_ARRAY, OPEN_OBJECT] = [0x5b, 0x7b];
 const BATCH_KEYS = 1024;
 const BATCH_BYTES = 256 << 10;
 
-/** In the file's order. No batch has a key twice. A bad line is a usage error with its number. */
-export async function* readBatches(chunks: Chunks): AsyncGenerator<readonly NumberedPair[]> {
+/**
+ * In the file's order. No batch has a key twice, and a large pair has a batch of its own. A bad
+ * line is an error with its number.
+ */
+export async function* readBatches(
+  chunks: Chunks,
+  isRaw: boolean = false,
+): AsyncGenerator<readonly NumberedPair[]> {
   const batch = new Map<string, NumberedPair>();
   let bytes = 0;
   for await (const [line, content] of linesOf(chunks)) {
-    const pair = pairOf(content, line);
+    const pair = pairOf(content, line, isRaw);
     if (pair === undefined) continue;
-    if (batch.size === BATCH_KEYS || bytes >= BATCH_BYTES || batch.has(pair.key)) {
+    const size = pair.key.length + pair.value.length;
+    const isFull = batch.size === BATCH_KEYS || (batch.size > 0 && bytes + size > BATCH_BYTES);
+    if (isFull || batch.has(pair.key)) {
       yield [...batch.values()];
       batch.clear();
       bytes = 0;
     }
     batch.set(pair.key, pair);
-    bytes += pair.key.length + pair.value.length;
+    bytes += size;
   }
   if (batch.size > 0) yield [...batch.values()];
 }
@@ -52,15 +66,35 @@ async function* linesOf(chunks: Chunks): AsyncGenerator<readonly [number, Buffer
 }
 
 /** Undefined for a blank line. */
-function pairOf(content: Buffer, line: number): NumberedPair | undefined {
+function pairOf(content: Buffer, line: number, isRaw: boolean): NumberedPair | undefined {
   try {
     if (!isUtf8(content)) usage(encodingProblem(content));
+    checkSize(content);
     // This also removes a carriage return and a byte order mark.
     const text = content.toString().trim();
-    return text === "" ? undefined : { ...parseRecord(text), line };
+    return text === "" ? undefined : { ...parseRecord(text, isRaw), line };
   } catch (error) {
     if (!(error instanceof CommandError)) throw error;
-    return usage(`line ${line}: ${error.message}`);
+    throw new CommandError(error.status, `line ${line}: ${error.message}`);
+  }
+}
+
+/** Refuses a line that no store would accept, and that could exhaust the heap when it is parsed. */
+function checkSize(content: Buffer): void {
+  if (content.length <= MAX_JSON_VALUES) return;
+  let [textBytes, values, isInString] = [0, 0, false];
+  for (let at = 0; at < content.length; at++) {
+    const byte = content[at];
+    if (byte === QUOTE) isInString = !isInString;
+    else if (isInString) {
+      if (byte === BACKSLASH) at += content[at + 1] === LETTER_U ? 5 : 1;
+      if (++textBytes <= MAX_TEXT_BYTES) continue;
+      const text = `the key and value have more than ${MAX_TEXT_BYTES >> 20} MiB, which no store accepts`;
+      throw new CommandError(EXIT.refused, text);
+    } else if (byte === COMMA || byte === OPEN_ARRAY || byte === OPEN_OBJECT) {
+      if (++values > MAX_JSON_VALUES)
+        usage(`expected one record on each line, not more than ${MAX_JSON_VALUES} JSON values`);
+    }
   }
 }
 

@@ -6,10 +6,11 @@ import { isUtf8 } from "node:buffer";
 import { type Key, keyFromBytes, keyToBytes } from "../../engine/base/bytes.ts";
 import { PHYSICAL_COUNT } from "../../engine/base/timestamp.ts";
 import { tupleText } from "../../engine/base/tuple-text.ts";
-import type { Pair } from "../../engine/client/bytes.ts";
+import { MAX_KEY_BYTES, type Pair } from "../../engine/client/bytes.ts";
 import { printableJson } from "../../runtime/printable.ts";
 import { isText } from "../../runtime/client/typed/codecs.ts";
 import { parseBytes } from "../cli/bytes.ts";
+import { CommandError, EXIT } from "../cli/failure.ts";
 import { packParts, parseParts, type TypedPart } from "../cli/tuple.ts";
 import { usage } from "../ctl/live/input.ts";
 
@@ -18,6 +19,8 @@ type Fields = Readonly<Record<string, unknown>>;
 const FIELDS = ["key", "value", "expiresAtMs"];
 /** In 1973. A smaller number is in seconds, or is a duration. */
 const MIN_EXPIRY_MS = 1e11;
+/** A raw key may expire at any safe number of seconds. */
+const RAW_EXPIRY_END_MS = 2 ** 53 * 1000;
 
 export const formatRecord = ({ key, value, expiresAtMs }: Pair): string =>
   printableJson({
@@ -26,8 +29,8 @@ export const formatRecord = ({ key, value, expiresAtMs }: Pair): string =>
     expiresAtMs: expiresAtMs || undefined,
   });
 
-/** Throws a usage error. */
-export function parseRecord(line: string): Pair {
+/** Throws a `CommandError`. */
+export function parseRecord(line: string, isRaw: boolean = false): Pair {
   const record = parseJson(line);
   if (!isFields(record)) usage('expected one object such as {"key":"a","value":"b"}');
   const unknown = Object.keys(record).find((name) => !FIELDS.includes(name));
@@ -35,11 +38,15 @@ export function parseRecord(line: string): Pair {
     usage(`unknown field ${brief(unknown)}: the fields are ${FIELDS.join(", ")}`);
   const { key: given, value, expiresAtMs } = record;
   const key = Array.isArray(given) ? tupleOf(given) : bytesOf(given, "key");
-  if (key.length === 0) usage("the key is empty");
+  if (key.length > MAX_KEY_BYTES)
+    throw new CommandError(
+      EXIT.refused,
+      `a key of ${key.length} bytes exceeds storage.max-key-size`,
+    );
   return {
     key: keyFromBytes(key),
     value: bytesOf(value, "value"),
-    expiresAtMs: expiryOf(expiresAtMs),
+    expiresAtMs: expiryOf(expiresAtMs, isRaw ? RAW_EXPIRY_END_MS : PHYSICAL_COUNT),
   };
 }
 
@@ -103,10 +110,10 @@ function partOf(json: unknown, index: number): TypedPart {
   );
 }
 
-function expiryOf(json: unknown): number {
+function expiryOf(json: unknown, endMs: number): number {
   if (json === undefined || json === null) return 0;
   const ms = Number.isInteger(json) ? (json as number) : 0;
-  if (ms >= MIN_EXPIRY_MS && ms < PHYSICAL_COUNT) return ms;
+  if (ms >= MIN_EXPIRY_MS && ms < endMs) return ms;
   return usage(`expiresAtMs must be a time in Unix milliseconds, not ${brief(json)}`);
 }
 

@@ -3,6 +3,7 @@
  * transaction would only conflict again, so it is halved instead. The transaction of a single key
  * is retried as usual, with that key locked.
  */
+import { MessageTooLarge } from "./reply-size.ts";
 import { mayPass, type RetryOptions } from "./retries.ts";
 
 /** Runs one transaction for `part` with `options`, and returns a count. */
@@ -19,7 +20,8 @@ export async function commitInParts<T>(
   try {
     return await commit(items, { ...options, attempts: 1 });
   } catch (error) {
-    if (!mayPass(error)) throw error;
+    // Each lock holds the primary key, so many small writes can exceed the size of an entry.
+    if (!mayPass(error) && !(error instanceof MessageTooLarge)) throw error;
     return commitInHalves(items, options, commit);
   }
 }

@@ -1,8 +1,10 @@
 /** What all our command lines have in common: one line for an error, and status 2 after it. */
+import { fstatSync, writeFileSync } from "node:fs";
 import { constants } from "node:os";
 import { Command, CommanderError } from "commander";
 import { printable } from "../printable.ts";
-import { USAGE_STATUS } from "./serve.ts";
+import { problemOf } from "../problem.ts";
+import { refuseUsage, USAGE_STATUS } from "./serve.ts";
 
 export interface Output {
   readonly write: (text: string) => void;
@@ -30,15 +32,30 @@ export const commandLine = (name: string, { write, writeError }: Output = STANDA
     });
 
 /**
- * Whoever reads may stop in the middle, as `head` does: the process ends, as the rest is for
- * nobody.
+ * Ends the process when its standard output fails. If the reader has ended, as `head` does, that is
+ * silent and has the status of SIGPIPE.
  */
 export function endWithReader(): void {
-  process.stdout.on("error", (error: NodeJS.ErrnoException) => {
-    if (error.code !== "EPIPE") throw error;
-    process.exit();
+  const { stdout } = process;
+  if (fstatSync(stdout.fd).isFile()) {
+    // Node's stream ignores a short write, which is how a full disk first shows.
+    stdout["_write"] = (chunk: Buffer, _, done): void => {
+      try {
+        writeFileSync(stdout.fd, chunk);
+      } catch (error) {
+        return done(error as Error);
+      }
+      return done();
+    };
+  }
+  stdout.on("error", (error: NodeJS.ErrnoException) => {
+    if (error.code === "EPIPE") process.exit(process.exitCode || 128 + constants.signals.SIGPIPE);
+    refuseUsage(`cannot write standard output: ${outputProblem(error)}`);
   });
 }
+
+export const outputProblem = (error: unknown): string =>
+  (error as NodeJS.ErrnoException).code === "EPIPE" ? "its reader has ended" : problemOf(error);
 
 /**
  * Linux discards a signal for process 1 of a container unless it has a handler. This ends it as the

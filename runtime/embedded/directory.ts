@@ -2,6 +2,7 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { CLAIM_PREFIX } from "../files/lock.ts";
+import { permissionProblem } from "../files/owner.ts";
 import { PLACEHOLDER_FILE } from "../files/placeholder.ts";
 import { problemOf } from "../problem.ts";
 
@@ -16,6 +17,15 @@ const entriesOf = (directory: string): readonly string[] =>
   readdirSync(directory).filter(
     (name) => !name.startsWith(".") && !name.startsWith(CLAIM_PREFIX) && !IGNORED.includes(name),
   );
+
+/** The engine knows a denied permission only as `io_error`. */
+export function withPermissionProblem(directory: string, problem: string): string {
+  if (!problem.includes("io_error")) return problem;
+  const denied =
+    permissionProblem(join(directory, STORE_DIRECTORY)) ??
+    permissionProblem(join(directory, MEMBER_DIRECTORY));
+  return denied === undefined ? problem : `${problem} (${denied})`;
+}
 
 /** Why `directory` can neither be opened nor become a database. Changes nothing. */
 export function layoutProblem(directory: string): string | undefined {

@@ -15,6 +15,7 @@ import { chance } from "../client/clock.ts";
 import { type ClosablePorts, simulatedHost, simulatedPorts } from "../client/override.ts";
 import { observer } from "../client/tracing.ts";
 import { backUp, backUpToNowhere, type BackupSummary } from "./backup.ts";
+import { withPermissionProblem } from "./directory.ts";
 import { MonotonicClock, startNodes } from "./nodes.ts";
 
 export { ClientError, TxnClient };
@@ -115,7 +116,8 @@ export async function open(
       clock.close();
     },
   });
-  if (typeof nodes === "string") throw new ClientError("refused", nodes);
+  if (typeof nodes === "string")
+    throw new ClientError("refused", withPermissionProblem(path, nodes));
   const { transport, direct, endpoints } = nodes;
   const ports = { transport, direct, clock, wallMs, random: chance, log: undefined, warn };
   const stop = (): Promise<void> => nodes.stop();

@@ -26,6 +26,7 @@ import { withBlockingSyncs } from "./blocking-syncs.ts";
 import type { PinnedDirectory } from "./directory.ts";
 import { performOperations } from "./operations.ts";
 import type { FileCalls, OperationFailure, OperationsDone } from "./operations.ts";
+import { inheritOwner } from "./owner.ts";
 import { FilePool, MAX_OPEN } from "./pool.ts";
 import { fillFrom, listFiles, readFailure, readFrom, roomIn, sizeOf } from "./reader.ts";
 import { lockDirectory } from "./lock.ts";
@@ -316,11 +317,12 @@ export class FileDisk implements DiskReader {
 function makeDirectory(directory: string): void {
   const first = mkdirSync(directory, { recursive: true });
   if (first === undefined) return;
-  const top = dirname(resolve(first));
-  for (let at = dirname(resolve(directory)); ; at = dirname(at)) {
-    const fd = openSync(at, constants.O_RDONLY);
+  const made = [resolve(directory)];
+  while (made[0]!.length > resolve(first).length) made.unshift(dirname(made[0]!));
+  for (const path of made) {
+    inheritOwner(path);
+    const fd = openSync(dirname(path), constants.O_RDONLY);
     fsyncSync(fd);
     closeSync(fd);
-    if (at === top) return;
   }
 }

@@ -8,6 +8,7 @@ import { writevSync } from "node:fs";
 import { unreachable } from "../../engine/base/assert.ts";
 import type { DiskFailure, DiskOperation, FileName } from "../../engine/storage/disk.ts";
 import { fileNumber } from "../../engine/storage/files.ts";
+import { inheritOwner } from "./owner.ts";
 import { isOutOfDescriptors } from "./pool.ts";
 import type { FilePool, OpenFile } from "./pool.ts";
 
@@ -155,10 +156,13 @@ const CREATE_MODE = 0o644;
 
 function create(pool: FilePool, file: FileName, after: After, calls: FileCalls): void {
   pool.drop(file);
-  calls.open(pool.path(file), CREATE_FLAGS, CREATE_MODE, (error, fd) => {
+  const path = pool.path(file);
+  calls.open(path, CREATE_FLAGS, CREATE_MODE, (error, fd) => {
     if (isOutOfDescriptors(error) && pool.closeSome()) return create(pool, file, after, calls);
-    if (!error) pool.add(file, fd);
-    return after(error);
+    if (error) return after(error);
+    pool.add(file, fd);
+    inheritOwner(path);
+    return after(null);
   });
 }
 

@@ -9,6 +9,7 @@ import { open, rm, truncate } from "node:fs/promises";
 import { join } from "node:path";
 import { type Directory, pathOf } from "./directory.ts";
 import { roomIn } from "./reader.ts";
+import { inheritOwner } from "./owner.ts";
 
 /** TiKV's name. Names with underscores are not listed as files of a store. */
 export const PLACEHOLDER_FILE = "space_placeholder_file";
@@ -65,6 +66,7 @@ async function grow(path: string, bytes: number): Promise<void> {
   // Zeros would take no space on a file system that compresses.
   const chunk = randomBytes(CHUNK_BYTES);
   const file = await open(path, "a");
+  inheritOwner(path);
   try {
     for (let written = 0; written < bytes; written += CHUNK_BYTES) await file.write(chunk);
   } finally {

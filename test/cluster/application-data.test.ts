@@ -89,7 +89,7 @@ test("import and export destroy nothing without --overwrite", async () => {
   const lines = '{"key":["links",0],"value":"x"}\n{"key":"old","value":"","expiresAtMs":1e12}';
   assert.match(
     await rutile(`ctl import - ${SHOP}`, 4, lines),
-    /line 1: key \["links",0\] exists.*stopped in lines 1 to 2/,
+    /line 1: key \["links",0\] exists.*nothing was imported/,
   );
   assert.match(await rutile(`ctl import all ${SHOP}`), "0 keys; 1,501 keys already present");
   assert.match(
@@ -109,6 +109,34 @@ test("raw keys keep their expiry", async () => {
   ];
   await rutile(`ctl import - --raw ${SHOP}`, 0, b + a);
   assert.is(await rutile(`ctl export - --raw --json ${SHOP}`), a + b);
+  await rutile(`ctl import - --raw ${SHOP}`, 0, '{"key":"far","value":"","expiresAtMs":1e15}');
+});
+
+test("an import that the target would refuse names its line and writes nothing", async () => {
+  const line = (key: string, value: string): string => `${JSON.stringify({ key, value })}\n`;
+  const good = Array.from({ length: 1100 }, (_, i) => line(`checked/${i}`, "v")).join("");
+  for (const [mode, last, cause] of [
+    ["", line("k".repeat(9000), ""), "max key size"],
+    ["", line("photo", "v".repeat(9 << 20)), "raft-entry-max-size"],
+    ["", line("checked/5", "w"), "line 6 has the same key"],
+    [" --raw", line("k".repeat(9000), ""), "max key size"],
+    [" --raw", line("photo", "v".repeat(9 << 20)), "raft-entry-max-size"],
+  ]) {
+    const said = await rutile(`ctl import - ${SHOP}${mode}`, 4, good + last);
+    assert.match(said, new RegExp(`line 1101: .*${cause}.*nothing was imported`));
+  }
+  assert.is(await client.get("checked/0"), undefined);
+  await rutile(`ctl get checked/0 --raw ${SHOP}`, 1);
+});
+
+test("the empty key and a large value are imported, and an expired later line wins", async () => {
+  const lines = `{"key":"","value":"blank"}\n{"key":"large","value":"${"v".repeat(1 << 20)}"}\n`;
+  assert.is(await rutile(`ctl import - ${SHOP}`, 0, lines), "imported 2 keys\n");
+  assert.is(await rutile(`ctl get  ${SHOP}`), "blank\n");
+  const expiring = '{"key":"large","value":"1"}\n{"key":"large","value":"2","expiresAtMs":1e12}';
+  await rutile(`ctl import - --overwrite ${SHOP}`, 0, expiring);
+  assert.is(await client.get("large"), undefined);
+  assert.match(await rutile("ctl import all --overwrite --data-dir copy", 2), "ignore --pd");
 });
 
 test("a prefix is restored to an earlier time in place, and a watch sees it", async () => {

@@ -6,6 +6,8 @@ import * as assert from "uvu/assert";
 import { formatKey, parseKey } from "../../admin/cli/keys.ts";
 import { readBatches } from "../../admin/export/reader.ts";
 import { formatRecord, parseRecord } from "../../admin/export/record.ts";
+import { RepeatFinder } from "../../admin/export/repeats.ts";
+import { Spool } from "../../admin/export/spool.ts";
 import { Key, keyFromBytes } from "../../engine/base/bytes.ts";
 import { printable } from "../../runtime/printable.ts";
 import { suite } from "../harness.ts";
@@ -32,8 +34,7 @@ const anyKey = fc
     anyBytes,
     fc.array(anyPart).map((parts) => pack(parts)),
   )
-  .map(keyFromBytes)
-  .filter((key) => key !== "");
+  .map(keyFromBytes);
 
 /** The file arrives byte by byte. */
 async function read(file: string | Buffer): Promise<string[]> {
@@ -96,7 +97,7 @@ test("a bad line is named with its cause", async () => {
     ['{"key":"a","val', "one JSON object on each line"],
     ['[{"key":"a","value":"b"}]', "expected one object"],
     ['{"key":"a"}', '"value" is missing'],
-    ['{"key":"","value":"b"}', "the key is empty"],
+    ['{"key":[],"value":"b"}', "it has no parts"],
     ['{"key":"a","value":{"b":1}}', "must be a string"],
     ['{"key":"a","value":"\\ud800"}', "surrogate"],
     ['{"key":"a","value":{"base64":"!"}}', "not valid base64"],
@@ -113,6 +114,42 @@ test("a bad line is named with its cause", async () => {
     assert.match(message, "line 2: ");
     assert.match(message, cause);
   }
+});
+
+test("a line that no store accepts is refused before it is parsed or encoded", async () => {
+  for (const [line, cause] of [
+    [`{"key":"${"k".repeat(5 << 20)}","value":""}`, "line 1: a key of 5242880 bytes"],
+    [`{"key":[${"1,".repeat(300_000)}1],"value":""}`, "line 1: expected one record"],
+    [`{"key":"k","value":"${"v".repeat(65 << 20)}"}`, "line 1: the key and value have more"],
+  ] as const) {
+    const first = readBatches([Buffer.from(line)]).next();
+    assert.match(await first.then(() => "accepted", String), cause);
+  }
+  const value = '",[{\\'.repeat(300_000);
+  const { done } = await readBatches([Buffer.from(JSON.stringify({ key: "", value }))]).next();
+  assert.is(done, false);
+});
+
+test("only a raw key may expire after the greatest timestamp", () => {
+  const line = formatRecord({ key: Key("k"), value: Uint8Array.of(), expiresAtMs: 1e15 });
+  assert.is(parseRecord(line, true).expiresAtMs, 1e15);
+  assert.throws(() => parseRecord(line), /Unix milliseconds/);
+});
+
+test("the first line that gives a key another value is found, also among spooled lines", () => {
+  fc.assert(
+    fc.property(fc.array(fc.tuple(fc.nat(9), fc.nat(1))), (lines) => {
+      const spool = new Spool();
+      const finder = new RepeatFinder(spool, 3);
+      for (const [i, [key, value]] of lines.entries())
+        finder.add({ key: Key(`${key}`), value: Uint8Array.of(value), expiresAtMs: 0, line: i });
+      const firstOf = (key: number): number => lines.findIndex(([other]) => other === key);
+      const line = lines.findIndex(([key, value]) => lines[firstOf(key)]![1] !== value);
+      const expected = line < 0 ? undefined : { line, earlierLine: firstOf(lines[line]![0]) };
+      assert.equal(finder.first(), expected);
+      spool.close();
+    }),
+  );
 });
 
 test.run();

@@ -23,7 +23,7 @@ export function usage(message: string): never {
 }
 
 export function readKey(text: string, flags: EncodingFlags): Uint8Array {
-  return text === "" ? usage("the key is empty") : keyToBytes(parseKey(text, flags, "the key"));
+  return keyToBytes(parseKey(text, flags, "the key"));
 }
 
 /** What is left of the range at the cursor. */

@@ -1,0 +1,168 @@
+/**
+ * `ctl import` (docs/operate/export.md). It reads its input three times: to check the syntax before
+ * the target is opened, to check the lines against the target and each other, and to write.
+ */
+import { createReadStream, existsSync, statSync } from "node:fs";
+import { EVERYWHERE } from "../../engine/base/range.ts";
+import { physicalOf } from "../../engine/base/timestamp.ts";
+import { ClientError } from "../../engine/client/errors.ts";
+import { problemOf } from "../../runtime/problem.ts";
+import { plural } from "../../runtime/text.ts";
+import { CommandError, EXIT } from "../cli/failure.ts";
+import { usage } from "../ctl/live/input.ts";
+import { print } from "../ctl/live/output.ts";
+import { type DataSet, type DataSetFlags, withDataSet } from "./data-set.ts";
+import { type NumberedPair, readBatches, STANDARD_STREAM } from "./reader.ts";
+import { RepeatFinder } from "./repeats.ts";
+import { Spool } from "./spool.ts";
+
+export interface ImportFlags extends DataSetFlags {
+  readonly overwrite?: true;
+}
+
+type Batches = AsyncIterable<readonly NumberedPair[]>;
+
+interface Job {
+  readonly data: DataSet;
+  readonly overwrite: boolean;
+  readonly read: () => Batches;
+  readonly isLive: (pair: NumberedPair) => boolean;
+  readonly counts: { keys: number; present: number; expired: number };
+  /** Ends the message of an error. */
+  readonly status: { progress: string };
+}
+
+/** Half of the smallest `raftstore.raft-entry-max-size`: every target accepts so much. */
+const SAFE_PAIR_BYTES = 512 << 10;
+
+export async function importKeys(path: string, flags: ImportFlags): Promise<void> {
+  const counts = { keys: 0, present: 0, expired: 0 };
+  const status = { progress: "nothing was imported" };
+  const [copy, digests] = [isPipe(path) ? new Spool() : undefined, new Spool()];
+  const isRaw = flags.raw === true;
+  try {
+    const syntax = readBatches(chunksOf(path, copy), isRaw);
+    while ((await syntax.next()).done !== true);
+    await withDataSet(flags, EVERYWHERE, async (data) => {
+      const nowMs = physicalOf(await data.now());
+      const job: Job = {
+        data,
+        overwrite: flags.overwrite === true,
+        read: () => readBatches(copy?.chunks() ?? chunksOf(path), isRaw),
+        isLive: ({ expiresAtMs }) => expiresAtMs === 0 || expiresAtMs > nowMs,
+        counts,
+        status,
+      };
+      await write(job, await check(job, new RepeatFinder(digests)));
+    });
+  } catch (error) {
+    if (error instanceof CommandError || error instanceof ClientError)
+      error.message += `; ${status.progress}`;
+    throw error;
+  } finally {
+    copy?.close();
+    digests.close();
+  }
+  const parts = [`imported ${plural(counts.keys, "key")}`];
+  if (counts.present > 0) parts.push(`${plural(counts.present, "key")} already present`);
+  if (counts.expired > 0) parts.push(`${plural(counts.expired, "key")} had expired`);
+  print(flags, counts, () => [parts.join("; ")]);
+}
+
+/** A transactional write stores its key up to three times. */
+const entryBytes = ({ key, value }: NumberedPair): number => 3 * key.length + value.length;
+
+/** For each limit of the target, whether `a` comes closer to it than `b`. */
+const EXTREMES: readonly ((a: NumberedPair, b: NumberedPair) => boolean)[] = [
+  (a, b) => a.key.length > b.key.length,
+  (a, b) => a.expiresAtMs > b.expiresAtMs,
+  // Grants are prefixes.
+  (a, b) => a.key < b.key,
+  (a, b) => a.key > b.key,
+];
+
+/** Throws what would stop the writes. Returns the largest pair that is to be written. */
+async function check(job: Job, repeats: RepeatFinder): Promise<NumberedPair | undefined> {
+  const { data, overwrite } = job;
+  let extremes: readonly NumberedPair[] = [];
+  let largest: NumberedPair | undefined;
+  for await (const batch of job.read()) {
+    const live = batch.filter(job.isLive);
+    if (!overwrite) for (const pair of live) repeats.add(pair);
+    for (const pair of overwrite ? live : await data.missing(live)) {
+      extremes = EXTREMES.map((exceeds, i) =>
+        extremes[i] === undefined || exceeds(pair, extremes[i]) ? pair : extremes[i],
+      );
+      if (largest === undefined || entryBytes(pair) > entryBytes(largest)) largest = pair;
+    }
+  }
+  const repeat = repeats.first();
+  if (repeat !== undefined) {
+    const text = `line ${repeat.line}: line ${repeat.earlierLine} has the same key with another value`;
+    throw new CommandError(EXIT.refused, `${text} (with --overwrite the later one wins)`);
+  }
+  for (const pair of new Set(extremes)) await data.probe(pair).catch(namingLine(pair));
+  return largest;
+}
+
+/**
+ * No call tells a store's limit of a write's size. So the largest pair is written first: if it is
+ * refused, nothing is written, and otherwise all others fit.
+ */
+async function write(job: Job, largest: NumberedPair | undefined): Promise<void> {
+  const { data, overwrite, counts, status } = job;
+  let writtenLine = 0;
+  if (largest !== undefined && entryBytes(largest) > SAFE_PAIR_BYTES) {
+    const written = await data.write([largest], overwrite).catch((error: unknown) => {
+      if (!isRefusal(error)) status.progress = `the import stopped in line ${largest.line}`;
+      return namingLine(largest)(error);
+    });
+    status.progress = `the import stopped after writing line ${largest.line}`;
+    // With `overwrite` it is written again in its place, as an earlier line may have its key.
+    if (!overwrite && written > 0) [writtenLine, counts.keys] = [largest.line, 1];
+  }
+  for await (const batch of job.read()) {
+    const live = batch.filter((pair) => job.isLive(pair) && pair.line !== writtenLine);
+    const expired = batch.filter((pair) => !job.isLive(pair));
+    const [first, last] = [batch[0]!.line, batch.at(-1)!.line];
+    const lines = first === last ? `line ${first}` : `lines ${first} to ${last}`;
+    status.progress = `the import stopped in ${lines}`;
+    const written = await data.write(live, overwrite);
+    if (overwrite) await data.remove(expired);
+    counts.keys += written;
+    counts.present += live.length - written;
+    counts.expired += expired.length;
+    status.progress = `the import stopped after line ${last}`;
+  }
+}
+
+const isRefusal = (error: unknown): error is Error =>
+  error instanceof Error && "reason" in error && error.reason === "refused";
+
+const namingLine =
+  ({ line }: NumberedPair) =>
+  (error: unknown): never => {
+    if (isRefusal(error)) error.message = `line ${line}: ${error.message}`;
+    throw error;
+  };
+
+/** A pipe or a terminal can be read only once. */
+function isPipe(path: string): boolean {
+  if (path === STANDARD_STREAM) return true;
+  const status = existsSync(path) ? statSync(path) : undefined;
+  return status !== undefined && !status.isFile() && !status.isDirectory();
+}
+
+async function* chunksOf(path: string, copy?: Spool): AsyncGenerator<Buffer> {
+  try {
+    const stream: AsyncIterable<Buffer> =
+      path === STANDARD_STREAM ? process.stdin : createReadStream(path);
+    for await (const chunk of stream) {
+      copy?.append(chunk);
+      yield chunk;
+    }
+  } catch (error) {
+    if (error instanceof CommandError) throw error;
+    usage(`cannot read ${path}: ${problemOf(error)}`);
+  }
+}

@@ -1,0 +1,71 @@
+/**
+ * Finds a key that a file has twice with different values. Digests of the lines are divided into
+ * partitions by key and spooled, so that memory holds one partition at a time.
+ */
+import { createHash } from "node:crypto";
+import type { NumberedPair } from "./reader.ts";
+import type { Extent, Spool } from "./spool.ts";
+
+export interface Repeat {
+  readonly line: number;
+  readonly earlierLine: number;
+}
+
+const PARTITIONS = 1024;
+const BUFFERED_LINES = 1 << 17;
+/** A record is the digests of key and value, and the line in decimal digits. 22 hold 132 bits. */
+const DIGEST_CHARACTERS = 22;
+
+export class RepeatFinder {
+  readonly #spool: Spool;
+  readonly #bufferedLines: number;
+  readonly #partitions = Array.from({ length: PARTITIONS }, () => ({
+    records: [] as string[],
+    spooled: [] as Extent[],
+  }));
+  #count = 0;
+
+  constructor(spool: Spool, bufferedLines: number = BUFFERED_LINES) {
+    this.#spool = spool;
+    this.#bufferedLines = bufferedLines;
+  }
+
+  /** Call in the order of the lines. */
+  add({ key, value, line }: NumberedPair): void {
+    const ofKey = createHash("sha256").update(key, "latin1").digest();
+    const ofValue = createHash("sha256").update(value).digest();
+    const { records } = this.#partitions[ofKey.readUInt16BE(30) % PARTITIONS]!;
+    records.push(`${textOf(ofKey)}${textOf(ofValue)}${line}`);
+    if (++this.#count % this.#bufferedLines !== 0) return;
+    for (const { records: full, spooled } of this.#partitions) {
+      if (full.length > 0) spooled.push(this.#spool.append(Buffer.from(full.splice(0).join())));
+    }
+  }
+
+  /** The first line that contradicts an earlier one. */
+  first(): Repeat | undefined {
+    let found: Repeat | undefined;
+    for (const { records, spooled } of this.#partitions) {
+      const seen = new Map<string, string>();
+      for (const record of this.#recordsOf(spooled, records)) {
+        const key = record.slice(0, DIGEST_CHARACTERS);
+        const earlier = seen.get(key);
+        if (earlier === undefined) seen.set(key, record);
+        else if (!record.startsWith(earlier.slice(0, 2 * DIGEST_CHARACTERS))) {
+          if (lineOf(record) < (found?.line ?? Infinity))
+            found = { line: lineOf(record), earlierLine: lineOf(earlier) };
+          break;
+        }
+      }
+    }
+    return found;
+  }
+
+  *#recordsOf(spooled: readonly Extent[], buffered: readonly string[]): Generator<string> {
+    for (const extent of spooled) yield* this.#spool.read(extent).toString().split(",");
+    yield* buffered;
+  }
+}
+
+const textOf = (digest: Buffer): string => digest.toString("base64").slice(0, DIGEST_CHARACTERS);
+const lineOf = (record: string): number => Number(record.slice(2 * DIGEST_CHARACTERS));
