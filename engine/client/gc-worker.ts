@@ -5,6 +5,7 @@
 import type { Cluster } from "./cluster.ts";
 import { collect, type CollectionPlan, type Round, type GcScope } from "./collector.ts";
 import { ClientError } from "./errors.ts";
+import { GcClock } from "./gc-clock.ts";
 import type { Signal } from "./ports.ts";
 import { eitherOf, Ending } from "./signals.ts";
 
@@ -19,7 +20,7 @@ export interface GcWorker {
   readonly leads: () => boolean;
   /** `collectorScopes` of the member's current state. */
   readonly scopes: () => readonly GcScope[];
-  /** The member's wall clock, which GC must not outrun. */
+  /** The member's wall clock. */
   readonly wallMs: () => number;
   readonly report: (result: Round | ClientError, scope: GcScope) => void;
 }
@@ -31,11 +32,12 @@ const LEADERSHIP_CHECK_MS = 1000;
 /** Resolves after `stop` is aborted. */
 export async function runGcWorker(worker: GcWorker, stop: Signal): Promise<void> {
   const waitMs = Math.min(MAX_CHECK_INTERVAL_MS, worker.plan.intervalMs / CHECKS_PER_INTERVAL);
+  const clock = new GcClock(worker.plan.lifeTimeMs);
   for (let ms = worker.firstWaitMs ?? waitMs; ; ms = waitMs) {
     await worker.cluster.ports.clock.sleep(ms, stop);
     if (stop.aborted) return;
     for (const scope of worker.leads() ? worker.scopes() : []) {
-      if (worker.leads() && !stop.aborted) await runRound(worker, scope, stop);
+      if (worker.leads() && !stop.aborted) await runRound(worker, clock, scope, stop);
     }
     worker.checked?.();
   }
@@ -43,6 +45,7 @@ export async function runGcWorker(worker: GcWorker, stop: Signal): Promise<void>
 
 async function runRound(
   { cluster, plan, leads, wallMs, report }: GcWorker,
+  clock: GcClock,
   scope: GcScope,
   stop: Signal,
 ): Promise<void> {
@@ -55,7 +58,9 @@ async function runRound(
   };
   const watching = watchLeadership();
   try {
-    const result = await collect(cluster, plan, eitherOf(round, stop), scope, wallMs());
+    const result = await collect(cluster, plan, eitherOf(round, stop), scope, clock.at(wallMs()));
+    const leadMs = cluster.placement.clock.monotonicEstimateMs() - wallMs();
+    clock.observe(leadMs, cluster.ports.clock.nowMs());
     if (result !== undefined) report(result, scope);
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;

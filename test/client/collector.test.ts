@@ -27,6 +27,7 @@ import {
 import { Peer, Region, RegionEpoch, Store } from "../../engine/protocol/gen/metapb.ts";
 import * as pdpb from "../../engine/protocol/gen/pdpb.ts";
 import type { PdCall, PdReply, TikvCall, TikvReply } from "../../engine/protocol/services.ts";
+import { GcClock } from "../../engine/client/gc-clock.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("client/collector");
@@ -230,6 +231,16 @@ test("the life time counts from the wall clock or the oracle, whichever is earli
   assert.is((await new World().collect(PLAN, 400 * SECOND))?.target, at(300));
   assert.is((await new World().collect(PLAN, 2000 * SECOND))?.target, at(900));
   assert.is(await new World().collect(PLAN, 0), undefined);
+});
+
+test("a lead of the oracle counts once it has lasted for the life time", () => {
+  const clock = new GcClock(100);
+  const seen = [0, 500, 500, 500, 500, 0].map((leadMs, i) => {
+    clock.observe(leadMs, i * 50);
+    return clock.at(1000);
+  });
+  assert.equal(seen, [1000, 1000, 1000, 1000, 1500, 1000]);
+  assert.is(new GcClock(100).at(1000), Infinity);
 });
 
 test("a lock that is on its way into a region's log is waited for", async () => {

@@ -8,6 +8,7 @@ import {
   RawPutRequest,
   ScanLockRequest,
 } from "../../engine/protocol/gen/kvrpcpb.ts";
+import { describeProblems } from "../../engine/base/problems.ts";
 import { stackView } from "../../engine/storage/lsm/reading/view.ts";
 import { stackOf } from "../../engine/storage/state.ts";
 import { HEALTHY_DISK } from "../../sim/disk/model.ts";
@@ -84,6 +85,18 @@ test("transactions are refused where raw values expire: their values would be ta
   const scan = ScanLockRequest.make({ context, maxVersion: 1n, limit: 1 });
   const found = cluster.call(node, { method: "KvScanLock", request: scan });
   assert.ok(found.method === "KvScanLock" && found.response.error === undefined);
+});
+
+test("a store whose clock differs from the timestamps reports it", () => {
+  for (const [offMs, reported] of [
+    [0, /^$/],
+    [-3_600_000, /raw TTL: it is 360\d s ahead/],
+  ] as const) {
+    const cluster = new Cluster(1, { region });
+    cluster.placement.oracleMs = cluster.now.wallMs + offMs;
+    cluster.run(3000);
+    assert.match(describeProblems(cluster.nodes[0]!.state!.problems, cluster.now).join(), reported);
+  }
 });
 
 test.run();

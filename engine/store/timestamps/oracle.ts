@@ -16,6 +16,7 @@ import { type Footprint, type MvccCall, maxTsOf } from "../../mvcc/calls.ts";
 import { TsoRequest, type TsoResponse } from "../../protocol/gen/pdpb.ts";
 import { invalidMaxTs, readIndexNotReady, type RegionError } from "../../region/errors.ts";
 import type { Replica } from "../../region/replica.ts";
+import { noteProblem } from "../../region/turn.ts";
 import { header } from "../pd/header.ts";
 import type { PendingPdCall, Purpose } from "../pd/state.ts";
 import { callPdOnce, isPdCallPending } from "../pd/calls.ts";
@@ -33,6 +34,7 @@ const TOLERANCE_MS = 100;
 const BUSY_SYNC_MS = 500;
 /** How long a write waits for the oracle. */
 const WAIT_MS = 1000;
+const CLOCK_TOLERANCE_MS = 5000;
 /** Corresponds to the year 3084. */
 const IMPOSSIBLE_TS = (1n << 63n) as Timestamp;
 
@@ -75,6 +77,17 @@ export function recordTso(
   const { sample } = timestamps.oracle;
   if (sample !== undefined && sample.ticket > ticket) return;
   setOracle(turn, { sample: { ms: timestamp.physical, askedAt, ticket } });
+  if (turn.config.raw.ttlEnabled) checkClock(turn, timestamp.physical, askedAt);
+}
+
+/** Raw values expire by the store's own clock. */
+function checkClock(turn: TimestampsTurn, oracleMs: number, askedAt: number): void {
+  const { wallMs, monotonicMs } = turn.now;
+  const offMs = Math.max(oracleMs - wallMs, wallMs - (monotonicMs - askedAt) - oracleMs);
+  if (offMs <= CLOCK_TOLERANCE_MS) return;
+  const cause = `it is ${Math.round(offMs / 1000)} s ${wallMs > oracleMs ? "ahead" : "behind"}. If it is the one that is wrong, raw values expire at the wrong time`;
+  const message = "the store's clock differs from the timestamps";
+  noteProblem(turn, { message, subject: "raw TTL", cause, graceMs: 0 });
 }
 
 const trustsRequests = ({ settings }: TimestampsTurn): boolean =>
