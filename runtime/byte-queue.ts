@@ -7,10 +7,10 @@ import type { Socket } from "node:net";
 const EMPTY = Buffer.alloc(0);
 
 export class ByteQueue {
-  /** Where the room of the latest `reserve` is. */
+  /** The buffer that holds the latest reservation. */
   slab: Buffer = EMPTY;
   readonly #slabBytes: number;
-  /** Those before the chunk from `#start` to `#end` of the slab. */
+  /** The chunks before the current one, which spans `#start` to `#end` of the slab. */
   #chunks: Buffer[] = [];
   #start = 0;
   #end = 0;

@@ -1,7 +1,7 @@
 /**
- * The loop of one machine of the engine: what has arrived in a turn of the event loop goes into one
- * step, and the step's effects are performed in order behind it. So one write to the disk serves
- * all requests of a turn, however many connections they came by.
+ * The loop of one state machine. The inputs of one turn of the event loop go into one step, whose
+ * effects are then performed in order. One disk write therefore serves all requests of a turn, from
+ * all connections.
  *
  * By default steps run in the check phase (`setImmediate`), which comes right after all sockets and
  * files that were ready have been read; a microtask would run after the first of them.
@@ -28,7 +28,7 @@ export interface Pacing {
 export interface DriverOptions<State, Input, Effect> extends Pacing {
   readonly machine: Machine<State, Input, Effect>;
   readonly state: State;
-  /** What opening the machine asked for; performed before the first step. */
+  /** The effects of opening the state machine. They are performed before the first step. */
   readonly effects: readonly Effect[];
   readonly perform: (effect: Effect) => void;
   readonly tick: Input;
@@ -39,8 +39,7 @@ export interface DriverOptions<State, Input, Effect> extends Pacing {
     readonly maxMs: number;
   };
   /**
-   * The machine is wrong (an assertion failed), or performing an effect threw. The driver has
-   * stopped.
+   * Called if an assertion has failed or an effect has thrown. The driver has stopped.
    */
   readonly failed: (error: unknown) => void;
 }
@@ -104,7 +103,7 @@ export function createDriver<State, Input, Effect>(
     const inputs = queue;
     queue = [];
     run(inputs);
-    // In a step of their own, because the one before has ended what they waited for.
+    // They get their own step, because the previous one has completed what they waited for.
     if (group.isDue()) run(group.take());
   };
 
@@ -131,7 +130,7 @@ export function createDriver<State, Input, Effect>(
   const performAll = (effects: readonly Effect[]): void => {
     counts.effects += effects.length;
     for (const effect of effects) {
-      // A `stop` among them ends the rest.
+      // A `stop` effect cancels the remaining effects.
       if (stopped) return;
       perform(effect);
     }

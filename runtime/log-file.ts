@@ -48,7 +48,7 @@ export class LogFile {
     if (this.#bytes < this.#rotation.maxBytes) return;
     this.#bytes = 0;
     const stats = fs.lstatSync(this.#path, { throwIfNoEntry: false });
-    // Devices, pipes and links (/dev/stdout is one) are not ours to rename.
+    // Devices, pipes and links (/dev/stdout is one) must not be renamed.
     if (stats?.isFile() === false) return;
     // An external tool may have moved or truncated the file.
     if (stats !== undefined && stats.size >= this.#rotation.maxBytes) {

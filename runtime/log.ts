@@ -9,7 +9,7 @@ import type { Rotation } from "./log-file.ts";
 
 export type LogFormat = "text" | "json";
 
-/** What becomes of fields that may hold users' data: they stay, become `?`, or stand in `‹›`. */
+/** How fields that may hold user data are logged: unchanged, as `?`, or within `‹›`. */
 export type Redaction = "off" | "on" | "marker";
 
 export type Level = "debug" | "info" | "warn" | "error";
@@ -124,12 +124,12 @@ function formatTime(time: Date): string {
   return `${date} ${clock}.${ms} ${zone}`;
 }
 
-/** As it is where it is a plain word, else as JSON text. */
+/** A plain word stays unchanged; any other text is quoted as JSON. */
 function quoted(text: string): string {
   return /^[^\s"=[\]\\\p{C}]+$/u.test(text) ? text : JSON.stringify(text);
 }
 
-/** Says what ended the node, with the place in the program where that is what matters. */
+/** Describes a fatal error, with its stack trace if that helps. */
 export function describeError(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const place = error.stack?.split("\n").slice(0, 6).join(" | ") ?? error.message;

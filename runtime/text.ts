@@ -1,4 +1,4 @@
-/** How sizes and counts are shown to people. */
+/** Formats sizes and counts. */
 const UNITS = ["bytes", "KiB", "MiB", "GiB", "TiB"] as const;
 
 /** `3.4 MiB` */

@@ -1,4 +1,4 @@
-/** The version of this program, as its package says. */
+/** The version of this program, from its `package.json`. */
 import { readFileSync } from "node:fs";
 
 /** Read once at start; the package lies two folders above the compiled file. */

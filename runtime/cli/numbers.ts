@@ -1,12 +1,12 @@
 /** Numbers on command lines. */
 import { InvalidArgumentError } from "commander";
 
-/** Ends the command: what stands behind the flag is not what it must be. */
+/** Rejects a flag's value. */
 export const refuse = (expected: string): never => {
   throw new InvalidArgumentError(`It must be ${expected}.`);
 };
 
-/** A whole number of decimal digits without sign; undefined where the text is none. */
+/** A whole number of decimal digits without sign; undefined for any other text. */
 export function wholeNumber(text: string): number | undefined {
   if (!/^(0|[1-9][0-9]{0,15})$/.test(text)) return undefined;
   const value = Number(text);

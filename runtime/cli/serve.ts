@@ -1,4 +1,4 @@
-/** Running one node as the process's only work: its log, its signals, its exit status. */
+/** Runs one node as a process: its log, signals and exit status. */
 import { writeSync } from "node:fs";
 import { parentPort } from "node:worker_threads";
 import type { LogSettings } from "../config/log.ts";
@@ -9,7 +9,7 @@ import { RUTILE_VERSION } from "../version.ts";
 import { printable } from "../printable.ts";
 import { limitInlining, optimiseEarly } from "./v8-flags.ts";
 
-/** What the shell is told of a node that could not start or could not go on. */
+/** The exit status of a node that failed to start, or had a fatal error. */
 export const FAILED_STATUS = 1;
 export const USAGE_STATUS = 2;
 
@@ -23,12 +23,12 @@ function printError(text: string): void {
 }
 
 /** Sends to the process that started this one with a channel, if there is one. */
-function tellParent(message: unknown): void {
+function notifyParent(message: unknown): void {
   if (parentPort === null) process.send?.(message);
   else parentPort.postMessage(message);
 }
 
-/** Ends the process because of how it was called. */
+/** Exits with a usage error. */
 export function refuseUsage(detail: string): never {
   printError(`error: ${detail}\n`);
   process.exit(USAGE_STATUS);
@@ -94,7 +94,7 @@ export async function serve(
   const stop = (signal: NodeJS.Signals): void => {
     // A service manager may signal a store as well as its supervisor, which does so again.
     if (stopping && settings.storeIndex !== undefined) return;
-    // A second signal does not wait for what is under way.
+    // A second signal exits at once.
     if (stopping) end(FAILED_STATUS);
     stopping = true;
     logger.log("info", `${name} is shutting down`, { signal });
@@ -105,11 +105,11 @@ export async function serve(
   process.on("message", ({ target }: PageRequest) => {
     void started.node
       .page?.(target)
-      .then((page) => tellParent({ target, page } satisfies PageReply));
+      .then((page) => notifyParent({ target, page } satisfies PageReply));
   });
-  // Somebody who started this node with a channel waits for it to listen, and once they are gone
-  // has no use for it any more.
-  tellParent("listening");
+  // A parent with an IPC channel is notified when the node listens. The node stops when that parent
+  // exits.
+  notifyParent("listening");
   process.on("disconnect", () => stop("SIGTERM"));
   return undefined;
 }

@@ -1,6 +1,6 @@
 /**
- * Colour for what the commands say. It is put on where the text leaves for a terminal: what is said
- * is the same text everywhere.
+ * Colours the output of commands. Colour is added only when writing to a terminal, and the text
+ * stays the same.
  */
 import { styleText } from "node:util";
 
@@ -23,11 +23,11 @@ const TINTS: readonly (readonly [what: RegExp, style: Style])[] = [
 export const wantsColour = (stream: NodeJS.WriteStream): boolean =>
   stream.isTTY && (process.env["NO_COLOR"] ?? "") === "";
 
-/** `text` in a style, whoever reads it: `wantsColour` has been asked. */
+/** Styles `text` unconditionally. The caller checks `wantsColour`. */
 export const painted = (style: Style, text: string): string =>
   styleText(style, text, { validateStream: false });
 
-/** `text` in colours: verdicts, violations, roles and times. Nothing is added but them. */
+/** Colours the verdicts, violations, roles and times in `text`. */
 export function tinted(text: string): string {
   return TINTS.reduce(
     (done, [what, style]) => done.replaceAll(what, (found) => painted(style, found)),

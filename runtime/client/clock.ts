@@ -1,7 +1,7 @@
 /** The client library's ports for time and random numbers. */
 import type { Clock, Random, Signal } from "../../engine/client/ports.ts";
 
-/** Real time, until it is closed: then nobody sleeps any more. */
+/** The real clock. After `close`, every sleep returns at once. */
 export class MonotonicClock implements Clock {
   readonly #sleepers = new Set<() => void>();
   #closed = false;

@@ -91,9 +91,9 @@ export interface Connected<Client> {
   /** Any number of callers may use it at once. */
   readonly client: Client;
   /**
-   * Ends what is under way, as `cancelled` or, where a store may have carried it out,
-   * `undetermined`, and lets the process end. What transactions still do in the background is left
-   * to others, who may have to wait for it: `Transaction.settled` tells when nothing is left.
+   * Ends running operations as `cancelled` or, if a store may have applied them,
+   * `undetermined`, and lets the process end. Locks that transactions have not yet committed in the
+   * background are left for other clients to resolve; `Transaction.settled` waits for that work.
    * The connections stay open until the GC barrier of open watches is removed, for at most 2 s.
    */
   readonly close: () => void;

@@ -15,7 +15,7 @@ export class ClientMetrics {
   readonly #backoffSeconds = new Tally();
   readonly #cleared = new Tally();
 
-  /** A registry takes one of these: clients share it. */
+  /** Create one for each registry, and share it between clients. */
   constructor(registry: Registry) {
     const families = familiesIn(registry);
     const calls = "client RPCs to stores and PD";

@@ -15,11 +15,11 @@ import {
 import { GrpcTransport } from "./transport.ts";
 
 /**
- * Programs also pass Node's own TLS options, and lists of certificates. They are Node's to check.
+ * Programs also pass Node's own TLS options, and lists of certificates. Node validates those.
  */
 type Given = Readonly<Record<string, unknown>>;
 
-/** By the words of OpenSSL and Node. */
+/** Matched against the error messages of OpenSSL and Node. */
 const HANDSHAKE_CAUSES: readonly (readonly [RegExp, string])[] = [
   [/certificate required/, "it requires a client certificate: set tls.cert and tls.key"],
   [/certificate has expired/, "its certificate or authority has expired"],

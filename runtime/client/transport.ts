@@ -28,7 +28,7 @@ export class GrpcTransport implements Transport {
   readonly #timers: NodeJS.Timeout[] = [];
   #closed = false;
 
-  /** Everything is encrypted where `tls` is given, and nothing where it is not. */
+  /** With `tls`, all connections are encrypted. */
   constructor(tls?: TlsOptions) {
     this.#tls = tls;
   }
@@ -57,7 +57,7 @@ export class GrpcTransport implements Transport {
     if (!this.#closed) this.#timers.push(setInterval(run, ms).unref());
   };
 
-  /** Ends what is under way. Every later call is answered as cancelled. */
+  /** Cancels the calls in progress. Every later call is answered as cancelled. */
   close(): void {
     this.#closed = true;
     for (const timer of this.#timers) clearInterval(timer);
@@ -93,7 +93,7 @@ export class GrpcTransport implements Transport {
     const result = await this.#client(address)
       .unary(method as Method, request, {
         timeoutMs,
-        // Users hand in real ones; the library asks for less.
+        // Users pass a real `AbortSignal`; the engine's type is a subset of it.
         ...(signal === undefined ? {} : { signal: signal as AbortSignal }),
       })
       .catch((error: unknown) => ({

@@ -1,6 +1,5 @@
 /**
- * Bounds of the numbers in a configuration file. Beyond them a node would stop, or run and be of no
- * use.
+ * Bounds of the numbers in a configuration file. Beyond them a node would stop, or be unusable.
  */
 
 /** `words` complete the sentence "KEY must be ...". Sizes are bytes, durations milliseconds. */

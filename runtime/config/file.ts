@@ -137,7 +137,9 @@ function readValue(reading: Reading, path: string, kind: Kind, value: unknown): 
   else reading.problems.push([path, `${path} must be ${read.expected}`]);
 }
 
-/** The line on which `path` is set, as far as a look at headers and keys can tell; else 1. */
+/**
+ * The line on which `path` is set, found by scanning table headers and keys; 1 if it is not found.
+ */
 function lineOf(text: string, path: string): number {
   let table = "";
   for (const [i, line] of text.split("\n").entries()) {

@@ -19,7 +19,7 @@ export interface Kinds {
   readonly redaction: Redaction;
   readonly flag: boolean;
   readonly level: Level;
-  /** What becomes of a request that must not be carried out. */
+  /** The action for an invalid request. */
   readonly action: "error" | "panic" | "log";
   readonly labels: readonly Label[];
 }

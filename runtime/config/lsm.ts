@@ -29,7 +29,7 @@ const LEVELS = 7;
 /** RocksDB's codecs. Each of them selects LZ4, the only one here. */
 const CODECS = ["lz4", "lz4hc", "snappy", "zlib", "bzip2", "zstd"];
 
-/** What must lie in which bounds: sizes that are far off make a tree that is never done. */
+/** The bounds of each key. With extreme sizes, compaction never catches up. */
 const BOUNDS: readonly Bound<keyof LsmFile>[] = [
   ["rocksdb.max-background-jobs", 1, 16, "from 1 to 16"],
   ["rocksdb.defaultcf.block-size", KIB, MIB, "from 1KiB to 1MiB"],
@@ -41,7 +41,7 @@ const BOUNDS: readonly Bound<keyof LsmFile>[] = [
   ["rocksdb.max-manifest-file-size", 64 * KIB, 1024 * MIB, "from 64KiB to 1GiB"],
 ];
 
-/** One line that says what is wrong, if anything is. */
+/** An error message, or undefined. */
 export function lsmProblem(file: LsmFile): string | undefined {
   const problem = boundsProblem(file, BOUNDS);
   const codecs = file["rocksdb.defaultcf.compression-per-level"];

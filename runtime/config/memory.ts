@@ -1,7 +1,6 @@
 /**
- * How a store divides its memory where the file does not say, and how large its V8 heap should be.
- * What counts for the limit besides cache and memtables (log entries, waiting writes) gets the
- * rest.
+ * The default division of a store's memory, and the size of its V8 heap. Log entries and queued
+ * writes get what the block cache and the memtables leave.
  */
 import { totalmem } from "node:os";
 import { getHeapStatistics } from "node:v8";
@@ -14,7 +13,7 @@ export interface MemoryShares {
   readonly limit: number;
   /** Of the block cache. */
   readonly cache: number;
-  /** At which a memtable is frozen; up to five may be there at once. */
+  /** The size at which a memtable becomes immutable. Up to five may exist at once. */
   readonly memtable: number;
 }
 

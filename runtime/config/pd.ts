@@ -1,6 +1,5 @@
 /**
- * The settings of a placement member: PD's names for what exists here, and defaults where nothing
- * is said.
+ * The settings of a placement member: PD's names for what exists here, and their defaults.
  */
 import { createHash } from "node:crypto";
 import { PeerId } from "../../engine/base/ids.ts";
@@ -68,15 +67,15 @@ export const PD_SCHEMA: typeof MEMBER_SCHEMA &
   ...SCHEDULE_SCHEMA,
 };
 
-/** What the configuration file says. */
+/** The values of the configuration file. */
 export type PdFile = Values<typeof PD_SCHEMA>;
 
 const BOUNDS: readonly Bound<keyof PdFile>[] = [
   ["max-feature-level", BASE_LEVEL, LATEST_LEVEL, `from ${BASE_LEVEL} to ${LATEST_LEVEL}`],
   ["tick-interval", 10, Infinity, "at least 10ms"],
   ["election-interval", 20, 60_000, "from 20ms to 1m"],
-  // A window of timestamps is stored once a tick: shorter ones make the oracle slow. A new leader
-  // skips what is left of the last one, and takes long to lose the lead that it has then.
+  // The TSO window is persisted once a tick, so a shorter one slows the oracle. A new leader skips
+  // the rest of the last window, so a longer one leaves it far ahead of its clock.
   ["tso-save-interval", 200, 60_000, "from 200ms to 1m"],
   ["gc.run-interval", 1000, Infinity, "at least 1s"],
   ["gc.life-time", 1000, Infinity, "at least 1s"],
@@ -84,7 +83,7 @@ const BOUNDS: readonly Bound<keyof PdFile>[] = [
   ["schedule.max-store-down-time", 10_000, Infinity, "at least 10s"],
 ];
 
-/** What the flags say; they win over the file. */
+/** Flags, which override the file. */
 export interface PdFlags extends LogFlags {
   readonly name?: string;
   readonly dataDir?: string;
@@ -105,12 +104,12 @@ export interface PdSettings extends LogSettings {
   readonly clientListen: readonly Address[];
   readonly peerListen: readonly Address[];
   readonly clientUrls: readonly string[];
-  /** For everybody: clients, stores and members. Undefined where nothing is encrypted. */
+  /** For clients, stores and members. Undefined without TLS. */
   readonly tls: NodeTls | undefined;
   /** Undefined if they are off. */
   readonly permissions: PermissionSettings | undefined;
   readonly encryption: EncryptionConfig;
-  /** Protections that the settings ask for and do not get. */
+  /** Warnings about security settings that have no effect. */
   readonly warnings: readonly string[];
   /** Client URLs of the cluster to join; empty for a founding member. */
   readonly join: readonly string[];
@@ -128,7 +127,7 @@ export interface Seeds {
   readonly clusterIdSeed: bigint;
 }
 
-/** Settings, or one line that says what is wrong with them. */
+/** The settings, or an error message. */
 export function pdSettings(flags: PdFlags, file: PdFile, seeds: Seeds): Result<PdSettings> {
   const problem =
     boundsProblem(file, BOUNDS) ??

@@ -1,9 +1,9 @@
-/** The part of a configuration file that says by which certificates a node is known. */
+/** The TLS section of a configuration file. */
 import { X509Certificate, createPrivateKey } from "node:crypto";
 import { readFileSync } from "node:fs";
 import type { Certificates, NodeTls } from "../network/tls.ts";
 
-/** What the file says: paths, of which all are given or none. */
+/** The paths, of which all or none must be set. */
 export interface SecurityFile {
   readonly ca: string | undefined;
   readonly cert: string | undefined;
@@ -12,13 +12,13 @@ export interface SecurityFile {
   readonly allowedAltNames?: readonly string[] | undefined;
 }
 
-/** `tls` is undefined where nothing is encrypted. */
+/** `tls` is undefined if TLS is off. */
 export type Security =
   | { readonly ok: true; readonly tls: NodeTls | undefined }
-  /** One line for people. */
+  /** An error message. */
   | { readonly ok: false; readonly detail: string };
 
-/** Reads the files. `caKey` is how the key of the authority is called. */
+/** Reads the files. `caKey` is the name of the setting for the CA file. */
 export function readSecurity(
   { ca, cert, key, allowedNames = [], allowedAltNames = [] }: SecurityFile,
   caKey: string,

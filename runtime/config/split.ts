@@ -15,7 +15,7 @@ export const SPLIT_SCHEMA = {
 
 type SplitFile = Values<typeof SPLIT_SCHEMA>;
 
-/** One line that says what is wrong, if anything is. */
+/** An error message, or undefined. */
 export function splitProblem(file: SplitFile): string | undefined {
   const { bytes, keys, atOnce } = splitSettings(file);
   if (bytes.part === 0) return "coprocessor.region-split-size must not be 0";
@@ -30,7 +30,7 @@ export function splitProblem(file: SplitFile): string | undefined {
   return undefined;
 }
 
-/** What is not said follows from the size of a part, as in TiKV. */
+/** Unset keys are derived from the split size, as in TiKV. */
 export function splitSettings(file: SplitFile): SplitConfig {
   const { split } = DEFAULT_STORE;
   const partBytes = file["coprocessor.region-split-size"] ?? split.bytes.part;

@@ -15,7 +15,7 @@ import { splitProblem, splitSettings } from "./split.ts";
 import type { TikvFile } from "./tikv-schema.ts";
 import { loadProblem, loadSettings } from "./load.ts";
 
-/** The version that is told to the placement driver and to clients that look for features. */
+/** The version reported to PD, and to clients that check for features. */
 export const TIKV_VERSION: string = DEFAULT_STORE.version;
 
 const KIB = 1024;

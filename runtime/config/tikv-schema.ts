@@ -85,5 +85,5 @@ export const TIKV_SCHEMA: typeof STORE_SCHEMA &
   ...SPLIT_SCHEMA,
 };
 
-/** What the configuration file says. */
+/** The values of the configuration file. */
 export type TikvFile = Values<typeof TIKV_SCHEMA>;

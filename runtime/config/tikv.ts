@@ -1,5 +1,5 @@
 /**
- * The settings of a store: TiKV's names for what exists here, and defaults where nothing is said.
+ * The settings of a store: TiKV's names for what exists here, and their defaults.
  */
 import { statfsSync } from "node:fs";
 import type { StoreConfig } from "../../engine/store/index.ts";
@@ -26,7 +26,7 @@ import { encryptionSettings } from "./encryption.ts";
 import type { EncryptionConfig } from "../../engine/storage/encryption/keys.ts";
 import { protectionWarnings } from "./warnings.ts";
 
-/** What the flags say; they win over the file. */
+/** Flags, which override the file. */
 export interface TikvFlags extends LogFlags {
   readonly pdEndpoints?: readonly string[];
   readonly addr?: Address;
@@ -46,20 +46,20 @@ export interface TikvSettings extends LogSettings {
   readonly addr: Address;
   readonly statusAddr: Address;
   readonly dataDir: string;
-  /** For clients, stores and the placement driver. Undefined where nothing is encrypted. */
+  /** For clients, stores and the placement driver. Undefined without TLS. */
   readonly tls: NodeTls | undefined;
   /** Undefined if they are off. */
   readonly permissions: PermissionSettings | undefined;
   readonly encryption: EncryptionConfig;
-  /** Protections that the settings ask for and do not get. */
+  /** Warnings about security settings that have no effect. */
   readonly warnings: readonly string[];
   /** What the configuration file set, for `/config`. */
   readonly file: TikvFile;
-  /** Without the addresses, which are known only once the ports are taken. */
+  /** Without the addresses, which are known only once the ports are bound. */
   readonly store: (addr: Address, statusAddr: Address) => StoreConfig;
 }
 
-/** Settings, or one line that says what is wrong with them. */
+/** The settings, or an error message. */
 export function tikvSettings(
   flags: TikvFlags,
   file: TikvFile,
@@ -152,7 +152,10 @@ const securityOf = (file: TikvFile): Security =>
     "ca-path",
   );
 
-/** What the file system of `directory` holds in all; of the working directory before it is made. */
+/**
+ * The capacity of the file system of `directory`, or of the working directory if it does not exist
+ * yet.
+ */
 function diskBytes(directory: string): number {
   for (const candidate of [directory, "."]) {
     try {

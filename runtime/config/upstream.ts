@@ -1,9 +1,9 @@
-/** What becomes of the keys of TiKV's and PD's files that Rutile does not implement. */
+/** Handles the keys of TiKV's and PD's files that Rutile does not implement. */
 import { machineBytes } from "./memory.ts";
 import { PD_KEYS } from "./pd-keys.ts";
 import { RETIRED_TIKV_KEYS, TIKV_KEYS } from "./tikv-keys.ts";
 
-/** Table names to key names, both separated by white space. A key's value is not looked into. */
+/** Table names to key names, both separated by white space. A key's value is not checked. */
 export type KeyNames = Readonly<Record<string, string>>;
 
 /** Ignoring another value than the accepted ones would change the meaning of the file. */
@@ -44,7 +44,7 @@ export const TIKV_UPSTREAM: Upstream = {
     // These two may be plain milliseconds.
     if (typeof value === "number" && /^pessimistic-txn\.(wait-for|wake-up)-/.test(key))
       return `${value}ms`;
-    // TiKV turns its status server off. The nearest to that is a loopback port that nobody needs.
+    // TiKV turns its status server off. The nearest to that is any free loopback port.
     if (key === "server.status-addr" && value === "") return "127.0.0.1:0";
     if (key !== "memory-usage-limit" && key !== "storage.block-cache.capacity") return value;
     const text = typeof value === "string" || typeof value === "number" ? String(value) : "";

@@ -1,5 +1,5 @@
 /**
- * Settings that ask for a protection and do not get it. Released versions start with them, so they
+ * Security settings that have no effect. Released versions start with them, so they
  * are not refused: the node warns at its start and in `--config-check`.
  */
 import type { NodeTls } from "../network/tls.ts";

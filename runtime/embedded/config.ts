@@ -9,8 +9,8 @@ import { storeSettings } from "../config/store.ts";
 import { MEMORY_DISK_BYTES } from "../files/memory-disk.ts";
 
 /**
- * The catalog keeps it until a server registers the store's real address. It is no valid address,
- * so that nobody connects to it meanwhile.
+ * The catalog keeps it until a server registers the store's real address. It is not a valid
+ * address, so that no client connects to it meanwhile.
  */
 export const NO_ADDRESS = "embedded:none";
 

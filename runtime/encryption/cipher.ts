@@ -20,7 +20,10 @@ interface Stream {
   offset: number;
 }
 
-/** By IV, where the last call has left off. Making a cipher costs more than a batch of the log. */
+/**
+ * Open ciphers by IV, at the offset where the last call ended. Creating one costs more than
+ * encrypting a log batch.
+ */
 const streams = new WeakMap<Uint8Array, Stream>();
 
 export const NODE_CIPHER: Cipher = {

@@ -31,7 +31,7 @@ import { FilePool, MAX_OPEN } from "./pool.ts";
 import { fillFrom, listFiles, readFailure, readFrom, roomIn, sizeOf } from "./reader.ts";
 import { lockDirectory } from "./lock.ts";
 import type { Lock, Probes } from "./lock.ts";
-import { Placeholder } from "./placeholder.ts";
+import { Placeholder, RESTART_BYTES } from "./placeholder.ts";
 import type { Logger } from "../log.ts";
 import type { KeyRing } from "../../engine/storage/encryption/keys.ts";
 import {
@@ -43,7 +43,7 @@ import { NODE_CIPHER } from "../encryption/cipher.ts";
 
 export type OpenDisk =
   | { readonly ok: true; readonly disk: FileDisk }
-  /** `detail` is a sentence for people. Nothing was touched. */
+  /** `detail` is an error message. No file was changed. */
   | { readonly ok: false; readonly detail: string };
 
 /** Called once for each effect, never before `perform` has returned. */
@@ -63,7 +63,7 @@ interface LaneQueue {
   calls?: FileCalls;
 }
 
-/** Makes `directory` where it is missing, and takes it for this process. */
+/** Creates `directory` if it is missing, and locks it for this process. */
 export function openDisk(
   directory: string,
   logger?: Logger,
@@ -101,6 +101,8 @@ export class FileDisk implements DiskReader {
   readonly #lock: Lock;
   readonly #logger: Logger | undefined;
   #placeholder: Placeholder | undefined;
+  /** An encrypted log needs a new segment after each start, even to vote. */
+  #firstSegment: "unwritten" | "refused" | "written" = "unwritten";
   readonly #pool: FilePool;
   readonly #reader: AsyncReader;
   readonly #lanes: Readonly<Record<Lane, LaneQueue>> = {
@@ -140,7 +142,7 @@ export class FileDisk implements DiskReader {
     return this.#closed !== undefined;
   }
 
-  /** Performs `effect` behind all that were given to its lane before. */
+  /** Performs `effect` after the earlier effects of its lane. */
   perform(effect: WriteEffect, done: Done): void {
     assert(this.#closed === undefined, "a closed disk is not written to");
     const lane = this.#lanes[effect.lane];
@@ -214,8 +216,8 @@ export class FileDisk implements DiskReader {
   }
 
   /**
-   * Performs what was given, closes all files and gives the directory back. Later calls only wait
-   * for the first: by then the descriptors' numbers and the directory may be somebody else's.
+   * Finishes pending effects, closes all files and unlocks the directory. Later calls only wait for
+   * the first, because the descriptors and the directory may have been reused.
    */
   close(): Promise<void> {
     return (this.#closed ??= this.#close());
@@ -224,7 +226,8 @@ export class FileDisk implements DiskReader {
   /** Keeps a placeholder file until the disk is closed; see `Placeholder`. */
   reserveSpace(reserveBytes: number, neededBytes: () => number): void {
     assert(this.#placeholder === undefined, "a directory has one placeholder");
-    this.#placeholder = new Placeholder(this.pinned, reserveBytes, neededBytes);
+    const keptBytes = this.isEncrypted ? RESTART_BYTES : 0;
+    this.#placeholder = new Placeholder(this.pinned, reserveBytes, neededBytes, keptBytes);
   }
 
   /** The engine logs a full disk and missing files, but does not know other errors' codes. */
@@ -287,8 +290,14 @@ export class FileDisk implements DiskReader {
     }
     const { ticket, operations } = task.effect;
     const stored = this.#layer?.translate(operations) ?? operations;
+    const isFirstSegment =
+      this.#firstSegment !== "written" &&
+      task.effect.lane === "log" &&
+      operations.some(({ type }) => type === "create");
+    if (isFirstSegment && this.#firstSegment === "refused") this.#placeholder?.releaseBlocks();
     const done: OperationsDone = (failure) => {
       this.#logFailure(failure);
+      if (isFirstSegment) this.#firstSegment = failure === undefined ? "written" : "refused";
       if (failure === undefined) lane.written = ticket;
       task.done(
         failure === undefined

@@ -41,7 +41,7 @@ export type LockResult =
   | { readonly ok: false; readonly detail: string };
 
 export interface Lock {
-  /** Gives the directory back. */
+  /** Unlocks the directory. */
   release(): void;
 }
 
@@ -207,7 +207,7 @@ function isAlive(claim: Claim): boolean {
     process.kill(claim.pid, 0);
     return true;
   } catch (error) {
-    // Not permitted to signal it: it lives, and is somebody else's.
+    // No permission to signal it: it is running, under another user.
     return (error as NodeJS.ErrnoException).code === "EPERM";
   }
 }
@@ -231,7 +231,7 @@ function startOf(pid: number): string | undefined {
   return ended ? undefined : stat?.[19];
 }
 
-/** What the system says of a process, from its state on; undefined where it says nothing. */
+/** The fields of `/proc/PID/stat` from the state on; undefined if it cannot be read. */
 export function statOf(pid: number): readonly string[] | undefined {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, "latin1");
@@ -246,7 +246,7 @@ function removeStale(path: string): void {
   try {
     unlinkSync(path);
   } catch (error) {
-    // Somebody else has removed it.
+    // Another process has removed it.
     if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
   }
 }

@@ -27,7 +27,7 @@ export type OperationsDone = (failure: OperationFailure | undefined) => void;
 type Failed = NodeJS.ErrnoException | null | undefined;
 type After = (error: Failed) => void;
 
-/** The calls of the system that may take long, in the form that Node gives them. */
+/** The system calls that may block, with Node's signatures. */
 export interface FileCalls {
   open(path: string, flags: number, mode: number, after: (error: Failed, fd: number) => void): void;
   writev(
@@ -115,7 +115,7 @@ function start(
     case "sync": {
       const file = pool.get(operation.file, "write");
       const ended = holding(pool, file, after);
-      // A new size that the data need is written by fdatasync; a smaller one is metadata.
+      // fdatasync persists a larger file size; a truncation needs fsync.
       const { cut } = file;
       file.cut = false;
       return cut ? calls.fsync(file.fd, ended) : calls.fdatasync(file.fd, ended);
@@ -150,7 +150,7 @@ function openIfPossible(pool: FilePool, file: FileName): void {
   }
 }
 
-/** Opens or makes the file empty. */
+/** Creates the file, or truncates it. */
 const CREATE_FLAGS = constants.O_RDWR | constants.O_CREAT | constants.O_TRUNC;
 const CREATE_MODE = 0o644;
 
@@ -208,10 +208,10 @@ function holding(pool: FilePool, file: OpenFile, after: After): After {
   };
 }
 
-/** What one call of `writev` takes. */
+/** The limit of one `writev` call. */
 const MAX_PARTS = 1024;
 
-/** The bytes of the append at `at` and of those to the same file right behind it. */
+/** The bytes of the append at `at` and of those to the same file that directly follow it. */
 function consecutive(operations: readonly DiskOperation[], at: number): Uint8Array[] {
   const parts: Uint8Array[] = [];
   const first = operations[at];
@@ -225,7 +225,7 @@ function consecutive(operations: readonly DiskOperation[], at: number): Uint8Arr
   return parts;
 }
 
-/** What remains of `parts` behind their first `written` bytes. */
+/** What remains of `parts` after their first `written` bytes. */
 function behind(parts: readonly Uint8Array[], written: number): readonly Uint8Array[] {
   let skip = written;
   for (let i = 0; i < parts.length; i++) {
@@ -236,7 +236,7 @@ function behind(parts: readonly Uint8Array[], written: number): readonly Uint8Ar
   return [];
 }
 
-/** What an error of the system is to the engine, if this operation met it. */
+/** Maps a system error of this operation to the engine's failure reason. */
 function failureOf({ code }: NodeJS.ErrnoException, operation: DiskOperation): DiskFailure {
   const syncs = operation.type === "sync" || operation.type === "sync_directory";
   if (code === "ENOSPC" || code === "EDQUOT") return syncs ? "io_error" : "no_space";

@@ -4,7 +4,7 @@
  * disk. Node has no fallocate, so the file is written, and is only as large as that work needs.
  */
 import { randomBytes } from "node:crypto";
-import { statSync } from "node:fs";
+import { statSync, truncateSync } from "node:fs";
 import { open, rm, truncate } from "node:fs/promises";
 import { join } from "node:path";
 import { type Directory, pathOf } from "./directory.ts";
@@ -18,17 +18,30 @@ const CHECK_MS = 500;
 const CHUNK_BYTES = 1 << 20;
 /** The file shrinks after being too large in this many checks, so flushes do not rewrite it. */
 const SHRINK_CHECKS = 40;
+/** What an encrypted directory keeps on a full disk, and what one call of `releaseBlocks` frees. */
+export const RESTART_BYTES: number = 256 << 10;
+const RELEASED_BYTES = 8 << 10;
 
 export class Placeholder {
   readonly #directory: Directory;
   readonly #reserveBytes: number;
   readonly #neededBytes: () => number;
+  readonly #keptBytes: number;
   readonly #timer: NodeJS.Timeout;
   #resizing: Promise<void> | undefined;
   #oversizedChecks = 0;
 
-  /** Holds `neededBytes()`, at most `reserveBytes`, until less than `reserveBytes` are free. */
-  constructor(directory: Directory, reserveBytes: number, neededBytes: () => number) {
+  /**
+   * Holds `neededBytes()`, at most `reserveBytes`, until less than `reserveBytes` are free. From
+   * then on it holds `keptBytes`, for `releaseBlocks`.
+   */
+  constructor(
+    directory: Directory,
+    reserveBytes: number,
+    neededBytes: () => number,
+    keptBytes: number,
+  ) {
+    this.#keptBytes = keptBytes;
     this.#directory = directory;
     this.#reserveBytes = reserveBytes;
     this.#neededBytes = neededBytes;
@@ -40,6 +53,18 @@ export class Placeholder {
   async close(): Promise<void> {
     clearInterval(this.#timer);
     await this.#resizing;
+  }
+
+  /**
+   * Frees room for a new log segment. It is synchronous, so that no other program takes it first.
+   */
+  releaseBlocks(): void {
+    try {
+      const path = join(pathOf(this.#directory), PLACEHOLDER_FILE);
+      truncateSync(path, Math.max(0, statSync(path).size - RELEASED_BYTES));
+    } catch {
+      // Without the file, the write waits for free space.
+    }
   }
 
   #check(): void {
@@ -55,8 +80,10 @@ export class Placeholder {
     const spare = roomIn(this.#directory) - this.#reserveBytes;
     const wanted = Math.min(this.#reserveBytes, this.#neededBytes());
     this.#oversizedChecks = size > wanted + CHUNK_BYTES ? this.#oversizedChecks + 1 : 0;
-    if (spare < 0) await rm(path, { force: true });
-    else if (this.#oversizedChecks >= SHRINK_CHECKS) await truncate(path, Math.ceil(wanted));
+    if (spare < 0) {
+      if (this.#keptBytes === 0) await rm(path, { force: true });
+      else if (size > this.#keptBytes) await truncate(path, this.#keptBytes);
+    } else if (this.#oversizedChecks >= SHRINK_CHECKS) await truncate(path, Math.ceil(wanted));
     // The margin keeps the file from returning as soon as its removal has made room.
     else if (size < wanted && spare > 2 * wanted + CHUNK_BYTES) await grow(path, wanted - size);
   }

@@ -1,7 +1,7 @@
 /**
- * The open files of one directory: each is opened once, for writing only if it is written to. Those
- * that were not used for long are closed when there are more than the pool may keep, or when the
- * process has no descriptor left. A file in the middle of an operation is never closed under it.
+ * The open files of one directory: each is opened once, for writing only if it is written to. The
+ * least recently used files are closed when the pool is full or the process has no descriptor left.
+ * A file is never closed during an operation.
  */
 import { close, closeSync, constants, fstatSync, openSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -13,17 +13,17 @@ export interface OpenFile {
   readonly fd: number;
   readonly access: Access;
   size: number;
-  /** Cut since the last sync: the next one must write the file's metadata too. */
+  /** Truncated since the last sync: the next one must write the file's metadata too. */
   cut: boolean;
-  /** Operations under way that a thread of libuv performs. */
+  /** Operations in flight on libuv's thread pool. */
   busy: number;
   /** No longer in the pool: closed when it is not busy any more. */
   dropped: boolean;
-  /** When it was last asked for, by the pool's count of questions. */
+  /** The pool's access count at its last use. */
   used: number;
 }
 
-/** What a file is opened for; who may write may read. */
+/** The access mode. Write access includes reading. */
 type Access = "read" | "write";
 const FLAGS = { read: constants.O_RDONLY, write: constants.O_RDWR } as const;
 
@@ -71,12 +71,12 @@ export class FilePool {
     return this.#files.get(file)?.size;
   }
 
-  /** Takes a file that was made with `fd` and is empty. */
+  /** Adds a new, empty file with the descriptor `fd`. */
   add(file: FileName, fd: number): void {
     this.#add(file, fd, "write", 0);
   }
 
-  /** The file has a new name, and the one that had it is gone. */
+  /** Records a rename, which replaces any file of the new name. */
   renamed(file: FileName, to: FileName): void {
     this.drop(to);
     const handle = this.#files.get(file);
@@ -85,7 +85,7 @@ export class FilePool {
     this.#files.set(to, handle);
   }
 
-  /** Closes the file, as soon as nothing is under way on it. */
+  /** Closes the file, as soon as no operation is in flight on it. */
   drop(file: FileName): void {
     const handle = this.#files.get(file);
     if (handle === undefined) return;
@@ -98,18 +98,18 @@ export class FilePool {
     for (const file of this.#files.keys()) this.drop(file);
   }
 
-  /** Something begins on the file that must not lose it. */
+  /** Keeps the file open during an operation. */
   hold(file: OpenFile): void {
     file.busy += 1;
   }
 
   release(file: OpenFile): void {
-    assert(file.busy > 0, "what is released was held");
+    assert(file.busy > 0, "a released file was held");
     file.busy -= 1;
     if (file.busy === 0 && file.dropped) closeInBackground(file.fd);
   }
 
-  /** Closes everything; nothing is under way any more. */
+  /** Closes all files. No operation may be in flight. */
   closeAll(): void {
     for (const { fd } of this.#files.values()) closeSync(fd);
     this.#files.clear();
@@ -148,7 +148,7 @@ export class FilePool {
 
   #add(file: FileName, fd: number, access: Access, size: number): OpenFile {
     this.drop(file);
-    // What a killed process has done to the file before is not known: sync it whole.
+    // A killed process may have truncated the file, so the first sync includes metadata.
     const used = this.#questions;
     const handle: OpenFile = { fd, access, size, cut: true, busy: 0, dropped: false, used };
     if (this.#files.size >= this.#limit) this.closeSome();
@@ -157,11 +157,11 @@ export class FilePool {
   }
 }
 
-/** Whether the process or the system has as many files and connections open as it may. */
+/** Whether the process or the system has run out of file descriptors. */
 export const isOutOfDescriptors = (error: unknown): boolean =>
   ["EMFILE", "ENFILE"].includes((error as NodeJS.ErrnoException | null)?.code ?? "");
 
-/** Freeing the blocks of a large removed file takes long: on a thread, and nobody waits for it. */
+/** Freeing the blocks of a large removed file is slow, so it is closed in the background. */
 function closeInBackground(fd: number): void {
   close(fd, () => undefined);
 }

@@ -1,7 +1,7 @@
 /**
- * Whether the raw values of a directory carry the time at which they expire. Their bytes do not
- * say, and a store that were told otherwise would take data for that time, and delete values: so an
- * empty file, made before the first write, stands for it. Another one marks API version 2.
+ * Marker files for `storage.enable-ttl` and API version 2, created before the first write. Raw
+ * values do not show whether they end with an expiry time, so a store with the wrong setting would
+ * misread and delete them.
  */
 import { closeSync, existsSync, fsyncSync, openSync, unlinkSync } from "node:fs";
 import { join } from "node:path";
@@ -12,7 +12,7 @@ import { listFiles } from "./reader.ts";
 const MARK = "raw-ttl";
 const API_V2_MARK = "api-v2";
 
-/** One line that says what is wrong where `enabled` is not what the data were written with. */
+/** An error message if `enabled` differs from the setting with which the data was written. */
 export function ttlProblem(directory: Directory, enabled: boolean): string | undefined {
   if (setMark(directory, MARK, enabled)) return undefined;
   const way = enabled ? "without it, as they lack a file" : "with it, as its file";

@@ -1,4 +1,4 @@
-/** Reads of a directory of ours, positional and synchronous, from whatever thread. */
+/** Synchronous positional reads of a data directory, from any thread. */
 import { readSync, readdirSync, statSync, statfsSync } from "node:fs";
 import type {
   DiskFailure,
@@ -11,12 +11,12 @@ import { type Directory, pathOf } from "./directory.ts";
 import { CLAIM_PREFIX } from "./lock.ts";
 import { FilePool } from "./pool.ts";
 
-/** Files that a reader of its own keeps open. */
+/** Files that a `DirectoryReader` keeps open. */
 const MAX_OPEN = 64;
 
 /**
- * A second reader of a directory whose owner has it locked, or of one that nobody writes to: for
- * the worker's thread and for inspection. A file must not grow while it is read here.
+ * Reads a directory without locking it, for the worker thread and for inspection tools. A file must
+ * not grow while it is read here.
  */
 export class DirectoryReader implements DiskReader {
   readonly #directory: Directory;
@@ -47,7 +47,7 @@ export class DirectoryReader implements DiskReader {
     return roomIn(this.#directory);
   }
 
-  /** Forgets all that is open. */
+  /** Closes all open files. */
   close(): void {
     this.#pool.closeAll();
   }
@@ -97,10 +97,10 @@ export function fillFrom(
   }
 }
 
-/** What one call of `readSync` is asked for: it refuses 2 GiB. */
+/** The limit of one `readSync` call, which refuses 2 GiB. */
 const MAX_READ = 1 << 30;
 
-/** Reads up to `length` bytes into `into`, and says how many there were. Throws as Node does. */
+/** Reads up to `length` bytes into `into`, and returns their number. Throws as Node does. */
 export function fill(fd: number, offset: number, length: number, into: Uint8Array): number {
   let at = 0;
   while (at < length) {
@@ -111,18 +111,18 @@ export function fill(fd: number, offset: number, length: number, into: Uint8Arra
   return at;
 }
 
-/** Above this size, memory is not cleared before it is read into: that costs less to avoid. */
+/** Above this size, a read buffer is not zeroed first. */
 const CLEARED_BYTES = 8 * 1024;
 
-/** An array of its own, to be filled. */
+/** Allocates an unshared read buffer. */
 function roomFor(length: number): Uint8Array {
   if (length <= CLEARED_BYTES) return new Uint8Array(length);
   return new Uint8Array(Buffer.allocUnsafeSlow(length).buffer);
 }
 
 /**
- * What an error of a read says of the file. Throws any error that says nothing of its data, such as
- * too many open files or a missing permission: the engine would replace data that are sound.
+ * Maps a read error to a failure of the file. Rethrows other errors, such as too many open files or
+ * a missing permission, for which the engine must not replace intact data.
  */
 export function readFailure(error: unknown): DiskFailure {
   const { code } = error as NodeJS.ErrnoException;

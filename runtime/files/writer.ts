@@ -1,6 +1,6 @@
 /**
- * Performs operations on a directory of ours synchronously: for a thread that has nothing better to
- * do. It writes only files that nobody else knows yet.
+ * Performs disk operations synchronously, for the worker thread. It writes only new files, which no
+ * other thread uses yet.
  */
 import {
   fdatasyncSync,
@@ -20,7 +20,7 @@ import { FilePool } from "./pool.ts";
 /** A job writes a table at a time. */
 const MAX_OPEN = 8;
 
-/** They return when everything is done. */
+/** Synchronous versions of the system calls. */
 export const IN_PLACE: FileCalls = {
   open: (path, flags, mode, after) => perform(() => openSync(path, flags, mode), after),
   writev: (fd, parts, position, after) => perform(() => writevSync(fd, parts, position), after),
@@ -62,7 +62,7 @@ function perform<T>(
   try {
     result = call();
   } catch (error) {
-    // As Node does: there is no result then.
+    // As in Node, a failed call has no result.
     return (after as (error: NodeJS.ErrnoException) => void)(error as NodeJS.ErrnoException);
   }
   return after(null, result);

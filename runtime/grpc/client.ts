@@ -1,7 +1,7 @@
 /**
- * The gRPC client: unary calls and streams to one address over one HTTP/2 connection, with TLS or
- * without, which is made when first needed and again after it broke. Every outcome is a status;
- * nothing throws or rejects.
+ * The gRPC client: unary calls and streams to one address, over one HTTP/2 connection with or
+ * without TLS. It connects on first use and after a failure. Every outcome is a status; nothing
+ * throws or rejects.
  */
 import { connect, constants } from "node:http2";
 import type {
@@ -51,7 +51,7 @@ export interface GrpcClient {
     events: StreamEvents<Response>,
     options?: CallOptions,
   ): ClientStream<Request>;
-  /** Cancels what is under way. */
+  /** Cancels the calls in progress. */
   close(): void;
 }
 
@@ -60,7 +60,7 @@ const MAX_MESSAGE_BYTES = 256 << 20;
 /** A connection that answers no ping within this time is broken. */
 const PING_EVERY_MS = 10_000;
 const PING_WITHIN_MS = 5000;
-/** TCP repeats its first packet ever more seldom: a new attempt is sooner through. */
+/** TCP retransmits its SYN with exponential backoff, so a new attempt connects sooner. */
 const CONNECT_WITHIN_MS = 5000;
 /** Stream ids end at 2^31 and are not reused (RFC 9113, 5.1.1). Beyond this, calls reconnect. */
 const LAST_STREAM_ID = 2 ** 30;
@@ -173,10 +173,10 @@ function openSession(address: string, tls: TlsOptions | undefined): ClientHttp2S
   session.once("connect", () => {
     if (tls === undefined) unanswered.add(session);
     clearTimeout(connecting);
-    // Told a moment later: the other side may have broken the connection by then.
+    // The event is asynchronous: the connection may have closed meanwhile.
     if (!session.destroyed) session.setLocalWindowSize(WINDOW_BYTES);
   });
-  // Each stream hears of it by its own "error" and "close".
+  // Each stream gets its own "error" and "close" events.
   session.on("error", () => session.destroy());
   session.once("goaway", () => session.close());
   const timer = setInterval(() => ping(session), PING_EVERY_MS);
@@ -199,7 +199,7 @@ function openSocket(url: URL, tls: TlsOptions | undefined): Socket {
   if (tls === undefined) return connectTcp(to);
   const { serverName, ...given } = tls;
   const name = serverName ?? to.host;
-  // No server name is sent for an address, but the certificate must be the address's.
+  // No server name is sent for an address, but the certificate must match the address.
   const sni = isIP(name) === 0 ? { servername: name } : {};
   // Node takes any Uint8Array, though its types say Buffer.
   const options = { ...to, ...(given as SecureContextOptions), ...sni, ALPNProtocols: ["h2"] };

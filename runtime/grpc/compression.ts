@@ -4,7 +4,7 @@ import * as status from "./status.ts";
 import type { Status } from "./status.ts";
 
 export const ENCODINGS: readonly string[] = ["identity", "deflate", "gzip"];
-/** Decompression holds the thread, so it has a limit of its own. */
+/** Decompression blocks the thread, so it has a limit of its own. */
 const MAX_BYTES = 64 << 20;
 
 export function decompress(

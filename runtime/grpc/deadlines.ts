@@ -4,7 +4,7 @@
  */
 import type { ServerCall } from "./server-call.ts";
 
-/** The longest time a timer can wait; a longer deadline is as good as none. */
+/** The longest delay of a timer. A longer deadline is ignored. */
 const MAX_TIMER_MS = 2 ** 31 - 1;
 /** Deadlines are rounded up to a multiple of this, so that many timers share a list. */
 const GRAIN_MS = 16;

@@ -1,6 +1,5 @@
 /**
- * Messages as they leave: encoded into one buffer that is used again and again, behind their
- * header, so that nothing is allocated but what is sent.
+ * Encodes outgoing messages with their headers into one reused buffer, to avoid allocations.
  */
 import { writeU32 } from "../../engine/base/big-endian.ts";
 import { createWriter, reserve, writtenView } from "../../engine/protocol/writer.ts";
@@ -15,7 +14,7 @@ const KEPT_BYTES = 4 << 20;
 export class FrameWriter {
   #writer = createWriter(FIRST_BYTES);
 
-  /** The message with its header in front: a view that holds until the next message. */
+  /** The framed message, as a view that is valid until the next message. */
   view<T>(codec: Codec<T>, message: T): Uint8Array {
     if (this.#writer.buffer.length > KEPT_BYTES) this.#writer = createWriter(FIRST_BYTES);
     const writer = this.#writer;
@@ -28,7 +27,7 @@ export class FrameWriter {
     return writtenView(writer);
   }
 
-  /** The message with its header in front, fresh. */
+  /** The framed message, in a new buffer. */
   frame<T>(codec: Codec<T>, message: T): Buffer {
     const view = this.view(codec, message);
     const bytes = Buffer.allocUnsafe(view.length);

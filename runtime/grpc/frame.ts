@@ -6,7 +6,7 @@
  *     1       4     length of the message, big-endian
  *     5       n     the message
  *
- * DATA frames of HTTP/2 split and join messages as they like.
+ * DATA frames of HTTP/2 need not align with messages.
  */
 
 export const FRAME_HEADER_BYTES = 5;
@@ -14,9 +14,9 @@ export const FRAME_HEADER_BYTES = 5;
 /** What `MessageReader.next` found. */
 export type Next =
   | { readonly type: "message"; readonly bytes: Uint8Array }
-  /** Not all of a message is here yet. */
+  /** The message is incomplete. */
   | { readonly type: "partial" }
-  /** Nothing is here. */
+  /** No bytes are buffered. */
   | { readonly type: "empty" }
   | { readonly type: "compressed"; readonly bytes: Uint8Array }
   | { readonly type: "too_large"; readonly size: number };
@@ -65,7 +65,7 @@ export class MessageReader {
     return { type, bytes: this.#take(length) };
   }
 
-  /** The unread byte at `offset`; there are more than that. */
+  /** The unread byte at `offset`, which must exist. */
   #headOf(offset: number): number {
     let at = this.#at + offset;
     for (const chunk of this.#chunks) {

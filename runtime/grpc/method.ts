@@ -5,7 +5,7 @@
 import type { Decoded } from "../../engine/protocol/codec.ts";
 import type { Writer } from "../../engine/protocol/writer.ts";
 
-/** How one message type travels. */
+/** The codec of one message type. */
 export interface Codec<T> {
   /** Puts `message` in front of what `writer` holds. */
   write(writer: Writer, message: T): void;

@@ -1,6 +1,6 @@
 /**
- * One gRPC call as its handler sees it, over one HTTP/2 stream. It upholds that a call ends exactly
- * once, and that the small messages of one turn of the event loop leave in one DATA frame.
+ * One gRPC call as its handler sees it, over one HTTP/2 stream. A call ends exactly once, and the
+ * small messages of one turn of the event loop are sent in one DATA frame.
  */
 import * as rpc from "../../engine/service/rpc.ts";
 import type { Headers } from "../http2/hpack.ts";
@@ -27,7 +27,7 @@ export interface Route {
   readonly frames: FrameWriter;
   /** Incomplete request messages of all calls of the server. */
   readonly incomplete: { readonly limitBytes: number; usedBytes: number };
-  /** Told once a call, when it has ended. */
+  /** Called once for each call, when it has ended. */
   readonly ended: (call: ServerCall, code: number) => void;
 }
 
@@ -46,7 +46,7 @@ export class ServerCall implements StreamListener, rpc.RpcCall {
   readonly headers: Headers;
   /** Milliseconds of `performance.now()` when the call arrived. */
   readonly startedAt: number;
-  /** Free for the handler: what it keeps of the call. */
+  /** The handler's own state for this call. */
   context: unknown = undefined;
   /** The encoded size of the latest request message. */
   lastMessageBytes = 0;
@@ -98,7 +98,7 @@ export class ServerCall implements StreamListener, rpc.RpcCall {
     return this.#stream.end(OK_TRAILERS);
   }
 
-  /** One message of a server's stream. Leaves at the end of the current turn. */
+  /** One message of a server's stream. It is sent at the end of the current turn. */
   send(message: unknown): void {
     if (this.#ended) return;
     const { frames, method } = this.#route;
@@ -134,7 +134,7 @@ export class ServerCall implements StreamListener, rpc.RpcCall {
     if (!paused) this.connection.resume();
   }
 
-  /** Ends the call with a status. What was sent before arrives before. */
+  /** Ends the call with a status. Earlier messages are delivered first. */
   end(code: number = status.OK, message = ""): void {
     if (this.#ended) return;
     this.#flush();

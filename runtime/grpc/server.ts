@@ -1,7 +1,6 @@
 /**
- * The gRPC server: HTTP/2 sessions over sockets that somebody else accepted, and the way from a
- * stream's path to the handler of its method. It upholds that no request, however malformed, ends
- * more than its own call.
+ * The gRPC server: runs HTTP/2 sessions on accepted sockets, and routes each stream to the handler
+ * of its method. A malformed request fails only its own call.
  */
 import type { Socket } from "node:net";
 import { MAX_REQUEST_FIELDS } from "../../engine/protocol/reader.ts";
@@ -28,9 +27,9 @@ export interface GrpcServerOptions {
   readonly maxMessageBytes: number;
   /** The budget for unsent replies, over all connections. */
   readonly maxUnsentBytes?: number;
-  /** Told of each connection that the server closes because of its client. */
+  /** Called for each connection that the server closes because of its client. */
   readonly rejected?: (reason: string, remote: string) => void;
-  /** Told of every call that has ended, with its status and how long it took. */
+  /** Called for every call that has ended, with its status and duration. */
   readonly observe?: (method: Method, code: number, milliseconds: number) => void;
 }
 
@@ -38,8 +37,8 @@ export interface GrpcServer {
   /** Speaks HTTP/2 on `socket`, whose bytes must not have been consumed. */
   accept(socket: Socket): void;
   /**
-   * Takes no more calls, waits up to `withinMs` until those under way are answered and the clients
-   * have closed their connections, then cuts what is left.
+   * Refuses new calls, waits up to `withinMs` for running calls to end and for clients to
+   * disconnect, then closes the remaining connections.
    */
   close(withinMs: number): Promise<void>;
   /** Connections and calls at this moment. */
@@ -48,7 +47,7 @@ export interface GrpcServer {
   memory(): { readonly "unsent-replies": number; readonly "incomplete-requests": number };
 }
 
-/** Flow control: what a peer may send before it must wait for us, a stream and a connection. */
+/** The flow-control windows of a stream and of a connection. */
 const STREAM_WINDOW_BYTES = 1 << 20;
 const SESSION_WINDOW_BYTES = 16 << 20;
 const MAX_STREAMS = 8192;
@@ -68,7 +67,7 @@ export function limitsFor(memoryBytes: number): {
 
 export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
   const sessions = new Set<ServerSession>();
-  /** Calls that may last: they are told when the server closes. */
+  /** Streaming calls, which are notified when the server closes. */
   const streams = new Set<ServerCall>();
   let calls = 0;
   let deserted: (() => void) | undefined;
@@ -163,7 +162,7 @@ function routesOf(
   return routes;
 }
 
-/** The call of a fresh stream, or undefined where the stream was refused and answered here. */
+/** The call of a new stream, or undefined if the stream was refused here. */
 function openCall(
   routes: ReadonlyMap<string, Route>,
   stream: ServerStream,

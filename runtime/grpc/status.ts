@@ -1,6 +1,6 @@
 /**
- * The status of a call: codes, and how a message travels in the `grpc-message` trailer: UTF-8 with
- * every byte outside of printable ASCII, and `%`, percent-encoded.
+ * gRPC status codes, and the encoding of the `grpc-message` trailer: UTF-8, in which `%` and bytes
+ * outside printable ASCII are percent-encoded.
  */
 
 import {
@@ -15,12 +15,11 @@ import {
 export * from "../../engine/protocol/status.ts";
 
 /**
- * Clients take 8 KiB of headers or more. One that has to refuse them may be left with calls that
- * never end.
+ * Clients accept at least 8 KiB of headers. Larger ones may leave their calls hanging.
  */
 const MAX_MESSAGE_BYTES = 4096;
 
-/** What is too long is cut. */
+/** Truncates a long message. */
 export function encodeStatusMessage(message: string): string {
   let text = "";
   for (const character of message) {
@@ -37,7 +36,7 @@ const escaped = (character: string): string =>
     (byte) => `%${byte.toString(16).toUpperCase().padStart(2, "0")}`,
   ).join("");
 
-/** The inverse; what is not a valid escape stays as it is, as the gRPC specification asks. */
+/** Decodes the trailer. Invalid escapes stay unchanged, as the gRPC specification requires. */
 export function decodeStatusMessage(text: string): string {
   if (!text.includes("%")) return text;
   const bytes: number[] = [];

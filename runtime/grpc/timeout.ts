@@ -9,7 +9,7 @@ const UNIT_MS: Readonly<Record<string, number>> = {
   n: 0.000_001,
 };
 
-/** Milliseconds, at least 1 where the text says more than 0; undefined where it is malformed. */
+/** In milliseconds; a positive timeout is at least 1. Undefined if the text is malformed. */
 export function parseTimeout(text: string): number | undefined {
   const digits = text.length - 1;
   const unitMs = UNIT_MS[text.charAt(digits)];

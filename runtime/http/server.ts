@@ -13,7 +13,7 @@ export interface Page {
   readonly type: string;
   readonly body: string;
   readonly headers?: Readonly<Record<string, string>>;
-  /** What a JSON body was made from. */
+  /** The value of a JSON body, before serialization. */
   readonly value?: unknown;
   /** Replaces `body`, and is consumed only as fast as the client reads. */
   readonly chunks?: AsyncIterable<string | Uint8Array>;
@@ -38,13 +38,15 @@ export type Answer = (
   request: HttpRequest,
 ) => Page | Promise<Page>;
 
-/** By path, in which `*` is any one segment. A method other than GET leads: `DELETE /store/*`. */
+/**
+ * By path, in which `*` is any one segment. A method other than GET comes first: `DELETE /store/*`.
+ */
 export type Routes = ReadonlyMap<string, Answer>;
 
 export interface HttpServer {
   /** Serves HTTP/1.1 on an accepted socket. */
   accept(socket: Socket): void;
-  /** Answers a GET that came by another way than a socket. */
+  /** Answers a GET without a socket, for the supervisor. */
   get(target: string): Promise<Page>;
   /** Ends all connections. */
   close(): void;
@@ -61,7 +63,7 @@ export class HttpError extends Error {
 }
 
 export const JSON_TYPE = "application/json; charset=utf-8";
-/** What a request's path is relative to; any host would do. */
+/** The base URL for parsing a request's path. Its host is irrelevant. */
 const BASE = "http://node";
 const MAX_BODY_BYTES = 4 << 20;
 /** For headers and body. Node enforces its own limits only on a server that listens itself. */

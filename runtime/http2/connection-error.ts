@@ -1,8 +1,8 @@
-/** What ends a connection, and the fault that any frame with padding can have. */
+/** Connection errors, and the check of a frame's padding. */
 import * as frames from "./frames.ts";
 import type { Frame } from "./frames.ts";
 
-/** Thrown where a client breaks the protocol; the session catches it and says GOAWAY. */
+/** Thrown where a client breaks the protocol; the session catches it and sends GOAWAY. */
 export class ConnectionError extends Error {
   /** An error code of RFC 9113, section 7. */
   readonly code: number;

@@ -103,7 +103,7 @@ export interface Frame {
 
 /** Cuts a connection's bytes into frames. */
 export class FrameReader {
-  /** The beginning of a frame whose end is not here yet. */
+  /** An incomplete frame. */
   #partial: Buffer | undefined;
   #have = 0;
   #chunk: Buffer = Buffer.alloc(0);
@@ -140,7 +140,7 @@ export class FrameReader {
     return undefined;
   }
 
-  /** Goes on with a frame that an earlier chunk began. */
+  /** Continues a frame that an earlier chunk began. */
   #complete(partial: Buffer): Frame | number | undefined {
     if (this.#have < FRAME_HEADER_BYTES) this.#fill(partial, FRAME_HEADER_BYTES);
     if (this.#have < FRAME_HEADER_BYTES) return undefined;

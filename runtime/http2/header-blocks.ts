@@ -1,7 +1,6 @@
 /**
- * Header blocks of one connection, from a HEADERS frame and the CONTINUATION frames behind it.
- * Every block is decoded, whatever becomes of its stream: it may change the table that the next one
- * needs.
+ * Header blocks of one connection, each from a HEADERS frame and its CONTINUATION frames. Every
+ * block is decoded, even for a refused stream, because it may change the dynamic table.
  */
 import { ConnectionError, unpadded } from "./connection-error.ts";
 import * as frames from "./frames.ts";
@@ -14,13 +13,13 @@ export interface HeaderBlock {
   readonly stream: number;
   /** The client sends nothing more on this stream. */
   readonly ended: boolean;
-  /** The fields, or why they are no valid list: then the stream fails, the connection lives. */
+  /** The fields, or why they are invalid. That fails the stream, but not the connection. */
   readonly decoded:
     | { readonly ok: true; readonly headers: Headers }
     | { readonly ok: false; readonly reason: string };
 }
 
-/** A block of which more is to come. */
+/** An incomplete block. */
 interface Pieces {
   readonly stream: number;
   readonly ended: boolean;
@@ -28,7 +27,7 @@ interface Pieces {
   bytes: number;
 }
 
-/** The size that we announce by saying nothing of it. */
+/** The protocol's default size, which needs no SETTINGS entry. */
 const TABLE_BYTES = 4096;
 const PRIORITY_BYTES = 5;
 
@@ -42,7 +41,7 @@ export class HeaderBlocks {
     this.#decoder = new HeaderDecoder(TABLE_BYTES, maxBytes);
   }
 
-  /** The block that `frame` completes, if it is of a block and its last. */
+  /** The header block that `frame` completes, if any. */
   take(frame: Frame): HeaderBlock | undefined {
     if (frame.type === frames.CONTINUATION) return this.#continue(frame);
     if (this.#pieces !== undefined) {

@@ -1,7 +1,6 @@
 /**
- * Header compression of HTTP/2 (RFC 7541). The decoder has the whole of it, with its table; the
- * encoder uses none, so that what it makes are constants: a block is the same bytes on every
- * stream.
+ * Header compression of HTTP/2 (RFC 7541). The decoder is complete. The encoder uses no dynamic
+ * table, so a block has the same bytes on every stream.
  */
 import { decodeHuffman } from "./huffman.ts";
 
@@ -81,12 +80,12 @@ export type Headers = Readonly<Record<string, string>>;
 
 export type DecodedHeaders =
   | { readonly ok: true; readonly headers: Headers }
-  /** The block is no HPACK: the connection cannot go on, as its table is lost. */
+  /** Invalid HPACK. The connection must close, because its dynamic table is lost. */
   | { readonly ok: false; readonly broken: "compression"; readonly reason: string }
-  /** The block is well coded, but no valid header list: only its stream fails. */
+  /** Valid HPACK, but an invalid header list. Only its stream fails. */
   | { readonly ok: false; readonly broken: "message"; readonly reason: string };
 
-/** Bytes that are no HPACK. Never leaves this file. */
+/** Thrown for invalid HPACK, and caught in this file. */
 class Undecodable extends Error {}
 
 /** Decodes the header blocks of one connection, in order: each may change the table. */
@@ -98,7 +97,10 @@ export class HeaderDecoder {
   /** The table, newest last; entries before `#oldest` are gone. */
   #names: string[] = [];
   #values: string[] = [];
-  /** Names of this connection that were found to be well formed: the same few come every time. */
+  /**
+   * Names of this connection that were found to be well formed: the same few recur in every
+   * request.
+   */
   readonly #known = new Set<string>();
   #oldest = 0;
   /** The latest valid list without repeated names, and its names and values in turn. */
@@ -246,7 +248,7 @@ export class HeaderDecoder {
     return this.#values[this.#entry(index)]!;
   }
 
-  /** Where the entry of a table index stands; index 62 is the newest. */
+  /** The position of a table index's entry; index 62 is the newest. */
   #entry(index: number): number {
     const at = this.#names.length - (index - STATIC.length);
     if (index === 0 || at < this.#oldest) throw new Undecodable(`the table has no entry ${index}`);
@@ -297,8 +299,8 @@ function isName(name: string): boolean {
 }
 
 /**
- * The block of these fields: whole pairs of the static table by index, all else as literals that no
- * table remembers. Names and values are one-byte text.
+ * The block of these fields: whole pairs of the static table by index, all else as literals without
+ * indexing. Names and values are one-byte text.
  */
 export function encodeHeaders(fields: Headers): Buffer {
   const parts: number[] = [];

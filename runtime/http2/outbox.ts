@@ -1,6 +1,6 @@
 /**
  * The bytes that one connection has yet to send, counted against its own limit and the server's.
- * All frames of one turn of the event loop leave in one write.
+ * All frames of one turn of the event loop are sent in one write.
  */
 import type { Socket } from "node:net";
 import { ByteQueue } from "../byte-queue.ts";
@@ -55,7 +55,7 @@ export class Outbox {
     this.#budget.usedBytes += bytes;
   }
 
-  /** Where the room of the latest `reserve` is. */
+  /** The buffer that holds the latest reservation. */
   get slab(): Buffer {
     return this.#frames.slab;
   }

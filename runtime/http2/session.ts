@@ -23,7 +23,7 @@ export interface SessionOptions {
   readonly opened: (stream: ServerStream) => void;
   /** Once, after all open streams were aborted. `cause` is set if the server closed it. */
   readonly closed: (cause: string | undefined) => void;
-  /** What a client may send before it must wait for us: a stream, and the connection. */
+  /** The flow-control windows of a stream and of the connection. */
   readonly streamWindowBytes: number;
   readonly sessionWindowBytes: number;
   readonly maxStreams: number;
@@ -153,7 +153,7 @@ export class ServerSession implements Connection {
     }
   }
 
-  /** Takes no more streams; the connection closes when those under way have ended. */
+  /** Refuses new streams; the connection closes when the open ones have ended. */
   drain(): void {
     if (this.#draining || this.#gone) return;
     this.#draining = true;

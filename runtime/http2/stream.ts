@@ -1,13 +1,13 @@
 /**
- * One stream of a server's connection: what its owner sends, within what the client's windows
- * allow. Headers wait for nothing but what was sent before them; data waits for both windows.
+ * One stream of a server connection, with its flow control. Headers wait only for earlier frames of
+ * the stream; data waits for the windows of the stream and the connection.
  */
 import type { Headers } from "./hpack.ts";
 import * as frames from "./frames.ts";
 import type { Outbox } from "./outbox.ts";
 import type { Client } from "../network/tls.ts";
 
-/** Who is told of what the client does. */
+/** Receives the client's events on a stream. */
 export interface StreamListener {
   /** Keeps `chunk`. */
   receive(chunk: Buffer): void;
@@ -45,7 +45,7 @@ export interface Connection {
   closed(stream: ServerStream): void;
 }
 
-/** A block that waits behind data. */
+/** Trailers that are queued after data. */
 interface Tail {
   readonly block: Buffer;
 }
@@ -207,7 +207,7 @@ export class ServerStream {
     this.connection.outbox.frame(frames.HEADERS, flags, this.id, payload);
   }
 
-  /** At most `room` bytes of the first that wait. */
+  /** At most `room` bytes from the head of the queue. */
   #take(room: number): Uint8Array {
     const first = this.#waiting[0]!;
     const part = first.length <= room ? first : first.subarray(0, room);
@@ -221,8 +221,8 @@ export class ServerStream {
   #finish(): void {
     this.localEnded = true;
     if (this.remoteEnded) return this.connection.closed(this);
-    // A client that is still sending is told that nobody listens (RFC 9113, section 8.1), unless
-    // its end is in what has arrived already.
+    // A client that is still sending gets RST_STREAM (RFC 9113, section 8.1), unless the end of its
+    // request has already arrived.
     queueMicrotask(() => {
       if (!this.remoteEnded) this.reset(frames.NO_ERROR);
     });

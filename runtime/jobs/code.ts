@@ -10,14 +10,14 @@ export type JobCode = (job: Job, disk: DiskReader) => JobSlices;
 
 export type JobSlices = Generator<readonly DiskOperation[], JobOutcome, void>;
 
-/** How a job ended, as its machine is told. */
+/** A job's outcome, as an input of the state machine. */
 export type JobEnded = Extract<TreeInput, { readonly type: "job_done" | "job_failed" }>;
 
-/** To a worker: begin this one. */
-export interface JobOrder {
+/** Tells the worker to start a job. */
+export interface JobRequest {
   readonly ticket: Ticket;
   readonly job: Job;
-  /** Of an encrypted directory, at the time of the order. */
+  /** Of an encrypted directory, when the job was submitted. */
   readonly keys: KeyRing | undefined;
 }
 
@@ -26,11 +26,11 @@ export const endedWith = (ticket: Ticket, outcome: JobOutcome): JobEnded =>
     ? { type: "job_done", ticket, result: outcome.result }
     : { type: "job_failed", ticket, failure: outcome.failure };
 
-/** A slice that the disk refused ends its job. */
+/** A failed write ends its job. */
 export const refused = (ticket: Ticket, { reason, file }: OperationFailure): JobEnded =>
   failed(ticket, reason, file, `write failed: ${reason}`);
 
-/** The job ended and no table is to blame. */
+/** The job failed, but not because of a corrupt table. */
 export const failed = (
   ticket: Ticket,
   reason: JobFailure["reason"],

@@ -3,8 +3,8 @@
  * its slices run here, one a turn of the event loop at most; compaction and extraction read and
  * write tables only, and go to a worker thread, which is started with the first of them.
  *
- * A job that cannot be finished (the disk refuses, the worker dies) has failed and leaves files
- * that nothing names. Closing cuts off what is under way, without an outcome.
+ * A job fails if a write fails or the worker dies, and leaves unreferenced files. Closing aborts
+ * running jobs without an outcome.
  */
 import { Worker } from "node:worker_threads";
 import { assert } from "../../engine/base/assert.ts";
@@ -13,7 +13,7 @@ import type { Job } from "../../engine/storage/lsm/types.ts";
 import type { NodeDisk } from "../files/node-disk.ts";
 import type { Logger } from "../log.ts";
 import { endedWith, failed, refused } from "./code.ts";
-import type { JobCode, JobOrder, JobEnded, JobSlices } from "./code.ts";
+import type { JobCode, JobRequest, JobEnded, JobSlices } from "./code.ts";
 import { Pace, bytesOf } from "./pace.ts";
 import { describeError } from "../log.ts";
 
@@ -41,11 +41,11 @@ export type JobCounts = { readonly [T in Job["type"]]: JobCount };
 export interface JobCount {
   done: number;
   failed: number;
-  /** Under way. */
+  /** In progress. */
   running: number;
   readBytes: number;
   writtenBytes: number;
-  /** From order to outcome. */
+  /** From submission to completion. */
   milliseconds: number;
 }
 
@@ -57,8 +57,8 @@ interface Running {
 /** Megabytes of heap of the worker: far above what merging a few tables needs. */
 const WORKER_HEAP_MB = 512;
 /**
- * Megabytes of it for what is young: hardly anything that a merge makes lives longer than a slice,
- * so that a small one costs no time, and what it leaves to the collector is memory of the process.
+ * The worker's young generation, in megabytes. Few objects of a merge outlive a slice, so a small
+ * one costs no time and saves memory.
  */
 const WORKER_YOUNG_MB = 12;
 
@@ -69,7 +69,7 @@ export class JobRunner {
     extract: zero(),
     build: zero(),
   };
-  /** The longest a slice of a flush has held up the event loop, in milliseconds. */
+  /** The longest a slice of a flush has blocked the event loop, in milliseconds. */
   longestSliceMs = 0;
   readonly #options: JobRunnerOptions;
   readonly #running = new Map<Ticket, Running>();
@@ -81,7 +81,7 @@ export class JobRunner {
   }
 
   run(ticket: Ticket, job: Job): void {
-    assert(!this.#closed, "a closed runner begins nothing");
+    assert(!this.#closed, "a closed runner starts no job");
     assert(!this.#running.has(ticket), "a job is begun once");
     this.#running.set(ticket, { job, begun: performance.now() });
     this.counts[job.type].running += 1;
@@ -92,11 +92,11 @@ export class JobRunner {
       setImmediate(() => this.#nextSlice(ticket, slices, pace));
     } else {
       this.#worker ??= this.#startWorker(worker);
-      this.#worker.postMessage({ ticket, job, keys: this.#options.disk.keys } satisfies JobOrder);
+      this.#worker.postMessage({ ticket, job, keys: this.#options.disk.keys } satisfies JobRequest);
     }
   }
 
-  /** Cuts off every job. The disk may be closed once this has happened. */
+  /** Aborts all jobs. The disk may be closed afterwards. */
   async close(): Promise<void> {
     this.#closed = true;
     this.#running.clear();
@@ -141,7 +141,7 @@ export class JobRunner {
       count.writtenBytes += outcome.result.writtenBytes;
     } else {
       count.failed += 1;
-      // Perhaps the worker, whose files are its own, has found no descriptor left.
+      // The worker opens its own files, and may have run out of descriptors.
       this.#options.disk.closeSome();
     }
     this.#options.ended(outcome);
@@ -164,8 +164,8 @@ export class JobRunner {
     });
     worker.on("exit", () => {
       if (this.#worker !== worker) return;
-      this.#options.logger.log("error", "the thread of the jobs died", { reason });
-      // The next job gets another one.
+      this.#options.logger.log("error", "the compaction worker thread died", { reason });
+      // The next job starts a new worker.
       this.#worker = undefined;
       for (const [ticket, { job }] of this.#running) {
         if (job.type !== "flush") this.#end(failed(ticket, "io_error", ".", reason));

@@ -1,7 +1,7 @@
-/** Keeps a job to its bytes a second: says how long to wait behind each slice. */
+/** Limits a job's write rate: computes the delay after each slice. */
 import type { DiskOperation } from "../../engine/storage/disk.ts";
 
-/** A job that was held up may catch up on this much, not more. */
+/** A job that was delayed may catch up on this much, not more. */
 const SLACK_MS = 100;
 
 export class Pace {

@@ -1,6 +1,6 @@
 /**
- * Jobs on a thread of their own: it reads and writes the store's directory by itself, so that only
- * the order and the outcome of a job cross between threads. Jobs take turns slice by slice.
+ * Runs jobs on a worker thread, which accesses the store's directory itself, so that only a job and
+ * its outcome cross between threads. Jobs alternate slice by slice.
  */
 import type { MessagePort } from "node:worker_threads";
 import { setImmediate as turn, setTimeout as sleep } from "node:timers/promises";
@@ -9,7 +9,7 @@ import { DirectoryReader } from "../files/reader.ts";
 import { DirectoryWriter } from "../files/writer.ts";
 import { bufferCollector } from "./buffer-gc.ts";
 import { endedWith, refused } from "./code.ts";
-import type { JobCode, JobOrder, JobEnded } from "./code.ts";
+import type { JobCode, JobRequest, JobEnded } from "./code.ts";
 import { Pace, bytesOf } from "./pace.ts";
 import { EncryptionLayer } from "../../engine/storage/encryption/layer.ts";
 import { NODE_CIPHER } from "../encryption/cipher.ts";
@@ -28,9 +28,9 @@ export function serveJobs(
 ): void {
   const reader = new DirectoryReader(directory);
   const writer = new DirectoryWriter(directory);
-  port.on("message", (order: JobOrder) => {
+  port.on("message", (order: JobRequest) => {
     void run(order, reader, writer, code, collectBuffers).then((outcome) => {
-      // A table that is removed keeps its room on the disk for as long as it is open here.
+      // A removed table keeps its disk space while it is open here.
       reader.close();
       writer.closeFiles();
       port.postMessage(outcome);
@@ -40,7 +40,7 @@ export function serveJobs(
 }
 
 async function run(
-  { ticket, job, keys }: JobOrder,
+  { ticket, job, keys }: JobRequest,
   reader: DirectoryReader,
   writer: DirectoryWriter,
   code: JobCode,

@@ -1,6 +1,6 @@
 /**
  * Counts and durations of calls by method, kept as plain numbers: an observation costs some tens of
- * nanoseconds, and Prometheus' shapes are made only when somebody scrapes.
+ * nanoseconds, and Prometheus' structures are built only for a scrape.
  */
 
 /**
@@ -11,7 +11,8 @@ export const BUCKETS: readonly number[] = Array.from({ length: 20 }, (_, i) => 0
 
 export interface MethodLatency {
   /**
-   * Observations up to each bound of `BUCKETS`, not cumulative; the last is what lies beyond all.
+   * Observations up to each bound of `BUCKETS`, not cumulative; the last counts those above all
+   * bounds.
    */
   readonly buckets: number[];
   sumSeconds: number;

@@ -1,4 +1,4 @@
-/** Network addresses as people write them: `host:port`, `[::1]:port`, and those with a scheme. */
+/** Parses and formats network addresses: `host:port`, `[::1]:port`, and those with a scheme. */
 
 /**
  * The address of both nodes of an embedded database. The catalog keeps it until a server registers
@@ -12,8 +12,8 @@ export interface Address {
 }
 
 /**
- * Undefined where `text` is no `host:port`, with or without a scheme. Port 0 is any free port. What
- * is returned can stand in a URL: 1.2.3.999 looks like a host and is none.
+ * Undefined unless `text` is `host:port`, with or without a scheme. Port 0 is any free port. The
+ * host must be valid in a URL, which 1.2.3.999 is not.
  */
 export function parseAddress(text: string): Address | undefined {
   const match = /^(?:https?:\/\/)?(?:\[([0-9a-fA-F:]+)\]|([^:/?#\s[\]]+)):(\d{1,5})\/?$/.exec(text);
@@ -26,6 +26,6 @@ export function formatAddress({ host, port }: Address): string {
   return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
-/** Whether somebody elsewhere could reach it: `0.0.0.0` and `::` are only for listening. */
+/** Tells wildcard addresses from reachable ones: `0.0.0.0` and `::` are only for listening. */
 export const isUnspecified = ({ host }: Address): boolean =>
   host === "0.0.0.0" || /^[0:]+$/.test(host);

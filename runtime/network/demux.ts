@@ -1,7 +1,7 @@
 /**
  * One listening port for three protocols, told apart by a connection's first bytes: HTTP/2 (gRPC),
- * HTTP/1.1, and the transport between nodes of one kind. Where the node has certificates, the
- * first bytes within TLS, which the other side has to speak and to show a certificate for.
+ * HTTP/1.1, and the transport between nodes. If the node has certificates, clients must use TLS
+ * with a client certificate, and the first bytes are read after the handshake.
  */
 import { createServer } from "node:net";
 import type { AddressInfo, Server, Socket } from "node:net";
@@ -13,25 +13,25 @@ import type { Protocol } from "./connection-limit.ts";
 import { clientTls, identify, KEEPALIVE_MS, unwelcome } from "./tls.ts";
 import type { NodeTls } from "./tls.ts";
 
-/** Who takes over a connection. The bytes that were looked at are put back before. */
+/** The handler of each protocol. The inspected bytes are put back into the socket first. */
 export interface Protocols {
   readonly http2?: (socket: Socket) => void;
   readonly http1?: (socket: Socket) => void;
   readonly peer?: (socket: Socket) => void;
-  /** Called with a sentence for a connection that is none of the above, which is then closed. */
+  /** Called with the reason when a connection matches no protocol and is closed. */
   readonly rejected?: (reason: string, remote: string) => void;
 }
 
 export interface Listener {
-  /** The address with the port that was really taken. */
+  /** The bound address, with the actual port. */
   readonly address: Address;
-  /** Takes no more connections. Those that are open stay. */
+  /** Stops accepting connections. Open ones are not closed. */
   stop(): void;
 }
 
 export type Listening =
   | { readonly ok: true; readonly listener: Listener }
-  /** `detail` is a sentence for people that names the address. */
+  /** `detail` is an error message that names the address. */
   | { readonly ok: false; readonly detail: string };
 
 /** The first bytes of the transport between nodes. No HTTP method begins like this. */
@@ -45,7 +45,7 @@ const LISTEN_FAILURES: Readonly<Record<string, string>> = {
 };
 /** Enough to tell the three apart; the shortest HTTP/1.1 request is far longer. */
 const DECIDING_BYTES = 3;
-/** A connection that says nothing for this long is closed. */
+/** A connection that sends nothing for this long is closed. */
 const SILENCE_MS = 10_000;
 const NAMES = { http2: "HTTP/2", http1: "HTTP/1.1", peer: "the peer protocol" } as const;
 /** File descriptors belong to the process, so all its ports share one limit. */
@@ -58,7 +58,7 @@ export function listen(
   limit: ConnectionLimit = PROCESS_LIMIT,
 ): Promise<Listening> {
   const server = serverOf(tls, protocols, (socket) => {
-    // Errors before a protocol has taken over: the peer is gone, and so is the connection.
+    // An error before protocol detection means that the peer has disconnected.
     const forget = (): void => void socket.destroy();
     socket.on("error", forget);
     const timer = setTimeout(forget, SILENCE_MS);
@@ -82,7 +82,7 @@ export function listen(
     if (excess !== undefined) reject(excess, limit.describe(), protocols);
   });
   return new Promise((resolve) => {
-    // Once it listens, an error is a single connection's that could not be accepted.
+    // After listening has begun, an error concerns only one failed accept.
     server.on("error", (error: NodeJS.ErrnoException) => {
       resolve({ ok: false, detail: describeFailure(address, error) });
     });
@@ -101,7 +101,7 @@ interface Port {
   readonly protocols: Protocols;
 }
 
-/** All ports, or none. */
+/** Listens on all ports, or on none if one fails. */
 export async function listenAll(
   ports: readonly Port[],
   tls: NodeTls | undefined,
@@ -121,7 +121,7 @@ export async function listenAll(
   return { ok: true, listeners };
 }
 
-/** `accept` gets connections on which nothing but the protocol itself is to be read. */
+/** `accept` gets each connection after its TLS handshake, if there is one. */
 function serverOf(
   tls: NodeTls | undefined,
   protocols: Protocols,

@@ -4,7 +4,7 @@ const LENGTH_BYTES = 4;
 
 export class FrameSplitter {
   readonly #maxBytes: number;
-  /** What is left over from earlier chunks, less than a frame. */
+  /** The incomplete frame from earlier chunks. */
   #rest: Buffer[] = [];
   #size = 0;
   /** Bytes of the frame that has begun, with its length; 0 before the length is known. */
@@ -15,15 +15,15 @@ export class FrameSplitter {
   }
 
   /**
-   * Hands each whole frame to `take`, as a view of `chunk` or of a fresh buffer. Returns a sentence
-   * where the stream is damaged: a frame is too long, or `take` returned false.
+   * Hands each whole frame to `take`, as a view of `chunk` or of a fresh buffer. Returns an error
+   * message if the stream is corrupt: a frame is too long, or `take` returned false.
    */
   push(chunk: Buffer, take: (message: Uint8Array) => boolean): string | undefined {
     let data = chunk;
     if (this.#size > 0) {
       this.#rest.push(chunk);
       this.#size += chunk.length;
-      // A large frame comes in many chunks: they are joined once, when the last is here.
+      // The chunks of a large frame are joined once, when the last has arrived.
       if (this.#size < this.#wanted) return undefined;
       data = Buffer.concat(this.#rest, this.#size);
     }

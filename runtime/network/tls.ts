@@ -1,6 +1,6 @@
 /**
- * TLS between nodes and with clients, as TiKV and PD have it: one certificate that a node shows to
- * everybody, and one authority that has to vouch for everybody else, clients too.
+ * Mutual TLS between nodes and with clients, as in TiKV and PD: a node has one certificate for all
+ * connections, and one CA must have signed the certificates of all peers and clients.
  */
 import { connect as connectTcp, isIP, SocketAddress } from "node:net";
 import type { Socket } from "node:net";
@@ -42,14 +42,14 @@ export const clientTls = (tls: NodeTls): Certificates => ({
 /** Idle time before the first TCP keepalive probe; the system's default is two hours. */
 export const KEEPALIVE_MS = 10_000;
 
-/** A connection to another node, and the event by which it can be written to. */
+/** A connection to another node, and the event after which it is writable. */
 export function connectTo(
   address: Address,
   tls: NodeTls | undefined,
 ): { readonly socket: Socket; readonly ready: "connect" | "secureConnect" } {
   const to = { ...address, noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEPALIVE_MS };
   if (tls === undefined) return { socket: connectTcp(to), ready: "connect" };
-  // No server name is sent for an address, but the certificate must be the address's.
+  // No server name is sent for an address, but the certificate must match the address.
   const name = isIP(address.host) === 0 ? { servername: address.host } : {};
   const socket = connectTls({ ...to, ...clientTls(tls), ...name });
   // `tls.connect` ignores these two as options.
@@ -57,7 +57,7 @@ export function connectTo(
   return { socket, ready: "secureConnect" };
 }
 
-/** The other side of an accepted TLS connection. */
+/** The client of an accepted TLS connection. */
 export interface Client {
   /** The common name of its certificate. */
   readonly name: string;
@@ -81,7 +81,7 @@ export function identify(socket: TLSSocket): void {
 /** Undefined without TLS. */
 export const clientOf = (socket: Socket): Client | undefined => CLIENTS.get(socket);
 
-/** Why the certificate that the other side has shown does not let it in, if so. */
+/** Why the client's certificate is rejected, if it is. */
 export function unwelcome(socket: TLSSocket, tls: NodeTls): string | undefined {
   const { allowedNames, allowedAltNames = [] } = tls;
   if (allowedNames.length === 0 && allowedAltNames.length === 0) return undefined;

@@ -8,7 +8,7 @@ import { chance, MonotonicClock } from "../client/clock.ts";
 import type { Logger } from "../log.ts";
 
 export interface CollectorHost {
-  /** Whether this member leads a cluster that there is something to collect in. */
+  /** Whether this member is the leader, and should run GC. */
   readonly leads: () => boolean;
   readonly scopes: () => readonly GcScope[];
   /** Where this member serves clients, as `host:port`. */
@@ -61,7 +61,7 @@ export function startCollector(host: CollectorHost): Collector {
 function report(logger: Logger, result: Round | ClientError, { keyspace }: GcScope): void {
   const scope = keyspace === undefined ? {} : { keyspace };
   if (result instanceof ClientError) {
-    logger.log("warn", "garbage was not collected", { ...scope, because: result.message });
+    logger.log("warn", "a GC round failed", { ...scope, because: result.message });
     return;
   }
   const { points, target, oldest, cleared } = result;

@@ -1,6 +1,7 @@
 /**
- * The engine's placement machine on its disk, with the calls and orders that it has to answer. It
- * opens no port: `pd-server.ts` puts it on the network, and `rutile/embedded` calls it directly.
+ * Runs a placement member's state machine on its disk, and tracks its pending calls and admin
+ * commands. It opens no port: `pd-server.ts` connects it to the network, and `rutile/embedded`
+ * calls it directly.
  */
 import { unreachable } from "../../engine/base/assert.ts";
 import * as engine from "../../engine/placement/index.ts";
@@ -89,7 +90,7 @@ export class MemberHost {
     this.orders = new Requests({
       request: (ticket, _, order) =>
         this.driver.push({ type: "admin", ticket, order: order as engine.AdminOrder }),
-      // An order that was given stands, whoever still waits.
+      // A cancelled call does not undo an admin command.
       cancelled: () => undefined,
     });
   }

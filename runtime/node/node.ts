@@ -6,11 +6,11 @@ import type { LogEffect } from "../../engine/base/log.ts";
 import type { Page } from "../http/server.ts";
 import type { Logger } from "../log.ts";
 
-/** A node that serves. */
+/** A running node. */
 export interface RunningNode {
-  /** Where it listens, for people: a name and an address each. */
+  /** Its listening addresses by name, for display. */
   readonly endpoints: Readonly<Record<string, string>>;
-  /** Takes no more calls, finishes those under way within a bound, and closes the disk. */
+  /** Refuses new calls, finishes running ones within a bound, and closes the disk. */
   stop(): Promise<void>;
   /** Answers a GET of its status port, for a supervisor. */
   readonly page?: (target: string) => Promise<Page>;
@@ -27,13 +27,13 @@ export interface PageReply extends PageRequest {
 
 export type Started =
   | { readonly ok: true; readonly node: RunningNode }
-  /** One line for people. Nothing is left open. */
+  /** An error message. Nothing is left open. */
   | { readonly ok: false; readonly detail: string };
 
-/** Called once when a node cannot go on: the process is to end with status 1. */
+/** Called once after a fatal error. The process must exit with status 1. */
 export type Failed = (reason: string) => void;
 
-/** Calls under way get this long when a node is asked to stop. */
+/** Running calls get this long when a node is asked to stop. */
 export const DRAIN_MS = 3000;
 
 export const logEffect = (logger: Logger, { level, message, fields }: LogEffect): void =>

@@ -1,5 +1,5 @@
 /**
- * The engine's store machine on its disk, with its jobs and the requests that it has to answer. It
+ * Runs a store's state machine on its disk, with its jobs and pending requests. It
  * opens no port: `tikv-server.ts` puts it on the network, and `rutile/embedded` calls it directly.
  */
 import { unreachable } from "../../engine/base/assert.ts";

@@ -77,7 +77,7 @@ async function startOnDisk(
 ): Promise<Started> {
   const plugins = await findPlugins(pluginSettings(settings.file), logger);
   if (!plugins.ok) return plugins;
-  // The ports are taken first, as the machine tells the cluster its address.
+  // Bind the ports first: the store registers its actual address with PD.
   let store: Store | undefined;
   const give = (socket: Socket, to: { accept(socket: Socket): void } | undefined): void => {
     if (to === undefined) socket.destroy();
@@ -229,7 +229,7 @@ class Store {
     }, HEALTH_EVERY_MS);
   }
 
-  /** Serves on until the leaders and their in-memory locks are handed over. */
+  /** Keeps serving until the leaders and their in-memory locks are handed over. */
   async drain(): Promise<void> {
     const deadline = performance.now() + HANDOVER_MS;
     this.#driver.push({ type: "drain" });

@@ -46,7 +46,7 @@ export async function sendIfAbsent(
 
 /**
  * Each writer of a key stores an empty object beside it, and then lists those of all writers. Of
- * two writers, at least one sees the other and gives way.
+ * two writers, at least one sees the other and fails.
  */
 class WriterLock {
   readonly #bucket: S3Bucket;

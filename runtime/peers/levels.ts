@@ -20,7 +20,7 @@ export function decodeLevels(frame: Uint8Array): PeerLevels | undefined {
   return { active: frame[1] ?? 0, supported: frame[2] ?? 0 };
 }
 
-export const encodePulse = ({ supported }: PeerLevels): Uint8Array =>
+export const encodeKeepalive = ({ supported }: PeerLevels): Uint8Array =>
   Uint8Array.of(supported === BASE_LEVEL ? 0 : supported);
 
 /** Why this node cannot read a peer at level `active`; undefined if it can. */

@@ -1,7 +1,7 @@
 /**
- * The transport between nodes of one kind (stores, or placement members): messages of the engine,
- * as bytes, over one TCP connection a direction. It promises little, as the engine asks for little:
- * messages may be lost, never damaged or taken for another cluster's.
+ * The transport between stores, or between placement members: the engine's encoded messages, over
+ * one TCP connection for each direction. Messages may be lost, but are never corrupted or delivered
+ * to another cluster.
  *
  * A connection begins with a preamble, then carries frames:
  *
@@ -14,9 +14,9 @@
  *     16      8     sender's id, big-endian
  *     24      8     receiver's id, big-endian
  *
- * The receiver answers with a byte a second, whatever it is sent. A sender that hears none for some
- * seconds makes a new connection: after a cut of the network, TCP would go on with the old one only
- * when its next retransmission is due, which may take as long as the cut has lasted.
+ * The receiver sends a keepalive byte every second. A sender that misses several reconnects: after
+ * a partition has healed, TCP would resume the old connection only at its next retransmission,
+ * which may take as long as the partition has lasted.
  */
 import type { Socket } from "node:net";
 import { ByteQueue } from "../byte-queue.ts";
@@ -30,9 +30,11 @@ import { connectTo } from "../network/tls.ts";
 import type { NodeTls } from "../network/tls.ts";
 import type { Logger } from "../log.ts";
 import { BASE_LEVEL, BASE_LEVELS, type PeerLevels } from "../../engine/base/features.ts";
-import { checkLevel, decodeLevels, encodeLevels, encodePulse } from "./levels.ts";
+import { checkLevel, decodeLevels, encodeLevels, encodeKeepalive } from "./levels.ts";
 
-/** Who this node is. A node whose id is 0 does not know it yet, and neither sends nor receives. */
+/**
+ * This node's identity. A node whose id is 0 does not know it yet, and neither sends nor receives.
+ */
 export interface Self {
   readonly kind: "store" | "placement";
   /** 0 where it is not known yet: a placement group learns it from its first leader. */
@@ -44,21 +46,21 @@ export interface Self {
 const levelsOf = (self: Self): PeerLevels => self.levels ?? BASE_LEVELS;
 
 export interface TransportOptions {
-  /** Asked whenever a connection begins, as a fresh store learns its id only after its start. */
+  /** Called for each new connection, because a new store learns its id only after its start. */
   readonly self: () => Self;
-  /** Where a node listens; undefined where nobody knows at the moment. */
+  /** Resolves a node's address; undefined if it is not known at the moment. */
   readonly resolve: (id: number) => Promise<Address | undefined>;
-  /** `bytes` may be kept. False where they are no message, which closes the connection. */
+  /** `bytes` may be kept. Returns false if they are malformed, which closes the connection. */
   readonly received: (from: number, bytes: Uint8Array, levels: PeerLevels) => boolean;
-  /** The connection to `id` broke or could not be made; what waited for it is lost. */
+  /** The connection to `id` broke or could not be made; its queued messages are lost. */
   readonly unreachable: (id: number) => void;
-  /** Undefined where nothing is encrypted. */
+  /** Undefined without TLS. */
   readonly tls: NodeTls | undefined;
   readonly logger: Logger;
 }
 
 export interface Transport {
-  /** Copies a message. It leaves at the end of the current turn, in one write with the others. */
+  /** Copies a message. It is sent at the end of the current turn, in one write with the others. */
   send(to: number, bytes: Uint8Array): void;
   /** Takes over a connection that another node has made. */
   accept(socket: Socket): void;
@@ -68,11 +70,10 @@ export interface Transport {
 }
 
 export const PREAMBLE_BYTES = 32;
-/** A frame longer than this is taken for garbage. Snapshots travel in chunks far below it. */
+/** A frame longer than this counts as corrupt. Snapshot chunks are far smaller. */
 export const MAX_FRAME_BYTES: number = 64 << 20;
 /**
- * A peer for which more than this waits is too slow: its new messages are dropped, and it is
- * reported.
+ * The limit of a peer's send queue. Beyond it, new messages are dropped and the peer is reported.
  */
 export const MAX_QUEUED_BYTES: number = 64 << 20;
 const SLAB_BYTES = 64 << 10;
@@ -83,19 +84,19 @@ const SLOW_LOOKUP_MS = 1000;
 const FIRST_BACKOFF_MS = 50;
 const MAX_BACKOFF_MS = 2000;
 const LASTING_MS = 5000;
-const PULSE_EVERY_MS = 1000;
-/** So many pulses may be missing before the connection is taken for dead. */
-const MISSING_PULSES = 3;
+const KEEPALIVE_EVERY_MS = 1000;
+/** The connection counts as dead after this many missed keepalives. */
+const MISSED_KEEPALIVES = 3;
 
 export function createTransport(options: TransportOptions): Transport {
   const peers = new Map<number, Peer>();
   const incoming = new Set<Socket>();
   let closed = false;
-  const pulse = setInterval(() => {
-    for (const socket of incoming) socket.write(encodePulse(levelsOf(options.self())));
-    for (const peer of peers.values()) peer.expectPulse();
-  }, PULSE_EVERY_MS);
-  pulse.unref();
+  const keepalive = setInterval(() => {
+    for (const socket of incoming) socket.write(encodeKeepalive(levelsOf(options.self())));
+    for (const peer of peers.values()) peer.expectKeepalive();
+  }, KEEPALIVE_EVERY_MS);
+  keepalive.unref();
   return {
     send(to, bytes) {
       if (closed) return;
@@ -122,7 +123,7 @@ export function createTransport(options: TransportOptions): Transport {
     },
     close() {
       closed = true;
-      clearInterval(pulse);
+      clearInterval(keepalive);
       for (const peer of peers.values()) peer.close();
       for (const socket of incoming) socket.destroy();
     },
@@ -140,7 +141,7 @@ export function encodePreamble(self: Self, to: number): Buffer {
   return bytes;
 }
 
-/** The sender's id, or a sentence that says why the connection is not for this node. */
+/** The sender's id, or the reason why the connection is not for this node. */
 export function checkPreamble(bytes: Buffer, self: Self): number | string {
   if (bytes.toString("latin1", 0, 6) !== PEER_MAGIC) return "the preamble is malformed";
   const kind = bytes.toString("latin1", 6, 7) === "s" ? "store" : "placement";
@@ -156,7 +157,7 @@ export function checkPreamble(bytes: Buffer, self: Self): number | string {
   return Number(bytes.readBigUInt64BE(16));
 }
 
-/** The outgoing connection to one node, with what waits for it. */
+/** The outgoing connection to one node, with its send queue. */
 class Peer {
   readonly #id: number;
   readonly #options: TransportOptions;
@@ -175,7 +176,7 @@ class Peer {
   /** True if the last connection was never made. */
   #wasDown = false;
   #saturated = false;
-  /** Pulses that were due since the last one came. */
+  /** Keepalives missed since the last one was received. */
   #missing = 0;
   /** Of this connection: the level that the peer supports, and the one last announced to it. */
   #supported = 0;
@@ -195,7 +196,7 @@ class Peer {
     if (this.#closed) return;
     if (this.queuedBytes + bytes.length > MAX_QUEUED_BYTES) return this.#refuse();
     if (!this.#connected && performance.now() < this.#retryAt) {
-      // The node was unreachable a moment ago, which the engine has been told.
+      // The engine already knows that the node is unreachable.
       this.dropped += 1;
       return;
     }
@@ -209,13 +210,13 @@ class Peer {
   }
 
   /**
-   * Another pulse should have come. They are counted, not timed: after a pause of this process it
-   * is those of the peer that wait to be read.
+   * Called when a keepalive is due. Misses are counted, not timed: after a pause of this process,
+   * the peer's keepalives are still unread.
    */
-  expectPulse(): void {
+  expectKeepalive(): void {
     if (!this.#connected) return;
     this.#missing += 1;
-    if (this.#missing > MISSING_PULSES) this.#socket?.destroy(new Error("keepalive timed out"));
+    if (this.#missing > MISSED_KEEPALIVES) this.#socket?.destroy(new Error("keepalive timed out"));
   }
 
   /** The peer has connected to this node, so it is up again, and waits for answers. */
@@ -307,16 +308,15 @@ class Peer {
       clearTimeout(timer);
       if (!this.#closed) this.#lost(`${reason} (${formatAddress(address)})`);
     });
-    socket.on("data", (pulses: Buffer) => {
+    socket.on("data", (keepalives: Buffer) => {
       this.#missing = 0;
-      this.#supported = pulses[0] ?? 0;
+      this.#supported = keepalives[0] ?? 0;
     });
   }
 
-  /** Forgets the connection and what waited for it, and waits before the next attempt. */
+  /** Drops the connection and its queue, and backs off before the next attempt. */
   #lost(reason: string): void {
-    // A connection that has lasted forgives the failures before it; one that the peer refused does
-    // not.
+    // A connection that has lasted resets the backoff; one that the peer refused does not.
     const lasted = this.#connected && performance.now() - this.#connectedAt > LASTING_MS;
     if (lasted) this.#backoffMs = 0;
     if (this.#backoffMs === 0) {
@@ -369,7 +369,7 @@ function receiveFrom(
       if (typeof checked === "string") return refuse(checked);
       from = checked;
       onIdentified(from);
-      socket.write(encodePulse(levelsOf(options.self())));
+      socket.write(encodeKeepalive(levelsOf(options.self())));
       data = head.subarray(PREAMBLE_BYTES);
     }
     const failure = splitter.push(data, take);

@@ -137,7 +137,7 @@ class HeartbeatStream {
     answer?.({ ok: true, reply: { method: "RegionHeartbeat", response } });
   }
 
-  /** A member that is silent while questions wait has gone. */
+  /** A member that does not answer pending heartbeats counts as failed. */
   #watch(): NodeJS.Timeout {
     return setTimeout(() => this.cancel(), this.#timeoutMs);
   }

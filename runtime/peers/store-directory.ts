@@ -1,6 +1,5 @@
 /**
- * Where the stores of the cluster listen, as the placement driver says; remembered until a
- * connection fails.
+ * Resolves the addresses of stores through PD, and caches each until a connection fails.
  */
 import { GetStoreRequest, RequestHeader } from "../../engine/protocol/gen/pdpb.ts";
 import { parseAddress } from "../network/address.ts";
@@ -9,11 +8,11 @@ import type { PlacementClient } from "./placement-client.ts";
 
 export interface StoreDirectory {
   find(id: number): Promise<Address | undefined>;
-  /** The address did not work: ask again when it is next needed. */
+  /** Drops a cached address after a failed connection. */
   forget(id: number): void;
 }
 
-/** `cluster` is asked at each question, as a fresh store learns it only after its start. */
+/** `cluster` is called for each lookup, because a new store learns it only after its start. */
 export function createStoreDirectory(
   placement: PlacementClient,
   cluster: () => bigint,

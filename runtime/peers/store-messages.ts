@@ -18,7 +18,7 @@ import { inMicrotask } from "../microtask.ts";
 
 /** A batch is sent once it has about this many bytes. */
 const BATCH_BYTES = 256 << 10;
-/** What a record or an entry takes beside its keys or data, at most. */
+/** The maximum overhead of a record or an entry, beside its keys or data. */
 const ITEM_BYTES = 100;
 
 interface Batch {
@@ -38,7 +38,7 @@ export class StoreMessages {
     this.#send = send;
   }
 
-  /** Messages to one store keep their order, and leave at the end of the current turn. */
+  /** Messages to one store keep their order, and are sent at the end of the current turn. */
   send(to: number, message: StoreMessage, level: FeatureLevel): void {
     if (!fitsAppendBatch(message) || !allows(level, "append_batches")) {
       this.#flush(to);

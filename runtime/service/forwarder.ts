@@ -17,7 +17,7 @@ export interface Forwarder {
   before(own: Handler): Handler;
   /** Forwards all calls to this member. */
   to(address: string): Handler;
-  /** Cancels what is under way. */
+  /** Cancels the calls in progress. */
   close(): void;
 }
 

@@ -1,7 +1,7 @@
 /**
- * From gRPC calls to requests of a machine, for every shape of call: a unary call is one request, a
- * message of a client's stream is one request each, and the answers go back in the order in which
- * the machine gives them. A stream ends when the client has half-closed it and all is answered.
+ * Turns gRPC calls into requests of a state machine. A unary call is one request, and so is each
+ * message of a client stream. Replies are sent in the order in which the state machine gives them.
+ * A stream ends when the client has half-closed it and all requests are answered.
  */
 import type { Ticket } from "../../engine/base/ids.ts";
 import type { Waiter } from "../../engine/service/ports.ts";
@@ -26,10 +26,10 @@ export function interning(nameOf: NameOf): NameOf {
   };
 }
 
-/** The short name of a method: what a machine's calls are told apart by. */
+/** The short name of a method, which identifies it in the engine. */
 export const methodName: NameOf = interning((path) => path.slice(path.lastIndexOf("/") + 1));
 
-/** A call that has one request: the whole of it waits for one answer. */
+/** A unary call: one request and one reply. */
 class UnaryWaiter implements Waiter {
   readonly call: ServerCall;
   ticket: Ticket | undefined;
@@ -88,7 +88,7 @@ class StreamWaiter implements Waiter {
     this.#settle();
   }
 
-  /** The status of a stream is one for all of its messages. */
+  /** A stream has one status for all of its messages. */
   refused(code: number, message: string): void {
     this.#stream.call.end(code, message);
     this.#settle();

@@ -10,7 +10,7 @@ import * as status from "../grpc/status.ts";
 
 export interface Health {
   readonly handler: Handler;
-  /** Tells everybody who watches. */
+  /** Notifies all `Watch` streams. */
   set(serving: boolean): void;
 }
 

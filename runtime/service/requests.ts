@@ -1,13 +1,14 @@
 /**
- * The calls that a machine was asked and has not answered yet, by ticket. It upholds that each
- * answer finds the one who asked, or nobody where they have gone.
+ * The pending calls of a state machine, by ticket. Each reply goes to its caller, or is dropped if
+ * the caller has cancelled.
  */
 import { Ticket, nextTicket } from "../../engine/base/ids.ts";
 import type { Server, Waiter } from "../../engine/service/ports.ts";
 import { RecentMap } from "../recent-map.ts";
 
 /**
- * A machine's way in. The call's types belong to the machine; the service tables guarantee them.
+ * Submits requests to a state machine. The call's types belong to the machine; the service tables
+ * guarantee them.
  */
 export interface Asker {
   readonly request: (ticket: Ticket, method: string, request: unknown) => void;
@@ -52,7 +53,7 @@ export class Requests implements Server {
     this.#waiting.take(ticket)?.refused(code, message);
   }
 
-  /** Nobody waits for `ticket` any more. */
+  /** The caller of `ticket` has cancelled. */
   cancel(ticket: Ticket): void {
     const waiter = this.#waiting.take(ticket);
     if (waiter === undefined) return;

@@ -37,12 +37,12 @@ export class StoreProcess {
   restarts = 0;
   /** How the last process ended. */
   lastExit: string | undefined;
-  /** Whether the first process came to listen; undefined until it listens or ends. */
+  /** Whether the first process began to listen; undefined until it listens or ends. */
   hasStarted: boolean | undefined;
   readonly #launch: StoreLaunch;
   readonly #logger: Logger;
   readonly #changed: () => void;
-  /** By target, so that callers share a request and a stalled store gathers no more. */
+  /** By target, so that callers share a request and a stalled store does not accumulate them. */
   readonly #pages = new Map<
     string,
     { readonly page: Promise<Page | undefined>; answer(page?: Page): void }
