@@ -28,7 +28,7 @@ export const feedRestarts: Scenario = {
   name: "feed-restarts",
   summary: "watches register with restarted leaders that have not applied their logs yet",
   cluster: { stores: [1], members: [1], replicas: [1] },
-  workload: { ...changeFeed.workload, recorded: 1, thinkMs: 1500, splits: 6 },
+  workload: { ...changeFeed.workload, recorded: 1, thinkMs: 2000, splits: 6 },
   faults: [
     {
       type: "crash",
@@ -41,13 +41,13 @@ export const feedRestarts: Scenario = {
     {
       type: "slow_disk",
       of: "one",
-      times: [250],
-      every: [500, 2000],
-      lasts: [2000, 4000],
+      times: [2500],
+      every: [100, 300],
+      lasts: [6000, 9000],
       ...STEADY,
     },
   ],
   network: "calm",
-  safetyMs: 25_000,
+  safetyMs: 40_000,
   settings: "usual",
 };

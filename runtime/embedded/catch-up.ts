@@ -5,11 +5,10 @@
 import { tableBytesOf } from "../../engine/store/space/catch-up.ts";
 import type { StoreHost } from "../node/store-host.ts";
 
-/** Half of the space that a database may use besides its live data. */
-const TABLE_BYTES = 64 << 20;
+/** The space that a database may use besides its live data. */
+const SLACK_BYTES = 128 << 20;
 const BUDGET_MS = 1000;
-/** A compaction that no run completes would block all later ones. */
-const FIRST_COMPACTION_MS = 3000;
+const URGENT_MS = 3000;
 /** Enough to sample several tables. */
 const QUIET_TICKS = 8;
 
@@ -22,18 +21,21 @@ export interface CatchUp {
 
 export async function catchUp({ store, safePoint, hasFailed }: CatchUp): Promise<void> {
   const { driver, jobs } = store;
-  if (tableBytesOf(driver.state.storage.tree.version) <= TABLE_BYTES) return;
+  const tableBytes = (): number => tableBytesOf(driver.state.storage.tree.version);
+  if (tableBytes() <= SLACK_BYTES / 2) return;
   const { compaction } = jobs.counts;
   const startMs = performance.now();
   for (let quietTicks = 0; quietTicks < QUIET_TICKS && !hasFailed();) {
-    const isFirst = compaction.running > 0 && compaction.done + compaction.failed === 0;
-    if (performance.now() - startMs >= (isFirst ? FIRST_COMPACTION_MS : BUDGET_MS)) return;
     driver.push({ type: "tick" });
     await new Promise((resolve) => setTimeout(resolve, 1));
     const { gc, storage } = driver.state;
-    const isCollecting = gc.safePoint !== safePoint() || gc.probes !== undefined;
     const { layers, toPurge } = storage.tree;
-    const isBusy = isCollecting || layers.length + toPurge.length + compaction.running > 0;
-    quietTicks = isBusy ? 0 : quietTicks + 1;
+    const isCollecting = gc.safePoint !== safePoint() || gc.probes !== undefined;
+    const isFreeing = isCollecting || layers.length + toPurge.length > 0;
+    quietTicks = isFreeing || compaction.running > 0 ? 0 : quietTicks + 1;
+    // A compaction that no run completes would block all later ones.
+    const isFirst = compaction.running > 0 && compaction.done + compaction.failed === 0;
+    const isUrgent = isFirst || ((isFreeing || quietTicks > 0) && tableBytes() > SLACK_BYTES);
+    if (performance.now() - startMs >= (isUrgent ? URGENT_MS : BUDGET_MS)) return;
   }
 }

@@ -20,6 +20,7 @@ import { describeError, type Logger } from "../log.ts";
 import { type Collector, startCollector } from "../node/collector.ts";
 import { MemberHost, type OpenedMember, openMember } from "../node/member-host.ts";
 import { type OpenedStore, openStore, StoreHost } from "../node/store-host.ts";
+import { catchUp } from "./catch-up.ts";
 import { collectionPlan, memberConfig, NO_ADDRESS, storeConfig } from "./config.ts";
 import { LocalDirectCalls } from "./direct-calls.ts";
 import { layoutProblem, MEMBER_DIRECTORY, STORE_DIRECTORY } from "./directory.ts";
@@ -173,7 +174,8 @@ class LocalNodes implements Nodes {
       this.#problem() ??
       this.#mismatch() ??
       (await this.#run(this.#store, () => store.leadsAll(driver.state))) ??
-      this.#startCollector()
+      this.#startCollector() ??
+      (await this.#catchUp())
     );
   }
 
@@ -257,6 +259,19 @@ class LocalNodes implements Nodes {
       firstWaitMs: 0,
       logger: this.#logger,
     });
+  }
+
+  async #catchUp(): Promise<string | undefined> {
+    const { driver } = this.#member;
+    await catchUp({
+      store: this.#store,
+      safePoint: () =>
+        this.#collector?.hasChecked() === true
+          ? placement.catalogOf(driver.state).safePoints.gc
+          : undefined,
+      hasFailed: () => this.#failure !== undefined,
+    });
+    return this.#failure;
   }
 
   #newTransport(): LocalTransport {
