@@ -140,6 +140,30 @@ test("an evicted store and a slow one lose their leaders, and get them back", ()
   assert.equal(model.loads().leaders, [3, 3, 3]);
 });
 
+test("a store with a full disk is given no leaders", () => {
+  const model = modelOf(3, 8);
+  model.stores[2]!.stats = () => ({ available: 0 });
+  model.run(4000);
+  model.member.change({ type: "evict_leader", store: 1, evict: true });
+  const before = model.loads().leaders[2]!;
+  settle(model);
+  assert.equal(model.loads().leaders, [0, 8 - before, before]);
+});
+
+test("an eviction tries another target after a transfer has timed out", () => {
+  for (const unreachable of [1, 2]) {
+    const model = modelOf(3, 1);
+    // The model ignores transfers to a dead store, as a leader does to one that it cannot reach.
+    model.storeOf = ({ storeId }) => ({
+      ...model.stores[storeId - 1]!,
+      alive: storeId !== unreachable + 1,
+    });
+    model.member.change({ type: "evict_leader", store: 1, evict: true });
+    model.run(25_000);
+    assert.is(model.loads().leaders[3 - unreachable], 1);
+  }
+});
+
 test("balancing pauses while most stores are overloaded, but an eviction does not", () => {
   const model = modelOf(4, 12);
   for (const store of model.stores) store.stats = () => ({ isBusy: true });

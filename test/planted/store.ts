@@ -16,4 +16,18 @@ export const STORE_BUGS: readonly PlantedBug[] = [
     ],
     scenarios: ["emptied-queue"],
   },
+  {
+    id: "D30",
+    name: "a leader that is cut off from its peers holds its callers' writes",
+    source: "Rutile 0.4.0",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/region/deposed.ts",
+        find: "return entry.deposedAt > limit ?",
+        replace: "return entry.deposedAt > limit - 60_000 ?",
+      },
+    ],
+    scenarios: ["partitions"],
+  },
 ];

@@ -6,6 +6,7 @@ import { EMPTY_BYTES, Key } from "../../engine/base/bytes.ts";
 import type { Ticket } from "../../engine/base/ids.ts";
 import { HEALTH_SERVICE, PD_SERVICE, TIKV_SERVICE } from "../../engine/protocol/services.ts";
 import {
+  CommitRequest,
   RawBatchGetRequest,
   RawGetRequest,
   RawGetResponse,
@@ -16,6 +17,7 @@ import {
   BatchCommandsRequest,
 } from "../../engine/protocol/gen/tikvpb.ts";
 import type { BatchCommandsResponse } from "../../engine/protocol/gen/tikvpb.ts";
+import { regionErrorReply, undetermined } from "../../engine/region/errors.ts";
 import { createBatchHandler } from "../../runtime/service/batch-commands.ts";
 import { createGrpcClient } from "../../runtime/grpc/client.ts";
 import type { ClientStream, GrpcClient } from "../../runtime/grpc/client.ts";
@@ -169,6 +171,25 @@ test("commands of a batch are requests, and the answers of a turn leave as one m
     responses.map(({ cmd }) => (cmd?.case === "rawGet" ? cmd.value.error : cmd?.case)),
   );
   assert.equal(errors, ["c", "a", "b"]);
+  await bench.close();
+});
+
+test("a commit with an unknown outcome ends the stream, so that client-go repeats it", async () => {
+  const bench = await start(TIKV_SERVICE, (requests) =>
+    createBatchHandler(requests, () => undefined),
+  );
+  const ends: string[] = [];
+  const stream = bench.client.stream(BatchCommands, {
+    message: () => void ends.push("answered"),
+    ended: ({ code, message }) => void ends.push(`${code} ${message}`),
+  });
+  const commit = { cmd: { case: "commit", value: CommitRequest.make() } } as const;
+  stream.send(BatchCommandsRequest.make({ requests: [commit, command("a")], requestIds: [1, 2] }));
+  await eventually("two requests", () => bench.asked.length === 2);
+  const { response } = regionErrorReply("KvCommit", undetermined("deposed"));
+  bench.requests.answer(ticketOf(bench, 0), response);
+  await eventually("the end", () => ends.length > 0);
+  assert.equal([ends, bench.cancelled], [["14 deposed"], [ticketOf(bench, 1)]]);
   await bench.close();
 });
 

@@ -78,6 +78,20 @@ const FORGERIES: readonly (readonly [InternalCheck, string, Forgery])[] = [
     "a transfer without a reason",
     { raft: { transfer: { to: raft.peers[0]!.peer, fencedMs: 0 } } },
   ],
+  [
+    "leader transfers",
+    "a transfer for a read that is only slow",
+    {
+      raft: { transfer: { to: raft.peers[0]!.peer, fencedMs: 0 } },
+      state: {
+        waiters: { ...healthy.waiters, inFlight: 1 },
+        load: {
+          ...healthy.load,
+          health: { ...healthy.load.health, read: { ticket: Ticket(1), ms: 100, isHung: true } },
+        },
+      },
+    },
+  ],
   ["durable indexes", "an index that the disk lacks", { raft: { durable: LogIndex(999) } }],
   ["durable indexes", "an index that the manifest lacks", { replica: { flushed: LogIndex(999) } }],
   [
@@ -172,18 +186,22 @@ test("a timeout may be overdue at one audit, but not at two", () => {
 });
 
 test("region errors rejects NotLeader from a leader, and accepts an outdated epoch", () => {
-  const checkOfReply = (version: number, error: RegionError) => {
+  const checkOfReply = (version: number, error: RegionError, after = healthy) => {
     world.checks.violation = undefined;
     const context = Context.make({ regionId: region, regionEpoch: { confVer: 1, version } });
     const call = { method: "RawGet", request: RawGetRequest.make({ context }) } as const;
     const ticket = Ticket(1);
     const effects = [{ type: "reply", ticket, reply: regionErrorReply("RawGet", error) } as const];
     const inputs = [{ type: "request", ticket, call } as const];
-    observeStore(world, { machine, before: healthy, after: healthy, inputs, effects, changes: [] });
+    observeStore(world, { machine, before: healthy, after, inputs, effects, changes: [] });
     return violatedCheck();
   };
   const { version } = replica.region.regionEpoch!;
   assert.is(checkOfReply(version, notLeader(region, undefined)), "region errors");
+  const failure = { reason: "io_error", file: "log" } as const;
+  const failed = { ...healthy, disk: { ...healthy.disk, failure } };
+  assert.is(checkOfReply(version, notLeader(region, undefined), failed), undefined);
+  assert.is(checkOfReply(version, notLeader(region, replica.peer), failed), "region errors");
   assert.is(checkOfReply(version, epochNotMatch([])), "region errors");
   assert.is(checkOfReply(version + 1, epochNotMatch([])), undefined);
 });

@@ -38,13 +38,16 @@ export function throttlingOf(turn: FlowTurn): Throttling {
   return (turn.throttling ??= decideThrottling(usageOf(turn), turn.settings.throttle));
 }
 
+/** True if writes get `DiskFull`: the reserve is reached, or the log or a compaction lacks room. */
+export const lacksSpace = (turn: FlowTurn): boolean =>
+  decideThrottling(usageOf(turn), turn.settings.throttle).type === "full";
+
 function usageOf(turn: FlowTurn): Usage {
   const { frozenBytes, levelZero, debtBytes, blocked } = pressure(turn.storageBefore);
   const { freeBytes } = turn.disk;
-  const { lacksSpace } = turn.storageBefore.tree;
   return {
     frozenBytes,
-    lacksSpace,
+    lacksSpace: turn.storageBefore.tree.lacksSpace,
     levelZero,
     debtBytes,
     memoryBytes: memoryBytes(turn),

@@ -29,13 +29,13 @@ const exchangesReports = (turn: FlowTurn): boolean =>
   allows(turn.level, "space_reclamation") && turn.settings.space.checkMs > 0;
 
 /** At every tick: tells the stores that share a region with this one, and forgets old reports. */
-export function reportDiskFull(turn: FlowTurn): void {
+export function reportDiskFull(turn: FlowTurn, isFull: boolean): void {
   const now = turn.now.monotonicMs;
   if (turn.flow.fullStores.size > 0) {
     const valid = [...turn.flow.fullStores].filter(([store]) => isStoreFull(turn, store));
     turn.flow.fullStores = new Map(valid);
   }
-  if (!isDiskFull(turn) || !exchangesReports(turn)) return;
+  if (!isFull || !exchangesReports(turn)) return;
   if (now - turn.flow.reportedFullAt < REPORT_MS) return;
   turn.flow.reportedFullAt = now;
   const stores = new Set(turn.replicas.all().flatMap(({ region }) => region.peers.map(storeIdOf)));

@@ -4,7 +4,7 @@ import { onMvccWrite } from "./writes.ts";
 import type { SchedulerTurn } from "./turn.ts";
 import { admitWrite, admitQueuedWrites, replicaOf, throttlingOf } from "../flow/control.ts";
 import { admit } from "../admission/checks.ts";
-import { hasSpaceElsewhere, isDiskFull } from "../flow/disk-full.ts";
+import { hasSpaceElsewhere } from "../flow/disk-full.ts";
 import { handOver } from "./hand-over.ts";
 
 export function submitWrite(turn: SchedulerTurn, write: IncomingWrite, deadlineAt: number): void {
@@ -14,7 +14,7 @@ export function submitWrite(turn: SchedulerTurn, write: IncomingWrite, deadlineA
     if (admit(turn, ticket, call, call.request.context, true) === undefined) return;
   }
   if (admitWrite(turn, write, deadlineAt)) startWrite(turn, write, deadlineAt);
-  else if (isDiskFull(turn)) leaveFullDisk(turn, write);
+  else if (throttlingOf(turn).type === "full") leaveFullDisk(turn, write);
 }
 
 /** The caller's next attempt then finds a leader that has space. */

@@ -5,7 +5,7 @@
 import { isEmpty } from "../../storage/lsm/memtable/memtable.ts";
 import type { Memtable } from "../../storage/lsm/types.ts";
 import { stepDisk } from "../disk/io.ts";
-import { isMemoryLow } from "../flow/control.ts";
+import { isMemoryLow, lacksSpace } from "../flow/control.ts";
 import { isDiskFull, reportDiskFull } from "../flow/disk-full.ts";
 import { isCatchingUp, periodMs, tableBytesOf, tickCatchUp } from "./catch-up.ts";
 import { limitLog } from "./log-limit.ts";
@@ -28,7 +28,7 @@ export function tickSpace(turn: SpaceTurn): void {
   tickCatchUp(turn);
   if (checkMs === 0) return;
   limitMerges(turn);
-  reportDiskFull(turn);
+  reportDiskFull(turn, lacksSpace(turn));
   const intervalMs = isDiskFull(turn) ? Math.min(checkMs, FULL_CHECK_MS) : checkMs;
   if (turn.now.monotonicMs - turn.space.checkedAt >= periodMs(turn, intervalMs)) check(turn);
   else if (isCatchingUp(turn) && hasUnsampledTables(turn)) startSampling(turn);

@@ -132,6 +132,7 @@ export const FAULTS: readonly Fault[] = [
   fault("a disk without a free byte", (_, store) =>
     changeDisk(store, { capacityBytes: store.disk.usedBytes }),
   ),
+  fault("a disk over its quota", (_, store) => changeDisk(store, { spaceFailure: 1 })),
   fault("a hung disk", (_, store) => hangDisk(store)),
   fault("hung reads", hangReads),
   ...[0, 1].map((peer) =>
