@@ -39,7 +39,8 @@ export async function reclaimInShortRuns(
   while (isRunning() && made.safePoint === undefined && world.timeUs < untilUs)
     await runUntil(world, world.timeUs + POLL_US);
   const { safePoint } = made;
-  for (let run = 1; safePoint !== undefined && isRunning(); run++) {
+  if (safePoint === undefined) return;
+  for (let run = 1; isRunning(); run++) {
     for (const store of stores) {
       crash(world, store, "process");
       startLater(world, store, 1000);

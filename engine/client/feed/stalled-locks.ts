@@ -53,13 +53,13 @@ export async function clearStalledLocks(
   const keys = { start, end };
   const selects = ({ key }: LockInfo): boolean => inRange(key, start, end);
   const places = cluster.keys.regionRange(keys);
-  while (runningTs - 1n > resolvedTs) {
+  for (;;) {
+    if (runningTs - 1n <= resolvedTs) return denial;
     const before = runningTs;
     const upTo = runningTs <= target ? Timestamp(runningTs - 1n) : target;
     await clearLocks(cluster, upTo, () => backoff, places, selects, { keys, resolve });
-    if (runningTs === before) break;
+    if (runningTs === before) return denial;
   }
-  return denial;
 }
 
 const holdsFeed = ({ lockType }: LockInfo): boolean => lockType === Op.Put || lockType === Op.Del;

@@ -21,6 +21,11 @@ export const DELETED_PREFIX: string = `${FEED_PREFIX}-deleted/`;
 
 const KEYS = 6;
 const THINK_US = 120_000;
+/**
+ * With one store, only a restart changes a leader. It applies a commit again only if that was the
+ * last entry of its region, and has been resolved only if some time has passed.
+ */
+const ONE_STORE_THINK_US = 2_000_000;
 const LOCK_TTL_MS = 500;
 const TIMEOUT = { timeoutMs: PATIENCE.timeoutMs };
 
@@ -29,7 +34,8 @@ type Operation = (library: Library, random: Random, tag: string) => Promise<void
 export function feedWriter(world: World, node: number, name: string): Client {
   return asyncClient(world, node, name, async (ports, operate) => {
     const library = libraryOf(world, ports, watchedKeyspace(world).name);
-    await operate(THINK_US, async (random, number) => {
+    const thinkUs = world.stores.length === 1 ? ONE_STORE_THINK_US : THINK_US;
+    await operate(thinkUs, async (random, number) => {
       const [kind, run] = pick(random, number % 8 === 7 ? RARE : USUAL);
       const failure = await failureOf(run(library, random, `${number}`));
       countOutcome(world, name, `feed: ${kind}`, failure === undefined ? "ok" : "unknown");
