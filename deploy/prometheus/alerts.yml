@@ -48,6 +48,14 @@ groups:
           summary: Store {{ $labels.instance }} {{ $labels.store_index }} stopped after a disk error.
           description: Its /status names the file. Check the disk and restart the store.
 
+      - alert: RutileDiskHung
+        expr: tikv_engine_disk_hung > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: The disk of store {{ $labels.instance }} {{ $labels.store_index }} hangs.
+          description: A read or a log write does not complete. Check the device, or stop the store.
+
       - alert: RutileDiskFull
         expr: tikv_store_size_bytes{type="available"} < ignoring (type) tikv_store_size_bytes{type="reserved"}
         for: 1m

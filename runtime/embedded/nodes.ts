@@ -40,7 +40,7 @@ export interface NodesOptions {
   readonly log: Logger["log"];
   /** Gets what the application should learn even without a log: data may have been lost. */
   readonly warn: (message: string) => void;
-  /** Called once if the nodes cannot go on. They stop by themselves. */
+  /** Called once after a fatal error. They stop by themselves. */
   readonly failed: (cause: string) => void;
 }
 
@@ -311,7 +311,7 @@ class LocalNodes implements Nodes {
     this.#reporting.then(() => this.stop()).catch(() => undefined);
   };
 
-  /** Once the application has heard of corruption, the directory must not open again. */
+  /** Once corruption has been reported to the application, the directory must not open again. */
   async #syncQuarantine(): Promise<void> {
     const { driver } = this.#store;
     const deadline = performance.now() + QUARANTINE_MS;

@@ -65,18 +65,24 @@ test("a container respects the claim of release 0.1.0 outside it", () =>
     assert.match(tryLock(directory), "of release 0.1.0 outside this container");
   }));
 
-test("on a disk without a free byte nodes start, deletes work and writes resume", () =>
+const onSmallDisk = (file: string, expected: string): ReturnType<typeof inDirectory> =>
   inDirectory((directory) => {
     const disk = join(directory, "disk");
     mkdirSync(disk);
-    const script = fileURLToPath(new URL("full-disk-run.js", import.meta.url));
+    const script = fileURLToPath(new URL(file, import.meta.url));
     const command = 'mount -t tmpfs -o size=220m tmpfs "$2" && exec "$0" "$1" "$2" "$3"';
     const args = [...CONTAINER, "sh", "-c", command, process.execPath, script, disk, directory];
     const { stdout, stderr } = spawnSync("unshare", args, {
       timeout: 240_000,
       killSignal: "SIGKILL",
     });
-    assert.is(String(stdout), "writes resumed\n", String(stderr));
-  }));
+    assert.is(String(stdout), expected, String(stderr));
+  });
+
+test("on a disk without a free byte nodes start, deletes work and writes resume", () =>
+  onSmallDisk("full-disk-run.js", "writes resumed\n"));
+
+test("an encrypted store restarts and serves reads while another program keeps its disk full", () =>
+  onSmallDisk("encrypted-full-disk-run.js", "reads resumed\n"));
 
 test.run();

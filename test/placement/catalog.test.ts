@@ -89,7 +89,10 @@ test("two stores do not share an address, unless one of them is a tombstone", ()
     state: StoreState.Tombstone,
     destroyed: false,
   };
-  assert.match((after(BOOTSTRAP, twin).outcome as { message: string }).message, "duplicated store");
+  assert.match(
+    (after(BOOTSTRAP, twin).outcome as { message: string }).message,
+    /^duplicated store.*DELETE .*\?force$/,
+  );
   assert.is(after(BOOTSTRAP, DRAIN, bury, twin).outcome.type, "done");
 });
 
