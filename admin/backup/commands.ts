@@ -180,6 +180,10 @@ export async function restore(path: string, flags: RestoreFlags): Promise<void> 
       const file = await readClusterFile(request.chain[0]);
       if (file === undefined && flags.placement === true)
         refuse(`${directory.path} has no ${CLUSTER_FILE}`);
+      if (file === undefined && request.chain[0].mode === "transactional")
+        warn(
+          `${directory.path} has no ${CLUSTER_FILE}: if release 0.2.0 wrote it, values that had an expiry (expireInMs) are restored without it`,
+        );
       const pd = new PdAccess(run, connection);
       if (await wouldBeOpen(pd, file?.permissions))
         warn("the backup's cluster enforced permissions, but this one does not on every store");

@@ -15,13 +15,11 @@ export const BASE_LEVEL: FeatureLevel = 1;
 /** The highest level that this build supports. */
 export const LATEST_LEVEL: FeatureLevel = 5;
 
-/** The level that each feature needs. The features of a released level never change. */
+/** The level that each feature needs. That of a released feature never changes. */
 const FEATURES = {
   catalog_sections: 2,
-  chunked_catalog_snapshots: 2,
   placement_membership: 2,
   replicated_config: 2,
-  placement_rules: 2,
   scheduling: 2,
   region_merge: 2,
   hibernation: 2,
@@ -36,8 +34,6 @@ const FEATURES = {
   directory_marks: 3,
   log_preallocation: 3,
   partitioned_tables: 3,
-  store_problems: 3,
-  full_store_reports: 3,
   removal_notices: 3,
   keyspace_safe_point_keys: 3,
   change_feed: 3,
@@ -46,16 +42,14 @@ const FEATURES = {
   temporary_settings: 3,
   table_ingestion: 3,
   whole_table_snapshots: 3,
-  feed_end_ts: 4,
-  feed_notices: 4,
   removed_stores: 4,
   leader_leases: 4,
-  adaptive_timeouts: 4,
   append_batches: 4,
   shared_resolved_ts: 4,
   expiry: 4,
   clock_offset: 5,
   member_clocks: 5,
+  expiry_reports: 5,
 } as const;
 
 export type Feature = keyof typeof FEATURES;
