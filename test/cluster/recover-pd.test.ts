@@ -115,7 +115,12 @@ test("a recovery that would shorten the life of a value needs a flag", () =>
     await Promise.all(nodes.all.map((node) => node.launch()));
     const { client, close } = connectTxn([pd.address]);
     try {
-      await client.put("session", "v", { expireInMs: 3_600_000 });
+      await eventually("the store knows the feature level", () =>
+        client.put("session", "v", { expireInMs: 3_600_000 }).then(
+          () => true,
+          () => false,
+        ),
+      );
       await restartEmpty(members);
       const ahead = `--min-timestamp=${BigInt(Date.now() + 600_000) << 18n}`;
       assert.match(await recoverPd(pd, [store], ahead), /^4 .*s ahead.*--allow-early-expiry/s);
