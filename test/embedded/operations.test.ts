@@ -48,11 +48,9 @@ test("values live as long as was asked under frozen, suspended and wrong clocks"
   const program = fileURLToPath(new URL("clocks.js", import.meta.url));
   const { status, output } = await runNode(scratch(), [program]);
   const [exact, warning] = ["frozen true false", "is N s ahead"];
-  assert.equal(output.split("\n"), [
-    ...[exact, exact, warning, exact, "suspended: new"],
-    ...[warning, "set back, 0 minutes later: new", warning, "set back, 6 minutes later: new"],
-    ...[warning, "set back, 8 minutes later: none"],
-  ]);
+  const reopened = ["0 minutes later: new", "6 minutes later: new", "8 minutes later: none"];
+  const later = reopened.flatMap((line) => [warning, `set back, ${line}`]);
+  assert.equal(output.split("\n"), [exact, exact, warning, exact, "suspended: new", ...later]);
   assert.is(status, 0);
 });
 

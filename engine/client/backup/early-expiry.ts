@@ -76,7 +76,7 @@ async function firstExpiring(
       ...common,
       start,
     });
-    const found = pairs.find(({ expiresAtMs = 0 }) => expiresAtMs !== 0);
+    const found = pairs.find(({ expiresAtMs }) => expiresAtMs !== 0);
     if (found !== undefined) return found.key;
     start = next;
   }
