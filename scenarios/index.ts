@@ -64,6 +64,7 @@ import { PROTOCOL_SCENARIOS } from "./protocol.ts";
 import { permissions } from "./permissions.ts";
 import { encryption } from "./encryption.ts";
 import { refusedJobs, requestPath, revokedStreams } from "./request-path.ts";
+import { unequalTimeouts } from "./unequal-timeouts.ts";
 import { transitions } from "./transitions.ts";
 
 export const SCENARIOS: readonly Scenario[] = [
@@ -89,6 +90,7 @@ export const SCENARIOS: readonly Scenario[] = [
   steadyReads,
   hibernation,
   leaseSupport,
+  unequalTimeouts,
   churn,
   churnTransactions,
   rottingDisks,

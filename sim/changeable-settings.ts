@@ -12,6 +12,7 @@ export const changeableValues = (knobs: Knobs): Values => ({
     Object.entries(smallValuesOf(knobs)).map(([path, values]) => [path, [0, ...values]]),
   ),
   electionMs: [knobs.electionMs, knobs.electionMs * 2],
+  unequalTimeouts: [true, false],
   preVote: [true, false],
   maxAppendBytes: [1, 4000, 1 << 20],
   maxApplyBytes: [1, 4000, 1 << 20],

@@ -41,7 +41,7 @@ function labelsOf(knobs: Knobs, i: number): StoreConfig["labels"] {
 }
 
 export function storeConfig(knobs: Knobs, i: number, seed: number): StoreConfig {
-  const settings = storeSettings(knobs);
+  const settings = storeSettings(knobs, seed);
   const config: StoreConfig = {
     ...(knobs.productionTimers ? settings : withShortTimers(settings, knobs)),
     address: `store${i + 1}:20160`,
@@ -53,7 +53,7 @@ export function storeConfig(knobs: Knobs, i: number, seed: number): StoreConfig 
   return withOverrides("store", config, knobs);
 }
 
-function storeSettings(knobs: Knobs): StoreSettings {
+function storeSettings(knobs: Knobs, seed: number): StoreSettings {
   const { collection, space, load, pessimistic, reads, hibernation, region, maxTs } = DEFAULT_STORE;
   return {
     ...DEFAULT_STORE,
@@ -97,7 +97,7 @@ function storeSettings(knobs: Knobs): StoreSettings {
       hibernation && knobs.hibernates ? { ...hibernation, idleMs: knobs.hibernateMs } : undefined,
     region: {
       ...region,
-      raft: { ...raftConfig(region.raft, knobs), checkQuorum: knobs.checkQuorum },
+      raft: { ...raftConfig(region.raft, knobs, seed), checkQuorum: knobs.checkQuorum },
       raw: { ttlEnabled: knobs.ttlEnabled },
       batchBytes: knobs.batchBytes,
       chunkBytes: knobs.chunkBytes,
@@ -152,7 +152,7 @@ export function placementConfig(
   i: number,
   seed: number,
 ): PlacementConfig {
-  const raft = raftConfig(DEFAULT_CONFIG.raft, knobs);
+  const raft = raftConfig(DEFAULT_CONFIG.raft, knobs, seed);
   const config: PlacementConfig = {
     ...DEFAULT_CONFIG,
     members,
@@ -220,11 +220,20 @@ const storageConfig = (defaults: StorageConfig, knobs: Knobs): StorageConfig => 
   },
 });
 
-const raftConfig = (defaults: SharedConfig, knobs: Knobs): SharedConfig => ({
+/** The shortest that a seed draws for a whole cluster. */
+const MIN_ELECTION_MS = 600;
+
+function timeoutsOf(knobs: Knobs, seed: number): Pick<SharedConfig, "electionMs" | "leaseMs"> {
+  const { electionMs: longest, leaseMs } = knobs;
+  if (!knobs.unequalTimeouts) return { electionMs: longest, leaseMs };
+  const electionMs = Math.max(Math.min(MIN_ELECTION_MS, longest), longest >> (seed % 3));
+  return { electionMs, leaseMs: Math.floor((leaseMs * electionMs) / longest) };
+}
+
+const raftConfig = (defaults: SharedConfig, knobs: Knobs, seed: number): SharedConfig => ({
   ...defaults,
   heartbeatMs: knobs.heartbeatMs,
-  electionMs: knobs.electionMs,
-  leaseMs: knobs.leaseMs,
+  ...timeoutsOf(knobs, seed),
   preVote: knobs.preVote,
   maxAppendBytes: knobs.maxAppendBytes,
   maxApplyBytes: knobs.maxApplyBytes,

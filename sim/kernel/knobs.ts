@@ -31,6 +31,8 @@ export interface Knobs extends FieldOverrides {
   readonly heartbeatMs: number;
   readonly electionMs: number;
   readonly leaseMs: number;
+  /** If true, each server draws `electionMs`, half or a quarter of it, and its lease follows. */
+  readonly unequalTimeouts: boolean;
   readonly preVote: boolean;
   readonly checkQuorum: boolean;
   readonly maxAppendBytes: number;

@@ -131,6 +131,34 @@ export const TIMING_BUGS: readonly PlantedBug[] = [
     scenarios: ["lease-support"],
   },
   {
+    id: "D20",
+    name: "a leader counts on its own election timeout instead of its followers' promises",
+    source: "the guarantees of leader leases",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/raft/promise.ts",
+        find: "sentAt + Math.min(leaseMs,",
+        replace: "sentAt + Math.max(leaseMs,",
+      },
+    ],
+    scenarios: ["unequal-timeouts"],
+  },
+  {
+    id: "D21",
+    name: "a store that restarts with a shorter election timeout forgets its longer promises",
+    source: "the guarantees of leader leases",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/raft/promise.ts",
+        find: "extraMs: Math.max(0, storedMs - electionMs),",
+        replace: "extraMs: Math.max(0, DEFAULT_PROMISE_MS - electionMs),",
+      },
+    ],
+    scenarios: ["unequal-timeouts"],
+  },
+  {
     id: "D10",
     name: "a hibernating leader does not wake for writes that make no progress",
     source: "the guarantees of leader leases",
