@@ -1,5 +1,6 @@
 /** A member that runs late waits longer for the others (`raft/delays.ts`). */
 import { graceMs, withLateTick } from "../raft/delays.ts";
+import { updatePromises } from "../raft/promise.ts";
 import { leader } from "../raft/query.ts";
 import { withStall } from "../raft/quiescence.ts";
 import { memberOf } from "./catalog/peers.ts";
@@ -20,5 +21,6 @@ export function tickRaft({ draft, now: { monotonicMs: now }, raftInputs }: Turn)
   draft.tickedAt = now;
   draft.delays = withLateTick(draft.delays, now, stallMs, electionMs);
   if (stallMs >= heartbeatMs) draft.raft = withStall(draft.raft, now, stallMs);
+  draft.promises = updatePromises(draft.promises, electionMs, draft.storage.log.level, now);
   raftInputs.push({ type: "tick", graceMs: graceOf(draft, now) });
 }

@@ -6,6 +6,7 @@
 import { assert, fail, unreachable } from "../base/assert.ts";
 import { nextIndex, nextTicket } from "../base/ids.ts";
 import type { LogIndex, PeerId, Ticket } from "../base/ids.ts";
+import { keepingPromises, withPromiseLength } from "../raft/promise.ts";
 import { withRejection } from "../raft/rejections.ts";
 import { step as stepRaft } from "../raft/step.ts";
 import type { Entry, RaftEffect } from "../raft/types.ts";
@@ -31,7 +32,8 @@ import { inconsistency, withProblem } from "../base/problems.ts";
 export function pump(turn: Turn): void {
   for (let input = turn.raftInputs.shift(); input !== undefined; input = turn.raftInputs.shift()) {
     if (turn.draft.stopped) continue;
-    const { state, effects } = stepRaft(turn.draft.raft, turn.now.monotonicMs, input);
+    const raft = keepingPromises(turn.draft.raft, turn.draft.promises);
+    const { state, effects } = stepRaft(raft, turn.now.monotonicMs, input);
     turn.draft.raft = state;
     for (const effect of effects) perform(turn, effect);
   }
@@ -40,7 +42,7 @@ export function pump(turn: Turn): void {
 function perform(turn: Turn, effect: RaftEffect): void {
   switch (effect.type) {
     case "send":
-      sendTo(turn, effect.to, { type: "raft", message: effect.message });
+      sendTo(turn, effect.to, { type: "raft", message: withPromiseLength(effect.message, turn.draft.promises) });
       break;
     case "persist": {
       const { hardState, entries } = effect;

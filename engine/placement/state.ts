@@ -8,6 +8,7 @@ import { createWire, type Wire } from "../base/wire.ts";
 import { configOf } from "../raft/config.ts";
 import { type Delays, NO_DELAYS } from "../raft/delays.ts";
 import type { RejectionLog } from "../raft/rejections.ts";
+import { type Promises, promisesAtStart } from "../raft/promise.ts";
 import { restore, start } from "../raft/start.ts";
 import type { RaftState } from "../raft/state.ts";
 import type { Entry } from "../raft/types.ts";
@@ -114,6 +115,8 @@ export interface PlacementState {
   readonly rejections: RejectionLog;
   readonly tickedAt: number | undefined;
   readonly delays: Delays;
+  /** A member stores no length: no lease of PD needs more than the default promise. */
+  readonly promises: Promises;
   /** The last feature level that each member announced. Updated only while the level can rise. */
   readonly memberLevels: ReadonlyMap<PeerId, { readonly supported: number; readonly atMs: number }>;
   readonly watching: Watching;
@@ -228,6 +231,7 @@ export function open(reader: DiskReader, config: PlacementConfig, now: Now): Ope
     rejections: {},
     tickedAt: undefined,
     delays: NO_DELAYS,
+    promises: promisesAtStart(config.raft.electionMs),
     snapshots: recoverSnapshots(reader, applied.index),
     discovery: { peers: hasAddresses(peers) ? peers : [], announceAtMs: 0, removed: false },
     awaitedRemovals: [],

@@ -83,6 +83,7 @@ export function draftOf(state: PlacementState): Draft {
     rejections: state.rejections,
     tickedAt: state.tickedAt,
     delays: state.delays,
+    promises: state.promises,
     snapshots: state.snapshots,
     discovery: state.discovery,
     awaitedRemovals: state.awaitedRemovals,
