@@ -42,7 +42,10 @@ export function pump(turn: Turn): void {
 function perform(turn: Turn, effect: RaftEffect): void {
   switch (effect.type) {
     case "send":
-      sendTo(turn, effect.to, { type: "raft", message: withPromiseLength(effect.message, turn.draft.promises) });
+      sendTo(turn, effect.to, {
+        type: "raft",
+        message: withPromiseLength(effect.message, turn.draft.promises),
+      });
       break;
     case "persist": {
       const { hardState, entries } = effect;

@@ -37,7 +37,8 @@ function followerProblem(
   switch (message.type) {
     case "timeout_now": {
       const isVoter = after.history.at(-1)!.configuration.voters.includes(after.config.id);
-      const isFree = after.restoring === undefined && step.nowMs >= after.quietUntilMs + after.extraPromiseMs;
+      const isFree =
+        after.restoring === undefined && step.nowMs >= after.quietUntilMs + after.extraPromiseMs;
       return isVoter && isFree && message.sentAt >= before.heardSentAt
         ? "does not campaign"
         : undefined;
