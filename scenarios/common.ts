@@ -12,7 +12,7 @@ export const ANY_CLUSTER: ClusterShape = {
   replicas: [3, 3, 3, 5, 1],
 };
 
-export const WORKLOAD: Workload = {
+export const WORKLOAD: Workload & Required<Pick<Workload, "mix" | "replicaReads" | "splits">> = {
   registers: 5,
   mix: [
     [30, "put"],
@@ -26,17 +26,9 @@ export const WORKLOAD: Workload = {
   replicaReads: 250_000,
   inserts: 1,
   timestamps: 1,
-  bank: 0,
-  recorded: 0,
-  collectors: 0,
   lifeTimesMs: [200, 1000, 4000],
-  lockResolvers: 0,
-  deleters: 0,
-  futureReaders: 0,
-  flashbackUsers: 0,
   thinkMs: 25,
   splits: 2,
-  replicaCounts: [],
 };
 
 /** Any server crashes, sometimes with a loss of power. */

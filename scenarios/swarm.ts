@@ -3,7 +3,7 @@ import type { RetriedOperation } from "../sim/faults/retries.ts";
 import { ANY_CLUSTER, WORKLOAD } from "./common.ts";
 import type { Fault } from "../sim/faults/fault-event.ts";
 import { MOMENTS } from "../sim/faults/moments.ts";
-import { SWARM_FEATURES } from "../sim/feature-names.ts";
+import { SWARM_FEATURES } from "../sim/swarm-features.ts";
 import { divided } from "../sim/run-length.ts";
 import { lostPlacement, unsafeRecovery } from "./disasters.ts";
 

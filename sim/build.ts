@@ -16,7 +16,7 @@ import type {
 } from "./kernel/world.ts";
 import type { Scenario } from "./scenario.ts";
 import type { Line } from "./trace/trace.ts";
-import type { Inserts } from "./workloads/inserts.ts";
+import { type Inserts, insertsOf } from "./workloads/inserts.ts";
 import { type Clock, clockOf } from "./clock/clock.ts";
 import { placementConfig, storeConfig } from "./configs.ts";
 import { decisionsOf, drawsOf, seededLater, seededDraws } from "./decisions/decisions.ts";
@@ -35,35 +35,21 @@ import { lanesOf } from "./network/lanes.ts";
 import { below, between } from "./random.ts";
 import { withDrawnLength } from "./run-length.ts";
 import { traceOf } from "./trace/trace.ts";
-import { auditOf } from "./workloads/audit.ts";
-import { bankAudit } from "./workloads/bank-audit.ts";
-import { type Bank, bankOf } from "./workloads/bank.ts";
-import { recordedAudit } from "./workloads/isolation/audit.ts";
-import { type WorkloadState, workloadStateOf } from "./workloads/isolation/state.ts";
 import { deployMember } from "./kernel/machines/first-start.ts";
-import { EtcdWorkload } from "./workloads/etcd/workload.ts";
-import { addClients, clientCount } from "./workload-clients.ts";
+import { addClients, clientCount, type Workloads } from "./workload-clients.ts";
 import { drawTiming } from "./kernel/timing.ts";
 import { installPlugins } from "./kernel/machines/plugins.ts";
-import { sharedArchive, archivesOf } from "./checkers/version-archive.ts";
 import { drawFeatures, withFeatures } from "./swarm-features.ts";
-import { protocolAudit, protocolClient } from "./workloads/protocol/workload.ts";
 import type { CheckName } from "./checkers/verdict.ts";
-import { addTenants } from "./workloads/keyspaces/workload.ts";
-import { keyspaceAudit } from "./workloads/keyspaces/audit.ts";
-import { FeedWorkload } from "./workloads/feed/workload.ts";
 import { EncryptedDisk } from "./disk/encrypted-disk.ts";
 import { encryptionChecker } from "./checkers/encryption.ts";
 import { faultLimits } from "./cluster/fault-limits.ts";
-import { clientState } from "./cluster/client-state.ts";
 import { CHECKERS } from "./checkers/registry.ts";
 import { countCoverage } from "./search/count-coverage.ts";
 import { installFaults } from "./faults/fault-event.ts";
 import { countStates } from "./search/novelty.ts";
 import { on } from "./kernel/run-state.ts";
 import { REQUEST_SENT } from "./kernel/events.ts";
-import type { Audit } from "./liveness/phase.ts";
-import type { SwarmFeature } from "./feature-names.ts";
 import { drawRequestPath } from "./service/request-path.ts";
 import { withDrawnVariant } from "./variants.ts";
 
@@ -111,15 +97,12 @@ export const DEFAULT_OPTIONS: Options = {
 };
 
 /** A world at time 0, and what the run needs of it later. */
-export interface Built {
+export interface Built extends Workloads {
   readonly world: World;
   /** The features that are on, and the scenario as they change it. */
-  readonly features: readonly SwarmFeature[];
+  readonly features: readonly string[];
   readonly scenario: Scenario;
   readonly inserts: Inserts;
-  readonly audit: Audit;
-  readonly etcd: EtcdWorkload | undefined;
-  readonly feed: FeedWorkload | undefined;
 }
 
 export function build(written: Scenario, seed: string, drain: Drain, options: Options): Built {
@@ -177,47 +160,16 @@ export function build(written: Scenario, seed: string, drain: Drain, options: Op
     members.push(placementMachine(world, knobs.stores + i, all, i, scenario));
   }
   (world.servers as Machine[]).push(...stores, ...members);
-  const inserts: Inserts = {
-    valueBytes: knobs.valueBytes,
-    thinkUs: scenario.workload.thinkMs * 1000,
-    acknowledged: new Map(),
-    unknown: new Map(),
-  };
-  const bank = scenario.workload.bank > 0 ? bankOf(world) : undefined;
-  const workloadState =
-    scenario.workload.recorded > 0 ? workloadStateOf(world, scenario.workload) : undefined;
-  if (workloadState !== undefined && scenario.workload.collectors > 0)
-    archivesOf(world).versionArchive = sharedArchive(world);
-  addClients(world, scenario, inserts, bank, workloadState);
-  const isProtocol = scenario.workload.protocol !== undefined;
-  if (isProtocol) clients.push(protocolClient(world, world.servers.length, "client1", scenario));
-  const etcd =
-    scenario.workload.etcd === true
-      ? new EtcdWorkload(world, scenario.workload.collectors > 0)
-      : undefined;
-  const { watchers } = scenario.workload;
-  return {
-    world,
-    features,
-    scenario,
-    inserts,
-    etcd,
-    feed: watchers === undefined ? undefined : new FeedWorkload(world, watchers),
-    audit: isProtocol
-      ? protocolAudit(world, nodes - 1, scenario)
-      : auditFor(world, nodes - 1, scenario, bank, workloadState),
-  };
+  return { world, features, scenario, inserts: insertsOf(world), ...addClients(world, scenario) };
 }
 
 /** Sets up everything that listens to the kernel. */
 function installModules(world: World, scenario: Scenario, options: Options): void {
-  const { workload, faults } = scenario;
+  const { faults } = scenario;
   for (const [site, live] of drawSites(world.decisions, scenario)) liveSites(world).set(site, live);
-  const limits = faultLimits(world);
-  limits.fewestReplicas = Math.min(world.knobs.replicas, ...workload.replicaCounts);
-  limits.losesGroups = faults.some((fault) => "regardless" in fault && fault.regardless);
-  clientState(world).isTransactional =
-    workload.bank + workload.recorded > 0 || workload.keyspaces === true;
+  faultLimits(world).losesGroups = faults.some(
+    (fault) => "regardless" in fault && fault.regardless,
+  );
   // The request path would change the timing of a user's program.
   if (scenario.driver === undefined) drawRequestPath(world, scenario.requestPath ?? 0);
   for (const watch of CHECKERS) watch(world);
@@ -228,20 +180,6 @@ function installModules(world: World, scenario: Scenario, options: Options): voi
   if (timeline !== undefined) recordTimeline(world, timeline);
   if (eventLog !== undefined) recordEvents(world, eventLog);
   if (onCall !== undefined) on(world, REQUEST_SENT, (_, request) => onCall(request));
-}
-
-function auditFor(
-  world: World,
-  node: number,
-  { workload }: Scenario,
-  bank: Bank | undefined,
-  workloadState: WorkloadState | undefined,
-): Audit {
-  if (workload.keyspaces === true)
-    return keyspaceAudit(world, node, addTenants(world, workload.thinkMs * 1000));
-  if (bank !== undefined) return bankAudit(world, node, bank);
-  if (workloadState !== undefined) return recordedAudit(world, node, workloadState);
-  return auditOf(world, node, seededDraws(world.decisions, "auditor"));
 }
 
 /** Even good clocks are a little off, and every machine has been up for a while. */

@@ -9,7 +9,6 @@ import { MAX_STORE_LIMIT } from "../engine/placement/policy/settings.ts";
 import type { StoreConfig } from "../engine/store/types.ts";
 import type { Schedule } from "./decisions/schedule.ts";
 import type { Knobs } from "./kernel/knobs.ts";
-import type { SwarmFeature } from "./feature-names.ts";
 
 /** Simulated behaviour, and the lowest feature level whose schedules were saved with it. */
 const FIRST_LEVELS = {
@@ -121,7 +120,7 @@ function oldPlacementConfig(config: PlacementConfig, knobs: Knobs): PlacementCon
 }
 
 /** The features that the swarm drew. */
-export const OLD_FEATURES: readonly SwarmFeature[] = [
+export const OLD_FEATURES: readonly string[] = [
   "GC",
   "snapshots",
   "stale reads",
@@ -134,6 +133,6 @@ export const OLD_FEATURES: readonly SwarmFeature[] = [
   "mixed versions",
 ];
 
-export const drawsFeature = (schedule: Schedule, feature: SwarmFeature): boolean =>
+export const drawsFeature = (schedule: Schedule, feature: string): boolean =>
   !isOldSchedule(schedule) ||
   (levelOf(schedule).featureLevel > BASE_LEVEL && OLD_FEATURES.includes(feature));

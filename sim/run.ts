@@ -8,7 +8,6 @@ import type { Drain, World } from "./kernel/world.ts";
 import type { Scenario, WorkloadDriver } from "./scenario.ts";
 import type { Line, Recording } from "./trace/trace.ts";
 import { build, DEFAULT_OPTIONS } from "./build.ts";
-import { compareAll } from "./checkers/convergence.ts";
 import { checkHistories } from "./checkers/histories.ts";
 import { drawsOf } from "./decisions/decisions.ts";
 import { startDisaster } from "./disasters/disaster.ts";
@@ -27,7 +26,6 @@ import { close, traceText } from "./trace/trace.ts";
 import { checkInserts } from "./workloads/audit.ts";
 import { type Progress, runSafetyPhase } from "./safety-phase.ts";
 import { featureUses, type FeatureUses } from "./swarm-features.ts";
-import { awaitReclamation } from "./workloads/reclamation.ts";
 import { allows } from "../engine/base/features.ts";
 import { awaitBalance } from "./liveness/balance.ts";
 import { startAdministrator } from "./workloads/administrator.ts";
@@ -139,22 +137,19 @@ async function runPhases(
     const latecomer = isScripted ? undefined : drawLatecomer(world, leftOut);
     await recover(world, built.audit, scenario.livenessMs, leftOut, latecomer);
   }
-  if (!over(world) && built.feed !== undefined) await built.feed.finish(scenario.livenessMs);
+  await built.finish("afterRecovery");
   const balances = world.knobs.balances && allows(world.knobs.featureLevel, "scheduling");
   // Waiting for the schedulers to rest would cost more than a short run itself.
   if (!over(world) && balances && scenario.length !== "short") {
     await awaitBalance(world, scenario.livenessMs);
     if (!over(world)) admin?.finish();
   }
-  if (!over(world) && built.etcd !== undefined) await built.etcd.finish(scenario.livenessMs);
+  await built.finish("afterBalance");
   options.onChecks?.();
   let undecided = 0;
   if (!over(world)) checkInserts(world, built.audit, built.inserts);
   if (!over(world)) emit(world, RUN_CONVERGED);
-  if (!over(world) && scenario.workload.churn !== undefined) {
-    await awaitReclamation(world, built.audit.client);
-    if (!over(world)) compareAll(world);
-  }
+  await built.finish("afterChecks");
   if (!over(world)) undecided = checkHistories(world).undecided;
   if (!over(world)) await awaitRelease(world);
   if (!over(world)) await awaitSpaceBound(world);

@@ -9,7 +9,6 @@ import type { Plugins } from "./kernel/machines/plugins.ts";
 import type { Workload } from "./workloads/spec.ts";
 import type { Knobs } from "./kernel/knobs.ts";
 import type { Fault } from "./faults/fault-event.ts";
-import type { SwarmFeature } from "./feature-names.ts";
 
 export interface Scenario {
   /** What it is called on the command line. */
@@ -40,7 +39,7 @@ export interface Scenario {
   /** Whether seeds draw the limits and periods of `small-limits.ts`. */
   readonly hasSmallLimits?: boolean;
   /** Features that each seed switches on or off independently. */
-  readonly features?: readonly SwarmFeature[];
+  readonly features?: readonly string[];
   /** The chances of the features that add clients or faults are divided by it. */
   readonly featureRarity?: number;
   /**

@@ -5,7 +5,6 @@
  */
 import type { RunResult } from "../run.ts";
 import type { FeatureUses } from "../swarm-features.ts";
-import { SWARM_FEATURES } from "../feature-names.ts";
 
 /** By name, how often. Only what has happened is in it. */
 export type Tally = readonly (readonly [name: string, times: number])[];
@@ -49,7 +48,7 @@ export function partOf(sum: ReadonlyMap<string, number>, kind: string): [string,
 export const featureTally = (uses: FeatureUses): Tally =>
   [
     ...Object.entries(uses).map(([name, use]) => `feature/${name}/${use}`),
-    ...pairsOf(SWARM_FEATURES.filter((name) => uses[name] === "happened")).map(
+    ...pairsOf(Object.keys(uses).filter((name) => uses[name] === "happened")).map(
       (pair) => `feature/${pair}/happened`,
     ),
   ].map((name) => [name, 1]);

@@ -17,6 +17,8 @@ interface ClientState {
   nextOrder: number;
   /** Whether the clients use transactions, rather than raw keys. */
   isTransactional: boolean;
+  /** Draws a key of the bank or of the recorded transactions, if the run has either. */
+  transactionalKeys?: SplitKeys["draw"];
   /** Undefined if the workload splits no regions. */
   splitKeys: SplitKeys | undefined;
   /** If set, a call without a response is given up this early during the faults. */

@@ -35,7 +35,7 @@ export function drawsRestore({ decisions, knobs }: World, scenario: Scenario): b
   if (!allows(knobs.featureLevel, "directory_marks")) return false;
   // A test or a user's file may have added clients that depend on what a restore forgets.
   const { workload, driver } = scenario;
-  if (driver !== undefined || workload.collectors + workload.recorded + workload.bank > 0)
+  if (driver !== undefined || workload.collectors || workload.recorded || workload.bank)
     return false;
   const drawn = chance(seededDraws(decisions, `knob/${SETTING}`), CHANCE);
   return settle(decisions, SETTING, drawn, false);

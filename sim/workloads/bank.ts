@@ -17,7 +17,7 @@ import {
   settleTransfer,
   type Transfer,
 } from "../checkers/transfers.ts";
-import { violated } from "../checkers/verdict.ts";
+import { violated, passed } from "../checkers/verdict.ts";
 import type { Client, World } from "../kernel/world.ts";
 import { decide, pickKey, pickNamed } from "../decisions/choices.ts";
 import { seededDraws } from "../decisions/decisions.ts";
@@ -36,6 +36,11 @@ import {
   PATIENCE,
   readerOf,
 } from "./library.ts";
+import { clearLocks, untilItSucceeds, untilItWorks } from "./leftovers.ts";
+import { probeRegions } from "./probes.ts";
+import type { Audit } from "../liveness/phase.ts";
+import type { ClientContext, Counts, WorkloadDefinition } from "./definition.ts";
+import { perRun } from "../kernel/run-state.ts";
 import { clientState } from "../cluster/client-state.ts";
 
 /** What all clients of the bank share. */
@@ -55,21 +60,26 @@ const RETRY_MS = 200;
 /** Some transactions think for longer than locks live. */
 const LONG_THOUGHT_MS = 5000;
 
-export function bankOf(world: World): Bank {
+const bankOf = perRun((world): Bank => {
   const random = seededDraws(world.decisions, "bank");
   const ledger: Ledger = { accounts: world.knobs.slots, transfers: new Map(), acknowledged: [] };
-  return { ledger, mix: mixOf(random), boundMs: boundOf(random) };
-}
+  const bank = { ledger, mix: mixOf(random), boundMs: boundOf(random) };
+  clientState(world).isTransactional = true;
+  clientState(world).transactionalKeys = (draws) => bankBorder(bank, draws);
+  return bank;
+});
 
 export const accountKey = (account: number): string => `bank/${String(account).padStart(3, "0")}`;
 
-export function bankClient(
-  world: World,
-  node: number,
-  name: string,
-  bank: Bank,
-  thinkUs: number,
-): Client {
+/** It has transactions, so the scenario must have no raw clients on shared keys. */
+export const BANK: WorkloadDefinition<Counts<"bank">> = {
+  count: ({ bank = 0 }) => bank,
+  client: bankClient,
+  audit: bankAudit,
+};
+
+function bankClient({ world, node, name, thinkUs }: ClientContext): Client {
+  const bank = bankOf(world);
   return asyncClient(world, node, name, async (ports, operate) => {
     const { txn } = libraryOf(world, boundedCommits(ports, bank.boundMs));
     if (!(await openBank(world, ports, txn, bank.ledger))) return;
@@ -276,4 +286,39 @@ const amountOf = (value: Uint8Array | undefined): number =>
 export function bankBorder({ ledger }: Bank, random: Random): Key {
   const account = accountKey(below(random, ledger.accounts));
   return (chance(random, 300_000) ? `${account}/client3` : account) as Key;
+}
+
+/**
+ * The last client of a run of the bank: clears away what locks are left, writes to every account,
+ * reads everything, has every region commit, and finds no lock behind.
+ */
+function bankAudit({ world, node, name }: ClientContext): Audit {
+  const { ledger } = bankOf(world);
+  const client = asyncClient(world, node, name, async (ports) => {
+    const library = libraryOf(world, ports);
+    const { cluster, txn } = library;
+    const body = async (transaction: Transaction): Promise<void> => {
+      for (let account = 0; account < ledger.accounts; account++) {
+        const key = accountKey(account);
+        const value = await transaction.get(key, PATIENCE);
+        if (value !== undefined) await transaction.put(key, value);
+      }
+    };
+    audit.doing = "opens the bank";
+    await openBank(world, ports, txn, ledger);
+    await clearLocks(world, ports, cluster, audit);
+    audit.doing = "writes to every account";
+    await untilItSucceeds(ports, () => txn.transaction(body));
+    audit.doing = "reads every entry";
+    await untilItWorks(ports, async () => {
+      const how = { whole: true, from: {}, at: undefined };
+      return (await look(world, txn, ledger, name, how)) !== undefined;
+    });
+    await probeRegions(world, ports, library, audit);
+    await clearLocks(world, ports, cluster, audit);
+    passed(world, "leftover locks");
+    audit.done = true;
+  });
+  const audit: Audit = { client, doing: "starts", done: false, seen: new Map() };
+  return audit;
 }

@@ -6,15 +6,18 @@ import { Cluster } from "../../engine/client/cluster.ts";
 import { RawClient } from "../../engine/client/raw-client.ts";
 import type { TxnClient } from "../../engine/client/txn-client.ts";
 import { passed, violated } from "../checkers/verdict.ts";
-import type { Client, World } from "../kernel/world.ts";
+import type { Client } from "../kernel/world.ts";
 import { between, chance, pick, type Random } from "../random.ts";
 import { asyncClient } from "./async-client.ts";
 import { countOutcome } from "../checkers/history.ts";
 import { failureOf, libraryOf, PATIENCE } from "./library.ts";
 import { valueBytes } from "./value.ts";
 import { endpointsOf } from "../kernel/endpoints.ts";
+import type { ClientContext, WorkloadDefinition } from "./definition.ts";
+import { compareAll } from "../checkers/convergence.ts";
+import { awaitReclamation } from "./reclamation.ts";
 
-export type ChurnKind = "raw" | "transactional";
+type Params = { readonly churn?: "raw" | "transactional" };
 
 export interface BatchApi {
   put(keys: readonly string[], value: Uint8Array): Promise<void>;
@@ -27,14 +30,18 @@ const VALUE_BYTES: readonly number[] = [20, 1000, 3000];
 const THINK_US = 100_000;
 const TIMEOUT = { timeoutMs: PATIENCE.timeoutMs };
 
-/** Mostly writes until `growUntilUs`, and only removes and reads afterwards. */
-export function churnClient(
-  world: World,
-  node: number,
-  name: string,
-  kind: ChurnKind,
-  growUntilUs: number,
-): Client {
+export const CHURN: WorkloadDefinition<Params> = {
+  count: ({ churn }) => Number(churn !== undefined),
+  client: churnClient,
+  async afterChecks({ world }, auditor) {
+    await awaitReclamation(world, auditor);
+    if (world.checks.violation === undefined && world.phase !== "over") compareAll(world);
+  },
+};
+
+/** Mostly writes in the first half of the faults, and only removes and reads afterwards. */
+function churnClient({ world, node, name, workload, safetyMs }: ClientContext<Params>): Client {
+  const [kind, growUntilUs] = [workload.churn, (safetyMs / 2) * 1000];
   return asyncClient(world, node, name, async (ports, operate) => {
     const api =
       kind === "raw"

@@ -16,17 +16,34 @@ import { ClientError } from "../../engine/client/errors.ts";
 import { type GcWorker, runGcWorker } from "../../engine/client/gc-worker.ts";
 import { Ending } from "../../engine/client/signals.ts";
 import { runsCollector, collectorScopes } from "../../engine/placement/index.ts";
+import type { ClientContext, Counts, WorkloadDefinition } from "./definition.ts";
+import { archivesOf } from "../checkers/version-archive.ts";
+import { coverageOf } from "../coverage-points.ts";
 
 const MAX_ROUNDS_PER_LIFE_TIME = 40;
 
-export function collectorClient(
-  world: World,
-  node: number,
-  name: string,
-  lifeTimesMs: readonly number[],
-): Client {
+/** Each collector keeps versions for one of `lifeTimesMs`. */
+type Params = Counts<"collectors"> & { readonly lifeTimesMs?: readonly number[] };
+
+export const COLLECTORS: WorkloadDefinition<Params> = {
+  count: ({ collectors = 0 }) => collectors,
+  client: collectorClient,
+  features: {
+    GC: {
+      chance: 500_000,
+      enable: { collectors: 1 },
+      // Only the audit of recorded transactions can tell which versions were removed.
+      happened: (world) =>
+        coverageOf(world).has(
+          archivesOf(world).versionArchive ? "old version removed" : "garbage collected",
+        ),
+    },
+  },
+};
+
+function collectorClient({ world, node, name, workload }: ClientContext<Params>): Client {
   const random = seededDraws(world.decisions, `client/${name}`);
-  const lifeTimeMs = pick(random, lifeTimesMs);
+  const lifeTimeMs = pick(random, workload.lifeTimesMs ?? []);
   const plan: CollectionPlan = {
     lifeTimeMs,
     intervalMs: Math.max(lifeTimeMs / MAX_ROUNDS_PER_LIFE_TIME, pick(random, [100, 500, 2000])),

@@ -28,6 +28,7 @@ import { countOutcome } from "../checkers/history.ts";
 import { failureOf, libraryOf, type Mix, mixOf, modeOf, PATIENCE } from "./library.ts";
 import { tidbPrefix } from "../cluster/keyspaces.ts";
 import { holdGc } from "./gc-hold.ts";
+import type { ClientContext, Counts, WorkloadDefinition } from "./definition.ts";
 
 /** What all keys held at a timestamp, as it was read. */
 interface Moment {
@@ -74,13 +75,14 @@ export const flashbackRange = (
 const keyOf = (world: World, name: string, i: number): string =>
   `${flashbackRange(world, name).start}${i}`;
 
-export function flashbackClient(
-  world: World,
-  node: number,
-  name: string,
-  thinkUs: number,
-  hasGc: boolean,
-): Client {
+export const FLASHBACK: WorkloadDefinition<Counts<"flashbackUsers" | "collectors">> = {
+  count: ({ flashbackUsers = 0 }) => flashbackUsers,
+  client: flashbackClient,
+  features: { flashback: { enable: { flashbackUsers: 1 }, happened: /^rewind$/ } },
+};
+
+function flashbackClient(context: ClientContext<Counts<"collectors">>): Client {
+  const { world, node, name, thinkUs, workload } = context;
   const mix = mixOf(seededDraws(world.decisions, `client/${name}`));
   return asyncClient(world, node, name, async (ports, operate) => {
     const keys = Array.from({ length: KEYS }, (_, i) => keyOf(world, name, i));
@@ -89,7 +91,7 @@ export function flashbackClient(
       name,
       ports,
       mix,
-      hasGc,
+      hasGc: Boolean(workload.collectors),
       keys,
       ...libraryOf(world, ports),
       random: MEDIAN,

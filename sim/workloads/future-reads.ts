@@ -2,7 +2,6 @@
  * A client that reads at timestamps the oracle never issued. It may be rejected or answered, but
  * must not affect other clients.
  */
-import type { Key } from "../../engine/base/bytes.ts";
 import {
   MAX_TIMESTAMP,
   composeTimestamp,
@@ -11,11 +10,14 @@ import {
 } from "../../engine/base/timestamp.ts";
 import { LockResolver } from "../../engine/client/resolver.ts";
 import { Snapshot } from "../../engine/client/snapshot.ts";
-import type { Client, World } from "../kernel/world.ts";
-import { pick, type Random } from "../random.ts";
+import type { Client } from "../kernel/world.ts";
+import { pick } from "../random.ts";
 import { asyncClient } from "./async-client.ts";
 import { countOutcome } from "../checkers/history.ts";
 import { failureOf, libraryOf, PATIENCE, readerOf } from "./library.ts";
+import type { ClientContext, Counts, WorkloadDefinition } from "./definition.ts";
+import { assert } from "../../engine/base/assert.ts";
+import { clientState } from "../cluster/client-state.ts";
 
 const MINUTE_MS = 60_000;
 /** Beyond `max-drift` and any injected clock step. */
@@ -26,13 +28,14 @@ const NEAR_MS: readonly number[] = [1, 20, 90, 500, 50_000];
 const ABSURD: readonly bigint[] = [1n << 63n, MAX_TIMESTAMP - 1n];
 const THINK_US = 700_000;
 
-/** Reads keys that `draw` gives. */
-export function strayClient(
-  world: World,
-  node: number,
-  name: string,
-  draw: (random: Random) => Key,
-): Client {
+export const FUTURE_READS: WorkloadDefinition<Counts<"futureReaders">> = {
+  count: ({ futureReaders = 0 }) => futureReaders,
+  client: strayClient,
+};
+
+function strayClient({ world, node, name }: ClientContext): Client {
+  const draw = clientState(world).transactionalKeys;
+  assert(draw !== undefined, "future reads need the bank or recorded transactions");
   return asyncClient(world, node, name, async (ports, operate) => {
     const { txn, cluster } = libraryOf(world, ports);
     const resolver = new LockResolver(cluster);

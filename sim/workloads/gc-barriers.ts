@@ -4,17 +4,29 @@
  */
 import type { Timestamp } from "../../engine/base/timestamp.ts";
 import { passed, violated } from "../checkers/verdict.ts";
-import type { Client, World } from "../kernel/world.ts";
+import type { Client } from "../kernel/world.ts";
 import { pickWeighted, type Random } from "../random.ts";
 import { asyncClient } from "./async-client.ts";
 import { CounterKeys } from "./counter-keys.ts";
 import { holdGc } from "./gc-hold.ts";
 import { countOutcome } from "../checkers/history.ts";
 import { failureOf, libraryOf, PATIENCE, readerOf } from "./library.ts";
+import type { ClientContext, Counts, WorkloadDefinition } from "./definition.ts";
 
 const THINK_US = 300_000;
 
-export function barrierClient(world: World, node: number, name: string): Client {
+export const GC_BARRIERS: WorkloadDefinition<Counts<"barrierHolders" | "collectors">> = {
+  count: ({ barrierHolders = 0 }) => barrierHolders,
+  client: barrierClient,
+  features: {
+    "GC barriers": {
+      enable: { barrierHolders: 1, collectors: 1 },
+      happened: /^read at a barrier$/,
+    },
+  },
+};
+
+function barrierClient({ world, node, name }: ClientContext): Client {
   return asyncClient(world, node, name, async (ports, operate) => {
     const { cluster, txn } = libraryOf(world, ports);
     const counters = new CounterKeys(world, name, txn);

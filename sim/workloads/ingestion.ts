@@ -19,6 +19,7 @@ import { ImportCalls, type Target } from "./import-calls.ts";
 import { failureOf, type Library, libraryOf, PATIENCE } from "./library.ts";
 import { holdGc } from "./gc-hold.ts";
 import { tidbPrefix } from "../cluster/keyspaces.ts";
+import type { ClientContext, Counts, WorkloadDefinition } from "./definition.ts";
 
 const KEYS = 24;
 /** Values above 255 bytes are stored outside the write record. */
@@ -38,16 +39,30 @@ interface Version {
   readonly value: string | undefined;
 }
 
-export function ingestionClient(
-  world: World,
-  node: number,
-  name: string,
-  thinkUs: number,
-  hasGc: boolean,
-): Client {
+const MIN_THINK_US = 150_000;
+
+export const INGESTION: WorkloadDefinition<Counts<"importers" | "collectors">> = {
+  count: ({ importers = 0 }) => importers,
+  client: ingestionClient,
+  features: {
+    ingestion: {
+      chance: 500_000,
+      enable: { importers: 1 },
+      happened: (world) =>
+        [...transactionAuthors(world).values()].some(
+          ({ isIngestion, writes, told }) =>
+            isIngestion === true && writes.size > 0 && told.type === "committed",
+        ),
+    },
+  },
+};
+
+function ingestionClient(context: ClientContext<Counts<"collectors">>): Client {
+  const { world, node, name, thinkUs, workload } = context;
+  const hasGc = Boolean(workload.collectors);
   return asyncClient(world, node, name, async (ports, operate) => {
     const importer = new Importer(world, node, name, libraryOf(world, ports), hasGc);
-    await operate(thinkUs, async (random) => {
+    await operate(Math.max(thinkUs, MIN_THINK_US), async (random) => {
       const drawn = pickNamed<(typeof KINDS)[number][1]>(random, "kind", KINDS, (kind) => kind);
       const kind = importer.pending === undefined ? drawn : "ingest";
       const failure = await failureOf(importer[kind](random));

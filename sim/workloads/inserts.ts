@@ -10,11 +10,11 @@ import { countOutcome, freshValue, historyOf } from "../checkers/history.ts";
 import * as requests from "./requests.ts";
 import { type Pacing, pacingOf } from "./pacing.ts";
 import { begin, onAnswer, onPause, sessionOf } from "./session.ts";
+import type { ClientContext, Counts, WorkloadDefinition } from "./definition.ts";
+import { type PerRun, perRun } from "../kernel/run-state.ts";
 
 /** What all clients of one workload share. */
 export interface Inserts {
-  readonly valueBytes: number;
-  readonly thinkUs: number;
   /** Acknowledged keys with their values. Mutable. */
   readonly acknowledged: Map<Key, number>;
   /** Values of puts whose outcome is unknown. Mutable. */
@@ -31,11 +31,21 @@ interface State {
   readonly pacing: Pacing;
 }
 
-export function insertClient(world: World, node: number, name: string, shared: Inserts): Client {
+export const insertsOf: PerRun<Inserts> = perRun(() => ({
+  acknowledged: new Map(),
+  unknown: new Map(),
+}));
+
+export const INSERTS: WorkloadDefinition<Counts<"inserts">> = {
+  count: ({ inserts = 0 }) => inserts,
+  client: insertClient,
+};
+
+function insertClient({ world, node, name, thinkUs }: ClientContext): Client {
   const pacing = pacingOf(
     world,
     () => client,
-    shared.thinkUs,
+    thinkUs,
     (operation) => insert(state, operation),
   );
   const client: Client = {
@@ -49,7 +59,7 @@ export function insertClient(world: World, node: number, name: string, shared: I
     answered: (tag: number, outcome: Outcome) => void onAnswer(session, tag, outcome),
   };
   const session = sessionOf(world, () => client);
-  const state: State = { world, shared, session, client, pacing };
+  const state: State = { world, shared: insertsOf(world), session, client, pacing };
   return client;
 }
 
@@ -64,7 +74,7 @@ function insert(state: State, { number, way }: Operation): void {
     writes: true,
     anyReplica: false,
     prepare: (_region, context) =>
-      requests.single("put", key, context, value, 0, shared.valueBytes),
+      requests.single("put", key, context, value, 0, world.knobs.valueBytes),
     done(result) {
       countOutcome(world, client.name, "insert", result.type === "reply" ? "ok" : result.type);
       const isKept = result.type === "reply" && shared.mayBeLost?.(key, beganUs) !== true;

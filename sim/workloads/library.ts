@@ -10,7 +10,6 @@ import { pickNamed } from "../decisions/choices.ts";
 import type { World } from "../kernel/world.ts";
 import { pick, pickWeighted, type Random } from "../random.ts";
 import { endpointsOf } from "../kernel/endpoints.ts";
-import type { Workload } from "./spec.ts";
 import { withCommitChecks } from "../checkers/client/commit-protocol.ts";
 
 /** One way of running a transaction. */
@@ -42,7 +41,10 @@ const READERS: Readers = [
   [3, { staleRead: true }],
 ];
 
-export const readersOf = ({ staleReads = true, followerReads = true }: Workload): Readers =>
+/** False keeps clients from that kind of read. */
+export type ReadParams = { readonly staleReads?: boolean; readonly followerReads?: boolean };
+
+export const readersOf = ({ staleReads = true, followerReads = true }: ReadParams): Readers =>
   READERS.filter(
     ([, { staleRead, replicaRead }]) =>
       (staleReads || staleRead !== true) && (followerReads || replicaRead === undefined),

@@ -8,12 +8,13 @@ import { Backoff } from "../../engine/client/backoff.ts";
 import { Cluster } from "../../engine/client/cluster.ts";
 import { RawClient } from "../../engine/client/raw-client.ts";
 import { RawScanRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
-import type { Client, World } from "../kernel/world.ts";
+import type { Client } from "../kernel/world.ts";
 import { asyncClient } from "./async-client.ts";
 import { countOutcome } from "../checkers/history.ts";
 import { failureOf, PATIENCE } from "./library.ts";
 import { valueBytes } from "./value.ts";
 import { endpointsOf } from "../kernel/endpoints.ts";
+import type { ClientContext, WorkloadDefinition } from "./definition.ts";
 
 const VALUES = 12;
 const VALUE_BYTES = 2000;
@@ -21,7 +22,12 @@ const PAGE = { startKey: "large/" as Key, endKey: "large0" as Key, limit: VALUES
 const CLOCK_ERROR_MS = 5 * 3_600_000;
 const THINK_US = 500_000;
 
-export function limitsClient(world: World, node: number, name: string): Client {
+export const LIMITS: WorkloadDefinition<{ readonly limits?: boolean }> = {
+  count: ({ limits = false }) => Number(limits),
+  client: limitsClient,
+};
+
+function limitsClient({ world, node, name }: ClientContext): Client {
   return asyncClient(world, node, name, async (ports, operate) => {
     const cluster = new Cluster(ports, endpointsOf(world), "raw");
     const { timeoutMs } = PATIENCE;

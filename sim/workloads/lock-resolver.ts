@@ -14,19 +14,25 @@ import {
   ResolveLockRequest,
   TxnInfo,
 } from "../../engine/protocol/gen/kvrpcpb.ts";
-import type { Client, World } from "../kernel/world.ts";
+import type { Client } from "../kernel/world.ts";
 import { seededDraws } from "../decisions/decisions.ts";
 import { pick } from "../random.ts";
 import { asyncClient } from "./async-client.ts";
 import { countOutcome } from "../checkers/history.ts";
 import { locksOf } from "./leftovers.ts";
 import { failureOf, libraryOf, PATIENCE } from "./library.ts";
+import type { ClientContext, Counts, WorkloadDefinition } from "./definition.ts";
 
 /** Mean interval. A lock scan also delays commits. */
 const EVERY_MS = [300, 2000, 10_000];
 const REPEATABLE = { timeoutMs: PATIENCE.timeoutMs, repeatable: true } as const;
 
-export function lockResolverClient(world: World, node: number, name: string): Client {
+export const LOCK_RESOLVERS: WorkloadDefinition<Counts<"lockResolvers">> = {
+  count: ({ lockResolvers = 0 }) => lockResolvers,
+  client: lockResolverClient,
+};
+
+function lockResolverClient({ world, node, name }: ClientContext): Client {
   const everyMs = pick(seededDraws(world.decisions, `client/${name}`), EVERY_MS);
   return asyncClient(world, node, name, async (ports, operate) => {
     const { cluster } = libraryOf(world, ports);

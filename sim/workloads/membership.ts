@@ -5,22 +5,33 @@
 import { Cluster } from "../../engine/protocol/gen/metapb.ts";
 import { PutClusterConfigRequest } from "../../engine/protocol/gen/pdpb.ts";
 import { decide } from "../decisions/choices.ts";
-import type { Client, World } from "../kernel/world.ts";
+import type { Client } from "../kernel/world.ts";
 import { pick } from "../random.ts";
 import { narrate } from "../trace/trace.ts";
 import { countOutcome } from "../checkers/history.ts";
 import { placementClient } from "./placement-client.ts";
+import type { ClientContext, WorkloadDefinition } from "./definition.ts";
+import { faultLimits } from "../cluster/fault-limits.ts";
 
-export function membershipClient(
-  world: World,
-  node: number,
-  name: string,
-  options: { readonly counts: readonly number[]; readonly thinkUs: number },
-): Client {
+const THINK_US = 3_000_000;
+
+/** The counts between which the operator switches. */
+type Params = { readonly replicaCounts?: readonly number[] };
+
+export const MEMBERSHIP: WorkloadDefinition<Params> = {
+  count: ({ replicaCounts = [] }) => Number(replicaCounts.length > 0),
+  client: membershipClient,
+};
+
+function membershipClient({ world, node, name, workload }: ClientContext<Params>): Client {
+  const { replicaCounts = [] } = workload;
+  const { replicas, hosts, stores } = world.knobs;
+  faultLimits(world).fewestReplicas = Math.min(replicas, ...replicaCounts);
+  const counts = replicaCounts.filter((count) => count <= (hosts || stores));
   let wanted = 0;
-  return placementClient(world, node, name, options.thinkUs, {
+  return placementClient(world, node, name, THINK_US, {
     ask(header, random) {
-      wanted = decide(random, "count", pick(random, options.counts));
+      wanted = decide(random, "count", pick(random, counts));
       const cluster = Cluster.make({ maxPeerCount: wanted });
       return {
         method: "PutClusterConfig",

@@ -24,8 +24,10 @@ import { serviceOf } from "../kernel/request-path.ts";
 import { usersOf } from "../service/users.ts";
 import { Ending } from "../../engine/client/signals.ts";
 import { boundaryCall } from "./grant-boundaries.ts";
+import type { WorkloadDefinition } from "./definition.ts";
+import { perRun } from "../kernel/run-state.ts";
 
-export const USERS: readonly string[] = ["alice", "bob"];
+const USERS: readonly string[] = ["alice", "bob"];
 
 const SHARED = ["a", "c", "e"];
 const THINK_US = 150_000;
@@ -43,18 +45,21 @@ type Operation = readonly [name: string, run: (random: Random, number: number) =
 
 const prefixOf = (world: World, area: string): Key => `${tidbPrefix(world)}acl/${area}/` as Key;
 
-export function addUsers(
-  world: World,
-  add: (make: (node: number, name: string) => Client) => void,
-): void {
-  const users = { world, checker: usePermissions(world), libraries: new Map() };
-  for (const user of USERS) {
-    add((node, name) => {
-      usersOf(world).set(node, checkedUser(world, users.checker, user));
-      return userClient(users, node, name, user);
-    });
-  }
-}
+const sharedUsers = perRun((world): Users => ({
+  world,
+  checker: usePermissions(world),
+  libraries: new Map(),
+}));
+
+export const PERMISSIONS: WorkloadDefinition<{ readonly users?: boolean }> = {
+  count: ({ users }) => (users === true ? USERS.length : 0),
+  client({ world, node, name, index }) {
+    const [users, user] = [sharedUsers(world), USERS[index]!];
+    usersOf(world).set(node, checkedUser(world, users.checker, user));
+    return userClient(users, node, name, user);
+  },
+  features: { permissions: { enable: { users: true }, happened: "permissions" } },
+};
 
 function userClient(users: Users, node: number, name: string, user: string): Client {
   const { world, checker } = users;

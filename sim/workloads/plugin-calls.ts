@@ -10,7 +10,7 @@ import type { LoadedPlugin, PluginCall } from "../../engine/plugin/types.ts";
 import { SplitRegionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { passed, violated } from "../checkers/verdict.ts";
 import { pickNamed } from "../decisions/choices.ts";
-import type { Client, World } from "../kernel/world.ts";
+import type { Client } from "../kernel/world.ts";
 import { between, pick, type Random, sample } from "../random.ts";
 import { asyncClient } from "./async-client.ts";
 import { countOutcome } from "../checkers/history.ts";
@@ -18,6 +18,7 @@ import { failureOf, PATIENCE } from "./library.ts";
 import { valueBytes, valueId } from "./value.ts";
 import { installPlugins } from "../kernel/machines/plugins.ts";
 import { endpointsOf } from "../kernel/endpoints.ts";
+import type { ClientContext, Counts, WorkloadDefinition } from "./definition.ts";
 
 const KINDS = [
   [6, "increment"],
@@ -58,7 +59,20 @@ async function run({ ranges, data, storage }: PluginCall): Promise<string> {
   return listed;
 }
 
-export function pluginClient(world: World, node: number, name: string, thinkUs: number): Client {
+export const PLUGINS: WorkloadDefinition<Counts<"pluginUsers">> = {
+  count: ({ pluginUsers = 0 }) => pluginUsers,
+  client: pluginClient,
+  features: {
+    plugins: {
+      enable: { pluginUsers: 1 },
+      // Its client splits at raw keys. Transactional clients cannot decode raw boundaries.
+      knobs: { rawBorders: false },
+      happened: /^plugin: (increment|put and list)$/,
+    },
+  },
+};
+
+function pluginClient({ world, node, name, thinkUs }: ClientContext): Client {
   for (const store of world.stores) installPlugins(store, new Map([["counters", COUNTERS_PLUGIN]]));
   return asyncClient(world, node, name, async (ports, operate) => {
     const cluster = new Cluster(ports, endpointsOf(world), "raw");

@@ -7,21 +7,27 @@ import type { Client } from "../kernel/world.ts";
 import { narrate } from "../trace/trace.ts";
 import { asyncClient } from "./async-client.ts";
 import { countOutcome } from "../checkers/history.ts";
-import type { WorkloadState } from "./isolation/state.ts";
+import { recordedState } from "./isolation/client.ts";
+import type { RecordedParams, WorkloadState } from "./isolation/state.ts";
 import { failureOf, libraryOf, PATIENCE } from "./library.ts";
 import { isLearner } from "../../engine/placement/catalog/peer.ts";
 import { replicasOf } from "../cluster/replicas.ts";
+import type { ClientContext, WorkloadDefinition } from "./definition.ts";
 
 const BATCH = 32;
 const THINK_US = 400_000;
 
-export function presplitClient(
-  node: number,
-  name: string,
-  state: WorkloadState,
-  regions: number,
-): Client {
-  const { world } = state;
+type Params = RecordedParams & { readonly regions?: number };
+
+export const PRESPLIT: WorkloadDefinition<Params> = {
+  count: ({ regions }) => Number(regions !== undefined),
+  client: presplitClient,
+};
+
+function presplitClient(context: ClientContext<Params>): Client {
+  const { world, node, name } = context;
+  const { regions = 1 } = context.workload;
+  const state = recordedState(context);
   const borders = bordersOf(state, regions - 1);
   // Splitting the first region while it has one peer would cost hundreds of snapshots.
   const isReplicated = (): boolean =>

@@ -6,13 +6,14 @@ import { keyFromBytes } from "../../engine/base/bytes.ts";
 import { Cluster } from "../../engine/client/cluster.ts";
 import { RawClient } from "../../engine/client/raw-client.ts";
 import { passed, violated } from "../checkers/verdict.ts";
-import type { Client, World } from "../kernel/world.ts";
+import type { Client } from "../kernel/world.ts";
 import { chance } from "../random.ts";
 import { asyncClient } from "./async-client.ts";
 import { countOutcome } from "../checkers/history.ts";
 import { failureOf, PATIENCE } from "./library.ts";
 import { valueBytes } from "./value.ts";
 import { endpointsOf } from "../kernel/endpoints.ts";
+import type { ClientContext, WorkloadDefinition } from "./definition.ts";
 
 const JOBS = 2500;
 const KEPT_JOBS = 3;
@@ -20,7 +21,12 @@ const POLLS_PER_FILL = 20;
 const THINK_US = 100_000;
 const TIMEOUT = { timeoutMs: PATIENCE.timeoutMs };
 
-export function queueClient(world: World, node: number, name: string): Client {
+export const QUEUE: WorkloadDefinition<{ readonly queue?: boolean }> = {
+  count: ({ queue = false }) => Number(queue),
+  client: queueClient,
+};
+
+function queueClient({ world, node, name }: ClientContext): Client {
   return asyncClient(world, node, name, async (ports, operate) => {
     const raw = new RawClient(new Cluster(ports, endpointsOf(world), "raw"));
     const jobs = Array.from({ length: JOBS }, (_, i) => `q${String(i).padStart(4, "0")}`);

@@ -7,12 +7,13 @@ import { Cluster } from "../../engine/client/cluster.ts";
 import type { Ports } from "../../engine/client/ports.ts";
 import { RawClient } from "../../engine/client/raw-client.ts";
 import { passed, violated } from "../checkers/verdict.ts";
-import type { Client, World } from "../kernel/world.ts";
+import type { Client } from "../kernel/world.ts";
 import { below, between, chance, pick, type Random } from "../random.ts";
 import { asyncClient } from "./async-client.ts";
 import { countOutcome } from "../checkers/history.ts";
 import { failureOf, PATIENCE } from "./library.ts";
 import { endpointsOf } from "../kernel/endpoints.ts";
+import type { ClientContext, Counts, WorkloadDefinition } from "./definition.ts";
 
 const KEYS = 8;
 const THINK_US = 300_000;
@@ -24,7 +25,13 @@ interface Batch {
   readonly keys: readonly string[];
 }
 
-export function rangeDeleteClient(world: World, node: number, name: string): Client {
+export const RANGE_DELETES: WorkloadDefinition<Counts<"rangeDeleters">> = {
+  count: ({ rangeDeleters = 0 }) => rangeDeleters,
+  client: rangeDeleteClient,
+  features: { "range deletion": { enable: { rangeDeleters: 1 }, happened: /^delete ranges$/ } },
+};
+
+function rangeDeleteClient({ world, node, name }: ClientContext): Client {
   return asyncClient(world, node, name, async (ports, operate) => {
     let unanswered = 0;
     const tikv: Ports["transport"]["tikv"] = async (address, call, options) => {

@@ -9,12 +9,13 @@ import { ClientError } from "../../engine/client/errors.ts";
 import { keyFailure } from "../../engine/client/key-errors.ts";
 import { GetRequest, MvccGetByKeyRequest, Op } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { passed, violated } from "../checkers/verdict.ts";
-import type { Client, World } from "../kernel/world.ts";
+import type { Client } from "../kernel/world.ts";
 import { pick, type Random } from "../random.ts";
 import { asyncClient } from "./async-client.ts";
 import { CounterKeys, numberIn } from "./counter-keys.ts";
 import { countOutcome } from "../checkers/history.ts";
 import { failureOf, libraryOf, PATIENCE, readerOf } from "./library.ts";
+import type { ClientContext, Counts, WorkloadDefinition } from "./definition.ts";
 
 const THINK_US = 300_000;
 /** TiDB's point gets outside a transaction read at this timestamp. */
@@ -22,7 +23,15 @@ const MAX_TS = 2n ** 64n - 1n;
 
 type Read = readonly [name: string, run: (random: Random) => Promise<readonly number[]>];
 
-export function rareReadClient(world: World, node: number, name: string): Client {
+export const RARE_READS: WorkloadDefinition<Counts<"rareReaders">> = {
+  count: ({ rareReaders = 0 }) => rareReaders,
+  client: rareReadClient,
+  features: {
+    "rare reads": { enable: { rareReaders: 1 }, happened: /^rare read: (latest|MVCC) get$/ },
+  },
+};
+
+function rareReadClient({ world, node, name }: ClientContext): Client {
   return asyncClient(world, node, name, async (ports, operate) => {
     const { cluster, txn } = libraryOf(world, ports);
     const counters = new CounterKeys(world, name, txn);

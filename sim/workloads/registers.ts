@@ -23,19 +23,27 @@ import * as requests from "./requests.ts";
 import { countOutcome, freshValue, invoke } from "../checkers/history.ts";
 import { type Pacing, pacingOf } from "./pacing.ts";
 import { begin, onAnswer, onPause, sessionOf } from "./session.ts";
-import type { Kind } from "./spec.ts";
 import { clientState } from "../cluster/client-state.ts";
+import {
+  type ClientContext,
+  type Counts,
+  sharedState,
+  type WorkloadDefinition,
+} from "./definition.ts";
+
+type Kind = "put" | "get" | "delete" | "swap" | "batch_put" | "batch_get" | "scan";
+
+interface Params extends Counts<"registers"> {
+  /** How often each kind of operation is chosen, relatively. */
+  readonly mix?: readonly (readonly [weight: number, kind: Kind])[];
+  /** Reads sent to any replica, in millionths. */
+  readonly replicaReads?: number;
+}
 
 /** What all clients of one workload share. */
-export interface Registers {
+interface Registers extends Required<Omit<Params, "registers">> {
   readonly slots: number;
-  /** How often each kind of operation is chosen, relatively. */
-  readonly mix: readonly (readonly [weight: number, kind: Kind])[];
-  /** Reads sent to any replica, in millionths. */
-  readonly replicaReads: number;
   readonly valueBytes: number;
-  /** Microseconds between two operations of a client, on average. */
-  readonly thinkUs: number;
   /** Operations begun on each slot. Mutable. */
   readonly used: number[];
 }
@@ -44,7 +52,7 @@ export interface Registers {
 const OPERATIONS_PER_KEY = 300;
 
 /** The name of a slot's current key. Slots spread over the key space, in order. */
-export function keyOf(shared: Registers, slot: number): Key {
+function keyOf(shared: Registers, slot: number): Key {
   const generation = Math.floor((shared.used[slot] as number) / OPERATIONS_PER_KEY);
   return nameOf(slot, generation);
 }
@@ -63,17 +71,23 @@ interface State {
   readonly pacing: Pacing;
 }
 
+const registersOf = sharedState(({ world, workload }: ClientContext<Params>): Registers => {
+  const { slots, valueBytes } = world.knobs;
+  const { mix = [], replicaReads = 0 } = workload;
+  return { slots, valueBytes, mix, replicaReads, used: Array.from({ length: slots }, () => 0) };
+});
+
+export const REGISTERS: WorkloadDefinition<Params> = {
+  count: ({ registers = 0 }) => registers,
+  client: (context) => registerClient(context, registersOf(context)),
+};
+
 /** One client of the workload. It runs until the world stops its clients. */
-export function registerClient(
-  world: World,
-  node: number,
-  name: string,
-  shared: Registers,
-): Client {
+function registerClient({ world, node, name, thinkUs }: ClientContext, shared: Registers): Client {
   const pacing = pacingOf(
     world,
     () => client,
-    shared.thinkUs,
+    thinkUs,
     (operation) => next(state, operation),
   );
   const client: Client = {

@@ -12,6 +12,7 @@ import { MEDIAN, pick, type Random } from "../random.ts";
 import { asyncClient } from "./async-client.ts";
 import { countOutcome } from "../checkers/history.ts";
 import { failureOf, libraryOf, type Mix, mixOf, modeOf, PATIENCE, readerOf } from "./library.ts";
+import type { ClientContext, Counts, WorkloadDefinition } from "./definition.ts";
 
 /** A key, and what it may hold: 0 is nothing. Mutable. */
 interface DeletableKey {
@@ -37,12 +38,12 @@ const LENGTHS: readonly number[] = [1, 1, 40, 300];
 const deletableKeyName = (client: string, i: number): string =>
   `grave/${client}/${String(i).padStart(2, "0")}`;
 
-export function resurrectionClient(
-  world: World,
-  node: number,
-  name: string,
-  thinkUs: number,
-): Client {
+export const DELETERS: WorkloadDefinition<Counts<"deleters">> = {
+  count: ({ deleters = 0 }) => deleters,
+  client: resurrectionClient,
+};
+
+function resurrectionClient({ world, node, name, thinkUs }: ClientContext): Client {
   const mix = mixOf(seededDraws(world.decisions, `client/${name}`));
   return asyncClient(world, node, name, async (ports, operate) => {
     const { txn } = libraryOf(world, ports);

@@ -16,18 +16,20 @@ import { asyncClient } from "./async-client.ts";
 import { countOutcome } from "../checkers/history.ts";
 import { failureOf, libraryOf, mixOf, modeOf, PATIENCE } from "./library.ts";
 import { tidbPrefix } from "../cluster/keyspaces.ts";
+import type { ClientContext, Counts, WorkloadDefinition } from "./definition.ts";
 
 /** They sort before the bank's keys and the children behind them, so splits separate the two. */
 const PARENTS: readonly string[] = ["0/parent/a", "0/parent/b", "0/parent/c"];
 
 const isParent = (key: string): boolean => PARENTS.some((parent) => key.endsWith(parent));
 
-export function sharedLockClient(
-  world: World,
-  node: number,
-  name: string,
-  thinkUs: number,
-): Client {
+export const SHARED_LOCKS: WorkloadDefinition<Counts<"sharedLockers">> = {
+  count: ({ sharedLockers = 0 }) => sharedLockers,
+  client: sharedLockClient,
+  features: { "shared locks": { enable: { sharedLockers: 2 }, happened: "shared locks" } },
+};
+
+function sharedLockClient({ world, node, name, thinkUs }: ClientContext): Client {
   const mix = mixOf(seededDraws(world.decisions, `client/${name}`));
   return asyncClient(world, node, name, async (ports, operate) => {
     const sharing = libraryOf(world, withSharedLocks(ports, isParent)).txn;

@@ -3,7 +3,7 @@
  * other workloads use.
  */
 import type { Key } from "../../engine/base/bytes.ts";
-import type { Client, Outcome, World } from "../kernel/world.ts";
+import type { Client, Outcome } from "../kernel/world.ts";
 import { SplitRegionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { decide } from "../decisions/choices.ts";
 import { firstGuess, type Operation } from "./operations.ts";
@@ -12,21 +12,45 @@ import { narrate } from "../trace/trace.ts";
 import { countOutcome } from "../checkers/history.ts";
 import { pacingOf } from "./pacing.ts";
 import { begin, onAnswer, onPause, sessionOf } from "./session.ts";
+import type { ClientContext, WorkloadDefinition } from "./definition.ts";
+import type { ProtocolParams } from "./protocol/connection.ts";
+import { clientState } from "../cluster/client-state.ts";
+import { THINK_US, transactionalSplitter } from "./transactional-splitter.ts";
 
-export function rawSplitKey(random: Random, slots: number): Key {
+function rawSplitKey(random: Random, slots: number): Key {
   const slot = String(below(random, slots)).padStart(3, "0");
   return (below(random, 5) === 0 ? `s/client${below(random, 9)}` : `r${slot}/`) as Key;
 }
 
-export function splitClient(
-  world: World,
-  node: number,
-  name: string,
-  options: { readonly slots: number; readonly most: number; readonly thinkUs: number },
-): Client {
+/** `splits` is the most in a run. */
+export const SPLITS: WorkloadDefinition<ProtocolParams> = {
+  // Rounds that check the timing of replies, or may be in a keyspace, make their own splits.
+  count: ({ splits = 0, protocol }) =>
+    Number(splits > 0 && protocol !== "scheduler" && protocol !== "features"),
+  client(context) {
+    const { world, node, name } = context;
+    const { splits = 0 } = context.workload;
+    const clients = clientState(world);
+    const { transactionalKeys } = clients;
+    const draw = transactionalKeys ?? ((random) => rawSplitKey(random, world.knobs.slots));
+    clients.splitKeys = { draw, isRaw: transactionalKeys === undefined };
+    return clients.splitKeys.isRaw
+      ? splitClient(context, splits)
+      : transactionalSplitter(world, node, name, splits, draw);
+  },
+  // More likely, because merges, balancing and two-phase commit need several regions.
+  features: { splits: { chance: 800_000, disable: { splits: 0 }, happened: /^split$/ } },
+};
+
+function splitClient({ world, node, name }: ClientContext, most: number): Client {
   let done = 0;
   const split = ({ random, way }: Operation): void => {
-    const key = decide(random, "key", rawSplitKey(random, options.slots), (said) => said !== "");
+    const key = decide(
+      random,
+      "key",
+      rawSplitKey(random, world.knobs.slots),
+      (said) => said !== "",
+    );
     begin(session, way, {
       key,
       writes: true,
@@ -44,11 +68,11 @@ export function splitClient(
           done += 1;
           narrate(world.trace, world.timeUs, "cluster", `a region is split at ${key}`);
         }
-        if (done < options.most) pacing.rest();
+        if (done < most) pacing.rest();
       },
     });
   };
-  const pacing = pacingOf(world, () => client, options.thinkUs, split);
+  const pacing = pacingOf(world, () => client, THINK_US, split);
   const client: Client = {
     node,
     name,

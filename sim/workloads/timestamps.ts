@@ -9,12 +9,18 @@ import {
   timestampChecker,
 } from "../checkers/timestamps.ts";
 import { decide } from "../decisions/choices.ts";
-import type { Client, World } from "../kernel/world.ts";
+import type { Client } from "../kernel/world.ts";
 import { below, between } from "../random.ts";
 import { countOutcome } from "../checkers/history.ts";
 import { placementClient } from "./placement-client.ts";
+import type { ClientContext, Counts, WorkloadDefinition } from "./definition.ts";
 
-export function timestampClient(world: World, node: number, name: string, thinkUs: number): Client {
+export const TIMESTAMPS: WorkloadDefinition<Counts<"timestamps">> = {
+  count: ({ timestamps = 0 }) => timestamps,
+  client: timestampClient,
+};
+
+function timestampClient({ world, node, name, thinkUs }: ClientContext): Client {
   const timestamps = timestampChecker(world);
   let asked = timestampsRequested(timestamps);
   return placementClient(world, node, name, thinkUs, {

@@ -11,7 +11,7 @@ import { countOutcome } from "../checkers/history.ts";
 import { failureOf, libraryOf, PATIENCE } from "./library.ts";
 
 /** Between two splits, on average. */
-const THINK_US = 1_500_000;
+export const THINK_US = 1_500_000;
 
 /** Splits at most `most` times, at keys that `draw` gives. */
 export function transactionalSplitter(

@@ -54,7 +54,8 @@ function withOverrides(scenario: Scenario, { stores, duration }: Overrides): Sce
   const targeted = faultRules.flatMap(({ targets }) =>
     targets.map((target) => Number(/^store (\d+)$/.exec(target)?.[1] ?? 1)),
   );
-  const replicas = workload.replicaCounts.length === 0 ? 1 : Math.min(...workload.replicaCounts);
+  const { replicaCounts = [] } = workload;
+  const replicas = replicaCounts.length === 0 ? 1 : Math.min(...replicaCounts);
   readInteger("--stores for this scenario", stores, Math.max(replicas, ...targeted), MAX_STORES);
   return { ...timed, cluster: { ...cluster, stores: [stores] } };
 }

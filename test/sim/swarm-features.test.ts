@@ -16,20 +16,19 @@ import { drawFeatures } from "../../sim/swarm-features.ts";
 import { suite } from "../harness.ts";
 import { placedReplicas } from "../../sim/cluster/replicas.ts";
 import { featureTally } from "../../sim/batch/tally.ts";
-import type { SwarmFeature } from "../../sim/feature-names.ts";
 
 const test = suite("sim/swarm-features");
 
 const DRAWN = swarmTransactions.features ?? [];
 
-const featuresOf = (seed: number, schedule: Schedule = WHOLE): readonly SwarmFeature[] =>
+const featuresOf = (seed: number, schedule: Schedule = WHOLE): readonly string[] =>
   drawFeatures(decisionsOf(`swarm-transactions/${seed}`, schedule), swarmTransactions);
 
 test("any two or three features are on together as often as independence predicts", () => {
   const runs = Array.from({ length: 2000 }, (_, seed) => featuresOf(seed));
-  const share = (...names: SwarmFeature[]): number =>
+  const share = (...names: string[]): number =>
     runs.filter((on) => names.every((name) => on.includes(name))).length / runs.length;
-  const check = (...names: SwarmFeature[]): void => {
+  const check = (...names: string[]): void => {
     const expected = names.reduce((product, name) => product * share(name), 1);
     const deviation = Math.sqrt((expected * (1 - expected)) / runs.length);
     assert.ok(Math.abs(share(...names) - expected) < 4 * deviation, names.join(" + "));
@@ -67,7 +66,7 @@ test("every feature happens when all are on", async () => {
     requestPath: 0,
   };
   const settings = Object.fromEntries(DRAWN.map((name) => [`feature/${name}`, true]));
-  let missing: readonly SwarmFeature[] = DRAWN;
+  let missing: readonly string[] = DRAWN;
   for (let seed = 1; seed <= 6 && missing.length > 0; seed++) {
     const { violation, features } = await runSeed(scenario, String(seed), drain, {
       ...DEFAULT_OPTIONS,

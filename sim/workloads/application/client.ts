@@ -6,12 +6,11 @@ import { SplitRegionRequest } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { applicationChecker } from "../../checkers/application.ts";
 import { countOutcome } from "../../checkers/history.ts";
 import { pickNamed } from "../../decisions/choices.ts";
-import type { Client, World } from "../../kernel/world.ts";
+import type { Client } from "../../kernel/world.ts";
 import { pick } from "../../random.ts";
 import { asyncClient } from "../async-client.ts";
 import { judgeFailure } from "../backup/host.ts";
 import { PATIENCE } from "../library.ts";
-import type { ApplicationKind } from "../spec.ts";
 import {
   Application,
   type Operation,
@@ -24,6 +23,7 @@ import { deleteLarge, deleteShared } from "./delete-range.ts";
 import { insert, put, read, workUnderLease } from "./expiry.ts";
 import { COUNTERS, insertOneRow, insertRows, takeTurns, updateCounters } from "./hot-keys.ts";
 import { lockForeignKey, mixWriters } from "./shared-keys.ts";
+import type { ClientContext, WorkloadDefinition } from "../definition.ts";
 
 const split: Operation = async ({ cluster, ports }, random) => {
   const key = pick(random, [COUNTERS[1]!, sessionKey(random), SESSIONS.end]);
@@ -33,6 +33,9 @@ const split: Operation = async ({ cluster, ports }, random) => {
     request: SplitRegionRequest.make({ context, splitKeys: [key] }),
   }));
 };
+
+type ApplicationKind =
+  "expiry" | "hot keys" | "hot keys without faults" | "deleteRange" | "shared keys";
 
 const KINDS: Readonly<Record<ApplicationKind, readonly [thinkMs: number, Operations]>> = {
   expiry: [
@@ -75,12 +78,21 @@ const KINDS: Readonly<Record<ApplicationKind, readonly [thinkMs: number, Operati
   ],
 };
 
-export function applicationClient(
-  world: World,
-  node: number,
-  name: string,
-  kind: ApplicationKind,
-): Client {
+/** One client for each entry. They share their keys, and need the bank or recorded clients. */
+export const APPLICATIONS: WorkloadDefinition<{
+  readonly applications?: readonly ApplicationKind[];
+}> = {
+  count: ({ applications = [] }) => applications.length,
+  client: (context) => applicationClient(context, context.workload.applications![context.index]!),
+  features: {
+    expiry: { enable: { applications: ["expiry"] }, happened: /^expiry: (put|serializable)/ },
+    "hot keys": { enable: { applications: ["hot keys", "hot keys"] }, happened: "hot keys" },
+    deleteRange: { enable: { applications: ["deleteRange"] }, happened: "deleteRange" },
+    "shared keys": { enable: { applications: ["shared keys"] }, happened: "shared keys" },
+  },
+};
+
+function applicationClient({ world, node, name }: ClientContext, kind: ApplicationKind): Client {
   const check = kind === "hot keys without faults" ? "hot keys" : kind;
   const [thinkMs, operations] = KINDS[kind];
   const weighted = operations.map(([weight, what, run]) => [weight, { what, run }] as const);

@@ -25,8 +25,9 @@ import { type Library, libraryOf, PATIENCE } from "../library.ts";
 import { crcDigest, Volume } from "./directory.ts";
 import { type Interruption, judgeFailure, rethrowUnlessExplained, simulatedRun } from "./host.ts";
 import { rawRoundTrip } from "./raw.ts";
-import type { WorkloadContext } from "../spec.ts";
 import { serviceOf } from "../../kernel/request-path.ts";
+import type { ClientContext, Counts, WorkloadDefinition } from "../definition.ts";
+import { keyspaceBackupClient } from "./keyspace-client.ts";
 
 const THINK_US = 400_000;
 const KINDS = [
@@ -43,12 +44,23 @@ const MAX_BASES = 6;
 /** Called again after each interruption. */
 type Task = (random: Random, resume: boolean) => Promise<void>;
 
-export function backupClient(
-  world: World,
-  node: number,
-  name: string,
-  scenario: WorkloadContext,
-): Client {
+/** The workloads whose keys are backed up. */
+export type BackupParams = Counts<"bank" | "deleters"> & { readonly keyspaces?: boolean };
+export type BackupContext = ClientContext<BackupParams>;
+
+export const BACKUPS: WorkloadDefinition<Counts<"backups"> & BackupParams> = {
+  count: ({ backups = 0 }) => backups,
+  client: (context) =>
+    context.workload.keyspaces === true
+      ? keyspaceBackupClient(context, "backup: full")
+      : backupClient(context),
+  features: {
+    backup: { chance: 400_000, enable: { backups: 1 }, happened: /^backup: (full|incremental)/ },
+  },
+};
+
+function backupClient(scenario: BackupContext): Client {
+  const { world, node, name } = scenario;
   return asyncClient(world, node, name, async (ports, operate) => {
     const operator = new BackupOperator(world, name, ports, scenario);
     let pending: { readonly kind: Kind; readonly task: Task } | undefined;
@@ -68,12 +80,12 @@ export function backupClient(
 }
 
 /** Of the keys that only ordinary transactions write. */
-export const transactionalPrefixes = ({ workload }: WorkloadContext): readonly string[] => [
-  ...(workload.bank > 0 ? ["bank/"] : ["list/", "register/", "set/", "unique/"]),
-  ...(workload.deleters > 0 ? ["grave/"] : []),
+export const transactionalPrefixes = ({ workload }: BackupContext): readonly string[] => [
+  ...(workload.bank ? ["bank/"] : ["list/", "register/", "set/", "unique/"]),
+  ...(workload.deleters ? ["grave/"] : []),
 ];
 
-export const hasClockFaults = ({ faults, faultRules }: WorkloadContext): boolean =>
+export const hasClockFaults = ({ faults, faultRules }: BackupContext): boolean =>
   faultRules !== undefined || faults.some(({ type }) => type.startsWith("clock"));
 
 class BackupOperator {
@@ -87,7 +99,7 @@ class BackupOperator {
   #latest: Chain | undefined;
   #interruption: Interruption | undefined;
 
-  constructor(world: World, name: string, ports: Ports, scenario: WorkloadContext) {
+  constructor(world: World, name: string, ports: Ports, scenario: BackupContext) {
     this.#world = world;
     this.#name = name;
     this.#ports = ports;

@@ -19,13 +19,14 @@ import { passed, violated } from "../../checkers/verdict.ts";
 import { firstKeyspace } from "../../cluster/keyspaces.ts";
 import { seededDraws } from "../../decisions/decisions.ts";
 import { finalTasks } from "../../liveness/final-tasks.ts";
-import type { Client, World } from "../../kernel/world.ts";
+import type { Client } from "../../kernel/world.ts";
 import { below, pick, type Random } from "../../random.ts";
 import { asyncClient } from "../async-client.ts";
 import { countOutcome } from "../../checkers/history.ts";
 import { KEYSPACES } from "../keyspaces/workload.ts";
 import { crcDigest, Volume } from "./directory.ts";
 import { judgeFailure, rethrowUnlessExplained, simulatedRun } from "./host.ts";
+import type { ClientContext } from "../definition.ts";
 
 const THINK_US = 1_000_000;
 const TTL_SECONDS = 4;
@@ -37,9 +38,7 @@ const COMPARED = { start: Key(""), end: Key("q") };
 type Taken = readonly [chain: Chain, held: string] | undefined;
 
 export function keyspaceBackupClient(
-  world: World,
-  node: number,
-  name: string,
+  { world, node, name }: ClientContext,
   kind: "backup: full" | "log backup: point",
 ): Client {
   const fail = (text: string): void =>

@@ -23,25 +23,36 @@ import { below, between, pick, type Random } from "../../random.ts";
 import { asyncClient } from "../async-client.ts";
 import { countOutcome } from "../../checkers/history.ts";
 import { type Library, libraryOf, PATIENCE } from "../library.ts";
-import { hasClockFaults, transactionalPrefixes } from "./client.ts";
+import {
+  type BackupContext,
+  type BackupParams,
+  hasClockFaults,
+  transactionalPrefixes,
+} from "./client.ts";
 import { crcDigest, valuesIn, Volume } from "./directory.ts";
 import { type Interruption, judgeFailure, rethrowUnlessExplained, simulatedRun } from "./host.ts";
 import { OwnKeys } from "./own-keys.ts";
 import { clientState } from "../../cluster/client-state.ts";
 import { transactionAuthors } from "../../checkers/authors.ts";
-import type { WorkloadContext } from "../spec.ts";
 import { LogBackupSteps } from "../../checkers/client/log-backup-steps.ts";
+import type { Counts, WorkloadDefinition } from "../definition.ts";
+import { keyspaceBackupClient } from "./keyspace-client.ts";
 
 const THINK_US = 300_000;
 const [SHORT_TTL_SECONDS, LONG_TTL_SECONDS] = [2, 30];
 const POINTS_PER_RUN = 4;
 
-export function logBackupClient(
-  world: World,
-  node: number,
-  name: string,
-  scenario: WorkloadContext,
-): Client {
+export const LOG_BACKUPS: WorkloadDefinition<Counts<"logBackups"> & BackupParams> = {
+  count: ({ logBackups = 0 }) => logBackups,
+  client: (context) =>
+    context.workload.keyspaces === true
+      ? keyspaceBackupClient(context, "log backup: point")
+      : logBackupClient(context),
+  features: { "log backup": { enable: { logBackups: 1 }, happened: /^log backup: point/ } },
+};
+
+function logBackupClient(scenario: BackupContext): Client {
+  const { world, node, name } = scenario;
   return asyncClient(world, node, name, async (ports, operate) => {
     let backup: FollowedBackup | undefined;
     const run = async (): Promise<void> => {
@@ -76,7 +87,7 @@ class FollowedBackup {
     world: World,
     name: string,
     ports: Ports,
-    scenario: WorkloadContext,
+    scenario: BackupContext,
     number: number | "final",
     random: Random,
   ) {

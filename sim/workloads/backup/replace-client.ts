@@ -16,14 +16,21 @@ import { asyncClient } from "../async-client.ts";
 import { libraryOf, PATIENCE } from "../library.ts";
 import { Volume } from "./directory.ts";
 import { judgeFailure, rethrowUnlessExplained, simulatedRun } from "./host.ts";
-import type { Client, World } from "../../kernel/world.ts";
+import type { Client } from "../../kernel/world.ts";
 import { countOutcome } from "../../checkers/history.ts";
+import type { ClientContext, Counts, WorkloadDefinition } from "../definition.ts";
 
 const THINK_US = 400_000;
 const GC_TTL_SECONDS = 2;
 const KEYS = 12;
 
-export function replaceClient(world: World, node: number, name: string): Client {
+export const RESTORES_IN_PLACE: WorkloadDefinition<Counts<"replacers">> = {
+  count: ({ replacers = 0 }) => replacers,
+  client: replaceClient,
+  features: { "restore in place": { enable: { replacers: 1 }, happened: /^restore in place/ } },
+};
+
+function replaceClient({ world, node, name }: ClientContext): Client {
   return asyncClient(world, node, name, async (ports, operate) => {
     const { txn } = libraryOf(world, ports);
     const volume = new Volume();

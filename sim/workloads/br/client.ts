@@ -25,12 +25,12 @@ import { below, MEDIAN, pick, type Random } from "../../random.ts";
 import { asyncClient } from "../async-client.ts";
 import { holdGc } from "../gc-hold.ts";
 import { countOutcome } from "../../checkers/history.ts";
-import { type Library, libraryOf, PATIENCE } from "../library.ts";
+import { type Library, libraryOf, PATIENCE, type ReadParams } from "../library.ts";
 import { applyFiles, backUp } from "./backup.ts";
 import { type Restore, Restorer, storageAt } from "./restore.ts";
 import { StoreServices, withKeyStream } from "./services.ts";
-import type { Workload } from "../spec.ts";
 import { clientState } from "../../cluster/client-state.ts";
+import type { ClientContext, Counts, WorkloadDefinition } from "../definition.ts";
 
 const THINK_US = 300_000;
 const KINDS = [
@@ -52,7 +52,15 @@ interface Chain {
   readonly values: ReadonlyMap<Key, Uint8Array>;
 }
 
-export function brClient(world: World, node: number, name: string, workload: Workload): Client {
+type Params = Counts<"brUsers" | "bank" | "deleters" | "collectors"> & ReadParams;
+
+export const BR: WorkloadDefinition<Params> = {
+  count: ({ brUsers = 0 }) => brUsers,
+  client: brClient,
+  features: { BR: { enable: { brUsers: 1 }, happened: /^BR: (full|incremental)/ } },
+};
+
+function brClient({ world, node, name, workload }: ClientContext<Params>): Client {
   return asyncClient(world, node, name, async (ports, operate) => {
     const operator = new Operator(world, node, name, ports, workload);
     const run = (): Promise<void> => operator.finish();
@@ -74,14 +82,14 @@ class Operator {
   readonly #name: string;
   readonly #library: Library;
   readonly #restorer: Restorer;
-  readonly #workload: Workload;
+  readonly #workload: Params;
   #chain: Chain | undefined;
   /** What is left of the restore in progress. */
   #steps: { readonly restore: Restore; readonly files: readonly File[] }[] | undefined;
   #target = Key("");
   #isFinal = false;
 
-  constructor(world: World, node: number, name: string, ports: Ports, workload: Workload) {
+  constructor(world: World, node: number, name: string, ports: Ports, workload: Params) {
     const random = seededDraws(world.decisions, `client/${name}/br`);
     const sizes = { fileBytes: pick(random, [300, 3000]), pageBytes: pick(random, [200, 4000]) };
     const config = below(random, 4) === 0 ? DEFAULT_BR : { ...DEFAULT_BR, ...sizes };
@@ -130,7 +138,7 @@ class Operator {
     const timestamp = await txn.timestamp(PATIENCE);
     // Without a barrier at its base, an incremental backup must fail once GC has passed that.
     const isProtected = kind === "incremental" && below(random, 3) !== 0;
-    if (this.#workload.collectors > 0 && !isProtected) {
+    if (this.#workload.collectors && !isProtected) {
       await holdGc(this.#world, cluster, this.#name, timestamp);
     }
     const request = BackupRequest.make({
@@ -225,7 +233,7 @@ class Operator {
 
   /** Only ordinary transactions write below these prefixes. */
   #emptyChain(random: Random): Chain {
-    const { bank, deleters } = this.#workload;
+    const { bank = 0, deleters = 0 } = this.#workload;
     const prefixes = [
       ...(bank > 0 ? ["bank/"] : ["list/", "register/", "set/", "unique/"]),
       ...(deleters > 0 ? ["grave/", "grave/"] : []),

@@ -5,33 +5,33 @@ import type { Client, PlacementMachine, World } from "../../kernel/world.ts";
 import { runUntil } from "../../kernel/loop.ts";
 import { Watcher } from "./watcher.ts";
 import { leaseClient, writerClient } from "./writers.ts";
+import {
+  type ClientContext,
+  type Counts,
+  sharedState,
+  type WorkloadDefinition,
+} from "../definition.ts";
 
 const CLIENTS_PER_ROLE = 2;
-export const ETCD_CLIENTS: number = 3 * CLIENTS_PER_ROLE;
 const CHECK_US = 500_000;
 const CHECKS_PER_CONNECTION = 10;
 
-export class EtcdWorkload {
+class EtcdWorkload {
   readonly #world: World;
   readonly #checker: EtcdChecker;
   readonly #watchers: Watcher[] = [];
 
-  /** Adds the clients to `world`. */
   constructor(world: World, hasGc: boolean) {
     this.#world = world;
     this.#checker = new EtcdChecker(world, hasGc);
-    const { clients, servers } = world;
-    const watcherClient = (...args: Parameters<typeof writerClient>): Client => {
-      const watcher = new Watcher(...args);
-      this.#watchers.push(watcher);
-      return watcher.client;
-    };
-    for (const make of [writerClient, leaseClient, watcherClient]) {
-      for (let i = 0; i < CLIENTS_PER_ROLE; i++) {
-        const name = `client${clients.length + 1}`;
-        clients.push(make(world, servers.length + clients.length, name, this.#checker));
-      }
-    }
+  }
+
+  client({ world, node, name, index }: ClientContext): Client {
+    const make = [writerClient, leaseClient][Math.floor(index / CLIENTS_PER_ROLE)];
+    if (make !== undefined) return make(world, node, name, this.#checker);
+    const watcher = new Watcher(world, node, name, this.#checker);
+    this.#watchers.push(watcher);
+    return watcher.client;
   }
 
   /** All leases expire, and every watch reaches the last revision. */
@@ -67,3 +67,18 @@ export class EtcdWorkload {
 }
 
 const appliedBy = ({ state }: PlacementMachine): number => state?.applied.index ?? 0;
+
+type Params = Counts<"collectors"> & { readonly etcd?: boolean };
+
+const etcdOf = sharedState(
+  ({ world, workload }: ClientContext<Params>) =>
+    new EtcdWorkload(world, Boolean(workload.collectors)),
+);
+
+/** Writers, lease holders and watchers. */
+export const ETCD: WorkloadDefinition<Params> = {
+  count: ({ etcd }) => (etcd === true ? 3 * CLIENTS_PER_ROLE : 0),
+  client: (context) => etcdOf(context).client(context),
+  afterBalance: (context) => etcdOf(context).finish(context.livenessMs),
+  features: { etcd: { enable: { etcd: true }, happened: "etcd revisions" } },
+};

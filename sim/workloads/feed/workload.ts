@@ -22,29 +22,23 @@ import { WatchSteps } from "../../checkers/client/watch-steps.ts";
 import { watchedKeyspace } from "../../cluster/keyspaces.ts";
 import { leftOutOf } from "../../cluster/left-out.ts";
 import { unavailableOf } from "../../cluster/unavailable.ts";
+import type { Counts, WorkloadDefinition } from "../definition.ts";
+import { perRun } from "../../kernel/run-state.ts";
 
 const POLL_US = 100_000;
 
-export class FeedWorkload {
+class FeedWorkload {
   readonly #world: World;
   readonly #checker: FeedChecker;
   readonly #watchers: Watcher[] = [];
 
-  /** Adds the watchers and one writer to `world`. */
-  constructor(world: World, watchers: number) {
+  constructor(world: World) {
     this.#world = world;
     this.#checker = feedChecker(world);
-    const { clients, servers } = world;
-    const next = (): [number, string] => [
-      servers.length + clients.length,
-      `client${clients.length + 1}`,
-    ];
-    clients.push(feedWriter(world, ...next()));
-    for (let i = 0; i < watchers; i++) clients.push(this.#watchingClient(...next()));
   }
 
   /** It has two watchers, which share its streams and its GC barrier. */
-  #watchingClient(node: number, name: string): Client {
+  watchingClient(node: number, name: string): Client {
     const [world, checker] = [this.#world, this.#checker];
     const hasGrants = chance(seededDraws(world.decisions, `client/${name}/grants`), 400_000);
     const steps = new WatchSteps(world, checker);
@@ -121,3 +115,16 @@ export class FeedWorkload {
       await runUntil(world, world.timeUs + POLL_US);
   }
 }
+
+const feedOf = perRun((world) => new FeedWorkload(world));
+
+/** One more client writes for the watchers. */
+export const CHANGE_FEED: WorkloadDefinition<Counts<"watchers">> = {
+  count: ({ watchers }) => (watchers === undefined ? 0 : watchers + 1),
+  client({ world, node, name, index }) {
+    const feed = feedOf(world);
+    return index === 0 ? feedWriter(world, node, name) : feed.watchingClient(node, name);
+  },
+  afterRecovery: ({ world, livenessMs }) => feedOf(world).finish(livenessMs),
+  features: { "change feed": { enable: { watchers: 2 }, happened: "change feed" } },
+};

@@ -5,19 +5,64 @@ import { MEDIAN } from "../../random.ts";
 import { asyncClient } from "../async-client.ts";
 import { withDirectCalls } from "../direct-calls.ts";
 import { boundedCommits, libraryOf, modeOf } from "../library.ts";
-import type { WorkloadState } from "./state.ts";
+import {
+  type RecordedParams,
+  type WorkloadState,
+  workloadStateBorder,
+  workloadStateOf,
+} from "./state.ts";
+import { recordedAudit } from "./audit.ts";
+import { archivesOf, sharedArchive } from "../../checkers/version-archive.ts";
+import { clientState } from "../../cluster/client-state.ts";
 import { runTransactionKind } from "./operations.ts";
 import type { Writer } from "./history-recorder.ts";
+import {
+  type ClientContext,
+  hasReached,
+  sharedState,
+  type Shared,
+  type WorkloadDefinition,
+} from "../definition.ts";
 
-export function recordedClient(
-  node: number,
-  name: string,
-  workloadState: WorkloadState,
-  thinkUs: number,
-  directCalls: boolean | undefined,
-  kinds: WorkloadState["transactionKinds"] = workloadState.transactionKinds,
-): Client {
-  const { world } = workloadState;
+const DENSE_SILENCE_MS = 200;
+
+export const recordedState: Shared<RecordedParams, WorkloadState> = sharedState(
+  ({ world, workload }) => {
+    const state = workloadStateOf(world, workload);
+    const clients = clientState(world);
+    clients.isTransactional = true;
+    clients.transactionalKeys = (random) => workloadStateBorder(state, random);
+    if (workload.isDense === true) clients.silenceMs = DENSE_SILENCE_MS;
+    if (workload.collectors) archivesOf(world).versionArchive = sharedArchive(world);
+    return state;
+  },
+);
+
+export const RECORDED: WorkloadDefinition<RecordedParams> = {
+  count: ({ recorded = 0, serializable = 0 }) => recorded + serializable,
+  client: recordedClient,
+  audit: (context) => recordedAudit(context.world, context.node, recordedState(context)),
+  features: {
+    "stale reads": {
+      chance: 500_000,
+      disable: { staleReads: false },
+      happened: hasReached("stale read served"),
+    },
+    "follower reads": {
+      chance: 500_000,
+      disable: { followerReads: false },
+      happened: hasReached("follower read served"),
+    },
+    "direct calls": { enable: { directCalls: true }, happened: hasReached("direct get served") },
+    serializable: { enable: { serializable: 3 }, happened: "serializability" },
+  },
+};
+
+function recordedClient(context: ClientContext<RecordedParams>): Client {
+  const { world, node, name, index, thinkUs, workload } = context;
+  const { recorded = 0, directCalls } = workload;
+  const workloadState = recordedState(context);
+  const kinds = index < recorded ? workloadState.transactionKinds : ([[1, "table"]] as const);
   return asyncClient(world, node, name, async (given, operate) => {
     const ports = directCalls === true ? withDirectCalls(world, given) : given;
     const { txn } = libraryOf(world, boundedCommits(ports, workloadState.boundMs));

@@ -9,8 +9,8 @@ import type { World } from "../../kernel/world.ts";
 import { decide } from "../../decisions/choices.ts";
 import { seededDraws } from "../../decisions/decisions.ts";
 import { below, chance, pick, type Random } from "../../random.ts";
-import { boundOf, type Mix, mixOf, type Readers, readersOf } from "../library.ts";
-import type { Workload } from "../spec.ts";
+import { boundOf, type Mix, mixOf, type Readers, readersOf, type ReadParams } from "../library.ts";
+import type { Counts } from "../definition.ts";
 
 /** What a client does in one transaction. */
 export type TransactionKind =
@@ -95,7 +95,16 @@ export interface Pool {
 
 const DENSE = { speedup: 20, keys: 3 } as const;
 
-export function workloadStateOf(world: World, workload: Workload): WorkloadState {
+export interface RecordedParams extends ReadParams, Counts<"recorded" | "collectors"> {
+  /** More clients, which run serializable transactions. */
+  readonly serializable?: number;
+  /** Transactions have short pauses and TTLs and more keys, and calls time out early. */
+  readonly isDense?: boolean;
+  /** Transactions get timestamps and values as in an embedded database. */
+  readonly directCalls?: boolean;
+}
+
+export function workloadStateOf(world: World, workload: RecordedParams): WorkloadState {
   const readers = readersOf(workload);
   const { speedup, keys } = workload.isDense === true ? DENSE : { speedup: 1, keys: 1 };
   const random = seededDraws(world.decisions, "desk");

@@ -17,7 +17,7 @@ import * as idMap from "../../../engine/base/id-map.ts";
 import { answerOf, endpointsOf } from "../../kernel/endpoints.ts";
 import { clientState } from "../../cluster/client-state.ts";
 import { firstKeyspace } from "../../cluster/keyspaces.ts";
-import type { WorkloadContext } from "../spec.ts";
+import type { ClientContext, Counts } from "../definition.ts";
 
 const CALL_US = 1_500_000;
 
@@ -27,6 +27,15 @@ interface Recording {
   readonly call: TikvCall;
   readonly attempts: StoreAttempt[];
   readonly bounds: KeyRange;
+}
+
+export type ProtocolWorkload =
+  "transactions" | "contention" | "features" | "scheduler" | "raw" | "placement";
+
+export interface ProtocolParams extends Counts<"splits"> {
+  readonly protocol?: ProtocolWorkload;
+  /** The client's keyspace, in a cluster with API version 2. */
+  readonly protocolKeyspace?: string;
 }
 
 export class Connection {
@@ -51,7 +60,7 @@ export class Connection {
 
   constructor(
     world: World,
-    scenario: WorkloadContext,
+    scenario: ClientContext<ProtocolParams>,
     { node, name }: Pick<Client, "node" | "name">,
     ports: Ports,
   ) {
@@ -60,7 +69,7 @@ export class Connection {
     this.name = name;
     this.ports = ports;
     this.keyspace = firstKeyspace(world);
-    this.splitsLeft = scenario.workload.splits;
+    this.splitsLeft = scenario.workload.splits ?? 0;
     this.#hasFaults = scenario.faults.length > 0 || scenario.network !== "calm";
     const space = scenario.workload.protocol === "raw" ? "raw" : "transactional";
     const tikv: Transport["tikv"] = (address, call) => this.#attempt(address, call);

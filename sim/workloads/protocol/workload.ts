@@ -5,14 +5,14 @@
 import { violated } from "../../checkers/verdict.ts";
 import { pickNamed } from "../../decisions/choices.ts";
 import { seededDraws } from "../../decisions/decisions.ts";
-import type { Client, World } from "../../kernel/world.ts";
+import type { Client } from "../../kernel/world.ts";
 import { AUDITOR } from "../../kernel/names.ts";
 import type { Random } from "../../random.ts";
 import { asyncClient } from "../async-client.ts";
 import { countOutcome } from "../../checkers/history.ts";
 import { clearLocks, untilItSucceeds } from "../leftovers.ts";
 import { failureOf } from "../library.ts";
-import { Connection } from "./connection.ts";
+import { Connection, type ProtocolParams, type ProtocolWorkload } from "./connection.ts";
 import { etcdRound, globalConfigRound } from "./etcd/requests.ts";
 import { PdRound } from "./pd-round.ts";
 import { resourceGroupRound } from "./pd/resource-groups.ts";
@@ -35,9 +35,9 @@ import { malformedRecordRound, rejectionRound } from "./txn/rejections.ts";
 import { safeTsRound } from "./txn/safe-ts.ts";
 import { TxnRound } from "./txn/txn-round.ts";
 import { cleanStopRound } from "./txn/clean-stop.ts";
-import type { ProtocolWorkload, WorkloadContext } from "../spec.ts";
 import type { Audit } from "../../liveness/phase.ts";
 import { useKeyspaces } from "../../cluster/keyspaces.ts";
+import type { ClientContext, WorkloadDefinition } from "../definition.ts";
 
 interface RoundKind {
   readonly name: string;
@@ -107,18 +107,22 @@ const ROUNDS: Readonly<Record<ProtocolWorkload, Mixture>> = {
 /** Above the number of any round of the client. */
 const AUDIT_ROUND = 90_000;
 
-export function protocolClient(
-  world: World,
-  node: number,
-  name: string,
-  scenario: WorkloadContext,
-): Client {
+/** Its client must be the only one, except for a splitter, whose node and name it shares. */
+export const PROTOCOL: WorkloadDefinition<ProtocolParams> = {
+  count: ({ protocol }) => Number(protocol !== undefined),
+  client: protocolClient,
+  audit: protocolAudit,
+};
+
+function protocolClient(scenario: ClientContext<ProtocolParams>): Client {
+  const { world } = scenario;
+  const [node, name] = [world.servers.length, "client1"];
   const { protocolKeyspace } = scenario.workload;
   if (protocolKeyspace !== undefined) useKeyspaces(world, [protocolKeyspace]);
   const rounds = ROUNDS[scenario.workload.protocol!];
   return asyncClient(world, node, name, async (ports, operate) => {
     const connection = new Connection(world, scenario, { node, name }, ports);
-    await operate(scenario.workload.thinkMs * 1000, async (random, number) => {
+    await operate(scenario.thinkUs, async (random, number) => {
       // A run begins with one round of each kind.
       const drawn = rounds[number]?.[1] ?? pickNamed(random, "kind", rounds, (one) => one.name);
       const { throttled } = connection;
@@ -138,7 +142,8 @@ export function protocolClient(
 }
 
 /** After the faults a whole round must succeed, and all locks must be resolvable. */
-export function protocolAudit(world: World, node: number, scenario: WorkloadContext): Audit {
+function protocolAudit(scenario: ClientContext<ProtocolParams>): Audit {
+  const { world, node } = scenario;
   const client = asyncClient(world, node, AUDITOR, async (ports) => {
     const connection = new Connection(world, scenario, { node, name: AUDITOR }, ports);
     const random = seededDraws(world.decisions, "auditor");

@@ -3,14 +3,18 @@ import { type Key, keyFromBytes, keyToBytes } from "../../../engine/base/bytes.t
 import type { Transaction } from "../../../engine/client/transaction.ts";
 import { checkPages } from "../table/checks.ts";
 import { seededDraws } from "../../decisions/decisions.ts";
-import type { Client, World } from "../../kernel/world.ts";
+import type { Client } from "../../kernel/world.ts";
 import { below, between, chance, pick, type Random, sample } from "../../random.ts";
 import { asyncClient } from "../async-client.ts";
 import { countOutcome } from "../../checkers/history.ts";
 import { failureOf, libraryOf, mixOf, modeOf, PATIENCE, readerOf } from "../library.ts";
 import { fetchPages } from "../table/run-query.ts";
 import { drawTypedQuery } from "./queries.ts";
-import { IDS, type StoredPair, type TypedTable } from "./schema.ts";
+import { IDS, type StoredPair, TypedTable } from "./schema.ts";
+import type { ClientContext, Counts, WorkloadDefinition } from "../definition.ts";
+import { perRun } from "../../kernel/run-state.ts";
+import { tableBorder, tableClient } from "../table/client.ts";
+import { transactionalSplitter } from "../transactional-splitter.ts";
 
 /** They share one timestamp and one scan. */
 const QUERIES_PER_READ = 4;
@@ -21,12 +25,28 @@ export function typedTableBorder(table: TypedTable, random: Random): Key {
   return pick(random, [row, row, entry]).key;
 }
 
-export function typedTableClient(
-  world: World,
-  node: number,
-  name: string,
+const tableOf = perRun((world) => new TypedTable(seededDraws(world.decisions, "typed table")));
+
+/** Every second client uses the typed table. One more splits the regions of both tables. */
+export const TABLES: WorkloadDefinition<Counts<"tableUsers" | "splits">> = {
+  count: ({ tableUsers }) => (tableUsers === undefined ? 0 : tableUsers + 1),
+  client(context) {
+    const { world, node, name, index, thinkUs, workload } = context;
+    const table = tableOf(world);
+    if (index !== workload.tableUsers)
+      return index % 2 === 0
+        ? tableClient(world, node, name, thinkUs)
+        : typedTableClient(context, table);
+    return transactionalSplitter(world, node, name, workload.splits ?? 0, (random) =>
+      chance(random, 500_000) ? tableBorder(random) : typedTableBorder(table, random),
+    );
+  },
+  features: { coprocessor: { enable: { tableUsers: 2 }, happened: "queries" } },
+};
+
+function typedTableClient(
+  { world, node, name, thinkUs }: ClientContext,
   table: TypedTable,
-  thinkUs: number,
 ): Client {
   return asyncClient(world, node, name, async (ports, operate) => {
     const { cluster, txn } = libraryOf(world, ports);

@@ -1,0 +1,37 @@
+/**
+ * All workloads. The type `Workload` is derived from this list. Clients are created and named in
+ * the order of the numbers, so a new workload takes the next one.
+ */
+export { REGISTERS as W01 } from "./registers.ts";
+export { INSERTS as W02 } from "./inserts.ts";
+export { TIMESTAMPS as W03 } from "./timestamps.ts";
+export { BANK as W04 } from "./bank.ts";
+export { RECORDED as W05 } from "./isolation/client.ts";
+export { PRESPLIT as W06 } from "./presplit.ts";
+export { SPLITS as W07 } from "./splitter.ts";
+export { COLLECTORS as W08 } from "./collector.ts";
+export { LOCK_RESOLVERS as W09 } from "./lock-resolver.ts";
+export { DELETERS as W10 } from "./resurrection.ts";
+export { QUEUE as W11 } from "./queue.ts";
+export { LIMITS as W12 } from "./limits.ts";
+export { TABLES as W13 } from "./typed-table/client.ts";
+export { PLUGINS as W14 } from "./plugin-calls.ts";
+export { INGESTION as W15 } from "./ingestion.ts";
+export { SHARED_LOCKS as W16 } from "./shared-locks.ts";
+export { BACKUPS as W17 } from "./backup/client.ts";
+export { LOG_BACKUPS as W18 } from "./backup/log-client.ts";
+export { RANGE_DELETES as W19 } from "./range-deletes.ts";
+export { GC_BARRIERS as W20 } from "./gc-barriers.ts";
+export { RARE_READS as W21 } from "./rare-reads.ts";
+export { RESTORES_IN_PLACE as W22 } from "./backup/replace-client.ts";
+export { PERMISSIONS as W23 } from "./permissions.ts";
+export { BR as W24 } from "./br/client.ts";
+export { CHURN as W25 } from "./churn.ts";
+export { FLASHBACK as W26 } from "./flashback.ts";
+export { FUTURE_READS as W27 } from "./future-reads.ts";
+export { APPLICATIONS as W28 } from "./application/client.ts";
+export { MEMBERSHIP as W29 } from "./membership.ts";
+export { PROTOCOL as W30 } from "./protocol/workload.ts";
+export { ETCD as W31 } from "./etcd/workload.ts";
+export { CHANGE_FEED as W32 } from "./feed/workload.ts";
+export { TENANTS as W33 } from "./keyspaces/workload.ts";
