@@ -1,7 +1,7 @@
 /** `rutile ctl recover-pd`: gives an empty placement driver the state that the stores imply. */
 import { type Command, InvalidArgumentError } from "commander";
 import { Timestamp, composeTimestamp, physicalOf } from "../../engine/base/timestamp.ts";
-import { notEmpty } from "../../engine/placement/recovery/apply.ts";
+import { notEmpty } from "../../engine/placement/catalog/recovery.ts";
 import {
   type Consent,
   expiryProblem,

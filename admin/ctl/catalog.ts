@@ -4,7 +4,7 @@
  */
 import { concatBytes } from "../../engine/base/bytes.ts";
 import { createWire } from "../../engine/base/wire.ts";
-import { loadCatalogFile } from "../../engine/placement/snapshot/file.ts";
+import { loadCatalogFile } from "../../engine/placement/snapshot-file.ts";
 import { GROUP } from "../../engine/placement/state.ts";
 import type { Damage } from "../../engine/storage/damage.ts";
 import type { DiskReader } from "../../engine/storage/disk.ts";

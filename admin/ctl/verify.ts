@@ -18,7 +18,7 @@ import type { TableDamage, TableMeta } from "../../engine/storage/table/types.ts
 import { verifyTable } from "../../engine/storage/table/verify.ts";
 import type { ColumnFamily, Identity, Recovered } from "../../engine/storage/types.ts";
 import { GROUP } from "../../engine/placement/state.ts";
-import { isCatalogFile } from "../../engine/placement/snapshot/file.ts";
+import { isCatalogFile } from "../../engine/placement/snapshot-file.ts";
 import { catalogDamage } from "./catalog.ts";
 import { framesOf } from "./frames.ts";
 import { tableByItself } from "./table-file.ts";

@@ -4,7 +4,7 @@ import { PeerId, Ticket } from "../../engine/base/ids.ts";
 import type { LogEffect } from "../../engine/base/log.ts";
 import type { Now } from "../../engine/base/time.ts";
 import { inspect } from "../../engine/placement/admin/queries.ts";
-import type { CallContext } from "../../engine/placement/calls/answer.ts";
+import type { CallContext } from "../../engine/placement/answer.ts";
 import { DEFAULT_CONFIG, open, step, TICK_MS } from "../../engine/placement/index.ts";
 import type {
   AdminOrder,

@@ -8,20 +8,8 @@ import type { PeerId } from "../base/ids.ts";
 import { addressOf, describePeer, findPeer, memberOf } from "./catalog/peers.ts";
 import type { MemberPeer } from "./catalog/peers.ts";
 import type { PlacementState } from "./state.ts";
-import type { MemberClocks } from "./member-clocks.ts";
 import type { Turn } from "./turn.ts";
 import type { Member } from "./types.ts";
-
-export interface Discovery {
-  /** Absent until a clock is sent or received. */
-  readonly clocks?: MemberClocks;
-  /** The latest known peer of each member. */
-  readonly peers: readonly MemberPeer[];
-  /** When to send the next hello messages, on the monotonic clock. */
-  readonly announceAtMs: number;
-  /** Set when this member has learned that it was removed. It then takes no part in Raft. */
-  readonly removed: boolean;
-}
 
 /** Whether the driver should ask the cluster to join for its members. */
 export const needsDiscovery = ({ config, joining, catalog }: PlacementState): boolean =>

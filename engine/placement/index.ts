@@ -10,7 +10,7 @@ import { resolvedOf } from "./resolved.ts";
 import type { Resolved } from "./resolved.ts";
 import type { Member } from "./types.ts";
 import { isUsedByTidb } from "./etcd/gc-keys.ts";
-import { keyspaceScopes, safePointsOf } from "./keyspaces/gc.ts";
+import { keyspaceScopes, safePointsOf } from "./catalog/keyspace-gc.ts";
 import { isApiV2 } from "./catalog/stores.ts";
 import { physicalOf, Timestamp } from "../base/timestamp.ts";
 import type { AccessPolicy } from "../protocol/gen/accesspb.ts";

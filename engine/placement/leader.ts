@@ -24,11 +24,12 @@ import type { Held, Leadership, Purpose } from "./leadership.ts";
 import { nextWindow, withLimit, withoutProposal } from "./oracle.ts";
 import { agreedNow } from "./member-clocks.ts";
 import { byId, allReported, loadOf, size } from "./catalog/registry.ts";
-import { afterRaise, afterRebuild } from "./recovery/orders.ts";
-import { amend, withContext, deliver, keepHeld } from "./turn.ts";
+import { afterRaise, afterRebuild } from "./admin/recovery.ts";
+import { amend, withContext, keepHeld } from "./turn.ts";
 import type { Proposal, Turn } from "./turn.ts";
 import { refusalOf } from "./schedule/jobs/bulk-jobs.ts";
 import { awaitRemoval } from "./admin/removals.ts";
+import { deliver } from "./deliver.ts";
 
 /** What clients look for to know that they should ask another member. */
 export const NOT_LEADER = "not leader";

@@ -12,15 +12,15 @@ import * as tree from "../base/tree.ts";
 import type { Tree } from "../base/tree.ts";
 import { type Queue, queueOf } from "../base/queue.ts";
 import type { StoreStats } from "../protocol/gen/pdpb.ts";
-import type { RecoveryRound } from "./recovery/state.ts";
+import type { RecoveryRound } from "./catalog/recovery-state.ts";
 import type { PlacementCall } from "./types.ts";
 import type { Catalog } from "./catalog/catalog.ts";
 import { initialScheduling, type Scheduling } from "./schedule/state.ts";
-import type { Growth } from "./policy/size.ts";
+import type { Growth } from "./catalog/policy-size.ts";
 import { begin, type Oracle } from "./oracle.ts";
 import type { Registry, RegionInfo } from "./catalog/registry.ts";
-import type { GroupUsage } from "./resource-groups/token-bucket.ts";
-import { type Origin, originOf } from "./recovery/origin.ts";
+import type { GroupUsage } from "./token-bucket.ts";
+import { type Origin, originOf } from "./catalog/origin.ts";
 
 /** Ids [next, end) are this leadership's to hand out. */
 export interface ReservedIds {
@@ -30,7 +30,7 @@ export interface ReservedIds {
   readonly wanted: number;
   /** Whether a reservation is on its way through the log. */
   readonly asked: boolean;
-  /** How many ids the next reservation leaves unused (`recovery/origin.ts`). */
+  /** How many ids the next reservation leaves unused (`catalog/origin.ts`). */
   readonly skip: number;
 }
 

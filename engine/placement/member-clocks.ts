@@ -6,18 +6,10 @@ import { allows } from "../base/features.ts";
 import type { PeerId } from "../base/ids.ts";
 import type { Now } from "../base/time.ts";
 import { findPeer, memberOf } from "./catalog/peers.ts";
+import type { MemberClocks } from "./discovery-state.ts";
 import { believed } from "./oracle.ts";
 import type { PlacementState } from "./state.ts";
 import type { Turn } from "./turn.ts";
-
-export interface MemberClocks {
-  /** This member's clocks when it last sent its own. */
-  readonly sent: Now | undefined;
-  /** When it last found that its wall clock had been stepped, on the monotonic clock. */
-  readonly steppedAtMs: number;
-  /** The last wall clock of each other member, with the monotonic clock at its receipt. */
-  readonly heard: ReadonlyMap<PeerId, Now>;
-}
 
 const NO_CLOCKS: MemberClocks = { sent: undefined, steppedAtMs: -Infinity, heard: new Map() };
 

@@ -19,7 +19,7 @@ import {
 } from "./catalog/peers.ts";
 import type { MemberAddress, MemberPeer } from "./catalog/peers.ts";
 import type { Purpose } from "./leadership.ts";
-import { MAX_MEMBER_BYTES, textBytes } from "./catalog/limits.ts";
+import { MAX_MEMBER_BYTES, textBytes } from "./limits.ts";
 import type { Turn } from "./turn.ts";
 import { allows } from "../base/features.ts";
 

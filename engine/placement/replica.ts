@@ -19,7 +19,7 @@ import { apply, withPeers } from "./catalog/catalog.ts";
 import { encodeChunk } from "./catalog/catalog-codec.ts";
 import { decodeCommand } from "./catalog/command-codec.ts";
 import { configurationOf, generationOf, memberOf, peersAfter } from "./catalog/peers.ts";
-import { recordEvents } from "./etcd/watch-streams.ts";
+import { recordEvents } from "./etcd-service/watch-streams.ts";
 import { abdicate, onApplied, onDropped, onProposed, onStatus } from "./leader.ts";
 import { GROUP } from "./state.ts";
 import type { PendingWrite } from "./state.ts";

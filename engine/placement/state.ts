@@ -32,11 +32,11 @@ import type { PlacementConfig } from "./config.ts";
 import type { Leadership } from "./leadership.ts";
 import type { PlacementEffect } from "./types.ts";
 import type { Damage } from "../storage/damage.ts";
-import type { Discovery } from "./discovery.ts";
-import { loadCatalog, recoverSnapshots } from "./snapshot/file.ts";
-import type { Snapshots } from "./snapshot/state.ts";
-import { initialWatching, type Watching } from "./etcd/watch-state.ts";
+import { loadCatalog, recoverSnapshots } from "./snapshot-file.ts";
+import type { Snapshots } from "./snapshot-state.ts";
+import { initialWatching, type Watching } from "./watch-state.ts";
 import { NO_PROBLEMS, type Problems } from "../base/problems.ts";
+import type { Discovery } from "./discovery-state.ts";
 
 /** The driver's own Raft group. */
 export const GROUP: RegionId = RegionId(0);

@@ -1,11 +1,9 @@
 /** One step in progress: the state while it is being made, and what is to be done with it. */
-import type { Ticket } from "../base/ids.ts";
 import type { Queue } from "../base/queue.ts";
 import type { Now } from "../base/time.ts";
 import type { RaftInput } from "../raft/types.ts";
-import type { Answer, CallContext } from "./calls/answer.ts";
-import { checkQuotas } from "./calls/quotas.ts";
-import { assert, unreachable } from "../base/assert.ts";
+import type { CallContext } from "./answer.ts";
+import { assert } from "../base/assert.ts";
 import type { Catalog } from "./catalog/catalog.ts";
 import type { Command } from "./catalog/command.ts";
 import {
@@ -16,10 +14,8 @@ import {
   type Purpose,
 } from "./leadership.ts";
 import type { PlacementState } from "./state.ts";
-import type { PlacementCall, PlacementEffect } from "./types.ts";
-import type { SnapshotEvent } from "./snapshot/state.ts";
-import { startSplitJob } from "./schedule/jobs/split-jobs.ts";
-import { startBulkJob } from "./schedule/jobs/bulk-jobs.ts";
+import type { PlacementEffect } from "./types.ts";
+import type { SnapshotEvent } from "./snapshot-state.ts";
 import { draftScheduling, finishScheduling } from "./schedule/state.ts";
 
 /** The state while a step is writing it. Nothing that it refers to is written. */
@@ -112,37 +108,6 @@ export function withContext<T>(turn: Turn, ask: (context: CallContext) => T): T 
   draft.leadership = withScheduling(context.leadership, scheduling);
   draft.problems = context.problems;
   return result;
-}
-
-/**
- * Ends the call `ticket` as `answer` says, or proposes what it asks for. False where it has to
- * wait.
- */
-export function deliver(turn: Turn, ticket: Ticket, call: PlacementCall, answer: Answer): boolean {
-  switch (answer.type) {
-    case "reply":
-      turn.effects.push({ type: "reply", ticket, reply: answer.reply });
-      return true;
-    case "refuse":
-      turn.effects.push({ type: "refuse", ticket, code: answer.code, message: answer.message });
-      return true;
-    case "propose": {
-      const instead = checkQuotas(turn, call, answer.command);
-      if (instead !== undefined) return deliver(turn, ticket, call, instead);
-      turn.proposals.push({ command: answer.command, purpose: { type: "call", ticket, call } });
-      return true;
-    }
-    case "split":
-      withContext(turn, (context) => startSplitJob(context, ticket, answer.request));
-      return true;
-    case "bulk":
-      withContext(turn, (context) => startBulkJob(context, ticket, answer.request));
-      return true;
-    case "later":
-      return false;
-    default:
-      return unreachable(answer);
-  }
 }
 
 /** Changes which calls wait. */

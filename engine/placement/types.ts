@@ -14,14 +14,16 @@ import type {
 } from "../protocol/services.ts";
 import type { RaftMessage, SnapshotMetadata } from "../raft/types.ts";
 import type { DiskInput, WriteEffect } from "../storage/disk.ts";
-import type { MemberAddress, MemberPeer } from "./catalog/peers.ts";
+import type { Member, MemberAddress, MemberPeer } from "./catalog/peers.ts";
 import type { PeerLevels } from "../base/features.ts";
-import type { Scattered, ScheduleOrder } from "./admin/types.ts";
+import type { Scattered, ScheduleOrder } from "./admin-types.ts";
 import type { ResourceManagerMethods } from "../protocol/gen/resource_manager.ts";
 import type { StreamEffect, StreamInput } from "../protocol/stream.ts";
 import type { KeyspaceCommand } from "./keyspaces/keyspaces.ts";
-import type { RecoveryOrder } from "./recovery/state.ts";
+import type { RecoveryOrder } from "./catalog/recovery-state.ts";
 import type { AccessChange } from "../protocol/gen/accesspb.ts";
+
+export type { Member };
 
 /**
  * What members say to each other. Encoded by `placement/codec.ts`; may be lost, late, repeated,
@@ -181,11 +183,3 @@ export type PlacementEffect =
   | StreamEffect<WatchReply>
   | LogEffect
   | { readonly type: "stop"; readonly reason: string };
-
-/** One member of the group, as configured. */
-export interface Member {
-  readonly id: PeerId;
-  readonly name: string;
-  readonly peerUrls: readonly string[];
-  readonly clientUrls: readonly string[];
-}

@@ -1,5 +1,5 @@
 /** Passes etcd calls to the leader of the placement driver, as `routeCall` decides. */
-import { MESSAGE_OVERHEAD_BYTES, routeCall } from "../placement/etcd/routing.ts";
+import { MESSAGE_OVERHEAD_BYTES, routeCall } from "../placement/etcd-service/routing.ts";
 import * as status from "../protocol/status.ts";
 import type { Timers } from "./ports.ts";
 import { type Handler, type RpcCall, STOPPING } from "./rpc.ts";

@@ -1,7 +1,7 @@
 /** Checks `keyspace.pre-alloc`. */
 import { DEFAULT_KEYSPACE } from "../../engine/base/keyspace.ts";
-import { NO_SAFE_POINTS } from "../../engine/placement/catalog/safe-point.ts";
-import { creationOf } from "../../engine/placement/keyspaces/admin.ts";
+import { NO_SAFE_POINTS } from "../../engine/placement/safe-point.ts";
+import { creationOf } from "../../engine/placement/calls/keyspace-admin.ts";
 import { applyKeyspace, initialKeyspaces } from "../../engine/placement/keyspaces/keyspaces.ts";
 
 /** Why a new cluster could not create these keyspaces. */

@@ -9,7 +9,7 @@ import type {
   Traffic,
 } from "../../engine/placement/admin/dashboard-types.ts";
 import { finishedOperators, runningOperators } from "../../engine/placement/admin/queries.ts";
-import type { CallContext } from "../../engine/placement/calls/answer.ts";
+import type { CallContext } from "../../engine/placement/answer.ts";
 import type { RegionInfo } from "../../engine/placement/catalog/registry.ts";
 import { describeStep, type Operator } from "../../engine/placement/schedule/operators/operator.ts";
 import { RUTILE_VERSION } from "../version.ts";

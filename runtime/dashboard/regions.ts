@@ -9,7 +9,7 @@ import type {
   RegionRow,
 } from "../../engine/placement/admin/dashboard-types.ts";
 import { matchesCheck } from "../../engine/placement/admin/region-queries.ts";
-import type { CallContext } from "../../engine/placement/calls/answer.ts";
+import type { CallContext } from "../../engine/placement/answer.ts";
 import { isLearner } from "../../engine/placement/catalog/peer.ts";
 import { confVerOf, scan, versionOf } from "../../engine/placement/catalog/registry.ts";
 import type { RegionInfo, Registry } from "../../engine/placement/catalog/registry.ts";

@@ -2,7 +2,7 @@
 import * as idMap from "../../engine/base/id-map.ts";
 import type { StoreRow } from "../../engine/placement/admin/dashboard-types.ts";
 import { storeStatuses } from "../../engine/placement/admin/queries.ts";
-import type { CallContext } from "../../engine/placement/calls/answer.ts";
+import type { CallContext } from "../../engine/placement/answer.ts";
 import { viewOf } from "../../engine/placement/schedule/cluster/view.ts";
 import { describeProblems, SILENT_STORE } from "../../engine/base/problems.ts";
 

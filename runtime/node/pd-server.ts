@@ -46,7 +46,7 @@ import { transferLeader } from "../pd-api/member-changes.ts";
 import { withClientUrls } from "./member-urls.ts";
 import { SELF } from "../../engine/service/leader-route.ts";
 import { placementServices } from "./pd-services.ts";
-import type { Scattered } from "../../engine/placement/admin/types.ts";
+import type { Scattered } from "../../engine/placement/admin-types.ts";
 import { auditLogProblem } from "../access/audit.ts";
 import { createGuard, type Guard } from "../access/guard.ts";
 import { openNodeDisk } from "../files/node-keys.ts";

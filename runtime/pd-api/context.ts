@@ -8,8 +8,8 @@ import type {
   PlacementState,
 } from "../../engine/placement/index.ts";
 import { inspect } from "../../engine/placement/admin/queries.ts";
-import type { Scattered } from "../../engine/placement/admin/types.ts";
-import type { CallContext } from "../../engine/placement/calls/answer.ts";
+import type { Scattered } from "../../engine/placement/admin-types.ts";
+import type { CallContext } from "../../engine/placement/answer.ts";
 import type { PolicyChange } from "../../engine/placement/policy/policy.ts";
 import { readClocks } from "../clock.ts";
 import type { Driver } from "../driver.ts";

@@ -1,8 +1,8 @@
 /** GC safe points and the minimum resolved timestamp. */
-import { GC_WORKER, NEVER } from "../../engine/placement/catalog/safe-point.ts";
+import { GC_WORKER, NEVER } from "../../engine/placement/safe-point.ts";
 import * as engine from "../../engine/placement/index.ts";
 import type { PlacementState } from "../../engine/placement/index.ts";
-import { RECOVERY_BARRIER } from "../../engine/placement/recovery/apply.ts";
+import { RECOVERY_BARRIER } from "../../engine/placement/catalog/recovery.ts";
 import { RequestHeader, UpdateServiceGCSafePointRequest } from "../../engine/protocol/gen/pdpb.ts";
 import { json } from "../http/server.ts";
 import type { Page } from "../http/server.ts";

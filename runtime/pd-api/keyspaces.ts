@@ -1,6 +1,6 @@
 /** Keyspaces and their safe points, relative to `/pd/api/v2`. */
 import { MAX_KEYSPACE_ID } from "../../engine/base/keyspace.ts";
-import { safePointsOf, scopeOf } from "../../engine/placement/keyspaces/gc.ts";
+import { safePointsOf, scopeOf } from "../../engine/placement/catalog/keyspace-gc.ts";
 import {
   idOfName,
   keyspaceById,

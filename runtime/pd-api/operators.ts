@@ -1,6 +1,6 @@
 /** Lists, adds and cancels operators. As in PD, an operator is shown as one line of text. */
 import { finishedOperators, runningOperators } from "../../engine/placement/admin/queries.ts";
-import type { OperatorRequest } from "../../engine/placement/admin/types.ts";
+import type { OperatorRequest } from "../../engine/placement/admin-types.ts";
 import { RULE_ROLES } from "../../engine/placement/policy/rules.ts";
 import { lastOperator } from "../../engine/placement/schedule/operators/controller.ts";
 import { describeStep, type Operator } from "../../engine/placement/schedule/operators/operator.ts";

@@ -1,7 +1,7 @@
 /** Users and roles, and the policy that each store has. Not in PD. */
 import { hex, EMPTY_KEY } from "../../engine/base/bytes.ts";
 import * as idMap from "../../engine/base/id-map.ts";
-import type { CallContext } from "../../engine/placement/calls/answer.ts";
+import type { CallContext } from "../../engine/placement/answer.ts";
 import type { Catalog } from "../../engine/placement/catalog/catalog.ts";
 import { isApiV2 } from "../../engine/placement/catalog/stores.ts";
 import { keyspaceById, keyspaceByName } from "../../engine/placement/keyspaces/keyspaces.ts";

@@ -1,9 +1,9 @@
 /** Unsafe recovery, and the route by which `rutile ctl recover-pd` installs a catalog. */
 import { hex } from "../../engine/base/bytes.ts";
 import { compareStarts } from "../../engine/base/range-set.ts";
-import type { CallContext } from "../../engine/placement/calls/answer.ts";
+import type { CallContext } from "../../engine/placement/answer.ts";
 import { describeProgress } from "../../engine/placement/recovery/rounds.ts";
-import type { RecoveryOrder } from "../../engine/placement/recovery/state.ts";
+import type { RecoveryOrder } from "../../engine/placement/catalog/recovery-state.ts";
 import { type HttpRequest, json } from "../http/server.ts";
 import { type ApiContext, type Resource, leaderContext, submit } from "./context.ts";
 import { time } from "./format.ts";

@@ -1,7 +1,7 @@
 /** Placement rules, rule groups and bundles. Each request is one atomic change. */
 import { inRange } from "../../engine/base/bytes.ts";
 import { allBundles, allRules } from "../../engine/placement/admin/queries.ts";
-import type { CallContext } from "../../engine/placement/calls/answer.ts";
+import type { CallContext } from "../../engine/placement/answer.ts";
 import { isLearner } from "../../engine/placement/catalog/peer.ts";
 import type { RegionInfo } from "../../engine/placement/index.ts";
 import { bundleEdits } from "../../engine/placement/policy/rules.ts";

@@ -14,7 +14,7 @@ import { LEVEL_3_FORMATS } from "./level-3-formats.ts";
 import { LEVEL_4_FORMATS } from "./level-4-formats.ts";
 import type { LevelFormats, Shape } from "./shapes.ts";
 import { passed, violated } from "./verdict.ts";
-import { isSurvivor } from "../../engine/placement/recovery/state.ts";
+import { isSurvivor } from "../../engine/placement/catalog/recovery-state.ts";
 import { leftOutOf } from "../cluster/left-out.ts";
 import { on } from "../kernel/run-state.ts";
 import { MESSAGE_SENT, EFFECT_STARTING } from "../kernel/events.ts";

@@ -5,7 +5,7 @@
  */
 import { levelOfTag } from "../../engine/base/features.ts";
 import type { Catalog } from "../../engine/placement/catalog/catalog.ts";
-import { isSurvivor } from "../../engine/placement/recovery/state.ts";
+import { isSurvivor } from "../../engine/placement/catalog/recovery-state.ts";
 import { isOldBuild, isUpgrading } from "../checkers/feature-level.ts";
 import { seededDraws } from "../decisions/decisions.ts";
 import { isAlive } from "../kernel/inbox.ts";

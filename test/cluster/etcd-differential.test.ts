@@ -7,7 +7,7 @@ import { once } from "node:events";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { Key } from "../../engine/base/bytes.ts";
-import { deleteOp, putOp, rangeOp } from "../../engine/placement/etcd/key-call.ts";
+import { deleteOp, putOp, rangeOp } from "../../engine/placement/etcd-service/key-call.ts";
 import type { KeySpan } from "../../engine/placement/etcd/store.ts";
 import {
   KV_SERVICE,

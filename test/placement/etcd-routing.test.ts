@@ -1,5 +1,5 @@
 import * as assert from "uvu/assert";
-import { routeCall } from "../../engine/placement/etcd/routing.ts";
+import { routeCall } from "../../engine/placement/etcd-service/routing.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("placement/etcd routing");

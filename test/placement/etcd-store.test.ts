@@ -10,7 +10,7 @@ import {
   putOp,
   rangeOp,
   txnOf,
-} from "../../engine/placement/etcd/key-call.ts";
+} from "../../engine/placement/etcd-service/key-call.ts";
 import { HISTORY_BYTES, HISTORY_EVENTS } from "../../engine/placement/etcd/limits.ts";
 import { emptyStore, eventsFrom } from "../../engine/placement/etcd/store.ts";
 import { runsCollector } from "../../engine/placement/index.ts";

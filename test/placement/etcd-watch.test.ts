@@ -1,7 +1,12 @@
 import * as assert from "uvu/assert";
 import { Key, keyFromBytes } from "../../engine/base/bytes.ts";
 import { Ticket } from "../../engine/base/ids.ts";
-import { deleteOp, prefixSpan, putOp, txnOf } from "../../engine/placement/etcd/key-call.ts";
+import {
+  deleteOp,
+  prefixSpan,
+  putOp,
+  txnOf,
+} from "../../engine/placement/etcd-service/key-call.ts";
 import { EVENT_LOG_BYTES } from "../../engine/placement/etcd/limits.ts";
 import { validateTxn } from "../../engine/placement/etcd/txn.ts";
 import type { WatchCall, WatchReply } from "../../engine/placement/index.ts";

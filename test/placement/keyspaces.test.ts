@@ -6,7 +6,7 @@ import {
   decodeChunk,
   encodeChunk,
 } from "../../engine/placement/catalog/catalog-codec.ts";
-import { prefixSpan } from "../../engine/placement/etcd/key-call.ts";
+import { prefixSpan } from "../../engine/placement/etcd-service/key-call.ts";
 import { collectorScopes } from "../../engine/placement/index.ts";
 import {
   type ConfigEntries,

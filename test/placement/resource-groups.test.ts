@@ -1,5 +1,5 @@
 import * as assert from "uvu/assert";
-import { acquire, type Bucket } from "../../engine/placement/resource-groups/token-bucket.ts";
+import { acquire, type Bucket } from "../../engine/placement/token-bucket.ts";
 import {
   GroupMode,
   ResourceGroup,

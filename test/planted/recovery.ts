@@ -37,7 +37,7 @@ export const RECOVERY_BUGS: readonly PlantedBug[] = [
     tier: 1,
     edits: [
       {
-        file: "engine/placement/recovery/origin.ts",
+        file: "engine/placement/catalog/origin.ts",
         find: "IDS_PER_MS = 10",
         replace: "IDS_PER_MS = 0",
       },

@@ -2,7 +2,7 @@
 import { unreachable } from "../../base/assert.ts";
 import { hex, inRange } from "../../base/bytes.ts";
 import { StoreState } from "../../protocol/gen/metapb.ts";
-import type { CallContext } from "../calls/answer.ts";
+import type { CallContext } from "../answer.ts";
 import { isJoint, isVoter } from "../catalog/peer.ts";
 import { byId, type RegionInfo } from "../catalog/registry.ts";
 import { storeById } from "../catalog/stores.ts";
@@ -30,7 +30,7 @@ import { peerOn } from "../schedule/operators/order.ts";
 import { advance } from "../schedule/operators/progress.ts";
 import { requestScatter } from "../schedule/jobs/scatter.ts";
 import { splitBoundaries, splitKeysProblem } from "../schedule/jobs/split-jobs.ts";
-import type { OperatorRequest } from "./types.ts";
+import type { OperatorRequest } from "../admin-types.ts";
 import { type Leadership, takeId } from "../leadership.ts";
 import { requestMerge } from "../schedule/checkers/merge-checker.ts";
 import { draftScheduling } from "../schedule/state.ts";

@@ -4,7 +4,7 @@ import * as idMap from "../../base/id-map.ts";
 import * as tree from "../../base/tree.ts";
 import type { Store } from "../../protocol/gen/metapb.ts";
 import type { StoreStats } from "../../protocol/gen/pdpb.ts";
-import type { CallContext } from "../calls/answer.ts";
+import type { CallContext } from "../answer.ts";
 import { loadOf, type StoreLoad } from "../catalog/registry.ts";
 import { SCHEDULER_NAMES, type SchedulerName } from "../policy/policy.ts";
 import { compareText } from "../policy/range-index.ts";

@@ -4,7 +4,7 @@
  */
 import { unreachable } from "../../base/assert.ts";
 import * as tree from "../../base/tree.ts";
-import type { CallContext } from "../calls/answer.ts";
+import type { CallContext } from "../answer.ts";
 import { isLearner } from "../catalog/peer.ts";
 import { byId, type RegionInfo } from "../catalog/registry.ts";
 import { checkBoundaries } from "../schedule/checkers/split-checker.ts";

@@ -1,7 +1,7 @@
 /** An administrator's orders that change the state of a store. */
 import type { Ticket } from "../../base/ids.ts";
 import { StoreState } from "../../protocol/gen/metapb.ts";
-import type { CallContext } from "../calls/answer.ts";
+import type { CallContext } from "../answer.ts";
 import { loadOf } from "../catalog/registry.ts";
 import { storeById } from "../catalog/stores.ts";
 import { settingsOf } from "../schedule/cluster/view.ts";

@@ -6,7 +6,7 @@ import type { AccessChange } from "../../protocol/gen/accesspb.ts";
 import type { GetAccessPolicyRequest } from "../../protocol/gen/pdpb.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import { storeById } from "../catalog/stores.ts";
-import { type Answer, type CallContext, header, reply } from "./answer.ts";
+import { type Answer, type CallContext, header, reply } from "../answer.ts";
 
 /** Why the change would be refused now. Applying it checks again. */
 export function accessProblem(catalog: Catalog, change: AccessChange): string | undefined {

@@ -24,7 +24,7 @@ import type {
 import { RecoveryPlan } from "../../protocol/gen/recoverypb.ts";
 import { INVALID_ARGUMENT } from "../../protocol/status.ts";
 import { recoveryResponse } from "../recovery/rounds.ts";
-import { isRecovering } from "../recovery/state.ts";
+import { isRecovering } from "../catalog/recovery-state.ts";
 import {
   failure,
   header,
@@ -34,8 +34,8 @@ import {
   propose,
   refuse,
   reply,
-} from "./answer.ts";
-import type { Answer, CallContext } from "./answer.ts";
+} from "../answer.ts";
+import type { Answer, CallContext } from "../answer.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import { presentMembers } from "../catalog/peers.ts";
 import { isRemoved, removalMessage } from "../catalog/removed-stores.ts";

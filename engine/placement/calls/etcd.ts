@@ -20,12 +20,12 @@ import {
   rangeOp,
   rangeResult,
   txnOf,
-} from "../etcd/key-call.ts";
-import type { KeyCall, KeyCalls } from "../etcd/key-call.ts";
-import { META_STORAGE_CALLS } from "../etcd/meta-storage.ts";
-import { RESOURCE_GROUP_CALLS } from "../resource-groups/calls.ts";
+} from "../etcd-service/key-call.ts";
+import type { KeyCall, KeyCalls } from "../etcd-service/key-call.ts";
+import { META_STORAGE_CALLS } from "../etcd-service/meta-storage.ts";
+import { RESOURCE_GROUP_CALLS } from "./resource-groups.ts";
 import type { PlacementCall } from "../types.ts";
-import { type Answer, type CallContext, reply } from "./answer.ts";
+import { type Answer, type CallContext, reply } from "../answer.ts";
 
 /** The version of etcd's API that is served. */
 const API_VERSION = "3.5.0";

@@ -3,12 +3,12 @@ import { keyFromBytes } from "../../base/bytes.ts";
 import { MAX_KEYSPACE_ID } from "../../base/keyspace.ts";
 import type { KeyspaceScope, PdMethods, RequestHeader } from "../../protocol/gen/pdpb.ts";
 import type { Catalog } from "../catalog/catalog.ts";
-import { GC_WORKER } from "../catalog/safe-point.ts";
+import { GC_WORKER } from "../safe-point.ts";
 import { isApiV2 } from "../catalog/stores.ts";
-import { type Scope, scopeOf } from "../keyspaces/gc.ts";
+import { type Scope, scopeOf } from "../catalog/keyspace-gc.ts";
 import { keyspaceById } from "../keyspaces/keyspaces.ts";
 import type { PlacementCall } from "../types.ts";
-import { type Answer, failure } from "./answer.ts";
+import { type Answer, failure } from "../answer.ts";
 
 /** Each generation of calls names its keyspace differently, and the first names none. */
 export interface ScopedRequest {

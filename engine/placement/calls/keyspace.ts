@@ -5,13 +5,12 @@ import type {
   UpdateKeyspaceStateRequest,
 } from "../../protocol/gen/keyspacepb.ts";
 import { ErrorType } from "../../protocol/gen/pdpb.ts";
-import { header, propose, reply } from "./answer.ts";
-import type { Answer, CallContext } from "./answer.ts";
+import { header, propose, reply, secondsOf } from "../answer.ts";
+import type { Answer, CallContext } from "../answer.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import type { Outcome } from "../catalog/command.ts";
-import { creationOf, keyspaceProblem } from "../keyspaces/admin.ts";
+import { creationOf, keyspaceProblem } from "./keyspace-admin.ts";
 import { keyspaceById, keyspaceByName, listKeyspaces } from "../keyspaces/keyspaces.ts";
-import { secondsOf } from "./safe-point.ts";
 
 type Method = "LoadKeyspace" | "LoadKeyspaceByID" | "UpdateKeyspaceState";
 

@@ -7,7 +7,7 @@ import { OLD_BACKUP } from "../../mvcc/expiry.ts";
 import { FAILED_PRECONDITION } from "../../protocol/status.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import type { PlacementCall } from "../types.ts";
-import { type Answer, refuse } from "./answer.ts";
+import { type Answer, refuse } from "../answer.ts";
 
 export function refuseOldBackup({ stores }: Catalog, call: PlacementCall): Answer | undefined {
   if (call.method !== "Range") return undefined;

@@ -9,7 +9,7 @@ import { INVALID_ARGUMENT } from "../../protocol/status.ts";
 import { byId } from "../catalog/registry.ts";
 import { lastOperator, MAX_OPERATORS } from "../schedule/operators/controller.ts";
 import { splitJobProblem } from "../schedule/jobs/split-jobs.ts";
-import { type Answer, type CallContext, failure, header, refuse, reply } from "./answer.ts";
+import { type Answer, type CallContext, failure, header, refuse, reply } from "../answer.ts";
 
 export function scatterRegion(context: CallContext, request: ScatterRegionRequest): Answer {
   const { regionId, regionsId, group, skipStoreLimit } = request;

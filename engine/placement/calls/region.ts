@@ -14,8 +14,8 @@ import type {
 } from "../../protocol/gen/pdpb.ts";
 import { Peer } from "../../protocol/gen/metapb.ts";
 import { INVALID_ARGUMENT } from "../../protocol/status.ts";
-import { failure, header, refuse, reply } from "./answer.ts";
-import type { Answer, CallContext } from "./answer.ts";
+import { failure, header, refuse, reply } from "../answer.ts";
+import type { Answer, CallContext } from "../answer.ts";
 import { beforeKey, byId, byKey, scan } from "../catalog/registry.ts";
 import type { RegionInfo } from "../catalog/registry.ts";
 

@@ -1,10 +1,10 @@
 /** Refuses requests with so many or such large items that they would stall or fill a member. */
 import type { Region } from "../../protocol/gen/metapb.ts";
 import { INVALID_ARGUMENT } from "../../protocol/status.ts";
-import { MAX_REGION_KEY_BYTES, MAX_REGION_PEERS } from "../catalog/limits.ts";
+import { MAX_REGION_KEY_BYTES, MAX_REGION_PEERS } from "../limits.ts";
 import { byKey, type Registry } from "../catalog/registry.ts";
 import type { PlacementCall } from "../types.ts";
-import { type Answer, type CallContext, refuse } from "./answer.ts";
+import { type Answer, type CallContext, refuse } from "../answer.ts";
 
 /** PD's client sends up to 10,000 lookups at once, and client-go about 2,000 ranges. */
 const MAX_LOOKUPS = 65_536;

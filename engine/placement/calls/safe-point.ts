@@ -1,5 +1,4 @@
 /** Calls about garbage collection, for the unified scope or for one keyspace. */
-import type { Now } from "../../base/time.ts";
 import {
   GCBarrierInfo,
   GCState,
@@ -21,21 +20,18 @@ import type {
 } from "../../protocol/gen/pdpb.ts";
 import { readUtf8, utf8Size, writeUtf8 } from "../../protocol/utf8.ts";
 import { INVALID_ARGUMENT } from "../../protocol/status.ts";
-import { header, propose, refuse, reply } from "./answer.ts";
-import type { Answer, CallContext } from "./answer.ts";
-import { expire, GC_WORKER, lowestService, NEVER } from "../catalog/safe-point.ts";
-import type { Barrier, SafePointCommand, SafePoints } from "../catalog/safe-point.ts";
+import { header, propose, refuse, reply, secondsOf } from "../answer.ts";
+import type { Answer, CallContext } from "../answer.ts";
+import { expire, GC_WORKER, lowestService, NEVER } from "../safe-point.ts";
+import type { Barrier, SafePointCommand, SafePoints } from "../safe-point.ts";
 import { requestedScope, type ScopedRequest } from "./gc-scope.ts";
-import { keyspaceScopes, safePointsOf, type Scope } from "../keyspaces/gc.ts";
+import { keyspaceScopes, safePointsOf, type Scope } from "../catalog/keyspace-gc.ts";
 import { NULL_KEYSPACE_ID } from "../../base/keyspace.ts";
 import { isApiV2 } from "../catalog/stores.ts";
 import { keyspaceById, listKeyspaces } from "../keyspaces/keyspaces.ts";
 
 /** "For ever" on the wire. */
 const ENDLESS = 2n ** 63n - 1n;
-
-/** Whole seconds of the leader's wall clock: times to live are dates. */
-export const secondsOf = (now: Now): number => Math.max(Math.floor(now.wallMs / 1_000), 0);
 
 export const getGcSafePoint = (context: CallContext): Answer =>
   reply("GetGCSafePoint", {

@@ -16,9 +16,9 @@ import type { Region } from "../../protocol/gen/metapb.ts";
 import { INVALID_ARGUMENT } from "../../protocol/status.ts";
 import { removalMessage } from "../catalog/removed-stores.ts";
 import { isReplaced, mustStop } from "../recovery/rounds.ts";
-import { isRecovering } from "../recovery/state.ts";
-import { failure, header, LATER, refuse, reply } from "./answer.ts";
-import type { Answer, CallContext } from "./answer.ts";
+import { isRecovering } from "../catalog/recovery-state.ts";
+import { failure, header, LATER, refuse, reply } from "../answer.ts";
+import type { Answer, CallContext } from "../answer.ts";
 import { isUnrecorded, takeId, takeIds } from "../leadership.ts";
 import { dispatch } from "../schedule/dispatch.ts";
 import { orderFields } from "../schedule/operators/order.ts";
@@ -26,7 +26,7 @@ import { noteVersion } from "../schedule/checkers/merge-checker.ts";
 import { byId, byKey, isNewerEpoch, put, size, versionOf } from "../catalog/registry.ts";
 import type { RegionInfo } from "../catalog/registry.ts";
 import { reportsAfter } from "../resolved.ts";
-import { MAX_REGION_PEERS, MAX_REGIONS } from "../catalog/limits.ts";
+import { MAX_REGION_PEERS, MAX_REGIONS } from "../limits.ts";
 import { MAX_SPLITS } from "./request-limits.ts";
 
 /** A region's leader reports, and is answered with the next order, if there is one. */

@@ -7,8 +7,8 @@ import type {
 } from "../../protocol/gen/pdpb.ts";
 import { INVALID_ARGUMENT } from "../../protocol/status.ts";
 import { composeTimestamp } from "../../base/timestamp.ts";
-import { failure, header, LATER, propose, refuse, reply } from "./answer.ts";
-import type { Answer, CallContext } from "./answer.ts";
+import { failure, header, LATER, propose, refuse, reply } from "../answer.ts";
+import type { Answer, CallContext } from "../answer.ts";
 import { withOracle } from "../leadership.ts";
 import { advanceTo, grant, LOGICAL_END } from "../oracle.ts";
 

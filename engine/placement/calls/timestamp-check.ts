@@ -5,7 +5,7 @@
 import { composeTimestamp } from "../../base/timestamp.ts";
 import type { PdMethods } from "../../protocol/gen/pdpb.ts";
 import type { PlacementCall } from "../types.ts";
-import { type Answer, type CallContext, failure, LATER } from "./answer.ts";
+import { type Answer, type CallContext, failure, LATER } from "../answer.ts";
 
 /** Undefined if the call may proceed. */
 export function checkTimestamp(context: CallContext, call: PlacementCall): Answer | undefined {

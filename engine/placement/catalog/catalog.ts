@@ -6,14 +6,14 @@
 import { assert, unreachable } from "../../base/assert.ts";
 import { StoreState } from "../../protocol/gen/metapb.ts";
 import type { Region, Store } from "../../protocol/gen/metapb.ts";
-import { applyRecovery } from "../recovery/apply.ts";
-import { NO_RECOVERY, type RecoveryRecord } from "../recovery/state.ts";
+import { applyRecovery } from "./recovery.ts";
+import { NO_RECOVERY, type RecoveryRecord } from "./recovery-state.ts";
 import type { MemberPeer } from "./peers.ts";
 import { emptyRegistry, put, unreported } from "./registry.ts";
 import type { Registry } from "./registry.ts";
 import { removalMessage } from "./removed-stores.ts";
-import { applySafePoint, NO_SAFE_POINTS } from "./safe-point.ts";
-import type { SafePointCommand, SafePoints } from "./safe-point.ts";
+import { applySafePoint, NO_SAFE_POINTS } from "../safe-point.ts";
+import type { SafePointCommand, SafePoints } from "../safe-point.ts";
 import type { Command, Outcome, Refusal } from "./command.ts";
 import {
   checkLevel,
@@ -24,7 +24,7 @@ import {
   withStoreState,
 } from "./stores.ts";
 import { BASE_LEVEL, type FeatureLevel } from "../../base/features.ts";
-import { applyPolicy, withOnlineLabels } from "../policy/apply.ts";
+import { applyPolicy, withOnlineLabels } from "./policy.ts";
 import { DEFAULT_POLICY, type Policy } from "../policy/policy.ts";
 import { applyEtcd } from "../etcd/apply.ts";
 import { etcdOf } from "../etcd/gc-keys.ts";
@@ -36,7 +36,7 @@ import {
   safePointsOf,
   type Scope,
   withSafePoints,
-} from "../keyspaces/gc.ts";
+} from "./keyspace-gc.ts";
 import { applyChange, EMPTY_POLICY } from "../../access/policy.ts";
 import type { AccessPolicy } from "../../protocol/gen/accesspb.ts";
 

@@ -18,7 +18,7 @@
  *   raise_level             [17, level]
  *   change_policy           [20, [change, …]]       see `policy/codec.ts`
  *   etcd                    [21, command]           see `etcd/codec.ts`
- *     recovery         [18, command]               see `recovery/codec.ts`
+ *     recovery         [18, command]               see `catalog/recovery-codec.ts`
  *   keyspace                [26, command]           see `keyspaces/codec.ts`
  *   safe_point, keyspace    [27, id, one of 9 to 15]
  *   access                  [36, change]            an `accesspb.AccessChange`
@@ -37,9 +37,9 @@ import {
 import type { Decoded, Wire } from "../../base/wire.ts";
 import type { MessageCodec } from "../../protocol/codec.ts";
 import { Region, Store } from "../../protocol/gen/metapb.ts";
-import { readRecoveryCommand, recoveryTuple } from "../recovery/codec.ts";
+import { readRecoveryCommand, recoveryTuple } from "./recovery-codec.ts";
 import type { Command } from "./command.ts";
-import type { Barrier, SafePointCommand } from "./safe-point.ts";
+import type { Barrier, SafePointCommand } from "../safe-point.ts";
 import { changesTuple, readChanges } from "../policy/codec.ts";
 import { etcdCommandTuple, readEtcdCommand } from "../etcd/codec.ts";
 import { keyspaceCommandTuple, readKeyspaceCommand } from "../keyspaces/codec.ts";

@@ -2,8 +2,8 @@
  * What members propose to change the catalog, and what comes of it. Encoded by `command-codec.ts`.
  */
 import type { Region, Store, StoreState } from "../../protocol/gen/metapb.ts";
-import type { RecoveryCommand } from "../recovery/state.ts";
-import type { Barrier, SafePointCommand } from "./safe-point.ts";
+import type { RecoveryCommand } from "./recovery-state.ts";
+import type { Barrier, SafePointCommand } from "../safe-point.ts";
 import type { PolicyChange } from "../policy/policy.ts";
 import type { EtcdCommand, EtcdResult } from "../etcd/apply.ts";
 import type { KeyspaceCommand } from "../keyspaces/keyspaces.ts";

@@ -12,8 +12,15 @@ import { PeerId } from "../../base/ids.ts";
 import { expectList, type Wire } from "../../base/wire.ts";
 import { decodeConfigurationEntry } from "../../raft/codec.ts";
 import type { Configuration, ConfigurationChange } from "../../raft/types.ts";
-import type { Member } from "../types.ts";
 import { peerTuple, readPeer } from "./peer-codec.ts";
+
+/** One member of the group, as configured. */
+export interface Member {
+  readonly id: PeerId;
+  readonly name: string;
+  readonly peerUrls: readonly string[];
+  readonly clientUrls: readonly string[];
+}
 
 /** What the group knows of a member. */
 export interface MemberPeer {

@@ -4,7 +4,7 @@
  */
 import { allows } from "../../base/features.ts";
 import type { Catalog } from "./catalog.ts";
-import { MAX_REMOVED_STORES } from "./limits.ts";
+import { MAX_REMOVED_STORES } from "../limits.ts";
 
 /** Below the feature level of the list, the last run of unsafe recovery names those of all runs. */
 export const isRemoved = ({ removedStores, recovery }: Catalog, id: number): boolean =>

@@ -9,7 +9,7 @@ import type { Key } from "../../base/bytes.ts";
 import * as tree from "../../base/tree.ts";
 import { expectCount, expectList, malformed } from "../../base/wire.ts";
 import { Region } from "../../protocol/gen/metapb.ts";
-import { RECOVERY_SECTION } from "../recovery/codec.ts";
+import { RECOVERY_SECTION } from "./recovery-codec.ts";
 import type { Catalog } from "./catalog.ts";
 import { message, readRegion } from "./command-codec.ts";
 import { put, unreported } from "./registry.ts";

@@ -2,7 +2,7 @@
 import { type Key, keyFromBytes, keyToBytes, prefixEnd } from "../../base/bytes.ts";
 import * as tree from "../../base/tree.ts";
 import { Event_EventType, KeyValue } from "../../protocol/gen/mvccpb.ts";
-import type { RunningTransaction, SafePoints } from "../catalog/safe-point.ts";
+import type { RunningTransaction, SafePoints } from "../safe-point.ts";
 import { boundHistory, emptyStore, type EtcdStore, putKey, withEvent, withPair } from "./store.ts";
 
 /** The transaction safe point as decimal text. Clients read it here. */

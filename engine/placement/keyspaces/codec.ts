@@ -20,7 +20,7 @@ import {
   malformed,
 } from "../../base/wire.ts";
 import { KeyspaceMeta } from "../../protocol/gen/keyspacepb.ts";
-import type { Barrier, SafePoints } from "../catalog/safe-point.ts";
+import type { Barrier, SafePoints } from "../safe-point.ts";
 import {
   type ConfigEntries,
   INITIAL_REVISION,

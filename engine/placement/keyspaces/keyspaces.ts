@@ -12,7 +12,7 @@ import {
 import * as tree from "../../base/tree.ts";
 import { KeyspaceMeta, KeyspaceState, KeyspaceStateName } from "../../protocol/gen/keyspacepb.ts";
 import { utf8Size } from "../../protocol/utf8.ts";
-import type { SafePoints } from "../catalog/safe-point.ts";
+import type { SafePoints } from "../safe-point.ts";
 
 export interface Keyspace {
   readonly id: number;

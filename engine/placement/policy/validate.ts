@@ -3,7 +3,7 @@ import { unreachable } from "../../base/assert.ts";
 import { EMPTY_KEY, hex, type Key } from "../../base/bytes.ts";
 import { ceilMemcomparable } from "../../base/memcomparable.ts";
 import { type Store, StoreState } from "../../protocol/gen/metapb.ts";
-import { MAX_SPLIT_KEY_BYTES } from "../catalog/limits.ts";
+import { MAX_SPLIT_KEY_BYTES } from "../limits.ts";
 import { type PolicyChange, SCHEDULER_NAMES } from "./policy.ts";
 import { isEmptySpan } from "./range-index.ts";
 import type { LabelRule } from "./region-labels.ts";

@@ -4,7 +4,7 @@ import { BASE_LEVEL, type FeatureLevel, levelOfTag } from "../../base/features.t
 import type { StoreInventory } from "../../protocol/gen/recoverypb.ts";
 import { MAX_LEAD_MS } from "../oracle.ts";
 import type { Survey } from "./rebuild.ts";
-import { isUnregistered } from "./state.ts";
+import { isUnregistered } from "../catalog/recovery-state.ts";
 
 /** The irreversible consequences that the operator has accepted. */
 export interface Consent {

@@ -10,12 +10,12 @@ import { composeTimestamp } from "../../base/timestamp.ts";
 import type { Store } from "../../protocol/gen/metapb.ts";
 import type { StoreHeartbeatResponse, StoreStats } from "../../protocol/gen/pdpb.ts";
 import type { CatalogFloor, CatalogMark, StoreEvidence } from "../../protocol/gen/recoverypb.ts";
-import { type CallContext, noteProblem } from "../calls/answer.ts";
+import { type CallContext, noteProblem } from "../answer.ts";
 import { storeById } from "../catalog/stores.ts";
 import { amend, type Turn } from "../turn.ts";
-import { revisionAt } from "./apply.ts";
+import { revisionAt } from "../catalog/recovery.ts";
 import { ID_MARGIN, TIMESTAMP_MARGIN_MS } from "./rebuild.ts";
-import { isSurvivor, wholeMs } from "./state.ts";
+import { isSurvivor, wholeMs } from "../catalog/recovery-state.ts";
 
 const RECORD_EVERY_MS = 5000;
 

@@ -7,6 +7,7 @@ import { EMPTY_KEY } from "../../base/bytes.ts";
 import { gapsIn, intersecting } from "../../base/range-set.ts";
 import { EVERYWHERE, type KeyRange } from "../../base/range.ts";
 import { type ReplicaReport, ReplicaStatus } from "../../protocol/gen/recoverypb.ts";
+import type { Observations } from "../catalog/recovery-state.ts";
 
 export interface ReportedReplica extends ReplicaReport {
   readonly store: number;
@@ -15,15 +16,6 @@ export interface ReportedReplica extends ReplicaReport {
 /** The range of a new region, and the replica whose data it gets. */
 export interface Replacement extends KeyRange {
   readonly source: ReportedReplica | undefined;
-}
-
-/** What the previous round has found. */
-export interface Observations {
-  /** For how long each region that could elect a leader has had none. */
-  readonly waitedMs: ReadonlyMap<number, number>;
-  readonly gaps: readonly KeyRange[];
-  /** No Raft group was left in the gaps. */
-  readonly isStopped: boolean;
 }
 
 export interface RecoveryStep {

@@ -7,7 +7,7 @@ import { composeTimestamp } from "../../base/timestamp.ts";
 import { AccessPolicy } from "../../protocol/gen/accesspb.ts";
 import { PeerRole, Region, type Store } from "../../protocol/gen/metapb.ts";
 import type { RebuiltCatalog, StoreInventory } from "../../protocol/gen/recoverypb.ts";
-import { isUnregistered } from "./state.ts";
+import { isUnregistered } from "../catalog/recovery-state.ts";
 import { confVerOf, emptyRegistry, unreported, all, put, versionOf } from "../catalog/registry.ts";
 
 /** For ids and timestamps that PD has issued and no store has seen. */

@@ -7,7 +7,7 @@ import {
   type RecoveryReport,
   type RecoveryRun,
 } from "../../protocol/gen/recoverypb.ts";
-import type { CallContext } from "../calls/answer.ts";
+import type { CallContext } from "../answer.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import { type Registry, scan, versionOf } from "../catalog/registry.ts";
 import { isRemoved } from "../catalog/removed-stores.ts";
@@ -22,7 +22,7 @@ import {
   isRecovering,
   isSurvivor,
   isUnregistered,
-} from "./state.ts";
+} from "../catalog/recovery-state.ts";
 
 /** Clients may have cached versions of a range that only the failed stores knew. */
 const VERSION_MARGIN = 10_000;

@@ -8,8 +8,8 @@ import { chunkBytesOf } from "../config.ts";
 import { tellStorage } from "../replica.ts";
 import { GROUP } from "../state.ts";
 import type { Turn } from "../turn.ts";
-import { encodeReference } from "./file.ts";
-import type { Checkpoint } from "./state.ts";
+import { encodeReference } from "../snapshot-file.ts";
+import type { Checkpoint } from "../snapshot-state.ts";
 import { appendChunk, keepFile, newFile, removeFile, updateSnapshots } from "./writer.ts";
 import { logBytes } from "../../raft/query.ts";
 

@@ -9,9 +9,9 @@ import { firstPeers } from "../catalog/peers.ts";
 import { pump, sendTo } from "../replica.ts";
 import type { Turn } from "../turn.ts";
 import type { CatalogChunk, PlacementMessage } from "../types.ts";
-import { encodeReference } from "./file.ts";
+import { encodeReference } from "../snapshot-file.ts";
 import { STALLED_TIMEOUTS } from "./send.ts";
-import type { Incoming } from "./state.ts";
+import type { Incoming } from "../snapshot-state.ts";
 import { appendChunk, keepFile, newFile, removeFile, updateSnapshots } from "./writer.ts";
 
 type Transfer = Pick<Incoming, "term" | "metadata">;

@@ -11,7 +11,7 @@ import { chunkBytesOf } from "../config.ts";
 import { sendTo } from "../replica.ts";
 import type { Turn } from "../turn.ts";
 import type { CatalogAck } from "../types.ts";
-import type { Outgoing } from "./state.ts";
+import type { Outgoing } from "../snapshot-state.ts";
 import { updateSnapshots } from "./writer.ts";
 
 /** Election timeouts without progress after which either side gives a transfer up. */

@@ -4,8 +4,8 @@ import type { DiskOperation } from "../../storage/disk.ts";
 import { encodeFrame } from "../../storage/frame.ts";
 import { tellStorage } from "../replica.ts";
 import type { Turn } from "../turn.ts";
-import { catalogFile } from "./file.ts";
-import type { PartialFile, Snapshots } from "./state.ts";
+import { catalogFile } from "../snapshot-file.ts";
+import type { PartialFile, Snapshots } from "../snapshot-state.ts";
 
 export function updateSnapshots({ draft }: Turn, changes: Partial<Snapshots>): void {
   draft.snapshots = { ...draft.snapshots, ...changes };

@@ -6,7 +6,7 @@ import { composeTimestamp } from "../../../engine/base/timestamp.ts";
 import { type StoreStep, type PlacementStep, type Problem, verify } from "./step.ts";
 import { allowedGc } from "../safe-points.ts";
 import { publishedOf } from "./state.ts";
-import { NEVER, type SafePoints } from "../../../engine/placement/catalog/safe-point.ts";
+import { NEVER, type SafePoints } from "../../../engine/placement/safe-point.ts";
 import { keyspaceById, listKeyspaces } from "../../../engine/placement/keyspaces/keyspaces.ts";
 
 export function checkPlacementSafePoints(step: PlacementStep): void {

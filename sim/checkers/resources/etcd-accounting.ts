@@ -3,7 +3,7 @@ import { idKey } from "../../../engine/base/big-endian.ts";
 import * as tree from "../../../engine/base/tree.ts";
 import { KEY_OVERHEAD_BYTES } from "../../../engine/placement/etcd/limits.ts";
 import { type EtcdStore, findLease, type KeyEvent } from "../../../engine/placement/etcd/store.ts";
-import type { Watching } from "../../../engine/placement/etcd/watch-state.ts";
+import type { Watching } from "../../../engine/placement/watch-state.ts";
 import type { KeyValue } from "../../../engine/protocol/gen/mvccpb.ts";
 import type { Problem } from "../published/step.ts";
 

@@ -1,7 +1,7 @@
 /** Lists what a server holds for work in progress. An item keeps its name as long as it exists. */
 import * as idMap from "../../../engine/base/id-map.ts";
 import * as tree from "../../../engine/base/tree.ts";
-import { catalogFile } from "../../../engine/placement/snapshot/file.ts";
+import { catalogFile } from "../../../engine/placement/snapshot-file.ts";
 import type { PlacementState } from "../../../engine/placement/state.ts";
 import type { RaftState } from "../../../engine/raft/state.ts";
 import type { Replica } from "../../../engine/region/replica.ts";

@@ -8,7 +8,7 @@ import {
   isReplicated,
   matchesCheck,
 } from "../../../engine/placement/admin/region-queries.ts";
-import type { CallContext } from "../../../engine/placement/calls/answer.ts";
+import type { CallContext } from "../../../engine/placement/answer.ts";
 import { all } from "../../../engine/placement/catalog/registry.ts";
 import { RACK } from "../../configs.ts";
 import type { World } from "../../kernel/world.ts";

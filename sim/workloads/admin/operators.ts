@@ -1,7 +1,7 @@
 /** An administrator's operator requests, and what a region must look like when one succeeds. */
 import { Key } from "../../../engine/base/bytes.ts";
 import { encodeMemcomparable } from "../../../engine/base/memcomparable.ts";
-import type { OperatorRequest } from "../../../engine/placement/admin/types.ts";
+import type { OperatorRequest } from "../../../engine/placement/admin-types.ts";
 import type { RegionInfo } from "../../../engine/placement/index.ts";
 import { PeerRole } from "../../../engine/protocol/gen/metapb.ts";
 import type { World } from "../../kernel/world.ts";

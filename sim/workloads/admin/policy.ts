@@ -9,7 +9,7 @@ import {
   schedulerStatuses,
   storeStatuses,
 } from "../../../engine/placement/admin/queries.ts";
-import type { CallContext } from "../../../engine/placement/calls/answer.ts";
+import type { CallContext } from "../../../engine/placement/answer.ts";
 import type { PolicyChange } from "../../../engine/placement/policy/policy.ts";
 import { labelsOf } from "../../../engine/placement/policy/region-labels.ts";
 import { bundleEdits, DEFAULT_RULE, type Rule } from "../../../engine/placement/policy/rules.ts";

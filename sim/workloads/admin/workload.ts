@@ -3,8 +3,8 @@
  * survive failover, invalid commands change nothing, and a successful operator has done its job.
  */
 import { finishedOperators, inspect } from "../../../engine/placement/admin/queries.ts";
-import type { OperatorRequest } from "../../../engine/placement/admin/types.ts";
-import type { CallContext } from "../../../engine/placement/calls/answer.ts";
+import type { OperatorRequest } from "../../../engine/placement/admin-types.ts";
+import type { CallContext } from "../../../engine/placement/answer.ts";
 import { all, byId } from "../../../engine/placement/catalog/registry.ts";
 import {
   lastOperator,

@@ -3,7 +3,7 @@
  * replaces watches, and resumes on other members, as etcd's client does.
  */
 import { Key } from "../../../engine/base/bytes.ts";
-import { prefixSpan } from "../../../engine/placement/etcd/key-call.ts";
+import { prefixSpan } from "../../../engine/placement/etcd-service/key-call.ts";
 import type { WatchCall, WatchReply } from "../../../engine/placement/types.ts";
 import {
   WatchCreateRequest,

@@ -6,7 +6,7 @@ import {
   putOp,
   rangeOp,
   txnOf,
-} from "../../../engine/placement/etcd/key-call.ts";
+} from "../../../engine/placement/etcd-service/key-call.ts";
 import type { PlacementCall, PlacementReply } from "../../../engine/placement/types.ts";
 import { PutRequest } from "../../../engine/protocol/gen/etcdserverpb.ts";
 import { UNAVAILABLE } from "../../../engine/protocol/status.ts";

@@ -2,7 +2,7 @@
  * The catalog as a leader found it. The leader cannot know whether that came from an older copy of
  * its directory, so it skips the ids that could have been issued since the catalog's last window.
  */
-import type { Catalog } from "../catalog/catalog.ts";
+import type { Catalog } from "./catalog.ts";
 
 export interface Origin {
   /** Where the leader's oracle began. */

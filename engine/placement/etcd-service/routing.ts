@@ -2,7 +2,7 @@
  * What a member does with an etcd call that needs the leader. etcd clients spread their calls over
  * all members and do not repeat a refused write, so a follower forwards, and waits out an election.
  */
-import { type EtcdError, LEADER_CHANGED, NO_LEADER } from "./errors.ts";
+import { type EtcdError, LEADER_CHANGED, NO_LEADER } from "../etcd/errors.ts";
 
 const ELECTION_WAIT_MS = 5000;
 const MAX_WAITING_BYTES = 32 << 20;

@@ -8,8 +8,17 @@ import type {
   RecoveryReport,
   RecoveryRun,
 } from "../../protocol/gen/recoverypb.ts";
-import type { Observations } from "./planner.ts";
+import type { KeyRange } from "../../base/range.ts";
 import type { Now } from "../../base/time.ts";
+
+/** What the previous round has found. */
+export interface Observations {
+  /** For how long each region that could elect a leader has had none. */
+  readonly waitedMs: ReadonlyMap<number, number>;
+  readonly gaps: readonly KeyRange[];
+  /** No Raft group was left in the gaps. */
+  readonly isStopped: boolean;
+}
 
 export interface RecoveryRecord {
   /**

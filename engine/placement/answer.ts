@@ -1,15 +1,16 @@
 /** How a call may end, and the pieces that answers are made of. */
-import { unreachable } from "../../base/assert.ts";
-import { ErrorType, PD_SERVICE, type PdMethods } from "../../protocol/gen/pdpb.ts";
-import type { Catalog } from "../catalog/catalog.ts";
-import type { Command, Refusal } from "../catalog/command.ts";
-import type { Leadership } from "../leadership.ts";
-import type { PlacementReply } from "../types.ts";
-import { BASE_LEVEL } from "../../base/features.ts";
-import type { SplitRequest, BulkRequest } from "../schedule/jobs/state.ts";
-import type { ScheduleContext } from "../schedule/state.ts";
-import { header } from "../catalog/header.ts";
-import { noteProblem } from "../schedule/context.ts";
+import { unreachable } from "../base/assert.ts";
+import type { Now } from "../base/time.ts";
+import { ErrorType, PD_SERVICE, type PdMethods } from "../protocol/gen/pdpb.ts";
+import type { Catalog } from "./catalog/catalog.ts";
+import type { Command, Refusal } from "./catalog/command.ts";
+import type { Leadership } from "./leadership.ts";
+import type { PlacementReply } from "./types.ts";
+import { BASE_LEVEL } from "../base/features.ts";
+import type { SplitRequest, BulkRequest } from "./schedule/jobs/state.ts";
+import type { ScheduleContext } from "./schedule/state.ts";
+import { header } from "./catalog/header.ts";
+import { noteProblem } from "./schedule/context.ts";
 
 export type Answer =
   | { readonly type: "reply"; readonly reply: PlacementReply }
@@ -39,6 +40,9 @@ export const LATER: Answer = { type: "later" };
 
 /** The field `feature_level` of replies to stores. It is not sent at the base level. */
 export const levelField = ({ level }: Catalog): number => (level === BASE_LEVEL ? 0 : level);
+
+/** Whole seconds of the leader's wall clock: times to live are dates. */
+export const secondsOf = (now: Now): number => Math.max(Math.floor(now.wallMs / 1_000), 0);
 
 type ReplyMethod = PlacementReply["method"];
 type ResponseOf<M extends ReplyMethod> = Extract<

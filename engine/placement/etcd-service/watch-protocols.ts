@@ -8,7 +8,7 @@ import { ErrorType, GlobalConfigItem } from "../../protocol/gen/pdpb.ts";
 import type { WatchCall, WatchReply } from "../types.ts";
 import { textOfKey } from "./key-call.ts";
 import { configSpan, metaHeader } from "./meta-storage.ts";
-import type { Notification } from "./watch.ts";
+import type { Notification } from "../etcd/watch.ts";
 
 type KeyWatchCall = Exclude<WatchCall, { readonly method: "WatchKeyspaces" }>;
 

@@ -1,8 +1,8 @@
 /** Checkpoints and snapshots of a catalog that is larger than one chunk. */
-import type { LogIndex, PeerId, Ticket } from "../../base/ids.ts";
-import type { SnapshotMetadata } from "../../raft/types.ts";
-import type { Chunk, ChunkCursor } from "../catalog/catalog-codec.ts";
-import type { Catalog } from "../catalog/catalog.ts";
+import type { LogIndex, PeerId, Ticket } from "../base/ids.ts";
+import type { SnapshotMetadata } from "../raft/types.ts";
+import type { Chunk, ChunkCursor } from "./catalog/catalog-codec.ts";
+import type { Catalog } from "./catalog/catalog.ts";
 
 export interface Snapshots {
   readonly checkpoint: Checkpoint | undefined;

@@ -13,16 +13,29 @@ import { endStream, readStream, sendStream, type StreamInput } from "../../proto
 import { leader, term } from "../../raft/query.ts";
 import type { Turn } from "../turn.ts";
 import type { WatchCall } from "../types.ts";
-import { COMPACTED } from "./errors.ts";
-import { boundLog, emptyLogAfter, extendForwards, hasKeyIn, keysChangedFrom } from "./event-log.ts";
-import { etcdOf } from "./gc-keys.ts";
+import { COMPACTED } from "../etcd/errors.ts";
+import {
+  boundLog,
+  emptyLogAfter,
+  extendForwards,
+  hasKeyIn,
+  keysChangedFrom,
+} from "../etcd/event-log.ts";
+import { etcdOf } from "../etcd/gc-keys.ts";
 import { memberHeader } from "./key-call.ts";
-import { KEY_OVERHEAD_BYTES, MAX_WATCHES, WATCH_STEP_BYTES } from "./limits.ts";
+import { KEY_OVERHEAD_BYTES, MAX_WATCHES, WATCH_STEP_BYTES } from "../etcd/limits.ts";
 import { watchReplyOf, watchRequestOf } from "./watch-protocols.ts";
-import { initialWatching, type WatchStream } from "./watch-state.ts";
-import { NO_WATCHES, onWatchRequest, poll, wake, watchCount, withProgressDue } from "./watch.ts";
-import type { WatchReader } from "./watch.ts";
-import { pollKeyspaces } from "../keyspaces/watch.ts";
+import { initialWatching, type WatchStream } from "../watch-state.ts";
+import {
+  NO_WATCHES,
+  onWatchRequest,
+  poll,
+  wake,
+  watchCount,
+  withProgressDue,
+} from "../etcd/watch.ts";
+import type { WatchReader } from "../etcd/watch.ts";
+import { pollKeyspaces } from "./keyspace-watch.ts";
 
 const PROGRESS_INTERVAL_MS = 5000;
 const LEADERLESS_ELECTIONS = 3;

@@ -1,10 +1,15 @@
 /** Proposes keyspace commands: an administrator's, and those for `keyspace.pre-alloc`. */
 import { allows } from "../../base/features.ts";
 import type { Ticket } from "../../base/ids.ts";
-import { secondsOf } from "../calls/safe-point.ts";
+import { secondsOf } from "../answer.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import type { Turn } from "../turn.ts";
-import { applyKeyspace, idOfName, keyspaceByName, type KeyspaceCommand } from "./keyspaces.ts";
+import {
+  applyKeyspace,
+  idOfName,
+  keyspaceByName,
+  type KeyspaceCommand,
+} from "../keyspaces/keyspaces.ts";
 
 /** Why the command would be refused now. Applying it checks again. */
 export function keyspaceProblem(catalog: Catalog, command: KeyspaceCommand): string | undefined {

@@ -5,9 +5,9 @@
 import { unreachable } from "../../base/assert.ts";
 import { type Draft, produce } from "../../base/immer.ts";
 import { type Store, type StoreLabel, StoreState } from "../../protocol/gen/metapb.ts";
-import type { Catalog } from "../catalog/catalog.ts";
-import { withRemovedStores } from "../catalog/removed-stores.ts";
-import { storeById } from "../catalog/stores.ts";
+import type { Catalog } from "./catalog.ts";
+import { withRemovedStores } from "./removed-stores.ts";
+import { storeById } from "./stores.ts";
 import {
   type Policy,
   type PolicyChange,
@@ -15,10 +15,10 @@ import {
   type SchedulerPolicy,
   storePolicy,
   type StorePolicy,
-} from "./policy.ts";
-import { type LabelRule, labelRulesOf, liveRules } from "./region-labels.ts";
-import { editRules, isDefaultRule, type RuleEdit } from "./rules.ts";
-import type { SettingName, Settings } from "./settings.ts";
+} from "../policy/policy.ts";
+import { type LabelRule, labelRulesOf, liveRules } from "../policy/region-labels.ts";
+import { editRules, isDefaultRule, type RuleEdit } from "../policy/rules.ts";
+import type { SettingName, Settings } from "../policy/settings.ts";
 
 const MAX_STORE_LABELS = 64;
 

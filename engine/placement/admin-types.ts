@@ -1,7 +1,7 @@
 /** The scheduling commands of an administrator. Each is answered by one `admin_done`. */
-import type { Key } from "../../base/bytes.ts";
-import type { KeyRange } from "../../base/range.ts";
-import type { PolicyChange } from "../policy/policy.ts";
+import type { Key } from "../base/bytes.ts";
+import type { KeyRange } from "../base/range.ts";
+import type { PolicyChange } from "./policy/policy.ts";
 
 export type ScheduleOrder =
   /** Replicated. All changes are applied, or none. */

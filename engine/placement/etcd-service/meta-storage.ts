@@ -5,7 +5,7 @@ import type { Key } from "../../base/bytes.ts";
 import type { ResponseHeader as EtcdHeader } from "../../protocol/gen/etcdserverpb.ts";
 import type { ResponseHeader } from "../../protocol/gen/meta_storagepb.ts";
 import { ErrorType, EventType, GlobalConfigItem } from "../../protocol/gen/pdpb.ts";
-import { reply } from "../calls/answer.ts";
+import { reply } from "../answer.ts";
 import {
   deleteOp,
   deleteResult,
@@ -21,9 +21,9 @@ import {
   txnOf,
 } from "./key-call.ts";
 import type { KeyCalls } from "./key-call.ts";
-import { type EtcdError, invalid } from "./errors.ts";
-import { MAX_REQUEST_BYTES, MAX_TXN_OPERATIONS } from "./limits.ts";
-import type { KeySpan } from "./store.ts";
+import { type EtcdError, invalid } from "../etcd/errors.ts";
+import { MAX_REQUEST_BYTES, MAX_TXN_OPERATIONS } from "../etcd/limits.ts";
+import type { KeySpan } from "../etcd/store.ts";
 
 const DEFAULT_CONFIG_PATH = "/global/config/";
 

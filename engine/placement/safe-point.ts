@@ -6,7 +6,7 @@
  * The older protocol has one list of services, where `gc_worker` stands for the collector itself:
  * its entry is the transaction safe point, every other service is a barrier.
  */
-import { unreachable } from "../../base/assert.ts";
+import { unreachable } from "../base/assert.ts";
 
 /** The service that older clients run the collection under. */
 export const GC_WORKER = "gc_worker";

@@ -1,24 +1,23 @@
 /**
- * Refuses a call whose command would take the catalog past a limit of `catalog/limits.ts`. Near a
+ * Refuses a call whose command would take the catalog past a limit of `limits.ts`. Near a
  * limit a call waits until earlier ones of its kind are applied, so concurrent calls cannot pass it
  * together.
  */
-import type { Store } from "../../protocol/gen/metapb.ts";
-import type { PdMethods } from "../../protocol/gen/pdpb.ts";
-import { utf8Size } from "../../protocol/utf8.ts";
-import type { Catalog } from "../catalog/catalog.ts";
-import type { Command } from "../catalog/command.ts";
-import * as limits from "../catalog/limits.ts";
-import type { Barrier, SafePoints } from "../catalog/safe-point.ts";
-import { storeById } from "../catalog/stores.ts";
-import { safePointsOf, type Scope } from "../keyspaces/gc.ts";
-import { listKeyspaces } from "../keyspaces/keyspaces.ts";
-import type { Purpose } from "../leadership.ts";
-import { withOnlineLabels } from "../policy/apply.ts";
-import type { Turn } from "../turn.ts";
-import type { PlacementCall } from "../types.ts";
-import { type Answer, failure, LATER } from "./answer.ts";
-import { secondsOf } from "./safe-point.ts";
+import type { Store } from "../protocol/gen/metapb.ts";
+import type { PdMethods } from "../protocol/gen/pdpb.ts";
+import { utf8Size } from "../protocol/utf8.ts";
+import type { Catalog } from "./catalog/catalog.ts";
+import type { Command } from "./catalog/command.ts";
+import * as limits from "./limits.ts";
+import type { Barrier, SafePoints } from "./safe-point.ts";
+import { storeById } from "./catalog/stores.ts";
+import { safePointsOf, type Scope } from "./catalog/keyspace-gc.ts";
+import { listKeyspaces } from "./keyspaces/keyspaces.ts";
+import type { Purpose } from "./leadership.ts";
+import { withOnlineLabels } from "./catalog/policy.ts";
+import type { Turn } from "./turn.ts";
+import type { PlacementCall } from "./types.ts";
+import { type Answer, failure, LATER, secondsOf } from "./answer.ts";
 
 /** A refusal's cause, or how many more commands of the kind would fit after this one. */
 type Room = string | number;

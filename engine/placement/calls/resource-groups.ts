@@ -17,7 +17,7 @@ import type {
   TokenBucketsRequest,
 } from "../../protocol/gen/resource_manager.ts";
 import { INVALID_ARGUMENT, UNKNOWN } from "../../protocol/status.ts";
-import { type Answer, type CallContext, refuse, reply } from "../calls/answer.ts";
+import { type Answer, type CallContext, refuse, reply } from "../answer.ts";
 import type { EtcdError } from "../etcd/errors.ts";
 import { etcdOf } from "../etcd/gc-keys.ts";
 import {
@@ -30,8 +30,8 @@ import {
   rangeOp,
   rangeResult,
   txnOf,
-} from "../etcd/key-call.ts";
-import { acquire, UNLIMITED_BURST } from "./token-bucket.ts";
+} from "../etcd-service/key-call.ts";
+import { acquire, UNLIMITED_BURST } from "../token-bucket.ts";
 
 const MAX_NAME_LENGTH = 32;
 const MAX_PRIORITY = 16;

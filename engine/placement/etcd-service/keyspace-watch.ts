@@ -1,8 +1,8 @@
 /** `WatchKeyspaces`. A stream is a revision: a slow reader gets each keyspace's latest state. */
 import type { WatchKeyspacesResponse } from "../../protocol/gen/keyspacepb.ts";
-import { header } from "../calls/answer.ts";
+import { header } from "../answer.ts";
 import type { Catalog } from "../catalog/catalog.ts";
-import { listKeyspaces } from "./keyspaces.ts";
+import { listKeyspaces } from "../keyspaces/keyspaces.ts";
 
 const KEYSPACES_PER_RESPONSE = 256;
 

@@ -6,8 +6,8 @@
  * the policy travel in the first chunk of a snapshot: together with one page of every other
  * section they must fit a peer message of 64 MiB.
  */
-import type { Store, StoreLabel } from "../../protocol/gen/metapb.ts";
-import { utf8Size } from "../../protocol/utf8.ts";
+import type { Store, StoreLabel } from "../protocol/gen/metapb.ts";
+import { utf8Size } from "../protocol/utf8.ts";
 
 export const MAX_BARRIER_ID_BYTES = 1024;
 /** In one GC scope. The global barriers count towards the unified one. */

@@ -6,15 +6,15 @@ import type { Now } from "../../base/time.ts";
 import { composeTimestamp } from "../../base/timestamp.ts";
 import { StoreState } from "../../protocol/gen/metapb.ts";
 import { RebuiltCatalog, RecoveryRun } from "../../protocol/gen/recoverypb.ts";
-import type { CallContext } from "../calls/answer.ts";
+import type { CallContext } from "../answer.ts";
 import { maxReplicas } from "../calls/cluster.ts";
 import type { Catalog } from "../catalog/catalog.ts";
-import { MAX_REMOVED_STORES } from "../catalog/limits.ts";
+import { MAX_REMOVED_STORES } from "../limits.ts";
 import { checkLevel, storeById } from "../catalog/stores.ts";
 import { parseVersion } from "../catalog/version.ts";
 import type { Leadership } from "../leadership.ts";
 import { type Turn, withContext } from "../turn.ts";
-import { ALREADY_RUNNING, NOT_RUNNING } from "./apply.ts";
+import { ALREADY_RUNNING, NOT_RUNNING } from "../catalog/recovery.ts";
 import {
   type RecoveryCommand,
   type RecoveryOrder,
@@ -23,7 +23,7 @@ import {
   isRecovering,
   isSurvivor,
   isUnregistered,
-} from "./state.ts";
+} from "../catalog/recovery-state.ts";
 import { advanceTo } from "../oracle.ts";
 
 const MAX_STORES = 4096;

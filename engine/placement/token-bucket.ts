@@ -6,7 +6,7 @@ import type {
   Consumption,
   GrantedTokens,
   TokenLimitSettings,
-} from "../../protocol/gen/resource_manager.ts";
+} from "../protocol/gen/resource_manager.ts";
 
 export interface Bucket {
   /** Negative while in debt. */

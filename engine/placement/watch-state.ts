@@ -1,10 +1,10 @@
 /** The watch streams that a member serves. They are not replicated. */
-import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
-import type { Ticket } from "../../base/ids.ts";
-import * as tree from "../../base/tree.ts";
-import type { WatchCall } from "../types.ts";
-import { emptyLogAfter, type EventLog } from "./event-log.ts";
-import type { WatchSet } from "./watch.ts";
+import { EMPTY_KEY, type Key } from "../base/bytes.ts";
+import type { Ticket } from "../base/ids.ts";
+import * as tree from "../base/tree.ts";
+import type { WatchCall } from "./types.ts";
+import { emptyLogAfter, type EventLog } from "./etcd/event-log.ts";
+import type { WatchSet } from "./etcd/watch.ts";
 
 export interface WatchStream {
   readonly ticket: Ticket;

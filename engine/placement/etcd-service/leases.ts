@@ -10,14 +10,14 @@ import type {
   LeaseTimeToLiveRequest,
 } from "../../protocol/gen/etcdserverpb.ts";
 import { leaseReadIndex } from "../../raft/query.ts";
-import { type Answer, type CallContext, LATER, reply } from "../calls/answer.ts";
+import { type Answer, type CallContext, LATER, reply } from "../answer.ts";
 import { type LeaseTimers, withOracle } from "../leadership.ts";
 import { amend, type Turn } from "../turn.ts";
-import { outOfRange } from "./errors.ts";
-import { etcdOf } from "./gc-keys.ts";
+import { outOfRange } from "../etcd/errors.ts";
+import { etcdOf } from "../etcd/gc-keys.ts";
 import { leaderHeader, proposeEtcd } from "./key-call.ts";
-import { MAX_TTL_SECONDS, MIN_TTL_SECONDS } from "./limits.ts";
-import { findLease, type Lease } from "./store.ts";
+import { MAX_TTL_SECONDS, MIN_TTL_SECONDS } from "../etcd/limits.ts";
+import { findLease, type Lease } from "../etcd/store.ts";
 import { composeTimestamp } from "../../base/timestamp.ts";
 import { grant as grantTimestamps } from "../oracle.ts";
 

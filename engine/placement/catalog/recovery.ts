@@ -8,16 +8,16 @@ import type {
   RebuiltCatalog,
   RecoveryRun,
 } from "../../protocol/gen/recoverypb.ts";
-import type { Catalog } from "../catalog/catalog.ts";
-import { unreported, put } from "../catalog/registry.ts";
-import { withRemovedStores } from "../catalog/removed-stores.ts";
-import { clusterVersionAfter, storeById, withStore, withStoreState } from "../catalog/stores.ts";
+import type { Catalog } from "./catalog.ts";
+import { unreported, put } from "./registry.ts";
+import { withRemovedStores } from "./removed-stores.ts";
+import { clusterVersionAfter, storeById, withStore, withStoreState } from "./stores.ts";
 import { etcdOf, publishSafePoint } from "../etcd/gc-keys.ts";
-import { type RecoveryCommand, isRecovering } from "./state.ts";
+import { type RecoveryCommand, isRecovering } from "./recovery-state.ts";
 import { allows } from "../../base/features.ts";
-import type { Barrier } from "../catalog/safe-point.ts";
+import type { Barrier } from "../safe-point.ts";
 import { compactTo, type EtcdStore } from "../etcd/store.ts";
-import { keyspaceScopes, safePointsOf, withSafePoints } from "../keyspaces/gc.ts";
+import { keyspaceScopes, safePointsOf, withSafePoints } from "./keyspace-gc.ts";
 
 /** Holds GC after `recover-pd` or a restore, in place of the barriers that were lost. */
 export const RECOVERY_BARRIER = "recover-pd";

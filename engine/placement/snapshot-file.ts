@@ -3,15 +3,15 @@
  * file's number as checksum seed. Once it is durable, the manifest or the log stores the reference
  * `[number, size]` in place of the catalog.
  */
-import { expectCount, expectTuple } from "../../base/wire.ts";
-import type { Wire } from "../../base/wire.ts";
-import { corrupt, type Damage, readExactly } from "../../storage/damage.ts";
-import type { DiskReader, FileName } from "../../storage/disk.ts";
-import { readFrame } from "../../storage/frame.ts";
-import { decodeCatalog, decodeChunk } from "../catalog/catalog-codec.ts";
-import type { Catalog } from "../catalog/catalog.ts";
-import type { MemberPeer } from "../catalog/peers.ts";
-import type { PartialFile, Snapshots } from "./state.ts";
+import { expectCount, expectTuple } from "../base/wire.ts";
+import type { Wire } from "../base/wire.ts";
+import { corrupt, type Damage, readExactly } from "../storage/damage.ts";
+import type { DiskReader, FileName } from "../storage/disk.ts";
+import { readFrame } from "../storage/frame.ts";
+import { decodeCatalog, decodeChunk } from "./catalog/catalog-codec.ts";
+import type { Catalog } from "./catalog/catalog.ts";
+import type { MemberPeer } from "./catalog/peers.ts";
+import type { PartialFile, Snapshots } from "./snapshot-state.ts";
 
 export type LoadedCatalog = { readonly ok: true; readonly catalog: Catalog } | Damage;
 

@@ -1,5 +1,5 @@
 /** The size of the policy, and the limits on changes that make it or the stores larger. */
-import type { Catalog } from "../catalog/catalog.ts";
+import type { Catalog } from "./catalog.ts";
 import {
   allStoresBytes,
   ITEM_BYTES,
@@ -9,12 +9,12 @@ import {
   MAX_STORE_BYTES,
   storeBytes,
   textBytes,
-} from "../catalog/limits.ts";
-import { applyPolicy } from "./apply.ts";
-import type { Policy, PolicyChange } from "./policy.ts";
-import type { KeySpan } from "./range-index.ts";
-import type { LabelRule } from "./region-labels.ts";
-import type { Rule, RuleEdit } from "./rules.ts";
+} from "../limits.ts";
+import { applyPolicy } from "./policy.ts";
+import type { Policy, PolicyChange } from "../policy/policy.ts";
+import type { KeySpan } from "../policy/range-index.ts";
+import type { LabelRule } from "../policy/region-labels.ts";
+import type { Rule, RuleEdit } from "../policy/rules.ts";
 
 /** The most that some changes can add. */
 export interface Growth {

@@ -26,8 +26,8 @@ import {
   RebuiltCatalog,
   RecoveryRun,
 } from "../../protocol/gen/recoverypb.ts";
-import type { Section } from "../catalog/sections.ts";
-import { NO_RECOVERY, type RecoveryCommand } from "./state.ts";
+import type { Section } from "./sections.ts";
+import { NO_RECOVERY, type RecoveryCommand } from "./recovery-state.ts";
 
 export function recoveryTuple(command: RecoveryCommand): readonly unknown[] {
   if (command.type === "rebuild")

@@ -3,11 +3,11 @@
  * share the unified ones. Global barriers hold every scope.
  */
 import { allows } from "../../base/features.ts";
-import type { Catalog } from "../catalog/catalog.ts";
-import type { RunningTransaction, SafePointCommand, SafePoints } from "../catalog/safe-point.ts";
-import { isApiV2 } from "../catalog/stores.ts";
+import type { Catalog } from "./catalog.ts";
+import type { RunningTransaction, SafePointCommand, SafePoints } from "../safe-point.ts";
+import { isApiV2 } from "./stores.ts";
 import { etcdOf, isUsedByTidb, oldestTransaction, publishSafePoint } from "../etcd/gc-keys.ts";
-import { keyspaceById, listKeyspaces, withKeyspace } from "./keyspaces.ts";
+import { keyspaceById, listKeyspaces, withKeyspace } from "../keyspaces/keyspaces.ts";
 
 /** The id of a keyspace with keyspace-level GC, or undefined for the unified GC. */
 export type Scope = number | undefined;

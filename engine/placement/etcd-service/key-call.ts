@@ -20,15 +20,15 @@ import type {
 } from "../../protocol/gen/etcdserverpb.ts";
 import { FAILED_PRECONDITION } from "../../protocol/status.ts";
 import { readUtf8, utf8Size, writeUtf8 } from "../../protocol/utf8.ts";
-import { type Answer, type CallContext, propose, refuse } from "../calls/answer.ts";
+import { type Answer, type CallContext, propose, refuse } from "../answer.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import { warnRarely } from "../schedule/timers.ts";
 import type { PlacementCall } from "../types.ts";
-import type { EtcdCommand } from "./apply.ts";
-import { type EtcdError, isError } from "./errors.ts";
-import { etcdOf } from "./gc-keys.ts";
-import type { KeySpan } from "./store.ts";
-import { hasRangeWithoutKey, isReadOnly, runTxn, validateTxn } from "./txn.ts";
+import type { EtcdCommand } from "../etcd/apply.ts";
+import { type EtcdError, isError } from "../etcd/errors.ts";
+import { etcdOf } from "../etcd/gc-keys.ts";
+import type { KeySpan } from "../etcd/store.ts";
+import { hasRangeWithoutKey, isReadOnly, runTxn, validateTxn } from "../etcd/txn.ts";
 
 export interface KeyCall<Request> {
   readonly txn: (request: Request) => TxnRequest | EtcdError;

@@ -1,0 +1,24 @@
+/** What a member has learned from the others outside the Raft log. */
+import type { PeerId } from "../base/ids.ts";
+import type { Now } from "../base/time.ts";
+import type { MemberPeer } from "./catalog/peers.ts";
+
+export interface MemberClocks {
+  /** This member's clocks when it last sent its own. */
+  readonly sent: Now | undefined;
+  /** When it last found that its wall clock had been stepped, on the monotonic clock. */
+  readonly steppedAtMs: number;
+  /** The last wall clock of each other member, with the monotonic clock at its receipt. */
+  readonly heard: ReadonlyMap<PeerId, Now>;
+}
+
+export interface Discovery {
+  /** Absent until a clock is sent or received. */
+  readonly clocks?: MemberClocks;
+  /** The latest known peer of each member. */
+  readonly peers: readonly MemberPeer[];
+  /** When to send the next hello messages, on the monotonic clock. */
+  readonly announceAtMs: number;
+  /** Set when this member has learned that it was removed. It then takes no part in Raft. */
+  readonly removed: boolean;
+}
