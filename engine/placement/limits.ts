@@ -34,8 +34,6 @@ export const MAX_REGIONS: number = 1 << 20;
 export const MAX_REGION_PEERS = 100;
 /** Of a boundary that a store reports. It has split already, so this is far above any usual key. */
 export const MAX_REGION_KEY_BYTES: number = 1 << 20;
-/** Of a boundary that PD is asked to create. */
-export const MAX_SPLIT_KEY_BYTES: number = 64 << 10;
 
 /** Counted for each store, label, rule and range besides its texts and keys. */
 export const ITEM_BYTES = 64;

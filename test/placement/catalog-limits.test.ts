@@ -8,6 +8,7 @@ import { createWire } from "../../engine/base/wire.ts";
 import { encodeChunk } from "../../engine/placement/catalog/catalog-codec.ts";
 import type { Catalog } from "../../engine/placement/catalog/catalog.ts";
 import * as limits from "../../engine/placement/limits.ts";
+import { MAX_SPLIT_KEY_BYTES } from "../../engine/placement/policy/validate.ts";
 import { size } from "../../engine/placement/catalog/registry.ts";
 import { type Barrier, NEVER } from "../../engine/placement/safe-point.ts";
 import { withKeyspace } from "../../engine/placement/keyspaces/keyspaces.ts";
@@ -231,7 +232,7 @@ function labelRules(first: number, count: number): PolicyChange {
   const set = Array.from({ length: count }, (_, i) => {
     const prefix = String(first + i)
       .padStart(4, "0")
-      .padEnd(limits.MAX_SPLIT_KEY_BYTES - 1, "k");
+      .padEnd(MAX_SPLIT_KEY_BYTES - 1, "k");
     return {
       id: `r${first + i}`,
       index: 0,

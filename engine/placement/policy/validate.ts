@@ -3,7 +3,6 @@ import { unreachable } from "../../base/assert.ts";
 import { EMPTY_KEY, hex, type Key } from "../../base/bytes.ts";
 import { ceilMemcomparable } from "../../base/memcomparable.ts";
 import { type Store, StoreState } from "../../protocol/gen/metapb.ts";
-import { MAX_SPLIT_KEY_BYTES } from "../limits.ts";
 import { type PolicyChange, SCHEDULER_NAMES } from "./policy.ts";
 import { isEmptySpan } from "./range-index.ts";
 import type { LabelRule } from "./region-labels.ts";
@@ -24,6 +23,9 @@ import {
   SETTINGS,
   settingsProblem,
 } from "./settings.ts";
+
+/** Of a boundary that PD is asked to create. */
+export const MAX_SPLIT_KEY_BYTES: number = 64 << 10;
 
 const MAX_WEIGHT = 1_000_000;
 /** Of a rule, a group or a label rule without its ranges, as JSON. */

@@ -7,7 +7,7 @@ import { EMPTY_KEY, inRange, type Key } from "../../../base/bytes.ts";
 import type { Ticket } from "../../../base/ids.ts";
 import { ceilMemcomparable } from "../../../base/memcomparable.ts";
 import { header } from "../../catalog/header.ts";
-import { MAX_SPLIT_KEY_BYTES } from "../../limits.ts";
+import { MAX_SPLIT_KEY_BYTES } from "../../policy/validate.ts";
 import { byKey } from "../../catalog/registry.ts";
 import { compareText } from "../../policy/range-index.ts";
 import type { PlacementEffect } from "../../types.ts";
