@@ -114,6 +114,7 @@ test("a damaged cluster file is refused, and a missing one is reported", async (
   cpSync(join(GOLDEN, "full"), join(root, "old"), { recursive: true });
   assert.match(await backUp(source, "old", { verifyOnly: true }), "cluster.json is missing");
   assert.match(await messageOf(restoreInto(target, "old", { placement: true })), "no cluster.json");
+  assert.match(await restoreInto(await start(), "old"), "restored without it");
 });
 
 test("a whole restore brings back resource groups, rules and labels, and replaces none", async () => {
