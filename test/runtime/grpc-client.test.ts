@@ -76,7 +76,7 @@ test("a connection is replaced before its stream ids run out, and its streams go
     await client.unary(Unary, "first");
     (sessions[0] as unknown as { setNextStreamID(id: number): void }).setNextStreamID(2 ** 31 - 9);
     const answers = await Promise.all(Array.from({ length: 20 }, () => client.unary(Unary, "a")));
-    assert.equal(answers, Array(20).fill({ ok: true, response: "A" }));
+    for (const answer of answers) assert.equal(answer, { ok: true, response: "A" });
     assert.is(sessions.length, 2);
     chat.send("late");
     chat.halfClose();

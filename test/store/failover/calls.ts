@@ -141,7 +141,7 @@ export const KINDS: readonly Kind[] = [
   {
     name: "put",
     writes: true,
-    call: async ({ txn, keys }) => void (await txn.put(keys[0], "1")),
+    call: ({ txn, keys }) => txn.put(keys[0], "1"),
     verify: async ({ txn, keys }) => equal(await txn.get(keys[0]), ONE),
   },
   increment("one-phase commit", 1, {}),
