@@ -13,7 +13,6 @@ export const changeableValues = (knobs: Knobs): Values => ({
   ),
   electionMs: [knobs.electionMs, knobs.electionMs * 2],
   unequalTimeouts: [true, false],
-  preVote: [true, false],
   maxAppendBytes: [1, 4000, 1 << 20],
   maxApplyBytes: [1, 4000, 1 << 20],
   maxInflightMessages: [1, 8, 256],

@@ -97,7 +97,7 @@ function storeSettings(knobs: Knobs, seed: number): StoreSettings {
       hibernation && knobs.hibernates ? { ...hibernation, idleMs: knobs.hibernateMs } : undefined,
     region: {
       ...region,
-      raft: { ...raftConfig(region.raft, knobs, seed), checkQuorum: knobs.checkQuorum },
+      raft: raftConfig(region.raft, knobs, seed),
       raw: { ttlEnabled: knobs.ttlEnabled },
       batchBytes: knobs.batchBytes,
       chunkBytes: knobs.chunkBytes,
@@ -234,7 +234,6 @@ const raftConfig = (defaults: SharedConfig, knobs: Knobs, seed: number): SharedC
   ...defaults,
   heartbeatMs: knobs.heartbeatMs,
   ...timeoutsOf(knobs, seed),
-  preVote: knobs.preVote,
   maxAppendBytes: knobs.maxAppendBytes,
   maxApplyBytes: knobs.maxApplyBytes,
   maxInflightMessages: knobs.maxInflightMessages,

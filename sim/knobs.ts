@@ -84,8 +84,6 @@ export const USER_KNOBS: Partial<Knobs> = {
   mergeIntervalMs: DEFAULT_SETTINGS["split-merge-interval"],
   resolvedTs: true,
   rawBorders: false,
-  // No real node runs without it. Safe timestamps would not advance, and a deaf leader would stay.
-  checkQuorum: true,
   // The extremes of these suit only the few bytes of the built-in workloads.
   admittedBytesPerSecond: 1 << 20,
   readSliceWork: DEFAULT_STORE.reads.sliceWork,
@@ -143,8 +141,6 @@ export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference:
     electionMs,
     leaseMs: Math.floor(electionMs * 0.8),
     unequalTimeouts: flag("unequalTimeouts", false),
-    preVote: setting("preVote", true, [false]),
-    checkQuorum: setting("checkQuorum", true, [false]),
     maxAppendBytes: setting("maxAppendBytes", 1 << 20, [1, 200, 4000]),
     maxApplyBytes: setting("maxApplyBytes", 1 << 20, [1, 200, 4000]),
     maxInflightMessages: setting("maxInflightMessages", 256, [1, 2, 8]),

@@ -6,6 +6,7 @@ import { suite } from "./harness.ts";
 import { importCycles } from "./tidy/cycles.ts";
 import { RULES } from "./tidy/rules.ts";
 import type { Rule, SourceFile } from "./tidy/rules.ts";
+import { unselectableSwitches } from "./tidy/switches.ts";
 
 const test = suite("tidy");
 
@@ -58,6 +59,14 @@ test("the simulator has no import cycle", () => {
   const b = sourceOf("sim/b.ts", 'import { a } from "./a.ts";');
   assert.equal(importCycles([a, b]), ["sim/a.ts > sim/b.ts > sim/a.ts"]);
   assert.equal(importCycles(sources.filter(({ path }) => path.startsWith("sim/"))), []);
+});
+
+test("a server or `open` can select every switch of the engine", () => {
+  const fields = "  readonly replays?: boolean;\n  readonly syncs: boolean;\n";
+  const engine = sourceOf("engine/a.ts", `export interface AConfig {\n${fields}}`);
+  const runtime = sourceOf("runtime/a.ts", '// replays: true\nf({ syncs: file["sync"] });');
+  assert.equal(unselectableSwitches([engine, runtime]), ["engine/a.ts:2: replays"]);
+  assert.equal(unselectableSwitches(sources), []);
 });
 
 test("there are sources to be tidy about", () => {

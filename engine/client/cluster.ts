@@ -151,11 +151,9 @@ export class Cluster {
   ): Promise<readonly { readonly located: Located; readonly items: readonly T[] }[]> {
     const groups = new Map<number, { located: Located; items: T[] }>();
     let located: Located | undefined;
-    // Fewer awaits change the order of concurrent calls, on which saved schedules depend.
-    const reuses = this.ports.direct !== undefined;
     for (const item of items) {
       const key = keyOf(item);
-      if (!reuses || located === undefined || !inRange(key, located.start, located.end))
+      if (located === undefined || !inRange(key, located.start, located.end))
         located = await this.locate(backoff, key);
       const { id } = located.route.region;
       const group = groups.get(id);

@@ -23,10 +23,6 @@ export interface Ports {
   readonly observer?: Observer | undefined;
   /** Confines a transactional client to a part of the keys. */
   readonly keys?: KeyTranslation;
-  /** Leaves the check of a snapshot's timestamp to the stores, to replay earlier releases. */
-  readonly trustsTimestamps?: boolean;
-  /** For the simulator's older schedules: the library makes the calls of release 0.3.0. */
-  readonly replaysLevel3?: boolean;
   /** Reports a harmless mistake of the caller. */
   readonly warn?: (message: string) => void;
   /**

@@ -36,8 +36,6 @@ export interface PlacementConfig {
   readonly locationLabels: readonly string[];
   /** How far ahead of the last timestamp the stored window reaches. */
   readonly windowMs: number;
-  /** Keeps windows at full length and never jumps, to replay schedules of earlier releases. */
-  readonly driftsFromClock?: boolean;
   /** The wall clock may be a test's fake one. Only for data that ends with its process. */
   readonly allowsFakeClock?: boolean;
   /** How many ids are reserved at a time. */
@@ -48,11 +46,6 @@ export interface PlacementConfig {
   readonly storeDisconnectedMs: number;
   /** A store silent for longer has its peers replaced. */
   readonly storeDownMs: number;
-  /**
-   * Whether an offline store becomes a tombstone once it has no peer left, as in PD. Until then it
-   * can be taken back.
-   */
-  readonly buriesDrained: boolean;
   /** Scheduling settings from the configuration file. */
   readonly schedule?: Partial<Settings>;
   /** The schedulers that run unless they were removed online; none if absent. */
@@ -82,9 +75,6 @@ export const DEFAULT_CONFIG: Omit<PlacementConfig, "members" | "id" | "seed" | "
     heartbeatMs: 100,
     electionMs: 1_000,
     leaseMs: 800,
-    preVote: true,
-    checkQuorum: true,
-    priority: 0,
     maxAppendBytes: 1 << 20,
     maxApplyBytes: 1 << 20,
     maxInflightMessages: 64,
@@ -104,7 +94,6 @@ export const DEFAULT_CONFIG: Omit<PlacementConfig, "members" | "id" | "seed" | "
   holdMs: 1_000,
   storeDisconnectedMs: 20_000,
   storeDownMs: 30 * 60_000,
-  buriesDrained: true,
   schedulers: DEFAULT_SCHEDULERS,
   operatorMs: 10 * 60_000,
   checkpointEntries: 1_000,

@@ -287,8 +287,8 @@ export function expireHeld(turn: Turn): void {
  * leader know that.
  */
 export function buryDrained(turn: Turn): void {
-  const { leadership, catalog, config } = turn.draft;
-  if (!config.buriesDrained || leadership?.ready !== true) return;
+  const { leadership, catalog } = turn.draft;
+  if (leadership?.ready !== true) return;
   const { registry, waiters } = leadership;
   const drained = catalog.stores.find(
     ({ id, state }) => state === StoreState.Offline && loadOf(registry, id).peers === 0,

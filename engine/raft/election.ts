@@ -37,9 +37,8 @@ export function electionDueMs(state: RaftState | Draft, graceMs: number): number
 
 /** The election timeout has passed without a message from a leader. */
 export function onElectionTimeout(turn: Turn): void {
-  if (!mayCampaign(turn)) drawTimeout(turn);
-  else if (turn.draft.config.preVote) preCampaign(turn);
-  else campaign(turn, undefined);
+  if (mayCampaign(turn)) preCampaign(turn);
+  else drawTimeout(turn);
 }
 
 /**
@@ -113,8 +112,7 @@ function campaign(turn: Turn, transfer: number | undefined): void {
 /** A peer that has lost its data campaigns at this priority, so any equal log is preferred. */
 const LAST_PRIORITY = -(2 ** 31);
 
-const ownPriority = ({ dataLost, config }: Draft): number =>
-  dataLost ? LAST_PRIORITY : config.priority;
+const ownPriority = ({ dataLost }: Draft): number => (dataLost ? LAST_PRIORITY : 0);
 
 function voters(draft: Draft): readonly PeerId[] {
   const { configuration } = inForce(draft.history);

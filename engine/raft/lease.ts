@@ -31,20 +31,12 @@ export function quorumHeardMs(state: RaftState | Draft, now: number): number {
   });
 }
 
-/** Leader: the latest `sentAt` that a quorum has echoed or exceeded. */
-function quorumEchoedMs(state: RaftState | Draft, now: number): number {
-  return quorumValue(inForce(state.history).configuration, (voter) => {
-    if (voter === state.config.id) return now;
-    return progressOf(state, voter)?.echoedMs ?? NEVER_MS;
-  });
-}
-
 /**
  * True if no other peer can be leader now. For the simulator: this does not make a read safe,
  * because followers can commit and apply an entry before the leader's own disk has it.
  */
 export function leaseValid(state: RaftState, now: number): boolean {
-  if (state.role !== "leader" || !state.config.checkQuorum) return false;
+  if (state.role !== "leader") return false;
   if (state.transfer !== undefined || state.applied < state.termStart) return false;
   const untilMs = quorumValue(inForce(state.history).configuration, (voter) => {
     if (voter === state.config.id) return now + state.config.leaseMs;
@@ -52,15 +44,6 @@ export function leaseValid(state: RaftState, now: number): boolean {
   });
   return now < untilMs;
 }
-
-/**
- * True if a quorum has followed this leader after `sinceMs`, so no later leader was elected before
- * that time. It needs no promise, and so holds without check-quorum too.
- */
-export const hasLedSince = (state: RaftState, sinceMs: number, now: number): boolean =>
-  state.role === "leader" &&
-  state.applied >= state.termStart &&
-  quorumEchoedMs(state, now) > sinceMs;
 
 /**
  * Under a valid lease, the commit index is a read index. A read that arrived before `now` is
@@ -75,7 +58,6 @@ export const canReadLocally = (state: RaftState, now: number): boolean =>
 
 /** True if this peer must refuse votes, because a leader's lease may depend on it. */
 export function isPromised(state: RaftState | Draft, now: number): boolean {
-  if (!state.config.checkQuorum) return false;
   if (isQuiet(state, now)) return true;
   const { electionMs } = state.config;
   if (state.role === "leader") return now - quorumHeardMs(state, now) < electionMs;
@@ -88,7 +70,7 @@ export function isPromised(state: RaftState | Draft, now: number): boolean {
  * the change removes may still hold a lease on this peer's promise.
  */
 export function isQuiet(state: RaftState | Draft, now: number): boolean {
-  if (now >= state.quietUntilMs + state.extraPromiseMs || !state.config.checkQuorum) return false;
+  if (now >= state.quietUntilMs + state.extraPromiseMs) return false;
   const { index, configuration } = inForce(state.history);
   return index > state.commit || !isSoleVoter(configuration, state.config.id);
 }

@@ -195,7 +195,6 @@ function validate(config: RaftConfig): void {
     config.leaseMs >= 0 && config.leaseMs < config.electionMs,
     "a lease ends before an election timeout",
   );
-  assert(Number.isSafeInteger(config.priority), "a priority is an integer");
   assert(
     config.maxAppendBytes > 0 && config.maxApplyBytes > 0,
     "the size limits of appends and of apply are positive",

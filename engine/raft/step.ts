@@ -138,8 +138,8 @@ function onTick(turn: Turn, graceMs: number): void {
   }
   broadcastCommit(turn);
   if (now < draft.heartbeatAtMs) return;
-  const { checkQuorum, electionMs } = draft.config;
-  if (checkQuorum && now - quorumHeardMs(draft, now) >= electionMs + graceMs) {
+  const { electionMs } = draft.config;
+  if (now - quorumHeardMs(draft, now) >= electionMs + graceMs) {
     // Check-quorum: step down, or the followers that it still reaches could not vote.
     becomeFollower(turn, draft.term, NOBODY);
     return;

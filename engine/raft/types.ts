@@ -354,9 +354,6 @@ export interface RaftConfig {
    * than `electionMs`.
    */
   readonly leaseMs: number;
-  readonly preVote: boolean;
-  readonly checkQuorum: boolean;
-  readonly priority: number;
   /** Most bytes of entries in an append, and in an `apply` page. Each holds at least one entry. */
   readonly maxAppendBytes: number;
   readonly maxApplyBytes: number;

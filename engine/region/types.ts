@@ -138,8 +138,6 @@ export interface RegionConfig {
    */
   readonly chunkRetryMs: number;
   readonly snapshotGiveUpMs: number;
-  /** Snapshots reuse tables and keep several pieces in flight. Off only in old schedules. */
-  readonly wholeTables?: boolean;
   /** How many regions a store sends at one time, and how many it receives; 32 by default. */
   readonly maxSnapshots?: number;
   /** A read that could not be confirmed for this long is answered `ReadIndexNotReady`. */

@@ -75,7 +75,6 @@ export function defaultStoreSettings(base: BaseSettings = DEFAULT_BASE): StoreSe
     tickMs: 50,
     storeHeartbeatMs: 3000,
     regionHeartbeatMs: 3000,
-    reportsCatchUp: true,
     resolveMs: 20_000,
     collection: { pollMs: 10_000, sweepRecords: 512, inCompactions: true },
     split: {
@@ -140,9 +139,6 @@ export function defaultStoreSettings(base: BaseSettings = DEFAULT_BASE): StoreSe
         heartbeatMs: 200,
         electionMs,
         leaseMs: Math.floor((electionMs * LEASE_PERCENT) / 100),
-        preVote: true,
-        checkQuorum: true,
-        priority: 0,
         maxAppendBytes: MIB,
         maxApplyBytes: 4 * MIB,
         maxInflightMessages: 256,
@@ -159,7 +155,6 @@ export function defaultStoreSettings(base: BaseSettings = DEFAULT_BASE): StoreSe
       readTimeoutMs: Math.max(2000, 2 * electionMs),
       downAfterMs: 600_000,
       retainedEntries: 10_000,
-      wholeTables: true,
       maxSnapshots: DEFAULT_MAX_SNAPSHOTS,
     },
     storage: {

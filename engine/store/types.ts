@@ -128,8 +128,6 @@ export interface StoreConfig {
   readonly tickMs: number;
   readonly storeHeartbeatMs: number;
   readonly regionHeartbeatMs: number;
-  /** A leader reports at once when a pending peer has caught up. Only old schedules lack it. */
-  readonly reportsCatchUp?: boolean;
   /** The interval at which resolved timestamps advance; 0 disables them. */
   readonly resolveMs: number;
   /** Bytes of a memtable at which it is frozen and flushed. */
@@ -195,16 +193,10 @@ export interface MaxTsConfig {
   readonly syncMs: number;
   /** A timestamp further ahead than this is logged, and with `panic` stops the store. */
   readonly driftMs: number;
-  /**
-   * Lets any timestamp within the drift raise `max_ts`, to replay schedules of earlier releases.
-   */
-  readonly trustsRequests?: boolean;
 }
 
 /** How pessimistic locks are taken and waited for. */
 export interface PessimisticConfig {
-  /** A leader transfer leaves out latched keys, to replay schedules of earlier releases. */
-  readonly dropsLatchedLocks?: boolean;
   /** Whether the leader keeps them in memory, as long as there is room. */
   readonly inMemory: boolean;
   /** Bytes of such locks of one region and of the store; further ones are written. */

@@ -184,8 +184,7 @@ function missingStore(
   if (known === undefined) return `the placement driver knows no ${name}`;
   const { monotonicMs } = readClock(driver.machine.clock, world.timeUs);
   const health = healthOf(leadership, known, config, monotonicMs);
-  // An offline store may still become a tombstone.
-  if (health === "up" || (health === "offline" && !config.buriesDrained)) return undefined;
+  if (health === "up") return undefined;
   return `${name} is up, and ${health} for the placement driver`;
 }
 

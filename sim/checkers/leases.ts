@@ -74,7 +74,7 @@ function checkPromise(
   raft: RaftState,
 ): void {
   const hasVoted = raft.term === before.term + 1 && raft.vote !== 0;
-  if (!raft.config.checkQuorum || !(hasVoted || raft.campaigns > before.campaigns)) return;
+  if (!(hasVoted || raft.campaigns > before.campaigns)) return;
   const elected = group.leaders.get(before.term);
   const leader = elected === undefined ? undefined : group.members.get(elected);
   const held = leader && creditedState(world, group, leader);

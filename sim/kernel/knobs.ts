@@ -33,8 +33,6 @@ export interface Knobs extends FieldOverrides {
   readonly leaseMs: number;
   /** If true, each server draws `electionMs`, half or a quarter of it, and its lease follows. */
   readonly unequalTimeouts: boolean;
-  readonly preVote: boolean;
-  readonly checkQuorum: boolean;
   readonly maxAppendBytes: number;
   readonly maxApplyBytes: number;
   readonly maxInflightMessages: number;

@@ -170,7 +170,7 @@ export interface StoreMachine extends Process {
     readonly loaded: ReadonlyMap<string, LoadedPlugin>;
     readonly waiting: Map<Ticket, (reply: TikvReply) => void>;
   };
-  /** Undefined unless the run simulates the "PD client". */
+  /** Undefined before the first start. */
   pdClient?: LeaderClient | undefined;
   /** The member that last answered as leader. */
   leader: number;

@@ -102,7 +102,7 @@ function leave(world: World, machine: Machine, permanentFault: PermanentFault): 
  * either, or it would send new peers there for ever.
  */
 function frozenLinks(world: World, leftOut: LeftOut): readonly Link[] {
-  const { servers, network, knobs, timeUs } = world;
+  const { servers, network, timeUs } = world;
   const stops = (from: Machine, to: Machine): boolean =>
     isStopped(network, from.node, to.node, timeUs);
   const core = servers.filter((machine) => !leftOut.has(machine));
@@ -117,14 +117,12 @@ function frozenLinks(world: World, leftOut: LeftOut): readonly Link[] {
   const links: Link[] = [];
   for (const [machine, { out, into }] of severed) {
     const { node } = machine;
-    const isChecked = machine.kind === "placement" || knobs.checkQuorum;
     for (const { node: other, kind } of connected) {
       // A store that reports but hears nothing is up for the placement driver, which would send it
       // one new peer after another for ever.
-      const isLure = machine.kind === "store" && kind === "placement" && into;
-      const both = !isChecked || isLure;
-      if (out || both) links.push([node, other]);
-      if (into || both) links.push([other, node]);
+      const isHalfConnected = machine.kind === "store" && kind === "placement" && into;
+      if (out || isHalfConnected) links.push([node, other]);
+      if (into) links.push([other, node]);
     }
   }
   for (const machine of leftOut.keys()) {

@@ -19,7 +19,6 @@ import { watchIdentity } from "../checkers/cluster-identity.ts";
 import { noteAnswered, noteAsked, noteFailedBeat } from "../checkers/heartbeats.ts";
 import { violated } from "../checkers/verdict.ts";
 import { readClock, trueDelay } from "../clock/clock.ts";
-import { simulates } from "../old-schedules.ts";
 import { seededDraws } from "../decisions/decisions.ts";
 import { schedule } from "../kernel/event-queue.ts";
 import type { Client, Machine, Outcome, World } from "../kernel/world.ts";
@@ -130,8 +129,6 @@ export function asyncClient(
       sleep,
     },
     random: { next: () => way() },
-    replaysLevel3: !simulates(world.knobs, "client retry timing"),
-    trustsTimestamps: !simulates(world.knobs, "timestamp validation"),
     log: (event) => {
       noteEvent(transactionAuthors(world), name, event, world.timeUs);
       if (event.message === "heartbeat failed") noteFailedBeat(world, name);
@@ -162,10 +159,7 @@ export function asyncClient(
     leader: 0,
     start() {
       world.needsDrain = true;
-      live(
-        simulates(world.knobs, "timestamp batching") ? batchingTimestamps(ports) : ports,
-        operate,
-      ).catch((error: unknown) => {
+      live(batchingTimestamps(ports), operate).catch((error: unknown) => {
         if (error instanceof Error && isFromChecker(error)) return failSimulator(world, error);
         const { message, stack } = error instanceof Error ? error : new Error(String(error));
         violated(world, "assertions", `${name} threw: ${message}`, { nodes: [name] }, stack);

@@ -17,7 +17,6 @@ import type { World } from "../kernel/world.ts";
 const DIRECT_SHARE = 0.75;
 
 export function withDirectCalls(world: World, ports: Ports): Ports {
-  if (ports.replaysLevel3 === true) return ports;
   const candidates = <T extends { readonly status: string }>(nodes: readonly T[]): readonly T[] =>
     ports.random.next() < DIRECT_SHARE ? nodes.filter(({ status }) => status === "up") : [];
   const timestamp = (): Timestamp | undefined => {

@@ -39,8 +39,7 @@ export async function probeRegions(
     passed(world, "convergence");
     keys.push(key);
   } while (start !== EMPTY_KEY);
-  // Leaders without leases never know what is settled, and all reads go to them.
-  if (!world.knobs.checkQuorum || world.stores.some(({ config }) => config.resolveMs === 0)) return;
+  if (world.stores.some(({ config }) => config.resolveMs === 0)) return;
   audit.doing = "asks for a timestamp";
   const version = await untilItSucceeds(ports, () => library.txn.timestamp(PATIENCE));
   for (const key of keys) {

@@ -140,16 +140,16 @@ test("a store that is taken offline becomes a tombstone when it has no peer left
   assert.is(stateOf(empty), StoreState.Tombstone);
 });
 
-test("a store that is taken offline is drained, and may come back", () => {
-  const cluster = withStores(bootstrapped(1, 1, { buriesDrained: false }), 4, 5, 6);
+test("a store that is taken offline is drained, and may come back until then", () => {
+  const cluster = withStores(bootstrapped(), 4, 5, 6);
   const region = new Obedient(cluster).settle();
+  const before = region.stores();
   const drain = { type: "set_store_state", store: 1, state: "offline" } as const;
   assert.ok((cluster.order(1, drain) as { ok: boolean }).ok);
-  region.settle();
-  assert.equal(region.stores(), [4, 5, 6]);
   assert.ok((cluster.order(1, { ...drain, state: "up" }) as { ok: boolean }).ok);
-  assert.ok((cluster.order(1, { ...drain, store: 4 }) as { ok: boolean }).ok);
-  assert.equal(region.settle().stores(), [1, 5, 6]);
+  assert.equal(region.settle().stores(), before);
+  assert.ok((cluster.order(1, drain) as { ok: boolean }).ok);
+  assert.equal(region.settle().stores(), [4, 5, 6]);
 });
 
 test("a requested change that waits for a removed store does not block the repair", () => {

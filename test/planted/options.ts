@@ -21,7 +21,7 @@ export interface Options {
   readonly keep?: true;
   /** The schedules that are kept are played. */
   readonly replay?: true;
-  /** Like `replay`, but records each schedule again, and replaces a schedule that no longer fails . */
+  /** Records each schedule again, and replaces one that no longer fails. */
   readonly refresh?: true;
   /** Most runs for shrinking one failure. */
   readonly runs?: number;

@@ -43,8 +43,8 @@ export const RAFT_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: "engine/raft/step.ts",
-        find: "  if (checkQuorum && now - quorumHeardMs(draft, now) >= electionMs + graceMs) {",
-        replace: "  if (checkQuorum && now - quorumHeardMs(draft, now) >= electionMs * 2 ** 30) {",
+        find: "  if (now - quorumHeardMs(draft, now) >= electionMs + graceMs) {",
+        replace: "  if (now - quorumHeardMs(draft, now) >= electionMs * 2 ** 30) {",
       },
     ],
     scenarios: ["bridge-partitions", "one-way-partitions", "deposed-leaders"],

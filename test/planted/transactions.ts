@@ -375,8 +375,9 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: "engine/store/timestamps/oracle.ts",
-        find: "settings.maxTs.trustsRequests === true",
-        replace: "settings.maxTs.trustsRequests !== false",
+        find: "  timestamps.reads = withRead(timestamps.reads, ts, footprint, turn.lastTicket);\n",
+        replace:
+          "  timestamps.concurrency = raise(timestamps.concurrency, ts);\n  timestamps.reads = withRead(timestamps.reads, ts, footprint, turn.lastTicket);\n",
       },
     ],
     scenarios: ["swarm-transactions"],

@@ -36,6 +36,7 @@ test("R03: a new leader uses the last configuration in its log, not the last one
   const again = member.restarted();
   equal(inForce(again.state.history).configuration, five);
   again.tick(5000);
+  again.grantPreVotes();
   again.finish();
   is(again.sent("vote_request").length, 4);
   again.receive(2, talk.vote(2));
@@ -143,7 +144,7 @@ test("R17: a page ends at the durable index, even if more is committed", () => {
     [1, "b"],
   ];
   const leader = memberWith({ log: lines });
-  leader.input({ type: "campaign" });
+  leader.campaign();
   leader.finish();
   leader.receive(2, talk.vote(2));
   for (const peer of [2, 3]) leader.receive(peer, accepted(2, 3));

@@ -37,16 +37,12 @@ test("three voters are safe through loss, repetition, reordering, crashes and dr
   holds({ voters: 3, members: 3, membership: false, config: small });
 });
 
-test("five voters without pre-vote are safe, and recover", () => {
-  holds({ voters: 5, members: 5, membership: false, config: { ...small, preVote: false } });
+test("five voters are safe, and recover", () => {
+  holds({ voters: 5, members: 5, membership: false, config: small });
 });
 
 test("a group with membership changes is safe, and recovers", () => {
   holds({ voters: 3, members: 5, membership: true, config: small });
-});
-
-test("a group without leases is safe, and recovers", () => {
-  holds({ voters: 3, members: 4, membership: true, config: { ...small, checkQuorum: false } });
 });
 
 test("a group is safe and recovers when one or two of three peers lose their data", () => {

@@ -52,6 +52,28 @@ export class Member {
     }
   }
 
+  /** Starts a campaign, in which every peer grants its pre-vote. */
+  campaign(): readonly RaftEffect[] {
+    const earlier = this.look();
+    this.input({ type: "campaign" });
+    const effects = this.grantPreVotes();
+    this.effects.unshift(...earlier);
+    return effects;
+  }
+
+  /** Answers the pre-vote requests among the effects so far, and removes them. */
+  grantPreVotes(): readonly RaftEffect[] {
+    for (const effect of this.look()) {
+      if (effect.type !== "send" || effect.message.type !== "vote_request" || !effect.message.pre)
+        this.effects.push(effect);
+      else if (this.state.role === "pre_candidate") {
+        const { term } = effect.message;
+        this.receive(effect.to, { type: "vote_response", term, pre: true, granted: true });
+      }
+    }
+    return [...this.effects];
+  }
+
   /** Lets `ms` pass. */
   tick(ms: number): readonly RaftEffect[] {
     this.now += ms;
@@ -129,7 +151,7 @@ export function memberWith(options: MemberOptions = {}): Member {
     applied: LogIndex(0),
     configuration: options.configuration ?? votersOf(1, 2, 3),
   };
-  const settings = configFor(PeerId(options.id ?? 1), 7, { preVote: false, ...config });
+  const settings = configFor(PeerId(options.id ?? 1), 7, config);
   const member = new Member(restore(settings, durable, 0), 5000);
   member.state = { ...member.state, electionAtMs: 6500 };
   return member;
@@ -138,7 +160,7 @@ export function memberWith(options: MemberOptions = {}): Member {
 /** A newly created peer. */
 export function newMember(options: MemberOptions = {}): Member {
   const configuration = options.configuration ?? votersOf(1, 2, 3);
-  const settings = configFor(PeerId(options.id ?? 1), 7, { preVote: false, ...options.config });
+  const settings = configFor(PeerId(options.id ?? 1), 7, options.config ?? {});
   const from = { index: LogIndex(0), term: Term(0), configuration };
   return new Member(start(settings, from, 5000), 5000);
 }
@@ -149,7 +171,7 @@ export function newMember(options: MemberOptions = {}): Member {
  */
 export function leaderWith(options: MemberOptions = {}): Member {
   const member = memberWith(options);
-  member.input({ type: "campaign" });
+  member.campaign();
   member.finish();
   const { voters, outgoing } = options.configuration ?? votersOf(1, 2, 3);
   for (const voter of new Set([...voters, ...outgoing])) {

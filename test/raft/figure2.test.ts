@@ -210,6 +210,7 @@ test("Figure 2, followers: an election timeout without a leader's message or a v
   member.tick(1499);
   is(member.state.role, "follower");
   member.tick(1);
+  member.grantPreVotes();
   is(member.state.role, "candidate");
   const heard = memberWith();
   heard.now += 1400;
@@ -232,7 +233,7 @@ test("Figure 2, followers: a refused vote does not reset the election timer", ()
 
 test("Figure 2, candidates: a candidate raises its term, votes for itself, and asks all others", () => {
   const member = memberWith({ term: 4 });
-  member.input({ type: "campaign" });
+  member.campaign();
   is(member.state.term, 5);
   is(member.state.vote, 1);
   ok(member.state.electionAtMs > member.now);
@@ -248,7 +249,7 @@ test("Figure 2, candidates: a candidate raises its term, votes for itself, and a
 
 test("Figure 2, candidates: votes of a majority make a leader", () => {
   const member = memberWith();
-  member.input({ type: "campaign" });
+  member.campaign();
   member.finish();
   is(member.state.role, "candidate");
   member.receive(3, vote(1));
@@ -257,7 +258,7 @@ test("Figure 2, candidates: votes of a majority make a leader", () => {
 
 test("Figure 2, candidates: an append of the new leader makes a follower", () => {
   const member = memberWith();
-  member.input({ type: "campaign" });
+  member.campaign();
   member.receive(2, append(1, [0, 0]));
   is(member.state.role, "follower");
   is(member.state.leader, 2);
@@ -265,15 +266,16 @@ test("Figure 2, candidates: an append of the new leader makes a follower", () =>
 
 test("Figure 2, candidates: another election timeout begins another election", () => {
   const member = memberWith();
-  member.input({ type: "campaign" });
+  member.campaign();
   member.tick(2000);
+  member.grantPreVotes();
   is(member.state.role, "candidate");
   is(member.state.term, 2);
 });
 
 test("Figure 2, leaders: a leader contacts every peer upon election, and then periodically", () => {
   const member = memberWith();
-  member.input({ type: "campaign" });
+  member.campaign();
   member.finish();
   member.look();
   member.receive(2, vote(1));

@@ -95,13 +95,6 @@ test("an echo from the future extends no lease", () => {
   ok(!holds(leader));
 });
 
-test("without check-quorum there are no leases, because followers never withhold votes", () => {
-  const leader = leaderWith({ config: { checkQuorum: false } });
-  leader.receive(2, accepted(1, 1, 5000));
-  leader.finish();
-  ok(!holds(leader));
-});
-
 test("a promise outlives the term in which it was given", () => {
   const member = memberWith();
   member.receive(2, heartbeat(1));
@@ -128,10 +121,10 @@ test("R23: after a restart a peer does not vote for one election timeout, and th
 
 test("R23: a restarted peer does not campaign in its quiet period, unless it is the only voter", () => {
   const member = memberWith().restarted();
-  member.input({ type: "campaign" });
+  member.campaign();
   is(member.state.term, 0);
   const alone = memberWith({ configuration: votersOf(1) }).restarted();
-  alone.input({ type: "campaign" });
+  alone.campaign();
   alone.finish();
   is(alone.state.role, "leader");
 });
@@ -147,11 +140,11 @@ test("R23: the only voter keeps its quiet period while the removed leader may st
   member.finish();
   const again = member.restarted();
   again.tick(999);
-  again.input({ type: "campaign" });
+  again.campaign();
   again.finish();
   is(again.state.role, "follower");
   again.now += 1;
-  again.input({ type: "campaign" });
+  again.campaign();
   again.finish();
   is(again.state.role, "leader");
 });
@@ -175,7 +168,7 @@ test("a newly created peer has no quiet period", () => {
 test("a campaign that the driver requests does not break a promise", () => {
   const member = memberWith();
   member.receive(2, heartbeat(1));
-  member.input({ type: "campaign" });
+  member.campaign();
   is(member.state.role, "follower");
   is(member.state.term, 1);
 });

@@ -72,7 +72,7 @@ test("thesis 9.6: a pre-vote changes nothing on the voter, and is granted again 
 });
 
 test("thesis 9.6: a pre-candidate needs a majority before it raises its term", () => {
-  const member = memberWith({ config: { preVote: true } });
+  const member = memberWith();
   member.input({ type: "campaign" });
   is(member.state.role, "pre_candidate");
   is(member.state.term, 0);
@@ -115,9 +115,9 @@ test("a candidate that receives nothing does not prevent an election, whatever t
   }
 });
 
-test("without pre-vote, a voter that does not know the only electable candidate lets it win", () => {
+test("a voter that does not know the only electable candidate lets it win", () => {
   for (let seed = 1; seed <= 200; seed++) {
-    const group = new Cluster({ voters: 0, config: { preVote: false } });
+    const group = new Cluster({ voters: 0 });
     // Member 1 is lost, and member 2 has missed the promotion of member 3.
     const at = (index: number, ...voters: number[]) => ({
       index: LogIndex(index),
@@ -134,23 +134,23 @@ test("without pre-vote, a voter that does not know the only electable candidate 
 // Priority
 
 test("between equal logs the higher priority leads: it refuses, and campaigns itself", () => {
-  const member = memberWith({ config: { priority: 5 } });
-  member.receive(2, askVote(1, [0, 0], { priority: 1 }));
+  const member = memberWith();
+  member.receive(2, askVote(1, [0, 0], { priority: -1 }));
   is(member.sent("vote_response")[0]?.granted, false);
   member.tick(1);
-  is(member.state.role, "candidate");
+  is(member.state.role, "pre_candidate");
 });
 
 test("priority yields to a longer log, and to any candidate after one failed campaign", () => {
-  const member = memberWith({ config: { priority: 5 } });
-  member.receive(2, askVote(1, [1, 1], { priority: 1 }));
+  const member = memberWith();
+  member.receive(2, askVote(1, [1, 1], { priority: -1 }));
   member.finish();
   is(member.sent("vote_response")[0]?.granted, true);
-  const failed = memberWith({ config: { priority: 5 } });
-  failed.input({ type: "campaign" });
+  const failed = memberWith();
+  failed.campaign();
   failed.finish();
   failed.now += 2000;
-  failed.receive(2, askVote(2, [0, 0], { priority: 1 }));
+  failed.receive(2, askVote(2, [0, 0], { priority: -1 }));
   failed.finish();
   is(failed.sent("vote_response").at(-1)?.granted, true);
 });

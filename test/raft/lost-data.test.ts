@@ -240,8 +240,9 @@ test("no learner is promoted if a voter has its data, or if no learner has", () 
 });
 
 test("a member without data is elected only if its log is more up to date", () => {
-  const member = memberWith({ log: [[1, "a"]], config: { priority: 5 } });
+  const member = memberWith({ log: [[1, "a"]] });
   member.tick(5000);
+  member.grantPreVotes();
   member.input({ type: "request_snapshot" });
   is(member.sent("vote_request").length, 0);
   member.finish();

@@ -162,7 +162,7 @@ test("thesis 4.2.2: a server that knows that its removal is committed never camp
   const configuration = votersOf(2, 3);
   const removed = memberWith({ configuration });
   removed.tick(10_000);
-  removed.input({ type: "campaign" });
+  removed.campaign();
   is(removed.state.role, "follower");
   is(removed.state.term, 0);
 });
@@ -198,7 +198,7 @@ test("thesis 4.3: a change of more voters goes through a joint configuration and
 test("thesis 4.3: while joint, a decision needs a majority of the old voters as well as of the new", () => {
   const joint = { ...votersOf(3, 4, 5), outgoing: [1, 2, 3].map(id), autoLeave: true };
   const candidate = memberWith({ id: 3, configuration: joint });
-  candidate.input({ type: "campaign" });
+  candidate.campaign();
   candidate.finish();
   candidate.receive(4, vote(1));
   candidate.receive(5, vote(1));
@@ -326,7 +326,7 @@ test("a joint configuration is left when a voter that stays has its data", () =>
 test("a member that knows of no configuration never campaigns", () => {
   const member = talk.newMember({ configuration: NO_MEMBERS });
   member.tick(100_000);
-  member.input({ type: "campaign" });
+  member.campaign();
   is(member.state.role, "follower");
   is(member.state.term, 0);
 });

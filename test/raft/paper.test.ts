@@ -37,7 +37,7 @@ test("5.2: a server begins as a follower and remains one while it hears a leader
 
 test("5.2: a candidate that is refused by a majority follows again, and waits", () => {
   const member = memberWith();
-  member.input({ type: "campaign" });
+  member.campaign();
   member.finish();
   member.receive(2, vote(1, false));
   is(member.state.role, "candidate");
@@ -48,7 +48,7 @@ test("5.2: a candidate that is refused by a majority follows again, and waits", 
 
 test("5.2: a server's vote counts once, even if its response is repeated", () => {
   const member = memberWith({ configuration: votersOf(1, 2, 3, 4, 5) });
-  member.input({ type: "campaign" });
+  member.campaign();
   member.finish();
   member.receive(2, vote(1));
   member.receive(2, vote(1));
@@ -57,7 +57,7 @@ test("5.2: a server's vote counts once, even if its response is repeated", () =>
 
 test("5.2: a candidate does not yield to a leader of an earlier term", () => {
   const member = memberWith({ term: 3 });
-  member.input({ type: "campaign" });
+  member.campaign();
   member.receive(2, append(3, [0, 0]));
   is(member.state.role, "candidate");
 });
@@ -77,6 +77,7 @@ test("5.2: a split vote is followed by another election with a new timeout", () 
   const timeouts = new Set<number>();
   for (let round = 0; round < 10; round++) {
     member.tick(2000);
+    member.grantPreVotes();
     timeouts.add(member.state.timeoutMs);
   }
   is(member.state.term, 10);
@@ -85,7 +86,7 @@ test("5.2: a split vote is followed by another election with a new timeout", () 
 
 test("5.2: a candidate's own vote counts only when it is durable", () => {
   const member = memberWith({ configuration: votersOf(1) });
-  member.input({ type: "campaign" });
+  member.campaign();
   is(member.state.role, "candidate");
   member.finish();
   is(member.state.role, "leader");

@@ -20,8 +20,6 @@ export type Rule =
   | "time or off"
   /** Users can change it. Most seeds have the default, and some have another value. */
   | "switch"
-  /** Users cannot change it, but Raft must be safe without it. Drawn like a switch. */
-  | "optimization"
   /** Identifies a node or describes the deployment. */
   | "own";
 
@@ -36,9 +34,6 @@ const RAFT: Rules<SharedConfig> = {
   heartbeatMs: "time",
   electionMs: "time",
   leaseMs: "time",
-  preVote: "optimization",
-  checkQuorum: "optimization",
-  priority: "fixed",
   maxAppendBytes: "size",
   maxApplyBytes: "size",
   maxInflightMessages: "size",
@@ -83,7 +78,6 @@ const STORE: Rules<StoreConfig> = {
   tickMs: "time",
   storeHeartbeatMs: "time",
   regionHeartbeatMs: "time",
-  reportsCatchUp: "fixed",
   resolveMs: "time or off",
   memtableBytes: "size",
   cacheBytes: "size or 0",
@@ -123,7 +117,6 @@ const STORE: Rules<StoreConfig> = {
     inMemory: "switch",
     regionBytes: "size",
     storeBytes: "size",
-    dropsLatchedLocks: "fixed",
     pipelined: "switch",
     waitMs: "time",
     wakeDelayMs: "time",
@@ -144,7 +137,7 @@ const STORE: Rules<StoreConfig> = {
   plugins: "own",
   feed: { resolveMs: "time", quotaBytes: "size", stallMs: "time" },
   permissions: { enforces: "own", pollMs: "own", maxAgeMs: "own" },
-  maxTs: { action: "fixed", syncMs: "time", driftMs: "time", trustsRequests: "fixed" },
+  maxTs: { action: "fixed", syncMs: "time", driftMs: "time" },
   region: {
     raft: RAFT,
     raw: { ttlEnabled: "switch", apiV2: "switch" },
@@ -158,7 +151,6 @@ const STORE: Rules<StoreConfig> = {
     downAfterMs: "time",
     retainedEntries: "size or 0",
     maxSnapshots: "size",
-    wholeTables: "fixed",
   },
   storage: STORAGE,
 };
@@ -168,19 +160,16 @@ const PLACEMENT: Rules<PlacementConfig> = {
   id: "own",
   seed: "own",
   clusterIdSeed: "own",
-  // The oracle grants timestamps under a lease, which needs check-quorum.
-  raft: { ...RAFT, checkQuorum: "fixed" },
+  raft: RAFT,
   storage: STORAGE,
   maxReplicas: "own",
   locationLabels: "own",
-  driftsFromClock: "fixed",
   allowsFakeClock: "fixed",
   windowMs: "time",
   idBatch: "size",
   holdMs: "time",
   storeDisconnectedMs: "time",
   storeDownMs: "time",
-  buriesDrained: "fixed",
   schedule: {
     "max-replicas": "fixed",
     "location-labels": "fixed",

@@ -82,7 +82,6 @@ function follows(rule: Rule | undefined, field: string, seeds: readonly Fields[]
     case "time or off":
       return positive >= seeds.length / 4;
     case "switch":
-    case "optimization":
       return defaults >= seeds.length / 4;
     case undefined:
     default:

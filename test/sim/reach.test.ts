@@ -47,15 +47,12 @@ test("seeds of the swarm have disasters and small limits, and a schedule that na
   assert.equal(drawn({ ...WHOLE, drawn: [] }), [1, 1]);
 });
 
-test("a user's simulation accepts the keys and entries of production, and has leases", () => {
+test("a user's simulation accepts the keys and entries of production", () => {
   const { maxKeyBytes, maxEntryBytes } = DEFAULT_STORE.region;
   for (const seed of SEEDS) {
     const { region } = build(scenarioOf(DEFAULTS), seed, drain, DEFAULT_OPTIONS).world.stores[0]!
       .config;
-    assert.equal(
-      [region.maxKeyBytes, region.maxEntryBytes, region.raft.checkQuorum],
-      [maxKeyBytes, maxEntryBytes, true],
-    );
+    assert.equal([region.maxKeyBytes, region.maxEntryBytes], [maxKeyBytes, maxEntryBytes]);
   }
 });
 

@@ -89,7 +89,7 @@ const FILE: ScheduleFile = {
   text: "key a is gone",
   schedule: {
     drawn: ["clock", "net/store 1>store 2/vote_request"],
-    settings: { stores: 5, preVote: false, network: CALM },
+    settings: { stores: 5, hibernates: false, network: CALM },
     strikes: [
       {
         name: "fault/crash 1/2",

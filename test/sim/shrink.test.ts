@@ -158,7 +158,7 @@ test("a spent budget ends it with what was found so far, which fails", async () 
 
 test("whole kinds and settings that nobody needs are the first to go", async () => {
   const trials = new Trials(workersOf(2, verdict, 0), subjectOf(12), () => undefined);
-  const from = { ...whole, settings: { stores: 5, preVote: false } };
+  const from = { ...whole, settings: { stores: 5, hibernates: false } };
   const { drawn, settings, strikes: faultEvents } = await shrinkWith(trials, from);
   assert.equal(drawn, ["clock"]);
   assert.equal(settings, {});

@@ -66,7 +66,7 @@ for (const keyspace of [[], ["shop"]]) {
   });
 }
 
-test("a watch delivers a commit although leaders have no leases", async () => {
+test("a schedule may name a setting that an earlier release had", async () => {
   const schedule = { ...WHOLE, settings: { checkQuorum: false } };
   const { value } = await simulate(
     async ({ txn }) => {

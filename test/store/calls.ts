@@ -1,5 +1,6 @@
 /** Transactional calls and what is said to them, for conversations with stores. */
 import type { Key } from "../../engine/base/bytes.ts";
+import { composeTimestamp } from "../../engine/base/timestamp.ts";
 import type { Error as RegionError } from "../../engine/protocol/gen/errorpb.ts";
 import {
   CommitRequest,
@@ -14,8 +15,8 @@ import {
 import type { TikvCall, TikvReply } from "../../engine/protocol/services.ts";
 import type { Replica } from "../../engine/store/index.ts";
 
-/** Later than everything that the scripted oracle gives out. */
-export const LATE: bigint = 1n << 62n;
+/** Tests count their timestamps from here. The scripted oracle treats those as issued. */
+export const LATE: bigint = composeTimestamp(1000, 100_000);
 
 export const bytes = (text: string): Uint8Array => Uint8Array.from(text, (c) => c.charCodeAt(0));
 export const contextOf = ({ region, peer }: Replica): Context =>

@@ -2,6 +2,7 @@
  * A placement driver that knows just enough for a cluster of a few stores: ids, bootstrap, and one
  * order at a time that grows a region to a replica on every store.
  */
+import { LOGICAL_COUNT, physicalOf, type Timestamp } from "../../engine/base/timestamp.ts";
 import { ConfChangeType } from "../../engine/protocol/gen/eraftpb.ts";
 import { Peer, PeerRole, type Region } from "../../engine/protocol/gen/metapb.ts";
 import * as pdpb from "../../engine/protocol/gen/pdpb.ts";
@@ -38,6 +39,12 @@ export class ScriptedPlacement {
     for (const [id, store] of this.leaders) copy.leaders.set(id, store);
     for (const [id, store] of this.shunned) copy.shunned.set(id, store);
     return copy;
+  }
+
+  /** Counts a timestamp of the current millisecond as issued, as if a test had asked for it. */
+  noteIssued(ts: Timestamp): void {
+    if (physicalOf(ts) === this.oracleMs)
+      this.timestamps = Math.max(this.timestamps, Number(ts % BigInt(LOGICAL_COUNT)));
   }
 
   answer({ method, request }: PdCall): PdReply {

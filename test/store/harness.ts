@@ -24,6 +24,8 @@ import {
   type StoreMessage,
   type StoreState,
 } from "../../engine/store/index.ts";
+import { isMvccRead, isMvccWrite, type MvccCall } from "../../engine/mvcc/calls.ts";
+import { newestTimestampOf } from "../../engine/mvcc/timestamps.ts";
 import { isLeader } from "../../engine/raft/query.ts";
 import type { Random } from "../../sim/disk/content.ts";
 import { DEFAULT_STORE } from "../../engine/store/defaults.ts";
@@ -80,21 +82,12 @@ export const testConfig = (n: number): StoreConfig => ({
     waitMs: 1000,
     wakeDelayMs: 20,
   },
-  // Most tests invent their timestamps.
-  maxTs: {
-    action: "error",
-    syncMs: 15_000,
-    driftMs: Number.MAX_SAFE_INTEGER,
-    trustsRequests: true,
-  },
+  maxTs: DEFAULT_STORE.maxTs,
   region: {
     raft: {
       heartbeatMs: 100,
       electionMs: 1000,
       leaseMs: 700,
-      preVote: true,
-      checkQuorum: true,
-      priority: 0,
       maxAppendBytes: 1 << 20,
       maxApplyBytes: 1 << 20,
       maxInflightMessages: 64,
@@ -368,6 +361,8 @@ export class Cluster {
   /** Sends a call to `node`; its reply will be under the ticket. */
   ask(node: Node, call: TikvCall): Ticket {
     const ticket = Ticket(this.tickets++);
+    if (isMvccRead(call.method) || isMvccWrite(call.method))
+      this.placement.noteIssued(newestTimestampOf(call as MvccCall));
     node.inbox.push({ type: "request", ticket, call });
     this.settle();
     return ticket;

@@ -8,7 +8,7 @@ import type { StoreMessage } from "../../engine/store/index.ts";
 import { suite } from "../harness.ts";
 import { contextOf, said } from "./calls.ts";
 import { RunningCluster } from "./clients.ts";
-import { type Node, testConfig } from "./harness.ts";
+import type { Node } from "./harness.ts";
 
 const test = suite("store: leader leases");
 
@@ -250,12 +250,10 @@ test("a leader whose disk stalls under a write hands over", () => {
 });
 
 test("a leader that a write wakes has its heartbeat due from then on", () => {
-  const { region } = testConfig(1);
   const settings = {
     hibernation: { idleMs: 1000, checkMs: 60_000 },
-    region: { ...region, raft: { ...region.raft, checkQuorum: false } },
   };
-  const cluster = new RunningCluster(1, settings, 4);
+  const cluster = new RunningCluster(1, settings, 3);
   cluster.run(2000);
   assert.is(awake(cluster), 0);
   cluster.put(["a"], "1");

@@ -14,7 +14,7 @@ import { applied, committed, isLeader } from "../../engine/raft/query.ts";
 import { replicas, type Replica, type StoreState, view } from "../../engine/store/index.ts";
 import { Ticket } from "../../engine/base/ids.ts";
 import { suite } from "../harness.ts";
-import { Cluster, testConfig, type Node } from "./harness.ts";
+import { Cluster, type Node } from "./harness.ts";
 
 const test = suite("store");
 const bytes = (text: string): Uint8Array => Uint8Array.from(text, (c) => c.charCodeAt(0));
@@ -63,15 +63,13 @@ test("three empty stores become one cluster with three replicas of the first reg
   assert.equal(cluster.stopped, []);
 });
 
-test("a leader without check-quorum whose group has gone on without it leaves when it learns that", () => {
-  const { region } = testConfig(1);
-  const loose = { ...region, raft: { ...region.raft, checkQuorum: false } };
-  const cluster = new Cluster(3, { region: loose });
+test("a leader whose group has gone on without it leaves when it learns that", () => {
+  const cluster = new Cluster(3);
   cluster.run(8000);
   const { node, replica } = cluster.leaderAt("");
   for (const other of cluster.nodes) if (other !== node) cluster.crash(other);
   cluster.run(8000);
-  assert.is(cluster.leaderAt("").node, node, "a member that only hears nobody stays");
+  assert.ok(cluster.replicaAt(node, ""), "a member that only hears nobody stays");
   const { confVer, version } = epochOf(replica.region);
   cluster.placement.newer.set(replica.region.id, {
     ...replica.region,

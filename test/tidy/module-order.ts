@@ -90,7 +90,6 @@ const MODULE_ORDERS: readonly ModuleOrder[] = [
       "disk/",
       "feature-names.ts",
       "kernel/knobs.ts",
-      "old-schedules.ts",
       "kernel/",
       "small-limits.ts",
       "changeable-settings.ts",

@@ -1,4 +1,4 @@
-/** A schedule of each release loads with all its faults and operations, and runs on today's engine. */
+/** A schedule of each release runs with all its faults and operations on today's engine. */
 import { readFileSync } from "node:fs";
 import { setImmediate as drain } from "node:timers/promises";
 import { decode } from "@msgpack/msgpack";

@@ -40,7 +40,7 @@ export function floorFor(
   store: number,
   { mark, maxId, synced, txnSafePoint }: StoreEvidence,
 ): CatalogFloor | undefined {
-  const { catalog, config, leadership, now } = context;
+  const { catalog, leadership, now } = context;
   const { origin } = leadership;
   const firstId = origin.nextId + origin.skippedIds;
   const windowEnd = mark?.windowEnd ?? 0;
@@ -52,8 +52,7 @@ export function floorFor(
   const cause = `store ${store} knows a later state, so PD runs on an older copy of its data. It continues above the ids, timestamps and safe points in use. Repeat later changes to rules, settings, keyspaces and GC barriers, and restart TiDB`;
   noteProblem(context, inconsistency("PD", cause));
   // A window may be short, so timestamps may have come close to its end.
-  const isClockBehind =
-    origin.sinceMs < windowEnd - (config.driftsFromClock === true ? config.windowMs : 0);
+  const isClockBehind = origin.sinceMs < windowEnd;
   const lostUntilMs = isClockBehind ? windowEnd + TIMESTAMP_MARGIN_MS : origin.sinceMs;
   return {
     nextId: maxId < firstId ? 0 : maxId + ID_MARGIN,

@@ -6,8 +6,8 @@ import { idKey } from "../../base/big-endian.ts";
 import * as tree from "../../base/tree.ts";
 import { isLeader, quorumActive } from "../../raft/query.ts";
 import { drive } from "../../region/drive.ts";
-import { regionId, type Replica } from "../../region/replica.ts";
-import { heldBy, mayVoidMemoryLocks, proposeMemoryLocks } from "../locks/memory.ts";
+import { regionId } from "../../region/replica.ts";
+import { mayVoidMemoryLocks, proposeMemoryLocks } from "../locks/memory.ts";
 import { transferTargets } from "../scheduler/hand-over.ts";
 import { wake } from "../../region/wake.ts";
 import type { DrainTurn } from "./turn.ts";
@@ -44,7 +44,7 @@ export function tickDrain(turn: DrainTurn): void {
       busy += 1;
     } else if (attempt < (targets.length === 0 ? 1 : MAX_ATTEMPTS)) {
       busy += 1;
-      const mustWait = dropsLatchedLock(turn, replica) || mayVoidMemoryLocks(turn, replica);
+      const mustWait = mayVoidMemoryLocks(turn, replica);
       if (mustWait && now - stoppingSince < turn.config.raft.electionMs) continue;
       attempts.set(idKey(id), attempt + 1);
       const current = proposeMemoryLocks(turn, replica);
@@ -57,11 +57,4 @@ export function tickDrain(turn: DrainTurn): void {
     }
   }
   turn.drain = { attempts: attempts.done(), isDone: busy === 0 };
-}
-
-function dropsLatchedLock(turn: DrainTurn, replica: Replica): boolean {
-  if (turn.settings.pessimistic.dropsLatchedLocks !== true) return false;
-  const { queues } = turn.locks.latches;
-  const held = heldBy(turn, replica);
-  return held !== undefined && [...tree.entries(held.locks)].some(([key]) => tree.has(queues, key));
 }

@@ -8,7 +8,6 @@ import { composeTimestamp, maxTimestamp, type Timestamp } from "../../base/times
 import * as tree from "../../base/tree.ts";
 import { boundInMemory } from "../../concurrency/resolved-ts.ts";
 import type { TsoResponse } from "../../protocol/gen/pdpb.ts";
-import { hasLedSince } from "../../raft/lease.ts";
 import { committed } from "../../raft/query.ts";
 import { isMergeSource } from "../../region/merge/state.ts";
 import type { Replica } from "../../region/replica.ts";
@@ -43,21 +42,11 @@ export function onFeedTimestamp(turn: FeedTurn, response: TsoResponse | undefine
   raiseMaxTs(turn, ts);
   setFeeds(turn, { round: { ...turn.feeds.round, ts } });
   continueRound(turn, 0);
-  const { checkQuorum, electionMs } = turn.config.raft;
-  const { round } = turn.feeds;
-  const arrivedAt = turn.now.monotonicMs;
-  // Each is kept for as long as a quorum may take to answer a heartbeat.
-  if (!checkQuorum && arrivedAt - (round.earlier?.arrivedAt ?? -Infinity) >= electionMs)
-    setFeeds(turn, { round: { ...round, earlier: { ts, arrivedAt } } });
 }
 
-/**
- * A lease confirms leadership at once. A hibernating leader without one asks its followers. Without
- * check-quorum there are no leases, and the answers to heartbeats confirm an earlier timestamp.
- */
+/** A lease confirms leadership at once. A hibernating leader without one asks its followers. */
 function continueRound(turn: FeedTurn, from: number): void {
   const { round, regions } = turn.feeds;
-  const { earlier } = round;
   const hibernating: Replica[] = [];
   let visits = 0;
   const next = idMap.findId(regions, from, ({ region }) => {
@@ -65,15 +54,7 @@ function continueRound(turn: FeedTurn, from: number): void {
     if (checkSubscriptions(turn, region) === undefined) return false;
     const replica = turn.replicas.get(region) as Replica;
     if (hasLease(turn, replica)) turn.events.push({ type: "confirmed", region, ts: round.ts });
-    else if (isHibernating(turn, replica)) {
-      if (canPoll(turn, replica)) hibernating.push(replica);
-    } else if (
-      earlier !== undefined &&
-      replica.damaged === undefined &&
-      hasLedSince(replica.raft, earlier.arrivedAt, turn.now.monotonicMs)
-    ) {
-      turn.events.push({ type: "confirmed", region, ts: earlier.ts });
-    }
+    else if (isHibernating(turn, replica) && canPoll(turn, replica)) hibernating.push(replica);
     return false;
   });
   setFeeds(turn, { round: { ...round, next } });

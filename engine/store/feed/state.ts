@@ -57,8 +57,6 @@ export interface Round {
   /** Monotonic time. */
   readonly askedAt: number;
   readonly ts: Timestamp;
-  /** Without check-quorum: an earlier timestamp, and the monotonic time at which it arrived. */
-  readonly earlier?: { readonly ts: Timestamp; readonly arrivedAt: number };
   /** The region id at which the next tick continues; undefined when all are visited. */
   readonly next: number | undefined;
 }

@@ -44,7 +44,7 @@ export function leadsAnyRegion(turn: ResolverTurn): boolean {
 /** Rule 1, for a leader in which a scan has found no lock. */
 export function canShare(turn: ResolverTurn, replica: Replica): boolean {
   const { raft } = replica;
-  if (!allows(turn.level, "shared_resolved_ts") || !raft.config.checkQuorum) return false;
+  if (!allows(turn.level, "shared_resolved_ts")) return false;
   if (!isLeader(raft) || !isQuiescent(raft) || !isHibernating(turn, replica)) return false;
   // Its earlier followers must first be told of its removal.
   if (idMap.has(ownRegions(turn), regionId(replica))) return false;

@@ -69,11 +69,9 @@ export function recordTso(
 ): void {
   if (timestamp === undefined) return;
   const { timestamps } = turn;
-  if (!trustsRequests(turn)) {
-    const issued = composeTimestamp(timestamp.physical, timestamp.logical);
-    timestamps.concurrency = raise(timestamps.concurrency, issued);
-    timestamps.reads = readsAfter(timestamps.reads, ticket);
-  }
+  const issued = composeTimestamp(timestamp.physical, timestamp.logical);
+  timestamps.concurrency = raise(timestamps.concurrency, issued);
+  timestamps.reads = readsAfter(timestamps.reads, ticket);
   const { sample } = timestamps.oracle;
   if (sample !== undefined && sample.ticket > ticket) return;
   setOracle(turn, { sample: { ms: timestamp.physical, askedAt, ticket } });
@@ -90,26 +88,17 @@ function checkClock(turn: TimestampsTurn, oracleMs: number, askedAt: number): vo
   noteProblem(turn, { message, subject: "raw TTL", cause, graceMs: 0 });
 }
 
-const trustsRequests = ({ settings }: TimestampsTurn): boolean =>
-  settings.maxTs.trustsRequests === true;
-
 /** Keeps later commits of `footprint` above `ts`, if the oracle has issued it. */
 export function protectRead(turn: TimestampsTurn, ts: Timestamp, footprint: Footprint): void {
   const { timestamps } = turn;
   if (ts <= timestamps.concurrency.maxTs || ts === MAX_TIMESTAMP) return;
-  if (trustsRequests(turn)) {
-    timestamps.concurrency = raise(timestamps.concurrency, ts);
-    return;
-  }
   timestamps.reads = withRead(timestamps.reads, ts, footprint, turn.lastTicket);
   if (timestamps.reads.bytes > MAX_READ_BYTES / 4) requestSample(turn);
 }
 
 /** True if a write must not use `ts` before a TSO response has reached it. */
 export const isUnverified = (turn: TimestampsTurn, ts: Timestamp): boolean =>
-  ts > turn.timestamps.concurrency.maxTs &&
-  !trustsRequests(turn) &&
-  turn.settings.maxTs.action !== "log";
+  ts > turn.timestamps.concurrency.maxTs && turn.settings.maxTs.action !== "log";
 
 /** Lets a write wait for the response to a new TSO request. All waiting writes share one. */
 export function awaitOracle(turn: TimestampsTurn, ticket: Ticket, ts: Timestamp): void {
@@ -144,7 +133,7 @@ export function checkTimestamp(
 ): RegionError | undefined {
   const ts = newestTimestampOf(call);
   if (isPlausible(turn, ts)) {
-    const isNew = ts > turn.timestamps.concurrency.maxTs && !trustsRequests(turn);
+    const isNew = ts > turn.timestamps.concurrency.maxTs;
     if (isNew && sinceSampleMs(turn) >= BUSY_SYNC_MS) requestSample(turn);
     return undefined;
   }
@@ -190,8 +179,7 @@ export function verifyLater(turn: TimestampsTurn, ts: Timestamp): void {
 
 /** The oracle's estimated physical time plus the tolerance; -1 before the first sample. */
 function limitMs(turn: TimestampsTurn): number {
-  const toleranceMs = trustsRequests(turn) ? turn.settings.maxTs.driftMs : TOLERANCE_MS;
-  return Math.max(-1, estimateMs(turn) + toleranceMs);
+  return Math.max(-1, estimateMs(turn) + TOLERANCE_MS);
 }
 
 /** The oracle's estimated physical time; the store's own before the first sample. */

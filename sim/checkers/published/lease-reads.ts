@@ -17,7 +17,6 @@ export function checkLeaseRead(step: StoreStep, { region, raft }: Replica, isLoc
   if (isQuorum(configuration, (voter) => voter === config.id)) return;
   const hasLease =
     raft.role === "leader" &&
-    config.checkQuorum &&
     raft.transfer === undefined &&
     raft.applied >= raft.termStart &&
     isQuorum(configuration, renews);

@@ -117,9 +117,9 @@ function checkReadTs(
     checkPendingCommits(step, replica, call, request);
   if (ts > issuedTs) return;
   const { readTs, recentReads } = groupRecord(step.world, id);
-  const { config, timestamps } = step.after;
+  const { timestamps } = step.after;
   const isBelowMaxTs = context?.replicaRead !== true && ts <= timestamps.concurrency.maxTs;
-  if (!isBelowMaxTs && config.maxTs.trustsRequests !== true) {
+  if (!isBelowMaxTs) {
     if (recentReads.push(call) > RECENT_READS) recentReads.shift();
   } else if (ts > (readTs.get(replica.raft.term) ?? 0n)) readTs.set(replica.raft.term, ts);
   if (context?.replicaRead === true) return;

@@ -41,7 +41,6 @@ export const protectedTs = ({ timestamps: { concurrency, reads } }: StoreState):
   reads !== undefined && reads.maxTs > concurrency.maxTs ? reads.maxTs : concurrency.maxTs;
 
 function checkIssued(step: StoreStep, action: string, ts: bigint): void {
-  if (step.after.config.maxTs.trustsRequests === true) return;
   const { issuedTs } = publishedOf(step.world);
   const problem = `${action} ${ts}, but the oracle has issued only ${issuedTs}`;
   verify(step, "max_ts", ts > issuedTs ? problem : undefined);

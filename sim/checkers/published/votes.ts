@@ -60,11 +60,10 @@ function campaignProblem(peer: PeerStep): Problem {
       message.type === "timeout_now" &&
       (message.term > before.heardTerm || message.sentAt >= before.heardSentAt),
   );
-  const { id, preVote } = after.config;
+  const { id } = after.config;
   const agrees = (voter: number): boolean =>
     voter === id || responsesOf(peer.group, voter, after.term).preVotes.has(id);
   if (
-    preVote &&
     !isReleased &&
     after.role === "candidate" &&
     !isQuorum(after.history.at(-1)!.configuration, agrees)
@@ -80,8 +79,7 @@ function leaseObjection(
   { step: { nowMs }, before, after }: PeerStep,
   isReleased: boolean,
 ): Problem {
-  const { checkQuorum, electionMs, id } = before.config;
-  if (!checkQuorum) return undefined;
+  const { electionMs, id } = before.config;
   const isAlone = ({ history }: RaftState): boolean =>
     isQuorum(history.at(-1)!.configuration, (voter) => voter === id);
   if (nowMs < before.quietUntilMs && !isAlone(before) && !isAlone(after)) {

@@ -105,7 +105,7 @@ function* overdueInRaft(raft: RaftState, nowMs: number, grace: number): Overdue 
   }
   const silent = peers.filter(({ heardMs }) => nowMs > heardMs + config.electionMs + grace);
   const isActive = (voter: number): boolean => silent.every(({ peer }) => peer !== voter);
-  if (config.checkQuorum && !isQuorum(raft.history.at(-1)!.configuration, isActive)) {
+  if (!isQuorum(raft.history.at(-1)!.configuration, isActive)) {
     // The first read round postpones the next check of the quorum once.
     const reading = raft.reads.rounds.length > 0 ? "reads and " : "";
     yield `${reading}a leadership without a quorum since ${Math.max(...silent.map(({ heardMs }) => heardMs))}`;

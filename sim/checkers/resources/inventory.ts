@@ -86,9 +86,7 @@ function* storeItems(world: World, machine: StoreMachine, state: StoreState): It
  */
 function* unsettledRegions({ stores }: World, machine: StoreMachine, state: StoreState): Items {
   const configs = stores.map((store) => store.state?.config ?? store.config);
-  const resolves = configs.every(
-    ({ region, resolveMs }) => region.raft.checkQuorum && resolveMs > 0 && resolveMs <= MAX_WAIT_MS,
-  );
+  const resolves = configs.every(({ resolveMs }) => resolveMs > 0 && resolveMs <= MAX_WAIT_MS);
   const hibernates =
     stores.every((store) => allows(store.state?.storage.log.level ?? 0, "hibernation")) &&
     configs.every(({ hibernation }) => (hibernation?.idleMs ?? Infinity) <= MAX_WAIT_MS);

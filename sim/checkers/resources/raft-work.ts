@@ -59,18 +59,12 @@ function needlessRejection(peer: PeerStep): Problem {
     after: { log, config, heardMs, quietUntilMs },
   } = peer;
   const [request] = receivedBy(peer);
-  if (
-    request?.type !== "vote_request" ||
-    request.term <= before.term ||
-    request.priority < config.priority
-  )
+  if (request?.type !== "vote_request" || request.term <= before.term || request.priority < 0)
     return undefined;
   if (request.lastTerm < log.lastTerm || request.lastIndex < log.last) return undefined;
   const mayBeLeased =
     before.role === "leader" || nowMs < Math.max(quietUntilMs, heardMs + config.electionMs);
-  return config.checkQuorum && mayBeLeased
-    ? undefined
-    : `rejects an eligible candidate for term ${request.term}`;
+  return mayBeLeased ? undefined : `rejects an eligible candidate for term ${request.term}`;
 }
 
 function needlessRestore({ step, before, after }: PeerStep, index: LogIndex): Problem {

@@ -18,7 +18,7 @@ import { schedule } from "../event-queue.ts";
 import { below } from "../../random.ts";
 import { narrate } from "../../trace/trace.ts";
 import { buggify } from "../buggify.ts";
-import { askPlacement, sendMessage } from "../transport.ts";
+import { sendMessage } from "../transport.ts";
 import { giveStore, takeInputs } from "../inbox.ts";
 import { chargeStep } from "../timing.ts";
 import { beginJob } from "./jobs.ts";
@@ -41,13 +41,9 @@ import {
 } from "../events.ts";
 import { serviceOf } from "../request-path.ts";
 import type { StepPorts } from "../../../engine/store/reads/state.ts";
-import { simulates } from "../../old-schedules.ts";
 
 /** The size of the observers' table cache. */
 const WATCHED_BYTES = 4 << 20;
-
-/** The timeout of a store's request to PD. */
-const ASK_US = 4_000_000;
 
 export function open(world: World, machine: StoreMachine): void {
   const now = readClock(machine.clock, world.timeUs);
@@ -63,7 +59,7 @@ export function open(world: World, machine: StoreMachine): void {
   machine.reader = undefined;
   // Recovery may block.
   machine.timedReads?.needless.splice(0);
-  machine.pdClient = simulates(world.knobs, "PD client") ? pdClientOf(world, machine) : undefined;
+  machine.pdClient = pdClientOf(world, machine);
   machine.seen.clear();
   machine.seenReplicas = undefined;
   noteIdentity(machine);
@@ -221,7 +217,6 @@ function perform(world: World, machine: StoreMachine, effects: readonly StoreEff
       }
       case "ask_placement": {
         const origin = { type: "store", machine, incarnation, ticket: effect.ticket } as const;
-        if (machine.pdClient === undefined) askPlacement(world, origin, effect.call, ASK_US);
         machine.pdClient?.call(effect.call, (reply) =>
           placementAnswered(world, origin, reply ? { type: "reply", reply } : { type: "lost" }),
         );
