@@ -6,14 +6,16 @@ import { suite } from "../harness.ts";
 const test = suite("embedded: container");
 
 const LIMIT_MIB = 96;
+const EMBEDDED = new URL("../../runtime/embedded/index.js", import.meta.url);
 const PROGRAM = `
 process.constrainedMemory = () => ${LIMIT_MIB} << 20;
-const { open } = await import("${new URL("../../runtime/embedded/index.js", import.meta.url).href}");
+const { open } = await import("${EMBEDDED.href}");
 const { randomBytes } = await import("node:crypto");
 const database = await open(":memory:", { memoryBytes: 32 << 20 });
 let stored = 0;
 try {
-  for (; stored < ${LIMIT_MIB}; stored++) await database.client.put("k" + stored, randomBytes(1 << 20), { timeoutMs: 5000 });
+  for (; stored < ${LIMIT_MIB}; stored++)
+    await database.client.put("k" + stored, randomBytes(1 << 20), { timeoutMs: 5000 });
 } catch (error) {
   console.log(JSON.stringify({ stored, message: error.message }));
 }
