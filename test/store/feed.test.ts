@@ -234,7 +234,8 @@ test("ingestions and range deletions are reported after a split and a restart, i
 });
 
 test("a scan leaves out ingested versions, and reports them even if the region has not", () => {
-  const store = new Store();
+  // Only this setting admits an ingestion ahead of the oracle.
+  const store = new Store({ maxTs: { action: "log", syncMs: 15_000, driftMs: 120_000 } });
   const checkpointTs = store.timestamp();
   const ingest = (key: string, commitVersion: bigint): void => {
     const mutations = [kv.Mutation.make({ key: Key(key), value: bytes("1") })];
@@ -250,7 +251,9 @@ test("a scan leaves out ingested versions, and reports them even if the region h
   assert.equal(linesFor({ checkpointTs }), [INITIALIZED]);
   assert.equal(linesFor({ checkpointTs, complete: true }), ["no rows", INITIALIZED, "gap"]);
   // Its gap gets a timestamp below the next checkpoint.
-  ingest("b", store.timestamp() + composeTimestamp(60_000, 0));
+  const ahead = store.timestamp() + composeTimestamp(60_000, 0);
+  // The first attempt makes the store ask the oracle.
+  for (const version of [ahead, ahead]) ingest("b", version);
   store.read();
   assert.equal(linesFor({ checkpointTs: store.timestamp(), complete: true }), [
     "no rows",

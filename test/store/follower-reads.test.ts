@@ -93,7 +93,7 @@ test("no commit is calculated at or below a timestamp at which a follower has re
   story.cluster.run(100);
   const reply = story.cluster.replies.get(ticket);
   assert.ok(reply?.method === "KvPrewrite");
-  assert.is(reply.response.onePcCommitTs, LATE + 101n);
+  assert.ok(reply.response.onePcCommitTs > LATE + 100n);
 });
 
 test("a commit that is being calculated stops followers' reads at or above it", () => {

@@ -53,7 +53,7 @@ test("the writes of a leader that has lost its quorum hold up no others", () => 
   node.misses = () => true;
   put(cluster, 20);
   assert.ok(holdsWrites(node.state!, 1));
-  cluster.run(3000);
+  cluster.run(1300);
   assert.is(cluster.replicaAt(node, "a").pending.length, 20);
   assert.not.ok(holdsWrites(node.state!, 1));
 });

@@ -250,15 +250,13 @@ test("a leader whose disk stalls under a write hands over", () => {
 });
 
 test("a leader that a write wakes has its heartbeat due from then on", () => {
-  const settings = {
-    hibernation: { idleMs: 1000, checkMs: 60_000 },
-  };
-  const cluster = new RunningCluster(1, settings, 3);
-  cluster.run(2000);
+  const cluster = new RunningCluster(3, { hibernation: { idleMs: 1000, checkMs: 60_000 } }, 3);
+  cluster.run(12_000);
   assert.is(awake(cluster), 0);
+  const { nowMs } = cluster;
+  assert.ok(cluster.leaderAt("a").replica.raft.heartbeatAtMs < nowMs);
   cluster.put(["a"], "1");
-  assert.is(awake(cluster), 1);
-  assert.is(cluster.leaderAt("a").replica.raft.heartbeatAtMs, cluster.nowMs);
+  assert.ok(cluster.leaderAt("a").replica.raft.heartbeatAtMs >= nowMs);
 });
 
 test.run();

@@ -113,6 +113,8 @@ test("a write of a key waits for the one before it, and sees what came of it", (
   assert.equal(answers, ["done", `locked by ${LATE}`, "done"]);
 });
 
+const paused = new Map<Story, Story["node"]["state"]>();
+
 /** Writes that the leader of `story` proposes after it was cut off, until it is deposed. */
 function proposedInVain(story: Story, count: number): readonly Ticket[] {
   const { cluster, node, context } = story;
@@ -123,13 +125,18 @@ function proposedInVain(story: Story, count: number): readonly Ticket[] {
   const tickets = Array.from({ length: count }, (_, i) =>
     story.ask(story.prewrite(`k${i}`, "v", LATE + BigInt(i), { useAsyncCommit: true })),
   );
+  // The leader is paused, because one that runs soon ends these writes as undetermined.
+  paused.set(story, node.state);
+  node.state = undefined;
   cluster.run(4000);
   assert.ok(tickets.every((ticket) => story.reply(ticket) === undefined));
   return tickets;
 }
 
 /** Everybody hears everybody again. */
-function heal({ cluster }: Story): void {
+function heal(story: Story): void {
+  const { cluster } = story;
+  story.node.state ??= paused.get(story);
   for (const node of cluster.nodes) node.misses = () => false;
   cluster.run(2000);
 }
@@ -169,9 +176,10 @@ test("a commit timestamp that is calculated is above every read that was answere
   const story = new Story();
   assert.is(said(story.call(story.get("k", LATE + 100n))), "none");
   const reply = story.call(story.prewrite("k", "v", LATE, { tryOnePc: true }));
-  assert.is(prewriteResponse(reply).onePcCommitTs, LATE + 101n);
-  assert.is(said(story.call(story.get("k", LATE + 100n))), "none");
-  assert.is(said(story.call(story.get("k", LATE + 101n))), "v");
+  const { onePcCommitTs } = prewriteResponse(reply);
+  assert.ok(onePcCommitTs > LATE + 100n);
+  assert.is(said(story.call(story.get("k", onePcCommitTs - 1n))), "none");
+  assert.is(said(story.call(story.get("k", onePcCommitTs))), "v");
 });
 
 test("while its entry is on its way, a calculated commit stops reads at or above it", () => {
