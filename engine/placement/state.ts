@@ -1,8 +1,7 @@
 /** All that one member of the placement driver is, and how it comes back from its disk. */
 import { assert } from "../base/assert.ts";
 import { concatBytes } from "../base/bytes.ts";
-import { LogIndex, RegionId, StoreId, Term, Ticket } from "../base/ids.ts";
-import type { PeerId } from "../base/ids.ts";
+import { LogIndex, type PeerId, RegionId, StoreId, Term, Ticket } from "../base/ids.ts";
 import type { Now } from "../base/time.ts";
 import { createWire, type Wire } from "../base/wire.ts";
 import { configOf } from "../raft/config.ts";
@@ -17,18 +16,10 @@ import { open as openStorage } from "../storage/open.ts";
 import type { StorageState } from "../storage/state.ts";
 import { step as stepStorage } from "../storage/storage.ts";
 import type { Identity, Recovered, RecoveredGroup, StorageEffect } from "../storage/types.ts";
-import { emptyCatalog } from "./catalog/catalog.ts";
-import type { Catalog } from "./catalog/catalog.ts";
-import {
-  configurationOf,
-  firstPeers,
-  hasAddresses,
-  memberOf,
-  peersAfter,
-} from "./catalog/peers.ts";
-import type { MemberPeer } from "./catalog/peers.ts";
-import { assertConfig, maxLevelOf } from "./config.ts";
-import type { PlacementConfig } from "./config.ts";
+import { type Catalog, emptyCatalog } from "./catalog/catalog.ts";
+import { configurationOf, firstPeers, hasAddresses, memberOf } from "./catalog/peers.ts";
+import { type MemberPeer, peersAfter } from "./catalog/peers.ts";
+import { assertConfig, maxLevelOf, type PlacementConfig } from "./config.ts";
 import type { Leadership } from "./leadership.ts";
 import type { PlacementEffect } from "./types.ts";
 import type { Damage } from "../storage/damage.ts";
