@@ -57,6 +57,7 @@ export const directCalls: Scenario = {
   workload: { ...isolation.workload, directCalls: true, thinkMs: 20, splits: 2 },
   faults: [
     SERVER_CRASHES,
+    { type: "pause", of: "servers", chance: 800_000, every: [500, 2500], lasts: [1000, 4000] },
     {
       type: "slow_disk",
       of: "any",

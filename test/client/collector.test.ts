@@ -1,4 +1,5 @@
 /** Rounds of garbage collection against a cluster that knows locks, their fates and safe points. */
+import { setImmediate } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import { EMPTY_KEY, type Key } from "../../engine/base/bytes.ts";
 import { encodeMemcomparable } from "../../engine/base/memcomparable.ts";
@@ -78,9 +79,10 @@ class World {
       },
       clock: {
         nowMs: () => this.#nowMs,
-        sleep: (ms) => {
-          this.#nowMs += ms;
-          return Promise.resolve();
+        // Calls are answered first, and may cancel the timer.
+        sleep: async (ms, signal) => {
+          await setImmediate();
+          if (signal?.aborted !== true) this.#nowMs += ms;
         },
       },
       random: { next: () => 0.5 },
