@@ -3,7 +3,7 @@
  * jitter, within one budget for the whole operation. Classes, bounds and jitter are those of the
  * Go client, so that a cluster meets the load it was built for.
  */
-import { ClientError } from "./errors.ts";
+import { causedBy, ClientError } from "./errors.ts";
 import type { Ports, Signal } from "./ports.ts";
 
 /** What an operation may take where its caller gives it no other time. */
@@ -140,7 +140,8 @@ export class Backoff {
   check(): void {
     if (this.#siblings?.failed === true)
       throw new ClientError("cancelled", "another batch of the operation failed");
-    if (this.#signal?.aborted === true) throw new ClientError("cancelled", "cancelled");
+    if (this.#signal?.aborted === true)
+      throw causedBy(this.#signal, new ClientError("cancelled", "cancelled"));
     if (this.#ports.closed?.aborted === true) {
       const cause = this.#ports.closed.reason;
       if (cause instanceof ClientError) throw new ClientError(cause.reason, cause.message);

@@ -8,6 +8,9 @@ import { ClientError } from "./errors.ts";
 /** Bytes, or text that stands for its UTF-8 bytes. */
 export type BytesLike = Uint8Array | string;
 
+/** What reads return: `Uint8Array<ArrayBuffer>`, in a form that older TypeScript accepts too. */
+export type Bytes = ReturnType<Uint8Array["slice"]>;
+
 /** Fresh: what the caller does with its own array afterwards changes nothing. */
 export const bytesOf = (value: BytesLike): Uint8Array =>
   typeof value === "string" ? utf8(value) : new Uint8Array(given(value));
@@ -58,9 +61,9 @@ function given(bytes: Uint8Array): Uint8Array {
 /** A key and its value, as reads give them. */
 export interface KeyValue {
   /** As it was given, never encoded. */
-  readonly key: Uint8Array;
+  readonly key: Bytes;
   /** Empty where only keys were asked for. */
-  readonly value: Uint8Array;
+  readonly value: Bytes;
   /** Set if the value was written with `expireInMs`: when it expires, in Unix milliseconds. */
   readonly expiresAtMs?: number;
 }
@@ -74,8 +77,8 @@ export interface Pair {
 }
 
 export const keyValue = (key: Key, value: Uint8Array): KeyValue => ({
-  key: keyToBytes(key),
-  value,
+  key: keyToBytes(key) as Bytes,
+  value: value as Bytes,
 });
 
 export const userPair = ({ key, value, expiresAtMs }: Pair): KeyValue =>

@@ -15,17 +15,17 @@ import { eitherOf, Ending } from "./signals.ts";
 /** The key range of a plugin call, and how it is sent. */
 export interface CoprocessorOptions extends Pick<RangeOptions, "start" | "end" | "prefix"> {
   /** The plugin's argument. */
-  readonly data?: BytesLike;
+  readonly data?: BytesLike | undefined;
   /** A requirement on the plugin's version, such as `^1.2`. */
-  readonly version?: string;
+  readonly version?: string | undefined;
   /** Regions that are called at once; 4 by default. */
-  readonly concurrency?: number;
+  readonly concurrency?: number | undefined;
   /** Fails as `undetermined` instead of repeating a call that may have written. */
-  readonly atMostOnce?: boolean;
+  readonly atMostOnce?: boolean | undefined;
   /** For all attempts in one region; 20,000 by default. */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: number | undefined;
   /** Cancels the calls. */
-  readonly signal?: Signal;
+  readonly signal?: Signal | undefined;
 }
 
 /** The plugin's result for [start, end). An empty `end` is no bound. */

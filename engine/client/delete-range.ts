@@ -15,11 +15,11 @@ import type { Transaction } from "./transaction.ts";
 /** A range, given as `prefix` or as `start` and `end`, and the options of each transaction. */
 export interface DeleteRangeOptions extends RetryOptions {
   /** Only keys that begin with it; `start` and `end` narrow the range further. */
-  readonly prefix?: BytesLike;
+  readonly prefix?: BytesLike | undefined;
   /** Inclusive. */
-  readonly start?: BytesLike;
+  readonly start?: BytesLike | undefined;
   /** Exclusive; `""` for no upper bound. */
-  readonly end?: BytesLike;
+  readonly end?: BytesLike | undefined;
 }
 
 const BATCH_KEYS = 256;

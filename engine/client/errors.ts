@@ -6,7 +6,7 @@ export type FailureReason =
   | "timeout"
   /** The outcome is unknown: it may have been carried out, or may still be. */
   | "undetermined"
-  /** By the caller's signal. */
+  /** By the caller's signal, whose reason is the error's `cause`. */
   | "cancelled"
   /** The cluster understood the request and will not do it; trying again is of no use. */
   | "refused"
@@ -40,3 +40,9 @@ export class ClientError extends Error {
     this.key = key;
   }
 }
+
+/** Gives `error` the reason of the signal that has cancelled its operation. */
+export const causedBy = (signal: object | undefined, error: ClientError): ClientError =>
+  signal !== undefined && "reason" in signal && signal.reason !== undefined
+    ? Object.defineProperty(error, "cause", { value: signal.reason, configurable: true })
+    : error;

@@ -12,24 +12,24 @@ import { ReplySizer } from "./reply-size.ts";
 /** What a scan goes through, and how. */
 export interface RangeOptions {
   /** Only keys that begin with it; `start` and `end` narrow the range further. */
-  readonly prefix?: BytesLike;
+  readonly prefix?: BytesLike | undefined;
   /** Inclusive; without it from the first key. */
-  readonly start?: BytesLike;
+  readonly start?: BytesLike | undefined;
   /** Exclusive; without it to the last key. */
-  readonly end?: BytesLike;
+  readonly end?: BytesLike | undefined;
   /**
    * Continues after this key, the last one of the previous page: with greater keys, or with lesser
    * ones in a reverse scan. Undefined for the first page.
    */
   readonly after?: BytesLike | undefined;
   /** Most pairs that are given; without it all. */
-  readonly limit?: number;
+  readonly limit?: number | undefined;
   /** From `end` down to `start`. */
-  readonly reverse?: boolean;
+  readonly reverse?: boolean | undefined;
   /** Values are empty then. */
-  readonly keysOnly?: boolean;
+  readonly keysOnly?: boolean | undefined;
   /** Most pairs of one request, 256 by default; pages of large values have fewer. */
-  readonly pageSize?: number;
+  readonly pageSize?: number | undefined;
 }
 
 /** What is left of a scan. */

@@ -21,7 +21,7 @@ import {
 import type { TikvCall } from "../protocol/services.ts";
 import { listOf, pairsOf, whole } from "./arguments.ts";
 import { Backoff, TIMEOUT_MS } from "./backoff.ts";
-import { type BytesLike, bytesOf, type KeyValue, keyOf, keyValue } from "./bytes.ts";
+import { type Bytes, type BytesLike, bytesOf, type KeyValue, keyOf, keyValue } from "./bytes.ts";
 import { type Cluster, type ResponseOf, ONCE, REPEATABLE } from "./cluster.ts";
 import { refuseIgnored } from "./delete-options.ts";
 import { ClientError } from "./errors.ts";
@@ -36,17 +36,17 @@ import { type CoprocessorOptions, mapRegions, type RegionResult } from "./coproc
 /** For one operation. */
 export interface RawOptions {
   /** Default: `default`. */
-  readonly columnFamily?: "default" | "lock" | "write";
+  readonly columnFamily?: "default" | "lock" | "write" | undefined;
   /** The time for all attempts together. Default: 20,000. */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: number | undefined;
   /** An `AbortSignal`: ends the operation as `cancelled`. */
-  readonly signal?: Signal;
+  readonly signal?: Signal | undefined;
 }
 
 /** For an operation that writes values. */
 export interface RawPutOptions extends RawOptions {
   /** Seconds after which the key is gone, 0 for never; the cluster must have TTL enabled. */
-  readonly ttlSeconds?: number;
+  readonly ttlSeconds?: number | undefined;
 }
 
 /** For a scan; each of its pages has `timeoutMs` of its own. */
@@ -70,7 +70,7 @@ export class RawClient {
   }
 
   /** The value, or undefined where there is none. */
-  get(key: BytesLike, options: RawOptions = {}): Promise<Uint8Array | undefined> {
+  get(key: BytesLike, options: RawOptions = {}): Promise<Bytes | undefined> {
     return this.#cluster.trace("get", key, async () => {
       const at = keyOf(key);
       const response = await this.#one(at, options, (context) => ({
@@ -79,7 +79,7 @@ export class RawClient {
       }));
       succeed(response.error);
       return response.notFound ? undefined : response.value;
-    });
+    }) as Promise<Bytes | undefined>;
   }
 
   /** The pairs that there are of these keys, in no particular order. */

@@ -13,17 +13,17 @@ export interface ReplicaOptions {
    * Which replica answers. A follower first gets a read index from its leader. Default: `leader`,
    * or `any` with `staleRead`.
    */
-  readonly replicaRead?: "leader" | "follower" | "any";
+  readonly replicaRead?: "leader" | "follower" | "any" | undefined;
   /**
    * Replicas answer from what they have, without asking the leader, if they know that nothing at or
    * below the snapshot's timestamp can change any more. Of use for timestamps some time past.
    */
-  readonly staleRead?: boolean;
+  readonly staleRead?: boolean | undefined;
   /**
    * Reads from the nearest replica: one whose store has all these labels, such as `{ zone: "a" }`.
    * The leader answers if none matches. Changes the default of `replicaRead` to `any`.
    */
-  readonly matchLabels?: Readonly<Record<string, string>>;
+  readonly matchLabels?: Readonly<Record<string, string>> | undefined;
 }
 
 /** The same, decided. */

@@ -25,11 +25,11 @@ export interface RetryOptions extends TransactionOptions, ReplicaOptions {
    * The time for each beginning (default 20,000) and each commit (default 40,000). The calls of the
    * body have their own limits.
    */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: number | undefined;
   /** An `AbortSignal`: ends the transaction and the body's database calls as `cancelled`. */
-  readonly signal?: Signal;
+  readonly signal?: Signal | undefined;
   /** How often the body is run before the call rejects with its last error. Default: 16. */
-  readonly attempts?: number;
+  readonly attempts?: number | undefined;
 }
 
 export type Body<T> = (transaction: Transaction) => Promise<T>;

@@ -16,7 +16,15 @@ import {
 } from "../protocol/gen/kvrpcpb.ts";
 import { listOf, misuse } from "./arguments.ts";
 import { Backoff, TIMEOUT_MS } from "./backoff.ts";
-import { type BytesLike, type KeyValue, keyOf, type Pair, userPair, withExpiry } from "./bytes.ts";
+import {
+  type Bytes,
+  type BytesLike,
+  type KeyValue,
+  keyOf,
+  type Pair,
+  userPair,
+  withExpiry,
+} from "./bytes.ts";
 import { type Cluster, type SendOptions, REPEATABLE } from "./cluster.ts";
 import { ClientError } from "./errors.ts";
 import { describeLock, keyFailure } from "./key-errors.ts";
@@ -31,9 +39,9 @@ import type { LockResolver } from "./resolver.ts";
 /** For one operation. */
 export interface ReadOptions {
   /** The time for all attempts together. Default: 20,000, and 40,000 for a commit. */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: number | undefined;
   /** An `AbortSignal`: ends the operation as `cancelled`. */
-  readonly signal?: Signal;
+  readonly signal?: Signal | undefined;
 }
 
 /** For a scan; each of its pages has `timeoutMs` of its own. */
@@ -49,7 +57,7 @@ export interface SnapshotOptions extends ReplicaOptions {
    * committed a moment ago, and two reads may differ. `serializable` is the same as `snapshot`
    * here, because a snapshot writes nothing.
    */
-  readonly isolation?: Isolation;
+  readonly isolation?: Isolation | undefined;
 }
 
 /** A value and its version. */
@@ -111,10 +119,10 @@ export class Snapshot {
   }
 
   /** The value, or undefined where there is none. */
-  get(key: BytesLike, options: ReadOptions = {}): Promise<Uint8Array | undefined> {
+  get(key: BytesLike, options: ReadOptions = {}): Promise<Bytes | undefined> {
     return this.#cluster.trace("get", key, async () => {
       return this.getKey(this.backoff(options), keyOf(key));
-    });
+    }) as Promise<Bytes | undefined>;
   }
 
   /** The value and the timestamp of the commit that wrote it, or undefined if there is none. */

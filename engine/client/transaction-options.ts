@@ -15,16 +15,16 @@ export interface TransactionOptions {
   /**
    * Locks keys when they are written, and waits for others; otherwise conflicts fail the commit.
    */
-  readonly pessimistic?: boolean;
+  readonly pessimistic?: boolean | undefined;
   /** Commits without waiting for the second phase. Default: true. */
-  readonly asyncCommit?: boolean;
+  readonly asyncCommit?: boolean | undefined;
   /** Commits in one phase where all keys lie in one region. Default: true. */
-  readonly onePC?: boolean;
+  readonly onePC?: boolean | undefined;
   /**
    * How long locks live at least without a heartbeat of their transaction, in milliseconds: others
    * then roll it back. By default 3,000, and 20,000 for pessimistic ones.
    */
-  readonly lockTtlMs?: number;
+  readonly lockTtlMs?: number | undefined;
   /**
    * With `snapshot`, the default, all reads are of the instant at which the transaction began. With
    * `read_committed` each read (a scan is one) is of the instant at which it is made, so that two
@@ -34,7 +34,7 @@ export interface TransactionOptions {
    * `serializable` reads as `snapshot` does. Its commit also fails with `conflict` if another
    * transaction has changed a key that it read, or any key of a range that it scanned.
    */
-  readonly isolation?: Isolation;
+  readonly isolation?: Isolation | undefined;
 }
 
 const TTL_MS = 3000;

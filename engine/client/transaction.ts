@@ -8,7 +8,15 @@ import type { Timestamp } from "../base/timestamp.ts";
 import { isAbsent, isObject, listOf, whole } from "./arguments.ts";
 import { Backoff, TIMEOUT_MS } from "./backoff.ts";
 import { Buffer, coveredBy, expiryOf, valueOf, type Write } from "./buffer.ts";
-import { type BytesLike, bytesOf, type KeyValue, keyOf, userPair, withExpiry } from "./bytes.ts";
+import {
+  type Bytes,
+  type BytesLike,
+  bytesOf,
+  type KeyValue,
+  keyOf,
+  userPair,
+  withExpiry,
+} from "./bytes.ts";
 import type { Cluster } from "./cluster.ts";
 import { Committer } from "./commit.ts";
 import { planOf } from "./commit-plan.ts";
@@ -122,7 +130,7 @@ export class Transaction {
   }
 
   /** The value as the transaction sees it: its own write, or the snapshot's. */
-  get(key: BytesLike, options: ReadOptions = {}): Promise<Uint8Array | undefined> {
+  get(key: BytesLike, options: ReadOptions = {}): Promise<Bytes | undefined> {
     return this.#cluster.trace("get", key, async () => {
       this.#check();
       const at = keyOf(key);
@@ -132,7 +140,7 @@ export class Transaction {
       const snapshot = this.#isFixed ? this.#snapshot : await this.#snapshotNow(backoff);
       this.#noteRead(at);
       return snapshot.getKey(backoff, at);
-    });
+    }) as Promise<Bytes | undefined>;
   }
 
   /** As `get`, with the timestamp of the commit that wrote the value. */
@@ -156,15 +164,15 @@ export class Transaction {
    * Locks the key and returns its newest value. No other transaction can change it until this one
    * ends. Requires a pessimistic transaction.
    */
-  async getForUpdate(key: BytesLike, options: ReadOptions = {}): Promise<Uint8Array | undefined> {
+  async getForUpdate(key: BytesLike, options: ReadOptions = {}): Promise<Bytes | undefined> {
     this.#check();
     const at = keyOf(key);
     this.#cluster.options.check(options, CALL_RULES);
     const value = await this.#lock(at, options);
     const own = this.#buffer.get(at);
-    if (own !== undefined && own.type !== "lock") return valueOf(own);
+    if (own !== undefined && own.type !== "lock") return valueOf(own) as Bytes | undefined;
     this.#serializable?.addExpiry(at, this.#locks.lockedExpiry(at));
-    return value?.slice();
+    return value?.slice() as Bytes | undefined;
   }
 
   /** The pairs that there are of these keys, as the transaction sees them, in no order. */

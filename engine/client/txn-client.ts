@@ -4,7 +4,7 @@
 import type { Timestamp } from "../base/timestamp.ts";
 import { isAbsent, listOf, misuse } from "./arguments.ts";
 import { Backoff, TIMEOUT_MS } from "./backoff.ts";
-import { type BytesLike, bytesOf, type KeyValue, keyOf, userPair } from "./bytes.ts";
+import { type Bytes, type BytesLike, bytesOf, type KeyValue, keyOf, userPair } from "./bytes.ts";
 import type { Cluster } from "./cluster.ts";
 import { refuseIgnored } from "./delete-options.ts";
 import { deleteRange, type DeleteRangeOptions } from "./delete-range.ts";
@@ -87,14 +87,11 @@ export class TxnClient {
   }
 
   /** The newest committed value, or undefined if there is none. */
-  get(
-    key: BytesLike,
-    options: ReadOptions & SnapshotOptions = {},
-  ): Promise<Uint8Array | undefined> {
+  get(key: BytesLike, options: ReadOptions & SnapshotOptions = {}): Promise<Bytes | undefined> {
     return this.#cluster.trace("get", key, async () => {
       const at = keyOf(key);
       return (await this.#snapshot(undefined, options)).getKey(this.#backoff(options), at);
-    });
+    }) as Promise<Bytes | undefined>;
   }
 
   /** As `get`, with the timestamp of the commit that wrote the value. */

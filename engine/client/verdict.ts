@@ -4,7 +4,7 @@ import { type Timestamp, Timestamp as toTimestamp, ZERO_TIMESTAMP } from "../bas
 import { BatchRollbackRequest, CheckTxnStatusRequest } from "../protocol/gen/kvrpcpb.ts";
 import { Backoff } from "./backoff.ts";
 import { type Cluster, REPEATABLE } from "./cluster.ts";
-import { ClientError, type FailureReason } from "./errors.ts";
+import { causedBy, ClientError, type FailureReason } from "./errors.ts";
 import { API_MISMATCH } from "../base/keyspace.ts";
 import { DENIED } from "../protocol/status.ts";
 
@@ -49,10 +49,8 @@ export class Verdict {
     const isOpen = isDenied || backoff.uncertain || error.reason === "cancelled";
     const committedAt = isOpen ? undefined : await this.#revoke();
     if (committedAt === undefined) {
-      throw new ClientError(
-        "undetermined",
-        `the result of the commit is unknown: ${error.message}`,
-      );
+      const text = `the result of the commit is unknown: ${error.message}`;
+      throw causedBy(backoff.signal, new ClientError("undetermined", text));
     }
     if (committedAt === ZERO_TIMESTAMP) throw error;
     return committedAt;

@@ -69,6 +69,7 @@ export type {
   PluginStorage,
 } from "../../engine/plugin/types.ts";
 export type { RangeOptions } from "../../engine/client/paging.ts";
+export type { Bytes } from "../../engine/client/bytes.ts";
 export type { ReplicaOptions } from "../../engine/client/reading.ts";
 
 /** Options of `connectRaw` and `connectTxn`. */
@@ -76,14 +77,14 @@ export interface ConnectOptions {
   /** The keyspace to use in a cluster with API version 2. Every such cluster has `DEFAULT`. */
   readonly keyspace?: string | undefined;
   /** Receives the client's events, for debugging. */
-  readonly log?: (event: ClientEvent) => void;
+  readonly log?: ((event: ClientEvent) => void) | undefined;
   /** Counts what the client does. */
-  readonly metrics?: ClientMetrics;
+  readonly metrics?: ClientMetrics | undefined;
   /**
    * Encrypts all connections, to stores too. Endpoints with `https://` say so as well, and then the
    * system's certificates are trusted where none are given here.
    */
-  readonly tls?: TlsOptions;
+  readonly tls?: TlsOptions | undefined;
 }
 
 /** A client and the connections it holds. */

@@ -4,6 +4,7 @@
  */
 /// <reference lib="esnext.disposable" preserve="true" />
 import { resolve } from "node:path";
+import { fileURLToPath } from "node:url";
 import { misuse, whole } from "../../engine/client/arguments.ts";
 import { Cluster } from "../../engine/client/cluster.ts";
 import { ClientError } from "../../engine/client/errors.ts";
@@ -77,11 +78,13 @@ const warn = (message: string): void => process.emitWarning(message, "RutileWarn
  * simulation (`rutile/sim`) gets a client of the simulated cluster, and no directory is touched.
  */
 export async function open(
-  directory: string,
+  directory: string | URL,
   options: OpenOptions = {},
 ): Promise<Database & AsyncDisposable> {
+  if (directory instanceof URL && directory.protocol === "file:")
+    return open(fileURLToPath(directory), options);
   if (typeof directory !== "string" || directory === "")
-    misuse("the directory", `a path or "${IN_MEMORY}"`, directory);
+    misuse("the directory", `a path or "${IN_MEMORY}", or a file URL`, directory);
   new OptionChecker(OPEN_RULES, warn).check(options, OPEN_RULES);
   const memoryBytes = options.memoryBytes ?? 256 * MIB;
   const gcLifeTimeMs = options.gcLifeTimeMs ?? 600_000;

@@ -16,7 +16,8 @@ import { withCommitChecks } from "../checkers/client/commit-protocol.ts";
 export interface Mode {
   /** In words. */
   readonly how: string;
-  readonly options: Required<TransactionOptions> & ReplicaOptions;
+  readonly options: Required<TransactionOptions> &
+    ReplicaOptions & { readonly pessimistic: boolean };
 }
 
 /** Modes by weight; some seeds lack some of them. */

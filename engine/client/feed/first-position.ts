@@ -5,8 +5,8 @@ import type { Cluster } from "../cluster.ts";
 import type { Signal } from "../ports.ts";
 
 interface Limits {
-  readonly timeoutMs?: number;
-  readonly signal?: Signal;
+  readonly timeoutMs?: number | undefined;
+  readonly signal?: Signal | undefined;
 }
 
 export interface FirstPosition {

@@ -25,25 +25,25 @@ import { SharedFeed } from "./shared-feed.ts";
 /** What a watch follows, and from when. */
 export interface WatchOptions {
   /** Only keys that begin with it; `start` and `end` narrow the range further. */
-  readonly prefix?: BytesLike;
+  readonly prefix?: BytesLike | undefined;
   /** Inclusive; without it from the first key. */
-  readonly start?: BytesLike;
+  readonly start?: BytesLike | undefined;
   /** Exclusive; without it to the last key. */
-  readonly end?: BytesLike;
+  readonly end?: BytesLike | undefined;
   /** Commits above this timestamp are delivered; by default those after the call. */
   readonly from?: bigint | undefined;
   /** Begins with the content of the range at `from`. */
-  readonly snapshot?: boolean;
+  readonly snapshot?: boolean | undefined;
   /** Also delivers events without changes, so that a saved position does not age. */
-  readonly progress?: boolean;
+  readonly progress?: boolean | undefined;
   /** Garbage collection is held back for this long after the watch last advanced; 1 hour. */
-  readonly holdMs?: number;
+  readonly holdMs?: number | undefined;
   /** Memory for changes that are not delivered yet; 256 MiB. It must hold any one transaction. */
-  readonly bufferBytes?: number;
+  readonly bufferBytes?: number | undefined;
   /** Fails as `timeout` if the watch cannot advance for this long. By default it keeps trying. */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: number | undefined;
   /** An `AbortSignal`: ends the watch as `cancelled`. */
-  readonly signal?: Signal;
+  readonly signal?: Signal | undefined;
 }
 
 /** What was committed at one timestamp. */

@@ -40,11 +40,11 @@ import {
 /** A range of a subspace; all of it by default. Each bound is a key or its leading parts. */
 export interface SubspaceRange<Key> {
   /** Only keys that begin with these parts. */
-  readonly prefix?: KeyPrefix<Key>;
+  readonly prefix?: KeyPrefix<Key> | undefined;
   /** Inclusive. */
-  readonly start?: KeyPrefix<Key>;
+  readonly start?: KeyPrefix<Key> | undefined;
   /** Exclusive, also of the keys that begin with it. */
-  readonly end?: KeyPrefix<Key>;
+  readonly end?: KeyPrefix<Key> | undefined;
 }
 
 /** The options of a scan, with typed bounds. */

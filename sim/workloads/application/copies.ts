@@ -63,7 +63,7 @@ async function keepCache(application: Application): Promise<void> {
     for (const { value, previous, ...change } of changes) {
       const key = keyFromBytes(change.key);
       if (value === undefined) cache.delete(key);
-      else cache.set(key, seenOf({ ...change, value }));
+      else cache.set(key, seenOf({ ...change, value: value.slice() }));
       const old = { range: keyRange(key), contents: contentsOf(key, previous) };
       if (commitTs > from)
         application.observed({
@@ -126,7 +126,7 @@ export async function readBackup(
   const saved = new Map<Key, SeenValue>();
   for await (const chunk of readChain(chain, range, crcDigest)) {
     for (const { key, value, expiresAt } of chunk)
-      saved.set(key, seenOf({ value: value!, expiresAtMs: expiresAt }));
+      saved.set(key, seenOf({ value: value!.slice(), expiresAtMs: expiresAt }));
   }
   const contents = liveAt(saved, timestamp);
   application.observed({ what: "a backup", range, contents, timestamp });

@@ -33,5 +33,8 @@ export async function putAndList(
   const pairs: Pair[] = [];
   for await (const { data } of raw.coprocessor("put-and-list", options))
     pairs.push(...(JSON.parse(keyFromBytes(data)) as Pair[]));
-  return pairs.map((pair) => ({ key: keyToBytes(pair[0]), value: keyToBytes(pair[1]) }));
+  return pairs.map((pair) => ({
+    key: keyToBytes(pair[0]).slice(),
+    value: keyToBytes(pair[1]).slice(),
+  }));
 }
