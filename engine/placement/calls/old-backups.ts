@@ -1,5 +1,5 @@
 /**
- * Refuses the backup command of release 0.3.0 once a store has reported values that expire: it would
+ * Refuses the backup command of release 0.3.0 once a store has seen values that expire: it would
  * save them without their expiry. Its scans equal those of any client, so no store can refuse it.
  * But before it copies a key, it counts the etcd keys in a range that no later release asks for.
  */
