@@ -50,6 +50,7 @@ const FEATURES = {
   clock_offset: 5,
   member_clocks: 5,
   expiry_reports: 5,
+  promise_lengths: 5,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -9,7 +9,7 @@
  * 3. A node states more than the default only after it has stored that length. After a start it
  *    votes for nobody for the stored length, whatever its election timeout is now.
  */
-import type { FeatureLevel } from "../base/features.ts";
+import { allows, type FeatureLevel } from "../base/features.ts";
 import { draftOf, type RaftState } from "./state.ts";
 import type { RaftConfig, RaftMessage } from "./types.ts";
 
@@ -51,7 +51,7 @@ export function updatePromises(
   nowMs: number,
   storedMs: number = old.storedMs,
 ): Promises {
-  if (level < 5) return old;
+  if (!allows(level, "promise_lengths")) return old;
   const earlierUntil = Math.min(old.earlierUntil, nowMs + old.storedMs);
   const extraMs = nowMs < earlierUntil ? old.extraMs : 0;
   if (earlierUntil === old.earlierUntil && extraMs === old.extraMs && storedMs === old.storedMs)

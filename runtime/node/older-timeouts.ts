@@ -3,6 +3,7 @@
  * (`engine/raft/promise.ts`). The engine assumes the default for them. A starting store also asks
  * their status ports, and fits its own timeouts to theirs where the default is not enough.
  */
+import { allows } from "../../engine/base/features.ts";
 import { DEFAULT_PROMISE_MS, LEASE_PERCENT, leaseEnd } from "../../engine/raft/promise.ts";
 import type { RaftConfig } from "../../engine/raft/types.ts";
 import type { NodeTls } from "../network/tls.ts";
@@ -59,7 +60,9 @@ export async function olderTimeouts(
       // Release 0.1.0 lacks this page.
       ask<Levels>(pd, "/pd/api/v1/feature-level").catch((): Levels => ({})),
     ]);
-    const newer = nodes.filter(({ kind, supports }) => kind === "store" && supports >= 5);
+    const newer = nodes.filter(
+      ({ kind, supports }) => kind === "store" && allows(supports, "promise_lengths"),
+    );
     return stores.filter(
       ({ store }) => store.address !== self && newer.every(({ id }) => id !== store.id),
     );

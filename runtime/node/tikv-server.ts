@@ -3,6 +3,7 @@
  * driver.
  */
 import type { Socket } from "node:net";
+import { allows } from "../../engine/base/features.ts";
 import type { StoreId } from "../../engine/base/ids.ts";
 import {
   CHANGE_DATA_SERVICE,
@@ -139,7 +140,8 @@ async function openBesideOlder(
   logger: Logger,
 ): Promise<OpenedStore | string> {
   const opened = openStore(disk, config);
-  if (typeof opened === "string" || opened.state.storage.log.level >= 5) return opened;
+  if (typeof opened === "string" || allows(opened.state.storage.log.level, "promise_lengths"))
+    return opened;
   const { region } = config;
   const fitted = fitTimeouts(region.raft, await olderTimeouts(pdEndpoints, config.address, tls));
   if (fitted === undefined) return opened;

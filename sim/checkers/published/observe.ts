@@ -31,6 +31,7 @@ import {
   overdueOnPlacement,
   overdueOnStore,
 } from "../resources/deadlines.ts";
+import { recordTicks } from "../resources/grace.ts";
 import { checkInputIsHandled } from "../resources/ignored-input.ts";
 import { checkPlacementAccounting } from "../resources/placement-accounting.ts";
 import { checkRaftWork } from "../resources/raft-work.ts";
@@ -56,6 +57,7 @@ export function observeStore(
   const nowMs = readClock(machine.clock, world.timeUs).monotonicMs;
   const record = processRecord(world, machine);
   const step: StoreStep = { world, machine, record, nowMs, before, after, inputs, effects };
+  recordTicks(step, after.config.region.raft.electionMs);
   recordSyncs(step);
   recordRequests(step);
   checkDuplicateDetection(step);
@@ -153,6 +155,7 @@ export function observePlacement(
     if (peer !== undefined) checkRaftMessage(peer, peerOf(effect.to, to), message);
   }
   checkPeer(peer);
+  recordTicks(step, after.config.raft.electionMs);
   if (
     isMember &&
     after.opened &&

@@ -84,6 +84,8 @@ export interface ProcessRecord {
   /** Monotonic time of the last audit, and what it found past its deadline. */
   auditedMs: number;
   overdue: ReadonlySet<string>;
+  /** Its last tick, its last late one, and until when they show an overload. */
+  readonly ticks: { lastMs: number | undefined; lateMs: number; overloadedUntilMs: number };
   auditedPlacement: PlacementState | undefined;
   /** Open reads of PD and duplicate detections: their group's commit index when they arrived. */
   readonly readFloors: Map<Ticket, { readonly region: number; readonly commit: number }>;
@@ -158,6 +160,7 @@ export function processRecord(world: World, machine: Machine): ProcessRecord {
       requests: new Map(),
       synced: undefined,
       auditedMs: 0,
+      ticks: { lastMs: undefined, lateMs: -Infinity, overloadedUntilMs: -Infinity },
       overdue: new Set(),
       auditedPlacement: undefined,
       readFloors: new Map(),

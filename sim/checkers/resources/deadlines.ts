@@ -5,9 +5,8 @@
 import * as idMap from "../../../engine/base/id-map.ts";
 import * as tree from "../../../engine/base/tree.ts";
 import { itemsOf, queueOf } from "../../../engine/base/queue.ts";
-import { graceOf } from "../../../engine/placement/grace.ts";
+import { memberOf } from "../../../engine/placement/catalog/peers.ts";
 import { isApplyDue } from "../../../engine/raft/applying.ts";
-import { graceMs } from "../../../engine/raft/delays.ts";
 import type { RaftState } from "../../../engine/raft/state.ts";
 import { isDetached } from "../../../engine/region/detached.ts";
 import { type Replica, storeOf } from "../../../engine/region/replica.ts";
@@ -21,6 +20,7 @@ import {
   replicaIn,
   isQuorum,
 } from "../published/step.ts";
+import { graceBound } from "./grace.ts";
 
 const AUDIT_MS = 500;
 /** How long a leader keeps the tables of a snapshot that no follower uses. */
@@ -42,8 +42,15 @@ export function checkDeadlines(step: Step, items: Iterable<string>): void {
   record.auditedMs = nowMs;
 }
 
-export function* overdueOnPlacement({ after, nowMs }: PlacementStep): Overdue {
-  yield* overdueInRaft(after.raft, nowMs, graceOf(after, nowMs));
+export function* overdueOnPlacement(step: PlacementStep): Overdue {
+  const { after, nowMs } = step;
+  const { leader, config } = after.raft;
+  const awaited = leader === 0 ? undefined : memberOf(leader);
+  yield* overdueInRaft(
+    after.raft,
+    nowMs,
+    graceBound(step, after.delays, config.electionMs, awaited),
+  );
   for (const { call, sinceMs } of itemsOf(after.leadership?.held ?? queueOf<never>())) {
     if (nowMs > sinceMs + after.config.holdMs) yield `a ${call.method} held since ${sinceMs}`;
   }
@@ -91,7 +98,8 @@ function* overdueInRaft(raft: RaftState, nowMs: number, grace: number): Overdue 
     if (ticket <= raft.durableTicket) yield `a ${message.type} held for durable write ${ticket}`;
   }
   if (raft.role !== "leader") {
-    if (nowMs > raft.electionAtMs + grace) yield `an election timeout at ${raft.electionAtMs}`;
+    const waitMs = Math.max(grace, raft.extraPromiseMs);
+    if (nowMs > raft.electionAtMs + waitMs) yield `an election timeout at ${raft.electionAtMs}`;
     if (raft.reads.waiting.length + raft.reads.rounds.length > 0) yield "read rounds as a follower";
     return;
   }
@@ -112,18 +120,15 @@ function* overdueInRaft(raft: RaftState, nowMs: number, grace: number): Overdue 
   }
 }
 
-function* overdueInReplica(
-  { after, nowMs }: StoreStep,
-  replica: Replica,
-  isAwake: boolean,
-): Overdue {
+function* overdueInReplica(step: StoreStep, replica: Replica, isAwake: boolean): Overdue {
+  const { after, nowMs } = step;
   const { raft, applied, reads, outgoing, incoming, generation } = replica;
   const { readTimeoutMs, snapshotGiveUpMs, chunkRetryMs } = after.config.region;
   const givesSupport =
     raft.role === "follower" &&
     contactOf(after.replicas.activity, replica, raft.leader)?.given !== undefined;
   const leaderStore = storeOf(replica, raft.leader);
-  const grace = graceMs(after.delays, nowMs, raft.config.electionMs, leaderStore);
+  const grace = graceBound(step, after.delays, raft.config.electionMs, leaderStore);
   const writes = idMap.get(after.replicas.activity.replicating, replica.region.id);
   const awaitsWrites =
     writes !== undefined && nowMs <= writes.since + raft.config.heartbeatMs + grace;

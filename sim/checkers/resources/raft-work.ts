@@ -56,14 +56,15 @@ function needlessRejection(peer: PeerStep): Problem {
   const {
     step: { nowMs },
     before,
-    after: { log, config, heardMs, quietUntilMs },
+    after: { log, config, heardMs, quietUntilMs, extraPromiseMs },
   } = peer;
   const [request] = receivedBy(peer);
   if (request?.type !== "vote_request" || request.term <= before.term || request.priority < 0)
     return undefined;
   if (request.lastTerm < log.lastTerm || request.lastIndex < log.last) return undefined;
   const mayBeLeased =
-    before.role === "leader" || nowMs < Math.max(quietUntilMs, heardMs + config.electionMs);
+    before.role === "leader" ||
+    nowMs < Math.max(quietUntilMs, heardMs + config.electionMs) + extraPromiseMs;
   return mayBeLeased ? undefined : `rejects an eligible candidate for term ${request.term}`;
 }
 
