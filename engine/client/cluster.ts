@@ -10,7 +10,7 @@ import type { Context } from "../protocol/gen/kvrpcpb.ts";
 import type { TikvCall, TikvReply } from "../protocol/services.ts";
 import type { Backoff } from "./backoff.ts";
 import { finalFailure, isFinal, tooLargeFailure } from "./call-errors.ts";
-import { ClientError } from "./errors.ts";
+import { causedBy, ClientError } from "./errors.ts";
 import { OptionChecker, RAW_CLIENT_RULES, TXN_CLIENT_RULES } from "./options.ts";
 import { type Endpoints, Placement } from "./placement.ts";
 import type { CallFailure, Observer, Ports } from "./ports.ts";
@@ -259,7 +259,7 @@ export class Cluster {
     const { signal } = backoff;
     const answer = await this.ports.transport.tikv(address, call, { timeoutMs, signal });
     if (!answer.ok) {
-      if (answer.reason === "cancelled") throw new ClientError("cancelled", "cancelled");
+      if (answer.reason === "cancelled") throw causedBy(signal, new ClientError("cancelled", "cancelled"));
       const final = finalFailure(answer);
       if (final instanceof MessageTooLarge) throw final;
       this.stores.avoid(peer.storeId);
@@ -296,9 +296,10 @@ export class Cluster {
     if (reason === "cancelled") {
       // The store may be carrying it out all the same.
       backoff.uncertain = true;
-      throw repeatable
+      const error = repeatable
         ? new ClientError("cancelled", "cancelled")
         : new ClientError("undetermined", "cancelled after the request was sent");
+      throw causedBy(backoff.signal, error);
     }
     const final = finalFailure({ reason, code, message });
     if (final !== undefined) throw final;

@@ -1,6 +1,8 @@
 /**
  * One transaction: reads of its snapshot through its own writes, which go to the stores when it
  * commits. A pessimistic one locks what it writes at once.
+ *
+ * Long because it is the public class, with the reference text of each method.
  */
 /// <reference lib="esnext.disposable" preserve="true" />
 import { type Key, keyToBytes } from "../base/bytes.ts";

@@ -15,8 +15,8 @@ import { isApiV2 } from "./catalog/stores.ts";
 import { physicalOf, Timestamp } from "../base/timestamp.ts";
 import type { AccessPolicy } from "../protocol/gen/accesspb.ts";
 
-export { open } from "./state.ts";
-export type { Opened, PlacementState } from "./state.ts";
+export { open, type Opened } from "./open.ts";
+export type { PlacementState } from "./state.ts";
 export { step } from "./step.ts";
 export type { Step } from "./step.ts";
 export { DEFAULT_CONFIG, TICK_MS } from "./config.ts";

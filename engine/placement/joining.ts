@@ -39,7 +39,8 @@ import {
 } from "./catalog/peers.ts";
 import type { MemberPeer } from "./catalog/peers.ts";
 import { tellStorage } from "./replica.ts";
-import { GROUP, identityOf } from "./state.ts";
+import { identityOf } from "./open.ts";
+import { GROUP } from "./state.ts";
 import type { Joining } from "./state.ts";
 import type { Draft, Turn } from "./turn.ts";
 import type { PlacementMessage } from "./types.ts";

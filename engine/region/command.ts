@@ -178,8 +178,11 @@ const commandOf = (operation: KvOperation): RawCommand =>
     ? { type: "put", cf: operation.cf, key: operation.key, value: operation.value, expiresAt: 0 }
     : operation;
 
-const operationOf = (command: RawCommand): KvOperation =>
-  command.type === "compare_and_swap" ? malformed("write: has a compare-and-swap") : command;
+function operationOf(command: RawCommand): KvOperation {
+  if (command.type === "compare_and_swap") malformed("write: has a compare-and-swap");
+  if (command.type === "put" && command.expiresAt !== 0) malformed("write: has a raw expiry");
+  return command;
+}
 
 /** A checksum does not show that a peer has sent well-formed data, so this checks every field. */
 export function readEntry(data: Uint8Array, wire: Wire): Decoded<RegionEntry> {

@@ -5,7 +5,7 @@ import { createWire } from "../../engine/base/wire.ts";
 import { generationOf, MOST_REPLACEMENTS } from "../../engine/placement/catalog/peers.ts";
 import { catalogOf, isLeader, membersOf } from "../../engine/placement/index.ts";
 import type { PlacementMessage } from "../../engine/placement/index.ts";
-import { identityOf } from "../../engine/placement/state.ts";
+import { identityOf } from "../../engine/placement/open.ts";
 import { open } from "../../engine/storage/open.ts";
 import { step } from "../../engine/storage/storage.ts";
 import type { StorageInput } from "../../engine/storage/types.ts";

@@ -140,7 +140,8 @@ test("no bytes fail an assertion when they are read as an entry", () => {
     const read = readEntry(data, wire);
     if (read.ok) equal(readEntry(encodeEntry(read.value, wire), wire), read);
   });
-  fc.assert(property, { numRuns: 1000, includeErrorInReport: true });
+  const examples: [Uint8Array][] = [[Uint8Array.of(3, 0, 7, 0, 3, 0, 0, 0, 1, 1, 0)]];
+  fc.assert(property, { numRuns: 1000, examples, includeErrorInReport: true });
 });
 
 test("a store with data does not bootstrap a PD from before the bootstrap", () => {
