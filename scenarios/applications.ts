@@ -1,5 +1,5 @@
 /** What applications do with the client library beyond plain transactions. */
-import type { Scenario } from "../sim/scenario.ts";
+import type { Scenario } from "../sim/runs/scenario.ts";
 import { NO_WORKLOAD } from "../sim/workloads/spec.ts";
 import { mergesTransactions } from "./merges.ts";
 

@@ -1,4 +1,4 @@
-import type { Scenario } from "../sim/scenario.ts";
+import type { Scenario } from "../sim/runs/scenario.ts";
 import {
   ANY_CLUSTER,
   LATE_TRANSACTION_CALLS,

@@ -1,4 +1,4 @@
-import type { Scenario } from "../sim/scenario.ts";
+import type { Scenario } from "../sim/runs/scenario.ts";
 import { WORKLOAD } from "./common.ts";
 
 /** Nothing goes wrong. Whatever fails here needs no fault; it is also what speed is measured by. */

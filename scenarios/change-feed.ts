@@ -1,4 +1,4 @@
-import type { Scenario } from "../sim/scenario.ts";
+import type { Scenario } from "../sim/runs/scenario.ts";
 import { CHANCE, LATE_TRANSACTION_CALLS, STORE_PARTITIONS } from "./common.ts";
 import { mergesTransactions, merges } from "./merges.ts";
 

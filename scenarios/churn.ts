@@ -1,4 +1,4 @@
-import type { Scenario } from "../sim/scenario.ts";
+import type { Scenario } from "../sim/runs/scenario.ts";
 import { WORKLOAD } from "./common.ts";
 
 /** Most data is removed again while followers are down, disks fill up and replicas move. */

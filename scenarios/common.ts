@@ -1,5 +1,5 @@
 /** What the scenarios share: usual clusters, workloads and faults. */
-import type { ClusterShape } from "../sim/scenario.ts";
+import type { ClusterShape } from "../sim/runs/scenario.ts";
 import type { Workload } from "../sim/workloads/spec.ts";
 import type { Fault } from "../sim/faults/fault-event.ts";
 

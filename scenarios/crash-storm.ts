@@ -1,4 +1,4 @@
-import type { Scenario } from "../sim/scenario.ts";
+import type { Scenario } from "../sim/runs/scenario.ts";
 import { ANY_CLUSTER, CHANCE, WORKLOAD } from "./common.ts";
 
 /** Servers crash and come back all the time, some without what they had not synced. */

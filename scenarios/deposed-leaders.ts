@@ -1,4 +1,4 @@
-import type { Scenario } from "../sim/scenario.ts";
+import type { Scenario } from "../sim/runs/scenario.ts";
 import { WORKLOAD } from "./common.ts";
 
 /** Leaders fall soon after they have been elected, and come back. */

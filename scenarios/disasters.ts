@@ -1,5 +1,5 @@
 /** Losses that the cluster does not survive without an operator. */
-import type { Scenario } from "../sim/scenario.ts";
+import type { Scenario } from "../sim/runs/scenario.ts";
 import { NO_WORKLOAD } from "../sim/workloads/spec.ts";
 import type { Fault } from "../sim/faults/fault-event.ts";
 

@@ -1,5 +1,5 @@
-import { CERTAIN } from "../sim/random.ts";
-import type { Scenario } from "../sim/scenario.ts";
+import { CERTAIN } from "../sim/base/random.ts";
+import type { Scenario } from "../sim/runs/scenario.ts";
 import { bank } from "./bank.ts";
 import { NO_WORKLOAD } from "../sim/workloads/spec.ts";
 

@@ -1,4 +1,4 @@
-import type { Scenario } from "../sim/scenario.ts";
+import type { Scenario } from "../sim/runs/scenario.ts";
 import { ANY_CLUSTER, SERVER_CRASHES, SERVER_PARTITIONS, WORKLOAD } from "./common.ts";
 
 /** Ranges go back to what they were, in regions that others use as well. */

@@ -1,4 +1,4 @@
-import type { Scenario } from "../sim/scenario.ts";
+import type { Scenario } from "../sim/runs/scenario.ts";
 import { ANY_CLUSTER, WORKLOAD } from "./common.ts";
 
 const timing = { chance: 500_000, every: [1000, 6000], lasts: [200, 6000] } as const;

@@ -1,5 +1,5 @@
 /** All scenarios, in the order in which they are listed and run. */
-import type { Scenario } from "../sim/scenario.ts";
+import type { Scenario } from "../sim/runs/scenario.ts";
 import { backups, br, logBackups, restoreInPlace } from "./backups.ts";
 import { bank } from "./bank.ts";
 import { bridgePartitions } from "./bridge-partitions.ts";

@@ -1,4 +1,4 @@
-import type { Scenario } from "../sim/scenario.ts";
+import type { Scenario } from "../sim/runs/scenario.ts";
 import { ANY_CLUSTER, LATE_TRANSACTION_CALLS, SERVER_CRASHES, WORKLOAD } from "./common.ts";
 
 /** Everything that clients do in transactions is recorded, and judged by its isolation. */

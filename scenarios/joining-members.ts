@@ -1,4 +1,4 @@
-import type { Scenario } from "../sim/scenario.ts";
+import type { Scenario } from "../sim/runs/scenario.ts";
 import { lostMembers } from "./lost-members.ts";
 
 /** Frequent checkpoints and small chunks make a new member start from a chunked snapshot. */

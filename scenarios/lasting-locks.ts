@@ -1,4 +1,4 @@
-import type { Scenario } from "../sim/scenario.ts";
+import type { Scenario } from "../sim/runs/scenario.ts";
 import { CHANCE, WORKLOAD } from "./common.ts";
 
 /**

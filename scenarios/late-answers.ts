@@ -1,4 +1,4 @@
-import type { Scenario } from "../sim/scenario.ts";
+import type { Scenario } from "../sim/runs/scenario.ts";
 import { LATE_HEARTBEAT_RESPONSES, WORKLOAD } from "./common.ts";
 
 /**

@@ -1,5 +1,5 @@
 /** Regions are split and merged all the time, and stores fail in each phase of a merge. */
-import type { Scenario } from "../sim/scenario.ts";
+import type { Scenario } from "../sim/runs/scenario.ts";
 import { ANY_CLUSTER, WORKLOAD, CHANCE } from "./common.ts";
 import { isolation } from "./isolation.ts";
 import type { Fault } from "../sim/faults/fault-event.ts";

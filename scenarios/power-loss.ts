@@ -1,4 +1,4 @@
-import type { Scenario } from "../sim/scenario.ts";
+import type { Scenario } from "../sim/runs/scenario.ts";
 import { ANY_CLUSTER, CHANCE, WORKLOAD } from "./common.ts";
 
 /** The whole cluster goes dark at once: what was acknowledged is on the disks or nowhere. */

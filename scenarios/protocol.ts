@@ -1,6 +1,6 @@
 /** Requests as other clients send them, with every reply compared with a model. */
 import { DEFAULT_SETTINGS } from "../engine/placement/policy/settings.ts";
-import type { Scenario } from "../sim/scenario.ts";
+import type { Scenario } from "../sim/runs/scenario.ts";
 import { NO_WORKLOAD } from "../sim/workloads/spec.ts";
 import type { Fault } from "../sim/faults/fault-event.ts";
 import { keyspaces } from "./keyspaces.ts";

@@ -1,4 +1,4 @@
-import type { Scenario } from "../sim/scenario.ts";
+import type { Scenario } from "../sim/runs/scenario.ts";
 import { CHANCE, WORKLOAD } from "./common.ts";
 
 /** Small memtables and no cache make reads find corruption at once; short logs force snapshots. */

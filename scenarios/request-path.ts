@@ -1,5 +1,5 @@
-/** Short scenarios in which every seed has the request path (`sim/service/`). */
-import type { Scenario } from "../sim/scenario.ts";
+/** Short scenarios in which every seed has the request path (`sim/cluster/service/`). */
+import type { Scenario } from "../sim/runs/scenario.ts";
 import { NO_WORKLOAD } from "../sim/workloads/spec.ts";
 import { CHANCE, SERVER_CRASHES, SERVER_PARTITIONS, WORKLOAD } from "./common.ts";
 

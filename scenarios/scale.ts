@@ -1,5 +1,5 @@
 /** The transactional swarm with hundreds of regions, and for a virtual hour. */
-import type { Scenario } from "../sim/scenario.ts";
+import type { Scenario } from "../sim/runs/scenario.ts";
 import { swarmTransactions } from "./swarm.ts";
 import type { Fault } from "../sim/faults/fault-event.ts";
 

@@ -1,4 +1,4 @@
-import type { Scenario } from "../sim/scenario.ts";
+import type { Scenario } from "../sim/runs/scenario.ts";
 import { CHANCE, WORKLOAD } from "./common.ts";
 
 /** Clients that also write stop reading while writes are blocked. These readers never pause. */

@@ -1,10 +1,10 @@
-import type { Scenario, Variant } from "../sim/scenario.ts";
+import type { Scenario, Variant } from "../sim/runs/scenario.ts";
 import type { RetriedOperation } from "../sim/faults/retries.ts";
 import { ANY_CLUSTER, WORKLOAD } from "./common.ts";
 import type { Fault } from "../sim/faults/fault-event.ts";
 import { MOMENTS } from "../sim/faults/moments.ts";
-import { SWARM_FEATURES } from "../sim/swarm-features.ts";
-import { divided } from "../sim/run-length.ts";
+import { SWARM_FEATURES } from "../sim/runs/swarm-features.ts";
+import { divided } from "../sim/runs/run-length.ts";
 import { lostPlacement, unsafeRecovery } from "./disasters.ts";
 
 /**

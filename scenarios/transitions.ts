@@ -1,8 +1,8 @@
 /** Short runs on a small cluster. Each seed repeats one transition as fast as it can. */
 import type { Window } from "../sim/cluster/windows.ts";
 import type { Knobs } from "../sim/kernel/knobs.ts";
-import { CERTAIN, type Span } from "../sim/random.ts";
-import type { Scenario, Variant } from "../sim/scenario.ts";
+import { CERTAIN, type Span } from "../sim/base/random.ts";
+import type { Scenario, Variant } from "../sim/runs/scenario.ts";
 import { NO_WORKLOAD, type Workload } from "../sim/workloads/spec.ts";
 import type { Fault } from "../sim/faults/fault-event.ts";
 import { WORKLOAD } from "./common.ts";

@@ -1,4 +1,4 @@
-import type { Scenario } from "../sim/scenario.ts";
+import type { Scenario } from "../sim/runs/scenario.ts";
 import { CHANCE } from "./common.ts";
 import { leaseSupport } from "./lease-support.ts";
 

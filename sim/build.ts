@@ -14,44 +14,44 @@ import type {
   StoreMachine,
   World,
 } from "./kernel/world.ts";
-import type { Scenario } from "./scenario.ts";
-import type { Line } from "./trace/trace.ts";
+import type { Scenario } from "./runs/scenario.ts";
+import type { Line } from "./base/trace/trace.ts";
 import { type Inserts, insertsOf } from "./workloads/inserts.ts";
 import { type Clock, clockOf } from "./clock/clock.ts";
-import { placementConfig, storeConfig } from "./configs.ts";
-import { decisionsOf, drawsOf, seededLater, seededDraws } from "./decisions/decisions.ts";
-import { type EventLog, recordEvents } from "./debug/event-log.ts";
-import { type Schedule, WHOLE } from "./decisions/schedule.ts";
-import type { DecisionLog } from "./decisions/decision-log.ts";
+import { placementConfig, storeConfig } from "./cluster/configs.ts";
+import { decisionsOf, drawsOf, seededLater, seededDraws } from "./base/decisions/decisions.ts";
+import { type EventLog, recordEvents } from "./runs/event-log.ts";
+import { type Schedule, WHOLE } from "./base/decisions/schedule.ts";
+import type { DecisionLog } from "./base/decisions/decision-log.ts";
 import { SimulatedDisk } from "./disk/disk.ts";
 import { diskRandomnessOf } from "./disk/randomness.ts";
 import { emptyQueue } from "./kernel/event-queue.ts";
-import { type Recorder, recordTimeline } from "./timeline/recorder.ts";
+import { type Recorder, recordTimeline } from "./runs/timeline/recorder.ts";
 import { drawSites, liveSites } from "./kernel/buggify.ts";
-import { drawKnobs, drawProfile } from "./knobs.ts";
+import { drawKnobs, drawProfile } from "./runs/knobs.ts";
 import { networkOf } from "./network/network.ts";
 import { nameOf } from "./kernel/names.ts";
 import { lanesOf } from "./network/lanes.ts";
-import { below, between } from "./random.ts";
-import { withDrawnLength } from "./run-length.ts";
-import { traceOf } from "./trace/trace.ts";
+import { below, between } from "./base/random.ts";
+import { withDrawnLength } from "./runs/run-length.ts";
+import { traceOf } from "./base/trace/trace.ts";
 import { deployMember } from "./kernel/machines/first-start.ts";
-import { addClients, clientCount, type Workloads } from "./workload-clients.ts";
+import { addClients, clientCount, type Workloads } from "./runs/workload-clients.ts";
 import { drawTiming } from "./kernel/timing.ts";
 import { installPlugins } from "./kernel/machines/plugins.ts";
-import { drawFeatures, withFeatures } from "./swarm-features.ts";
+import { drawFeatures, withFeatures } from "./runs/swarm-features.ts";
 import type { CheckName } from "./checkers/verdict.ts";
 import { EncryptedDisk } from "./disk/encrypted-disk.ts";
 import { encryptionChecker } from "./checkers/encryption.ts";
 import { faultLimits } from "./cluster/fault-limits.ts";
 import { CHECKERS } from "./checkers/registry.ts";
-import { countCoverage } from "./search/count-coverage.ts";
+import { countCoverage } from "./checkers/search/count-coverage.ts";
 import { installFaults } from "./faults/fault-event.ts";
-import { countStates } from "./search/novelty.ts";
+import { countStates } from "./checkers/search/novelty.ts";
 import { on } from "./kernel/run-state.ts";
 import { REQUEST_SENT } from "./kernel/events.ts";
-import { drawRequestPath } from "./service/request-path.ts";
-import { withDrawnVariant } from "./variants.ts";
+import { drawRequestPath } from "./cluster/service/request-path.ts";
+import { withDrawnVariant } from "./runs/variants.ts";
 
 export interface Options {
   /** Told each line of the story as it comes. */

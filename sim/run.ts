@@ -5,36 +5,36 @@
  */
 import type { Options } from "./build.ts";
 import type { Drain, World } from "./kernel/world.ts";
-import type { Scenario, WorkloadDriver } from "./scenario.ts";
-import type { Line, Recording } from "./trace/trace.ts";
+import type { Scenario, WorkloadDriver } from "./runs/scenario.ts";
+import type { Line, Recording } from "./base/trace/trace.ts";
 import { build, DEFAULT_OPTIONS } from "./build.ts";
 import { checkHistories } from "./checkers/histories.ts";
-import { drawsOf } from "./decisions/decisions.ts";
-import { startDisaster } from "./disasters/disaster.ts";
-import { failStores } from "./disasters/failed-stores.ts";
-import { losePlacement } from "./disasters/lost-placement.ts";
-import { drawsRestore, startFaultsWithRestore } from "./disasters/swarm-restore.ts";
+import { drawsOf } from "./base/decisions/decisions.ts";
+import { startDisaster } from "./runs/disasters/disaster.ts";
+import { failStores } from "./runs/disasters/failed-stores.ts";
+import { losePlacement } from "./runs/disasters/lost-placement.ts";
+import { drawsRestore, startFaultsWithRestore } from "./runs/disasters/swarm-restore.ts";
 import { startFaults } from "./faults/nemesis.ts";
 import { drawLeftOut } from "./liveness/core.ts";
 import { drawLatecomer } from "./liveness/latecomer.ts";
 import { recover } from "./liveness/phase.ts";
 import { startLater } from "./kernel/machines/process.ts";
-import { between } from "./random.ts";
-import { type CoveragePoint, coverageOf } from "./coverage-points.ts";
-import { type Novelty, noveltyOf } from "./search/novelty.ts";
-import { close, traceText } from "./trace/trace.ts";
+import { between } from "./base/random.ts";
+import { type CoveragePoint, coverageOf } from "./cluster/coverage-points.ts";
+import { type Novelty, noveltyOf } from "./checkers/search/novelty.ts";
+import { close, traceText } from "./base/trace/trace.ts";
 import { checkInserts } from "./workloads/audit.ts";
-import { type Progress, runSafetyPhase } from "./safety-phase.ts";
-import { featureUses, type FeatureUses } from "./swarm-features.ts";
+import { type Progress, runSafetyPhase } from "./runs/safety-phase.ts";
+import { featureUses, type FeatureUses } from "./runs/swarm-features.ts";
 import { allows } from "../engine/base/features.ts";
 import { awaitBalance } from "./liveness/balance.ts";
 import { startAdministrator } from "./workloads/administrator.ts";
 import { startDataCentres } from "./workloads/data-centres.ts";
 import { setLearnerRule } from "./workloads/learner-rule.ts";
 import { awaitRelease, awaitSpaceBound } from "./liveness/leaks.ts";
-import { testRecoveryTime } from "./recovery-time/tests.ts";
+import { testRecoveryTime } from "./runs/recovery-time/tests.ts";
 import { AdminWorkload } from "./workloads/admin/workload.ts";
-import { restoreOldCopies } from "./disasters/old-copies.ts";
+import { restoreOldCopies } from "./runs/disasters/old-copies.ts";
 import type { Knobs } from "./kernel/knobs.ts";
 import { EVERYBODY } from "./cluster/left-out.ts";
 import { historyOf } from "./checkers/history.ts";
@@ -42,7 +42,11 @@ import { unavailableOf } from "./cluster/unavailable.ts";
 import type { Violation } from "./kernel/violation.ts";
 import { emit } from "./kernel/run-state.ts";
 import { RUN_CONVERGED } from "./cluster/phases.ts";
-import { watchWindows, type WindowCounts, windowCounts } from "./search/window-coverage.ts";
+import {
+  watchWindows,
+  type WindowCounts,
+  windowCounts,
+} from "./checkers/search/window-coverage.ts";
 
 export interface RunResult {
   readonly scenario: string;

@@ -6,13 +6,13 @@ import { setImmediate as drain } from "node:timers/promises";
 import { calm } from "../../scenarios/calm.ts";
 import { swarm } from "../../scenarios/swarm.ts";
 import { DEFAULT_OPTIONS } from "../../sim/build.ts";
-import { wholeRun } from "../../sim/decisions/schedule.ts";
+import { wholeRun } from "../../sim/base/decisions/schedule.ts";
 import type { Due } from "../../sim/kernel/event-queue.ts";
 import { emptyQueue, schedule, takeNext } from "../../sim/kernel/event-queue.ts";
-import { below, randomOf } from "../../sim/random.ts";
+import { below, randomOf } from "../../sim/base/random.ts";
 import { runSeed } from "../../sim/run.ts";
-import type { Scenario } from "../../sim/scenario.ts";
-import { freshHash, mix, mixNumber } from "../../sim/trace/hash.ts";
+import type { Scenario } from "../../sim/runs/scenario.ts";
+import { freshHash, mix, mixNumber } from "../../sim/base/trace/hash.ts";
 
 /** Events a second of processor time, and the most megabytes that the process has held so far. */
 export interface Round {

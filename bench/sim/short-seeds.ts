@@ -5,7 +5,7 @@
 import { setImmediate as drain } from "node:timers/promises";
 import { swarm } from "../../scenarios/swarm.ts";
 import { runSeed } from "../../sim/run.ts";
-import type { Scenario } from "../../sim/scenario.ts";
+import type { Scenario } from "../../sim/runs/scenario.ts";
 
 /** What became of a seed. */
 export interface Played {

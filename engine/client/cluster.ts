@@ -259,7 +259,8 @@ export class Cluster {
     const { signal } = backoff;
     const answer = await this.ports.transport.tikv(address, call, { timeoutMs, signal });
     if (!answer.ok) {
-      if (answer.reason === "cancelled") throw causedBy(signal, new ClientError("cancelled", "cancelled"));
+      if (answer.reason === "cancelled")
+        throw causedBy(signal, new ClientError("cancelled", "cancelled"));
       const final = finalFailure(answer);
       if (final instanceof MessageTooLarge) throw final;
       this.stores.avoid(peer.storeId);

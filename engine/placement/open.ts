@@ -23,7 +23,13 @@ import type { Damage } from "../storage/damage.ts";
 import { loadCatalog, recoverSnapshots } from "./snapshot-file.ts";
 import { initialWatching } from "./watch-state.ts";
 import { NO_PROBLEMS } from "../base/problems.ts";
-import { type DirectoryNumbers, GROUP, type Joining, type PlacementState, type Position } from "./state.ts";
+import {
+  type DirectoryNumbers,
+  GROUP,
+  type Joining,
+  type PlacementState,
+  type Position,
+} from "./state.ts";
 
 export type Opened =
   | {

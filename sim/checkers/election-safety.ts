@@ -2,7 +2,7 @@
 import type { RaftState } from "../../engine/raft/state.ts";
 import type { World } from "../kernel/world.ts";
 import type { Group, Member } from "./group.ts";
-import { narrate } from "../trace/trace.ts";
+import { narrate } from "../base/trace/trace.ts";
 import { passed, violated } from "./verdict.ts";
 import { checkCompleteness } from "./committed.ts";
 import { aboutMembers, nameOf } from "./group.ts";

@@ -7,7 +7,7 @@
  */
 import type { TikvCall, TikvReply } from "../../engine/protocol/services.ts";
 import type { Client, Outcome, World } from "../kernel/world.ts";
-import { seconds } from "../trace/trace.ts";
+import { seconds } from "../base/trace/trace.ts";
 import { passed, violated } from "./verdict.ts";
 import { type PerRun, perRun } from "../kernel/run-state.ts";
 

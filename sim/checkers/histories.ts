@@ -5,7 +5,7 @@ import type { Key } from "../../engine/base/bytes.ts";
 import type { World } from "../kernel/world.ts";
 import { type Record, historyOf } from "./history.ts";
 import type { Operation } from "./linearizability.ts";
-import { seconds } from "../trace/trace.ts";
+import { seconds } from "../base/trace/trace.ts";
 import { passed, violated } from "./verdict.ts";
 import { checkKey } from "./linearizability.ts";
 import type { ClientOperation } from "../kernel/violation.ts";

@@ -6,7 +6,7 @@ import type { Operation } from "./linearizability.ts";
 import type { Key } from "../../engine/base/bytes.ts";
 import type { World } from "../kernel/world.ts";
 import { type PerRun, perRun } from "../kernel/run-state.ts";
-import { noteOutcome } from "../decisions/decisions.ts";
+import { noteOutcome } from "../base/decisions/decisions.ts";
 
 /** Mutable while the operation runs. */
 export interface Record extends Operation {

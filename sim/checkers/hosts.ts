@@ -4,7 +4,7 @@
  * simulator's own, not those that PD derives from labels.
  */
 import { PeerRole, type Region } from "../../engine/protocol/gen/metapb.ts";
-import { hostOf } from "../configs.ts";
+import { hostOf } from "../cluster/configs.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
 import { passed, violated, checkName } from "./verdict.ts";
 import { on } from "../kernel/run-state.ts";

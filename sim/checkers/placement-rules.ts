@@ -3,7 +3,7 @@ import { Key } from "../../engine/base/bytes.ts";
 import { encodeMemcomparable } from "../../engine/base/memcomparable.ts";
 import { isLearner } from "../../engine/placement/catalog/peer.ts";
 import type { Region } from "../../engine/protocol/gen/metapb.ts";
-import { RACKS } from "../configs.ts";
+import { RACKS } from "../cluster/configs.ts";
 import type { World } from "../kernel/world.ts";
 import { placedReplicas } from "../cluster/replicas.ts";
 import type { Catalog } from "../../engine/placement/catalog/catalog.ts";

@@ -6,7 +6,7 @@
 import { isLearner } from "../../engine/placement/catalog/peer.ts";
 import type { PlacementState } from "../../engine/placement/index.ts";
 import { type Region, StoreState } from "../../engine/protocol/gen/metapb.ts";
-import { hostOf, RACK } from "../configs.ts";
+import { hostOf, RACK } from "../cluster/configs.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
 import { leftOutOf } from "../cluster/left-out.ts";
 import { GEO_GROUP, geoProblem, hasLearnerRule } from "./placement-rules.ts";

@@ -14,7 +14,7 @@ import { maxTimestamp, type Timestamp, ZERO_TIMESTAMP } from "../../engine/base/
 import { COLUMN_FAMILIES } from "../../engine/storage/types.ts";
 import { type Garbage, garbageOf, passGarbage } from "./garbage.ts";
 import { isExplained } from "./named-tables.ts";
-import { reached } from "../coverage-points.ts";
+import { reached } from "../cluster/coverage-points.ts";
 import { passed, violated } from "./verdict.ts";
 import { type PerRun, perRun, on } from "../kernel/run-state.ts";
 import { STORE_CHANGED, REPLICA_CHANGED, DISK_LOST } from "../kernel/events.ts";

@@ -16,8 +16,8 @@ import {
 import { type ServedStream, serviceOf } from "../kernel/request-path.ts";
 import { on } from "../kernel/run-state.ts";
 import type { Call, Machine, World } from "../kernel/world.ts";
-import { STORE_READY, STREAM_ALLOWED } from "../service/events.ts";
-import { usersOf } from "../service/users.ts";
+import { STORE_READY, STREAM_ALLOWED } from "../cluster/service/events.ts";
+import { usersOf } from "../cluster/service/users.ts";
 import { type CheckName, checkName, passed, violated } from "./verdict.ts";
 
 const SINGLE_WRITES = checkName("single writes");

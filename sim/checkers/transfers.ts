@@ -6,7 +6,7 @@
  * balances follow from the entries: what does not add up can be told by name.
  */
 import type { World } from "../kernel/world.ts";
-import { seconds } from "../trace/trace.ts";
+import { seconds } from "../base/trace/trace.ts";
 import { passed, violated } from "./verdict.ts";
 import type { ClientOperation } from "../kernel/violation.ts";
 

@@ -1,7 +1,7 @@
 /** How checkers report their results. */
 import type { World } from "../kernel/world.ts";
-import { narrate } from "../trace/trace.ts";
-import { displayName } from "../labels.ts";
+import { narrate } from "../base/trace/trace.ts";
+import { displayName } from "../base/labels.ts";
 import type { InternalCheck } from "./internal-checks.ts";
 import type { Subject } from "../kernel/violation.ts";
 import { on } from "../kernel/run-state.ts";

@@ -1,6 +1,6 @@
 /** What the clients of all workloads share. */
 import { type PerRun, perRun } from "../kernel/run-state.ts";
-import type { Random } from "../random.ts";
+import type { Random } from "../base/random.ts";
 import type { Key } from "../../engine/base/bytes.ts";
 
 /** Keys at which the workload lets regions be split. */

@@ -4,10 +4,10 @@ import { DEFAULT_KEYSPACE, keyspaceRange } from "../../engine/base/keyspace.ts";
 import { EVERYWHERE, type KeyRange } from "../../engine/base/range.ts";
 import { encodeBound } from "../../engine/mvcc/keys.ts";
 import { idOfName } from "../../engine/placement/keyspaces/keyspaces.ts";
-import { seededDraws } from "../decisions/decisions.ts";
+import { seededDraws } from "../base/decisions/decisions.ts";
 import { type PerRun, perRun } from "../kernel/run-state.ts";
 import type { World } from "../kernel/world.ts";
-import { pick } from "../random.ts";
+import { pick } from "../base/random.ts";
 
 /** An administrator creates these with the ids 1 and 2, so they adjoin the default keyspace. */
 export const CREATED_KEYSPACES: readonly string[] = ["one", "two"];

@@ -2,9 +2,9 @@
  * Random streams of one disk. `disk/MACHINE/LANE/N` decides latency and failures of a lane's N-th
  * write. Jobs share the lane `job`.
  */
-import type { Decisions } from "../decisions/decisions.ts";
-import { baseOf, isDrawn } from "../decisions/decisions.ts";
-import { MEDIAN, type QuickRandom, quickRandom, type Random } from "../random.ts";
+import type { Decisions } from "../base/decisions/decisions.ts";
+import { baseOf, isDrawn } from "../base/decisions/decisions.ts";
+import { MEDIAN, type QuickRandom, quickRandom, type Random } from "../base/random.ts";
 import type { Track } from "./tracks.ts";
 
 /** Mutable: counts what was begun and what has ended. */

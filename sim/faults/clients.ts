@@ -1,7 +1,7 @@
 /** A client pauses or crashes in the middle of its operations. */
 import { exemptHeartbeats } from "../checkers/heartbeats.ts";
 import type { World } from "../kernel/world.ts";
-import { pick, type Random } from "../random.ts";
+import { pick, type Random } from "../base/random.ts";
 import { clientCalled, isGone } from "../cluster/targets.ts";
 import { type InjectedFault, type TimedFault, lasting } from "./definition.ts";
 

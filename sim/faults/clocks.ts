@@ -1,12 +1,12 @@
 /** Faults of clocks: a wrong rate, steps of the wall clock, a wall clock that stands still. */
 import type { World } from "../kernel/world.ts";
-import type { Random } from "../random.ts";
+import type { Random } from "../base/random.ts";
 import { unreachable } from "../../engine/base/assert.ts";
 import { freezeWall, setDrift, stepWall, thawWall, MAX_DRIFT } from "../clock/clock.ts";
-import { between, chance, pick } from "../random.ts";
+import { between, chance, pick } from "../base/random.ts";
 import { clocksOf } from "../cluster/targets.ts";
 import { type InjectedFault, type TimedFault, lasting } from "./definition.ts";
-import { seconds } from "../trace/trace.ts";
+import { seconds } from "../base/trace/trace.ts";
 
 export type ClockFaultEvent =
   | { readonly type: "clock_drift"; readonly machine: string; readonly millionths: number }

@@ -1,9 +1,9 @@
 /** What a fault module provides. */
-import type { Span, Random } from "../random.ts";
+import type { Span, Random } from "../base/random.ts";
 import { eventType, type EventType } from "../kernel/run-state.ts";
 import type { World } from "../kernel/world.ts";
-import type { StoredFaultEvent } from "../decisions/schedule.ts";
-import { seconds } from "../trace/trace.ts";
+import type { StoredFaultEvent } from "../base/decisions/schedule.ts";
+import { seconds } from "../base/trace/trace.ts";
 
 /** How an injected fault is undone. */
 export interface InjectedFault {

@@ -6,13 +6,13 @@
  */
 import type { DiskModel } from "../disk/model.ts";
 import type { Machine, World } from "../kernel/world.ts";
-import type { Random } from "../random.ts";
+import type { Random } from "../base/random.ts";
 import { unreachable } from "../../engine/base/assert.ts";
 import { HEALTHY_DISK } from "../disk/model.ts";
-import { between, chance, pick } from "../random.ts";
+import { between, chance, pick } from "../base/random.ts";
 import { machineCalled } from "../cluster/targets.ts";
 import { type InjectedFault, type TimedFault, lasting } from "./definition.ts";
-import { seconds } from "../trace/trace.ts";
+import { seconds } from "../base/trace/trace.ts";
 
 /** The target: a random server each time, or always the first store. */
 export type Disks = "any" | "one";

@@ -1,9 +1,9 @@
 /** An administrator drains a store, then cancels that or replaces the tombstone. */
 import { StoreState } from "../../engine/protocol/gen/metapb.ts";
 import type { World } from "../kernel/world.ts";
-import { type Random, pick } from "../random.ts";
+import { type Random, pick } from "../base/random.ts";
 import { loseDisk, startLater } from "../kernel/machines/process.ts";
-import { narrate } from "../trace/trace.ts";
+import { narrate } from "../base/trace/trace.ts";
 import { storeCalled } from "../cluster/targets.ts";
 import { leaderOf, order } from "../cluster/admin.ts";
 import { type InjectedFault, type TimedFault, lasting } from "./definition.ts";

@@ -10,10 +10,10 @@ import {
   type FieldKind,
   FAULT_INJECTED,
 } from "./definition.ts";
-import type { StoredFaultEvent } from "../decisions/schedule.ts";
+import type { StoredFaultEvent } from "../base/decisions/schedule.ts";
 import { assert } from "../../engine/base/assert.ts";
 import type { World } from "../kernel/world.ts";
-import { narrate } from "../trace/trace.ts";
+import { narrate } from "../base/trace/trace.ts";
 import { emit } from "../kernel/run-state.ts";
 import { later } from "../cluster/later.ts";
 

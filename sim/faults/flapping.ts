@@ -3,7 +3,7 @@ import type { World } from "../kernel/world.ts";
 import { nameOf } from "../kernel/names.ts";
 import { clog, cut, mend } from "../network/network.ts";
 import { drawCut, type Shape } from "../network/topology.ts";
-import { below, between, pick, type Random, sample, shuffled } from "../random.ts";
+import { below, between, pick, type Random, sample, shuffled } from "../base/random.ts";
 import { later } from "../cluster/later.ts";
 import {
   linksCalled,
@@ -14,7 +14,7 @@ import {
   listed,
 } from "../cluster/targets.ts";
 import { type InjectedFault, type TimedFault, lasting } from "./definition.ts";
-import { seconds } from "../trace/trace.ts";
+import { seconds } from "../base/trace/trace.ts";
 
 /** The links are cut for `cutUs`, whole for `wholeUs`, and so on. */
 export interface Flapping {

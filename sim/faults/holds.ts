@@ -5,11 +5,11 @@
 import type { RaftMessage } from "../../engine/raft/types.ts";
 import type { StoreMessage } from "../../engine/region/types.ts";
 import type { World } from "../kernel/world.ts";
-import type { Random } from "../random.ts";
-import { chance, pick } from "../random.ts";
+import type { Random } from "../base/random.ts";
+import { chance, pick } from "../base/random.ts";
 import { machineCalled } from "../cluster/targets.ts";
 import { type InjectedFault, type TimedFault, lasting } from "./definition.ts";
-import { describeLatency } from "../latency.ts";
+import { describeLatency } from "../base/latency.ts";
 import type { Hold } from "../network/state.ts";
 
 /** Only messages from one server are held, where `sender` names one. */

@@ -5,13 +5,13 @@
  */
 import type { Key } from "../../engine/base/bytes.ts";
 import type { StoreMachine, World, LogStalls } from "../kernel/world.ts";
-import { between, chance, pick, type Random } from "../random.ts";
+import { between, chance, pick, type Random } from "../base/random.ts";
 import { ledBy, requestSplit, storedKey } from "../cluster/splits.ts";
 import { machineCalled } from "../cluster/targets.ts";
 import type { InjectedFault, TimedFault } from "./definition.ts";
 import { leaderOf } from "../cluster/admin.ts";
 import { clientState } from "../cluster/client-state.ts";
-import { seconds } from "../trace/trace.ts";
+import { seconds } from "../base/trace/trace.ts";
 import { on } from "../kernel/run-state.ts";
 import { FAULTS_ENDED } from "../cluster/phases.ts";
 

@@ -16,11 +16,11 @@ import { passed, violated } from "../checkers/verdict.ts";
 import { readClock } from "../clock/clock.ts";
 import { crash, loseDisk, startLater } from "../kernel/machines/process.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
-import { below, pick, type Random } from "../random.ts";
+import { below, pick, type Random } from "../base/random.ts";
 import { storeCalled } from "../cluster/targets.ts";
 import { wipeable } from "./wipes.ts";
 import type { InjectedFault, TimedFault } from "./definition.ts";
-import { seconds } from "../trace/trace.ts";
+import { seconds } from "../base/trace/trace.ts";
 
 export interface LogRot {
   readonly type: "log_rot";

@@ -11,7 +11,7 @@ import { hasPeer } from "../liveness/members.ts";
 import { isAlive } from "../kernel/inbox.ts";
 import { crash, startLater } from "../kernel/machines/process.ts";
 import type { PlacementMachine, World } from "../kernel/world.ts";
-import { between, pick, type Random } from "../random.ts";
+import { between, pick, type Random } from "../base/random.ts";
 import { later } from "../cluster/later.ts";
 import { schedule } from "../kernel/event-queue.ts";
 import { withJoin } from "../kernel/machines/first-start.ts";
@@ -19,7 +19,7 @@ import { allows } from "../../engine/base/features.ts";
 import { leaderOf, order } from "../cluster/admin.ts";
 import type { InjectedFault, TimedFault } from "./definition.ts";
 import { groupChecker } from "../checkers/group.ts";
-import { seconds } from "../trace/trace.ts";
+import { seconds } from "../base/trace/trace.ts";
 import { on } from "../kernel/run-state.ts";
 import { AWAITING_CONVERGENCE } from "../cluster/phases.ts";
 

@@ -2,7 +2,7 @@
 import { all, byId } from "../../engine/placement/catalog/registry.ts";
 import { arrangementOf } from "../../engine/placement/schedule/operators/operator.ts";
 import type { World } from "../kernel/world.ts";
-import { below, chance, type Random } from "../random.ts";
+import { below, chance, type Random } from "../base/random.ts";
 import { isMostlyWell } from "../liveness/damage-budget.ts";
 import type { InjectedFault, TimedFault } from "./definition.ts";
 import { leaderOf, order } from "../cluster/admin.ts";

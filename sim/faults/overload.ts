@@ -3,7 +3,7 @@
  * processors may be slowed meanwhile, so that few simulated requests saturate them.
  */
 import type { World } from "../kernel/world.ts";
-import { pick, type Random } from "../random.ts";
+import { pick, type Random } from "../base/random.ts";
 import { LOAD_KINDS, type LoadKind, startLoad } from "../workloads/load.ts";
 import { slowDown } from "./processors.ts";
 import { type InjectedFault, type TimedFault, lasting } from "./definition.ts";

@@ -3,7 +3,7 @@ import type { World } from "../kernel/world.ts";
 import { nameOf } from "../kernel/names.ts";
 import { clog, cut, mend } from "../network/network.ts";
 import { drawCut, drawLinks, type Shape } from "../network/topology.ts";
-import { below, between, pick, type Random, sample } from "../random.ts";
+import { below, between, pick, type Random, sample } from "../base/random.ts";
 import {
   linksCalled,
   type NamedLink,

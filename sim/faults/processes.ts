@@ -2,7 +2,7 @@
 import { isAlive } from "../kernel/inbox.ts";
 import { crash, pause, resume, startLater } from "../kernel/machines/process.ts";
 import type { World } from "../kernel/world.ts";
-import { between, chance, pick, type Random } from "../random.ts";
+import { between, chance, pick, type Random } from "../base/random.ts";
 import { machineCalled, machinesOf, type Among } from "../cluster/targets.ts";
 import { type InjectedFault, type TimedFault, lasting } from "./definition.ts";
 

@@ -5,7 +5,7 @@
 import { isAlive } from "../kernel/inbox.ts";
 import { crash, startLater } from "../kernel/machines/process.ts";
 import type { Machine, World } from "../kernel/world.ts";
-import { chance, pick, type Random } from "../random.ts";
+import { chance, pick, type Random } from "../base/random.ts";
 import { machineCalled, listed } from "../cluster/targets.ts";
 import { type InjectedFault, type TimedFault, lasting } from "./definition.ts";
 import { on } from "../kernel/run-state.ts";

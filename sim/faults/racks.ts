@@ -3,13 +3,13 @@
  * driver stand in rack n of three. A rack loses its power or its links at once. Where stores share
  * hosts, a host fails in the same way, with the member of its number.
  */
-import { RACKS } from "../configs.ts";
+import { RACKS } from "../cluster/configs.ts";
 import { isAlive } from "../kernel/inbox.ts";
 import { crash, startLater } from "../kernel/machines/process.ts";
 import type { Machine, World } from "../kernel/world.ts";
 import { cut, mend } from "../network/network.ts";
 import type { Link } from "../network/topology.ts";
-import { between, chance, pick, type Random } from "../random.ts";
+import { between, chance, pick, type Random } from "../base/random.ts";
 import { machineCalled } from "../cluster/targets.ts";
 import { type InjectedFault, type TimedFault, lasting } from "./definition.ts";
 

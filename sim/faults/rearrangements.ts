@@ -2,8 +2,8 @@
 import { runningOperators } from "../../engine/placement/admin/queries.ts";
 import { PeerRole } from "../../engine/protocol/gen/metapb.ts";
 import type { World } from "../kernel/world.ts";
-import type { Random } from "../random.ts";
-import { chance, pick } from "../random.ts";
+import type { Random } from "../base/random.ts";
+import { chance, pick } from "../base/random.ts";
 import { leaderOf, order } from "../cluster/admin.ts";
 import { replicasOf } from "../cluster/replicas.ts";
 import { leftOutOf } from "../cluster/left-out.ts";

@@ -1,14 +1,14 @@
 /** A server is restarted with other sizes, windows and timeouts. */
-import { placementConfig, storeConfig } from "../configs.ts";
+import { placementConfig, storeConfig } from "../cluster/configs.ts";
 import { isAlive } from "../kernel/inbox.ts";
 import { crash, startLater } from "../kernel/machines/process.ts";
 import type { Machine, World } from "../kernel/world.ts";
-import { below, pick, type Random, sample } from "../random.ts";
+import { below, pick, type Random, sample } from "../base/random.ts";
 import { machineCalled, machinesOf, type Among } from "../cluster/targets.ts";
 import type { Knobs } from "../kernel/knobs.ts";
 import type { InjectedFault, TimedFault } from "./definition.ts";
-import { seconds } from "../trace/trace.ts";
-import { changeableValues } from "../changeable-settings.ts";
+import { seconds } from "../base/trace/trace.ts";
+import { changeableValues } from "../cluster/changeable-settings.ts";
 
 export interface Reconfiguration {
   readonly type: "reconfigure";

@@ -3,10 +3,10 @@
  * events, so they are recorded, replayed and shrunk like those of the nemesis.
  */
 import { unreachable } from "../../engine/base/assert.ts";
-import { drawsOf, isDrawn } from "../decisions/decisions.ts";
+import { drawsOf, isDrawn } from "../base/decisions/decisions.ts";
 import type { World } from "../kernel/world.ts";
-import { between, chance, pick, type Random, type Span } from "../random.ts";
-import { narrate } from "../trace/trace.ts";
+import { between, chance, pick, type Random, type Span } from "../base/random.ts";
+import { narrate } from "../base/trace/trace.ts";
 import { injectFault, type FaultEvent } from "./fault-event.ts";
 import { later } from "../cluster/later.ts";
 import { isGone, type NamedLink } from "../cluster/targets.ts";

@@ -9,11 +9,11 @@ import { crash, startLater } from "../kernel/machines/process.ts";
 import type { Machine, World } from "../kernel/world.ts";
 import { cut, mend } from "../network/network.ts";
 import type { Link } from "../network/topology.ts";
-import { below, between, pick, type Random, shuffled } from "../random.ts";
+import { below, between, pick, type Random, shuffled } from "../base/random.ts";
 import { later } from "../cluster/later.ts";
 import { machineCalled } from "../cluster/targets.ts";
 import { type InjectedFault, type TimedFault, lasting } from "./definition.ts";
-import { seconds } from "../trace/trace.ts";
+import { seconds } from "../base/trace/trace.ts";
 
 export interface StagedIsolation {
   readonly type: "betray";

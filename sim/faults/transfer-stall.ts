@@ -3,9 +3,9 @@
  * lease again. When the target resumes, the leader usually pauses and learns of the election late.
  */
 import type { Machine, World } from "../kernel/world.ts";
-import { drawsOf } from "../decisions/decisions.ts";
+import { drawsOf } from "../base/decisions/decisions.ts";
 import { isAlive } from "../kernel/inbox.ts";
-import { between, chance, type Random } from "../random.ts";
+import { between, chance, type Random } from "../base/random.ts";
 import { later } from "../cluster/later.ts";
 import type { Pause } from "./processes.ts";
 import type { TriggeredFault, FaultTiming, Injector } from "./definition.ts";

@@ -1,6 +1,6 @@
 /** An administrator transfers the leadership of a random region, or of PD. */
 import type { World } from "../kernel/world.ts";
-import { type Random, chance, pick } from "../random.ts";
+import { type Random, chance, pick } from "../base/random.ts";
 import { replicasOf } from "../cluster/replicas.ts";
 import { type Transfer, transfer } from "../workloads/operators.ts";
 import type { TimedFault } from "./definition.ts";

@@ -5,10 +5,10 @@
  */
 import { isAlive } from "../kernel/inbox.ts";
 import type { Machine, World } from "../kernel/world.ts";
-import { below, between, chance, pick, type Random } from "../random.ts";
+import { below, between, chance, pick, type Random } from "../base/random.ts";
 import { machineCalled, machinesOf, type Among } from "../cluster/targets.ts";
 import type { InjectedFault, TimedFault } from "./definition.ts";
-import { narrate, seconds } from "../trace/trace.ts";
+import { narrate, seconds } from "../base/trace/trace.ts";
 import { on, type PerRun, perRun } from "../kernel/run-state.ts";
 import { FAULTS_ENDED } from "../cluster/phases.ts";
 import { EFFECT_PERFORMED } from "../kernel/events.ts";

@@ -4,9 +4,9 @@
  */
 import type { Machine, World } from "../kernel/world.ts";
 import type { Link } from "../network/topology.ts";
-import { drawsOf } from "../decisions/decisions.ts";
+import { drawsOf } from "../base/decisions/decisions.ts";
 import { isAlive } from "../kernel/inbox.ts";
-import { below, between, chance, pick } from "../random.ts";
+import { below, between, chance, pick } from "../base/random.ts";
 import { later } from "../cluster/later.ts";
 import { namedLinks } from "../cluster/targets.ts";
 import type { Crash, Pause } from "./processes.ts";

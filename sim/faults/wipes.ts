@@ -8,10 +8,10 @@ import { keepsQuorums } from "../liveness/core.ts";
 import { isAlive } from "../kernel/inbox.ts";
 import { loseDisk, startLater } from "../kernel/machines/process.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
-import { pick, type Random } from "../random.ts";
+import { pick, type Random } from "../base/random.ts";
 import { storeCalled } from "../cluster/targets.ts";
 import type { InjectedFault, TimedFault } from "./definition.ts";
-import { seconds } from "../trace/trace.ts";
+import { seconds } from "../base/trace/trace.ts";
 
 export interface Wipe {
   readonly type: "wipe";

@@ -3,9 +3,9 @@
  * engine as it hardly ever does. A seed makes some sites live, and a live site fires at some of its
  * chances. They lie around `step`, so the engine has no code for them.
  */
-import { seededDraws, settle, type Decisions } from "../decisions/decisions.ts";
+import { seededDraws, settle, type Decisions } from "../base/decisions/decisions.ts";
 import type { Machine, World } from "./world.ts";
-import { chance, pick, type Random } from "../random.ts";
+import { chance, pick, type Random } from "../base/random.ts";
 import { type PerRun, perRun } from "./run-state.ts";
 
 export const SITES = [

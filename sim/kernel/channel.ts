@@ -4,7 +4,7 @@
  */
 import { messageType } from "../network/lanes.ts";
 import { transmit } from "../network/network.ts";
-import { mixValue } from "../trace/hash.ts";
+import { mixValue } from "../base/trace/hash.ts";
 import { schedule } from "./event-queue.ts";
 import { isAlive } from "./inbox.ts";
 import { departureUs } from "./timing.ts";

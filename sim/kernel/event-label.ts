@@ -8,8 +8,8 @@ import { decodeStoreMessages, describeStoreMessage } from "../../engine/store/in
 import type { StoreMessage } from "../../engine/store/types.ts";
 import type { Call, Payload, World, WorldEvent } from "./world.ts";
 import { nameOf } from "./names.ts";
-import { seconds } from "../trace/trace.ts";
-import { displayName } from "../labels.ts";
+import { seconds } from "../base/trace/trace.ts";
+import { displayName } from "../base/labels.ts";
 
 export function labelOf(world: World, event: WorldEvent): string {
   return `${seconds(world.timeUs)} ${wordsOfEvent(world, event)}`;

@@ -6,7 +6,7 @@ import { unreachable } from "../../engine/base/assert.ts";
 import { nextTime, schedule, takeNext } from "./event-queue.ts";
 import { diskDone, cancel, receive, serve, start, tick, turn } from "./machines/machine.ts";
 import { placementAnswered } from "./machines/store.ts";
-import { mix, mixNumber, mixText, mixValue } from "../trace/hash.ts";
+import { mix, mixNumber, mixText, mixValue } from "../base/trace/hash.ts";
 import { labelOf } from "./event-label.ts";
 import { attempt, sendCancel, settleAttempt } from "./transport.ts";
 import { emit } from "./run-state.ts";

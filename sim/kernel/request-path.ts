@@ -1,4 +1,4 @@
-/** The hooks by which `sim/service/` takes over the calls of a run. */
+/** The hooks by which `sim/cluster/service/` takes over the calls of a run. */
 import type { Context } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { RegionError } from "../../engine/region/errors.ts";
 import { perRun, type PerRun } from "./run-state.ts";

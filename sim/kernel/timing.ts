@@ -6,9 +6,9 @@
 import type { PlacementEffect } from "../../engine/placement/types.ts";
 import { ENTRY_WORK } from "../../engine/storage/read-budget.ts";
 import type { StoreEffect } from "../../engine/store/types.ts";
-import { type Decisions, seededDraws, settle } from "../decisions/decisions.ts";
+import { type Decisions, seededDraws, settle } from "../base/decisions/decisions.ts";
 import type { Machine, World } from "./world.ts";
-import { pick } from "../random.ts";
+import { pick } from "../base/random.ts";
 import type { Timing } from "./knobs.ts";
 
 /** Microseconds, of the order of a real node's. A step itself costs `turnUs`. */

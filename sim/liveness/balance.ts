@@ -2,7 +2,7 @@
 import * as idMap from "../../engine/base/id-map.ts";
 import { storePolicy } from "../../engine/placement/policy/policy.ts";
 import { passed, violated } from "../checkers/verdict.ts";
-import { hostOf } from "../configs.ts";
+import { hostOf } from "../cluster/configs.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
 import { runUntil } from "../kernel/loop.ts";
 import { converge } from "./phase.ts";

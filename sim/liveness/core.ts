@@ -7,10 +7,10 @@
 import type { Arrangement } from "../../engine/placement/schedule/operators/operator.ts";
 import { isInitialized } from "../../engine/region/descriptor.ts";
 import { isUnconfirmed } from "../../engine/store/pd/registration.ts";
-import { drawsOf, isDrawn } from "../decisions/decisions.ts";
+import { drawsOf, isDrawn } from "../base/decisions/decisions.ts";
 import { isSick } from "./damage-budget.ts";
 import type { Machine, World } from "../kernel/world.ts";
-import { below, chance, pickWeighted, shuffled } from "../random.ts";
+import { below, chance, pickWeighted, shuffled } from "../base/random.ts";
 import { configurationsOf, latestOf } from "./configurations.ts";
 import { wholeMembers } from "./members.ts";
 import { pendingChangesOf } from "./pending-changes.ts";

@@ -3,7 +3,7 @@ import { type CheckName, passed, violated } from "../checkers/verdict.ts";
 import { runUntil } from "../kernel/loop.ts";
 import { type PerRun, perRun } from "../kernel/run-state.ts";
 import type { World } from "../kernel/world.ts";
-import { narrate } from "../trace/trace.ts";
+import { narrate } from "../base/trace/trace.ts";
 
 export interface FinalTask {
   readonly client: string;

@@ -21,7 +21,7 @@ import { crash, pause, resume, startLater } from "../kernel/machines/process.ts"
 import type { Machine, World } from "../kernel/world.ts";
 import { CALM, cut, healNetwork, isStopped } from "../network/network.ts";
 import type { Link } from "../network/topology.ts";
-import { narrate } from "../trace/trace.ts";
+import { narrate } from "../base/trace/trace.ts";
 import { linksOf, type LeftOut, type PermanentFault, setLeftOut } from "../cluster/left-out.ts";
 import { clientState } from "../cluster/client-state.ts";
 import { emit } from "../kernel/run-state.ts";

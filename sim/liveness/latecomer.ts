@@ -4,12 +4,12 @@
  * may have stood for election all the while, so a group that never was in trouble meets a member of
  * a later term; neither may leave the other behind.
  */
-import { drawsOf, isDrawn } from "../decisions/decisions.ts";
+import { drawsOf, isDrawn } from "../base/decisions/decisions.ts";
 import type { Machine, World } from "../kernel/world.ts";
 import { cut, mend } from "../network/network.ts";
 import type { Link } from "../network/topology.ts";
-import { between, chance, pick } from "../random.ts";
-import { narrate, seconds } from "../trace/trace.ts";
+import { between, chance, pick } from "../base/random.ts";
+import { narrate, seconds } from "../base/trace/trace.ts";
 import { runUntil } from "../kernel/loop.ts";
 import { type LeftOut, leftOutOf } from "../cluster/left-out.ts";
 

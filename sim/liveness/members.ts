@@ -2,7 +2,7 @@
 import type { PeerId } from "../../engine/base/ids.ts";
 import { memberOf } from "../../engine/placement/catalog/peers.ts";
 import type { PlacementMachine, World } from "../kernel/world.ts";
-import { committedConfiguration } from "../exemptions/lost-quorum.ts";
+import { committedConfiguration } from "./exemptions/lost-quorum.ts";
 import { groupChecker } from "../checkers/group.ts";
 
 /** The voters that have not lost their disks since. None before the cluster is founded. */

@@ -5,10 +5,10 @@
  */
 import { aboutLack, type Lack, lacks, missing, noteProgress } from "../checkers/convergence.ts";
 import { passed, violated } from "../checkers/verdict.ts";
-import { exemptionOf } from "../exemptions/exemption.ts";
-import { lostRanges } from "../exemptions/lost-ranges.ts";
+import { exemptionOf } from "./exemptions/exemption.ts";
+import { lostRanges } from "./exemptions/lost-ranges.ts";
 import type { World, Client } from "../kernel/world.ts";
-import { narrate } from "../trace/trace.ts";
+import { narrate } from "../base/trace/trace.ts";
 import { runUntil } from "../kernel/loop.ts";
 import { runFinalTasks } from "./final-tasks.ts";
 import { freeze } from "./freeze.ts";

@@ -1,8 +1,8 @@
 /** The delivery of one message: dropped, delayed or duplicated. */
-import type { Random } from "../random.ts";
-import { chance } from "../random.ts";
+import type { Random } from "../base/random.ts";
+import { chance } from "../base/random.ts";
 import { applyHold, matches } from "./hold.ts";
-import { draw } from "../latency.ts";
+import { draw } from "../base/latency.ts";
 import type { Delivery, Network, Packet } from "./state.ts";
 
 export const freshDelivery = (): Delivery => ({ held: false, delays: [] });

@@ -2,9 +2,9 @@
  * Holding back one type of message for longer than the protocol's timeouts, then delivering it zero
  * to three times. Random delays seldom keep one message behind a thousand others; these do.
  */
-import type { Random } from "../random.ts";
-import { below, chance } from "../random.ts";
-import { draw } from "../latency.ts";
+import type { Random } from "../base/random.ts";
+import { below, chance } from "../base/random.ts";
+import { draw } from "../base/latency.ts";
 import type { Hold, Packet } from "./state.ts";
 
 /**

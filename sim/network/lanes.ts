@@ -3,10 +3,10 @@
  * between two nodes. A *lane* is all messages of one type on one link; it counts them, so a message
  * more or less of another type or on another link changes nothing here.
  */
-import type { Decisions } from "../decisions/decisions.ts";
-import type { PlannedDelivery } from "../decisions/schedule.ts";
-import { baseOf, isDrawn } from "../decisions/decisions.ts";
-import { MEDIAN, quickRandom } from "../random.ts";
+import type { Decisions } from "../base/decisions/decisions.ts";
+import type { PlannedDelivery } from "../base/decisions/schedule.ts";
+import { baseOf, isDrawn } from "../base/decisions/decisions.ts";
+import { MEDIAN, quickRandom } from "../base/random.ts";
 import { clear, drawDelivery } from "./delivery.ts";
 import type { MessageType, Lane, Lanes, Delivery, Network, Packet, Family } from "./state.ts";
 

@@ -7,7 +7,7 @@ import type { Link } from "./topology.ts";
 import { assert } from "../../engine/base/assert.ts";
 import { clear, freshDelivery } from "./delivery.ts";
 import { nextDelivery } from "./lanes.ts";
-import type { NetworkProfile } from "../decisions/schedule.ts";
+import type { NetworkProfile } from "../base/decisions/schedule.ts";
 import type { Packet, Network, Lanes } from "./state.ts";
 
 /** Calm enough for every promise about progress: what the network is in the liveness phase. */

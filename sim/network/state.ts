@@ -1,8 +1,8 @@
 /** The state of the simulated network. */
-import type { NetworkProfile, PlannedDelivery } from "../decisions/schedule.ts";
-import type { Decisions } from "../decisions/decisions.ts";
-import type { QuickRandom } from "../random.ts";
-import type { Latency } from "../latency.ts";
+import type { NetworkProfile, PlannedDelivery } from "../base/decisions/schedule.ts";
+import type { Decisions } from "../base/decisions/decisions.ts";
+import type { QuickRandom } from "../base/random.ts";
+import type { Latency } from "../base/latency.ts";
 
 /** What a message is to the network. */
 export interface Packet {

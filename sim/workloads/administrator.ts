@@ -2,10 +2,10 @@
  * An administrator who changes weights, evicts leaders, and adds and cancels operators at random.
  */
 import { type AdminOrder, regions } from "../../engine/placement/index.ts";
-import { seededDraws } from "../decisions/decisions.ts";
+import { seededDraws } from "../base/decisions/decisions.ts";
 import { later } from "../cluster/later.ts";
 import type { World } from "../kernel/world.ts";
-import { between, chance, pick, type Random } from "../random.ts";
+import { between, chance, pick, type Random } from "../base/random.ts";
 import { leaderOf, order } from "../cluster/admin.ts";
 
 export function startAdministrator(world: World): void {

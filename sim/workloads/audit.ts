@@ -8,7 +8,7 @@ import type { Region } from "../../engine/protocol/gen/metapb.ts";
 import type { TikvReply } from "../../engine/protocol/services.ts";
 import type { Client, Outcome, World } from "../kernel/world.ts";
 import { AUDITOR } from "../kernel/names.ts";
-import type { Random } from "../random.ts";
+import type { Random } from "../base/random.ts";
 import { type Record, historyOf } from "../checkers/history.ts";
 import type { Inserts } from "./inserts.ts";
 import type { Result } from "./session.ts";
@@ -16,7 +16,7 @@ import { EMPTY_KEY, escaped, inRange, keyAfter } from "../../engine/base/bytes.t
 import { RawScanRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { passed, violated } from "../checkers/verdict.ts";
 import { schedule } from "../kernel/event-queue.ts";
-import { lostAt } from "../exemptions/lost-ranges.ts";
+import { lostAt } from "../liveness/exemptions/lost-ranges.ts";
 import { PROBE_PUTS, slowness } from "../liveness/pace.ts";
 import { freshValue, invoke } from "../checkers/history.ts";
 import * as requests from "./requests.ts";

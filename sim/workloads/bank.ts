@@ -19,9 +19,9 @@ import {
 } from "../checkers/transfers.ts";
 import { violated, passed } from "../checkers/verdict.ts";
 import type { Client, World } from "../kernel/world.ts";
-import { decide, pickKey, pickNamed } from "../decisions/choices.ts";
-import { seededDraws } from "../decisions/decisions.ts";
-import { below, between, chance, type Random } from "../random.ts";
+import { decide, pickKey, pickNamed } from "../base/decisions/choices.ts";
+import { seededDraws } from "../base/decisions/decisions.ts";
+import { below, between, chance, type Random } from "../base/random.ts";
 import { asyncClient } from "./async-client.ts";
 import { countOutcome } from "../checkers/history.ts";
 import {

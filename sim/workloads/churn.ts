@@ -7,7 +7,7 @@ import { RawClient } from "../../engine/client/raw-client.ts";
 import type { TxnClient } from "../../engine/client/txn-client.ts";
 import { passed, violated } from "../checkers/verdict.ts";
 import type { Client } from "../kernel/world.ts";
-import { between, chance, pick, type Random } from "../random.ts";
+import { between, chance, pick, type Random } from "../base/random.ts";
 import { asyncClient } from "./async-client.ts";
 import { countOutcome } from "../checkers/history.ts";
 import { failureOf, libraryOf, PATIENCE } from "./library.ts";

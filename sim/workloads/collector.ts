@@ -4,8 +4,8 @@
  */
 import { collect, type CollectionPlan } from "../../engine/client/collector.ts";
 import type { Client, World } from "../kernel/world.ts";
-import { seededDraws } from "../decisions/decisions.ts";
-import { pick } from "../random.ts";
+import { seededDraws } from "../base/decisions/decisions.ts";
+import { pick } from "../base/random.ts";
 import { readClock } from "../clock/clock.ts";
 import { asyncClient } from "./async-client.ts";
 import { countOutcome } from "../checkers/history.ts";
@@ -18,7 +18,7 @@ import { Ending } from "../../engine/client/signals.ts";
 import { runsCollector, collectorScopes } from "../../engine/placement/index.ts";
 import type { ClientContext, Counts, WorkloadDefinition } from "./definition.ts";
 import { archivesOf } from "../checkers/version-archive.ts";
-import { coverageOf } from "../coverage-points.ts";
+import { coverageOf } from "../cluster/coverage-points.ts";
 
 const MAX_ROUNDS_PER_LIFE_TIME = 40;
 

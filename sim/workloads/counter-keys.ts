@@ -2,10 +2,10 @@
 import { type Key, keyFromBytes } from "../../engine/base/bytes.ts";
 import type { Snapshot } from "../../engine/client/snapshot.ts";
 import type { TxnClient } from "../../engine/client/txn-client.ts";
-import { seededDraws } from "../decisions/decisions.ts";
+import { seededDraws } from "../base/decisions/decisions.ts";
 import { tidbPrefix } from "../cluster/keyspaces.ts";
 import type { World } from "../kernel/world.ts";
-import { chance, pick, type Random } from "../random.ts";
+import { chance, pick, type Random } from "../base/random.ts";
 import { type Mix, mixOf, modeOf, PATIENCE } from "./library.ts";
 
 export class CounterKeys {

@@ -10,13 +10,13 @@ import {
   type RuleRole,
 } from "../../engine/placement/policy/rules.ts";
 import { passed, violated } from "../checkers/verdict.ts";
-import { RACK, RACKS } from "../configs.ts";
-import { seededDraws } from "../decisions/decisions.ts";
+import { RACK, RACKS } from "../cluster/configs.ts";
+import { seededDraws } from "../base/decisions/decisions.ts";
 import { later } from "../cluster/later.ts";
 import { crash } from "../kernel/machines/process.ts";
 import type { World } from "../kernel/world.ts";
-import { below } from "../random.ts";
-import { narrate } from "../trace/trace.ts";
+import { below } from "../base/random.ts";
+import { narrate } from "../base/trace/trace.ts";
 import { placedReplicas } from "../cluster/replicas.ts";
 import { leaderOf, order } from "../cluster/admin.ts";
 import { historyOf } from "../checkers/history.ts";

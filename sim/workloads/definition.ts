@@ -1,6 +1,6 @@
 /** What a workload's module exports. `registry.ts` lists them. */
 import type { CheckName } from "../checkers/verdict.ts";
-import { type CoveragePoint, coverageOf } from "../coverage-points.ts";
+import { type CoveragePoint, coverageOf } from "../cluster/coverage-points.ts";
 import type { Knobs } from "../kernel/knobs.ts";
 import type { Client, World } from "../kernel/world.ts";
 import type { Audit } from "../liveness/phase.ts";

@@ -10,7 +10,7 @@ import { timestampProblem } from "../checkers/published/allocators.ts";
 import { publishedOf } from "../checkers/published/state.ts";
 import { verify } from "../checkers/published/step.ts";
 import { readClock } from "../clock/clock.ts";
-import { reached } from "../coverage-points.ts";
+import { reached } from "../cluster/coverage-points.ts";
 import type { World } from "../kernel/world.ts";
 
 /** The other calls become requests, as at the end of a time slice. */

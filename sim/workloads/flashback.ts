@@ -19,10 +19,10 @@ import {
   SplitRegionRequest,
 } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { passed, violated } from "../checkers/verdict.ts";
-import { decide, pickKey, pickNamed } from "../decisions/choices.ts";
-import { seededDraws } from "../decisions/decisions.ts";
+import { decide, pickKey, pickNamed } from "../base/decisions/choices.ts";
+import { seededDraws } from "../base/decisions/decisions.ts";
 import type { Client, World } from "../kernel/world.ts";
-import { chance, MEDIAN, pick, type Random } from "../random.ts";
+import { chance, MEDIAN, pick, type Random } from "../base/random.ts";
 import { asyncClient } from "./async-client.ts";
 import { countOutcome } from "../checkers/history.ts";
 import { failureOf, libraryOf, type Mix, mixOf, modeOf, PATIENCE } from "./library.ts";

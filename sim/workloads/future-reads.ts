@@ -11,7 +11,7 @@ import {
 import { LockResolver } from "../../engine/client/resolver.ts";
 import { Snapshot } from "../../engine/client/snapshot.ts";
 import type { Client } from "../kernel/world.ts";
-import { pick } from "../random.ts";
+import { pick } from "../base/random.ts";
 import { asyncClient } from "./async-client.ts";
 import { countOutcome } from "../checkers/history.ts";
 import { failureOf, libraryOf, PATIENCE, readerOf } from "./library.ts";

@@ -5,7 +5,7 @@
 import type { Timestamp } from "../../engine/base/timestamp.ts";
 import { passed, violated } from "../checkers/verdict.ts";
 import type { Client } from "../kernel/world.ts";
-import { pickWeighted, type Random } from "../random.ts";
+import { pickWeighted, type Random } from "../base/random.ts";
 import { asyncClient } from "./async-client.ts";
 import { CounterKeys } from "./counter-keys.ts";
 import { holdGc } from "./gc-hold.ts";

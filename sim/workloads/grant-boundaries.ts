@@ -2,7 +2,7 @@
 import { type Key, keyAfter, prefixEnd } from "../../engine/base/bytes.ts";
 import * as kv from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
-import { below, between, pick, type Random, shuffled } from "../random.ts";
+import { below, between, pick, type Random, shuffled } from "../base/random.ts";
 
 /** `version` is a timestamp that no transaction has. */
 export function boundaryCall(

@@ -10,9 +10,9 @@ import { Pair, Pair_OP, type WriteBatch } from "../../engine/protocol/gen/import
 import { SplitRegionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { noteIngestion, transactionAuthors } from "../checkers/authors.ts";
 import { passed, violated } from "../checkers/verdict.ts";
-import { pickNamed } from "../decisions/choices.ts";
+import { pickNamed } from "../base/decisions/choices.ts";
 import type { Client, World } from "../kernel/world.ts";
-import { below, between, pick, type Random } from "../random.ts";
+import { below, between, pick, type Random } from "../base/random.ts";
 import { asyncClient } from "./async-client.ts";
 import { countOutcome } from "../checkers/history.ts";
 import { ImportCalls, type Target } from "./import-calls.ts";

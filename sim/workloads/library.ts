@@ -6,9 +6,9 @@ import type { ReplicaOptions } from "../../engine/client/reading.ts";
 import type { TransactionOptions } from "../../engine/client/transaction-options.ts";
 import { TxnClient } from "../../engine/client/txn-client.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
-import { pickNamed } from "../decisions/choices.ts";
+import { pickNamed } from "../base/decisions/choices.ts";
 import type { World } from "../kernel/world.ts";
-import { pick, pickWeighted, type Random } from "../random.ts";
+import { pick, pickWeighted, type Random } from "../base/random.ts";
 import { endpointsOf } from "../kernel/endpoints.ts";
 import { withCommitChecks } from "../checkers/client/commit-protocol.ts";
 

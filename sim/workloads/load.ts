@@ -6,7 +6,7 @@ import { Cluster } from "../../engine/client/cluster.ts";
 import { RawClient } from "../../engine/client/raw-client.ts";
 import { tidbPrefix } from "../cluster/keyspaces.ts";
 import type { World } from "../kernel/world.ts";
-import { MEDIAN } from "../random.ts";
+import { MEDIAN } from "../base/random.ts";
 import { asyncClient } from "./async-client.ts";
 import { type BatchApi, rawApi, transactionalApi } from "./churn.ts";
 import { failureOf, libraryOf } from "./library.ts";

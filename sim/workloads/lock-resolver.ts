@@ -15,8 +15,8 @@ import {
   TxnInfo,
 } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { Client } from "../kernel/world.ts";
-import { seededDraws } from "../decisions/decisions.ts";
-import { pick } from "../random.ts";
+import { seededDraws } from "../base/decisions/decisions.ts";
+import { pick } from "../base/random.ts";
 import { asyncClient } from "./async-client.ts";
 import { countOutcome } from "../checkers/history.ts";
 import { locksOf } from "./leftovers.ts";

@@ -4,10 +4,10 @@
  */
 import { Cluster } from "../../engine/protocol/gen/metapb.ts";
 import { PutClusterConfigRequest } from "../../engine/protocol/gen/pdpb.ts";
-import { decide } from "../decisions/choices.ts";
+import { decide } from "../base/decisions/choices.ts";
 import type { Client } from "../kernel/world.ts";
-import { pick } from "../random.ts";
-import { narrate } from "../trace/trace.ts";
+import { pick } from "../base/random.ts";
+import { narrate } from "../base/trace/trace.ts";
 import { countOutcome } from "../checkers/history.ts";
 import { placementClient } from "./placement-client.ts";
 import type { ClientContext, WorkloadDefinition } from "./definition.ts";

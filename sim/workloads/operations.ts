@@ -3,9 +3,9 @@
  * the time before it and everything it chooses on the way.
  */
 import type { World } from "../kernel/world.ts";
-import { below, between, type Random } from "../random.ts";
-import { type Decisions, isDrawn, seededDraws, seededLater } from "../decisions/decisions.ts";
-import type { PlannedOperation } from "../decisions/schedule.ts";
+import { below, between, type Random } from "../base/random.ts";
+import { type Decisions, isDrawn, seededDraws, seededLater } from "../base/decisions/decisions.ts";
+import type { PlannedOperation } from "../base/decisions/schedule.ts";
 
 export interface Operation {
   readonly number: number;

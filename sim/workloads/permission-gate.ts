@@ -13,11 +13,11 @@ import { DEFAULT_PERMISSIONS } from "../../engine/store/defaults.ts";
 import { currentPolicy } from "../../engine/store/index.ts";
 import { PermissionChecker } from "../checkers/permissions.ts";
 import { readClock } from "../clock/clock.ts";
-import { seededDraws } from "../decisions/decisions.ts";
+import { seededDraws } from "../base/decisions/decisions.ts";
 import type { Machine, World } from "../kernel/world.ts";
-import { pick } from "../random.ts";
+import { pick } from "../base/random.ts";
 import type { AccessPolicy } from "../../engine/protocol/gen/accesspb.ts";
-import { type User, usersOf } from "../service/users.ts";
+import { type User, usersOf } from "../cluster/service/users.ts";
 
 const NO_NAMES = { nodes: [], admins: [] };
 /** The default outlasts a run, so most seeds have a policy that can expire. */

@@ -6,7 +6,7 @@ import { GetMembersRequest, RequestHeader } from "../../engine/protocol/gen/pdpb
 import type { PdCall, PdReply } from "../../engine/protocol/services.ts";
 import { firstGuess } from "./operations.ts";
 import type { Client, Outcome, World } from "../kernel/world.ts";
-import type { Random } from "../random.ts";
+import type { Random } from "../base/random.ts";
 import { askPlacement } from "../kernel/transport.ts";
 import { pacingOf } from "./pacing.ts";
 

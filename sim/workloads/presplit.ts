@@ -4,7 +4,7 @@ import { Backoff } from "../../engine/client/backoff.ts";
 import { type Cluster, REPEATABLE } from "../../engine/client/cluster.ts";
 import { SplitRegionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { Client } from "../kernel/world.ts";
-import { narrate } from "../trace/trace.ts";
+import { narrate } from "../base/trace/trace.ts";
 import { asyncClient } from "./async-client.ts";
 import { countOutcome } from "../checkers/history.ts";
 import { recordedState } from "./isolation/client.ts";

@@ -7,7 +7,7 @@ import { Cluster } from "../../engine/client/cluster.ts";
 import { RawClient } from "../../engine/client/raw-client.ts";
 import { passed, violated } from "../checkers/verdict.ts";
 import type { Client } from "../kernel/world.ts";
-import { chance } from "../random.ts";
+import { chance } from "../base/random.ts";
 import { asyncClient } from "./async-client.ts";
 import { countOutcome } from "../checkers/history.ts";
 import { failureOf, PATIENCE } from "./library.ts";

@@ -8,7 +8,7 @@ import type { Ports } from "../../engine/client/ports.ts";
 import { RawClient } from "../../engine/client/raw-client.ts";
 import { passed, violated } from "../checkers/verdict.ts";
 import type { Client } from "../kernel/world.ts";
-import { below, between, chance, pick, type Random } from "../random.ts";
+import { below, between, chance, pick, type Random } from "../base/random.ts";
 import { asyncClient } from "./async-client.ts";
 import { countOutcome } from "../checkers/history.ts";
 import { failureOf, PATIENCE } from "./library.ts";

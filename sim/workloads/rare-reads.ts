@@ -10,7 +10,7 @@ import { keyFailure } from "../../engine/client/key-errors.ts";
 import { GetRequest, MvccGetByKeyRequest, Op } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { passed, violated } from "../checkers/verdict.ts";
 import type { Client } from "../kernel/world.ts";
-import { pick, type Random } from "../random.ts";
+import { pick, type Random } from "../base/random.ts";
 import { asyncClient } from "./async-client.ts";
 import { CounterKeys, numberIn } from "./counter-keys.ts";
 import { countOutcome } from "../checkers/history.ts";

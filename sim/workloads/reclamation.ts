@@ -3,7 +3,7 @@ import { collect } from "../../engine/client/collector.ts";
 import { excessSpace } from "../checkers/space.ts";
 import { passed, violated } from "../checkers/verdict.ts";
 import type { Client, World } from "../kernel/world.ts";
-import { narrate } from "../trace/trace.ts";
+import { narrate } from "../base/trace/trace.ts";
 import { asyncClient } from "./async-client.ts";
 import { failureOf, libraryOf } from "./library.ts";
 import { reclaimInShortRuns } from "./short-runs.ts";

@@ -2,11 +2,11 @@
 import type { Ports } from "../../engine/client/ports.ts";
 import type { Context } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { regionErrorReply } from "../../engine/region/errors.ts";
-import { seededDraws, settle } from "../decisions/decisions.ts";
+import { seededDraws, settle } from "../base/decisions/decisions.ts";
 import type { InternalJob } from "../kernel/request-path.ts";
 import type { World } from "../kernel/world.ts";
-import { chance } from "../random.ts";
-import { drawRefusal } from "../service/refusals.ts";
+import { chance } from "../base/random.ts";
+import { drawRefusal } from "../cluster/service/refusals.ts";
 
 /** Of seeds, in millionths. */
 const CHANCE = 300_000;

@@ -11,7 +11,7 @@ import type { TikvCall, TikvReply } from "../../engine/protocol/services.ts";
 import type { Error as RegionError } from "../../engine/protocol/gen/errorpb.ts";
 import type { Peer, Region } from "../../engine/protocol/gen/metapb.ts";
 import type { Client, Outcome, World } from "../kernel/world.ts";
-import type { Random } from "../random.ts";
+import type { Random } from "../base/random.ts";
 import { Context } from "../../engine/protocol/gen/kvrpcpb.ts";
 import {
   GetMembersRequest,
@@ -20,7 +20,7 @@ import {
 } from "../../engine/protocol/gen/pdpb.ts";
 import { inRange } from "../../engine/base/bytes.ts";
 import { schedule } from "../kernel/event-queue.ts";
-import { below, MEDIAN, pick } from "../random.ts";
+import { below, MEDIAN, pick } from "../base/random.ts";
 import { askPlacement, beginCall } from "../kernel/transport.ts";
 import { clientState } from "../cluster/client-state.ts";
 

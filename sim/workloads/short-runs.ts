@@ -8,7 +8,7 @@ import { runUntil } from "../kernel/loop.ts";
 import { crash, startLater } from "../kernel/machines/process.ts";
 import type { Client, StoreMachine, World } from "../kernel/world.ts";
 import { converge } from "../liveness/phase.ts";
-import { narrate } from "../trace/trace.ts";
+import { narrate } from "../base/trace/trace.ts";
 import { asyncClient } from "./async-client.ts";
 import { failureOf, libraryOf } from "./library.ts";
 

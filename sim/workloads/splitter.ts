@@ -5,10 +5,10 @@
 import type { Key } from "../../engine/base/bytes.ts";
 import type { Client, Outcome } from "../kernel/world.ts";
 import { SplitRegionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
-import { decide } from "../decisions/choices.ts";
+import { decide } from "../base/decisions/choices.ts";
 import { firstGuess, type Operation } from "./operations.ts";
-import { below, type Random } from "../random.ts";
-import { narrate } from "../trace/trace.ts";
+import { below, type Random } from "../base/random.ts";
+import { narrate } from "../base/trace/trace.ts";
 import { countOutcome } from "../checkers/history.ts";
 import { pacingOf } from "./pacing.ts";
 import { begin, onAnswer, onPause, sessionOf } from "./session.ts";

@@ -8,9 +8,9 @@ import {
   timestampsRequested,
   timestampChecker,
 } from "../checkers/timestamps.ts";
-import { decide } from "../decisions/choices.ts";
+import { decide } from "../base/decisions/choices.ts";
 import type { Client } from "../kernel/world.ts";
-import { below, between } from "../random.ts";
+import { below, between } from "../base/random.ts";
 import { countOutcome } from "../checkers/history.ts";
 import { placementClient } from "./placement-client.ts";
 import type { ClientContext, Counts, WorkloadDefinition } from "./definition.ts";

@@ -2,10 +2,10 @@
 import type { Key } from "../../engine/base/bytes.ts";
 import { Backoff } from "../../engine/client/backoff.ts";
 import { SplitRegionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
-import { decide } from "../decisions/choices.ts";
+import { decide } from "../base/decisions/choices.ts";
 import type { Client, World } from "../kernel/world.ts";
-import type { Random } from "../random.ts";
-import { narrate } from "../trace/trace.ts";
+import type { Random } from "../base/random.ts";
+import { narrate } from "../base/trace/trace.ts";
 import { asyncClient } from "./async-client.ts";
 import { countOutcome } from "../checkers/history.ts";
 import { failureOf, libraryOf, PATIENCE } from "./library.ts";

@@ -4,12 +4,12 @@ import { createHash } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
-import type { Origin } from "../../sim/cli.ts";
+import type { Origin } from "../../sim/frontends/cli.ts";
 import { RUTILE_VERSION } from "../../runtime/version.ts";
 
 const BUILT = fileURLToPath(new URL("../../", import.meta.url));
 /** These, and what they import, decide what a seed does and how it is counted. */
-const ENTRIES: readonly string[] = ["sim/cli.js", "scenarios/index.js"];
+const ENTRIES: readonly string[] = ["sim/frontends/cli.js", "scenarios/index.js"];
 /** Imports and re-exports as the compiler leaves them: at the beginning of a line. */
 const IMPORTS = /^(?:import|export)(?:[\s\w$*,{}]* from)? "([^"]+)";/gm;
 

@@ -13,7 +13,7 @@ import {
   writeSync,
 } from "node:fs";
 import { dirname, join, resolve } from "node:path";
-import type { CampaignFiles, CampaignHost, CampaignOpened } from "../../sim/cli.ts";
+import type { CampaignFiles, CampaignHost, CampaignOpened } from "../../sim/frontends/cli.ts";
 import { CLAIM_PREFIX, lockDirectory } from "../../runtime/files/lock.ts";
 import { bundled, pageOf } from "../pages/page.ts";
 import { problemOf } from "../../runtime/problem.ts";

@@ -1,7 +1,7 @@
 /** Parses the `sim` command line. The commands are implemented in `sim/cli` and `sim/campaign`. */
 import { type Command, Option } from "commander";
-import { type Host, runMerge, runWeb } from "../../sim/cli.ts";
-import type { Scenario } from "../../sim/scenario.ts";
+import { type Host, runMerge, runWeb } from "../../sim/frontends/cli.ts";
+import type { Scenario } from "../../sim/runs/scenario.ts";
 import { commandLine, statusOf } from "../../runtime/cli/command-line.ts";
 import { whole } from "../../runtime/cli/numbers.ts";
 import { addRuns } from "./runs.ts";

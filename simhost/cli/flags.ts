@@ -1,7 +1,7 @@
 /** Parsers for the flag values of `sim`. */
 import { Option } from "commander";
-import { NO_LAST, type Seeds, type Shard } from "../../sim/campaign/plan.ts";
-import { isStrategyName } from "../../sim/search/strategy.ts";
+import { NO_LAST, type Seeds, type Shard } from "../../sim/frontends/campaign/plan.ts";
+import { isStrategyName } from "../../sim/checkers/search/strategy.ts";
 import { refuse, whole, wholeNumber } from "../../runtime/cli/numbers.ts";
 
 /** Reads `1..500`, `7`, or `1000..` without an end. */

@@ -7,9 +7,9 @@ import {
   runBatch,
   runCampaign,
   runOne,
-} from "../../sim/cli.ts";
-import { firstSeedOf, NO_LAST, type Seeds, type Shard } from "../../sim/campaign/plan.ts";
-import { RANDOM } from "../../sim/search/strategy.ts";
+} from "../../sim/frontends/cli.ts";
+import { firstSeedOf, NO_LAST, type Seeds, type Shard } from "../../sim/frontends/campaign/plan.ts";
+import { RANDOM } from "../../sim/checkers/search/strategy.ts";
 import type { Simulator } from "./commands.ts";
 import { time, whole } from "../../runtime/cli/numbers.ts";
 import { jobs, seeds, shard, strategyOption } from "./flags.ts";

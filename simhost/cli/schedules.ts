@@ -1,12 +1,18 @@
 /** The `show`, `replay`, `debug` and `shrink` commands. */
 import { parse } from "node:path";
 import type { Command } from "commander";
-import { replay, runDebug, runShrink, showSchedule, type Subject } from "../../sim/cli.ts";
+import {
+  replay,
+  runDebug,
+  runShrink,
+  showSchedule,
+  type Subject,
+} from "../../sim/frontends/cli.ts";
 import type { Simulator } from "./commands.ts";
 import { whole } from "../../runtime/cli/numbers.ts";
 import { jobs, strategyOption } from "./flags.ts";
-import { decodeSchedule } from "../../sim/schedule-file.ts";
-import type { Scenario } from "../../sim/scenario.ts";
+import { decodeSchedule } from "../../sim/runs/schedule-file.ts";
+import type { Scenario } from "../../sim/runs/scenario.ts";
 import {
   formatReference,
   isScenarioFile,

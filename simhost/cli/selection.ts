@@ -1,8 +1,8 @@
 /** Selects scenarios on the command line: the override flags, and loading with usage errors. */
 import type { Command } from "commander";
 import { refuse, whole } from "../../runtime/cli/numbers.ts";
-import { readDuration } from "../../sim/custom/fields.ts";
-import type { Scenario } from "../../sim/scenario.ts";
+import { readDuration } from "../../sim/frontends/custom/fields.ts";
+import type { Scenario } from "../../sim/runs/scenario.ts";
 import { MAX_STORES } from "../scenarios/compile.ts";
 import { loadScenario } from "../scenarios/load.ts";
 

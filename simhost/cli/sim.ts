@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { performance } from "node:perf_hooks";
 import { setImmediate as turnOfTheLoop } from "node:timers/promises";
 import { SCENARIOS } from "../../scenarios/index.ts";
-import { type Host, type Job, runJob } from "../../sim/cli.ts";
+import { type Host, type Job, runJob } from "../../sim/frontends/cli.ts";
 import { serveWeb, writeWeb } from "../pages/live.ts";
 import { writePicture } from "../pages/picture.ts";
 import { CAMPAIGNS } from "../campaign/files.ts";

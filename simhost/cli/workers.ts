@@ -4,7 +4,7 @@
  */
 import { type ChildProcess, fork } from "node:child_process";
 import { fileURLToPath } from "node:url";
-import { type Job, lostJob, type Summary, type Workers } from "../../sim/cli.ts";
+import { type Job, lostJob, type Summary, type Workers } from "../../sim/frontends/cli.ts";
 import type { RanBlock } from "../coverage/places.ts";
 import { type Limits, LIMITS, Watchdog } from "./watchdog.ts";
 

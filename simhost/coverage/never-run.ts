@@ -1,12 +1,12 @@
 /** `sim --never-run FILE`: runs a batch and lists what it never reached. */
 import { fileURLToPath } from "node:url";
-import { type Batch, type Host, runBatch } from "../../sim/cli.ts";
-import { formatNumber, formatTable } from "../../sim/batch/table.ts";
+import { type Batch, type Host, runBatch } from "../../sim/frontends/cli.ts";
+import { formatNumber, formatTable } from "../../sim/frontends/batch/table.ts";
 import { LIMITS } from "../cli/watchdog.ts";
 import { startWorkers } from "../cli/workers.ts";
 import type { PlaceKind } from "./finders.ts";
 import { listPlaces, type Place, type RanBlock } from "./places.ts";
-import { missedWindows } from "../../sim/search/window-coverage.ts";
+import { missedWindows } from "../../sim/checkers/search/window-coverage.ts";
 
 const SECTIONS = [
   ["rule", "rules whose precondition never held"],

@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { SCENARIOS } from "../../scenarios/index.ts";
-import type { Host } from "../../sim/cli.ts";
+import type { Host } from "../../sim/frontends/cli.ts";
 import { problemOf } from "../../runtime/problem.ts";
 import { bundled, pageOf } from "./page.ts";
 

@@ -1,7 +1,7 @@
 /** Writes a run's timeline, compressed, as a self-contained HTML page. */
 import { writeFileSync } from "node:fs";
 import { gzipSync } from "node:zlib";
-import type { Host } from "../../sim/cli.ts";
+import type { Host } from "../../sim/frontends/cli.ts";
 import { problemOf } from "../../runtime/problem.ts";
 import { bundled, pageOf } from "./page.ts";
 

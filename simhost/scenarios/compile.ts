@@ -1,7 +1,7 @@
 /** Validates a scenario definition and turns it into a scenario that the simulator runs. */
 import { WORKLOAD } from "../../scenarios/common.ts";
-import type { BuiltInWorkload, ScenarioDefinition } from "../../sim/custom/definition.ts";
-import { type Program, ProgramDriver } from "../../sim/custom/driver.ts";
+import type { BuiltInWorkload, ScenarioDefinition } from "../../sim/frontends/custom/definition.ts";
+import { type Program, ProgramDriver } from "../../sim/frontends/custom/driver.ts";
 import {
   type Fields,
   isObject,
@@ -11,13 +11,13 @@ import {
   readInteger,
   readObject,
   readString,
-} from "../../sim/custom/fields.ts";
-import { readFaults } from "../../sim/custom/read-faults.ts";
-import type { Scenario } from "../../sim/scenario.ts";
+} from "../../sim/frontends/custom/fields.ts";
+import { readFaults } from "../../sim/frontends/custom/read-faults.ts";
+import type { Scenario } from "../../sim/runs/scenario.ts";
 import { Guard } from "../simulation/guard.ts";
 import type { Plugins } from "../../sim/kernel/machines/plugins.ts";
 import { validatePlugin } from "../../runtime/plugins/validate.ts";
-import { USER_KNOBS } from "../../sim/knobs.ts";
+import { USER_KNOBS } from "../../sim/runs/knobs.ts";
 import { NO_WORKLOAD, type Workload } from "../../sim/workloads/spec.ts";
 
 export const MAX_STORES = 9;

@@ -3,7 +3,7 @@
  * `bank --stores 5 --duration 2s`. It is the scenario's name in jobs, schedules and campaign
  * journals, so that workers, replays and printed commands all select the same scenario.
  */
-import { shellWord } from "../../sim/cli/shell.ts";
+import { shellWord } from "../../sim/frontends/cli/shell.ts";
 
 export interface Overrides {
   readonly stores?: number | undefined;

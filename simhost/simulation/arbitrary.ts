@@ -3,8 +3,8 @@
  * need fast-check.
  */
 import fc from "fast-check";
-import { FAULT_NAMES, type FaultName } from "../../sim/simulation/faults.ts";
-import type { SimulationOptions } from "../../sim/simulation/options.ts";
+import { FAULT_NAMES, type FaultName } from "../../sim/frontends/simulation/faults.ts";
+import type { SimulationOptions } from "../../sim/frontends/simulation/options.ts";
 import { SimulationError } from "./index.ts";
 import { warnUnknownOptions } from "./unknown-options.ts";
 

@@ -9,7 +9,7 @@ import {
   type ConnectedProcess,
   CONNECTION,
   type SimulatedProcess,
-} from "../../sim/simulation/process.ts";
+} from "../../sim/frontends/simulation/process.ts";
 import type { Asked } from "./ambience.ts";
 import { databaseKeys } from "./database-keys.ts";
 

@@ -7,8 +7,8 @@ import { type Asked, type Callable, type Matter, trapAmbience } from "./ambience
 import { type Caller, findCaller } from "./callers.ts";
 import { inside } from "./context.ts";
 import { type Steps, Turns } from "./outside.ts";
-import type { SimulatedProcess } from "../../sim/simulation/process.ts";
-import type { Simulation, Watch } from "../../sim/simulation/simulation.ts";
+import type { SimulatedProcess } from "../../sim/frontends/simulation/process.ts";
+import type { Simulation, Watch } from "../../sim/frontends/simulation/simulation.ts";
 import { simulated } from "./virtual.ts";
 
 /** Whether real clocks, timers and randomness throw or are simulated. */

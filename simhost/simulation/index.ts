@@ -1,30 +1,30 @@
 /**
  * `rutile/sim`: a user's own code against a simulated cluster. See docs/simulate/testing.md.
  */
-import { tellSchedule } from "../../sim/cli/schedules.ts";
-import { laidDown } from "../../sim/decisions/laid-down.ts";
-import type { Schedule } from "../../sim/decisions/schedule.ts";
-import { type DecisionLog, createDecisionLog } from "../../sim/decisions/decision-log.ts";
-import { recorderOf } from "../../sim/timeline/recorder.ts";
+import { tellSchedule } from "../../sim/frontends/cli/schedules.ts";
+import { laidDown } from "../../sim/base/decisions/laid-down.ts";
+import type { Schedule } from "../../sim/base/decisions/schedule.ts";
+import { type DecisionLog, createDecisionLog } from "../../sim/base/decisions/decision-log.ts";
+import { recorderOf } from "../../sim/runs/timeline/recorder.ts";
 import {
   completed,
   DEFAULTS,
   problemOf,
   type SimulationOptions as Options,
-} from "../../sim/simulation/options.ts";
+} from "../../sim/frontends/simulation/options.ts";
 import {
   type End,
   runSimulation,
   type Simulation,
   type SimulationRun,
   storyOf,
-} from "../../sim/simulation/simulation.ts";
-import { withoutMiddleCommits } from "../../sim/simulation/story.ts";
-import { smallest } from "../../sim/simulation/shrinking.ts";
+} from "../../sim/frontends/simulation/simulation.ts";
+import { withoutMiddleCommits } from "../../sim/frontends/simulation/story.ts";
+import { smallest } from "../../sim/frontends/simulation/shrinking.ts";
 import { writePicture } from "../pages/picture.ts";
 import { type Ambient, Guard } from "./guard.ts";
 import { warnUnknownOptions } from "./unknown-options.ts";
-import { displayName } from "../../sim/labels.ts";
+import { displayName } from "../../sim/base/labels.ts";
 import type { CoprocessorPlugin } from "../../engine/plugin/types.ts";
 import { observer } from "../../runtime/client/tracing.ts";
 import { validatePlugin } from "../../runtime/plugins/validate.ts";
@@ -38,16 +38,16 @@ export type {
   FaultTarget,
   ScenarioContext,
   ScenarioDefinition,
-} from "../../sim/custom/definition.ts";
+} from "../../sim/frontends/custom/definition.ts";
 export { NondeterminismError } from "./guard.ts";
 export { ClientError } from "../../engine/client/errors.ts";
 export { codecs, subspace } from "../../runtime/client/typed/index.ts";
-export { FAULT_NAMES, type FaultName } from "../../sim/simulation/faults.ts";
-export type { Schedule } from "../../sim/decisions/schedule.ts";
-export type { Held, History } from "../../sim/simulation/history.ts";
-export type { SimulatedProcess } from "../../sim/simulation/process.ts";
-export type { Simulation, StartProcess } from "../../sim/simulation/simulation.ts";
-export type { ProcessOptions, RunningProcess } from "../../sim/simulation/supervisor.ts";
+export { FAULT_NAMES, type FaultName } from "../../sim/frontends/simulation/faults.ts";
+export type { Schedule } from "../../sim/base/decisions/schedule.ts";
+export type { Held, History } from "../../sim/frontends/simulation/history.ts";
+export type { SimulatedProcess } from "../../sim/frontends/simulation/process.ts";
+export type { Simulation, StartProcess } from "../../sim/frontends/simulation/simulation.ts";
+export type { ProcessOptions, RunningProcess } from "../../sim/frontends/simulation/supervisor.ts";
 
 export interface SimulationOptions extends Options {
   /** Runs in the first process before faults start, to load initial data. */

@@ -1,5 +1,5 @@
 /** Virtual clocks, timers and randomness with Node's API, for libraries that call them directly. */
-import type { SimulatedProcess } from "../../sim/simulation/process.ts";
+import type { SimulatedProcess } from "../../sim/frontends/simulation/process.ts";
 import type { Callable } from "./ambience.ts";
 
 /** The virtual replacement of an intercepted call, if any. */

@@ -9,7 +9,7 @@ import { calm } from "../../scenarios/calm.ts";
 import { build } from "../../sim/build.ts";
 import { startLater } from "../../sim/kernel/machines/process.ts";
 import type { World } from "../../sim/kernel/world.ts";
-import type { Scenario } from "../../sim/scenario.ts";
+import type { Scenario } from "../../sim/runs/scenario.ts";
 import { asyncClient } from "../../sim/workloads/async-client.ts";
 import { libraryOf } from "../../sim/workloads/library.ts";
 import { runUntil } from "../../sim/kernel/loop.ts";

@@ -18,7 +18,7 @@ import {
 import type { Compare, RequestOp, TxnRequest } from "../../engine/protocol/gen/etcdserverpb.ts";
 import type { Event } from "../../engine/protocol/gen/mvccpb.ts";
 import { createGrpcClient, type GrpcClient } from "../../runtime/grpc/client.ts";
-import { below, pick, type Random, randomOf } from "../../sim/random.ts";
+import { below, pick, type Random, randomOf } from "../../sim/base/random.ts";
 import { skip, suite } from "../harness.ts";
 import { freePort } from "../../bench/cluster/ports.ts";
 import { withNodes } from "../../bench/cluster/nodes.ts";

@@ -6,7 +6,7 @@ import { composeTimestamp, physicalOf, Timestamp } from "../../engine/base/times
 import { encodeKey, versionKey } from "../../engine/mvcc/keys.ts";
 import * as kv from "../../engine/protocol/gen/kvrpcpb.ts";
 import { step } from "../../engine/store/index.ts";
-import { below, pick, type Random } from "../../sim/random.ts";
+import { below, pick, type Random } from "../../sim/base/random.ts";
 import { decodeResult, limit, rowsOf, tableScan } from "../../sim/workloads/table/plans.ts";
 import { drawQuery } from "../../sim/workloads/table/queries.ts";
 import { rangesAfter } from "../../sim/workloads/table/run-query.ts";

@@ -1,5 +1,5 @@
 import * as assert from "uvu/assert";
-import { randomOf } from "../../sim/random.ts";
+import { randomOf } from "../../sim/base/random.ts";
 import { COLUMNS } from "../../sim/workloads/typed-table/domains.ts";
 import { evaluate } from "../../sim/workloads/typed-table/evaluation.ts";
 import { project } from "../../sim/workloads/typed-table/executors.ts";

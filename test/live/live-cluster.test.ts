@@ -1,11 +1,11 @@
 import { setImmediate as drain } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import type { Key } from "../../engine/base/bytes.ts";
-import type { UserAction } from "../../sim/live/user-action.ts";
+import type { UserAction } from "../../sim/frontends/live/user-action.ts";
 import { readClock } from "../../sim/clock/clock.ts";
-import { cutOut } from "../../sim/timeline/cut.ts";
-import { develop } from "../../sim/timeline/assemble.ts";
-import { FIRST_PLAN, type Play, playUntil } from "../../sim/live/play.ts";
+import { cutOut } from "../../sim/runs/timeline/cut.ts";
+import { develop } from "../../sim/runs/timeline/assemble.ts";
+import { FIRST_PLAN, type Play, playUntil } from "../../sim/frontends/live/play.ts";
 import {
   act,
   follow,
@@ -13,9 +13,9 @@ import {
   type LiveCluster,
   liveClusterOf,
   playOf,
-} from "../../sim/live/live-cluster.ts";
+} from "../../sim/frontends/live/live-cluster.ts";
 import { isCut } from "../../sim/network/network.ts";
-import { traceText } from "../../sim/trace/trace.ts";
+import { traceText } from "../../sim/base/trace/trace.ts";
 import { type Record, historyOf } from "../../sim/checkers/history.ts";
 import { suite } from "../harness.ts";
 import { replicasOf } from "../../sim/cluster/replicas.ts";

@@ -1,8 +1,8 @@
 import fc from "fast-check";
 import * as assert from "uvu/assert";
-import { type UserAction, describeUserAction } from "../../sim/live/user-action.ts";
-import { faultsAfter, activeFaultsAt } from "../../sim/live/active-faults.ts";
-import { type Action, FIRST_PLAN, readPlay, writePlay } from "../../sim/live/play.ts";
+import { type UserAction, describeUserAction } from "../../sim/frontends/live/user-action.ts";
+import { faultsAfter, activeFaultsAt } from "../../sim/frontends/live/active-faults.ts";
+import { type Action, FIRST_PLAN, readPlay, writePlay } from "../../sim/frontends/live/play.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("plays");

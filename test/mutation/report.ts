@@ -1,5 +1,5 @@
 /** What `npm run mutate` prints. */
-import { displayName } from "../../sim/labels.ts";
+import { displayName } from "../../sim/base/labels.ts";
 import { AREAS, type Site } from "./sites.ts";
 import { type Outcome, OUTCOMES, type Result } from "./trial.ts";
 

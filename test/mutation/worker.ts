@@ -30,7 +30,7 @@ async function serve({ probe, sources, isGuard }: Setup): Promise<void> {
   });
   register("./loader.js", import.meta.url, { data: sources });
   const { SCENARIOS } = await import("../../scenarios/index.ts");
-  const { byName } = await import("../../sim/scenario.ts");
+  const { byName } = await import("../../sim/runs/scenario.ts");
   const { runSeed } = await import("../../sim/run.ts");
 
   const measure = async ({ scenario, seed, mutant }: Task): Promise<Measurement> => {

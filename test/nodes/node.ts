@@ -1,7 +1,7 @@
 /** The smoke seeds under a version of Node, each time in a fresh process. */
 import { execFileSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
-import type { Recording } from "../../sim/trace/trace.ts";
+import type { Recording } from "../../sim/base/trace/trace.ts";
 import { testFlags } from "../flags.ts";
 import type { Place } from "./place.ts";
 

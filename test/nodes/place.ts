@@ -1,6 +1,6 @@
 /** Where the smoke seeds are run, and what differs between two places. */
-import { divergenceText } from "../../sim/batch/determinism.ts";
-import type { Recording } from "../../sim/trace/trace.ts";
+import { divergenceText } from "../../sim/frontends/batch/determinism.ts";
+import type { Recording } from "../../sim/base/trace/trace.ts";
 import type { Smoke } from "../sim/smoke.ts";
 
 export interface Place {

@@ -1,6 +1,6 @@
 /** Processes whose engine has planted bugs. Bugs that have a switch share them. */
 import { join } from "node:path";
-import type { ScheduleFile } from "../../sim/schedule-file.ts";
+import type { ScheduleFile } from "../../sim/runs/schedule-file.ts";
 import { testFlags } from "../flags.ts";
 import type { PlantedBug } from "./bug.ts";
 import { type Helper, startHelper } from "./child.ts";

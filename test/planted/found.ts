@@ -126,7 +126,7 @@ export const FOUND_BUGS: readonly PlantedBug[] = [
     "false alarm: a region is lost before PD has heard of it",
     "lost-quorums",
     {
-      file: "sim/exemptions/exemption.ts",
+      file: "sim/liveness/exemptions/exemption.ts",
       find: " ?? unreportedAt(world, of.start);",
       replace: ";",
     },

@@ -8,8 +8,8 @@ import { setImmediate as drain } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { SCENARIOS } from "../../scenarios/index.ts";
 import { DEFAULT_OPTIONS } from "../../sim/build.ts";
-import { byName, type Scenario } from "../../sim/scenario.ts";
-import { wholeRun } from "../../sim/decisions/schedule.ts";
+import { byName, type Scenario } from "../../sim/runs/scenario.ts";
+import { wholeRun } from "../../sim/base/decisions/schedule.ts";
 import { runSeed } from "../../sim/run.ts";
 import { answer } from "./child.ts";
 

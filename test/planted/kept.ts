@@ -1,8 +1,8 @@
 /** The schedule that is kept of each planted bug, in `scenarios/regressions`. */
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { wholeRun } from "../../sim/decisions/schedule.ts";
-import { encodeSchedule, type ScheduleFile } from "../../sim/schedule-file.ts";
+import { wholeRun } from "../../sim/base/decisions/schedule.ts";
+import { encodeSchedule, type ScheduleFile } from "../../sim/runs/schedule-file.ts";
 import { play, scheduleIn } from "../sim/playing.ts";
 import type { PlantedBug } from "./bug.ts";
 import type { Player } from "./engines.ts";

@@ -1,8 +1,8 @@
 /** The tables of the documentation that are made of the record. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { displayName } from "../../sim/labels.ts";
-import { sizeOf } from "../../sim/shrink/shrink.ts";
+import { displayName } from "../../sim/base/labels.ts";
+import { sizeOf } from "../../sim/frontends/shrink/shrink.ts";
 import { BUDGETS, type PlantedBug } from "./bug.ts";
 import { BUGS } from "./bugs.ts";
 import { keptOf } from "./kept.ts";

@@ -40,7 +40,7 @@ export const PLACEMENT_BUGS: readonly PlantedBug[] = [
       },
       {
         file: "engine/placement/leader.ts",
-        find: "turn.draft.leadership = makeReady(leadership, catalog, agreedNow(turn.draft, turn.now), windowMs);",
+        find: "turn.draft.leadership = makeReady(\n      leadership,\n      catalog,\n      agreedNow(turn.draft, turn.now),\n      windowMs,\n    );",
         replace:
           "{\n    const won = makeReady(leadership, catalog, agreedNow(turn.draft, turn.now), windowMs);\n    turn.draft.leadership = withOracle(won, turn.draft.oracle ?? won.oracle);\n  }",
       },
@@ -82,7 +82,7 @@ export const PLACEMENT_BUGS: readonly PlantedBug[] = [
     tier: 2,
     edits: [
       {
-        file: "engine/placement/state.ts",
+        file: "engine/placement/open.ts",
         find: "const isAlone = config.members.length === 1;",
         replace: "const isAlone = config.members.length > 0;",
       },

@@ -5,7 +5,7 @@
  * where it was.
  */
 import { execFileSync } from "node:child_process";
-import { durationText } from "../../sim/campaign/duration.ts";
+import { durationText } from "../../sim/frontends/campaign/duration.ts";
 import { BUDGETS, type PlantedBug } from "./bug.ts";
 import { inTurns } from "./child.ts";
 import type { Hunted } from "./hunt.ts";

@@ -3,7 +3,7 @@
  * cheapest source first: the schedule itself and its variations, which need no shrinking; then the
  * seeds that caught the bug before; then new seeds.
  */
-import type { ScheduleFile } from "../../sim/schedule-file.ts";
+import type { ScheduleFile } from "../../sim/runs/schedule-file.ts";
 import { BUDGETS, type PlantedBug } from "./bug.ts";
 import type { Player } from "./engines.ts";
 import { keep, keptOf, wholeRunOf } from "./kept.ts";

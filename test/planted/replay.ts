@@ -1,19 +1,19 @@
 /** Runs in the engine that has the bug: plays a schedule, or shrinks the failure of one. */
 import { setImmediate as drain } from "node:timers/promises";
 import { SCENARIOS } from "../../scenarios/index.ts";
-import { lostJob, summaryOf } from "../../sim/batch/summary.ts";
-import type { Workers } from "../../sim/batch/workers.ts";
+import { lostJob, summaryOf } from "../../sim/frontends/batch/summary.ts";
+import type { Workers } from "../../sim/frontends/batch/workers.ts";
 import { DEFAULT_OPTIONS, type Options } from "../../sim/build.ts";
 import { INTERNAL_CHECKS } from "../../sim/checkers/internal-checks.ts";
-import { createDecisionLog, type DecisionLog } from "../../sim/decisions/decision-log.ts";
-import { laidDown } from "../../sim/decisions/laid-down.ts";
-import type { Schedule } from "../../sim/decisions/schedule.ts";
+import { createDecisionLog, type DecisionLog } from "../../sim/base/decisions/decision-log.ts";
+import { laidDown } from "../../sim/base/decisions/laid-down.ts";
+import type { Schedule } from "../../sim/base/decisions/schedule.ts";
 import { type RunResult, runSeed } from "../../sim/run.ts";
-import { byName } from "../../sim/scenario.ts";
-import type { ScheduleFile } from "../../sim/schedule-file.ts";
-import { shrink } from "../../sim/shrink/shrink.ts";
-import { signatureOf } from "../../sim/shrink/signature.ts";
-import { Trials } from "../../sim/shrink/trials.ts";
+import { byName } from "../../sim/runs/scenario.ts";
+import type { ScheduleFile } from "../../sim/runs/schedule-file.ts";
+import { shrink } from "../../sim/frontends/shrink/shrink.ts";
+import { signatureOf } from "../../sim/frontends/shrink/signature.ts";
+import { Trials } from "../../sim/frontends/shrink/trials.ts";
 import { answer } from "./child.ts";
 
 export interface Replay {

@@ -1,5 +1,5 @@
 /** Variations of a kept schedule, among which one may show its bug on a changed engine. */
-import type { ScheduleFile } from "../../sim/schedule-file.ts";
+import type { ScheduleFile } from "../../sim/runs/schedule-file.ts";
 
 /**
  * The schedule itself, then without end: all its times moved by 1 ms or more, another seed, and

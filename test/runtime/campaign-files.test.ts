@@ -73,7 +73,10 @@ test("a build is named by all code that a run needs, and by nothing else", () =>
     const write = (name: string, text: string): void => writeFileSync(join(directory, name), text);
     for (const folder of ["sim", "scenarios", "engine"]) mkdirSync(join(directory, folder));
     write("scenarios/index.js", "export const SCENARIOS = [];\n");
-    write("sim/cli.js", 'import {\n  step,\n} from "../engine/raft.js";\nimport "immer";\n');
+    write(
+      "sim/frontends/cli.js",
+      'import {\n  step,\n} from "../engine/raft.js";\nimport "immer";\n',
+    );
     write("engine/raft.js", "export const step = 1;\n");
     const name = buildName(directory);
     assert.match(name, /^[0-9a-f]{16}$/);

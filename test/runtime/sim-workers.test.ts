@@ -4,9 +4,9 @@ import * as assert from "uvu/assert";
 import { CAMPAIGNS } from "../../simhost/campaign/files.ts";
 import { Watchdog } from "../../simhost/cli/watchdog.ts";
 import { PATIENT, startWorkers, WORKER } from "../../simhost/cli/workers.ts";
-import type { Job, Summary } from "../../sim/cli.ts";
-import { run } from "../../sim/batch/determinism.ts";
-import { signatureOf } from "../../sim/shrink/signature.ts";
+import type { Job, Summary } from "../../sim/frontends/cli.ts";
+import { run } from "../../sim/frontends/batch/determinism.ts";
+import { signatureOf } from "../../sim/frontends/shrink/signature.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("workers of the simulator");

@@ -2,10 +2,10 @@ import { setImmediate as drain } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import { calm } from "../../scenarios/calm.ts";
 import { SCENARIOS } from "../../scenarios/index.ts";
-import { type Host, type Job, lostJob, runJob, type Summary } from "../../sim/cli.ts";
-import { tellViolation } from "../../sim/cli/story.ts";
-import { formatTable } from "../../sim/batch/table.ts";
-import { wholeRun } from "../../sim/decisions/schedule.ts";
+import { type Host, type Job, lostJob, runJob, type Summary } from "../../sim/frontends/cli.ts";
+import { tellViolation } from "../../sim/frontends/cli/story.ts";
+import { formatTable } from "../../sim/frontends/batch/table.ts";
+import { wholeRun } from "../../sim/base/decisions/schedule.ts";
 import { suite } from "../harness.ts";
 import { type Said, said } from "./command-line.ts";
 

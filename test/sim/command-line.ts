@@ -1,7 +1,7 @@
 /** The simulator's command line on a host that is kept in memory. */
 import { setImmediate as drain } from "node:timers/promises";
 import { SCENARIOS } from "../../scenarios/index.ts";
-import { type Host, type Job, lostJob, type Summary } from "../../sim/cli.ts";
+import { type Host, type Job, lostJob, type Summary } from "../../sim/frontends/cli.ts";
 import { main } from "../../simhost/cli/commands.ts";
 import { NO_CAMPAIGNS } from "./campaign/machine.ts";
 

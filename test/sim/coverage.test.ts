@@ -1,15 +1,15 @@
 import { setImmediate as drain } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import { SCENARIOS } from "../../scenarios/index.ts";
-import { byName } from "../../sim/scenario.ts";
-import { coverageText } from "../../sim/batch/coverage.ts";
+import { byName } from "../../sim/runs/scenario.ts";
+import { coverageText } from "../../sim/frontends/batch/coverage.ts";
 import { runSeed } from "../../sim/run.ts";
 import {
   addCoverage,
   type CoveragePoint,
   type CoverageCounts,
   neverReached,
-} from "../../sim/coverage-points.ts";
+} from "../../sim/cluster/coverage-points.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("sim/search/marks");

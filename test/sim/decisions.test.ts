@@ -1,13 +1,13 @@
 /** That each decision draws by itself: leaving some out moves none of the others. */
 import fc from "fast-check";
 import * as assert from "uvu/assert";
-import { decisionsOf, drawsOf, seededDraws } from "../../sim/decisions/decisions.ts";
-import { drawnNames, WHOLE } from "../../sim/decisions/schedule.ts";
+import { decisionsOf, drawsOf, seededDraws } from "../../sim/base/decisions/decisions.ts";
+import { drawnNames, WHOLE } from "../../sim/base/decisions/schedule.ts";
 import { diskRandomnessOf, onBeginning, onEnding } from "../../sim/disk/randomness.ts";
 import { lanesOf, messageType } from "../../sim/network/lanes.ts";
 import { networkOf, transmit } from "../../sim/network/network.ts";
-import { NETWORKS } from "../../sim/knobs.ts";
-import { MEDIAN } from "../../sim/random.ts";
+import { NETWORKS } from "../../sim/runs/knobs.ts";
+import { MEDIAN } from "../../sim/base/random.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("sim/decisions");

@@ -4,10 +4,10 @@ import * as assert from "uvu/assert";
 import { calm } from "../../scenarios/calm.ts";
 import { SCENARIOS } from "../../scenarios/index.ts";
 import { build } from "../../sim/build.ts";
-import { decodeSchedule, encodeSchedule } from "../../sim/schedule-file.ts";
-import { decisionsOf, drawsOf } from "../../sim/decisions/decisions.ts";
-import { laidDown } from "../../sim/decisions/laid-down.ts";
-import { createDecisionLog } from "../../sim/decisions/decision-log.ts";
+import { decodeSchedule, encodeSchedule } from "../../sim/runs/schedule-file.ts";
+import { decisionsOf, drawsOf } from "../../sim/base/decisions/decisions.ts";
+import { laidDown } from "../../sim/base/decisions/laid-down.ts";
+import { createDecisionLog } from "../../sim/base/decisions/decision-log.ts";
 import { drawFlapping, drawSwizzle } from "../../sim/faults/flapping.ts";
 import {
   injectFault,
@@ -19,7 +19,7 @@ import { startLater } from "../../sim/kernel/machines/process.ts";
 import type { StoreMachine, World } from "../../sim/kernel/world.ts";
 import { isCut } from "../../sim/network/network.ts";
 import { drawCut, type Shape } from "../../sim/network/topology.ts";
-import type { Scenario } from "../../sim/scenario.ts";
+import type { Scenario } from "../../sim/runs/scenario.ts";
 import { suite } from "../harness.ts";
 import { QUICK } from "./running.ts";
 import { runUntil } from "../../sim/kernel/loop.ts";

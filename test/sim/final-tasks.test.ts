@@ -2,11 +2,11 @@ import { setImmediate as drain } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import { backups } from "../../scenarios/backups.ts";
 import { build, DEFAULT_OPTIONS } from "../../sim/build.ts";
-import type { CoveragePoint } from "../../sim/coverage-points.ts";
-import { WHOLE } from "../../sim/decisions/schedule.ts";
+import type { CoveragePoint } from "../../sim/cluster/coverage-points.ts";
+import { WHOLE } from "../../sim/base/decisions/schedule.ts";
 import { finalTasks, runFinalTasks } from "../../sim/liveness/final-tasks.ts";
 import { runSeed } from "../../sim/run.ts";
-import type { Scenario } from "../../sim/scenario.ts";
+import type { Scenario } from "../../sim/runs/scenario.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("sim/final tasks");

@@ -17,7 +17,7 @@ import type { StoreState } from "../../engine/store/state.ts";
 import { INTERNAL_CHECKS, type InternalCheck } from "../../sim/checkers/internal-checks.ts";
 import { observePlacement, observeStore } from "../../sim/checkers/published/observe.ts";
 import { awaitRelease } from "../../sim/liveness/leaks.ts";
-import { MEDIAN } from "../../sim/random.ts";
+import { MEDIAN } from "../../sim/base/random.ts";
 import { suite } from "../harness.ts";
 import { running, THREE, violation } from "./running.ts";
 import { replicasOf } from "../../sim/cluster/replicas.ts";

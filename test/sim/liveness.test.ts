@@ -6,13 +6,13 @@ import type { LogIndex, PeerId, RegionId, StoreId, Term } from "../../engine/bas
 import { inForce } from "../../engine/raft/configuration.ts";
 import { type Replica, withReplica } from "../../engine/region/replica.ts";
 import { build } from "../../sim/build.ts";
-import { decisionsOf } from "../../sim/decisions/decisions.ts";
-import { laidDown } from "../../sim/decisions/laid-down.ts";
-import { createDecisionLog } from "../../sim/decisions/decision-log.ts";
+import { decisionsOf } from "../../sim/base/decisions/decisions.ts";
+import { laidDown } from "../../sim/base/decisions/laid-down.ts";
+import { createDecisionLog } from "../../sim/base/decisions/decision-log.ts";
 import { drawLeftOut, keepsQuorums } from "../../sim/liveness/core.ts";
 import { awaitBalance } from "../../sim/liveness/balance.ts";
 import { awaitRelease, awaitSpaceBound } from "../../sim/liveness/leaks.ts";
-import type { Scenario } from "../../sim/scenario.ts";
+import type { Scenario } from "../../sim/runs/scenario.ts";
 import { freeze } from "../../sim/liveness/freeze.ts";
 import { calmPutUs, PROBE_PUTS, slowness } from "../../sim/liveness/pace.ts";
 import { drawLatecomer } from "../../sim/liveness/latecomer.ts";

@@ -1,15 +1,15 @@
 import * as assert from "uvu/assert";
-import { decisionsOf } from "../../sim/decisions/decisions.ts";
-import type { Latency } from "../../sim/latency.ts";
+import { decisionsOf } from "../../sim/base/decisions/decisions.ts";
+import type { Latency } from "../../sim/base/latency.ts";
 import type { Link } from "../../sim/network/topology.ts";
-import { draw } from "../../sim/latency.ts";
+import { draw } from "../../sim/base/latency.ts";
 import { CALM, clog, cut, healNetwork, isCut, mend, networkOf } from "../../sim/network/network.ts";
 import { transmit } from "../../sim/network/network.ts";
 import { lanesOf, messageType } from "../../sim/network/lanes.ts";
 import { SHAPES, drawCut, drawLinks } from "../../sim/network/topology.ts";
-import { randomOf } from "../../sim/random.ts";
+import { randomOf } from "../../sim/base/random.ts";
 import { suite } from "../harness.ts";
-import type { NetworkProfile } from "../../sim/decisions/schedule.ts";
+import type { NetworkProfile } from "../../sim/base/decisions/schedule.ts";
 import type { Hold, Packet, Network } from "../../sim/network/state.ts";
 
 const test = suite("sim/network");

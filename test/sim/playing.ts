@@ -3,9 +3,9 @@ import { setImmediate as drain } from "node:timers/promises";
 import { SCENARIOS } from "../../scenarios/index.ts";
 import { DEFAULT_OPTIONS } from "../../sim/build.ts";
 import type { CheckName } from "../../sim/checkers/verdict.ts";
-import { decodeSchedule, type ScheduleFile } from "../../sim/schedule-file.ts";
+import { decodeSchedule, type ScheduleFile } from "../../sim/runs/schedule-file.ts";
 import { runSeed } from "../../sim/run.ts";
-import { byName } from "../../sim/scenario.ts";
+import { byName } from "../../sim/runs/scenario.ts";
 import type { Violation } from "../../sim/kernel/violation.ts";
 
 /** Decodes a schedule file. Throws if it is invalid or if loading would drop a fault. */

@@ -7,10 +7,10 @@ import { DEFAULT_STORE } from "../../engine/store/defaults.ts";
 import { storeSettings } from "../../runtime/config/store.ts";
 import { SCENARIOS } from "../../scenarios/index.ts";
 import { build, DEFAULT_OPTIONS } from "../../sim/build.ts";
-import { changeableValues } from "../../sim/changeable-settings.ts";
-import { placementConfig, storeConfig } from "../../sim/configs.ts";
-import { type Schedule, WHOLE } from "../../sim/decisions/schedule.ts";
-import { byName, type Scenario } from "../../sim/scenario.ts";
+import { changeableValues } from "../../sim/cluster/changeable-settings.ts";
+import { placementConfig, storeConfig } from "../../sim/cluster/configs.ts";
+import { type Schedule, WHOLE } from "../../sim/base/decisions/schedule.ts";
+import { byName, type Scenario } from "../../sim/runs/scenario.ts";
 import { suite } from "../harness.ts";
 import { type Rule, RULES } from "./config-rules.ts";
 

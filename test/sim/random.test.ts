@@ -1,6 +1,6 @@
 import * as assert from "uvu/assert";
-import { below, chance, pickWeighted, sample } from "../../sim/random.ts";
-import { type QuickRandom, quickRandom, randomOf } from "../../sim/random.ts";
+import { below, chance, pickWeighted, sample } from "../../sim/base/random.ts";
+import { type QuickRandom, quickRandom, randomOf } from "../../sim/base/random.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("sim/random");

@@ -4,11 +4,11 @@ import { swarm } from "../../scenarios/swarm.ts";
 import { transitions } from "../../scenarios/transitions.ts";
 import { build, DEFAULT_OPTIONS } from "../../sim/build.ts";
 import { WINDOWS } from "../../sim/cluster/windows.ts";
-import { type Schedule, WHOLE } from "../../sim/decisions/schedule.ts";
+import { type Schedule, WHOLE } from "../../sim/base/decisions/schedule.ts";
 import type { HeldWindow } from "../../sim/faults/held-windows.ts";
 import { runSeed } from "../../sim/run.ts";
-import { missedWindows } from "../../sim/search/window-coverage.ts";
-import { DEFAULTS, scenarioOf } from "../../sim/simulation/options.ts";
+import { missedWindows } from "../../sim/checkers/search/window-coverage.ts";
+import { DEFAULTS, scenarioOf } from "../../sim/frontends/simulation/options.ts";
 import { DEFAULT_STORE } from "../../engine/store/defaults.ts";
 import { suite } from "../harness.ts";
 

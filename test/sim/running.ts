@@ -3,11 +3,11 @@ import { setImmediate as drain } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import { calm } from "../../scenarios/calm.ts";
 import { build, DEFAULT_OPTIONS, type Options } from "../../sim/build.ts";
-import { WHOLE } from "../../sim/decisions/schedule.ts";
+import { WHOLE } from "../../sim/base/decisions/schedule.ts";
 import { wipe } from "../../sim/faults/wipes.ts";
 import { startLater } from "../../sim/kernel/machines/process.ts";
 import type { Machine, World } from "../../sim/kernel/world.ts";
-import type { Scenario } from "../../sim/scenario.ts";
+import type { Scenario } from "../../sim/runs/scenario.ts";
 import { runUntil } from "../../sim/kernel/loop.ts";
 import type { LeftOut, PermanentFault } from "../../sim/cluster/left-out.ts";
 

@@ -1,13 +1,13 @@
 /** That shrinking finds what is needed, whatever the workers do. */
 import fc from "fast-check";
 import * as assert from "uvu/assert";
-import { type Job, lostJob, type Summary, type Workers } from "../../sim/cli.ts";
-import { type Schedule, WHOLE } from "../../sim/decisions/schedule.ts";
-import { createDecisionLog } from "../../sim/decisions/decision-log.ts";
-import { needed } from "../../sim/shrink/ddmin.ts";
-import { shrink, sizeOf } from "../../sim/shrink/shrink.ts";
-import { signatureOf } from "../../sim/shrink/signature.ts";
-import { type Subject, Trials } from "../../sim/shrink/trials.ts";
+import { type Job, lostJob, type Summary, type Workers } from "../../sim/frontends/cli.ts";
+import { type Schedule, WHOLE } from "../../sim/base/decisions/schedule.ts";
+import { createDecisionLog } from "../../sim/base/decisions/decision-log.ts";
+import { needed } from "../../sim/frontends/shrink/ddmin.ts";
+import { shrink, sizeOf } from "../../sim/frontends/shrink/shrink.ts";
+import { signatureOf } from "../../sim/frontends/shrink/signature.ts";
+import { type Subject, Trials } from "../../sim/frontends/shrink/trials.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("sim/shrink");

@@ -2,10 +2,10 @@
 import { setImmediate as drain } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import { calm } from "../../scenarios/calm.ts";
-import { type Host, runJob, runShrink } from "../../sim/cli.ts";
-import { decodeSchedule, type ScheduleFile } from "../../sim/schedule-file.ts";
-import type { Scenario } from "../../sim/scenario.ts";
-import { sizeOf } from "../../sim/shrink/shrink.ts";
+import { type Host, runJob, runShrink } from "../../sim/frontends/cli.ts";
+import { decodeSchedule, type ScheduleFile } from "../../sim/runs/schedule-file.ts";
+import type { Scenario } from "../../sim/runs/scenario.ts";
+import { sizeOf } from "../../sim/frontends/shrink/shrink.ts";
 import { suite } from "../harness.ts";
 import { NO_CAMPAIGNS } from "./campaign/machine.ts";
 

@@ -3,7 +3,7 @@ import { setImmediate } from "node:timers/promises";
 import { SCENARIOS } from "../../scenarios/index.ts";
 import { DEFAULT_OPTIONS } from "../../sim/build.ts";
 import { runSeed, type RunResult } from "../../sim/run.ts";
-import type { Scenario } from "../../sim/scenario.ts";
+import type { Scenario } from "../../sim/runs/scenario.ts";
 
 /** Short enough to run three times in the tests, long enough for splits, crashes and elections. */
 export const SAFETY_MS = 3000;

@@ -2,12 +2,12 @@ import { setImmediate as drain } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import { SCENARIOS } from "../../scenarios/index.ts";
 import { DEFAULT_OPTIONS } from "../../sim/build.ts";
-import { replayCommand } from "../../sim/batch/summary.ts";
-import { decodeSchedule, encodeSchedule } from "../../sim/schedule-file.ts";
-import { WHOLE } from "../../sim/decisions/schedule.ts";
+import { replayCommand } from "../../sim/frontends/batch/summary.ts";
+import { decodeSchedule, encodeSchedule } from "../../sim/runs/schedule-file.ts";
+import { WHOLE } from "../../sim/base/decisions/schedule.ts";
 import { type RunResult, runSeed } from "../../sim/run.ts";
-import { byName } from "../../sim/scenario.ts";
-import { isStrategyName } from "../../sim/search/strategy.ts";
+import { byName } from "../../sim/runs/scenario.ts";
+import { isStrategyName } from "../../sim/checkers/search/strategy.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("sim/search");

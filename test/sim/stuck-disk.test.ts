@@ -2,7 +2,7 @@ import { setImmediate as drain } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import { calm } from "../../scenarios/calm.ts";
 import { DEFAULT_OPTIONS } from "../../sim/build.ts";
-import { type Schedule, WHOLE } from "../../sim/decisions/schedule.ts";
+import { type Schedule, WHOLE } from "../../sim/base/decisions/schedule.ts";
 import { runSeed } from "../../sim/run.ts";
 import { suite } from "../harness.ts";
 

@@ -5,17 +5,17 @@ import { swarmTransactions } from "../../scenarios/swarm.ts";
 import { DEFAULT_OPTIONS } from "../../sim/build.ts";
 import { collectedVersions } from "../../sim/checkers/version-archive.ts";
 import type { StoredVersion } from "../../sim/checkers/versions.ts";
-import { featuresText } from "../../sim/batch/features.ts";
-import { createDecisionLog } from "../../sim/decisions/decision-log.ts";
-import { decisionsOf } from "../../sim/decisions/decisions.ts";
-import { laidDown } from "../../sim/decisions/laid-down.ts";
-import { type Schedule, WHOLE } from "../../sim/decisions/schedule.ts";
+import { featuresText } from "../../sim/frontends/batch/features.ts";
+import { createDecisionLog } from "../../sim/base/decisions/decision-log.ts";
+import { decisionsOf } from "../../sim/base/decisions/decisions.ts";
+import { laidDown } from "../../sim/base/decisions/laid-down.ts";
+import { type Schedule, WHOLE } from "../../sim/base/decisions/schedule.ts";
 import { runSeed } from "../../sim/run.ts";
-import type { Scenario } from "../../sim/scenario.ts";
-import { drawFeatures } from "../../sim/swarm-features.ts";
+import type { Scenario } from "../../sim/runs/scenario.ts";
+import { drawFeatures } from "../../sim/runs/swarm-features.ts";
 import { suite } from "../harness.ts";
 import { placedReplicas } from "../../sim/cluster/replicas.ts";
-import { featureTally } from "../../sim/batch/tally.ts";
+import { featureTally } from "../../sim/frontends/batch/tally.ts";
 
 const test = suite("sim/swarm-features");
 

@@ -3,7 +3,7 @@ import * as assert from "uvu/assert";
 import { type ClientError, connectTxn, type TxnClient } from "rutile/client";
 import { open } from "rutile/embedded";
 import { simulate } from "rutile/sim";
-import { WHOLE } from "../../sim/decisions/schedule.ts";
+import { WHOLE } from "../../sim/base/decisions/schedule.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("simulation/connections");

@@ -66,7 +66,7 @@ const FOLDERS: Readonly<Record<string, readonly string[]>> = {
 };
 
 /** Goes through the fields of plain objects only, whose order is that in which they were set. */
-const TRACE_HASH = "sim/trace/hash.ts";
+const TRACE_HASH = "sim/base/trace/hash.ts";
 
 export const RULES: readonly Rule[] = [
   {

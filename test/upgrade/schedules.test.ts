@@ -6,12 +6,12 @@ import * as assert from "uvu/assert";
 import { LATEST_LEVEL } from "../../engine/base/features.ts";
 import { SCENARIOS } from "../../scenarios/index.ts";
 import { DEFAULT_OPTIONS } from "../../sim/build.ts";
-import { createDecisionLog } from "../../sim/decisions/decision-log.ts";
-import { laidDown } from "../../sim/decisions/laid-down.ts";
-import type { Schedule } from "../../sim/decisions/schedule.ts";
+import { createDecisionLog } from "../../sim/base/decisions/decision-log.ts";
+import { laidDown } from "../../sim/base/decisions/laid-down.ts";
+import type { Schedule } from "../../sim/base/decisions/schedule.ts";
 import { runSeed } from "../../sim/run.ts";
-import { byName } from "../../sim/scenario.ts";
-import type { ScheduleFile } from "../../sim/schedule-file.ts";
+import { byName } from "../../sim/runs/scenario.ts";
+import type { ScheduleFile } from "../../sim/runs/schedule-file.ts";
 import { suite } from "../harness.ts";
 import { scheduleIn } from "../sim/playing.ts";
 

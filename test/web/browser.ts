@@ -6,8 +6,8 @@ import { pathToFileURL } from "node:url";
 import { type Browser, chromium, type Page } from "playwright-core";
 import { writeWeb } from "../../simhost/pages/live.ts";
 import { writePicture } from "../../simhost/pages/picture.ts";
-import { encodeTimeline } from "../../sim/timeline/codec.ts";
-import type { Timeline } from "../../sim/timeline/timeline.ts";
+import { encodeTimeline } from "../../sim/runs/timeline/codec.ts";
+import type { Timeline } from "../../sim/runs/timeline/timeline.ts";
 
 /** Where Debian, Ubuntu and Fedora put it; `CHROMIUM` says another place. */
 const PLACES = [

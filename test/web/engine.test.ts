@@ -6,9 +6,9 @@ import type { Now } from "../../web/live/live.ts";
 import type { WorkerRequest } from "../../web/live/messages.ts";
 import { takeWorkerRequest } from "../../web/live/requests.ts";
 import type { NamedLink } from "../../sim/cluster/targets.ts";
-import { ROLES } from "../../sim/timeline/timeline.ts";
-import type { UserAction } from "../../sim/live/user-action.ts";
-import { FIRST_PLAN } from "../../sim/live/play.ts";
+import { ROLES } from "../../sim/runs/timeline/timeline.ts";
+import type { UserAction } from "../../sim/frontends/live/user-action.ts";
+import { FIRST_PLAN } from "../../sim/frontends/live/play.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("the two ends of the live page");

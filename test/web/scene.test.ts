@@ -4,7 +4,7 @@ import { nextOf, search } from "../../web/picture/find.ts";
 import { bandOf, layoutOf, lineY } from "../../web/picture/lanes.ts";
 import { sceneOf } from "../../web/picture/scene.ts";
 import { show, viewOf } from "../../web/picture/view.ts";
-import type { Timeline } from "../../sim/timeline/timeline.ts";
+import type { Timeline } from "../../sim/runs/timeline/timeline.ts";
 import { suite } from "../harness.ts";
 import { longTimeline, smallTimeline } from "./timelines.ts";
 

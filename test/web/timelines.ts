@@ -1,5 +1,5 @@
 /** Films for tests of the page: one made by hand, in which every place is known, and a long one. */
-import { type Timeline, TIMELINE_VERSION } from "../../sim/timeline/timeline.ts";
+import { type Timeline, TIMELINE_VERSION } from "../../sim/runs/timeline/timeline.ts";
 
 /**
  * Two stores, a member and a client over two seconds. Store 2 leads region 1 in term 7; a message

@@ -1,5 +1,5 @@
 /** The URL fragment: a recording and the viewed time. */
-import { type Play, type ReadPlay, readPlay, writePlay } from "../../sim/live/play.ts";
+import { type Play, type ReadPlay, readPlay, writePlay } from "../../sim/frontends/live/play.ts";
 
 /** Some programs truncate longer URLs, so larger recordings are shared as text. */
 export const MOST_ADDRESS = 60_000;

@@ -1,7 +1,7 @@
 /** The root of the live page: creates and connects its components. */
 import type { NamedLink } from "../../sim/cluster/targets.ts";
-import type { UserAction } from "../../sim/live/user-action.ts";
-import { linkName } from "../../sim/live/active-faults.ts";
+import type { UserAction } from "../../sim/frontends/live/user-action.ts";
+import { linkName } from "../../sim/frontends/live/active-faults.ts";
 import { button, element } from "../picture/element.ts";
 import { helpDialog } from "../picture/keys.ts";
 import { legendOf } from "../picture/legend.ts";

@@ -1,8 +1,8 @@
 /** The dialog for a new cluster: size, network and seed. */
-import { describeLatency } from "../../sim/latency.ts";
+import { describeLatency } from "../../sim/base/latency.ts";
 import { CALM } from "../../sim/network/network.ts";
-import { NETWORKS } from "../../sim/knobs.ts";
-import { type ClusterPlan, FIRST_PLAN, LIMITS, readPlan } from "../../sim/live/play.ts";
+import { NETWORKS } from "../../sim/runs/knobs.ts";
+import { type ClusterPlan, FIRST_PLAN, LIMITS, readPlan } from "../../sim/frontends/live/play.ts";
 import { button, element } from "../picture/element.ts";
 import { WARM_US } from "./engine.ts";
 import type { Live } from "./live.ts";

@@ -1,11 +1,11 @@
 /** The console: writes and reads keys as a client of the cluster. */
-import type { Told } from "../../sim/live/console.ts";
+import type { Told } from "../../sim/frontends/live/console.ts";
 import {
   describeUserAction,
   type Mode,
   type Operation,
   OPERATIONS,
-} from "../../sim/live/user-action.ts";
+} from "../../sim/frontends/live/user-action.ts";
 import { element } from "../picture/element.ts";
 import { clockText, lengthText } from "../picture/scene.ts";
 import type { Live, Now, Part } from "./live.ts";

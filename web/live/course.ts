@@ -1,11 +1,11 @@
 /** The branch that the worker runs: its cluster, speed and visible window. */
-import { cutOut, violationIn } from "../../sim/timeline/cut.ts";
-import { MESSAGE_NAMES, type Window } from "../../sim/timeline/assemble.ts";
-import type { TimelineViolation } from "../../sim/timeline/timeline.ts";
-import { overviewOf } from "../../sim/timeline/overview.ts";
-import { named } from "../../sim/timeline/table.ts";
-import type { UserAction } from "../../sim/live/user-action.ts";
-import type { Play } from "../../sim/live/play.ts";
+import { cutOut, violationIn } from "../../sim/runs/timeline/cut.ts";
+import { MESSAGE_NAMES, type Window } from "../../sim/runs/timeline/assemble.ts";
+import type { TimelineViolation } from "../../sim/runs/timeline/timeline.ts";
+import { overviewOf } from "../../sim/runs/timeline/overview.ts";
+import { named } from "../../sim/runs/timeline/table.ts";
+import type { UserAction } from "../../sim/frontends/live/user-action.ts";
+import type { Play } from "../../sim/frontends/live/play.ts";
 import {
   act,
   follow,
@@ -13,9 +13,9 @@ import {
   type LiveCluster,
   liveClusterOf,
   step,
-} from "../../sim/live/live-cluster.ts";
+} from "../../sim/frontends/live/live-cluster.ts";
 import type { Drain } from "../../sim/kernel/world.ts";
-import { traceText } from "../../sim/trace/trace.ts";
+import { traceText } from "../../sim/base/trace/trace.ts";
 import type { News, Picture, WorkerRequest } from "./messages.ts";
 
 /** Milliseconds of work between checks for requests. */

@@ -1,8 +1,8 @@
 /** The page's proxy for the worker: the recording, the viewed time and the play state. */
-import { activeFaultsAt } from "../../sim/live/active-faults.ts";
-import type { UserAction } from "../../sim/live/user-action.ts";
-import { FIRST_PLAN, type Play, playUntil } from "../../sim/live/play.ts";
-import type { Window } from "../../sim/timeline/assemble.ts";
+import { activeFaultsAt } from "../../sim/frontends/live/active-faults.ts";
+import type { UserAction } from "../../sim/frontends/live/user-action.ts";
+import { FIRST_PLAN, type Play, playUntil } from "../../sim/frontends/live/play.ts";
+import type { Window } from "../../sim/runs/timeline/assemble.ts";
 import type { Live, Now, Kept } from "./live.ts";
 import type { News, Picture, WorkerRequest } from "./messages.ts";
 

@@ -1,6 +1,6 @@
 /** The matrix of directed links, for cutting and healing them. */
 import type { NamedLink } from "../../sim/cluster/targets.ts";
-import { linkName } from "../../sim/live/active-faults.ts";
+import { linkName } from "../../sim/frontends/live/active-faults.ts";
 import { button, element } from "../picture/element.ts";
 import { type Live, type Part, setText } from "./live.ts";
 

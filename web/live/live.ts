@@ -1,9 +1,9 @@
 /** The interface between the live page and its components. */
-import type { Timeline } from "../../sim/timeline/timeline.ts";
-import type { Told } from "../../sim/live/console.ts";
-import type { UserAction } from "../../sim/live/user-action.ts";
-import type { ActiveFaults } from "../../sim/live/active-faults.ts";
-import type { Action, ClusterPlan, Play } from "../../sim/live/play.ts";
+import type { Timeline } from "../../sim/runs/timeline/timeline.ts";
+import type { Told } from "../../sim/frontends/live/console.ts";
+import type { UserAction } from "../../sim/frontends/live/user-action.ts";
+import type { ActiveFaults } from "../../sim/frontends/live/active-faults.ts";
+import type { Action, ClusterPlan, Play } from "../../sim/frontends/live/play.ts";
 
 /** The state at the viewed time. */
 export interface Now {

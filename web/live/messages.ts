@@ -1,11 +1,11 @@
 /** Messages between the page and the simulation worker. Plain data only. */
-import type { Window } from "../../sim/timeline/assemble.ts";
-import type { Timeline } from "../../sim/timeline/timeline.ts";
-import type { Overview } from "../../sim/timeline/overview.ts";
-import type { Told } from "../../sim/live/console.ts";
-import type { UserAction } from "../../sim/live/user-action.ts";
-import type { Action, ClusterPlan, Play } from "../../sim/live/play.ts";
-import type { Recording } from "../../sim/trace/trace.ts";
+import type { Window } from "../../sim/runs/timeline/assemble.ts";
+import type { Timeline } from "../../sim/runs/timeline/timeline.ts";
+import type { Overview } from "../../sim/runs/timeline/overview.ts";
+import type { Told } from "../../sim/frontends/live/console.ts";
+import type { UserAction } from "../../sim/frontends/live/user-action.ts";
+import type { Action, ClusterPlan, Play } from "../../sim/frontends/live/play.ts";
+import type { Recording } from "../../sim/base/trace/trace.ts";
 
 /** From the page. */
 export type WorkerRequest =

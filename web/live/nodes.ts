@@ -1,6 +1,6 @@
 /** Status and controls of each server. */
-import type { UserAction } from "../../sim/live/user-action.ts";
-import { NO_NODE_FAULTS, type NodeFaults } from "../../sim/live/active-faults.ts";
+import type { UserAction } from "../../sim/frontends/live/user-action.ts";
+import { NO_NODE_FAULTS, type NodeFaults } from "../../sim/frontends/live/active-faults.ts";
 import { button, element } from "../picture/element.ts";
 import { nameOf } from "../picture/paint.ts";
 import { lengthText } from "../picture/scene.ts";

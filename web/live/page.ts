@@ -3,7 +3,7 @@ import { readAddress } from "./address.ts";
 import { type App, appOf } from "./app.ts";
 import { Engine, WARM_US } from "./engine.ts";
 import type { Reply, WorkerRequest } from "./messages.ts";
-import { FIRST_PLAN } from "../../sim/live/play.ts";
+import { FIRST_PLAN } from "../../sim/frontends/live/play.ts";
 import { element } from "../picture/element.ts";
 import { FIRST_SPEED } from "./toolbar.ts";
 

@@ -1,5 +1,5 @@
 /** Carries the selection over to a new scene, in which row indices differ. */
-import { firstAt } from "../../sim/timeline/table.ts";
+import { firstAt } from "../../sim/runs/timeline/table.ts";
 import type { Scene } from "../picture/scene.ts";
 import type { Choice } from "../picture/view.ts";
 

@@ -1,5 +1,5 @@
 /** The live page's canvas, over a growing timeline. */
-import { firstAt } from "../../sim/timeline/table.ts";
+import { firstAt } from "../../sim/runs/timeline/table.ts";
 import type { KeptLines } from "../picture/bands.ts";
 import type { Controls } from "../picture/controls.ts";
 import { faultsOf, type Match, nextOf, search } from "../picture/find.ts";

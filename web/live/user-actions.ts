@@ -1,6 +1,6 @@
 /** The list of user actions and earlier branches, and the share dialog. */
-import { describeUserAction } from "../../sim/live/user-action.ts";
-import { readPlay, writePlay } from "../../sim/live/play.ts";
+import { describeUserAction } from "../../sim/frontends/live/user-action.ts";
+import { readPlay, writePlay } from "../../sim/frontends/live/play.ts";
 import { button, element } from "../picture/element.ts";
 import { clockText } from "../picture/scene.ts";
 import { addressOf } from "./address.ts";

@@ -4,7 +4,7 @@
  */
 import { SCENARIOS } from "../../scenarios/index.ts";
 import { DEFAULT_OPTIONS } from "../../sim/build.ts";
-import { FIRST_PLAN } from "../../sim/live/play.ts";
+import { FIRST_PLAN } from "../../sim/frontends/live/play.ts";
 import { runSeed } from "../../sim/run.ts";
 import { Course } from "./course.ts";
 import type { Proving, Reply, WorkerRequest } from "./messages.ts";

@@ -3,7 +3,7 @@
  * one is a short stroke that ends in a cross, a late one is dashed, copies are double lines, what
  * can have led to the violation in its own group is bold; so nothing is told by colour alone.
  */
-import { firstAt } from "../../sim/timeline/table.ts";
+import { firstAt } from "../../sim/runs/timeline/table.ts";
 import type { Painting } from "./paint.ts";
 import { LABEL_WIDTH, lineY, timeX } from "./lanes.ts";
 import { CAUSE, FAMILIES, type Family, DELIVERIES, type Scene } from "./scene.ts";

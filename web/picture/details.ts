@@ -1,6 +1,6 @@
 /** Details of the selection, and node states at its time. */
-import { CALL_ENDS, isDown, type Status } from "../../sim/timeline/timeline.ts";
-import { firstAt } from "../../sim/timeline/table.ts";
+import { CALL_ENDS, isDown, type Status } from "../../sim/runs/timeline/timeline.ts";
+import { firstAt } from "../../sim/runs/timeline/table.ts";
 import { element, facts } from "./element.ts";
 import { nameOf } from "./paint.ts";
 import { clockText, DELIVERIES, lengthText, offText, type Scene } from "./scene.ts";

@@ -1,5 +1,5 @@
 /** Draws lane names, the time axis with faults, and the overview strip. */
-import type { Timeline } from "../../sim/timeline/timeline.ts";
+import type { Timeline } from "../../sim/runs/timeline/timeline.ts";
 import { clockBox, FOOT_HEIGHT, HEAD_HEIGHT, LABEL_WIDTH, lineY, timeX } from "./lanes.ts";
 import type { Painting } from "./paint.ts";
 import { clockText, lengthText } from "./scene.ts";

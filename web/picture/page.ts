@@ -1,5 +1,5 @@
 /** Entry point of the timeline page: decodes the embedded timeline and shows it. */
-import { decodeTimeline } from "../../sim/timeline/codec.ts";
+import { decodeTimeline } from "../../sim/runs/timeline/codec.ts";
 import { element } from "./element.ts";
 import { startPage } from "./stage.ts";
 

@@ -1,5 +1,5 @@
 /** Draws the scene: lanes, bands, bars, clocks, the past of the violation, and what is around. */
-import { firstAt } from "../../sim/timeline/table.ts";
+import { firstAt } from "../../sim/runs/timeline/table.ts";
 import type { Pen } from "./pen.ts";
 import type { Bar, Scene } from "./scene.ts";
 import { ASTRAY_US, offText } from "./scene.ts";

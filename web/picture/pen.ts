@@ -1,5 +1,5 @@
 /** Theme colours, fonts and other drawing state cached between frames. */
-import type { Overview } from "../../sim/timeline/overview.ts";
+import type { Overview } from "../../sim/runs/timeline/overview.ts";
 import { FAMILIES } from "./scene.ts";
 
 export interface Pen {

@@ -8,7 +8,7 @@ import {
   ROLES,
   type Status,
   STATUSES,
-} from "../../sim/timeline/timeline.ts";
+} from "../../sim/runs/timeline/timeline.ts";
 import { type KeptLines, placeBands } from "./bands.ts";
 
 /** The delivery outcome of a message. */

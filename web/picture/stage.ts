@@ -1,6 +1,6 @@
 /** Puts the page together and keeps canvas, panel and address in step with the view. */
-import type { Timeline } from "../../sim/timeline/timeline.ts";
-import { overviewOf } from "../../sim/timeline/overview.ts";
+import type { Timeline } from "../../sim/runs/timeline/timeline.ts";
+import { overviewOf } from "../../sim/runs/timeline/overview.ts";
 import { button, element } from "./element.ts";
 import { faultsOf, type Match, nextOf, search } from "./find.ts";
 import { helpDialog, onKey } from "./keys.ts";

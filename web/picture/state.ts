@@ -5,8 +5,8 @@ import {
   ROLES,
   type Status,
   STATUSES,
-} from "../../sim/timeline/timeline.ts";
-import { firstAt } from "../../sim/timeline/table.ts";
+} from "../../sim/runs/timeline/timeline.ts";
+import { firstAt } from "../../sim/runs/timeline/table.ts";
 
 export interface Member {
   readonly group: number;

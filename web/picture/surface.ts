@@ -1,5 +1,5 @@
 /** The canvas and its overlays. Redraws at most once per frame. */
-import type { Overview } from "../../sim/timeline/overview.ts";
+import type { Overview } from "../../sim/runs/timeline/overview.ts";
 import { element } from "./element.ts";
 import { find, tipOf } from "./find.ts";
 import { layoutOf } from "./lanes.ts";

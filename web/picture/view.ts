@@ -1,5 +1,5 @@
 /** View state (window, filters, selection) and its URL encoding. */
-import type { Timeline, TimelineViolation } from "../../sim/timeline/timeline.ts";
+import type { Timeline, TimelineViolation } from "../../sim/runs/timeline/timeline.ts";
 
 export type Choice =
   | { readonly type: "arrow" | "bar" | "fault" | "role" | "line"; readonly index: number }

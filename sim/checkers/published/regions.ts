@@ -8,7 +8,7 @@ import { tableFile } from "../../../engine/storage/table/file.ts";
 import { checkIngestAck, checkIngestProposals } from "../staging.ts";
 import { groupRecord, responsesOf } from "./state.ts";
 import { type StoreStep, type Problem, verify, replicaIn, flushedIndex } from "./step.ts";
-import { membersText, rangeText } from "../../trace/region-text.ts";
+import { membersText, rangeText } from "../../base/trace/region-text.ts";
 
 export function checkRegion(step: StoreStep, before: Replica | undefined, after: Replica): void {
   const { region, incoming } = after;

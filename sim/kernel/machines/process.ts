@@ -5,12 +5,12 @@ import { REFUSED_VOTE, REJECTED_MESSAGE } from "../../../engine/raft/rejections.
 import type { DiskInput, Lane, WriteEffect } from "../../../engine/storage/disk.ts";
 import type { Machine, Outcome, StoreMachine, World } from "../world.ts";
 import type { Crash } from "../../disk/disk.ts";
-import { drawsOf } from "../../decisions/decisions.ts";
+import { drawsOf } from "../../base/decisions/decisions.ts";
 import { onBeginning, onEnding } from "../../disk/randomness.ts";
 import { schedule } from "../event-queue.ts";
 import { nameOf } from "../names.ts";
-import { below, chance } from "../../random.ts";
-import { narrate } from "../../trace/trace.ts";
+import { below, chance } from "../../base/random.ts";
+import { narrate } from "../../base/trace/trace.ts";
 import { sendAnswer } from "../transport.ts";
 import { givePlacement, giveStore, wake } from "../inbox.ts";
 import { departureUs } from "../timing.ts";

@@ -5,12 +5,12 @@
  */
 import type { DiskRead, ReadEffect } from "../../../engine/storage/disk.ts";
 import { TableCache } from "../../../engine/storage/table/cache.ts";
-import { seededLater } from "../../decisions/decisions.ts";
+import { seededLater } from "../../base/decisions/decisions.ts";
 import { readingUs } from "../../disk/model.ts";
 import { readerOf } from "../../disk/reader.ts";
 import { schedule } from "../event-queue.ts";
 import type { StoreMachine, World, TimedReads } from "../world.ts";
-import { below } from "../../random.ts";
+import { below } from "../../base/random.ts";
 import { giveStore } from "../inbox.ts";
 import { departureUs } from "../timing.ts";
 

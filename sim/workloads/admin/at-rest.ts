@@ -10,7 +10,7 @@ import {
 } from "../../../engine/placement/admin/region-queries.ts";
 import type { CallContext } from "../../../engine/placement/answer.ts";
 import { all } from "../../../engine/placement/catalog/registry.ts";
-import { RACK } from "../../configs.ts";
+import { RACK } from "../../cluster/configs.ts";
 import type { World } from "../../kernel/world.ts";
 import { readPolicy, RULED } from "./policy.ts";
 import { replicasOf } from "../../cluster/replicas.ts";

@@ -5,7 +5,7 @@ import type { OperatorRequest } from "../../../engine/placement/admin-types.ts";
 import type { RegionInfo } from "../../../engine/placement/index.ts";
 import { PeerRole } from "../../../engine/protocol/gen/metapb.ts";
 import type { World } from "../../kernel/world.ts";
-import { below, pick, type Random, sample } from "../../random.ts";
+import { below, pick, type Random, sample } from "../../base/random.ts";
 
 export const drawBorder = (random: Random): Key =>
   encodeMemcomparable(Key(`bank/00${below(random, 6)}`));

@@ -14,9 +14,9 @@ import type { PolicyChange } from "../../../engine/placement/policy/policy.ts";
 import { labelsOf } from "../../../engine/placement/policy/region-labels.ts";
 import { bundleEdits, DEFAULT_RULE, type Rule } from "../../../engine/placement/policy/rules.ts";
 import { settingsOf } from "../../../engine/placement/schedule/cluster/view.ts";
-import { RACK } from "../../configs.ts";
+import { RACK } from "../../cluster/configs.ts";
 import type { World } from "../../kernel/world.ts";
-import { between, chance, pick, type Random } from "../../random.ts";
+import { between, chance, pick, type Random } from "../../base/random.ts";
 
 /** An absent value is the empty string. */
 export type PolicyValues = Readonly<Record<string, string | number | boolean>>;

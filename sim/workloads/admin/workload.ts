@@ -15,12 +15,12 @@ import type { AdminOrder, PlacementEffect } from "../../../engine/placement/type
 import { StoreState } from "../../../engine/protocol/gen/metapb.ts";
 import { passed, violated } from "../../checkers/verdict.ts";
 import { readClock } from "../../clock/clock.ts";
-import { seededDraws } from "../../decisions/decisions.ts";
+import { seededDraws } from "../../base/decisions/decisions.ts";
 import { later } from "../../cluster/later.ts";
 import type { PlacementMachine, World } from "../../kernel/world.ts";
-import { below, between, chance, pick, type Random, sample } from "../../random.ts";
-import { membersText } from "../../trace/region-text.ts";
-import { narrate } from "../../trace/trace.ts";
+import { below, between, chance, pick, type Random, sample } from "../../base/random.ts";
+import { membersText } from "../../base/trace/region-text.ts";
+import { narrate } from "../../base/trace/trace.ts";
 import { problemsAtRest } from "./at-rest.ts";
 import { drawBorder, drawRequest, isCarriedOut } from "./operators.ts";
 import { drawChanges, INVALID_CHANGES, type PolicyValues, readPolicy } from "./policy.ts";

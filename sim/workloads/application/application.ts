@@ -19,7 +19,7 @@ import {
 } from "../../checkers/application.ts";
 import { passed, violated } from "../../checkers/verdict.ts";
 import type { World } from "../../kernel/world.ts";
-import { below, pick, type Random } from "../../random.ts";
+import { below, pick, type Random } from "../../base/random.ts";
 import { libraryOf, mixOf, modeOf, PATIENCE } from "../library.ts";
 
 export const prefixRange = (prefix: string): KeyRange => ({

@@ -11,7 +11,7 @@ import { restoreBackup } from "../../../engine/client/backup/restore.ts";
 import type { Contents, SeenValue } from "../../checkers/application.ts";
 import { RESTORED_PREFIX } from "../../checkers/backups.ts";
 import { unlessExpired } from "../../checkers/expiry.ts";
-import { pick, type Random } from "../../random.ts";
+import { pick, type Random } from "../../base/random.ts";
 import { crcDigest, Volume } from "../backup/directory.ts";
 import { simulatedRun } from "../backup/host.ts";
 import { flashbackRange, flashBackTo } from "../flashback.ts";

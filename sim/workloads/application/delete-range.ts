@@ -2,7 +2,7 @@
 import { escaped, inRange, Key } from "../../../engine/base/bytes.ts";
 import type { KeyRange } from "../../../engine/base/range.ts";
 import { transactionAuthors } from "../../checkers/authors.ts";
-import { between, pick, type Random } from "../../random.ts";
+import { between, pick, type Random } from "../../base/random.ts";
 import { PATIENCE } from "../library.ts";
 import {
   anyMode,

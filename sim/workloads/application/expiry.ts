@@ -5,8 +5,8 @@ import { ClientError } from "../../../engine/client/errors.ts";
 import type { Snapshot } from "../../../engine/client/snapshot.ts";
 import type { Transaction } from "../../../engine/client/transaction.ts";
 import type { Observation } from "../../checkers/application.ts";
-import { pickNamed } from "../../decisions/choices.ts";
-import { below, pick, type Random } from "../../random.ts";
+import { pickNamed } from "../../base/decisions/choices.ts";
+import { below, pick, type Random } from "../../base/random.ts";
 import { PATIENCE, readerOf } from "../library.ts";
 import {
   anyMode,

@@ -3,8 +3,8 @@ import { Key } from "../../../engine/base/bytes.ts";
 import type { RetryOptions } from "../../../engine/client/retries.ts";
 import type { Transaction } from "../../../engine/client/transaction.ts";
 import type { Observation } from "../../checkers/application.ts";
-import { decide } from "../../decisions/choices.ts";
-import { between, pick, type Random } from "../../random.ts";
+import { decide } from "../../base/decisions/choices.ts";
+import { between, pick, type Random } from "../../base/random.ts";
 import { failureOf, PATIENCE } from "../library.ts";
 import {
   anyMode,

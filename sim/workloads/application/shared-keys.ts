@@ -9,7 +9,7 @@ import { REPEATABLE } from "../../../engine/client/cluster.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
 import { ImportRequest, Mutation } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { transactionAuthors } from "../../checkers/authors.ts";
-import { below, between, pick, type Random } from "../../random.ts";
+import { below, between, pick, type Random } from "../../base/random.ts";
 import { crcDigest, Volume } from "../backup/directory.ts";
 import { commitRest, flashbackRange, flashBackTo } from "../flashback.ts";
 import { holdGc } from "../gc-hold.ts";

@@ -5,7 +5,7 @@ import { ClientError } from "../../../engine/client/errors.ts";
 import type { Ports } from "../../../engine/client/ports.ts";
 import { Ending } from "../../../engine/client/signals.ts";
 import type { World } from "../../kernel/world.ts";
-import { below, pick, type Random } from "../../random.ts";
+import { below, pick, type Random } from "../../base/random.ts";
 import { PATIENCE } from "../library.ts";
 import { withRefusals } from "../refused-calls.ts";
 import { crcDigest, type Volume } from "./directory.ts";

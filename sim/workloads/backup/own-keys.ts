@@ -11,7 +11,7 @@ import {
   Mutation,
 } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { World } from "../../kernel/world.ts";
-import { pick, type Random } from "../../random.ts";
+import { pick, type Random } from "../../base/random.ts";
 import { failureOf, type Library, PATIENCE } from "../library.ts";
 import { endpointsOf } from "../../kernel/endpoints.ts";
 

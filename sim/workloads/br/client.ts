@@ -17,11 +17,11 @@ import {
 import { DATA_LOSS, INVALID_ARGUMENT, NOT_FOUND } from "../../../engine/protocol/status.ts";
 import { COPY_PREFIX, COPY_PREFIX_BYTES, recordedBackups } from "../../checkers/backups.ts";
 import { passed, violated } from "../../checkers/verdict.ts";
-import { pickNamed } from "../../decisions/choices.ts";
-import { seededDraws } from "../../decisions/decisions.ts";
+import { pickNamed } from "../../base/decisions/choices.ts";
+import { seededDraws } from "../../base/decisions/decisions.ts";
 import { finalTasks } from "../../liveness/final-tasks.ts";
 import type { Client, World } from "../../kernel/world.ts";
-import { below, MEDIAN, pick, type Random } from "../../random.ts";
+import { below, MEDIAN, pick, type Random } from "../../base/random.ts";
 import { asyncClient } from "../async-client.ts";
 import { holdGc } from "../gc-hold.ts";
 import { countOutcome } from "../../checkers/history.ts";

@@ -18,7 +18,7 @@ import {
 import { Context } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { Region } from "../../../engine/protocol/gen/metapb.ts";
 import type { World } from "../../kernel/world.ts";
-import { below, shuffled } from "../../random.ts";
+import { below, shuffled } from "../../base/random.ts";
 import { PATIENCE } from "../library.ts";
 import type { StoreServices } from "./services.ts";
 import { REQUEST_SENT } from "../../kernel/events.ts";

@@ -13,7 +13,7 @@ import { FAILED_PRECONDITION, UNAVAILABLE } from "../../../engine/protocol/statu
 import { endStream, readStream, sendStream } from "../../../engine/protocol/stream.ts";
 import { Ticket } from "../../../engine/base/ids.ts";
 import type { StoreMachine, World } from "../../kernel/world.ts";
-import { below, MEDIAN, type Random } from "../../random.ts";
+import { below, MEDIAN, type Random } from "../../base/random.ts";
 import { openStream } from "../../kernel/streams.ts";
 import { crcDigest } from "../backup/directory.ts";
 import { serviceOf } from "../../kernel/request-path.ts";

@@ -13,7 +13,7 @@ import {
 import { type EtcdChecker, PREFIXES } from "../../checkers/etcd.ts";
 import { schedule } from "../../kernel/event-queue.ts";
 import type { Client, PlacementMachine, World } from "../../kernel/world.ts";
-import { below, pick, type Random } from "../../random.ts";
+import { below, pick, type Random } from "../../base/random.ts";
 import { type ClientStream, openStream } from "../../kernel/streams.ts";
 import { pacingOf } from "../pacing.ts";
 

@@ -13,7 +13,7 @@ import { UNAVAILABLE } from "../../../engine/protocol/status.ts";
 import { ALL_KEYS, type Change, type EtcdChecker, LEASE_KEYS } from "../../checkers/etcd.ts";
 import { firstGuess, type Operation } from "../operations.ts";
 import type { Client, World } from "../../kernel/world.ts";
-import { below, between, sample } from "../../random.ts";
+import { below, between, sample } from "../../base/random.ts";
 import { ATTEMPT_US, beginCall } from "../../kernel/transport.ts";
 import { countOutcome } from "../../checkers/history.ts";
 import { pacingOf } from "../pacing.ts";

@@ -8,10 +8,10 @@ import {
   feedChecker,
   feedViolated,
 } from "../../checkers/feed.ts";
-import { seededDraws } from "../../decisions/decisions.ts";
+import { seededDraws } from "../../base/decisions/decisions.ts";
 import { converge } from "../../liveness/phase.ts";
 import type { Client, World } from "../../kernel/world.ts";
-import { chance } from "../../random.ts";
+import { chance } from "../../base/random.ts";
 import { runUntil } from "../../kernel/loop.ts";
 import { asyncClient } from "../async-client.ts";
 import { failureOf, libraryOf } from "../library.ts";

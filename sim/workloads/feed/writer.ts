@@ -9,7 +9,7 @@ import * as kv from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../../engine/protocol/services.ts";
 import { watchedKeyspace } from "../../cluster/keyspaces.ts";
 import type { Client, World } from "../../kernel/world.ts";
-import { below, chance, pick, type Random } from "../../random.ts";
+import { below, chance, pick, type Random } from "../../base/random.ts";
 import { asyncClient } from "../async-client.ts";
 import { FEED_PREFIX } from "../../checkers/feed.ts";
 import { countOutcome } from "../../checkers/history.ts";

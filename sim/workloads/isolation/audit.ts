@@ -19,7 +19,7 @@ import { probeRegions } from "../probes.ts";
 import { numbersIn } from "../../checkers/cell.ts";
 import type { WorkloadState } from "./state.ts";
 import { collectedVersions, archivesOf } from "../../checkers/version-archive.ts";
-import { reached } from "../../coverage-points.ts";
+import { reached } from "../../cluster/coverage-points.ts";
 import { allowedGc } from "../../checkers/safe-points.ts";
 import type { Audit } from "../../liveness/phase.ts";
 

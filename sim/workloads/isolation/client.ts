@@ -1,7 +1,7 @@
 /** A client whose transactions are recorded: one operation after another. */
-import { pickNamed } from "../../decisions/choices.ts";
+import { pickNamed } from "../../base/decisions/choices.ts";
 import type { Client } from "../../kernel/world.ts";
-import { MEDIAN } from "../../random.ts";
+import { MEDIAN } from "../../base/random.ts";
 import { asyncClient } from "../async-client.ts";
 import { withDirectCalls } from "../direct-calls.ts";
 import { boundedCommits, libraryOf, modeOf } from "../library.ts";

@@ -5,7 +5,7 @@ import type { Transaction } from "../../../engine/client/transaction.ts";
 import type { TxnClient } from "../../../engine/client/txn-client.ts";
 import type { Access, Read } from "../../checkers/transactions/history.ts";
 import { violated } from "../../checkers/verdict.ts";
-import { chance, pick, type Random } from "../../random.ts";
+import { chance, pick, type Random } from "../../base/random.ts";
 import { countOutcome } from "../../checkers/history.ts";
 import { failureOf, type Mode, PATIENCE } from "../library.ts";
 import { cellOf, numbersIn } from "../../checkers/cell.ts";

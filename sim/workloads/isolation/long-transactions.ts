@@ -1,6 +1,6 @@
 /** A transaction that lasts many times its lock TTL. */
 import type { Mode } from "../library.ts";
-import { between, chance, pick } from "../../random.ts";
+import { between, chance, pick } from "../../base/random.ts";
 import { nameIn, noteUse } from "./state.ts";
 import { read, record, write, type Writer } from "./history-recorder.ts";
 

@@ -2,8 +2,8 @@
 import { unreachable } from "../../../engine/base/assert.ts";
 import type { Mode } from "../library.ts";
 import type { Access } from "../../checkers/transactions/history.ts";
-import { decide } from "../../decisions/choices.ts";
-import { below, between, chance, pick, type Random } from "../../random.ts";
+import { decide } from "../../base/decisions/choices.ts";
+import { below, between, chance, pick, type Random } from "../../base/random.ts";
 import {
   type WorkloadState,
   type TransactionKind,

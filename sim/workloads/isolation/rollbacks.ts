@@ -1,6 +1,6 @@
 /** Operations of several transactions each, by whose rollbacks some record could be lost. */
 import type { Mode } from "../library.ts";
-import { chance, pick } from "../../random.ts";
+import { chance, pick } from "../../base/random.ts";
 import { type TransactionKind, nameIn, noteUse, type Pool } from "./state.ts";
 import { read, record, write, type Writer } from "./history-recorder.ts";
 

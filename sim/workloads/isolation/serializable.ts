@@ -5,8 +5,8 @@
 import { keyFromBytes } from "../../../engine/base/bytes.ts";
 import type { KeyValue } from "../../../engine/client/bytes.ts";
 import { violated } from "../../checkers/verdict.ts";
-import { decide, pickNamed } from "../../decisions/choices.ts";
-import { below, between, chance, pick, type Random } from "../../random.ts";
+import { decide, pickNamed } from "../../base/decisions/choices.ts";
+import { below, between, chance, pick, type Random } from "../../base/random.ts";
 import { type Mode, PATIENCE } from "../library.ts";
 import {
   type HistoryRecorder,

@@ -4,7 +4,7 @@ import type { KeyValue } from "../../../engine/client/bytes.ts";
 import type { ScanOptions } from "../../../engine/client/snapshot.ts";
 import type { Read } from "../../checkers/transactions/history.ts";
 import { violated } from "../../checkers/verdict.ts";
-import { chance, pick, type Random } from "../../random.ts";
+import { chance, pick, type Random } from "../../base/random.ts";
 import { PATIENCE } from "../library.ts";
 import { readsOf, type HistoryRecorder, type Writer } from "./history-recorder.ts";
 

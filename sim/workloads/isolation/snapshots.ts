@@ -1,7 +1,7 @@
 /** Reads outside of transactions: of now, of instants in the past, and of the clock alone. */
 import type { Snapshot } from "../../../engine/client/snapshot.ts";
 import type { Read } from "../../checkers/transactions/history.ts";
-import { below, between, chance, pick } from "../../random.ts";
+import { below, between, chance, pick } from "../../base/random.ts";
 import { countOutcome } from "../../checkers/history.ts";
 import { failureOf, PATIENCE, readerOf } from "../library.ts";
 import { FORK_KEYS, nameIn } from "./state.ts";

@@ -6,9 +6,9 @@ import type { Key } from "../../../engine/base/bytes.ts";
 import type { CommittedLook } from "../../checkers/transactions/committed-reads.ts";
 import type { Transaction } from "../../checkers/transactions/history.ts";
 import type { World } from "../../kernel/world.ts";
-import { decide } from "../../decisions/choices.ts";
-import { seededDraws } from "../../decisions/decisions.ts";
-import { below, chance, pick, type Random } from "../../random.ts";
+import { decide } from "../../base/decisions/choices.ts";
+import { seededDraws } from "../../base/decisions/decisions.ts";
+import { below, chance, pick, type Random } from "../../base/random.ts";
 import { boundOf, type Mix, mixOf, type Readers, readersOf, type ReadParams } from "../library.ts";
 import type { Counts } from "../definition.ts";
 

@@ -12,7 +12,7 @@ import { DeleteRangeRequest, SplitRegionRequest } from "../../../engine/protocol
 import { GetGCStateRequest } from "../../../engine/protocol/gen/pdpb.ts";
 import { type KeyspaceChecker, VERSIONED_KEYS } from "../../checkers/keyspaces.ts";
 import type { World } from "../../kernel/world.ts";
-import { chance, pick, type Random } from "../../random.ts";
+import { chance, pick, type Random } from "../../base/random.ts";
 import { libraryOf, failureOf, PATIENCE, readerOf } from "../library.ts";
 import { putAndList } from "./plugin.ts";
 import { endpointsOf } from "../../kernel/endpoints.ts";

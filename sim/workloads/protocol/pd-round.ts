@@ -19,7 +19,7 @@ import type { MethodRow } from "../../../engine/protocol/service.ts";
 import type { Expected } from "../../checkers/protocol/match.ts";
 import type { Attempt } from "../../checkers/protocol/search.ts";
 import type { Call } from "../../kernel/world.ts";
-import { below } from "../../random.ts";
+import { below } from "../../base/random.ts";
 import { isUndetermined } from "./connection.ts";
 import { hasManyLost, joinAll, Round } from "./round.ts";
 

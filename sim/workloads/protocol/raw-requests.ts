@@ -7,7 +7,7 @@ import { KvPair } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { rawModel } from "../../checkers/protocol/raw-model.ts";
 import { linearize } from "../../checkers/protocol/search.ts";
 import { readClock } from "../../clock/clock.ts";
-import { below, pickWeighted, shuffled } from "../../random.ts";
+import { below, pickWeighted, shuffled } from "../../base/random.ts";
 import { joinAll } from "./round.ts";
 import type { StoreRound } from "./store-round.ts";
 

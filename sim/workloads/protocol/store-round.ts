@@ -11,7 +11,7 @@ import type { TikvCall, TikvUnaryMethods } from "../../../engine/protocol/servic
 import { namedKeys } from "../../checkers/protocol/store-attempt.ts";
 import type { StoreAttempt } from "../../checkers/protocol/store-attempt.ts";
 import type { StoreMachine } from "../../kernel/world.ts";
-import { sample } from "../../random.ts";
+import { sample } from "../../base/random.ts";
 import { contextOf } from "./connection.ts";
 import { bytesOf, hasManyLost, joinAll, Round } from "./round.ts";
 

@@ -3,11 +3,11 @@
  * (docs/design/029-protocol-workloads.md).
  */
 import { violated } from "../../checkers/verdict.ts";
-import { pickNamed } from "../../decisions/choices.ts";
-import { seededDraws } from "../../decisions/decisions.ts";
+import { pickNamed } from "../../base/decisions/choices.ts";
+import { seededDraws } from "../../base/decisions/decisions.ts";
 import type { Client } from "../../kernel/world.ts";
 import { AUDITOR } from "../../kernel/names.ts";
-import type { Random } from "../../random.ts";
+import type { Random } from "../../base/random.ts";
 import { asyncClient } from "../async-client.ts";
 import { countOutcome } from "../../checkers/history.ts";
 import { clearLocks, untilItSucceeds } from "../leftovers.ts";

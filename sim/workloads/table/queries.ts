@@ -1,7 +1,7 @@
 /** Random queries, each with a model that computes its result from the rows of the table. */
 import { ScalarFuncSig } from "../../../engine/protocol/gen/tipb.ts";
 import type { TableQuery } from "./checks.ts";
-import { below, between, chance, pick, type Random } from "../../random.ts";
+import { below, between, chance, pick, type Random } from "../../base/random.ts";
 import {
   call,
   column,

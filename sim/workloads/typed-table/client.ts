@@ -2,9 +2,9 @@
 import { type Key, keyFromBytes, keyToBytes } from "../../../engine/base/bytes.ts";
 import type { Transaction } from "../../../engine/client/transaction.ts";
 import { checkPages } from "../table/checks.ts";
-import { seededDraws } from "../../decisions/decisions.ts";
+import { seededDraws } from "../../base/decisions/decisions.ts";
 import type { Client } from "../../kernel/world.ts";
-import { below, between, chance, pick, type Random, sample } from "../../random.ts";
+import { below, between, chance, pick, type Random, sample } from "../../base/random.ts";
 import { asyncClient } from "../async-client.ts";
 import { countOutcome } from "../../checkers/history.ts";
 import { failureOf, libraryOf, mixOf, modeOf, PATIENCE, readerOf } from "../library.ts";

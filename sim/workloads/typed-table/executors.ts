@@ -9,7 +9,7 @@ import {
 } from "../../../engine/coprocessor/types/field-type.ts";
 import { type Int, intOf } from "../../../engine/coprocessor/types/integer.ts";
 import { ExecType, Executor, type Expr, ExprType } from "../../../engine/protocol/gen/tipb.ts";
-import { below, between, chance, pick, type Random } from "../../random.ts";
+import { below, between, chance, pick, type Random } from "../../base/random.ts";
 import { limit, topN, where } from "../table/plans.ts";
 import { Column, COLUMNS } from "./domains.ts";
 import { columnAt, drawCall, typed } from "./expressions.ts";

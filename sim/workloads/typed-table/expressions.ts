@@ -11,7 +11,7 @@ import { type FieldType, kindOf } from "../../../engine/coprocessor/types/field-
 import type { Int } from "../../../engine/coprocessor/types/integer.ts";
 import type { Value } from "../../../engine/coprocessor/types/value.ts";
 import { Expr, ExprType, ScalarFuncSig } from "../../../engine/protocol/gen/tipb.ts";
-import { chance, pick, type Random } from "../../random.ts";
+import { chance, pick, type Random } from "../../base/random.ts";
 import { call } from "../table/plans.ts";
 import { CAST_TYPES, COLUMNS, LITERALS } from "./domains.ts";
 import { datumOf } from "./schema.ts";

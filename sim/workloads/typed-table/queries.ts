@@ -7,7 +7,7 @@ import * as tipb from "../../../engine/protocol/gen/tipb.ts";
 import { EncodeType, ExecType, Executor } from "../../../engine/protocol/gen/tipb.ts";
 import type { PagedQuery } from "../table/checks.ts";
 import { SIMULATED_ZONE } from "../../kernel/machines/eval-ports.ts";
-import { between, chance, pick, pickWeighted, type Random } from "../../random.ts";
+import { between, chance, pick, pickWeighted, type Random } from "../../base/random.ts";
 import { decodeResult, encodePlan } from "../table/plans.ts";
 import { Column, COLUMNS } from "./domains.ts";
 import { evaluate, rowTexts, type Settings } from "./evaluation.ts";

@@ -19,7 +19,7 @@ import type { Int } from "../../../engine/coprocessor/types/integer.ts";
 import type { Bytes, Value } from "../../../engine/coprocessor/types/value.ts";
 import { ColumnInfo } from "../../../engine/protocol/gen/tipb.ts";
 import { SIMULATED_PORTS } from "../../kernel/machines/eval-ports.ts";
-import { chance, pick, type Random } from "../../random.ts";
+import { chance, pick, type Random } from "../../base/random.ts";
 import { Column, COLUMNS } from "./domains.ts";
 
 export const TABLE_ID = 101;

@@ -4,7 +4,7 @@ import { crc64 } from "../../../engine/base/checksum.ts";
 import { decodePlan, RequestType } from "../../../engine/coprocessor/handler.ts";
 import * as tipb from "../../../engine/protocol/gen/tipb.ts";
 import type { PagedQuery } from "../table/checks.ts";
-import { between, pick, type Random } from "../../random.ts";
+import { between, pick, type Random } from "../../base/random.ts";
 import { Column, COLUMNS } from "./domains.ts";
 import { datumOf, IDS, INDEX_RANGE, indexedDatum, type Row, type TypedTable } from "./schema.ts";
 

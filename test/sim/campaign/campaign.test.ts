@@ -1,8 +1,8 @@
 import fc from "fast-check";
 import * as assert from "uvu/assert";
-import { type Job, lostJob } from "../../../sim/cli.ts";
+import { type Job, lostJob } from "../../../sim/frontends/cli.ts";
 import { suite } from "../../harness.ts";
-import { NO_LAST } from "../../../sim/campaign/plan.ts";
+import { NO_LAST } from "../../../sim/frontends/campaign/plan.ts";
 import { bad, good, machine, NO_CAMPAIGNS, onMachine, reportIn } from "./machine.ts";
 
 const test = suite("sim/campaign");

@@ -4,8 +4,8 @@
 import { setImmediate as drain } from "node:timers/promises";
 import { main } from "../../../simhost/cli/commands.ts";
 import { SCENARIOS } from "../../../scenarios/index.ts";
-import { type CampaignHost, type Host, type Job, lostJob } from "../../../sim/cli.ts";
-import type { Summary } from "../../../sim/cli.ts";
+import { type CampaignHost, type Host, type Job, lostJob } from "../../../sim/frontends/cli.ts";
+import type { Summary } from "../../../sim/frontends/cli.ts";
 
 export const NO_CAMPAIGNS: CampaignHost = {
   build: () => "0123456789abcdef",

@@ -1,8 +1,8 @@
 import fc from "fast-check";
 import * as assert from "uvu/assert";
-import { Ledger } from "../../../sim/campaign/ledger.ts";
-import { NO_LAST, type Plan } from "../../../sim/campaign/plan.ts";
-import { Turns } from "../../../sim/campaign/turns.ts";
+import { Ledger } from "../../../sim/frontends/campaign/ledger.ts";
+import { NO_LAST, type Plan } from "../../../sim/frontends/campaign/plan.ts";
+import { Turns } from "../../../sim/frontends/campaign/turns.ts";
 import { suite } from "../../harness.ts";
 
 const test = suite("sim/campaign/turns");

@@ -2,10 +2,10 @@ import { setImmediate as drain } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import { SCENARIOS } from "../../../scenarios/index.ts";
 import { DEFAULT_OPTIONS } from "../../../sim/build.ts";
-import { eventLogOf, eventsUntil, momentAt } from "../../../sim/debug/event-log.ts";
+import { eventLogOf, eventsUntil, momentAt } from "../../../sim/runs/event-log.ts";
 import type { Machine, World } from "../../../sim/kernel/world.ts";
 import { runSeed } from "../../../sim/run.ts";
-import type { Scenario } from "../../../sim/scenario.ts";
+import type { Scenario } from "../../../sim/runs/scenario.ts";
 import { suite } from "../../harness.ts";
 
 const test = suite("sim/debug/chronicle");

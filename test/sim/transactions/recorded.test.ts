@@ -2,7 +2,7 @@ import { setImmediate as drain } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import { isolation } from "../../../scenarios/isolation.ts";
 import { runSeed, type RunResult } from "../../../sim/run.ts";
-import type { Scenario } from "../../../sim/scenario.ts";
+import type { Scenario } from "../../../sim/runs/scenario.ts";
 import { suite } from "../../harness.ts";
 import { QUICK } from "../running.ts";
 

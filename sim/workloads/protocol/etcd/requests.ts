@@ -16,7 +16,7 @@ import {
 } from "../../../checkers/protocol/etcd/model.ts";
 import { ANY } from "../../../checkers/protocol/match.ts";
 import { linearize } from "../../../checkers/protocol/search.ts";
-import { below, between, pickWeighted, sample } from "../../../random.ts";
+import { below, between, pickWeighted, sample } from "../../../base/random.ts";
 import type { PdRound } from "../pd-round.ts";
 import { bytesOf } from "../round.ts";
 import { replayWatches } from "./watches.ts";

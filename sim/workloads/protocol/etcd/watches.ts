@@ -7,7 +7,7 @@ import { EventType } from "../../../../engine/protocol/gen/pdpb.ts";
 import { pairsAt } from "../../../checkers/protocol/etcd/model.ts";
 import type { EtcdState } from "../../../checkers/protocol/etcd/model.ts";
 import { ANY, matches } from "../../../checkers/protocol/match.ts";
-import { below } from "../../../random.ts";
+import { below } from "../../../base/random.ts";
 import type { PdRound } from "../pd-round.ts";
 
 const WATCH_ID = 7;

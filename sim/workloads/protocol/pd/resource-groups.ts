@@ -6,7 +6,7 @@ import {
 } from "../../../../engine/protocol/gen/resource_manager.ts";
 import { UNKNOWN } from "../../../../engine/protocol/status.ts";
 import { BAD_ARGUMENT } from "../../../checkers/protocol/pd/gc-model.ts";
-import { between } from "../../../random.ts";
+import { between } from "../../../base/random.ts";
 import type { PdRound } from "../pd-round.ts";
 import { bytesOf } from "../round.ts";
 import { pdTerm } from "./topology.ts";

@@ -3,7 +3,7 @@ import { composeTimestamp } from "../../../../engine/base/timestamp.ts";
 import { ANY } from "../../../checkers/protocol/match.ts";
 import { FOREVER, gcModel, PD_OK } from "../../../checkers/protocol/pd/gc-model.ts";
 import { linearize } from "../../../checkers/protocol/search.ts";
-import { below } from "../../../random.ts";
+import { below } from "../../../base/random.ts";
 import type { PdRound } from "../pd-round.ts";
 import { bytesOf } from "../round.ts";
 

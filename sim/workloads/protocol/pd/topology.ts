@@ -9,7 +9,7 @@ import { RequestHeader, ServiceMode } from "../../../../engine/protocol/gen/pdpb
 import { FAILED_PRECONDITION } from "../../../../engine/protocol/status.ts";
 import { matches } from "../../../checkers/protocol/match.ts";
 import { BAD_ARGUMENT, PD_OK, pdError } from "../../../checkers/protocol/pd/gc-model.ts";
-import { below, sample } from "../../../random.ts";
+import { below, sample } from "../../../base/random.ts";
 import type { PdRound } from "../pd-round.ts";
 import type { Round } from "../round.ts";
 import { ANY } from "../../../checkers/protocol/match.ts";

@@ -4,7 +4,7 @@
  */
 import { Key } from "../../../../engine/base/bytes.ts";
 import { Op } from "../../../../engine/protocol/gen/kvrpcpb.ts";
-import { shuffled } from "../../../random.ts";
+import { shuffled } from "../../../base/random.ts";
 import { finishRound } from "./maintenance.ts";
 import { readSnapshot, scanSomeLocks } from "./readers.ts";
 import { endPlain, lockPlain, prewritePlain } from "./plain.ts";

@@ -14,7 +14,7 @@ import type {
   PrewriteResponse,
 } from "../../../../engine/protocol/gen/kvrpcpb.ts";
 import { greatest } from "../../../checkers/protocol/txn/records.ts";
-import { below, shuffled } from "../../../random.ts";
+import { below, shuffled } from "../../../base/random.ts";
 import { joinAll } from "../round.ts";
 import type { Fields } from "../store-round.ts";
 import { findStatus, forceStatus, resolveErrors, resolveKeys, statusFields } from "./resolver.ts";

@@ -1,7 +1,7 @@
 /** The main round: concurrent transactions of all kinds on a few keys, amid other requests. */
 import { Key } from "../../../../engine/base/bytes.ts";
 import { Mutation, Op } from "../../../../engine/protocol/gen/kvrpcpb.ts";
-import { below, between, shuffled } from "../../../random.ts";
+import { below, between, shuffled } from "../../../base/random.ts";
 import { joinAll } from "../round.ts";
 import { runOptimistic, runPipelined } from "./committer.ts";
 import { interfere, replayWrite } from "./interference.ts";

@@ -13,7 +13,7 @@ import type {
   CommitRequest,
   FlushRequest,
 } from "../../../../engine/protocol/gen/kvrpcpb.ts";
-import { pickWeighted } from "../../../random.ts";
+import { pickWeighted } from "../../../base/random.ts";
 import type { Fields, StoreMethod } from "../store-round.ts";
 import { LOCK_TTLS, sendHeartbeat } from "./committer.ts";
 import { readSnapshot, scanSomeLocks } from "./readers.ts";

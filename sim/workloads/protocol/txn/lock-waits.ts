@@ -5,7 +5,7 @@ import type { KeyError, LockInfo } from "../../../../engine/protocol/gen/kvrpcpb
 import type { Expected } from "../../../checkers/protocol/match.ts";
 import { WaitModel } from "../../../checkers/protocol/txn/wait-queues.ts";
 import type { LockRequest, WaitEnd } from "../../../checkers/protocol/txn/wait-queues.ts";
-import { between, sample, type Span } from "../../../random.ts";
+import { between, sample, type Span } from "../../../base/random.ts";
 import { failureOf } from "../../library.ts";
 import { bytesOf, joinAll } from "../round.ts";
 import { lockPlain } from "./plain.ts";

@@ -8,7 +8,7 @@ import { ClientError } from "../../../../engine/client/errors.ts";
 import { Mutation, Op } from "../../../../engine/protocol/gen/kvrpcpb.ts";
 import { withoutGarbage } from "../../../checkers/protocol/txn/maintenance.ts";
 import type { StoreMachine } from "../../../kernel/world.ts";
-import { pickWeighted, shuffled } from "../../../random.ts";
+import { pickWeighted, shuffled } from "../../../base/random.ts";
 import { untilItSucceeds } from "../../leftovers.ts";
 import { storeCall } from "../store-round.ts";
 import { moveLeader, peersOf, useZones } from "./leaders.ts";

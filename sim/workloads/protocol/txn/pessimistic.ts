@@ -11,7 +11,7 @@ import {
   PrewriteRequest_PessimisticAction,
 } from "../../../../engine/protocol/gen/kvrpcpb.ts";
 import { greatest } from "../../../checkers/protocol/txn/records.ts";
-import { below } from "../../../random.ts";
+import { below } from "../../../base/random.ts";
 import type { Fields } from "../store-round.ts";
 import { commitWrites, drawMutation, LOCK_TTLS, withPrimary } from "./committer.ts";
 import type { PlannedWrite } from "./committer.ts";

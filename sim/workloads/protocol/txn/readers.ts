@@ -4,7 +4,7 @@ import { MAX_TIMESTAMP } from "../../../../engine/base/timestamp.ts";
 import { REPEATABLE } from "../../../../engine/client/cluster.ts";
 import { IsolationLevel } from "../../../../engine/protocol/gen/kvrpcpb.ts";
 import type { ScanResponse } from "../../../../engine/protocol/gen/kvrpcpb.ts";
-import { shuffled } from "../../../random.ts";
+import { shuffled } from "../../../base/random.ts";
 import type { Fields } from "../store-round.ts";
 import { resolveErrors } from "./resolver.ts";
 import type { TxnRound } from "./txn-round.ts";

@@ -1,0 +1,45 @@
+/** Counts coverage points from the events of a run. */
+import type { World, Machine } from "../../kernel/world.ts";
+import { on } from "../../kernel/run-state.ts";
+import {
+  SERVER_OPENED,
+  STORE_STEPPED,
+  PLACEMENT_STEPPED,
+  RAFT_MESSAGE_PRODUCED,
+  REPLICA_CHANGED,
+  EFFECT_STARTING,
+  type ServerEffect,
+} from "../../kernel/events.ts";
+import { coverStart, coverStore, coverReplica, coverLine, coverJob } from "./store-coverage.ts";
+import { coverPlacement, coverRefusal } from "./placement-coverage.ts";
+import { coverMessage, coverMember } from "./raft-coverage.ts";
+import { PEER_CHANGED } from "../group.ts";
+import { coverReply } from "./reply-coverage.ts";
+import type { TikvReply } from "../../../engine/protocol/services.ts";
+
+export function countCoverage(world: World): void {
+  on(world, SERVER_OPENED, (_world, _machine, effects) => coverStart(world, effects));
+  on(world, STORE_STEPPED, (_, { before, after, effects }) =>
+    coverStore(world, before, after, effects),
+  );
+  on(world, PLACEMENT_STEPPED, (_, { before, after }) => coverPlacement(world, before, after));
+  on(world, RAFT_MESSAGE_PRODUCED, (_world, _machine, _region, _from, _to, message) =>
+    coverMessage(world, message),
+  );
+  on(world, REPLICA_CHANGED, (_world, _machine, before, replica) => {
+    if (before !== undefined) coverReplica(world, before, replica);
+  });
+  on(world, PEER_CHANGED, (_, group, member, before) => {
+    if (before !== undefined) coverMember(world, group, member, before);
+  });
+  on(world, EFFECT_STARTING, coverEffect);
+}
+
+function coverEffect(world: World, { kind, serving }: Machine, effect: ServerEffect): void {
+  if (effect.type === "log") coverLine(world, effect);
+  else if (effect.type === "job") coverJob(world, effect.job);
+  else if (effect.type === "reply" && kind === "store")
+    coverReply(world, serving.get(effect.ticket)?.request, effect.reply as TikvReply);
+  else if (effect.type === "refuse" && kind === "placement")
+    coverRefusal(world, serving.get(effect.ticket)?.request.method);
+}

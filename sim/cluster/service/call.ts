@@ -1,0 +1,100 @@
+/** A simulated server's side of a gRPC call, for the handlers of `engine/service/`. */
+import { OK } from "../../../engine/protocol/status.ts";
+import type { Handler, RpcCall, StreamEvents } from "../../../engine/service/rpc.ts";
+import type { Connection } from "./connection.ts";
+
+export interface CallHeader {
+  /** The method as the engine names it. */
+  readonly name: string;
+  readonly method: RpcCall["method"];
+  /** The node whose rights count. Forwarding keeps it. */
+  readonly caller: number;
+  /** The name of the server that the call is to be forwarded to. */
+  readonly forwardTo?: string | undefined;
+}
+
+/** Carries the server's output to the client. */
+export interface CallOutput extends StreamEvents<unknown> {
+  /** True if the call has ended outside the handlers. */
+  readonly isClosed?: () => boolean;
+}
+
+export class SimulatedCall implements RpcCall {
+  readonly header: CallHeader;
+  readonly method: RpcCall["method"];
+  readonly connection: Connection;
+  readonly startedAt: number;
+  readonly lastMessageBytes = 120;
+  context: unknown = undefined;
+  readonly #handler: Handler<SimulatedCall>;
+  readonly #output: CallOutput;
+  #ended = false;
+
+  constructor(
+    header: CallHeader,
+    connection: Connection,
+    startedAt: number,
+    handler: Handler<SimulatedCall>,
+    output: CallOutput,
+  ) {
+    this.header = header;
+    this.method = header.method;
+    this.connection = connection;
+    this.startedAt = startedAt;
+    this.#handler = handler;
+    this.#output = output;
+  }
+
+  get ended(): boolean {
+    return this.#ended || this.#output.isClosed?.() === true;
+  }
+
+  reply(message: unknown): void {
+    this.send(message);
+    this.end();
+  }
+
+  send(message: unknown): void {
+    if (this.ended) return;
+    this.#output.message(message);
+    this.connection.resume();
+  }
+
+  sendNow(message: unknown): void {
+    this.send(message);
+  }
+
+  end(code: number = OK, message = ""): void {
+    if (this.ended) return;
+    this.#ended = true;
+    this.#output.ended({ code, message });
+  }
+
+  abort(code: number, message: string): void {
+    if (this.ended) return;
+    this.end(code, message);
+    this.#handler.cancelled?.(this);
+  }
+
+  receive(message: unknown): void {
+    if (this.ended) return;
+    this.#handler.message(this, message);
+    this.connection.resume();
+    this.connection.maybeStall();
+  }
+
+  receiveEnd(): void {
+    if (!this.ended) this.#handler.halfClosed?.(this);
+  }
+
+  /** The client has cancelled the call, or the connection is lost. */
+  receiveClose(): void {
+    if (this.ended) return;
+    this.#ended = true;
+    this.#handler.cancelled?.(this);
+  }
+
+  drain(): void {
+    if (!this.ended) this.#handler.draining?.(this);
+  }
+}

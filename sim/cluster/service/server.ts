@@ -1,0 +1,221 @@
+/**
+ * The gRPC server of one simulated process: the handlers of `engine/service/`, chained as in
+ * `runtime/node/`. It goes on while its process is paused.
+ */
+import { isLeader, leaderOf } from "../../../engine/placement/index.ts";
+import { methodOfPath } from "../../../engine/placement/methods.ts";
+import { ETCD_KV_SERVICE, ETCD_LEASE_SERVICE } from "../../../engine/protocol/services.ts";
+import { INTERNAL, RESOURCE_EXHAUSTED } from "../../../engine/protocol/status.ts";
+import { batchHandler } from "../../../engine/service/batch-commands.ts";
+import { CallChecks } from "../../../engine/service/call-checks.ts";
+import { forwarding, type ForwardingPorts } from "../../../engine/service/forwarding.ts";
+import { LeaderRoute, SELF } from "../../../engine/service/leader-route.ts";
+import type { Timers } from "../../../engine/service/ports.ts";
+import {
+  choosing,
+  type ClientStream,
+  type Handler,
+  type StreamEvents,
+} from "../../../engine/service/rpc.ts";
+import { healthFeedback } from "../../../engine/store/load/health.ts";
+import { reached } from "../coverage-points.ts";
+import { seededDraws } from "../../base/decisions/decisions.ts";
+import { nameOf } from "../../kernel/names.ts";
+import { perRun } from "../../kernel/run-state.ts";
+import type { Machine, PlacementMachine, StoreMachine, World } from "../../kernel/world.ts";
+import { below, chance, pick } from "../../base/random.ts";
+import { type CallHeader, type CallOutput, SimulatedCall } from "./call.ts";
+import { Connection } from "./connection.ts";
+import { dial } from "./dial.ts";
+import { Requests } from "./requests.ts";
+import { timersOf } from "./timers.ts";
+import { usersOf } from "./users.ts";
+
+type CallHandler = Handler<SimulatedCall>;
+
+/** The methods that a follower of PD forwards to its leader. */
+export const LEADER_METHODS: ReadonlySet<string> = new Set(
+  [ETCD_KV_SERVICE, ETCD_LEASE_SERVICE].flatMap(({ methods }) =>
+    Object.values<{ path: string }>(methods).map(({ path }) => methodOfPath(path)),
+  ),
+);
+
+/** In millionths, for each message of a batch stream. */
+const RESET_RATE = 30_000;
+
+const servers = perRun(() => new Map<Machine, GrpcServer>());
+
+/** Of the running process. */
+export function serverOf(world: World, machine: Machine): GrpcServer {
+  let server = servers(world).get(machine);
+  if (server?.incarnation !== machine.incarnation) {
+    server = new GrpcServer(world, machine);
+    servers(world).set(machine, server);
+  }
+  return server;
+}
+
+export const openCall = (
+  world: World,
+  from: number,
+  to: Machine,
+  header: CallHeader,
+  events: StreamEvents<unknown>,
+): ClientStream<unknown> =>
+  dial(
+    world,
+    from,
+    to,
+    header.name,
+    (output) => serverOf(world, to).accept(from, header, output),
+    events,
+  );
+
+export class GrpcServer {
+  readonly incarnation: number;
+  readonly timers: Timers;
+  readonly requests: Requests;
+  readonly #world: World;
+  readonly #machine: Machine;
+  readonly #connections = new Map<number, Connection>();
+  readonly #checks: CallChecks<SimulatedCall>;
+  readonly #handler: CallHandler;
+
+  constructor(world: World, machine: Machine) {
+    this.#world = world;
+    this.#machine = machine;
+    this.incarnation = machine.incarnation;
+    this.timers = timersOf(world, machine);
+    this.requests = new Requests(world, machine, this.timers);
+    const users = usersOf(world);
+    this.#checks = new CallChecks({
+      timers: this.timers,
+      enforces: true,
+      rightsOf: ({ header }) => users.get(header.caller)!.rightsAt(machine),
+      decide: ({ header }, ...asked) => users.get(header.caller)!.decide(machine, ...asked),
+    });
+    this.#handler =
+      machine.kind === "store" ? this.#storeHandler(machine) : this.#memberHandler(machine);
+  }
+
+  accept(
+    from: number,
+    header: CallHeader,
+    output: CallOutput,
+    handler: CallHandler = this.#handler,
+  ): SimulatedCall {
+    const checked = usersOf(this.#world).has(header.caller)
+      ? this.#checks.before(handler)
+      : handler;
+    return new SimulatedCall(header, this.#connection(from), this.timers.nowMs(), checked, output);
+  }
+
+  /** When the faults end, clients connect again. */
+  #connection(from: number): Connection {
+    const [world, { name, starts }] = [this.#world, this.#machine];
+    const hasFaults = world.phase === "safety" && from >= world.servers.length;
+    const known = this.#connections.get(from);
+    if (known !== undefined && hasFaults === (known.random !== undefined)) return known;
+    const stream = `connection/${nameOf(world, from)}/${name}/${starts}`;
+    const connection = new Connection(
+      this.requests,
+      this.timers,
+      hasFaults ? seededDraws(world.decisions, stream) : undefined,
+    );
+    this.#connections.set(from, connection);
+    return connection;
+  }
+
+  #storeHandler(machine: StoreMachine): CallHandler {
+    const unary = this.#unaryHandler();
+    const batch = batchHandler<SimulatedCall>({
+      timers: this.timers,
+      afterStep: (run) => this.timers.set(0, run),
+      queueOf: ({ connection }) => connection.queue,
+      cancelAll: (call) => this.requests.cancelAll(call),
+      observe: () => reached(this.#world, "batched command"),
+      feedback: () => machine.state && healthFeedback(machine.state),
+    });
+    const proxy = forwarding(this.#forwardingPorts(), ({ header }) => header.forwardTo);
+    const streams = this.#withResets(
+      choosing(({ header }) => (header.forwardTo === undefined ? batch : proxy)),
+    );
+    return choosing(({ method }) => (method.clientStreaming ? streams : unary));
+  }
+
+  #memberHandler(machine: PlacementMachine): CallHandler {
+    const own = this.#unaryHandler();
+    const ports = this.#forwardingPorts();
+    const route = new LeaderRoute({
+      timers: this.timers,
+      findLeader: () => {
+        const { state } = machine;
+        if (state !== undefined && isLeader(state)) return SELF;
+        const leader = state && leaderOf(state);
+        return this.#world.members.find(({ id }) => id === leader?.id)?.name;
+      },
+      own,
+      forwardTo: (leader) => forwarding(ports, () => leader),
+    });
+    return choosing(({ header }) => (LEADER_METHODS.has(header.name) ? route : own));
+  }
+
+  #unaryHandler(): CallHandler {
+    return {
+      message: (call, request) =>
+        call.connection.queue.admit(call.header.name, request, {
+          call,
+          ticket: undefined,
+          get ended() {
+            return call.ended;
+          },
+          answered: (response) => call.reply(response),
+          refused: (code, message) => call.end(code, message),
+        }),
+      cancelled: (call) => this.requests.cancelAll(call),
+    };
+  }
+
+  /** A target is a server's name. The first call waits for the list of members. */
+  #forwardingPorts(): ForwardingPorts<SimulatedCall> {
+    const world = this.#world;
+    const members = new Map<string, Machine>();
+    return {
+      header: "forwarded-host",
+      isMember: (target) => members.has(target),
+      refresh: (done) => {
+        if (members.size > 0) return done();
+        this.timers.set(1, () => {
+          for (const server of world.servers) members.set(server.name, server);
+          done();
+        });
+      },
+      dial: ({ header }, target, events) => {
+        reached(world, this.#machine.kind === "store" ? "stream forwarded" : "etcd call forwarded");
+        return openCall(
+          world,
+          this.#machine.node,
+          members.get(target)!,
+          { ...header, forwardTo: undefined },
+          events,
+        );
+      },
+    };
+  }
+
+  /** Ends some streams while their commands run, as a later bad message or a shutdown does. */
+  #withResets(handler: CallHandler): CallHandler {
+    return {
+      ...handler,
+      message: (call, message) => {
+        handler.message(call, message);
+        const { random } = call.connection;
+        if (random === undefined || !chance(random, RESET_RATE)) return;
+        const code = pick(random, [INTERNAL, RESOURCE_EXHAUSTED, undefined]);
+        this.timers.set(below(random, 2), () =>
+          code === undefined ? call.drain() : call.abort(code, "the stream was reset"),
+        );
+      },
+    };
+  }
+}

@@ -1,0 +1,60 @@
+/** Reports the coverage of a batch. */
+import {
+  addCoverage,
+  coveragePointNames,
+  type CoveragePoint,
+  type CoverageCounts,
+  neverReached,
+} from "../../cluster/coverage-points.ts";
+import type { Summary } from "./summary.ts";
+import { formatNumber } from "./table.ts";
+import { displayName } from "../../base/labels.ts";
+
+export function coverageCountsOf(summaries: readonly Summary[]): CoverageCounts {
+  const sum: CoverageCounts = new Map();
+  for (const { marks } of summaries) addCoverage(sum, new Map(marks));
+  return sum;
+}
+
+/** Says how many marks were reached, and names those that were not. */
+export function coverageText(marks: ReadonlyMap<CoveragePoint, number>): string {
+  const all = coveragePointNames().length;
+  const missing = neverReached(marks);
+  const head = `${all - missing.length} of ${all} coverage points reached`;
+  return missing.length === 0
+    ? `${head}\n`
+    : `${head}; never: ${missing.map(displayName).join(", ")}\n`;
+}
+
+/** The same, machine-readable. */
+export const coverageJson = (
+  marks: ReadonlyMap<CoveragePoint, number>,
+): {
+  readonly reached: Readonly<Record<string, number>>;
+  readonly never: readonly CoveragePoint[];
+} => ({
+  reached: Object.fromEntries(marks),
+  never: neverReached(marks),
+});
+
+/** Reports the number of undecided key histories, if there are any. */
+export const undecidedText = (histories: number): string =>
+  histories === 0
+    ? ""
+    : `${formatNumber(histories)} key histories exceeded the linearizability search budget\n`;
+
+/** Says how many runs were stalled or extended (`safety-phase.ts`), if any were. */
+export const stalledText = (runs: number, stalled: number, extended: number): string =>
+  stalled + extended === 0
+    ? ""
+    : `${formatNumber(stalled)} of ${formatNumber(runs)} runs stalled (almost no operation succeeded); ` +
+      `${formatNumber(extended)} were extended to avoid that\n`;
+
+/** How many abstract states there were, where they were counted. */
+export function noveltyText(summaries: readonly Summary[]): string {
+  const states = new Set<string>();
+  for (const { scenario, novelty = [] } of summaries) {
+    for (const [state] of novelty) states.add(`${scenario}/${state}`);
+  }
+  return states.size === 0 ? "" : `${formatNumber(states.size)} abstract states reached\n`;
+}

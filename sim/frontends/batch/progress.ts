@@ -1,0 +1,80 @@
+/** Shows progress: an updating line or bar on a terminal, and occasional lines elsewhere. */
+import type { Host } from "./host.ts";
+import type { Summary } from "./summary.ts";
+import { replayCommand } from "./summary.ts";
+import { formatLine, type Line } from "../../base/trace/trace.ts";
+import { formatNumber } from "./table.ts";
+import { displayName } from "../../base/labels.ts";
+
+/** Clears the terminal's current line. */
+export const clearLine = (host: Host): void =>
+  host.write(`\r${" ".repeat(Math.max(1, host.columns - 1))}\r`);
+
+/** Shows the latest log line of a run. Undefined without a terminal. */
+export function passingLine(host: Host): ((line: Line) => void) | undefined {
+  if (!host.isTerminal) return undefined;
+  return (line) => {
+    const width = Math.max(1, host.columns - 1);
+    host.write(`\r${formatLine(line).slice(0, width).padEnd(width)}`);
+  };
+}
+
+export interface Progress {
+  add(summary: Summary): void;
+  /** Takes the bar away. */
+  end(): void;
+}
+
+/** Progress lines of a batch without a terminal. */
+const LINES = 20;
+/** A bar is drawn at most this often. */
+const REDRAW_MS = 100;
+
+/** Whether it is time for a line, now that so many runs are done. */
+export const isLineDue = (done: number, total: number): boolean =>
+  Math.floor((LINES * done) / total) > Math.floor((LINES * (done - 1)) / total);
+
+/** Writes over the line of a terminal: a bar for the part that is done, and a text behind it. */
+export function drawBar(host: Host, done: number, total: number, text: string): void {
+  const room = Math.max(1, host.columns - 1);
+  const width = Math.max(5, Math.min(40, room - text.length - 3));
+  const filled = Math.min(width, Math.floor((width * done) / total));
+  const bar = `[${"#".repeat(filled)}${".".repeat(width - filled)}] ${text}`;
+  host.write(`\r${bar.slice(0, room).padEnd(room)}`);
+}
+
+export function progressOf(host: Host, total: number): Progress {
+  let done = 0;
+  let failed = 0;
+  let drawnMs = -REDRAW_MS;
+  const startMs = host.elapsedMs();
+  const rate = (): string => {
+    const seconds = Math.max(0.001, (host.elapsedMs() - startMs) / 1000);
+    return `${(done / seconds).toFixed(1)} runs/s`;
+  };
+  return {
+    add(summary) {
+      done += 1;
+      if (!summary.passed) failed += 1;
+      if (!summary.passed) {
+        if (host.isTerminal) clearLine(host);
+        const [first] = summary.text.split("\n");
+        host.write(
+          `FAIL ${summary.scenario} seed=${summary.seed}: ${displayName(summary.check)}: ${first}\n` +
+            `     ${replayCommand(summary)}\n`,
+        );
+      }
+      if (host.isTerminal) {
+        const nowMs = host.elapsedMs();
+        if (done < total && nowMs - drawnMs < REDRAW_MS) return;
+        drawnMs = nowMs;
+        drawBar(host, done, total, `${done}/${total}, ${failed} failed, ${rate()}`);
+      } else if (isLineDue(done, total)) {
+        host.write(`${formatNumber(done)} of ${formatNumber(total)} runs, ${failed} failed\n`);
+      }
+    },
+    end() {
+      if (host.isTerminal) clearLine(host);
+    },
+  };
+}

@@ -1,0 +1,61 @@
+/**
+ * What comes after a program: its processes stop, faults end, the cluster must recover, and what
+ * its stores hold is held against what the program was told.
+ */
+import { passed, violated } from "../../checkers/verdict.ts";
+import { converge, heal, type Audit } from "../../liveness/phase.ts";
+import type { World } from "../../kernel/world.ts";
+import { AUDITOR } from "../../kernel/names.ts";
+import { asyncClient } from "../../workloads/async-client.ts";
+import { clearPresentLocks } from "../../workloads/leftovers.ts";
+import { libraryOf } from "../../workloads/library.ts";
+import { runUntil } from "../../kernel/loop.ts";
+import { RECOVERY_MS } from "./options.ts";
+import { EVERYBODY } from "../../cluster/left-out.ts";
+import { convergenceGoal } from "../../checkers/convergence.ts";
+import { transactionAuthors } from "../../checkers/authors.ts";
+import type { Violation } from "../../kernel/violation.ts";
+import { emit } from "../../kernel/run-state.ts";
+import { RUN_CONVERGED } from "../../cluster/phases.ts";
+
+/** Far longer than locks live, unless a program asks for more. */
+const LOCKS_MS = 3_600_000;
+
+const POLL_US = 50_000;
+
+/** Gives the promise that the cluster has broken, now or before. */
+export async function conclude(world: World): Promise<Violation | undefined> {
+  // As when a program exits: whatever its processes have begun is left as it is.
+  for (const client of world.clients) world.pausedClients.set(client, Number.POSITIVE_INFINITY);
+  convergenceGoal(world).regionLogs = undefined;
+  if (!isOver(world) && world.phase === "safety") await heal(world, RECOVERY_MS, EVERYBODY);
+  await clearLocks(world);
+  await converge(world, RECOVERY_MS, "the last lock was cleared away");
+  if (!isOver(world)) emit(world, RUN_CONVERGED);
+  return world.checks.violation;
+}
+
+/**
+ * A transaction that was acknowledged may still be no more than its locks. Whoever meets them finds
+ * out what has become of it; here that is an auditor who looks for all of them.
+ */
+async function clearLocks(world: World): Promise<void> {
+  if (isOver(world) || transactionAuthors(world).size === 0) return;
+  const client = asyncClient(world, world.network.size - 1, AUDITOR, async (ports) => {
+    await clearPresentLocks(ports, libraryOf(world, ports).cluster, audit);
+    audit.done = true;
+  });
+  const audit: Audit = { client, doing: "starts", done: false, seen: new Map() };
+  client.start();
+  const deadlineUs = world.timeUs + LOCKS_MS * 1000;
+  while (!isOver(world) && !audit.done && world.timeUs < deadlineUs) {
+    await runUntil(world, world.timeUs + POLL_US);
+  }
+  if (audit.done) passed(world, "leftover locks");
+  else {
+    const text = `an hour after the program the auditor still ${audit.doing}`;
+    violated(world, "leftover locks", text, { nodes: [AUDITOR] });
+  }
+}
+
+const isOver = ({ checks }: World): boolean => checks.violation !== undefined;

@@ -1,0 +1,116 @@
+/**
+ * Judges a user's own service, where it holds one value under each key, as a cache or a
+ * configuration does: does an order of all operations, in which each happens at once between its
+ * beginning and its end, explain every answer? (`checkers/linearizability.ts`)
+ */
+import { unreachable } from "../../../engine/base/assert.ts";
+import { Key } from "../../../engine/base/bytes.ts";
+import { checkKey, type Operation } from "../../checkers/linearizability.ts";
+import type { World } from "../../kernel/world.ts";
+import { seconds } from "../../base/trace/trace.ts";
+import { emptyHistory, invoke, type Record } from "../../checkers/history.ts";
+
+/** A value of your service. Values are compared with `===`, and undefined means absent. */
+export type Held = string | number | bigint | boolean;
+
+/**
+ * Records operations for `check`. Each method runs `act` and returns its result. If `act` rejects,
+ * a write may or may not have happened, and a read is ignored.
+ */
+export interface History<V extends Held = string> {
+  /** Records a read of `key`. `who` names the caller in reports. */
+  read(who: string, key: string, act: () => Promise<V | undefined>): Promise<V | undefined>;
+  /** Records a write of `value`, or a delete if it is undefined. */
+  write<T>(who: string, key: string, value: V | undefined, act: () => Promise<T>): Promise<T>;
+  /** Records a compare-and-swap from `expected` to `value`. `act` returns whether it succeeded. */
+  swap(
+    who: string,
+    key: string,
+    expected: V | undefined,
+    value: V | undefined,
+    act: () => Promise<boolean>,
+  ): Promise<boolean>;
+  /**
+   * Throws where no order explains every answer, with the operations that contradict each other.
+   * Every key must have held nothing at first.
+   */
+  check(): void;
+}
+
+export function historyOf<V extends Held>(world: World): History<V> {
+  const history = emptyHistory();
+  /** By number; 0 is none. */
+  const values: (V | undefined)[] = [undefined];
+  let order = 0;
+
+  const numberOf = (value: V | undefined): number => {
+    const known = values.indexOf(value);
+    return known >= 0 ? known : values.push(value) - 1;
+  };
+
+  /** `note` is told the answer, and what was done. */
+  const run = async <T>(
+    key: string,
+    operation: Pick<Record, "client" | "type"> & Partial<Pick<Record, "value" | "expected">>,
+    act: () => Promise<T>,
+    note: (record: Record, answer: T) => void,
+  ): Promise<T> => {
+    const place = { start: (order += 1), startUs: world.timeUs };
+    const record = invoke(history, key as Key, { ...operation, ...place });
+    const answer = await act();
+    record.end = order += 1;
+    record.endUs = world.timeUs;
+    note(record, answer);
+    return answer;
+  };
+
+  return {
+    read: (client, key, act) =>
+      run(key, { client, type: "read" }, act, (record, seen) => {
+        record.seen = numberOf(seen);
+      }),
+    write: (client, key, value, act) =>
+      run(key, { client, type: "write", value: numberOf(value) }, act, () => undefined),
+    swap: (client, key, expected, value, act) => {
+      const change = { expected: numberOf(expected), value: numberOf(value) };
+      return run(key, { client, type: "swap", ...change }, act, (record, swapped) => {
+        record.swapped = swapped;
+        // Nobody has told what was there instead.
+        record.refused = !swapped;
+      });
+    },
+    check() {
+      for (const [key, records] of history.keys) {
+        const verdict = checkKey(records.filter(({ refused }) => !refused));
+        if (verdict.type === "linearizable") continue;
+        if (verdict.type === "undecided") {
+          throw new Error(`the history of ${key} is too long to be decided`);
+        }
+        const lines = verdict.core.map((one) => `\n  ${describe(one as Record, values)}`);
+        throw new Error(`no order of these operations on ${key} explains them:${lines.join("")}`);
+      }
+    },
+  };
+}
+
+function describe(one: Record, values: readonly unknown[]): string {
+  const end = one.endUs === Infinity ? "and never got an answer" : `until ${seconds(one.endUs)}`;
+  return `${one.client} ${userActionOf(one, values)}, from ${seconds(one.startUs)} ${end}`;
+}
+
+function userActionOf(
+  { type, value, expected, seen }: Operation,
+  values: readonly unknown[],
+): string {
+  const text = (number: number): string => (number === 0 ? "nothing" : String(values[number]));
+  switch (type) {
+    case "read":
+      return `reads ${text(seen)}`;
+    case "write":
+      return `writes ${text(value)}`;
+    case "swap":
+      return `swaps ${text(expected)} for ${text(value)}`;
+    default:
+      return unreachable(type);
+  }
+}

@@ -1,0 +1,147 @@
+/** What a simulation of a user's code may be told, and the scenario that comes of it. */
+import { decodeSchedule, encodeSchedule } from "../../runs/schedule-file.ts";
+import { type Schedule, WHOLE } from "../../base/decisions/schedule.ts";
+import { CERTAIN } from "../../base/random.ts";
+import type { Scenario } from "../../runs/scenario.ts";
+import { FAULT_NAMES, type FaultName, faultsOf } from "./faults.ts";
+import { isKeyspaceName, KEYSPACE_NAME_RULE } from "../../../engine/base/keyspace.ts";
+import { USER_KNOBS } from "../../runs/knobs.ts";
+import { NO_WORKLOAD } from "../../workloads/spec.ts";
+
+export interface SimulationOptions {
+  /** Determines all random choices. The same seed, code and options give the same run. */
+  readonly seed?: number | string;
+  /**
+   * The faults of every run. With `drawn`, the default, each seed chooses some of all faults,
+   * because many at once mask each other.
+   */
+  readonly faults?: readonly FaultName[] | "drawn";
+  /** The number of stores. Default: 3. */
+  readonly stores?: number;
+  /** Members of the placement driver: 1 or 3. Default: 3. */
+  readonly members?: 1 | 3;
+  /** Replicas of each region. Default: 3, or the number of stores if that is less. */
+  readonly replicas?: number;
+  /**
+   * `usual`: the network is calm and the engine's settings are those of real clusters. `drawn`:
+   * seeds may have bad networks and settings at their extremes, such as memtables of 2 KB. Default:
+   * `drawn`.
+   */
+  readonly settings?: "usual" | "drawn";
+  /**
+   * Whether raw keys can expire. The cluster then refuses transactions, as TiKV does. Default:
+   * false.
+   */
+  readonly ttl?: boolean;
+  /**
+   * Runs the cluster with API version 2 and these keyspaces, so with TTL and transactions together.
+   * A process's `raw` and `txn` use the first.
+   */
+  readonly keyspace?: string | readonly string[];
+  /** Most processes that the code may start beside its first one. Default: 8. */
+  readonly processes?: number;
+  /** Virtual milliseconds that the code may take, sleeps included. Default: 600,000. */
+  readonly limitMs?: number;
+  /**
+   * Faults one by one, as an earlier run has had them, instead of those that the seed draws: from
+   * the `schedule` of a `SimulationError`.
+   */
+  readonly schedule?: Schedule;
+}
+
+/** As they are where nothing is given. */
+export const DEFAULTS: Required<SimulationOptions> = {
+  seed: 1,
+  faults: "drawn",
+  stores: 3,
+  members: 3,
+  replicas: 3,
+  settings: "drawn",
+  ttl: false,
+  keyspace: [],
+  processes: 8,
+  limitMs: 600_000,
+  schedule: WHOLE,
+};
+
+/** All options; what is undefined is not given. */
+export function completed(options: SimulationOptions): Required<SimulationOptions> {
+  const given = Object.entries(options).filter(([, value]) => value !== undefined);
+  const whole = { ...DEFAULTS, ...(Object.fromEntries(given) as SimulationOptions) };
+  return { ...whole, replicas: options.replicas ?? Math.min(DEFAULTS.replicas, whole.stores) };
+}
+
+/** What is wrong with them, in a line, if anything is. */
+export function problemOf(options: Required<SimulationOptions>): string | undefined {
+  const { faults, stores, members, replicas, settings, ttl, processes, limitMs } = options;
+  return (
+    problemOfFaults(faults) ??
+    whole("stores", stores, 1, 9) ??
+    oneOf("members", members, [1, 3]) ??
+    whole("replicas", replicas, 1, stores) ??
+    oneOf("settings", settings, ["usual", "drawn"]) ??
+    oneOf("ttl", ttl, [true, false]) ??
+    problemOfKeyspace(options.keyspace) ??
+    whole("processes", processes, 0, 100) ??
+    whole("limitMs", limitMs, 1, 86_400_000) ??
+    problemOfSchedule(options.schedule)
+  );
+}
+
+const problemOfKeyspace = (keyspace: SimulationOptions["keyspace"]): string | undefined =>
+  [keyspace].flat().every(isKeyspaceName)
+    ? undefined
+    : `keyspace must be a name of ${KEYSPACE_NAME_RULE}, or a list of such names, not ${String(keyspace)}`;
+
+function problemOfFaults(faults: SimulationOptions["faults"]): string | undefined {
+  if (faults === "drawn") return undefined;
+  if (!Array.isArray(faults)) return `faults must be "drawn" or a list, not ${String(faults)}`;
+  const unknown = (faults as readonly FaultName[]).find((name) => !FAULT_NAMES.includes(name));
+  if (unknown === undefined) return undefined;
+  return `there is no fault ${unknown}; there are ${FAULT_NAMES.join(", ")}`;
+}
+
+/** It may have been copied by hand; files of schedules are judged in the same way. */
+function problemOfSchedule(schedule: Schedule): string | undefined {
+  const file = { scenario: "simulation", seed: "", check: "", text: "", schedule };
+  const decoded = decodeSchedule(encodeSchedule(file));
+  return decoded.ok ? undefined : `schedule is invalid: ${decoded.reason}`;
+}
+
+const whole = (name: string, value: number, least: number, most: number): string | undefined =>
+  Number.isInteger(value) && value >= least && value <= most
+    ? undefined
+    : `${name} must be a whole number from ${least} to ${most}, not ${value}`;
+
+const oneOf = <T>(name: string, value: T, choices: readonly T[]): string | undefined =>
+  choices.includes(value)
+    ? undefined
+    : `${name} must be ${choices.join(" or ")}, not ${String(value)}`;
+
+/** Of a fault to be part of a seed, in millionths. */
+const DRAWN_CHANCE = 250_000;
+
+/** Virtual milliseconds in which a cluster without faults must have recovered from them. */
+export const RECOVERY_MS = 60_000;
+
+/** No client but the user's own. */
+export const scenarioOf = (options: Required<SimulationOptions>): Scenario => ({
+  name: "simulation",
+  summary: "a user's own code",
+  cluster: {
+    stores: [options.stores],
+    members: [options.members],
+    replicas: [options.replicas],
+  },
+  workload: NO_WORKLOAD,
+  faults:
+    options.faults === "drawn"
+      ? faultsOf(FAULT_NAMES, DRAWN_CHANCE)
+      : faultsOf(options.faults, CERTAIN),
+  network: options.settings === "usual" ? "calm" : "any",
+  safetyMs: options.limitMs,
+  livenessMs: RECOVERY_MS,
+  settings: options.settings,
+  extreme: [],
+  knobs: USER_KNOBS,
+});

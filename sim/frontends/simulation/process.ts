@@ -1,0 +1,163 @@
+/**
+ * One process of a user's program: a node of the simulated network with clocks of its own, and with
+ * clients, which learn by themselves where regions are.
+ */
+import { Backoff } from "../../../engine/client/backoff.ts";
+import { type BytesLike, keyOf } from "../../../engine/client/bytes.ts";
+import { Cluster } from "../../../engine/client/cluster.ts";
+import type { Answer, Observer, Ports } from "../../../engine/client/ports.ts";
+import { RawClient } from "../../../engine/client/raw-client.ts";
+import { TxnClient } from "../../../engine/client/txn-client.ts";
+import { SplitRegionRequest } from "../../../engine/protocol/gen/kvrpcpb.ts";
+import type { PdCall, TikvCall } from "../../../engine/protocol/services.ts";
+import { readClock } from "../../clock/clock.ts";
+import { seededDraws } from "../../base/decisions/decisions.ts";
+import { isGone } from "../../cluster/targets.ts";
+import type { Client, Guest, Machine, World } from "../../kernel/world.ts";
+import { join, storeAt } from "../../workloads/async-client.ts";
+import { namingStores } from "./store-names.ts";
+import { tellEvent, tellLost } from "./story.ts";
+import { firstKeyspace } from "../../cluster/keyspaces.ts";
+import { endpointsOf, memberAt } from "../../kernel/endpoints.ts";
+
+export interface SimulatedProcess {
+  /** `process 1`, `process 2`, …: its name in the log of the run. */
+  readonly name: string;
+  /** Without a keyspace, raw and transactional keys share one space, as with TiKV. */
+  readonly raw: RawClient;
+  readonly txn: TxnClient;
+  /** New clients for one of the keyspaces that the option `keyspace` names. */
+  readonly keyspace: (name: string) => Pick<SimulatedProcess, "raw" | "txn">;
+  /**
+   * The wall clock of its machine, as `Date.now()`: whole milliseconds since 1970. The fault
+   * `clocks` makes it run wrong, jump and stand still, for each process by itself.
+   */
+  readonly nowMs: () => number;
+  /** A clock of its machine that never jumps or goes back, in whole milliseconds from any start. */
+  readonly monotonicMs: () => number;
+  /**
+   * Sleeps in virtual time. The servers go on ticking, so an idle virtual minute costs about one
+   * second of CPU, and it counts against `limitMs`. Takes unusual numbers as `setTimeout` does.
+   */
+  readonly sleep: (ms: number) => Promise<void>;
+  /** Uniform in [0, 1), from the seed and the process's name alone. */
+  readonly random: () => number;
+  /** An integer in [0, count), by `random`. */
+  readonly below: (count: number) => number;
+  /**
+   * Has the region of the transactional key `key` split there, so that keys on its two sides are in
+   * different regions. Rejects with a `ClientError` where that fails.
+   */
+  readonly split: (key: BytesLike) => Promise<void>;
+}
+
+/** The key under which a `SimulatedProcess` has its `Connection`. Users do not see it. */
+export const CONNECTION: unique symbol = Symbol("connection");
+
+/** What `connectTxn`, `connectRaw` and `open` make their clients of. */
+export interface Connection {
+  readonly ports: Ports;
+  readonly endpoints: readonly string[];
+  /** None with API version 1. */
+  readonly keyspaces: readonly string[];
+}
+
+export interface ConnectedProcess extends SimulatedProcess {
+  readonly [CONNECTION]: Connection;
+}
+
+/** Where a process runs, one life after another. */
+export interface Seat {
+  readonly name: string;
+  /** Among the clients of the world. */
+  readonly place: number;
+}
+
+const SPLIT_WITHIN_MS = 20_000;
+
+/** The process joins the network of `world` for its `life`th life; the first is 1. */
+export function processOf(
+  world: World,
+  seat: Seat,
+  life: number,
+  guest: Guest,
+  observer?: Observer,
+): ConnectedProcess {
+  const { name, place } = seat;
+  const joined = join(world, name, place);
+  const client = world.clients[place] as Client;
+  client.guest = guest;
+  const ports = { ...portsOf(world, client, joined), observer: namingStores(world, observer) };
+  const endpoints = endpointsOf(world);
+  const cluster = new Cluster(ports, endpoints, "transactional", firstKeyspace(world));
+  // Not the library's: one retry more or less must not change what the program draws.
+  const series = life === 1 ? `program/${name}` : `program/${name}/${life}`;
+  const random = seededDraws(world.decisions, series);
+  return {
+    [CONNECTION]: { ports, endpoints, keyspaces: world.members[0]?.config.keyspaces ?? [] },
+    name,
+    raw: new RawClient(new Cluster(ports, endpoints, "raw", firstKeyspace(world))),
+    txn: new TxnClient(cluster),
+    keyspace: (keyspace) => ({
+      raw: new RawClient(new Cluster(ports, endpoints, "raw", keyspace)),
+      txn: new TxnClient(new Cluster(ports, endpoints, "transactional", keyspace)),
+    }),
+    nowMs: () => readClock(guest.clock, world.timeUs).wallMs,
+    monotonicMs: () => readClock(guest.clock, world.timeUs).monotonicMs,
+    // Never for no time at all: whoever waits for others in a loop must let time pass.
+    sleep: (ms) => ports.clock.sleep(ms === 0 ? 1 : ms, undefined),
+    random: () => random(),
+    below: (count) => Math.floor(random() * count),
+    async split(key) {
+      const border = keyOf(key);
+      const backoff = new Backoff(ports, SPLIT_WITHIN_MS, undefined);
+      const options = { timeoutMs: SPLIT_WITHIN_MS, repeatable: true } as const;
+      await cluster.send(backoff, border, options, (context) => ({
+        method: "SplitRegion",
+        request: SplitRegionRequest.make({ context, splitKeys: [border] }),
+      }));
+    },
+  };
+}
+
+/**
+ * The ports of a process that may crash, and whose story is told. Its code lives on in memory that
+ * it shares with the rest of the program, which may wake it: then it gets no further than here.
+ */
+function portsOf(world: World, client: Client, ports: Ports): Ports {
+  const { transport, clock, random, log } = ports;
+  const { name } = client;
+  const alive = <T>(act: () => Promise<T>): Promise<T> =>
+    isGone(world, client) ? new Promise(() => undefined) : act();
+  const call = <Reply>(
+    to: Machine | undefined,
+    request: TikvCall | PdCall,
+    ask: () => Promise<Answer<Reply>>,
+  ): Promise<Answer<Reply>> =>
+    alive(async () => {
+      const answer = await ask();
+      if (!answer.ok && answer.reason === "lost") {
+        tellLost(world, name, to?.name ?? "nobody", request);
+      }
+      return answer;
+    });
+  return {
+    transport: {
+      tikv: (address, request, options) =>
+        call(storeAt(world, address), request, () => transport.tikv(address, request, options)),
+      pd: (endpoint, request, options) =>
+        call(memberAt(world, endpoint), request, () => transport.pd(endpoint, request, options)),
+      feed: transport.feed,
+    },
+    clock: {
+      nowMs: () => clock.nowMs(),
+      sleep: (ms, signal) => alive(() => clock.sleep(ms, signal)),
+    },
+    random,
+    log: (event) => {
+      if (isGone(world, client)) return;
+      log?.(event);
+      tellEvent(world, name, event);
+    },
+  };
+}

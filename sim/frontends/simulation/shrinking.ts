@@ -1,0 +1,44 @@
+/** Cuts what has made a user's program fail down to the few decisions that it takes. */
+import type { Workers } from "../batch/workers.ts";
+import { lostJob } from "../batch/summary.ts";
+import { type Schedule, WHOLE } from "../../base/decisions/schedule.ts";
+import { type DecisionLog, createDecisionLog } from "../../base/decisions/decision-log.ts";
+import { shrink } from "../shrink/shrink.ts";
+import { type Failure, signatureOf } from "../shrink/signature.ts";
+import { Trials } from "../shrink/trials.ts";
+
+/** Runs the program by a schedule, writes down what is decided, and says what is wrong, if so. */
+export type Attempt = (schedule: Schedule, decisionLog: DecisionLog) => Promise<string | undefined>;
+
+/** The smallest schedule found in `runs` attempts that fails with `problem`, as `schedule` does. */
+export async function smallest(
+  attempt: Attempt,
+  problem: string,
+  schedule: Schedule,
+  runs: number,
+): Promise<Schedule> {
+  const workers: Workers = {
+    count: 1,
+    run(job, done) {
+      void attempt(job.schedule ?? WHOLE, createDecisionLog()).then((text) =>
+        done({ ...lostJob(job, ""), passed: text === undefined, ...failureBy(text ?? "") }),
+      );
+    },
+    end: () => undefined,
+    stop: () => undefined,
+  };
+  const signature = signatureOf(failureBy(problem));
+  const subject = { scenario: "simulation", seed: "", signature, budget: runs };
+  const trials = new Trials(workers, subject, () => undefined);
+  // A program ends by itself, and not sooner because its faults do.
+  trials.untilUs = Number.POSITIVE_INFINITY;
+  const take = async (by: Schedule, wanted: (lane: string) => boolean): Promise<DecisionLog> => {
+    const decisionLog = createDecisionLog(wanted);
+    await attempt(by, decisionLog);
+    return decisionLog;
+  };
+  return shrink({ trials, take, onStep: () => undefined }, schedule);
+}
+
+/** Told apart by its words, but for names in quotes and numbers. */
+const failureBy = (text: string): Failure => ({ check: "assertions", text });

@@ -1,0 +1,272 @@
+/**
+ * A user's own code against a simulated cluster: in virtual time, with faults around it that a seed
+ * draws, and with every check of the engine on.
+ */
+import type { Observer } from "../../../engine/client/ports.ts";
+import { build, DEFAULT_OPTIONS } from "../../build.ts";
+import type { DecisionLog } from "../../base/decisions/decision-log.ts";
+import { startFaults } from "../../faults/nemesis.ts";
+import { isGone } from "../../cluster/targets.ts";
+import type { Recorder } from "../../runs/timeline/recorder.ts";
+import { converge, heal } from "../../liveness/phase.ts";
+import type { World } from "../../kernel/world.ts";
+import { CALM } from "../../network/network.ts";
+import { startServers } from "../../run.ts";
+import type { Scenario } from "../../runs/scenario.ts";
+import { formatLine, type Line, narrate, traceText } from "../../base/trace/trace.ts";
+import { runUntil } from "../../kernel/loop.ts";
+import { conclude } from "./ending.ts";
+import { type Held, type History, historyOf } from "./history.ts";
+import { pictureOf } from "./picture.ts";
+import { RECOVERY_MS, type SimulationOptions, scenarioOf } from "./options.ts";
+import type { SimulatedProcess } from "./process.ts";
+import { nameStoresIn } from "./store-names.ts";
+import { type ProcessOptions, type RunningProcess, Supervisor } from "./supervisor.ts";
+import { installPlugins, type Plugins } from "../../kernel/machines/plugins.ts";
+import { useKeyspaces } from "../../cluster/keyspaces.ts";
+import { EVERYBODY } from "../../cluster/left-out.ts";
+import { convergenceGoal } from "../../checkers/convergence.ts";
+import type { Violation } from "../../kernel/violation.ts";
+
+/** How often it is asked whether the code has come to its end. */
+const STEP_US = 10_000;
+
+/** What sees to it that the code does nothing but simulated things. */
+export interface Watch {
+  /** As `Drain`, of the code: `steps` grows with whatever that does to the simulation. */
+  drain(steps: () => number): Promise<void>;
+  /** Whether the code was found to do something else, so that its run counts for nothing. */
+  isSpoilt(): boolean;
+  /** What the code waits for where that is nothing of the simulation's, in a line. */
+  whyIdle(): string;
+}
+
+/** What came of a simulation. */
+export interface SimulationRun<T> {
+  readonly end: End<T>;
+  /** The promise that the engine has broken, before the end of the code or after it. */
+  readonly violation: Violation | undefined;
+  /** Of all that happened: equal where two runs did the same. */
+  readonly trace: string;
+  readonly events: number;
+  readonly virtualMs: number;
+  /** The story: faults, leaders, processes. Up to the failure where the code alone has failed. */
+  readonly lines: readonly Line[];
+  /** When the code has ended. */
+  readonly endUs: number;
+  /** A timeline (`timeline/codec.ts`) of what has failed, where somebody wanted one. */
+  readonly picture: Uint8Array | undefined;
+}
+
+/** Who takes down what. */
+export interface Witnesses {
+  /** What is decided. */
+  readonly decisionLog: DecisionLog;
+  /** What happens, for a picture. */
+  readonly timeline: Recorder | undefined;
+  /** Traces the calls of the code. */
+  readonly observer: Observer | undefined;
+}
+
+/** How the code has ended. */
+export type End<T> =
+  | { readonly type: "returned"; readonly value: T }
+  | { readonly type: "threw"; readonly error: unknown }
+  | { readonly type: "late" }
+  /** It waits, but for nothing that the simulation has. */
+  | { readonly type: "idle"; readonly why: string }
+  /** The engine has broken a promise meanwhile, or the code is spoilt. */
+  | { readonly type: "broken off" };
+
+/** The first process of a user's program, and what it may do to the world around it. */
+export interface Simulation extends SimulatedProcess {
+  readonly process: StartProcess;
+  /**
+   * Ends all faults and waits until the cluster has recovered from them. Then every store is up,
+   * every region has a leader, and replicas differ only by writes in progress. In `setup`, which
+   * has no faults yet, it only waits.
+   */
+  readonly heal: () => Promise<void>;
+  /** Starts a history of the operations on one of your services, so that it can be checked. */
+  readonly history: <V extends Held = string>() => History<V>;
+  /** Adds a line to the log that a failure report shows. */
+  readonly note: (text: string) => void;
+}
+
+/**
+ * Runs `body` as another process of the program, on a node of its own. Use `Promise.all` to run
+ * several at once. Rejects if `body` throws. Resolves to undefined if the process has crashed and
+ * is not restarted.
+ */
+export interface StartProcess {
+  <T>(
+    body: (process: SimulatedProcess) => Promise<T>,
+    options: ProcessOptions & { readonly restart: true },
+  ): RunningProcess<T>;
+  <T>(
+    body: (process: SimulatedProcess) => Promise<T>,
+    options?: ProcessOptions,
+  ): RunningProcess<T | undefined>;
+}
+
+/** How a simulation goes, shared by its code and its loop. Mutable. */
+class Course {
+  readonly world: World;
+  readonly #supervisor: Supervisor;
+  #faults: "to come" | "on" | "over" = "to come";
+  /** Who waits for the cluster to recover. */
+  #healing: (() => void)[] = [];
+
+  constructor(world: World, options: Required<SimulationOptions>, observer: Observer | undefined) {
+    this.world = world;
+    this.#supervisor = new Supervisor(world, options.processes, observer);
+  }
+
+  /** What the code under test is given. */
+  simulation(): Simulation {
+    const { world } = this;
+    return {
+      ...this.#supervisor.first,
+      process: (body, how) => this.#supervisor.start(body, how),
+      heal: () => this.#heal(),
+      history: () => historyOf(world),
+      note: (text) => narrate(world.trace, world.timeUs, "client", text),
+    };
+  }
+
+  startFaults(scenario: Scenario): void {
+    this.#faults = "on";
+    startFaults(this.world, scenario);
+  }
+
+  /** Heals where the code has asked for it, between two steps of the world. */
+  async proceed(): Promise<void> {
+    const { world } = this;
+    if (this.#healing.length === 0) return;
+    // Other processes may go on writing.
+    convergenceGoal(world).regionLogs = new Map();
+    if (this.#faults === "on") {
+      this.#faults = "over";
+      await heal(world, RECOVERY_MS, EVERYBODY);
+    } else await converge(world, RECOVERY_MS, "the code began to wait");
+    world.needsDrain = true;
+    for (const healed of this.#healing.splice(0)) healed();
+  }
+
+  /** Whether the code waits for nothing that will come. */
+  isIdle(): boolean {
+    const { world } = this;
+    if (this.#healing.length > 0) return false;
+    return world.clients.every((client) => isGone(world, client) || client.isIdle?.());
+  }
+
+  #heal(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#healing.push(resolve);
+    });
+  }
+}
+
+/**
+ * Starts a cluster, runs `setup` in peace and then `body` among faults; however that ends, the
+ * cluster must recover, and what it holds is checked. The options must have been found right
+ * (`problemOf`).
+ */
+export async function runSimulation<T>(
+  setup: ((simulation: Simulation) => Promise<void>) | undefined,
+  body: (simulation: Simulation) => Promise<T>,
+  options: Required<SimulationOptions>,
+  watch: Watch,
+  { decisionLog, timeline, observer }: Witnesses,
+  plugins: Plugins = new Map(),
+): Promise<SimulationRun<T>> {
+  const scenario = scenarioOf(options);
+  const { seed, schedule, processes, ttl } = options;
+  let isOver = false;
+  const steps = (): number => (isOver ? 0 : world.queue.nextSequence + world.clients.length);
+  const drain = (): Promise<void> => watch.drain(steps);
+  const how = { ...DEFAULT_OPTIONS, guests: processes + 1, schedule, decisionLog, timeline };
+  const { world } = build(scenario, String(seed), drain, how);
+  for (const store of world.stores) {
+    const { config } = store;
+    store.config = { ...config, region: { ...config.region, raw: { ttlEnabled: ttl } } };
+    installPlugins(store, plugins);
+  }
+  if (options.keyspace.length > 0) useKeyspaces(world, [options.keyspace].flat());
+  const { network, trace } = world;
+  const { profile } = network;
+  network.profile = CALM;
+  startServers(world);
+  await converge(world, RECOVERY_MS, "the cluster was started");
+  const course = new Course(world, options, observer);
+  const program = async (): Promise<T> => {
+    const simulation = course.simulation();
+    await setup?.(simulation);
+    network.profile = profile;
+    course.startFaults(scenario);
+    try {
+      return await body(simulation);
+    } finally {
+      isOver = true;
+    }
+  };
+  const end = await follow(course, program, options.limitMs * 1000, watch);
+  const { length } = trace.lines;
+  const endUs = world.timeUs;
+  const draw = (text: string | undefined): Uint8Array | undefined =>
+    timeline === undefined || text === undefined ? undefined : pictureOf(world, timeline, text);
+  const atEnd = draw(problemOf(end));
+  const violation = await conclude(world);
+  const failed = (end.type !== "returned" || watch.isSpoilt()) && violation === undefined;
+  return {
+    end,
+    violation,
+    trace: traceText(trace),
+    events: world.events,
+    virtualMs: world.timeUs / 1000,
+    lines: failed ? trace.lines.slice(0, length) : trace.lines,
+    endUs,
+    picture: atEnd ?? draw(violation?.text),
+  };
+}
+
+/** What is wrong with the code itself, for the picture. */
+function problemOf(end: End<unknown>): string | undefined {
+  if (end.type === "late") return "the code has not returned";
+  if (end.type === "idle") return end.why;
+  if (end.type !== "threw") return undefined;
+  return end.error instanceof Error ? end.error.message : String(end.error);
+}
+
+/** Lets the world go on until the program has ended, for `limitUs` at most. */
+async function follow<T>(
+  course: Course,
+  program: () => Promise<T>,
+  limitUs: number,
+  watch: Watch,
+): Promise<End<T>> {
+  const { world } = course;
+  const deadlineUs = world.timeUs + limitUs;
+  const code: { end: End<T> | undefined } = { end: undefined };
+  program().then(
+    (value) => {
+      code.end = { type: "returned", value };
+    },
+    (error: unknown) => {
+      code.end = { type: "threw", error: nameStoresIn(world, error) };
+    },
+  );
+  world.needsDrain = true;
+  while (code.end === undefined && world.checks.violation === undefined && !watch.isSpoilt()) {
+    if (world.timeUs >= deadlineUs) return { type: "late" };
+    await runUntil(world, world.timeUs + STEP_US);
+    if (code.end === undefined && course.isIdle()) {
+      return { type: "idle", why: watch.whyIdle() };
+    }
+    await course.proceed();
+  }
+  return code.end ?? { type: "broken off" };
+}
+
+/** Log lines, for people. */
+export const storyOf = (lines: readonly Line[]): readonly string[] => lines.map(formatLine);

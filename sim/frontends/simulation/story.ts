@@ -1,0 +1,67 @@
+/** Log lines for a program's commits, and for its calls that got no answer. */
+import type { Key } from "../../../engine/base/bytes.ts";
+import type { ClientEvent } from "../../../engine/client/events.ts";
+import type { PdCall, TikvCall } from "../../../engine/protocol/services.ts";
+import type { World } from "../../kernel/world.ts";
+import { clientKeyText } from "../../base/trace/key-text.ts";
+import { namesStores, withStoreNames } from "./store-names.ts";
+import { narrate } from "../../base/trace/trace.ts";
+import { transactionAuthors } from "../../checkers/authors.ts";
+
+/** Keys that a line names. */
+const NAMED = 3;
+const SUCCEEDED = "has succeeded";
+const KEPT_COMMITS = 2;
+const INDENT = " ".repeat(12);
+
+/** The process `name` hears from its client library. */
+export function tellEvent(world: World, name: string, event: ClientEvent): void {
+  if (event.message !== "committed" && event.message !== "not committed") return;
+  const keys = listed([...(transactionAuthors(world).get(event.startTs)?.writes.keys() ?? [])]);
+  const what = `${name}: commit${keys === "" ? "" : ` of ${keys}`}`;
+  const tell = (text: string): void =>
+    narrate(world.trace, world.timeUs, "client", `${what} ${text}`);
+  if (event.message === "committed") return tell(SUCCEEDED);
+  const { reason, because } = event;
+  const outcome = reason === "undetermined" ? "is undetermined" : `has failed (${reason})`;
+  tell(`${outcome}: ${namesStores(reason) ? withStoreNames(world, because) : because}`);
+}
+
+/** Of each series of successful commits, keeps those next to the other lines. */
+export function withoutMiddleCommits(lines: readonly string[]): readonly string[] {
+  const isCommit = (line: string | undefined): boolean => line?.endsWith(SUCCEEDED) === true;
+  const kept: string[] = [];
+  for (let at = 0, end = 1; at < lines.length; at = end++) {
+    while (isCommit(lines[at]) && isCommit(lines[end])) end += 1;
+    const series = lines.slice(at, end);
+    const middle = series.length - 2 * KEPT_COMMITS;
+    if (middle > 1) series.splice(KEPT_COMMITS, middle, `${INDENT}… ${middle} more commits`);
+    kept.push(...series);
+  }
+  return kept;
+}
+
+/** No answer has come to a call of the process `name`. */
+export function tellLost(world: World, name: string, to: string, call: TikvCall | PdCall): void {
+  const keys = listed(keysOf(call));
+  const what = keys === "" ? call.method : `${call.method} of ${keys}`;
+  narrate(world.trace, world.timeUs, "client", `${name}: no answer from ${to} to ${what}`);
+}
+
+/** Those that the call names one by one. */
+function keysOf({ request }: TikvCall | PdCall): readonly Key[] {
+  const { key, keys, mutations, pairs } = request as {
+    readonly key?: Key;
+    readonly keys?: readonly Key[];
+    readonly mutations?: readonly { readonly key: Key }[];
+    readonly pairs?: readonly { readonly key: Key }[];
+  };
+  if (key !== undefined) return [key];
+  return keys ?? (mutations ?? pairs ?? []).map((one) => one.key);
+}
+
+function listed(keys: readonly Key[]): string {
+  const others = keys.length - NAMED;
+  const named = keys.slice(0, NAMED).map(clientKeyText).join(", ");
+  return others > 0 ? `${named} and ${others} more` : named;
+}

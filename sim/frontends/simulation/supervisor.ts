@@ -1,0 +1,99 @@
+/**
+ * Starts the processes of a program, and ends those that crash or are killed. The first process is
+ * the program's own supervisor: it never crashes, and starts others again where it was told to.
+ */
+import { clockOf } from "../../clock/clock.ts";
+import type { Client, Guest, World } from "../../kernel/world.ts";
+import { narrate } from "../../base/trace/trace.ts";
+import { processOf, type Seat, type SimulatedProcess } from "./process.ts";
+import type { Observer } from "../../../engine/client/ports.ts";
+
+export interface ProcessOptions {
+  /**
+   * Whether `body` is run anew, with new clients, each time that the process has crashed or was
+   * killed. What it keeps outside of itself survives, which no real memory does.
+   */
+  readonly restart?: boolean;
+}
+
+/** A process that was started: what its body comes to, and a way to end it. */
+export interface RunningProcess<T> extends Promise<T> {
+  /** Ends it at once, whatever it is about to do, as `kill -9` does. */
+  readonly kill: () => void;
+}
+
+type Body<T> = (process: SimulatedProcess) => Promise<T>;
+
+/** How one life of a process has ended. */
+type End<T> =
+  | { readonly type: "returned"; readonly value: T }
+  | { readonly type: "crashed"; readonly downUs: number };
+
+/** What a supervisor waits before it starts a process again that was killed. */
+const KILLED_US = 100_000;
+
+export class Supervisor {
+  readonly #world: World;
+  /** Processes that may be started beside the first one. */
+  readonly #most: number;
+  readonly #observer: Observer | undefined;
+  #started = 0;
+  readonly first: SimulatedProcess;
+
+  constructor(world: World, most: number, observer: Observer | undefined) {
+    this.#observer = observer;
+    this.#world = world;
+    this.#most = most;
+    const guest: Guest = { clock: clockOf(0, 0, 0), restarts: false, crash: undefined };
+    this.first = processOf(world, { name: "process 1", place: 0 }, 1, guest, observer);
+  }
+
+  /** Gives what `body` returns, or undefined where it has crashed permanently. */
+  start<T>(body: Body<T>, { restart = false }: ProcessOptions = {}): RunningProcess<T | undefined> {
+    const world = this.#world;
+    if (this.#started === this.#most) {
+      throw new Error(`the option \`processes: ${this.#most}\` allows no further process`);
+    }
+    this.#started += 1;
+    const place = this.#started;
+    const seat = { name: `process ${place + 1}`, place };
+    const kill = (): void => {
+      const crash = world.clients[place]?.guest?.crash;
+      if (crash === undefined) return;
+      narrate(world.trace, world.timeUs, "client", `${seat.name} is killed`);
+      crash(KILLED_US);
+    };
+    return Object.assign(this.#supervise(seat, body, restart), { kill });
+  }
+
+  async #supervise<T>(seat: Seat, body: Body<T>, restarts: boolean): Promise<T | undefined> {
+    const world = this.#world;
+    const clock = clockOf(0, 0, 0);
+    for (let life = 1; ; life++) {
+      const end = await this.#live(seat, life, { clock, restarts, crash: undefined }, body);
+      if (end.type === "returned") return end.value;
+      if (!restarts) return undefined;
+      await this.first.sleep(end.downUs / 1000);
+      narrate(world.trace, world.timeUs, "client", `${seat.name} starts again`);
+    }
+  }
+
+  /** Settles when `body` does, or when the process crashes before. */
+  #live<T>(seat: Seat, life: number, guest: Guest, body: Body<T>): Promise<End<T>> {
+    const world = this.#world;
+    return new Promise((resolve, reject) => {
+      const process = processOf(world, seat, life, guest, this.#observer);
+      const client = world.clients[seat.place] as Client;
+      guest.crash = (downUs) => {
+        guest.crash = undefined;
+        world.pausedClients.set(client, Number.POSITIVE_INFINITY);
+        world.needsDrain = true;
+        resolve({ type: "crashed", downUs });
+      };
+      const run = async (): Promise<T> => body(process);
+      run()
+        .finally(() => (guest.crash = undefined))
+        .then((value) => resolve({ type: "returned", value }), reject);
+    });
+  }
+}

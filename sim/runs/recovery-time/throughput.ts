@@ -1,0 +1,71 @@
+/**
+ * Throughput returns after an overload. The same small load is timed before it and after it, so
+ * the check holds with any settings, and for transactions as for raw keys.
+ */
+import { passed, violated } from "../../checkers/verdict.ts";
+import { drawOverload, overload } from "../../faults/overload.ts";
+import type { World } from "../../kernel/world.ts";
+import type { Random } from "../../base/random.ts";
+import { narrate, seconds } from "../../base/trace/trace.ts";
+import { startLoad } from "../../workloads/load.ts";
+import { runUntil } from "../../kernel/loop.ts";
+import { clientState } from "../../cluster/client-state.ts";
+import { describeFault } from "../../faults/fault-event.ts";
+
+const USERS = 2;
+const OPERATIONS = 10;
+const OVERLOAD_US = 2_000_000;
+/** The time to drain queues, elect leaders and finish compactions. */
+const WITHIN_US = 20_000_000;
+/** The load may take so many times as long as before. */
+const SLACK = 3;
+const POLL_US = 1000;
+const PAUSE_US = 500_000;
+
+export async function testThroughput(world: World, random: Random): Promise<void> {
+  const fault = drawOverload(random);
+  narrate(
+    world.trace,
+    world.timeUs,
+    "phase",
+    `recovery test: ${describeFault(fault, OVERLOAD_US)}`,
+  );
+  const beforeUs = await timeLoad(world);
+  const { end } = overload(world, fault);
+  await awaitOperations(world, world.timeUs + OVERLOAD_US);
+  end?.();
+  const endedUs = world.timeUs;
+  while (isRunning(world)) {
+    const afterUs = await timeLoad(world);
+    if (afterUs <= SLACK * beforeUs && afterUs < Infinity) {
+      const text = `throughput has returned after ${seconds(world.timeUs - endedUs)}`;
+      narrate(world.trace, world.timeUs, "phase", text);
+      return passed(world, "throughput");
+    }
+    if (world.timeUs - endedUs >= WITHIN_US) {
+      const took =
+        afterUs < Infinity
+          ? `take ${afterUs / 1000} ms, against ${beforeUs / 1000} ms before it`
+          : "fail";
+      const text = `${seconds(world.timeUs - endedUs)} after an overload ${USERS * OPERATIONS} writes ${took}`;
+      return violated(world, "throughput", text, {});
+    }
+    await runUntil(world, world.timeUs + PAUSE_US);
+  }
+}
+
+/** Infinity if an operation fails. */
+async function timeLoad(world: World): Promise<number> {
+  const fromUs = world.timeUs;
+  const load = startLoad(world, "writes", USERS, OPERATIONS);
+  while (isRunning(world) && load.active > 0) await runUntil(world, world.timeUs + POLL_US);
+  return load.succeeded === USERS * OPERATIONS ? world.timeUs - fromUs : Infinity;
+}
+
+async function awaitOperations(world: World, untilUs: number): Promise<void> {
+  while (isRunning(world) && clientState(world).operationsInFlight > 0 && world.timeUs < untilUs)
+    await runUntil(world, world.timeUs + 10 * POLL_US);
+}
+
+const isRunning = ({ checks, phase }: World): boolean =>
+  checks.violation === undefined && phase !== "over";

@@ -1,0 +1,129 @@
+/**
+ * Runs clients and faults for the scenario's time. A run is *stalled* if almost no operation
+ * succeeds, so that its checks have little to judge. To avoid that, faults are suspended until
+ * clients make progress: in an extension of any stalled run, and throughout a run with `bursts`.
+ */
+import { isDrawn, seededDraws, settle } from "../base/decisions/decisions.ts";
+import type { World } from "../kernel/world.ts";
+import { chance, pick } from "../base/random.ts";
+import type { Scenario } from "./scenario.ts";
+import { narrate } from "../base/trace/trace.ts";
+import { runUntil } from "../kernel/loop.ts";
+import { faultLimits } from "../cluster/fault-limits.ts";
+import { historyOf } from "../checkers/history.ts";
+
+export interface Progress {
+  /** Operations on data that succeeded before the faults ended. */
+  readonly succeeded: number;
+  readonly extended: boolean;
+  readonly stalled: boolean;
+}
+
+const SECOND_US = 1_000_000;
+const MIN_OPERATIONS = 20;
+/** In a shorter run, the start of the cluster and one fault can take all the time. */
+const MIN_JUDGED_MS = 10_000;
+/** A seed has bursts of one of these lengths. The last outlasts PD's timeout for a down store. */
+const BURSTS_US: readonly number[] = [2, 3, 5, 10].map((seconds) => seconds * SECOND_US);
+/** Faults are suspended after a burst with fewer successes, until there are so many more. */
+const OPERATIONS_PER_BURST = 8;
+const MILD_FAULTS_US = 5 * SECOND_US;
+/** Longer than the longest lock TTL of the workloads. */
+const MAX_EXTENSION_US = 30 * SECOND_US;
+const POLL_US = 100_000;
+/** The setting in which a schedule records how much later (or earlier) the phase ended. */
+const EXTENSION = "extensionUs";
+
+/** Ends the whole run at `untilUs` if that comes first. */
+export async function runSafetyPhase(
+  world: World,
+  scenario: Scenario,
+  untilUs: number = Infinity,
+): Promise<Progress> {
+  const { decisions } = world;
+  const endUs =
+    world.timeUs + scenario.safetyMs * 1000 + settle<number>(decisions, EXTENSION, 0, 0);
+  const limitUs = Math.min(decisions.schedule.safetyUs ?? Infinity, untilUs);
+  const wanted = wantedOperations(world, scenario);
+  if (wanted === 0 || !hasDrawnFaults(world, scenario))
+    await runUntil(world, Math.min(endUs, limitUs));
+  else {
+    await runAdaptively(world, scenario, wanted, endUs, limitUs);
+    const isMoved = world.timeUs > endUs || (world.timeUs < endUs && isRunning(world, limitUs));
+    if (isMoved && decisions.decisionLog !== undefined)
+      decisions.decisionLog.settings[EXTENSION] = world.timeUs - endUs;
+  }
+  const { succeeded } = historyOf(world);
+  const stalled = isRunning(world, limitUs) && succeeded < wanted;
+  if (world.timeUs >= untilUs) world.phase = "over";
+  return { succeeded, extended: world.timeUs > endUs, stalled };
+}
+
+async function runAdaptively(
+  world: World,
+  scenario: Scenario,
+  wanted: number,
+  endUs: number,
+  limitUs: number,
+): Promise<void> {
+  const history = historyOf(world);
+  const { bursts, hasFixedDuration = false } = scenario;
+  const earliestUs = endUs - scenario.safetyMs * 500;
+  const goesOn = (): boolean => {
+    if (!isRunning(world, limitUs)) return false;
+    if (hasFixedDuration) return world.timeUs < endUs;
+    if (history.succeeded < wanted) return world.timeUs < endUs + MAX_EXTENSION_US;
+    return world.timeUs < (world.events < (bursts?.maxEvents ?? Infinity) ? endUs : earliestUs);
+  };
+  /** Runs for `us`, or until `goal` operations have succeeded. */
+  const run = async (us: number, goal: number = Infinity): Promise<void> => {
+    const toUs = Math.min(world.timeUs + us, limitUs);
+    while (goesOn() && world.timeUs < toUs && history.succeeded < goal) {
+      await runUntil(
+        world,
+        Math.min(world.timeUs + POLL_US, toUs, world.timeUs < endUs ? endUs : Infinity),
+      );
+    }
+  };
+  const random = seededDraws(world.decisions, "bursts");
+  const burstUs = pick(random, BURSTS_US);
+  if (bursts === undefined) await run(endUs - world.timeUs);
+  // Most seeds let the cluster start and get data first. The others have faults during bootstrap.
+  for (let suspends = bursts === undefined || chance(random, 700_000); goesOn();) {
+    if (suspends) {
+      const goal = history.succeeded + OPERATIONS_PER_BURST;
+      narrate(world.trace, world.timeUs, "phase", "faults are suspended until operations succeed");
+      faultLimits(world).allowedFaults = "mild";
+      await run(MILD_FAULTS_US, goal);
+      faultLimits(world).allowedFaults = "none";
+      await run(Infinity, goal);
+      faultLimits(world).allowedFaults = "all";
+      if (goesOn()) narrate(world.trace, world.timeUs, "phase", "faults resume");
+    }
+    const before = history.succeeded;
+    await run(world.timeUs < endUs ? burstUs : SECOND_US);
+    suspends = history.succeeded < before + OPERATIONS_PER_BURST;
+  }
+}
+
+const isRunning = (world: World, limitUs: number): boolean =>
+  world.checks.violation === undefined && world.phase === "safety" && world.timeUs < limitUs;
+
+/** For slow clients, a tenth of what one of them starts. 0 if the operations are not drawn. */
+function wantedOperations(
+  { decisions, clients }: World,
+  { safetyMs, workload, driver, length }: Scenario,
+): number {
+  if (
+    (safetyMs < MIN_JUDGED_MS && length === undefined) ||
+    driver !== undefined ||
+    clients.length === 0 ||
+    !isDrawn(decisions, "operation")
+  )
+    return 0;
+  return Math.min(MIN_OPERATIONS, Math.floor(safetyMs / workload.thinkMs / 10));
+}
+
+/** The faults of a script, a user's file or a schedule are never suspended. */
+const hasDrawnFaults = ({ decisions }: World, { digest, faultRules }: Scenario): boolean =>
+  digest === undefined && faultRules === undefined && isDrawn(decisions, "fault");

@@ -1,0 +1,123 @@
+/**
+ * What a cluster lives through, as data: its possible shapes, what clients do, what may go wrong
+ * and how long. A seed draws everything that is left open.
+ */
+import { assert } from "../../engine/base/assert.ts";
+import type { FaultRule } from "../faults/rules.ts";
+import type { World } from "../kernel/world.ts";
+import type { Plugins } from "../kernel/machines/plugins.ts";
+import type { Workload } from "../workloads/spec.ts";
+import type { Knobs } from "../kernel/knobs.ts";
+import type { Fault } from "../faults/fault-event.ts";
+
+export interface Scenario {
+  /** What it is called on the command line. */
+  readonly name: string;
+  /** One line for people. */
+  readonly summary: string;
+  readonly cluster: ClusterShape;
+  readonly workload: Workload;
+  readonly faults: readonly Fault[];
+  /** Which networks a seed may have: the calm one only, or any. */
+  readonly network: "calm" | "any";
+  /** How long faults and clients go on, and how long the cluster then has to converge. */
+  readonly safetyMs: number;
+  readonly livenessMs: number;
+  /** Whether no seed, every other one or each has settings at their extremes (`knobs.ts`). */
+  readonly settings: "usual" | "drawn" | "odd";
+  /** Settings that are at one of their extremes in every seed. */
+  readonly extreme: readonly (keyof Knobs)[];
+  /** Settings that have this value in every seed. */
+  readonly knobs?: Partial<Knobs>;
+  /**
+   * The reason for each difference from production's configuration that is not a size or a time, by
+   * field, as in `store.space.checkMs`.
+   */
+  readonly deviations?: Readonly<Record<string, string>>;
+  /** Each seed runs one of these (`variants.ts`). */
+  readonly variants?: readonly Variant[] | undefined;
+  /** Whether seeds draw the limits and periods of `small-limits.ts`. */
+  readonly hasSmallLimits?: boolean;
+  /** Features that each seed switches on or off independently. */
+  readonly features?: readonly string[];
+  /** The chances of the features that add clients or faults are divided by it. */
+  readonly featureRarity?: number;
+  /**
+   * Suspends the faults whenever they have stopped the clients (`safety-phase.ts`). After
+   * `maxEvents` and half of `safetyMs`, the faults end early.
+   */
+  readonly bursts?: { readonly maxEvents: number };
+  /** By weight, the lengths that a run with `bursts` may have (`run-length.ts`). */
+  readonly lengths?: readonly (readonly [weight: number, length: RunLength])[] | undefined;
+  /** Set where a length other than `long` was drawn. */
+  readonly length?: RunLength;
+  /** The faults end neither early nor late. */
+  readonly hasFixedDuration?: boolean;
+  /** Whether a seed makes some of the sites of `kernel/buggify.ts` live. */
+  readonly buggify?: boolean;
+  /** The share of seeds whose calls take the request path (`service/`), in millionths. */
+  readonly requestPath?: number;
+  /** Whether a run may end with one of the tests of `recovery-time/`. */
+  readonly testsRecoveryTime?: boolean;
+  /** Whether a placement rule gives every region a learner. It needs a store of its own. */
+  readonly hasLearners?: boolean;
+  /**
+   * Gives PD's schedulers tight limits and checks the balance: alone, beside random commands of an
+   * administrator, or in three data centres of which one fails.
+   */
+  readonly scheduling?: "balance" | "administrator" | "checked-administrator" | "data-centres";
+  /** What is lost once in each run, and recovered by an operator. */
+  readonly disaster?: "stores" | "placement" | "old-copies";
+  /** Some seeds restore PD from an older copy. The workload must use no GC, etcd or keyspaces. */
+  readonly restoresPlacement?: boolean;
+  /** All servers encrypt their disks. */
+  readonly encrypted?: boolean;
+  /** Faults with a chosen time or target. */
+  readonly faultRules?: readonly FaultRule[];
+  /** Replaces `name` in the random seed, so that a file's path does not change what seeds do. */
+  readonly seedName?: string;
+  /** Coprocessor plugins of all stores. */
+  readonly plugins?: Plugins;
+  /** Hash of the file that defines the scenario. */
+  readonly digest?: string;
+  /** Creates the driver of a user's workload, once per run. */
+  readonly driver?: () => WorkloadDriver;
+}
+
+export interface Variant {
+  readonly name: string;
+  readonly weight: number;
+  readonly change: (scenario: Scenario) => Scenario;
+}
+
+/** Runs a user's code in place of the built-in clients and their final audit. */
+export interface WorkloadDriver {
+  /** Network nodes that it needs. */
+  readonly nodes: number;
+  /** Replaces the host's `Drain`. */
+  drain(): Promise<void>;
+  /** Runs the setup and starts the clients. */
+  start(world: World): Promise<void>;
+  /** Ends the faults, waits for recovery and runs the final checks. */
+  finish(withinMs: number): Promise<void>;
+  close(): void;
+}
+
+/** A seed has one number of each list. */
+export interface ClusterShape {
+  readonly stores: readonly number[];
+  /** The hosts that the stores share, as with `tikv-server --stores`; 0 for one host each. */
+  readonly hosts?: readonly number[];
+  readonly members: readonly number[];
+  readonly replicas: readonly number[];
+  /** How many members found the cluster. The others, and all that lose a disk, use `--join`. */
+  readonly founders?: readonly number[];
+}
+
+export function byName(scenarios: readonly Scenario[], name: string): Scenario {
+  const scenario = scenarios.find((one) => one.name === name);
+  assert(scenario !== undefined, `there is a scenario ${name}`);
+  return scenario;
+}
+
+export type RunLength = "short" | "medium" | "long";

@@ -1,0 +1,278 @@
+/** Assembles the timeline of a finished run from its recorder. */
+import type { Key } from "../../../engine/base/bytes.ts";
+import type { World } from "../../kernel/world.ts";
+import { AUDITOR } from "../../kernel/names.ts";
+import { type Record, historyOf } from "../../checkers/history.ts";
+import { traceText } from "../../base/trace/trace.ts";
+import { type Arrival, coneOf } from "./cone.ts";
+import {
+  type Timeline,
+  TIMELINE_VERSION,
+  type TimelineFault,
+  type TimelineNode,
+  type TimelineViolation,
+  isDown,
+  type OperationColumns,
+  STATUSES,
+} from "./timeline.ts";
+import { type Recorder, wordOf } from "./recorder.ts";
+import { firstOf, named } from "./table.ts";
+import { transactionsOf, type NotedOperation } from "./transactions.ts";
+import { displayName } from "../../base/labels.ts";
+import type { Violation } from "../../kernel/violation.ts";
+
+/** Instantaneous faults, whose duration is ignored. */
+const MOMENTARY = ["clock_drift", "clock_step", "transfer_leader", "damage"];
+
+// In the order in which the recorder writes them.
+export const MESSAGE_NAMES = [
+  "sentUs",
+  "from",
+  "to",
+  "type",
+  "group",
+  "term",
+  "call",
+  "delayUs",
+] as const;
+export const CALL_NAMES = [
+  "id",
+  "beginUs",
+  "lastsUs",
+  "from",
+  "to",
+  "method",
+  "group",
+  "end",
+  "note",
+] as const;
+export const STATE_NAMES = [
+  "timeUs",
+  "node",
+  "group",
+  "role",
+  "term",
+  "leader",
+  "commit",
+  "applied",
+  "lease",
+] as const;
+
+export function develop(world: World, timeline: Recorder, scenario: string): Timeline {
+  const nodes = nodesOf(world);
+  nodes.push({ name: AUDITOR, kind: "client" });
+  const names = nodes.map(({ name }) => name);
+  const word = (text: string): number => wordOf(timeline, text);
+  const operations = operationsOf(world, notedIn(world, timeline), names, ALWAYS, word);
+  const messages = messagesOf(timeline);
+  const { violation } = world.checks;
+  const endUs = world.timeUs;
+  const statuses = named(timeline.statuses, ["timeUs", "node", "status"]);
+  return {
+    version: TIMELINE_VERSION,
+    scenario,
+    seed: world.seed,
+    trace: traceText(world.trace),
+    events: world.events,
+    endUs,
+    healedUs: timeline.healedUs,
+    nodes,
+    words: [...timeline.words.keys()],
+    messages,
+    calls: named(timeline.calls, CALL_NAMES),
+    operations,
+    statuses,
+    states: named(timeline.states, STATE_NAMES),
+    clocks: named(timeline.clocks, ["timeUs", "node", "offsetUs"]),
+    faults: timeline.faults.map((fault) => faultOf(fault, names, timeline.healedUs ?? endUs)),
+    lines: world.trace.lines,
+    violation:
+      violation === undefined ? undefined : violationOf(violation, names, messages, statuses),
+    leftOut: {
+      messages: timeline.messages.dropped,
+      calls: timeline.calls.dropped,
+      states: timeline.states.dropped,
+    },
+  };
+}
+
+/** Servers and clients as lanes, in the order of their numbers in the network. */
+export const nodesOf = (world: World): TimelineNode[] =>
+  [...world.servers, ...world.clients].map(({ name, ...one }): TimelineNode => {
+    if ("kind" in one) return { name, kind: one.kind };
+    return { name, kind: "client", ...(one.guest && { isApplication: true }) };
+  });
+
+function messagesOf(timeline: Recorder): Timeline["messages"] {
+  const { dropped } = timeline.messages;
+  const { row, delayUs } = named(timeline.copies, ["row", "delayUs"]);
+  const kept = row.flatMap((number, i) => (number < dropped ? [] : i));
+  return {
+    ...named(timeline.messages, MESSAGE_NAMES),
+    copyOf: kept.map((i) => (row[i] as number) - dropped),
+    copyDelayUs: kept.map((i) => delayUs[i] as number),
+  };
+}
+
+function faultOf(
+  fault: Omit<TimelineFault, "nodes">,
+  names: readonly string[],
+  end: number,
+): TimelineFault {
+  const { type, timeUs, text } = fault;
+  const endUs = MOMENTARY.includes(type) ? timeUs : Math.min(fault.endUs, Math.max(end, timeUs));
+  return { type: displayName(type), timeUs, endUs, text, nodes: namedIn(text, names) };
+}
+
+/** The nodes that a text names. */
+export function namedIn(text: string, names: readonly string[]): number[] {
+  return names.flatMap((name, i) => {
+    for (let at = text.indexOf(name); at >= 0; at = text.indexOf(name, at + 1)) {
+      if (!/\d/.test(text[at + name.length] ?? "")) return i;
+    }
+    return [];
+  });
+}
+
+/** A stretch of time. */
+export interface Window {
+  readonly beginUs: number;
+  readonly endUs: number;
+}
+
+/** Operations that clients recorded; for other clients, transactions inferred from their calls. */
+function notedIn(world: World, { operations, transactions }: Recorder): readonly NotedOperation[] {
+  const told = new Set(operations.map(({ client }) => client));
+  const others = transactionsOf(world, transactions).filter(({ client }) => !told.has(client));
+  return [...operations, ...others];
+}
+
+const ALWAYS: Window = { beginUs: 0, endUs: Infinity };
+
+/** How far before a window to search. Clients time out sooner (`workloads/session.ts`). */
+export const REACH_US = 10_000_000;
+
+/**
+ * Operations within `window` by start time, from `noted` and the raw key histories. `word` interns
+ * strings.
+ */
+export function operationsOf(
+  world: World,
+  noted: readonly NotedOperation[],
+  names: readonly string[],
+  window: Window,
+  word: (text: string) => number,
+): OperationColumns {
+  const all: NotedOperation[] = noted.filter(
+    ({ beginUs, endUs }) => beginUs <= window.endUs && endUs >= window.beginUs,
+  );
+  for (const [key, records] of historyOf(world).keys) {
+    const begunUs = (at: number): number => (records[at] as Record).startUs;
+    const first = firstOf(records.length, (at) => begunUs(at) >= window.beginUs - REACH_US);
+    for (let at = first; at < records.length && begunUs(at) <= window.endUs; at++) {
+      const record = records[at] as Record;
+      if (record.endUs >= window.beginUs) all.push(rawOperation(key, record));
+    }
+  }
+  // Ties keep their order.
+  all.sort((a, b) => a.beginUs - b.beginUs);
+  return {
+    beginUs: all.map(({ beginUs }) => beginUs),
+    lastsUs: all.map(({ beginUs, endUs }) => (endUs === Infinity ? -1 : endUs - beginUs)),
+    client: all.map(({ client }) => names.indexOf(client)),
+    text: all.map(({ text }) => word(text)),
+    end: all.map(({ end }) => (end === "refused" ? 1 : end === "answered" ? 0 : 2)),
+  };
+}
+
+const rawOperation = (key: Key, record: Record): NotedOperation => ({
+  client: record.client,
+  beginUs: record.startUs,
+  endUs: record.endUs,
+  text: describe(key, record),
+  end: record.refused ? "refused" : record.endUs === Infinity ? "open" : "answered",
+});
+
+function describe(key: Key, one: Record): string {
+  const value = (number: number): string => (number === 0 ? "nothing" : `value ${number}`);
+  switch (one.type) {
+    case "write":
+      return one.value === 0 ? `delete ${key}` : `put ${value(one.value)} at ${key}`;
+    case "read":
+      return one.refused || one.endUs === Infinity
+        ? `read ${key}`
+        : `read ${key}: ${value(one.seen)}`;
+    default: {
+      const text = `swap ${value(one.expected)} for ${value(one.value)} at ${key}`;
+      return one.refused || one.endUs === Infinity || one.swapped
+        ? text
+        : `${text}: finds ${value(one.seen)}`;
+    }
+  }
+}
+
+/** `names` are those of the timeline's nodes. */
+export function violationOf(
+  { check, text, detail, about, timeUs: foundUs, happenedUs: timeUs }: Violation,
+  names: readonly string[],
+  messages: Timeline["messages"],
+  statuses: Timeline["statuses"],
+): TimelineViolation {
+  const { operations = [], group = -1 } = about;
+  const last = operations.filter(({ endUs }) => endUs === timeUs).map(({ client }) => client);
+  const nodes = [...new Set([...(about.nodes ?? []), ...last])].map((name) => names.indexOf(name));
+  const spans = operations.map(({ client, beginUs, endUs }) => {
+    return { node: names.indexOf(client), beginUs, endUs: Math.min(endUs, timeUs) };
+  });
+  const cutUs = coneOf(names.length, arrivalsOf(messages, statuses, timeUs), [
+    ...nodes.map((node) => ({ node, timeUs })),
+    ...spans.map(({ node, endUs }) => ({ node, timeUs: endUs })),
+  ]);
+  return {
+    check: displayName(check),
+    timeUs,
+    foundUs,
+    text,
+    detail,
+    nodes,
+    group,
+    operations: spans,
+    cutUs,
+  };
+}
+
+/** All copies that arrived up to `untilUs` where there was a process to take them. */
+export function arrivalsOf(
+  messages: Timeline["messages"],
+  statuses: Timeline["statuses"],
+  untilUs: number,
+): Arrival[] {
+  const { sentUs, from, to, delayUs, copyOf, copyDelayUs } = messages;
+  const down = downtimes(statuses);
+  const arrivals: Arrival[] = [];
+  const add = (row: number, delay: number): void => {
+    const sent = sentUs[row] as number;
+    const arrivedUs = sent + delay;
+    const target = to[row] as number;
+    if (delay < 0 || arrivedUs > untilUs) return;
+    if (down.get(target)?.some(([begin, end]) => arrivedUs > begin && arrivedUs < end)) return;
+    arrivals.push({ from: from[row] as number, to: target, sentUs: sent, arrivedUs });
+  };
+  delayUs.forEach((delay, row) => add(row, delay));
+  copyOf.forEach((row, i) => add(row, copyDelayUs[i] as number));
+  return arrivals;
+}
+
+/** By node, when there was no process. */
+function downtimes(statuses: Timeline["statuses"]): Map<number, [number, number][]> {
+  const all = new Map<number, [number, number][]>();
+  statuses.timeUs.forEach((timeUs, i) => {
+    const node = statuses.node[i] as number;
+    const own = all.get(node) ?? [];
+    all.set(node, own);
+    const last = own.at(-1);
+    if (last !== undefined && last[1] === Infinity) last[1] = timeUs;
+    if (isDown(STATUSES[statuses.status[i] as number])) own.push([timeUs, Infinity]);
+  });
+  return all;
+}

@@ -1,0 +1,363 @@
+/**
+ * Records a run for its timeline, without affecting it. With recording off, the cost is one
+ * comparison per event.
+ */
+import type { RaftState } from "../../../engine/raft/state.ts";
+import { leaseValid } from "../../../engine/raft/lease.ts";
+import type { StoreMessage } from "../../../engine/store/types.ts";
+import type { PlacementMessage } from "../../../engine/placement/types.ts";
+import * as idMap from "../../../engine/base/id-map.ts";
+import { EPOCH_MS, readClock } from "../../clock/clock.ts";
+import type {
+  Call,
+  Client,
+  Machine,
+  Outcome,
+  StoreMachine,
+  World,
+  WorldEvent,
+} from "../../kernel/world.ts";
+import {
+  CALL_ENDS,
+  type CallEnd,
+  type TimelineFault,
+  type MemberRole,
+  ROLES,
+  type Status,
+  STATUSES,
+} from "./timeline.ts";
+import { type Table, addRow, tableOf } from "./table.ts";
+import {
+  noteAnswered,
+  noteAsked,
+  type TransactionNotes,
+  transactionNotes,
+  type NotedOperation,
+} from "./transactions.ts";
+import { perRun, on } from "../../kernel/run-state.ts";
+import { EVENT_HANDLED, PACKET_SENT, CALL_ENDED } from "../../kernel/events.ts";
+import { FAULT_INJECTED } from "../../faults/definition.ts";
+import type { Packet } from "../../network/state.ts";
+
+/** Rows of a kind that are kept: some hundred megabytes of memory at most. */
+export const MOST_ROWS = 400_000;
+/** How often clocks are looked at, and what change of one is worth a row. */
+const CLOCK_EVERY_US = 50_000;
+const CLOCK_STEP_US = 5000;
+
+/** Mutable: one for each run that is recorded. */
+export interface Recorder {
+  readonly words: Map<string, number>;
+  readonly messages: Table;
+  /** Further copies of messages, by the number of the message. */
+  readonly copies: Table;
+  readonly calls: Table;
+  /** Of calls under way: their number in the table. */
+  readonly open: Map<number, number>;
+  readonly statuses: Table;
+  readonly states: Table;
+  readonly clocks: Table;
+  readonly faults: Omit<TimelineFault, "nodes">[];
+  /** Operations that no history of the checkers knows, as they end. */
+  readonly operations: NotedOperation[];
+  readonly transactions: TransactionNotes;
+  /** Rows of `states`, by number, at which a member takes another role or term. */
+  readonly turns: number[];
+  /** By node: as last seen. */
+  readonly lastStatus: Status[];
+  readonly lastClock: number[];
+  readonly lastReplicas: unknown[];
+  /** By node, then by group. */
+  readonly lastMembers: Map<number, Member>[];
+  nextClockUs: number;
+  healedUs: number | undefined;
+}
+
+interface Member {
+  readonly raft: RaftState;
+  /** The row it was written with. */
+  readonly row: readonly number[];
+}
+
+export const recorderOf = (): Recorder => ({
+  words: new Map([["", 0]]),
+  messages: tableOf(8),
+  copies: tableOf(2),
+  calls: tableOf(9),
+  open: new Map(),
+  statuses: tableOf(3),
+  states: tableOf(9),
+  clocks: tableOf(3),
+  faults: [],
+  operations: [],
+  transactions: transactionNotes(),
+  turns: [],
+  lastStatus: [],
+  lastClock: [],
+  lastReplicas: [],
+  lastMembers: [],
+  nextClockUs: 0,
+  healedUs: undefined,
+});
+
+/** Notes a packet that sets out, and when its copies arrive. */
+function notePacket(
+  timeline: Recorder,
+  timeUs: number,
+  packet: Packet,
+  copies: readonly number[],
+  carries: StoreMessage | PlacementMessage | WorldEvent,
+): void {
+  const { from, to } = packet;
+  const type = packet.type.name;
+  let group = -1;
+  let term = -1;
+  let id = 0;
+  let counted = copies.length;
+  if (carries.type === "raft") {
+    group = "region" in carries ? carries.region : 0;
+    term = "term" in carries.message ? Number(carries.message.term) : -1;
+  } else if ("call" in carries) {
+    const { call } = carries;
+    id = call.id;
+    group = groupOf(call);
+    if (carries.type === "request") noteCall(timeline, timeUs, call, group);
+    // Only requests are repeated (`transport.ts`).
+    else counted = Math.min(1, counted);
+    if (carries.type === "cancel") endCall(timeline, timeUs, call.id, "cancelled", "");
+  }
+  const [first] = copies;
+  const delay = first === undefined ? -1 : first - timeUs;
+  const row = addRow(timeline.messages, MOST_ROWS, [
+    timeUs,
+    from,
+    to,
+    wordOf(timeline, type),
+    group,
+    term,
+    id,
+    delay,
+  ]);
+  for (let i = 1; i < counted; i++) {
+    addRow(timeline.copies, MOST_ROWS, [row, (copies[i] as number) - timeUs]);
+  }
+}
+
+function noteCall(timeline: Recorder, timeUs: number, call: Call, group: number): void {
+  noteAsked(timeline.transactions, timeUs, call);
+  const method = wordOf(timeline, call.request.method);
+  const { from, to } = call;
+  const row = [call.id, timeUs, -1, from, to.node, method, group, 0, 0];
+  timeline.open.set(call.id, addRow(timeline.calls, MOST_ROWS, row));
+}
+
+/** Notes what the caller was told. */
+function noteOutcome(timeline: Recorder, timeUs: number, call: Call, outcome: Outcome): void {
+  noteAnswered(timeline.transactions, timeUs, call, outcome);
+  switch (outcome.type) {
+    case "reply": {
+      const problem = problemOf(outcome.reply.response as Record<string, unknown>);
+      return endCall(timeline, timeUs, call.id, problem === "" ? "answered" : "error", problem);
+    }
+    case "refused":
+      return endCall(timeline, timeUs, call.id, "refused", `${outcome.code} ${outcome.message}`);
+    default:
+      return endCall(timeline, timeUs, call.id, "lost", "");
+  }
+}
+
+function endCall(timeline: Recorder, timeUs: number, id: number, end: CallEnd, note: string): void {
+  const row = timeline.open.get(id);
+  if (row === undefined) return;
+  // A caller that runs out of time cancels first and is told of the loss then.
+  if (end !== "cancelled") timeline.open.delete(id);
+  const { columns, dropped } = timeline.calls;
+  const at = row - dropped;
+  if (at < 0) return;
+  set(columns, 2, at, timeUs - ((columns[1] as number[])[at] as number));
+  set(columns, 7, at, CALL_ENDS.indexOf(end));
+  set(columns, 8, at, wordOf(timeline, note));
+}
+
+function set(columns: readonly number[][], column: number, at: number, value: number): void {
+  (columns[column] as number[])[at] = value;
+}
+
+/** Looks at the world after an event. */
+export function noteEvent(timeline: Recorder, world: World, event: WorldEvent): void {
+  const node = nodeOf(event);
+  if (world.phase !== "safety") timeline.healedUs ??= world.timeUs;
+  for (const machine of world.servers) {
+    if (timeline.lastStatus[machine.node] !== machine.status)
+      noteStatus(timeline, world.timeUs, machine);
+  }
+  for (const client of world.clients) {
+    const status = clientStatus(world, client);
+    // After the faults a stopped client is a program that has exited, not a crash.
+    if (status === "down" && world.phase !== "safety") continue;
+    if ((timeline.lastStatus[client.node] ?? "up") !== status)
+      noteStatus(timeline, world.timeUs, { node: client.node, status });
+  }
+  const machine = node === undefined ? undefined : world.servers[node];
+  if (machine !== undefined) noteMembers(timeline, world, machine);
+  if (world.timeUs < timeline.nextClockUs) return;
+  timeline.nextClockUs = world.timeUs + CLOCK_EVERY_US;
+  for (const server of world.servers) noteClock(timeline, world.timeUs, server);
+}
+
+function clientStatus({ pausedClients, timeUs }: World, client: Client): Status {
+  const untilUs = pausedClients.get(client) ?? 0;
+  return untilUs === Infinity ? "down" : untilUs > timeUs ? "paused" : "up";
+}
+
+function noteStatus(
+  timeline: Recorder,
+  timeUs: number,
+  { node, status }: Pick<Machine, "node" | "status">,
+): void {
+  timeline.lastStatus[node] = status;
+  addRow(timeline.statuses, MOST_ROWS, [timeUs, node, STATUSES.indexOf(status)]);
+  if (status !== "down") return;
+  timeline.lastMembers[node]?.clear();
+  timeline.lastReplicas[node] = undefined;
+}
+
+function noteClock(timeline: Recorder, timeUs: number, { node, clock }: Machine): void {
+  const offsetUs = (readClock(clock, timeUs).wallMs - EPOCH_MS) * 1000 - timeUs;
+  const last = timeline.lastClock[node];
+  if (last !== undefined && Math.abs(last - offsetUs) < CLOCK_STEP_US) return;
+  timeline.lastClock[node] = offsetUs;
+  addRow(timeline.clocks, MOST_ROWS, [timeUs, node, offsetUs]);
+}
+
+function noteMembers(timeline: Recorder, world: World, machine: Machine): void {
+  const { state, node } = machine;
+  if (state === undefined) return;
+  const members = (timeline.lastMembers[node] ??= new Map());
+  if (machine.kind === "placement") {
+    const { raft } = machine.state as { readonly raft: RaftState };
+    noteMember(timeline, world, machine, members, 0, raft, raft.applied);
+    return;
+  }
+  noteReplicas(timeline, world, machine, members);
+}
+
+function noteReplicas(
+  timeline: Recorder,
+  world: World,
+  machine: StoreMachine,
+  members: Map<number, Member>,
+): void {
+  const replicas = machine.state?.replicas.byId;
+  if (replicas === undefined || timeline.lastReplicas[machine.node] === replicas) return;
+  timeline.lastReplicas[machine.node] = replicas;
+  let count = 0;
+  for (const replica of idMap.values(replicas)) {
+    count += 1;
+    const { region, raft, applied } = replica;
+    noteMember(timeline, world, machine, members, region.id, raft, applied);
+  }
+  if (members.size <= count) return;
+  const present = new Set<number>(idMap.values(replicas).map(({ region }) => region.id));
+  for (const [group, { row }] of members) {
+    if (present.has(group)) continue;
+    members.delete(group);
+    const [, , , , ...rest] = row;
+    const gone = [world.timeUs, machine.node, group, ROLES.indexOf("gone"), ...rest];
+    timeline.turns.push(addRow(timeline.states, MOST_ROWS, gone));
+  }
+}
+
+function noteMember(
+  timeline: Recorder,
+  world: World,
+  machine: Machine,
+  members: Map<number, Member>,
+  group: number,
+  raft: RaftState,
+  applied: number,
+): void {
+  const last = members.get(group);
+  if (last?.raft === raft && last.row[7] === applied) return;
+  const role: MemberRole = raft.role;
+  const now = readClock(machine.clock, world.timeUs).monotonicMs;
+  const lease = role === "leader" && leaseValid(raft, now) ? 1 : 0;
+  const { term, leader, commit } = raft;
+  const { node } = machine;
+  const at = ROLES.indexOf(role);
+  const row = [world.timeUs, node, group, at, term, leader, commit, applied, lease];
+  members.set(group, { raft, row });
+  if (last !== undefined && row.every((value, i) => i === 0 || value === last.row[i])) return;
+  const number = addRow(timeline.states, MOST_ROWS, row);
+  if (last === undefined || last.row[3] !== at || last.row[4] !== term) timeline.turns.push(number);
+}
+
+/** At which node an event happens. */
+function nodeOf(event: WorldEvent): number | undefined {
+  switch (event.type) {
+    case "message":
+      return event.to;
+    case "tick":
+    case "turn":
+    case "disk":
+    case "start":
+      return event.machine.node;
+    case "request":
+    case "cancel":
+      return event.call.to.node;
+    case "answer":
+    case "deadline":
+      return event.call.from;
+    case "wake":
+      return event.client.node;
+    default:
+      return undefined;
+  }
+}
+
+function groupOf({ request: { request } }: Call): number {
+  const { context } = request as { readonly context?: { readonly regionId?: unknown } | undefined };
+  return context === undefined ? -1 : Number(context.regionId ?? -1);
+}
+
+/** The error that an answer carries, in a word or two; nothing where it carries none. */
+function problemOf(response: Readonly<Record<string, unknown>>): string {
+  const region = response["regionError"];
+  if (typeof region === "object" && region !== null) return `region error: ${partOf(region)}`;
+  const error = response["error"];
+  if (typeof error === "string" && error !== "") return error.slice(0, 80);
+  if (typeof error === "object" && error !== null) return partOf(error);
+  const [first] = Array.isArray(response["errors"]) ? (response["errors"] as unknown[]) : [];
+  return typeof first === "object" && first !== null ? partOf(first) : "";
+}
+
+/** Which part of an error message is set. */
+function partOf(error: object): string {
+  const set = Object.entries(error).find(([, value]) => typeof value === "object" && value);
+  if (set !== undefined) return set[0];
+  const text = Object.values(error).find((value) => typeof value === "string" && value !== "");
+  return typeof text === "string" ? text.slice(0, 80) : "error";
+}
+
+/** Interns a string and returns its index. */
+export function wordOf(timeline: Pick<Recorder, "words">, text: string): number {
+  const known = timeline.words.get(text);
+  if (known !== undefined) return known;
+  const number = timeline.words.size;
+  timeline.words.set(text, number);
+  return number;
+}
+
+const recording = perRun<{ recorder?: Recorder }>(() => ({}));
+
+export const activeRecorder = (world: World): Recorder | undefined => recording(world).recorder;
+
+export function recordTimeline(world: World, timeline: Recorder): void {
+  recording(world).recorder = timeline;
+  on(world, EVENT_HANDLED, (_, event) => noteEvent(timeline, world, event));
+  on(world, PACKET_SENT, ({ timeUs }, ...sent) => notePacket(timeline, timeUs, ...sent));
+  on(world, CALL_ENDED, ({ timeUs }, ...ended) => noteOutcome(timeline, timeUs, ...ended));
+  on(world, FAULT_INJECTED, ({ timeUs }, type, text, lastsUs) => {
+    timeline.faults.push({ type, timeUs, endUs: timeUs + lastsUs, text });
+  });
+}

@@ -1,0 +1,200 @@
+/**
+ * Infers transactions and snapshot reads from clients' calls. Commit outcomes come from
+ * `authors.ts`.
+ */
+import type { Key } from "../../../engine/base/bytes.ts";
+import { composeTimestamp } from "../../../engine/base/timestamp.ts";
+import { type Author, type Intent, transactionAuthors } from "../../checkers/authors.ts";
+import type { Call, Outcome, World } from "../../kernel/world.ts";
+import { nameOf } from "../../kernel/names.ts";
+import { clientKeyText } from "../../base/trace/key-text.ts";
+
+/** One transaction. Mutable. */
+interface Noted {
+  readonly client: number;
+  readonly startTs: bigint;
+  readonly beginUs: number;
+  /** When its last answer came; Infinity before the first. */
+  endUs: number;
+  readonly read: Set<Key>;
+  readonly locked: Set<Key>;
+  /** From the least to the greatest key that bounds a scan. */
+  scanned: readonly [Key, Key] | undefined;
+  commits: boolean;
+}
+
+/** Mutable: one for each run that is recorded. */
+export interface TransactionNotes {
+  /** In order of their first calls. */
+  readonly all: Noted[];
+  /** By client: what it does now. */
+  readonly latest: Map<number, Noted>;
+  /** Each client's latest timestamp requests. A blind write makes two. */
+  readonly asked: Map<number, readonly Question[]>;
+}
+
+/** Mutable: answered with `startTs`, once there is an answer. */
+interface Question {
+  readonly call: number;
+  readonly atUs: number;
+  startTs: bigint;
+}
+
+export const transactionNotes = (): TransactionNotes => ({
+  all: [],
+  latest: new Map(),
+  asked: new Map(),
+});
+
+export function noteAsked(notes: TransactionNotes, timeUs: number, call: Call): void {
+  const { id, from, request } = call;
+  const asked = notes.asked.get(from) ?? [];
+  if (request.method === "Tso") {
+    notes.asked.set(from, [...asked.slice(-1), { call: id, atUs: timeUs, startTs: 0n }]);
+  }
+  const startTs = startOf(call);
+  if (startTs === undefined) return;
+  let noted = notes.latest.get(from);
+  if (noted?.startTs !== startTs) {
+    noted = {
+      client: from,
+      startTs,
+      beginUs: asked.find((question) => question.startTs === startTs)?.atUs ?? timeUs,
+      endUs: Infinity,
+      read: new Set(),
+      locked: new Set(),
+      scanned: undefined,
+      commits: false,
+    };
+    notes.all.push(noted);
+    notes.latest.set(from, noted);
+  }
+  noteKeys(noted, call);
+}
+
+function noteKeys(noted: Noted, { request: call }: Call): void {
+  switch (call.method) {
+    case "KvGet":
+      noted.read.add(call.request.key);
+      break;
+    case "KvBatchGet":
+      for (const key of call.request.keys) noted.read.add(key);
+      break;
+    case "KvScan": {
+      for (const key of [call.request.startKey, call.request.endKey]) {
+        const [least, greatest] = noted.scanned ?? [key, key];
+        if (key !== "")
+          noted.scanned = [key < least ? key : least, key > greatest ? key : greatest];
+      }
+      break;
+    }
+    case "KvPessimisticLock":
+      for (const { key } of call.request.mutations) noted.locked.add(key);
+      break;
+    case "KvPrewrite":
+      noted.commits = true;
+      break;
+    default:
+  }
+}
+
+export function noteAnswered(
+  notes: TransactionNotes,
+  timeUs: number,
+  call: Call,
+  outcome: Outcome,
+): void {
+  const noted = notes.latest.get(call.from);
+  if (noted !== undefined && noted.startTs === startOf(call)) noted.endUs = timeUs;
+  const asked = notes.asked.get(call.from)?.find((question) => question.call === call.id);
+  if (asked === undefined || outcome.type !== "reply" || outcome.reply.method !== "Tso") return;
+  const { timestamp } = outcome.reply.response;
+  if (timestamp !== undefined) {
+    asked.startTs = composeTimestamp(timestamp.physical, timestamp.logical);
+  }
+}
+
+/** The timestamp at which a call reads, or at which the transaction began that it is part of. */
+function startOf({ request: call }: Call): bigint | undefined {
+  switch (call.method) {
+    case "KvGet":
+    case "KvBatchGet":
+    case "KvScan":
+      return call.request.version;
+    case "KvPessimisticLock":
+    case "KvPrewrite":
+      return call.request.startVersion;
+    default:
+      return undefined;
+  }
+}
+
+/** Describes each transaction with its keys and outcome. */
+export const transactionsOf = (world: World, { all }: TransactionNotes): NotedOperation[] =>
+  all.map((noted) => {
+    const author = transactionAuthors(world).get(noted.startTs);
+    const { end, endUs, words } = txnStatusOf(noted, author);
+    const acts = actsOf(noted, noted.commits ? author : undefined);
+    return {
+      client: nameOf(world, noted.client),
+      beginUs: noted.beginUs,
+      endUs,
+      text: `${acts.join("; ")}; begun at ${noted.startTs}${words}`,
+      end,
+    };
+  });
+
+interface TxnStatus extends Pick<NotedOperation, "end" | "endUs"> {
+  readonly words: string;
+}
+
+function txnStatusOf({ commits, locked, endUs }: Noted, author: Author | undefined): TxnStatus {
+  if (!commits) {
+    // Locks without a commit mean that it was aborted.
+    if (locked.size > 0 && author === undefined)
+      return { end: "refused", endUs, words: ", given up" };
+    return { end: endUs === Infinity ? "open" : "answered", endUs, words: "" };
+  }
+  const { told, toldUs = endUs } = author ?? {};
+  switch (told?.type) {
+    case "committed":
+      return { end: "answered", endUs: toldUs, words: `, committed at ${told.commitTs}` };
+    case "refused":
+      return { end: "refused", endUs: toldUs, words: `, not committed: ${told.reason}` };
+    default:
+      return { end: "unknown", endUs: Infinity, words: ", outcome unknown" };
+  }
+}
+
+/** Lists each key once, under its most significant access. */
+function actsOf({ locked, read, scanned }: Noted, author: Author | undefined): string[] {
+  const writes = [...(author?.writes ?? [])];
+  const written = (type: Intent["type"]): Key[] =>
+    writes.flatMap(([key, intent]) => (intent.type === type ? key : []));
+  const named = new Set<Key>();
+  const acts = (
+    [
+      ["put", written("put")],
+      ["delete", written("delete")],
+      ["lock", [...written("lock"), ...locked]],
+      ["read", [...read]],
+    ] as const
+  ).flatMap(([verb, keys]) => {
+    const others = keys.filter((key) => !named.has(key));
+    for (const key of others) named.add(key);
+    return others.length === 0
+      ? []
+      : `${verb} ${[...new Set(others)].map(clientKeyText).join(", ")}`;
+  });
+  if (scanned !== undefined) acts.push(`scan ${scanned.map(clientKeyText).join(" to ")}`);
+  return acts;
+}
+
+/** A client operation with its description. */
+export interface NotedOperation {
+  readonly client: string;
+  readonly beginUs: number;
+  readonly endUs: number;
+  readonly text: string;
+  readonly end: "open" | "answered" | "refused" | "unknown";
+}
