@@ -54,11 +54,13 @@ test("a grace beyond half an election timeout needs late ticks, and never exceed
   const record = processRecord(world, machine);
   const startMs = readClock(machine.clock, world.timeUs).monotonicMs;
   /** A tick at which the election timer is `late` timeouts overdue, and the engine would wait. */
-  const isOverdue = (sinceMs: number, late: number): boolean => {
+  const isOverdue = (sinceMs: number, late: number, heardLater = 0): boolean => {
     const nowMs = startMs + sinceMs;
     const delays = { ...NO_DELAYS, peakMs: 60_000, peakAt: nowMs, overloadedUntil: Infinity };
     assert.is(graceMs(delays, nowMs, electionMs, undefined), 4 * electionMs);
-    const raft = { ...replica.raft, electionAtMs: nowMs - late * electionMs };
+    const electionAtMs = nowMs - late * electionMs;
+    const heardMs = electionAtMs - replica.raft.timeoutMs + heardLater * electionMs;
+    const raft = { ...replica.raft, electionAtMs, heardMs };
     const byId = idMap.set(idMap.empty<Replica>(), replica.region.id, withRaft(replica, raft));
     const replicas = { ...state.replicas, byId, activity: noActivity() };
     const after = { ...state, delays, replicas };
@@ -68,6 +70,7 @@ test("a grace beyond half an election timeout needs late ticks, and never exceed
     return [...overdueOnStore(step as StoreStep)].some((item) => item.includes("election timeout"));
   };
   assert.equal([isOverdue(0, 0.4), isOverdue(0, 0.6)], [false, true]);
+  assert.equal([isOverdue(0, 1.4, 1), isOverdue(0, 1.6, 1)], [false, true]);
   assert.ok(isOverdue(electionMs, 0.6), "one late tick is no overload");
   assert.equal([isOverdue(2 * electionMs, 3.9), isOverdue(2 * electionMs, 4.1)], [false, true]);
 });

@@ -99,7 +99,9 @@ function* overdueInRaft(raft: RaftState, nowMs: number, grace: number): Overdue 
   }
   if (raft.role !== "leader") {
     const waitMs = Math.max(grace, raft.extraPromiseMs);
-    if (nowMs > raft.electionAtMs + waitMs) yield `an election timeout at ${raft.electionAtMs}`;
+    // The wait counts from the last contact, which support between stores can move.
+    const timeoutAt = Math.max(raft.electionAtMs, waitMs > 0 ? raft.heardMs + raft.timeoutMs : 0);
+    if (nowMs > timeoutAt + waitMs) yield `an election timeout at ${timeoutAt}`;
     if (raft.reads.waiting.length + raft.reads.rounds.length > 0) yield "read rounds as a follower";
     return;
   }
