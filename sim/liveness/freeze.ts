@@ -6,8 +6,7 @@
  * - A link between the core and somebody else is cut with all of the core or with none of it, in
  *   each direction, but for a store that hears nobody, which the placement driver does not hear
  *   either. Raft promises nothing to a member that hears no leader while another one
- *   commits through a bridge. And without check-quorum a leader that hears nobody leads for ever,
- *   so then it is cut off both ways.
+ *   commits through a bridge.
  * - A disk has room and performs what it is asked for, however slowly. A leader on a full disk
  *   stays the leader, as everywhere else.
  * - Wall clocks go on. A rate that is wrong stays wrong, as leases allow for that.

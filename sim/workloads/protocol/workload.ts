@@ -58,7 +58,6 @@ const FEATURES = kind("watches and backups", TxnRound, featureRound);
 
 const TXN_CLIENT = kind("TxnClient calls", StoreRound, txnClientRound);
 
-/** Old schedules do not have it. */
 const DESTROYED_RANGE = kind("a destroyed range", TxnRound, destroyedRangeRound);
 
 /** The first kind of each is also the audit. */
