@@ -254,6 +254,10 @@ export class Committer {
   }
 
   async #onErrors(backoff: Backoff, errors: readonly KeyError[]): Promise<void> {
+    // A store learns a new feature level from its next heartbeat, also in a new cluster.
+    const lacksLevel = errors.some(({ abort }) => abort.includes(NEEDS_LEVEL));
+    if (lacksLevel && (await this.#cluster.placement.allows(backoff, "expiry")))
+      return backoff.wait("not_ready", "a store has not yet learned the cluster's feature level");
     const locks: LockInfo[] = [];
     for (const error of errors) {
       if (error.locked === undefined)

@@ -3,6 +3,7 @@
  * for regions, stores and timestamps.
  */
 import type { Key } from "../base/bytes.ts";
+import { allows, type Feature } from "../base/features.ts";
 import { type Peer, type Region, type Store, StoreState } from "../protocol/gen/metapb.ts";
 import {
   AdvanceGCSafePointRequest,
@@ -150,6 +151,15 @@ export class Placement {
       if (/invalid store ID \d+, not found/.test(attempt.problem)) return undefined;
       await backoff.wait("placement_rpc", attempt.problem);
     }
+  }
+
+  /** Whether the cluster's feature level includes `feature`. TiKV's PD names no level. */
+  async allows(backoff: Backoff, feature: Feature): Promise<boolean> {
+    const { featureLevel } = await this.call(backoff, "IsBootstrapped", (header) => ({
+      method: "IsBootstrapped",
+      request: { header },
+    }));
+    return allows(featureLevel, feature);
   }
 
   /** A timestamp greater than every one that was given before it was asked for. */

@@ -4,6 +4,8 @@ import { physicalOf, Timestamp } from "../../engine/base/timestamp.ts";
 import type { Ports } from "../../engine/client/ports.ts";
 import type { Transaction } from "../../engine/client/transaction.ts";
 import type { PutOptions } from "../../engine/client/transaction-options.ts";
+import { NEEDS_LEVEL } from "../../engine/mvcc/expiry.ts";
+import { KeyError, PrewriteResponse } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { codecs, subspace } from "../../runtime/client/typed/index.ts";
 import { suite } from "../harness.ts";
 import { SimulatedCluster } from "./simulated.ts";
@@ -158,6 +160,34 @@ test("no prewrite with an expiry is sent to TiKV or to an older store", () =>
     assert.is(prewrites, 0);
     tag = undefined;
     await client.put("old", "v", SOON);
+  }));
+
+test("a put waits for a store that has not yet learned the level, unless PD is below it too", () =>
+  cluster.run(async (_, ports) => {
+    const { transport, clock } = ports;
+    const learnsAtMs = clock.nowMs() + 3000;
+    let featureLevel = 3;
+    const pd: typeof transport.pd = async (...call) => {
+      const answer = await transport.pd(...call);
+      if (!answer.ok || answer.reply.method !== "IsBootstrapped") return answer;
+      const response = { ...answer.reply.response, featureLevel };
+      return { ok: true, reply: { method: "IsBootstrapped", response } };
+    };
+    const tikv: typeof transport.tikv = (address, call, options) => {
+      if (call.method !== "KvPrewrite" || clock.nowMs() >= learnsAtMs)
+        return transport.tikv(address, call, options);
+      const errors = [KeyError.make({ abort: `invalid request: ${NEEDS_LEVEL}` })];
+      const response = PrewriteResponse.make({ errors });
+      return Promise.resolve({ ok: true, reply: { method: call.method, response } });
+    };
+    const client = cluster.clientOf({ ...ports, transport: { ...transport, pd, tikv } });
+    const options = { expireInMs: 60_000 };
+    assert.match(await client.put("early", "v", options).then(String, String), NEEDS_LEVEL);
+    assert.ok(clock.nowMs() < learnsAtMs - 2000);
+    featureLevel = 4;
+    await client.put("early", "v", options);
+    assert.ok(clock.nowMs() >= learnsAtMs);
+    assert.is(text(await client.get("early")), "v");
   }));
 
 test.run();

@@ -2,7 +2,6 @@
  * Below feature level 3 a range deletion leaves no gap. It removes all versions, so a snapshot that
  * is read once the stores serve the change feed reflects every such deletion.
  */
-import { allows } from "../../base/features.ts";
 import { Backoff, TIMEOUT_MS } from "../backoff.ts";
 import type { Cluster } from "../cluster.ts";
 import { type FeedOptions, followChanges } from "./consumer.ts";
@@ -15,11 +14,7 @@ export async function awaitChangeFeed(
   const { ports, placement } = cluster;
   const { outlastsOutage, timeoutMs = outlastsOutage === true ? Infinity : TIMEOUT_MS } = options;
   const backoff = new Backoff(ports, timeoutMs, options.signal);
-  const { featureLevel } = await placement.call(backoff, "IsBootstrapped", (header) => ({
-    method: "IsBootstrapped",
-    request: { header },
-  }));
-  if (allows(featureLevel, "change_feed")) return;
+  if (await placement.allows(backoff, "change_feed")) return;
   // TiKV's PD names no level, so the stores are asked. With `isLog`, no large commit ends the wait.
   for await (const event of followChanges(cluster, { ...options, isLog: true }))
     if (event.type === "resolved") return;
