@@ -1,16 +1,19 @@
 /** What the checks of leases and of deadlines must reject. */
 import * as assert from "uvu/assert";
 import * as idMap from "../../engine/base/id-map.ts";
-import type { PeerId } from "../../engine/base/ids.ts";
+import { LogIndex, nextTerm, type PeerId } from "../../engine/base/ids.ts";
 import { graceMs, NO_DELAYS } from "../../engine/raft/delays.ts";
 import type { RaftState } from "../../engine/raft/state.ts";
+import type { RaftMessage } from "../../engine/raft/types.ts";
 import { noActivity } from "../../engine/region/activity.ts";
 import { type Replica, withRaft } from "../../engine/region/replica.ts";
 import { checkRaftPeer } from "../../sim/checkers/groups.ts";
 import { processRecord } from "../../sim/checkers/published/state.ts";
-import type { StoreStep } from "../../sim/checkers/published/step.ts";
+import type { PeerStep, StoreStep } from "../../sim/checkers/published/step.ts";
 import { overdueOnStore } from "../../sim/checkers/resources/deadlines.ts";
 import { recordTicks } from "../../sim/checkers/resources/grace.ts";
+import { checkInputIsHandled } from "../../sim/checkers/resources/ignored-input.ts";
+import { checkMessageIsNeeded } from "../../sim/checkers/resources/raft-work.ts";
 import { readClock } from "../../sim/clock/clock.ts";
 import { type Placed, placedReplicas } from "../../sim/cluster/replicas.ts";
 import type { World } from "../../sim/kernel/world.ts";
@@ -73,6 +76,70 @@ test("a grace beyond half an election timeout needs late ticks, and never exceed
   assert.equal([isOverdue(0, 1.4, 1), isOverdue(0, 1.6, 1)], [false, true]);
   assert.ok(isOverdue(electionMs, 0.6), "one late tick is no overload");
   assert.equal([isOverdue(2 * electionMs, 3.9), isOverdue(2 * electionMs, 4.1)], [false, true]);
+});
+
+/** A step in which a follower receives `message` from its leader, and does not change. */
+function receiving(
+  world: World,
+  { machine, replica }: Placed,
+  raft: RaftState,
+  nowMs: number,
+  message: RaftMessage,
+): PeerStep {
+  world.checks.violation = undefined;
+  const region = replica.region.id;
+  const envelope = { type: "raft", region, from: raft.leader, to: raft.config.id, message };
+  const step = { world, machine, nowMs, inputs: [{ type: "received", message: envelope }] };
+  return { step, region, before: raft, after: raft } as unknown as PeerStep;
+}
+
+test("a longer promise excuses a rejected vote and an ignored transfer only while it lasts", async () => {
+  const world = await running();
+  const follower = find(world, "follower");
+  const { term, log, heardMs, heardSentAt: sentAt, config, leader } = follower.replica.raft;
+  const endMs = heardMs + config.electionMs;
+  const request = {
+    type: "vote_request",
+    term: nextTerm(term),
+    lastTerm: log.lastTerm,
+    lastIndex: LogIndex(log.last),
+    priority: 0,
+  } as RaftMessage;
+  const rejection = { type: "vote_response", term, granted: false } as RaftMessage;
+  for (const [extraPromiseMs, lateMs, isExcused] of [
+    [0, -1, true],
+    [0, 0, false],
+    [700, 699, true],
+    [700, 700, false],
+  ] as const) {
+    const raft = { ...follower.replica.raft, extraPromiseMs, quietUntilMs: endMs };
+    const nowMs = endMs + lateMs;
+    checkMessageIsNeeded(receiving(world, follower, raft, nowMs, request), leader, rejection);
+    assert.match(violation(world), isExcused ? /^none$/ : /rejects an eligible candidate/);
+    const transfer = { type: "timeout_now", term, sentAt } as RaftMessage;
+    checkInputIsHandled(receiving(world, follower, raft, nowMs, transfer));
+    assert.match(violation(world), isExcused ? /^none$/ : /does not campaign/);
+  }
+});
+
+test("a longer promise delays an election by no more than its extra length", async () => {
+  const world = await running();
+  const { machine, replica } = find(world, "follower");
+  const state = machine.state!;
+  const record = processRecord(world, machine);
+  const nowMs = readClock(machine.clock, world.timeUs).monotonicMs;
+  const extraPromiseMs = 2 * replica.raft.config.electionMs;
+  const isOverdue = (lateMs: number): boolean => {
+    const electionAtMs = nowMs - lateMs;
+    const heardMs = electionAtMs - replica.raft.timeoutMs;
+    const raft = { ...replica.raft, extraPromiseMs, electionAtMs, heardMs };
+    const byId = idMap.set(idMap.empty<Replica>(), replica.region.id, withRaft(replica, raft));
+    const after = { ...state, replicas: { ...state.replicas, byId, activity: noActivity() } };
+    const inputs = [{ type: "tick" }] as const;
+    const step = { world, machine, record, nowMs, before: state, after, inputs, effects: [] };
+    return [...overdueOnStore(step as StoreStep)].some((item) => item.includes("election timeout"));
+  };
+  assert.equal([isOverdue(extraPromiseMs - 1), isOverdue(extraPromiseMs + 1)], [false, true]);
 });
 
 test.run();
