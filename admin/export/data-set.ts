@@ -8,6 +8,7 @@ import type { Timestamp } from "../../engine/base/timestamp.ts";
 import { ClusterData } from "../../engine/client/backup/cluster-data.ts";
 import { type Entry, quoted } from "../../engine/client/backup/entries.ts";
 import { checkKeyspace, clusterInfo, GcBarrier } from "../../engine/client/backup/pd-calls.ts";
+import type { Run } from "../../engine/client/backup/ports.ts";
 import { commitEntries } from "../../engine/client/backup/transactions.ts";
 import type { KeyValue, Pair } from "../../engine/client/bytes.ts";
 import { ClientError } from "../../engine/client/errors.ts";
@@ -59,7 +60,7 @@ export async function withDataSet<T>(
   range: KeyRange,
   work: (data: DataSet) => Promise<T>,
 ): Promise<T> {
-  const { dataDir, keyspace, cf = "default" } = flags;
+  const { dataDir, keyspace } = flags;
   if (flags.cf !== undefined && !flags.raw) usage("--cf needs --raw");
   if (keyspace === "") usage("--keyspace is empty");
   if (dataDir !== undefined) {
@@ -69,23 +70,31 @@ export async function withDataSet<T>(
   }
   const connection = await reachCluster(connectionOf(flags));
   const host = { concurrency: 1, gcTtlSeconds: GC_TTL_SECONDS, quiet: true };
-  return withRun(connection, host, async (run) => {
-    const mode = flags.raw ? "raw" : "transactional";
-    const scope = { ...range, mode, keyspace, cf } as const;
-    const data = new ClusterData(run, scope);
-    const info = await clusterInfo(run, data.cluster);
-    checkKeyspace(info, scope);
-    const options = { timeoutMs: run.timeoutMs, signal: run.stop };
-    const keep: DataSet["keep"] = (at, read) => {
-      const barrier = new GcBarrier(run, data.cluster, `rutile-export-${at}-${process.pid}`, at);
-      return barrier.holdDuring(read).finally(() => barrier.release());
-    };
-    const set = data.isRaw
-      ? raw(data, range, { ...options, columnFamily: cf })
-      : { ...transactional(new TxnClient(data.cluster), range, options, info.hasExpiry), keep };
-    return work(set).catch((error: unknown) => {
-      throw withKeyspaceName(error, keyspace);
-    });
+  return withRun(connection, host, (run) => withClusterDataSet(run, flags, range, work));
+}
+
+export async function withClusterDataSet<T>(
+  run: Run,
+  flags: Pick<DataSetFlags, "raw" | "keyspace" | "cf">,
+  range: KeyRange,
+  work: (data: DataSet) => Promise<T>,
+): Promise<T> {
+  const { keyspace, cf = "default" } = flags;
+  const mode = flags.raw ? "raw" : "transactional";
+  const scope = { ...range, mode, keyspace, cf } as const;
+  const data = new ClusterData(run, scope);
+  const info = await clusterInfo(run, data.cluster);
+  checkKeyspace(info, scope);
+  const options = { timeoutMs: run.timeoutMs, signal: run.stop };
+  const keep: DataSet["keep"] = (at, read) => {
+    const barrier = new GcBarrier(run, data.cluster, `rutile-export-${at}-${process.pid}`, at);
+    return barrier.holdDuring(read).finally(() => barrier.release());
+  };
+  const set = data.isRaw
+    ? raw(data, range, { ...options, columnFamily: cf })
+    : { ...transactional(new TxnClient(data.cluster), range, options, info.hasExpiry), keep };
+  return work(set).catch((error: unknown) => {
+    throw withKeyspaceName(error, keyspace);
   });
 }
 

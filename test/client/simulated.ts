@@ -2,6 +2,7 @@
 import { setImmediate as drain } from "node:timers/promises";
 import type { Key } from "../../engine/base/bytes.ts";
 import { Backoff } from "../../engine/client/backoff.ts";
+import { Cluster } from "../../engine/client/cluster.ts";
 import type { Ports } from "../../engine/client/ports.ts";
 import type { TxnClient } from "../../engine/client/txn-client.ts";
 import { SplitRegionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
@@ -12,6 +13,7 @@ import type { World } from "../../sim/kernel/world.ts";
 import type { Scenario } from "../../sim/runs/scenario.ts";
 import { asyncClient } from "../../sim/workloads/async-client.ts";
 import { libraryOf } from "../../sim/workloads/library.ts";
+import { endpointsOf } from "../../sim/kernel/endpoints.ts";
 import { runUntil } from "../../sim/kernel/loop.ts";
 import { QUICK } from "../sim/running.ts";
 
@@ -61,6 +63,11 @@ export class SimulatedCluster {
   /** Another client, for use within `run`. */
   clientOf(ports: Ports): TxnClient {
     return libraryOf(this.#world, ports).txn;
+  }
+
+  /** A connection for raw keys, for use within `run`. */
+  rawClusterOf(ports: Ports): Cluster {
+    return new Cluster(ports, endpointsOf(this.#world), "raw", undefined);
   }
 
   /** Has a region split at `key`, so that there is one that begins there. */

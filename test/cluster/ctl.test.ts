@@ -171,6 +171,7 @@ test("keyspaces separate raw data with TTL and transactional data", async () => 
     assert.is(await ctl(`scan --raw ${shop}`), "KEY  VALUE\nk    raw\n");
     assert.equal(column((await json(`versions k ${shop}`)).versions, "value"), ["txn"]);
     await ctl(`get k ${plain} --keyspace DEFAULT`, 1);
+    assert.match(await ctl(`get k ${plain}`, 4), "--keyspace");
     await ctl(`delete k --raw ${shop}`);
     await ctl(`get k --raw ${shop}`, 1);
     assert.match(await ctl(`ttl k ${shop}`), /^3[56]\d\ds\n$/);

@@ -101,7 +101,7 @@ test("keys and ranges outside the request's keyspace or mode are refused", () =>
     assert.match(remove(ONE, "", 2), "outside the transactional keys of keyspace 1");
     assert.match(remove(ONE, UNLISTED, 2), "key 780000036b is outside");
     assert.match(remove("m", "t", 0), "API version mismatch");
-    assert.match(remove("t", "", 0), "API version mismatch");
+    assert.match(remove("t", "", 0), /API version mismatch.*the flag --keyspace/);
     assert.is(remove(ONE, "x\0\0\x02", 2), '{"error":""}');
     assert.is(remove("t", "u", 0), '{"error":""}');
   }
