@@ -61,7 +61,7 @@ export interface SnapshotOptions extends ReplicaOptions {
 }
 
 /** A value and its version. */
-export interface Versioned<Value = Uint8Array> {
+export interface Versioned<Value = Bytes> {
   /** As `get` returns it. */
   readonly value: Value;
   /**
@@ -78,7 +78,7 @@ export const versionedOf = ({
   commitTs,
   expiresAtMs,
 }: GetResponse): Versioned | undefined =>
-  notFound ? undefined : withExpiry({ value, commitTs }, expiresAtMs);
+  notFound ? undefined : withExpiry({ value: value as Bytes, commitTs }, expiresAtMs);
 
 /** The data as of one timestamp. Made by `TxnClient.snapshot`. */
 export class Snapshot {

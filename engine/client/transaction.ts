@@ -152,7 +152,7 @@ export class Transaction {
       const at = keyOf(key);
       const own = this.#buffer.get(at);
       if (own !== undefined && own.type !== "lock") {
-        const value = valueOf(own);
+        const value = valueOf(own) as Bytes | undefined;
         return value && withExpiry({ value, commitTs: 0n }, expiryOf(own));
       }
       const backoff = this.#backoff(options);

@@ -4,17 +4,17 @@
  */
 import fc from "fast-check";
 import { FAULT_NAMES, type FaultName } from "../../sim/frontends/simulation/faults.ts";
-import type { SimulationOptions } from "../../sim/frontends/simulation/options.ts";
+import type { CompleteOptions } from "../../sim/frontends/simulation/options.ts";
 import { SimulationError } from "./index.ts";
 import { warnUnknownOptions } from "./unknown-options.ts";
 
 export interface ScenarioConstraints {
   /** Allowed faults. Default: all. */
-  readonly faults?: readonly FaultName[];
+  readonly faults?: readonly FaultName[] | undefined;
   /** Maximum kinds of fault per run. Default: 3, because many faults mask each other. */
-  readonly maxFaults?: number;
+  readonly maxFaults?: number | undefined;
   /** Maximum number of stores. Default: 5. */
-  readonly maxStores?: number;
+  readonly maxStores?: number | undefined;
 }
 
 /**
@@ -26,7 +26,7 @@ export function arbitraryScenario({
   maxFaults = 3,
   maxStores = 5,
   ...unknown
-}: ScenarioConstraints = {}): fc.Arbitrary<Required<Pick<SimulationOptions, Drawn>>> {
+}: ScenarioConstraints = {}): fc.Arbitrary<Pick<CompleteOptions, Drawn>> {
   warnUnknownOptions("arbitraryScenario()", unknown, ["faults", "maxFaults", "maxStores"]);
   return fc.record({
     seed: fc.noShrink(fc.nat()),

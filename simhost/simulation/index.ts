@@ -51,16 +51,16 @@ export type { ProcessOptions, RunningProcess } from "../../sim/frontends/simulat
 
 export interface SimulationOptions extends Options {
   /** Runs in the first process before faults start, to load initial data. */
-  readonly setup?: (simulation: Simulation) => Promise<void>;
+  readonly setup?: ((simulation: Simulation) => Promise<void>) | undefined;
   /**
    * Handling of Node's clocks, timers and random numbers. `refuse` (default) throws an error that
    * names the line. `simulate` maps them to `nowMs`, `sleep` and `random`.
    */
-  readonly ambient?: Ambient;
+  readonly ambient?: Ambient | undefined;
   /** Path of an HTML timeline, written if the run fails. */
-  readonly html?: string;
+  readonly html?: string | undefined;
   /** Coprocessor plugins of all stores, by name (docs/build/plugins.md). */
-  readonly plugins?: Readonly<Record<string, CoprocessorPlugin>>;
+  readonly plugins?: Readonly<Record<string, CoprocessorPlugin>> | undefined;
 }
 
 /** The result of a successful simulation. */
@@ -84,7 +84,8 @@ export class SimulationError extends Error {
   readonly #failed: Failed;
 
   constructor(problem: string, options: SimulationOptions, failed: Failed, cause?: unknown) {
-    const { setup: _, html: __, plugins: ___, ...given } = { seed: DEFAULTS.seed, ...options };
+    const { setup: _, html: __, plugins: ___, seed = DEFAULTS.seed, ...rest } = options;
+    const given = { seed, ...rest };
     const again = `To reproduce: ${JSON.stringify(given)}`;
     const message = [
       problem,
@@ -116,7 +117,7 @@ export class SimulationError extends Error {
    * Reproduces the failure with as few faults and non-default settings as possible, in at most
    * `runs` runs (default 200).
    */
-  shrink({ runs = 200 }: { readonly runs?: number } = {}): Promise<SimulationError> {
+  shrink({ runs = 200 }: { readonly runs?: number | undefined } = {}): Promise<SimulationError> {
     return this.#failed.shrink(this, runs);
   }
 }

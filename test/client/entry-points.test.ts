@@ -5,7 +5,9 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import * as assert from "uvu/assert";
 import type * as api from "../../runtime/client/index.ts";
-import { open } from "../../runtime/embedded/index.ts";
+import { open, type OpenOptions } from "../../runtime/embedded/index.ts";
+import type { ScenarioConstraints } from "../../simhost/simulation/arbitrary.ts";
+import type * as sim from "../../simhost/simulation/index.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("client: entry points");
@@ -21,10 +23,21 @@ type Options =
       api.TxnClient["get" | "put" | "scan" | "watch" | "transaction" | "deleteRange" | "snapshot"]
     >
   | Last<api.RawClient["get" | "put" | "scan"]>
-  | api.ConnectOptions;
+  | api.ConnectOptions
+  | OpenOptions
+  | sim.SimulationOptions
+  | sim.ProcessOptions
+  | Last<sim.SimulationError["shrink"]>
+  | ScenarioConstraints;
+/** The optional fields of a scenario that refuse `undefined`. */
+type StrictFields =
+  | Strict<sim.ScenarioDefinition | NonNullable<sim.ScenarioDefinition["cluster"]>>
+  | Exclude<Strict<sim.CustomWorkload<undefined>>, "operations">
+  | Exclude<Strict<sim.FaultDefinition>, "type" | "at" | "by">;
+type Refused = Strict<Options> | StrictFields;
 
 test("every option takes undefined, and a value is a body for Response", async () => {
-  const strict: [Strict<Options>] extends [never] ? "none" : Strict<Options> = "none";
+  const strict: [Refused] extends [never] ? "none" : Refused = "none";
   assert.is(strict, "none");
   const { client, close } = await open(":memory:");
   try {
@@ -36,6 +49,16 @@ test("every option takes undefined, and a value is a body for Response", async (
     for await (const pair of client.scan({ ...absent, limit: undefined, prefix: undefined }))
       pairs.push(pair.key, pair.value);
     assert.is(pairs.length, 2);
+    pairs.push((await client.getWithCommitTs("k"))!.value);
+    const bytesOf = (change: api.Change): (Uint8Array<ArrayBuffer> | undefined)[] => [
+      change.key,
+      change.value,
+      change.previous,
+    ];
+    for await (const { changes } of client.watch({ snapshot: true })) {
+      assert.equal(changes.flatMap(bytesOf), [pairs[0], pairs[2], undefined]);
+      break;
+    }
   } finally {
     await close();
   }

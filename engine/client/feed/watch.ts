@@ -6,7 +6,7 @@ import { MAX_TIMESTAMP, Timestamp } from "../../base/timestamp.ts";
 import { isExpiredAt } from "../../mvcc/expiry.ts";
 import { misuse, whole } from "../arguments.ts";
 import { Backoff } from "../backoff.ts";
-import { type BytesLike, keyOf, keyText, withExpiry } from "../bytes.ts";
+import { type Bytes, type BytesLike, keyOf, keyText, withExpiry } from "../bytes.ts";
 import type { Cluster } from "../cluster.ts";
 import { ClientError } from "../errors.ts";
 import { withKeyspaceName } from "../keyspace-errors.ts";
@@ -59,11 +59,11 @@ export interface WatchEvent {
 /** What a transaction did to one key. */
 export interface Change {
   /** As it was given, never encoded. */
-  readonly key: Uint8Array;
+  readonly key: Bytes;
   /** Undefined if the key was deleted. */
-  readonly value: Uint8Array | undefined;
+  readonly value: Bytes | undefined;
   /** Undefined if the key did not exist or had expired, and in a snapshot. */
-  readonly previous: Uint8Array | undefined;
+  readonly previous: Bytes | undefined;
   /** Set if `value` expires: when, in Unix milliseconds. The expiry itself is no event. */
   readonly expiresAtMs?: number;
 }
@@ -203,7 +203,7 @@ function changeAt(commitTs: Timestamp, change: FeedChange): Change {
   const isGone =
     expiresAtMs !== undefined && isExpiredAt({ expiresAtMs }, Timestamp(commitTs - 1n));
   const previous = isGone ? undefined : change.previous;
-  return withExpiry({ key: keyToBytes(key), value, previous }, change.expiresAtMs);
+  return withExpiry({ key: keyToBytes(key), value, previous } as Change, change.expiresAtMs);
 }
 
 async function* pagesOf(snapshot: Snapshot, range: KeyRange, options: WatchOptions): Events {

@@ -175,7 +175,7 @@ export interface Store {
   /** Its data is known to be lost, so nobody waits for it. */
   readonly physicallyDestroyed: boolean;
   readonly nodeState: NodeState;
-  /** Not in kvproto: 2 for API version 2, otherwise 0. */
+  /** Not in kvproto: 2 for API version 2. For other values see `base/keyspace.ts`. */
   readonly apiVersion: number;
   /** Not in kvproto: the store has seen a transactional value that expires. Never reset. */
   readonly hasExpiry: boolean;

@@ -23,20 +23,24 @@ export type FaultTarget =
 /** A scripted fault starts once, `at` a time. A random fault repeats, `every` so often. */
 export type FaultDefinition = FaultKind & {
   /** A list affects all its nodes at once. Default: `"store"`. */
-  readonly target?: FaultTarget | readonly FaultTarget[];
+  readonly target?: FaultTarget | readonly FaultTarget[] | undefined;
   /** Probability, from 0 to 1, that each occurrence happens. Default: 1. */
-  readonly probability?: number;
+  readonly probability?: number | undefined;
 } & (
-    | { readonly at: DurationRange; readonly every?: never }
-    | { readonly every?: DurationRange; readonly at?: never }
+    | { readonly at: DurationRange; readonly every?: undefined }
+    | { readonly every?: DurationRange | undefined; readonly at?: undefined }
   );
 
 type FaultKind =
   | {
       readonly type: "crash" | "power-loss" | "pause" | "partition" | "full-disk";
-      readonly for?: DurationRange;
+      readonly for?: DurationRange | undefined;
     }
-  | { readonly type: "slow-disk"; readonly for?: DurationRange; readonly factor?: number }
+  | {
+      readonly type: "slow-disk";
+      readonly for?: DurationRange | undefined;
+      readonly factor?: number | undefined;
+    }
   | { readonly type: "clock-jump"; readonly by: Duration };
 
 /** What setup, operations and invariants receive. */
@@ -53,14 +57,14 @@ export type BuiltInWorkload = "registers" | "bank" | "isolation";
 
 interface ClientPool {
   /** Default: 3. */
-  readonly clients?: number;
+  readonly clients?: number | undefined;
   /** Mean pause between two operations of one client. Default: `"200ms"`. */
-  readonly interval?: Duration;
+  readonly interval?: Duration | undefined;
 }
 
 export interface CustomWorkload<State> extends ClientPool {
   /** Runs once on a healthy cluster, before clients and faults start. */
-  readonly setup?: ScenarioFunction<State>;
+  readonly setup?: ScenarioFunction<State> | undefined;
   /** Each client repeatedly picks one. Any error but a `ClientError` fails the run. */
   readonly operations: Readonly<
     Record<
@@ -69,41 +73,48 @@ export interface CustomWorkload<State> extends ClientPool {
     >
   >;
   /** Whether `Date.now()`, timers and `Math.random()` fail the run (default) or are simulated. */
-  readonly ambient?: "refuse" | "simulate";
+  readonly ambient?: "refuse" | "simulate" | undefined;
 }
 
 export interface ScenarioDefinition<State = undefined> {
   /** Part of the random seed, so changing it changes what each seed does. Default: `"custom"`. */
-  readonly name?: string;
-  readonly summary?: string;
+  readonly name?: string | undefined;
+  readonly summary?: string | undefined;
   /** Defaults: 3 stores, 3 PD members, and 3 replicas or one per store. */
-  readonly cluster?: {
-    readonly stores?: number;
-    readonly members?: 1 | 3;
-    readonly replicas?: number;
-  };
+  readonly cluster?:
+    | {
+        readonly stores?: number | undefined;
+        readonly members?: 1 | 3 | undefined;
+        readonly replicas?: number | undefined;
+      }
+    | undefined;
   /** How long clients and faults run. Default: `"20s"`. */
-  readonly duration?: Duration;
+  readonly duration?: Duration | undefined;
   /** How long the cluster may take to recover afterwards. Default: `"60s"`. */
-  readonly recovery?: Duration;
+  readonly recovery?: Duration | undefined;
   /**
    * `"drawn"` lets each seed pick a bad network and extreme engine settings. Default: `"usual"`.
    */
-  readonly settings?: "usual" | "drawn";
-  readonly faults?: readonly (FaultName | FaultDefinition)[];
+  readonly settings?: "usual" | "drawn" | undefined;
+  readonly faults?: readonly (FaultName | FaultDefinition)[] | undefined;
   /** Coprocessor plugins of all stores, by name (docs/build/plugins.md). */
-  readonly plugins?: Readonly<Record<string, CoprocessorPlugin>>;
+  readonly plugins?: Readonly<Record<string, CoprocessorPlugin>> | undefined;
   /** Creates the bookkeeping of one run. Module variables would leak into the next run. */
-  readonly state?: () => State;
+  readonly state?: (() => State) | undefined;
   /** Default: `"registers"`. */
   readonly workload?:
-    BuiltInWorkload | (ClientPool & { readonly type: BuiltInWorkload }) | CustomWorkload<State>;
+    | BuiltInWorkload
+    | (ClientPool & { readonly type: BuiltInWorkload })
+    | CustomWorkload<State>
+    | undefined;
   /** Checked after recovery, and with `every` also during faults. Throw or return false to fail. */
-  readonly invariants?: Readonly<
-    Record<
-      string,
-      | ScenarioFunction<State>
-      | { readonly every: Duration; readonly check: ScenarioFunction<State> }
-    >
-  >;
+  readonly invariants?:
+    | Readonly<
+        Record<
+          string,
+          | ScenarioFunction<State>
+          | { readonly every: Duration; readonly check: ScenarioFunction<State> }
+        >
+      >
+    | undefined;
 }

@@ -10,47 +10,51 @@ import { NO_WORKLOAD } from "../../workloads/spec.ts";
 
 export interface SimulationOptions {
   /** Determines all random choices. The same seed, code and options give the same run. */
-  readonly seed?: number | string;
+  readonly seed?: number | string | undefined;
   /**
    * The faults of every run. With `drawn`, the default, each seed chooses some of all faults,
    * because many at once mask each other.
    */
-  readonly faults?: readonly FaultName[] | "drawn";
+  readonly faults?: readonly FaultName[] | "drawn" | undefined;
   /** The number of stores. Default: 3. */
-  readonly stores?: number;
+  readonly stores?: number | undefined;
   /** Members of the placement driver: 1 or 3. Default: 3. */
-  readonly members?: 1 | 3;
+  readonly members?: 1 | 3 | undefined;
   /** Replicas of each region. Default: 3, or the number of stores if that is less. */
-  readonly replicas?: number;
+  readonly replicas?: number | undefined;
   /**
    * `usual`: the network is calm and the engine's settings are those of real clusters. `drawn`:
    * seeds may have bad networks and settings at their extremes, such as memtables of 2 KB. Default:
    * `drawn`.
    */
-  readonly settings?: "usual" | "drawn";
+  readonly settings?: "usual" | "drawn" | undefined;
   /**
    * Whether raw keys can expire. The cluster then refuses transactions, as TiKV does. Default:
    * false.
    */
-  readonly ttl?: boolean;
+  readonly ttl?: boolean | undefined;
   /**
    * Runs the cluster with API version 2 and these keyspaces, so with TTL and transactions together.
    * A process's `raw` and `txn` use the first.
    */
-  readonly keyspace?: string | readonly string[];
+  readonly keyspace?: string | readonly string[] | undefined;
   /** Most processes that the code may start beside its first one. Default: 8. */
-  readonly processes?: number;
+  readonly processes?: number | undefined;
   /** Virtual milliseconds that the code may take, sleeps included. Default: 600,000. */
-  readonly limitMs?: number;
+  readonly limitMs?: number | undefined;
   /**
    * Faults one by one, as an earlier run has had them, instead of those that the seed draws: from
    * the `schedule` of a `SimulationError`.
    */
-  readonly schedule?: Schedule;
+  readonly schedule?: Schedule | undefined;
 }
 
+export type CompleteOptions = {
+  readonly [Name in keyof SimulationOptions]-?: Exclude<SimulationOptions[Name], undefined>;
+};
+
 /** As they are where nothing is given. */
-export const DEFAULTS: Required<SimulationOptions> = {
+export const DEFAULTS: CompleteOptions = {
   seed: 1,
   faults: "drawn",
   stores: 3,
@@ -65,14 +69,14 @@ export const DEFAULTS: Required<SimulationOptions> = {
 };
 
 /** All options; what is undefined is not given. */
-export function completed(options: SimulationOptions): Required<SimulationOptions> {
+export function completed(options: SimulationOptions): CompleteOptions {
   const given = Object.entries(options).filter(([, value]) => value !== undefined);
-  const whole = { ...DEFAULTS, ...(Object.fromEntries(given) as SimulationOptions) };
+  const whole = { ...DEFAULTS, ...(Object.fromEntries(given) as Partial<CompleteOptions>) };
   return { ...whole, replicas: options.replicas ?? Math.min(DEFAULTS.replicas, whole.stores) };
 }
 
 /** What is wrong with them, in a line, if anything is. */
-export function problemOf(options: Required<SimulationOptions>): string | undefined {
+export function problemOf(options: CompleteOptions): string | undefined {
   const { faults, stores, members, replicas, settings, ttl, processes, limitMs } = options;
   return (
     problemOfFaults(faults) ??
@@ -125,7 +129,7 @@ const DRAWN_CHANCE = 250_000;
 export const RECOVERY_MS = 60_000;
 
 /** No client but the user's own. */
-export const scenarioOf = (options: Required<SimulationOptions>): Scenario => ({
+export const scenarioOf = (options: CompleteOptions): Scenario => ({
   name: "simulation",
   summary: "a user's own code",
   cluster: {

@@ -18,7 +18,7 @@ import { runUntil } from "../../kernel/loop.ts";
 import { conclude } from "./ending.ts";
 import { type Held, type History, historyOf } from "./history.ts";
 import { pictureOf } from "./picture.ts";
-import { RECOVERY_MS, type SimulationOptions, scenarioOf } from "./options.ts";
+import { type CompleteOptions, RECOVERY_MS, scenarioOf } from "./options.ts";
 import type { SimulatedProcess } from "./process.ts";
 import { nameStoresIn } from "./store-names.ts";
 import { type ProcessOptions, type RunningProcess, Supervisor } from "./supervisor.ts";
@@ -117,7 +117,7 @@ class Course {
   /** Who waits for the cluster to recover. */
   #healing: (() => void)[] = [];
 
-  constructor(world: World, options: Required<SimulationOptions>, observer: Observer | undefined) {
+  constructor(world: World, options: CompleteOptions, observer: Observer | undefined) {
     this.world = world;
     this.#supervisor = new Supervisor(world, options.processes, observer);
   }
@@ -175,7 +175,7 @@ class Course {
 export async function runSimulation<T>(
   setup: ((simulation: Simulation) => Promise<void>) | undefined,
   body: (simulation: Simulation) => Promise<T>,
-  options: Required<SimulationOptions>,
+  options: CompleteOptions,
   watch: Watch,
   { decisionLog, timeline, observer }: Witnesses,
   plugins: Plugins = new Map(),

@@ -13,7 +13,7 @@ export interface ProcessOptions {
    * Whether `body` is run anew, with new clients, each time that the process has crashed or was
    * killed. What it keeps outside of itself survives, which no real memory does.
    */
-  readonly restart?: boolean;
+  readonly restart?: boolean | undefined;
 }
 
 /** A process that was started: what its body comes to, and a way to end it. */
