@@ -174,7 +174,7 @@ export class Transaction {
     const own = this.#buffer.get(at);
     if (own !== undefined && own.type !== "lock") return valueOf(own) as Bytes | undefined;
     this.#serializable?.addExpiry(at, this.#locks.lockedExpiry(at));
-    return value?.slice() as Bytes | undefined;
+    return value?.slice();
   }
 
   /** The pairs that there are of these keys, as the transaction sees them, in no order. */

@@ -28,16 +28,14 @@ type Options =
   | sim.SimulationOptions
   | sim.ProcessOptions
   | Last<sim.SimulationError["shrink"]>
-  | ScenarioConstraints;
-/** The optional fields of a scenario that refuse `undefined`. */
-type StrictFields =
-  | Strict<sim.ScenarioDefinition | NonNullable<sim.ScenarioDefinition["cluster"]>>
-  | Exclude<Strict<sim.CustomWorkload<undefined>>, "operations">
-  | Exclude<Strict<sim.FaultDefinition>, "type" | "at" | "by">;
-type Refused = Strict<Options> | StrictFields;
+  | ScenarioConstraints
+  | sim.ScenarioDefinition
+  | NonNullable<sim.ScenarioDefinition["cluster"]>
+  | Omit<sim.CustomWorkload<undefined>, "operations">
+  | Pick<sim.FaultDefinition, "target" | "probability">;
 
 test("every option takes undefined, and a value is a body for Response", async () => {
-  const strict: [Refused] extends [never] ? "none" : Refused = "none";
+  const strict: [Strict<Options>] extends [never] ? "none" : Strict<Options> = "none";
   assert.is(strict, "none");
   const { client, close } = await open(":memory:");
   try {

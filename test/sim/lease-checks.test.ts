@@ -9,7 +9,7 @@ import { noActivity } from "../../engine/region/activity.ts";
 import { type Replica, withRaft } from "../../engine/region/replica.ts";
 import { checkRaftPeer } from "../../sim/checkers/groups.ts";
 import { processRecord } from "../../sim/checkers/published/state.ts";
-import type { PeerStep, StoreStep } from "../../sim/checkers/published/step.ts";
+import type { PeerStep } from "../../sim/checkers/published/step.ts";
 import { overdueOnStore } from "../../sim/checkers/resources/deadlines.ts";
 import { recordTicks } from "../../sim/checkers/resources/grace.ts";
 import { checkInputIsHandled } from "../../sim/checkers/resources/ignored-input.ts";
@@ -69,8 +69,8 @@ test("a grace beyond half an election timeout needs late ticks, and never exceed
     const after = { ...state, delays, replicas };
     const inputs = [{ type: "tick" }] as const;
     const step = { world, machine, record, nowMs, before: state, after, inputs, effects: [] };
-    recordTicks(step as StoreStep, electionMs);
-    return [...overdueOnStore(step as StoreStep)].some((item) => item.includes("election timeout"));
+    recordTicks(step, electionMs);
+    return [...overdueOnStore(step)].some((item) => item.includes("election timeout"));
   };
   assert.equal([isOverdue(0, 0.4), isOverdue(0, 0.6)], [false, true]);
   assert.equal([isOverdue(0, 1.4, 1), isOverdue(0, 1.6, 1)], [false, true]);
@@ -137,7 +137,7 @@ test("a longer promise delays an election by no more than its extra length", asy
     const after = { ...state, replicas: { ...state.replicas, byId, activity: noActivity() } };
     const inputs = [{ type: "tick" }] as const;
     const step = { world, machine, record, nowMs, before: state, after, inputs, effects: [] };
-    return [...overdueOnStore(step as StoreStep)].some((item) => item.includes("election timeout"));
+    return [...overdueOnStore(step)].some((item) => item.includes("election timeout"));
   };
   assert.equal([isOverdue(extraPromiseMs - 1), isOverdue(extraPromiseMs + 1)], [false, true]);
 });
