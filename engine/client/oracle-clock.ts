@@ -7,8 +7,8 @@ const TOLERANCE_MS = 5000;
 
 export class OracleClock {
   readonly #ports: Ports;
-  /** The physical part of the latest timestamp; 0 before the first. */
-  #ms = 0;
+  /** The physical part of the latest timestamp; -1 before the first. */
+  #ms = -1;
   /** The client's clocks when it arrived, and how long it took. */
   #monotonicMs = 0;
   #wallMs = 0;
@@ -36,7 +36,7 @@ export class OracleClock {
 
   /** By the monotonic clock, which stops in a suspension. Infinite before the first timestamp. */
   monotonicEstimateMs(): number {
-    return this.#ms === 0 ? Infinity : this.#ms + this.#ports.clock.nowMs() - this.#monotonicMs;
+    return this.#ms < 0 ? Infinity : this.#ms + this.#ports.clock.nowMs() - this.#monotonicMs;
   }
 
   /**
