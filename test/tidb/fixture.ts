@@ -29,11 +29,12 @@ export interface Session {
 let rutile: Promise<Deployment> | undefined;
 let unistore: Promise<Tidb> | undefined;
 
-const binary = (): string => process.env["TIDB_SERVER"] || skip("TIDB_SERVER is not set");
+export const tidbBinary = (): string =>
+  process.env["TIDB_SERVER"] || skip("TIDB_SERVER is not set");
 
 /** TiDB on a cluster of its own. */
 export async function deploy(plan: Partial<Omit<ClusterPlan, "directory">>): Promise<Deployment> {
-  const file = binary();
+  const file = tidbBinary();
   const directory = temporaryDirectory();
   const cluster = await startCluster({ pds: 1, stores: 1, ...plan, directory });
   afterRun(() => cluster.stop());
@@ -73,7 +74,7 @@ async function portOf(backend: Backend): Promise<number> {
 }
 
 async function startUnistore(): Promise<Tidb> {
-  const tidb = await startTidb({ binary: binary(), directory: temporaryDirectory() });
+  const tidb = await startTidb({ binary: tidbBinary(), directory: temporaryDirectory() });
   afterRun(() => tidb.stop());
   return tidb;
 }

@@ -2,12 +2,11 @@
  * sysbench and TPC-C while a store is killed and another joins. `SYSBENCH` and `GO_TPC` are the
  * paths of the two programs.
  */
-import { execFile } from "node:child_process";
-import { promisify } from "node:util";
 import * as assert from "uvu/assert";
 import { waitFor } from "../../bench/cluster/processes.ts";
 import { skip, suite } from "../harness.ts";
 import { deploy, type Deployment, session, type Session } from "./fixture.ts";
+import { checkConditions, countOf, run, TPCC_COMPLETED, TPCC_FAILED, tpccOrSkip } from "./tpcc.ts";
 
 const test = suite("tidb/workloads");
 
@@ -17,13 +16,6 @@ const THREADS = 8;
 const ROUNDS = 3;
 const TRANSACTIONS_PER_ROUND = 1000;
 const PATIENCE_MS = 600_000;
-
-async function run(file: string, args: string): Promise<string> {
-  const { stdout, stderr } = await promisify(execFile)(file, args.split(" "), {
-    maxBuffer: 64 << 20,
-  });
-  return stdout + stderr;
-}
 
 const numberOf = async (sql: Session, query: string): Promise<number> =>
   Number((await sql(query))[0]?.[0]);
@@ -67,8 +59,7 @@ async function replaceLeader({ cluster }: Deployment, sql: Session): Promise<voi
 }
 
 function checkCounts(name: string, output: string, completed: RegExp, failed: RegExp): void {
-  const sum = (pattern: RegExp): number =>
-    [...output.matchAll(pattern)].reduce((total, [, count]) => total + Number(count), 0);
+  const sum = (pattern: RegExp): number => countOf(output, pattern);
   console.log(`${name}: ${sum(completed)} transactions completed, ${sum(failed)} failed`);
   assert.ok(sum(completed) >= 0.98 * ROUNDS * TRANSACTIONS_PER_ROUND, output);
   assert.ok(sum(failed) <= 0.02 * sum(completed), output);
@@ -76,7 +67,7 @@ function checkCounts(name: string, output: string, completed: RegExp, failed: Re
 
 test("sysbench oltp_read_write and TPC-C stay consistent while a store is replaced", async () => {
   const sysbenchFile = process.env["SYSBENCH"] || skip("SYSBENCH is not set");
-  const tpcFile = process.env["GO_TPC"] || skip("GO_TPC is not set");
+  const tpcc = tpccOrSkip();
   const deployment = await deploy({ stores: 3, spareStores: 1 });
   const { port } = deployment.tidb;
   const sql = await session("test", deployment.tidb);
@@ -86,10 +77,8 @@ test("sysbench oltp_read_write and TPC-C stay consistent while a store is replac
       sysbenchFile,
       `oltp_read_write --db-driver=mysql ${mysql} --table-size=${SYSBENCH_ROWS} ${args}`,
     );
-  const tpcc = (args: string): Promise<string> =>
-    run(tpcFile, `tpcc -H 127.0.0.1 -P ${port} --warehouses 1 ${args}`);
   // TiDB's auto-increment ids have gaps, which the workload's inserts would fill with further rows.
-  await Promise.all([sysbench("--auto-inc=off prepare"), tpcc("prepare --no-check -T 2")]);
+  await Promise.all([sysbench("--auto-inc=off prepare"), tpcc(port, "prepare --no-check -T 2")]);
 
   const replacement = { isDone: false };
   const repeat = async (round: () => Promise<string>): Promise<string> => {
@@ -101,23 +90,15 @@ test("sysbench oltp_read_write and TPC-C stay consistent while a store is replac
   const options = `--threads=${THREADS} --rand-type=uniform --mysql-ignore-errors=1213,8027,1105`;
   const [ofSysbench, ofTpcc] = await Promise.all([
     repeat(() => sysbench(`${options} --time=0 --events=${TRANSACTIONS_PER_ROUND} run`)),
-    repeat(() => tpcc(`run -T ${THREADS} --count ${TRANSACTIONS_PER_ROUND} --ignore-error`)),
+    repeat(() => tpcc(port, `run -T ${THREADS} --count ${TRANSACTIONS_PER_ROUND} --ignore-error`)),
     replaceLeader(deployment, sql).finally(() => (replacement.isDone = true)),
   ]);
   checkCounts("sysbench", ofSysbench, /transactions: +(\d+)/g, /ignored errors: +(\d+)/g);
-  checkCounts(
-    "TPC-C",
-    ofTpcc,
-    /Summary\] \w+(?<!_ERR) .*Count: (\d+)/g,
-    /Summary\] \w+_ERR .*Count: (\d+)/g,
-  );
+  checkCounts("TPC-C", ofTpcc, TPCC_COMPLETED, TPCC_FAILED);
 
   await sql("admin check table sbtest1");
   assert.is(await numberOf(sql, "select count(*) from sbtest1"), SYSBENCH_ROWS);
-  // go-tpc exits with 0 even if a condition fails.
-  const report = await tpcc("check");
-  assert.not.match(report, /fail|panic/i, report);
-  assert.is(report.match(/at condition/g)?.length, 11);
+  await checkConditions(tpcc, port);
   await deployment.stop();
 });
 
