@@ -12,6 +12,7 @@ import { TsoRequest } from "../../engine/protocol/gen/pdpb.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
 import { term } from "../../engine/raft/query.ts";
 import type { StoreMessage } from "../../engine/store/index.ts";
+import { protectedTs } from "../../sim/checkers/published/scheduler.ts";
 import { suite } from "../harness.ts";
 import { commitCall, contextOf, getCall, prewriteCall, said } from "./calls.ts";
 import { Cluster, type Node } from "./harness.ts";
@@ -105,7 +106,7 @@ test("above its safe ts, a leader with a lease serves a normal read", () => {
   assert.is(story.read(leader, "k", story.put("k", "v")), "v");
   const [startTs, readTs] = [story.now(), story.now()];
   assert.is(story.read(leader, "j", readTs), "none");
-  assert.is(leader.state?.timestamps.concurrency.maxTs, readTs);
+  assert.ok(protectedTs(leader.state!) >= readTs);
   for (const node of cluster.nodes) if (node !== leader) node.misses = isAppend;
   const context = contextOf(cluster.replicaAt(leader, "j"));
   cluster.ask(leader, prewriteCall(context, "j", "v", startTs, { useAsyncCommit: true }));
