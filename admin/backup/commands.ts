@@ -1,6 +1,6 @@
 /** The actions of `rutile backup` and `rutile restore`: from flags to requests, and the summary. */
 import { EVERYWHERE, isEmptyRange, type KeyRange, within } from "../../engine/base/range.ts";
-import { physicalOf, type Timestamp } from "../../engine/base/timestamp.ts";
+import type { Timestamp } from "../../engine/base/timestamp.ts";
 import { takeBackup } from "../../engine/client/backup/backup.ts";
 import {
   type Chain,
@@ -15,7 +15,6 @@ import { MANIFEST } from "../../engine/client/backup/manifest.ts";
 import type { BackupRequest } from "../../engine/client/backup/plan.ts";
 import { type CheckedLog, checkLog, logExtent } from "../../engine/client/backup/point-in-time.ts";
 import { refuse, type Run } from "../../engine/client/backup/ports.ts";
-import { earlyExpiry } from "../../engine/client/backup/early-expiry.ts";
 import { restoreBackup, type RestoreRequest } from "../../engine/client/backup/restore.ts";
 import { type BoundFlags, parseBounds, parseKey, parsePrefix, subspaceHint } from "../cli/keys.ts";
 import { type Connection, type ConnectionFlags, connectionOf } from "../cli/connection.ts";
@@ -167,6 +166,7 @@ export async function restore(path: string, flags: RestoreFlags): Promise<void> 
     range: rangeOf(flags),
     addPrefix: parseKey(flags.addPrefix, flags, "--add-prefix"),
     replace: flags.replace === true,
+    allowsEarlyExpiry: flags.allowEarlyExpiry === true,
     keyspace: flags.keyspace,
     resume: flags.resume === true,
     verify: flags.verify === true,
@@ -188,14 +188,7 @@ export async function restore(path: string, flags: RestoreFlags): Promise<void> 
       if (await wouldBeOpen(pd, file?.permissions))
         warn("the backup's cluster enforced permissions, but this one does not on every store");
       const write = async ({ chain, inexact }: Point) => {
-        const [{ mode, timestamp }] = chain;
-        if (mode !== "raw" && flags.allowEarlyExpiry !== true) {
-          const loss = await earlyExpiry(run, physicalOf(timestamp));
-          if (loss !== undefined)
-            refuse(
-              `the backup is from a clock that is ahead: ${loss}. Wait that long, or accept it with --allow-early-expiry`,
-            );
-        }
+        const [{ timestamp }] = chain;
         return { result: await restoreBackup(run, { ...request, chain }), timestamp, inexact };
       };
       if (at === undefined && (await lastSegmentNumber(request.chain[0])) > 0) {

@@ -1,4 +1,6 @@
 import * as assert from "uvu/assert";
+import { Key } from "../../engine/base/bytes.ts";
+import { composeTimestamp, type Timestamp } from "../../engine/base/timestamp.ts";
 import { earlyExpiry } from "../../engine/client/backup/early-expiry.ts";
 import { suite } from "../harness.ts";
 import { Site } from "./site.ts";
@@ -26,6 +28,19 @@ test("moving the oracle is a loss only while a value of any keyspace would expir
     await site.txn((client) => client.put("zz", "v"), keyspace);
     assert.is(await loss(site, 7_200_000, keyspace), "none");
   }
+});
+
+test("a restore from a clock that is ahead refuses to end other values, unless that is accepted", async () => {
+  await v1.write(["a=1"]);
+  const [backup] = await v1.backup("ahead", { range: { start: Key("a"), end: Key("b") } });
+  const timestamp = (backup.timestamp + composeTimestamp(7_200_000, 0)) as Timestamp;
+  const restore = (allowsEarlyExpiry: boolean): Promise<unknown> =>
+    v1.restore([{ ...backup, timestamp }], { addPrefix: Key("copy/"), allowsEarlyExpiry });
+  await v1.txn((client) => client.put("session", "v", { expireInMs: 1_800_000 }));
+  assert.match(String(await restore(false).catch(String)), /"session".*--allow-early-expiry/);
+  assert.equal([await v1.read("copy/"), await v1.read("session")], [[], ["session=v"]]);
+  await restore(true);
+  assert.equal([await v1.read("copy/"), await v1.read("session")], [["copy/a=1"], []]);
 });
 
 test.run();

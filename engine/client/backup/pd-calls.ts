@@ -55,16 +55,18 @@ export function checkKeyspace({ apiVersion }: ClusterInfo, scope: Scope): void {
   }
 }
 
-/** A new timestamp above `floor`. Moves the oracle if it is behind. */
+/** A new timestamp above `floor`. Moves the oracle if it is behind, unless `check` rejects. */
 export async function timestampAbove(
   run: Run,
   cluster: Cluster,
   floor: Timestamp,
+  check?: () => Promise<void>,
 ): Promise<Timestamp> {
-  const backoff = backoffOf(run, cluster);
-  const now = await cluster.placement.timestamp(backoff);
+  const now = await cluster.placement.timestamp(backoffOf(run, cluster));
   if (now > floor) return now;
+  await check?.();
   const maxTs = pdpb.Timestamp.make({ physical: physicalOf(floor) });
+  const backoff = backoffOf(run, cluster);
   await callPd(cluster, backoff, "SyncMaxTS", (header) =>
     pdpb.SyncMaxTSRequest.make({ header, maxTs, skipCheck: true }),
   );

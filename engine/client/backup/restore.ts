@@ -22,6 +22,7 @@ import {
   sizeOf,
 } from "./entries.ts";
 import { byStart } from "./manifest.ts";
+import { earlyExpiry } from "./early-expiry.ts";
 import { checkKeyspace, clusterInfo, GcBarrier, timestampAbove } from "./pd-calls.ts";
 import { forEachConcurrently, runPhase } from "./phase.ts";
 import { type Progress, refuse, type Run, type Totals } from "./ports.ts";
@@ -53,6 +54,8 @@ export interface RestoreRequest {
   readonly keyspace?: string | undefined;
   /** Makes a range of transactional keys equal to the backup, whatever it holds. */
   readonly replace?: boolean;
+  /** Moves the cluster's time ahead to the backup's, even if values then expire early. */
+  readonly allowsEarlyExpiry?: boolean;
   readonly resume: boolean;
   readonly verify: boolean;
 }
@@ -131,11 +134,21 @@ class Restore {
     );
   }
 
+  async #checkExpiry(): Promise<void> {
+    const { chain, allowsEarlyExpiry } = this.#request;
+    if (allowsEarlyExpiry === true) return;
+    const loss = await earlyExpiry(this.#run, physicalOf(chain[0].timestamp));
+    if (loss === undefined) return;
+    refuse(
+      `the backup is from a clock that is ahead: ${loss}. Wait that long, or accept it with --allow-early-expiry`,
+    );
+  }
+
   async write(): Promise<Omit<RestoreResult, "present">> {
     const [run, data, { chain, verify }] = [this.#run, this.#data, this.#request];
     const commitTs = await (data.isRaw
       ? data.now()
-      : timestampAbove(run, data.cluster, chain[0].timestamp));
+      : timestampAbove(run, data.cluster, chain[0].timestamp, () => this.#checkExpiry()));
     const work = async (): Promise<Omit<RestoreResult, "present">> => {
       if (this.#request.replace === true) return this.#replace(commitTs);
       const parts = this.#parts.filter(({ state }) => state !== "complete");

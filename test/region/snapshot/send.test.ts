@@ -2,6 +2,7 @@ import * as assert from "uvu/assert";
 import { EMPTY_KEY, type Key } from "../../../engine/base/bytes.ts";
 import { type LogIndex, type PeerId, Ticket } from "../../../engine/base/ids.ts";
 import { createWire } from "../../../engine/base/wire.ts";
+import { promisesAtStart } from "../../../engine/raft/promise.ts";
 import { isLeader } from "../../../engine/raft/query.ts";
 import {
   onGenerated,
@@ -58,6 +59,7 @@ class Sender {
       now: { ...cluster.now },
       config: { ...testConfig(1).region, chunkBytes: CHUNK },
       wire: createWire(),
+      promises: promisesAtStart(1000),
       effects: this.effects,
       records: [],
       events: [],
