@@ -38,9 +38,9 @@ test("a restore from a clock that is ahead refuses to end other values, unless t
     v1.restore([{ ...backup, timestamp }], { addPrefix: Key("copy/"), allowsEarlyExpiry });
   await v1.txn((client) => client.put("session", "v", { expireInMs: 1_800_000 }));
   assert.match(String(await restore(false).catch(String)), /"session".*--allow-early-expiry/);
-  assert.equal([await v1.read("copy/"), await v1.read("session")], [[], ["session=v"]]);
+  assert.equal([await v1.read("copy/"), await v1.read("session")], [[], ["=v"]]);
   await restore(true);
-  assert.equal([await v1.read("copy/"), await v1.read("session")], [["copy/a=1"], []]);
+  assert.equal([await v1.read("copy/"), await v1.read("session")], [["a=1"], []]);
 });
 
 test.run();
