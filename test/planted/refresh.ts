@@ -14,8 +14,11 @@ import { variationsOf } from "./variations.ts";
 
 const DEFAULT_SHRINK_RUNS = 30;
 const DEFAULT_CPU_SECONDS = 120;
-/** Of the CPU time, for variations. */
-const VARIATIONS_SHARE = 1 / 3;
+/**
+ * Parts of the CPU time after which variations end, and after which any check may catch the bug.
+ */
+const VARIATIONS_SHARE = 0.3;
+const SAME_CHECK_SHARE = 0.8;
 
 /** Returns why the bug still has no failing schedule, or undefined if it has one. */
 export async function refresh(
@@ -38,15 +41,20 @@ export async function refresh(
     if (file.check === candidate.check && (await keep(root, bug, file))) return undefined;
     if (spent > budget * VARIATIONS_SHARE) break;
   }
-  for (const candidate of wholeRuns(root, bug, old, seeds)) {
-    if (spent > budget) break;
-    const file = await attempt(candidate);
-    if (file.check === "") continue;
-    // A replay does not check types, and an outdated edit can cause any other failure.
-    if (file.check !== old?.check) await planting(root, bug, () => Promise.resolve());
-    const shrunk = (await withBug(file, runs)).file;
-    if ((await keep(root, bug, shrunk)) || (await keep(root, bug, file))) return undefined;
-  }
+  const search = async (check: string, untilSpent: number): Promise<boolean> => {
+    for (const run of wholeRuns(root, bug, old, seeds)) {
+      if (spent > untilSpent) break;
+      const file = await attempt(wholeRunOf({ ...run, check }));
+      if (file.check === "" || (check !== "" && file.check !== check)) continue;
+      // A replay does not check types, and an outdated edit can cause any other failure.
+      if (file.check !== old?.check) await planting(root, bug, () => Promise.resolve());
+      const shrunk = (await withBug(file, runs)).file;
+      if ((await keep(root, bug, shrunk)) || (await keep(root, bug, file))) return true;
+    }
+    return false;
+  };
+  if (old !== undefined && (await search(old.check, budget * SAME_CHECK_SHARE))) return undefined;
+  if (await search("", budget)) return undefined;
   return "no seed fails within the limits; raise --cpu or --seeds";
 }
 
@@ -55,12 +63,11 @@ function* wholeRuns(
   bug: PlantedBug,
   old: ScheduleFile | undefined,
   seeds: number,
-): Iterable<ScheduleFile> {
-  const recorded = readHunts(root).flatMap((one) => (one.bug === bug.id ? (one.caught ?? []) : []));
-  for (const failure of [...(old === undefined ? [] : [old]), ...recorded.slice(-2)])
-    yield wholeRunOf({ ...failure, check: "" });
-  for (let i = 0; i < seeds; i++) {
-    const scenario = bug.scenarios[i % bug.scenarios.length]!;
-    yield wholeRunOf({ scenario, seed: String(i + 1), check: "" });
-  }
+): Iterable<Pick<ScheduleFile, "scenario" | "seed">> {
+  if (old !== undefined) yield old;
+  yield* readHunts(root)
+    .flatMap((one) => (one.bug === bug.id ? (one.caught ?? []) : []))
+    .slice(-2);
+  for (let i = 0; i < seeds; i++)
+    yield { scenario: bug.scenarios[i % bug.scenarios.length]!, seed: String(i + 1) };
 }
