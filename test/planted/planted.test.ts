@@ -54,7 +54,7 @@ const CANARIES: readonly (readonly [check: string, id: string])[] = [
   ["durability", "S01"],
   ["whole transfers", "T21"],
   ["isolation by timestamps", "T01"],
-  ["convergence", "R06"],
+  ["convergence", "R07"],
 ];
 
 const engines = await enginesOf(
