@@ -1,10 +1,12 @@
 /** Shows each internal check a falsified step of a healthy leader. */
 import { readFileSync } from "node:fs";
 import * as assert from "uvu/assert";
+import { idKey } from "../../engine/base/big-endian.ts";
 import type { Key } from "../../engine/base/bytes.ts";
 import { LogIndex, RegionId, StoreId, Term, Ticket } from "../../engine/base/ids.ts";
 import { Timestamp } from "../../engine/base/timestamp.ts";
 import * as idMap from "../../engine/base/id-map.ts";
+import * as tree from "../../engine/base/tree.ts";
 import { acquire } from "../../engine/concurrency/latches.ts";
 import { Context, RawGetRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { RaftState } from "../../engine/raft/state.ts";
@@ -16,6 +18,7 @@ import { tableFile } from "../../engine/storage/table/file.ts";
 import type { StoreState } from "../../engine/store/state.ts";
 import { INTERNAL_CHECKS, type InternalCheck } from "../../sim/checkers/internal-checks.ts";
 import { observePlacement, observeStore } from "../../sim/checkers/published/observe.ts";
+import { checkPdCall } from "../../sim/checkers/resources/store-work.ts";
 import { awaitRelease } from "../../sim/liveness/leaks.ts";
 import { MEDIAN } from "../../sim/base/random.ts";
 import { suite } from "../harness.ts";
@@ -204,6 +207,27 @@ test("region errors rejects NotLeader from a leader, and accepts an outdated epo
   assert.is(checkOfReply(version, notLeader(region, replica.peer), failed), "region errors");
   assert.is(checkOfReply(version, epochNotMatch([])), "region errors");
   assert.is(checkOfReply(version + 1, epochNotMatch([])), undefined);
+});
+
+test("redundant work accepts the PD call of a leader that steps down in the same tick", () => {
+  const ticket = Ticket(1);
+  const nowMs = healthy.resolver.askedAt + healthy.config.resolveMs + 1;
+  const call = { ticket, at: nowMs, purpose: { type: "resolved_timestamp" } } as const;
+  const { pd, replicas } = healthy;
+  const calls = { ...pd.calls, byTicket: tree.set(pd.calls.byTicket, idKey(ticket), call) };
+  let { byId } = replicas;
+  for (const one of idMap.values(byId))
+    byId = idMap.set(byId, one.region.id, { ...one, raft: { ...one.raft, role: "follower" } });
+  const after = { ...healthy, pd: { ...pd, calls }, replicas: { ...replicas, byId } };
+  const record = publishedOf(world).processes.get(machine)!;
+  const checkOfTick = (before: StoreState): string | undefined => {
+    world.checks.violation = undefined;
+    const inputs = [{ type: "tick" } as const];
+    checkPdCall({ world, machine, record, nowMs, before, after, inputs, effects: [] }, ticket);
+    return violatedCheck();
+  };
+  assert.is(checkOfTick(healthy), undefined);
+  assert.is(checkOfTick({ ...healthy, replicas: after.replicas }), "redundant work");
 });
 
 test("allocator bounds rejects a lower id bound", () => {

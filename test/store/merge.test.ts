@@ -99,6 +99,38 @@ test("a store that missed the commit keeps the source until its target has caugh
   assertWhole(follower);
 });
 
+test("a source that missed an election gets no entry of the new term from the commit", () => {
+  const cluster = new MergeCluster();
+  const follower = cluster.follower();
+  const others = cluster.nodes.filter((node) => node !== follower);
+  const missing = (key: string): Node["misses"] => {
+    const { id } = cluster.replicaAt(follower, key).region;
+    return (message) => message.type === "raft" && message.region === id;
+  };
+  cluster.orderMerge("a", "z");
+  cluster.until("sealed", () => phaseAt(cluster, "a") === "sealed");
+  const { term } = cluster.replicaAt(follower, "a").raft;
+  follower.misses = () => true;
+  for (const node of others) {
+    cluster.crash(node);
+    cluster.start(node);
+    node.misses = missing("z");
+  }
+  const hasNewTerm = (node: Node): boolean => cluster.replicaAt(node, "a").appliedTerm > term;
+  cluster.until("the source has a new leader", () => others.every(hasNewTerm));
+  for (const node of others) node.misses = () => false;
+  cluster.untilMerged(others);
+  follower.misses = missing("a");
+  const perform = cluster.perform.bind(cluster);
+  cluster.perform = (node, effects) => {
+    for (const { raft } of replicas(node.state!))
+      assert.ok(raft.log.lastTerm <= raft.term, "no entry has a later term than its peer");
+    perform(node, effects);
+  };
+  cluster.untilMerged();
+  assertWhole(follower);
+});
+
 for (const way of ["log", "snapshot"]) {
   test(`power loss at any write of a merge by ${way} loses no range and no data`, () => {
     const cluster = new MergeCluster();
@@ -153,6 +185,16 @@ test("the leader tells a peer of its removal, before the peer asks for votes", (
   cluster.placement.shunned.set(region.id, peer.storeId);
   cluster.until("the peer is destroyed", () => rangesOn(follower) === "m-");
   assert.is(notices, 1);
+});
+
+test("a peer that no member tells of its removal learns of it from PD", () => {
+  const cluster = new MergeCluster();
+  const follower = cluster.follower();
+  const { region, peer } = cluster.replicaAt(follower, "a");
+  follower.misses = () => true;
+  cluster.placement.shunned.set(region.id, peer.storeId);
+  cluster.until("the peer is destroyed", () => rangesOn(follower) === "m-");
+  assert.is(storedOn(follower, "a"), "");
 });
 
 test("a peer that missed its removal is destroyed after its region is merged away", () => {
