@@ -5,7 +5,9 @@ import { encodeMemcomparable } from "../../engine/base/memcomparable.ts";
 import { Cluster } from "../../engine/client/cluster.ts";
 import { TxnClient } from "../../engine/client/txn-client.ts";
 import {
+  Action,
   BatchGetResponse,
+  CheckSecondaryLocksResponse,
   CheckTxnStatusResponse,
   type Context,
   KeyError,
@@ -93,6 +95,37 @@ test("the troubles of one region make no other wait longer", async () => {
   const snapshot = await story.client.snapshot();
   assert.is((await snapshot.batchGet(KEYS)).length, KEYS.length);
   assert.equal(cluster.sleeps, [2, 2, 2]);
+});
+
+test("an expired async commit is rolled back if a secondary has fallen back to two phases", async () => {
+  const commitVersions: bigint[] = [];
+  const story = new Story(0n, () => commitVersions.length > 0);
+  const { script } = story.cluster;
+  const lock = { primaryLock: "a" as Key, lockVersion: LOCK_TS, lockType: Op.Put };
+  const lockInfo = LockInfo.make({
+    ...lock,
+    key: "a" as Key,
+    useAsyncCommit: true,
+    minCommitTs: LOCK_TS + 1n,
+    secondaries: ["b" as Key],
+  });
+  script.set("KvCheckTxnStatus", (call) => {
+    assert.ok(call.method === "KvCheckTxnStatus");
+    return CheckTxnStatusResponse.make(
+      call.request.forceSyncCommit
+        ? { action: Action.TTLExpireRollback }
+        : { lockTtl: 1, lockInfo },
+    );
+  });
+  script.set("KvCheckSecondaryLocks", () =>
+    CheckSecondaryLocksResponse.make({ locks: [LockInfo.make({ ...lock, key: "b" as Key })] }),
+  );
+  script.set("KvResolveLock", (call) => {
+    if (call.method === "KvResolveLock") commitVersions.push(call.request.commitVersion);
+    return ResolveLockResponse.make();
+  });
+  await (await story.client.snapshot()).batchGet(["b"]);
+  assert.equal([...new Set(commitVersions)], [0n]);
 });
 
 test.run();

@@ -28,18 +28,18 @@ const STEP_US = 10_000;
 const PATIENCE_US = 60_000_000;
 
 export class SimulatedCluster {
-  readonly #world: World;
+  readonly world: World;
 
-  constructor(seed: string, stores: 1 | 3 = 3) {
+  constructor(seed: string, stores: 1 | 3 = 3, knobs: Scenario["knobs"] = {}) {
     const cluster = { stores: [stores], members: [1], replicas: [stores] };
-    const { world } = build({ ...EMPTY, cluster }, seed, drain, QUICK);
+    const { world } = build({ ...EMPTY, cluster, knobs }, seed, drain, QUICK);
     for (const machine of world.servers) startLater(world, machine, 1000);
-    this.#world = world;
+    this.world = world;
   }
 
   /** Runs `body` as a client, and the world with it until it has ended. */
   async run(body: (txn: TxnClient, ports: Ports) => Promise<void>): Promise<void> {
-    const world = this.#world;
+    const world = this.world;
     const talk: { ended: boolean; problem?: Error } = { ended: false };
     const client = asyncClient(world, world.servers.length, "test", async (ports) => {
       try {
@@ -62,18 +62,18 @@ export class SimulatedCluster {
 
   /** Another client, for use within `run`. */
   clientOf(ports: Ports): TxnClient {
-    return libraryOf(this.#world, ports).txn;
+    return libraryOf(this.world, ports).txn;
   }
 
   /** A connection for raw keys, for use within `run`. */
   rawClusterOf(ports: Ports): Cluster {
-    return new Cluster(ports, endpointsOf(this.#world), "raw", undefined);
+    return new Cluster(ports, endpointsOf(this.world), "raw", undefined);
   }
 
   /** Has a region split at `key`, so that there is one that begins there. */
   split(key: string): Promise<void> {
     return this.run(async (_, ports) => {
-      const { cluster } = libraryOf(this.#world, ports);
+      const { cluster } = libraryOf(this.world, ports);
       const backoff = new Backoff(ports, PATIENCE_US / 1000, undefined);
       const options = { timeoutMs: 1000, repeatable: true } as const;
       await cluster.send(backoff, key as Key, options, (context) => ({

@@ -93,4 +93,14 @@ test("a watch clears abandoned locks, pages a backlog, holds GC for a time, and 
   });
 });
 
+test("below feature level 3 a watch fails before it delivers its snapshot", async () => {
+  const simulated = new SimulatedCluster("watch", 1);
+  for (const member of simulated.world.members) member.config = { ...member.config, maxLevel: 2 };
+  await simulated.run(async (txn) => {
+    await put(txn, { k: "v" });
+    const first = txn.watch({ snapshot: true, timeoutMs: 2000 }).next();
+    assert.match(await first.then(() => "a snapshot", String), "needs feature level 3");
+  });
+});
+
 test.run();

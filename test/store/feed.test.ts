@@ -15,7 +15,7 @@ import { TsoRequest, type TsoResponse } from "../../engine/protocol/gen/pdpb.ts"
 import type { RegionFeed } from "../../engine/store/feed/state.ts";
 import type { StoreConfig } from "../../engine/store/index.ts";
 import { suite } from "../harness.ts";
-import { bytes } from "./calls.ts";
+import { bytes, commitCall, prewriteCall } from "./calls.ts";
 import { numberedKeys, RunningCluster } from "./clients.ts";
 
 const test = suite("store: change feed");
@@ -23,12 +23,14 @@ const test = suite("store: change feed");
 const STREAM = { type: "stream", ticket: Ticket(1) } as const;
 const text = (value: Uint8Array): string => String.fromCharCode(...value);
 
-/** One store with one stream. */
+/** One stream, to the first store. */
 class Store extends RunningCluster {
   #isOpen = false;
+  /** The last one that was read. */
+  resolvedTs = 0n;
 
-  constructor(change: Partial<StoreConfig> = {}) {
-    super(1, change, LATEST_LEVEL);
+  constructor(change: Partial<StoreConfig> = {}, stores: number = 1) {
+    super(stores, change, LATEST_LEVEL);
   }
 
   request(fields: Partial<ChangeDataRequest>, key: string = "", version: string = "5.0.0"): void {
@@ -49,6 +51,7 @@ class Store extends RunningCluster {
         if (effect.action !== "send" || effect.reply.method !== "EventFeedV2") continue;
         const { events, resolvedTs } = effect.reply.response;
         received.push(...events);
+        this.resolvedTs = resolvedTs?.ts ?? this.resolvedTs;
         for (const line of resolvedTs ? ["resolved"] : events.flatMap(linesOf)) lines.add(line);
         this.nodes[0]!.inbox.push({ ...STREAM, event: "writable" });
       }
@@ -104,6 +107,36 @@ test("a scan is followed by live rows of the range, until the subscription is de
   store.read();
   store.write(["a"], "4");
   assert.equal(store.read(), []);
+});
+
+test("a commit that is applied in the step of the scan is sent once", () => {
+  const store = new Store();
+  const [node, context, startTs] = [store.nodes[0]!, store.context(), store.timestamp()];
+  store.send(prewriteCall(context, "a", "1", startTs));
+  // The first subscription blocks the stream, so the scan of the second waits.
+  store.request({ startKey: encodeKey(Key("z")) });
+  store.request({ requestId: 1n });
+  store.streamEffects.length = 0;
+  node.stalled = true;
+  store.ask(node, commitCall(context, "a", startTs, store.timestamp()));
+  store.unstall(node);
+  node.inbox.push({ ...STREAM, event: "writable" });
+  const events: Event[] = [];
+  store.read(events);
+  assert.equal(events.flatMap(linesOf), ["COMMITTED a >1", INITIALIZED]);
+});
+
+test("a leader whose lease has expired advances no resolved ts", () => {
+  const store = new Store({ feed: { resolveMs: 50, quotaBytes: 1 << 20, stallMs: 2000 } }, 3);
+  const leader = store.nodes[0]!;
+  store.request({});
+  assert.equal(store.read(), [INITIALIZED, "resolved"]);
+  for (const node of store.nodes) node.misses = () => true;
+  store.run(leader.config.region.raft.leaseMs);
+  const expiredTs = store.timestamp();
+  assert.is(store.leaderAt("").node, leader);
+  store.read();
+  assert.ok(store.resolvedTs < expiredTs);
 });
 
 test("a commit at or below the checkpoint ends its prewrite as a rollback, except for TiKV's clients", () => {

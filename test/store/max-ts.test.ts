@@ -1,5 +1,10 @@
 import * as assert from "uvu/assert";
-import { composeTimestamp, MAX_TIMESTAMP, physicalOf } from "../../engine/base/timestamp.ts";
+import {
+  composeTimestamp,
+  MAX_TIMESTAMP,
+  physicalOf,
+  Timestamp,
+} from "../../engine/base/timestamp.ts";
 import type { Key } from "../../engine/base/bytes.ts";
 import {
   CheckTxnStatusRequest,
@@ -8,7 +13,7 @@ import {
 } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
 import { MAX_READ_BYTES } from "../../engine/store/timestamps/recent-reads.ts";
-import type { MaxTsConfig } from "../../engine/store/index.ts";
+import { LocalReader, type MaxTsConfig } from "../../engine/store/index.ts";
 import { suite } from "../harness.ts";
 import { commitCall, contextOf, getCall, lockCall, prewriteCall, said } from "./calls.ts";
 import { Cluster, type Node } from "./harness.ts";
@@ -119,6 +124,17 @@ test("a commit lies above an issued read of its key, and only such a commit asks
   story.cluster.call(story.leader, { method: "KvScan", request });
   assert.is(story.calculated("z", early), 1004);
   assert.is(story.calculated("y", early), 1005);
+});
+
+test("a commit lies above a get that was served between two steps", () => {
+  const story = new Story();
+  const { cluster, leader } = story;
+  const [startTs, readTs] = [story.issue(), Timestamp(story.issue())];
+  const reader = new LocalReader();
+  reader.noteIssued(readTs);
+  assert.ok(reader.get(leader.state!, cluster.nowMs, leader.tables, "k" as Key, readTs)?.notFound);
+  leader.state = reader.beforeStep(leader.state!);
+  assert.is(story.calculated("k", startTs), physicalOf(readTs));
 });
 
 test("a prewrite that waits for PD stops reads of its key, and gives up after a second", () => {

@@ -1,6 +1,6 @@
 import * as assert from "uvu/assert";
 import { EMPTY_KEY, type Key } from "../../engine/base/bytes.ts";
-import type { Ticket } from "../../engine/base/ids.ts";
+import { Ticket } from "../../engine/base/ids.ts";
 import {
   Mutation,
   Op,
@@ -13,6 +13,7 @@ import type { TikvCall } from "../../engine/protocol/services.ts";
 import { type StoreConfig, storeId } from "../../engine/store/index.ts";
 import { suite } from "../harness.ts";
 import { commitCall, contextOf, getCall, LATE, lockCall, prewriteCall, said } from "./calls.ts";
+import { RunningCluster } from "./clients.ts";
 import { Cluster, type Node, testConfig } from "./harness.ts";
 
 const test = suite("store: pessimistic locks in memory");
@@ -138,6 +139,21 @@ test("what is written takes the place of the lock, and its end frees the key", (
   assert.is(story.lock("k", B), "done");
   assert.is(story.rollback("k", B), "done");
   assert.is(story.lock("k", B + 1n), "done");
+});
+
+test("a read in the step that applies a prewrite sees its lock, not the one in memory", () => {
+  const cluster = new RunningCluster(1);
+  const [node, context, ticket] = [cluster.nodes[0]!, cluster.context(), Ticket(9001)];
+  assert.is(said(cluster.send(lockCall(context, "k", A))), "done");
+  node.stalled = true;
+  cluster.ask(
+    node,
+    prewriteCall(context, "k", "v", A, { forUpdateTs: A, pessimisticActions: [1] }),
+  );
+  cluster.unstall(node);
+  node.inbox.push({ type: "request", ticket, call: getCall(context, "k", A + 1n) });
+  cluster.settle();
+  assert.is(said(cluster.replies.get(ticket)), `locked by ${A}`);
 });
 
 test("the next leader has the locks of one that has handed over", () => {

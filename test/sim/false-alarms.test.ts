@@ -1,0 +1,67 @@
+/** Situations of a correct engine that a workload or a checker must accept. */
+import * as assert from "uvu/assert";
+import { Key } from "../../engine/base/bytes.ts";
+import { Backoff } from "../../engine/client/backoff.ts";
+import { Cluster, REPEATABLE } from "../../engine/client/cluster.ts";
+import { KvPair, RawBatchPutRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
+import { excessSpace, LOOSE } from "../../sim/checkers/space.ts";
+import { endpointsOf } from "../../sim/kernel/endpoints.ts";
+import { awaitSpaceBound } from "../../sim/liveness/leaks.ts";
+import { flashbackRange, flashBackTo } from "../../sim/workloads/flashback.ts";
+import { SimulatedCluster } from "../client/simulated.ts";
+import { suite } from "../harness.ts";
+import { bytes, commitCall, prewriteCall } from "../store/calls.ts";
+import { numberedKeys } from "../store/clients.ts";
+import { violation } from "./running.ts";
+
+const test = suite("sim: false alarms");
+
+test("the flashback workload keeps a committed transaction whose secondary is still locked", async () => {
+  const simulated = new SimulatedCluster("flashback", 1);
+  const { world } = simulated;
+  await simulated.run(async (txn, ports) => {
+    const cluster = new Cluster(ports, endpointsOf(world), "transactional");
+    const backoff = new Backoff(ports, Infinity, undefined);
+    const { start } = flashbackRange(world, "test");
+    const [primaryLock, secondary] = [Key(`${start}1`), Key(`${start}2`)];
+    const startTs = await txn.timestamp();
+    for (const key of [primaryLock, secondary])
+      await cluster.send(backoff, key, REPEATABLE, (context) =>
+        prewriteCall(context, key, "v", startTs, { primaryLock }),
+      );
+    const commitTs = await txn.timestamp();
+    await cluster.send(backoff, primaryLock, REPEATABLE, (context) =>
+      commitCall(context, primaryLock, startTs, commitTs),
+    );
+    await flashBackTo({ world, name: "test", ports, cluster, txn }, await txn.timestamp());
+    assert.is((await (await txn.snapshot()).batchGet([primaryLock, secondary])).length, 2);
+  });
+});
+
+test("the check of disk space waits until an abandoned upload has expired", async () => {
+  const simulated = new SimulatedCluster("upload", 1, { productionTimers: true });
+  const { world } = simulated;
+  await simulated.run(async (txn, ports) => {
+    await txn.transaction((transaction) => transaction.put("k", "v"));
+    const pairs = numberedKeys(100).map((key) =>
+      KvPair.make({ key, value: bytes("v".repeat(500)) }),
+    );
+    const upload = { uuid: "0123456789abcdef", offset: 0, last: false };
+    const backoff = new Backoff(ports, Infinity, undefined);
+    await simulated.rawClusterOf(ports).send(backoff, pairs[0]!.key, REPEATABLE, (context) => ({
+      method: "RawBatchPut",
+      request: RawBatchPutRequest.make({ context, pairs, upload }),
+    }));
+  });
+  const store = world.stores[0]!;
+  assert.match(excessSpace(world, store, LOOSE) ?? "none", "bytes of tables");
+  // It expires in 250 seconds, just after the limit for other garbage.
+  const { imports } = store.state!;
+  const uploads = imports.uploads.map((one) => ({ ...one, activeAt: one.activeAt - 350_000 }));
+  store.state = { ...store.state!, imports: { ...imports, uploads } };
+  await awaitSpaceBound(world);
+  assert.is(violation(world), "none");
+  assert.is(excessSpace(world, store, LOOSE), undefined);
+});
+
+test.run();
