@@ -71,7 +71,8 @@ test("a file in the way and a missing campaign are told, not thrown", () =>
 test("a build is named by all code that a run needs, and by nothing else", () =>
   inDirectory((directory) => {
     const write = (name: string, text: string): void => writeFileSync(join(directory, name), text);
-    for (const folder of ["sim", "sim/frontends", "scenarios", "engine"]) mkdirSync(join(directory, folder));
+    for (const folder of ["sim", "sim/frontends", "scenarios", "engine"])
+      mkdirSync(join(directory, folder));
     write("scenarios/index.js", "export const SCENARIOS = [];\n");
     write(
       "sim/frontends/cli.js",

@@ -4,7 +4,6 @@ import { type Key, keyFromBytes } from "../../engine/base/bytes.ts";
 import { descendingSuffix, encodeMemcomparable } from "../../engine/base/memcomparable.ts";
 import { Region } from "../../engine/protocol/gen/metapb.ts";
 import { textOf } from "../../sim/frontends/debug/value.ts";
-import type { Schedule } from "../../sim/base/decisions/schedule.ts";
 import { clientKeyText } from "../../sim/base/trace/key-text.ts";
 import { rangeText } from "../../sim/base/trace/region-text.ts";
 import { databaseKeys } from "../../simhost/simulation/database-keys.ts";
@@ -45,7 +44,7 @@ test("the log and the client's errors call a store by the same name", async () =
         await sleep(3000);
         return t.commit({ timeoutMs: 2 }).catch(String);
       },
-      { ...CALM, seed, faults: ["crashes"], schedule: schedule as Schedule },
+      { ...CALM, seed, faults: ["crashes"], schedule },
     );
     const [named = "no store", name, id] = /store (\d) \(id (\d+)\)/.exec(String(value)) ?? [];
     const log = story.join("\n");

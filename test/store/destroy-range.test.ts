@@ -125,7 +125,7 @@ for (const method of ["KvDeleteRange", "UnsafeDestroyRange"] as const) {
     assert.equal(leader.state?.scheduler.deleting[0]?.waiting, commits.slice(0, 2));
     for (const node of cluster.followers) node.misses = () => false;
     cluster.run(1000);
-    const isDone = commits.map((ticket) => said(cluster.replies.get(ticket)!) === "done");
+    const isDone = commits.map((ticket) => said(cluster.replies.get(ticket)) === "done");
     assert.equal(isDone, [false, false, true]);
     const read = (key: string): string => said(cluster.send(getCall(context, key, startTs + 2n)));
     assert.equal(Object.keys(values).map(read), ["none", "none", "outside"]);
