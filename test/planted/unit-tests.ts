@@ -7,7 +7,41 @@ import type { PlantedBug } from "./bug.ts";
 import { editedCode } from "./plant.ts";
 
 /** By the bug's id: the test's file below `test/`, and a part of its title. */
-export const UNIT_TESTS: ReadonlyMap<string, readonly [file: string, title: string]> = new Map([]);
+export const UNIT_TESTS: ReadonlyMap<string, readonly [file: string, title: string]> = new Map([
+  ["R06", ["raft/liveness", "a member of a later term answers an earlier leader"]],
+  ["R04", ["raft/bugs", "truncating two configuration entries in two steps"]],
+  ["R10", ["raft/membership", "a joint configuration survives a crash and a snapshot"]],
+  ["M04", ["store/merge", "a source that missed an election"]],
+  ["S15", ["storage/crash", "a batch written after recovery from a torn tail"]],
+  ["S09", ["store/merge", "power loss at any write of a merge by snapshot"]],
+  ["D21", ["store/unequal-timeouts", "awake: a restart with a shorter timeout"]],
+  ["L04", ["store/space", "idleness flushes a large memtable only after deletes"]],
+  ["L05", ["region/settle", "a proposal of an older term cannot follow"]],
+  ["only-voter", ["raft/lease", "the only voter keeps its quiet period"]],
+  ["unprobed-copy", ["raft/lost-data", "finds a member that got its data elsewhere"]],
+  ["wide-snapshot", ["region/snapshot/send", "tables that wait while their region is split"]],
+  ["whole-learners", ["raft/lost-data", "a learner that has is promoted"]],
+  ["unreported-region", ["sim/unreported-regions", "lost before PD has heard of it"]],
+  ["detached-leader", ["sim/internal-checks", "a leader that steps down in the same tick"]],
+  ["T07", ["mvcc/golden", "overlaps: responses and writes"]],
+  ["T10", ["mvcc/golden", "status: responses and writes"]],
+  ["T14", ["mvcc/golden", "async-commit: responses and writes"]],
+  ["T15", ["client/locks-met", "a secondary has fallen back to two phases"]],
+  ["T17", ["mvcc/golden", "pessimistic: responses and writes"]],
+  ["T25", ["mvcc/collection", "a compaction keeps the newest delete"]],
+  ["T27", ["store/max-ts", "a read from the far future is asked back once"]],
+  ["T44", ["client/serializable", "after a limited scan"]],
+  ["P20", ["placement/clock", "delays timestamps, and none is old"]],
+  ["X01", ["coprocessor/scan", "a lock blocks only scans that reach it"]],
+  ["F02", ["store/feed", "whose lease has expired advances no resolved ts"]],
+  ["F04", ["store/feed", "applied in the step of the scan"]],
+  ["V01", ["store/memory-locks", "a read in the step that applies a prewrite"]],
+  ["C09", ["coprocessor/scan", "in-memory locks block leaders and followers"]],
+  ["C40", ["store/max-ts", "a get that was served between two steps"]],
+  ["passed-lock", ["sim/false-alarms", "whose secondary is still locked"]],
+  ["staged-uploads", ["sim/false-alarms", "an abandoned upload has expired"]],
+  ["N35", ["client/watch", "below feature level 3 a watch fails"]],
+]);
 
 /** The titles of the tests in `files` that fail with the bug. */
 export async function failingTests(
