@@ -143,7 +143,7 @@ test("a rack goes down together, and alone", async () => {
   }
 });
 
-test("a server that is restarted with other settings is still the same, and its lease too", async () => {
+test("a server that is restarted with other settings is still the same, and its lease follows its timeout", async () => {
   const world = await running();
   const [store] = storesOf(world);
   const before = store.config;
@@ -158,7 +158,7 @@ test("a server that is restarted with other settings is still the same, and its 
   assert.is(store.id, id);
   assert.is(config.address, before.address);
   assert.equal(config.labels, before.labels);
-  assert.is(config.region.raft.leaseMs, before.region.raft.leaseMs);
+  assert.is(config.region.raft.leaseMs, 1600);
   assert.is(config.region.raft.electionMs, 2000);
   assert.is(config.memtableBytes, 2000);
   assert.is(config.storage.lsm.table.compression, "lz4");

@@ -145,7 +145,6 @@ test("every switch is changed in some seeds of the swarms", () => {
 /** Sizes, times and switches that no restart changes, by reason. */
 const CONSTANT: Readonly<Record<string, RegExp>> = {
   "a store refuses to open with another value": /^store\.region\.raw\./,
-  "leases need one value on all nodes": /\.leaseMs$/,
   "the workloads rely on it":
     /\.(maxKeyBytes|maxEntryBytes|replyBytes|rawBorders|driftMs|split-merge-interval)$/,
   "the simulator's ticks and deadlines follow it":
