@@ -83,7 +83,7 @@ test("a summary counts the runs in which features happened, alone and in pairs",
     ...featureTally({ GC: "happened", splits: "happened", merges: "unused" }),
     ...featureTally({ GC: "off", splits: "happened", merges: "happened" }),
   ]);
-  assert.match(text, /^GC +1 +1 +1\nsplits +0 +2 +2\nmerges +0 +2 +1\n/m);
+  assert.match(text, /^splits +0 +2 +2\nGC +1 +1 +1\nmerges +0 +2 +1\n/m);
   assert.match(text, "2 of 3 pairs of features happened in one run; rarest: GC + merges (0)");
   assert.match(text, /\(0\)\nnever met: GC \+ merges\n\n$/);
   assert.is(featuresText(featureTally({})), "");

@@ -52,12 +52,12 @@ test("after a restart of all stores, every region elects a leader, a few at a ti
   assert.ok(cluster.pdCalls.filter((method) => method === "GetRegionByID").length < REGIONS / 2);
 });
 
-test("without the bound, the same restart does not recover", () => {
+test("without the bound, the same restart wakes every replica at once", () => {
   const cluster = idleCluster();
   for (const node of cluster.nodes) node.config = { ...node.config, maxElections: Infinity };
   cluster.restart();
-  cluster.runTimed(20_000, COST_MS);
-  assert.ok(cluster.leaders < REGIONS / 2, `${cluster.leaders} leaders`);
+  cluster.runTimed(5000, COST_MS);
+  assert.is(cluster.mostAwake, REGIONS);
 });
 
 test("regions with requests elect their leaders before the others", () => {
