@@ -558,7 +558,7 @@ export interface StoreInventory {
   readonly next: Key;
   /** The last that the store has got since its start. Only on the first page. */
   readonly policy: accesspb.AccessPolicy | undefined;
-  /** The latest time that the oracle is known to have reached, at least 1. Older releases send 0. */
+  /** The latest time that the oracle has reached, at least 1. Older releases send 0. */
   readonly recordedMs: number;
   /** The estimate of the oracle's time now; 0 without a timestamp since the store's start. */
   readonly oracleMs: number;
