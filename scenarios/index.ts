@@ -65,6 +65,7 @@ import { permissions } from "./permissions.ts";
 import { encryption } from "./encryption.ts";
 import { refusedJobs, requestPath, revokedStreams } from "./request-path.ts";
 import { unequalTimeouts } from "./unequal-timeouts.ts";
+import { PART_SCENARIOS } from "./parts.ts";
 import { transitions } from "./transitions.ts";
 
 export const SCENARIOS: readonly Scenario[] = [
@@ -154,4 +155,13 @@ export const SCENARIOS: readonly Scenario[] = [
   swarm,
   swarmTransactions,
   swarmKeyspaces,
+  ...PART_SCENARIOS,
+];
+
+/** What `rutile sim` runs when it is given no scenario. */
+export const DEFAULT_BATCH: readonly Scenario[] = [
+  swarm,
+  swarmTransactions,
+  swarmKeyspaces,
+  ...PART_SCENARIOS,
 ];

@@ -3,7 +3,8 @@
  * to recover must converge in bounded virtual time and is audited, then the checks of what the
  * clients saw.
  */
-import type { Options } from "./build.ts";
+import type { Built, Options } from "./build.ts";
+import { runPart } from "./parts/part.ts";
 import type { Drain, World } from "./kernel/world.ts";
 import type { Scenario, WorkloadDriver } from "./runs/scenario.ts";
 import type { Line, Recording } from "./base/trace/trace.ts";
@@ -108,6 +109,10 @@ async function runPhases(
 ): Promise<RunResult> {
   const built = build(written, seed, drain, options);
   const { world, scenario } = built;
+  if (scenario.part !== undefined) {
+    const succeeded = await runPart(world, scenario.part, options.untilUs);
+    return resultOf(built, seed, options, [], { succeeded, extended: false, stalled: false }, 0);
+  }
   watchWindows(world);
   startServers(world);
   if (driver !== undefined) await driver.start(world);
@@ -158,6 +163,19 @@ async function runPhases(
   if (!over(world)) await awaitRelease(world);
   if (!over(world)) await awaitSpaceBound(world);
   if (!over(world)) await testRecoveryTime(world, scenario);
+  return resultOf(built, seed, options, faults, progress, undecided);
+}
+
+/** Ends the run. */
+function resultOf(
+  built: Built,
+  seed: string,
+  options: Options,
+  faults: readonly string[],
+  progress: Progress,
+  undecided: number,
+): RunResult {
+  const { world, scenario } = built;
   world.phase = "over";
   const { violation } = world.checks;
   const exemptions = [...unavailableOf(world).exemptions.values()];

@@ -7,6 +7,7 @@ import type { FaultRule } from "../faults/rules.ts";
 import type { World } from "../kernel/world.ts";
 import type { Plugins } from "../kernel/machines/plugins.ts";
 import type { Workload } from "../workloads/spec.ts";
+import type { Part } from "../parts/part.ts";
 import type { Knobs } from "../kernel/knobs.ts";
 import type { Fault } from "../faults/fault-event.ts";
 
@@ -80,6 +81,8 @@ export interface Scenario {
   readonly plugins?: Plugins;
   /** Hash of the file that defines the scenario. */
   readonly digest?: string;
+  /** Runs in place of a cluster, its clients and its faults. */
+  readonly part?: Part;
   /** Creates the driver of a user's workload, once per run. */
   readonly driver?: () => WorkloadDriver;
 }

@@ -13,6 +13,7 @@ import { RANDOM } from "../../sim/checkers/search/strategy.ts";
 import type { Simulator } from "./commands.ts";
 import { time, whole } from "../../runtime/cli/numbers.ts";
 import { jobs, seeds, shard, strategyOption } from "./flags.ts";
+import { DEFAULT_BATCH } from "../../scenarios/index.ts";
 import { hostFor } from "../scenarios/load.ts";
 import { formatReference, isScenarioFile, type Overrides } from "../scenarios/reference.ts";
 import { addOverrides, loadScenarios } from "./selection.ts";
@@ -48,12 +49,16 @@ const CAMPAIGN = ["hours", "minutes", "seconds", "dir", "shard"];
 
 function declare(program: Command, names: readonly string[]): Command {
   addOverrides(program)
-    .argument("[scenario]", `a built-in scenario, a .mjs or .json file, or "${ALL}"`, (text) => {
-      if (text === ALL || names.includes(text) || isScenarioFile(text)) return text;
-      throw new InvalidArgumentError(
-        `Expected a .mjs or .json file, or a built-in scenario; ${LIST}.`,
-      );
-    })
+    .argument(
+      "[scenario]",
+      `a built-in scenario, a .mjs or .json file, or "${ALL}" (default: the swarms and parts)`,
+      (text) => {
+        if (text === ALL || names.includes(text) || isScenarioFile(text)) return text;
+        throw new InvalidArgumentError(
+          `Expected a .mjs or .json file, or a built-in scenario; ${LIST}.`,
+        );
+      },
+    )
     .addOption(strategyOption())
     .option("--by-reference", "pass messages without encoding them, which is faster");
   program
@@ -98,12 +103,15 @@ function declare(program: Command, names: readonly string[]): Command {
 
 export function addRuns(program: Command, { scenarios, host, end }: Simulator): void {
   const names = scenarios.map(({ name }) => name);
+  const defaults = DEFAULT_BATCH.map(({ name }) => name).filter((name) => names.includes(name));
   const run = async (name: string | undefined, flags: Flags, command: Command): Promise<number> => {
     const refuse: Refuse = (problem) => command.error(`error: ${problem}`);
     const given = (those: readonly string[]): string | undefined =>
       those.find((flag) => command.getOptionValueSource(flag) === "cli");
-    if (name === undefined) return refuse(`missing scenario; ${LIST}`);
-    const chosen = (name === ALL ? names : [name]).map((source) => formatReference(source, flags));
+    if (name === undefined && given([...MANY, ...CAMPAIGN]) === undefined)
+      return refuse(`missing scenario; ${LIST}. With --seeds or --minutes, the default batch runs`);
+    const sources = name === undefined ? defaults : name === ALL ? names : [name];
+    const chosen = sources.map((source) => formatReference(source, flags));
     const loaded = await loadScenarios(chosen, scenarios, command);
     const one = given(ONE);
     if (name === ALL && one !== undefined) return refuse(`--${one} needs a single scenario`);
@@ -111,7 +119,7 @@ export function addRuns(program: Command, { scenarios, host, end }: Simulator): 
       const first = firstSeedOf(host.campaigns.build());
       return runCampaign(campaignOf(chosen, flags, first, refuse), hostFor(host, loaded));
     }
-    if (name === ALL || given(MANY) !== undefined) {
+    if (name === undefined || name === ALL || given(MANY) !== undefined) {
       const batch = batchOf(chosen, flags, refuse);
       if (flags.neverRun === undefined) return runBatch(batch, host);
       const { runWithCoverage } = await import("../coverage/never-run.ts");

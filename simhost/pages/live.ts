@@ -19,7 +19,10 @@ const livePage = (): string =>
     hint: "This page runs a simulated cluster and needs JavaScript.",
     held: [
       { id: "worker", text: bundled("live-worker.js") },
-      { id: "scenarios", text: JSON.stringify(SCENARIOS.map(({ name }) => name)) },
+      {
+        id: "scenarios",
+        text: JSON.stringify(SCENARIOS.flatMap(({ name, part }) => (part ? [] : [name]))),
+      },
     ],
     policy: ["worker-src blob:"],
   });

@@ -189,6 +189,7 @@ const MODULE_ORDERS: readonly ModuleOrder[] = [
       "liveness/",
       "workloads/",
       "faults/",
+      "parts/",
       "runs/",
       "build.ts",
       "run.ts",
