@@ -47,7 +47,11 @@ export function partSetting<T extends Choice>(
 }
 
 /** Returns the number of steps taken. It stops without the last checks at `untilUs`. */
-export async function runPart(world: World, part: Part, untilUs = Infinity): Promise<number> {
+export async function runPart(
+  world: World,
+  part: Part,
+  untilUs: number = Infinity,
+): Promise<number> {
   const { checks, trace } = world;
   let taken = 0;
   try {
