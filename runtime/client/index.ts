@@ -41,6 +41,7 @@ export type { Transaction } from "../../engine/client/transaction.ts";
 export type { PutOptions, TransactionOptions } from "../../engine/client/transaction-options.ts";
 export { codecs } from "./typed/codecs.ts";
 export type { Codec, Codecs } from "./typed/codecs.ts";
+export type { StandardSchema } from "./typed/schema.ts";
 export { subspace } from "./typed/subspace.ts";
 export type {
   Entry,

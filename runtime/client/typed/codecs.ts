@@ -1,16 +1,17 @@
 /** How the values of a subspace become bytes. */
 import { misuse } from "../../../engine/client/arguments.ts";
 import { decodeMsgpack, encodeMsgpack } from "./msgpack.ts";
+import { checkedCodec, isSchema, type StandardSchema } from "./schema.ts";
 
 /** Converts values of one type. An error of either function becomes `misuse` with the key. */
-export interface Codec<Value> {
+export interface Codec<Value, Input = Value> {
   /** The bytes to store. */
-  readonly encode: (value: Value) => Uint8Array;
+  readonly encode: (value: Input) => Uint8Array;
   /** The value of stored bytes. */
   readonly decode: (bytes: Uint8Array) => Value;
 }
 
-/** The codecs that come with the client. The type arguments are not checked at run time. */
+/** The codecs that come with the client. Without a schema, nothing checks the type argument. */
 export interface Codecs {
   /** UTF-8. */
   readonly text: Codec<string>;
@@ -19,9 +20,13 @@ export interface Codecs {
   /** An empty value, for an index whose keys hold everything. */
   readonly none: Codec<undefined>;
   /** `JSON.stringify` and `JSON.parse`. */
-  readonly json: <Value>() => Codec<Value>;
+  readonly json: <Value, Input = Value>(
+    schema?: StandardSchema<Input, Value>,
+  ) => Codec<Value, Input>;
   /** MessagePack, which also keeps `Uint8Array`, `Date` and 64-bit `bigint`. */
-  readonly msgpack: <Value>() => Codec<Value>;
+  readonly msgpack: <Value, Input = Value>(
+    schema?: StandardSchema<Input, Value>,
+  ) => Codec<Value, Input>;
 }
 
 /** False for a string with half of a surrogate pair, which UTF-8 cannot hold. */
@@ -69,7 +74,7 @@ function jsonOf(value: unknown, changed: (how: string) => void): string {
   return text ?? misuse("a value", "something that JSON can hold", value);
 }
 
-function jsonCodec<Value>(): Codec<Value> {
+function jsonCodec(): Codec<unknown> {
   const warned = new Set<string>();
   const changed = (how: string): void => {
     if (!warned.has(how)) process.emitWarning(`codecs.json stores ${how}`, "RutileWarning");
@@ -77,7 +82,7 @@ function jsonCodec<Value>(): Codec<Value> {
   };
   return {
     encode: (value) => encoder.encode(jsonOf(value, changed)),
-    decode: (bytes) => JSON.parse(decoder.decode(bytes)) as Value,
+    decode: (bytes) => JSON.parse(decoder.decode(bytes)) as unknown,
   };
 }
 
@@ -101,6 +106,25 @@ function checkMsgpack(value: unknown): void {
   }
 }
 
+const MSGPACK: Codec<unknown> = {
+  encode(value) {
+    if (value === undefined) misuse("a value", "something that MessagePack can hold", value);
+    const bytes = encodeMsgpack(value);
+    checkMsgpack(value);
+    return bytes;
+  },
+  decode: (bytes) => decodeMsgpack(bytes),
+};
+
+function withSchema<Value, Input>(
+  format: Codec<unknown>,
+  schema: StandardSchema<Input, Value> | undefined,
+): Codec<Value, Input> {
+  if (schema === undefined) return { ...format } as Codec<Value, Input>;
+  if (!isSchema(schema)) misuse("the argument of a codec", "a Standard Schema", schema);
+  return checkedCodec(schema, format);
+}
+
 /** The codecs for `subspace`. */
 export const codecs: Codecs = {
   text: {
@@ -118,14 +142,6 @@ export const codecs: Codecs = {
       value === undefined ? new Uint8Array(0) : misuse("a value", "undefined", value),
     decode: () => undefined,
   },
-  json: jsonCodec,
-  msgpack: <Value>(): Codec<Value> => ({
-    encode(value) {
-      if (value === undefined) misuse("a value", "something that MessagePack can hold", value);
-      const bytes = encodeMsgpack(value);
-      checkMsgpack(value);
-      return bytes;
-    },
-    decode: (bytes) => decodeMsgpack(bytes) as Value,
-  }),
+  json: (schema) => withSchema(jsonCodec(), schema),
+  msgpack: (schema) => withSchema(MSGPACK, schema),
 };

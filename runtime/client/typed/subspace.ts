@@ -27,7 +27,8 @@ import type {
 import type { Transaction } from "../../../engine/client/transaction.ts";
 import type { PutOptions } from "../../../engine/client/transaction-options.ts";
 import type { RetryOptions, TxnClient } from "../../../engine/client/txn-client.ts";
-import type { Codec } from "./codecs.ts";
+import { type Codec, codecs } from "./codecs.ts";
+import { isBytesCodec, isSchema, type StandardSchema } from "./schema.ts";
 import {
   afterTuple,
   type KeyOf,
@@ -95,25 +96,39 @@ export interface SubspaceEvent<Key, Value> extends Omit<WatchEvent, "changes"> {
  * The keys that begin with `prefix`, followed by parts of the types in `key`, with values of the
  * codec `value`: `subspace("jobs", { key: ["integer"], value: codecs.json<Job>() })`.
  */
-export function subspace<const Types extends readonly (keyof KeyPartTypes)[], Value>(
+export function subspace<const Types extends readonly (keyof KeyPartTypes)[], Value, Input = Value>(
   prefix: string | readonly KeyPart[],
-  types: { readonly key: Types; readonly value: Codec<Value> },
-): Subspace<KeyOf<Types>, Value> {
+  types: { readonly key: Types; readonly value: Codec<Value, Input> },
+): Subspace<KeyOf<Types>, Value, Input>;
+/** A Standard Schema as `value` stands for `codecs.json(schema)`. */
+export function subspace<const Types extends readonly (keyof KeyPartTypes)[], Value, Input>(
+  prefix: string | readonly KeyPart[],
+  types: { readonly key: Types; readonly value: StandardSchema<Input, Value> },
+): Subspace<KeyOf<Types>, Value, Input>;
+export function subspace<Value, Input>(
+  prefix: string | readonly KeyPart[],
+  types: {
+    readonly key: readonly (keyof KeyPartTypes)[];
+    readonly value: Codec<Value, Input> | StandardSchema<Input, Value>;
+  },
+): Subspace<unknown, Value, Input> {
   if (!isRecord(types)) misuse("the types of a subspace", "{ key, value }", types);
-  const { key, value } = types;
+  const { key, value: given } = types;
+  const value =
+    isSchema(given) && !isBytesCodec(given) ? codecs.json(given) : (given as Codec<Value, Input>);
   if (typeof value?.encode !== "function" || typeof value.decode !== "function")
-    misuse("value", "a codec such as codecs.text or codecs.json()", value);
+    misuse("value", "a codec such as codecs.text or codecs.json(), or a schema", value);
   const parts = typeof prefix === "string" ? [prefix] : listOf("prefix", prefix);
   if (parts.length === 0) misuse("prefix", "a string or an array with at least one part", prefix);
   return new Subspace(new TupleFormat(parts, key), value);
 }
 
 /** Typed access to the keys of one prefix. Made by `subspace`. */
-export class Subspace<Key, Value> {
+export class Subspace<Key, Value, Input = Value> {
   readonly #format: TupleFormat;
-  readonly #codec: Codec<Value>;
+  readonly #codec: Codec<Value, Input>;
 
-  constructor(format: TupleFormat, codec: Codec<Value>) {
+  constructor(format: TupleFormat, codec: Codec<Value, Input>) {
     this.#format = format;
     this.#codec = codec;
   }
@@ -206,14 +221,14 @@ export class Subspace<Key, Value> {
   async put(
     to: Transaction | TxnClient,
     key: Key,
-    value: Value,
+    value: Input,
     options: RetryOptions & PutOptions = {},
   ): Promise<void> {
     await checked(to, "put").put(...this.#encode(key, value), options);
   }
 
   /** An existing key fails with `exists`, at the latest in the commit. */
-  async insert(to: Transaction, key: Key, value: Value, options: PutOptions = {}): Promise<void> {
+  async insert(to: Transaction, key: Key, value: Input, options: PutOptions = {}): Promise<void> {
     await checked(to, "insert").insert(...this.#encode(key, value), options);
   }
 
@@ -293,7 +308,7 @@ export class Subspace<Key, Value> {
     return key;
   }
 
-  #encode(key: Key, value: Value): [Uint8Array, Uint8Array] {
+  #encode(key: Key, value: Input): [Uint8Array, Uint8Array] {
     const packed = this.pack(key);
     try {
       return [packed, this.#codec.encode(value)];
