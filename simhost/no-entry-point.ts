@@ -3,7 +3,7 @@
  * import gets as far as this error.
  */
 export * from "../runtime/client/index.ts";
-export { open } from "../runtime/embedded/index.ts";
+export { open, restore } from "../runtime/embedded/index.ts";
 export { defineScenario, simulate, SimulationError } from "./simulation/index.ts";
 
 throw new Error(

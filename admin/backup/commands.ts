@@ -30,6 +30,8 @@ import {
   writeClusterFile,
 } from "../../runtime/backup/cluster-file.ts";
 import type { BackupDirectory } from "../../runtime/backup/directory.ts";
+import { embeddedRequest, withNewDatabase } from "../../runtime/embedded/restore.ts";
+import { checkEmbedded, withEmbedded } from "../ctl/live/session.ts";
 import { type HostOptions, withRun } from "./host.ts";
 import { directoryAt, type LocationFlags } from "./locations.ts";
 import {
@@ -82,6 +84,7 @@ export interface BackupFlags extends CommonFlags {
 }
 
 export interface RestoreFlags extends CommonFlags {
+  readonly dataDir?: string;
   readonly addPrefix?: string;
   readonly replace?: true;
   readonly placement?: boolean;
@@ -171,12 +174,13 @@ export async function restore(path: string, flags: RestoreFlags): Promise<void> 
     resume: flags.resume === true,
     verify: flags.verify === true,
   };
-  const connection = await reachCluster(connectionOf(flags));
-  const { result, timestamp, inexact, leftOut, restored, problems, access } = await withRun(
-    connection,
+  const { result, timestamp, inexact, leftOut, restored, problems, access } = await withTarget(
+    flags,
     options,
-    async (run) => {
-      const request = { ...fields, chain: await openChain(directory, bases, run.digest) };
+    async (run, pd) => {
+      const chain = await openChain(directory, bases, run.digest);
+      const request =
+        pd === undefined ? embeddedRequest({ ...fields, chain }) : { ...fields, chain };
       const file = await readClusterFile(request.chain[0]);
       if (file === undefined && flags.placement === true)
         refuse(`${directory.path} has no ${CLUSTER_FILE}`);
@@ -184,8 +188,7 @@ export async function restore(path: string, flags: RestoreFlags): Promise<void> 
         warn(
           `${directory.path} has no ${CLUSTER_FILE}: if release 0.2.0 wrote it, values that had an expiry (expireInMs) are restored without it`,
         );
-      const pd = new PdAccess(run, connection);
-      if (await wouldBeOpen(pd, file?.permissions))
+      if (pd !== undefined && (await wouldBeOpen(pd, file?.permissions)))
         warn("the backup's cluster enforced permissions, but this one does not on every store");
       const write = async ({ chain, inexact }: Point) => {
         const [{ timestamp }] = chain;
@@ -199,12 +202,16 @@ export async function restore(path: string, flags: RestoreFlags): Promise<void> 
         ? write({ chain: request.chain, inexact: [] })
         : withPoint(run, request.chain, { at, allowInexact, range: fields.range }, write));
       const saved = file ?? NO_PLACEMENT;
+      const leftOut = [...outsideBackup(request), ...leftOutOf(file)];
+      if (pd === undefined) {
+        const access = { users: 0, roles: 0, problems: [] };
+        return { ...written, leftOut, restored: NO_PLACEMENT, problems: [], access };
+      }
       const placement =
         (flags.placement ?? isWholeCluster(request))
           ? await restorePlacement(pd, saved)
           : skippedPlacement(saved);
       const access = await restorePermissions(pd, file?.permissions, flags.permissions === true);
-      const leftOut = [...outsideBackup(request), ...leftOutOf(file)];
       return { ...written, leftOut, ...placement, access };
     },
   );
@@ -223,7 +230,8 @@ export async function restore(path: string, flags: RestoreFlags): Promise<void> 
   const counts = countsOf(restored);
   const parts = [`restored ${plural(result.keys, "key")} (${formatSize(result.bytes)})`];
   if (at !== undefined) parts[0] += ` as of ${describeTimestamp(timestamp)}`;
-  if (result.deleted !== undefined) parts.push(`deleted ${plural(result.deleted, "key")}`);
+  if (fields.replace && result.deleted !== undefined)
+    parts.push(`deleted ${plural(result.deleted, "key")}`);
   if (describeCounts(counts) !== "") parts.push(describeCounts(counts));
   const { users, roles } = access;
   if (users + roles > 0) parts.push(describePermissions(users, roles));
@@ -243,6 +251,23 @@ export async function restore(path: string, flags: RestoreFlags): Promise<void> 
     notRestored,
   };
   console.log(flags.json ? printableJson(summary) : parts.join("; "));
+}
+
+/** An embedded database has no placement state or users, so `work` gets no `pd` for it. */
+async function withTarget<T>(
+  flags: RestoreFlags,
+  options: HostOptions,
+  work: (run: Run, pd: PdAccess | undefined) => Promise<T>,
+): Promise<T> {
+  const { dataDir, replace } = flags;
+  if (dataDir === undefined) {
+    const connection = await reachCluster(connectionOf(flags));
+    return withRun(connection, options, (run) => work(run, new PdAccess(run, connection)));
+  }
+  if (replace) checkEmbedded(flags);
+  return (replace ? withEmbedded : withNewDatabase)(dataDir, (embedded) =>
+    withRun(connectionOf(flags), { ...options, embedded }, (run) => work(run, undefined)),
+  );
 }
 
 function checkRestoreFlags({
@@ -342,10 +367,9 @@ function printBackup(
   console.log(lines.map(printable).join("\n"));
 }
 
-const hostOptions = (
-  { concurrency, quiet }: CommonFlags,
-  gcTtlSeconds: number,
-): Required<HostOptions> => ({
+type Transfers = HostOptions & { readonly transfers: AbortController };
+
+const hostOptions = ({ concurrency, quiet }: CommonFlags, gcTtlSeconds: number): Transfers => ({
   concurrency,
   gcTtlSeconds,
   quiet: quiet === true,
@@ -356,7 +380,7 @@ const hostOptions = (
 function directoriesOf(
   path: string,
   flags: CommonFlags,
-  { transfers }: Required<HostOptions>,
+  { transfers }: Transfers,
 ): [BackupDirectory, ...BackupDirectory[]] {
   const at = (location: string): BackupDirectory => directoryAt(location, flags, transfers.signal);
   return [at(path), ...(flags.base ?? []).map(at)];

@@ -18,6 +18,8 @@ export interface HostOptions {
   readonly quiet: boolean;
   /** Aborted shortly after the run is stopped, to end the retries of requests to S3. */
   readonly transfers?: AbortController;
+  /** Replaces the connections to a cluster. */
+  readonly embedded?: Cluster;
 }
 
 const SIGNALS = ["SIGINT", "SIGTERM"] as const;
@@ -25,7 +27,7 @@ const FINISH_TRANSFERS_MS = 3000;
 
 export async function withRun<T>(
   { endpoints, options, timeoutMs }: Connection,
-  { concurrency, gcTtlSeconds, quiet, transfers = new AbortController() }: HostOptions,
+  { concurrency, gcTtlSeconds, quiet, transfers = new AbortController(), embedded }: HostOptions,
   work: (run: Run) => Promise<T>,
 ): Promise<T> {
   const [stop, closed] = [new Ending(), new Ending()];
@@ -46,7 +48,7 @@ export async function withRun<T>(
   for (const signal of SIGNALS) process.once(signal, interrupt);
   try {
     return await work({
-      connect: (mode, keyspace) => new Cluster(ports, finder, mode, keyspace),
+      connect: (mode, keyspace) => embedded ?? new Cluster(ports, finder, mode, keyspace),
       digest: sha256,
       stop,
       timeoutMs,
@@ -55,7 +57,7 @@ export async function withRun<T>(
       sizes: DEFAULT_SIZES,
       onPhase(progress) {
         const writes = progress.phase === "backing up" || progress.phase === "restoring";
-        if (writes) advice = "; to continue, repeat the command with --resume";
+        if (writes) advice = `; to continue, repeat the command${embedded ? "" : " with --resume"}`;
         printer?.begin(progress);
       },
     });

@@ -51,12 +51,18 @@ export function addBackup(program: Command): void {
 export function addRestore(program: Command): void {
   const command = program
     .command("restore")
-    .description("load a backup into a running cluster")
+    .description("load a backup into a running cluster or an embedded database")
     .argument("<directory>", "a full or incremental backup; a path or s3://BUCKET/PREFIX")
     .option(
       "--at <time>",
       "a time in the backup's log: RFC 3339, a timestamp, or latest",
       parseTimestampOrLatest,
+    )
+    .addOption(
+      new Option(
+        "--data-dir <directory>",
+        "a new embedded database, instead of a cluster",
+      ).conflicts(["keyspace", "placement", "permissions", "resume"]),
     )
     .option("--allow-early-expiry", "accept that values expire early if the backup's time is ahead")
     .option("--allow-inexact", "accept a time at which an import or range deletion left a gap")
@@ -72,6 +78,10 @@ export function addRestore(program: Command): void {
     .option("--permissions", "also add the backup's users and roles, or fail")
     .option("--resume", "continue an interrupted restore")
     .option("--verify", "afterwards, compare the cluster with the backup");
+  command.hook("preAction", () => {
+    if (command.opts()["dataDir"] !== undefined && command.getOptionValueSource("pd") === "cli")
+      command.error("error: --data-dir would ignore --pd: give one target");
+  });
   addCommonFlags(command).action((directory: string, flags: RestoreFlags) =>
     runCommand(async () => (await import("../backup/commands.ts")).restore(directory, flags)),
   );

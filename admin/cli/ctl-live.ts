@@ -69,6 +69,7 @@ export function addLiveCommands(ctl: Command): void {
     AT,
     new Option("--binary", "write the value's bytes to a file or pipe").conflicts("json"),
     ...KEYS,
+    EMBEDDED,
   ]);
   add("put <key> [value]", "write a key", put, [
     RAW,
@@ -85,6 +86,7 @@ export function addLiveCommands(ctl: Command): void {
     new Option("--keys-only", "one key per line, without values"),
     ...PAGE,
     ...KEYS,
+    EMBEDDED,
   ]);
   add("watch", "print the transactions that change a range", watch, [
     ...RANGE,

@@ -9,7 +9,8 @@ import { problemOf } from "../../runtime/problem.ts";
 import { subspaceHint } from "../cli/keys.ts";
 import { type RangeFlags, readRange, usage } from "../ctl/live/input.ts";
 import { note, print } from "../ctl/live/output.ts";
-import { checkEmbedded, type DataSetFlags, withDataSet } from "./data-set.ts";
+import { checkEmbedded } from "../ctl/live/session.ts";
+import { type DataSetFlags, withDataSet } from "./data-set.ts";
 import { STANDARD_STREAM } from "./reader.ts";
 import { formatRecord } from "./record.ts";
 

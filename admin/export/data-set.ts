@@ -1,7 +1,5 @@
 /** What export reads and import writes: transactional or raw keys, or an embedded database. */
 import { randomUUID } from "node:crypto";
-import { existsSync } from "node:fs";
-import { join } from "node:path";
 import { equalBytes, keyFromBytes, keyToBytes } from "../../engine/base/bytes.ts";
 import { isEmptyRange, type KeyRange } from "../../engine/base/range.ts";
 import type { Timestamp } from "../../engine/base/timestamp.ts";
@@ -17,17 +15,15 @@ import { RawClient, type RawOptions } from "../../engine/client/raw-client.ts";
 import type { ReadOptions } from "../../engine/client/snapshot.ts";
 import { TxnClient } from "../../engine/client/txn-client.ts";
 import { NEEDS_LEVEL } from "../../engine/mvcc/expiry.ts";
-import { STORE_DIRECTORY } from "../../runtime/embedded/directory.ts";
 import { withRun } from "../backup/host.ts";
 import { connectionOf } from "../cli/connection.ts";
 import { CommandError, EXIT } from "../cli/failure.ts";
 import { reachCluster } from "../cli/pd-http.ts";
 import { usage } from "../ctl/live/input.ts";
-import type { SessionFlags } from "../ctl/live/session.ts";
+import { type SessionFlags, withEmbedded } from "../ctl/live/session.ts";
 import type { NumberedPair } from "./reader.ts";
 
 export interface DataSetFlags extends SessionFlags {
-  readonly dataDir?: string;
   readonly cf?: "default" | "lock" | "write";
 }
 
@@ -46,13 +42,6 @@ export interface DataSet {
 }
 
 const GC_TTL_SECONDS = 300;
-/** The application decides how long its old versions stay, so this command collects none. */
-const EMBEDDED_GC_LIFE_TIME_MS = 10 * 365 * 24 * 3_600_000;
-
-export function checkEmbedded({ dataDir }: DataSetFlags): void {
-  if (dataDir !== undefined && !existsSync(join(dataDir, STORE_DIRECTORY)))
-    usage(`${dataDir} holds no embedded database`);
-}
 
 /** Creates an embedded database that does not exist. */
 export async function withDataSet<T>(
@@ -63,11 +52,10 @@ export async function withDataSet<T>(
   const { dataDir, keyspace } = flags;
   if (flags.cf !== undefined && !flags.raw) usage("--cf needs --raw");
   if (keyspace === "") usage("--keyspace is empty");
-  if (dataDir !== undefined) {
-    const { open } = await import("../../runtime/embedded/index.ts");
-    const { client, close } = await open(dataDir, { gcLifeTimeMs: EMBEDDED_GC_LIFE_TIME_MS });
-    return work(transactional(client, range, {}, true)).finally(close);
-  }
+  if (dataDir !== undefined)
+    return withEmbedded(dataDir, (cluster) =>
+      work(transactional(new TxnClient(cluster), range, {}, true)),
+    );
   const connection = await reachCluster(connectionOf(flags));
   const host = { concurrency: 1, gcTtlSeconds: GC_TTL_SECONDS, quiet: true };
   return withRun(connection, host, (run) => withClusterDataSet(run, flags, range, work));

@@ -36,10 +36,25 @@ export async function backUp(
     if (name !== undefined) refuse(`${path} is not empty: it holds ${JSON.stringify(name)}`);
     return await directory.whileLocked(() => copy(source, endpoints, directory));
   } catch (error) {
-    if (!(error instanceof BackupError)) throw error;
-    throw new ClientError(error.reason === "expired" ? "expired" : "refused", error.message);
+    throw clientErrorOf(error);
   }
 }
+
+export const clientErrorOf = (error: unknown): unknown =>
+  error instanceof BackupError
+    ? new ClientError(error.reason === "expired" ? "expired" : "refused", error.message)
+    : error;
+
+export const runOf = (connect: Run["connect"]): Run => ({
+  connect,
+  digest: sha256,
+  stop: new Ending(),
+  timeoutMs: TIMEOUT_MS,
+  concurrency: CONCURRENCY,
+  gcTtlSeconds: GC_TTL_SECONDS,
+  sizes: DEFAULT_SIZES,
+  onPhase: () => undefined,
+});
 
 /** For a simulation: reads what a backup reads, and drops the files. */
 export function backUpToNowhere(
@@ -66,16 +81,7 @@ async function copy(
   endpoints: readonly string[],
   directory: Directory,
 ): Promise<BackupSummary> {
-  const run: Run = {
-    connect: (mode, keyspace) => new Cluster(ports, endpoints, mode, keyspace),
-    digest: sha256,
-    stop: new Ending(),
-    timeoutMs: TIMEOUT_MS,
-    concurrency: CONCURRENCY,
-    gcTtlSeconds: GC_TTL_SECONDS,
-    sizes: DEFAULT_SIZES,
-    onPhase: () => undefined,
-  };
+  const run = runOf((mode, keyspace) => new Cluster(ports, endpoints, mode, keyspace));
   const [{ timestamp, files }] = await takeBackup(run, {
     directory,
     keyspace: placement.keyspaceName,

@@ -8,12 +8,14 @@ import { problemOf } from "../problem.ts";
 
 export const MEMBER_DIRECTORY = "pd";
 export const STORE_DIRECTORY = "store";
+/** Holds both while a restore fills them. */
+export const RESTORE_DIRECTORY = "restoring";
 
 /** They say nothing about the data: a node makes them before its log, a new file system at once. */
 const IGNORED = [PLACEHOLDER_FILE, "lost+found"];
 
 /** Without those, locks, and what version control and file browsers leave behind. */
-const entriesOf = (directory: string): readonly string[] =>
+export const entriesOf = (directory: string): readonly string[] =>
   readdirSync(directory).filter(
     (name) => !name.startsWith(".") && !name.startsWith(CLAIM_PREFIX) && !IGNORED.includes(name),
   );
@@ -31,6 +33,8 @@ export function withPermissionProblem(directory: string, problem: string): strin
 export function layoutProblem(directory: string): string | undefined {
   try {
     const names = entriesOf(directory);
+    if (names.includes(RESTORE_DIRECTORY) && !names.includes(STORE_DIRECTORY))
+      return `a restore into ${directory} has not finished; if it was interrupted, repeat it`;
     const parts = [MEMBER_DIRECTORY, STORE_DIRECTORY];
     const other = names.find((name) => !parts.includes(name));
     const missing = parts.find((name) => !names.includes(name));

@@ -112,7 +112,7 @@ async function readPart(path: string, maxBytes: number, offset: number): Promise
   }
 }
 
-async function syncDirectory(path: string): Promise<void> {
+export async function syncDirectory(path: string): Promise<void> {
   const directory = await open(path, "r");
   await directory.sync().finally(() => directory.close());
 }

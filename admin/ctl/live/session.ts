@@ -1,4 +1,7 @@
 /** Connects one command to the cluster, and closes the connections when it ends. */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { STORE_DIRECTORY } from "../../../runtime/embedded/directory.ts";
 import { Backoff } from "../../../engine/client/backoff.ts";
 import { Cluster } from "../../../engine/client/cluster.ts";
 import { withKeyspaceName } from "../../../engine/client/keyspace-errors.ts";
@@ -13,6 +16,7 @@ import type { OutputFlags } from "./output.ts";
 export interface SessionFlags extends ConnectionFlags, OutputFlags {
   readonly raw?: true;
   readonly keyspace?: string;
+  readonly dataDir?: string;
 }
 
 export interface KeyFlags extends SessionFlags, EncodingFlags {}
@@ -25,23 +29,42 @@ export interface Session {
   readonly backoff: () => Backoff;
 }
 
+export function checkEmbedded({ dataDir }: SessionFlags): void {
+  if (dataDir !== undefined && !existsSync(join(dataDir, STORE_DIRECTORY)))
+    usage(`${dataDir} holds no embedded database`);
+}
+
+/** Creates an embedded database that does not exist. */
+export async function withEmbedded<T>(
+  directory: string,
+  work: (cluster: Cluster) => Promise<T>,
+): Promise<T> {
+  const { openDatabase, TOOL_OPTIONS } = await import("../../../runtime/embedded/database.ts");
+  const { cluster, database } = await openDatabase(directory, TOOL_OPTIONS);
+  return work(cluster).finally(database.close);
+}
+
 export async function withSession<T>(
   flags: SessionFlags,
   body: (session: Session) => Promise<T>,
 ): Promise<T> {
   if (flags.keyspace === "") usage("--keyspace is empty");
+  const sessionOf = (connection: Connection, cluster: Cluster): Session => {
+    const { timeoutMs } = connection;
+    const backoff = (): Backoff => new Backoff(cluster.ports, timeoutMs, undefined);
+    return { connection, cluster, options: { timeoutMs }, backoff };
+  };
+  checkEmbedded(flags);
+  if (flags.dataDir !== undefined)
+    return withEmbedded(flags.dataDir, (cluster) => body(sessionOf(connectionOf(flags), cluster)));
   const connection = await reachCluster(connectionOf(flags));
-  const { endpoints, timeoutMs } = connection;
   const transport = new GrpcTransport(connection.options.tls);
   const [clock, closing] = [new MonotonicClock(), new AbortController()];
   const ports = { transport, clock, random: chance, log: undefined, closed: closing.signal };
   try {
-    return await body({
-      connection,
-      cluster: new Cluster(ports, endpoints, flags.raw ? "raw" : "transactional", flags.keyspace),
-      options: { timeoutMs },
-      backoff: () => new Backoff(ports, timeoutMs, undefined),
-    });
+    const mode = flags.raw ? "raw" : "transactional";
+    const cluster = new Cluster(ports, connection.endpoints, mode, flags.keyspace);
+    return await body(sessionOf(connection, cluster));
   } catch (error) {
     throw withKeyspaceName(error, flags.keyspace);
   } finally {

@@ -1,0 +1,180 @@
+/** Opens an embedded database, on real nodes or on those of a simulation, and closes it. */
+/// <reference lib="esnext.disposable" preserve="true" />
+import { resolve } from "node:path";
+import { fileURLToPath } from "node:url";
+import { misuse, whole } from "../../engine/client/arguments.ts";
+import { Cluster } from "../../engine/client/cluster.ts";
+import { ClientError } from "../../engine/client/errors.ts";
+import { Watches } from "../../engine/client/feed/watch.ts";
+import { OptionChecker, type OptionRules, rule } from "../../engine/client/options.ts";
+import type { Signal } from "../../engine/client/ports.ts";
+import { TxnClient } from "../../engine/client/txn-client.ts";
+import { chance } from "../client/clock.ts";
+import { type ClosablePorts, simulatedHost, simulatedPorts } from "../client/override.ts";
+import { observer } from "../client/tracing.ts";
+import { backUp, backUpToNowhere, type BackupSummary } from "./backup.ts";
+import { withPermissionProblem } from "./directory.ts";
+import { MonotonicClock, startNodes } from "./nodes.ts";
+
+/** How much a database may keep, and who gets its log. */
+export interface OpenOptions {
+  /** For the block cache, memtables and log entries: 256 MiB by default, at least 16 MiB. */
+  readonly memoryBytes?: number | undefined;
+  /** How long old versions stay readable: 10 minutes by default, at least 1 second. */
+  readonly gcLifeTimeMs?: number | undefined;
+  /** Gets the lines that `pd-server` and `tikv-server` would log. */
+  readonly log?: ((entry: LogEntry) => void) | undefined;
+}
+
+/** One line of the log. */
+export interface LogEntry {
+  readonly level: "debug" | "info" | "warn" | "error";
+  /** A constant sentence. What varies is in `fields`. */
+  readonly message: string;
+  /** They may hold keys of the application. */
+  readonly fields: Readonly<Record<string, string | number | boolean | bigint | undefined>>;
+}
+
+/** An open database. It keeps the process running until it is closed. */
+export interface Database {
+  /** The same client as that of `connectTxn`. */
+  readonly client: TxnClient;
+  /**
+   * Writes a snapshot of all keys into a new or empty directory, for `restore`. Reads and
+   * writes go on meanwhile.
+   */
+  readonly backup: (directory: string) => Promise<BackupSummary>;
+  /**
+   * Gives calls in progress up to a second, ends the rest as `cancelled` or `undetermined`,
+   * gives flushes and compactions two more, and releases the directory. It may be called again.
+   */
+  readonly close: () => Promise<void>;
+}
+
+const IN_MEMORY = ":memory:";
+/** How long a close waits for calls. */
+const DRAIN_MS = 1000;
+const MIB = 2 ** 20;
+const isNumber = (value: unknown): boolean => typeof value === "number";
+
+const OPEN_RULES: OptionRules = {
+  memoryBytes: rule("a number", isNumber, "memory memoryLimit cacheSize cacheBytes"),
+  gcLifeTimeMs: rule("a number", isNumber, "gcLifeTime lifeTimeMs"),
+  log: rule("a function", (value) => typeof value === "function", "logger"),
+};
+
+const wallMs = (): number => Date.now();
+const warn = (message: string): void => process.emitWarning(message, "RutileWarning");
+
+/** An open database, and the connection of its client, for tools. */
+export interface OpenDatabase {
+  readonly database: Database & AsyncDisposable;
+  readonly cluster: Cluster;
+}
+
+/** For a tool: the application decides how long its old versions stay, so it collects none. */
+export const TOOL_OPTIONS: OpenOptions = { gcLifeTimeMs: 10 * 365 * 24 * 3_600_000 };
+
+export async function openDatabase(
+  directory: string | URL,
+  options: OpenOptions,
+): Promise<OpenDatabase> {
+  if (directory instanceof URL && directory.protocol === "file:")
+    return openDatabase(fileURLToPath(directory), options);
+  if (typeof directory !== "string" || directory === "")
+    misuse("the directory", `a path or "${IN_MEMORY}", or a file URL`, directory);
+  new OptionChecker(OPEN_RULES, warn).check(options, OPEN_RULES);
+  const memoryBytes = options.memoryBytes ?? 256 * MIB;
+  const gcLifeTimeMs = options.gcLifeTimeMs ?? 600_000;
+  whole("memoryBytes", memoryBytes, 16 * MIB);
+  whole("gcLifeTimeMs", gcLifeTimeMs, 1000);
+  const inMemory = directory === IN_MEMORY;
+  const path = inMemory ? directory : resolve(directory);
+  const ending = new AbortController();
+
+  const host = simulatedHost();
+  if (host !== undefined) {
+    const keys = host.keysOfDatabase(inMemory ? undefined : path);
+    const ports = { ...simulatedPorts(host), keys };
+    const stop = (): Promise<void> => Promise.resolve(ports.transport.close());
+    const { endpoints, keyspace } = host;
+    return databaseOf({ ports, endpoints, keyspace, ending, backUp: backUpToNowhere, stop });
+  }
+
+  const clock = new MonotonicClock();
+  const nodes = await startNodes({
+    directory: path,
+    inMemory,
+    memoryBytes,
+    gcLifeTimeMs,
+    // Outside the engine's step, which an error of the callback must not end.
+    log: (level, message, fields = {}) => {
+      if (options.log) queueMicrotask(() => options.log?.({ level, message, fields }));
+    },
+    warn: options.log ? () => undefined : warn,
+    failed: (cause) => {
+      ending.abort(new ClientError("refused", `the database in ${path} has stopped: ${cause}`));
+      clock.close();
+    },
+  });
+  if (typeof nodes === "string")
+    throw new ClientError("refused", withPermissionProblem(path, nodes));
+  const { transport, direct, endpoints } = nodes;
+  const ports = { transport, direct, clock, wallMs, random: chance, log: undefined, warn };
+  const stop = (): Promise<void> => nodes.stop();
+  return databaseOf({ ports, endpoints, keyspace: undefined, ending, backUp, stop });
+}
+
+/** Real nodes or simulated ones. */
+interface Backend {
+  readonly ports: ClosablePorts;
+  readonly endpoints: readonly string[];
+  readonly keyspace: string | undefined;
+  /** Ends the client's operations. */
+  readonly ending: AbortController;
+  readonly backUp: typeof backUp;
+  readonly stop: () => Promise<void>;
+}
+
+function databaseOf({ ports, endpoints, keyspace, ending, backUp, stop }: Backend): OpenDatabase {
+  const closable = { ...ports, observer, closed: ending.signal };
+  const cluster = new Cluster(closable, endpoints, "transactional", keyspace);
+  const watches = new Watches(cluster);
+  const backups = new Set<Promise<unknown>>();
+  let closing: Promise<void> | undefined;
+  const close = async (): Promise<void> => {
+    await drain(ports, ending.signal);
+    ending.abort(new ClientError("cancelled", "the database was closed"));
+    ports.clock.close();
+    await watches.close();
+    await stop();
+    await Promise.allSettled(backups);
+  };
+  const database: Database & AsyncDisposable = {
+    client: new TxnClient(cluster, watches),
+    async backup(directory) {
+      if (
+        typeof directory !== "string" ||
+        /^$|^\w+:\/\//.test(directory) ||
+        directory === IN_MEMORY
+      )
+        misuse("the directory of a backup", "a path on a disk", directory);
+      const running = backUp(cluster, endpoints, resolve(directory));
+      backups.add(running);
+      return running.finally(() => backups.delete(running));
+    },
+    close: () => (closing ??= close()),
+    [Symbol.asyncDispose]: () => (closing ??= close()),
+  };
+  return { database, cluster };
+}
+
+/** Waits for a pause in the client's calls, for a limited time. */
+async function drain({ transport: { calls }, clock }: ClosablePorts, ended: Signal): Promise<void> {
+  const deadline = clock.nowMs() + DRAIN_MS;
+  for (let seen = -1; seen !== calls.made || calls.pending > 0;) {
+    if (ended.aborted || clock.nowMs() >= deadline) return;
+    seen = calls.made;
+    await clock.sleep(1, undefined);
+  }
+}
