@@ -1,5 +1,6 @@
 /** Parts of the engine that are simulated alone. */
 import type { Part } from "../sim/parts/part.ts";
+import { raftGroups } from "../sim/parts/raft/groups.ts";
 import type { Scenario } from "../sim/runs/scenario.ts";
 
 export const partScenario = (name: string, summary: string, part: Part): Scenario => ({
@@ -16,4 +17,16 @@ export const partScenario = (name: string, summary: string, part: Part): Scenari
   extreme: [],
 });
 
-export const PART_SCENARIOS: readonly Scenario[] = [];
+const raftGroupsScenario: Scenario = {
+  ...partScenario(
+    "raft-groups",
+    "Raft groups, leases and resolved ts, without PD or clients",
+    raftGroups,
+  ),
+  cluster: { stores: [3, 3, 3, 4, 5], members: [0], replicas: [3, 3, 5] },
+  settings: "drawn",
+  hasSmallLimits: true,
+  knobs: { tickMs: 200, heartbeatMs: 170, regionEntries: 1_000_000 },
+};
+
+export const PART_SCENARIOS: readonly Scenario[] = [raftGroupsScenario];

@@ -108,6 +108,8 @@ function objectionTo(step: StoreStep, { region, ts, index, version }: SafeTimest
   if (ts > after.timestamps.concurrency.maxTs) return "max_ts is lower";
   const replica = replicaIn(after, region);
   if (replica === undefined || epochOf(replica.region).version !== version) return undefined;
+  // A later input of the step has replaced the peer that resolved it.
+  if ((replicaIn(before, region) ?? replica).peer.id !== replica.peer.id) return undefined;
   if (index > replica.applied) return `it has applied ${replica.applied}`;
   const committed = replicaIn(before, region)?.raft.commit ?? 0;
   if (before.resolver.scans.length === 0 && index < committed)

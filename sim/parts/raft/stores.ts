@@ -1,0 +1,265 @@
+/**
+ * Drives the engine's stores without the kernel's events. Messages and writes take no time unless a
+ * fault delays them, so nearly every step is one of Raft or of leases. The cluster's checkers
+ * watch these stores through the kernel's event types. They do not watch a copy.
+ */
+import { assert } from "../../../engine/base/assert.ts";
+import type { Ticket } from "../../../engine/base/ids.ts";
+import type { TikvCall, TikvReply } from "../../../engine/protocol/services.ts";
+import { createWriter } from "../../../engine/protocol/writer.ts";
+import { encodeAppendBatch, fitsAppendBatch } from "../../../engine/region/append-batch.ts";
+import { TableCache } from "../../../engine/storage/table/cache.ts";
+import { runStoreJob } from "../../../engine/store/disk/jobs.ts";
+import * as engine from "../../../engine/store/index.ts";
+import type { StoreEffect, StoreInput, StoreMessage } from "../../../engine/store/types.ts";
+import { below, type QuickRandom, quickRandom, shuffled } from "../../base/random.ts";
+import { mix } from "../../base/trace/hash.ts";
+import { publishedOf } from "../../checkers/published/state.ts";
+import { readClock } from "../../clock/clock.ts";
+import type { Crash } from "../../disk/disk.ts";
+import { RAFT_MESSAGE_PRODUCED, STORE_STEPPED } from "../../kernel/events.ts";
+import { logged } from "../../kernel/machines/process.ts";
+import { emitChanges } from "../../kernel/machines/replica-changes.ts";
+import { emit } from "../../kernel/run-state.ts";
+import type { StoreMachine, World } from "../../kernel/world.ts";
+import { answer, type Placement } from "./placement.ts";
+
+export const TICK_US = 200_000;
+/** The node number of PD in rules. */
+export const PD = -1;
+const CACHE_BYTES = 1 << 20;
+/** More steps than this without time passing are a livelock. */
+const MAX_STEPS = 10_000;
+
+/** Mutable. */
+export interface Node {
+  readonly machine: StoreMachine;
+  /** What the disk has yet to do, in order. A crash loses it. */
+  work: Extract<StoreEffect, { readonly type: "write" | "job" }>[];
+  stalledUntilUs: number;
+  /** The end of a pause, or when a crashed store starts. */
+  stoppedUntilUs: number;
+}
+
+/** A fault of the network, or one that waits for a message. */
+export interface Rule {
+  readonly untilUs: number;
+  /** The delays of the message's copies, if the rule decides them. None: it is lost. */
+  delaysUs(from: number, to: number, kind: string, region?: number): readonly number[] | undefined;
+}
+
+const AT_ONCE = [0];
+
+export class Stores {
+  readonly random: QuickRandom = quickRandom();
+  readonly world: World | undefined;
+  readonly nodes: readonly Node[];
+  readonly pd: Placement;
+  timeUs = 0;
+  rules: readonly Rule[] = [];
+  #late: { readonly atUs: number; readonly to: number; readonly input: StoreInput }[] = [];
+  readonly #callers = new Map<Ticket, (reply: TikvReply) => void>();
+  readonly #writer = createWriter();
+
+  constructor(world: World | undefined, nodes: readonly Node[], pd: Placement) {
+    this.world = world;
+    this.nodes = nodes;
+    this.pd = pd;
+  }
+
+  /** The same stores without faults or operators. Those not in `kept` are down for ever. */
+  copy(kept: readonly Node[]): Stores {
+    const nodes = this.nodes.map((node): Node => {
+      const { machine: old, work } = node;
+      if (!kept.includes(node))
+        return { ...node, machine: { ...old, state: undefined }, stoppedUntilUs: Infinity };
+      const disk = old.disk.clone();
+      const tables = new TableCache(disk, CACHE_BYTES);
+      const machine = { ...old, disk, tables, inbox: [...old.inbox] };
+      return { machine, work: [...work], stalledUntilUs: 0, stoppedUntilUs: 0 };
+    });
+    const copy = new Stores(undefined, nodes, { ...this.pd, operators: [] });
+    copy.timeUs = this.timeUs;
+    copy.#late = [...this.#late];
+    copy.random.reseed(this.random.int32(), 0);
+    return copy;
+  }
+
+  /** Ticks the stores at `timeUs`, and starts those whose time has come. */
+  tick(timeUs: number): void {
+    this.timeUs = timeUs;
+    this.rules = this.rules.filter(({ untilUs }) => untilUs > timeUs);
+    for (const node of this.nodes) {
+      const { machine } = node;
+      if (node.stoppedUntilUs > timeUs) continue;
+      if (machine.state === undefined) this.#start(node);
+      machine.inbox.push({ type: "tick" });
+    }
+    this.settle();
+  }
+
+  /** Steps stores in random order until none has work, or `limit` times. */
+  settle(limit: number = Infinity): void {
+    const { timeUs } = this;
+    for (const { atUs, to, input } of this.#late) if (atUs <= timeUs) this.#give(to, input);
+    this.#late = this.#late.filter(({ atUs }) => atUs > timeUs);
+    const writes = (node: Node): boolean => node.work.length > 0 && node.stalledUntilUs <= timeUs;
+    const isBusy = (node: Node): boolean =>
+      node.machine.state !== undefined &&
+      node.stoppedUntilUs <= timeUs &&
+      (node.machine.inbox.length > 0 || writes(node));
+    const order = shuffled(this.random, this.nodes);
+    for (let steps = 0; steps < limit && this.world?.checks.violation === undefined; steps++) {
+      assert(steps < MAX_STEPS, "stores become idle while no time passes");
+      if (!order.some(isBusy)) return;
+      do order.push(order.shift()!);
+      while (!isBusy(order[0]!));
+      const node = order[0]!;
+      while (writes(node) && (node.machine.inbox.length === 0 || below(this.random, 4) > 0))
+        node.machine.inbox.push(this.#work(node));
+      this.#step(node);
+    }
+  }
+
+  request({ machine }: Node, call: TikvCall, onReply: (reply: TikvReply) => void): void {
+    const ticket = (machine.nextTicket++ * this.nodes.length + machine.node) as Ticket;
+    this.#callers.set(ticket, onReply);
+    this.#give(machine.node, { type: "request", ticket, call });
+  }
+
+  /** The write in progress may be done in part. */
+  crash(node: Node, kind: Crash, downUs: number): void {
+    const { machine, work } = node;
+    if (machine.state === undefined) return;
+    if (work[0]?.type === "write") {
+      machine.disk.submit(work[0]);
+      machine.disk.start(this.random, work[0].lane);
+    }
+    machine.disk.crash(kind, this.random);
+    Object.assign(machine, { state: undefined, status: "down", inbox: [] });
+    machine.incarnation += 1;
+    Object.assign(node, { work: [], stalledUntilUs: 0, stoppedUntilUs: this.timeUs + downUs });
+    this.#late = this.#late.filter(({ to, input }) => to !== machine.node || "message" in input);
+    if (kind === "power") return;
+    for (const other of this.nodes)
+      this.#give(other.machine.node, { type: "unreachable", store: machine.id });
+  }
+
+  #start(node: Node): void {
+    const { machine } = node;
+    machine.status = "up";
+    machine.starts += 1;
+    machine.tables = new TableCache(machine.disk, CACHE_BYTES);
+    const config = { ...machine.config, seed: machine.config.seed + machine.starts };
+    const opened = engine.open(machine.tables, config, readClock(machine.clock, this.timeUs));
+    if (!opened.ok) throw new Error(`${machine.name} cannot open its data: ${opened.detail}`);
+    machine.state = opened.state;
+    if (this.world !== undefined) {
+      machine.watched = new TableCache(machine.disk.observer(), CACHE_BYTES);
+      machine.seen.clear();
+      emitChanges(this.world, machine, opened.state);
+    }
+    this.#perform(node, opened.effects);
+  }
+
+  #step(node: Node): void {
+    const { world } = this;
+    const { machine } = node;
+    const [before, inputs] = [machine.state!, machine.inbox];
+    machine.inbox = below(this.random, 16) === 0 ? inputs.splice(1) : [];
+    const now = readClock(machine.clock, this.timeUs);
+    const { state: after, effects, readWork } = engine.step(before, now, machine.tables, inputs);
+    machine.state = after;
+    machine.id = engine.storeId(after) ?? machine.id;
+    if (world !== undefined) {
+      mix(world.trace.hash, (effects.length << 4) | machine.node);
+      publishedOf(world).issuedTs = this.pd.lastTs;
+      for (const effect of effects) {
+        if (effect.type === "log") logged(world, machine, effect);
+        if (effect.type !== "send" || effect.message.type !== "raft") continue;
+        const { region, from, to, message } = effect.message;
+        emit(world, RAFT_MESSAGE_PRODUCED, machine, region, from, to, message);
+      }
+      const changes = emitChanges(world, machine, after);
+      emit(world, STORE_STEPPED, { machine, before, after, inputs, effects, readWork, changes });
+    }
+    this.#perform(node, effects);
+  }
+
+  #perform(node: Node, effects: readonly StoreEffect[]): void {
+    const { machine } = node;
+    for (const effect of effects) {
+      // A rule may have crashed the store.
+      if (machine.state === undefined) return;
+      if (effect.type === "write" || effect.type === "job") node.work.push(effect);
+      else if (effect.type === "reply") this.#callers.get(effect.ticket)?.(effect.reply);
+      else if (effect.type === "yield") machine.inbox.push({ type: "resume" });
+      else if (effect.type === "stop") throw new Error(`${machine.name} stops: ${effect.reason}`);
+      else if (effect.type === "ask_placement") this.#ask(machine, effect);
+      else if (effect.type === "send") {
+        const to = this.nodes.findIndex((other) => other.machine.id === effect.to);
+        if (to >= 0) this.#send(machine, to, effect.message);
+      }
+    }
+  }
+
+  #send({ node, id: from, state }: StoreMachine, to: number, sent: StoreMessage): void {
+    const region = "region" in sent ? sent.region : undefined;
+    const levels = engine.levelsOf(state!);
+    for (const delayUs of this.#delaysUs(node, to, kindOf(sent), region)) {
+      const bytes = fitsAppendBatch(sent) && encodeAppendBatch([sent], this.#writer).slice();
+      const decoded = bytes ? engine.decodeStoreMessages(bytes, state!.wire) : undefined;
+      assert(decoded?.ok !== false, "an append batch decodes");
+      this.#give(
+        to,
+        { type: "received", from, message: decoded?.value[0] ?? sent, levels },
+        delayUs,
+      );
+    }
+  }
+
+  #ask(machine: StoreMachine, { ticket, call }: StoreEffect & { type: "ask_placement" }): void {
+    const [delayUs] = this.#delaysUs(machine.node, PD, call.method);
+    if (machine.state === undefined) return;
+    const given =
+      delayUs === undefined
+        ? ({ ok: false, reason: "unavailable" } as const)
+        : ({ ok: true, reply: answer(this.pd, this.timeUs, call) } as const);
+    // Most responses wait for the next tick or fault, and share its step.
+    const isUrgent = given.ok && (this.pd.operators.length > 0 || !engine.isJoined(machine.state));
+    const input = { type: "placement_answer", ticket, answer: given } as const;
+    this.#give(machine.node, input, (delayUs ?? 0) + (isUrgent ? 0 : 1));
+  }
+
+  #delaysUs(from: number, to: number, kind: string, region?: number): readonly number[] {
+    let delays: readonly number[] | undefined;
+    for (const rule of this.rules) delays = rule.delaysUs(from, to, kind, region) ?? delays;
+    return delays ?? AT_ONCE;
+  }
+
+  #give(to: number, input: StoreInput, delayUs = 0): void {
+    const { machine } = this.nodes[to]!;
+    if (delayUs > 0) this.#late.push({ atUs: this.timeUs + delayUs, to, input });
+    else if (machine.state !== undefined) machine.inbox.push(input);
+  }
+
+  #work({ machine: { disk }, work }: Node): StoreInput {
+    const effect = work.shift()!;
+    if (effect.type === "write") {
+      for (const operation of effect.operations) disk.perform(operation, this.random);
+      return { type: "written", ticket: effect.ticket };
+    }
+    const slices = runStoreJob(effect.job, disk);
+    let next = slices.next();
+    for (; next.done !== true; next = slices.next())
+      for (const operation of next.value) disk.perform(operation, this.random);
+    return next.value.ok
+      ? { type: "job_done", ticket: effect.ticket, result: next.value.result }
+      : { type: "job_failed", ticket: effect.ticket, failure: next.value.failure };
+  }
+}
+
+function kindOf(sent: StoreMessage): string {
+  if (sent.type !== "raft") return sent.type;
+  return "pre" in sent.message && sent.message.pre ? `pre_${sent.message.type}` : sent.message.type;
+}
