@@ -74,10 +74,8 @@ const networkFault =
         ? delays()
         : undefined,
     );
-    const links =
-      way === "all"
-        ? "on all links"
-        : `${way} ${name}, with stores ${peers.map((i) => i + 1).join()}`;
+    const names = peers.map((i) => i + 1);
+    const links = way === "all" ? "on all links" : `${way} ${name} (peers ${names.join()})`;
     return `${kinds.source}${only === undefined ? "" : ` of region ${only}`} ${links} ${forMs(lastsUs)}`;
   };
 
