@@ -1,6 +1,7 @@
 /** Parts of the engine that are simulated alone. */
 import type { Part } from "../sim/parts/part.ts";
 import { raftGroups } from "../sim/parts/raft/groups.ts";
+import { servicePart } from "../sim/parts/service/service.ts";
 import type { Scenario } from "../sim/runs/scenario.ts";
 
 export const partScenario = (name: string, summary: string, part: Part): Scenario => ({
@@ -29,4 +30,11 @@ const raftGroupsScenario: Scenario = {
   knobs: { tickMs: 200, heartbeatMs: 170, regionEntries: 1_000_000 },
 };
 
-export const PART_SCENARIOS: readonly Scenario[] = [raftGroupsScenario];
+export const PART_SCENARIOS: readonly Scenario[] = [
+  raftGroupsScenario,
+  partScenario(
+    "service",
+    "the request path alone, with full batches, changing grants, cancellation and exhausted limits",
+    servicePart,
+  ),
+];

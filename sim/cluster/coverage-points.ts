@@ -94,7 +94,6 @@ export const COVERAGE_POINTS = {
   "oracle refused": "a member of the placement driver grants no timestamp",
   "operator begun": "the placement driver orders a region to change",
   "writes grouped": "a step releases writes that group commit has held",
-  "reply dropped": "a read runs again because its reply has found no room",
   "batched command": "a store answers a command of a batch stream",
   "command sent again": "a client sends a command alone after its batch has failed",
   "stream forwarded": "a store passes a batch stream on to another store",

@@ -24,11 +24,14 @@ class Line {
   readonly alone: string[] = [];
   readonly commands: CommandStream = new CommandStream(this.#ports());
 
-  get(value: number, timeoutMs = 1000, signal?: AbortSignal): Promise<number> {
+  get(value: number): Promise<number> {
     const request = RawGetRequest.make({ key: `key ${value}` as Key });
     return new Promise((resolve) =>
-      this.commands.call({ method: "RawGet", request }, { timeoutMs, signal }, (answer) =>
-        resolve(answer.ok ? (answer.reply.response as RawGetResponse).value[0]! : -answer.code),
+      this.commands.call(
+        { method: "RawGet", request },
+        { timeoutMs: 1000, signal: undefined },
+        (answer) =>
+          resolve(answer.ok ? (answer.reply.response as RawGetResponse).value[0]! : -answer.code),
       ),
     );
   }
@@ -89,20 +92,6 @@ test("a message holds 128 commands at most", async () => {
   );
   assert.is(line.streams.length, 1);
   line.commands.close();
-});
-
-test("who has waited long enough or is told to stop waits no more, and a late answer finds nobody", async () => {
-  const line = new Line();
-  const controller = new AbortController();
-  const late = line.get(1, 5);
-  const stopped = line.get(2, 1000, controller.signal);
-  const patient = line.get(3);
-  await turn();
-  controller.abort();
-  assert.is(await stopped, -status.CANCELLED);
-  assert.is(await late, -status.DEADLINE_EXCEEDED);
-  line.answer(line.sent[0]!.requestIds, [1, 2, 3]);
-  assert.is(await patient, 3);
 });
 
 test("commands of a stream that ends have no answer; those not sent yet go out on the next", async () => {

@@ -67,9 +67,7 @@ async function hunt(task: Hunt): Promise<Hunted> {
       const { check } = violation;
       const cpuSeconds = secondsSince(begun);
       const failure = { scenario: scenario.name, seed, check };
-      const { runSeed: runCorrectly } = await simulatorAt(task.original);
-      const without = await runCorrectly(scenario, seed, drain, OPTIONS);
-      if (without.violation === undefined) {
+      if (await passesAt(task.original, failure)) {
         return { seeds, cpuSeconds, caught: failure, falseAlarms };
       }
       falseAlarms.push(failure);
@@ -87,9 +85,14 @@ async function warmUp(scenarios: readonly Scenario[], runs: number): Promise<voi
   }
 }
 
-/** Another build of the simulator and of all that it runs, beside this one. */
-const simulatorAt = (root: string): Promise<typeof import("../../sim/run.ts")> =>
-  import(pathToFileURL(join(root, "dist/sim/run.js")).href);
+/** Runs a seed in another build. Its scenario must come from there too, since a part is code. */
+async function passesAt(root: string, { scenario, seed }: Failure): Promise<boolean> {
+  const load = (file: string) => import(pathToFileURL(join(root, "dist", file)).href);
+  const simulator = (await load("sim/run.js")) as typeof import("../../sim/run.ts");
+  const all = (await load("scenarios/index.js")) as { SCENARIOS: readonly Scenario[] };
+  const result = await simulator.runSeed(byName(all.SCENARIOS, scenario), seed, drain, OPTIONS);
+  return result.violation === undefined;
+}
 
 /** Of the processor, for all threads of this process. */
 function secondsSince(begun: NodeJS.CpuUsage): number {

@@ -16,7 +16,7 @@ export const REQUEST_PATH_BUGS: readonly PlantedBug[] = [
         replace: 'if (next === "resend_alone" || code === status.INTERNAL)',
       },
     ],
-    scenarios: ["request-path"],
+    scenarios: ["service"],
   },
   {
     id: "Y02",
@@ -30,7 +30,7 @@ export const REQUEST_PATH_BUGS: readonly PlantedBug[] = [
         replace: 'fits || method === "KvPessimisticLock"',
       },
     ],
-    scenarios: ["request-path"],
+    scenarios: ["service"],
   },
   {
     id: "Y03",
@@ -44,7 +44,7 @@ export const REQUEST_PATH_BUGS: readonly PlantedBug[] = [
         replace: "",
       },
     ],
-    scenarios: ["revoked-streams"],
+    scenarios: ["service"],
   },
   {
     id: "Y04",
@@ -74,5 +74,19 @@ export const REQUEST_PATH_BUGS: readonly PlantedBug[] = [
       },
     ],
     scenarios: ["refused-jobs"],
+  },
+  {
+    id: "Y06",
+    name: "a request that is cancelled while it runs keeps its place in the admission count",
+    source: "client-go #1219, #1222",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/service/admission.ts",
+        find: "  cancelled(): void {\n    this.#queue.finished(this);\n",
+        replace: "  cancelled(): void {\n",
+      },
+    ],
+    scenarios: ["service"],
   },
 ];

@@ -42,7 +42,6 @@ const ELSEWHERE: Readonly<Partial<Record<CoveragePoint, string>>> = {
   "balance operator finished": "test/sim/swarm-features.test.ts",
   "prewrite between versions": "test/sim/swarm-features.test.ts",
   "writes grouped": "test/sim/request-path.test.ts",
-  "reply dropped": "test/sim/request-path.test.ts",
   "batched command": "test/sim/request-path.test.ts",
   "command sent again": "test/sim/request-path.test.ts",
   "stream forwarded": "test/sim/request-path.test.ts",

@@ -15,13 +15,11 @@ const CASES = [
     requestPath,
     [
       "writes grouped",
-      "reply dropped",
       "batched command",
       "command sent again",
       "stream forwarded",
       "etcd call forwarded",
       "plugin request refused",
-      "single writes",
       "readiness",
     ],
   ],

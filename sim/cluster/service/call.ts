@@ -1,7 +1,13 @@
 /** A simulated server's side of a gRPC call, for the handlers of `engine/service/`. */
 import { OK } from "../../../engine/protocol/status.ts";
+import type { AdmissionQueue } from "../../../engine/service/admission.ts";
 import type { Handler, RpcCall, StreamEvents } from "../../../engine/service/rpc.ts";
-import type { Connection } from "./connection.ts";
+
+export interface Connection {
+  readonly outbox: { readonly unsentBytes: number };
+  readonly queue: AdmissionQueue;
+  resume(): void;
+}
 
 export interface CallHeader {
   /** The method as the engine names it. */
@@ -26,6 +32,7 @@ export class SimulatedCall implements RpcCall {
   readonly startedAt: number;
   readonly lastMessageBytes = 120;
   context: unknown = undefined;
+  isDraining = false;
   readonly #handler: Handler<SimulatedCall>;
   readonly #output: CallOutput;
   #ended = false;
@@ -80,7 +87,6 @@ export class SimulatedCall implements RpcCall {
     if (this.ended) return;
     this.#handler.message(this, message);
     this.connection.resume();
-    this.connection.maybeStall();
   }
 
   receiveEnd(): void {
@@ -95,6 +101,21 @@ export class SimulatedCall implements RpcCall {
   }
 
   drain(): void {
+    this.isDraining = true;
     if (!this.ended) this.#handler.draining?.(this);
   }
 }
+
+export const unaryHandler = (cancelled: (call: SimulatedCall) => void): Handler<SimulatedCall> => ({
+  message: (call, request) =>
+    call.connection.queue.admit(call.header.name, request, {
+      call,
+      ticket: undefined,
+      get ended() {
+        return call.ended;
+      },
+      answered: (response) => call.reply(response),
+      refused: (code, message) => call.end(code, message),
+    }),
+  cancelled,
+});

@@ -24,7 +24,7 @@ import type { Call, Outcome, StoreMachine, World } from "../../kernel/world.ts";
 import { chance } from "../../base/random.ts";
 import { Batching } from "./batching.ts";
 import type { SimulatedCall } from "./call.ts";
-import { STORE_READY, STREAM_ALLOWED } from "./events.ts";
+import { STORE_READY } from "./events.ts";
 import { drawRefusal } from "./refusals.ts";
 import { LEADER_METHODS, serverOf } from "./server.ts";
 import { usersOf } from "./users.ts";
@@ -114,7 +114,7 @@ class SimulatedPath implements RequestPath {
     const rpc =
       this.#served.get(stream) ??
       serverOf(world, machine).accept(from, { ...FEED, caller: from }, output, {
-        message: (_, allowed) => emit(world, STREAM_ALLOWED, stream, FEED.method.path, allowed),
+        message: () => undefined,
       });
     this.#served.set(stream, rpc);
     rpc.receive(request);

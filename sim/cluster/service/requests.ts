@@ -19,7 +19,6 @@ export class Requests implements Server {
   readonly #machine: Machine;
   readonly #group: WriteGroup<StoreInput> | undefined;
   readonly #running = new Map<Call, Waiter>();
-  readonly #started = new WeakSet<Waiter>();
 
   constructor(world: World, machine: Machine, timers: Timers) {
     this.#world = world;
@@ -35,8 +34,6 @@ export class Requests implements Server {
 
   ask(method: string, request: unknown, waiter: Waiter): Ticket {
     const [world, machine] = [this.#world, this.#machine];
-    if (this.#started.has(waiter)) reached(world, "reply dropped");
-    this.#started.add(waiter);
     const ticket = Ticket(machine.nextTicket++);
     const rpc = waiter.call instanceof SimulatedCall ? waiter.call : undefined;
     const answered = (outcome: Outcome): void => {

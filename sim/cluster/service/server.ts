@@ -6,9 +6,11 @@ import { isLeader, leaderOf } from "../../../engine/placement/index.ts";
 import { methodOfPath } from "../../../engine/placement/methods.ts";
 import { ETCD_KV_SERVICE, ETCD_LEASE_SERVICE } from "../../../engine/protocol/services.ts";
 import { INTERNAL, RESOURCE_EXHAUSTED } from "../../../engine/protocol/status.ts";
+import { AdmissionQueue, MAX_WAITING } from "../../../engine/service/admission.ts";
 import { batchHandler } from "../../../engine/service/batch-commands.ts";
 import { CallChecks } from "../../../engine/service/call-checks.ts";
 import { forwarding, type ForwardingPorts } from "../../../engine/service/forwarding.ts";
+import { ConnectionGate, localGate } from "../../../engine/service/gates.ts";
 import { LeaderRoute, SELF } from "../../../engine/service/leader-route.ts";
 import type { Timers } from "../../../engine/service/ports.ts";
 import {
@@ -23,9 +25,14 @@ import { seededDraws } from "../../base/decisions/decisions.ts";
 import { nameOf } from "../../kernel/names.ts";
 import { perRun } from "../../kernel/run-state.ts";
 import type { Machine, PlacementMachine, StoreMachine, World } from "../../kernel/world.ts";
-import { below, chance, pick } from "../../base/random.ts";
-import { type CallHeader, type CallOutput, SimulatedCall } from "./call.ts";
-import { Connection } from "./connection.ts";
+import { below, chance, pick, type Random } from "../../base/random.ts";
+import {
+  type CallHeader,
+  type CallOutput,
+  type Connection,
+  SimulatedCall,
+  unaryHandler,
+} from "./call.ts";
 import { dial } from "./dial.ts";
 import { Requests } from "./requests.ts";
 import { timersOf } from "./timers.ts";
@@ -42,6 +49,10 @@ export const LEADER_METHODS: ReadonlySet<string> = new Set(
 
 /** In millionths, for each message of a batch stream. */
 const RESET_RATE = 30_000;
+const ROOM_BYTES = 16 << 20;
+
+/** Without `random` it has production's limits and no faults. */
+type DrawnConnection = Connection & { readonly random: Random | undefined };
 
 const servers = perRun(() => new Map<Machine, GrpcServer>());
 
@@ -77,7 +88,7 @@ export class GrpcServer {
   readonly requests: Requests;
   readonly #world: World;
   readonly #machine: Machine;
-  readonly #connections = new Map<number, Connection>();
+  readonly #connections = new Map<number, DrawnConnection>();
   readonly #checks: CallChecks<SimulatedCall>;
   readonly #handler: CallHandler;
 
@@ -117,17 +128,20 @@ export class GrpcServer {
     const known = this.#connections.get(from);
     if (known !== undefined && hasFaults === (known.random !== undefined)) return known;
     const stream = `connection/${nameOf(world, from)}/${name}/${starts}`;
-    const connection = new Connection(
-      this.requests,
-      this.timers,
-      hasFaults ? seededDraws(world.decisions, stream) : undefined,
-    );
+    const random = hasFaults ? seededDraws(world.decisions, stream) : undefined;
+    const outbox = { room: ROOM_BYTES, unsentBytes: 0 };
+    const channel = { outbox, resume: (): void => queue.resume() };
+    const isNarrow = random !== undefined && below(random, 4) === 0;
+    const queue: AdmissionQueue = isNarrow
+      ? new AdmissionQueue(this.requests, localGate(1), pick(random, [1, MAX_WAITING]))
+      : new AdmissionQueue(this.requests, new ConnectionGate(channel, this.timers));
+    const connection = { ...channel, queue, random };
     this.#connections.set(from, connection);
     return connection;
   }
 
   #storeHandler(machine: StoreMachine): CallHandler {
-    const unary = this.#unaryHandler();
+    const unary = unaryHandler((call) => this.requests.cancelAll(call));
     const batch = batchHandler<SimulatedCall>({
       timers: this.timers,
       afterStep: (run) => this.timers.set(0, run),
@@ -144,7 +158,7 @@ export class GrpcServer {
   }
 
   #memberHandler(machine: PlacementMachine): CallHandler {
-    const own = this.#unaryHandler();
+    const own = unaryHandler((call) => this.requests.cancelAll(call));
     const ports = this.#forwardingPorts();
     const route = new LeaderRoute({
       timers: this.timers,
@@ -158,22 +172,6 @@ export class GrpcServer {
       forwardTo: (leader) => forwarding(ports, () => leader),
     });
     return choosing(({ header }) => (LEADER_METHODS.has(header.name) ? route : own));
-  }
-
-  #unaryHandler(): CallHandler {
-    return {
-      message: (call, request) =>
-        call.connection.queue.admit(call.header.name, request, {
-          call,
-          ticket: undefined,
-          get ended() {
-            return call.ended;
-          },
-          answered: (response) => call.reply(response),
-          refused: (code, message) => call.end(code, message),
-        }),
-      cancelled: (call) => this.requests.cancelAll(call),
-    };
   }
 
   /** A target is a server's name. The first call waits for the list of members. */
@@ -209,7 +207,7 @@ export class GrpcServer {
       ...handler,
       message: (call, message) => {
         handler.message(call, message);
-        const { random } = call.connection;
+        const { random } = call.connection as DrawnConnection;
         if (random === undefined || !chance(random, RESET_RATE)) return;
         const code = pick(random, [INTERNAL, RESOURCE_EXHAUSTED, undefined]);
         this.timers.set(below(random, 2), () =>
