@@ -2,6 +2,7 @@
 import type { Part } from "../sim/parts/part.ts";
 import { raftGroups } from "../sim/parts/raft/groups.ts";
 import { servicePart } from "../sim/parts/service/service.ts";
+import { storageLife } from "../sim/parts/storage/life.ts";
 import type { Scenario } from "../sim/runs/scenario.ts";
 
 export const partScenario = (name: string, summary: string, part: Part): Scenario => ({
@@ -36,5 +37,10 @@ export const PART_SCENARIOS: readonly Scenario[] = [
     "service",
     "the request path alone, with full batches, changing grants, cancellation and exhausted limits",
     servicePart,
+  ),
+  partScenario(
+    "mvcc-storage",
+    "MVCC and raw keys on the storage engine, with GC, snapshots, encryption and power loss",
+    storageLife,
   ),
 ];

@@ -3,7 +3,6 @@
  * crashes and faults hit the stored bytes. It also plays the operator: data keys rotate, the master
  * key is replaced at some starts, a wrong one is tried, and a crash can interrupt each of these.
  */
-import { assert } from "../../engine/base/assert.ts";
 import type { DiskInput, DiskOperation, DiskRead, FileName } from "../../engine/storage/disk.ts";
 import type { DiskReader } from "../../engine/storage/disk.ts";
 import { type Cipher, METHODS } from "../../engine/storage/encryption/cipher.ts";
@@ -124,8 +123,16 @@ export class EncryptedDisk extends SimulatedDisk {
     this.#layer = this.#layerWith(NO_KEYS);
   }
 
+  /** The files and the operator's keys, without work in flight. Its writes are not observed. */
   override clone(): SimulatedDisk {
-    assert(false, "scenarios that copy disks do not encrypt them");
+    const copy = new EncryptedDisk(this.#random, { ordered() {}, stored() {} });
+    copy.restore(this);
+    copy.changesMethod = this.changesMethod;
+    copy.#config = this.#config;
+    copy.#writes = this.#writes;
+    copy.#wasPlain = this.#wasPlain;
+    copy.#layer = copy.#layerWith(this.#layer.ring);
+    return copy;
   }
 
   override list(): readonly FileName[] {

@@ -19,7 +19,7 @@ interface RawEntry {
   readonly expiresAt: number;
 }
 
-type RawState = ReadonlyMap<string, RawEntry>;
+export type RawState = ReadonlyMap<string, RawEntry>;
 
 const FAMILIES: ReadonlySet<string> = new Set(["default", "lock", "write"]);
 /** A lost request is executed within this time or never. */

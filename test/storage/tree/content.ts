@@ -63,7 +63,7 @@ function enter(content: Map<string, string>, { cf, type, key, end, value }: Op):
 }
 
 /** All that a view holds. */
-export function readAll(view: KvView): Content {
+function readAll(view: KvView): Content {
   const found = new Map<string, string>();
   for (const cf of COLUMN_FAMILIES) {
     const cursor = view.cursor(cf, { lower: EMPTY_KEY, upper: EMPTY_KEY });

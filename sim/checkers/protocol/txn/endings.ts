@@ -11,10 +11,10 @@ import { changesData, commitTsOf, INVALID, isReserved, PROTECTED, rollbackOf } f
 import type { LockRecord, Table } from "./records.ts";
 
 export function commitLock(table: Table, key: Key, lock: LockRecord, commitTs: bigint): void {
-  const { op, startTs, value, hint } = lock;
+  const { op, startTs, value, expiresAtMs, hint } = lock;
   const hasRollback = lock.rollbackTs?.includes(commitTs) === true;
   if (op !== Op.PessimisticLock)
-    table.putWrite(key, { op, startTs, value, hint, commitTs, hasRollback });
+    table.putWrite(key, { op, startTs, value, expiresAtMs, hint, commitTs, hasRollback });
   table.unlock(key, startTs);
 }
 

@@ -21,6 +21,7 @@ import {
   hintAbove,
   INVALID,
   isReserved,
+  newestPut,
   rollbackOf,
   visiblePut,
   writeConflict,
@@ -73,7 +74,9 @@ export function modelLock(table: Table, request: PessimisticLockRequest, awaited
     const existence = (hasConflict || reads) && put !== undefined;
     return { results: [{ type, value, existence, lockedWithConflictTs: conflictTs }] };
   }
+  const expiries = puts.flatMap((put) => put?.expiresAtMs || []);
   return {
+    expiresAtMs: request.returnValues && expiries.length > 0 ? Math.min(...expiries) : 0,
     values: request.returnValues ? puts.map((put) => put?.value) : [],
     notFounds: reads ? puts.map((put) => put === undefined) : [],
   };
@@ -127,8 +130,8 @@ function acquire(
   { key, assertion }: Mutation,
 ): KeyResult {
   const row = table.row(key);
-  const put = visiblePut(row);
   const newer = row.writes.find(({ commitTs }) => commitTs > request.forUpdateTs);
+  const put = newestPut(row, newer?.commitTs ?? request.forUpdateTs);
   const isDuplicate = assertion === Assertion.NotExist && put !== undefined;
   const isSkipped = request.lockOnlyIfExists && put === undefined;
   if (newer && !isForceLock(request)) return retryError(request, key, newer);

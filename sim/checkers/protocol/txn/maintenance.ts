@@ -12,9 +12,9 @@ import { rollbackKey } from "./endings.ts";
 import { changesData, commitTsOf, INVALID, isReserved, rollbackOf, visiblePut } from "./records.ts";
 import type { LockRecord, Row, Table, WriteRecord } from "./records.ts";
 
-function restored(row: Row, version: bigint): { op: Op; value: string } {
+function restored(row: Row, version: bigint): Pick<WriteRecord, "op" | "value" | "expiresAtMs"> {
   const put = visiblePut(row, version);
-  return { op: put === undefined ? Op.Del : Op.Put, value: put?.value ?? "" };
+  return { op: put?.op ?? Op.Del, value: put?.value ?? "", expiresAtMs: put?.expiresAtMs };
 }
 
 export function modelPrepareFlashback(
@@ -61,7 +61,8 @@ export function modelIngest(
 ): Expected {
   const corrected = <T extends LockRecord | WriteRecord>(record: T): T =>
     record.hint !== undefined && record.hint[0] < ts ? { ...record, hint: undefined } : record;
-  for (const { key, op, value: bytes } of mutations) {
+  for (const { key, op: kind, value: bytes, expiresAtMs } of mutations) {
+    const op = kind === Op.Del ? Op.Del : Op.Put;
     const { locks, writes } = table.row(key);
     const old = writes.find(({ commitTs }) => commitTs === ts);
     const isLocked = locks.some((lock) => changesData(lock) && lock.startTs <= ts);
@@ -71,11 +72,11 @@ export function modelIngest(
       writes: writes.map((write) => (write.commitTs > ts ? corrected(write) : write)),
     });
     const value = op === Op.Put ? keyFromBytes(bytes) : "";
-    if (old?.op === op && old.value === value) continue;
+    if (old?.op === op && old.value === value && (old.expiresAtMs ?? 0) === expiresAtMs) continue;
     const hasRollback = rollbackOf(table.row(key), ts) !== undefined;
     const newer = writes.filter(({ commitTs }) => commitTs > ts);
     const fence = newer.length === 0 ? undefined : (newer.findLast(changesData)?.commitTs ?? 0n);
-    table.putWrite(key, { op, value, startTs: ts, commitTs: ts, hasRollback, fence });
+    table.putWrite(key, { op, value, expiresAtMs, startTs: ts, commitTs: ts, hasRollback, fence });
   }
   return {};
 }

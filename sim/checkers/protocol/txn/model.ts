@@ -139,9 +139,10 @@ const mayBeAwaited = (key: Key, attempt: Attempt, history: readonly Attempt[]): 
       overlap(other, attempt),
   );
 
-function execute(
+/** Changes `table` as the request does, and returns the expected response. */
+export function execute(
   table: Table,
-  { call, keys, bounds, response }: TxnAttempt,
+  { call, keys, bounds, response }: Pick<TxnAttempt, "call" | "keys" | "bounds" | "response">,
   maxTs: bigint,
 ): unknown {
   if (keys.some((key) => !inRange(key, bounds.start, bounds.end)))

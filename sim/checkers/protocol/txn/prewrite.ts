@@ -20,8 +20,8 @@ import {
   hintAbove,
   INVALID,
   isReserved,
+  newestPut,
   rollbackOf,
-  visiblePut,
   writeConflict,
 } from "./records.ts";
 import type { LockRecord, Row, Table, WriteRecord } from "./records.ts";
@@ -32,6 +32,8 @@ const { DO_PESSIMISTIC_CHECK, DO_CONSTRAINT_CHECK } = PrewriteRequest_Pessimisti
 const LOCK_OPS = new Map<Op, Op | undefined>([
   [Op.Put, Op.Put],
   [Op.Insert, Op.Put],
+  [Op.ExpiringPut, Op.Put],
+  [Op.ExpiringInsert, Op.Put],
   [Op.Del, Op.Del],
   [Op.Lock, Op.Lock],
   [Op.SharedLock, Op.Lock],
@@ -69,7 +71,7 @@ export function modelPrewrite(
   if (isMalformed(request)) return { errors: [INVALID] };
   const { startVersion: startTs, useAsyncCommit, tryOnePc } = request;
   const isPessimistic = request.forUpdateTs > 0n;
-  const items = request.mutations.map(({ op, key, value, assertion }, i): Item => {
+  const items = request.mutations.map(({ op, key, value, assertion, expiresAtMs }, i): Item => {
     const constraint = request.forUpdateTsConstraints.find(({ index }) => index === i);
     const action = isPessimistic ? request.pessimisticActions[i] : undefined;
     const [row, own] = [table.row(key), table.lockOf(key, startTs)];
@@ -79,7 +81,7 @@ export function modelPrewrite(
       key,
       value,
       assertion,
-      expiresAtMs: 0,
+      expiresAtMs,
       request,
       generation,
       action,
@@ -157,14 +159,21 @@ function lockError({
   return isExpected ? undefined : lockNotFound("LockForUpdateTsMismatch");
 }
 
+const lastReadTs = ({ startVersion, forUpdateTs }: PrewriteRequest): bigint =>
+  greatest(startVersion, forUpdateTs);
+
 function dataError(item: Item): Expected | undefined {
   const { key, op, row, own, request } = item;
-  const duplicate =
-    op === Op.Insert || op === Op.CheckNotExists ? { alreadyExist: { key } } : undefined;
+  const inserts = op === Op.Insert || op === Op.ExpiringInsert || op === Op.CheckNotExists;
+  const duplicate = inserts ? { alreadyExist: { key } } : undefined;
   if (isPrewritten(item))
     return (own?.op === Op.Put ? duplicate : undefined) ?? conflictError(item);
   if (item.action !== DO_PESSIMISTIC_CHECK) {
-    return conflictError(item) ?? (visiblePut(row) && duplicate) ?? assertionError(item);
+    return (
+      conflictError(item) ??
+      (newestPut(row, lastReadTs(request)) && duplicate) ??
+      assertionError(item)
+    );
   }
   if (own === undefined) {
     const isUntouched = row.writes.every(({ commitTs }) => commitTs < request.startVersion);
@@ -200,7 +209,9 @@ function conflictError({ key, row, request, action }: Item): Expected | undefine
 
 function assertionError(item: Item): Expected | undefined {
   const { key, assertion, request } = item;
-  const put = visiblePut(item.row);
+  // A value that expires while the transaction runs satisfies both assertions.
+  const now = assertion === Assertion.Exist ? request.startVersion : lastReadTs(request);
+  const put = newestPut(item.row, now);
   const wrong = put === undefined ? Assertion.Exist : Assertion.NotExist;
   if (assertion !== wrong || request.assertionLevel === AssertionLevel.Off) return undefined;
   const shown = put ?? checkedWrites(item).slice(0, 1).find(changesData);
@@ -252,6 +263,7 @@ function lockFor(item: Item, op: Op): LockRecord {
     op,
     startTs: request.startVersion,
     value: op === Op.Put ? keyFromBytes(item.value) : "",
+    expiresAtMs: item.expiresAtMs,
     hint: op === Op.Lock ? hint : undefined,
     primary: request.primaryLock,
     ttl: Math.max(request.lockTtl, own?.ttl ?? 0),

@@ -1,7 +1,7 @@
 /** The model of transactional reads. Each function gets the keys that the request covers. */
 import type { Key } from "../../../../engine/base/bytes.ts";
 import { MAX_TIMESTAMP } from "../../../../engine/base/timestamp.ts";
-import { IsolationLevel, Op } from "../../../../engine/protocol/gen/kvrpcpb.ts";
+import { IsolationLevel } from "../../../../engine/protocol/gen/kvrpcpb.ts";
 import type {
   BatchGetRequest,
   BufferBatchGetRequest,
@@ -13,10 +13,12 @@ import type {
 } from "../../../../engine/protocol/gen/kvrpcpb.ts";
 import type { Expected } from "../match.ts";
 import {
+  changeAt,
   changesData,
   expectedHolders,
   expectedLock,
   greatest,
+  isLivePut,
   visiblePut,
   writeConflict,
 } from "./records.ts";
@@ -29,19 +31,27 @@ interface ReadFields {
   readonly version: bigint;
   readonly needCommitTs?: boolean;
   readonly keyOnly?: boolean;
+  readonly withTimestamps?: boolean;
+  readonly changedAfter?: bigint;
 }
 
 type KeyRead =
   | { readonly error: Expected; readonly endsScan: boolean }
-  | { readonly error?: undefined; readonly value: string; readonly commitTs: bigint };
+  | (Expected & { readonly error?: undefined });
 
-function readRow(key: Key, row: Row, read: ReadFields): KeyRead | undefined {
-  const { context, version: startTs, needCommitTs = false, keyOnly = false } = read;
+function readRow(table: Table, key: Key, read: ReadFields): KeyRead | undefined {
+  const { context, version: startTs, withTimestamps = false, changedAfter = 0n } = read;
+  const needCommitTs = read.needCommitTs ?? withTimestamps;
+  const [row, now] = [table.row(key), startTs === MAX_TIMESTAMP ? table.now : startTs];
+  const found = ({ value, expiresAtMs }: LockRecord | WriteRecord): KeyRead => ({
+    value: read.keyOnly === true ? "" : value,
+    expiresAtMs,
+  });
   const checksTs = context?.isolationLevel === IsolationLevel.RCCheckTS;
   const lock = row.locks.find((one) => blocks(key, one, read));
   if (lock !== undefined) {
     if (!needCommitTs && context?.committedLocks.includes(lock.startTs) === true) {
-      return lock.op === Op.Put ? { value: keyOnly ? "" : lock.value, commitTs: 0n } : undefined;
+      return isLivePut(lock, now) ? found(lock) : undefined;
     }
     const error = checksTs
       ? writeConflict("RcCheckTs", { key, startTs, primary: lock.primary }, lock)
@@ -53,8 +63,17 @@ function readRow(key: Key, row: Row, read: ReadFields): KeyRead | undefined {
     const commitTs = (ts: bigint): boolean => newer.some((write) => write.commitTs === ts);
     return { error: writeConflict("RcCheckTs", { key, startTs }, { commitTs }), endsScan: true };
   }
-  const put = visiblePut(row, startTs);
-  return put && { value: keyOnly ? "" : put.value, commitTs: needCommitTs ? put.commitTs : 0n };
+  const last = changeAt(row, startTs);
+  if (last === undefined) return undefined;
+  const { commitTs, expiresAtMs = 0 } = last;
+  const version = withTimestamps
+    ? { commitTs, startTs: last.startTs }
+    : needCommitTs && { commitTs };
+  const isChanged = commitTs > changedAfter;
+  if (isLivePut(last, now)) return isChanged ? { ...found(last), ...version } : undefined;
+  // A scan of changes reports an expiry as a delete at that time.
+  if (changedAfter === 0n || !(isChanged || visiblePut(row, changedAfter))) return undefined;
+  return { ...version, isDeleted: true, commitTs: greatest(commitTs, BigInt(expiresAtMs) << 18n) };
 }
 
 function blocks(key: Key, lock: LockRecord, { context, version }: ReadFields): boolean {
@@ -69,14 +88,14 @@ const pairOf = (key: Key, read: KeyRead): Expected =>
   read.error === undefined ? { key, ...read } : { error: read.error };
 
 export function modelGet(table: Table, request: GetRequest): Expected {
-  const read = readRow(request.key, table.row(request.key), request);
+  const read = readRow(table, request.key, request);
   if (read === undefined) return { notFound: true };
   return read.error === undefined ? read : { error: read.error };
 }
 
 export const modelBatchGet = (table: Table, request: BatchGetRequest): Expected => ({
   pairs: request.keys.flatMap((key) => {
-    const read = readRow(key, table.row(key), request);
+    const read = readRow(table, key, request);
     return read === undefined ? [] : [pairOf(key, read)];
   }),
 });
@@ -93,7 +112,7 @@ export function modelScan(
   const pairs: Expected[] = [];
   let found = 0;
   for (const key of request.reverse ? keys.toReversed() : keys) {
-    const read = pairs.length < limit ? readRow(key, table.row(key), request) : undefined;
+    const read = pairs.length < limit ? readRow(table, key, request) : undefined;
     if (read === undefined) continue;
     if (read.error && read.endsScan) return { error: read.error, pairs: [pairOf(key, read)] };
     if (read.error || found++ % (request.sampleStep || 1) === 0) pairs.push(pairOf(key, read));
@@ -148,6 +167,7 @@ export function expectedRecords({ locks, writes }: Row): Expected {
       hasOverlappedRollback: write.hasRollback,
       hasGcFence: write.fence !== undefined,
       gcFence: write.fence,
+      expiresAtMs: write.expiresAtMs,
       ...common(write),
     })),
     values: [...locks, ...writes]

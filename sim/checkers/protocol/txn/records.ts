@@ -14,6 +14,7 @@ interface Content {
   readonly op: Op;
   readonly startTs: bigint;
   readonly value: string;
+  readonly expiresAtMs?: number | undefined;
   readonly hint?: ChangeHint | undefined;
 }
 
@@ -57,10 +58,13 @@ export const INVALID: Expected = { abort: /^invalid request: / };
 /** The changes of one request. */
 export class Table {
   readonly before: Rows;
+  /** Decides expiry for reads at `MAX_TIMESTAMP`. */
+  readonly now: bigint;
   #changed: Map<Key, Row> | undefined;
 
-  constructor(rows: Rows) {
+  constructor(rows: Rows, now: bigint = 0n) {
     this.before = rows;
+    this.now = now;
   }
 
   get rows(): Rows {
@@ -114,11 +118,20 @@ export const isReserved = (ts: bigint): boolean => ts === 0n || ts === MAX_TIMES
 
 export const changesData = ({ op }: { readonly op: Op }): boolean => op === Op.Put || op === Op.Del;
 
-/** The put that a snapshot at `ts` sees. */
-export function visiblePut({ writes }: Row, ts: bigint = MAX_TIMESTAMP): WriteRecord | undefined {
-  const last = writes.find((write) => write.commitTs <= ts && changesData(write));
-  return last?.op === Op.Put ? last : undefined;
+export const isLivePut = ({ op, expiresAtMs = 0 }: Content, now: bigint): boolean =>
+  op === Op.Put && (expiresAtMs === 0 || now >> 18n < expiresAtMs);
+
+export const changeAt = ({ writes }: Row, ts: bigint): WriteRecord | undefined =>
+  writes.find((write) => write.commitTs <= ts && changesData(write));
+
+/** The put that a snapshot at `ts` sees, unless it has expired at `now`. */
+export function visiblePut(row: Row, ts: bigint, now: bigint = ts): WriteRecord | undefined {
+  const last = changeAt(row, ts);
+  return last && isLivePut(last, now) ? last : undefined;
 }
+
+export const newestPut = (row: Row, now: bigint): WriteRecord | undefined =>
+  visiblePut(row, MAX_TIMESTAMP, now);
 
 export const commitTsOf = ({ writes }: Row, startTs: bigint): bigint | undefined =>
   writes.find((write) => write.startTs === startTs && write.op !== Op.Rollback)?.commitTs;

@@ -1,0 +1,111 @@
+/** A node's background work, and the checks of its recovery and of its space. */
+import { Timestamp } from "../../../engine/base/timestamp.ts";
+import { sweep, type Swept } from "../../../engine/mvcc/sweep.ts";
+import { stackView } from "../../../engine/storage/lsm/reading/view.ts";
+import { isSameIngestion, waitingTables } from "../../../engine/storage/lsm/staged.ts";
+import { allTables } from "../../../engine/storage/lsm/version.ts";
+import { ENTRY_WORK, ReadBudget } from "../../../engine/storage/read-budget.ts";
+import { stackOf } from "../../../engine/storage/state.ts";
+import { HEALTHY_DISK } from "../../disk/model.ts";
+import type { Region } from "./model.ts";
+import { Node } from "./node.ts";
+import { verify } from "./serving.ts";
+
+/** A node that has more work than this, without new input, will never rest. */
+const MAX_WORK = 20_000;
+
+/** A leader has all that it needs to apply the region's whole log, whatever it has lost. */
+export function lead(node: Node, region: Region): Node {
+  node.model.check(
+    "durability",
+    node.catchUp(region),
+    () => `${node.name} needs a snapshot of its own region ${region.id}`,
+  );
+  return node;
+}
+
+/** A copy of the disk loses power. Its recovery may meet a failed sync, and lose power again. */
+export function probe(
+  { model, disk, name, replicas }: Node,
+  region: Region,
+  isLeader: boolean,
+): void {
+  const copy = new Node(model, disk.clone(), `${name}, after a power loss,`);
+  for (const replica of replicas) copy.of(replica.region).durable = replica.durable;
+  while (model.oneIn(3)) {
+    copy.restart(model.oneOf("power", "process"));
+    for (const one of model.regions) copy.catchUp(one);
+    copy.advance(model.oneOf(1, 3));
+    copy.disk.failSyncs(model.oneOf(0, 1));
+    copy.advance(model.oneOf(1, 3, 10));
+  }
+  copy.restart("power");
+  if (isLeader) lead(copy, region);
+  if (copy.catchUp(region)) verify(copy, region);
+}
+
+/** Sets the compaction filter, and sweeps up to `batches` batches. A replica that lags does too. */
+export function collect(node: Node, { bounds }: Region, limit: number, batches: number): void {
+  const points = node.model.regions.map(({ id, safePoint }) => [id, Timestamp(safePoint)] as const);
+  const [keyspaces, safePoint] = [new Map(points), Timestamp(node.model.now)];
+  node.input({ type: "filter", cf: "write", filter: { type: "garbage", safePoint, keyspaces } });
+  let swept: Pick<Swept, "next" | "within"> = { next: bounds.start };
+  for (let i = 0; i < batches && swept.next !== undefined; i++) {
+    const budget = new ReadBudget(
+      batches === Infinity ? Infinity : 8 * limit * ENTRY_WORK,
+      "write",
+    );
+    const view = stackView(stackOf(node.state), node.tables, budget);
+    const batch = sweep(view, { ...bounds, start: swept.next }, safePoint, limit, {
+      keyspaces,
+      budget,
+      within: swept.within,
+    });
+    node.perform(batch.operations);
+    swept = batch;
+  }
+}
+
+/** What a store does on its ticks. */
+export function maintain(node: Node): void {
+  const { model } = node;
+  if (model.oneIn(2)) node.disk.become(HEALTHY_DISK);
+  for (const staged of waitingTables(node.state.tree)) {
+    const { region, flushed } = node.replicas[staged.region - 1]!;
+    const at = region.log.findIndex(
+      ({ ingestion }) => ingestion && isSameIngestion(ingestion, staged),
+    );
+    if (at < flushed) node.input({ type: "unstage", staged });
+  }
+  for (const { table } of allTables(node.state.tree.version))
+    if (model.oneIn(12)) node.input({ type: "purge", table });
+  node.input({ type: "limit_merges", bytes: model.oneIn(4) ? 2000 : Infinity });
+  node.input({ type: model.oneOf("rest", "retry") });
+}
+
+export function rest(node: Node): void {
+  maintain(node);
+  node.input({ type: "retry" });
+  node.freeze();
+  node.advance(MAX_WORK);
+  node.model.check("convergence", node.work.length === 0, () => `${node.name} never rests`);
+}
+
+/** After a whole sweep there is no garbage, and a node at rest has only the files that it needs. */
+export function checkLeaks(node: Node): void {
+  const { model } = node;
+  for (const region of model.regions) {
+    lead(node, region);
+    if (!region.isRaw) collect(node, region, 100, Infinity);
+    verify(node, { ...region, isSwept: true });
+  }
+  rest(node);
+  const { tree, log } = node.state;
+  const files = node.disk.list();
+  const needed = [...allTables(tree.version)].length + Math.min(log.segments.length, 3) + 1;
+  model.check(
+    "disk space",
+    files.length === needed,
+    () => `${node.name} needs ${needed} files, and has ${files.join(" ")}`,
+  );
+}
