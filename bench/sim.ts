@@ -11,6 +11,7 @@ import { WORKER_FLAGS } from "../simhost/cli/workers.ts";
 import { median, printTable } from "./measure.ts";
 import type { Declare } from "./options.ts";
 import { compare } from "./sim/comparison.ts";
+import { comparePrograms } from "./sim/program-comparison.ts";
 import type { Round } from "./sim/rounds.ts";
 import { playSeeds } from "./sim/seeds.ts";
 
@@ -26,6 +27,7 @@ interface Options {
   readonly rounds: number;
   readonly seeds?: number;
   readonly against?: string;
+  readonly programs?: number;
   readonly scenario: string;
   readonly cpu: number;
 }
@@ -40,11 +42,13 @@ export const declare: Declare = (program) =>
       "--against <checkout>",
       "instead, compare seeds and coverage with another built checkout",
     )
+    .option("--programs <seeds>", "instead, a service and an idle hour in rutile/sim", whole(1))
     .option("--scenario <name>", "of the comparison", "swarm")
     .option("--cpu <seconds>", "processor time of each build in the comparison", whole(1), 120)
     .action(run);
 
-async function run({ rounds, seeds, against, scenario, cpu }: Options): Promise<void> {
+async function run({ rounds, seeds, against, programs, scenario, cpu }: Options): Promise<void> {
+  if (programs !== undefined) return comparePrograms(against, programs);
   if (against !== undefined) return compare(against, scenario, cpu);
   if (seeds !== undefined) return batch(seeds);
   const figures = (await play(WARM_UP + rounds)).slice(WARM_UP);

@@ -210,8 +210,8 @@ const over = (world: World): boolean =>
   world.checks.violation !== undefined || world.phase === "over";
 
 /** Starts them one after another, within a fifth of a second. */
-export function startServers(world: World): void {
-  for (const machine of world.servers) {
+export function startServers(world: World, servers: World["servers"] = world.servers): void {
+  for (const machine of servers) {
     const random = drawsOf(world.decisions, `start/${machine.name}`);
     startLater(world, machine, between(random, 0, 200_000));
   }

@@ -56,6 +56,14 @@ export function setDrift(clock: Clock, timeUs: number, driftMillionths: number):
   clock.driftMillionths = driftMillionths;
 }
 
+/** The machine is suspended for `us` from `timeUs`: only its wall clock counts that time. */
+export function suspend(clock: Clock, timeUs: number, us: number): void {
+  clock.shownUs = oscillator(clock, timeUs);
+  clock.sinceUs = timeUs + us;
+  clock.wallOffsetUs += us;
+  if (clock.frozenWallUs !== undefined) clock.frozenWallUs += us;
+}
+
 /** Moves the wall clock by `deltaUs`, either way. */
 export function stepWall(clock: Clock, deltaUs: number): void {
   clock.wallOffsetUs += deltaUs;

@@ -27,7 +27,8 @@ export async function runUntil(
       await world.breakpoint.hold(world);
     }
     takeNext(queue, due);
-    world.timeUs = due.time;
+    // After a suspension, what has become due happens at once.
+    world.timeUs = Math.max(world.timeUs, due.time);
     world.events += 1;
     mixNumber(trace.hash, due.time);
     trace.recording?.labels.push(labelOf(world, due.event));

@@ -199,8 +199,8 @@ export interface Client {
   start(): void;
   wake(tag: number): void;
   answered(tag: number, outcome: Outcome): void;
-  /** Whether asynchronous code waits for neither an answer nor a moment. */
-  readonly isIdle?: () => boolean;
+  /** Of asynchronous code: its next timer, or now while it waits for an answer, or Infinity. */
+  readonly wakeUs?: () => number;
 }
 
 /** The state of a client that is a process of a user's program. */

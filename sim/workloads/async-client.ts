@@ -55,7 +55,7 @@ export function asyncClient(
   name: string,
   live: (ports: Ports, operate: Operate) => Promise<void>,
 ): Client {
-  const asleep = new Map<number, () => void>();
+  const asleep = new Map<number, (() => void) & { readonly atUs: number }>();
   const calls = new Map<number, (outcome: Outcome) => void>();
   /** What the library draws from: another generator for each operation. */
   let way = seededDraws(world.decisions, `client/${name}/way`);
@@ -69,8 +69,9 @@ export function asyncClient(
     if (isAborted(signal)) return Promise.resolve();
     lastTag += 1;
     const tag = lastTag;
-    schedule(world.queue, world.timeUs + trueUs(timerUs(ms)), { type: "wake", client, tag });
-    const waking = new Promise<void>((resolve) => asleep.set(tag, resolve));
+    const atUs = world.timeUs + trueUs(timerUs(ms));
+    schedule(world.queue, atUs, { type: "wake", client, tag });
+    const waking = new Promise<void>((wake) => asleep.set(tag, Object.assign(wake, { atUs })));
     return unlessAborted(signal, waking, () => settle(asleep, tag, undefined));
   };
 
@@ -167,7 +168,10 @@ export function asyncClient(
     },
     wake: (tag) => settle(asleep, tag, undefined),
     answered: (tag, outcome) => settle(calls, tag, outcome),
-    isIdle: () => asleep.size === 0 && calls.size === 0,
+    wakeUs: () =>
+      calls.size > 0
+        ? world.timeUs
+        : [...asleep.values()].reduce((us, { atUs }) => Math.min(us, atUs), Infinity),
   };
 
   const settle = <T>(waiting: Map<number, (value: T) => void>, tag: number, value: T): void => {

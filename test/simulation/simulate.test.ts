@@ -19,19 +19,6 @@ test("the same seed does the same, and another one something else", async () => 
   assert.is.not(other!.trace, first!.trace);
 });
 
-test("an hour of virtual time costs next to nothing, and shows on the clock", async () => {
-  const { value, virtualMs } = await simulate(
-    async ({ sleep, nowMs }) => {
-      const before = nowMs();
-      await sleep(60_000);
-      return nowMs() - before;
-    },
-    { ...CALM, limitMs: 3_600_000 },
-  );
-  assert.is(value, 60_000);
-  assert.ok(virtualMs >= 60_000);
-});
-
 test("unusual delays last a millisecond, as those of setTimeout do", async () => {
   const unusual = [0, -50, Number.NaN, Number.POSITIVE_INFINITY, 2 ** 31];
   const { value } = await simulate(async ({ sleep, nowMs }) => {

@@ -131,7 +131,7 @@ export class ProgramDriver implements WorkloadDriver {
     if (guard.caught !== undefined) violated(world, "workload", guard.caught.message, {});
     if (world.needsDrain || this.#active.size === 0) return;
     const nodes = [...this.#active].map(({ process }) => process.name);
-    if (nodes.every((name) => clientCalled(world, name)?.isIdle?.())) {
+    if (nodes.every((name) => clientCalled(world, name)?.wakeUs?.() === Infinity)) {
       violated(world, "workload", guard.whyIdle(), { nodes });
     }
   }

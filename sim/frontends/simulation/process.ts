@@ -36,8 +36,8 @@ export interface SimulatedProcess {
   /** A clock of its machine that never jumps or goes back, in whole milliseconds from any start. */
   readonly monotonicMs: () => number;
   /**
-   * Sleeps in virtual time. The servers go on ticking, so an idle virtual minute costs about one
-   * second of CPU, and it counts against `limitMs`. Takes unusual numbers as `setTimeout` does.
+   * Sleeps in virtual time. It counts against `limitMs`. While all processes sleep for 20 s or
+   * more, the servers are suspended, which costs no CPU. Takes unusual numbers as `setTimeout` does.
    */
   readonly sleep: (ms: number) => Promise<void>;
   /** Uniform in [0, 1), from the seed and the process's name alone. */

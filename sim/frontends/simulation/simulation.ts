@@ -3,10 +3,10 @@
  * draws, and with every check of the engine on.
  */
 import type { Observer } from "../../../engine/client/ports.ts";
+import { isLeader } from "../../../engine/placement/index.ts";
 import { build, DEFAULT_OPTIONS } from "../../build.ts";
 import type { DecisionLog } from "../../base/decisions/decision-log.ts";
 import { startFaults } from "../../faults/nemesis.ts";
-import { isGone } from "../../cluster/targets.ts";
 import type { Recorder } from "../../runs/timeline/recorder.ts";
 import { converge, heal } from "../../liveness/phase.ts";
 import type { World } from "../../kernel/world.ts";
@@ -15,8 +15,10 @@ import { startServers } from "../../run.ts";
 import type { Scenario } from "../../runs/scenario.ts";
 import { formatLine, type Line, narrate, traceText } from "../../base/trace/trace.ts";
 import { runUntil } from "../../kernel/loop.ts";
+import { limitBursts } from "./bursts.ts";
 import { conclude } from "./ending.ts";
 import { type Held, type History, historyOf } from "./history.ts";
+import { nextWakeUs, skipIdleTime } from "./idle-time.ts";
 import { pictureOf } from "./picture.ts";
 import { type CompleteOptions, RECOVERY_MS, scenarioOf } from "./options.ts";
 import type { SimulatedProcess } from "./process.ts";
@@ -139,10 +141,10 @@ class Course {
     startFaults(this.world, scenario);
   }
 
-  /** Heals where the code has asked for it, between two steps of the world. */
-  async proceed(): Promise<void> {
+  /** Between two steps of the world: heals where the code has asked for it, or skips idle time. */
+  async proceed(deadlineUs: number): Promise<void> {
     const { world } = this;
-    if (this.#healing.length === 0) return;
+    if (this.#healing.length === 0) return skipIdleTime(world, deadlineUs);
     // Other processes may go on writing.
     convergenceGoal(world).regionLogs = new Map();
     if (this.#faults === "on") {
@@ -155,9 +157,7 @@ class Course {
 
   /** Whether the code waits for nothing that will come. */
   isIdle(): boolean {
-    const { world } = this;
-    if (this.#healing.length > 0) return false;
-    return world.clients.every((client) => isGone(world, client) || client.isIdle?.());
+    return this.#healing.length === 0 && nextWakeUs(this.world) === Infinity;
   }
 
   #heal(): Promise<void> {
@@ -196,7 +196,12 @@ export async function runSimulation<T>(
   const { network, trace } = world;
   const { profile } = network;
   network.profile = CALM;
-  startServers(world);
+  // Without a leader of PD the stores would only ask for one.
+  startServers(world, world.members);
+  const hasLeader = (): boolean => world.members.some(({ state }) => state && isLeader(state));
+  while (!hasLeader() && world.timeUs < RECOVERY_MS * 1000 && world.checks.violation === undefined)
+    await runUntil(world, world.timeUs + STEP_US);
+  startServers(world, world.stores);
   await converge(world, RECOVERY_MS, "the cluster was started");
   const course = new Course(world, options, observer);
   const program = async (): Promise<T> => {
@@ -204,6 +209,7 @@ export async function runSimulation<T>(
     await setup?.(simulation);
     network.profile = profile;
     course.startFaults(scenario);
+    if (options.faults === "drawn") limitBursts(world);
     try {
       return await body(simulation);
     } finally {
@@ -263,7 +269,7 @@ async function follow<T>(
     if (code.end === undefined && course.isIdle()) {
       return { type: "idle", why: watch.whyIdle() };
     }
-    await course.proceed();
+    if (code.end === undefined) await course.proceed(deadlineUs);
   }
   return code.end ?? { type: "broken off" };
 }
