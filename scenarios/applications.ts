@@ -33,16 +33,3 @@ export const sharedKeys: Scenario = {
   },
   safetyMs: 6000,
 };
-
-export const hotKeys: Scenario = {
-  name: "hot-keys",
-  summary: "many transactions of three clients update one key, and none may fail",
-  cluster: { stores: [1, 3], members: [1], replicas: [3] },
-  workload: { ...BASE, applications: Array.from({ length: 3 }, () => "hot keys without faults") },
-  faults: [],
-  network: "calm",
-  safetyMs: 2500,
-  livenessMs: 60_000,
-  settings: "usual",
-  extreme: [],
-};

@@ -50,7 +50,8 @@ import { mixedLevels, rollingUpgrade } from "./rolling-upgrade.ts";
 import { etcdWatches } from "./etcd-watches.ts";
 import { coprocessor } from "./coprocessor.ts";
 import { ingestion, tableIngestion } from "./ingestion.ts";
-import { applications, hotKeys, sharedKeys } from "./applications.ts";
+import { applications, sharedKeys } from "./applications.ts";
+import { hotKeys, specification } from "./specification.ts";
 import { serializable } from "./serializable.ts";
 import { sharedLocks } from "./shared-locks.ts";
 import { plugins } from "./plugins.ts";
@@ -135,6 +136,7 @@ export const SCENARIOS: readonly Scenario[] = [
   directCalls,
   isolationClocks,
   withForeignFaults(serializable),
+  specification,
   applications,
   hotKeys,
   sharedKeys,
@@ -160,6 +162,7 @@ export const SCENARIOS: readonly Scenario[] = [
 
 /** What `rutile sim` runs when it is given no scenario. */
 export const DEFAULT_BATCH: readonly Scenario[] = [
+  specification,
   swarm,
   swarmTransactions,
   swarmKeyspaces,

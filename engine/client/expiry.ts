@@ -11,7 +11,8 @@ export const timeIn = ({ clock }: Placement, ms: number): number =>
 
 /**
  * Counts the life of the buffered put of `key` from a new timestamp, if the client is not certain
- * of the oracle's time. The estimate stays if PD does not answer.
+ * of the oracle's time. The estimate stays if PD does not answer or the call is cancelled: the put
+ * is in the buffer, so it must not fail.
  */
 export async function correctExpiry(
   placement: Placement,
@@ -26,6 +27,7 @@ export async function correctExpiry(
     const expiresAtMs = physicalOf(await placement.timestamp(backoff)) + Math.ceil(expireInMs);
     if (buffer.get(key) === write) buffer.set(key, { ...write, expiresAtMs });
   } catch (error) {
-    if (!(error instanceof ClientError) || error.reason !== "timeout") throw error;
+    if (!(error instanceof ClientError) || !["timeout", "cancelled"].includes(error.reason))
+      throw error;
   }
 }

@@ -233,8 +233,9 @@ export class Transaction {
 
   /** Makes the commit fail if another transaction changes these keys before it. */
   async lockKeys(keys: readonly BytesLike[], options: ReadOptions = {}): Promise<void> {
+    const backoff = this.#backoff(options);
     for (const key of listOf("keys", keys).map(keyOf))
-      await this.#write(key, { type: "lock" }, options);
+      await this.#write(key, { type: "lock" }, options, backoff);
   }
 
   /**
@@ -340,17 +341,18 @@ export class Transaction {
     this.#serializable?.addKey(key);
   }
 
-  async #write(key: Key, given: Write, options: PutOptions): Promise<void> {
+  /** All steps of one call share its `backoff`. */
+  async #write(key: Key, given: Write, options: PutOptions, backoff?: Backoff): Promise<void> {
     const rules = "value" in given ? PUT_RULES : CALL_RULES;
     this.#cluster.options.check(options, rules);
     const isPessimistic = this.#options.pessimistic === true;
-    const locked = isPessimistic ? await this.#lock(key, options) : undefined;
-    if (this.#reads !== undefined)
-      await this.#reads.checkWrite(
-        this.#backoff(options, TIMEOUT_MS, rules),
-        key,
-        given.type === "lock",
-      );
+    let locked: Uint8Array | undefined;
+    if (isPessimistic) {
+      this.#check();
+      backoff ??= this.#backoff(options, TIMEOUT_MS, rules);
+      locked = await this.#lock(key, { ...options, timeoutMs: backoff.timeoutMs(Infinity) });
+      await this.#reads?.checkWrite(backoff, key, given.type === "lock");
+    }
     this.#check();
     const { placement } = this.#cluster;
     const ms = "value" in given && !isAbsent(options.expireInMs) ? options.expireInMs : undefined;
@@ -364,7 +366,7 @@ export class Transaction {
     const isPut = isPessimistic && write.type === "insert";
     this.#buffer.set(key, isPut ? { ...write, type: "put" } : write);
     if (ms === undefined) return;
-    const backoff = this.#backoff(options, TIMEOUT_MS, rules);
+    backoff ??= this.#backoff(options, TIMEOUT_MS, rules);
     await correctExpiry(placement, backoff, this.#buffer, key, ms);
   }
 

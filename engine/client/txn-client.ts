@@ -90,7 +90,8 @@ export class TxnClient {
   get(key: BytesLike, options: ReadOptions & SnapshotOptions = {}): Promise<Bytes | undefined> {
     return this.#cluster.trace("get", key, async () => {
       const at = keyOf(key);
-      return (await this.#snapshot(undefined, options)).getKey(this.#backoff(options), at);
+      const backoff = this.#readBackoff(options);
+      return (await this.#snapshotNow(backoff, options)).getKey(backoff, at);
     }) as Promise<Bytes | undefined>;
   }
 
@@ -101,8 +102,9 @@ export class TxnClient {
   ): Promise<Versioned | undefined> {
     return this.#cluster.trace("get", key, async () => {
       const at = keyOf(key);
-      const snapshot = await this.#snapshot(undefined, options);
-      return versionedOf(await snapshot.getVersion(this.#backoff(options), at, true));
+      const backoff = this.#readBackoff(options);
+      const snapshot = await this.#snapshotNow(backoff, options);
+      return versionedOf(await snapshot.getVersion(backoff, at, true));
     });
   }
 
@@ -113,8 +115,9 @@ export class TxnClient {
   ): Promise<readonly KeyValue[]> {
     return this.#cluster.trace("batchGet", undefined, async () => {
       const unique = [...new Set(listOf("keys", keys).map(keyOf))];
-      const snapshot = await this.#snapshot(undefined, options);
-      const found = await snapshot.getKeys(this.#backoff(options), unique);
+      const backoff = this.#readBackoff(options);
+      const snapshot = await this.#snapshotNow(backoff, options);
+      const found = await snapshot.getKeys(backoff, unique);
       return Array.from(found.values(), userPair);
     });
   }
@@ -123,8 +126,9 @@ export class TxnClient {
   scan(options: ScanOptions & SnapshotOptions = {}): AsyncGenerator<KeyValue, void, undefined> {
     let snapshot: Snapshot | undefined;
     return scan(this.#cluster, SCAN_RULES, options, async (request) => {
-      snapshot ??= await this.#snapshot(undefined, options);
-      return snapshot.page(this.#backoff(options), request);
+      const backoff = this.#readBackoff(options);
+      snapshot ??= await this.#snapshotNow(backoff, options);
+      return snapshot.page(backoff, request);
     });
   }
 
@@ -207,6 +211,17 @@ export class TxnClient {
     // A stale read needs no PD: a replica serves it only up to its safe timestamp.
     const isUnconfirmed = options.staleRead !== true && mayBeFuture(this.#cluster, at);
     return new Snapshot(this.#cluster, this.#resolver, at, options, isUnconfirmed);
+  }
+
+  /** The timestamp and the read share one `timeoutMs`. */
+  async #snapshotNow(backoff: Backoff, options: SnapshotOptions): Promise<Snapshot> {
+    const now = await this.#cluster.placement.timestamp(backoff);
+    return new Snapshot(this.#cluster, this.#resolver, now, options);
+  }
+
+  #readBackoff(options: ReadOptions & SnapshotOptions): Backoff {
+    this.#cluster.options.check(options, SNAPSHOT_RULES);
+    return this.#backoff(options);
   }
 
   /** `signal` ends what the transaction does, and not only its beginning. */

@@ -15,6 +15,7 @@ import { assert } from "../../engine/base/assert.ts";
 import type { World } from "../kernel/world.ts";
 import { narrate } from "../base/trace/trace.ts";
 import { emit } from "../kernel/run-state.ts";
+import { faultLog } from "../cluster/fault-log.ts";
 import { later } from "../cluster/later.ts";
 
 type Registered = (typeof registry)[keyof typeof registry];
@@ -82,6 +83,7 @@ export function injectFault(
   const { timeUs, trace } = world;
   const injected = find(BY_EVENT, event.type).inject(world, event, lastsUs);
   if (injected === undefined) return false;
+  faultLog(world).push({ event, fromUs: timeUs, toUs: timeUs + lastsUs });
   const text = describeFault(event, lastsUs);
   narrate(trace, timeUs, "fault", text);
   emit(world, FAULT_INJECTED, event.type, text, lastsUs);

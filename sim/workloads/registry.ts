@@ -2,6 +2,7 @@
  * All workloads. The type `Workload` is derived from this list. Clients are created and named in
  * the order of the numbers, so a new workload takes the next one.
  */
+export { SPECIFICATION as W00 } from "./specification.ts";
 export { REGISTERS as W01 } from "./registers.ts";
 export { INSERTS as W02 } from "./inserts.ts";
 export { TIMESTAMPS as W03 } from "./timestamps.ts";

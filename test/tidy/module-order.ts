@@ -187,6 +187,7 @@ const MODULE_ORDERS: readonly ModuleOrder[] = [
       "cluster/",
       "checkers/",
       "liveness/",
+      "specification/",
       "workloads/",
       "faults/",
       "parts/",

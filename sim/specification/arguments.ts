@@ -1,0 +1,127 @@
+/**
+ * Generators of keys, values and options, and what a range means. `optionsOf` compiles only if it
+ * is given a generator for each option of its method.
+ */
+import { type Arbitrary, constant, constantFrom, oneof, Random, record } from "./fast-check.ts";
+import { type Moment, MOMENTS, type Selection } from "./history.ts";
+
+/** All keys of the specification begin with it, and have two more parts. */
+export const ROOT = "spec/";
+
+/** Few, so that calls meet. One is the immediate successor of another. */
+export const KEYS: readonly string[] = ["a/1", "a/2", "a/2\0", "b/1", "b/2", "c/1"].map(
+  (key) => ROOT + key,
+);
+
+/** Generated ranges lie between these. The keys of single callers lie on both sides. */
+const [FIRST, END] = [`${ROOT}a/`, `${ROOT}d/`];
+
+/** When a signal aborts, in milliseconds after the call; negative for before it. */
+type AbortMs = number;
+
+/** Options as plain data. */
+export type Drawn<Options> = {
+  readonly [Name in keyof Options]?: Name extends "signal"
+    ? AbortMs | undefined
+    : Name extends "from"
+      ? Moment
+      : Exclude<Options[Name], Uint8Array> | undefined;
+};
+
+export type OptionsOf<Method extends (...args: never[]) => unknown> =
+  Required<Parameters<Method>> extends readonly [...unknown[], infer Last] ? Last : never;
+
+export type Table<Options> = {
+  readonly [Name in keyof Required<Options>]: Arbitrary<Drawn<Options>[Name]>;
+};
+
+export const optionsOf = <Method extends (...args: never[]) => unknown>(
+  table: Table<OptionsOf<Method>>,
+): Arbitrary<Drawn<OptionsOf<Method>>> =>
+  record<Drawn<OptionsOf<Method>>>(table as never) as Arbitrary<Drawn<OptionsOf<Method>>>;
+
+/** One of the values in one of `n` cases, and otherwise the default. */
+export const oneIn = <const T>(n: number, ...values: T[]): Arbitrary<T | undefined> =>
+  oneof(
+    { weight: n - 1, arbitrary: constant(undefined) },
+    { weight: 1, arbitrary: constantFrom(...values) },
+  );
+
+export const anyKey: Arbitrary<string> = constantFrom(...KEYS);
+/** A long value is stored outside its write record. */
+export const anySize: Arbitrary<number> = constantFrom(0, 1, 1, 1, 1, 1, 1, 300, 300);
+export const anyMoment: Arbitrary<Moment> = constantFrom("now", ...MOMENTS);
+
+const BOUNDS = [...KEYS, ...["a/", "b/", "b/~", "c/", "c/2"].map((bound) => ROOT + bound)];
+
+type Generators<T> = { readonly [Name in keyof T]: Arbitrary<T[Name] | undefined> };
+
+export const CALL: Generators<{ timeoutMs: number; signal: AbortMs }> = {
+  timeoutMs: oneIn(3, 2, 30, 500, 3000, 3000, 3000),
+  signal: oneIn(20, -1, 0, 1, 3, 10, 200),
+};
+
+/** From less than a commit takes to more than versions are kept. */
+export const EXPIRY: Generators<{ expireInMs: number }> = {
+  expireInMs: oneIn(2, 1, 1, 5, 30, 300, 1500, 5000),
+};
+
+export const REPLICAS: Generators<{
+  replicaRead: "leader" | "follower" | "any";
+  staleRead: boolean;
+  matchLabels: Record<string, string>;
+}> = {
+  replicaRead: oneIn(4, "leader", "follower", "any"),
+  staleRead: oneIn(6, true, true, false),
+  matchLabels: oneIn<Record<string, string>>(16, { zone: "a" }, { host: "host1" }),
+};
+
+export const ISOLATION: Generators<{ isolation: "snapshot" | "serializable" | "read_committed" }> =
+  { isolation: oneIn(2, "snapshot", "serializable", "serializable", "read_committed") };
+
+export const COMMIT: Generators<
+  Record<"pessimistic" | "asyncCommit" | "onePC", boolean> & { lockTtlMs: number }
+> = {
+  pessimistic: oneIn(2, true, true, false),
+  asyncCommit: oneIn(2, false, false, true),
+  onePC: oneIn(2, false, false, true),
+  lockTtlMs: constantFrom(undefined, 1000, 200, 200, 200, 200, 50, 50, 50, 50),
+};
+
+export const RANGE: Generators<Record<"prefix" | "start" | "end", string>> = {
+  prefix: oneIn(3, ROOT, FIRST, `${ROOT}b/`, `${ROOT}b/1`),
+  start: oneIn(3, ...BOUNDS),
+  end: oneIn(3, ...BOUNDS),
+};
+
+export const PAGING: Generators<
+  Record<"reverse" | "keysOnly", boolean> & Record<"limit" | "pageSize", number> & { after: string }
+> = {
+  after: oneIn(4, ...BOUNDS),
+  limit: oneIn(3, 0, 1, 1, 2, 3),
+  reverse: oneIn(2, true, true, false),
+  keysOnly: oneIn(4, true, true, false),
+  pageSize: oneIn(3, 1, 2, 3),
+};
+
+type Bounds = Drawn<Record<"prefix" | "start" | "end" | "after", string> & { reverse: boolean }>;
+
+/** Adds the bounds that keep a range away from other callers' and other workloads' keys. */
+export const confined = <T extends Bounds>(range: T): T =>
+  (range.prefix ?? ROOT) === ROOT
+    ? { ...range, start: range.start ?? FIRST, end: range.end ?? END }
+    : range;
+
+export const selectionOf =
+  ({ prefix = "", start = "", end = "", after, reverse }: Bounds): Selection =>
+  (key) =>
+    key.startsWith(prefix) &&
+    key >= start &&
+    (end === "" || key < end) &&
+    (after === undefined || (reverse === true ? key < after : key > after));
+
+/** One value, which depends on the draws of `int32` alone. */
+export function sample<T>(arbitrary: Arbitrary<T>, int32: () => number): T {
+  const generator = { next: int32, clone: () => generator, getState: () => [] };
+  return arbitrary.generate(new Random(generator), undefined).value;
+}

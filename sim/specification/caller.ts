@@ -1,0 +1,176 @@
+/** Makes calls, and judges at once how they end: which errors the manual allows, and how late. */
+import type { ClientError, FailureReason } from "../../engine/client/errors.ts";
+import type { Signal } from "../../engine/client/ports.ts";
+import type { TxnClient } from "../../engine/client/txn-client.ts";
+import type { Drawn } from "./arguments.ts";
+import type { Arbitrary } from "./fast-check.ts";
+import { oneof, record } from "./fast-check.ts";
+import type { History, Span } from "./history.ts";
+
+/** What the specification needs of the place where it runs, and what is true there. */
+export interface Host {
+  /** True Unix time. */
+  nowMs(): number;
+  sleep(ms: number, signal: Signal | undefined): Promise<void>;
+  controller(): { readonly signal: Signal; abort(): void };
+  fail(problem: string): void;
+  /** For how long the caller's process may not have run since then. */
+  delayMs(sinceMs: number): number;
+  /** The documented bound of a call that began then, if a quorum has been well for that long. */
+  boundMs(sinceMs: number): number | undefined;
+  /** Versions below it need not be kept. */
+  safePoint(): bigint;
+  /** Whether PD must still assume nodes of an older release, which refuse expiry and watches. */
+  hasOldNodes(): boolean;
+  /** Whether no fault, split or GC can take a lock from its holder. */
+  readonly isUndisturbed: boolean;
+}
+
+/** What the manual says of a method. */
+export interface Rule {
+  /** Besides `timeout`, `cancelled` and `expired`, which any call may have if their cause exists. */
+  readonly errors?: readonly (FailureReason | false)[];
+  /** The default of `timeoutMs`; 20,000 if undefined. */
+  readonly defaultMs?: number;
+  /** Whether `timeoutMs` applies to each of its parts: pages, transactions or attempts. */
+  readonly hasParts?: boolean;
+  /** How long it may go on after its timeout or signal, during faults. */
+  readonly graceMs?: number;
+  /** A lower bound of the timestamp at which it reads. */
+  readonly readTs?: bigint | undefined;
+  /** The signal of the `transaction` call that it is part of. */
+  readonly outer?: Signal | undefined;
+}
+
+const DEFAULT_TIMEOUT_MS = 20_000;
+/** Timers are rounded, and some clocks count whole milliseconds. */
+const PRECISION_MS = 2;
+const ROUND_TRIPS_MS = 200;
+
+/** A commit that has failed may need this long to learn its outcome. */
+export const COMMIT_GRACE_MS = 5000;
+
+export const isClientError = (error: unknown): error is ClientError =>
+  error instanceof Error && error.name === "ClientError";
+
+export const reasonOf = (error: unknown): FailureReason | undefined =>
+  isClientError(error) ? error.reason : undefined;
+
+/** Catches the errors that `Caller.call` has judged. */
+export function ignore(error: unknown): undefined {
+  if (!isClientError(error)) throw error;
+  return undefined;
+}
+
+export const textOf = (bytes: Uint8Array): string => String.fromCharCode(...bytes);
+
+export const describe = (method: string, ...args: readonly unknown[]): string =>
+  `${method}(${JSON.stringify(args).slice(1, -1)})`;
+
+/** Calls with their arguments chosen. `Target` is what they are made on. */
+export type Step<Target = undefined> = (caller: Caller, target: Target) => Promise<unknown>;
+
+export interface Generator<Target = undefined> {
+  readonly weight: number;
+  readonly arbitrary: Arbitrary<Step<Target>>;
+}
+
+export const generator = <Args, Target = undefined>(
+  weight: number,
+  args: { readonly [Name in keyof Args]: Arbitrary<Args[Name]> },
+  run: (caller: Caller, args: Args, target: Target) => Promise<unknown>,
+): Generator<Target> => ({
+  weight,
+  arbitrary: record(args).map((drawn) => (caller, target) => run(caller, drawn as Args, target)),
+});
+
+export const anyOf = <Target>(
+  table: Readonly<Record<string, Generator<Target>>>,
+): Arbitrary<Step<Target>> => oneof(...Object.values(table));
+
+/** One client, which any number of steps may use at once. */
+export class Caller {
+  readonly name: string;
+  readonly client: TxnClient;
+  readonly host: Host;
+  readonly history: History;
+  /** An error of a transaction's body is judged once. */
+  readonly #judged = new WeakSet<ClientError>();
+  #lastId = 0;
+
+  constructor(name: string, client: TxnClient, host: Host, history: History) {
+    this.name = name;
+    this.client = client;
+    this.host = host;
+    this.history = history;
+  }
+
+  /** Unique in the run. */
+  nextId(): string {
+    return `${this.name}.${(this.#lastId += 1)}`;
+  }
+
+  open(): Span {
+    const [start, startMs] = [this.history.entries.length, this.host.nowMs()];
+    return { start, startMs, end: Infinity, endMs: Infinity };
+  }
+
+  close(span: Span): Span {
+    [span.end, span.endMs] = [this.history.entries.length, this.host.nowMs()];
+    return span;
+  }
+
+  /** Records a timestamp that was requested during `span`. */
+  stamp(what: string, ts: bigint, span: Span): void {
+    this.history.add({ type: "timestamp", what, ts, span: this.close(span) });
+  }
+
+  expect(holds: boolean, what: string, problem: string): void {
+    if (!holds) this.host.fail(`${what} ${problem}`);
+  }
+
+  /** Gives `run` the options with a real signal. Rejects as `run` does. */
+  async call<Options extends Drawn<{ timeoutMs: number; signal: Signal }>, T>(
+    what: string,
+    drawn: Options,
+    rule: Rule,
+    run: (options: Omit<Options, "signal"> & { signal: Signal | undefined }) => Promise<T>,
+  ): Promise<T> {
+    const { host } = this;
+    const { signal: abortMs, timeoutMs } = drawn;
+    const controller = abortMs === undefined ? undefined : host.controller();
+    if (abortMs !== undefined && abortMs < 0) controller?.abort();
+    else if (abortMs !== undefined)
+      void host.sleep(abortMs, undefined).then(() => controller?.abort());
+    const [startMs, readTs] = [host.nowMs(), rule.readTs ?? this.history.latest];
+    const allowedMs = timeoutMs ?? rule.defaultMs ?? DEFAULT_TIMEOUT_MS;
+    try {
+      return await run({ ...drawn, signal: controller?.signal });
+    } catch (error) {
+      if (!isClientError(error)) host.fail(`${what} throws ${String(error)}`);
+      else if (!this.#judged.has(error)) {
+        this.#judged.add(error);
+        const ms = host.nowMs() - startMs;
+        const causes: Partial<Record<FailureReason, boolean>> = {
+          timeout: ms + PRECISION_MS >= allowedMs,
+          cancelled: controller?.signal.aborted === true || rule.outer?.aborted === true,
+          expired: host.safePoint() > readTs,
+        };
+        const isListed = rule.errors?.includes(error.reason) === true;
+        const isAllowed =
+          error.reason === "undetermined"
+            ? isListed && Object.values(causes).includes(true)
+            : isListed || causes[error.reason] === true;
+        const problem = `fails after ${Math.round(ms)} ms with ${error.reason}: ${error.message}`;
+        this.expect(isAllowed, what, problem);
+      }
+      throw error;
+    } finally {
+      const limitMs = Math.min(rule.hasParts === true ? Infinity : allowedMs, abortMs ?? Infinity);
+      const ms = host.nowMs() - startMs;
+      const graceMs = Math.min(rule.graceMs ?? 0, host.isUndisturbed ? ROUND_TRIPS_MS : Infinity);
+      if (ms > Math.max(0, limitMs) + graceMs + PRECISION_MS + host.delayMs(startMs))
+        host.fail(`${what} takes ${Math.round(ms)} ms`);
+    }
+  }
+}

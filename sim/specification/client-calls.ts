@@ -1,0 +1,274 @@
+/** A generator for each method of a client and of a snapshot. */
+import type { Snapshot } from "../../engine/client/snapshot.ts";
+import type { TxnClient } from "../../engine/client/txn-client.ts";
+import {
+  anyKey,
+  anyMoment,
+  anySize,
+  CALL,
+  COMMIT,
+  confined,
+  type Drawn,
+  EXPIRY,
+  ISOLATION,
+  KEYS,
+  oneIn,
+  optionsOf,
+  type OptionsOf,
+  RANGE,
+  REPLICAS,
+  selectionOf,
+} from "./arguments.ts";
+import {
+  anyOf,
+  type Caller,
+  COMMIT_GRACE_MS,
+  describe,
+  generator,
+  type Generator,
+  ignore,
+  reasonOf,
+  type Rule,
+} from "./caller.ts";
+import { array, boolean, constantFrom } from "./fast-check.ts";
+import type { Attempt, Moment, RangeDeletion } from "./history.ts";
+import { CLIENT_READS, get, type ReadMethod, READS, type View, viewOf } from "./reads.ts";
+import {
+  anyBody,
+  attemptOf,
+  commitErrors,
+  committedAt,
+  ended,
+  newValue,
+  type Open,
+  opened,
+  transaction,
+} from "./transactions.ts";
+import { watch } from "./watches.ts";
+
+const BEGIN = { ...CALL, ...COMMIT, ...ISOLATION, ...REPLICAS };
+const RETRY = { ...BEGIN, attempts: oneIn(2, 1, 2, 5) };
+
+/** Of a call that runs transactions of its own. */
+const writeRule = ({ host }: Caller, expires: boolean): Rule => ({
+  errors: ["conflict", "deadlock", "undetermined", expires && host.hasOldNodes() && "refused"],
+  hasParts: true,
+  graceMs: COMMIT_GRACE_MS,
+});
+
+export async function timestamp(
+  caller: Caller,
+  options: Drawn<OptionsOf<TxnClient["timestamp"]>> = {},
+): Promise<void> {
+  const [what, span] = [describe("timestamp", options), caller.open()];
+  const ts = await caller.call(what, options, {}, (given) => caller.client.timestamp(given));
+  caller.stamp(what, ts, span);
+}
+
+export async function snapshot(
+  caller: Caller,
+  moment: Moment,
+  options: Drawn<OptionsOf<TxnClient["snapshot"]>>,
+): Promise<View & { reader: Snapshot }> {
+  const [ts, span] = [caller.history.timestampOf(moment), caller.open()];
+  const what = describe("snapshot", moment, options);
+  const reader = await caller.call(what, options, {}, (given) => caller.client.snapshot(ts, given));
+  if (ts === undefined) caller.stamp(what, reader.timestamp, span);
+  const at = ts === undefined ? { ts: reader.timestamp, span } : { ts };
+  return { name: what, reader, at, ignoresLocks: options.isolation === "read_committed" };
+}
+
+const recordEnd = (caller: Caller, attempt: Attempt, commit: Promise<void>): Promise<void> =>
+  commit.then(
+    () => ended(caller, attempt, undefined),
+    (error: unknown) => {
+      ended(caller, attempt, error);
+      throw error;
+    },
+  );
+
+/** A put, or a delete if `size` is undefined. */
+export async function writeAlone(
+  caller: Caller,
+  key: string,
+  size: number | undefined,
+  options: Drawn<OptionsOf<TxnClient["put"]>>,
+): Promise<void> {
+  const what = describe(size === undefined ? "delete" : "put", key, options);
+  const attempt = attemptOf(what, {}, caller.open());
+  const expires = options.expireInMs !== undefined;
+  const value =
+    size === undefined ? size : newValue(caller, size, attempt.span, options.expireInMs);
+  attempt.writes.set(key, { value, expires, isOptional: false });
+  const writing = caller.call(what, options, writeRule(caller, expires), (given) =>
+    value === undefined ? caller.client.delete(key, given) : caller.client.put(key, value, given),
+  );
+  await recordEnd(caller, attempt, writing);
+}
+
+export async function deleteRange(
+  caller: Caller,
+  options: Drawn<OptionsOf<TxnClient["deleteRange"]>>,
+): Promise<void> {
+  const [what, span] = [describe("deleteRange", options), caller.open()];
+  let result: RangeDeletion["result"] = "failed";
+  try {
+    result = await caller.call(what, options, writeRule(caller, false), (given) =>
+      caller.client.deleteRange(given),
+    );
+  } catch (error) {
+    if (reasonOf(error) === "undetermined") result = "unknown";
+    throw error;
+  } finally {
+    const has = selectionOf(options);
+    caller.history.add({ type: "deleteRange", what, span: caller.close(span), has, result });
+  }
+}
+
+const ENDINGS = ["commit", "commit", "commit", "commit", "settled", "rollback", "dispose"] as const;
+
+async function end(
+  caller: Caller,
+  { reader: t, attempt, name }: Open,
+  ending: (typeof ENDINGS)[number],
+  options: Drawn<OptionsOf<Open["reader"]["commit"]>>,
+): Promise<void> {
+  const what = describe(`${name}.${ending}`, options);
+  if (ending === "rollback" || ending === "dispose") {
+    ended(caller, attempt, ending);
+    if (ending === "dispose") await t[Symbol.asyncDispose]();
+    else
+      await caller.call(what, { signal: options.signal }, { hasParts: true }, (given) =>
+        t.rollback(given),
+      );
+  } else {
+    const rule = {
+      errors: commitErrors(caller, attempt),
+      defaultMs: 40_000,
+      graceMs: COMMIT_GRACE_MS,
+      readTs: t.startTs,
+    };
+    const committing = caller.call(what, options, rule, (given) => t.commit(given));
+    await recordEnd(
+      caller,
+      attempt,
+      committing.then((ts) => committedAt(caller, attempt, ts)),
+    );
+    if (ending === "settled") await t.settled();
+  }
+  const reason = await t.put(KEYS[0]!, "").then(() => undefined, reasonOf);
+  caller.expect(reason === "misuse", what, "leaves the transaction open");
+}
+
+/** Reads what has just been written, while its locks may still be there. */
+async function readBack(caller: Caller, { writes }: Attempt): Promise<void> {
+  await Promise.all(
+    [...writes.keys()].map((key) => get(caller, viewOf(caller), key).catch(ignore)),
+  );
+}
+
+const retried = (method: "transaction" | "transactionWithCommitTs"): Generator =>
+  generator(
+    8,
+    { options: optionsOf<TxnClient[typeof method]>(RETRY), body: anyBody, reads: boolean() },
+    async (caller, { options, body, reads }) => {
+      const attempt = await transaction(caller, method, options, body);
+      if (reads) await readBack(caller, attempt);
+    },
+  );
+
+const ofClient = (method: ReadMethod): Generator =>
+  generator(CLIENT_READS[method].weight, { read: CLIENT_READS[method].arbitrary }, (caller, args) =>
+    args.read(caller, viewOf(caller)),
+  );
+
+/** The other members are not part of the manual. */
+type SnapshotMethod = Exclude<
+  keyof Snapshot,
+  "timestamp" | "backoff" | "getKey" | "getKeys" | "getVersion" | "page"
+>;
+
+const SNAPSHOT_CALLS: Record<SnapshotMethod, Generator<View & { reader: Snapshot }>> = {
+  ...READS,
+  at: generator(2, { moment: anyMoment, read: anyOf(READS) }, (caller, { moment, read }, view) => {
+    const ts = caller.history.timestampOf(moment) ?? view.reader.timestamp;
+    return read(caller, { name: `${view.name}.at`, reader: view.reader.at(ts), at: { ts } });
+  }),
+};
+
+export const CLIENT_CALLS: Record<keyof TxnClient, Generator> = {
+  get: ofClient("get"),
+  getWithCommitTs: ofClient("getWithCommitTs"),
+  batchGet: ofClient("batchGet"),
+  scan: ofClient("scan"),
+  transaction: retried("transaction"),
+  transactionWithCommitTs: retried("transactionWithCommitTs"),
+  timestamp: generator(1, { options: optionsOf<TxnClient["timestamp"]>(CALL) }, (caller, args) =>
+    timestamp(caller, args.options),
+  ),
+  snapshot: generator(
+    8,
+    {
+      moment: anyMoment,
+      options: optionsOf<TxnClient["snapshot"]>({ ...CALL, ...REPLICAS, ...ISOLATION }),
+      reads: array(anyOf(SNAPSHOT_CALLS), { minLength: 1, maxLength: 3 }),
+    },
+    async (caller, { moment, options, reads }) => {
+      const view = await snapshot(caller, moment, options);
+      for (const read of reads) await read(caller, view).catch(ignore);
+    },
+  ),
+  // Goes on after a call has failed.
+  begin: generator(
+    8,
+    {
+      options: optionsOf<TxnClient["begin"]>(BEGIN),
+      body: anyBody,
+      ending: constantFrom(...ENDINGS),
+      last: optionsOf<Open["reader"]["commit" | "rollback"]>(CALL),
+    },
+    async (caller, { options, body, ending, last }) => {
+      const [what, span] = [describe("begin", options), caller.open()];
+      const t = await caller.call(what, options, {}, (given) => caller.client.begin(given));
+      const open = opened(caller, what, t, options, span);
+      for (const step of body) await step(caller, open).catch(ignore);
+      await end(caller, open, ending, last);
+    },
+  ),
+  put: generator(
+    4,
+    { key: anyKey, size: anySize, options: optionsOf<TxnClient["put"]>({ ...RETRY, ...EXPIRY }) },
+    (caller, { key, size, options }) => writeAlone(caller, key, size, options),
+  ),
+  delete: generator(
+    2,
+    { key: anyKey, options: optionsOf<TxnClient["delete"]>(RETRY) },
+    (caller, { key, options }) => writeAlone(caller, key, undefined, options),
+  ),
+  deleteRange: generator(
+    2,
+    { options: optionsOf<TxnClient["deleteRange"]>({ ...RETRY, ...RANGE }) },
+    (caller, { options }) => deleteRange(caller, confined(options)),
+  ),
+  watch: generator(
+    0,
+    {
+      options: optionsOf<TxnClient["watch"]>({
+        ...RANGE,
+        from: anyMoment,
+        snapshot: oneIn(2, true, true, false),
+        progress: oneIn(2, true, true, false),
+        holdMs: constantFrom(undefined, 0, 2000, 2000),
+        bufferBytes: oneIn(3, 1 << 16),
+        timeoutMs: oneIn(4, 500, 5000),
+        signal: oneIn(8, -1, 1, 500),
+      }),
+      restMs: constantFrom(0, 0, 20),
+    },
+    (caller, args) => {
+      const options = confined(args.options);
+      const key = KEYS.findLast(selectionOf(options));
+      return watch(caller, key ? options : { ...options, progress: true }, key, args.restMs);
+    },
+  ),
+};

@@ -1,0 +1,6 @@
+/**
+ * The part of fast-check that the specification uses. The build bundles it into this module, so
+ * users need not install it, and their version of it changes no seed.
+ */
+export { array, boolean, constant, constantFrom, integer, oneof, Random, record } from "fast-check";
+export type { Arbitrary } from "fast-check";

@@ -1,0 +1,142 @@
+/** What the callers of one run have asked and been told, in the order in which their calls ended. */
+import type { TransactionOptions } from "../../engine/client/transaction-options.ts";
+
+/** `start` and `end` count the entries that the history had then. The times are true Unix times. */
+export interface Span {
+  readonly start: number;
+  readonly startMs: number;
+  end: number;
+  endMs: number;
+}
+
+/** A field is undefined if the call does not return it. */
+export interface Pair {
+  readonly key: string;
+  readonly value?: string | undefined;
+  /** 0 for never. */
+  readonly expiresAtMs?: number | undefined;
+  readonly commitTs?: bigint | undefined;
+}
+
+/** A committed put or delete. */
+export interface Version extends Pair {
+  readonly expiresAtMs: number;
+  readonly commitTs: bigint;
+}
+
+export type Selection = (key: string) => boolean;
+
+/** The timestamp of a read if the caller knows it, and the call that took it if it was new. */
+export type Instant =
+  { readonly ts: bigint; readonly span?: Span } | { readonly ts?: undefined; readonly span: Span };
+
+export interface Write {
+  /** Undefined for a delete. */
+  readonly value: string | undefined;
+  readonly expires: boolean;
+  /** A delete of what the transaction has inserted need not leave a version. */
+  readonly isOptional: boolean;
+}
+
+export interface Read {
+  readonly type: "read";
+  readonly what: string;
+  readonly at: Instant;
+  readonly has: Selection;
+  readonly seen: readonly Pair[];
+  readonly reverse?: boolean | undefined;
+  /** A limit, a `break` or an error has ended the scan. */
+  readonly isPartial?: boolean;
+  readonly ignoresLocks?: boolean | undefined;
+  /** The writes of its transaction so far. */
+  readonly own?: ReadonlyMap<string, Write> | undefined;
+}
+
+/** One run of a transaction. Mutable until it enters the history. */
+export interface Attempt {
+  readonly type: "attempt";
+  readonly what: string;
+  readonly options: TransactionOptions;
+  readonly span: Span;
+  readonly startTs: bigint | undefined;
+  readonly reads: Read[];
+  readonly writes: Map<string, Write>;
+  /** By key, from the first call that asked for its lock to the first that succeeded. */
+  readonly locks: Map<string, Span>;
+  /** What it has learned under its locks, and the keys that its inserts need to be absent. */
+  readonly conditions: Map<string, Read>;
+  outcome: "committed" | "failed" | "unknown";
+  commitTs: bigint | undefined;
+}
+
+export interface RangeDeletion {
+  readonly type: "deleteRange";
+  readonly what: string;
+  readonly span: Span;
+  readonly has: Selection;
+  readonly result: number | "failed" | "unknown";
+}
+
+export interface Change extends Pair {
+  readonly previous: string | undefined;
+}
+
+export interface Watch {
+  readonly type: "watch";
+  readonly what: string;
+  readonly from: Instant | undefined;
+  readonly has: Selection;
+  /** Without the snapshot. */
+  readonly events: readonly { readonly commitTs: bigint; readonly changes: readonly Change[] }[];
+}
+
+/** A new timestamp. */
+export interface Stamp {
+  readonly type: "timestamp";
+  readonly what: string;
+  readonly ts: bigint;
+  readonly span: Span;
+}
+
+export type Entry = Stamp | Read | Attempt | RangeDeletion | Watch;
+
+/** A read or a watch begins now, or at or just before the last commit or expiry. */
+export const MOMENTS = ["now", "commit", "before commit", "expiry", "before expiry"] as const;
+export type Moment = (typeof MOMENTS)[number];
+
+/** A timestamp is Unix milliseconds above an 18-bit counter. */
+export const timeOf = (ts: bigint): number => Number(ts >> 18n);
+export const timestampAt = (ms: number): bigint => BigInt(ms) << 18n;
+
+const RECENT_EXPIRIES = 16;
+
+export class History {
+  readonly entries: Entry[] = [];
+  /** By value, which is unique if it expires: its `expireInMs`, and the call that wrote it. */
+  readonly lives: Map<string, { readonly ms: number; readonly span: Span }> = new Map();
+  /** The greatest new timestamp. */
+  latest = 0n;
+  #lastCommit: bigint | undefined;
+  #expiries: number[] = [];
+
+  add(entry: Entry): void {
+    this.entries.push(entry);
+    if (entry.type === "timestamp" && entry.ts > this.latest) this.latest = entry.ts;
+    if (entry.type === "attempt") this.#lastCommit = entry.commitTs ?? this.#lastCommit;
+    if (entry.type !== "read") return;
+    for (const { expiresAtMs: ms = 0 } of entry.seen) {
+      if (ms > 0 && !this.#expiries.includes(ms))
+        this.#expiries = [...this.#expiries.slice(-RECENT_EXPIRIES), ms];
+    }
+  }
+
+  /** Undefined for now. */
+  timestampOf(moment: Moment): bigint | undefined {
+    if (moment === "now") return undefined;
+    const ts = moment.endsWith("commit")
+      ? this.#lastCommit
+      : this.#expiries.map(timestampAt).findLast((edge) => edge <= this.latest);
+    if (ts === undefined || ts > this.latest) return undefined;
+    return moment.startsWith("before") ? ts - 1n : ts;
+  }
+}

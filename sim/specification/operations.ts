@@ -1,0 +1,134 @@
+/** What the clients of a run do: generated calls, several at once, and some longer sequences. */
+import { anyKey, CALL, KEYS, ROOT } from "./arguments.ts";
+import { anyOf, type Caller, generator, type Generator, ignore, type Step } from "./caller.ts";
+import { CLIENT_CALLS, deleteRange, snapshot, timestamp, writeAlone } from "./client-calls.ts";
+import { array, boolean, constantFrom, integer } from "./fast-check.ts";
+import { get, getWithCommitTs, READS, scan, viewOf } from "./reads.ts";
+import { type Open, type RetryOptions, transaction, write } from "./transactions.ts";
+import { watch } from "./watches.ts";
+
+/** Watches take a second each, and a bound holds only for keys that nobody else locks. */
+export type Role = "calls" | "watches" | "own keys";
+
+/** One more than a transaction of `deleteRange` takes. */
+const MANY_KEYS = 257;
+
+/** Keys on both sides of the shared ones. Regions may be split at all of these. */
+export const SPLIT_KEYS: readonly string[] = [...KEYS, `${ROOT}0/`, `${ROOT}y/`, `${ROOT}z/`];
+
+const all = (caller: Caller, steps: readonly Step[]): Promise<unknown> =>
+  Promise.all(steps.map((step) => step(caller, undefined).catch(ignore)));
+
+const several = (step: Generator["arbitrary"], minLength: number, maxLength: number): Generator =>
+  generator(6, { steps: array(step, { minLength, maxLength }) }, (caller, { steps }) =>
+    all(caller, steps),
+  );
+
+const update =
+  (key: string): Step<Open> =>
+  (caller, open) =>
+    get(caller, open, key).then(() => write(caller, open, "put", { key }));
+
+const CALLS: Record<string, Generator> = {
+  ...CLIENT_CALLS,
+  "concurrent calls": several(anyOf(CLIENT_CALLS), 2, 4),
+  "concurrent inserts": generator(1, { key: anyKey }, async (caller, { key }) => {
+    await writeAlone(caller, key, undefined, {});
+    const body: Step<Open> = (_, open) => write(caller, open, "insert", { key });
+    const insert: Step = () => transaction(caller, "transaction", {}, [body]);
+    await all(caller, [insert, insert, insert]);
+  }),
+  // After a conflict, updates of one key take turns.
+  "concurrent updates": generator(
+    1,
+    { count: integer({ min: 2, max: 6 }), isolation: constantFrom("snapshot", "serializable") },
+    async (caller, { count, isolation }) => {
+      const { isUndisturbed } = caller.host;
+      const options = { isolation, attempts: isUndisturbed ? 2 : undefined } as RetryOptions;
+      const run: Step = () =>
+        transaction(caller, "transaction", options, [update(`${ROOT}y/counter`)]).catch((error) =>
+          caller.expect(!isUndisturbed, "an update", `fails without faults: ${String(error)}`),
+        );
+      await all(caller, Array<Step>(count).fill(run));
+    },
+  ),
+  "reads at an expiry": generator(
+    2,
+    { key: anyKey, expireInMs: constantFrom(20, 100), read: anyOf(READS) },
+    async (caller, { key, expireInMs, read }) => {
+      await writeAlone(caller, key, 1, { expireInMs });
+      await getWithCommitTs(caller, viewOf(caller), key);
+      await caller.host.sleep(expireInMs, undefined);
+      await timestamp(caller);
+      for (const moment of ["before expiry", "expiry"] as const)
+        await read(caller, await snapshot(caller, moment, {}));
+    },
+  ),
+};
+
+/** Each costs as much as a hundred others. */
+const RARE: Record<string, Generator> = {
+  "cancelled reads": generator(
+    1,
+    { count: constantFrom(100, 300), signal: constantFrom(0, 0.3, 1), timeoutMs: CALL.timeoutMs },
+    async (caller, { count, signal, timeoutMs }) => {
+      const view = await snapshot(caller, "now", {});
+      const read: Step = () => scan(caller, view, { prefix: `${ROOT}b/`, signal, timeoutMs });
+      await all(caller, Array<Step>(count).fill(read));
+    },
+  ),
+  "many keys": generator(1, { pessimistic: boolean() }, async (caller, { pessimistic }) => {
+    const prefix = `${ROOT}many/`;
+    const fill: Step<Open> = async (_, open) => {
+      for (let i = 0; i < MANY_KEYS; i++) await write(caller, open, "put", { key: prefix + i });
+    };
+    await transaction(caller, "transaction", {}, [fill]);
+    await scan(caller, viewOf(caller), { prefix, reverse: pessimistic });
+    await deleteRange(caller, { prefix });
+  }),
+};
+
+/** While a quorum is well, a call with default options succeeds within the documented bound. */
+async function inTime(caller: Caller, what: string, call: () => Promise<unknown>): Promise<void> {
+  const { host } = caller;
+  const startMs = host.nowMs();
+  const failure = await call().then(() => undefined, String);
+  const [ms, boundMs] = [Math.round(host.nowMs() - startMs), host.boundMs(startMs)];
+  const isInTime = boundMs === undefined || (failure === undefined && ms <= boundMs);
+  const problem = `${failure ?? "succeeds"} after ${ms} ms, although a quorum is well`;
+  caller.expect(isInTime, what, problem);
+}
+
+const OWN_CALLS: Record<string, (caller: Caller, keys: string[]) => Promise<unknown>> = {
+  put: (caller, [key]) => writeAlone(caller, key!, 1, {}),
+  get: (caller, [key]) => get(caller, viewOf(caller), key!),
+  transaction: (caller, keys) => transaction(caller, "transaction", {}, keys.map(update)),
+  watch: (caller, [key]) => watch(caller, { start: key!, end: `${key}\0` }, key, 0),
+};
+
+const OWN: Record<string, Generator> = Object.fromEntries(
+  Object.entries(OWN_CALLS).map(([name, call]) => [
+    `${name} of own keys`,
+    generator(name === "watch" ? 1 : 4, { isFirst: boolean() }, (caller, { isFirst }) => {
+      const keys = ["0", "z"].map((side) => `${ROOT}${side}/${caller.nextId()}`);
+      return inTime(caller, name, () => call(caller, isFirst ? keys : keys.reverse()));
+    }),
+  ]),
+);
+
+const weighted = (table: Record<string, Generator>, factor: number): Operation[] =>
+  Object.entries(table).map(([kind, { weight, arbitrary }]) => [
+    weight * factor,
+    { kind, arbitrary },
+  ]);
+
+type Operation = readonly [
+  weight: number,
+  { readonly kind: string; readonly arbitrary: Generator["arbitrary"] },
+];
+
+export const OPERATIONS: Readonly<Record<Role, readonly Operation[]>> = {
+  calls: [...weighted(CALLS, 10), ...weighted(RARE, 1)],
+  watches: weighted({ watch: several(CLIENT_CALLS.watch.arbitrary, 1, 3) }, 1),
+  "own keys": weighted(OWN, 1),
+};

@@ -1,0 +1,167 @@
+/** The reads that clients, snapshots and transactions have in common. */
+import type { KeyValue } from "../../engine/client/bytes.ts";
+import type { Signal } from "../../engine/client/ports.ts";
+import type { Snapshot } from "../../engine/client/snapshot.ts";
+import type { Transaction } from "../../engine/client/transaction.ts";
+import type { TxnClient } from "../../engine/client/txn-client.ts";
+import {
+  anyKey,
+  CALL,
+  confined,
+  type Drawn,
+  ISOLATION,
+  oneIn,
+  optionsOf,
+  type OptionsOf,
+  PAGING,
+  RANGE,
+  REPLICAS,
+  selectionOf,
+} from "./arguments.ts";
+import { type Caller, describe, generator, type Generator, type Rule, textOf } from "./caller.ts";
+import { type Arbitrary, array } from "./fast-check.ts";
+import type { Attempt, Instant, Pair, Read } from "./history.ts";
+
+export type ReadMethod = "get" | "getWithCommitTs" | "batchGet" | "scan";
+
+/** What a read is made on. */
+export interface View {
+  readonly name: string;
+  readonly reader: Pick<TxnClient, ReadMethod>;
+  /** Undefined if each read takes a new timestamp. */
+  readonly at?: Instant | undefined;
+  readonly ignoresLocks?: boolean;
+  readonly attempt?: Attempt;
+  readonly outer?: Signal | undefined;
+}
+
+type Options = Drawn<OptionsOf<TxnClient["get"]>>;
+type ScanOptions = Drawn<OptionsOf<TxnClient["scan"]>>;
+
+export const pairOf = ({ key, value, expiresAtMs = 0 }: KeyValue): Pair => ({
+  key: textOf(key),
+  value: textOf(value),
+  expiresAtMs,
+});
+
+/** Returns the rule of a read, and a function that records its result. */
+function begin(
+  caller: Caller,
+  { at, attempt, outer, ignoresLocks }: View,
+  what: string,
+  { isolation }: Options,
+): [Rule, (result: Pick<Read, "has" | "seen" | "reverse" | "isPartial">) => void] {
+  const span = caller.open();
+  const own = attempt && new Map(attempt.writes);
+  ignoresLocks ??= isolation === "read_committed";
+  return [
+    { readTs: at?.ts, outer },
+    (result) => {
+      const instant = at ?? { span: caller.close(span) };
+      const read: Read = { type: "read", what, at: instant, own, ignoresLocks, ...result };
+      attempt?.reads.push(read);
+      caller.history.add(read);
+    },
+  ];
+}
+
+export async function get(
+  caller: Caller,
+  view: View,
+  key: string,
+  options: Options = {},
+): Promise<void> {
+  const what = describe(`${view.name}.get`, key, options);
+  const [rule, done] = begin(caller, view, what, options);
+  const value = await caller.call(what, options, rule, (given) => view.reader.get(key, given));
+  done({ has: (one) => one === key, seen: value ? [{ key, value: textOf(value) }] : [] });
+}
+
+export async function getWithCommitTs(
+  caller: Caller,
+  view: View,
+  key: string,
+  options: Options = {},
+): Promise<void> {
+  const what = describe(`${view.name}.getWithCommitTs`, key, options);
+  const [rule, done] = begin(caller, view, what, options);
+  const found = await caller.call(what, options, rule, (given) =>
+    view.reader.getWithCommitTs(key, given),
+  );
+  const seen = found ? [{ expiresAtMs: 0, ...found, key, value: textOf(found.value) }] : [];
+  done({ has: (one) => one === key, seen });
+}
+
+async function batchGet(
+  caller: Caller,
+  view: View,
+  keys: readonly string[],
+  options: Options,
+): Promise<void> {
+  const what = describe(`${view.name}.batchGet`, keys, options);
+  const [rule, done] = begin(caller, view, what, options);
+  const pairs = await caller.call(what, options, rule, (given) =>
+    view.reader.batchGet(keys, given),
+  );
+  const seen = pairs.map(pairOf).sort((a, b) => (a.key < b.key ? -1 : 1));
+  done({ has: (one) => keys.includes(one), seen });
+}
+
+/** Leaves the loop after `most` pairs. */
+export async function scan(
+  caller: Caller,
+  view: View,
+  options: ScanOptions,
+  most: number = Infinity,
+): Promise<void> {
+  const what = describe(`${view.name}.scan`, options);
+  const [rule, done] = begin(caller, view, what, options);
+  const { limit = Infinity, keysOnly, reverse } = options;
+  const seen: Pair[] = [];
+  let isPartial = true;
+  try {
+    await caller.call(what, options, { ...rule, hasParts: true }, async (given) => {
+      for await (const pair of view.reader.scan(given)) {
+        caller.expect(keysOnly !== true || pair.value.length === 0, what, "returns a value");
+        if (seen.push(keysOnly ? { key: textOf(pair.key) } : pairOf(pair)) === most) break;
+      }
+    });
+    caller.expect(seen.length <= limit, what, `returns ${seen.length} pairs`);
+    isPartial = seen.length === Math.min(limit, most);
+  } finally {
+    done({ has: selectionOf(options), seen, reverse, isPartial });
+  }
+}
+
+const readsWith = (
+  options: Arbitrary<Options>,
+  scanOptions: Arbitrary<ScanOptions>,
+): Record<ReadMethod, Generator<View>> => ({
+  get: generator(3, { key: anyKey, options }, (caller, args, view) =>
+    get(caller, view, args.key, args.options),
+  ),
+  getWithCommitTs: generator(2, { key: anyKey, options }, (caller, args, view) =>
+    getWithCommitTs(caller, view, args.key, args.options),
+  ),
+  batchGet: generator(2, { keys: array(anyKey, { maxLength: 5 }), options }, (caller, args, view) =>
+    batchGet(caller, view, args.keys, args.options),
+  ),
+  scan: generator(4, { options: scanOptions, most: oneIn(6, 1, 2) }, (caller, args, view) =>
+    scan(caller, view, confined(args.options), args.most),
+  ),
+});
+
+type PointRead = Exclude<ReadMethod, "scan">;
+
+/** Of snapshots and transactions. */
+export const READS: Record<ReadMethod, Generator<View>> = readsWith(
+  optionsOf<(Snapshot | Transaction)[PointRead]>(CALL),
+  optionsOf<(Snapshot | Transaction)["scan"]>({ ...CALL, ...RANGE, ...PAGING }),
+);
+
+export const CLIENT_READS: Record<ReadMethod, Generator<View>> = readsWith(
+  optionsOf<TxnClient[PointRead]>({ ...CALL, ...REPLICAS, ...ISOLATION }),
+  optionsOf<TxnClient["scan"]>({ ...CALL, ...RANGE, ...PAGING, ...REPLICAS, ...ISOLATION }),
+);
+
+export const viewOf = ({ client }: Caller): View => ({ name: "client", reader: client });

@@ -1,0 +1,303 @@
+/** The calls of a transaction, and the ways to begin and end one. */
+import type { FailureReason } from "../../engine/client/errors.ts";
+import type { Signal } from "../../engine/client/ports.ts";
+import type { Transaction } from "../../engine/client/transaction.ts";
+import type { TransactionOptions } from "../../engine/client/transaction-options.ts";
+import type { TxnClient } from "../../engine/client/txn-client.ts";
+import {
+  anyKey,
+  anySize,
+  CALL,
+  type Drawn,
+  EXPIRY,
+  optionsOf,
+  type OptionsOf,
+} from "./arguments.ts";
+import {
+  anyOf,
+  type Caller,
+  COMMIT_GRACE_MS,
+  describe,
+  generator,
+  type Generator,
+  isClientError,
+  reasonOf,
+  type Step,
+  textOf,
+} from "./caller.ts";
+import { type Arbitrary, array, constantFrom } from "./fast-check.ts";
+import type { Attempt, Instant, Pair, Read, Span } from "./history.ts";
+import { READS, type View } from "./reads.ts";
+
+export interface Open extends View {
+  readonly reader: Transaction;
+  readonly attempt: Attempt;
+  /** Its beginning. */
+  readonly start: Instant;
+}
+
+type PutOptions = Drawn<OptionsOf<Transaction["put"]>>;
+export type RetryOptions = Drawn<OptionsOf<TxnClient["transaction"]>>;
+
+const DEFAULT_ATTEMPTS = 16;
+const RETRIED: readonly unknown[] = ["conflict", "deadlock", "expired"];
+
+export const attemptOf = (
+  what: string,
+  options: TransactionOptions,
+  span: Span,
+  startTs?: bigint,
+): Attempt => ({
+  type: "attempt",
+  what,
+  options,
+  span,
+  startTs,
+  reads: [],
+  writes: new Map(),
+  locks: new Map(),
+  conditions: new Map(),
+  outcome: "failed",
+  commitTs: undefined,
+});
+
+/** `span` has been open since before the transaction began. */
+export function opened(
+  caller: Caller,
+  what: string,
+  reader: Transaction,
+  options: TransactionOptions,
+  span: Span,
+  outer?: Signal,
+): Open {
+  const { startTs: ts } = reader;
+  const name = `transaction ${ts}`;
+  const attempt = attemptOf(`${name} of ${what}`, options, { ...span }, ts);
+  caller.stamp(what, ts, span);
+  const start = { ts, span };
+  const at = options.isolation === "read_committed" ? undefined : start;
+  return { name, reader, attempt, start, at, outer };
+}
+
+/** Values that expire are unique. Others may be empty. */
+export function newValue(caller: Caller, size: number, span: Span, ms: number | undefined): string {
+  const value = size === 0 && ms === undefined ? "" : caller.nextId().padEnd(size);
+  if (ms !== undefined) caller.history.lives.set(value, { ms, span });
+  return value;
+}
+
+const readOf = (what: string, at: Instant, key: string, seen: readonly Pair[]): Read => ({
+  type: "read",
+  what,
+  at,
+  has: (one) => one === key,
+  seen,
+});
+
+/** Makes a call that locks `keys` if the transaction is pessimistic. */
+async function locking<T>(
+  caller: Caller,
+  { attempt, start, outer }: Open,
+  [what, keys, options]: readonly [string, readonly string[], PutOptions],
+  errors: readonly (FailureReason | false)[],
+  run: (options: OptionsOf<Transaction["put"]>) => Promise<T>,
+): Promise<T> {
+  const { pessimistic = false, isolation } = attempt.options;
+  for (const key of keys) if (!attempt.locks.has(key)) attempt.locks.set(key, caller.open());
+  const hasRead = isolation !== "read_committed" && attempt.reads.length > 0;
+  const all = [...errors, pessimistic && "deadlock", pessimistic && hasRead && "conflict"] as const;
+  const result = await caller.call(what, options, { errors: all, readTs: start.ts, outer }, run);
+  for (const [key, span] of attempt.locks)
+    if (span.end === Infinity && keys.includes(key)) caller.close(span);
+  return result;
+}
+
+/** When an insert or `getForUpdate` looks at the key. */
+const lockedAt = (caller: Caller, { attempt, start }: Open, key: string): Instant => {
+  const span = attempt.locks.get(key)!;
+  if (attempt.options.pessimistic !== true) return start;
+  return { span: span.end === Infinity ? caller.close({ ...span }) : span };
+};
+
+export async function write(
+  caller: Caller,
+  open: Open,
+  method: "put" | "insert" | "delete",
+  { key, size = 1, options = {} }: { key: string; size?: number; options?: PutOptions },
+): Promise<void> {
+  const { reader: t, attempt } = open;
+  const { pessimistic = false } = attempt.options;
+  const span = caller.open();
+  const value = method === "delete" ? undefined : newValue(caller, size, span, options.expireInMs);
+  const what = describe(`${open.name}.${method}`, key, options);
+  const own = attempt.writes.get(key);
+  const mayExist = method === "insert" && (own ? own.value !== undefined : pessimistic);
+  try {
+    await locking(caller, open, [what, [key], options], [mayExist && "exists"], (given) =>
+      method === "delete" ? t.delete(key, given) : t[method](key, value!, given),
+    );
+  } catch (error) {
+    if (reasonOf(error) === "exists" && own === undefined)
+      caller.history.add(readOf(what, lockedAt(caller, open, key), key, [{ key }]));
+    throw error;
+  } finally {
+    caller.close(span);
+  }
+  caller.expect(method !== "insert" || own?.value === undefined, what, "replaces its own value");
+  if (method === "insert" && own === undefined)
+    attempt.conditions.set(key, readOf(what, lockedAt(caller, open, key), key, []));
+  const isOptional = method === "delete" && !pessimistic && attempt.conditions.has(key);
+  attempt.writes.set(key, { value, expires: options.expireInMs !== undefined, isOptional });
+}
+
+export async function getForUpdate(
+  caller: Caller,
+  open: Open,
+  key: string,
+  options: PutOptions,
+): Promise<void> {
+  const { reader: t, attempt } = open;
+  const what = describe(`${open.name}.getForUpdate`, key, options);
+  if (attempt.options.pessimistic !== true) {
+    const reason = await t.getForUpdate(key).then(() => undefined, reasonOf);
+    return caller.expect(reason === "misuse", what, "is accepted without { pessimistic: true }");
+  }
+  const value = await locking(caller, open, [what, [key], options], [], (given) =>
+    t.getForUpdate(key, given),
+  );
+  const seen = value ? [{ key, value: textOf(value) }] : [];
+  const read = readOf(what, lockedAt(caller, open, key), key, seen);
+  if (!attempt.writes.has(key)) attempt.conditions.set(key, read);
+  caller.history.add({ ...read, own: new Map(attempt.writes) });
+}
+
+type Ending = "commit" | "rollback" | "settled" | typeof Symbol.asyncDispose;
+
+const putArgs = {
+  key: anyKey,
+  size: anySize,
+  options: optionsOf<Transaction["put" | "insert"]>({ ...CALL, ...EXPIRY }),
+};
+const options = optionsOf<Transaction["delete" | "lockKeys" | "getForUpdate"]>(CALL);
+
+const STEPS: Record<Exclude<keyof Transaction, "startTs" | Ending> | "think", Generator<Open>> = {
+  ...READS,
+  put: generator(12, putArgs, (caller, args, open) => write(caller, open, "put", args)),
+  insert: generator(2, putArgs, (caller, args, open) => write(caller, open, "insert", args)),
+  delete: generator(3, { key: anyKey, options }, (caller, args, open) =>
+    write(caller, open, "delete", args),
+  ),
+  getForUpdate: generator(3, { key: anyKey, options }, (caller, args, open) =>
+    getForUpdate(caller, open, args.key, args.options),
+  ),
+  lockKeys: generator(
+    1,
+    { keys: array(anyKey, { maxLength: 3 }), options },
+    (caller, args, open) => {
+      const what = describe(`${open.name}.lockKeys`, args.keys, args.options);
+      return locking(caller, open, [what, args.keys, args.options], [], (given) =>
+        open.reader.lockKeys(args.keys, given),
+      );
+    },
+  ),
+  // Long enough for values to expire, and for locks to need heartbeats.
+  think: generator(1, { ms: constantFrom(2, 10, 10, 40, 40, 400) }, ({ host }, { ms }, { outer }) =>
+    host.sleep(ms, outer),
+  ),
+};
+
+export const anyBody: Arbitrary<Step<Open>[]> = array(anyOf(STEPS), { minLength: 1, maxLength: 5 });
+
+/** The errors of a commit. Only a transaction that writes or locks can have them. */
+export function commitErrors(
+  caller: Caller,
+  { locks, conditions, options }: Attempt,
+): (FailureReason | false)[] {
+  const hasInserts = options.pessimistic !== true && conditions.size > 0;
+  const mayRefuse = caller.host.hasOldNodes();
+  if (locks.size === 0) return [];
+  return ["conflict", "undetermined", hasInserts && "exists", mayRefuse && "refused"];
+}
+
+/** Enters an attempt into the history. `error` is undefined if it has committed. */
+export function ended(caller: Caller, attempt: Attempt, error: unknown): void {
+  const reason = reasonOf(error);
+  if (error === undefined) attempt.outcome = "committed";
+  else if (reason === "undetermined") attempt.outcome = "unknown";
+  const span = caller.close(attempt.span);
+  caller.history.add(attempt);
+  if (!isClientError(error) || reason !== "exists") return;
+  const key = textOf(error.key ?? new Uint8Array());
+  caller.expect(attempt.conditions.has(key), attempt.what, `fails because "${key}" exists`);
+  caller.history.add(readOf(`an insert in ${attempt.what}`, { span }, key, [{ key }]));
+}
+
+/** Checks the result of a commit that returns its timestamp. */
+export function committedAt(caller: Caller, attempt: Attempt, commitTs: bigint | undefined): void {
+  const writes = [...attempt.writes.values()].some(({ isOptional }) => !isOptional);
+  const isRight = commitTs === undefined ? !writes : attempt.locks.size > 0;
+  caller.expect(isRight, attempt.what, `commits at ${commitTs}`);
+  attempt.commitTs = commitTs;
+}
+
+/** Returns the attempt that has committed. */
+export async function transaction(
+  caller: Caller,
+  method: "transaction" | "transactionWithCommitTs",
+  drawn: RetryOptions,
+  body: readonly Step<Open>[],
+): Promise<Attempt> {
+  const what = describe(method, drawn);
+  const errors: (FailureReason | false)[] = [];
+  let [span, runs] = [caller.open(), 0];
+  let last = undefined as Attempt | undefined;
+  let hasReturned = false;
+  try {
+    await caller.call(
+      what,
+      drawn,
+      { errors, hasParts: true, graceMs: COMMIT_GRACE_MS },
+      async (given) => {
+        const run = async (t: Transaction): Promise<number> => {
+          if (last !== undefined) ended(caller, last, "run again");
+          const open = opened(caller, what, t, given, span, given.signal);
+          [last, runs, hasReturned] = [open.attempt, runs + 1, false];
+          try {
+            for (const step of body) await step(caller, open);
+          } finally {
+            span = caller.open();
+          }
+          errors.splice(0, Infinity, ...commitErrors(caller, last));
+          hasReturned = true;
+          return runs;
+        };
+        const { result, commitTs } =
+          method === "transaction"
+            ? { result: await caller.client.transaction(run, given), commitTs: undefined }
+            : await caller.client.transactionWithCommitTs(run, given);
+        caller.expect(result === runs, what, `returns the result of run ${result} of ${runs}`);
+        if (method !== "transaction") committedAt(caller, last!, commitTs);
+      },
+    );
+    ended(caller, last!, undefined);
+    return last!;
+  } catch (error) {
+    if (last !== undefined) ended(caller, last, hasReturned ? error : "its body has failed");
+    const hasGivenUp =
+      RETRIED.includes(reasonOf(error)) && runs < (drawn.attempts ?? DEFAULT_ATTEMPTS);
+    caller.expect(!hasGivenUp, what, `gives up after ${runs} runs: ${String(error)}`);
+    throw error;
+  } finally {
+    caller.expect(runs <= (drawn.attempts ?? DEFAULT_ATTEMPTS), what, `runs ${runs} times`);
+  }
+}
+
+/** Returns the commit timestamp. */
+export async function writeOne(
+  caller: Caller,
+  key: string,
+  drawn: RetryOptions,
+): Promise<bigint | undefined> {
+  const body: Step<Open> = (_, open) => write(caller, open, "put", { key });
+  return (await transaction(caller, "transactionWithCommitTs", drawn, [body])).commitTs;
+}

@@ -1,0 +1,84 @@
+/** A watch, which must deliver a write that its caller makes after the call. */
+import type { TxnClient } from "../../engine/client/txn-client.ts";
+import { type Drawn, type OptionsOf, selectionOf } from "./arguments.ts";
+import { type Caller, describe, ignore, textOf } from "./caller.ts";
+import type { Change, Instant, Pair, Watch } from "./history.ts";
+import { writeOne } from "./transactions.ts";
+
+export type WatchOptions = Drawn<OptionsOf<TxnClient["watch"]>>;
+
+/** A watch that ends removes its GC barrier first. */
+const GRACE_MS = 8000;
+
+/**
+ * Reads events until that of a write to `key`, or one event if there is no such key. It rests for
+ * `restMs` after each.
+ */
+export async function watch(
+  caller: Caller,
+  drawn: WatchOptions,
+  key: string | undefined,
+  restMs: number,
+): Promise<void> {
+  const { client, host, history } = caller;
+  if (host.hasOldNodes()) return;
+  const from = history.timestampOf(drawn.from ?? "now");
+  const what = describe("watch", { ...drawn, from: from?.toString() });
+  const [span, has] = [caller.open(), selectionOf(drawn)];
+  const events: Watch["events"][number][] = [];
+  const stop = host.controller();
+  const { prefix = "", start = "", end = "" } = drawn;
+  const isEmpty = !has(start > prefix ? start : prefix) || (end !== "" && start >= end);
+  let position: Instant | undefined = from === undefined ? undefined : { ts: from };
+  let snapshot: Pair[] | undefined = drawn.snapshot === true ? [] : undefined;
+  const rule = {
+    errors: [isEmpty && "misuse"],
+    defaultMs: Infinity,
+    hasParts: true,
+    graceMs: GRACE_MS,
+  } as const;
+  try {
+    await caller.call(what, drawn, { ...rule, readTs: from, outer: stop.signal }, async (given) => {
+      given.signal?.addEventListener("abort", () => stop.abort());
+      if (given.signal?.aborted === true) stop.abort();
+      const stream = client.watch({ ...given, from, signal: stop.signal });
+      const goal =
+        key === undefined
+          ? 0n
+          : await writeOne(caller, key, { signal: drawn.signal }).catch(ignore);
+      if (goal === undefined) stop.abort();
+      for await (const event of stream) {
+        const { commitTs, partial } = event;
+        const changes = event.changes.map(({ key, value, previous, expiresAtMs = 0 }): Change => ({
+          key: textOf(key),
+          value: value && textOf(value),
+          previous: previous && textOf(previous),
+          expiresAtMs,
+        }));
+        if (snapshot === undefined) {
+          caller.expect(changes.length > 0 || drawn.progress === true, what, "has an empty event");
+          events.push({ commitTs, changes });
+        } else {
+          snapshot.push(...changes);
+          if (partial === true) continue;
+          caller.expect(commitTs === (from ?? commitTs), what, `has a snapshot at ${commitTs}`);
+          if (from === undefined) caller.stamp(what, commitTs, span);
+          position = { ts: commitTs };
+          history.add({ type: "read", what, at: position, has, seen: snapshot });
+          snapshot = undefined;
+        }
+        if (goal !== undefined && commitTs >= goal) {
+          const isDelivered = events.at(-1)?.changes.some((change) => change.key === key);
+          const isWanted = key !== undefined && events.length > 0;
+          return caller.expect(!isWanted || isDelivered === true, what, `skips ${goal}`);
+        }
+        if (restMs > 0) await host.sleep(restMs, stop.signal);
+      }
+      host.fail(`${what} ends by itself`);
+    });
+  } finally {
+    // While PD fails, a watch estimates the time of its call.
+    const start = position ?? (host.isUndisturbed ? { span: caller.close(span) } : undefined);
+    history.add({ type: "watch", what, from: start, has, events });
+  }
+}
