@@ -73,6 +73,8 @@ export class Placement {
   #keyspace: number | undefined;
   /** The greatest timestamp that this client has received; 0 before the first. */
   latest: bigint = 0n;
+  /** Each is told the timestamps that were requested while it was listed. */
+  readonly listeners: Set<(issued: Timestamp) => void> = new Set();
   readonly clock: OracleClock;
   readonly #ports: Ports;
   readonly #finder: LeaderFinder;
@@ -166,6 +168,7 @@ export class Placement {
   async timestamp(backoff: Backoff): Promise<Timestamp> {
     const { direct } = this.#ports;
     const askedMs = this.clock.wallMs();
+    const listeners = this.listeners.size === 0 ? undefined : [...this.listeners];
     let issued = direct && (await direct.timestamp());
     if (issued !== undefined) backoff.check();
     else {
@@ -179,6 +182,7 @@ export class Placement {
     }
     this.clock.record(physicalOf(issued), askedMs);
     if (issued > this.latest) this.latest = issued;
+    if (listeners !== undefined) for (const listener of listeners) listener(issued);
     return issued;
   }
 

@@ -29,7 +29,7 @@ function targetsOf(event: StoredFaultEvent): readonly unknown[] {
   return shared ?? [machine];
 }
 
-/** The bound of a call, if all faults so far are of the covered kinds and have struck one server. */
+/** The bound of a call, if all faults so far are of these kinds and have struck one server. */
 export function failoverMs(world: World): number | undefined {
   const events = faultLog(world).map(({ event }) => event);
   const bounds = events.map(({ type }) => FAILOVER_MS[type] ?? Infinity);

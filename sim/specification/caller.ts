@@ -28,7 +28,7 @@ export interface Host {
 
 /** What the manual says of a method. */
 export interface Rule {
-  /** Besides `timeout`, `cancelled` and `expired`, which any call may have if their cause exists. */
+  /** Besides `timeout`, `cancelled` and `expired`, which any call may have for a cause. */
   readonly errors?: readonly (FailureReason | false)[];
   /** The default of `timeoutMs`; 20,000 if undefined. */
   readonly defaultMs?: number;

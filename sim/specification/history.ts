@@ -1,4 +1,4 @@
-/** What the callers of one run have asked and been told, in the order in which their calls ended. */
+/** What the callers of one run have asked and been told, in the order in which the calls ended. */
 import type { TransactionOptions } from "../../engine/client/transaction-options.ts";
 
 /** `start` and `end` count the entries that the history had then. The times are true Unix times. */

@@ -1,5 +1,11 @@
 /** The position of a new watch. It waits for PD, and misses no commit that is made meanwhile. */
-import { composeTimestamp, maxTimestamp, physicalOf, Timestamp } from "../../base/timestamp.ts";
+import {
+  composeTimestamp,
+  MAX_TIMESTAMP,
+  maxTimestamp,
+  physicalOf,
+  Timestamp,
+} from "../../base/timestamp.ts";
 import { Backoff, type BackoffClass, TIMEOUT_MS } from "../backoff.ts";
 import type { Cluster } from "../cluster.ts";
 import type { Signal } from "../ports.ts";
@@ -19,10 +25,19 @@ export async function firstPosition(cluster: Cluster, limits: Limits): Promise<F
   const { placement } = cluster;
   const known = Timestamp(placement.latest);
   const backoff = new TimedBackoff(cluster, limits);
-  const now = await placement.timestamp(backoff);
+  // A later request of this client may overtake this one, and its transaction must be delivered.
+  let least = MAX_TIMESTAMP;
+  const listener = (issued: Timestamp): void => {
+    if (issued <= least) least = Timestamp(issued - 1n);
+  };
+  const asking = placement.timestamp(backoff);
+  placement.listeners.add(listener);
+  const now = await asking.finally(() => placement.listeners.delete(listener));
   const { failedMs } = backoff;
-  if (failedMs === 0) return { now, atCall: now };
-  const estimate = composeTimestamp(Math.max(1, physicalOf(now) - Math.ceil(failedMs)), 0);
+  if (failedMs === 0 && now <= least) return { now, atCall: now };
+  const byTime =
+    failedMs === 0 ? now : composeTimestamp(Math.max(1, physicalOf(now) - Math.ceil(failedMs)), 0);
+  const estimate = byTime < least ? byTime : least;
   const { transaction } = await placement.safePoints(backoff);
   return { now, atCall: maxTimestamp(maxTimestamp(estimate, known), transaction) };
 }
