@@ -4,6 +4,7 @@ FROM node:22-slim AS build
 WORKDIR /opt/rutile
 COPY . .
 RUN npm ci --no-audit --no-fund \
+  && npm install --save-prod --ignore-scripts --no-audit --no-fund @aws-sdk/credential-providers@3.1197.0 \
   && npm prune --omit=dev --ignore-scripts \
   && rm -r dist/test dist/bench \
   && chmod +x dist/runtime/cli.js

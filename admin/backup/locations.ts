@@ -14,6 +14,7 @@ export interface LocationFlags extends Pick<ConnectionFlags, "timeout"> {
   readonly s3Endpoint?: string;
   readonly s3Region?: string;
   readonly s3VirtualHost?: true;
+  readonly s3InstanceRole?: true;
   readonly follow?: true;
 }
 
@@ -40,7 +41,7 @@ export function directoryAt(
 }
 
 function bucketOpener(flags: LocationFlags, signal: AbortSignal): OpenBucket {
-  const credentials = currentCredentials();
+  const credentials = currentCredentials(process.env, flags.s3InstanceRole === true);
   return (bucket, prefix) => {
     const { env } = process;
     const endpoint =

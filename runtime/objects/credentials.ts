@@ -1,55 +1,52 @@
-/** Finds S3 credentials in the environment or in AWS's credentials file, and nowhere else. */
-import { readFileSync } from "node:fs";
-import { homedir } from "node:os";
-import { join } from "node:path";
+/** Finds S3 credentials: keys in the environment or in AWS's credentials file, or else a role. */
 import { problemOf } from "../problem.ts";
-import { StorageError } from "./storage.ts";
+import { type Profile, profileFiles, readProfile } from "./profiles.ts";
+import { roleCredentials } from "./roles.ts";
+import { type S3Credentials, StorageError } from "./storage.ts";
 
-export interface S3Credentials {
-  readonly accessKeyId: string;
-  readonly secretAccessKey: string;
-  readonly sessionToken?: string | undefined;
-}
+/** A promise means that a role's provider is asked, which may fail for a time. */
+export type CredentialSource = () => S3Credentials | Promise<S3Credentials>;
 
 /**
- * Returns a function that finds them anew, because temporary ones are replaced in their file. While
+ * Returns a function that finds keys anew, because temporary ones are replaced in their file. While
  * that file is being rewritten, it returns the last ones.
  */
-export function currentCredentials(env: NodeJS.ProcessEnv = process.env): () => S3Credentials {
+export function currentCredentials(
+  env: NodeJS.ProcessEnv = process.env,
+  asksInstanceMetadata: boolean = false,
+): CredentialSource {
   let last: S3Credentials | undefined;
+  let role: CredentialSource | undefined;
   return () => {
+    if (role !== undefined) return role();
     try {
-      last = findCredentials(env);
+      last = findKeys(env);
     } catch (error) {
-      if (last === undefined) throw error;
+      if (last !== undefined) return last;
+      if (error instanceof NoKeys) role = roleCredentials(env, asksInstanceMetadata);
+      if (role === undefined) throw error;
+      return role();
     }
     return last;
   };
 }
 
-function findCredentials(env: NodeJS.ProcessEnv): S3Credentials {
-  const variable = (name: string): string | undefined => env[name] || undefined;
-  const given = credentialsOf("the environment", (name) => variable(name.toUpperCase()));
+class NoKeys extends StorageError {}
+
+function findKeys(env: NodeJS.ProcessEnv): S3Credentials {
+  const given = credentialsOf("the environment", (name) => env[name.toUpperCase()] || undefined);
   if (given !== undefined) return given;
-  const path =
-    variable("AWS_SHARED_CREDENTIALS_FILE") ??
-    join(variable("HOME") ?? homedir(), ".aws", "credentials");
-  const profile = variable("AWS_PROFILE") ?? "default";
-  const source = `profile "${profile}" of ${path}`;
-  const missing = `no S3 credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or put them into ${source}`;
-  let text: string;
+  const { name, credentials: path } = profileFiles(env);
+  const source = `profile "${name}" of ${path}`;
+  const missing = `no S3 credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or put them into ${source}, or configure a role`;
+  let profile: Profile;
   try {
-    text = readFileSync(path, "utf8");
+    profile = readProfile(path, name);
   } catch (error) {
-    throw new StorageError(`${missing} (${problemOf(error)})`);
+    throw new NoKeys(`${missing} (${problemOf(error)})`);
   }
-  const section = sectionOf(text, profile);
-  const found = credentialsOf(source, (name) => {
-    const value = section.get(name);
-    if (!/^(["']).*\1$/.test(value ?? "")) return value;
-    throw new StorageError(`${name} in ${source} is in quotes: remove them`);
-  });
-  if (found === undefined) throw new StorageError(missing);
+  const found = credentialsOf(source, (setting) => profile.get(setting));
+  if (found === undefined) throw new NoKeys(missing);
   return found;
 }
 
@@ -64,16 +61,4 @@ function credentialsOf(
     throw new StorageError(`${source} must have both an S3 access key id and its secret`);
   }
   return { accessKeyId, secretAccessKey, sessionToken: valueOf("aws_session_token") };
-}
-
-/** The settings of one section of an INI file. */
-function sectionOf(text: string, wanted: string): Map<string, string> {
-  const settings = new Map<string, string>();
-  let section: string | undefined;
-  for (const line of text.split("\n").map((one) => one.trim())) {
-    section = /^\[(.*)\]/.exec(line)?.[1]!.trim() ?? section;
-    const [, name, value] = /^(\w+)\s*=\s*(\S+)/.exec(line) ?? [];
-    if (section === wanted && name !== undefined) settings.set(name.toLowerCase(), value!);
-  }
-  return settings;
 }

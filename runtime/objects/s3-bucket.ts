@@ -9,8 +9,9 @@ import { request as httpsRequest } from "node:https";
 import { isIP } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { AwsV4Signer } from "aws4fetch";
-import type { S3Credentials } from "./credentials.ts";
-import { StorageError } from "./storage.ts";
+import type { CredentialSource } from "./credentials.ts";
+import { type S3Credentials, StorageError } from "./storage.ts";
+import { elementsOf } from "./xml.ts";
 
 export interface BucketOptions {
   /** Such as `https://s3.eu-west-1.amazonaws.com`. */
@@ -21,7 +22,7 @@ export interface BucketOptions {
   /** False puts the bucket into the host name instead of the path, if it fits there. */
   readonly forcePathStyle?: boolean | undefined;
   /** A function is asked before each attempt. */
-  readonly credentials: S3Credentials | (() => S3Credentials);
+  readonly credentials: S3Credentials | CredentialSource;
   /** For each request, with its retries. */
   readonly timeoutMs?: number | undefined;
   /** True if the endpoint is taken to be right even before it has answered. */
@@ -78,7 +79,8 @@ export class S3Bucket {
   constructor(options: BucketOptions) {
     this.#options = options;
     this.url = bucketUrl(options);
-    this.#credentials();
+    // Missing keys are reported at once, and the failure of a role by the first request.
+    Promise.resolve(this.#credentials()).catch(() => undefined);
   }
 
   /** After so long without a byte, a request is repeated. */
@@ -92,11 +94,17 @@ export class S3Bucket {
     let deadlineMs = performance.now() + timeoutMs;
     for (let attempts = 1; ; attempts++) {
       if ((await request.precondition?.()) === false) return NOT_SENT;
-      const credentials = this.#credentials();
-      const reply = await this.#exchange(request, credentials).catch((e: unknown) => e as Error);
+      const credentials = await Promise.resolve(this.#credentials()).catch(asError);
+      if (credentials instanceof StorageError) throw credentials;
+      const reply =
+        credentials instanceof Error
+          ? credentials
+          : await this.#exchange(request, credentials).catch(asError);
       this.#checkSignal();
       let problem: string;
-      if (reply instanceof Error) {
+      if (credentials instanceof Error) {
+        problem = `no credentials for the role: ${credentials.message.slice(0, 500)}`;
+      } else if (reply instanceof Error) {
         const cause = reply.message || (reply as NodeJS.ErrnoException).code;
         problem = `no reply from ${new URL(this.url).origin}: ${cause}`;
       } else {
@@ -135,14 +143,16 @@ export class S3Bucket {
     if (this.#options.signal?.aborted) throw new StorageError("the request was cancelled");
   }
 
-  #credentials(): S3Credentials {
+  #credentials(): ReturnType<CredentialSource> {
     const { credentials: given, region = "" } = this.#options;
-    const credentials = typeof given === "function" ? given() : given;
-    // The error of an invalid header would quote it.
-    if (![...secretsOf(credentials), region].every((text) => /^[ -~]*$/.test(text))) {
+    const checked = (credentials: S3Credentials): S3Credentials => {
+      // The error of an invalid header would quote it.
+      if ([...secretsOf(credentials), region].every((text) => /^[ -~]*$/.test(text)))
+        return credentials;
       throw new StorageError("S3 credentials and regions must be printable ASCII");
-    }
-    return credentials;
+    };
+    const found = typeof given === "function" ? given() : given;
+    return found instanceof Promise ? found.then(checked) : checked(found);
   }
 
   async #exchange(
@@ -206,15 +216,7 @@ const md5Header = (body: Uint8Array | undefined): Record<string, string> =>
     ? {}
     : { "content-md5": createHash("md5").update(body).digest("base64") };
 
-/** The texts of all elements of that name. S3's replies need no more of XML. */
-export const elementsOf = (xml: Buffer | string, name: string): string[] =>
-  Array.from(xml.toString().matchAll(new RegExp(`<${name}>([^<]*)</${name}>`, "g")), ([, text]) =>
-    text!.replace(/&(#?)(\w{1,7});/g, (entity, isNumber: string, body: string) =>
-      isNumber ? String.fromCodePoint(Number(`0${body}`)) : (ENTITIES.get(body) ?? entity),
-    ),
-  );
-
-const ENTITIES = new Map(Object.entries({ amp: "&", lt: "<", gt: ">", quot: '"', apos: "'" }));
+const asError = (error: unknown): Error => error as Error;
 
 const isTransient = ({ status, code = "" }: S3Reply): boolean =>
   (status >= 500 && status !== 501) || status === 408 || status === 429 || TRANSIENT.test(code);

@@ -3,7 +3,8 @@
  * bucket enforces it. Other buckets refuse or ignore that header, so there a writer takes a lock.
  */
 import { createHash, randomInt } from "node:crypto";
-import { elementsOf, EXISTS, type S3Bucket, type S3Reply, type S3Request } from "./s3-bucket.ts";
+import { EXISTS, type S3Bucket, type S3Reply, type S3Request } from "./s3-bucket.ts";
+import { elementsOf } from "./xml.ts";
 
 type Headers = Readonly<Record<string, string>>;
 

@@ -1,12 +1,5 @@
 /** Object storage below a prefix of an S3 bucket. */
-import {
-  type BucketOptions,
-  elementsOf,
-  EXISTS,
-  S3Bucket,
-  type S3Reply,
-  type S3Request,
-} from "./s3-bucket.ts";
+import { type BucketOptions, EXISTS, S3Bucket, type S3Reply, type S3Request } from "./s3-bucket.ts";
 import { sendIfAbsent } from "./s3-exclusive.ts";
 import {
   attempt,
@@ -17,6 +10,7 @@ import {
   type WriteOptions,
   WRITTEN_BY_ANOTHER,
 } from "./storage.ts";
+import { elementsOf } from "./xml.ts";
 
 export interface S3Options extends BucketOptions {
   readonly prefix: string;

@@ -17,6 +17,12 @@ export interface ObjectStorage {
   remove(name: string): Promise<void>;
 }
 
+export interface S3Credentials {
+  readonly accessKeyId: string;
+  readonly secretAccessKey: string;
+  readonly sessionToken?: string | undefined;
+}
+
 export interface WriteOptions {
   /** Fail if the file exists with other bytes. Locally, this check is not atomic. */
   readonly exclusive?: boolean;

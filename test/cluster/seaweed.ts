@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { freePorts } from "../../bench/cluster/ports.ts";
 import { startProcess, waitFor } from "../../bench/cluster/processes.ts";
-import type { S3Credentials } from "../../runtime/objects/credentials.ts";
+import type { S3Credentials } from "../../runtime/objects/storage.ts";
 import { S3Bucket } from "../../runtime/objects/s3-bucket.ts";
 import { afterRun, skip } from "../harness.ts";
 

@@ -9,6 +9,7 @@ import { directoryAt } from "../../admin/backup/locations.ts";
 import { currentCredentials } from "../../runtime/objects/credentials.ts";
 import { LocalStorage } from "../../runtime/objects/local.ts";
 import { bucketUrl } from "../../runtime/objects/s3-bucket.ts";
+import { elementsOf } from "../../runtime/objects/xml.ts";
 import { PART_BYTES } from "../../runtime/objects/s3.ts";
 import { afterRun, suite } from "../harness.ts";
 import { failure, FakeS3 } from "./fake-s3.ts";
@@ -192,13 +193,23 @@ test("a bucket stays in the path if a host name or its certificate cannot hold i
   assert.is(urlOf("http://s3.invalid", "Backups"), "http://s3.invalid/Backups");
 });
 
-test("a quoted value in the credentials file is refused without being shown", () => {
-  for (const id of ['"hidden"', "'hidden'"]) {
-    assert.throws(
-      currentCredentials(writeKeys("quoted", id)),
-      /^aws_access_key_id in profile "default" of \S+ is in quotes: remove them$/,
-    );
-  }
+test("the credentials file is read as people save it", async () => {
+  for (const id of ['"id"', "'id'", "id ; a comment"])
+    assert.is((await currentCredentials(writeKeys("quoted", id))()).accessKeyId, "id");
+  const path = join(root, "saved");
+  const keys = (id: string) => `AWS_ACCESS_KEY_ID=${id}\r\n  aws_secret_access_key = a/b+c==\r\n`;
+  writeFileSync(path, `\uFEFF[ a.b ] # first\r\n${keys("dotted")}[a]\r\n${keys("plain")}`);
+  const found = await currentCredentials({
+    AWS_SHARED_CREDENTIALS_FILE: path,
+    AWS_PROFILE: "a.b",
+  })();
+  assert.equal([found.accessKeyId, found.secretAccessKey], ["dotted", "a/b+c=="]);
+});
+
+test("texts of a reply keep their entities' characters and their spaces", () => {
+  const xml = "<R><Key> a&amp;b&#233; </Key><Key>&#x1;</Key><Key><![CDATA[<c>]]></Key><Key>cut";
+  assert.equal(elementsOf(xml, "Key"), [" a&bé ", "&#x1;", "<c>"]);
+  assert.equal(elementsOf("upstream <b>error", "Code"), []);
 });
 
 test.run();
