@@ -85,8 +85,9 @@ export function storageLife(world: World): PartRun {
     },
     "delete range": () => send(txn, storeCall("KvDeleteRange", someRange(model, txn))),
     "safe point"() {
-      const ts = someTimestamp(model, txn, model.oneOf(...txn.keys));
+      const ts = model.oneOf(model.now, someTimestamp(model, txn, model.oneOf(...txn.keys)));
       if (ts <= model.now) clients[txn.id - 1]!.advanceSafePoint(ts);
+      collect(node, txn, 1, 0);
     },
     gc: () => collect(node, txn, model.oneOf(1, 5, 100), model.oneOf(0, 0, 0, 1, 3, Infinity)),
     freeze: () => node.state.tree.layers.length < MAX_LAYERS && node.freeze(),
@@ -129,6 +130,7 @@ export function storageLife(world: World): PartRun {
     finish() {
       model.random = seededDraws(world.decisions, "storage/end");
       for (const node of nodes) node.disk.become(HEALTHY_DISK);
+      nodes.forEach(rest);
       regions.forEach(snapshot);
       [...nodes, ...nodes].forEach(rest);
       nodes.forEach(checkLeaks);

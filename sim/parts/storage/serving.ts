@@ -2,7 +2,7 @@
 import { Term } from "../../../engine/base/ids.ts";
 import { Timestamp } from "../../../engine/base/timestamp.ts";
 import { evaluateWrite, type MvccWrite, partOf } from "../../../engine/mvcc/calls.ts";
-import { type ImportRequest, Op } from "../../../engine/protocol/gen/kvrpcpb.ts";
+import { type ImportRequest, IsolationLevel, Op } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall, TikvReply } from "../../../engine/protocol/services.ts";
 import { evaluate } from "../../../engine/raw/command.ts";
 import { commandsOf, type RawWrite, writeReply } from "../../../engine/raw/request.ts";
@@ -96,7 +96,12 @@ export function verify(node: Node, region: Region): void {
     return;
   }
   for (const key of keys) read(node, region, storeCall("MvccGetByKey", { key }));
-  read(node, region, storeCall("KvBatchGet", { keys, version: node.model.now }, {}));
+  for (const version of [region.safePoint, node.model.now])
+    read(
+      node,
+      region,
+      storeCall("KvBatchGet", { keys, version }, { isolationLevel: IsolationLevel.RC }),
+    );
 }
 
 export function sendSnapshot(from: Node, to: Node, region: Region): void {
