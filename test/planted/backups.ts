@@ -56,7 +56,7 @@ export const BACKUP_BUGS: readonly PlantedBug[] = [
         replace: 'if (isChange(write)) return write.type === "put" ? candidate : undefined;',
       },
     ],
-    scenarios: ["br"],
+    scenarios: ["mvcc-storage", "br"],
   },
   {
     id: "B05",

@@ -106,7 +106,7 @@ import { dropProposal, fail, noteProposed, type Proposal } from "./propose.ts";`
         replace: "compactions.some(({ merge, result }) => result === undefined && merge",
       },
     ],
-    scenarios: ["power-loss", "crash-storm"],
+    scenarios: ["mvcc-storage", "power-loss", "crash-storm"],
   },
   {
     id: "S04",
@@ -121,7 +121,7 @@ import { dropProposal, fail, noteProposed, type Proposal } from "./propose.ts";`
           '  applyStates: now.layers.flatMap((layer) => (layer.type === "memtable" ? layer.applyStates : [])),\n',
       },
     ],
-    scenarios: ["power-loss", "crash-storm"],
+    scenarios: ["mvcc-storage", "power-loss", "crash-storm"],
   },
   {
     id: "S05",
@@ -135,7 +135,7 @@ import { dropProposal, fail, noteProposed, type Proposal } from "./propose.ts";`
         replace: "encodeEdit({ ...editOf(after), applyStates: editOf(facts).applyStates }, wire)",
       },
     ],
-    scenarios: ["power-loss", "crash-storm"],
+    scenarios: ["mvcc-storage", "power-loss", "crash-storm"],
   },
   {
     id: "S07",
@@ -149,7 +149,7 @@ import { dropProposal, fail, noteProposed, type Proposal } from "./propose.ts";`
         replace: "repairs(replay, manifest, files, tablesNamed(facts, []));",
       },
     ],
-    scenarios: ["struck-snapshots"],
+    scenarios: ["mvcc-storage", "struck-snapshots"],
   },
   {
     id: "S08",
@@ -192,7 +192,7 @@ import { dropProposal, fail, noteProposed, type Proposal } from "./propose.ts";`
           "  if (end < start && crc32(bytes, start, end, seed) !== readU32(bytes, offset + 4)) {\n",
       },
     ],
-    scenarios: ["power-loss", "crash-storm"],
+    scenarios: ["mvcc-storage", "power-loss", "crash-storm"],
   },
   {
     id: "S15",
@@ -220,7 +220,7 @@ import { dropProposal, fail, noteProposed, type Proposal } from "./propose.ts";`
         replace: '  layers: tree.flush.type === "ready" ? tree.layers.slice(0, -1) : tree.layers,',
       },
     ],
-    scenarios: ["slow-disks", "one-slow-disk"],
+    scenarios: ["mvcc-storage", "slow-disks", "one-slow-disk"],
   },
   {
     id: "S17",
@@ -234,7 +234,7 @@ import { dropProposal, fail, noteProposed, type Proposal } from "./propose.ts";`
         replace: '    { type: "sync", file },\n  );',
       },
     ],
-    scenarios: ["power-loss", "crash-storm"],
+    scenarios: ["mvcc-storage", "power-loss", "crash-storm"],
   },
   {
     id: "S31",
@@ -248,7 +248,7 @@ import { dropProposal, fail, noteProposed, type Proposal } from "./propose.ts";`
         replace: "  replay.segments.push({ number, size: end < written ? end : bytes.length });",
       },
     ],
-    scenarios: ["power-loss", "crash-storm"],
+    scenarios: ["mvcc-storage", "power-loss", "crash-storm"],
   },
   ...STORAGE_BUGS,
   ...TRANSACTION_BUGS,

@@ -14,7 +14,7 @@ export const ENCRYPTION_BUGS: readonly PlantedBug[] = [
         replace: 'const key = file.endsWith(".tmp") ? undefined : this.ring.current;',
       },
     ],
-    scenarios: ["encryption"],
+    scenarios: ["mvcc-storage", "encryption"],
   },
   {
     id: "Z12",
@@ -49,6 +49,6 @@ export const ENCRYPTION_BUGS: readonly PlantedBug[] = [
         replace: "const isPadding = at === 0 && isZeros(operation.bytes);",
       },
     ],
-    scenarios: ["encryption"],
+    scenarios: ["mvcc-storage", "encryption"],
   },
 ];

@@ -14,7 +14,7 @@ export const KEYSPACE_BUGS: readonly PlantedBug[] = [
         replace: "const safePoint = unified;",
       },
     ],
-    scenarios: ["keyspaces"],
+    scenarios: ["mvcc-storage", "keyspaces"],
   },
   {
     id: "K02",

@@ -42,7 +42,7 @@ export const PUSH_DOWN_BUGS: readonly PlantedBug[] = [
         replace: "",
       },
     ],
-    scenarios: ["ingestion"],
+    scenarios: ["mvcc-storage", "ingestion"],
   },
   {
     id: "X04",
@@ -56,7 +56,7 @@ export const PUSH_DOWN_BUGS: readonly PlantedBug[] = [
         replace: "if (lock.sharedWith?.length === 0) return",
       },
     ],
-    scenarios: ["shared-locks"],
+    scenarios: ["mvcc-storage", "shared-locks"],
   },
   {
     id: "X05",

@@ -15,7 +15,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
         replace: "",
       },
     ],
-    scenarios: ["slow-disks"],
+    scenarios: ["mvcc-storage", "slow-disks"],
   },
   {
     id: "C04",
@@ -70,7 +70,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
   const look`,
       },
     ],
-    scenarios: ["bank", "isolation", "swarm-transactions"],
+    scenarios: ["mvcc-storage", "bank", "isolation", "swarm-transactions"],
   },
   ...SPACE_BUGS,
 ];

@@ -78,7 +78,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
         replace: "  if (overlapped === undefined || isProtected) draft.putWrite",
       },
     ],
-    scenarios: ["late-calls"],
+    scenarios: ["mvcc-storage", "late-calls"],
   },
   {
     id: "T09",
@@ -105,7 +105,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
           '  if (!isPessimistic(txn)) return write.type === "rollback" ? "look_older" : conflict(WriteConflict_Reason.Optimistic);',
       },
     ],
-    scenarios: ["late-calls"],
+    scenarios: ["mvcc-storage", "late-calls"],
   },
   {
     id: "T10",
@@ -120,7 +120,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
           "  if (isProtected && startTs === 0n) leaveProtectedRollback(work, key, startTs, other, txnStatus.overlapped);\n  else if (!isProtected) leaveRecord",
       },
     ],
-    scenarios: ["late-calls", "bank"],
+    scenarios: ["mvcc-storage", "late-calls", "bank"],
   },
   {
     id: "T11",
@@ -135,7 +135,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
           "  if (newest !== undefined && newest.commitTs >= txn.startTs && newest.write.startTs !== txn.startTs) {\n",
       },
     ],
-    scenarios: ["bank"],
+    scenarios: ["mvcc-storage", "bank"],
   },
   {
     id: "T12",
@@ -150,7 +150,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
           '  return txnStatus.type === "committed" && txn.startTs === 0n ? txnStatus.commitTs : undefined;\n',
       },
     ],
-    scenarios: ["late-calls", "bank"],
+    scenarios: ["mvcc-storage", "late-calls", "bank"],
   },
   {
     id: "T14",
@@ -168,7 +168,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
 `,
       },
     ],
-    scenarios: ["late-calls", "bank"],
+    scenarios: ["mvcc-storage", "late-calls", "bank"],
   },
   {
     id: "T15",
@@ -197,7 +197,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
           '    draft.putWrite(key, commitTs, committedWrite(lock, "lock", commitTs));\n    draft.unlock(key, lock, 0n as Timestamp);\n',
       },
     ],
-    scenarios: ["late-calls"],
+    scenarios: ["mvcc-storage", "late-calls"],
   },
   {
     id: "T20",
@@ -211,7 +211,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
         replace: "  if (newest !== undefined && newest.commitTs === txn.startTs) {\n",
       },
     ],
-    scenarios: ["bank"],
+    scenarios: ["mvcc-storage", "bank"],
   },
   {
     id: "T21",
@@ -274,7 +274,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
         replace: 'return verdict !== "keep" && !hasLongValue(decoded.write);',
       },
     ],
-    scenarios: ["bank"],
+    scenarios: ["mvcc-storage", "bank"],
   },
   {
     id: "T27",
@@ -336,7 +336,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
 `,
       },
     ],
-    scenarios: ["late-calls", "bank"],
+    scenarios: ["mvcc-storage", "late-calls", "bank"],
   },
   {
     id: "T33",
@@ -351,7 +351,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
           "{ ...inTwoPhases, lock: { ...lock, minCommitTs }, minCommitTs: nextTimestamp(txn.startTs) };",
       },
     ],
-    scenarios: ["isolation", "late-calls"],
+    scenarios: ["mvcc-storage", "isolation", "late-calls"],
   },
   {
     id: "T40",

@@ -5,6 +5,7 @@
 import { LATEST_LEVEL } from "../../../engine/base/features.ts";
 import { StoreId, Ticket } from "../../../engine/base/ids.ts";
 import { createWire } from "../../../engine/base/wire.ts";
+import { garbageFilter } from "../../../engine/mvcc/garbage-filter.ts";
 import type { DiskInput, DiskOperation } from "../../../engine/storage/disk.ts";
 import { DEFAULT_LSM } from "../../../engine/storage/lsm/config.ts";
 import { runJob } from "../../../engine/storage/lsm/jobs/job.ts";
@@ -132,7 +133,7 @@ export abstract class Host {
   }
 
   #run(ticket: Ticket, job: Job): void {
-    const slices = runJob(job, this.disk);
+    const slices = runJob(job, this.disk, garbageFilter);
     const next = (result: DiskInput): void => {
       if (result.type === "write_failed") {
         const failure = { ...result, offset: 0, detail: "", damage: undefined };
