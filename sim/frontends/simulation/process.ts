@@ -37,7 +37,7 @@ export interface SimulatedProcess {
   readonly monotonicMs: () => number;
   /**
    * Sleeps in virtual time. It counts against `limitMs`. While all processes sleep for 20 s or
-   * more, the servers are suspended, which costs no CPU. Takes unusual numbers as `setTimeout` does.
+   * more, most of that time is skipped. Takes unusual numbers as `setTimeout` does.
    */
   readonly sleep: (ms: number) => Promise<void>;
   /** Uniform in [0, 1), from the seed and the process's name alone. */
