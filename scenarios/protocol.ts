@@ -133,6 +133,11 @@ const protocolPlacement: Scenario = {
   cluster: { stores: [1, 2], members: [3], replicas: [1] },
   workload: { ...NO_WORKLOAD, protocol: "placement", thinkMs: 10 },
   faults: FAULTS.filter(({ type }) => type !== "merge_region" && type !== "rearrange_region"),
+  variants: [
+    { name: "", weight: 1, change: (scenario) => scenario },
+    { name: "keyspace", weight: 2, change: inKeyspace },
+  ],
+  deviations: { ...keyspaces.deviations },
 };
 
 export const PROTOCOL_SCENARIOS: readonly Scenario[] = [

@@ -121,7 +121,7 @@ async function takeLog(newRun: () => Run, keyspace: string, directory: Directory
     keyspace,
     bases: [],
     verify: false,
-    flushIntervalMs: 0,
+    flushIntervalMs: 500,
     onStatus({ timestamp }) {
       if (wanted !== undefined && timestamp >= wanted) run.stop.abort();
       reading ??= read();

@@ -157,7 +157,7 @@ class FollowedBackup {
       range: { start: this.#prefix, end: prefixEnd(this.#prefix) },
       bases: [],
       verify: false,
-      flushIntervalMs: pick(random, [0, 0, 1500]),
+      flushIntervalMs: pick(random, [0, 500, 1500]),
       onStatus: ({ timestamp, bytes, gaps, lagMs }) => {
         onStored?.(timestamp);
         isHeld ??= lagMs < this.#ttlSeconds * 1000;

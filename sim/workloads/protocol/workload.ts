@@ -117,7 +117,7 @@ function protocolClient(scenario: ClientContext<ProtocolParams>): Client {
   const { world } = scenario;
   const [node, name] = [world.servers.length, "client1"];
   const { protocolKeyspace } = scenario.workload;
-  if (protocolKeyspace !== undefined) useKeyspaces(world, [protocolKeyspace]);
+  if (protocolKeyspace !== undefined) useKeyspaces(world, [protocolKeyspace, "two"]);
   const rounds = ROUNDS[scenario.workload.protocol!];
   return asyncClient(world, node, name, async (ports, operate) => {
     const connection = new Connection(world, scenario, { node, name }, ports);

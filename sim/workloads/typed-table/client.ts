@@ -98,12 +98,21 @@ async function changeRows(
     ids.map((id) => keyToBytes(table.keyOf(id))),
     PATIENCE,
   );
-  for (const { key, value } of old) {
-    for (const pair of table.pairsOf(key.at(-1)!, keyFromBytes(value)))
-      await transaction.delete(keyToBytes(pair.key));
-  }
+  const pairsOf = (id: number, value: string): Map<Key, string> =>
+    new Map(table.pairsOf(id, value).map((pair) => [pair.key, pair.value]));
+  const before = new Map(
+    old.flatMap(({ key, value }) => [...pairsOf(key.at(-1)!, keyFromBytes(value))]),
+  );
   for (const id of ids.filter(() => chance(random, 850_000))) {
-    for (const { key, value } of table.pairsOf(id, pick(random, [...table.contents.keys()])))
-      await transaction.put(keyToBytes(key), keyToBytes(value as Key));
+    const all = [...table.contents.keys()].map((value) => pairsOf(id, value));
+    const keepEntry = all.filter((pairs) => [...pairs.keys()].every((key) => before.has(key)));
+    const choices = keepEntry.length > 1 && chance(random, 700_000) ? keepEntry : all;
+    // As in TiDB, an index entry that stays the same is not written.
+    for (const [key, value] of pick(random, choices)) {
+      if (before.get(key) !== value)
+        await transaction.put(keyToBytes(key), keyToBytes(value as Key));
+      before.delete(key);
+    }
   }
+  for (const key of before.keys()) await transaction.delete(keyToBytes(key));
 }

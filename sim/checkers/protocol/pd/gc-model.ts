@@ -1,12 +1,18 @@
 /** The model of PD's safe points and GC barriers, in all three generations of their RPCs. */
 import { keyFromBytes } from "../../../../engine/base/bytes.ts";
+import type { ScopedRequest } from "../../../../engine/placement/calls/gc-scope.ts";
 import type { PlacementCall } from "../../../../engine/placement/types.ts";
 import { INVALID_ARGUMENT } from "../../../../engine/protocol/status.ts";
 import { ANY } from "../match.ts";
 import type { Expected } from "../match.ts";
 import type { Attempt, Model } from "../search.ts";
 
+/** One GC scope, with the external timestamp and the global barriers that all scopes share. */
 export interface SafePointState {
+  /** Of the keyspace; `NULL_KEYSPACE_ID` for the unified GC, which is the first scope. */
+  readonly id: number;
+  /** False for a keyspace that uses the unified GC. */
+  readonly isKeyspaceLevel: boolean;
   readonly gc: bigint;
   readonly txn: bigint;
   readonly external: bigint;
@@ -21,6 +27,7 @@ interface Barrier {
   readonly ttl: bigint;
 }
 
+type Scopes = readonly SafePointState[];
 type Change = [state: SafePointState, reply: Expected];
 
 export const FOREVER: bigint = 2n ** 63n - 1n;
@@ -33,9 +40,9 @@ export const pdError = (message: RegExp): Expected => ({
 
 /** Timestamps above `lastIssued` must be far ahead of the oracle. */
 export const gcModel = (
-  initial: SafePointState,
+  initial: Scopes,
   lastIssued: bigint,
-): Model<SafePointState, Attempt<PlacementCall>> => ({
+): Model<Scopes, Attempt<PlacementCall>> => ({
   initial,
   isRead: ({ call }) => call.method.startsWith("Get"),
   transitions(before, { call }) {
@@ -46,10 +53,30 @@ export const gcModel = (
       (target ?? safePoint ?? barrierTs ?? timestamp ?? 0n) > lastIssued && ttl !== 0n;
     const [state, reply] = isAhead
       ? [before, pdError(/ahead of|larger than/)]
-      : execute(before, call);
+      : executeInScope(before, call);
     return [{ state, expected: "code" in reply ? reply : { ...PD_OK, ...reply } }];
   },
 });
+
+function executeInScope(scopes: Scopes, call: PlacementCall): [Scopes, Expected] {
+  const { method, request } = call;
+  if (method.startsWith("GetAll")) return [scopes, readAll(scopes, call)];
+  const { keyspace, keyspaceScope } = request as ScopedRequest;
+  const named = scopes.find(({ id }) => id === (keyspace ?? keyspaceScope?.keyspace)?.value);
+  const isWorker = "serviceId" in request && keyFromBytes(request.serviceId) === "gc_worker";
+  const advances = isWorker || /^(Advance|UpdateGC)/.test(method);
+  if (advances && named !== undefined && named !== scopes[0] && !named.isKeyspaceLevel)
+    return [scopes, pdError(/ErrGCOnInvalidKeyspace/)];
+  const own = named?.isKeyspaceLevel === true ? named : scopes[0]!;
+  const affected = /Global|SetExternal/.test(method)
+    ? scopes.filter((one) => one === own || one.isKeyspaceLevel)
+    : [own];
+  const changes = new Map(affected.map((scope) => [scope, execute(scope, call)]));
+  // A call changes all of its scopes or none.
+  const unchanged = [...changes].find(([scope, [after]]) => after === scope);
+  if (unchanged !== undefined) return [scopes, unchanged[1][1]];
+  return [scopes.map((scope) => changes.get(scope)?.[0] ?? scope), changes.get(own)![1]];
+}
 
 function execute(state: SafePointState, call: PlacementCall): Change {
   const { method, request } = call;
@@ -114,26 +141,35 @@ function execute(state: SafePointState, call: PlacementCall): Change {
   }
 }
 
+const listed = ({ barriers }: SafePointState, isGlobal: boolean, isExcluded = false): Expected[] =>
+  barriers.filter((one) => !isExcluded && one.isGlobal === isGlobal).map(infoOf);
+
+const gcStateOf = (state: SafePointState, excludesBarriers: boolean): Expected => ({
+  keyspaceScope: { keyspace: { case: "keyspaceId", value: state.id } },
+  isKeyspaceLevelGc: state.isKeyspaceLevel,
+  gcSafePoint: state.gc,
+  txnSafePoint: state.txn,
+  gcBarriers: listed(state, false, excludesBarriers),
+});
+
 function readState(state: SafePointState, { method, request }: PlacementCall): Expected {
-  const listed = (isGlobal: boolean, isExcluded = false): Expected[] =>
-    state.barriers.filter((one) => !isExcluded && one.isGlobal === isGlobal).map(infoOf);
-  const points = { keyspaceScope: ANY, gcSafePoint: state.gc, txnSafePoint: state.txn };
-  switch (method) {
-    case "GetGCState":
-      return {
-        gcState: { ...points, gcBarriers: listed(false, request.excludeGcBarriers) },
-        globalGcBarriers: request.includeGlobalGcBarriers ? { barriers: listed(true) } : undefined,
-      };
-    case "GetAllKeyspacesGCStates":
-      return {
-        gcStates: [{ ...points, gcBarriers: listed(false, request.excludeGcBarriers) }],
-        globalGcBarriers: listed(true, request.excludeGlobalGcBarriers),
-      };
-    case "GetExternalTimestamp":
-      return { timestamp: state.external };
-    default:
-      return method === "GetAllGCSafePointV2" ? {} : { safePoint: state.gc };
+  if (method === "GetExternalTimestamp") return { timestamp: state.external };
+  if (method !== "GetGCState") return { safePoint: state.gc };
+  const global = request.includeGlobalGcBarriers ? { barriers: listed(state, true) } : undefined;
+  return { gcState: gcStateOf(state, request.excludeGcBarriers), globalGcBarriers: global };
+}
+
+function readAll(scopes: Scopes, { method, request }: PlacementCall): Expected {
+  if (method === "GetAllKeyspacesGCStates") {
+    return {
+      gcStates: scopes.map((scope) => gcStateOf(scope, request.excludeGcBarriers)),
+      globalGcBarriers: listed(scopes[0]!, true, request.excludeGlobalGcBarriers),
+    };
   }
+  const gcSafePoints = scopes
+    .filter(({ isKeyspaceLevel }) => isKeyspaceLevel)
+    .map(({ id, gc }) => ({ keyspace: { case: "keyspaceId", value: id }, gcSafePoint: gc }));
+  return { gcSafePoints };
 }
 
 function updateService(state: SafePointState, service: Barrier): Change {
