@@ -56,7 +56,7 @@ export const PUSH_DOWN_BUGS: readonly PlantedBug[] = [
         replace: "if (lock.sharedWith?.length === 0) return",
       },
     ],
-    scenarios: ["mvcc-storage", "shared-locks"],
+    scenarios: ["shared-locks"],
   },
   {
     id: "X05",

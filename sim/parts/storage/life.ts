@@ -19,10 +19,25 @@ import { checkLeaks, collect, lead, maintain, probe, rest } from "./upkeep.ts";
 
 /** Each seed multiplies them by factors of its own. */
 const WEIGHTS = {
-  ...{ transaction: 20, request: 40, read: 40, "raw write": 6, import: 3, flashback: 1 },
-  ...{ "delete range": 1, "safe point": 2, gc: 4, freeze: 10, maintain: 3, work: 30 },
-  ...{ replicate: 6, "transfer leader": 2, snapshot: 3, destroy: 1 },
-  ...{ "power loss on a copy": 8, "disk errors": 1, restart: 2 },
+  transaction: 20,
+  request: 40,
+  read: 40,
+  "raw write": 6,
+  import: 3,
+  flashback: 1,
+  "delete range": 1,
+  "safe point": 2,
+  gc: 4,
+  freeze: 10,
+  maintain: 3,
+  work: 30,
+  replicate: 6,
+  "transfer leader": 2,
+  snapshot: 3,
+  destroy: 1,
+  "power loss on a copy": 8,
+  "disk errors": 1,
+  restart: 2,
 };
 type Kind = keyof typeof WEIGHTS;
 

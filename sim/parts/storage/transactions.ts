@@ -4,7 +4,7 @@
  */
 import type { Key } from "../../../engine/base/bytes.ts";
 import { type MvccCall, oldestOf } from "../../../engine/mvcc/calls.ts";
-import { type Mutation, Op, type PrewriteRequest } from "../../../engine/protocol/gen/kvrpcpb.ts";
+import { type Mutation, Op } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../../engine/protocol/services.ts";
 import { below, pickWeighted } from "../../base/random.ts";
 import { withoutGarbage } from "../../checkers/protocol/txn/maintenance.ts";
@@ -126,7 +126,7 @@ export class Transactions {
       return {
         ...mutationOf(model, key, isRefused ? Lock : op),
         assertion: model.oneIn(6) ? below(model.random, 3) : 0,
-      } as Mutation;
+      };
     });
     const txn = {
       startVersion: model.timestamp(),
@@ -151,17 +151,13 @@ export class Transactions {
     );
     const returnValues = model.oneIn(2);
     this.#send("KvPessimisticLock", {
-      ...{
-        startVersion,
-        forUpdateTs: txn.forUpdateTs,
-        primaryLock: txn.keys[0]!,
-        waitTimeout: -1n,
-      },
-      ...{
-        returnValues,
-        checkExistence: model.oneIn(3),
-        lockOnlyIfExists: returnValues && model.oneIn(6),
-      },
+      startVersion,
+      forUpdateTs: txn.forUpdateTs,
+      primaryLock: txn.keys[0]!,
+      waitTimeout: -1n,
+      returnValues,
+      checkExistence: model.oneIn(3),
+      lockOnlyIfExists: returnValues && model.oneIn(6),
       mutations: mutations.map(({ key, assertion }) => ({
         ...mutationOf(model, key, op),
         assertion,
@@ -197,13 +193,16 @@ export class Transactions {
     const forUpdateTs = isPessimistic ? greatest(txn.forUpdateTs, startVersion) : 0n;
     const held = mutations.map(({ key }) => new Table(this.#region.rows).lockOf(key, startVersion));
     this.#send("KvPrewrite", {
-      ...{ ...common, startVersion, forUpdateTs, primaryLock: primary, secondaries },
-      ...{ useAsyncCommit: style === "async", tryOnePc: style === "one-phase" },
+      ...common,
+      startVersion,
+      forUpdateTs,
+      primaryLock: primary,
+      secondaries,
+      useAsyncCommit: style === "async",
+      tryOnePc: style === "one-phase",
       minCommitTs: model.oneOf(0n, startVersion + 1n),
       maxCommitTs: model.oneIn(10) ? model.now : 0n,
-      pessimisticActions: held.map((lock) =>
-        lock ? 1 : model.oneOf(0, 1, 2),
-      ) as PrewriteRequest["pessimisticActions"],
+      pessimisticActions: held.map((lock) => (lock ? 1 : model.oneOf(0, 1, 2))),
       forUpdateTsConstraints: held.map((lock, index) => ({
         index,
         expectedForUpdateTs: lock?.forUpdateTs ?? forUpdateTs,
@@ -236,17 +235,13 @@ export class Transactions {
     const { startVersion, forUpdateTs } = txn;
     const [key, currentTs] = [txn.keys[0]!, model.timestamp()];
     const status = {
-      ...{
-        primaryKey: key,
-        lockTs: startVersion,
-        currentTs,
-        callerStartTs: model.oneOf(0n, currentTs),
-      },
-      ...{
-        rollbackIfNotExist: model.oneIn(2),
-        resolvingPessimisticLock: model.oneIn(3),
-        verifyIsPrimary: true,
-      },
+      primaryKey: key,
+      lockTs: startVersion,
+      currentTs,
+      callerStartTs: model.oneOf(0n, currentTs),
+      rollbackIfNotExist: model.oneIn(2),
+      resolvingPessimisticLock: model.oneIn(3),
+      verifyIsPrimary: true,
     };
     const heartbeat = {
       startVersion,
