@@ -3,16 +3,14 @@
  * fault, and is followed by the probes of `probes.ts`.
  */
 import type { Key } from "../../../engine/base/bytes.ts";
-import { type FeatureLevel, LATEST_LEVEL } from "../../../engine/base/features.ts";
+import { LATEST_LEVEL } from "../../../engine/base/features.ts";
 import { ZERO_TIMESTAMP } from "../../../engine/base/timestamp.ts";
 import { seededDraws } from "../../base/decisions/decisions.ts";
 import { below, between, pick, pickWeighted, type Random, sample } from "../../base/random.ts";
-import { narrate } from "../../base/trace/trace.ts";
-import { violated } from "../../checkers/verdict.ts";
 import { schedule } from "../../kernel/event-queue.ts";
 import type { World } from "../../kernel/world.ts";
 import { type PartRun, partSetting, type Step } from "../part.ts";
-import { awaitMessage, drawSettings, FAULTS } from "./faults.ts";
+import { drawSettings, faultsOf } from "./faults.ts";
 import {
   issueTimestamp,
   mergeAt,
@@ -21,33 +19,16 @@ import {
   splitAt,
   transferTo,
 } from "./placement.ts";
-import {
-  holds,
-  leaderOf,
-  probeIsolation,
-  probeProgress,
-  probeReads,
-  probeVotes,
-  replicasOf,
-} from "./probes.ts";
-import {
-  acknowledge,
-  commitTsOf,
-  readOf,
-  type Register,
-  registerOf,
-  writeCall,
-} from "./registers.ts";
-import { type Node, Stores, TICK_US } from "./stores.ts";
-
-/** Does something about a key, perhaps at a store, and describes it. */
-type Action = (register: Register, node: Node, random: Random) => string;
+import { probeIsolation, probeLeases, probeProgress, probeReads } from "./probes.ts";
+import { Register } from "./registers.ts";
+import { type Action, type Node, replicasOf, Stores, TICK_US } from "./stores.ts";
 
 const OPERATOR_US = 3_000_000;
-const SETUP_US = 20_000_000;
+/** A removed follower that hibernates asks PD after 35 election timeouts. */
+const CONVERGENCE_US = 120_000_000;
 
 export function raftGroups(world: World): PartRun {
-  const registers = Array.from("abcd", (key) => registerOf(key as Key));
+  const registers = Array.from("abcd", (key) => new Register(key as Key));
   const stores = startStores(world, registers);
   const tick = (): void => {
     stores.tick(world.timeUs);
@@ -55,143 +36,133 @@ export function raftGroups(world: World): PartRun {
   };
   tick();
   // Each seed leaves some kinds of steps out, and has many of others.
-  const kinds = Object.entries(actionsOf(world, stores, registers)).map(
-    ([kind, [weight, act]]) =>
-      [weight * partSetting(world, kind, 1, [0, 0, 4]), [kind, act]] as const,
+  const actions = [...requestsOf(stores, registers), ...faultsOf(stores)].map(
+    (action) => [action[1] * partSetting(world, action[0], 1, [0, 0, 4]), action] as const,
   );
   const step = (random: Random): Step => {
     stores.timeUs = world.timeUs;
     stores.random.reseed(random.int32(), 0);
-    const [kind, act] = pickWeighted(random, [[1, ["wait", () => ""]], ...kinds]);
-    const register = pick(random, registers);
-    const [any, leader] = [pick(random, stores.nodes), leaderOf(stores, register)?.[0]];
-    const text = act(register, below(random, 3) === 0 ? (leader ?? any) : any, random);
+    const [kind, , act] = pickWeighted<Action>(random, [[1, ["wait", 1, () => ""]], ...actions]);
+    const [any, register] = [pick(random, stores.nodes), pick(random, registers)];
+    const leader = register.leaderIn(stores) ?? any;
+    const text = act(below(random, 3) === 0 ? leader : any, random);
     // Some steps leave work half done for the next fault.
     stores.settle(pick(random, [1, 3, Infinity, Infinity]));
-    probeVotes(world, stores);
-    for (const node of stores.nodes) probeReads(world, node, registers);
-    if (below(random, 8) === 0) probeIsolation(world, stores, leader ?? any);
-    const isElecting = leaderOf(stores, register) === undefined;
-    if (below(random, isElecting ? 8 : 64) === 0)
-      probeProgress(world, stores, registers, below(random, 4) === 0);
+    for (const node of stores.nodes) {
+      probeLeases(stores, node);
+      probeReads(stores, node, registers);
+    }
+    if (below(random, 16) === 0) probeIsolation(stores, leader);
+    // This probe is dear, so it prefers groups whose terms have drifted apart.
+    const terms = stores.nodes.flatMap((node) => register.replicaOn(node)?.raft.term ?? []);
+    const spread = Math.max(...terms, 0) - Math.min(...terms);
+    if (below(random, spread > 1 ? 4 : spread === 1 ? 16 : 64) === 0)
+      probeProgress(stores, registers, below(random, 4) === 0);
     return [kind, text];
   };
-  return { steps: 100, meanGapUs: partSetting(world, "gapUs", 200_000, [50_000, 500_000]), step };
+  const meanGapUs = partSetting(world, "gapUs", 200_000, [50_000, 500_000]);
+  return { steps: 100, meanGapUs, step, finish: () => converge(stores) };
 }
 
-function actionsOf(
-  world: World,
-  stores: Stores,
-  registers: readonly Register[],
-): Readonly<Record<string, readonly [weight: number, action: Action]>> {
+function requestsOf(stores: Stores, registers: readonly Register[]): readonly Action[] {
   const { pd, nodes } = stores;
+  type Keyed = (register: Register, node: Node, random: Random) => string;
   const operate = ({ stored: key }: Register, next: Operator, text: string): string => {
     pd.operators = [...pd.operators, { key, untilUs: stores.timeUs + OPERATOR_US, next }];
     return text;
   };
-  const write: Action = (register) => {
-    const [node, replica] = leaderOf(stores, register) ?? [];
-    if (node === undefined || replica === undefined) return `${register.key}, which has no leader`;
-    const startTs = issueTimestamp(pd, stores.timeUs);
-    stores.request(node, writeCall(register, replica, startTs), (reply) => {
-      if (commitTsOf(reply) > 0n) acknowledge(world, register, startTs, commitTsOf(reply));
-    });
-    return `${register.key} = ${startTs} on ${node.machine.name}`;
+  const write: Keyed = (register, node) => {
+    const leader = register.leaderIn(stores) ?? node;
+    register.write(stores, leader);
+    return `on ${leader.machine.name}`;
   };
-  const read: Action = (register, node) => {
-    const { name } = node.machine;
-    const replica = replicasOf(node).find((one) => holds(one, register));
-    if (replica === undefined) return `${register.key}, which is not on ${name}`;
-    const { call, check } = readOf(
-      world,
-      register,
-      replica,
-      issueTimestamp(pd, stores.timeUs),
-      "replica",
-    );
-    stores.request(node, call, (reply) => check(reply, name));
-    return `${register.key} on ${name}`;
+  const read: Keyed = (register, node) => {
+    const ts = issueTimestamp(pd, stores.timeUs);
+    if (register.replicaOn(node) !== undefined)
+      stores.request(node, ...register.read(stores, node, ts, { replicaRead: true }));
+    return `on ${node.machine.name}`;
   };
-  const move: Action = (register, _, random) => {
-    const chosen = sample(random, nodes, between(random, 1 + below(random, 3), nodes.length));
-    const ids = chosen.map(({ machine }) => machine.id);
-    const learners = sample(random, ids, ids.length > 1 && below(random, 3) === 0 ? 1 : 0);
-    const voters = ids.filter((id) => !learners.includes(id));
-    const text = `${register.key} to the store ids ${voters.join()} and learners [${learners.join()}]`;
-    return operate(register, moveTo(voters, learners, below(random, 2) === 0), text);
+  const move: Keyed = (register, _, random) => {
+    const count = between(random, 1 + below(random, 3), nodes.length);
+    const ids = sample(random, nodes, count).map(({ machine }) => machine.id);
+    const learners = sample(random, ids, count > 1 && below(random, 3) === 0 ? 1 : 0);
+    const text = `to the store ids ${ids.join()}, with the learners [${learners.join()}]`;
+    return operate(register, moveTo(ids, learners, below(random, 2) === 0), text);
   };
-  const merge: Action = (register, _, random) => {
-    const { key, stored } = registers[registers.indexOf(register) + below(random, 2)] ?? register;
-    return operate(register, mergeAt(stored), `${register.key} across ${key}`);
-  };
-  const faults = Object.entries(FAULTS).map(([kind, fault]) => {
-    const act: Action = (_, node, random) =>
-      below(random, 2) === 0
-        ? fault(stores, node, random)
-        : awaitMessage(stores, random, (at) =>
-            narrate(world.trace, world.timeUs, "fault", `${kind} ${fault(stores, at, random)}`),
-          );
-    return [kind, [kind === "drop" || kind === "crash" ? 4 : 2, act]] as const;
-  });
-  return {
-    write: [20, write],
-    read: [8, read],
-    transfer: [
-      4,
-      (at, { machine }) => operate(at, transferTo(machine.id), `${at.key} to ${machine.name}`),
+  const keyed: readonly (readonly [string, number, Keyed])[] = [
+    ["write", 20, write],
+    ["read", 8, read],
+    ["transfer", 4, (at, { machine }) => operate(at, transferTo(machine.id), `to ${machine.name}`)],
+    ["move", 3, move],
+    ["split", 2, (at) => operate(at, splitAt(at.stored), "from the keys before it")],
+    [
+      "merge",
+      2,
+      (at, _, random) => operate(at, mergeAt(pick(random, registers).stored), "into a neighbour"),
     ],
-    move: [3, move],
-    split: [2, (at) => operate(at, splitAt(at.stored), `at ${at.key}`)],
-    merge: [2, merge],
-    upgrade: [
-      1,
-      () => `to level ${(pd.level = Math.min(LATEST_LEVEL, pd.level + 1) as FeatureLevel)}`,
-    ],
-    ...Object.fromEntries(faults),
-  };
+    ["upgrade", 1, () => `to level ${(pd.level = Math.min(LATEST_LEVEL, pd.level + 1))}`],
+  ];
+  return keyed.map(([kind, weight, act]) => [
+    kind,
+    weight,
+    (node, random) => {
+      const register = pick(random, registers);
+      return `${register.key} ${act(register, node, random)}`;
+    },
+  ]);
 }
 
 /** Bootstraps a cluster whose regions have all their replicas. */
 function startStores(world: World, registers: readonly Register[]): Stores {
-  const level = partSetting<number>(world, "level", LATEST_LEVEL, [
-    LATEST_LEVEL,
-    LATEST_LEVEL,
-    3,
-    4,
-  ]);
+  const level = partSetting(world, "level", LATEST_LEVEL, [LATEST_LEVEL, LATEST_LEVEL, 3, 4]);
   const nodes = world.stores.map((machine): Node => {
-    machine.config = drawSettings(
-      machine.config,
-      seededDraws(world.decisions, `settings/${machine.name}`),
-    );
-    return {
-      machine,
-      work: [],
-      stalledUntilUs: 0,
-      stoppedUntilUs: 3 * TICK_US * Math.sign(machine.node),
-    };
+    const random = seededDraws(world.decisions, `settings/${machine.name}`);
+    machine.config = drawSettings(machine.config, random);
+    // The first store bootstraps the cluster.
+    const stoppedUntilUs = machine.node === 0 ? 0 : 3 * TICK_US;
+    return { machine, work: [], responses: [], stalledUntilUs: 0, stoppedUntilUs };
   });
-  const pd = {
-    level: level as FeatureLevel,
-    lastId: 0,
-    lastTs: ZERO_TIMESTAMP,
-    regions: [],
-    operators: [],
-  };
+  const pd = { level, lastId: 0, lastTs: ZERO_TIMESTAMP, regions: [], operators: [] };
   const stores = new Stores(world, nodes, pd);
-  const runUntil = (isDone: () => boolean): void => {
-    while (!isDone() && world.checks.violation === undefined) {
-      stores.tick((world.timeUs += TICK_US));
-      if (world.timeUs > SETUP_US) violated(world, "convergence", "the regions do not grow", {});
-    }
-  };
-  runUntil(() => nodes.every(({ machine }) => machine.id !== 0));
+  awaitAll(stores, "gets no id", ({ machine }) => machine.id !== 0);
   const voters = nodes.slice(0, world.knobs.replicas).map(({ machine }) => machine.id);
-  const borders = registers.slice(1, partSetting(world, "regions", 2, [1, 3, 4]));
-  stores.pd.operators = [
-    { key: registers[0]!.stored, untilUs: Infinity, next: moveTo(voters, [], false) },
-    ...borders.map(({ stored }) => ({ key: stored, untilUs: Infinity, next: splitAt(stored) })),
-  ];
-  runUntil(() => stores.pd.operators.length === 0);
+  stores.pd.operators = registers
+    .slice(0, partSetting(world, "regions", 2, [1, 3, 4]))
+    .map(({ stored: key }, i) => ({
+      key,
+      untilUs: Infinity,
+      next: i === 0 ? moveTo(voters, [], false) : splitAt(key),
+    }));
+  awaitAll(stores, "does not get its regions", () => stores.pd.operators.length === 0);
   return stores;
+}
+
+/** Without faults, each store gets exactly its replicas, and each applies its leader's log. */
+function converge(stores: Stores): void {
+  const { pd, nodes } = stores;
+  [stores.rules, pd.operators] = [[], []];
+  for (const node of nodes) node.stalledUntilUs = node.stoppedUntilUs = 0;
+  awaitAll(stores, "keeps, lacks or does not update a replica", (node) => {
+    const own = pd.regions
+      .flatMap(({ peers }) => peers)
+      .filter((p) => p.storeId === node.machine.id);
+    const leaders = nodes.flatMap(replicasOf).filter(({ raft }) => raft.role === "leader");
+    const isCurrent = replicasOf(node).map(
+      ({ peer, region, applied, merge }) =>
+        merge === undefined &&
+        own.some(({ id }) => id === peer.id) &&
+        leaders.some(
+          (leader) => leader.region.id === region.id && leader.raft.log.last === applied,
+        ),
+    );
+    return isCurrent.length === own.length && !isCurrent.includes(false);
+  });
+}
+
+function awaitAll(stores: Stores, problem: string, isDone: (node: Node) => boolean): void {
+  const { world, nodes } = stores;
+  const untilUs = world.timeUs + CONVERGENCE_US;
+  while (!nodes.every(isDone) && world.timeUs < untilUs && world.checks.violation === undefined)
+    stores.tick((world.timeUs += TICK_US));
+  for (const node of nodes) stores.verify(node, "convergence", isDone(node), problem);
 }

@@ -32,12 +32,11 @@ export function issueTimestamp(pd: Placement, timeUs: number): Timestamp {
   return pd.lastTs;
 }
 
-export const regionAt = (pd: Placement, key: Key): Region | undefined =>
+const regionAt = (pd: Placement, key: Key): Region | undefined =>
   pd.regions.find((region) => containsKey(region, key));
 
-export function answer(pd: Placement, timeUs: number, call: PdCall): PdReply {
-  return { method: call.method, response: responseTo(pd, timeUs, call) } as PdReply;
-}
+export const answer = (pd: Placement, timeUs: number, call: PdCall): PdReply =>
+  ({ method: call.method, response: responseTo(pd, timeUs, call) }) as PdReply;
 
 function responseTo(pd: Placement, timeUs: number, { method, request }: PdCall): object {
   const { level: featureLevel, regions } = pd;
@@ -111,42 +110,34 @@ export const splitAt =
 
 /** Adds learners, changes roles and removes peers, in this order, until the stores are these. */
 export const moveTo =
-  (voters: readonly number[], learners: readonly number[], isJoint: boolean): Operator =>
+  (stores: readonly number[], learners: readonly number[], isJoint: boolean): Operator =>
   (pd, { peers }) => {
     const { AddLearnerNode, AddNode, RemoveNode } = ConfChangeType;
-    const change = (changeType: ConfChangeType) => (peer: Peer) =>
-      pdpb.ChangePeer.make({ changeType, peer });
-    const stores = [...voters, ...learners];
     const storeId = stores.find((store) => peers.every((peer) => peer.storeId !== store));
-    if (storeId !== undefined)
-      return { changePeer: change(AddLearnerNode)(Peer.make({ id: ++pd.lastId, storeId })) };
-    const votes = (peer: Peer): boolean => peer.role !== PeerRole.Learner;
-    const demoted = peers.filter((peer) => votes(peer) && !voters.includes(peer.storeId));
-    const changes = [
-      ...peers.filter((peer) => !votes(peer) && voters.includes(peer.storeId)).map(change(AddNode)),
-      ...demoted
-        .filter((peer) => isJoint || stores.includes(peer.storeId))
-        .map(change(AddLearnerNode)),
-    ];
-    if (isJoint && changes.length > 1) return { changePeerV2: pdpb.ChangePeerV2.make({ changes }) };
-    const removed = peers.filter((peer) => !stores.includes(peer.storeId)).map(change(RemoveNode));
-    const changePeer = changes[0] ?? removed[0];
+    const added = storeId && Peer.make({ id: ++pd.lastId, storeId });
+    if (added) return { changePeer: { changeType: AddLearnerNode, peer: added } };
+    const stays = (peer: Peer): boolean => stores.includes(peer.storeId);
+    const willVote = (peer: Peer): boolean => stays(peer) && !learners.includes(peer.storeId);
+    const changes = peers
+      .filter((peer) => willVote(peer) === isLearner(peer) && (isJoint || stays(peer)))
+      .map((peer) => ({ changeType: isLearner(peer) ? AddNode : AddLearnerNode, peer }))
+      .sort((a, b) => a.changeType - b.changeType);
+    if (isJoint && changes.length > 1) return { changePeerV2: { changes } };
+    const peer = peers.find((one) => !stays(one));
+    const changePeer = changes[0] ?? (peer && { changeType: RemoveNode, peer });
     return changePeer && { changePeer };
   };
+
+const isLearner = ({ role }: Peer): boolean => role === PeerRole.Learner;
 
 /** Moves the region to the stores of its neighbour at `border`, and merges it into that. */
 export const mergeAt =
   (border: Key): Operator =>
   (pd, region, leader) => {
-    if (region.startKey !== border && region.endKey !== border) return undefined;
-    const side = region.startKey === border ? "endKey" : "startKey";
-    const target = pd.regions.find((other) => other[side] === border);
-    if (target === undefined) return undefined;
-    const stores = target.peers.map(({ storeId }) => storeId);
-    const isAligned =
-      region.peers.length === stores.length &&
-      region.peers.every((p) => stores.includes(p.storeId));
-    return isAligned
-      ? { merge: pdpb.Merge.make({ target }) }
-      : moveTo(stores, [], true)(pd, region, leader);
+    const side = region.startKey === border ? "endKey" : region.endKey === border && "startKey";
+    const target = side && pd.regions.find((other) => other[side] === border);
+    if (!target) return undefined;
+    const storesOf = (peers: readonly Peer[]): number[] => peers.map(({ storeId }) => storeId);
+    const align = moveTo(storesOf(target.peers), storesOf(target.peers.filter(isLearner)), true);
+    return align(pd, region, leader) ?? { merge: { target } };
   };

@@ -1,169 +1,139 @@
 /** Tries the worst next fault on a copy of the stores, and checks what a client would observe. */
 import { type LogIndex, nextTerm, type PeerId, Ticket } from "../../../engine/base/ids.ts";
 import { MAX_TIMESTAMP } from "../../../engine/base/timestamp.ts";
-import { inForce } from "../../../engine/raft/configuration.ts";
 import { leaseValid } from "../../../engine/raft/lease.ts";
+import { configuration } from "../../../engine/raft/query.ts";
 import type { RaftState } from "../../../engine/raft/state.ts";
-import { containsKey, epochOf, isInitialized } from "../../../engine/region/descriptor.ts";
+import { epochOf } from "../../../engine/region/descriptor.ts";
 import { regionId } from "../../../engine/region/replica.ts";
 import { creditedRaft } from "../../../engine/region/support.ts";
-import * as engine from "../../../engine/store/index.ts";
-import type { Replica, StoreInput, StoreStep } from "../../../engine/store/index.ts";
+import {
+  type Replica,
+  step,
+  type StoreInput,
+  type StoreStep,
+} from "../../../engine/store/index.ts";
 import { shuffled } from "../../base/random.ts";
 import { safeTsIn } from "../../checkers/published/resolved-ts.ts";
 import { isQuorum, replicaIn } from "../../checkers/published/step.ts";
-import { checkName, passed, violated } from "../../checkers/verdict.ts";
+import { checkName } from "../../checkers/verdict.ts";
 import { readClock, trueDelay } from "../../clock/clock.ts";
-import type { World } from "../../kernel/world.ts";
 import { issueTimestamp } from "./placement.ts";
-import { commitTsOf, type Read, readOf, type Register, writeCall } from "./registers.ts";
-import { type Node, type Stores, TICK_US } from "./stores.ts";
+import type { Register, Request } from "./registers.ts";
+import { type Node, replicasOf, type Stores, TICK_US } from "./stores.ts";
 
-const VOTES = checkName("possible votes");
-const ISOLATED = checkName("isolated stores");
+const LEASES = checkName("possible leases");
 const PROGRESS = checkName("progress of a quorum");
 /** Longer than any promise on the slowest clock. */
 const PAUSE_US = 2_500_000;
-/** In the longest election timeout of the stores. */
-const PROGRESS_TIMEOUTS = 30;
-
-export const replicasOf = ({ machine: { state } }: Node): readonly Replica[] =>
-  state === undefined ? [] : engine.replicas(state);
-
-export const holds = ({ region }: Replica, { stored }: Register): boolean =>
-  isInitialized(region) && containsKey(region, stored);
-
-/** The replica that leads `register` in the latest version and term. */
-export function leaderOf(stores: Stores, register: Register): readonly [Node, Replica] | undefined {
-  const age = ({ region, raft }: Replica): number => epochOf(region).version * 1e6 + raft.term;
-  let best: readonly [Node, Replica] | undefined;
-  for (const node of stores.nodes) {
-    const found = replicasOf(node).find(
-      (one) => one.raft.role === "leader" && holds(one, register),
-    );
-    if (found !== undefined && (best === undefined || age(found) > age(best[1])))
-      best = [node, found];
-  }
-  return best;
-}
+const PROGRESS_US = 40_000_000;
+const FIRST_TICKET = 1e9;
 
 /** A step whose result is thrown away. */
 const tryStep = ({ machine }: Node, timeUs: number, inputs: readonly StoreInput[]): StoreStep =>
-  engine.step(machine.state!, readClock(machine.clock, timeUs), machine.tables, inputs);
+  step(machine.state!, readClock(machine.clock, timeUs), machine.tables, inputs);
 
 /** Whatever a store would answer at once, under a lease or at its safe ts, is right. */
-export function probeReads(world: World, node: Node, registers: readonly Register[]): void {
-  const reads: Read[] = [];
-  for (const replica of replicasOf(node)) {
-    const safeTs = safeTsIn(node.machine.state!, replica);
-    for (const register of registers.filter((one) => holds(replica, one))) {
-      if (replica.raft.role === "leader")
-        reads.push(readOf(world, register, replica, MAX_TIMESTAMP, "leader"));
-      if (safeTs > 0n) reads.push(readOf(world, register, replica, safeTs, "stale"));
-    }
+export function probeReads(stores: Stores, node: Node, registers: readonly Register[]): void {
+  const reads: Request[] = [];
+  for (const register of registers) {
+    const replica = register.replicaOn(node);
+    const safeTs = replica === undefined ? 0n : safeTsIn(node.machine.state!, replica);
+    if (safeTs > 0n) reads.push(register.read(stores, node, safeTs, { staleRead: true }));
+    if (replica?.raft.role === "leader")
+      reads.push(register.read(stores, node, stores.pd.lastTs, {}));
   }
-  if (reads.length === 0) return;
-  const inputs = reads.map(
-    ({ call }, i) => ({ type: "request", ticket: Ticket(1e9 + i), call }) as const,
-  );
-  for (const effect of tryStep(node, world.timeUs, inputs).effects)
-    if (effect.type === "reply") reads[effect.ticket - 1e9]?.check(effect.reply, node.machine.name);
+  const inputs = reads.map(([call], i): StoreInput => ({
+    type: "request",
+    ticket: Ticket(FIRST_TICKET + i),
+    call,
+  }));
+  for (const effect of inputs.length === 0 ? [] : tryStep(node, stores.timeUs, inputs).effects)
+    if (effect.type === "reply") reads[effect.ticket - FIRST_TICKET]?.[1](effect.reply);
 }
 
 /**
- * If the network failed now, no follower would grant a vote up to the last moment at which its
- * leader counts it towards the lease.
+ * If the network failed now, no follower would vote up to the last moment at which its leader
+ * counts it towards the lease. If it repeated recent responses, they would extend no lease.
  */
-export function probeVotes(world: World, { nodes }: Stores): void {
-  for (const leader of nodes) {
-    const { state, clock, name } = leader.machine;
-    const nowMs = readClock(clock, world.timeUs).monotonicMs;
-    for (const replica of replicasOf(leader)) {
-      if (replica.raft.role !== "leader" || replica.raft.transfer !== undefined) continue;
-      const raft = creditedRaft(state!.replicas.activity, replica, nowMs);
-      for (const { peer, leaseUntilMs } of raft.peers) {
-        if (leaseUntilMs <= nowMs + 1) continue;
-        const endUs = world.timeUs + trueDelay(clock, (leaseUntilMs - nowMs - 1) * 1000);
-        const voter = nodes.find((node) => wouldVote(node, endUs, leader, replica, peer));
-        if (voter === undefined) continue;
-        const text = `${voter.machine.name} would vote in region ${replica.region.id} while ${name} counts it towards the lease of term ${raft.term}`;
-        violated(world, VOTES, text, {
-          nodes: [name, voter.machine.name],
-          group: replica.region.id,
-        });
-      }
-      passed(world, VOTES);
+export function probeLeases(stores: Stores, node: Node): void {
+  const { state, clock, id } = node.machine;
+  const { timeUs } = stores;
+  const nowMs = readClock(clock, timeUs).monotonicMs;
+  const leaders = replicasOf(node).filter(({ raft }) => raft.role === "leader" && !raft.transfer);
+  if (leaders.length === 0) return;
+  const repeated = tryStep(node, timeUs, node.responses).state;
+  for (const leader of leaders) {
+    const { peers } = creditedRaft(state!.replicas.activity, leader, nowMs);
+    for (const { peer, leaseUntilMs, supportEpoch } of peers) {
+      const where = `peer ${peer} of region ${leader.region.id}`;
+      const again = replicaIn(repeated, leader.region.id)?.raft.peers.find((p) => p.peer === peer);
+      const isSame =
+        (again?.leaseUntilMs ?? 0) <= Math.max(leaseUntilMs, nowMs) &&
+        [0, supportEpoch].includes(again?.supportEpoch ?? 0);
+      stores.verify(node, LEASES, isSame, `would count on ${where} after a repeated response`);
+      if (leaseUntilMs <= nowMs + 1) continue;
+      const endUs = timeUs + trueDelay(clock, (leaseUntilMs - nowMs - 1) * 1000);
+      const votes = stores.nodes.some((other) => wouldVote(other, endUs, id, leader, peer));
+      stores.verify(
+        node,
+        LEASES,
+        !votes,
+        `has a lease from ${where}, which would vote before its end`,
+      );
     }
   }
 }
 
-function wouldVote(node: Node, timeUs: number, leader: Node, led: Replica, to: PeerId): boolean {
-  const region = regionId(led);
-  const { state } = node.machine;
+function wouldVote(
+  node: Node,
+  timeUs: number,
+  store: Node["machine"]["id"],
+  leader: Replica,
+  to: PeerId,
+): boolean {
+  const [region, { state }] = [regionId(leader), node.machine];
   const raft = state && replicaIn(state, region)?.raft;
-  if (raft?.config.id !== to || raft.term !== led.raft.term) return false;
+  if (raft?.config.id !== to || raft.term !== leader.raft.term) return false;
   const term = nextTerm(raft.term);
-  const log = { lastTerm: raft.term, lastIndex: (raft.log.last + 1) as LogIndex };
-  const message = {
-    type: "vote_request",
-    term,
-    pre: false,
-    ...log,
-    transfer: undefined,
-    priority: 0,
-  } as const;
-  const { startKey, endKey } = led.region;
-  const { confVer, version } = epochOf(led.region);
-  const from = led.raft.config.id;
-  const envelope = {
-    type: "raft",
-    region,
-    from,
-    to,
-    confVer,
-    version,
-    startKey,
-    endKey,
-    message,
-  } as const;
-  const input = { type: "received", from: leader.machine.id, message: envelope } as const;
-  return replicaIn(tryStep(node, timeUs, [input]).state, region)?.raft.term === term;
+  const log = { lastTerm: raft.term, lastIndex: (raft.log.last + 1) as LogIndex, priority: 0 };
+  const vote = { type: "vote_request", term, pre: false, transfer: undefined, ...log } as const;
+  const route = { ...leader.region, ...epochOf(leader.region), region, from: raft.leader, to };
+  const message = { ...route, type: "raft", from: leader.raft.config.id, message: vote } as const;
+  const after = tryStep(node, timeUs, [{ type: "received", from: store, message }]).state;
+  return replicaIn(after, region)?.raft.term === term;
 }
 
 /**
  * After a pause in which the others could elect leaders, a store that reaches only PD has no lease
  * and resolves no new timestamp.
  */
-export function probeIsolation(world: World, stores: Stores, paused: Node): void {
+export function probeIsolation(stores: Stores, paused: Node): void {
   const copy = stores.copy([paused]);
   const node = copy.nodes[paused.machine.node]!;
-  const { name, clock } = node.machine;
   const electedTs = issueTimestamp(copy.pd, stores.timeUs + PAUSE_US);
   for (let tick = 0; tick < 3; tick++) {
     copy.tick(stores.timeUs + PAUSE_US + tick * TICK_US);
-    const nowMs = readClock(clock, copy.timeUs).monotonicMs;
-    const state = node.machine.state!;
+    const [state, nowMs] = [
+      node.machine.state!,
+      readClock(node.machine.clock, copy.timeUs).monotonicMs,
+    ];
     for (const replica of replicasOf(node)) {
-      const { raft, region } = replica;
-      if (isQuorum(inForce(raft.history).configuration, (peer) => peer === raft.config.id))
-        continue;
+      if (isQuorum(configuration(replica.raft), (peer) => peer === replica.peer.id)) continue;
       const hasLease = leaseValid(creditedRaft(state.replicas.activity, replica, nowMs), nowMs);
-      if (!hasLease && safeTsIn(state, replica) < electedTs) continue;
-      const text = `after a pause without its peers, ${name} would serve ${hasLease ? "lease" : "stale"} reads of region ${region.id} that miss a new leader's commits`;
-      violated(world, ISOLATED, text, { nodes: [name], group: region.id });
+      const problem = `would serve new reads of region ${replica.region.id} after a pause, alone`;
+      copy.verify(node, LEASES, !hasLease && safeTsIn(state, replica) < electedTs, problem);
     }
   }
-  passed(world, ISOLATED);
 }
 
 /**
  * With a calm network among a quorum only, also after a power loss of all, every key is soon read
- * with its acknowledged value and written. Requests go only to leaders, so none starts an election.
+ * with its acknowledged value, and written. Only leaders get requests, so none starts an election.
  */
 export function probeProgress(
-  world: World,
   stores: Stores,
-  registers: readonly Register[],
+  keys: readonly Register[],
   losesPower: boolean,
 ): void {
   let kept = stores.nodes;
@@ -173,55 +143,31 @@ export function probeProgress(
   }
   const copy = stores.copy(kept);
   if (losesPower) for (const node of copy.nodes) copy.crash(node, "power", 0);
-  const timeouts = kept.flatMap(({ machine }) => [
-    machine.config,
-    machine.state?.config ?? machine.config,
-  ]);
-  const electionMs = Math.max(1000, ...timeouts.map(({ region }) => region.raft.electionMs));
-  const untilUs = stores.timeUs + PROGRESS_TIMEOUTS * electionMs * 1000;
-  const [unread, unwritten] = [new Set(registers), new Set(registers)];
-  for (let tick = 0; unwritten.size > 0 && copy.timeUs < untilUs; tick++) {
-    for (const register of tick % 2 === 0 ? unwritten : []) {
-      const [node, replica] = leaderOf(copy, register) ?? [];
-      if (node === undefined || replica === undefined) continue;
-      const write = (): void =>
-        copy.request(
-          node,
-          writeCall(register, replica, issueTimestamp(copy.pd, copy.timeUs)),
-          (reply) => {
-            if (commitTsOf(reply) > 0n) unwritten.delete(register);
-          },
-        );
-      const { call, check } = readOf(world, register, replica, MAX_TIMESTAMP, "leader");
-      if (!unread.has(register)) write();
-      else
-        copy.request(node, call, (reply) => {
-          if (check(reply, node.machine.name) && unread.delete(register)) write();
-        });
+  const left = new Set(keys);
+  while (left.size > 0 && copy.timeUs < stores.timeUs + PROGRESS_US) {
+    for (const register of left) {
+      const node = register.leaderIn(copy);
+      if (node === undefined) continue;
+      const write = (): void => register.write(copy, node, () => left.delete(register));
+      copy.request(node, ...register.read(copy, node, MAX_TIMESTAMP, {}, write));
     }
     copy.tick(copy.timeUs + TICK_US);
   }
-  const [stuck] = unwritten;
-  if (stuck === undefined) return passed(world, PROGRESS);
-  const nodes = kept.map(({ machine }) => machine.name);
-  const text = `${losesPower ? "after a power loss of all, " : ""}${nodes.join(" and ")} would not serve ${stuck.key} within ${PROGRESS_TIMEOUTS} election timeouts`;
-  violated(world, PROGRESS, text, { nodes });
+  const quorum = kept.map(({ machine }) => machine.name).join(", ");
+  const problem = `would not serve ${[...left][0]?.key} within ${PROGRESS_US / 1e6} s with ${quorum}`;
+  copy.verify(kept[0]!, PROGRESS, left.size === 0, problem + (losesPower ? ", restarted" : ""));
 }
 
 /** True if `nodes` hold a quorum of every configuration that some replica may still go by. */
 function isQuorumOfAll(stores: Stores, nodes: readonly Node[]): boolean {
-  const seen = (some: readonly Node[]): readonly RaftState[] =>
-    some.flatMap(({ machine }) => Array.from(machine.seen.values(), ({ raft }) => raft));
-  const present = new Set(
-    seen(nodes).flatMap(({ config, applied }) => (applied > 0 ? config.id : [])),
-  );
-  return seen(stores.nodes).every(
-    ({ history, applied }) =>
-      applied === 0 ||
-      history.every(
-        ({ configuration }, i) =>
-          (history[i + 1]?.index ?? Infinity) <= applied ||
-          isQuorum(configuration, (peer) => present.has(peer)),
-      ),
-  );
+  const peersOn = (some: readonly Node[]): readonly RaftState[] =>
+    some
+      .flatMap(({ machine }) => [...machine.seen.values()].map(({ raft }) => raft))
+      .filter(({ applied }) => applied > 0);
+  const present = new Set(peersOn(nodes).map(({ config }) => config.id));
+  return peersOn(stores.nodes)
+    .flatMap(({ history, applied }) =>
+      history.filter((_, i) => (history[i + 1]?.index ?? Infinity) > applied),
+    )
+    .every((placed) => isQuorum(placed.configuration, (peer) => present.has(peer)));
 }

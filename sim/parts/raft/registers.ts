@@ -3,91 +3,98 @@ import type { Key } from "../../../engine/base/bytes.ts";
 import { encodeKey } from "../../../engine/mvcc/keys.ts";
 import * as kv from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall, TikvReply } from "../../../engine/protocol/services.ts";
+import { containsKey, epochOf, isInitialized } from "../../../engine/region/descriptor.ts";
 import type { Replica } from "../../../engine/store/index.ts";
-import { checkName, passed, violated } from "../../checkers/verdict.ts";
-import type { World } from "../../kernel/world.ts";
+import { noteRead } from "../../checkers/merges.ts";
+import { checkName } from "../../checkers/verdict.ts";
+import { issueTimestamp } from "./placement.ts";
+import { type Node, replicasOf, type Stores } from "./stores.ts";
 
 const CHECK = checkName("possible reads");
 
-/** Mutable. A value is its start timestamp, so values grow in the order of their commits. */
-export interface Register {
-  readonly key: Key;
-  /** As in the boundaries of regions. */
-  readonly stored: Key;
-  readonly acknowledged: { readonly commitTs: bigint; readonly value: bigint }[];
-  /** The stale read with the greatest timestamp. */
-  stale: { readonly ts: bigint; readonly value: bigint; readonly by: string } | undefined;
-}
-
-export const registerOf = (key: Key): Register => ({
-  key,
-  stored: encodeKey(key),
-  acknowledged: [],
-  stale: undefined,
-});
+export type Request = readonly [call: TikvCall, onReply: (reply: TikvReply) => void];
 
 const contextOf = ({ region, peer }: Replica, more?: Partial<kv.Context>): kv.Context =>
   kv.Context.make({ regionId: region.id, regionEpoch: region.regionEpoch, peer, ...more });
 
-export function writeCall({ key }: Register, replica: Replica, startVersion: bigint): TikvCall {
-  const value = new Uint8Array(BigUint64Array.of(startVersion).buffer);
-  const mutations = [kv.Mutation.make({ op: kv.Op.Put, key, value })];
-  const fields = { context: contextOf(replica), mutations, primaryLock: key, startVersion };
-  return { method: "KvPrewrite", request: kv.PrewriteRequest.make({ ...fields, tryOnePc: true }) };
-}
+/** A value is its start timestamp, so values grow in the order of their commits. */
+export class Register {
+  readonly key: Key;
+  /** As in the boundaries of regions. */
+  readonly stored: Key;
+  readonly #acknowledged: { readonly commitTs: bigint; readonly value: bigint }[] = [];
+  /** The stale read with the greatest timestamp. */
+  #stale = { ts: 0n, value: 0n };
 
-/** 0 if the write was refused. */
-export const commitTsOf = ({ method, response }: TikvReply): bigint =>
-  method === "KvPrewrite" ? response.onePcCommitTs : 0n;
+  constructor(key: Key) {
+    this.key = key;
+    this.stored = encodeKey(key);
+  }
 
-export function acknowledge(
-  world: World,
-  register: Register,
-  value: bigint,
-  commitTs: bigint,
-): void {
-  const { key, stale, acknowledged } = register;
-  acknowledged.push({ commitTs, value });
-  if (stale === undefined || commitTs > stale.ts || value <= stale.value) return;
-  const text = `${key} commits at ${commitTs}, which a stale read at ${stale.ts} on ${stale.by} has missed`;
-  violated(world, CHECK, text, { nodes: [stale.by] });
-}
+  replicaOn(node: Node): Replica | undefined {
+    return replicasOf(node).find(
+      ({ region }) => isInitialized(region) && containsKey(region, this.stored),
+    );
+  }
 
-export interface Read {
-  readonly call: TikvCall;
-  /** Judges the reply of the store `by`. False if it has no value. */
-  readonly check: (reply: TikvReply, by: string) => boolean;
-}
+  /** The store that leads the key in the latest version and term. */
+  leaderIn({ nodes }: Stores): Node | undefined {
+    const rank = (node: Node): number => {
+      const replica = this.replicaOn(node);
+      if (replica?.raft.role !== "leader") return 0;
+      return epochOf(replica.region).version * 1e6 + replica.raft.term;
+    };
+    return nodes.filter(rank).sort((a, b) => rank(b) - rank(a))[0];
+  }
 
-/** A read that begins now. */
-export function readOf(
-  world: World,
-  register: Register,
-  replica: Replica,
-  ts: bigint,
-  kind: "leader" | "replica" | "stale",
-): Read {
-  const { key, acknowledged } = register;
-  let least = 0n;
-  for (const { commitTs, value } of acknowledged)
-    if (commitTs <= ts && value > least) least = value;
-  const context = contextOf(replica, {
-    staleRead: kind === "stale",
-    replicaRead: kind === "replica",
-  });
-  return {
-    call: { method: "KvGet", request: kv.GetRequest.make({ context, key, version: ts }) },
-    check({ method, response }, by) {
-      if (method !== "KvGet" || (response.regionError ?? response.error) !== undefined)
-        return false;
-      const value = response.notFound ? 0n : new BigUint64Array(response.value.slice().buffer)[0]!;
-      if (kind === "stale" && ts > (register.stale?.ts ?? 0n)) register.stale = { ts, value, by };
-      if (value >= least) passed(world, CHECK);
-      else {
-        const text = `a ${kind} read of ${key} at ${ts} on ${by} misses the acknowledged write ${least}`;
-        violated(world, CHECK, text, { nodes: [by], group: replica.region.id });
-      }
-      return true;
-    },
-  };
+  /** Does nothing if `node` no longer has the key. */
+  write(stores: Stores, node: Node, onCommit?: () => void): void {
+    const replica = this.replicaOn(node);
+    if (replica === undefined) return;
+    const { key } = this;
+    const startVersion = issueTimestamp(stores.pd, stores.timeUs);
+    const value = new Uint8Array(BigUint64Array.of(startVersion).buffer);
+    const mutations = [kv.Mutation.make({ op: kv.Op.Put, key, value })];
+    const fields = { context: contextOf(replica), mutations, primaryLock: key, startVersion };
+    const request = kv.PrewriteRequest.make({ ...fields, tryOnePc: true });
+    stores.request(node, { method: "KvPrewrite", request }, ({ response }) => {
+      const commitTs = (response as kv.PrewriteResponse).onePcCommitTs;
+      if (commitTs === 0n) return;
+      onCommit?.();
+      if (stores.isCopy) return;
+      this.#acknowledged.push({ commitTs, value: startVersion });
+      const isSeen = commitTs > this.#stale.ts || startVersion <= this.#stale.value;
+      stores.verify(node, CHECK, isSeen, `commits ${key} below a stale read that has missed it`);
+    });
+  }
+
+  /** A read that begins now, at a store that has the key. */
+  read(
+    stores: Stores,
+    node: Node,
+    ts: bigint,
+    how: Partial<kv.Context>,
+    onValue?: () => void,
+  ): Request {
+    const { key } = this;
+    const context = contextOf(this.replicaOn(node)!, how);
+    const call = {
+      method: "KvGet",
+      request: kv.GetRequest.make({ context, key, version: ts }),
+    } as const;
+    const visible = this.#acknowledged.filter(({ commitTs }) => commitTs <= ts);
+    const onReply = (reply: TikvReply): void => {
+      const { regionError, error, notFound, value: bytes } = reply.response as kv.GetResponse;
+      if ((regionError ?? error) !== undefined) return;
+      // A read on a copy raises no max_ts.
+      if (!stores.isCopy) noteRead(stores.world, call, { type: "reply", reply }, 0n);
+      const value = notFound ? 0n : new BigUint64Array(bytes.slice().buffer)[0]!;
+      if (context.staleRead && ts > this.#stale.ts) this.#stale = { ts, value };
+      const isCurrent = visible.every((write) => write.value <= value);
+      const what = context.staleRead ? "a stale read" : "a read";
+      stores.verify(node, CHECK, isCurrent, `misses an acknowledged write in ${what} of ${key}`);
+      onValue?.();
+    };
+    return [call, onReply];
+  }
 }

@@ -12,9 +12,11 @@ import { TableCache } from "../../../engine/storage/table/cache.ts";
 import { runStoreJob } from "../../../engine/store/disk/jobs.ts";
 import * as engine from "../../../engine/store/index.ts";
 import type { StoreEffect, StoreInput, StoreMessage } from "../../../engine/store/types.ts";
-import { below, type QuickRandom, quickRandom, shuffled } from "../../base/random.ts";
+import { below, type QuickRandom, quickRandom, type Random, shuffled } from "../../base/random.ts";
 import { mix } from "../../base/trace/hash.ts";
 import { publishedOf } from "../../checkers/published/state.ts";
+import { verify } from "../../checkers/published/step.ts";
+import type { CheckName } from "../../checkers/verdict.ts";
 import { readClock } from "../../clock/clock.ts";
 import type { Crash } from "../../disk/disk.ts";
 import { RAFT_MESSAGE_PRODUCED, STORE_STEPPED } from "../../kernel/events.ts";
@@ -36,6 +38,8 @@ export interface Node {
   readonly machine: StoreMachine;
   /** What the disk has yet to do, in order. A crash loses it. */
   work: Extract<StoreEffect, { readonly type: "write" | "job" }>[];
+  /** The latest responses that it has handled, newest first. */
+  responses: readonly StoreInput[];
   stalledUntilUs: number;
   /** The end of a pause, or when a crashed store starts. */
   stoppedUntilUs: number;
@@ -48,20 +52,25 @@ export interface Rule {
   delaysUs(from: number, to: number, kind: string, region?: number): readonly number[] | undefined;
 }
 
-const AT_ONCE = [0];
+/** A kind of step with its weight. It may concern `node`, and describes what it has done. */
+export type Action = readonly [string, number, (node: Node, random: Random) => string];
+
+export const replicasOf = ({ machine: { state } }: Node): readonly engine.Replica[] =>
+  state === undefined ? [] : engine.replicas(state);
 
 export class Stores {
   readonly random: QuickRandom = quickRandom();
-  readonly world: World | undefined;
+  readonly world: World;
   readonly nodes: readonly Node[];
   readonly pd: Placement;
   timeUs = 0;
-  rules: readonly Rule[] = [];
+  isCopy = false;
+  rules: Rule[] = [];
   #late: { readonly atUs: number; readonly to: number; readonly input: StoreInput }[] = [];
   readonly #callers = new Map<Ticket, (reply: TikvReply) => void>();
   readonly #writer = createWriter();
 
-  constructor(world: World | undefined, nodes: readonly Node[], pd: Placement) {
+  constructor(world: World, nodes: readonly Node[], pd: Placement) {
     this.world = world;
     this.nodes = nodes;
     this.pd = pd;
@@ -76,11 +85,10 @@ export class Stores {
       const disk = old.disk.clone();
       const tables = new TableCache(disk, CACHE_BYTES);
       const machine = { ...old, disk, tables, inbox: [...old.inbox] };
-      return { machine, work: [...work], stalledUntilUs: 0, stoppedUntilUs: 0 };
+      return { machine, work: [...work], responses: [], stalledUntilUs: 0, stoppedUntilUs: 0 };
     });
-    const copy = new Stores(undefined, nodes, { ...this.pd, operators: [] });
-    copy.timeUs = this.timeUs;
-    copy.#late = [...this.#late];
+    const copy = new Stores(this.world, nodes, { ...this.pd, operators: [] });
+    [copy.isCopy, copy.timeUs, copy.#late] = [true, this.timeUs, [...this.#late]];
     copy.random.reseed(this.random.int32(), 0);
     return copy;
   }
@@ -109,7 +117,7 @@ export class Stores {
       node.stoppedUntilUs <= timeUs &&
       (node.machine.inbox.length > 0 || writes(node));
     const order = shuffled(this.random, this.nodes);
-    for (let steps = 0; steps < limit && this.world?.checks.violation === undefined; steps++) {
+    for (let steps = 0; steps < limit && this.world.checks.violation === undefined; steps++) {
       assert(steps < MAX_STEPS, "stores become idle while no time passes");
       if (!order.some(isBusy)) return;
       do order.push(order.shift()!);
@@ -127,6 +135,10 @@ export class Stores {
     this.#give(machine.node, { type: "request", ticket, call });
   }
 
+  verify({ machine }: Node, check: CheckName, holds: boolean, problem: string): void {
+    verify({ world: this.world, machine }, check, holds ? undefined : problem);
+  }
+
   /** The write in progress may be done in part. */
   crash(node: Node, kind: Crash, downUs: number): void {
     const { machine, work } = node;
@@ -138,7 +150,8 @@ export class Stores {
     machine.disk.crash(kind, this.random);
     Object.assign(machine, { state: undefined, status: "down", inbox: [] });
     machine.incarnation += 1;
-    Object.assign(node, { work: [], stalledUntilUs: 0, stoppedUntilUs: this.timeUs + downUs });
+    Object.assign(node, { work: [], responses: [], stalledUntilUs: 0 });
+    node.stoppedUntilUs = this.timeUs + downUs;
     this.#late = this.#late.filter(({ to, input }) => to !== machine.node || "message" in input);
     if (kind === "power") return;
     for (const other of this.nodes)
@@ -154,7 +167,7 @@ export class Stores {
     const opened = engine.open(machine.tables, config, readClock(machine.clock, this.timeUs));
     if (!opened.ok) throw new Error(`${machine.name} cannot open its data: ${opened.detail}`);
     machine.state = opened.state;
-    if (this.world !== undefined) {
+    if (!this.isCopy) {
       machine.watched = new TableCache(machine.disk.observer(), CACHE_BYTES);
       machine.seen.clear();
       emitChanges(this.world, machine, opened.state);
@@ -171,7 +184,11 @@ export class Stores {
     const { state: after, effects, readWork } = engine.step(before, now, machine.tables, inputs);
     machine.state = after;
     machine.id = engine.storeId(after) ?? machine.id;
-    if (world !== undefined) {
+    if (!this.isCopy) {
+      const responses = inputs.filter(
+        (m) => m.type === "received" && /response/.test(kindOf(m.message)),
+      );
+      node.responses = [...responses.reverse(), ...node.responses].slice(0, 24);
       mix(world.trace.hash, (effects.length << 4) | machine.node);
       publishedOf(world).issuedTs = this.pd.lastTs;
       for (const effect of effects) {
@@ -234,7 +251,7 @@ export class Stores {
   #delaysUs(from: number, to: number, kind: string, region?: number): readonly number[] {
     let delays: readonly number[] | undefined;
     for (const rule of this.rules) delays = rule.delaysUs(from, to, kind, region) ?? delays;
-    return delays ?? AT_ONCE;
+    return delays ?? [0];
   }
 
   #give(to: number, input: StoreInput, delayUs = 0): void {
