@@ -5,7 +5,10 @@ import { below, between, pick, type Random, sample } from "../../base/random.ts"
 import { narrate } from "../../base/trace/trace.ts";
 import { setDrift } from "../../clock/clock.ts";
 import { partSetting } from "../part.ts";
-import { type Action, type Node, PD, type Rule, type Stores } from "./stores.ts";
+import { type Node, PD, type Rule, type Stores } from "./stores.ts";
+
+/** A kind of step with its weight. It may concern `node`, and describes what it has done. */
+export type Action = readonly [string, number, (node: Node, random: Random) => string];
 
 /** Injects a fault at `node`, and describes it. */
 type Fault = (node: Node, random: Random, lastsUs: number) => string;
@@ -26,7 +29,10 @@ const MAX_DRIFT = 100_000;
 /** A store draws its settings at each start. */
 export function drawSettings(config: StoreConfig, random: Random): StoreConfig {
   const electionMs = pick(random, [600, 1000, 1000, 1000, 2000]);
-  const raft = { ...config.region.raft, electionMs, leaseMs: (electionMs * LEASE_PERCENT) / 100 };
+  const leaseMs = (electionMs * LEASE_PERCENT) / 100;
+  const [maxAppendBytes, maxApplyBytes] = [pick(random, [1, 1 << 20]), pick(random, [1, 1 << 20])];
+  const limits = { maxAppendBytes, maxApplyBytes, maxInflightMessages: pick(random, [1, 2, 256]) };
+  const raft = { ...config.region.raft, ...limits, electionMs, leaseMs };
   const checkMs = pick(random, [2, 30, 30]) * electionMs;
   return {
     ...config,

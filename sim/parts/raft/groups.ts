@@ -5,23 +5,17 @@
 import type { Key } from "../../../engine/base/bytes.ts";
 import { LATEST_LEVEL } from "../../../engine/base/features.ts";
 import { ZERO_TIMESTAMP } from "../../../engine/base/timestamp.ts";
+import type { Peer } from "../../../engine/protocol/gen/metapb.ts";
 import { seededDraws } from "../../base/decisions/decisions.ts";
 import { below, between, pick, pickWeighted, type Random, sample } from "../../base/random.ts";
 import { schedule } from "../../kernel/event-queue.ts";
 import type { World } from "../../kernel/world.ts";
 import { type PartRun, partSetting, type Step } from "../part.ts";
-import { drawSettings, faultsOf } from "./faults.ts";
-import {
-  issueTimestamp,
-  mergeAt,
-  moveTo,
-  type Operator,
-  splitAt,
-  transferTo,
-} from "./placement.ts";
+import { type Action, drawSettings, faultsOf } from "./faults.ts";
+import * as placement from "./placement.ts";
 import { probeIsolation, probeLeases, probeProgress, probeReads } from "./probes.ts";
 import { Register } from "./registers.ts";
-import { type Action, type Node, replicasOf, Stores, TICK_US } from "./stores.ts";
+import { type Node, replicasOf, Stores, TICK_US } from "./stores.ts";
 
 const OPERATOR_US = 3_000_000;
 /** A removed follower that hibernates asks PD after 35 election timeouts. */
@@ -53,11 +47,12 @@ export function raftGroups(world: World): PartRun {
       probeReads(stores, node, registers);
     }
     if (below(random, 16) === 0) probeIsolation(stores, leader);
-    // This probe is dear, so it prefers groups whose terms have drifted apart.
+    // These probes are expensive, so they prefer groups whose terms have drifted apart.
     const terms = stores.nodes.flatMap((node) => register.replicaOn(node)?.raft.term ?? []);
     const spread = Math.max(...terms, 0) - Math.min(...terms);
-    if (below(random, spread > 1 ? 4 : spread === 1 ? 16 : 64) === 0)
-      probeProgress(stores, registers, below(random, 4) === 0);
+    const draw = below(random, spread > 1 ? 16 : spread === 1 ? 48 : 256);
+    if (draw < 4) probeProgress(stores, registers, draw === 0);
+    else if (draw === 4) converge(stores.copy(stores.nodes));
     return [kind, text];
   };
   const meanGapUs = partSetting(world, "gapUs", 200_000, [50_000, 500_000]);
@@ -66,50 +61,47 @@ export function raftGroups(world: World): PartRun {
 
 function requestsOf(stores: Stores, registers: readonly Register[]): readonly Action[] {
   const { pd, nodes } = stores;
-  type Keyed = (register: Register, node: Node, random: Random) => string;
-  const operate = ({ stored: key }: Register, next: Operator, text: string): string => {
-    pd.operators = [...pd.operators, { key, untilUs: stores.timeUs + OPERATOR_US, next }];
-    return text;
+  const operate = (
+    random: Random,
+    text: string,
+    next: (key: Key) => placement.Operator,
+  ): string => {
+    const [{ key, stored }, untilUs] = [pick(random, registers), stores.timeUs + OPERATOR_US];
+    pd.operators = [...pd.operators, { key: stored, untilUs, next: next(stored) }];
+    return `at ${key} ${text}`;
   };
-  const write: Keyed = (register, node) => {
+  const write = (node: Node, random: Random): string => {
+    const register = pick(random, registers);
     const leader = register.leaderIn(stores) ?? node;
     register.write(stores, leader);
-    return `on ${leader.machine.name}`;
+    return `${register.key} on ${leader.machine.name}`;
   };
-  const read: Keyed = (register, node) => {
-    const ts = issueTimestamp(pd, stores.timeUs);
+  const read = (node: Node, random: Random): string => {
+    const [register, ts] = [pick(random, registers), placement.issueTimestamp(pd, stores.timeUs)];
     if (register.replicaOn(node) !== undefined)
       stores.request(node, ...register.read(stores, node, ts, { replicaRead: true }));
-    return `on ${node.machine.name}`;
+    return `${register.key} on ${node.machine.name}`;
   };
-  const move: Keyed = (register, _, random) => {
+  const transfer = ({ machine }: Node, random: Random): string =>
+    operate(random, `to ${machine.name}`, () => placement.transferTo(machine.id));
+  const move = (_: Node, random: Random): string => {
     const count = between(random, 1 + below(random, 3), nodes.length);
     const ids = sample(random, nodes, count).map(({ machine }) => machine.id);
     const learners = sample(random, ids, count > 1 && below(random, 3) === 0 ? 1 : 0);
     const text = `to the store ids ${ids.join()}, with the learners [${learners.join()}]`;
-    return operate(register, moveTo(ids, learners, below(random, 2) === 0), text);
+    return operate(random, text, () => placement.moveTo(ids, learners, below(random, 2) === 0));
   };
-  const keyed: readonly (readonly [string, number, Keyed])[] = [
+  const merge = (_: Node, random: Random): string =>
+    operate(random, "into a neighbour", () => placement.mergeAt(pick(random, registers).stored));
+  return [
     ["write", 20, write],
     ["read", 8, read],
-    ["transfer", 4, (at, { machine }) => operate(at, transferTo(machine.id), `to ${machine.name}`)],
+    ["transfer", 4, transfer],
     ["move", 3, move],
-    ["split", 2, (at) => operate(at, splitAt(at.stored), "from the keys before it")],
-    [
-      "merge",
-      2,
-      (at, _, random) => operate(at, mergeAt(pick(random, registers).stored), "into a neighbour"),
-    ],
+    ["split", 2, (_, random) => operate(random, "exactly", placement.splitAt)],
+    ["merge", 2, merge],
     ["upgrade", 1, () => `to level ${(pd.level = Math.min(LATEST_LEVEL, pd.level + 1))}`],
   ];
-  return keyed.map(([kind, weight, act]) => [
-    kind,
-    weight,
-    (node, random) => {
-      const register = pick(random, registers);
-      return `${register.key} ${act(register, node, random)}`;
-    },
-  ]);
 }
 
 /** Bootstraps a cluster whose regions have all their replicas. */
@@ -126,13 +118,11 @@ function startStores(world: World, registers: readonly Register[]): Stores {
   const stores = new Stores(world, nodes, pd);
   awaitAll(stores, "gets no id", ({ machine }) => machine.id !== 0);
   const voters = nodes.slice(0, world.knobs.replicas).map(({ machine }) => machine.id);
-  stores.pd.operators = registers
-    .slice(0, partSetting(world, "regions", 2, [1, 3, 4]))
-    .map(({ stored: key }, i) => ({
-      key,
-      untilUs: Infinity,
-      next: i === 0 ? moveTo(voters, [], false) : splitAt(key),
-    }));
+  const starts = registers.slice(0, partSetting(world, "regions", 2, [1, 3, 4]));
+  stores.pd.operators = starts.map(({ stored: key }, i) => {
+    const next = i === 0 ? placement.moveTo(voters, [], false) : placement.splitAt(key);
+    return { key, untilUs: Infinity, next };
+  });
   awaitAll(stores, "does not get its regions", () => stores.pd.operators.length === 0);
   return stores;
 }
@@ -143,26 +133,21 @@ function converge(stores: Stores): void {
   [stores.rules, pd.operators] = [[], []];
   for (const node of nodes) node.stalledUntilUs = node.stoppedUntilUs = 0;
   awaitAll(stores, "keeps, lacks or does not update a replica", (node) => {
-    const own = pd.regions
-      .flatMap(({ peers }) => peers)
-      .filter((p) => p.storeId === node.machine.id);
+    const isOwn = ({ storeId }: Peer): boolean => storeId === node.machine.id;
     const leaders = nodes.flatMap(replicasOf).filter(({ raft }) => raft.role === "leader");
-    const isCurrent = replicasOf(node).map(
-      ({ peer, region, applied, merge }) =>
-        merge === undefined &&
-        own.some(({ id }) => id === peer.id) &&
-        leaders.some(
-          (leader) => leader.region.id === region.id && leader.raft.log.last === applied,
-        ),
+    const wanted = leaders.flatMap(({ region, raft }) =>
+      region.peers.filter(isOwn).map(({ id }) => `${id} ${raft.log.last} undefined`),
     );
-    return isCurrent.length === own.length && !isCurrent.includes(false);
+    const held = replicasOf(node).map((one) => `${one.peer.id} ${one.applied} ${one.merge?.phase}`);
+    const isLed = pd.regions.every(({ id }) => leaders.some(({ region }) => region.id === id));
+    return isLed && held.length === wanted.length && held.every((one) => wanted.includes(one));
   });
 }
 
 function awaitAll(stores: Stores, problem: string, isDone: (node: Node) => boolean): void {
   const { world, nodes } = stores;
-  const untilUs = world.timeUs + CONVERGENCE_US;
-  while (!nodes.every(isDone) && world.timeUs < untilUs && world.checks.violation === undefined)
-    stores.tick((world.timeUs += TICK_US));
+  const untilUs = stores.timeUs + CONVERGENCE_US;
+  while (!nodes.every(isDone) && stores.timeUs < untilUs && world.checks.violation === undefined)
+    stores.tick(stores.timeUs + TICK_US);
   for (const node of nodes) stores.verify(node, "convergence", isDone(node), problem);
 }

@@ -86,7 +86,6 @@ export class Register {
     const onReply = (reply: TikvReply): void => {
       const { regionError, error, notFound, value: bytes } = reply.response as kv.GetResponse;
       if ((regionError ?? error) !== undefined) return;
-      // A read on a copy raises no max_ts.
       if (!stores.isCopy) noteRead(stores.world, call, { type: "reply", reply }, 0n);
       const value = notFound ? 0n : new BigUint64Array(bytes.slice().buffer)[0]!;
       if (context.staleRead && ts > this.#stale.ts) this.#stale = { ts, value };

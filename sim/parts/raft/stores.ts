@@ -7,12 +7,12 @@ import { assert } from "../../../engine/base/assert.ts";
 import type { Ticket } from "../../../engine/base/ids.ts";
 import type { TikvCall, TikvReply } from "../../../engine/protocol/services.ts";
 import { createWriter } from "../../../engine/protocol/writer.ts";
-import { encodeAppendBatch, fitsAppendBatch } from "../../../engine/region/append-batch.ts";
+import * as batches from "../../../engine/region/append-batch.ts";
 import { TableCache } from "../../../engine/storage/table/cache.ts";
 import { runStoreJob } from "../../../engine/store/disk/jobs.ts";
 import * as engine from "../../../engine/store/index.ts";
 import type { StoreEffect, StoreInput, StoreMessage } from "../../../engine/store/types.ts";
-import { below, type QuickRandom, quickRandom, type Random, shuffled } from "../../base/random.ts";
+import { below, type QuickRandom, quickRandom, shuffled } from "../../base/random.ts";
 import { mix } from "../../base/trace/hash.ts";
 import { publishedOf } from "../../checkers/published/state.ts";
 import { verify } from "../../checkers/published/step.ts";
@@ -52,9 +52,6 @@ export interface Rule {
   delaysUs(from: number, to: number, kind: string, region?: number): readonly number[] | undefined;
 }
 
-/** A kind of step with its weight. It may concern `node`, and describes what it has done. */
-export type Action = readonly [string, number, (node: Node, random: Random) => string];
-
 export const replicasOf = ({ machine: { state } }: Node): readonly engine.Replica[] =>
   state === undefined ? [] : engine.replicas(state);
 
@@ -68,12 +65,9 @@ export class Stores {
   rules: Rule[] = [];
   #late: { readonly atUs: number; readonly to: number; readonly input: StoreInput }[] = [];
   readonly #callers = new Map<Ticket, (reply: TikvReply) => void>();
-  readonly #writer = createWriter();
 
   constructor(world: World, nodes: readonly Node[], pd: Placement) {
-    this.world = world;
-    this.nodes = nodes;
-    this.pd = pd;
+    [this.world, this.nodes, this.pd] = [world, nodes, pd];
   }
 
   /** The same stores without faults or operators. Those not in `kept` are down for ever. */
@@ -96,12 +90,12 @@ export class Stores {
   /** Ticks the stores at `timeUs`, and starts those whose time has come. */
   tick(timeUs: number): void {
     this.timeUs = timeUs;
+    if (!this.isCopy) this.world.timeUs = timeUs;
     this.rules = this.rules.filter(({ untilUs }) => untilUs > timeUs);
     for (const node of this.nodes) {
-      const { machine } = node;
       if (node.stoppedUntilUs > timeUs) continue;
-      if (machine.state === undefined) this.#start(node);
-      machine.inbox.push({ type: "tick" });
+      if (node.machine.state === undefined) this.#start(node);
+      node.machine.inbox.push({ type: "tick" });
     }
     this.settle();
   }
@@ -148,14 +142,12 @@ export class Stores {
       machine.disk.start(this.random, work[0].lane);
     }
     machine.disk.crash(kind, this.random);
-    Object.assign(machine, { state: undefined, status: "down", inbox: [] });
-    machine.incarnation += 1;
+    Object.assign(machine, { state: undefined, inbox: [], incarnation: machine.incarnation + 1 });
     Object.assign(node, { work: [], responses: [], stalledUntilUs: 0 });
     node.stoppedUntilUs = this.timeUs + downUs;
     this.#late = this.#late.filter(({ to, input }) => to !== machine.node || "message" in input);
-    if (kind === "power") return;
-    for (const other of this.nodes)
-      this.#give(other.machine.node, { type: "unreachable", store: machine.id });
+    for (const other of kind === "power" ? [] : this.nodes.keys())
+      this.#give(other, { type: "unreachable", store: machine.id });
   }
 
   #start(node: Node): void {
@@ -168,7 +160,7 @@ export class Stores {
     if (!opened.ok) throw new Error(`${machine.name} cannot open its data: ${opened.detail}`);
     machine.state = opened.state;
     if (!this.isCopy) {
-      machine.watched = new TableCache(machine.disk.observer(), CACHE_BYTES);
+      machine.watched = new TableCache(machine.disk, CACHE_BYTES);
       machine.seen.clear();
       emitChanges(this.world, machine, opened.state);
     }
@@ -176,8 +168,7 @@ export class Stores {
   }
 
   #step(node: Node): void {
-    const { world } = this;
-    const { machine } = node;
+    const [{ world }, { machine }] = [this, node];
     const [before, inputs] = [machine.state!, machine.inbox];
     machine.inbox = below(this.random, 16) === 0 ? inputs.splice(1) : [];
     const now = readClock(machine.clock, this.timeUs);
@@ -185,10 +176,7 @@ export class Stores {
     machine.state = after;
     machine.id = engine.storeId(after) ?? machine.id;
     if (!this.isCopy) {
-      const responses = inputs.filter(
-        (m) => m.type === "received" && /response/.test(kindOf(m.message)),
-      );
-      node.responses = [...responses.reverse(), ...node.responses].slice(0, 24);
+      node.responses = [...inputs.filter(isResponse).reverse(), ...node.responses].slice(0, 24);
       mix(world.trace.hash, (effects.length << 4) | machine.node);
       publishedOf(world).issuedTs = this.pd.lastTs;
       for (const effect of effects) {
@@ -205,6 +193,7 @@ export class Stores {
 
   #perform(node: Node, effects: readonly StoreEffect[]): void {
     const { machine } = node;
+    const received = throughAppendBatch(effects);
     for (const effect of effects) {
       // A rule may have crashed the store.
       if (machine.state === undefined) return;
@@ -213,37 +202,26 @@ export class Stores {
       else if (effect.type === "yield") machine.inbox.push({ type: "resume" });
       else if (effect.type === "stop") throw new Error(`${machine.name} stops: ${effect.reason}`);
       else if (effect.type === "ask_placement") this.#ask(machine, effect);
-      else if (effect.type === "send") {
-        const to = this.nodes.findIndex((other) => other.machine.id === effect.to);
-        if (to >= 0) this.#send(machine, to, effect.message);
-      }
+      else if (effect.type === "send") this.#send(machine, effect.to, received(effect.message));
     }
   }
 
-  #send({ node, id: from, state }: StoreMachine, to: number, sent: StoreMessage): void {
-    const region = "region" in sent ? sent.region : undefined;
-    const levels = engine.levelsOf(state!);
-    for (const delayUs of this.#delaysUs(node, to, kindOf(sent), region)) {
-      const bytes = fitsAppendBatch(sent) && encodeAppendBatch([sent], this.#writer).slice();
-      const decoded = bytes ? engine.decodeStoreMessages(bytes, state!.wire) : undefined;
-      assert(decoded?.ok !== false, "an append batch decodes");
-      this.#give(
-        to,
-        { type: "received", from, message: decoded?.value[0] ?? sent, levels },
-        delayUs,
-      );
-    }
+  #send({ node, id: from, state }: StoreMachine, store: number, message: StoreMessage): void {
+    const to = this.nodes.findIndex(({ machine }) => machine.id === store);
+    const region = "region" in message ? message.region : undefined;
+    const input = { type: "received", from, message, levels: engine.levelsOf(state!) } as const;
+    for (const delayUs of this.#delaysUs(node, to, kindOf(message), region))
+      this.#give(to, input, delayUs);
   }
 
   #ask(machine: StoreMachine, { ticket, call }: StoreEffect & { type: "ask_placement" }): void {
     const [delayUs] = this.#delaysUs(machine.node, PD, call.method);
-    if (machine.state === undefined) return;
     const given =
       delayUs === undefined
         ? ({ ok: false, reason: "unavailable" } as const)
         : ({ ok: true, reply: answer(this.pd, this.timeUs, call) } as const);
     // Most responses wait for the next tick or fault, and share its step.
-    const isUrgent = given.ok && (this.pd.operators.length > 0 || !engine.isJoined(machine.state));
+    const isUrgent = given.ok && (this.pd.operators.length > 0 || !engine.isJoined(machine.state!));
     const input = { type: "placement_answer", ticket, answer: given } as const;
     this.#give(machine.node, input, (delayUs ?? 0) + (isUrgent ? 0 : 1));
   }
@@ -270,11 +248,23 @@ export class Stores {
     let next = slices.next();
     for (; next.done !== true; next = slices.next())
       for (const operation of next.value) disk.perform(operation, this.random);
-    return next.value.ok
-      ? { type: "job_done", ticket: effect.ticket, result: next.value.result }
-      : { type: "job_failed", ticket: effect.ticket, failure: next.value.failure };
+    assert(next.value.ok, "a job on a sound disk succeeds");
+    return { type: "job_done", ticket: effect.ticket, result: next.value.result };
   }
 }
+
+/** Encodes a step's appends as one batch. Returns how each message arrives. */
+function throughAppendBatch(effects: readonly StoreEffect[]): (sent: StoreMessage) => StoreMessage {
+  const messages = effects.filter((e) => e.type === "send").map(({ message }) => message);
+  const appends = messages.filter(batches.fitsAppendBatch);
+  if (appends.length === 0) return (sent) => sent;
+  const decoded = batches.decodeAppendBatch(batches.encodeAppendBatch(appends, createWriter()));
+  assert(decoded.ok, "an append batch decodes");
+  return (sent) => decoded.value[appends.findIndex((one) => one === sent)] ?? sent;
+}
+
+const isResponse = (input: StoreInput): boolean =>
+  input.type === "received" && kindOf(input.message).endsWith("response");
 
 function kindOf(sent: StoreMessage): string {
   if (sent.type !== "raft") return sent.type;
