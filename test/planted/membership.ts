@@ -14,7 +14,7 @@ export const MEMBERSHIP_BUGS: readonly PlantedBug[] = [
         replace: "} else if (draft.applied < current.index) {",
       },
     ],
-    scenarios: ["brief-stays"],
+    scenarios: ["raft-groups", "brief-stays"],
   },
   {
     id: "R03",
@@ -36,7 +36,7 @@ export const MEMBERSHIP_BUGS: readonly PlantedBug[] = [
         replace: 'import { inForce, isVoter, members, rolledBack } from "./configuration.ts";',
       },
     ],
-    scenarios: ["rearrangements", "membership-churn"],
+    scenarios: ["raft-groups", "rearrangements", "membership-churn"],
   },
   {
     id: "R04",
@@ -50,7 +50,7 @@ export const MEMBERSHIP_BUGS: readonly PlantedBug[] = [
         replace: "  while (count > 2 && history[count - 1]!.index > last) count -= 1;",
       },
     ],
-    scenarios: ["rearrangements", "membership-churn"],
+    scenarios: ["raft-groups", "rearrangements", "membership-churn"],
   },
   {
     id: "R09",
@@ -69,7 +69,7 @@ export const MEMBERSHIP_BUGS: readonly PlantedBug[] = [
 `,
       },
     ],
-    scenarios: ["rearrangements", "membership-churn"],
+    scenarios: ["raft-groups", "rearrangements", "membership-churn"],
   },
   {
     id: "R10",
@@ -89,7 +89,7 @@ export const MEMBERSHIP_BUGS: readonly PlantedBug[] = [
           "  draft.history = [{ index, configuration: { ...configuration, outgoing: [] } }, ...later];",
       },
     ],
-    scenarios: ["rearrangements"],
+    scenarios: ["raft-groups", "rearrangements"],
   },
   {
     id: "R12",
@@ -130,7 +130,7 @@ export const MEMBERSHIP_BUGS: readonly PlantedBug[] = [
 `,
       },
     ],
-    scenarios: ["rearrangements", "membership-churn"],
+    scenarios: ["raft-groups", "rearrangements", "membership-churn"],
   },
   {
     id: "M07",
@@ -144,7 +144,7 @@ export const MEMBERSHIP_BUGS: readonly PlantedBug[] = [
         replace: "    region,\n    peer: isInitialized(replica.region) ? replica.peer.id : 0,\n",
       },
     ],
-    scenarios: ["brief-stays"],
+    scenarios: ["raft-groups", "brief-stays"],
   },
   {
     id: "M08",
@@ -159,7 +159,7 @@ export const MEMBERSHIP_BUGS: readonly PlantedBug[] = [
           '  turn.replicas.put(withReplica(replica, { reportedAt: now }));\n  if (replica.raft.role === "leader") askMembership(turn, region);\n',
       },
     ],
-    scenarios: ["brief-stays", "rearrangements"],
+    scenarios: ["raft-groups", "brief-stays", "rearrangements"],
   },
   {
     id: "W02",
@@ -177,6 +177,6 @@ export const MEMBERSHIP_BUGS: readonly PlantedBug[] = [
 `,
       },
     ],
-    scenarios: ["rearrangements", "membership-churn"],
+    scenarios: ["raft-groups", "rearrangements", "membership-churn"],
   },
 ];

@@ -19,7 +19,7 @@ export const MERGE_BUGS: readonly PlantedBug[] = [
         replace: 'case "rollback":\n      if (merge === undefined) return replica;',
       },
     ],
-    scenarios: ["missed-merges"],
+    scenarios: ["raft-groups", "missed-merges"],
   },
   {
     id: "M03",
@@ -33,7 +33,7 @@ export const MERGE_BUGS: readonly PlantedBug[] = [
         replace: "  if (replica.merge === undefined || /Get|Scan/.test(method)) return undefined;",
       },
     ],
-    scenarios: ["merges-transactions"],
+    scenarios: ["raft-groups", "merges-transactions"],
   },
   {
     // Rutile's commit carries no entries. The edits add TiKV's catch-up, with its mistake.
@@ -88,7 +88,7 @@ export const MERGE_BUGS: readonly PlantedBug[] = [
   return progress(raft).filter(({ peer }) => voters.includes(peer)).every(`,
       },
     ],
-    scenarios: ["missed-merges"],
+    scenarios: ["raft-groups", "missed-merges"],
   },
   {
     id: "M08b",
@@ -102,7 +102,7 @@ export const MERGE_BUGS: readonly PlantedBug[] = [
         replace: "} else if (canLeave(turn, replica) && region.id < 0) {",
       },
     ],
-    scenarios: ["missed-merges"],
+    scenarios: ["raft-groups", "missed-merges"],
   },
   {
     id: "C05",
@@ -116,6 +116,6 @@ export const MERGE_BUGS: readonly PlantedBug[] = [
         replace: ";",
       },
     ],
-    scenarios: ["merges-transactions"],
+    scenarios: ["raft-groups", "merges-transactions"],
   },
 ];

@@ -16,7 +16,7 @@ export const RAFT_BUGS: readonly PlantedBug[] = [
         replace: "if (index <= draft.commit || logs.termAt(log, index) === undefined) return;",
       },
     ],
-    scenarios: STORMS,
+    scenarios: ["raft-groups", ...STORMS],
   },
   {
     id: "R06",
@@ -33,7 +33,7 @@ export const RAFT_BUGS: readonly PlantedBug[] = [
   }`,
       },
     ],
-    scenarios: ["deposed-leaders", "one-way-partitions"],
+    scenarios: ["raft-groups", "deposed-leaders", "one-way-partitions"],
   },
   {
     id: "R07",
@@ -47,7 +47,7 @@ export const RAFT_BUGS: readonly PlantedBug[] = [
         replace: "  if (now - quorumHeardMs(draft, now) >= electionMs * 2 ** 30) {",
       },
     ],
-    scenarios: ["bridge-partitions", "one-way-partitions", "deposed-leaders"],
+    scenarios: ["raft-groups", "bridge-partitions", "one-way-partitions", "deposed-leaders"],
   },
   {
     id: "R13",
@@ -61,7 +61,7 @@ export const RAFT_BUGS: readonly PlantedBug[] = [
         replace: "if (reads.waiting.length === 0) return false;",
       },
     ],
-    scenarios: STORMS,
+    scenarios: ["raft-groups", ...STORMS],
   },
   {
     id: "R14",
@@ -77,7 +77,7 @@ export const RAFT_BUGS: readonly PlantedBug[] = [
 `,
       },
     ],
-    scenarios: ["late-answers"],
+    scenarios: ["raft-groups", "late-answers"],
   },
   {
     id: "R16",
@@ -116,7 +116,7 @@ export const RAFT_BUGS: readonly PlantedBug[] = [
         replace: "const to = minIndex(draft.commit, draft.log.last);",
       },
     ],
-    scenarios: ["power-loss", "crash-storm"],
+    scenarios: ["raft-groups", "power-loss", "crash-storm"],
   },
   {
     id: "R18",
@@ -136,7 +136,7 @@ export const RAFT_BUGS: readonly PlantedBug[] = [
         replace: "} else if ((logs.termAt(draft.log, m.previousIndex) ?? 0) !== m.previousTerm) {",
       },
     ],
-    scenarios: ["lagging-followers", "deposed-leaders"],
+    scenarios: ["raft-groups", "lagging-followers", "deposed-leaders"],
   },
   {
     id: "R21",
@@ -159,7 +159,7 @@ export const RAFT_BUGS: readonly PlantedBug[] = [
           'if (!sendAppend(turn, at, peer.state === "probe" ? 0 : config.maxAppendBytes)) return;',
       },
     ],
-    scenarios: ["deposed-leaders", "crash-storm"],
+    scenarios: ["raft-groups", "deposed-leaders", "crash-storm"],
   },
   {
     id: "R22",
@@ -174,7 +174,7 @@ export const RAFT_BUGS: readonly PlantedBug[] = [
           "    hardState: replica.region.peers.some(({ id, role }) => id === replica.peer.id && role !== 1) ? effect.hardState : undefined,\n",
       },
     ],
-    scenarios: ["membership-churn", "splits"],
+    scenarios: ["raft-groups", "membership-churn", "splits"],
   },
   {
     id: "R23",
@@ -188,6 +188,6 @@ export const RAFT_BUGS: readonly PlantedBug[] = [
         replace: "return member(config, hardState, log, history, applied, nowMs, nowMs);",
       },
     ],
-    scenarios: ["deposed-leaders"],
+    scenarios: ["raft-groups", "deposed-leaders"],
   },
 ];

@@ -53,7 +53,7 @@ export const READ_BUGS: readonly PlantedBug[] = [
     context.leadership = { ...leadership, resolved };`,
       },
     ],
-    scenarios: ["swarm-transactions"],
+    scenarios: ["raft-groups", "swarm-transactions"],
   },
   {
     id: "C09",

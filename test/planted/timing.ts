@@ -14,7 +14,7 @@ export const TIMING_BUGS: readonly PlantedBug[] = [
         replace: "if (scan.index < 0) {",
       },
     ],
-    scenarios: ["swarm"],
+    scenarios: ["raft-groups", "swarm"],
   },
   {
     id: "D02",
@@ -42,7 +42,7 @@ export const TIMING_BUGS: readonly PlantedBug[] = [
         replace: "replica.raft.leader) >= 20 * turn.config.raft.electionMs;",
       },
     ],
-    scenarios: ["swarm"],
+    scenarios: ["raft-groups", "swarm"],
   },
   {
     id: "D04",
@@ -86,7 +86,7 @@ export const TIMING_BUGS: readonly PlantedBug[] = [
         replace: "    if (turn.level < 0) withdrawSupport(turn, replica);",
       },
     ],
-    scenarios: ["lease-support"],
+    scenarios: ["raft-groups", "lease-support"],
   },
   {
     id: "D07",
@@ -100,7 +100,7 @@ export const TIMING_BUGS: readonly PlantedBug[] = [
         replace: "id: old?.id ?? nextSerial(turn),",
       },
     ],
-    scenarios: ["lease-support"],
+    scenarios: ["raft-groups", "lease-support"],
   },
   {
     id: "D08",
@@ -114,7 +114,7 @@ export const TIMING_BUGS: readonly PlantedBug[] = [
         replace: "",
       },
     ],
-    scenarios: ["lease-support"],
+    scenarios: ["raft-groups", "lease-support"],
   },
   {
     id: "D09",
@@ -128,7 +128,7 @@ export const TIMING_BUGS: readonly PlantedBug[] = [
         replace: "  for (let at = 0; at < draft.peers.length; at++) editPeer(turn, at);",
       },
     ],
-    scenarios: ["lease-support"],
+    scenarios: ["raft-groups", "lease-support"],
   },
   {
     id: "D20",
@@ -142,7 +142,7 @@ export const TIMING_BUGS: readonly PlantedBug[] = [
         replace: "sentAt + Math.max(leaseMs,",
       },
     ],
-    scenarios: ["unequal-timeouts"],
+    scenarios: ["raft-groups", "unequal-timeouts"],
   },
   {
     id: "D21",
@@ -156,7 +156,7 @@ export const TIMING_BUGS: readonly PlantedBug[] = [
         replace: "extraMs: Math.max(0, DEFAULT_PROMISE_MS - electionMs),",
       },
     ],
-    scenarios: ["unequal-timeouts"],
+    scenarios: ["raft-groups", "unequal-timeouts"],
   },
   {
     id: "D10",
@@ -170,7 +170,7 @@ export const TIMING_BUGS: readonly PlantedBug[] = [
         replace: "of stalled.slice(0, 0)) wake(",
       },
     ],
-    scenarios: ["lease-support"],
+    scenarios: ["raft-groups", "lease-support"],
   },
   {
     id: "D11",
@@ -184,7 +184,7 @@ export const TIMING_BUGS: readonly PlantedBug[] = [
         replace: "log.last < before.raft.log.last",
       },
     ],
-    scenarios: ["hibernation"],
+    scenarios: ["raft-groups", "hibernation"],
   },
   {
     id: "D12",
@@ -198,7 +198,7 @@ export const TIMING_BUGS: readonly PlantedBug[] = [
         replace: "? 0 : 100 * graceForStore(",
       },
     ],
-    scenarios: ["hibernation"],
+    scenarios: ["raft-groups", "hibernation"],
   },
   {
     id: "D13",
@@ -212,7 +212,7 @@ export const TIMING_BUGS: readonly PlantedBug[] = [
         replace: "if (number > expected + 1)",
       },
     ],
-    scenarios: ["hibernation"],
+    scenarios: ["raft-groups", "hibernation"],
   },
   {
     id: "D14",
@@ -226,6 +226,6 @@ export const TIMING_BUGS: readonly PlantedBug[] = [
         replace: "",
       },
     ],
-    scenarios: ["hibernation"],
+    scenarios: ["raft-groups", "hibernation"],
   },
 ];

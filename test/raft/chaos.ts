@@ -1,19 +1,12 @@
-/** Random runs of a group: each pair of numbers selects one event. */
+/**
+ * Random runs of a group whose peers lose their data, which the scenario `raft-groups` leaves out.
+ * Each pair of numbers selects one event.
+ */
 import type { PeerId } from "../../engine/base/ids.ts";
-import type { MemberChange } from "../../engine/raft/types.ts";
-import { EMPTY_BYTES } from "../../engine/base/bytes.ts";
 import * as query from "../../engine/raft/query.ts";
 import { Cluster, id, ticket } from "./cluster.ts";
 import type { ClusterOptions } from "./cluster.ts";
 import { Invariants } from "./invariants.ts";
-
-export interface ChaosOptions extends ClusterOptions {
-  /** The number of peers. Those that are not initial voters start empty, outside the group. */
-  readonly members: number;
-  readonly membership: boolean;
-  /** Whether peers lose their data. At least one always keeps it. */
-  readonly losses?: boolean;
-}
 
 export type Event = readonly [kind: number, detail: number];
 
@@ -25,7 +18,7 @@ interface Asked {
 export class Chaos {
   readonly group: Cluster;
   readonly invariants: Invariants;
-  private readonly options: ChaosOptions;
+  private readonly options: ClusterOptions;
   private readonly asked = new Map<number, Asked>();
   private readonly cut = new Set<string>();
   private readonly clocks = new Map<PeerId, { offset: number; rate: number }>();
@@ -33,11 +26,10 @@ export class Chaos {
   private nextTicket = 1;
   private proposals = 0;
 
-  constructor(options: ChaosOptions) {
+  constructor(options: ClusterOptions) {
     this.options = options;
     this.group = new Cluster({ ...options, manual: true });
-    for (let peer = 1; peer <= options.members; peer++) {
-      if (!this.group.members.has(id(peer))) this.group.add(id(peer));
+    for (let peer = 1; peer <= options.voters; peer++) {
       // A lease of 700 lasts at most 778, a promise of 1000 at least 909.
       this.clocks.set(id(peer), { offset: peer * 1000, rate: 90 + ((peer * 7) % 21) });
     }
@@ -50,8 +42,8 @@ export class Chaos {
 
   happen([kind, detail]: Event): void {
     const { group } = this;
-    const peer = 1 + (detail % this.options.members);
-    const rest = Math.floor(detail / this.options.members);
+    const peer = 1 + (detail % this.options.voters);
+    const rest = Math.floor(detail / this.options.voters);
     if (kind < 400) for (let i = 0; i <= kind % 6; i++) this.deliver(rest, true, false);
     else if (kind < 420) this.deliver(rest, false, kind % 2 === 0);
     else if (kind < 560) this.tick(rest % 8 === 0 ? 300 : 30);
@@ -61,14 +53,13 @@ export class Chaos {
     else if (kind < 880) this.read(peer);
     else if (kind < 900) this.crashOrRestart(peer, rest);
     else if (kind < 912) group.input(peer, { type: "campaign" });
-    else if (kind < 924) this.transfer(1 + (rest % this.options.members));
+    else if (kind < 924) this.transfer(1 + (rest % this.options.voters));
     else if (kind < 930) this.compact(peer);
     else if (kind < 946) group.reportSnapshot(rest % 2 === 0);
-    else if (kind < 950) this.cutOrHeal(peer, 1 + (rest % this.options.members));
+    else if (kind < 950) this.cutOrHeal(peer, 1 + (rest % this.options.voters));
     else if (kind < 954) this.cut.clear();
-    else if (kind < 957 && this.options.losses === true) this.lose(peer);
-    else if (kind < 960) group.input(peer, { type: "unreachable", peer: id(1 + (rest % 3)) });
-    else this.change(peer, rest);
+    else if (kind < 957) this.lose(peer);
+    else group.input(peer, { type: "unreachable", peer: id(1 + (rest % 3)) });
     this.noteReads();
   }
 
@@ -151,23 +142,6 @@ export class Chaos {
   private cutOrHeal(from: number, to: number): void {
     const link = `${from}>${to}`;
     if (!this.cut.delete(link)) this.cut.add(link);
-  }
-
-  private change(peer: number, rest: number): void {
-    if (!this.options.membership) return;
-    const leader = this.leaderOr(peer);
-    const { voters, learners } = query.configuration(this.group.state(leader));
-    const changes: MemberChange[] = [];
-    for (let at = 0; at < (rest % 2 === 0 ? 1 : 2 + (rest % 3)); at++) {
-      const subject = id(1 + ((peer + at) % this.options.members));
-      const choice = (rest >> (4 + at)) % 2;
-      const types: MemberChange["type"][] = voters.includes(subject)
-        ? ["add_learner", "remove"]
-        : ["add_voter", learners.includes(subject) ? "remove" : "add_learner"];
-      changes.push({ type: types[choice]!, peer: subject });
-    }
-    const change = { changes: rest % 11 === 0 ? [] : changes, context: EMPTY_BYTES };
-    this.group.input(leader, { type: "propose_change", change });
   }
 
   /** Heals everything; the group must then have one leader and one log, and take a command. */

@@ -124,6 +124,23 @@ const FORGERIES: readonly (readonly [InternalCheck, string, Forgery])[] = [
     },
   ],
   [
+    "resolved ts",
+    "an entry that is not applied",
+    {
+      message: {
+        type: "safe_timestamps",
+        regions: [
+          {
+            region,
+            version: replica.region.regionEpoch!.version,
+            index: LogIndex(999),
+            ts: Timestamp(1n),
+          },
+        ],
+      },
+    },
+  ],
+  [
     "max_ts",
     "a decrease",
     {

@@ -46,7 +46,7 @@ export function raftGroups(world: World): PartRun {
       probeLeases(stores, node);
       probeReads(stores, node, registers);
     }
-    if (below(random, 16) === 0) probeIsolation(stores, leader);
+    if (below(random, 24) === 0) probeIsolation(stores, leader);
     // These probes are expensive, so they prefer groups whose terms have drifted apart.
     const terms = stores.nodes.flatMap((node) => register.replicaOn(node)?.raft.term ?? []);
     const spread = Math.max(...terms, 0) - Math.min(...terms);

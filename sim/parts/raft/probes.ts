@@ -1,6 +1,7 @@
 /** Tries the worst next fault on a copy of the stores, and checks what a client would observe. */
 import { type LogIndex, nextTerm, type PeerId, Ticket } from "../../../engine/base/ids.ts";
 import { MAX_TIMESTAMP } from "../../../engine/base/timestamp.ts";
+import { isVoter } from "../../../engine/raft/configuration.ts";
 import { leaseValid } from "../../../engine/raft/lease.ts";
 import { configuration } from "../../../engine/raft/query.ts";
 import type { RaftState } from "../../../engine/raft/state.ts";
@@ -106,25 +107,30 @@ function wouldVote(
 
 /**
  * After a pause in which the others could elect leaders, a store that reaches only PD has no lease
- * and resolves no new timestamp.
+ * and resolves no new timestamp. Each of its voters campaigns again and again.
  */
 export function probeIsolation(stores: Stores, paused: Node): void {
   const copy = stores.copy([paused]);
   const node = copy.nodes[paused.machine.node]!;
   const electedTs = issueTimestamp(copy.pd, stores.timeUs + PAUSE_US);
-  for (let tick = 0; tick < 3; tick++) {
-    copy.tick(stores.timeUs + PAUSE_US + tick * TICK_US);
-    const [state, nowMs] = [
-      node.machine.state!,
-      readClock(node.machine.clock, copy.timeUs).monotonicMs,
-    ];
-    for (const replica of replicasOf(node)) {
-      if (isQuorum(configuration(replica.raft), (peer) => peer === replica.peer.id)) continue;
-      const hasLease = leaseValid(creditedRaft(state.replicas.activity, replica, nowMs), nowMs);
+  const dependent = (): readonly Replica[] =>
+    replicasOf(node).filter(
+      ({ raft, peer }) => !isQuorum(configuration(raft), (id) => id === peer.id),
+    );
+  const isSilent = ({ raft }: Replica): boolean =>
+    raft.campaigns < 2 && isVoter(configuration(raft), raft.config.id);
+  copy.timeUs += PAUSE_US;
+  do {
+    copy.tick(copy.timeUs + TICK_US);
+    const { state, clock } = node.machine;
+    const nowMs = readClock(clock, copy.timeUs).monotonicMs;
+    for (const replica of dependent()) {
+      const hasLease = leaseValid(creditedRaft(state!.replicas.activity, replica, nowMs), nowMs);
       const problem = `would serve new reads of region ${replica.region.id} after a pause, alone`;
-      copy.verify(node, LEASES, !hasLease && safeTsIn(state, replica) < electedTs, problem);
+      copy.verify(node, LEASES, !hasLease && safeTsIn(state!, replica) < electedTs, problem);
     }
-  }
+  } while (dependent().some(isSilent) && copy.timeUs < stores.timeUs + 2 * PROGRESS_US);
+  copy.verify(node, PROGRESS, !dependent().some(isSilent), "would stop campaigning when alone");
 }
 
 /**

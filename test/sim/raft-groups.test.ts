@@ -1,0 +1,41 @@
+import { setImmediate as drain } from "node:timers/promises";
+import * as assert from "uvu/assert";
+import { PART_SCENARIOS } from "../../scenarios/parts.ts";
+import { createDecisionLog } from "../../sim/base/decisions/decision-log.ts";
+import { laidDown } from "../../sim/base/decisions/laid-down.ts";
+import { DEFAULT_OPTIONS } from "../../sim/build.ts";
+import type { World } from "../../sim/kernel/world.ts";
+import { runSeed } from "../../sim/run.ts";
+import { byName } from "../../sim/runs/scenario.ts";
+import { suite } from "../harness.ts";
+
+const test = suite("sim/parts: raft-groups");
+
+const scenario = byName(PART_SCENARIOS, "raft-groups");
+
+test("seeds pass, and each probe and the cluster's checkers judge them", async () => {
+  const checks = new Set<string>();
+  const inspect = (world: World): void => {
+    for (const check of world.checks.counts.keys()) checks.add(check);
+  };
+  for (const seed of ["1", "2", "3"]) {
+    const { violation } = await runSeed(scenario, seed, drain, { ...DEFAULT_OPTIONS, inspect });
+    assert.is(violation?.text, undefined);
+  }
+  const probes = ["possible reads", "possible leases", "progress of a quorum", "convergence"];
+  for (const check of [...probes, "election safety", "resolved ts"])
+    assert.ok(checks.has(check), check);
+});
+
+test("a schedule replays its seed, and runs with steps left out", async () => {
+  const decisionLog = createDecisionLog();
+  const { trace } = await runSeed(scenario, "4", drain, { ...DEFAULT_OPTIONS, decisionLog });
+  const whole = laidDown(decisionLog);
+  const replay = (operations = whole.operations) =>
+    runSeed(scenario, "4", drain, { ...DEFAULT_OPTIONS, schedule: { ...whole, operations } });
+  assert.is((await replay()).trace, trace);
+  const some = whole.operations.filter((_, i) => i % 3 === 0);
+  assert.is((await replay(some)).violation?.text, undefined);
+});
+
+test.run();
