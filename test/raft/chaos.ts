@@ -8,6 +8,8 @@ import { Cluster, id, ticket } from "./cluster.ts";
 import type { ClusterOptions } from "./cluster.ts";
 import { Invariants } from "./invariants.ts";
 
+type ChaosOptions = ClusterOptions & { readonly voters: number };
+
 export type Event = readonly [kind: number, detail: number];
 
 interface Asked {
@@ -18,7 +20,7 @@ interface Asked {
 export class Chaos {
   readonly group: Cluster;
   readonly invariants: Invariants;
-  private readonly options: ClusterOptions;
+  private readonly options: ChaosOptions;
   private readonly asked = new Map<number, Asked>();
   private readonly cut = new Set<string>();
   private readonly clocks = new Map<PeerId, { offset: number; rate: number }>();
@@ -26,7 +28,7 @@ export class Chaos {
   private nextTicket = 1;
   private proposals = 0;
 
-  constructor(options: ClusterOptions) {
+  constructor(options: ChaosOptions) {
     this.options = options;
     this.group = new Cluster({ ...options, manual: true });
     for (let peer = 1; peer <= options.voters; peer++) {

@@ -117,7 +117,7 @@ export function faultsOf(stores: Stores): readonly Action[] {
       const [kinds, end] = [kindsOf(random), pick(random, ["sender", "receiver"])];
       let skipped = below(random, 4);
       addRule(3_000_000, (from, to, type) => {
-        if (to === PD || skipped < 0 || !kinds.test(type) || skipped-- > 0) return;
+        if (to === PD || skipped < 0 || !kinds.test(type) || skipped-- > 0) return undefined;
         const text = inject(nodes[end === "sender" ? from : to]!, random);
         narrate(world.trace, world.timeUs, "fault", `${kind} ${text}`);
         return undefined;
