@@ -1,14 +1,14 @@
 /**
- * `node dist/test/planted/blind.js FILE [CPU-SECONDS] [FIRST-SEED]`: hunts the bugs of a JSON file
- * with the default batch, whose scenarios get equal time. All bugs that are not yet caught are on
- * at once, so twelve cost little more than one. A bug counts only if a seed fails with that bug
- * alone and passes without it. Those repeated runs are not charged to the budget.
+ * `node dist/test/planted/blind.js FILE [CPU-SECONDS] [FIRST-SEED] [SCENARIO...]`: hunts the bugs
+ * of a JSON file, by default with the default batch. The scenarios get equal time. All bugs that
+ * are not yet caught are on at once, so twelve cost little more than one. A bug counts only if a
+ * seed fails with that bug alone and passes without it. Those repeated runs are not charged to the
+ * budget.
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setImmediate as drain } from "node:timers/promises";
 import { fileURLToPath, pathToFileURL } from "node:url";
-import type { Scenario } from "../../sim/runs/scenario.ts";
 import { compileQuickly } from "../../simhost/cli/compiler-flags.ts";
 import type { PlantedBug } from "./bug.ts";
 import { copying, editedCode, originalCode } from "./plant.ts";
@@ -38,8 +38,11 @@ async function hunt(copy: string, ids: readonly string[], budget: number, first:
   let planted = new Set<string>();
   Object.assign(globalThis, { [SWITCH]: (id: string) => planted.has(id) });
   const { runSeed } = (await load("sim/run.js")) as typeof import("../../sim/run.ts");
-  const batch = (await load("scenarios/index.js")) as { DEFAULT_BATCH: readonly Scenario[] };
-  const shares = batch.DEFAULT_BATCH.map((scenario) => ({ scenario, seconds: 0, runs: 0 }));
+  const all = (await load("scenarios/index.js")) as typeof import("../../scenarios/index.ts");
+  const named = all.SCENARIOS.filter(({ name }) => names.includes(name));
+  if (named.length < names.length) throw new Error(`unknown scenario among ${names.join(", ")}`);
+  const batch = names.length > 0 ? named : all.DEFAULT_BATCH;
+  const shares = batch.map((scenario) => ({ scenario, seconds: 0, runs: 0 }));
   const spent = (): number => shares.reduce((sum, { seconds }) => sum + seconds, 0);
   let left = ids;
   while (left.length > 0 && spent() < budget) {
@@ -72,7 +75,7 @@ async function hunt(copy: string, ids: readonly string[], budget: number, first:
   console.log(`caught ${ids.length - left.length} of ${ids.length}; missed: ${left.join(" ")}`);
 }
 
-const [file = "", budget = "270", first = "1"] = process.argv.slice(2);
+const [file = "", budget = "270", first = "1", ...names] = process.argv.slice(2);
 const { bugs } = JSON.parse(readFileSync(file, "utf8")) as { bugs: readonly PlantedBug[] };
 const edited = await Promise.all(bugs.map(async (b) => [b.id, await editedCode(root, b)] as const));
 const { files, ids } = withSwitches(await originalCode(root, bugs), new Map(edited));
