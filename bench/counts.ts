@@ -29,8 +29,15 @@ export const declare: Declare = (program) =>
     .action(run);
 
 const HEADER = [
-  ...["", "store steps", "Raft steps", "Raft states", "replicas", "map lookups", "messages"],
-  ...["calls", "KiB"],
+  "",
+  "store steps",
+  "Raft steps",
+  "Raft states",
+  "replicas",
+  "map lookups",
+  "messages",
+  "calls",
+  "KiB",
 ];
 
 async function run({ regions, only, operations, functions }: Options): Promise<void> {

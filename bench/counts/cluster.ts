@@ -172,7 +172,7 @@ export class LockstepCluster {
     this.#memberInputs.push({ type: "request", ticket: this.#ticket(answered), call });
   }
 
-  #ticket<Reply>(answered: (reply: Reply) => void): Ticket {
+  #ticket(answered: (reply: never) => void): Ticket {
     const ticket = Ticket(++this.#tickets);
     this.#callers.set(ticket, answered as (reply: unknown) => void);
     return ticket;

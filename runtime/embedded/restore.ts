@@ -99,7 +99,7 @@ async function clear(path: string, staging: string): Promise<void> {
   if (names.length === 0) return;
   // Its lock refuses this while another restore runs.
   const store = join(staging, STORE_DIRECTORY);
-  const locked = existsSync(store) ? await lockDirectory(store) : undefined;
+  const locked = existsSync(store) ? lockDirectory(store) : undefined;
   if (locked?.ok === false) throw new ClientError("refused", locked.detail);
   locked?.lock.release();
   for (const name of own.toReversed()) await rm(join(path, name), { recursive: true, force: true });

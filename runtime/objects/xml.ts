@@ -6,11 +6,14 @@ export function elementsOf(xml: Buffer | string, name: string): string[] {
   const texts: string[] = [];
   let text = "";
   const parser = sax.parser(true);
-  // S3 lists keys with characters that XML 1.0 forbids.
-  parser.onerror = () => void parser.resume();
-  parser.onopentag = () => (text = "");
-  parser.ontext = parser.oncdata = (part) => (text += part);
-  parser.onclosetag = (closed) => void (closed === name && texts.push(text));
-  parser.write(xml.toString());
+  const handlers: Partial<sax.SAXParser> = {
+    // S3 lists keys with characters that XML 1.0 forbids.
+    onerror: () => void parser.resume(),
+    onopentag: () => (text = ""),
+    ontext: (part) => (text += part),
+    oncdata: (part) => (text += part),
+    onclosetag: (closed) => void (closed === name && texts.push(text)),
+  };
+  Object.assign(parser, handlers).write(xml.toString());
   return texts;
 }

@@ -46,7 +46,7 @@ async function withProvider(
     );
     const name = "AssumeRoleWithWebIdentity";
     const result = `<${name}Result><Credentials>${fields.join("")}</Credentials></${name}Result>`;
-    response.end(`<${name}Response>${result}</${name}Response>`);
+    return void response.end(`<${name}Response>${result}</${name}Response>`);
   }).listen(0, "127.0.0.1");
   await once(server, "listening");
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;

@@ -74,7 +74,11 @@ export function drawCall(random: Random, id: number, only?: string): Asked {
   const request = TIKV_SERVICE.methods[method].request.make({
     context: Context.make({ apiVersion }),
     ...(shape === "range" && { ...bounds, ranges: [method === "Coprocessor" ? range : bounds] }),
-    ...{ key: start, primaryKey: start, primaryLock: start, keys, reverse },
+    key: start,
+    primaryKey: start,
+    primaryLock: start,
+    keys,
+    reverse,
     mutations: keys.map((key) => Mutation.make({ key })),
     pairs: keys.map((key) => KvPair.make({ key })),
     cf: below(random, 10) === 0 ? "lock" : "",
@@ -90,6 +94,9 @@ export function drawCall(random: Random, id: number, only?: string): Asked {
     call: { method, request } as TikvCall,
     need: { right, isRaw, keys: touched },
     isWrite: !/Get|Scan|Checksum|Coprocessor/.test(method),
-    ...{ wasAllowed: false, wasDenied: false, resolvable: [], runs: 0 },
+    wasAllowed: false,
+    wasDenied: false,
+    resolvable: [],
+    runs: 0,
   };
 }

@@ -59,7 +59,10 @@ export class Node implements Server {
     };
     const unary = unaryHandler(cancelAll);
     const batch = batchHandler<SimulatedCall>({
-      ...{ timers, cancelAll, observe: () => undefined, feedback: undefined },
+      timers,
+      cancelAll,
+      observe: () => undefined,
+      feedback: undefined,
       afterStep: (run) => timers.set(0, run),
       queueOf: ({ connection }) => connection.queue,
     });
@@ -81,7 +84,8 @@ export class Node implements Server {
       },
     };
     this.handler = new CallChecks<SimulatedCall>({
-      ...{ timers, enforces: true },
+      timers,
+      enforces: true,
       rightsOf: (rpc) => this.grants.rightsOf(userOf(rpc)),
       decide: (_, ...asked) => authorize(...asked),
     }).before(
@@ -150,7 +154,7 @@ export class Node implements Server {
       return waiter.refused(pick(random!, [INVALID_ARGUMENT, RESOURCE_EXHAUSTED]), "refused");
     }
     const regionError = how && /Prewrite|Commit/.test(method) ? UNDETERMINED : undefined;
-    const response = TIKV_SERVICE.methods[method].response.make({ regionError } as never);
+    const response = TIKV_SERVICE.methods[method].response.make({ regionError });
     const bytes = random === undefined ? 1 : pick(random, [1, 100, 100, SMALL_BYTES + 1, 300_000]);
     this.responses.set(response, { asked, bytes });
     const { outbox, maxRunning } = linkOf(rpc);

@@ -21,20 +21,24 @@ const ROOT = NAMES.length - 1;
 const ALL_ROOM = 16 << 20;
 
 const WEIGHTS = Object.entries({
-  ...{
-    call: 25,
-    answer: 30,
-    abort: 6,
-    subscribe: 4,
-    changeGrants: 8,
-    grantMuch: 1,
-    confirmPolicy: 2,
-  },
-  ...{ delay: 4, takeRoom: 2, reset: 3, disconnect: 1, close: 1, wait: 2, settle: 1 },
+  call: 25,
+  answer: 30,
+  abort: 6,
+  subscribe: 4,
+  changeGrants: 8,
+  grantMuch: 1,
+  confirmPolicy: 2,
+  delay: 4,
+  takeRoom: 2,
+  reset: 3,
+  disconnect: 1,
+  close: 1,
+  wait: 2,
+  settle: 1,
 }).map(([name, weight]) => [weight, name] as const);
 
 /** Returns what it did. */
-type Action = (random: Random, client: Client) => string | number | Promise<string> | undefined;
+type Action = (random: Random, client: Client) => string | number | Promise<string> | void;
 
 export function servicePart(world: World): PartRun {
   const node = new Node(world);
@@ -125,7 +129,7 @@ export function servicePart(world: World): PartRun {
       return `${NAMES[caller]} ${JSON.stringify(range)}`;
     },
     changeGrants: (random) => node.grants.change(random),
-    grantMuch: () => void node.grants.grantMuch(),
+    grantMuch: () => node.grants.grantMuch(),
     confirmPolicy: (random) => String((node.grants.isCurrent = below(random, 8) > 0)),
     delay(random) {
       const { busyUntilUs } = pick(random, links);
@@ -149,7 +153,7 @@ export function servicePart(world: World): PartRun {
       return code;
     },
     disconnect: (random) => [...pick(random, links).calls.values()].map((cut) => cut()).length,
-    close: (_, { commands }) => void commands.close(),
+    close: (_, { commands }) => commands.close(),
     wait: () => runUntil(world, world.timeUs + 300_000).then(() => "300 ms"),
     settle,
   };
