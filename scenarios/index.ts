@@ -160,6 +160,17 @@ export const SCENARIOS: readonly Scenario[] = [
   ...PART_SCENARIOS,
 ];
 
+/** The scenarios that run the most engine code that the swarms and parts leave out. */
+const FEATURES = [
+  "coprocessor",
+  "protocol-placement",
+  "protocol-scheduler",
+  "etcd-watches",
+  "log-backups",
+  "br",
+  "administration",
+];
+
 /** What `rutile sim` runs when it is given no scenario. */
 export const DEFAULT_BATCH: readonly Scenario[] = [
   specification,
@@ -167,4 +178,5 @@ export const DEFAULT_BATCH: readonly Scenario[] = [
   swarmTransactions,
   swarmKeyspaces,
   ...PART_SCENARIOS,
+  ...SCENARIOS.filter(({ name }) => FEATURES.includes(name)),
 ];
