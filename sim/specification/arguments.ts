@@ -38,7 +38,7 @@ export type Table<Options> = {
 export const optionsOf = <Method extends (...args: never[]) => unknown>(
   table: Table<OptionsOf<Method>>,
 ): Arbitrary<Drawn<OptionsOf<Method>>> =>
-  record<Drawn<OptionsOf<Method>>>(table as never) as Arbitrary<Drawn<OptionsOf<Method>>>;
+  record<Drawn<OptionsOf<Method>>>(table) as Arbitrary<Drawn<OptionsOf<Method>>>;
 
 /** One of the values in one of `n` cases, and otherwise the default. */
 export const oneIn = <const T>(n: number, ...values: T[]): Arbitrary<T | undefined> =>

@@ -81,7 +81,7 @@ export const generator = <Args, Target = undefined>(
   run: (caller: Caller, args: Args, target: Target) => Promise<unknown>,
 ): Generator<Target> => ({
   weight,
-  arbitrary: record(args).map((drawn) => (caller, target) => run(caller, drawn as Args, target)),
+  arbitrary: record(args).map((drawn) => (caller, target) => run(caller, drawn, target)),
 });
 
 export const anyOf = <Target>(
