@@ -1,6 +1,7 @@
 /** The subcommands of `rutile ctl` that talk to a running cluster. See docs/reference/ctl.md. */
 import { Option } from "commander";
 import type { Command } from "commander";
+import { MAX_KEYSPACE_ID } from "../../engine/base/keyspace.ts";
 import { get, put, remove, scan, ttl } from "../ctl/live/data.ts";
 import { health } from "../ctl/live/health.ts";
 import { createKeyspace, listKeyspaces, setKeyspaceState } from "../ctl/live/keyspaces.ts";
@@ -44,18 +45,21 @@ const EMBEDDED = new Option(
   "a closed embedded database, instead of a cluster",
 ).conflicts(["raw", "keyspace"]);
 const STATUSES = `
-Exit status: 0 success, 1 not found or degraded, 2 wrong usage, 3 unavailable,
-4 refused by the cluster, 5 a write whose outcome is unknown.`;
+Exit status: 0 success, 1 no, not found, degraded or not done in time, 2 wrong usage,
+3 unavailable, 4 refused, 5 a write whose outcome is unknown.`;
 
-const adderTo =
-  (parent: Command) =>
-  (
-    name: string,
-    description: string,
-    action: (...values: never[]) => Promise<void>,
-    options: readonly Option[] = [],
-  ): Command => {
-    const command = parent.command(name).description(description).helpGroup(GROUP);
+type Adder = (
+  name: string,
+  description: string,
+  action: (...values: never[]) => Promise<void>,
+  options?: readonly Option[],
+) => Command;
+
+/** Adds commands that connect to a cluster to `parent`, under the heading `group` of its help. */
+export const adderTo =
+  (parent: Command, group: string = GROUP): Adder =>
+  (name, description, action, options = []) => {
+    const command = parent.command(name).description(description).helpGroup(group);
     for (const option of options) command.addOption(option);
     return addConnectionFlags(command.option("--json", "print one JSON object"))
       .addHelpText("after", STATUSES)
@@ -141,7 +145,9 @@ function refuseTwoTargets(command: Command): void {
 function addKeyspaceCommands(ctl: Command): void {
   const add = adderTo(ctl.command("keyspace").description("manage keyspaces").helpGroup(GROUP));
   add("list", "list the keyspaces", listKeyspaces);
-  add("create <name>", "create a keyspace", createKeyspace);
+  add("create <name>", "create a keyspace", createKeyspace, [
+    new Option("--id <id>", "instead of a hash of the name").argParser(whole(1, MAX_KEYSPACE_ID)),
+  ]);
   add("disable <name>", "refuse new clients; the data stays", (name: string, flags: SessionFlags) =>
     setKeyspaceState(name, "disabled", flags),
   );

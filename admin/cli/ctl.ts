@@ -13,9 +13,12 @@ import { escaped, keyToBytes } from "../../engine/base/bytes.ts";
 import { DirectoryReader } from "../../runtime/files/reader.ts";
 import { lockDirectory } from "../../runtime/files/lock.ts";
 import type { Lock } from "../../runtime/files/lock.ts";
+import { addCompletion } from "./completion.ts";
 import { addConnectionFlags } from "./connection.ts";
 import { addLiveCommands } from "./ctl-live.ts";
+import { addNodeCommands } from "./ctl-nodes.ts";
 import { addPermissionCommands } from "./ctl-permissions.ts";
+import { addSchedulingCommands } from "./ctl-scheduling.ts";
 import { as } from "../../runtime/cli/flags.ts";
 import { addRecoverPd } from "./recover-pd.ts";
 import { refuseUsage } from "../../runtime/cli/serve.ts";
@@ -32,6 +35,8 @@ export function addCtl(program: Command): void {
     .description("operate a running cluster, or inspect a stopped node");
   addConnectionFlags(ctl).hook("preAction", passOptions);
   addLiveCommands(ctl);
+  addNodeCommands(ctl);
+  addSchedulingCommands(ctl);
   addPermissionCommands(ctl);
   ctl.commandsGroup("Offline and recovery:");
   addRecoverPd(ctl);
@@ -59,6 +64,7 @@ export function addCtl(program: Command): void {
     .option("--limit <count>", "maximum number of entries, batches or edits", as("count"))
     .addOption(masterKeyOption())
     .action((file: string, options: DumpFlags) => dumpFile(file, options));
+  addCompletion(ctl);
 }
 
 /** Options before a command's name apply to it, unless it has them again. */

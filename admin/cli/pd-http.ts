@@ -11,6 +11,15 @@ export interface PdRequest {
   readonly signal?: AbortSignal;
 }
 
+export class HttpFailure extends CommandError {
+  readonly httpStatus: number;
+
+  constructor(httpStatus: number, message: string) {
+    super(httpStatus === 503 ? EXIT.unavailable : EXIT.refused, message);
+    this.httpStatus = httpStatus;
+  }
+}
+
 const MAX_REPLY_BYTES = 64 << 20;
 
 /**
@@ -60,8 +69,8 @@ export async function pdRequest<T>(
   const value = parseExact(text);
   if (status === 200 && value !== undefined) return value as T;
   const unexpected = `unexpected reply from ${endpoint} to ${path}: HTTP ${status}`;
-  throw new CommandError(
-    status === 503 ? EXIT.unavailable : EXIT.refused,
+  throw new HttpFailure(
+    status,
     typeof value === "string" ? value : `${unexpected} ${text.slice(0, 100).trim()}`,
   );
 }

@@ -72,7 +72,7 @@ async function check(session: Session): Promise<Report> {
 }
 
 /** The problem, if the store does not serve. */
-async function probe(
+export async function probe(
   { id, address }: StoreRow,
   { options, timeoutMs }: Connection,
 ): Promise<string | undefined> {

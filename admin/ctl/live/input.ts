@@ -36,8 +36,11 @@ export function readRange(flags: RangeFlags): KeyRange {
   return within(range, flags.reverse ? { ...range, end: keyAfter(key) } : { ...range, start: key });
 }
 
-/** `-` is standard input. */
-export async function readValueFile(path: string): Promise<Uint8Array> {
+export const readValueFile = (path: string): Promise<Uint8Array> =>
+  readFileBytes(path, `--value-file ${path}`);
+
+/** `-` is standard input. An error begins with `name`. */
+export async function readFileBytes(path: string, name: string): Promise<Uint8Array> {
   const chunks: Buffer[] = [];
   let bytes = 0;
   try {
@@ -48,7 +51,7 @@ export async function readValueFile(path: string): Promise<Uint8Array> {
       chunks.push(chunk);
     }
   } catch (error) {
-    usage(`--value-file ${path}: ${problemOf(error)}`);
+    usage(`${name}: ${problemOf(error)}`);
   }
   return Buffer.concat(chunks);
 }

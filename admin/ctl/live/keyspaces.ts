@@ -24,7 +24,10 @@ export async function listKeyspaces(flags: SessionFlags): Promise<void> {
   print(flags, { keyspaces }, () => tableOf(keyspaces));
 }
 
-export async function createKeyspace(name: string, flags: SessionFlags): Promise<void> {
+export async function createKeyspace(
+  name: string,
+  flags: SessionFlags & { readonly id?: number },
+): Promise<void> {
   checkName(name);
   const keyspace = await withSession(flags, async ({ connection, cluster, backoff }) => {
     const { stores } = await callPd(cluster, backoff(), "GetAllStores", (header) =>
@@ -32,7 +35,9 @@ export async function createKeyspace(name: string, flags: SessionFlags): Promise
     );
     if (!stores.some(({ apiVersion }) => apiVersion === 2))
       throw new CommandError(EXIT.refused, "keyspaces need stores with storage.api-version = 2");
-    return pdRequest<KeyspaceJson>(connection, PATH, { method: "POST", body: { name } });
+    const { id } = flags;
+    const path = id === undefined ? PATH : `${PATH}/id`;
+    return pdRequest<KeyspaceJson>(connection, path, { method: "POST", body: { name, id } });
   });
   print(flags, keyspace, () => tableOf([keyspace]));
 }

@@ -1,0 +1,128 @@
+/** `ctl completion`: scripts for bash, zsh and fish, derived from the command definitions. */
+import { Argument, type Command } from "commander";
+
+/** The words that may follow a path of commands, such as `ctl store`, or a path and an option. */
+type Table = readonly (readonly [path: string, words: string])[];
+
+interface Grammar {
+  /** Subcommands, or the choices of the first argument. */
+  readonly words: Table;
+  readonly options: Table;
+  /** Of each option that takes a value: its choices, if it has any. */
+  readonly values: Table;
+}
+
+function grammarOf(ctl: Command): Grammar {
+  const walk = (command: Command, path: string): (readonly [string, Command])[] => [
+    [path, command],
+    ...command.commands.flatMap((one) =>
+      [one.name(), ...one.aliases()].flatMap((name) => walk(one, `${path} ${name}`)),
+    ),
+  ];
+  const all = walk(ctl, `rutile ${ctl.name()}`);
+  const wordsOf = ({ commands, registeredArguments: [first] }: Command): readonly string[] =>
+    first?.argChoices ?? commands.map((one) => one.name());
+  return {
+    words: [
+      ["rutile", ctl.name()],
+      ...all.map(([path, one]) => [path, wordsOf(one).join(" ")] as const),
+    ],
+    options: all.map(([path, { options }]) => [
+      path,
+      [...options.map(({ long }) => long), "--help"].join(" "),
+    ]),
+    values: all.flatMap(([path, { options }]) =>
+      options
+        .filter(({ required }) => required)
+        .map(({ long, argChoices = [] }) => [`${path} ${long}`, argChoices.join(" ")] as const),
+    ),
+  };
+}
+
+/** Each table becomes a function that prints the words of a path, and fails for an unknown one. */
+const functions = (grammar: Grammar, define: (name: string, table: Table) => string): string =>
+  (["words", "options", "values"] as const)
+    .map((name) => define(`_rutile_${name}`, grammar[name]))
+    .join("\n");
+
+/** `_rutile_complete CURRENT EARLIER...` prints the candidates. Without any, files are offered. */
+const bourne = (grammar: Grammar): string => `${functions(
+  grammar,
+  (name, table) => `${name}() {
+  case $1 in
+${table.map(([path, words]) => `    "${path}") echo "${words}" ;;`).join("\n")}
+    *) return 1 ;;
+  esac
+}`,
+)}
+_rutile_complete() {
+  local current=$1 at=rutile option= argument= word
+  shift
+  for word in "$@"; do
+    if [ -n "$option" ]; then [ "$word" = "=" ] || option=
+    elif _rutile_values "$at $word" >/dev/null; then option=$word
+    elif _rutile_words "$at $word" >/dev/null; then at="$at $word" argument=
+    elif [ "\${word#-}" = "$word" ]; then argument=1
+    fi
+  done
+  if [ -n "$option" ]; then _rutile_values "$at $option"
+  elif [ "\${current#-}" != "$current" ]; then _rutile_options "$at"
+  elif [ -z "$argument" ]; then _rutile_words "$at"
+  fi
+}`;
+
+const SCRIPTS: Readonly<Record<string, (grammar: Grammar) => string>> = {
+  bash: (grammar) => `${bourne(grammar)}
+_rutile() {
+  local current=\${COMP_WORDS[COMP_CWORD]} earlier=() word joins=
+  # Bash splits host:port at the colon.
+  for word in "\${COMP_WORDS[@]:1:COMP_CWORD-1}"; do
+    if [ "$word" = : ]; then joins=1; elif [ -n "$joins" ]; then joins=; else earlier+=("$word"); fi
+  done
+  COMPREPLY=($(compgen -W "$(_rutile_complete "$current" "\${earlier[@]}")" -- "$current"))
+}
+complete -o default -F _rutile rutile`,
+  zsh: (grammar) => `${bourne(grammar)}
+_rutile() {
+  compadd -- $(_rutile_complete "\${words[CURRENT]}" "\${(@)words[2,CURRENT-1]}") || _files
+}
+compdef _rutile rutile`,
+  fish: (grammar) => `${functions(
+    grammar,
+    (name, table) => `function ${name}
+  switch $argv[1]
+${table.map(([path, words]) => `    case "${path}"; echo "${words}"`).join("\n")}
+    case "*"; return 1
+  end
+end`,
+  )}
+function _rutile_complete
+  set -l at rutile
+  set -l option
+  set -l argument
+  for word in (commandline -opc)[2..-1]
+    if test -n "$option"; set option
+    else if _rutile_values "$at $word" >/dev/null; set option $word
+    else if _rutile_words "$at $word" >/dev/null; set at "$at $word"; set argument
+    else if not string match -q -- "-*" $word; set argument 1
+    end
+  end
+  if test -n "$option"; _rutile_values "$at $option"
+  else if string match -q -- "-*" (commandline -ct); _rutile_options $at
+  else if test -z "$argument"; _rutile_words $at
+  end | string split -n " "
+end
+complete -c rutile -f -n "_rutile_complete >/dev/null" -a "(_rutile_complete)"`,
+};
+
+export const completionScript = (ctl: Command, shell: string): string =>
+  `${SCRIPTS[shell]!(grammarOf(ctl))}\n`;
+
+export function addCompletion(ctl: Command): void {
+  ctl
+    .command("completion")
+    .description("print a script that completes these commands in a shell")
+    .helpGroup("Shell:")
+    .addArgument(new Argument("<shell>", "the shell").choices(Object.keys(SCRIPTS)))
+    .action((shell: string) => void process.stdout.write(completionScript(ctl, shell)));
+}

@@ -1,0 +1,137 @@
+/** Decides whether some stores can hold the replicas that the placement rules ask for. */
+import { itemsAt } from "../../../engine/placement/policy/range-index.ts";
+import {
+  labelValue,
+  matchesConstraints,
+  type Rule,
+  type RuleSet,
+} from "../../../engine/placement/policy/rules.ts";
+import { type Nodes, nodesOf } from "../../../engine/placement/schedule/cluster/nodes.ts";
+import type { Region, Store } from "../../../engine/protocol/gen/metapb.ts";
+import { plural, sizeText } from "../../../runtime/text.ts";
+
+export interface Move {
+  readonly region: Region;
+  readonly from: Store;
+  readonly bytes: number;
+}
+
+/** What two replicas must not share. */
+type Domain = (store: Store) => unknown;
+
+const nodeOf =
+  (nodes: Nodes): Domain =>
+  ({ id }) =>
+    nodes.get(id)?.node ?? id;
+
+function isolationOf({ locationLabels, isolationLevel }: Rule): Domain {
+  const names = locationLabels.slice(0, locationLabels.indexOf(isolationLevel) + 1);
+  return ({ id, labels }) =>
+    names.length === 0
+      ? id
+      : JSON.stringify(names.map((name) => labelValue(labels, name).toLowerCase()));
+}
+
+const matches = (store: Store, rule: Rule): boolean =>
+  matchesConstraints(store.labels, rule.constraints);
+
+/** How many replicas of `rules` can each have a domain of their own: a maximum matching. */
+function placeable(rules: readonly Rule[], stores: readonly Store[], domainOf: Domain): number {
+  const holders = new Map<unknown, readonly unknown[]>();
+  const place = (choices: readonly unknown[], seen: Set<unknown>): boolean =>
+    choices.some((domain) => {
+      if (seen.has(domain)) return false;
+      seen.add(domain);
+      if (holders.has(domain) && !place(holders.get(domain)!, seen)) return false;
+      holders.set(domain, choices);
+      return true;
+    });
+  for (const rule of rules) {
+    const choices = stores.filter((store) => matches(store, rule)).map(domainOf);
+    for (let i = 0; i < rule.count; i++) place(choices, new Set());
+  }
+  return holders.size;
+}
+
+/** Why `stores` are too few for the rules of one key range. */
+export function storeShortage(
+  rules: readonly Rule[],
+  stores: readonly Store[],
+): string | undefined {
+  const voting = rules.filter(({ role }) => role !== "learner");
+  const demands: readonly (readonly [readonly Rule[], Domain, string])[] = [
+    [rules, ({ id }) => id, "stores"],
+    [voting, nodeOf(nodesOf(stores)), "nodes"],
+    ...rules.map(
+      (rule) => [[rule], isolationOf(rule), `values of ${rule.isolationLevel}`] as const,
+    ),
+  ];
+  for (const [some, domainOf, what] of demands) {
+    const wanted = some.reduce((sum, { count }) => sum + count, 0);
+    const found = placeable(some, stores, domainOf);
+    if (found === wanted) continue;
+    const names = some.map(({ group, id }) => `${group}/${id}`).join(" with ");
+    return `rule ${names} needs ${wanted} matching ${what}, and would have ${found}`;
+  }
+  return undefined;
+}
+
+/** The shortages of all key ranges, each once. */
+export function ruleShortages({ rules, index }: RuleSet, stores: readonly Store[]): string[] {
+  const borders = new Set(rules.flatMap(({ startKey, endKey }) => [startKey, endKey]));
+  return [
+    ...new Set([...borders].flatMap((key) => storeShortage(itemsAt(index, key), stores) ?? [])),
+  ];
+}
+
+/**
+ * Why `moves` cannot be made to `stores`, of which each has `room` for so many bytes. A replica is
+ * assumed to go to the permitted store with the most room.
+ */
+export function moveProblems(
+  moves: readonly Move[],
+  { index }: RuleSet,
+  stores: readonly Store[],
+  room: ReadonlyMap<number, number>,
+): string[] {
+  const shortages = new Set<string>();
+  for (const rules of new Set(moves.map(({ region }) => itemsAt(index, region.startKey)))) {
+    const shortage = storeShortage(rules, stores);
+    if (shortage !== undefined) shortages.add(shortage);
+  }
+  if (shortages.size > 0) return [...shortages];
+  const [left, node] = [new Map(room), nodeOf(nodesOf(stores))];
+  const roomOf = ({ id }: Store): number => left.get(id) ?? 0;
+  const holders = new Map<Region, Store[]>();
+  const unplaced: Move[] = [];
+  for (const move of moves.toSorted((a, b) => b.bytes - a.bytes)) {
+    const { region, from, bytes } = move;
+    const held =
+      holders.get(region) ??
+      stores.filter(({ id }) => region.peers.some(({ storeId }) => storeId === id));
+    holders.set(region, held);
+    const rules = itemsAt(index, region.startKey);
+    const own = rules.filter((rule) => matches(from, rule));
+    const admits = (rule: Rule, store: Store): boolean =>
+      matches(store, rule) &&
+      held.every(
+        (other) =>
+          !matches(other, rule) ||
+          (node(other) !== node(store) && isolationOf(rule)(other) !== isolationOf(rule)(store)),
+      );
+    const targets = stores.filter(
+      (store) => !held.includes(store) && own.some((rule) => admits(rule, store)),
+    );
+    // Without a target or an empty place, the rules are satisfied by the other replicas.
+    if (targets.length === 0 || storeShortage(rules, held) === undefined) continue;
+    const target = targets.reduce((best, store) => (roomOf(store) > roomOf(best) ? store : best));
+    if (roomOf(target) < bytes) unplaced.push(move);
+    else left.set(target.id, roomOf(target) - bytes);
+    held.push(target);
+  }
+  if (unplaced.length === 0) return [];
+  const size = sizeText(unplaced.reduce((sum, { bytes }) => sum + bytes, 0));
+  return [
+    `the other stores lack space for ${plural(unplaced.length, "replica")} of ${size}, within low-space-ratio`,
+  ];
+}

@@ -1,0 +1,97 @@
+/** `members`, `member remove`, `member transfer-leader` and `feature-level`. */
+import { LATEST_LEVEL } from "../../../engine/base/features.ts";
+import type { Members } from "../../../engine/placement/admin/dashboard-types.ts";
+import { plural } from "../../../runtime/text.ts";
+import { CommandError, EXIT } from "../../cli/failure.ts";
+import { pdRequest } from "../../cli/pd-http.ts";
+import { note, print, table } from "../live/output.ts";
+import { withSession } from "../live/session.ts";
+import {
+  change,
+  guard,
+  notFound,
+  type OperateFlags,
+  poll,
+  read,
+  report,
+  segment,
+  submit,
+} from "./api.ts";
+import { checkMembers, fetchMembers } from "./probe-members.ts";
+import { memberShortfall } from "./quorum.ts";
+
+interface Levels {
+  readonly level: number;
+  readonly nodes: readonly { kind: string; id: number; name: string; supports: number }[];
+}
+
+/** As the member that answers sees them, so it works without a quorum. */
+export async function listMembers(flags: OperateFlags): Promise<void> {
+  const { members } = await withSession(flags, ({ connection }) =>
+    pdRequest<Members>(connection, "/dashboard/api/members"),
+  );
+  print(flags, { members }, () =>
+    table(members, {
+      NAME: ({ name }) => name,
+      URL: ({ url }) => url || "-",
+      STATE: ({ problem, leader }) => problem ?? (leader ? "leader" : "follower"),
+    }),
+  );
+}
+
+export async function removeMember(name: string, flags: OperateFlags): Promise<void> {
+  const path = `members/name/${segment(name)}`;
+  const others = await withSession(flags, async (session) => {
+    const members = await fetchMembers(session);
+    const rest = members.filter((member) => member.name !== name);
+    if (rest.length === members.length) notFound(`member ${name}`);
+    await guard(flags, `remove member ${name}`, async () => {
+      if (rest.length === 0) return ["it is the only one"];
+      const problem = memberShortfall(rest, await checkMembers(session, members, [name]));
+      return problem === undefined ? [] : [problem];
+    });
+    await change(session, "DELETE", path);
+    return rest;
+  });
+  if (others.length < 3)
+    note(
+      flags,
+      `warning: with ${plural(others.length, "member")}, none may fail until another joins`,
+    );
+  // `--pd` may name only the removed member.
+  const scheme = flags.pd.includes("https:") ? "https://" : "";
+  const pd = others.flatMap(({ address }) => (address === "" ? [] : [scheme + address])).join();
+  const progress = await poll({ ...flags, pd }, async (session) => {
+    const isDone = (await fetchMembers(session)).every((member) => member.name !== name);
+    return { isDone, text: "the other members have not applied the removal" };
+  });
+  const pending = progress.isDone ? "" : `; ${progress.text}`;
+  report(flags, { isDone: progress.isDone, text: `member ${name} removed${pending}` });
+}
+
+export const transferLeader = (name: string | undefined, flags: OperateFlags): Promise<void> =>
+  name === undefined
+    ? submit(flags, "another member leads", "POST", "leader/resign")
+    : submit(flags, `member ${name} leads`, "POST", `leader/transfer/${segment(name)}`);
+
+/** `--wait` waits for the level of this build. */
+export async function featureLevel(flags: OperateFlags): Promise<void> {
+  const found = await poll(flags, async (session) => {
+    const levels = await read<Levels>(session, "feature-level");
+    const old = levels.nodes.filter(({ supports }) => supports < LATEST_LEVEL);
+    const text = `level ${levels.level}, ${plural(old.length, "node")} below level ${LATEST_LEVEL}`;
+    return { isDone: levels.level >= LATEST_LEVEL, text, levels };
+  });
+  if ("isUnknown" in found) throw new CommandError(EXIT.unavailable, found.text);
+  if (!found.isDone && flags.wait !== undefined) process.exitCode = EXIT.negative;
+  const { level, nodes } = found.levels;
+  print(flags, { level, latest: LATEST_LEVEL, nodes }, () => [
+    `feature level ${level}; this build supports ${LATEST_LEVEL}`,
+    "",
+    ...table(nodes, {
+      NODE: ({ kind, id, name }) =>
+        kind === "store" ? `store ${id} at ${name}` : `member ${name}`,
+      SUPPORTS: ({ supports }) => supports,
+    }),
+  ]);
+}
