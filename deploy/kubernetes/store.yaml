@@ -1,4 +1,4 @@
-# The store nodes. Remove a node's stores through the placement driver before you lower `replicas`.
+# The store nodes. Remove a node's stores with `rutile ctl store remove` before you lower `replicas`.
 # See docs/operate/deployment.md.
 apiVersion: v1
 kind: Service
@@ -32,7 +32,7 @@ spec:
   # A quorum needs several pods, so none may wait for another to become ready.
   podManagementPolicy: Parallel
   # With Parallel, a rolling update would stop a pod while another is not ready. Pods are
-  # therefore updated one by one, as docs/operate/deployment.md describes.
+  # therefore updated one by one, by update.sh.
   updateStrategy: { type: OnDelete }
   selector:
     matchLabels: { app: rutile-store }

@@ -195,7 +195,7 @@ function onGroup(turn: Turn, peers: readonly MemberPeer[]): void {
     else numberDirectory(turn, 0);
   } else if (directory === 0 || own.directory !== directory) {
     const name = config.members.find(({ id }) => id === config.id)?.name ?? "";
-    const remedy = `if that one is lost, DELETE /pd/api/v1/members/name/${name} at the leader`;
+    const remedy = `if that one is lost, run rutile ctl member remove ${name}`;
     complain(turn, "the cluster knows this member with another directory", { remedy });
   } else if (areFirst(peers) && !hasLog(draft)) {
     found(turn, peers);

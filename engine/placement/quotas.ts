@@ -77,7 +77,7 @@ function storeRoom({ stores, policy }: Catalog, store: Store): Room {
   if (growth <= 0) return Infinity;
   if (bytes > MAX_STORE_BYTES)
     return `a store's addresses and labels may have ${MAX_STORE_BYTES} bytes`;
-  const remedy = "remove stores, then DELETE /pd/api/v1/stores/remove-tombstone";
+  const remedy = "remove stores, then run rutile ctl store remove-tombstones";
   const count = known === undefined ? MAX_STORES - stores.length - 1 : Infinity;
   if (count < 0) return `at most ${MAX_STORES} stores are allowed: ${remedy}`;
   const free = MAX_ALL_STORES_BYTES - limits.allStoresBytes(stores) - growth;

@@ -39,7 +39,7 @@ export function timestampRoutes(api: ApiContext): Resource {
       const loss = isAhead && !mayExpire ? await lossOf(api, physical) : undefined;
       if (loss !== undefined)
         return json(
-          `${loss}. Wait that long, or send this request with "allow-early-expiry": true`,
+          `${loss}. Wait that long, or pass --allow-early-expiry to rutile ctl reset-ts ("allow-early-expiry": true in this request)`,
           400,
         );
       const problem = await api.call({

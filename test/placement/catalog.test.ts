@@ -91,7 +91,7 @@ test("two stores do not share an address, unless one of them is a tombstone", ()
   };
   assert.match(
     (after(BOOTSTRAP, twin).outcome as { message: string }).message,
-    /^duplicated store.*DELETE .*\?force$/,
+    /^duplicated store.*rutile ctl store remove \d+ --lost$/,
   );
   assert.is(after(BOOTSTRAP, DRAIN, bury, twin).outcome.type, "done");
 });

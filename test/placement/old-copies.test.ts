@@ -158,7 +158,7 @@ test("a store on an older copy is refused, also by the next leader", () => {
   match(put(1000)!, "older copy");
   cluster.run(6000);
   cluster.crash(cluster.leader());
-  match(put(1000)!, "DELETE /pd/api/v1/store/1?force");
+  match(put(1000)!, "rutile ctl store remove 1 --lost");
   is(put(2000), undefined);
 });
 

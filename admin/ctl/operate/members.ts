@@ -17,7 +17,7 @@ import {
   segment,
   submit,
 } from "./api.ts";
-import { checkMembers, fetchMembers } from "./probe-members.ts";
+import { checkMembers, fetchMembers, ownProblem } from "./probe-members.ts";
 import { memberShortfall } from "./quorum.ts";
 
 interface Levels {
@@ -27,9 +27,12 @@ interface Levels {
 
 /** As the member that answers sees them, so it works without a quorum. */
 export async function listMembers(flags: OperateFlags): Promise<void> {
-  const { members } = await withSession(flags, ({ connection }) =>
-    pdRequest<Members>(connection, "/dashboard/api/members"),
-  );
+  const members = await withSession(flags, async ({ connection }) => {
+    const reply = await pdRequest<Members>(connection, "/dashboard/api/members");
+    return Promise.all(
+      reply.members.map(async (one) => ({ ...one, problem: one.problem ?? (await ownProblem(connection, one.url)) })),
+    );
+  });
   print(flags, { members }, () =>
     table(members, {
       NAME: ({ name }) => name,

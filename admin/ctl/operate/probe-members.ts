@@ -31,6 +31,7 @@ export interface MemberProbes {
 
 const POLL_MS = 200;
 const CATCH_UP_POLLS = 10;
+const SILENT = "does not answer, or has not joined";
 
 async function call<Request, Response>(
   { options, timeoutMs }: Connection,
@@ -48,6 +49,16 @@ async function call<Request, Response>(
     `${address}: ${result.message}`,
   );
 }
+
+/** By the member's own reply. Members of 0.4.0 do not know this of each other. */
+export const ownProblem = (connection: Connection, url: string): Promise<string | undefined> =>
+  statusAt(connection, addressOf(url)).then(
+    ({ errors, isLearner }) => (errors.length > 0 ? "knows no leader" : isLearner ? "is still a learner" : undefined),
+    () => SILENT,
+  );
+
+const statusAt = (connection: Connection, address: string): Promise<StatusResponse> =>
+  call(connection, address, ETCD_MAINTENANCE_SERVICE.methods.Status, StatusRequest.make());
 
 /** As the leader knows them, by name. */
 export async function fetchMembers(session: Session): Promise<readonly Member[]> {
@@ -109,7 +120,7 @@ export async function memberFindings(
   const findings = asked.map(async (member) => {
     const problem = await problemOf(member).catch((error: unknown) => {
       if (!isUnavailable(error)) throw error;
-      return "does not answer";
+      return SILENT;
     });
     return [member.name, problem] as const;
   });
@@ -122,7 +133,6 @@ export const checkMembers = (
   absent: readonly string[],
 ): Promise<Findings<string>> =>
   memberFindings(members, absent, connection.timeoutMs, {
-    status: ({ address }) =>
-      call(connection, address, ETCD_MAINTENANCE_SERVICE.methods.Status, StatusRequest.make()),
+    status: ({ address }) => statusAt(connection, address),
     pause: () => sleep(POLL_MS),
   });

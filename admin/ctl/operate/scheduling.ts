@@ -130,7 +130,8 @@ export async function addOperator(
     });
     const status = /^status: (\w+)/.exec(text)?.[1];
     if (status !== "RUNNING" && status !== "SUCCESS") throw new CommandError(EXIT.negative, text);
-    return { isDone: status === "SUCCESS", text };
+    // Its times vary between replies, which would repeat the line of progress.
+    return { isDone: status === "SUCCESS", text: text.replace(/ createAt:[^,]*,/, "") };
   });
   report(flags, progress);
 }

@@ -5,6 +5,7 @@ import { type Store, StoreState } from "../../../engine/protocol/gen/metapb.ts";
 import { MIB } from "../../../runtime/dashboard/stores.ts";
 import { printable } from "../../../runtime/printable.ts";
 import { plural } from "../../../runtime/text.ts";
+import { CommandError, EXIT } from "../../cli/failure.ts";
 import { pdRequest } from "../../cli/pd-http.ts";
 import { probe } from "../live/health.ts";
 import { usage } from "../live/input.ts";
@@ -125,10 +126,11 @@ async function capacityProblems(
 async function progressOf(session: Session, ids: readonly number[]): Promise<Progress> {
   const rows = (await fetchStores(session)).filter(({ id }) => ids.includes(id));
   if (rows.length === 0) return { isDone: true, text: `${namesOf(ids)} removed` };
-  const states = rows.map(({ id, state, replicas }) =>
-    state === "Offline"
-      ? `store ${id} is being removed: ${plural(replicas, "replica")} left`
-      : `the removal of store ${id} was cancelled`,
+  const kept = rows.find(({ state }) => state !== "Offline");
+  if (kept !== undefined)
+    throw new CommandError(EXIT.negative, `the removal of store ${kept.id} was cancelled`);
+  const states = rows.map(
+    ({ id, replicas }) => `store ${id} is being removed: ${plural(replicas, "replica")} left`,
   );
   const { health } = await pdRequest<Overview>(session.connection, "/dashboard/api/overview");
   const obstacles = health.problems.filter((one) => one.includes("no operator can be made"));

@@ -63,7 +63,7 @@ function commandOf(context: CallContext, order: RecoveryOrder): RecoveryCommand 
   if (order.type === "abort_recovery")
     return run?.endedMs === 0 ? endRun(run, now, "aborted by the operator") : NOT_RUNNING;
   if (!allows(catalog.level, "disaster_recovery")) {
-    return "recovery needs feature level 2: upgrade and start all placement members and surviving stores, unset max-feature-level, and remove failed stores with DELETE /pd/api/v1/store/ID?force";
+    return "recovery needs feature level 2: upgrade and start all placement members and surviving stores, unset max-feature-level, and remove failed stores with rutile ctl store remove ID --lost --force";
   }
   if (order.type === "rebuild_catalog") return rebuildCommand(context, order.encoded);
   const detected = catalog.stores.filter(isUnregistered).map(({ id }) => id);

@@ -46,5 +46,5 @@ export function removalWarning(
   const remaining = stores.filter((store) => store.id !== id && store.state === StoreState.Up);
   const wanted = settingsOf(context)["max-replicas"];
   if (remaining.length >= wanted) return undefined;
-  return `store ${id} stays Offline until its replicas can move: max-replicas is ${wanted}, and the number of other stores is ${remaining.length}. Add a store, lower max-replicas, or set this one Up again`;
+  return `store ${id} stays Offline until its replicas can move: max-replicas is ${wanted}, and the number of other stores is ${remaining.length}. Add a store, lower max-replicas, or run rutile ctl store cancel-removal ${id}`;
 }

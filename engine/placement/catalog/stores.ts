@@ -86,7 +86,7 @@ export function checkNewStore(
     if (other.id !== store.id && !isGone && other.address === store.address) {
       return {
         reason: "unknown",
-        message: `duplicated store address: id ${store.id} at ${store.address}, already registered by id ${other.id}; if that store's data is lost, remove it with DELETE /pd/api/v1/store/${other.id}?force`,
+        message: `duplicated store address: id ${store.id} at ${store.address}, already registered by id ${other.id}; if that store's data is lost, remove it with rutile ctl store remove ${other.id} --lost`,
       };
     }
   }

@@ -88,7 +88,7 @@ export function checkDirectory(
   if (known === undefined || !isSurvivor(known)) return undefined;
   const reported = idMap.get(leadership.lastContact, store.id)?.directoryMark ?? 0;
   if (store.directoryMark >= Math.max(known.directoryMark, reported)) return undefined;
-  return `the data directory is an older copy of store ${store.id}'s, and lacks votes and writes that the store has acknowledged. Use the current directory. If that is lost, remove the store with DELETE /pd/api/v1/store/${store.id}?force and start it with an empty directory. If all stores were restored, run rutile ctl recover-pd`;
+  return `the data directory is an older copy of store ${store.id}'s, and lacks votes and writes that the store has acknowledged. Use the current directory. If that is lost, remove the store with rutile ctl store remove ${store.id} --lost and start it with an empty directory. If all stores were restored, run rutile ctl recover-pd`;
 }
 
 /** Proposes the directory marks that only this leader knows. */
