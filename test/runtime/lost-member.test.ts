@@ -63,7 +63,7 @@ test("an empty member waits until the old one is removed, and then serves again"
     rmSync(join(directory, "pd2"), { recursive: true });
     await start("pd2");
     const isTold = (): Promise<boolean> =>
-      Promise.resolve(lines.some((line) => /^pd2: .*DELETE .*members\/name\/pd2/.test(line)));
+      Promise.resolve(lines.some((line) => /^pd2: .*rutile ctl member remove pd2/.test(line)));
     await eventually("the operator is told what to do", isTold);
     assert.not(await isHealthy("pd2"));
     const get = async (name: string, path: string): Promise<string> =>
