@@ -1,4 +1,4 @@
-/** The subcommands of `rutile ctl` for rules, schedulers and settings. See docs/reference/ctl.md. */
+/** The subcommands of `rutile ctl` for scheduling and settings. See docs/reference/ctl.md. */
 import { Argument, type Command, Option } from "commander";
 import { SCHEDULER_NAMES } from "../../engine/placement/policy/policy.ts";
 import { whole } from "../../runtime/cli/numbers.ts";

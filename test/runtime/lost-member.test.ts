@@ -69,7 +69,7 @@ test("an empty member waits until the old one is removed, and then serves again"
     const get = async (name: string, path: string): Promise<string> =>
       (await fetch(url(name, "client") + path, { headers })).text();
     await eventually("the overview names pd2 and the remedy", async () =>
-      /placement member pd2 has not joined: .*DELETE/.test(
+      /placement member pd2 has not joined: .*rutile ctl member remove pd2/.test(
         await get("pd1", "/dashboard/api/overview"),
       ),
     );

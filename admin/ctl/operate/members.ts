@@ -30,7 +30,10 @@ export async function listMembers(flags: OperateFlags): Promise<void> {
   const members = await withSession(flags, async ({ connection }) => {
     const reply = await pdRequest<Members>(connection, "/dashboard/api/members");
     return Promise.all(
-      reply.members.map(async (one) => ({ ...one, problem: one.problem ?? (await ownProblem(connection, one.url)) })),
+      reply.members.map(async (one) => ({
+        ...one,
+        problem: one.problem ?? (await ownProblem(connection, one.url)),
+      })),
     );
   });
   print(flags, { members }, () =>

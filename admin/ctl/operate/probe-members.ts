@@ -53,7 +53,8 @@ async function call<Request, Response>(
 /** By the member's own reply. Members of 0.4.0 do not know this of each other. */
 export const ownProblem = (connection: Connection, url: string): Promise<string | undefined> =>
   statusAt(connection, addressOf(url)).then(
-    ({ errors, isLearner }) => (errors.length > 0 ? "knows no leader" : isLearner ? "is still a learner" : undefined),
+    ({ errors, isLearner }) =>
+      errors.length > 0 ? "knows no leader" : isLearner ? "is still a learner" : undefined,
     () => SILENT,
   );
 
