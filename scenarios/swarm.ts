@@ -61,6 +61,9 @@ const EVERYTHING: readonly Fault[] = [
   { type: "wipe", regardless: false, chance, every: [2000, 10_000], lasts: [100, 2000] },
   { type: "log_rot", chance, every: [2000, 10_000], lasts: [100, 2000] },
   { type: "pause", of: "servers", chance, every: [500, 5000], lasts: [50, 4000] },
+  { type: "long_pause", chance: 50_000, every: [200, 5000], lasts: [1, 1] },
+  { type: "crash_loop", chance: 150_000, every: [2000, 10_000], lasts: [1000, 6000] },
+  { type: "crash_client", chance, every: [50, 1000], lasts: [1, 1] },
   { type: "pause_client", chance, every: [300, 3000], lasts: [100, 4000] },
   ...MOMENTS.map((at): Fault => ({
     type: "ambush",
@@ -88,6 +91,7 @@ const EVERYTHING: readonly Fault[] = [
     lasts: [200, 4000],
   },
   { type: "sticking_disk", of: "any", chance, every: [500, 5000], lasts: [200, 4000] },
+  { type: "hung_disk", of: "any", chance, every: [1000, 8000], lasts: [500, 10_000] },
   { type: "failing_disk", of: "any", chance, every: [1000, 8000], lasts: [200, 2000] },
   { type: "full_disk", of: "any", chance, every: [1000, 8000], lasts: [200, 4000] },
   {
@@ -188,8 +192,8 @@ export const swarm: Scenario = {
   variants: [
     { name: "", weight: 8, change: (scenario) => scenario },
     withDisasterOf(unsafeRecovery, []),
-    // Only the clocks bound timestamps that no store has seen.
-    withDisasterOf(lostPlacement, ["clock_step", "clock_freeze"]),
+    // Only the clocks bound timestamps that no store has seen. A new client takes any cluster.
+    withDisasterOf(lostPlacement, ["clock_step", "clock_freeze", "crash_client"]),
   ],
 };
 

@@ -4,7 +4,7 @@ import { leaseSupport } from "./lease-support.ts";
 
 const always = { chance: CHANCE, steady: true } as const;
 
-/** Each server has an election timeout of 1, 2 or 4 s, and a restart may change it. */
+/** Each server has an election timeout of 1, 2, 4 or 8 s, and a restart may change it. */
 export const unequalTimeouts: Scenario = {
   ...leaseSupport,
   name: "unequal-timeouts",
@@ -24,5 +24,5 @@ export const unequalTimeouts: Scenario = {
   ],
   safetyMs: 30_000,
   livenessMs: 80_000,
-  knobs: { electionMs: 4000, unequalTimeouts: true, tickMs: 100 },
+  knobs: { electionMs: 4000, unequalSettings: true, tickMs: 100 },
 };

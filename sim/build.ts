@@ -18,6 +18,7 @@ import type { Scenario } from "./runs/scenario.ts";
 import type { Line } from "./base/trace/trace.ts";
 import { type Inserts, insertsOf } from "./workloads/inserts.ts";
 import { type Clock, clockOf } from "./clock/clock.ts";
+import { ownKnobs } from "./cluster/changeable-settings.ts";
 import { placementConfig, storeConfig } from "./cluster/configs.ts";
 import { decisionsOf, drawsOf, seededLater, seededDraws } from "./base/decisions/decisions.ts";
 import { type EventLog, recordEvents } from "./runs/event-log.ts";
@@ -209,6 +210,7 @@ function diskFor(world: World, name: string, { encrypted }: Scenario): Simulated
 function storeMachine(world: World, i: number, scenario: Scenario): StoreMachine {
   const name = `store ${i + 1}`;
   const disk = diskFor(world, name, scenario);
+  const knobs = ownKnobs(world.decisions, world.knobs, name);
   return {
     kind: "store",
     node: i,
@@ -235,7 +237,7 @@ function storeMachine(world: World, i: number, scenario: Scenario): StoreMachine
     jobs: new Map(),
     id: 0 as StoreId,
     config: {
-      ...storeConfig(world.knobs, i, seedOf(world, name)),
+      ...storeConfig(knobs, i, seedOf(world, name)),
       maxLevel: world.knobs.firstLevel,
     },
     state: undefined,
@@ -254,6 +256,7 @@ function placementMachine(
   scenario: Scenario,
 ): PlacementMachine {
   const name = `pd ${i + 1}`;
+  const knobs = ownKnobs(world.decisions, world.knobs, name);
   return {
     kind: "placement",
     node,
@@ -275,10 +278,7 @@ function placementMachine(
     serving: new Map(),
     streams: new Map(),
     id: (i + 1) as PeerId,
-    config: deployMember(
-      world.knobs,
-      placementConfig(world.knobs, members, i, seedOf(world, name)),
-    ),
+    config: deployMember(knobs, placementConfig(knobs, members, i, seedOf(world, name))),
     state: undefined,
     inbox: [],
   };

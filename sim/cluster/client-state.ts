@@ -25,6 +25,8 @@ interface ClientState {
   silenceMs: number | undefined;
   /** How many loads were started (`workloads/load.ts`). */
   loads: number;
+  /** By client, ends its current process or tool. The next operation starts a new one. */
+  readonly kills: Map<string, () => void>;
 }
 
 export const clientState: PerRun<ClientState> = perRun(() => ({
@@ -35,4 +37,5 @@ export const clientState: PerRun<ClientState> = perRun(() => ({
   splitKeys: undefined,
   silenceMs: undefined,
   loads: 0,
+  kills: new Map(),
 }));

@@ -41,7 +41,7 @@ function labelsOf(knobs: Knobs, i: number): StoreConfig["labels"] {
 }
 
 export function storeConfig(knobs: Knobs, i: number, seed: number): StoreConfig {
-  const settings = storeSettings(knobs, seed);
+  const settings = storeSettings(knobs);
   const config: StoreConfig = {
     ...(knobs.productionTimers ? settings : withShortTimers(settings, knobs)),
     address: `store${i + 1}:20160`,
@@ -53,7 +53,7 @@ export function storeConfig(knobs: Knobs, i: number, seed: number): StoreConfig 
   return withOverrides("store", config, knobs);
 }
 
-function storeSettings(knobs: Knobs, seed: number): StoreSettings {
+function storeSettings(knobs: Knobs): StoreSettings {
   const { collection, space, load, pessimistic, reads, hibernation, region, maxTs } = DEFAULT_STORE;
   return {
     ...DEFAULT_STORE,
@@ -97,7 +97,7 @@ function storeSettings(knobs: Knobs, seed: number): StoreSettings {
       hibernation && knobs.hibernates ? { ...hibernation, idleMs: knobs.hibernateMs } : undefined,
     region: {
       ...region,
-      raft: raftConfig(region.raft, knobs, seed),
+      raft: raftConfig(region.raft, knobs),
       raw: { ttlEnabled: knobs.ttlEnabled },
       batchBytes: knobs.batchBytes,
       chunkBytes: knobs.chunkBytes,
@@ -152,7 +152,7 @@ export function placementConfig(
   i: number,
   seed: number,
 ): PlacementConfig {
-  const raft = raftConfig(DEFAULT_CONFIG.raft, knobs, seed);
+  const raft = raftConfig(DEFAULT_CONFIG.raft, knobs);
   const config: PlacementConfig = {
     ...DEFAULT_CONFIG,
     members,
@@ -220,20 +220,11 @@ const storageConfig = (defaults: StorageConfig, knobs: Knobs): StorageConfig => 
   },
 });
 
-/** The shortest that a seed draws for a whole cluster. */
-const MIN_ELECTION_MS = 600;
-
-function timeoutsOf(knobs: Knobs, seed: number): Pick<SharedConfig, "electionMs" | "leaseMs"> {
-  const { electionMs: longest, leaseMs } = knobs;
-  if (!knobs.unequalTimeouts) return { electionMs: longest, leaseMs };
-  const electionMs = Math.max(Math.min(MIN_ELECTION_MS, longest), longest >> (seed % 3));
-  return { electionMs, leaseMs: Math.floor((leaseMs * electionMs) / longest) };
-}
-
-const raftConfig = (defaults: SharedConfig, knobs: Knobs, seed: number): SharedConfig => ({
+const raftConfig = (defaults: SharedConfig, knobs: Knobs): SharedConfig => ({
   ...defaults,
   heartbeatMs: knobs.heartbeatMs,
-  ...timeoutsOf(knobs, seed),
+  electionMs: knobs.electionMs,
+  leaseMs: knobs.leaseMs,
   maxAppendBytes: knobs.maxAppendBytes,
   maxApplyBytes: knobs.maxApplyBytes,
   maxInflightMessages: knobs.maxInflightMessages,

@@ -8,10 +8,13 @@ interface FaultLimits {
   losesGroups: boolean;
   /** Which faults may start (`safety-phase.ts`). */
   allowedFaults: "all" | "mild" | "none";
+  /** Until this time no fault starts, and the safety phase goes on (`long-pauses.ts`). */
+  quietUntilUs: number;
 }
 
 export const faultLimits: PerRun<FaultLimits> = perRun(({ knobs }) => ({
   fewestReplicas: knobs.replicas,
   losesGroups: false,
   allowedFaults: "all",
+  quietUntilUs: 0,
 }));

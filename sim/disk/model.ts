@@ -22,6 +22,9 @@ export interface DiskModel {
   /** Chance of any operation to be stuck, and for how many microseconds then. */
   readonly sticking: number;
   readonly stuckUs: number;
+  /** No read that misses the page cache, and no write, completes before these times. */
+  readonly readsHangUntilUs: number;
+  readonly writesHangUntilUs: number;
   /** Chance of a sync to fail and to drop what was not synced before. */
   readonly syncFailure: number;
   /** Chance of any other operation to fail with `io_error`. */
@@ -47,6 +50,8 @@ export const HEALTHY_DISK: DiskModel = {
   spaceFailure: 0,
   sticking: 0,
   stuckUs: 0,
+  readsHangUntilUs: 0,
+  writesHangUntilUs: 0,
   syncFailure: 0,
   writeFailure: 0,
   tearing: 0.25,

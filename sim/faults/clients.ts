@@ -2,8 +2,12 @@
 import { exemptHeartbeats } from "../checkers/heartbeats.ts";
 import type { World } from "../kernel/world.ts";
 import { pick, type Random } from "../base/random.ts";
+import { clientState } from "../cluster/client-state.ts";
+import { later } from "../cluster/later.ts";
 import { clientCalled, isGone } from "../cluster/targets.ts";
 import { type InjectedFault, type TimedFault, lasting } from "./definition.ts";
+
+const PAUSE_PART_US = 10_000_000;
 
 export interface PausedClient {
   readonly type: "pause_client";
@@ -24,7 +28,7 @@ export const PAUSE_CLIENT: TimedFault<{ readonly type: "pause_client" }, PausedC
   describe: (event, lastsUs) => `${event.client} is paused ${lasting(lastsUs)}`,
 };
 
-/** Only processes of a user's program can crash. */
+/** The processes of a user's program can crash, and those in `clientState().kills`. */
 export const CRASH_CLIENT: TimedFault<{ readonly type: "crash_client" }, CrashedClient> = {
   types: ["crash_client"],
   events: { crash_client: { client: "text", restarts: "flag" } },
@@ -42,22 +46,31 @@ function drawPausedClient(world: World, random: Random): PausedClient | undefine
 
 function pauseClient(
   world: World,
-  { client: name }: PausedClient,
+  event: PausedClient,
   lastsUs: number,
 ): InjectedFault | undefined {
-  const client = clientCalled(world, name);
+  const client = clientCalled(world, event.client);
   if (client === undefined || isGone(world, client)) return undefined;
-  const until = world.timeUs + lastsUs;
+  // In parts, so that a long pause ends soon after the safety phase.
+  const restUs = lastsUs - PAUSE_PART_US;
+  if (restUs > 0)
+    later(world, PAUSE_PART_US - 1, "pause_client", () => pauseClient(world, event, restUs + 1));
+  const until = world.timeUs + Math.min(lastsUs, PAUSE_PART_US);
   world.pausedClients.set(client, Math.max(until, world.pausedClients.get(client) ?? 0));
   exemptHeartbeats(world, client, until);
   return { end: undefined };
 }
 
 function drawCrashedClient(world: World, random: Random): CrashedClient | undefined {
-  const candidates = world.clients.filter(({ guest }) => guest?.crash !== undefined);
+  const { kills } = clientState(world);
+  const candidates = world.clients.filter(({ name, guest }) => guest?.crash ?? kills.has(name));
   if (candidates.length === 0) return undefined;
   const { name, guest } = pick(random, candidates);
-  return { type: "crash_client", client: name, restarts: guest?.restarts === true };
+  return {
+    type: "crash_client",
+    client: name,
+    restarts: guest === undefined || guest.restarts === true,
+  };
 }
 
 function crashClient(
@@ -65,7 +78,7 @@ function crashClient(
   { client: name }: CrashedClient,
   lastsUs: number,
 ): InjectedFault | undefined {
-  const crash = clientCalled(world, name)?.guest?.crash;
+  const crash = clientCalled(world, name)?.guest?.crash ?? clientState(world).kills.get(name);
   if (crash === undefined) return undefined;
   crash(lastsUs);
   return { end: undefined };

@@ -1,8 +1,8 @@
 /**
  * Faults of disks, within what the engine promises to survive: slow ones; operations that are
- * stuck; syncs that fail, after which the unsynced part is any mix of old and new; no space left. A
- * store whose log could not be written stops; whoever starts it again finds the disk repaired, or
- * stops again.
+ * stuck or hang; syncs that fail, after which the unsynced part is any mix of old and new; no space
+ * left. A store whose log could not be written stops; whoever starts it again finds the disk
+ * repaired, or stops again.
  */
 import type { DiskModel } from "../disk/model.ts";
 import type { Machine, World } from "../kernel/world.ts";
@@ -20,6 +20,7 @@ export type Disks = "any" | "one";
 export type DiskFaultEvent = { readonly machine: string } & (
   | { readonly type: "slow_disk"; readonly times: number }
   | { readonly type: "sticking_disk"; readonly stuckUs: number; readonly percent: number }
+  | { readonly type: "hung_disk"; readonly hangs: "reads" | "writes" | "reads and writes" }
   /** The next sync fails, and no other. */
   | { readonly type: "failing_sync" }
   | { readonly type: "failing_disk"; readonly percent: number }
@@ -30,13 +31,17 @@ export type DiskFaultEvent = { readonly machine: string } & (
 
 type DiskSpec =
   | { readonly type: "slow_disk"; readonly of: Disks; readonly times: readonly number[] }
-  | { readonly type: "sticking_disk" | "failing_disk" | "full_disk"; readonly of: Disks };
+  | {
+      readonly type: "sticking_disk" | "hung_disk" | "failing_disk" | "full_disk";
+      readonly of: Disks;
+    };
 
 export const DISK: TimedFault<DiskSpec, DiskFaultEvent> = {
-  types: ["slow_disk", "sticking_disk", "failing_disk", "full_disk"],
+  types: ["slow_disk", "sticking_disk", "hung_disk", "failing_disk", "full_disk"],
   events: {
     slow_disk: { machine: "text", times: "number" },
     sticking_disk: { machine: "text", stuckUs: "number", percent: "number" },
+    hung_disk: { machine: "text", hangs: "text" },
     failing_sync: { machine: "text" },
     failing_disk: { machine: "text", percent: "number" },
     refusing_disk: { machine: "text", percent: "number" },
@@ -52,6 +57,8 @@ export const DISK: TimedFault<DiskSpec, DiskFaultEvent> = {
         const stuck = `${seconds(event.stuckUs)} in ${event.percent} % of its operations`;
         return `the disk of ${event.machine} is stuck for ${stuck} ${lasting(lastsUs)}`;
       }
+      case "hung_disk":
+        return `${event.hangs} hang on the disk of ${event.machine} ${lasting(lastsUs)}`;
       case "failing_sync":
         return `the disk of ${event.machine} fails its next sync`;
       case "failing_disk":
@@ -76,6 +83,10 @@ function drawDisk(world: World, fault: DiskSpec, random: Random): DiskFaultEvent
       const stuckUs = between(random, 20, 3000) * 1000;
       return { type: "sticking_disk", machine, stuckUs, percent: pick(random, [0.1, 1, 10]) };
     }
+    case "hung_disk": {
+      const hangs = pick(random, ["reads", "writes", "reads and writes"] as const);
+      return { type: "hung_disk", machine, hangs };
+    }
     case "failing_disk":
       if (chance(random, 250_000)) return { type: "failing_sync", machine };
       return { type: "failing_disk", machine, percent: pick(random, [1, 10, 100]) };
@@ -91,7 +102,11 @@ function drawDisk(world: World, fault: DiskSpec, random: Random): DiskFaultEvent
   }
 }
 
-function disturbDisk(world: World, faultEvent: DiskFaultEvent): InjectedFault | undefined {
+function disturbDisk(
+  world: World,
+  faultEvent: DiskFaultEvent,
+  lastsUs: number,
+): InjectedFault | undefined {
   const machine = machineCalled(world, faultEvent.machine);
   if (machine === undefined) return undefined;
   const { disk } = machine;
@@ -102,6 +117,11 @@ function disturbDisk(world: World, faultEvent: DiskFaultEvent): InjectedFault | 
       return changeDisk(machine, {
         sticking: faultEvent.percent / 100,
         stuckUs: faultEvent.stuckUs,
+      });
+    case "hung_disk":
+      return changeDisk(machine, {
+        ...(faultEvent.hangs !== "writes" && { readsHangUntilUs: world.timeUs + lastsUs }),
+        ...(faultEvent.hangs !== "reads" && { writesHangUntilUs: world.timeUs + lastsUs }),
       });
     case "failing_sync":
       disk.failSyncs(1);

@@ -91,8 +91,9 @@ const drawUs = (span: Span, random: Random): number => between(random, span[0], 
 
 /** While a run waits for its clients to make progress (`safety-phase.ts`). */
 function isSuspended(world: World, fault: Fault): boolean {
-  const { allowedFaults } = faultLimits(world);
+  const { allowedFaults, quietUntilUs } = faultLimits(world);
   return (
+    world.timeUs < quietUntilUs ||
     allowedFaults === "none" ||
     (allowedFaults === "mild" && definitionOf(fault).isMild?.(fault) !== true)
   );

@@ -1,9 +1,11 @@
-/** Faults of processes: crashes, losses of power, pauses. */
+/** Faults of processes: crashes, crash loops, losses of power, pauses. */
 import { isAlive } from "../kernel/inbox.ts";
 import { crash, pause, resume, startLater } from "../kernel/machines/process.ts";
 import type { World } from "../kernel/world.ts";
 import { between, chance, pick, type Random } from "../base/random.ts";
+import { later } from "../cluster/later.ts";
 import { machineCalled, machinesOf, type Among } from "../cluster/targets.ts";
+import { seconds } from "../base/trace/trace.ts";
 import { type InjectedFault, type TimedFault, lasting } from "./definition.ts";
 
 export interface Crash {
@@ -47,6 +49,33 @@ export const BLACKOUT: TimedFault<{ readonly type: "blackout" }, Blackout> = {
   describe: (_, lastsUs) => `all servers lose power ${lasting(lastsUs)}`,
 };
 
+/** Each of the servers is killed and started again after every `lifeUs`. */
+interface CrashLoop {
+  readonly type: "crash_loop";
+  readonly machines: readonly string[];
+  readonly lifeUs: number;
+}
+
+export const CRASH_LOOP: TimedFault<{ readonly type: "crash_loop" }, CrashLoop> = {
+  types: ["crash_loop"],
+  events: { crash_loop: { machines: "list", lifeUs: "number" } },
+  draw(world, random) {
+    const { servers, stores, members } = world;
+    const one = [pick(random, servers)];
+    const machines = pick(random, [one, one, stores, members, servers]).map(({ name }) => name);
+    return { type: "crash_loop", machines, lifeUs: between(random, 100_000, 1_500_000) };
+  },
+  inject(world, { machines, lifeUs }, lastsUs) {
+    const crashAll = (): void => {
+      for (const machine of machines) crashOne(world, { machine, power: false }, 1000);
+    };
+    for (let us = 0; us < lastsUs; us += lifeUs) later(world, us, "crash_loop", crashAll);
+    return { end: undefined };
+  },
+  describe: ({ machines, lifeUs }, lastsUs) =>
+    `a crash of ${machines.join(", ")} every ${seconds(lifeUs)} ${lasting(lastsUs)}`,
+};
+
 interface PauseSpec {
   readonly type: "pause";
   readonly of: Among;
@@ -69,7 +98,7 @@ function drawCrash(world: World, { of, power }: CrashSpec, random: Random): Cras
 
 function crashOne(
   world: World,
-  { machine: name, power }: Crash,
+  { machine: name, power }: Omit<Crash, "type">,
   lastsUs: number,
 ): InjectedFault | undefined {
   const machine = machineCalled(world, name);

@@ -3,12 +3,12 @@ import { placementConfig, storeConfig } from "../cluster/configs.ts";
 import { isAlive } from "../kernel/inbox.ts";
 import { crash, startLater } from "../kernel/machines/process.ts";
 import type { Machine, World } from "../kernel/world.ts";
-import { below, pick, type Random, sample } from "../base/random.ts";
+import { pick, type Random } from "../base/random.ts";
 import { machineCalled, machinesOf, type Among } from "../cluster/targets.ts";
 import type { Knobs } from "../kernel/knobs.ts";
 import type { InjectedFault, TimedFault } from "./definition.ts";
 import { seconds } from "../base/trace/trace.ts";
-import { changeableValues } from "../cluster/changeable-settings.ts";
+import { drawSettings, withSettings } from "../cluster/changeable-settings.ts";
 
 export interface Reconfiguration {
   readonly type: "reconfigure";
@@ -35,15 +35,8 @@ export const RECONFIGURE: TimedFault<ReconfigureSpec, Reconfiguration> = {
 function drawReconfiguration(world: World, of: Among, random: Random): Reconfiguration | undefined {
   const candidates = machinesOf(world, of).filter(isAlive);
   if (candidates.length === 0) return undefined;
-  const values = Object.entries(changeableValues(world.knobs)) as [string, unknown[]][];
-  const changed = sample(random, values, 1 + below(random, 20));
-  return {
-    type: "reconfigure",
-    machine: pick(random, candidates).name,
-    settings: Object.fromEntries(
-      changed.map(([name, of]) => [name, pick(random, of)]),
-    ) as Partial<Knobs>,
-  };
+  const settings = drawSettings(world.knobs, random);
+  return { type: "reconfigure", machine: pick(random, candidates).name, settings };
 }
 
 function reconfigure(
@@ -54,9 +47,7 @@ function reconfigure(
   const machine = machineCalled(world, name);
   if (machine === undefined || !isAlive(machine)) return undefined;
   crash(world, machine, "process");
-  const { knobs } = world;
-  const leaseMs = (knobs.leaseMs * (settings.electionMs ?? knobs.electionMs)) / knobs.electionMs;
-  change(machine, { ...knobs, leaseMs: Math.floor(leaseMs), ...settings });
+  change(machine, withSettings(world.knobs, settings));
   startLater(world, machine, lastsUs);
   return { end: undefined };
 }

@@ -31,8 +31,8 @@ export interface Knobs extends FieldOverrides {
   readonly heartbeatMs: number;
   readonly electionMs: number;
   readonly leaseMs: number;
-  /** If true, each server draws `electionMs`, half or a quarter of it, and its lease follows. */
-  readonly unequalTimeouts: boolean;
+  /** Whether each server draws some settings of its own (`changeable-settings.ts`). */
+  readonly unequalSettings: boolean;
   readonly maxAppendBytes: number;
   readonly maxApplyBytes: number;
   readonly maxInflightMessages: number;

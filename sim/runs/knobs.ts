@@ -23,7 +23,7 @@ const PRODUCTION_TIMERS: Partial<Knobs> = {
   tickMs: DEFAULT_STORE.tickMs,
   heartbeatMs: DEFAULT_STORE.region.raft.heartbeatMs,
   electionMs: DEFAULT_STORE.region.raft.electionMs,
-  unequalTimeouts: false,
+  unequalSettings: false,
   windowMs: DEFAULT_CONFIG.windowMs,
   lockWaitMs: DEFAULT_STORE.pessimistic.waitMs,
   snapshotGiveUpMs: DEFAULT_STORE.region.snapshotGiveUpMs,
@@ -125,6 +125,8 @@ export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference:
     [0, 2048, 8192, 8192],
   );
   const electionMs = setting("electionMs", 1000, [600, 2000]);
+  const drawsLimits = scenario.hasSmallLimits === true && scenario.settings !== "usual";
+  const differs = drawsLimits && chance(seededDraws(decisions, "knob/unequalSettings"), 500_000);
   const knobs: Knobs = {
     stores,
     hosts,
@@ -140,7 +142,7 @@ export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference:
     heartbeatMs: setting("heartbeatMs", 150, [50, 300]),
     electionMs,
     leaseMs: Math.floor(electionMs * 0.8),
-    unequalTimeouts: flag("unequalTimeouts", false),
+    unequalSettings: given.unequalSettings ?? settle(decisions, "unequalSettings", differs, false),
     maxAppendBytes: setting("maxAppendBytes", 1 << 20, [1, 200, 4000]),
     maxApplyBytes: setting("maxApplyBytes", 1 << 20, [1, 200, 4000]),
     maxInflightMessages: setting("maxInflightMessages", 256, [1, 2, 8]),
@@ -214,7 +216,6 @@ export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference:
     oneWayMerges: flag("oneWayMerges", false),
     changesEncryption: scenario.encrypted === true && setting("changesEncryption", false, [true]),
   };
-  const drawsLimits = scenario.hasSmallLimits === true && scenario.settings !== "usual";
   return drawsLimits ? withSmallLimits(decisions, knobs) : knobs;
 }
 

@@ -9,7 +9,7 @@ import { pick } from "../base/random.ts";
 import { readClock } from "../clock/clock.ts";
 import { asyncClient } from "./async-client.ts";
 import { countOutcome } from "../checkers/history.ts";
-import { failureOf, libraryOf } from "./library.ts";
+import { failureOf, restartingLibrary } from "./library.ts";
 import { withRefusals } from "./refused-calls.ts";
 import type { Cluster } from "../../engine/client/cluster.ts";
 import { ClientError } from "../../engine/client/errors.ts";
@@ -50,8 +50,9 @@ function collectorClient({ world, node, name, workload }: ClientContext<Params>)
     longestMs: pick(random, [1000, 60_000]),
   };
   return asyncClient(world, node, name, async (ports, operate) => {
-    const { cluster } = libraryOf(world, withRefusals(world, ports, "GC"));
+    const library = restartingLibrary(world, name, withRefusals(world, ports, "GC"));
     await operate(plan.intervalMs * 1000, async (_, number) => {
+      const { cluster } = library();
       if (number % 4 === 3) return runWorkers(world, name, cluster, plan);
       const failure = await failureOf(collect(cluster, plan, undefined));
       countOutcome(world, name, "collect", failure === undefined ? "ok" : "refused");

@@ -3,12 +3,14 @@ import { Cluster } from "../../engine/client/cluster.ts";
 import { ClientError } from "../../engine/client/errors.ts";
 import type { Ports } from "../../engine/client/ports.ts";
 import type { ReplicaOptions } from "../../engine/client/reading.ts";
+import { Ending } from "../../engine/client/signals.ts";
 import type { TransactionOptions } from "../../engine/client/transaction-options.ts";
 import { TxnClient } from "../../engine/client/txn-client.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
 import { pickNamed } from "../base/decisions/choices.ts";
 import type { World } from "../kernel/world.ts";
 import { pick, pickWeighted, type Random } from "../base/random.ts";
+import { clientState } from "../cluster/client-state.ts";
 import { endpointsOf } from "../kernel/endpoints.ts";
 import { withCommitChecks } from "../checkers/client/commit-protocol.ts";
 
@@ -131,6 +133,23 @@ export function libraryOf(world: World, ports: Ports, keyspace?: string): Librar
     keyspace,
   );
   return { cluster, txn: new TxnClient(cluster) };
+}
+
+/**
+ * Returns the library of the client's current process. The fault `crash_client` closes it, so it
+ * sends nothing more, and the next process has empty caches.
+ */
+export function restartingLibrary(world: World, name: string, ports: Ports): () => Library {
+  let current: Library | undefined;
+  const start = (): Library => {
+    const closed = new Ending();
+    clientState(world).kills.set(name, () => {
+      closed.abort();
+      current = undefined;
+    });
+    return libraryOf(world, { ...ports, closed });
+  };
+  return () => (current ??= start());
 }
 
 /** What the operation rejects with, if that is something a client may be told. */

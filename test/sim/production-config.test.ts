@@ -7,11 +7,12 @@ import { DEFAULT_STORE } from "../../engine/store/defaults.ts";
 import { storeSettings } from "../../runtime/config/store.ts";
 import { SCENARIOS } from "../../scenarios/index.ts";
 import { build, DEFAULT_OPTIONS } from "../../sim/build.ts";
-import { changeableValues } from "../../sim/cluster/changeable-settings.ts";
+import { changeableValues, withSettings } from "../../sim/cluster/changeable-settings.ts";
 import { placementConfig, storeConfig } from "../../sim/cluster/configs.ts";
 import { type Schedule, WHOLE } from "../../sim/base/decisions/schedule.ts";
 import { byName, type Scenario } from "../../sim/runs/scenario.ts";
 import { suite } from "../harness.ts";
+import type { Machine } from "../../sim/kernel/world.ts";
 import { type Rule, RULES } from "./config-rules.ts";
 
 const test = suite("sim/production-config");
@@ -147,8 +148,7 @@ const CONSTANT: Readonly<Record<string, RegExp>> = {
   "a store refuses to open with another value": /^store\.region\.raw\./,
   "the workloads rely on it":
     /\.(maxKeyBytes|maxEntryBytes|replyBytes|rawBorders|driftMs|split-merge-interval)$/,
-  "the simulator's ticks and deadlines follow it":
-    /\.(tickMs|storeHeartbeatMs|storeDisconnectedMs|storeDownMs|max-store-down-time|operatorMs)$/,
+  "the simulator's ticks and deadlines follow it": /\.(tickMs|max-store-down-time)$/,
   "the time for repairs and balancing depends on it":
     /(\.schedulers|-peer-limit|replica-schedule-limit)$/,
   "its unit, a MiB, is larger than any region": /max-merge-region-size$/,
@@ -162,7 +162,7 @@ test("restarts change every size, time and switch, except those with a reason", 
   };
   const { knobs } = build(usual, "1", () => Promise.resolve(), DEFAULT_OPTIONS).world;
   const configs = (Object.entries(changeableValues(knobs)) as [string, unknown[]][])
-    .flatMap(([name, values]) => values.map((value) => ({ ...knobs, [name]: value })))
+    .flatMap(([name, values]) => values.map((value) => withSettings(knobs, { [name]: value as never })))
     .map((one) =>
       fieldsOf({ store: storeConfig(one, 0, 1), placement: placementConfig(one, [], 0, 1) }),
     );
@@ -173,6 +173,27 @@ test("restarts change every size, time and switch, except those with a reason", 
     variable.filter((field) => new Set(configs.map((one) => one.get(field))).size === 1),
     variable.filter((field) => Object.values(CONSTANT).some((pattern) => pattern.test(field))),
   );
+});
+
+test("servers differ from their first start in the swarms, unless a schedule names no difference", () => {
+  const timeoutsIn = (seed: number, schedule: Schedule): readonly number[] => {
+    const options = { ...DEFAULT_OPTIONS, schedule };
+    const { world } = build(
+      byName(SCENARIOS, "swarm"),
+      `${seed}`,
+      () => Promise.resolve(),
+      options,
+    );
+    return [world.stores, world.members].map(
+      (servers) => new Set(servers.map(({ config }) => raftOf(config).electionMs)).size,
+    );
+  };
+  const raftOf = (config: Machine["config"]) => ("raft" in config ? config : config.region).raft;
+  const counts = Array.from({ length: SEEDS }, (_, seed) => timeoutsIn(seed, WHOLE));
+  assert.ok(counts.some(([stores, members]) => stores! > 1 && members! > 1));
+  assert.ok(counts.some(([stores, members]) => stores === 1 && members === 1));
+  const settings = { productionTimers: false, unequalSettings: true };
+  assert.equal(timeoutsIn(1, { ...WHOLE, drawn: [], settings }), [1, 1]);
 });
 
 test("about one seed in seven has all of production's timers, unless its scenario fixes one", () => {

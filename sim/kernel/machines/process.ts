@@ -36,7 +36,8 @@ function startWrite(world: World, machine: Machine, track: Lane): void {
   if (durationUs === undefined) return;
   const { incarnation } = machine;
   const stallUs = track === "log" ? takeStallUs(machine) : 0;
-  const time = departureUs(world, machine.node) + durationUs + stallUs;
+  const startUs = Math.max(departureUs(world, machine.node), machine.disk.model.writesHangUntilUs);
+  const time = startUs + durationUs + stallUs;
   schedule(world.queue, time, { type: "disk", machine, incarnation, track });
 }
 

@@ -27,7 +27,9 @@ export function openTables(world: World, machine: StoreMachine): void {
   let lastUs = 0;
   const reader = readerOf(disk, (file, offset, length) => {
     const read = files.read(file, offset, length);
-    lastUs = latencyUs(world, machine, read.ok ? read.bytes.length : 0);
+    const nowUs = world.timeUs + reads.blockedUs;
+    const [meanUs, hungUs] = latencyUs(world, machine, read.ok ? read.bytes.length : 0, nowUs);
+    lastUs = meanUs + hungUs;
     reads.blockedUs += lastUs;
     if (machine.tables.reads.latency.isSlow) reads.needless.push(file);
     return read;
@@ -48,10 +50,11 @@ export function beginRead(world: World, machine: StoreMachine, effect: ReadEffec
   const { incarnation, disk } = machine;
   const { random } = machine.timedReads!;
   const { sticking, stuckUs } = disk.model;
-  const meanUs = latencyUs(world, machine, Math.min(length, disk.size(file) ?? 0));
+  const bytes = Math.min(length, disk.size(file) ?? 0);
+  const [meanUs, hungUs] = latencyUs(world, machine, bytes, world.timeUs);
   // One read in fifty is slow enough for a flush or a compaction to pass it.
   const factor = below(random, 50) === 0 ? 100 * random() : 0.5 + random();
-  const waitedUs = Math.ceil(meanUs * factor + (random() < sticking ? stuckUs : 0));
+  const waitedUs = Math.ceil(meanUs * factor + hungUs + (random() < sticking ? stuckUs : 0));
   const run = (): void => {
     if (machine.incarnation !== incarnation) return;
     const result: DiskRead = disk.observer().read(file, offset, length);
@@ -61,7 +64,13 @@ export function beginRead(world: World, machine: StoreMachine, effect: ReadEffec
   schedule(world.queue, time, { type: "action", name: "disk read", run });
 }
 
-function latencyUs({ timing }: World, { disk, timedReads }: StoreMachine, bytes: number): number {
-  const isCached = below(timedReads!.random, 100) < timing.pageCachePercent;
-  return readingUs(disk.model, bytes) + (isCached ? 0 : timing.readUs * disk.model.slowdown);
+function latencyUs(
+  { timing }: World,
+  { disk: { model }, timedReads }: StoreMachine,
+  bytes: number,
+  nowUs: number,
+): readonly [meanUs: number, hungUs: number] {
+  const cachedUs = readingUs(model, bytes);
+  if (below(timedReads!.random, 100) < timing.pageCachePercent) return [cachedUs, 0];
+  return [cachedUs + timing.readUs * model.slowdown, Math.max(0, model.readsHangUntilUs - nowUs)];
 }

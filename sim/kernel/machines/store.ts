@@ -145,12 +145,17 @@ function restartAfterDiskFailure(
     `${machine.name} has a disk failure: ${trouble.reason}`,
   );
   const { incarnation } = machine;
+  const random = drawsOf(world.decisions, `operator/${machine.name}/${machine.starts}/trouble`);
+  const delayUs = 200_000 + below(random, 2_000_000);
+  const awaitsRepair = below(random, 2) === 0;
   const run = (): void => {
-    if (machine.incarnation === incarnation) stopped(world, machine, "restarted by the operator");
+    if (machine.incarnation !== incarnation) return;
+    if (awaitsRepair && machine.disk.model.syncFailure > 0) wait();
+    else stopped(world, machine, "restarted by the operator");
   };
-  const name = `operator/${machine.name}/${machine.starts}/trouble`;
-  const delayUs = 200_000 + below(drawsOf(world.decisions, name), 2_000_000);
-  schedule(world.queue, world.timeUs + delayUs, { type: "action", name: "operator", run });
+  const wait = (): void =>
+    schedule(world.queue, world.timeUs + delayUs, { type: "action", name: "operator", run });
+  wait();
 }
 
 export function receive(

@@ -7,6 +7,7 @@ import { Ending } from "../../../engine/client/signals.ts";
 import type { World } from "../../kernel/world.ts";
 import { below, pick, type Random } from "../../base/random.ts";
 import { PATIENCE } from "../library.ts";
+import { asRelease, oldestRelease } from "../old-releases.ts";
 import { withRefusals } from "../refused-calls.ts";
 import { crcDigest, type Volume } from "./directory.ts";
 import { endpointsOf } from "../../kernel/endpoints.ts";
@@ -57,7 +58,9 @@ export function simulatedRun(
     step();
     return answer;
   };
-  const own: Ports = { ...ports, transport: { ...ports.transport, tikv }, closed: killed };
+  // Stores end a log backup of 0.3.0 once values expire, so only a caller asks for that release.
+  const old = asRelease(world, ports, oldestRelease(world) === "current" ? "current" : "0.4.0");
+  const own: Ports = { ...ports, transport: { ...old.transport, tikv }, closed: killed };
   const concurrency = pick(random, [1, 3]);
   const fileBytes = pick(random, [200, 2000]);
   const overflows = fileBytes === 200 || isFinal;

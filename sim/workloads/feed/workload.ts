@@ -23,6 +23,7 @@ import { watchedKeyspace } from "../../cluster/keyspaces.ts";
 import { leftOutOf } from "../../cluster/left-out.ts";
 import { unavailableOf } from "../../cluster/unavailable.ts";
 import type { Counts, WorkloadDefinition } from "../definition.ts";
+import { asRelease, oldestRelease, type Release } from "../old-releases.ts";
 import { perRun } from "../../kernel/run-state.ts";
 
 const POLL_US = 100_000;
@@ -38,7 +39,7 @@ class FeedWorkload {
   }
 
   /** It has two watchers, which share its streams and its GC barrier. */
-  watchingClient(node: number, name: string): Client {
+  watchingClient(node: number, name: string, release: Release): Client {
     const [world, checker] = [this.#world, this.#checker];
     const hasGrants = chance(seededDraws(world.decisions, `client/${name}/grants`), 400_000);
     const steps = new WatchSteps(world, checker);
@@ -57,7 +58,11 @@ class FeedWorkload {
       };
       const keyspace = watchedKeyspace(world);
       const transport = hasGrants ? withGrants(checked, GRANTED_PREFIXES, keyspace.id) : checked;
-      const library = libraryOf(world, { ...ports, transport }, keyspace.name);
+      const library = libraryOf(
+        world,
+        asRelease(world, { ...ports, transport }, release),
+        keyspace.name,
+      );
       await Promise.all(own.map((watcher) => watcher.run(library)));
     };
     // Convergence does not wait for it.
@@ -123,7 +128,8 @@ export const CHANGE_FEED: WorkloadDefinition<Counts<"watchers">> = {
   count: ({ watchers }) => (watchers === undefined ? 0 : watchers + 1),
   client({ world, node, name, index }) {
     const feed = feedOf(world);
-    return index === 0 ? feedWriter(world, node, name) : feed.watchingClient(node, name);
+    if (index === 0) return feedWriter(world, node, name);
+    return feed.watchingClient(node, name, index === 1 ? "current" : oldestRelease(world));
   },
   afterRecovery: ({ world, livenessMs }) => feedOf(world).finish(livenessMs),
   features: { "change feed": { enable: { watchers: 2 }, happened: "change feed" } },
