@@ -65,7 +65,6 @@ import { PROTOCOL_SCENARIOS } from "./protocol.ts";
 import { permissions } from "./permissions.ts";
 import { encryption } from "./encryption.ts";
 import { refusedJobs, requestPath, revokedStreams } from "./request-path.ts";
-import { unequalTimeouts } from "./unequal-timeouts.ts";
 import { PART_SCENARIOS } from "./parts.ts";
 import { transitions } from "./transitions.ts";
 
@@ -92,7 +91,6 @@ export const SCENARIOS: readonly Scenario[] = [
   steadyReads,
   hibernation,
   leaseSupport,
-  unequalTimeouts,
   churn,
   churnTransactions,
   rottingDisks,

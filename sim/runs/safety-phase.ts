@@ -72,6 +72,7 @@ async function runAdaptively(
   const goesOn = (): boolean => {
     if (!isRunning(world, limitUs)) return false;
     if (hasFixedDuration) return world.timeUs < endUs;
+    if (world.timeUs < faultLimits(world).quietUntilUs) return true;
     if (history.succeeded < wanted) return world.timeUs < endUs + MAX_EXTENSION_US;
     return world.timeUs < (world.events < (bursts?.maxEvents ?? Infinity) ? endUs : earliestUs);
   };

@@ -142,7 +142,7 @@ export const TIMING_BUGS: readonly PlantedBug[] = [
         replace: "sentAt + Math.max(leaseMs,",
       },
     ],
-    scenarios: ["raft-groups", "unequal-timeouts"],
+    scenarios: ["raft-groups", "swarm"],
   },
   {
     id: "D21",
@@ -156,7 +156,7 @@ export const TIMING_BUGS: readonly PlantedBug[] = [
         replace: "extraMs: Math.max(0, DEFAULT_PROMISE_MS - electionMs),",
       },
     ],
-    scenarios: ["raft-groups", "unequal-timeouts"],
+    scenarios: ["raft-groups", "swarm"],
   },
   {
     id: "D10",
