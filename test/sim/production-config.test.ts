@@ -162,7 +162,9 @@ test("restarts change every size, time and switch, except those with a reason", 
   };
   const { knobs } = build(usual, "1", () => Promise.resolve(), DEFAULT_OPTIONS).world;
   const configs = (Object.entries(changeableValues(knobs)) as [string, unknown[]][])
-    .flatMap(([name, values]) => values.map((value) => withSettings(knobs, { [name]: value as never })))
+    .flatMap(([name, values]) =>
+      values.map((value) => withSettings(knobs, { [name]: value as never })),
+    )
     .map((one) =>
       fieldsOf({ store: storeConfig(one, 0, 1), placement: placementConfig(one, [], 0, 1) }),
     );
