@@ -6,34 +6,25 @@
  */
 import type { LogIndex } from "../../engine/base/ids.ts";
 import type { Placed } from "../../engine/raft/configuration.ts";
+import { entryAt, type Log, termAt } from "../../engine/raft/log.ts";
 import type { RaftState } from "../../engine/raft/state.ts";
 import type { Configuration } from "../../engine/raft/types.ts";
 import type { World } from "../kernel/world.ts";
-import type { Group, Member } from "./group.ts";
-import { entryAt, type Log, termAt } from "../../engine/raft/log.ts";
-import { passed, violated } from "./verdict.ts";
-import { aboutMembers, entryKey, nameOf } from "./group.ts";
+import { entryKey, type Group, judge, type PeerChange } from "./group.ts";
+import { passed } from "./verdict.ts";
 
-export function checkConfiguration(
-  world: World,
-  group: Group,
-  member: Member,
-  before: RaftState | undefined,
-  raft: RaftState,
-): void {
+export function checkConfiguration(change: PeerChange): void {
+  const { world, group, member, before, raft } = change;
   const isSame = before !== undefined && before.history === raft.history;
   if (isSame && before.log === raft.log && before.commit === raft.commit) return;
   const own = stranger(raft) ?? ignored(raft, isSame ? before.log.last : 0);
   const problem =
     own ??
     (isSame ? undefined : (disagreement(world, group, raft) ?? wrongBase(world, group, raft)));
-  if (problem !== undefined) {
-    // What is known of the others came from any of them.
-    const about = aboutMembers(group, ...(own === undefined ? group.members.values() : [member]));
-    violated(world, "one configuration", `${nameOf(group, member)} ${problem}`, about);
-    return;
-  }
-  settle(group, raft);
+  if (problem === undefined) return settle(group, raft);
+  // What is known of the others came from any of them.
+  const others = [...group.members.values()].filter((one) => own === undefined && one !== member);
+  judge(change, "one configuration", problem, others);
 }
 
 /** Two members that take an entry for different configurations. */

@@ -3,12 +3,12 @@
  * restarts.
  */
 import type { Key } from "../../engine/base/bytes.ts";
-import type { LogIndex, PeerId } from "../../engine/base/ids.ts";
-import { termAt } from "../../engine/raft/log.ts";
+import type { PeerId } from "../../engine/base/ids.ts";
 import type { RaftState } from "../../engine/raft/state.ts";
-import type { Machine } from "../kernel/world.ts";
+import { eventType, type EventType, type PerRun, perRun } from "../kernel/run-state.ts";
 import type { Subject } from "../kernel/violation.ts";
-import { type PerRun, perRun, eventType, type EventType } from "../kernel/run-state.ts";
+import type { Machine, World } from "../kernel/world.ts";
+import { type CheckName, passed, violated } from "./verdict.ts";
 
 /** Mutable, as is everything below: one for each run. */
 export interface GroupChecker {
@@ -122,13 +122,32 @@ export const aboutMembers = (group: Group, ...members: readonly Member[]): Subje
   group: group.region,
 });
 
-/** The same where `member` disagrees with others about an entry, which these have in `term`. */
-export function aboutEntry(group: Group, member: Member, index: number, term: number): Subject {
-  const others = [...group.members.values()].filter(
-    ({ peer, raft }) =>
-      peer !== member.peer && raft !== undefined && termAt(raft.log, index as LogIndex) === term,
+/** A member's new state. `before` is undefined at the first look since its process started. */
+export interface PeerChange {
+  readonly world: World;
+  readonly group: Group;
+  readonly member: Member;
+  readonly before: RaftState | undefined;
+  readonly raft: RaftState;
+}
+
+export const staysLeader = ({ before, raft }: PeerChange): boolean =>
+  raft.role === "leader" && before?.role === "leader" && before.term === raft.term;
+
+/** `problem` is the predicate of a sentence about the member; undefined if nothing is wrong. */
+export function judge(
+  { world, group, member }: Pick<PeerChange, "world" | "group" | "member">,
+  check: CheckName,
+  problem: string | undefined,
+  others: readonly Member[] = [],
+): void {
+  if (problem === undefined) return passed(world, check);
+  violated(
+    world,
+    check,
+    `${nameOf(group, member)} ${problem}`,
+    aboutMembers(group, member, ...others),
   );
-  return aboutMembers(group, member, ...others);
 }
 
 /** The member in words, as in `peer 7 of region 2 on store 3`. */

@@ -6,28 +6,30 @@
 import type { PeerId } from "../../engine/base/ids.ts";
 import type { RaftState } from "../../engine/raft/state.ts";
 import type { RaftMessage } from "../../engine/raft/types.ts";
-import type { Machine, World } from "../kernel/world.ts";
-import { checkCandidate } from "./candidates.ts";
-import { checkChange } from "./changes.ts";
-import { checkCommitted } from "./committed.ts";
-import { checkConfiguration } from "./configurations.ts";
-import { checkElection } from "./election-safety.ts";
-import { checkLeases } from "./leases.ts";
-import { checkLog } from "./log-matching.ts";
-import { checkAboveSafePoint } from "./safe-points.ts";
-import { checkMonotone } from "./monotone.ts";
-import { groupOf, memberOf, groupChecker, PEER_CHANGED } from "./group.ts";
-import { checkOwnTerm } from "./own-term.ts";
-import { checkAcknowledged, checkPromises, notePromise } from "./promises.ts";
-import type { Replica } from "../../engine/region/replica.ts";
 import { isInitialized } from "../../engine/region/descriptor.ts";
-import { on, emit } from "../kernel/run-state.ts";
+import type { Replica } from "../../engine/region/replica.ts";
 import {
+  PLACEMENT_CHANGED,
   RAFT_MESSAGE_PRODUCED,
   REPLICA_CHANGED,
   REPLICA_REMOVED,
-  PLACEMENT_CHANGED,
 } from "../kernel/events.ts";
+import { emit, on } from "../kernel/run-state.ts";
+import type { Machine, World } from "../kernel/world.ts";
+import { checkConfiguration } from "./configurations.ts";
+import { groupChecker, groupOf, memberOf, PEER_CHANGED, type PeerChange } from "./group.ts";
+import { checkLeases } from "./leases.ts";
+import { checkAcknowledged, checkPromises, notePromise } from "./promises.ts";
+import {
+  checkCandidate,
+  checkChange,
+  checkCommitted,
+  checkElection,
+  checkLog,
+  checkMonotone,
+  checkOwnTerm,
+} from "./raft-safety.ts";
+import { checkAboveSafePoint } from "./safe-points.ts";
 
 export function watchRaftGroups(world: World): void {
   on(world, RAFT_MESSAGE_PRODUCED, recordSentMessage);
@@ -61,29 +63,30 @@ export function checkRaftPeer(
   const sameLife = member.incarnation === machine.incarnation && member.raft !== undefined;
   const before = sameLife ? member.raft : undefined;
   if (before === raft) return;
+  const change: PeerChange = { world, group, member, before, raft };
   if (before === undefined) {
-    checkPromises(world, group, member, raft);
+    checkPromises(change);
     // What a disk gave back is compared from its first entry on.
     member.logIndex = 0;
     member.logTerm = 0;
     member.committedIndex = 0;
   }
-  checkMonotone(world, group, member, before, raft);
-  checkElection(world, group, member, before, raft);
-  checkLog(world, group, member, before, raft);
+  checkMonotone(change);
+  checkElection(change);
+  checkLog(change);
   const { committed } = group;
   const unknown = committed.first + committed.terms.length;
-  checkCommitted(world, group, member, before, raft);
+  checkCommitted(change);
   if (raft.commit >= unknown) checkAboveSafePoint(world, group, member, raft, unknown);
-  checkOwnTerm(world, group, member, before, raft);
-  checkConfiguration(world, group, member, before, raft);
-  checkChange(world, group, member, before, raft);
-  checkCandidate(world, group, member, before, raft);
+  checkOwnTerm(change);
+  checkConfiguration(change);
+  checkChange(change);
+  checkCandidate(change);
   member.machine = machine;
   member.raft = raft;
   member.incarnation = machine.incarnation;
-  checkAcknowledged(world, group, member);
-  checkLeases(world, group, member, before);
+  checkAcknowledged(change);
+  checkLeases(change);
   emit(world, PEER_CHANGED, group, member, before, raft);
 }
 
@@ -99,7 +102,7 @@ export function recordSentMessage(
   const type = message.type;
   if (type !== "vote_response" && type !== "append_response") return;
   const group = groupOf(groupChecker(world), region);
-  notePromise(world, group, memberOf(group, from, machine), to, message);
+  notePromise({ world, group, member: memberOf(group, from, machine) }, to, message);
 }
 
 /** Records a region's range, which is needed if all its replicas are lost. */

@@ -11,6 +11,7 @@ import { noteOutcome } from "../base/decisions/decisions.ts";
 /** Mutable while the operation runs. */
 export interface Record extends Operation {
   value: number;
+  expected: number;
   seen: number;
   swapped: boolean;
   end: number;

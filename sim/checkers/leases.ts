@@ -5,31 +5,24 @@
  * promise more than that, and the broken promise is seen far more often than its harm.) A lease
  * includes what its store could credit to it from the support of other stores.
  */
-import type { RaftState } from "../../engine/raft/state.ts";
-import type { World } from "../kernel/world.ts";
-import type { Group, Member } from "./group.ts";
 import { inForce, isSoleVoter } from "../../engine/raft/configuration.ts";
 import { leaseValid } from "../../engine/raft/lease.ts";
+import type { RaftState } from "../../engine/raft/state.ts";
 import { creditedRaft } from "../../engine/region/support.ts";
 import { readClock } from "../clock/clock.ts";
+import type { World } from "../kernel/world.ts";
+import { type Group, judge, type Member, nameOf, type PeerChange, staysLeader } from "./group.ts";
 import { replicaIn } from "./published/step.ts";
-import { passed, violated } from "./verdict.ts";
-import { aboutMembers, nameOf } from "./group.ts";
+import { passed } from "./verdict.ts";
 
 /** Looks for other lease holders where `member` has just begun to lead or committed something. */
-export function checkLeases(
-  world: World,
-  group: Group,
-  member: Member,
-  before: RaftState | undefined,
-): void {
-  const { raft } = member;
-  if (raft !== undefined && before !== undefined) checkPromise(world, group, member, before, raft);
-  if (raft === undefined || raft.role !== "leader") return;
-  if (before?.transfer !== undefined && raft.transfer === undefined)
-    checkAbortedTransfer(world, group, member);
-  const isNew = before?.role !== "leader" || before.term !== raft.term;
-  if (!isNew && before.commit === raft.commit) return;
+export function checkLeases(change: PeerChange): void {
+  const { world, group, member, before, raft } = change;
+  if (before !== undefined) checkPromise(change, before);
+  if (raft.role !== "leader") return;
+  if (before?.transfer !== undefined && raft.transfer === undefined) checkAbortedTransfer(change);
+  const isNew = !staysLeader(change);
+  if (!isNew && before?.commit === raft.commit) return;
   passed(world, "disjoint leases");
   for (const other of group.members.values()) {
     if (other === member || other.raft?.role !== "leader") continue;
@@ -37,42 +30,28 @@ export function checkLeases(
     if (other.raft.term > raft.term) continue;
     const held = creditedState(world, group, other);
     if (held === undefined || !leaseValid(held.raft, held.nowMs)) continue;
-    violated(
-      world,
-      "disjoint leases",
-      `${nameOf(group, member)} ${isNew ? "is elected" : "commits"} in term ${raft.term} while ` +
-        `${nameOf(group, other)} still holds the lease of term ${other.raft.term}`,
-      aboutMembers(group, member, other),
-    );
-    return;
+    const holder = `${nameOf(group, other)} still holds the lease of term ${other.raft.term}`;
+    const problem = `${isNew ? "is elected" : "commits"} in term ${raft.term} while ${holder}`;
+    return judge(change, "disjoint leases", problem, [other]);
   }
 }
 
 /** Voters obey a delayed `TimeoutNow` until they hear of the abort, so none counts before that. */
-function checkAbortedTransfer(world: World, group: Group, leader: Member): void {
+function checkAbortedTransfer(change: PeerChange): void {
+  const { world, group, member: leader } = change;
   const held = creditedState(world, group, leader);
   if (held === undefined || isSoleVoter(inForce(held.raft.history).configuration, leader.peer))
     return;
-  if (!leaseValid(held.raft, held.nowMs)) return passed(world, "disjoint leases");
-  violated(
-    world,
-    "disjoint leases",
-    `${nameOf(group, leader)} has a lease before any voter knows that its transfer is aborted`,
-    aboutMembers(group, leader),
-  );
+  const problem = "has a lease before any voter knows that its transfer is aborted";
+  judge(change, "disjoint leases", leaseValid(held.raft, held.nowMs) ? problem : undefined);
 }
 
 /**
  * A member that votes, or asks for votes, does not count towards the lease of its term's leader,
  * even if a restart has made it forget that leader.
  */
-function checkPromise(
-  world: World,
-  group: Group,
-  member: Member,
-  before: RaftState,
-  raft: RaftState,
-): void {
+function checkPromise(change: PeerChange, before: RaftState): void {
+  const { world, group, member, raft } = change;
   const hasVoted = raft.term === before.term + 1 && raft.vote !== 0;
   if (!(hasVoted || raft.campaigns > before.campaigns)) return;
   const elected = group.leaders.get(before.term);
@@ -84,13 +63,8 @@ function checkPromise(
   if (progress === undefined) return;
   if (transfer !== undefined || held.nowMs >= progress.leaseUntilMs)
     return passed(world, "disjoint leases");
-  violated(
-    world,
-    "disjoint leases",
-    `${nameOf(group, member)} takes part in an election while ${nameOf(group, leader)} still ` +
-      `counts it towards the lease of term ${before.term}`,
-    aboutMembers(group, member, leader),
-  );
+  const problem = `takes part in an election while ${nameOf(group, leader)} still counts it towards the lease of term ${before.term}`;
+  judge(change, "disjoint leases", problem, [leader]);
 }
 
 /** Undefined if the member's process has ended. */

@@ -3,35 +3,23 @@
  * noted when the message is sent, whoever may receive it, and demanded when the node is back.
  */
 import type { LogIndex, PeerId } from "../../engine/base/ids.ts";
+import { termAt } from "../../engine/raft/log.ts";
 import type { RaftState } from "../../engine/raft/state.ts";
 import type { AppendResponse, VoteResponse } from "../../engine/raft/types.ts";
-import type { World } from "../kernel/world.ts";
-import type { Group, Member } from "./group.ts";
-import { termAt } from "../../engine/raft/log.ts";
-import { passed, violated } from "./verdict.ts";
-import { aboutMembers, nameOf } from "./group.ts";
+import { judge, type Member, type PeerChange } from "./group.ts";
+import { passed } from "./verdict.ts";
 
 export function notePromise(
-  world: World,
-  group: Group,
-  member: Member,
+  sender: Pick<PeerChange, "world" | "group" | "member">,
   to: PeerId,
   message: VoteResponse | AppendResponse,
 ): void {
+  const { member } = sender;
   if (message.type === "vote_response") {
     if (!message.granted || message.pre) return;
-    passed(world, "kept promises");
-    const other = member.votes.get(message.term);
-    if (other !== undefined && other !== to) {
-      violated(
-        world,
-        "kept promises",
-        `${nameOf(group, member)} votes for peer ${to} in term ${message.term}, ` +
-          `in which it voted for peer ${other}`,
-        aboutMembers(group, member),
-      );
-      return;
-    }
+    const other = member.votes.get(message.term) ?? to;
+    const problem = `votes for peer ${to} in term ${message.term}, in which it voted for peer ${other}`;
+    judge(sender, "kept promises", other === to ? undefined : problem);
     member.votes.set(message.term, to);
     member.term = Math.max(member.term, message.term);
     return;
@@ -53,9 +41,9 @@ export function notePromise(
  * reaches further than what was compared lets a leader commit what its followers do not hold. Notes
  * which entry it was, for `checkPromises`, until a later leader has replaced it.
  */
-export function checkAcknowledged(world: World, group: Group, member: Member): void {
-  const { raft, ackIndex, ackTerm } = member;
-  if (raft === undefined) return;
+export function checkAcknowledged(change: PeerChange): void {
+  const { world, group, member, raft } = change;
+  const { ackIndex, ackTerm } = member;
   if (raft.term > ackTerm && !holdsAcknowledged(member, raft)) forget(member);
   if (ackIndex === member.ackChecked || raft.term !== ackTerm) return;
   member.ackChecked = ackIndex;
@@ -68,40 +56,30 @@ export function checkAcknowledged(world: World, group: Group, member: Member): v
   const own = termAt(raft.log, ackIndex as LogIndex);
   if (ackIndex <= leader.log.base || own === undefined || own === known) return;
   const there = known === undefined ? "missing" : `of term ${known}`;
-  violated(
-    world,
-    "kept promises",
-    `${nameOf(group, member)} has acknowledged entry ${ackIndex}, which is of term ${own} there ` +
-      `and ${there} on the leader of term ${ackTerm}`,
-    aboutMembers(group, member, other),
-  );
+  const problem = `has acknowledged entry ${ackIndex}, which is of term ${own} there and ${there} on the leader of term ${ackTerm}`;
+  judge(change, "kept promises", problem, [other]);
 }
 
 /** Looks at what a node found on its disk. */
-export function checkPromises(world: World, group: Group, member: Member, raft: RaftState): void {
-  if (member.incarnation < 0 && member.term === 0) return;
-  passed(world, "kept promises");
-  const name = nameOf(group, member);
-  const about = aboutMembers(group, member);
-  if (raft.term < member.term) {
-    const text = `${name} restarted in term ${raft.term}, but had voted or acknowledged in term ${member.term}`;
-    return violated(world, "kept promises", text, about);
-  }
-  const vote = member.votes.get(raft.term);
-  if (vote !== undefined && vote !== raft.vote) {
-    const text = `${name} restarted with a vote for ${raft.vote} in term ${raft.term}; it voted for ${vote}`;
-    return violated(world, "kept promises", text, about);
-  }
-  const { last, lastTerm } = raft.log;
-  if (holdsAcknowledged(member, raft) || lastTerm > member.ackTerm) return;
+export function checkPromises(change: PeerChange): void {
+  const { member, raft } = change;
+  if (member.incarnation >= 0 || member.term > 0)
+    judge(change, "kept promises", brokenPromise(member, raft));
+}
+
+function brokenPromise(member: Member, raft: RaftState): string | undefined {
   const { ackIndex, ackTerm, ackEntryTerm } = member;
+  if (raft.term < member.term)
+    return `restarted in term ${raft.term}, but had voted or acknowledged in term ${member.term}`;
+  const vote = member.votes.get(raft.term) ?? raft.vote;
+  if (vote !== raft.vote)
+    return `restarted with a vote for ${raft.vote} in term ${raft.term}; it voted for ${vote}`;
+  const { last, lastTerm } = raft.log;
+  if (holdsAcknowledged(member, raft) || lastTerm > ackTerm) return undefined;
   const entry = ackEntryTerm === 0 ? "" : ` of term ${ackEntryTerm}`;
-  violated(
-    world,
-    "kept promises",
-    `${name} restarted with entries up to ${last} (term ${lastTerm}), but had acknowledged ` +
-      `entry ${ackIndex}${entry} to the leader of term ${ackTerm}, and has lost it`,
-    about,
+  return (
+    `restarted with entries up to ${last} (term ${lastTerm}), but had acknowledged ` +
+    `entry ${ackIndex}${entry} to the leader of term ${ackTerm}, and has lost it`
   );
 }
 

@@ -5,13 +5,13 @@
 import { type Key, keyAfter } from "../../engine/base/bytes.ts";
 import { RequestType } from "../../engine/coprocessor/handler.ts";
 import { decodeKey } from "../../engine/mvcc/keys.ts";
-import { Request } from "../../engine/protocol/gen/coprocessor.ts";
 import * as kv from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
 import type { Replica } from "../../engine/region/replica.ts";
 import { publishedOf } from "../checkers/published/state.ts";
 import { clientState } from "../cluster/client-state.ts";
 import type { World } from "../kernel/world.ts";
+import { callOf } from "./calls.ts";
 
 /** `storedKey` lies in the replica's region. None if it is no key that a client could name. */
 export function readsOf(
@@ -40,49 +40,31 @@ export function userKeyOf(world: World, storedKey: Key): Key | undefined {
 
 function transactionalReads(context: kv.Context, key: Key, version: bigint): readonly TikvCall[] {
   const end = keyAfter(key);
-  const range = { context, startKey: key, endKey: end, limit: 1 };
+  const range = { startKey: key, endKey: end, limit: 1 };
   const stale = { ...context, replicaRead: false, staleRead: true };
-  const checksum = { context, tp: RequestType.Checksum, ranges: [{ start: key, end }] };
+  const checksum = { tp: RequestType.Checksum, ranges: [{ start: key, end }], startTs: version };
   return [
-    { method: "KvGet", request: kv.GetRequest.make({ context, key, version }) },
-    { method: "KvGet", request: kv.GetRequest.make({ context: stale, key, version }) },
-    { method: "KvBatchGet", request: kv.BatchGetRequest.make({ context, keys: [key], version }) },
-    { method: "KvScan", request: kv.ScanRequest.make({ ...range, version }) },
-    {
-      method: "KvScan",
-      request: kv.ScanRequest.make({
-        ...range,
-        startKey: end,
-        endKey: key,
-        reverse: true,
-        version,
-      }),
-    },
-    { method: "KvScanLock", request: kv.ScanLockRequest.make({ ...range, maxVersion: version }) },
-    { method: "Coprocessor", request: Request.make({ ...checksum, startTs: version }) },
-    {
-      method: "KvBufferBatchGet",
-      request: kv.BufferBatchGetRequest.make({ context, keys: [key], version }),
-    },
-    { method: "MvccGetByKey", request: kv.MvccGetByKeyRequest.make({ context, key }) },
-    {
-      method: "MvccGetByStartTs",
-      request: kv.MvccGetByStartTsRequest.make({ context, startTs: version }),
-    },
+    callOf("KvGet", context, { key, version }),
+    callOf("KvGet", stale, { key, version }),
+    callOf("KvBatchGet", context, { keys: [key], version }),
+    callOf("KvScan", context, { ...range, version }),
+    callOf("KvScan", context, { ...range, startKey: end, endKey: key, reverse: true, version }),
+    callOf("KvScanLock", context, { ...range, maxVersion: version }),
+    callOf("Coprocessor", context, checksum),
+    callOf("KvBufferBatchGet", context, { keys: [key], version }),
+    callOf("MvccGetByKey", context, { key }),
+    callOf("MvccGetByStartTs", context, { startTs: version }),
   ];
 }
 
 function rawReads(context: kv.Context, key: Key): readonly TikvCall[] {
   const range = { startKey: key, endKey: keyAfter(key) };
   return [
-    { method: "RawGet", request: kv.RawGetRequest.make({ context, key }) },
-    { method: "RawGetKeyTTL", request: kv.RawGetKeyTTLRequest.make({ context, key }) },
-    { method: "RawBatchGet", request: kv.RawBatchGetRequest.make({ context, keys: [key] }) },
-    { method: "RawScan", request: kv.RawScanRequest.make({ context, ...range, limit: 1 }) },
-    {
-      method: "RawBatchScan",
-      request: kv.RawBatchScanRequest.make({ context, ranges: [range], eachLimit: 1 }),
-    },
-    { method: "RawChecksum", request: kv.RawChecksumRequest.make({ context, ranges: [range] }) },
+    callOf("RawGet", context, { key }),
+    callOf("RawGetKeyTTL", context, { key }),
+    callOf("RawBatchGet", context, { keys: [key] }),
+    callOf("RawScan", context, { ...range, limit: 1 }),
+    callOf("RawBatchScan", context, { ranges: [range], eachLimit: 1 }),
+    callOf("RawChecksum", context, { ranges: [range] }),
   ];
 }

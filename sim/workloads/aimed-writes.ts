@@ -12,6 +12,7 @@ import { publishedOf } from "../checkers/published/state.ts";
 import { clientState } from "../cluster/client-state.ts";
 import type { World } from "../kernel/world.ts";
 import { userKeyOf } from "./aimed-reads.ts";
+import { callOf } from "./calls.ts";
 
 /** No run draws so many timestamps in a millisecond. */
 const UNUSED_LOGICAL = 200_000;
@@ -32,57 +33,35 @@ export function writesOf(
 }
 
 function transactionalWrites(context: kv.Context, key: Key, ts: bigint): readonly TikvCall[] {
-  const common = { context, startVersion: ts };
-  const keys = { ...common, keys: [key] };
-  const primary = { ...common, primaryLock: key };
-  const status = { context, primaryKey: key, lockTs: ts, currentTs: ts, rollbackIfNotExist: true };
+  const keys = { startVersion: ts, keys: [key] };
+  const primary = { startVersion: ts, primaryLock: key };
+  const status = { primaryKey: key, lockTs: ts, currentTs: ts, rollbackIfNotExist: true };
   // None of these leaves a lock, because the key has no value.
-  const lock = kv.PessimisticLockRequest.make({
-    ...primary,
-    mutations: [kv.Mutation.make({ op: kv.Op.PessimisticLock, key })],
-    forUpdateTs: ts,
-    returnValues: true,
-    lockOnlyIfExists: true,
-  });
+  const locks = [kv.Mutation.make({ op: kv.Op.PessimisticLock, key })];
+  const lock = { mutations: locks, forUpdateTs: ts, returnValues: true, lockOnlyIfExists: true };
   const mutations = [kv.Mutation.make({ op: kv.Op.CheckNotExists, key })];
+  const flush = { mutations, primaryKey: key, startTs: ts, minCommitTs: ts + 1n, generation: 1 };
   return [
-    { method: "KvPessimisticLock", request: lock },
-    { method: "KvPrewrite", request: kv.PrewriteRequest.make({ ...primary, mutations }) },
-    {
-      method: "KvFlush",
-      request: kv.FlushRequest.make({
-        context,
-        mutations,
-        primaryKey: key,
-        startTs: ts,
-        minCommitTs: ts + 1n,
-        generation: 1,
-      }),
-    },
-    {
-      method: "KVPessimisticRollback",
-      request: kv.PessimisticRollbackRequest.make({ ...keys, forUpdateTs: ts }),
-    },
-    { method: "KvTxnHeartBeat", request: kv.TxnHeartBeatRequest.make(primary) },
-    { method: "KvCommit", request: kv.CommitRequest.make({ ...keys, commitVersion: ts + 1n }) },
-    { method: "KvCheckTxnStatus", request: kv.CheckTxnStatusRequest.make(status) },
-    { method: "KvCheckSecondaryLocks", request: kv.CheckSecondaryLocksRequest.make(keys) },
-    { method: "KvBatchRollback", request: kv.BatchRollbackRequest.make(keys) },
-    { method: "KvCleanup", request: kv.CleanupRequest.make({ ...common, key }) },
-    { method: "KvResolveLock", request: kv.ResolveLockRequest.make(keys) },
+    callOf("KvPessimisticLock", context, { ...primary, ...lock }),
+    callOf("KvPrewrite", context, { ...primary, mutations }),
+    callOf("KvFlush", context, flush),
+    callOf("KVPessimisticRollback", context, { ...keys, forUpdateTs: ts }),
+    callOf("KvTxnHeartBeat", context, primary),
+    callOf("KvCommit", context, { ...keys, commitVersion: ts + 1n }),
+    callOf("KvCheckTxnStatus", context, status),
+    callOf("KvCheckSecondaryLocks", context, keys),
+    callOf("KvBatchRollback", context, keys),
+    callOf("KvCleanup", context, { startVersion: ts, key }),
+    callOf("KvResolveLock", context, keys),
   ];
 }
 
 function rawWrites(context: kv.Context, key: Key): readonly TikvCall[] {
   const value = Uint8Array.of(1);
-  const range = { context, startKey: key, endKey: keyAfter(key) };
   return [
-    { method: "RawDelete", request: kv.RawDeleteRequest.make({ context, key }) },
-    { method: "RawBatchDelete", request: kv.RawBatchDeleteRequest.make({ context, keys: [key] }) },
-    { method: "RawDeleteRange", request: kv.RawDeleteRangeRequest.make(range) },
-    {
-      method: "RawCompareAndSwap",
-      request: kv.RawCASRequest.make({ context, key, value, previousValue: value }),
-    },
+    callOf("RawDelete", context, { key }),
+    callOf("RawBatchDelete", context, { keys: [key] }),
+    callOf("RawDeleteRange", context, { startKey: key, endKey: keyAfter(key) }),
+    callOf("RawCompareAndSwap", context, { key, value, previousValue: value }),
   ];
 }

@@ -2,20 +2,17 @@
  * Writes batches of large values and later removes most of them by key delete, range delete,
  * overwrite or TTL. One key of each batch stays, and must stay readable.
  */
-import { Cluster } from "../../engine/client/cluster.ts";
 import { RawClient } from "../../engine/client/raw-client.ts";
 import type { TxnClient } from "../../engine/client/txn-client.ts";
-import { passed, violated } from "../checkers/verdict.ts";
-import type { Client } from "../kernel/world.ts";
 import { between, chance, pick, type Random } from "../base/random.ts";
-import { asyncClient } from "./async-client.ts";
-import { countOutcome } from "../checkers/history.ts";
-import { failureOf, libraryOf, PATIENCE } from "./library.ts";
-import { valueBytes } from "./value.ts";
-import { endpointsOf } from "../kernel/endpoints.ts";
-import type { ClientContext, WorkloadDefinition } from "./definition.ts";
 import { compareAll } from "../checkers/convergence.ts";
+import type { Client } from "../kernel/world.ts";
+import { asyncClient } from "./async-client.ts";
+import { attempt, commit, expect, rawClusterOf } from "./calls.ts";
+import type { ClientContext, WorkloadDefinition } from "./definition.ts";
+import { libraryOf, PATIENCE } from "./library.ts";
 import { awaitReclamation } from "./reclamation.ts";
+import { valueBytes } from "./value.ts";
 
 type Params = { readonly churn?: "raw" | "transactional" };
 
@@ -45,30 +42,30 @@ function churnClient({ world, node, name, workload, safetyMs }: ClientContext<Pa
   return asyncClient(world, node, name, async (ports, operate) => {
     const api =
       kind === "raw"
-        ? rawApi(new RawClient(new Cluster(ports, endpointsOf(world), "raw")))
+        ? rawApi(new RawClient(rawClusterOf(world, ports)))
         : transactionalApi(libraryOf(world, ports).txn);
     const kept: string[] = [];
     const removable: (readonly string[])[] = [];
-    const attempt = async (what: string, operation: Promise<unknown>): Promise<boolean> => {
-      const isOk = (await failureOf(operation)) === undefined;
-      countOutcome(world, name, what, isOk ? "ok" : "unknown");
-      return isOk;
-    };
-    const read = async (key: string): Promise<void> => {
-      if ((await api.get(key)) !== undefined) return passed(world, "durability");
-      violated(world, "durability", `${key} was never deleted, and is missing`, { nodes: [name] });
-    };
+    const succeeds = async (what: string, operation: Promise<unknown>): Promise<boolean> =>
+      (await attempt({ world, name }, what, operation, "unknown")) === "ok";
+    const read = async (key: string): Promise<void> =>
+      expect(
+        { world, name },
+        "durability",
+        (await api.get(key)) !== undefined,
+        `misses ${key}, which was never deleted`,
+      );
     await operate(THINK_US, async (random, number) => {
       if (world.timeUs < growUntilUs && chance(random, 800_000)) {
         const prefix = `churn/${between(random, 10, 99)}/${name}/${number}/`;
         const keys = Array.from({ length: KEYS_PER_BATCH }, (_, i) => `${prefix}${i}`);
         removable.push(keys.slice(1));
         const value = valueBytes(number + 1, pick(random, VALUE_BYTES));
-        if (await attempt("put batch", api.put(keys, value))) kept.push(`${prefix}0`);
+        if (await succeeds("put batch", api.put(keys, value))) kept.push(`${prefix}0`);
       } else if (removable.length > 0 && chance(random, 900_000)) {
-        if (await attempt("remove batch", api.remove(removable[0]!, random))) removable.shift();
+        if (await succeeds("remove batch", api.remove(removable[0]!, random))) removable.shift();
       } else if (kept.length > 0) {
-        await attempt("get kept key", read(pick(random, kept)));
+        await succeeds("get kept key", read(pick(random, kept)));
       }
     });
   });
@@ -95,12 +92,14 @@ export function rawApi(raw: RawClient): BatchApi {
 
 export const transactionalApi = (txn: TxnClient): BatchApi => ({
   put: (keys, value) =>
-    txn.transaction(async (transaction) => {
-      for (const key of keys) await transaction.put(key, value);
-    }, PATIENCE),
+    commit(
+      txn,
+      keys.map((key) => [key, value]),
+    ),
   remove: (keys) =>
-    txn.transaction(async (transaction) => {
-      for (const key of keys) await transaction.delete(key);
-    }, PATIENCE),
+    commit(
+      txn,
+      keys.map((key) => [key, undefined]),
+    ),
   get: async (key) => (await txn.snapshot(undefined, TIMEOUT)).get(key, TIMEOUT),
 });

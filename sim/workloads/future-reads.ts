@@ -2,22 +2,22 @@
  * A client that reads at timestamps the oracle never issued. It may be rejected or answered, but
  * must not affect other clients.
  */
+import { assert } from "../../engine/base/assert.ts";
 import {
-  MAX_TIMESTAMP,
   composeTimestamp,
+  MAX_TIMESTAMP,
   physicalOf,
   type Timestamp,
 } from "../../engine/base/timestamp.ts";
 import { LockResolver } from "../../engine/client/resolver.ts";
 import { Snapshot } from "../../engine/client/snapshot.ts";
-import type { Client } from "../kernel/world.ts";
 import { pick } from "../base/random.ts";
-import { asyncClient } from "./async-client.ts";
-import { countOutcome } from "../checkers/history.ts";
-import { failureOf, libraryOf, PATIENCE, readerOf } from "./library.ts";
-import type { ClientContext, Counts, WorkloadDefinition } from "./definition.ts";
-import { assert } from "../../engine/base/assert.ts";
 import { clientState } from "../cluster/client-state.ts";
+import type { Client } from "../kernel/world.ts";
+import { asyncClient } from "./async-client.ts";
+import { attempt } from "./calls.ts";
+import type { ClientContext, Counts, WorkloadDefinition } from "./definition.ts";
+import { libraryOf, PATIENCE, readerOf } from "./library.ts";
 
 const MINUTE_MS = 60_000;
 /** Beyond `max-drift` and any injected clock step. */
@@ -49,8 +49,7 @@ function strayClient({ world, node, name }: ClientContext): Client {
         const snapshot = new Snapshot(cluster, resolver, stray as Timestamp, from);
         await snapshot.get(draw(random), PATIENCE);
       };
-      const failure = await failureOf(read());
-      countOutcome(world, name, "stray", failure === undefined ? "ok" : "refused");
+      await attempt({ world, name }, "stray", read(), "refused");
     });
   });
 }

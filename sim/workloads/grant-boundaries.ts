@@ -3,6 +3,7 @@ import { type Key, keyAfter, prefixEnd } from "../../engine/base/bytes.ts";
 import * as kv from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
 import { below, between, pick, type Random, shuffled } from "../base/random.ts";
+import { callOf } from "./calls.ts";
 
 /** `version` is a timestamp that no transaction has. */
 export function boundaryCall(
@@ -27,35 +28,22 @@ export function boundaryCall(
   ];
   const keys = shuffled(random, [startKey, endKey]);
   const key = keys[0]!;
-  const range = { context, startKey, endKey, limit: 1 };
-  const own = { context, startVersion: version };
+  const range = { startKey, endKey, limit: 1 };
   return pick<TikvCall>(random, [
-    { method: "KvGet", request: kv.GetRequest.make({ context, key, version }) },
-    { method: "KvBatchGet", request: kv.BatchGetRequest.make({ context, keys, version }) },
-    {
-      method: "KvBufferBatchGet",
-      request: kv.BufferBatchGetRequest.make({ context, keys, version }),
-    },
-    { method: "MvccGetByKey", request: kv.MvccGetByKeyRequest.make({ context, key }) },
-    { method: "KvScan", request: kv.ScanRequest.make({ ...range, version }) },
-    {
-      method: "KvScan",
-      request: kv.ScanRequest.make({
-        ...range,
-        startKey: endKey,
-        endKey: startKey,
-        reverse: true,
-        version,
-      }),
-    },
-    { method: "KvScanLock", request: kv.ScanLockRequest.make({ ...range, maxVersion: version }) },
-    {
-      method: "KvTxnHeartBeat",
-      request: kv.TxnHeartBeatRequest.make({ ...own, primaryLock: key }),
-    },
-    {
-      method: "KVPessimisticRollback",
-      request: kv.PessimisticRollbackRequest.make({ ...own, keys, forUpdateTs: version }),
-    },
+    callOf("KvGet", context, { key, version }),
+    callOf("KvBatchGet", context, { keys, version }),
+    callOf("KvBufferBatchGet", context, { keys, version }),
+    callOf("MvccGetByKey", context, { key }),
+    callOf("KvScan", context, { ...range, version }),
+    callOf("KvScan", context, {
+      limit: 1,
+      startKey: endKey,
+      endKey: startKey,
+      reverse: true,
+      version,
+    }),
+    callOf("KvScanLock", context, { ...range, maxVersion: version }),
+    callOf("KvTxnHeartBeat", context, { startVersion: version, primaryLock: key }),
+    callOf("KVPessimisticRollback", context, { startVersion: version, keys, forUpdateTs: version }),
   ]);
 }

@@ -3,23 +3,21 @@
  * duplicate detection with a model. It repeats an ingestion until all of it is acknowledged.
  */
 import { inRange, Key, keyFromBytes, keyToBytes, prefixEnd } from "../../engine/base/bytes.ts";
-import { Backoff } from "../../engine/client/backoff.ts";
-import { REPEATABLE } from "../../engine/client/cluster.ts";
 import { encodeKey } from "../../engine/mvcc/keys.ts";
 import { Pair, Pair_OP, type WriteBatch } from "../../engine/protocol/gen/import_sstpb.ts";
-import { SplitRegionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
-import { noteIngestion, transactionAuthors } from "../checkers/authors.ts";
-import { passed, violated } from "../checkers/verdict.ts";
 import { pickNamed } from "../base/decisions/choices.ts";
-import type { Client, World } from "../kernel/world.ts";
 import { below, between, pick, type Random } from "../base/random.ts";
-import { asyncClient } from "./async-client.ts";
+import { noteIngestion, transactionAuthors } from "../checkers/authors.ts";
 import { countOutcome } from "../checkers/history.ts";
+import { passed, violated } from "../checkers/verdict.ts";
+import { tidbPrefix } from "../cluster/keyspaces.ts";
+import type { Client, World } from "../kernel/world.ts";
+import { asyncClient } from "./async-client.ts";
+import { backoffOf, splitAt } from "./calls.ts";
+import type { ClientContext, Counts, WorkloadDefinition } from "./definition.ts";
+import { holdGc } from "./gc-hold.ts";
 import { ImportCalls, type Target } from "./import-calls.ts";
 import { failureOf, type Library, libraryOf, PATIENCE } from "./library.ts";
-import { holdGc } from "./gc-hold.ts";
-import { tidbPrefix } from "../cluster/keyspaces.ts";
-import type { ClientContext, Counts, WorkloadDefinition } from "./definition.ts";
 
 const KEYS = 24;
 /** Values above 255 bytes are stored outside the write record. */
@@ -173,12 +171,8 @@ class Importer {
   split(random: Random): Promise<void> {
     const key = pick(random, this.#keys);
     const { cluster } = this.#library;
-    const send = (): Promise<unknown> =>
-      cluster.send(this.#backoff(), key, REPEATABLE, (context) => ({
-        method: "SplitRegion",
-        request: SplitRegionRequest.make({ context, splitKeys: [key] }),
-      }));
-    void failureOf(cluster.ports.clock.sleep(below(random, 300), undefined).then(send));
+    const waiting = cluster.ports.clock.sleep(below(random, 300), undefined);
+    void failureOf(waiting.then(() => splitAt(cluster, key)));
     return Promise.resolve();
   }
 
@@ -225,12 +219,9 @@ class Importer {
   }
 
   async #locate(key: Key): Promise<Target | undefined> {
-    const found = await this.#library.cluster.placement.region(this.#backoff(), encodeKey(key));
+    const { cluster } = this.#library;
+    const found = await cluster.placement.region(backoffOf(cluster), encodeKey(key));
     return found?.leader === undefined ? undefined : { region: found.region, peer: found.leader };
-  }
-
-  #backoff(): Backoff {
-    return new Backoff(this.#library.cluster.ports, PATIENCE.timeoutMs, undefined);
   }
 }
 

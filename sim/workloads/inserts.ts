@@ -3,15 +3,13 @@
  * its value: the plainest form of durability, and the one that large histories can afford.
  */
 import type { Key } from "../../engine/base/bytes.ts";
-import type { Client, Outcome, World } from "../kernel/world.ts";
-import type { Session } from "./session.ts";
-import { firstGuess, type Operation } from "./operations.ts";
 import { countOutcome, freshValue, historyOf } from "../checkers/history.ts";
-import * as requests from "./requests.ts";
-import { type Pacing, pacingOf } from "./pacing.ts";
-import { begin, onAnswer, onPause, sessionOf } from "./session.ts";
-import type { ClientContext, Counts, WorkloadDefinition } from "./definition.ts";
 import { type PerRun, perRun } from "../kernel/run-state.ts";
+import type { ClientContext, Counts, WorkloadDefinition } from "./definition.ts";
+import type { Operation } from "./operations.ts";
+import { rawCall } from "./requests.ts";
+import type { Script } from "./script-client.ts";
+import { type Session, sessionClient } from "./session.ts";
 
 /** What all clients of one workload share. */
 export interface Inserts {
@@ -23,14 +21,6 @@ export interface Inserts {
   mayBeLost?: (key: Key, beganUs: number) => boolean;
 }
 
-interface State {
-  readonly world: World;
-  readonly shared: Inserts;
-  readonly session: Session;
-  readonly client: Client;
-  readonly pacing: Pacing;
-}
-
 export const insertsOf: PerRun<Inserts> = perRun(() => ({
   acknowledged: new Map(),
   unknown: new Map(),
@@ -38,49 +28,25 @@ export const insertsOf: PerRun<Inserts> = perRun(() => ({
 
 export const INSERTS: WorkloadDefinition<Counts<"inserts">> = {
   count: ({ inserts = 0 }) => inserts,
-  client: insertClient,
+  client: (context) =>
+    sessionClient(context, (session, operation) => insert(context, session, operation)),
 };
 
-function insertClient({ world, node, name, thinkUs }: ClientContext): Client {
-  const pacing = pacingOf(
-    world,
-    () => client,
-    thinkUs,
-    (operation) => insert(state, operation),
-  );
-  const client: Client = {
-    node,
-    name,
-    leader: firstGuess(world, name),
-    start: pacing.rest,
-    wake: (tag) => {
-      if (!onPause(session, tag)) pacing.wake(tag);
-    },
-    answered: (tag: number, outcome: Outcome) => void onAnswer(session, tag, outcome),
-  };
-  const session = sessionOf(world, () => client);
-  const state: State = { world, shared: insertsOf(world), session, client, pacing };
-  return client;
-}
-
-function insert(state: State, { number, way }: Operation): void {
-  const { world, shared, client } = state;
-  const history = historyOf(world);
-  const key = `s/${client.name}/${String(number + 1).padStart(6, "0")}` as Key;
-  const value = freshValue(history);
+function* insert(
+  { world, name }: ClientContext,
+  session: Session,
+  { number, way }: Operation,
+): Script {
+  const { acknowledged, unknown } = insertsOf(world);
+  const key = `s/${name}/${String(number + 1).padStart(6, "0")}` as Key;
+  const value = freshValue(historyOf(world));
   const beganUs = world.timeUs;
-  begin(state.session, way, {
+  const { type } = yield* session.send(way, {
     key,
     writes: true,
-    anyReplica: false,
-    prepare: (_region, context) =>
-      requests.single("put", key, context, value, 0, world.knobs.valueBytes),
-    done(result) {
-      countOutcome(world, client.name, "insert", result.type === "reply" ? "ok" : result.type);
-      const isKept = result.type === "reply" && shared.mayBeLost?.(key, beganUs) !== true;
-      if (isKept) shared.acknowledged.set(key, value);
-      else if (result.type !== "refused") shared.unknown.set(key, value);
-      state.pacing.rest();
-    },
+    prepare: (context) => rawCall(world, "put", context, [key], [{ value }]),
   });
+  countOutcome(world, name, "insert", type);
+  const isKept = type === "ok" && insertsOf(world).mayBeLost?.(key, beganUs) !== true;
+  if (type !== "refused") (isKept ? acknowledged : unknown).set(key, value);
 }

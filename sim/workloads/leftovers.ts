@@ -1,15 +1,15 @@
 /** What every auditor of transactions does: wait for things to work, and clear away locks. */
-import { EMPTY_KEY, type Key } from "../../engine/base/bytes.ts";
 import { Backoff } from "../../engine/client/backoff.ts";
 import type { Cluster } from "../../engine/client/cluster.ts";
 import { ClientError } from "../../engine/client/errors.ts";
 import { keyFailure } from "../../engine/client/key-errors.ts";
 import type { Ports } from "../../engine/client/ports.ts";
 import { LockResolver } from "../../engine/client/resolver.ts";
-import { type LockInfo, ScanLockRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
+import type { LockInfo } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { World } from "../kernel/world.ts";
-import { failureOf, PATIENCE } from "./library.ts";
 import type { Audit } from "../liveness/phase.ts";
+import { ALL_KEYS, backoffOf, sendToEach } from "./calls.ts";
+import { failureOf } from "./library.ts";
 
 const RETRY_MS = 500;
 /** Locks that one request asks for. */
@@ -58,7 +58,7 @@ export async function clearPresentLocks(
 ): Promise<void> {
   const resolver = new LockResolver(cluster);
   await untilItWorks(ports, async () => {
-    const backoff = new Backoff(ports, PATIENCE.timeoutMs, undefined);
+    const backoff = backoffOf(cluster);
     let left: readonly LockInfo[] = [];
     const failure = await failureOf(
       (async (): Promise<void> => {
@@ -76,24 +76,15 @@ export async function clearPresentLocks(
 /** All locks that there are now. */
 export async function locksOf(cluster: Cluster, backoff: Backoff): Promise<readonly LockInfo[]> {
   const locks: LockInfo[] = [];
-  let startKey: Key = EMPTY_KEY;
   const maxVersion = await cluster.placement.timestamp(backoff);
-  for (;;) {
-    const located = await cluster.locate(backoff, startKey);
-    const endKey = located.end;
-    const sent = await cluster.sendTo(
-      backoff,
-      located,
-      { ...PATIENCE, repeatable: true },
-      (context) => ({
-        method: "KvScanLock",
-        request: ScanLockRequest.make({ context, maxVersion, startKey, endKey, limit: LOCKS }),
-      }),
-    );
-    if (sent.type === "moved") continue;
-    if (sent.response.error !== undefined) throw keyFailure(sent.response.error);
-    locks.push(...sent.response.locks);
-    if (endKey === EMPTY_KEY || sent.response.locks.length >= LOCKS) return locks;
-    startKey = endKey;
+  for await (const page of sendToEach(cluster, backoff, ALL_KEYS, "KvScanLock", (part) => ({
+    ...part,
+    maxVersion,
+    limit: LOCKS,
+  }))) {
+    if (page.error !== undefined) throw keyFailure(page.error);
+    locks.push(...page.locks);
+    if (page.locks.length >= LOCKS) break;
   }
+  return locks;
 }

@@ -4,17 +4,13 @@
  */
 import type { Key } from "../../engine/base/bytes.ts";
 import { composeTimestamp, physicalOf } from "../../engine/base/timestamp.ts";
-import { Backoff } from "../../engine/client/backoff.ts";
-import { Cluster } from "../../engine/client/cluster.ts";
 import { RawClient } from "../../engine/client/raw-client.ts";
-import { RawScanRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { Client } from "../kernel/world.ts";
 import { asyncClient } from "./async-client.ts";
-import { countOutcome } from "../checkers/history.ts";
-import { failureOf, PATIENCE } from "./library.ts";
-import { valueBytes } from "./value.ts";
-import { endpointsOf } from "../kernel/endpoints.ts";
+import { attempt, backoffOf, rawClusterOf, send } from "./calls.ts";
 import type { ClientContext, WorkloadDefinition } from "./definition.ts";
+import { PATIENCE } from "./library.ts";
+import { valueBytes } from "./value.ts";
 
 const VALUES = 12;
 const VALUE_BYTES = 2000;
@@ -27,45 +23,29 @@ export const LIMITS: WorkloadDefinition<{ readonly limits?: boolean }> = {
   client: limitsClient,
 };
 
-function limitsClient({ world, node, name }: ClientContext): Client {
+function limitsClient(context: ClientContext): Client {
+  const { world, node, name } = context;
   return asyncClient(world, node, name, async (ports, operate) => {
-    const cluster = new Cluster(ports, endpointsOf(world), "raw");
-    const { timeoutMs } = PATIENCE;
-    const attempt = async (
-      kind: string,
-      run: (backoff: Backoff) => Promise<unknown>,
-    ): Promise<boolean> => {
-      const isOk = (await failureOf(run(new Backoff(ports, timeoutMs, undefined)))) === undefined;
-      countOutcome(world, name, kind, isOk ? "ok" : "refused");
-      return isOk;
+    const cluster = rawClusterOf(world, ports);
+    const value = valueBytes(1, VALUE_BYTES);
+    const pairs = Array.from({ length: VALUES }, (_, i) => [`large/${i}`, value] as const);
+    const put = (): Promise<void> =>
+      new RawClient(cluster).batchPut(pairs, { timeoutMs: PATIENCE.timeoutMs });
+    const advance = async (): Promise<unknown> => {
+      const backoff = backoffOf(cluster);
+      const aheadMs = physicalOf(await cluster.placement.timestamp(backoff)) + CLOCK_ERROR_MS;
+      return cluster.placement.advanceTransactions(backoff, composeTimestamp(aheadMs, 0));
     };
-    const pairs = Array.from(
-      { length: VALUES },
-      (_, i) => [`large/${i}`, valueBytes(1, VALUE_BYTES)] as const,
-    );
     let isWritten = false;
     await operate(THINK_US, async () => {
-      isWritten ||= await attempt("put large values", () =>
-        new RawClient(cluster).batchPut(pairs, { timeoutMs }),
+      isWritten ||= (await attempt(context, "put large values", put(), "refused")) === "ok";
+      await attempt(
+        context,
+        "scan a page",
+        send(cluster, PAGE.startKey, "RawScan", PAGE),
+        "refused",
       );
-      await attempt("scan a page", async (backoff) =>
-        cluster.sendTo(
-          backoff,
-          await cluster.locate(backoff, PAGE.startKey),
-          { repeatable: true, timeoutMs },
-          (context) => ({
-            method: "RawScan",
-            request: RawScanRequest.make({ context, ...PAGE }),
-          }),
-        ),
-      );
-      await attempt("set a future safe point", async (backoff) => {
-        const nowMs = physicalOf(await cluster.placement.timestamp(backoff));
-        await cluster.placement.advanceTransactions(
-          backoff,
-          composeTimestamp(nowMs + CLOCK_ERROR_MS, 0),
-        );
-      });
+      await attempt(context, "set a future safe point", advance(), "refused");
     });
   });
 }

@@ -2,17 +2,16 @@
  * Users of the client library that send one operation after another, on keys of their own. They
  * run on the auditor's node, so a scenario needs no clients for them.
  */
-import { Cluster } from "../../engine/client/cluster.ts";
 import { RawClient } from "../../engine/client/raw-client.ts";
+import { MEDIAN } from "../base/random.ts";
+import { clientState } from "../cluster/client-state.ts";
 import { tidbPrefix } from "../cluster/keyspaces.ts";
 import type { World } from "../kernel/world.ts";
-import { MEDIAN } from "../base/random.ts";
 import { asyncClient } from "./async-client.ts";
+import { rawClusterOf } from "./calls.ts";
 import { type BatchApi, rawApi, transactionalApi } from "./churn.ts";
 import { failureOf, libraryOf } from "./library.ts";
 import { valueBytes } from "./value.ts";
-import { endpointsOf } from "../kernel/endpoints.ts";
-import { clientState } from "../cluster/client-state.ts";
 
 /** Deleted writes are work for the background: compactions, GC and space reclamation. */
 export const LOAD_KINDS = ["reads", "writes", "bulk writes", "deleted writes"] as const;
@@ -51,7 +50,7 @@ export function startLoad(world: World, kind: LoadKind, users: number, operation
   asyncClient(world, world.network.size - 1, name, async (ports) => {
     const api = clientState(world).isTransactional
       ? transactionalApi(libraryOf(world, ports).txn)
-      : rawApi(new RawClient(new Cluster(ports, endpointsOf(world), "raw")));
+      : rawApi(new RawClient(rawClusterOf(world, ports)));
     await Promise.all(Array.from({ length: users }, (_, user) => runUser(api, user)));
   }).start();
   return load;

@@ -2,30 +2,22 @@
  * Resolves locks like TiDB's GC: scans for them, checks each transaction's status and resolves them
  * in batches.
  */
-import { EMPTY_KEY, type Key } from "../../engine/base/bytes.ts";
 import type { Timestamp } from "../../engine/base/timestamp.ts";
 import { Backoff } from "../../engine/client/backoff.ts";
 import type { Cluster } from "../../engine/client/cluster.ts";
 import { keyFailure } from "../../engine/client/key-errors.ts";
-import {
-  Action,
-  CheckTxnStatusRequest,
-  type LockInfo,
-  ResolveLockRequest,
-  TxnInfo,
-} from "../../engine/protocol/gen/kvrpcpb.ts";
-import type { Client } from "../kernel/world.ts";
+import { Action, type LockInfo, TxnInfo } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { seededDraws } from "../base/decisions/decisions.ts";
 import { pick } from "../base/random.ts";
+import type { Client } from "../kernel/world.ts";
 import { asyncClient } from "./async-client.ts";
-import { countOutcome } from "../checkers/history.ts";
-import { locksOf } from "./leftovers.ts";
-import { failureOf, libraryOf, PATIENCE } from "./library.ts";
+import { ALL_KEYS, attempt, backoffOf, send, sendToEach } from "./calls.ts";
 import type { ClientContext, Counts, WorkloadDefinition } from "./definition.ts";
+import { locksOf } from "./leftovers.ts";
+import { libraryOf } from "./library.ts";
 
 /** Mean interval. A lock scan also delays commits. */
 const EVERY_MS = [300, 2000, 10_000];
-const REPEATABLE = { timeoutMs: PATIENCE.timeoutMs, repeatable: true } as const;
 
 export const LOCK_RESOLVERS: WorkloadDefinition<Counts<"lockResolvers">> = {
   count: ({ lockResolvers = 0 }) => lockResolvers,
@@ -37,9 +29,12 @@ function lockResolverClient({ world, node, name }: ClientContext): Client {
   return asyncClient(world, node, name, async (ports, operate) => {
     const { cluster } = libraryOf(world, ports);
     await operate(everyMs * 1000, async () => {
-      const backoff = new Backoff(ports, PATIENCE.timeoutMs, undefined);
-      const failure = await failureOf(sweepLocks(cluster, backoff));
-      countOutcome(world, name, "sweep locks", failure === undefined ? "ok" : "refused");
+      await attempt(
+        { world, name },
+        "sweep locks",
+        sweepLocks(cluster, backoffOf(cluster)),
+        "refused",
+      );
     });
   });
 }
@@ -57,18 +52,11 @@ async function sweepLocks(cluster: Cluster, backoff: Backoff): Promise<void> {
   const txnInfos = [...txnStatuses].flatMap(([txn, status]) =>
     status === undefined ? [] : [TxnInfo.make({ txn, status })],
   );
-  let startKey: Key = EMPTY_KEY;
-  while (txnInfos.length > 0) {
-    const located = await cluster.locate(backoff, startKey);
-    const sent = await cluster.sendTo(backoff, located, REPEATABLE, (context) => ({
-      method: "KvResolveLock",
-      request: ResolveLockRequest.make({ context, txnInfos }),
-    }));
-    if (sent.type === "moved") continue;
-    if (sent.response.error !== undefined) throw keyFailure(sent.response.error);
-    if (located.end === EMPTY_KEY) return;
-    startKey = located.end;
-  }
+  if (txnInfos.length === 0) return;
+  for await (const { error } of sendToEach(cluster, backoff, ALL_KEYS, "KvResolveLock", () => ({
+    txnInfos,
+  })))
+    if (error !== undefined) throw keyFailure(error);
 }
 
 /** The commit_ts; 0 if rolled back; undefined if it may be alive. */
@@ -78,16 +66,8 @@ async function commitOf(
   { primaryLock, lockVersion }: LockInfo,
   currentTs: Timestamp,
 ): Promise<bigint | undefined> {
-  const response = await cluster.send(backoff, primaryLock, REPEATABLE, (context) => ({
-    method: "KvCheckTxnStatus",
-    request: CheckTxnStatusRequest.make({
-      context,
-      primaryKey: primaryLock,
-      lockTs: lockVersion,
-      currentTs,
-      verifyIsPrimary: true,
-    }),
-  }));
+  const query = { primaryKey: primaryLock, lockTs: lockVersion, currentTs, verifyIsPrimary: true };
+  const response = await send(cluster, primaryLock, "KvCheckTxnStatus", query, backoff);
   const { error, commitVersion, lockTtl, action } = response;
   // Its first lock may still be on its way.
   if (error !== undefined) return undefined;

@@ -3,17 +3,17 @@
  * driver adds and removes peers all the time.
  */
 import { Cluster } from "../../engine/protocol/gen/metapb.ts";
-import { PutClusterConfigRequest } from "../../engine/protocol/gen/pdpb.ts";
 import { decide } from "../base/decisions/choices.ts";
-import type { Client } from "../kernel/world.ts";
 import { pick } from "../base/random.ts";
 import { narrate } from "../base/trace/trace.ts";
 import { countOutcome } from "../checkers/history.ts";
-import { placementClient } from "./placement-client.ts";
-import type { ClientContext, WorkloadDefinition } from "./definition.ts";
 import { faultLimits } from "../cluster/fault-limits.ts";
+import type { Client } from "../kernel/world.ts";
+import type { ClientContext, WorkloadDefinition } from "./definition.ts";
+import { ScriptClient } from "./script-client.ts";
 
 const THINK_US = 3_000_000;
+const PATIENCE_US = 3_000_000;
 
 /** The counts between which the operator switches. */
 type Params = { readonly replicaCounts?: readonly number[] };
@@ -28,22 +28,20 @@ function membershipClient({ world, node, name, workload }: ClientContext<Params>
   const { replicas, hosts, stores } = world.knobs;
   faultLimits(world).fewestReplicas = Math.min(replicas, ...replicaCounts);
   const counts = replicaCounts.filter((count) => count <= (hosts || stores));
-  let wanted = 0;
-  return placementClient(world, node, name, THINK_US, {
-    ask(header, random) {
-      wanted = decide(random, "count", pick(random, counts));
+  return new ScriptClient({ world, node, name }, (client) =>
+    client.operate(THINK_US, function* ({ random }) {
+      const wanted = decide(random, "count", pick(random, counts));
       const cluster = Cluster.make({ maxPeerCount: wanted });
-      return {
-        method: "PutClusterConfig",
-        request: PutClusterConfigRequest.make({ header, cluster }),
-      };
-    },
-    answered(reply) {
+      const reply = yield* client.askPd(
+        (header) => ({ method: "PutClusterConfig", request: { header, cluster } }),
+        PATIENCE_US,
+      );
+      if (reply?.method === "GetMembers") return;
       const good =
         reply?.method === "PutClusterConfig" && reply.response.header?.error === undefined;
       countOutcome(world, name, "replica_count", good ? "ok" : "unknown");
-      if (!good) return;
-      narrate(world.trace, world.timeUs, "cluster", `regions are to have ${wanted} replicas`);
-    },
-  });
+      if (good)
+        narrate(world.trace, world.timeUs, "cluster", `regions are to have ${wanted} replicas`);
+    }),
+  );
 }

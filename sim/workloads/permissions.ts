@@ -6,26 +6,27 @@ import { type Key, keyToBytes } from "../../engine/base/bytes.ts";
 import { Backoff } from "../../engine/client/backoff.ts";
 import { REPEATABLE } from "../../engine/client/cluster.ts";
 import { keyFailure } from "../../engine/client/key-errors.ts";
+import { Ending } from "../../engine/client/signals.ts";
 import { AccessAction, AccessChange, Grant } from "../../engine/protocol/gen/accesspb.ts";
 import * as rpc from "../../engine/protocol/gen/kvrpcpb.ts";
 import { DENIED } from "../../engine/protocol/status.ts";
-import type { PermissionChecker } from "../checkers/permissions.ts";
 import { pickNamed } from "../base/decisions/choices.ts";
 import { seededDraws, settle } from "../base/decisions/decisions.ts";
-import { tidbPrefix } from "../cluster/keyspaces.ts";
-import { checkedUser, usePermissions } from "./permission-gate.ts";
-import type { Client, World } from "../kernel/world.ts";
 import { below, chance, pick, type Random, sample } from "../base/random.ts";
-import { asyncClient } from "./async-client.ts";
 import { countOutcome } from "../checkers/history.ts";
-import { failureOf, type Library, libraryOf, mixOf, modeOf, PATIENCE } from "./library.ts";
+import type { PermissionChecker } from "../checkers/permissions.ts";
 import { leaderOf, order } from "../cluster/admin.ts";
-import { serviceOf } from "../kernel/request-path.ts";
+import { tidbPrefix } from "../cluster/keyspaces.ts";
 import { usersOf } from "../cluster/service/users.ts";
-import { Ending } from "../../engine/client/signals.ts";
-import { boundaryCall } from "./grant-boundaries.ts";
-import type { WorkloadDefinition } from "./definition.ts";
+import { serviceOf } from "../kernel/request-path.ts";
 import { perRun } from "../kernel/run-state.ts";
+import type { Client, World } from "../kernel/world.ts";
+import { asyncClient } from "./async-client.ts";
+import { send } from "./calls.ts";
+import type { WorkloadDefinition } from "./definition.ts";
+import { boundaryCall } from "./grant-boundaries.ts";
+import { failureOf, type Library, libraryOf, mixOf, modeOf, PATIENCE } from "./library.ts";
+import { checkedUser, usePermissions } from "./permission-gate.ts";
 
 const USERS: readonly string[] = ["alice", "bob"];
 
@@ -192,22 +193,11 @@ async function keepLock({ world, checker, libraries }: Users, user: string): Pro
   const key = `${prefixOf(world, user)}${startVersion}` as Key;
   const mutations = [rpc.Mutation.make({ key, value: keyToBytes(key) })];
   const prewrite = { mutations, primaryLock: key, startVersion, lockTtl: 1000 };
-  const { errors } = await cluster.send(backoff(), key, REPEATABLE, (context) => ({
-    method: "KvPrewrite",
-    request: rpc.PrewriteRequest.make({ context, ...prewrite }),
-  }));
+  const { errors } = await send(cluster, key, "KvPrewrite", prewrite, backoff());
   if (errors[0] !== undefined) throw keyFailure(errors[0]);
-  const commitVersion = await txn.timestamp(OPTIONS);
-  await failureOf(
-    libraries.get(other)!.cluster.send(backoff(), key, REPEATABLE, (context) => ({
-      method: "KvResolveLock",
-      request: rpc.ResolveLockRequest.make({ context, startVersion, commitVersion }),
-    })),
-  );
-  const status = await cluster.send(backoff(), key, REPEATABLE, (context) => ({
-    method: "KvCleanup",
-    request: rpc.CleanupRequest.make({ context, key, startVersion }),
-  }));
+  const resolve = { startVersion, commitVersion: await txn.timestamp(OPTIONS) };
+  await failureOf(send(libraries.get(other)!.cluster, key, "KvResolveLock", resolve, backoff()));
+  const status = await send(cluster, key, "KvCleanup", { key, startVersion }, backoff());
   if (status.error !== undefined) throw keyFailure(status.error);
   checker.expect(status.commitVersion === 0n, other, `has committed ${key}, a lock of ${user}`);
 }

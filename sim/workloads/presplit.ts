@@ -1,18 +1,16 @@
 /** Splits the keys of the recorded transactions into many regions, a batch per operation. */
 import { inRange, type Key } from "../../engine/base/bytes.ts";
-import { Backoff } from "../../engine/client/backoff.ts";
 import { type Cluster, REPEATABLE } from "../../engine/client/cluster.ts";
-import { SplitRegionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
-import type { Client } from "../kernel/world.ts";
+import { isLearner } from "../../engine/placement/catalog/peer.ts";
 import { narrate } from "../base/trace/trace.ts";
+import { replicasOf } from "../cluster/replicas.ts";
+import type { Client } from "../kernel/world.ts";
 import { asyncClient } from "./async-client.ts";
-import { countOutcome } from "../checkers/history.ts";
+import { attempt, backoffOf, callOf } from "./calls.ts";
+import type { ClientContext, WorkloadDefinition } from "./definition.ts";
 import { recordedState } from "./isolation/client.ts";
 import type { RecordedParams, WorkloadState } from "./isolation/state.ts";
-import { failureOf, libraryOf, PATIENCE } from "./library.ts";
-import { isLearner } from "../../engine/placement/catalog/peer.ts";
-import { replicasOf } from "../cluster/replicas.ts";
-import type { ClientContext, WorkloadDefinition } from "./definition.ts";
+import { libraryOf } from "./library.ts";
 
 const BATCH = 32;
 const THINK_US = 400_000;
@@ -41,8 +39,7 @@ function presplitClient(context: ClientContext<Params>): Client {
     const { cluster } = libraryOf(world, ports);
     await operate(THINK_US, async () => {
       if (borders.length === 0 || !isReplicated()) return;
-      const failure = await failureOf(splitNext(cluster, borders));
-      countOutcome(world, name, "split", failure === undefined ? "ok" : "unknown");
+      await attempt(context, "split", splitNext(cluster, borders), "unknown");
       if (borders.length === 0)
         narrate(world.trace, world.timeUs, "cluster", `the keys are split into ${regions} regions`);
     });
@@ -51,7 +48,7 @@ function presplitClient(context: ClientContext<Params>): Client {
 
 /** Removes the borders that it has made from the start of `borders`. */
 async function splitNext(cluster: Cluster, borders: Key[]): Promise<void> {
-  const backoff = new Backoff(cluster.ports, PATIENCE.timeoutMs, undefined);
+  const backoff = backoffOf(cluster);
   while (borders[0] !== undefined) {
     const located = await cluster.locate(backoff, borders[0]);
     if (located.start === borders[0]) {
@@ -61,10 +58,9 @@ async function splitNext(cluster: Cluster, borders: Key[]): Promise<void> {
     const splitKeys = borders
       .slice(0, BATCH)
       .filter((key) => inRange(key, located.start, located.end));
-    const sent = await cluster.sendTo(backoff, located, REPEATABLE, (context) => ({
-      method: "SplitRegion",
-      request: SplitRegionRequest.make({ context, splitKeys }),
-    }));
+    const sent = await cluster.sendTo(backoff, located, REPEATABLE, (context) =>
+      callOf("SplitRegion", context, { splitKeys }),
+    );
     if (sent.type === "moved") continue;
     borders.splice(0, splitKeys.length);
     return;

@@ -5,18 +5,18 @@
 import { EMPTY_KEY, equalBytes, escaped, type Key, keyToBytes } from "../../engine/base/bytes.ts";
 import { encodeMemcomparable } from "../../engine/base/memcomparable.ts";
 import type { Timestamp } from "../../engine/base/timestamp.ts";
-import { Backoff } from "../../engine/client/backoff.ts";
 import type { Cluster } from "../../engine/client/cluster.ts";
 import type { Ports } from "../../engine/client/ports.ts";
 import { Context, GetRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { Peer, Region } from "../../engine/protocol/gen/metapb.ts";
 import { passed, violated } from "../checkers/verdict.ts";
-import type { World } from "../kernel/world.ts";
+import { leftOutOf } from "../cluster/left-out.ts";
 import { AUDITOR } from "../kernel/names.ts";
+import type { World } from "../kernel/world.ts";
+import type { Audit } from "../liveness/phase.ts";
+import { backoffOf, commit } from "./calls.ts";
 import { untilItSucceeds, untilItWorks } from "./leftovers.ts";
 import { type Library, PATIENCE } from "./library.ts";
-import { leftOutOf } from "../cluster/left-out.ts";
-import type { Audit } from "../liveness/phase.ts";
 
 const PROBE = keyToBytes("probe" as Key);
 
@@ -51,10 +51,8 @@ export async function probeRegions(
 
 /** Writes `key`, and gives the end of its region. */
 async function commitIn(ports: Ports, { cluster, txn }: Library, key: Key): Promise<Key> {
-  await untilItSucceeds(ports, () =>
-    txn.transaction((transaction) => transaction.put(keyToBytes(key), PROBE), PATIENCE),
-  );
-  const { end } = await untilItSucceeds(ports, () => cluster.locate(patience(ports), key));
+  await untilItSucceeds(ports, () => commit(txn, [[key, PROBE]]));
+  const { end } = await untilItSucceeds(ports, () => cluster.locate(backoffOf(cluster), key));
   return end;
 }
 
@@ -76,7 +74,7 @@ async function readEverywhere(
     world.stores.some((store) => store.id === storeId && !leftOutOf(world).has(store));
   await untilItWorks(ports, async () => {
     const place = encodeMemcomparable(probe.key);
-    const route = await cluster.placement.region(patience(ports), place);
+    const route = await cluster.placement.region(backoffOf(cluster), place);
     if (route === undefined) return false;
     for (const peer of route.region.peers) {
       if (!isThere(peer)) continue;
@@ -93,12 +91,12 @@ async function readEverywhere(
 async function readStale(
   world: World,
   ports: Ports,
-  { placement }: Cluster,
+  cluster: Cluster,
   { id: regionId, regionEpoch }: Region,
   peer: Peer,
   { key, version }: Probe,
 ): Promise<string | undefined> {
-  const backoff = patience(ports);
+  const [{ placement }, backoff] = [cluster, backoffOf(cluster)];
   const clusterId = await placement.clusterId(backoff);
   const store = await placement.store(backoff, peer.storeId);
   const context = Context.make({ regionId, regionEpoch, peer, clusterId, staleRead: true });
@@ -123,5 +121,3 @@ async function readStale(
   }
   return undefined;
 }
-
-const patience = (ports: Ports): Backoff => new Backoff(ports, PATIENCE.timeoutMs, undefined);

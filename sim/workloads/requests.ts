@@ -1,151 +1,106 @@
-/**
- * Calls of the raw API with values by number, and what their answers say.
- */
-import type { Key } from "../../engine/base/bytes.ts";
-import type { Context } from "../../engine/protocol/gen/kvrpcpb.ts";
-import type { TikvCall, TikvReply } from "../../engine/protocol/services.ts";
+/** Calls of the raw API with values by number, and what their answers say. */
 import { unreachable } from "../../engine/base/assert.ts";
-import { EMPTY_BYTES, keyAfter } from "../../engine/base/bytes.ts";
-import {
-  KvPair,
-  RawBatchGetRequest,
-  RawBatchPutRequest,
-  RawCASRequest,
-  RawDeleteRequest,
-  RawGetRequest,
-  RawPutRequest,
-  RawScanRequest,
-} from "../../engine/protocol/gen/kvrpcpb.ts";
+import { EMPTY_BYTES, escaped, type Key, keyAfter } from "../../engine/base/bytes.ts";
+import { type Context, KvPair } from "../../engine/protocol/gen/kvrpcpb.ts";
+import type { TikvCall, TikvReply } from "../../engine/protocol/services.ts";
+import { historyOf, invoke, type Record } from "../checkers/history.ts";
+import { violated } from "../checkers/verdict.ts";
+import { clientState } from "../cluster/client-state.ts";
+import type { World } from "../kernel/world.ts";
+import { type Caller, callOf } from "./calls.ts";
+import type { Result } from "./session.ts";
 import { valueBytes, valueId } from "./value.ts";
 
-/** A call on one key. `expected` is what a swap wants to find. */
-export function single(
-  kind: "put" | "get" | "delete" | "swap",
-  key: Key,
+export type RawKind = "put" | "get" | "delete" | "swap" | "batch_put" | "batch_get" | "scan";
+
+/** `keys` ascend and lie in one region. `records` has their values, and what a swap expects. */
+export function rawCall(
+  { knobs }: World,
+  kind: RawKind,
   context: Context,
-  value: number,
-  expected: number,
-  bytes: number,
-): TikvCall {
-  switch (kind) {
-    case "put": {
-      // All writes of one key go the same way, or swaps would not be ordered with them.
-      const request = RawPutRequest.make({
-        context,
-        key,
-        value: valueBytes(value, bytes),
-        forCas: true,
-      });
-      return { method: "RawPut", request };
-    }
-    case "delete":
-      return {
-        method: "RawDelete",
-        request: RawDeleteRequest.make({ context, key, forCas: true }),
-      };
-    case "get":
-      return { method: "RawGet", request: RawGetRequest.make({ context, key }) };
-    case "swap": {
-      const request = RawCASRequest.make({
-        context,
-        key,
-        value: valueBytes(value, bytes),
-        previousNotExist: expected === 0,
-        previousValue: expected === 0 ? EMPTY_BYTES : valueBytes(expected, bytes),
-      });
-      return { method: "RawCompareAndSwap", request };
-    }
-    default:
-      return unreachable(kind);
-  }
-}
-
-export type SingleAnswer =
-  | { readonly type: "done" }
-  | { readonly type: "value"; readonly value: number }
-  | { readonly type: "swapped"; readonly swapped: boolean; readonly previous: number }
-  | { readonly type: "error"; readonly text: string };
-
-export function singleAnswer(reply: TikvReply): SingleAnswer {
-  switch (reply.method) {
-    case "RawPut":
-    case "RawDelete":
-      return reply.response.error === "" ? { type: "done" } : failed(reply.response.error);
-    case "RawGet": {
-      const { response } = reply;
-      if (response.error !== "") return failed(response.error);
-      if (response.notFound) return { type: "value", value: 0 };
-      const value = valueId(response.value);
-      return value === undefined ? damaged(response.value) : { type: "value", value };
-    }
-    case "RawCompareAndSwap": {
-      const { response } = reply;
-      if (response.error !== "") return failed(response.error);
-      const previous = response.previousNotExist ? 0 : valueId(response.previousValue);
-      if (previous === undefined) return damaged(response.previousValue);
-      return { type: "swapped", swapped: response.succeed, previous };
-    }
-    default:
-      return failed(`an answer to ${reply.method} was not asked for`);
-  }
-}
-
-/** A call on several keys, in ascending order, that lie in one region. */
-export function several(
-  kind: "batch_put" | "batch_get" | "scan",
   keys: readonly Key[],
-  context: Context,
-  values: readonly number[],
-  bytes: number,
+  records: readonly { readonly value: number; readonly expected?: number }[],
 ): TikvCall {
+  const [key, { value, expected = 0 }] = [keys[0]!, records[0]!];
+  const bytes = (id: number): Uint8Array =>
+    id === 0 ? EMPTY_BYTES : valueBytes(id, knobs.valueBytes);
+  // All writes of one key go the same way, or swaps would not be ordered with them.
+  const forCas = true;
   switch (kind) {
+    case "put":
+      return callOf("RawPut", context, { key, value: bytes(value), forCas });
+    case "delete":
+      return callOf("RawDelete", context, { key, forCas });
+    case "get":
+      return callOf("RawGet", context, { key });
+    case "swap": {
+      const condition = { previousNotExist: expected === 0, previousValue: bytes(expected) };
+      return callOf("RawCompareAndSwap", context, { key, value: bytes(value), ...condition });
+    }
     case "batch_put": {
-      const pairs = keys.map((key, i) =>
-        KvPair.make({ key, value: valueBytes(values[i] as number, bytes) }),
+      const pairs = keys.map((one, i) =>
+        KvPair.make({ key: one, value: bytes(records[i]!.value) }),
       );
-      return {
-        method: "RawBatchPut",
-        request: RawBatchPutRequest.make({ context, pairs, forCas: true }),
-      };
+      return callOf("RawBatchPut", context, { pairs, forCas });
     }
     case "batch_get":
-      return { method: "RawBatchGet", request: RawBatchGetRequest.make({ context, keys }) };
-    case "scan": {
-      const startKey = keys[0] as Key;
-      const endKey = keyAfter(keys.at(-1) as Key);
-      const request = RawScanRequest.make({ context, startKey, endKey, limit: 10_000 });
-      return { method: "RawScan", request };
-    }
+      return callOf("RawBatchGet", context, { keys });
+    case "scan":
+      return callOf("RawScan", context, {
+        startKey: key,
+        endKey: keyAfter(keys.at(-1)!),
+        limit: 10_000,
+      });
     default:
       return unreachable(kind);
   }
 }
 
-export type SeveralAnswer =
-  | { readonly type: "values"; readonly values: ReadonlyMap<Key, number> }
-  | { readonly type: "error"; readonly text: string };
-
-export function severalAnswer(reply: TikvReply): SeveralAnswer {
-  let pairs: readonly KvPair[];
-  if (reply.method === "RawBatchGet") pairs = reply.response.pairs;
-  else if (reply.method === "RawScan") pairs = reply.response.kvs;
-  else return failed(`an answer to ${reply.method} was not asked for`);
+/** The values that a reply shows, by key. `key` is that of a call on one key. */
+export function valuesShown({ world, name }: Caller, key: Key, reply: TikvReply): Map<Key, number> {
+  const fail = (text: string): void =>
+    violated(world, "answers", `${name} on ${escaped(key)}: ${text}`, { nodes: [name] });
+  const { error = "" } = reply.response as { readonly error?: string };
+  if (error !== "") fail(`the answer is an error: ${error}`);
   const values = new Map<Key, number>();
-  for (const pair of pairs) {
+  for (const pair of pairsIn(key, reply)) {
     const value = valueId(pair.value);
-    if (value === undefined) return damaged(pair.value);
-    if (values.has(pair.key)) return failed(`${pair.key} comes twice`);
-    values.set(pair.key, value);
+    if (value === undefined) fail(`the value of ${escaped(pair.key)} was never written`);
+    if (values.has(pair.key)) fail(`${escaped(pair.key)} comes twice`);
+    values.set(pair.key, value ?? 0);
   }
-  return { type: "values", values };
+  return values;
 }
 
-const failed = (text: string): { readonly type: "error"; readonly text: string } => ({
-  type: "error",
-  text: `the answer is an error: ${text}`,
-});
+function pairsIn(
+  key: Key,
+  { method, response }: TikvReply,
+): readonly Pick<KvPair, "key" | "value">[] {
+  if (method === "RawGet") return response.notFound ? [] : [{ key, value: response.value }];
+  if (method === "RawCompareAndSwap")
+    return response.previousNotExist ? [] : [{ key, value: response.previousValue }];
+  return method === "RawScan" ? response.kvs : method === "RawBatchGet" ? response.pairs : [];
+}
 
-const damaged = (bytes: Uint8Array): { readonly type: "error"; readonly text: string } => ({
-  type: "error",
-  text: `the value of ${bytes.length} bytes was never written`,
-});
+/** Enters operations that begin now into the history. */
+export function invokeAll(
+  { world, name }: Caller,
+  keys: readonly Key[],
+  type: Record["type"],
+  value: () => number,
+  start: number = (clientState(world).nextOrder += 1),
+): Record[] {
+  const common = { client: name, type, start, startUs: world.timeUs };
+  return keys.map((key) => invoke(historyOf(world), key, { ...common, value: value() }));
+}
+
+/** Notes how they have ended. */
+export function complete(world: World, records: readonly Record[], { type }: Result): void {
+  if (type === "unknown") return;
+  const end = (clientState(world).nextOrder += 1);
+  for (const record of records) {
+    record.end = end;
+    record.endUs = world.timeUs;
+    record.refused = type === "refused";
+  }
+}

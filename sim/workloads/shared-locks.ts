@@ -8,15 +8,14 @@ import type { Ports } from "../../engine/client/ports.ts";
 import type { TxnClient } from "../../engine/client/txn-client.ts";
 import { Op } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
-import { passed, violated } from "../checkers/verdict.ts";
 import { seededDraws } from "../base/decisions/decisions.ts";
-import type { Client, World } from "../kernel/world.ts";
 import { below, between, pick, type Random, sample } from "../base/random.ts";
-import { asyncClient } from "./async-client.ts";
-import { countOutcome } from "../checkers/history.ts";
-import { failureOf, libraryOf, mixOf, modeOf, PATIENCE } from "./library.ts";
 import { tidbPrefix } from "../cluster/keyspaces.ts";
+import type { Client, World } from "../kernel/world.ts";
+import { asyncClient } from "./async-client.ts";
+import { attempt, commit, expect, withTikv } from "./calls.ts";
 import type { ClientContext, Counts, WorkloadDefinition } from "./definition.ts";
+import { libraryOf, mixOf, modeOf, PATIENCE } from "./library.ts";
 
 /** They sort before the bank's keys and the children behind them, so splits separate the two. */
 const PARENTS: readonly string[] = ["0/parent/a", "0/parent/b", "0/parent/c"];
@@ -34,22 +33,17 @@ function sharedLockClient({ world, node, name, thinkUs }: ClientContext): Client
   return asyncClient(world, node, name, async (ports, operate) => {
     const sharing = libraryOf(world, withSharedLocks(ports, isParent)).txn;
     const { txn } = libraryOf(world, ports);
-    const updateParents = (random: Random, number: number): Promise<void> =>
-      txn.transaction(
-        async (transaction) => {
-          for (const key of someParents(world, random))
-            await transaction.put(key, `${name}/${number}`);
-        },
-        { ...modeOf(random, mix).options, ...PATIENCE },
-      );
     await operate(thinkUs, async (random, number) => {
-      const updates = below(random, 4) === 0;
-      const failure = await failureOf(
-        updates ? updateParents(random, number) : insertChild(world, name, ports, sharing, random),
-      );
-      const kind = updates ? "update parents" : "insert a child";
-      const failed = failure?.reason === "undetermined" ? "unknown" : "refused";
-      countOutcome(world, name, kind, failure === undefined ? "ok" : failed);
+      if (below(random, 4) === 0) {
+        const mode = modeOf(random, mix);
+        const pairs = someParents(world, random).map((key) => [key, `${name}/${number}`] as const);
+        await attempt({ world, name }, "update parents", commit(txn, pairs, mode));
+      } else
+        await attempt(
+          { world, name },
+          "insert a child",
+          insertChild(world, name, ports, sharing, random),
+        );
     });
   });
 }
@@ -84,15 +78,13 @@ async function insertChild(
   const snapshot = await txn.snapshot(commitTs, PATIENCE);
   for (const [key, value] of locked) {
     const atCommit = textOf(await snapshot.get(key, PATIENCE));
-    const text = `${name} locked ${key} with ${value}, but it has ${atCommit} at commit ${commitTs}`;
-    if (atCommit === value) passed(world, "shared locks");
-    else violated(world, "shared locks", text, { nodes: [name] });
+    const problem = `locked ${key} with ${value}, but it has ${atCommit} at commit ${commitTs}`;
+    expect({ world, name }, "shared locks", atCommit === value, problem);
   }
 }
 
 /** The client library takes only exclusive locks, so its requests are rewritten. */
 export function withSharedLocks(ports: Ports, isShared: (key: string) => boolean): Ports {
-  const { transport } = ports;
   const rewritten = (call: TikvCall): TikvCall => {
     if (call.method !== "KvPessimisticLock" && call.method !== "KvPrewrite") return call;
     const op = call.method === "KvPrewrite" ? Op.SharedLock : Op.SharedPessimisticLock;
@@ -101,9 +93,9 @@ export function withSharedLocks(ports: Ports, isShared: (key: string) => boolean
     );
     return { method: call.method, request: { ...call.request, mutations } } as TikvCall;
   };
-  const tikv: Ports["transport"]["tikv"] = (address, call, options) =>
-    transport.tikv(address, rewritten(call), options);
-  return { ...ports, transport: { ...transport, tikv } };
+  return withTikv(ports, (address, call, options) =>
+    ports.transport.tikv(address, rewritten(call), options),
+  );
 }
 
 const someParents = (world: World, random: Random): readonly string[] =>

@@ -3,18 +3,16 @@
  * other workloads use.
  */
 import type { Key } from "../../engine/base/bytes.ts";
-import type { Client, Outcome } from "../kernel/world.ts";
-import { SplitRegionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { decide } from "../base/decisions/choices.ts";
-import { firstGuess, type Operation } from "./operations.ts";
 import { below, type Random } from "../base/random.ts";
 import { narrate } from "../base/trace/trace.ts";
 import { countOutcome } from "../checkers/history.ts";
-import { pacingOf } from "./pacing.ts";
-import { begin, onAnswer, onPause, sessionOf } from "./session.ts";
+import { clientState } from "../cluster/client-state.ts";
+import type { Client } from "../kernel/world.ts";
+import { callOf } from "./calls.ts";
 import type { ClientContext, WorkloadDefinition } from "./definition.ts";
 import type { ProtocolParams } from "./protocol/connection.ts";
-import { clientState } from "../cluster/client-state.ts";
+import { sessionClient } from "./session.ts";
 import { THINK_US, transactionalSplitter } from "./transactional-splitter.ts";
 
 function rawSplitKey(random: Random, slots: number): Key {
@@ -35,54 +33,33 @@ export const SPLITS: WorkloadDefinition<ProtocolParams> = {
     const draw = transactionalKeys ?? ((random) => rawSplitKey(random, world.knobs.slots));
     clients.splitKeys = { draw, isRaw: transactionalKeys === undefined };
     return clients.splitKeys.isRaw
-      ? splitClient(context, splits)
+      ? rawSplitter({ ...context, thinkUs: THINK_US }, splits)
       : transactionalSplitter(world, node, name, splits, draw);
   },
   // More likely, because merges, balancing and two-phase commit need several regions.
   features: { splits: { chance: 800_000, disable: { splits: 0 }, happened: /^split$/ } },
 };
 
-function splitClient({ world, node, name }: ClientContext, most: number): Client {
+function rawSplitter(context: ClientContext, most: number): Client {
+  const { world, name } = context;
   let done = 0;
-  const split = ({ random, way }: Operation): void => {
+  return sessionClient(context, function* (session, { random, way }) {
     const key = decide(
       random,
       "key",
       rawSplitKey(random, world.knobs.slots),
       (said) => said !== "",
     );
-    begin(session, way, {
+    const fields = { splitKeys: [key], isRawKv: true };
+    const { type } = yield* session.send(way, {
       key,
       writes: true,
-      anyReplica: false,
-      prepare: (region, context) =>
-        region.startKey === key
-          ? undefined
-          : {
-              method: "SplitRegion",
-              request: SplitRegionRequest.make({ context, splitKeys: [key], isRawKv: true }),
-            },
-      done(result) {
-        countOutcome(world, name, "split", result.type === "reply" ? "ok" : result.type);
-        if (result.type === "reply") {
-          done += 1;
-          narrate(world.trace, world.timeUs, "cluster", `a region is split at ${key}`);
-        }
-        if (done < most) pacing.rest();
-      },
+      prepare: (request, { startKey }) =>
+        startKey === key ? undefined : callOf("SplitRegion", request, fields),
     });
-  };
-  const pacing = pacingOf(world, () => client, THINK_US, split);
-  const client: Client = {
-    node,
-    name,
-    leader: firstGuess(world, name),
-    start: pacing.rest,
-    wake: (tag) => {
-      if (!onPause(session, tag)) pacing.wake(tag);
-    },
-    answered: (tag: number, outcome: Outcome) => void onAnswer(session, tag, outcome),
-  };
-  const session = sessionOf(world, () => client);
-  return client;
+    countOutcome(world, name, "split", type);
+    if (type !== "ok") return true;
+    narrate(world.trace, world.timeUs, "cluster", `a region is split at ${key}`);
+    return (done += 1) < most;
+  });
 }

@@ -1,14 +1,12 @@
 /** Has regions split between the keys of transactions. */
 import type { Key } from "../../engine/base/bytes.ts";
-import { Backoff } from "../../engine/client/backoff.ts";
-import { SplitRegionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { decide } from "../base/decisions/choices.ts";
-import type { Client, World } from "../kernel/world.ts";
 import type { Random } from "../base/random.ts";
 import { narrate } from "../base/trace/trace.ts";
+import type { Client, World } from "../kernel/world.ts";
 import { asyncClient } from "./async-client.ts";
-import { countOutcome } from "../checkers/history.ts";
-import { failureOf, libraryOf, PATIENCE } from "./library.ts";
+import { attempt, splitAt } from "./calls.ts";
+import { libraryOf } from "./library.ts";
 
 /** Between two splits, on average. */
 export const THINK_US = 1_500_000;
@@ -27,14 +25,8 @@ export function transactionalSplitter(
     await operate(THINK_US, async (random) => {
       if (done >= most) return;
       const key = decide(random, "key", draw(random), (said) => said !== "");
-      const backoff = new Backoff(ports, PATIENCE.timeoutMs, undefined);
-      const sent = cluster.send(backoff, key, { ...PATIENCE, repeatable: true }, (context) => ({
-        method: "SplitRegion",
-        request: SplitRegionRequest.make({ context, splitKeys: [key] }),
-      }));
-      const failure = await failureOf(sent);
-      countOutcome(world, name, "split", failure === undefined ? "ok" : "unknown");
-      if (failure !== undefined) return;
+      if ((await attempt({ world, name }, "split", splitAt(cluster, key), "unknown")) !== "ok")
+        return;
       done += 1;
       narrate(world.trace, world.timeUs, "cluster", `a region is split at ${key}`);
     });

@@ -13,20 +13,17 @@ import { followBackup } from "../../../engine/client/backup/follow.ts";
 import { chainAt, logExtent } from "../../../engine/client/backup/point-in-time.ts";
 import type { Directory, Run } from "../../../engine/client/backup/ports.ts";
 import { restoreBackup } from "../../../engine/client/backup/restore.ts";
+import { below, pick, type Random } from "../../base/random.ts";
 import { RESTORED_PREFIX } from "../../checkers/backups.ts";
 import { LogBackupSteps } from "../../checkers/client/log-backup-steps.ts";
-import { passed, violated } from "../../checkers/verdict.ts";
 import { firstKeyspace } from "../../cluster/keyspaces.ts";
-import { seededDraws } from "../../base/decisions/decisions.ts";
-import { finalTasks } from "../../liveness/final-tasks.ts";
 import type { Client } from "../../kernel/world.ts";
-import { below, pick, type Random } from "../../base/random.ts";
 import { asyncClient } from "../async-client.ts";
-import { countOutcome } from "../../checkers/history.ts";
+import type { ClientContext } from "../definition.ts";
 import { KEYSPACES } from "../keyspaces/workload.ts";
 import { crcDigest, Volume } from "./directory.ts";
-import { judgeFailure, rethrowUnlessExplained, simulatedRun } from "./host.ts";
-import type { ClientContext } from "../definition.ts";
+import { rethrowUnlessExplained, simulatedRun } from "./host.ts";
+import { Operator } from "./operator.ts";
 
 const THINK_US = 1_000_000;
 const TTL_SECONDS = 4;
@@ -41,13 +38,12 @@ export function keyspaceBackupClient(
   { world, node, name }: ClientContext,
   kind: "backup: full" | "log backup: point",
 ): Client {
-  const fail = (text: string): void =>
-    violated(world, "backups", `${name}: ${text}`, { nodes: [name] });
   return asyncClient(world, node, name, (ports, operate) => {
+    const operator = new Operator({ world, name }, ports);
     const copyKeyspace = async (
       random: Random,
       number: number | "final",
-    ): Promise<"ok" | "refused"> => {
+    ): Promise<"refused" | void> => {
       const [volume, interruption] = [new Volume(), number === "final" ? number : "none"] as const;
       // The faults may have kept the others from being created.
       const known = number === "final" ? [DEFAULT_KEYSPACE, firstKeyspace(world)!] : KEYSPACES;
@@ -57,15 +53,16 @@ export function keyspaceBackupClient(
       volume.afterWrite = (file) => steps.onFileStored(file);
       const newRun = (): Run =>
         simulatedRun(world, steps.observe(ports), volume, random, TTL_SECONDS, interruption);
-      const compare = (found: string, held: string): void => {
-        if (found === held) passed(world, "backups");
-        else fail(`a backup of keyspace ${source} gives [${found}], not [${held}]`);
-      };
+      const compare = (found: string, held: string): void =>
+        operator.expect(
+          found === held,
+          `a backup of keyspace ${source} gives [${found}], not [${held}]`,
+        );
       const take = kind === "backup: full" ? takeSnapshot : takeLog;
       const [chain, held] = (await take(newRun, source, directory)) ?? [];
       if (chain === undefined || held === undefined) return "refused";
       compare(await textOf(readChain(chain, COMPARED, crcDigest), 0), held);
-      if (below(random, 2) === 0) return "ok";
+      if (below(random, 2) === 0) return undefined;
       const [restore, addPrefix] = [
         newRun(),
         Key(`${RESTORED_PREFIX}${target}/${name}/${number}/`),
@@ -74,21 +71,13 @@ export function keyspaceBackupClient(
       await restoreBackup(restore, { chain, addPrefix, ...flags });
       const data = dataOf(restore, target);
       const copy = data.scan({ start: addPrefix, end: prefixEnd(addPrefix) }, await data.now());
-      compare(await textOf(copy, addPrefix.length), held);
-      return "ok";
+      return compare(await textOf(copy, addPrefix.length), held);
     };
-    const run = async (): Promise<void> => {
-      const random = seededDraws(world.decisions, `client/${name}/final`);
-      let outcome;
-      do outcome = await copyKeyspace(random, "final").catch(rethrowUnlessExplained);
-      while (outcome === "refused");
-    };
-    finalTasks(world).push({ client: name, check: "backups", what: "a keyspace's backup", run });
+    operator.afterFaults("a keyspace's backup", async (random) => {
+      while ((await copyKeyspace(random, "final").catch(rethrowUnlessExplained)) === "refused");
+    });
     return operate(THINK_US, async (random, number) => {
-      const outcome = await copyKeyspace(random, number).catch((error: unknown) =>
-        judgeFailure(error, fail),
-      );
-      countOutcome(world, name, kind, outcome);
+      await operator.count(kind, copyKeyspace(random, number));
     });
   });
 }

@@ -4,7 +4,7 @@
  * range deletions have no place there, so the client makes them on keys of its own, and notes what
  * these hold at times in between.
  */
-import { Key, keyFromBytes, prefixEnd } from "../../../engine/base/bytes.ts";
+import { Key, prefixEnd } from "../../../engine/base/bytes.ts";
 import type { Timestamp } from "../../../engine/base/timestamp.ts";
 import { type Chain, openChain } from "../../../engine/client/backup/chain.ts";
 import { followBackup } from "../../../engine/client/backup/follow.ts";
@@ -14,32 +14,31 @@ import type { Run } from "../../../engine/client/backup/ports.ts";
 import { restoreBackup } from "../../../engine/client/backup/restore.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
 import type { Ports } from "../../../engine/client/ports.ts";
-import { RESTORED_PREFIX, recordedBackups } from "../../checkers/backups.ts";
-import { passed, violated } from "../../checkers/verdict.ts";
-import { seededDraws } from "../../base/decisions/decisions.ts";
-import { finalTasks } from "../../liveness/final-tasks.ts";
-import type { Client, World } from "../../kernel/world.ts";
 import { below, between, pick, type Random } from "../../base/random.ts";
-import { asyncClient } from "../async-client.ts";
+import { transactionAuthors } from "../../checkers/authors.ts";
+import { RESTORED_PREFIX } from "../../checkers/backups.ts";
+import { LogBackupSteps } from "../../checkers/client/log-backup-steps.ts";
 import { countOutcome } from "../../checkers/history.ts";
-import { type Library, libraryOf, PATIENCE } from "../library.ts";
+import { clientState } from "../../cluster/client-state.ts";
+import type { Client } from "../../kernel/world.ts";
+import { asyncClient } from "../async-client.ts";
+import type { Counts, WorkloadDefinition } from "../definition.ts";
+import { crcDigest, valuesIn, Volume } from "./directory.ts";
+import { type Interruption, rethrowUnlessExplained, simulatedRun } from "./host.ts";
+import { keyspaceBackupClient } from "./keyspace-client.ts";
 import {
   type BackupContext,
   type BackupParams,
   hasClockFaults,
+  LONG_TTL_SECONDS,
+  Operator,
+  SHORT_TTL_SECONDS,
   transactionalPrefixes,
-} from "./client.ts";
-import { crcDigest, valuesIn, Volume } from "./directory.ts";
-import { type Interruption, judgeFailure, rethrowUnlessExplained, simulatedRun } from "./host.ts";
+} from "./operator.ts";
 import { OwnKeys } from "./own-keys.ts";
-import { clientState } from "../../cluster/client-state.ts";
-import { transactionAuthors } from "../../checkers/authors.ts";
-import { LogBackupSteps } from "../../checkers/client/log-backup-steps.ts";
-import type { Counts, WorkloadDefinition } from "../definition.ts";
-import { keyspaceBackupClient } from "./keyspace-client.ts";
 
 const THINK_US = 300_000;
-const [SHORT_TTL_SECONDS, LONG_TTL_SECONDS] = [2, 30];
+
 const POINTS_PER_RUN = 4;
 
 export const LOG_BACKUPS: WorkloadDefinition<Counts<"logBackups"> & BackupParams> = {
@@ -55,26 +54,21 @@ function logBackupClient(scenario: BackupContext): Client {
   const { world, node, name } = scenario;
   return asyncClient(world, node, name, async (ports, operate) => {
     let backup: FollowedBackup | undefined;
-    const run = async (): Promise<void> => {
-      const random = seededDraws(world.decisions, `client/${name}/final`);
+    new Operator(scenario, ports).afterFaults("the log backup", async (random) => {
       await backup?.catchUp(random).catch(rethrowUnlessExplained);
       if (backup?.hasOwnKeys === true) return;
-      const fresh = new FollowedBackup(world, name, ports, scenario, "final", random);
+      const fresh = new FollowedBackup(scenario, ports, "final", random);
       await fresh.catchUp(random).catch(rethrowUnlessExplained);
-    };
-    finalTasks(world).push({ client: name, check: "backups", what: "the log backup", run });
+    });
     await operate(THINK_US, async (random, number) => {
-      backup ??= new FollowedBackup(world, name, ports, scenario, number, random);
+      backup ??= new FollowedBackup(scenario, ports, number, random);
       if (!(await backup.followAndCheck(random, number))) backup = undefined;
     });
   });
 }
 
-class FollowedBackup {
-  readonly #world: World;
-  readonly #name: string;
-  readonly #ports: Ports;
-  readonly #library: Library;
+class FollowedBackup extends Operator {
+  readonly #observed: Ports;
   readonly #volume = new Volume();
   readonly #prefix: Key;
   readonly #ttlSeconds: number;
@@ -83,24 +77,16 @@ class FollowedBackup {
   readonly #own: OwnKeys | undefined;
   #protectedUntilUs = 0;
 
-  constructor(
-    world: World,
-    name: string,
-    ports: Ports,
-    scenario: BackupContext,
-    number: number | "final",
-    random: Random,
-  ) {
-    this.#world = world;
-    this.#name = name;
+  constructor(scenario: BackupContext, ports: Ports, number: number | "final", random: Random) {
+    super(scenario, ports);
+    const { world, name } = scenario;
     const steps = new LogBackupSteps(world, name, this.#volume.directory("backup"), crcDigest);
     this.#volume.afterWrite = (file) => steps.onFileStored(file);
-    this.#ports = steps.observe(ports);
-    this.#library = libraryOf(world, ports);
+    this.#observed = steps.observe(ports);
     const isOwn = number === "final" || below(random, 2) === 0;
     const other = pick(random, transactionalPrefixes(scenario));
     this.#prefix = Key(isOwn ? `${RESTORED_PREFIX}${name}/source ${number}/` : other);
-    this.#own = isOwn ? new OwnKeys(this.#prefix, world, ports, this.#library) : undefined;
+    this.#own = isOwn ? new OwnKeys(this.#prefix, world, ports, this) : undefined;
     this.#ttlSeconds = pick(random, [SHORT_TTL_SECONDS, LONG_TTL_SECONDS, LONG_TTL_SECONDS]);
     this.#hasClockFaults = hasClockFaults(scenario);
   }
@@ -109,18 +95,16 @@ class FollowedBackup {
   async followAndCheck(random: Random, number: number): Promise<boolean> {
     const run = this.#run(random);
     const writing = this.#own?.change(run.stop, random);
-    void this.#ports.clock
-      .sleep(between(random, 1500, 4500), run.stop)
-      .then(() => run.stop.abort());
-    const outcome = await this.#count("follow", this.#follow(run, random));
+    void this.ports.clock.sleep(between(random, 1500, 4500), run.stop).then(() => run.stop.abort());
+    const outcome = await this.count("log backup: follow", this.#follow(run, random));
     run.stop.abort();
     await writing;
     if (this.#volume.files("backup").has(MANIFEST)) {
-      await this.#count("check", this.#check(random, String(number), "none"));
+      await this.count("log backup: check", this.#check(random, String(number), "none"));
     }
     // The barrier may expire meanwhile.
-    if (this.#ttlSeconds === SHORT_TTL_SECONDS && clientState(this.#world).clientsActive) {
-      await this.#ports.clock.sleep(pick(random, [0, 3000]), undefined);
+    if (this.#ttlSeconds === SHORT_TTL_SECONDS && clientState(this.world).clientsActive) {
+      await this.ports.clock.sleep(pick(random, [0, 3000]), undefined);
     }
     return outcome !== "refused" && this.#own?.isKnown !== false;
   }
@@ -136,7 +120,7 @@ class FollowedBackup {
     let drawing: Promise<void> | undefined;
     const drawTarget = async (): Promise<void> => {
       await this.#own?.commitLarge();
-      target = await this.#library.txn.timestamp();
+      target = await this.txn.timestamp();
     };
     await this.#follow(run, random, (timestamp) => {
       drawing ??= drawTarget();
@@ -147,7 +131,7 @@ class FollowedBackup {
   }
 
   #follow(run: Run, random: Random, onStored?: (end: Timestamp) => void): Promise<void> {
-    const world = this.#world;
+    const world = this.world;
     const [beganUs, protectedUntilUs] = [world.timeUs, this.#protectedUntilUs];
     const stopsInGap = below(random, 3) === 0 && onStored === undefined;
     /** Set when the log begins. A start does not renew the barrier of a log older than its TTL. */
@@ -166,16 +150,16 @@ class FollowedBackup {
         this.#protectedUntilUs = beganUs + (this.#ttlSeconds / 2) * 1e6;
       },
       onGap: ({ cause }) => {
-        countOutcome(world, this.#name, `log backup: gap by ${cause}`, "ok");
+        countOutcome(world, this.name, `log backup: gap by ${cause}`, "ok");
         if (cause === "expired" && world.timeUs < protectedUntilUs) {
-          this.#fail("GC has passed the barrier of the log");
+          this.fail("GC has passed the barrier of the log");
         }
       },
       onRetry: () => undefined,
     });
     return following.catch((error: unknown) => {
       if (isHeld !== undefined && error instanceof ClientError)
-        this.#fail(`the log has ended by itself: ${error.message}`);
+        this.fail(`the log has ended by itself: ${error.message}`);
       throw error;
     });
   }
@@ -193,37 +177,28 @@ class FollowedBackup {
       const scratch = this.#volume.directory(`scratch ${id}.${i}`);
       const point = await chainAt(run, { chain, log, timestamp, range: snapshot, scratch });
       const isListed = inexact.some(({ after, to }) => after < timestamp && timestamp <= to);
-      if (isListed !== point.gaps.length > 0)
-        this.#fail(`the gaps at ${timestamp} are misreported`);
-      countOutcome(this.#world, this.#name, "log backup: point", isListed ? "refused" : "ok");
+      if (isListed !== point.gaps.length > 0) this.fail(`the gaps at ${timestamp} are misreported`);
+      countOutcome(this.world, this.name, "log backup: point", isListed ? "refused" : "ok");
       if (isListed) continue;
       const isRestored = i === 0 && below(random, 3) === 0;
       const values = await (isRestored
         ? this.#restore(run, point.chain, id)
         : valuesIn(point.chain, point.chain[0]));
       const what = `${isRestored ? "the restore of " : ""}the log of "${this.#prefix}"`;
-      const { start, end } = snapshot;
-      if (this.#own === undefined) {
-        recordedBackups(this.#world).push({
-          client: this.#name,
-          what,
-          start,
-          end,
-          timestamp,
-          values,
-        });
-        continue;
+      if (this.#own === undefined) this.record(what, { ...snapshot, timestamp }, values);
+      else {
+        const [found, held] = [[...values.keys()].join(), this.#own.keysAt(timestamp).join()];
+        this.expect(
+          found === held,
+          `${what} has [${found}], and the keys were [${held}] at ${timestamp}`,
+        );
       }
-      const found = [...values.keys()].join();
-      const held = this.#own.keysAt(timestamp).join();
-      if (found === held) passed(this.#world, "backups");
-      else this.#fail(`${what} has [${found}], and the keys were [${held}] at ${timestamp}`);
     }
   }
 
   /** Both ends of the log, and the times at and just before commits to its keys. */
   #commitTimes([{ timestamp: from }]: Chain, to: Timestamp): Timestamp[] {
-    const commits = [...transactionAuthors(this.#world).values()].flatMap(({ told, writes }) =>
+    const commits = [...transactionAuthors(this.world).values()].flatMap(({ told, writes }) =>
       told.type === "committed" && [...writes.keys()].some((key) => key.startsWith(this.#prefix))
         ? [told.commitTs - 1n, told.commitTs]
         : [],
@@ -232,31 +207,13 @@ class FollowedBackup {
   }
 
   async #restore(run: Run, chain: Chain, id: string): Promise<Map<Key, Uint8Array>> {
-    const prefix = Key(`${RESTORED_PREFIX}${this.#name}/${id}/`);
+    const prefix = Key(`${RESTORED_PREFIX}${this.name}/${id}/`);
     await restoreBackup(run, { chain, addPrefix: prefix, resume: false, verify: false });
-    const snapshot = await this.#library.txn.snapshot(undefined, PATIENCE);
-    const values = new Map<Key, Uint8Array>();
-    for await (const { key, value } of snapshot.scan({ ...PATIENCE, prefix })) {
-      values.set(keyFromBytes(key.subarray(prefix.length)), value);
-    }
-    return values;
-  }
-
-  async #count(kind: string, work: Promise<void>): Promise<"ok" | "unknown" | "refused"> {
-    const outcome = await work.then(
-      () => "ok" as const,
-      (error: unknown) => judgeFailure(error, (text) => this.#fail(text)),
-    );
-    countOutcome(this.#world, this.#name, `log backup: ${kind}`, outcome);
-    return outcome;
+    return this.read(prefix);
   }
 
   #run(random: Random, interruption?: Interruption): Run {
-    const [world, ttlSeconds] = [this.#world, this.#ttlSeconds];
-    return simulatedRun(world, this.#ports, this.#volume, random, ttlSeconds, interruption);
-  }
-
-  #fail(text: string): void {
-    violated(this.#world, "backups", `${this.#name}: ${text}`, { nodes: [this.#name] });
+    const [world, ttlSeconds] = [this.world, this.#ttlSeconds];
+    return simulatedRun(world, this.#observed, this.#volume, random, ttlSeconds, interruption);
   }
 }

@@ -1,19 +1,15 @@
 /** Keys that one client changes by commits, imports and range deletions, one after another. */
 import { Key, keyAfter, keyToBytes } from "../../../engine/base/bytes.ts";
 import type { Timestamp } from "../../../engine/base/timestamp.ts";
-import { Backoff } from "../../../engine/client/backoff.ts";
-import { Cluster, REPEATABLE } from "../../../engine/client/cluster.ts";
+import { Cluster } from "../../../engine/client/cluster.ts";
 import type { Ports, Signal } from "../../../engine/client/ports.ts";
 import type { TxnClient } from "../../../engine/client/txn-client.ts";
-import {
-  DeleteRangeRequest,
-  ImportRequest,
-  Mutation,
-} from "../../../engine/protocol/gen/kvrpcpb.ts";
-import type { World } from "../../kernel/world.ts";
+import { Mutation } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { pick, type Random } from "../../base/random.ts";
-import { failureOf, type Library, PATIENCE } from "../library.ts";
 import { endpointsOf } from "../../kernel/endpoints.ts";
+import type { World } from "../../kernel/world.ts";
+import { backoffOf, notingLosses, send } from "../calls.ts";
+import { failureOf, type Library, PATIENCE } from "../library.ts";
 
 const STEP_MS = 250;
 /** Such a commit exceeds a small buffer of the log, and two of its files. */
@@ -35,12 +31,7 @@ export class OwnKeys {
   isKnown = true;
 
   constructor(prefix: Key, world: World, ports: Ports, { txn }: Library) {
-    const tikv: Ports["transport"]["tikv"] = async (address, call, options) => {
-      const answer = await ports.transport.tikv(address, call, options);
-      if (!answer.ok) this.#unanswered += 1;
-      return answer;
-    };
-    const counting = { ...ports, transport: { ...ports.transport, tikv } };
+    const counting = notingLosses(ports, () => (this.#unanswered += 1));
     this.#prefix = prefix;
     this.#txn = txn;
     this.#cluster = new Cluster(counting, endpointsOf(world), "transactional");
@@ -70,7 +61,7 @@ export class OwnKeys {
 
   async #step(kind: (typeof KINDS)[number], mustBeLarge = false): Promise<void> {
     const cluster = this.#cluster;
-    const backoff = new Backoff(cluster.ports, PATIENCE.timeoutMs, undefined);
+    const backoff = backoffOf(cluster);
     const nextKey = (): Key => Key(`${this.#prefix}${1000 + this.#written++}`);
     const key = nextKey();
     if (kind === "commit") {
@@ -82,19 +73,14 @@ export class OwnKeys {
       const mutations = [Mutation.make({ key, value: keyToBytes(key) })];
       const commitVersion = await cluster.placement.timestamp(backoff);
       const before = this.#unanswered;
-      const { error } = await cluster.send(backoff, key, REPEATABLE, (context) => ({
-        method: "KvImport",
-        request: ImportRequest.make({ mutations, commitVersion, context }),
-      }));
+      const { error } = await send(cluster, key, "KvImport", { mutations, commitVersion }, backoff);
       this.isKnown = error === "";
       this.#keys.add(key);
       if (this.#unanswered === before) this.#deletable.push(key);
     } else if (kind === "delete" && this.#deletable.length > 0) {
       const startKey = this.#deletable.shift()!;
-      const { error } = await cluster.send(backoff, startKey, REPEATABLE, (context) => ({
-        method: "KvDeleteRange",
-        request: DeleteRangeRequest.make({ context, startKey, endKey: keyAfter(startKey) }),
-      }));
+      const range = { startKey, endKey: keyAfter(startKey) };
+      const { error } = await send(cluster, startKey, "KvDeleteRange", range, backoff);
       this.isKnown = error === "";
       this.#keys.delete(startKey);
     }

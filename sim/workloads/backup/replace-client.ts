@@ -2,23 +2,21 @@
  * A client that backs up its keys, changes them, and restores the backup over them. It repeats an
  * interrupted restore. `checkers/backups.ts` compares the result with the time of the backup.
  */
-import { EMPTY_KEY, Key, keyFromBytes, prefixEnd } from "../../../engine/base/bytes.ts";
+import { EMPTY_KEY, Key, prefixEnd } from "../../../engine/base/bytes.ts";
 import { takeBackup } from "../../../engine/client/backup/backup.ts";
 import type { Chain } from "../../../engine/client/backup/chain.ts";
 import { restoreBackup } from "../../../engine/client/backup/restore.ts";
 import type { TxnClient } from "../../../engine/client/txn-client.ts";
-import { RESTORED_PREFIX, recordedBackups } from "../../checkers/backups.ts";
-import { violated } from "../../checkers/verdict.ts";
-import { seededDraws } from "../../base/decisions/decisions.ts";
-import { finalTasks } from "../../liveness/final-tasks.ts";
 import { below, type Random } from "../../base/random.ts";
-import { asyncClient } from "../async-client.ts";
-import { libraryOf, PATIENCE } from "../library.ts";
-import { Volume } from "./directory.ts";
-import { judgeFailure, rethrowUnlessExplained, simulatedRun } from "./host.ts";
+import { RESTORED_PREFIX } from "../../checkers/backups.ts";
 import type { Client } from "../../kernel/world.ts";
-import { countOutcome } from "../../checkers/history.ts";
+import { asyncClient } from "../async-client.ts";
+import { commit, valuesOf } from "../calls.ts";
 import type { ClientContext, Counts, WorkloadDefinition } from "../definition.ts";
+import { PATIENCE } from "../library.ts";
+import { Volume } from "./directory.ts";
+import { rethrowUnlessExplained, simulatedRun } from "./host.ts";
+import { Operator } from "./operator.ts";
 
 const THINK_US = 400_000;
 const GC_TTL_SECONDS = 2;
@@ -32,11 +30,9 @@ export const RESTORES_IN_PLACE: WorkloadDefinition<Counts<"replacers">> = {
 
 function replaceClient({ world, node, name }: ClientContext): Client {
   return asyncClient(world, node, name, async (ports, operate) => {
-    const { txn } = libraryOf(world, ports);
+    const operator = new Operator({ world, name }, ports);
+    const { txn } = operator;
     const volume = new Volume();
-    const fail = (text: string): void =>
-      violated(world, "backups", `${name}: ${text}`, { nodes: [name] });
-
     // Each round has its own prefix, which no undetermined commit of an earlier one can change.
     const prepare = async (random: Random, path: string, final?: "final"): Promise<Chain> => {
       const start = Key(`${RESTORED_PREFIX}${path}/`);
@@ -55,41 +51,29 @@ function replaceClient({ world, node, name }: ClientContext): Client {
         simulatedRun(world, ports, volume, random, GC_TTL_SECONDS, final),
         request,
       );
-      const [{ start, end, timestamp, directory }] = chain;
-      const values = new Map<Key, Uint8Array>();
-      for await (const { key, value } of txn.scan({ ...PATIENCE, prefix: start }))
-        values.set(keyFromBytes(key), value);
-      const what = `the range that backup ${directory.path} has replaced`;
-      recordedBackups(world).push({ client: name, what, start, end, timestamp, values });
+      const { start, directory } = chain[0];
+      const values = await valuesOf(txn.scan({ ...PATIENCE, prefix: start }));
+      operator.record(`the range that backup ${directory.path} has replaced`, chain[0], values);
     };
-
     let pending: Chain | undefined;
-    const finish = async (random: Random): Promise<void> =>
-      replace(random, pending ?? (await prepare(random, `${name}/final`, "final")), "final");
-    const run = (): Promise<void> =>
-      finish(seededDraws(world.decisions, `client/${name}/final`)).catch(rethrowUnlessExplained);
-    finalTasks(world).push({ client: name, check: "backups", what: "a restore in place", run });
+    const proceed = async (random: Random, id: number | "final"): Promise<void> => {
+      const final = id === "final" ? id : undefined;
+      await replace(random, (pending ??= await prepare(random, `${name}/${id}`, final)), final);
+    };
+    operator.afterFaults("a restore in place", (random) =>
+      proceed(random, "final").catch(rethrowUnlessExplained),
+    );
     await operate(THINK_US, async (random, number) => {
-      let outcome: "ok" | "unknown" | "refused" = "ok";
-      try {
-        pending ??= await prepare(random, `${name}/${number}`);
-        await replace(random, pending);
-      } catch (error) {
-        outcome = judgeFailure(error, fail);
-      }
-      countOutcome(world, name, "restore in place", outcome);
-      if (outcome !== "unknown") pending = undefined;
+      if ((await operator.count("restore in place", proceed(random, number))) !== "unknown")
+        pending = undefined;
     });
   });
 }
 
 /** Puts about half of the keys, and deletes a quarter. */
 function change(txn: TxnClient, random: Random, prefix: Key, value: string): Promise<void> {
-  const draws = Array.from({ length: KEYS }, () => below(random, 4));
-  return txn.transaction(async (t) => {
-    for (const [i, draw] of draws.entries()) {
-      if (draw < 2) await t.put(`${prefix}${i}`, `${value} ${i}`);
-      else if (draw === 2) await t.delete(`${prefix}${i}`);
-    }
-  }, PATIENCE);
+  const pairs = Array.from({ length: KEYS }, () => below(random, 4)).flatMap((draw, i) =>
+    draw < 3 ? [[`${prefix}${i}`, draw < 2 ? `${value} ${i}` : undefined] as const] : [],
+  );
+  return commit(txn, pairs);
 }

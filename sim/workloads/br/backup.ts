@@ -1,21 +1,20 @@
 /** A backup as BR drives it: all stores are asked for what is not covered, round after round. */
-import { BrError } from "../../../engine/br/ports.ts";
-import { versionsOf } from "../../../engine/br/records.ts";
-import { sourceOf, SstReader } from "../../../engine/br/sst/reader.ts";
 import type { Key } from "../../../engine/base/bytes.ts";
 import { isEmptyRange } from "../../../engine/base/range.ts";
 import type { Timestamp } from "../../../engine/base/timestamp.ts";
-import { Backoff } from "../../../engine/client/backoff.ts";
+import { BrError } from "../../../engine/br/ports.ts";
+import { versionsOf } from "../../../engine/br/records.ts";
+import { sourceOf, SstReader } from "../../../engine/br/sst/reader.ts";
 import type { Cluster } from "../../../engine/client/cluster.ts";
 import { LockResolver } from "../../../engine/client/resolver.ts";
 import type { BackupRequest, BackupResponse, File } from "../../../engine/protocol/gen/brpb.ts";
 import { DownloadRequest, Pair_OP } from "../../../engine/protocol/gen/import_sstpb.ts";
 import { Context, type KeyRange, type LockInfo } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { Region } from "../../../engine/protocol/gen/metapb.ts";
-import type { World } from "../../kernel/world.ts";
-import { PATIENCE } from "../library.ts";
-import { type StoreServices, withKeyStream } from "./services.ts";
 import { clientState } from "../../cluster/client-state.ts";
+import type { World } from "../../kernel/world.ts";
+import { backoffOf } from "../calls.ts";
+import { type StoreServices, withKeyStream } from "./services.ts";
 
 const ROUNDS = 8;
 const ROUND_PAUSE_MS = 200;
@@ -55,7 +54,7 @@ export async function backUp(
       ),
     );
     if (subRanges.length === 0) return { ranges, errors: [] };
-    const backoff = new Backoff(cluster.ports, PATIENCE.timeoutMs, undefined);
+    const backoff = backoffOf(cluster);
     const readTs = request.endVersion as Timestamp;
     resolvedLocks.push(...(await new LockResolver(cluster).pass(backoff, locks, readTs)).resolved);
     await cluster.ports.clock.sleep(ROUND_PAUSE_MS, undefined);

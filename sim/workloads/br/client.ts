@@ -2,7 +2,7 @@
  * A client that does what BR does: full and incremental backups of keys that others change, and
  * their restore under a new prefix. `checkers/backups.ts` compares the results with the history.
  */
-import { concatBytes, Key, keyFromBytes, prefixEnd } from "../../../engine/base/bytes.ts";
+import { concatBytes, Key, prefixEnd } from "../../../engine/base/bytes.ts";
 import { allows } from "../../../engine/base/features.ts";
 import { IV_BYTES } from "../../../engine/br/cipher.ts";
 import { BrError, DEFAULT_BR } from "../../../engine/br/ports.ts";
@@ -15,22 +15,21 @@ import {
   type File,
 } from "../../../engine/protocol/gen/brpb.ts";
 import { DATA_LOSS, INVALID_ARGUMENT, NOT_FOUND } from "../../../engine/protocol/status.ts";
-import { COPY_PREFIX, COPY_PREFIX_BYTES, recordedBackups } from "../../checkers/backups.ts";
-import { passed, violated } from "../../checkers/verdict.ts";
 import { pickNamed } from "../../base/decisions/choices.ts";
 import { seededDraws } from "../../base/decisions/decisions.ts";
-import { finalTasks } from "../../liveness/final-tasks.ts";
-import type { Client, World } from "../../kernel/world.ts";
 import { below, MEDIAN, pick, type Random } from "../../base/random.ts";
-import { asyncClient } from "../async-client.ts";
-import { holdGc } from "../gc-hold.ts";
+import { COPY_PREFIX, COPY_PREFIX_BYTES } from "../../checkers/backups.ts";
 import { countOutcome } from "../../checkers/history.ts";
-import { type Library, libraryOf, PATIENCE, type ReadParams } from "../library.ts";
+import { clientState } from "../../cluster/client-state.ts";
+import type { Client, World } from "../../kernel/world.ts";
+import { asyncClient } from "../async-client.ts";
+import { Operator } from "../backup/operator.ts";
+import type { ClientContext, Counts, WorkloadDefinition } from "../definition.ts";
+import { holdGc } from "../gc-hold.ts";
+import { PATIENCE, type ReadParams } from "../library.ts";
 import { applyFiles, backUp } from "./backup.ts";
 import { type Restore, Restorer, storageAt } from "./restore.ts";
 import { StoreServices, withKeyStream } from "./services.ts";
-import { clientState } from "../../cluster/client-state.ts";
-import type { ClientContext, Counts, WorkloadDefinition } from "../definition.ts";
 
 const THINK_US = 300_000;
 const KINDS = [
@@ -62,9 +61,8 @@ export const BR: WorkloadDefinition<Params> = {
 
 function brClient({ world, node, name, workload }: ClientContext<Params>): Client {
   return asyncClient(world, node, name, async (ports, operate) => {
-    const operator = new Operator(world, node, name, ports, workload);
-    const run = (): Promise<void> => operator.finish();
-    finalTasks(world).push({ client: name, check: "backups", what: "a restore of BR", run });
+    const operator = new BrOperator(world, node, name, ports, workload);
+    operator.afterFaults("a restore of BR", (random) => operator.finish(random));
     await operate(THINK_US, async (random, number) => {
       const kind = operator.choose(pickNamed<(typeof KINDS)[number][1]>(random, "kind", KINDS));
       operator.services.random = random;
@@ -76,11 +74,8 @@ function brClient({ world, node, name, workload }: ClientContext<Params>): Clien
   });
 }
 
-class Operator {
+class BrOperator extends Operator {
   readonly services: StoreServices;
-  readonly #world: World;
-  readonly #name: string;
-  readonly #library: Library;
   readonly #restorer: Restorer;
   readonly #workload: Params;
   #chain: Chain | undefined;
@@ -90,6 +85,7 @@ class Operator {
   #isFinal = false;
 
   constructor(world: World, node: number, name: string, ports: Ports, workload: Params) {
+    super({ world, name }, ports);
     const random = seededDraws(world.decisions, `client/${name}/br`);
     const sizes = { fileBytes: pick(random, [300, 3000]), pageBytes: pick(random, [200, 4000]) };
     const config = below(random, 4) === 0 ? DEFAULT_BR : { ...DEFAULT_BR, ...sizes };
@@ -102,10 +98,7 @@ class Operator {
       ports,
       parts ? { ...config, partBytes: PART_BYTES } : config,
     );
-    this.#world = world;
-    this.#name = name;
-    this.#library = libraryOf(world, ports);
-    this.#restorer = new Restorer(world, node, this.#library.cluster, this.services);
+    this.#restorer = new Restorer(world, node, this.cluster, this.services);
     this.#workload = workload;
   }
 
@@ -116,30 +109,30 @@ class Operator {
   }
 
   /** After the faults: repeats its steps, as BR does, until a restore is complete. */
-  async finish(): Promise<void> {
-    const { stores } = this.#world;
+  async finish(random: Random): Promise<void> {
+    const { stores } = this.world;
     if (stores.some(({ state }) => state && !allows(state.storage.log.level, "table_ingestion")))
       return;
-    const random = seededDraws(this.#world.decisions, `client/${this.#name}/final`);
+
     this.#isFinal = true;
     this.services.random = MEDIAN;
     for (;;) {
       const restores = this.#chain !== undefined;
       const work = restores ? this.restore(random, "final") : this.backUp(random, "full");
       if ((await work.catch((error: unknown) => this.judge(error))) && restores) return;
-      await this.#library.cluster.ports.clock.sleep(THINK_US / 1000, undefined);
+      await this.cluster.ports.clock.sleep(THINK_US / 1000, undefined);
     }
   }
 
   async backUp(random: Random, kind: "full" | "incremental"): Promise<boolean> {
-    const { cluster, txn } = this.#library;
+    const { cluster, txn } = this;
     const base = kind === "full" ? this.#emptyChain(random) : this.#chain!;
     const { prefix, cipherInfo } = base;
     const timestamp = await txn.timestamp(PATIENCE);
     // Without a barrier at its base, an incremental backup must fail once GC has passed that.
     const isProtected = kind === "incremental" && below(random, 3) !== 0;
     if (this.#workload.collectors && !isProtected) {
-      await holdGc(this.#world, cluster, this.#name, timestamp);
+      await holdGc(this.world, cluster, this.name, timestamp);
     }
     const request = BackupRequest.make({
       subRanges: [{ startKey: prefix, endKey: prefixEnd(prefix) }],
@@ -150,20 +143,20 @@ class Operator {
       cipherInfo,
     });
     const { ranges, errors } = await backUp(
-      this.#world,
+      this.world,
       cluster,
       this.services,
       request,
       this.#isFinal,
     );
     const unexpected = errors.find((text) => !/^(the storage failed|GC life time)/.test(text));
-    if (unexpected !== undefined) this.#fail(`a backup failed: ${unexpected}`);
+    if (unexpected !== undefined) this.fail(`a backup failed: ${unexpected}`);
     if (errors.some((text) => text.startsWith("GC life time"))) this.#chain = undefined;
     if (ranges === undefined) return false;
     const values = new Map(base.values);
     for (const files of ranges) {
       const problem = await applyFiles(this.services, files, values);
-      if (problem !== undefined) this.#fail(problem);
+      if (problem !== undefined) this.fail(problem);
     }
     this.#chain = { ...base, timestamp, values, backups: [...base.backups, ranges] };
     this.#record(`the ${kind} backup of BR`, values);
@@ -171,10 +164,10 @@ class Operator {
   }
 
   async restore(random: Random, number: number | "final"): Promise<boolean> {
-    const { txn } = this.#library;
+    const { txn } = this;
     if (this.#steps === undefined) {
       const { backups, cipherInfo } = this.#chain!;
-      const prefix = Key(`${COPY_PREFIX}${this.#name}/${number}/`.padEnd(COPY_PREFIX_BYTES, "/"));
+      const prefix = Key(`${COPY_PREFIX}${this.name}/${number}/`.padEnd(COPY_PREFIX_BYTES, "/"));
       const [isTxnStyle, keepsTimestamps] = [below(random, 3) === 0, below(random, 2) === 0];
       const hasMeta = below(random, 3) !== 0;
       const steps = [];
@@ -190,11 +183,11 @@ class Operator {
     }
     for (; this.#steps.length > 0; this.#steps.shift()) {
       const { restore, files } = this.#steps[0]!;
-      if (!this.#isFinal && !clientState(this.#world).clientsActive) return false;
+      if (!this.#isFinal && !clientState(this.world).clientsActive) return false;
       const restoring = this.#restorer.restore(restore, files);
       if (!(await restoring.catch((error: unknown) => this.#repair(error)))) return false;
     }
-    this.#record("the restore of BR", await this.#restored());
+    this.#record("the restore of BR", await this.read(this.#target));
     this.#steps = undefined;
     return true;
   }
@@ -204,20 +197,13 @@ class Operator {
     const { broken } = this.services;
     if (!(error instanceof BrError && error.message.startsWith(`${broken} is damaged`)))
       throw error;
-    const { size } = await this.#restored();
-    if (size === 0) passed(this.#world, "backups");
-    else this.#fail(`BR has restored ${size} keys of a backup with the damaged file ${broken}`);
+    const { size } = await this.read(this.#target);
+    this.expect(
+      size === 0,
+      `BR has restored ${size} keys of a backup with the damaged file ${broken}`,
+    );
     this.services.broken = undefined;
     throw error;
-  }
-
-  async #restored(): Promise<ReadonlyMap<Key, Uint8Array>> {
-    const values = new Map<Key, Uint8Array>();
-    const snapshot = await this.#library.txn.snapshot(undefined, PATIENCE);
-    for await (const { key, value } of snapshot.scan({ ...PATIENCE, prefix: this.#target })) {
-      values.set(keyFromBytes(key.subarray(COPY_PREFIX_BYTES)), value);
-    }
-    return values;
   }
 
   /** A file may be refused only if a read of it was damaged. */
@@ -226,7 +212,7 @@ class Operator {
     if (!(error instanceof BrError)) throw error;
     const isRefusal = [DATA_LOSS, INVALID_ARGUMENT, NOT_FOUND].includes(error.code);
     const isDamaged = this.services.damaged.has(error.message.split(" ")[0]!);
-    if (isRefusal && !isDamaged) this.#fail(`a restore failed: ${error.message}`);
+    if (isRefusal && !isDamaged) this.fail(`a restore failed: ${error.message}`);
     this.services.damaged.clear();
     return false;
   }
@@ -245,12 +231,7 @@ class Operator {
 
   #record(what: string, values: ReadonlyMap<Key, Uint8Array>): void {
     const { prefix: start, timestamp } = this.#chain!;
-    const range = { start, end: prefixEnd(start) };
-    recordedBackups(this.#world).push({ client: this.#name, what, ...range, timestamp, values });
-  }
-
-  #fail(text: string): void {
-    violated(this.#world, "backups", `${this.#name}: ${text}`, { nodes: [this.#name] });
+    this.record(what, { start, end: prefixEnd(start), timestamp }, values);
   }
 }
 

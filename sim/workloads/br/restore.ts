@@ -1,14 +1,9 @@
 /** The restore of one range as BR drives it: region by region, download and ingest. */
 import { EMPTY_KEY, Key } from "../../../engine/base/bytes.ts";
 import { userRangeOf } from "../../../engine/br/keys.ts";
-import { Backoff } from "../../../engine/client/backoff.ts";
 import type { Cluster } from "../../../engine/client/cluster.ts";
 import { encodeKey } from "../../../engine/mvcc/keys.ts";
-import {
-  type CipherInfo,
-  type File,
-  type StorageBackend,
-} from "../../../engine/protocol/gen/brpb.ts";
+import type { CipherInfo, File, StorageBackend } from "../../../engine/protocol/gen/brpb.ts";
 import {
   DownloadRequest,
   DownloadRequestType,
@@ -17,12 +12,12 @@ import {
 } from "../../../engine/protocol/gen/import_sstpb.ts";
 import { Context } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { Region } from "../../../engine/protocol/gen/metapb.ts";
-import type { World } from "../../kernel/world.ts";
 import { below, shuffled } from "../../base/random.ts";
-import { PATIENCE } from "../library.ts";
-import type { StoreServices } from "./services.ts";
 import { REQUEST_SENT } from "../../kernel/events.ts";
 import { emit } from "../../kernel/run-state.ts";
+import type { World } from "../../kernel/world.ts";
+import { backoffOf } from "../calls.ts";
+import type { StoreServices } from "./services.ts";
 
 export const storageAt = (path: string): StorageBackend => ({
   backend: { case: "local", value: { path } },
@@ -59,7 +54,7 @@ export class Restorer {
   async restore(restore: Restore, files: readonly File[]): Promise<boolean> {
     const end = restore.prefix + files[0]!.endKey;
     for (let from = Key(restore.prefix + files[0]!.startKey); from !== EMPTY_KEY && from < end;) {
-      const backoff = new Backoff(this.#cluster.ports, PATIENCE.timeoutMs, undefined);
+      const backoff = backoffOf(this.#cluster);
       const { region, leader } =
         (await this.#cluster.placement.region(backoff, encodeKey(from))) ?? {};
       if (region === undefined || leader === undefined) return false;

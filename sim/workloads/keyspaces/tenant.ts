@@ -1,21 +1,20 @@
 /** The operations of the only client of a keyspace. Each may reject with a `ClientError`. */
-import { EMPTY_KEY, type Key } from "../../../engine/base/bytes.ts";
+import type { Key } from "../../../engine/base/bytes.ts";
 import type { Timestamp } from "../../../engine/base/timestamp.ts";
 import { Backoff } from "../../../engine/client/backoff.ts";
 import type { KeyValue } from "../../../engine/client/bytes.ts";
-import { Cluster, REPEATABLE } from "../../../engine/client/cluster.ts";
+import { Cluster } from "../../../engine/client/cluster.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
 import type { Ports } from "../../../engine/client/ports.ts";
 import { RawClient } from "../../../engine/client/raw-client.ts";
 import { TxnClient } from "../../../engine/client/txn-client.ts";
-import { DeleteRangeRequest, SplitRegionRequest } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { GetGCStateRequest } from "../../../engine/protocol/gen/pdpb.ts";
+import { chance, pick, type Random } from "../../base/random.ts";
 import { type KeyspaceChecker, VERSIONED_KEYS } from "../../checkers/keyspaces.ts";
 import type { World } from "../../kernel/world.ts";
-import { chance, pick, type Random } from "../../base/random.ts";
-import { libraryOf, failureOf, PATIENCE, readerOf } from "../library.ts";
+import { backoffOf, rawClusterOf, send, splitAt } from "../calls.ts";
+import { failureOf, libraryOf, PATIENCE, readerOf } from "../library.ts";
 import { putAndList } from "./plugin.ts";
-import { endpointsOf } from "../../kernel/endpoints.ts";
 
 const TIMEOUT = { timeoutMs: PATIENCE.timeoutMs };
 const HALF = 500_000;
@@ -33,13 +32,13 @@ export class Tenant {
   constructor(world: World, ports: Ports, keyspace: string, checker: KeyspaceChecker) {
     this.cluster = libraryOf(world, ports, keyspace).cluster;
     this.checker = checker;
-    this.#rawCluster = new Cluster(ports, endpointsOf(world), "raw", keyspace);
+    this.#rawCluster = rawClusterOf(world, ports, keyspace);
     this.#raw = new RawClient(this.#rawCluster);
     this.#txn = new TxnClient(this.cluster);
   }
 
   backoff(): Backoff {
-    return new Backoff(this.cluster.ports, TIMEOUT.timeoutMs, undefined);
+    return backoffOf(this.cluster);
   }
 
   /** Keys under `m` stay. Those at both ends of the keyspace expire, or are deleted by range. */
@@ -72,10 +71,7 @@ export class Tenant {
     await this.#raw.deleteRange("", "b", TIMEOUT);
     await this.#raw.deleteRange("y", undefined, TIMEOUT);
     const startKey = "y" as Key;
-    const { error } = await this.cluster.send(this.backoff(), startKey, REPEATABLE, (context) => ({
-      method: "KvDeleteRange",
-      request: DeleteRangeRequest.make({ context, startKey, endKey: EMPTY_KEY }),
-    }));
+    const { error } = await send(this.cluster, startKey, "KvDeleteRange", { startKey });
     this.checker.expect(error === "", `a range delete fails: ${error}`);
   }
 
@@ -154,15 +150,7 @@ export class Tenant {
   async split(random: Random): Promise<void> {
     const isRawKv = chance(random, HALF);
     const key = pick(random, ["", "k", "m/2", "m/12345678"]) as Key;
-    await (isRawKv ? this.#rawCluster : this.cluster).send(
-      this.backoff(),
-      key,
-      REPEATABLE,
-      (context) => ({
-        method: "SplitRegion",
-        request: SplitRegionRequest.make({ context, splitKeys: [key], isRawKv }),
-      }),
-    );
+    await splitAt(isRawKv ? this.#rawCluster : this.cluster, key, isRawKv);
   }
 
   async #read(random: Random, at: Timestamp): Promise<number> {

@@ -1,7 +1,8 @@
 /** One client in each of four keyspaces of a cluster with API version 2. */
+import type { Key } from "../../../engine/base/bytes.ts";
 import { DEFAULT_KEYSPACE } from "../../../engine/base/keyspace.ts";
+import type { Cluster } from "../../../engine/client/cluster.ts";
 import { collect, type CollectionPlan } from "../../../engine/client/collector.ts";
-import { type Cluster, REPEATABLE } from "../../../engine/client/cluster.ts";
 import {
   collectorScopes,
   regions,
@@ -9,30 +10,29 @@ import {
   type WatchReply,
 } from "../../../engine/placement/index.ts";
 import { keyspaceById } from "../../../engine/placement/keyspaces/keyspaces.ts";
-import { KeyspaceChecker, VERSIONED_KEYS } from "../../checkers/keyspaces.ts";
+import { type KeyspaceMeta, KeyspaceState } from "../../../engine/protocol/gen/keyspacepb.ts";
+import { Op } from "../../../engine/protocol/gen/kvrpcpb.ts";
+import { isDecodable } from "../../../engine/region/borders.ts";
 import { pickNamed } from "../../base/decisions/choices.ts";
+import { seededDraws } from "../../base/decisions/decisions.ts";
+import { pick, type Random } from "../../base/random.ts";
+import { KeyspaceChecker, VERSIONED_KEYS } from "../../checkers/keyspaces.ts";
+import { leaderOf, order } from "../../cluster/admin.ts";
+import { clientState } from "../../cluster/client-state.ts";
 import { CREATED_KEYSPACES, keyspaceId, useKeyspaces } from "../../cluster/keyspaces.ts";
 import { installPlugins } from "../../kernel/machines/plugins.ts";
+import { AUDITOR } from "../../kernel/names.ts";
+import { perRun } from "../../kernel/run-state.ts";
+import { openStream } from "../../kernel/streams.ts";
 import type { Client, World } from "../../kernel/world.ts";
-import { type Random, pick } from "../../base/random.ts";
+import type { Audit } from "../../liveness/phase.ts";
 import { asyncClient } from "../async-client.ts";
-import { countOutcome } from "../../checkers/history.ts";
-import { failureOf, libraryOf } from "../library.ts";
+import { attempt, send } from "../calls.ts";
+import type { ClientContext, WorkloadDefinition } from "../definition.ts";
+import { clearLocks, untilItSucceeds, untilItWorks } from "../leftovers.ts";
+import { libraryOf } from "../library.ts";
 import { TENANT_PLUGINS } from "./plugin.ts";
 import { Tenant } from "./tenant.ts";
-import { leaderOf, order } from "../../cluster/admin.ts";
-import type { Key } from "../../../engine/base/bytes.ts";
-import { type KeyspaceMeta, KeyspaceState } from "../../../engine/protocol/gen/keyspacepb.ts";
-import { Op, ScanRequest } from "../../../engine/protocol/gen/kvrpcpb.ts";
-import { isDecodable } from "../../../engine/region/borders.ts";
-import { seededDraws } from "../../base/decisions/decisions.ts";
-import { AUDITOR } from "../../kernel/names.ts";
-import { openStream } from "../../kernel/streams.ts";
-import { clearLocks, untilItSucceeds, untilItWorks } from "../leftovers.ts";
-import type { Audit } from "../../liveness/phase.ts";
-import type { ClientContext, WorkloadDefinition } from "../definition.ts";
-import { perRun } from "../../kernel/run-state.ts";
-import { clientState } from "../../cluster/client-state.ts";
 
 const PRE_ALLOCATED = "three";
 export const KEYSPACES: readonly string[] = [DEFAULT_KEYSPACE, ...CREATED_KEYSPACES, PRE_ALLOCATED];
@@ -102,8 +102,7 @@ function tenantClient({ world, node, name, index, thinkUs }: ClientContext): Cli
     return operate(thinkUs, async (random, number) => {
       createKeyspaces(world);
       const [what, run] = pickNamed(random, "what", operations, ([named]) => named);
-      const failure = await failureOf(run(random, number + 1));
-      countOutcome(world, name, what, failure === undefined ? "ok" : "unknown");
+      await attempt({ world, name }, what, run(random, number + 1), "unknown");
     });
   });
 }
@@ -158,10 +157,7 @@ function keyspaceAudit({ world, node }: ClientContext): Audit {
 
 async function versionCount(tenant: Tenant): Promise<number> {
   const key = VERSIONED_KEYS[0] as Key;
-  const { info } = await tenant.cluster.send(tenant.backoff(), key, REPEATABLE, (context) => ({
-    method: "MvccGetByKey",
-    request: { context, key },
-  }));
+  const { info } = await send(tenant.cluster, key, "MvccGetByKey", { key });
   return info?.writes.filter(({ type }) => type === Op.Put).length ?? 0;
 }
 
@@ -174,10 +170,12 @@ async function checkVersion1(cluster: Cluster, tenant: Tenant): Promise<void> {
     ["t", "y", false],
     ["x", "y", false],
   ] as [Key, Key, boolean][]) {
-    const { error } = await cluster.send(tenant.backoff(), startKey, REPEATABLE, (context) => ({
-      method: "KvScan",
-      request: ScanRequest.make({ context, startKey, endKey, version, limit: 1 }),
-    }));
+    const { error } = await send(cluster, startKey, "KvScan", {
+      startKey,
+      endKey,
+      version,
+      limit: 1,
+    });
     tenant.checker.expect(
       isServed ? error === undefined : error?.abort.includes("api-version") === true,
       `a scan of API version 1 from ${startKey} to ${endKey} gives "${error?.abort ?? "no error"}"`,
