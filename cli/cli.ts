@@ -5,6 +5,7 @@
  * to `dist/runtime/cli.js`, the released path of the binary.
  * Its imports end in `.js` because the compiler does not rewrite them for another output folder.
  */
+import { existsSync } from "node:fs";
 import type { Command } from "commander";
 import {
   commandLine,
@@ -13,6 +14,7 @@ import {
   statusOf,
 } from "../runtime/cli/command-line.js";
 import { RUTILE_VERSION } from "../runtime/version.js";
+import type * as Sim from "../simhost/cli/sim.js";
 
 endOnSignalAsProcessOne();
 endWithReader();
@@ -48,5 +50,14 @@ function addSim(parent: Command): void {
     .allowUnknownOption()
     .passThroughOptions()
     // The simulator reads its own arguments.
-    .action(async (rest: readonly string[]) => (await import("../simhost/cli/sim.js")).sim(rest));
+    .action(async (rest: readonly string[]) => (await loadSim()).sim(rest));
+}
+
+/**
+ * A clone runs the simulator's compiled modules: stack traces name them, and planted bugs replace
+ * them. The package has only the bundle.
+ */
+function loadSim(): Promise<typeof Sim> {
+  const compiled = new URL("sim.js", new URL("../simhost/cli/", import.meta.url));
+  return existsSync(compiled) ? import(compiled.href) : import("../simhost/cli/sim.js");
 }

@@ -1,16 +1,26 @@
 /** The client library's ports for time and random numbers. */
 import type { Clock, Random, Signal } from "../../engine/client/ports.ts";
 
+type Timers = Pick<typeof globalThis, "setTimeout" | "clearTimeout"> & {
+  readonly performance: { now(): number };
+};
+
 /** The real clock. After `close`, every sleep returns at once. */
 export class MonotonicClock implements Clock {
   readonly #sleepers = new Set<() => void>();
+  readonly #timers: Timers;
   #closed = false;
 
+  constructor(timers: Timers = globalThis) {
+    this.#timers = timers;
+  }
+
   nowMs(): number {
-    return performance.now();
+    return this.#timers.performance.now();
   }
 
   sleep(ms: number, signal: Signal | undefined): Promise<void> {
+    const { setTimeout, clearTimeout } = this.#timers;
     return new Promise((resolve) => {
       const wake = (): void => {
         clearTimeout(timer);

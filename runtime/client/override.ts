@@ -10,6 +10,7 @@ import type {
   Transport,
 } from "../../engine/client/ports.ts";
 import { Ending, eitherOf } from "../../engine/client/signals.ts";
+import type { backUp } from "../embedded/backup.ts";
 
 /** A process of a simulation. */
 export interface SimulatedHost {
@@ -19,6 +20,8 @@ export interface SimulatedHost {
   readonly keyspace: string | undefined;
   /** The keys of the embedded database of this name, or of a new one without a name. */
   readonly keysOfDatabase: (name: string | undefined) => KeyTranslation;
+  /** Backs up an embedded database. The host supplies it, because simulated code cannot import. */
+  readonly backUp: typeof backUp;
 }
 
 type Provider = () => SimulatedHost | undefined;

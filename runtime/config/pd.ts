@@ -1,8 +1,6 @@
 /**
  * The settings of a placement member: PD's names for what exists here, and their defaults.
  */
-import { createHash } from "node:crypto";
-import { PeerId } from "../../engine/base/ids.ts";
 import { DEFAULT_PLAN } from "../../engine/client/collector.ts";
 import type { CollectionPlan } from "../../engine/client/collector.ts";
 import { DEFAULT_CONFIG } from "../../engine/placement/index.ts";
@@ -15,6 +13,7 @@ import type { Bound } from "./bounds.ts";
 import type { Values } from "./file.ts";
 import { LOG_SCHEMA, logSettings } from "./log.ts";
 import type { LogFlags, LogSettings } from "./log.ts";
+import { DEFAULT_NAME, memberId } from "./member-id.ts";
 import { readSecurity } from "./security.ts";
 import type { Security } from "./security.ts";
 import { BASE_LEVEL, LATEST_LEVEL } from "../../engine/base/features.ts";
@@ -24,8 +23,6 @@ import { PERMISSIONS_SCHEMA, type PermissionSettings, permissionSettings } from 
 import { ENCRYPTION_SCHEMA, encryptionSettings } from "./encryption.ts";
 import type { EncryptionConfig } from "../../engine/storage/encryption/keys.ts";
 import { protectionWarnings } from "./warnings.ts";
-
-export const DEFAULT_NAME = "pd";
 
 const MEMBER_SCHEMA = {
   name: "text",
@@ -217,12 +214,6 @@ const collectionOf = (file: PdFile): CollectionPlan => ({
   intervalMs: file["gc.run-interval"] ?? DEFAULT_PLAN.intervalMs,
   lifeTimeMs: file["gc.life-time"] ?? DEFAULT_PLAN.lifeTimeMs,
 });
-
-/** A member keeps its id for life, wherever it moves: 48 bits of a digest of its name. */
-export function memberId(name: string): PeerId {
-  const digest = createHash("sha256").update(`rutile placement member ${name}`).digest();
-  return PeerId(digest.readUIntBE(0, 6) || 1);
-}
 
 type Scheme = "http" | "https";
 

@@ -6,7 +6,7 @@ import {
   type StoreSettings,
 } from "../../engine/store/defaults.ts";
 import type { StoreConfig } from "../../engine/store/index.ts";
-import { MAX_FRAME_BYTES } from "../peers/network.ts";
+import { MAX_FRAME_BYTES } from "../network/frame.ts";
 import { allProblems, boundsProblem } from "./bounds.ts";
 import type { Bound } from "./bounds.ts";
 import { lsmProblem, lsmSettings } from "./lsm.ts";

@@ -4,7 +4,7 @@ import { statfsSync } from "node:fs";
 import { type CollectionPlan, DEFAULT_PLAN } from "../../engine/client/collector.ts";
 import { DEFAULT_CONFIG, type PlacementConfig } from "../../engine/placement/config.ts";
 import type { StoreConfig } from "../../engine/store/types.ts";
-import { DEFAULT_NAME, memberId } from "../config/pd.ts";
+import { DEFAULT_NAME, memberId } from "../config/member-id.ts";
 import { storeSettings } from "../config/store.ts";
 import { MEMORY_DISK_BYTES } from "../files/memory-disk.ts";
 

@@ -10,11 +10,16 @@ import { OptionChecker, type OptionRules, rule } from "../../engine/client/optio
 import type { Signal } from "../../engine/client/ports.ts";
 import { TxnClient } from "../../engine/client/txn-client.ts";
 import { chance } from "../client/clock.ts";
-import { type ClosablePorts, simulatedHost, simulatedPorts } from "../client/override.ts";
+import {
+  type ClosablePorts,
+  type SimulatedHost,
+  simulatedHost,
+  simulatedPorts,
+} from "../client/override.ts";
 import { observer } from "../client/tracing.ts";
-import { backUp, backUpToNowhere, type BackupSummary } from "./backup.ts";
+import type { BackupSummary } from "./backup.ts";
 import { withPermissionProblem } from "./directory.ts";
-import { MonotonicClock, startNodes } from "./nodes.ts";
+import { realClock, startNodes } from "./nodes.ts";
 
 /** How much a database may keep, and who gets its log. */
 export interface OpenOptions {
@@ -97,11 +102,11 @@ export async function openDatabase(
     const keys = host.keysOfDatabase(inMemory ? undefined : path);
     const ports = { ...simulatedPorts(host), keys };
     const stop = (): Promise<void> => Promise.resolve(ports.transport.close());
-    const { endpoints, keyspace } = host;
-    return databaseOf({ ports, endpoints, keyspace, ending, backUp: backUpToNowhere, stop });
+    const { endpoints, keyspace, backUp } = host;
+    return databaseOf({ ports, endpoints, keyspace, ending, backUp, stop });
   }
 
-  const clock = new MonotonicClock();
+  const clock = realClock();
   const nodes = await startNodes({
     directory: path,
     inMemory,
@@ -122,6 +127,8 @@ export async function openDatabase(
   const { transport, direct, endpoints } = nodes;
   const ports = { transport, direct, clock, wallMs, random: chance, log: undefined, warn };
   const stop = (): Promise<void> => nodes.stop();
+  const backUp: Backend["backUp"] = async (...given) =>
+    (await import("./backup.ts")).backUp(...given);
   return databaseOf({ ports, endpoints, keyspace: undefined, ending, backUp, stop });
 }
 
@@ -132,7 +139,7 @@ interface Backend {
   readonly keyspace: string | undefined;
   /** Ends the client's operations. */
   readonly ending: AbortController;
-  readonly backUp: typeof backUp;
+  readonly backUp: SimulatedHost["backUp"];
   readonly stop: () => Promise<void>;
 }
 

@@ -1,7 +1,7 @@
 /**
  * The placement member and the store of an embedded database, from their directories to their
- * stop. They are the hosts that the servers run, and call each other directly. The build
- * bundles this module (`tools/bundle-embedded.mjs`), so it shares no class with `index.ts`.
+ * stop. They are the hosts that the servers run, and call each other directly. Tests take
+ * this module from the bundle (`tools/bundle.mjs`), so it may share no class with `index.ts`.
  */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -12,6 +12,7 @@ import { NO_ENCRYPTION } from "../../engine/storage/encryption/keys.ts";
 import { pressure } from "../../engine/storage/lsm/pressure.ts";
 import { TAIL_CUT } from "../../engine/storage/open.ts";
 import * as store from "../../engine/store/index.ts";
+import { MonotonicClock } from "../client/clock.ts";
 import { openNodeDisk } from "../files/node-keys.ts";
 import { FileDisk } from "../files/disk.ts";
 import { MemoryDisk } from "../files/memory-disk.ts";
@@ -29,7 +30,8 @@ import { TimeSlices } from "./time-slices.ts";
 import { LocalTransport } from "./transport.ts";
 
 /** The client takes its clock from here, where fake timers do not reach: see `real-timers.ts`. */
-export { MonotonicClock } from "../client/clock.ts";
+export const realClock = (): MonotonicClock =>
+  new MonotonicClock({ setTimeout, clearTimeout, performance });
 
 export interface NodesOptions {
   /** An absolute path, or only a name for messages if the files are in memory. */
@@ -106,8 +108,8 @@ async function openNodes(options: NodesOptions, disks: NodeDisk[]): Promise<Loca
 /** Undefined in an application's bundle, which has only this module's code. */
 function jobWorker(): URL | undefined {
   const url = import.meta.url as string | undefined;
-  if (url === undefined || !/^file:.*\/runtime\/embedded\/nodes\.js$/.test(url)) return undefined;
-  const worker = new URL(url.replace(/nodes\.js$/, "job-worker.js"));
+  if (url === undefined || !/^file:.*\/dist\/runtime\/bundle\/[^/]+$/.test(url)) return undefined;
+  const worker = new URL(url.replace(/[^/]+$/, "job-worker.js"));
   return existsSync(worker) ? worker : undefined;
 }
 

@@ -1,6 +1,8 @@
 /** Cuts a stream of bytes into frames: a length of four bytes, big-endian, and that many bytes. */
 
 const LENGTH_BYTES = 4;
+/** A frame longer than this counts as corrupt. Snapshot chunks are far smaller. */
+export const MAX_FRAME_BYTES: number = 64 << 20;
 
 export class FrameSplitter {
   readonly #maxBytes: number;

@@ -2,7 +2,8 @@
 import { allows, BASE_LEVEL } from "../../engine/base/features.ts";
 import { needsDiscovery } from "../../engine/placement/index.ts";
 import type { Member, PlacementInput, PlacementState } from "../../engine/placement/index.ts";
-import { memberId, type PdSettings } from "../config/pd.ts";
+import { memberId } from "../config/member-id.ts";
+import type { PdSettings } from "../config/pd.ts";
 import type { Driver } from "../driver.ts";
 import type { Logger } from "../log.ts";
 import { list, object, string, unsigned } from "../pd-api/input.ts";

@@ -24,7 +24,7 @@ import { inMicrotask } from "../microtask.ts";
 import { formatAddress } from "../network/address.ts";
 import type { Address } from "../network/address.ts";
 import { PEER_MAGIC } from "../network/demux.ts";
-import { FrameSplitter } from "../network/frame.ts";
+import { FrameSplitter, MAX_FRAME_BYTES } from "../network/frame.ts";
 import { afterLookup, lookup } from "../network/lookup.ts";
 import { connectTo } from "../network/tls.ts";
 import type { NodeTls } from "../network/tls.ts";
@@ -70,8 +70,6 @@ export interface Transport {
 }
 
 export const PREAMBLE_BYTES = 32;
-/** A frame longer than this counts as corrupt. Snapshot chunks are far smaller. */
-export const MAX_FRAME_BYTES: number = 64 << 20;
 /**
  * The limit of a peer's send queue. Beyond it, new messages are dropped and the peer is reported.
  */

@@ -48,7 +48,10 @@ function versionOf(name: string): string {
 
 /** The build id, cached so that a rebuild does not change it while this process runs. */
 export function build(): string {
-  return (own ??= buildName());
+  // The package has no modules, but the id that they had when it was bundled.
+  return (own ??= existsSync(join(BUILT, ENTRIES[0]!))
+    ? buildName()
+    : readFileSync(join(BUILT, "runtime/bundle/build-name"), "utf8"));
 }
 let own: string | undefined;
 

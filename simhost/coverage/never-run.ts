@@ -1,11 +1,12 @@
 /** `sim --never-run FILE`: runs a batch and lists what it never reached. */
+import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { type Batch, type Host, runBatch } from "../../sim/frontends/cli.ts";
 import { formatNumber, formatTable } from "../../sim/frontends/batch/table.ts";
 import { LIMITS } from "../cli/watchdog.ts";
 import { startWorkers } from "../cli/workers.ts";
 import type { PlaceKind } from "./finders.ts";
-import { listPlaces, type Place, type RanBlock } from "./places.ts";
+import { listBundledPlaces, listPlaces, type Place, type RanBlock } from "./places.ts";
 import { missedWindows } from "../../sim/checkers/search/window-coverage.ts";
 
 const SECTIONS = [
@@ -14,17 +15,16 @@ const SECTIONS = [
   ["limit", "limits that never bound"],
 ] as const;
 
+const pathOf = (relative: string): string => fileURLToPath(new URL(relative, import.meta.url));
+
 const placesIn = (
   folder: string,
   kinds: readonly PlaceKind[],
   ran: readonly RanBlock[],
 ): readonly Place[] =>
-  listPlaces(
-    fileURLToPath(new URL(`../../${folder}`, import.meta.url)),
-    fileURLToPath(new URL(`../../../${folder}`, import.meta.url)),
-    kinds,
-    ran,
-  );
+  existsSync(pathOf("never-run.js"))
+    ? listPlaces(pathOf(`../../${folder}`), pathOf(`../../../${folder}`), kinds, ran)
+    : listBundledPlaces(pathOf("../../runtime/bundle"), folder, kinds, ran);
 
 /** Prints the totals and writes them, with the list, to `path`. Returns the exit status. */
 export async function runWithCoverage(batch: Batch, path: string, host: Host): Promise<number> {

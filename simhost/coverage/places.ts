@@ -33,7 +33,7 @@ export interface Place {
 
 const MAX_CODE_LENGTH = 100;
 
-/** The places under `compiled`, by file and line. An installed package has no `sources`. */
+/** The places under `compiled`, by file and line. An image has no `sources`. */
 export function listPlaces(
   compiled: string,
   sources: string,
@@ -56,6 +56,32 @@ export function listPlaces(
   );
 }
 
+/** The places of `folder` in the package's bundle, where a comment names each module's source. */
+export function listBundledPlaces(
+  bundle: string,
+  folder: string,
+  kinds: readonly PlaceKind[],
+  ran: readonly RanBlock[],
+): readonly Place[] {
+  const places = readdirSync(bundle).flatMap((chunk) => {
+    const path = join(bundle, chunk);
+    let last = "";
+    const sources = readFileSync(path, "utf8")
+      .split("\n")
+      .map((line) => (last = /^\/\/ (\S+\.ts)$/.exec(line)?.[1] ?? last));
+    const isWanted = (source: string): boolean => source.startsWith(`${folder}/`);
+    if (!sources.some(isWanted)) return [];
+    const { href } = pathToFileURL(path);
+    const blocks = ran.filter(({ url }) => url === href);
+    return placesOf(path, chunk, kinds, blocks).flatMap((place) => {
+      const source = sources[place.line - 1] ?? "";
+      const file = `${source.slice(folder.length + 1)} in ${chunk}`;
+      return isWanted(source) ? { ...place, file, isGenerated: source.includes("/gen/") } : [];
+    });
+  });
+  return places.sort((a, b) => Number(a.file > b.file) - Number(a.file < b.file));
+}
+
 const sourceName = (file: string): string => file.replace(/\.js$/, ".ts");
 
 function placesOf(
@@ -69,6 +95,8 @@ function placesOf(
     text.includes("//# sourceMappingURL=") && existsSync(`${path}.map`)
       ? new SourceMap(JSON.parse(readFileSync(`${path}.map`, "utf8")) as SourceMapPayload)
       : undefined;
+  const byEnd = new Map<number, RanBlock[]>(ran.map(({ end }) => [end, []]));
+  for (const block of ran) byEnd.get(block.end)!.push(block);
   const found: (readonly [start: number, Place])[] = [];
   const tree = parse(text, { ecmaVersion: "latest", sourceType: "module", locations: true });
   fullAncestor(tree, (node, _state, ancestors) => {
@@ -91,7 +119,7 @@ function placesOf(
           line: isMapped ? entry.originalLine + 1 : at.line,
           name,
           isGenerated: file.split("/").includes("gen"),
-          ran: witness === "unknown" ? undefined : hasRun(witness, nodes, ran),
+          ran: witness === "unknown" ? undefined : hasRun(witness, nodes, byEnd),
         },
       ]);
     }
@@ -100,12 +128,11 @@ function placesOf(
 }
 
 /** `witness` lies in the innermost function of `path`. */
-function hasRun(witness: AnyNode, path: Path, ran: readonly RanBlock[]): boolean {
+function hasRun(witness: AnyNode, path: Path, byEnd: ReadonlyMap<number, RanBlock[]>): boolean {
   const [own, outer] = path.filter(isFunction).reverse() as [AnyNode, AnyNode?];
   // V8 starts a method at its name, the parser at its parameters. Curried functions share an end.
-  return ran.some(
-    ({ start, end, from, to }) =>
-      end === own.end &&
+  return (byEnd.get(own.end) ?? []).some(
+    ({ start, from, to }) =>
       start <= own.start &&
       start > (outer?.start ?? -1) &&
       from <= witness.start &&

@@ -3,6 +3,10 @@
  * `rutile`. This file is also the module of the resolve hook.
  */
 import * as loader from "node:module";
+import { fileURLToPath } from "node:url";
+
+const HOOK = new URL("own-package.js", import.meta.url).href;
+const MANIFEST = new URL("../../../package.json", import.meta.url);
 
 let isRegistered = false;
 
@@ -14,14 +18,15 @@ export function providePackage(scenarioUrl: string): void {
     readonly registerHooks?: (hooks: { readonly resolve: typeof resolve }) => unknown;
     readonly register?: (url: string) => void;
   };
-  if (hooks.registerHooks === undefined) hooks.register?.(import.meta.url);
+  if (hooks.registerHooks === undefined) hooks.register?.(HOOK);
   else hooks.registerHooks({ resolve });
 }
 
 function hasPackage(url: string): boolean {
   try {
-    loader.createRequire(url).resolve("rutile/package.json");
-    return true;
+    const manifest = loader.createRequire(url).resolve("rutile/package.json");
+    // A clone exports its bundle, but its simulator runs the modules. The scenario needs those too.
+    return manifest !== fileURLToPath(MANIFEST) || HOOK.endsWith("/bundle/own-package.js");
   } catch {
     return false;
   }
@@ -34,5 +39,6 @@ export function resolve<T>(
   next: (specifier: string, context: object) => T,
 ): T {
   const isOwn = specifier === "rutile" || specifier.startsWith("rutile/");
-  return next(specifier, isOwn ? { ...context, parentURL: import.meta.url } : context);
+  const parentURL = specifier === "rutile/package.json" ? MANIFEST.href : HOOK;
+  return next(specifier, isOwn ? { ...context, parentURL } : context);
 }

@@ -32,8 +32,9 @@ const ownPath = (file: string): string =>
 const isOurs = (file: string): boolean =>
   /^(?:engine|runtime|sim|simhost|scenarios)\b/.test(ownPath(file));
 
-/** True for frames of the traps themselves. */
-const isTrap = (file: string): boolean => /^simhost[\\/]simulation\b/.test(ownPath(file));
+/** True for frames of the traps themselves. In the bundle, they share a file with this module. */
+const isTrap = (file: string, here: string | undefined): boolean =>
+  file === here || /^simhost[\\/]simulation\b/.test(ownPath(file));
 
 /** Describes the current call site. */
 export function findCaller(): Caller {
@@ -41,14 +42,16 @@ export function findCaller(): Caller {
   Error.stackTraceLimit = Number.POSITIVE_INFINITY;
   const { stack = "" } = new Error("who asks?");
   Error.stackTraceLimit = stackTraceLimit;
-  return callerIn(stack.split("\n").flatMap(frameOf));
+  const frames = stack.split("\n").flatMap(frameOf);
+  const here = frames[0]?.file;
+  return callerIn(frames.filter(({ file }) => !isTrap(file, here)));
 }
 
 function frameOf(line: string): Frame[] {
   const [, name = "", url, place = ""] = FRAME.exec(line) ?? [];
   if (url === undefined) return [];
   const file = url.startsWith("file://") ? fileURLToPath(url) : url;
-  return isTrap(file) ? [] : [{ name, file, place }];
+  return [{ name, file, place }];
 }
 
 function callerIn(frames: readonly Frame[]): Caller {

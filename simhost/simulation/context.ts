@@ -5,6 +5,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import type { KeyTranslation } from "../../engine/client/ports.ts";
 import { overrideHost } from "../../runtime/client/override.ts";
+import { backUpToNowhere } from "../../runtime/embedded/backup.ts";
 import {
   type ConnectedProcess,
   CONNECTION,
@@ -38,5 +39,5 @@ overrideHost(() => {
     const isKnown = name !== undefined && opened.includes(name);
     return databaseKeys(isKnown ? opened.indexOf(name) : opened.push(name) - 1);
   };
-  return { ports, endpoints, keyspace: keyspaces[0], keysOfDatabase };
+  return { ports, endpoints, keyspace: keyspaces[0], keysOfDatabase, backUp: backUpToNowhere };
 });

@@ -15,10 +15,10 @@ const INTERNAL = /\b(Cluster|Backoff|Transport|TupleFormat|Failed)\b|#private| s
 const MEMBER = /^(?: {4}\/\*\*(?:(?!\*\/)[^])*\*\/\n)?( {4}[^\s/].*;)\n/gm;
 
 const { exports } = JSON.parse(read("package.json")) as {
-  readonly exports: Readonly<Record<string, { readonly types?: string | null }>>;
+  readonly exports: Readonly<Record<string, { readonly types?: string }>>;
 };
 const MODULES = Object.entries(exports).flatMap(([path, { types }]) =>
-  typeof types !== "string" ? [] : [{ module: `rutile${path.slice(1)}`, file: types }],
+  types === undefined || path === "." ? [] : [{ module: `rutile${path.slice(1)}`, file: types }],
 );
 
 function publicCode({ code }: Declaration): string {

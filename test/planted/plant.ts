@@ -71,7 +71,7 @@ export async function copying<T>(
   try {
     for (const part of withSources ? [...BUILT, ...SOURCES] : BUILT)
       copyFolder(join(root, part), join(copy, part), BUILT.includes(part));
-    for (const file of ["package.json", "tsconfig.base.json"])
+    for (const file of ["package.json", "dist/package.json", "tsconfig.base.json"])
       copyFileSync(join(root, file), join(copy, file));
     symlinkSync(realpathSync(join(root, "node_modules")), join(copy, "node_modules"));
     return await work(copy);

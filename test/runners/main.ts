@@ -5,7 +5,15 @@
  */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  existsSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { readdir } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
@@ -18,6 +26,9 @@ const exec = promisify(execFile);
 const root = fileURLToPath(new URL("../../../", import.meta.url));
 
 const EXAMPLE = join(root, "examples", "job-queue");
+const CLI = "node_modules/rutile/dist/runtime/cli.js";
+const MAX_FILES = 800;
+const MAX_BYTES = 13e6;
 const TSC = "node_modules/typescript/bin/tsc";
 
 const PACKAGES = [
@@ -94,12 +105,27 @@ void open("counts").then(async ({ client, close }: Database) => {
 });
 `;
 
+/** Passes only if it shares the client library with the command. */
+const SCENARIO = `
+import { ClientError, connectTxn } from "rutile/client";
+import { defineScenario } from "rutile/sim";
+
+async function write({ txn }) {
+  await connectTxn("127.0.0.1:1").client.put("key", "value");
+  if (!(await txn.get(0).catch((error) => error instanceof ClientError))) throw new Error("a copy");
+}
+
+export default defineScenario({ duration: "1s", workload: { clients: 1, operations: { write } } });
+`;
+
 const tally = createTally();
 const wanted = process.argv.slice(2);
 const project = mkdtempSync(join(tmpdir(), "rutile-runners-"));
 try {
-  await install();
-  await check("the package has its examples, and no source maps or design notes", checkFiles);
+  const tarball = await install();
+  await check("the package is small, and has its examples and each module once", checkFiles);
+  await check("the package passes publint and attw", () => checkManifest(tarball));
+  await check("the package's command runs scenario files, campaigns and pages", checkCommand);
   await check("the programs of docs/simulate/testing.md pass TypeScript", checkGuide);
   for (const runner of RUNNERS) await check(`simulations run in ${runner.name}`, () => run(runner));
   await check("rutile/embedded has strict types, and runs from both module systems", checkEmbedded);
@@ -117,21 +143,59 @@ async function check(name: string, body: () => Promise<void>): Promise<void> {
     await tally.check(name, body);
 }
 
-/** The package as it is built. */
-async function install(): Promise<void> {
+/** Installs the package as it is built, and resolves to its file. */
+async function install(): Promise<string> {
   const pack = ["pack", "--ignore-scripts", "--json", root];
   const { stdout } = await exec("npm", pack, { cwd: project, maxBuffer: 1 << 26 });
   const [{ filename }] = JSON.parse(stdout) as [{ readonly filename: string }];
   writeFileSync(join(project, "package.json"), JSON.stringify({ type: "module" }));
   const flags = ["--save-dev", "--no-audit", "--no-fund"];
   await exec("npm", ["install", ...flags, `./${filename}`, ...PACKAGES], { cwd: project });
+  return filename;
 }
 
 async function checkFiles(): Promise<void> {
-  const files = await readdir(join(project, "node_modules/rutile"), { recursive: true });
+  const pathOf = (file: string): string => join(project, "node_modules/rutile", file);
+  const entries = await readdir(pathOf(""), { recursive: true });
+  const files = entries.filter(
+    (file) => !file.startsWith("node_modules") && statSync(pathOf(file)).isFile(),
+  );
+  const bytes = files.reduce((sum, file) => sum + statSync(pathOf(file)).size, 0);
+  assert.ok(
+    files.length <= MAX_FILES && bytes <= MAX_BYTES,
+    `${files.length} files, ${bytes} bytes`,
+  );
   assert.ok(files.includes("SECURITY.md") && files.includes("examples/job-queue/main.ts"));
-  const unwanted = files.filter((file) => /^dist\/.*\.map$|^docs\/design/.test(file));
+  const unwanted = files.filter((file) => /\.map$|^docs\/design|^dist\/(test|bench)/.test(file));
   assert.deepEqual(unwanted, []);
+  const code = files.filter((file) => /^dist\/(?!web\/).*\.js$/.test(file));
+  assert.deepEqual(
+    code.filter((file) => !file.startsWith("dist/runtime/bundle/")),
+    ["dist/runtime/cli.js"],
+  );
+  // A comment names the source of each part of a chunk.
+  const sources = code.flatMap((file) => [
+    ...new Set(readFileSync(pathOf(file), "utf8").match(/^\/\/ \S+\.ts$/gm)),
+  ]);
+  assert.ok(sources.includes("// engine/client/errors.ts"));
+  assert.equal(new Set(sources).size, sources.length);
+}
+
+async function checkManifest(tarball: string): Promise<void> {
+  const bin = join(root, "node_modules/.bin");
+  await node(join(bin, "publint"), "run", tarball, "--strict");
+  await node(join(bin, "attw"), tarball, "--config-path", join(root, ".attw.json"));
+}
+
+/** A clone runs the simulator's modules, so only this check runs its bundle. */
+async function checkCommand(): Promise<void> {
+  const sim = (line: string): Promise<string> => node(CLI, "sim", ...line.split(" "));
+  writeFileSync(join(project, "scenario.mjs"), SCENARIO);
+  const report = await sim("scenario.mjs --seeds 1 --never-run never-run.txt");
+  assert.match(report, /^raft +\d+ +\d+ +[1-8]?\d\.\d %$/m);
+  assert.match(readFileSync(join(project, "never-run.txt"), "utf8"), /^engine\/raft\/\S+\.ts in /m);
+  await sim("scenario.mjs --seeds 1 --dir campaign");
+  await sim("web --out live.html");
 }
 
 async function run({ head, tail = "", args }: Runner): Promise<void> {
@@ -188,7 +252,7 @@ async function runExample(): Promise<void> {
   const [, printed] = /```text\n([^]*?)```/.exec(readFileSync(join(EXAMPLE, "README.md"), "utf8"))!;
   await withNodes(async (nodes) => {
     const pd = await nodes.member("pd");
-    const cli = join(project, "node_modules/rutile/dist/runtime/cli.js");
+    const cli = join(project, CLI);
     await Promise.all([pd, await nodes.store("store", [pd])].map((one) => one.start(cli)));
     for (const place of ["./data", `http://${pd.address}`, "sim"])
       assert.equal(await node("example/dist/main.js", place), printed, place);

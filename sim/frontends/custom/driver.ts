@@ -280,7 +280,7 @@ export class ProgramDriver implements WorkloadDriver {
 }
 
 /** Stack frames of Node and of the simulator, which say nothing about the user's bug. */
-const OWN_FRAME = /\bnode:|\/dist\/sim(host)?\//;
+const OWN_FRAME = /\bnode:|\/dist\/(sim|simhost|runtime\/bundle)\//;
 
 const hasFailed = (world: World): boolean => world.checks.violation !== undefined;
 

@@ -1,0 +1,39 @@
+// Includes two libraries in the compiled modules that name them.
+import { readFileSync } from "node:fs";
+import { fileURLToPath } from "node:url";
+import { build } from "esbuild";
+
+const root = fileURLToPath(new URL("../", import.meta.url));
+const licenseOf = (name) =>
+  `/*! This file includes ${name}.\n\n${readFileSync(`${root}node_modules/${name}/LICENSE`, "utf8")}*/`;
+
+const onlyLibraries = {
+  name: "only-libraries",
+  setup(plugin) {
+    plugin.onResolve({ filter: /^\..*\.ts$/ }, ({ path, kind }) =>
+      kind === "entry-point" ? undefined : { path: path.replace(/ts$/, "js"), external: true },
+    );
+    plugin.onResolve({ filter: /^assert$/ }, ({ path }) => ({ path, namespace: "inline" }));
+    plugin.onLoad({ filter: /^assert$/, namespace: "inline" }, () => ({
+      contents: "module.exports = (holds, message) => { if (!holds) throw new Error(message); };",
+    }));
+  },
+};
+
+const include = (module, libraries) =>
+  build({
+    absWorkingDir: root,
+    entryPoints: [`${module}.ts`],
+    outfile: `dist/${module}.js`,
+    banner: { js: libraries.map(licenseOf).join("\n") },
+    bundle: true,
+    format: "esm",
+    target: "es2023",
+    plugins: [onlyLibraries],
+    logLevel: "warning",
+  });
+
+// For users, fast-check is an optional peer dependency of any version.
+await include("sim/specification/fast-check", ["fast-check", "pure-rand"]);
+// fdb-tuple calls require("assert"), which fails in an application's ES module bundle.
+await include("runtime/client/typed/tuple", ["fdb-tuple"]);
