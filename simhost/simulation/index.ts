@@ -19,7 +19,7 @@ import {
   type SimulationRun,
   storyOf,
 } from "../../sim/frontends/simulation/simulation.ts";
-import { withoutMiddleCommits } from "../../sim/frontends/simulation/story.ts";
+import { withShortSeries } from "../../sim/frontends/simulation/story.ts";
 import { smallest } from "../../sim/frontends/simulation/shrinking.ts";
 import { writePicture } from "../pages/picture.ts";
 import { type Ambient, Guard } from "./guard.ts";
@@ -87,12 +87,9 @@ export class SimulationError extends Error {
     const { setup: _, html: __, plugins: ___, seed = DEFAULTS.seed, ...rest } = options;
     const given = { seed, ...rest };
     const again = `To reproduce: ${JSON.stringify(given)}`;
-    const message = [
-      problem,
-      endOf(withoutMiddleCommits(failed.story)),
-      ...decided(given),
-      again,
-    ].join("\n\n");
+    const message = [problem, endOf(withShortSeries(failed.story)), ...decided(given), again].join(
+      "\n\n",
+    );
     super(message, cause === undefined ? undefined : { cause });
     this.#options = options;
     this.#failed = failed;

@@ -4,6 +4,8 @@ import { type Key, keyFromBytes } from "../../engine/base/bytes.ts";
 import { descendingSuffix, encodeMemcomparable } from "../../engine/base/memcomparable.ts";
 import { Region } from "../../engine/protocol/gen/metapb.ts";
 import { textOf } from "../../sim/frontends/debug/value.ts";
+import { withShortSeries } from "../../sim/frontends/simulation/story.ts";
+import { formatLine } from "../../sim/base/trace/trace.ts";
 import { clientKeyText } from "../../sim/base/trace/key-text.ts";
 import { rangeText } from "../../sim/base/trace/region-text.ts";
 import { databaseKeys } from "../../simhost/simulation/database-keys.ts";
@@ -25,6 +27,22 @@ test("a message has the commits next to each other line, and the story has all",
   assert.is(story.filter((line) => line.endsWith("has succeeded")).length, 60);
   assert.match(message, /\["orders",10\] has succeeded\n.*crash\n.*\["orders",11\] has succeeded/);
   assert.match(message, /\["orders",12\].*\n *… 46 more commits\n.*\["orders",59\]/);
+});
+
+test("changes of leader do not displace the lines of the processes", () => {
+  const leader = formatLine({
+    timeUs: 2,
+    topic: "leader",
+    text: "store 1 leads region 2 in term 6",
+  });
+  const leaders = Array.from({ length: 50 }, () => leader);
+  const commit = formatLine({ timeUs: 1, topic: "client", text: "a: commit of k has succeeded" });
+  const shown = withShortSeries([commit, ...leaders]).map((line) => line.trim());
+  assert.equal(
+    [shown.length, shown[0], shown[3]],
+    [6, commit.trim(), "… 46 more changes of leader"],
+  );
+  assert.equal(withShortSeries(leaders), leaders);
 });
 
 test("the log and the client's errors call a store by the same name", async () => {

@@ -4,6 +4,7 @@ import type { Pen } from "./pen.ts";
 import type { Bar, Scene } from "./scene.ts";
 import { ASTRAY_US, offText } from "./scene.ts";
 import { paintArrows } from "./arrows.ts";
+import { paintCommits } from "./commits.ts";
 import { paintFoot, paintHead, paintLabels } from "./margins.ts";
 import {
   bandOf,
@@ -45,6 +46,7 @@ export function paint(painting: Painting): number {
   paintRoles(painting);
   paintClocks(painting);
   paintBars(painting);
+  paintCommits(painting);
   paintPast(painting);
   paintChoice(painting);
   context.restore();

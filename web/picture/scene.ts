@@ -10,6 +10,7 @@ import {
   STATUSES,
 } from "../../sim/runs/timeline/timeline.ts";
 import { type KeptLines, placeBands } from "./bands.ts";
+import { type Commit, commitsOf } from "./commits.ts";
 
 /** The delivery outcome of a message. */
 export type Delivery = "arrived" | "late" | "lost" | "dropped" | "underway";
@@ -80,6 +81,7 @@ export interface Scene {
   /** By node: how many lines its leaders and candidates need. */
   readonly lines: readonly number[];
   readonly statuses: readonly StatusSpan[];
+  readonly commits: readonly Commit[];
   readonly bars: readonly Bar[];
   /** When each begins, and the longest time any takes. */
   readonly barStarts: Float64Array;
@@ -114,6 +116,7 @@ export function sceneOf(timeline: Timeline, kept: KeptLines = new Map()): Scene 
     roles,
     lines: placeBands(roles, timeline.nodes.length, kept),
     statuses,
+    commits: commitsOf(timeline),
     bars,
     barStarts: Float64Array.from(bars, ({ beginUs }) => beginUs),
     longestBarUs: bars.reduce((most, one) => Math.max(most, one.endUs - one.beginUs), 0),

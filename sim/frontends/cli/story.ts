@@ -8,7 +8,7 @@ import { wordsOfOperation } from "../../base/decisions/words.ts";
 import type { RunResult } from "../../run.ts";
 import type { Scenario } from "../../runs/scenario.ts";
 import { type Failure, signatureOf } from "../shrink/signature.ts";
-import { withoutMiddleCommits } from "../simulation/story.ts";
+import { withShortSeries } from "../simulation/story.ts";
 import { formatLine, type Line } from "../../base/trace/trace.ts";
 import { undecidedText } from "../batch/coverage.ts";
 import { formatTable } from "../batch/table.ts";
@@ -61,7 +61,7 @@ function tellEvents(result: RunResult, verbose: boolean): string {
   const { lines, raftLines } = result;
   const shown = verbose
     ? [...lines, ...raftLines].sort((a, b) => a.timeUs - b.timeUs)
-    : shortened(withoutMiddleCommits(lines.map(formatLine)));
+    : shortened(withShortSeries(lines.map(formatLine)));
   return shown.map((line) => `${typeof line === "string" ? line : formatLine(line)}\n`).join("");
 }
 

@@ -2,7 +2,7 @@
 import { unreachable } from "../../../engine/base/assert.ts";
 import { seconds, formatLine } from "../../base/trace/trace.ts";
 import { describeUserAction } from "../live/user-action.ts";
-import { wordsOfEvent } from "../../kernel/event-label.ts";
+import { eventText } from "./application.ts";
 import { branchOf, branchOff, type Debugger, tellBranches } from "./branches.ts";
 import { timeAt } from "../../runs/event-log.ts";
 import { diff, node, nodes } from "./nodes.ts";
@@ -19,7 +19,7 @@ next TEXT        to the next event whose text contains TEXT (n)
 prev TEXT        to the last one before (p)
 violation        to where a check was violated, or the end of the run (v)
 where            the moment and its event (w)
-nodes            every server in a line
+nodes            the application's processes and all servers, each in a line
 node NAME        a server's clocks, disk and groups, as in "node store 1";
                  what a client waits for
 node NAME PATH   any part of a server's state: "node store 1 region 2 raft";
@@ -120,7 +120,7 @@ function pending(session: Session, text: string, columns: number): string {
   const all = pendingAt(eventLog, world, at);
   const told = text === "" ? all.filter(({ event }) => event.type !== "deadline") : all;
   const lines = told
-    .map(({ timeUs, event }) => `${seconds(timeUs)} ${wordsOfEvent(world, event)}`)
+    .map(({ timeUs, event }) => `${seconds(timeUs)} ${eventText(world, event)}`)
     .filter((line) => line.includes(text));
   const deadlines = all.length - told.length;
   const more = deadlines > 0 ? [`… and ${deadlines} deadlines ("pending deadline")`] : [];

@@ -3,6 +3,7 @@ import type { Machine } from "../../kernel/world.ts";
 import { callWords } from "../../kernel/event-label.ts";
 import { seconds } from "../../base/trace/trace.ts";
 import { type Moment, momentAt, timeAt } from "../../runs/event-log.ts";
+import { processesOf, processText } from "./application.ts";
 import { type Look, lookAt, monotonicAt } from "./look.ts";
 import { openCallsOf } from "./pending.ts";
 import type { Session } from "./session.ts";
@@ -10,8 +11,14 @@ import { differenceLines, differences, linesText, listText, tableOf } from "./sh
 import { eventCalled } from "./travel.ts";
 import { changesOf, follow, partsOf, textOf } from "./value.ts";
 
-/** A line for each server: its status, and what it leads. */
+/** A line for each process of the application, and then for each server. */
 export const nodes = (session: Session): string =>
+  processesOf(session.world)
+    .map((process) => `${process.name.padEnd(12)} ${processText(session, process)}\n`)
+    .join("") + servers(session);
+
+/** A line for each server: its status, and what it leads. */
+const servers = (session: Session): string =>
   session.world.servers
     .map((machine) => {
       const { server, groups } = lookOf(session, machine);
@@ -131,4 +138,4 @@ function serverIn({ world }: Session, words: string): readonly [Machine | undefi
 }
 
 const noNode = ({ world }: Session, words: string): string =>
-  `no node "${words}": ${[...world.servers, ...world.clients].map(({ name }) => name).join(", ")}\n`;
+  `no node "${words}": ${[...new Set([...processesOf(world), ...world.servers, ...world.clients])].map(({ name }) => name).join(", ")}\n`;

@@ -1,7 +1,7 @@
 /** Going through a run: by events, by virtual time, and to what somebody looks for. */
-import { wordsOfEvent } from "../../kernel/event-label.ts";
 import { seconds } from "../../base/trace/trace.ts";
 import { type EventLog, eventsUntil, timeAt } from "../../runs/event-log.ts";
+import { clientLinesAt, eventText } from "./application.ts";
 import { isAtEnd, type Session } from "./session.ts";
 import { displayName } from "../../base/labels.ts";
 
@@ -110,7 +110,9 @@ function verdict(session: Session): string {
   return isAtEnd(session) ? "the run ends here\n" : "";
 }
 
-function describe({ eventLog, world }: Session, at: number): string {
-  const event = eventLog.events[at - 1];
-  return event === undefined ? "the beginning" : wordsOfEvent(world, event);
+function describe(session: Session, at: number): string {
+  const event = session.eventLog.events[at - 1];
+  if (event === undefined) return "the beginning";
+  const logged = clientLinesAt(session, at).map(({ text }) => text);
+  return [eventText(session.world, event), ...logged].join("\n");
 }

@@ -11,7 +11,7 @@ import { transactionAuthors } from "../../checkers/authors.ts";
 /** Keys that a line names. */
 const NAMED = 3;
 const SUCCEEDED = "has succeeded";
-const KEPT_COMMITS = 2;
+const KEPT_LINES = 2;
 const INDENT = " ".repeat(12);
 
 /** The process `name` hears from its client library. */
@@ -27,15 +27,27 @@ export function tellEvent(world: World, name: string, event: ClientEvent): void 
   tell(`${outcome}: ${namesStores(reason) ? withStoreNames(world, because) : because}`);
 }
 
-/** Of each series of successful commits, keeps those next to the other lines. */
-export function withoutMiddleCommits(lines: readonly string[]): readonly string[] {
-  const isCommit = (line: string | undefined): boolean => line?.endsWith(SUCCEEDED) === true;
+/**
+ * Shortens an application's log: of each series of successful commits or of changes of leader, it
+ * keeps the first and last lines. So the servers do not displace the lines of the processes.
+ */
+export function withShortSeries(lines: readonly string[]): readonly string[] {
+  if (!lines.some((line) => line.includes(": commit"))) return lines;
+  const fewer = shortened(lines, "commits", (line) => line.endsWith(SUCCEEDED));
+  return shortened(fewer, "changes of leader", (line) => /^ *\S+ +leader /.test(line));
+}
+
+function shortened(
+  lines: readonly string[],
+  what: string,
+  matches: (line: string) => boolean,
+): readonly string[] {
   const kept: string[] = [];
   for (let at = 0, end = 1; at < lines.length; at = end++) {
-    while (isCommit(lines[at]) && isCommit(lines[end])) end += 1;
+    while (matches(lines[at]!) && matches(lines[end] ?? "")) end += 1;
     const series = lines.slice(at, end);
-    const middle = series.length - 2 * KEPT_COMMITS;
-    if (middle > 1) series.splice(KEPT_COMMITS, middle, `${INDENT}… ${middle} more commits`);
+    const middle = series.length - 2 * KEPT_LINES;
+    if (middle > 1) series.splice(KEPT_LINES, middle, `${INDENT}… ${middle} more ${what}`);
     kept.push(...series);
   }
   return kept;
@@ -43,12 +55,14 @@ export function withoutMiddleCommits(lines: readonly string[]): readonly string[
 
 /** No answer has come to a call of the process `name`. */
 export function tellLost(world: World, name: string, to: string, call: TikvCall | PdCall): void {
-  const keys = listed(keysOf(call));
+  const keys = keysText(call);
   const what = keys === "" ? call.method : `${call.method} of ${keys}`;
   narrate(world.trace, world.timeUs, "client", `${name}: no answer from ${to} to ${what}`);
 }
 
-/** Those that the call names one by one. */
+/** The keys that a call names one by one, or an empty string. */
+export const keysText = (call: TikvCall | PdCall): string => listed(keysOf(call));
+
 function keysOf({ request }: TikvCall | PdCall): readonly Key[] {
   const { key, keys, mutations, pairs } = request as {
     readonly key?: Key;

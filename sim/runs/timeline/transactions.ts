@@ -27,8 +27,8 @@ interface Noted {
 export interface TransactionNotes {
   /** In order of their first calls. */
   readonly all: Noted[];
-  /** By client: what it does now. */
-  readonly latest: Map<number, Noted>;
+  /** By client and start timestamp. A process may run several at once. */
+  readonly byStart: Map<string, Noted>;
   /** Each client's latest timestamp requests. A blind write makes two. */
   readonly asked: Map<number, readonly Question[]>;
 }
@@ -42,7 +42,7 @@ interface Question {
 
 export const transactionNotes = (): TransactionNotes => ({
   all: [],
-  latest: new Map(),
+  byStart: new Map(),
   asked: new Map(),
 });
 
@@ -54,8 +54,8 @@ export function noteAsked(notes: TransactionNotes, timeUs: number, call: Call): 
   }
   const startTs = startOf(call);
   if (startTs === undefined) return;
-  let noted = notes.latest.get(from);
-  if (noted?.startTs !== startTs) {
+  let noted = notes.byStart.get(`${from} ${startTs}`);
+  if (noted === undefined) {
     noted = {
       client: from,
       startTs,
@@ -67,7 +67,7 @@ export function noteAsked(notes: TransactionNotes, timeUs: number, call: Call): 
       commits: false,
     };
     notes.all.push(noted);
-    notes.latest.set(from, noted);
+    notes.byStart.set(`${from} ${startTs}`, noted);
   }
   noteKeys(noted, call);
 }
@@ -104,8 +104,8 @@ export function noteAnswered(
   call: Call,
   outcome: Outcome,
 ): void {
-  const noted = notes.latest.get(call.from);
-  if (noted !== undefined && noted.startTs === startOf(call)) noted.endUs = timeUs;
+  const noted = notes.byStart.get(`${call.from} ${startOf(call)}`);
+  if (noted !== undefined) noted.endUs = timeUs;
   const asked = notes.asked.get(call.from)?.find((question) => question.call === call.id);
   if (asked === undefined || outcome.type !== "reply" || outcome.reply.method !== "Tso") return;
   const { timestamp } = outcome.reply.response;
