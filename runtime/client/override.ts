@@ -2,6 +2,7 @@
  * Lets a host supply the connections of `connectRaw`, `connectTxn` and `open`. `rutile/sim` uses it
  * to connect code that runs in a simulation to the simulated cluster.
  */
+import type { Cluster } from "../../engine/client/cluster.ts";
 import type {
   Answer,
   CallOptions,
@@ -10,7 +11,6 @@ import type {
   Transport,
 } from "../../engine/client/ports.ts";
 import { Ending, eitherOf } from "../../engine/client/signals.ts";
-import type { backUp } from "../embedded/backup.ts";
 
 /** A process of a simulation. */
 export interface SimulatedHost {
@@ -21,7 +21,11 @@ export interface SimulatedHost {
   /** The keys of the embedded database of this name, or of a new one without a name. */
   readonly keysOfDatabase: (name: string | undefined) => KeyTranslation;
   /** Backs up an embedded database. The host supplies it, because simulated code cannot import. */
-  readonly backUp: typeof backUp;
+  readonly backUp: (
+    source: Cluster,
+    endpoints: readonly string[],
+    path: string,
+  ) => Promise<{ readonly timestamp: bigint; readonly keys: number; readonly bytes: number }>;
 }
 
 type Provider = () => SimulatedHost | undefined;

@@ -1,7 +1,7 @@
 /**
  * Node's own timers. The build puts them in place of the globals of the same names in the modules
- * that only nodes run, so a database runs on while a test has installed fake timers. `Date` is not replaced:
- * timestamps follow the application's wall clock, even a fake one.
+ * that only nodes run, so a database runs on while a test has installed fake timers. `Date` is
+ * not replaced: timestamps follow the application's wall clock, even a fake one.
  */
 import * as hooks from "node:perf_hooks";
 import * as timers from "node:timers";

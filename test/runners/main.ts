@@ -115,7 +115,8 @@ async function write({ txn }) {
   if (!(await txn.get(0).catch((error) => error instanceof ClientError))) throw new Error("a copy");
 }
 
-export default defineScenario({ duration: "1s", workload: { clients: 1, operations: { write } } });
+const smoke = defineScenario({ duration: "1s", workload: { clients: 1, operations: { write } } });
+export { smoke as default };
 `;
 
 const tally = createTally();

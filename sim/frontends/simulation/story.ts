@@ -61,9 +61,9 @@ export function tellLost(world: World, name: string, to: string, call: TikvCall 
 }
 
 /** The keys that a call names one by one, or an empty string. */
-export const keysText = (call: TikvCall | PdCall): string => listed(keysOf(call));
+export const keysText = (call: { readonly request: object }): string => listed(keysOf(call));
 
-function keysOf({ request }: TikvCall | PdCall): readonly Key[] {
+function keysOf({ request }: { readonly request: object }): readonly Key[] {
   const { key, keys, mutations, pairs } = request as {
     readonly key?: Key;
     readonly keys?: readonly Key[];
