@@ -51,7 +51,7 @@ function declare(program: Command, names: readonly string[]): Command {
   addOverrides(program)
     .argument(
       "[scenario]",
-      `a built-in scenario, a .mjs or .json file, or "${ALL}" (default: the default batch)`,
+      `a built-in scenario, a .mjs or .json file, or "${ALL}" (if none: the default batch)`,
       (text) => {
         if (text === ALL || names.includes(text) || isScenarioFile(text)) return text;
         throw new InvalidArgumentError(

@@ -35,6 +35,16 @@ test("a barrier of all keyspaces holds the transaction safe point until it is de
   assert.is(again.deletedBarrierInfo, undefined);
 });
 
+test("deleting an expired barrier reports none, as the listing does", () => {
+  const cluster = bootstrapped();
+  const barrier = { keyspaceScope, barrierId: "backup", barrierTs: 50n, ttlSeconds: 1n };
+  cluster.call("SetGCBarrier", barrier);
+  cluster.call("SetGlobalGCBarrier", barrier);
+  cluster.run(2000);
+  assert.is(cluster.call("DeleteGCBarrier", barrier).deletedBarrierInfo, undefined);
+  assert.is(cluster.call("DeleteGlobalGCBarrier", barrier).deletedBarrierInfo, undefined);
+});
+
 test("barriers of a keyspace and of all are two, though they have one name", () => {
   const cluster = bootstrapped();
   const [barrierId, ttlSeconds] = ["backup", HOUR];

@@ -62,7 +62,8 @@ async function hunt(copy: string, ids: readonly string[], budget: number, first:
       const where = `${spent().toFixed(0)} s, ${share.scenario.name} ${seed}`;
       const failing = await failingOf(left, run);
       const verdict = ["fails without a bug", `caught ${failing.join()}`][failing.length];
-      console.log(`${verdict ?? `needs several of ${failing.join()}`} (${where}): ${failure}`);
+      const text = failing.length === 0 ? await run([]) : failure;
+      console.log(`${verdict ?? `needs several of ${failing.join()}`} (${where}): ${text}`);
       if (failing.length === 1) {
         left = left.filter((id) => id !== failing[0]);
         continue;

@@ -215,12 +215,14 @@ export const barrierInfo = (barrier: Barrier, now: number): GCBarrierInfo & Glob
     ttlSeconds: remaining(barrier, now),
   });
 
-/** The same of a barrier that there may not be. */
-export const infoOf = (
+/** An expired barrier counts as absent, also while the catalog still has it. */
+export function infoOf(
   context: CallContext,
   barrier: Barrier | undefined,
-): (GCBarrierInfo & GlobalGCBarrierInfo) | undefined =>
-  barrier === undefined ? undefined : barrierInfo(barrier, secondsOf(context.now));
+): (GCBarrierInfo & GlobalGCBarrierInfo) | undefined {
+  const now = secondsOf(context.now);
+  return barrier === undefined || barrier.expiresAt <= now ? undefined : barrierInfo(barrier, now);
+}
 
 const expiry = (ttl: bigint, now: number): number =>
   ttl > BigInt(NEVER - now) ? NEVER : now + Number(ttl);
