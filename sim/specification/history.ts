@@ -65,6 +65,8 @@ export interface Attempt {
   readonly locks: Map<string, Span>;
   /** What it has learned under its locks, and the keys that its inserts need to be absent. */
   readonly conditions: Map<string, Read>;
+  /** Also true if the read has failed. */
+  hasRead: boolean;
   outcome: "committed" | "failed" | "unknown";
   commitTs: bigint | undefined;
 }

@@ -38,10 +38,11 @@ export interface View {
 type Options = Drawn<OptionsOf<TxnClient["get"]>>;
 type ScanOptions = Drawn<OptionsOf<TxnClient["scan"]>>;
 
-export const pairOf = ({ key, value, expiresAtMs = 0 }: KeyValue): Pair => ({
+/** A subspace's `batchGet` returns no expiry, which its adapter marks with null. */
+const pairOf = ({ key, value, expiresAtMs = 0 }: KeyValue): Pair => ({
   key: textOf(key),
   value: textOf(value),
-  expiresAtMs,
+  expiresAtMs: expiresAtMs ?? undefined,
 });
 
 /** Returns the rule of a read, and a function that records its result. */
@@ -53,6 +54,7 @@ function begin(
 ): [Rule, (result: Pick<Read, "has" | "seen" | "reverse" | "isPartial">) => void] {
   const span = caller.open();
   const own = attempt && new Map(attempt.writes);
+  if (attempt !== undefined) attempt.hasRead = true;
   ignoresLocks ??= isolation === "read_committed";
   return [
     { readTs: at?.ts, outer },

@@ -57,6 +57,7 @@ export const attemptOf = (
   writes: new Map(),
   locks: new Map(),
   conditions: new Map(),
+  hasRead: false,
   outcome: "failed",
   commitTs: undefined,
 });
@@ -104,7 +105,7 @@ async function locking<T>(
 ): Promise<T> {
   const { pessimistic = false, isolation } = attempt.options;
   for (const key of keys) if (!attempt.locks.has(key)) attempt.locks.set(key, caller.open());
-  const hasRead = isolation !== "read_committed" && attempt.reads.length > 0;
+  const hasRead = isolation !== "read_committed" && attempt.hasRead;
   const all = [...errors, pessimistic && "deadlock", pessimistic && hasRead && "conflict"] as const;
   const result = await caller.call(what, options, { errors: all, readTs: start.ts, outer }, run);
   for (const [key, span] of attempt.locks)

@@ -21,7 +21,6 @@ export async function watch(
   restMs: number,
 ): Promise<void> {
   const { client, host, history } = caller;
-  if (host.hasOldNodes()) return;
   const from = history.timestampOf(drawn.from ?? "now");
   const what = describe("watch", { ...drawn, from: from?.toString() });
   const [span, has] = [caller.open(), selectionOf(drawn)];

@@ -104,6 +104,7 @@ function specificationClient(context: ClientContext<Params>): Client {
     const caller = new Caller(name, libraryOf(world, ports).txn, host, history);
     return operate(role === "calls" ? thinkUs : 4 * thinkUs, async (random) => {
       const { kind, arbitrary } = pickNamed(random, "kind", OPERATIONS[role], (one) => one.kind);
+      if (kind.startsWith("watch") && host.hasOldNodes()) return;
       const outcome = await sample(arbitrary, () => random.int32())(caller, undefined).then(
         () => "ok" as const,
         (error: unknown) =>

@@ -1,0 +1,48 @@
+/** The embedded database meets the specification, and the specification rejects wrong results. */
+import * as assert from "uvu/assert";
+import { open } from "../../runtime/embedded/index.ts";
+import { type Entry, History, type Version } from "../../sim/specification/history.ts";
+import { judge } from "../../sim/specification/judge.ts";
+import { suite } from "../harness.ts";
+import { entries, type Outcome, runSpecification } from "./real-time.ts";
+import { throughSubspace } from "./subspaces.ts";
+
+const test = suite("specification: embedded");
+
+async function run(isTyped: boolean): Promise<Outcome> {
+  const { client, close } = await open(":memory:");
+  const clients = [isTyped ? throughSubspace(client) : client];
+  return runSpecification(clients, (history) => entries(history, 1500)).finally(close);
+}
+
+test("generated calls end as the manual says, and would not with other versions", async () => {
+  const { problems, history, versions } = await run(false);
+  assert.equal(problems, []);
+  const changed = (change: (version: Version) => Version | []): string =>
+    judge(history, versions.flatMap(change), true) ?? "accepted";
+  assert.not.match(changed((one) => (one.value === undefined ? [] : one)), /^accepted$/);
+  assert.not.match(changed((one) => ({ ...one, expiresAtMs: 0 })), /^accepted$/);
+  const stranger = { ...versions[0]!, key: "spec/other/1" };
+  assert.match(judge(history, [...versions, stranger], true) ?? "", "no call");
+});
+
+test("so do the calls of a subspace", async () => {
+  assert.equal((await run(true)).problems, []);
+});
+
+test("expiry is judged by true time, whatever the timestamps say", () => {
+  const spanAt = (ms: number, n: number) => ({ start: n, end: n, startMs: ms, endMs: ms });
+  const version = { key: "k", value: "v", expiresAtMs: 100, commitTs: 2n };
+  const readAt = (ms: number): string | undefined => {
+    const history = new History();
+    history.lives.set("v", { ms: 100, span: spanAt(0, 0) });
+    const at = { ts: 3n, span: spanAt(ms, 0) };
+    const read: Entry = { type: "read", what: "get", at, has: () => true, seen: [version] };
+    history.add(read);
+    return judge(history, [version], true);
+  };
+  assert.not.match(readAt(1100) ?? "", "is still there");
+  assert.match(readAt(1101) ?? "", "is still there");
+});
+
+test.run();

@@ -1,0 +1,74 @@
+/** Runs the specification of the client library (`sim/specification/`) in real time. */
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Signal } from "../../engine/client/ports.ts";
+import type { TxnClient } from "../../runtime/client/index.ts";
+import { pickWeighted, randomOf } from "../../sim/base/random.ts";
+import { ROOT, sample } from "../../sim/specification/arguments.ts";
+import { Caller, type Host, ignore, textOf } from "../../sim/specification/caller.ts";
+import { History, type Version } from "../../sim/specification/history.ts";
+import { judge } from "../../sim/specification/judge.ts";
+import { OPERATIONS, type Role } from "../../sim/specification/operations.ts";
+
+export interface Outcome {
+  readonly problems: readonly string[];
+  readonly history: History;
+  readonly versions: readonly Version[];
+}
+
+/** A busy machine may not run this process, or a server, for so long. */
+const DELAY_MS = 5000;
+const ROLES: readonly Role[] = ["calls", "calls", "calls", "calls", "watches", "own keys"];
+
+/** The callers use `clients` in turn until `until` resolves. A watch supplies the versions. */
+export async function runSpecification(
+  clients: readonly TxnClient[],
+  until: (history: History) => Promise<unknown>,
+): Promise<Outcome> {
+  const seed = process.env["FC_SEED"] ?? "1";
+  const [client, history] = [clients[0]!, new History()];
+  const problems: string[] = [];
+  const host: Host = {
+    nowMs: () => performance.timeOrigin + performance.now(),
+    sleep: (ms, signal) => rest(ms, signal),
+    controller: () => new AbortController(),
+    fail: (problem) => problems.push(problem),
+    delayMs: () => DELAY_MS,
+    boundMs: () => 10_000 + DELAY_MS,
+    safePoint: () => 0n,
+    hasOldNodes: () => false,
+    isUndisturbed: false,
+  };
+  const from = await client.timestamp();
+  let isOver = false;
+  const callers = ROLES.map(async (role, i) => {
+    const caller = new Caller(`client${i}`, clients[i % clients.length]!, host, history);
+    const random = randomOf(`${seed}/${i}`);
+    while (!isOver) {
+      const step = sample(pickWeighted(random, OPERATIONS[role]).arbitrary, () => random.int32());
+      await step(caller, undefined).catch(ignore);
+      await sleep(role === "calls" ? 0 : 20);
+    }
+  });
+  await until(history).finally(() => (isOver = true));
+  await Promise.all(callers);
+  // Reading resolves the locks of commits whose outcome is unknown.
+  for await (const _ of client.scan({ prefix: ROOT, timeoutMs: 60_000 }));
+  const to = await client.timestamp();
+  const versions: Version[] = [];
+  for await (const { commitTs, changes } of client.watch({ prefix: ROOT, from, progress: true })) {
+    for (const { key, value, expiresAtMs = 0 } of changes)
+      versions.push({ key: textOf(key), value: value && textOf(value), expiresAtMs, commitTs });
+    if (commitTs >= to) break;
+  }
+  const problem = judge(history, versions, true);
+  return { problems: problem === undefined ? problems : [...problems, problem], history, versions };
+}
+
+const rest = (ms: number, signal: Signal | undefined): Promise<void> =>
+  sleep(ms, undefined, { signal: signal as AbortSignal | undefined }).catch(() => undefined);
+
+/** Resolves when the history has grown by so many entries. */
+export async function entries(history: History, count: number): Promise<void> {
+  const goal = history.entries.length + count;
+  while (history.entries.length < goal) await sleep(20);
+}

@@ -1,0 +1,138 @@
+/** The functions of the manual's recipes, as printed, keep their promises under faults. */
+import { parse } from "acorn";
+import { transformSync } from "esbuild";
+import * as assert from "uvu/assert";
+import { ClientError, codecs, subspace, type TxnClient } from "../../runtime/client/index.ts";
+import { simulate } from "../../simhost/simulation/index.ts";
+import { blocksOf } from "../docs/examples.ts";
+import { suite } from "../harness.ts";
+
+const test = suite("specification: recipes");
+
+type Recipe = Record<string, any>;
+
+/** The top-level declarations of the program that opens `./recipe-NAME`, less those that await. */
+function load(name: string): (client: TxnClient) => Recipe {
+  const block = blocksOf("docs/build/recipes.md", "ts").find((one) => one.includes(`-${name}"`));
+  const { code } = transformSync(block!, { loader: "ts" });
+  const names: string[] = [];
+  const kept = parse(code, { ecmaVersion: "latest", sourceType: "module" }).body.flatMap((node) => {
+    const text = code.slice(node.start, node.end);
+    const [, declared] = /^(?:const|(?:async )?function) (\w+|\[.*?\])(?! = await)[ (]/.exec(text) ?? [];
+    if (declared === undefined) return [];
+    names.push(declared.replace(/[[\]]/g, ""));
+    return text;
+  });
+  const body = `${kept.join("\n")}\nreturn { ${names.join()} };`;
+  // oxlint-disable-next-line typescript/no-implied-eval
+  const make = new Function("client", "subspace", "codecs", "ClientError", body);
+  return (client) => make(client, subspace, codecs, ClientError);
+}
+
+async function all<T>(items: AsyncIterable<T>): Promise<T[]> {
+  const found: T[] = [];
+  for await (const item of items) found.push(item);
+  return found;
+}
+
+interface Workload {
+  /** Call `n` of one of three processes. */
+  call(recipe: Recipe, n: number): Promise<unknown>;
+  /** `results` lacks the calls that faults have made fail. */
+  check(recipe: Recipe, client: TxnClient, results: unknown[], failed: number): Promise<void>;
+}
+
+const WORKLOADS: Record<string, Workload> = {
+  index: {
+    call: ({ save }, n) => save(n % 2, { name: "Ada", city: `city ${n}` }),
+    async check({ users, byCity }, client) {
+      const records = await all<any>(users.scan(client));
+      const index = (await all<any>(byCity.scan(client))).map(({ key }) => key.join());
+      assert.equal(index.sort(), records.map(({ key, value }) => `${value.city},${key}`).sort());
+    },
+  },
+  unique: {
+    call: ({ register }, n) => register(n, `name ${n % 4}`, `${n % 5}@example.com`),
+    async check({ byName, byEmail }, client, results, failed) {
+      const ids = async (space: any): Promise<string[]> =>
+        (await all<any>(space.scan(client))).map(({ value }) => String(value)).sort();
+      const names = await ids(byName);
+      assert.equal(await ids(byEmail), names);
+      const extra = names.length - results.filter((one) => one === "registered").length;
+      assert.ok(extra >= 0 && extra <= failed);
+    },
+  },
+  queue: {
+    async call({ queue, claim, client }, n) {
+      await queue.put(client, [n, "job"], `task ${n}`);
+      return (await claim(1000))?.task;
+    },
+    async check(_, __, results) {
+      const claimed = results.filter((task) => task !== undefined);
+      assert.ok(claimed.length > 0);
+      assert.is(new Set(claimed).size, claimed.length);
+    },
+  },
+  counter: {
+    call: ({ add }) => add("visits", 1),
+    async check({ counts }, client, results, failed) {
+      const total = (await all<any>(counts.scan(client))).reduce((sum, one) => sum + one.value, 0);
+      assert.ok(total >= results.length && total <= results.length + failed, `${total}`);
+    },
+  },
+  sessions: {
+    async call({ sessions, resume, client }, n) {
+      await sessions.put(client, [`${n}`], { user: "Ada" }, { expireInMs: 600_000 });
+      await Promise.all([resume(`${n}`), sessions.delete(client, [`${n}`])]);
+      return resume(`${n}`);
+    },
+    check: async (_, __, results) => assert.equal([...new Set(results)], [undefined]),
+  },
+  limiter: {
+    call: async ({ allow }) => allow("ada"),
+    async check({ LIMIT }, _, results, failed) {
+      const allowed = results.filter(Boolean).length;
+      assert.ok(allowed <= LIMIT && allowed >= LIMIT - failed, `${allowed}`);
+    },
+  },
+};
+
+const CALLS = 4;
+const recipes = Object.entries(WORKLOADS).map(([name, one]) => ({ ...one, load: load(name) }));
+
+for (const seed of [1, 2]) {
+  test(`three processes run all recipes at once, with seed ${seed}`, async () => {
+    const faults = ["crashes", "partitions"] as const;
+    await simulate(
+      async (simulation) => {
+        const runs = recipes.map((recipe) => ({ recipe, results: [] as unknown[] }));
+        const processes = [0, 1, 2].map((first) =>
+          simulation.process(async ({ txn: client, sleep }) => {
+            const workers = runs.map(async ({ recipe, results }) => {
+              const functions = { ...recipe.load(client), client };
+              for (let n = first; n < 3 * CALLS; n += 3) {
+                await recipe.call(functions, n).then((result) => results.push(result), byFault);
+                await sleep(1000);
+              }
+            });
+            await Promise.all(workers);
+          }),
+        );
+        await Promise.all(processes);
+        await simulation.heal();
+        const { txn } = simulation;
+        for (const { recipe, results } of runs)
+          await recipe.check(recipe.load(txn), txn, results, 3 * CALLS - results.length);
+      },
+      { seed, faults, ambient: "simulate" },
+    );
+  });
+}
+
+/** With default options, contention alone must not fail a call. */
+function byFault(error: unknown): void {
+  if (!(error instanceof ClientError) || !["timeout", "undetermined"].includes(error.reason))
+    throw error;
+}
+
+test.run();
