@@ -73,6 +73,28 @@ const DENSE: Variant = {
   }),
 };
 
+/** Backups, flashbacks, imports and shared locks beside the calls. */
+const COPIES: Variant = {
+  name: "copies",
+  weight: 15,
+  change: (scenario) => ({
+    ...DENSE.change(scenario),
+    workload: {
+      ...scenario.workload,
+      callers: ["calls", "splits"],
+      applications: ["expiry", "expiry", "expiry", "shared keys", "shared keys"],
+      thinkMs: 50,
+    },
+  }),
+};
+
+/** Raw writes to the other column families would destroy the records of transactions. */
+const RAW: Variant = {
+  name: "raw",
+  weight: 8,
+  change: (scenario) => ({ ...scenario, workload: { rawCallers: 4, thinkMs: 20 }, safetyMs: 6000 }),
+};
+
 export const specification: Scenario = {
   name: "specification",
   summary: "generated calls with every option under any faults, judged by the manual alone",
@@ -96,6 +118,8 @@ export const specification: Scenario = {
   variants: [
     { name: "", weight: 15, change: (scenario) => scenario },
     DENSE,
+    COPIES,
+    RAW,
     ...["leader", "pd leader"].flatMap((target) => FAILURES.map((one) => failover(one, target))),
   ],
 };

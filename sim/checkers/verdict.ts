@@ -59,14 +59,10 @@ export type CheckName =
   | "etcd leases"
   | "linearizability"
   | "durability"
-  /** Every snapshot of the bank shows whole transfers, and all that were acknowledged before. */
+  /** The balances of every snapshot of the bank add up. */
   | "whole transfers"
-  /** What was deleted stays deleted, whatever is collected as garbage. */
-  | "graves"
   /** Nothing is committed at or below a safe point that has been passed. */
   | "safe points"
-  /** A range that was flashed back is what it was, and its past is there. */
-  | "flashbacks"
   /** Reads show exactly the acknowledged ingestions, and staged tables are kept (`staging.ts`). */
   | "ingestion"
   /** Subscriptions and watches deliver exactly what was committed. */
@@ -100,11 +96,6 @@ export type CheckName =
   /** What a serializable transaction has read is unchanged at its commit timestamp. */
   | "validated reads"
   | "counters"
-  /** What applications observe agrees with the applied versions (`application.ts`). */
-  | "expiry"
-  | "hot keys"
-  | "deleteRange"
-  | "shared keys"
   /** What is refused because it exists did exist. */
   | "inserts"
   /** What all records of all keys say together, and against what clients asked and were told. */

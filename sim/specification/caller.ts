@@ -34,6 +34,8 @@ export interface Rule {
   readonly defaultMs?: number;
   /** Whether `timeoutMs` applies to each of its parts: pages, transactions or attempts. */
   readonly hasParts?: boolean;
+  /** Whether a lost reply ends it at once, as `undetermined`. */
+  readonly isSentOnce?: boolean;
   /** How long it may go on after its timeout or signal, during faults. */
   readonly graceMs?: number;
   /** A lower bound of the timestamp at which it reads. */
@@ -155,11 +157,12 @@ export class Caller {
           timeout: ms + PRECISION_MS >= allowedMs,
           cancelled: controller?.signal.aborted === true || rule.outer?.aborted === true,
           expired: host.safePoint() > readTs,
+          refused: this.history.hasFlashback && error.message.includes("in flashback progress"),
         };
         const isListed = rule.errors?.includes(error.reason) === true;
         const isAllowed =
           error.reason === "undetermined"
-            ? isListed && Object.values(causes).includes(true)
+            ? rule.isSentOnce === true || (isListed && Object.values(causes).includes(true))
             : isListed || causes[error.reason] === true;
         const problem = `fails after ${Math.round(ms)} ms with ${error.reason}: ${error.message}`;
         this.expect(isAllowed, what, problem);

@@ -59,19 +59,20 @@ const writeRule = ({ host }: Caller, expires: boolean): Rule => ({
 export async function timestamp(
   caller: Caller,
   options: Drawn<OptionsOf<TxnClient["timestamp"]>> = {},
-): Promise<void> {
+): Promise<bigint> {
   const [what, span] = [describe("timestamp", options), caller.open()];
   const ts = await caller.call(what, options, {}, (given) => caller.client.timestamp(given));
   caller.stamp(what, ts, span);
+  return ts;
 }
 
 export async function snapshot(
   caller: Caller,
-  moment: Moment,
+  moment: Moment | bigint,
   options: Drawn<OptionsOf<TxnClient["snapshot"]>>,
 ): Promise<View & { reader: Snapshot }> {
   const [ts, span] = [caller.history.timestampOf(moment), caller.open()];
-  const what = describe("snapshot", moment, options);
+  const what = describe("snapshot", String(moment), options);
   const reader = await caller.call(what, options, {}, (given) => caller.client.snapshot(ts, given));
   if (ts === undefined) caller.stamp(what, reader.timestamp, span);
   const at = ts === undefined ? { ts: reader.timestamp, span } : { ts };

@@ -65,8 +65,8 @@ export interface Attempt {
   readonly locks: Map<string, Span>;
   /** What it has learned under its locks, and the keys that its inserts need to be absent. */
   readonly conditions: Map<string, Read>;
-  /** Also true if the read has failed. */
-  hasRead: boolean;
+  /** The keys of its reads, also of those that have failed. */
+  readonly requested: Selection[];
   outcome: "committed" | "failed" | "unknown";
   commitTs: bigint | undefined;
 }
@@ -92,6 +92,13 @@ export interface Watch {
   readonly events: readonly { readonly commitTs: bigint; readonly changes: readonly Change[] }[];
 }
 
+/** It has begun after `low`, and by `high` its keys were as at `ts` again. */
+export interface Flashback extends Readonly<Record<"ts" | "low" | "high", bigint>> {
+  readonly type: "flashback";
+  readonly what: string;
+  readonly has: Selection;
+}
+
 /** A new timestamp. */
 export interface Stamp {
   readonly type: "timestamp";
@@ -100,7 +107,7 @@ export interface Stamp {
   readonly span: Span;
 }
 
-export type Entry = Stamp | Read | Attempt | RangeDeletion | Watch;
+export type Entry = Stamp | Read | Attempt | RangeDeletion | Watch | Flashback;
 
 /** A read or a watch begins now, or at or just before the last commit or expiry. */
 export const MOMENTS = ["now", "commit", "before commit", "expiry", "before expiry"] as const;
@@ -116,6 +123,12 @@ export class History {
   readonly entries: Entry[] = [];
   /** By value, which is unique if it expires: its `expireInMs`, and the call that wrote it. */
   readonly lives: Map<string, { readonly ms: number; readonly span: Span }> = new Map();
+  /** The prefixes below which only these callers write. */
+  readonly roots: Set<string> = new Set();
+  /** Other keys that they have read. */
+  readonly foreign: Set<string> = new Set();
+  /** A flashback makes its regions refuse all calls for a while. */
+  hasFlashback = false;
   /** The greatest new timestamp. */
   latest = 0n;
   #lastCommit: bigint | undefined;
@@ -133,7 +146,8 @@ export class History {
   }
 
   /** Undefined for now. */
-  timestampOf(moment: Moment): bigint | undefined {
+  timestampOf(moment: Moment | bigint): bigint | undefined {
+    if (typeof moment === "bigint") return moment;
     if (moment === "now") return undefined;
     const ts = moment.endsWith("commit")
       ? this.#lastCommit

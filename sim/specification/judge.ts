@@ -6,6 +6,7 @@
 import type {
   Attempt,
   Entry,
+  Flashback,
   History,
   Instant,
   RangeDeletion,
@@ -66,7 +67,9 @@ class Judge {
       const problem = entry.type === "deleteRange" ? this.#count(entry) : undefined;
       if (problem !== undefined) return `${entry.what} ${problem}`;
     }
-    const unknown = this.#versions.find((version) => !this.#writers.has(version));
+    const unknown = this.#versions.find(
+      (version) => !this.#writers.has(version) && !this.#history.foreign.has(version.key),
+    );
     return (
       unknown && `${show([unknown])} is committed, but no call that may have committed wrote it`
     );
@@ -78,6 +81,7 @@ class Judge {
     if (entry.type === "attempt") return this.#attempt(entry);
     if (entry.type === "deleteRange") return this.#deletion(entry);
     if (entry.type === "watch") return this.#watch(entry);
+    if (entry.type === "flashback") return this.#flashback(entry);
     const floor = this.#floors[entry.span.start]!;
     return entry.ts >= floor
       ? entry.ts
@@ -92,18 +96,7 @@ class Judge {
   #read(read: Read): string | bigint | undefined {
     const model = this.#model;
     const [low, high] = this.#window(read.at);
-    if (read.ignoresLocks === true) {
-      const wrong = read.seen.find(
-        (pair) =>
-          !model
-            .between([pair.key].filter(read.has), 0n, high)
-            .some(
-              (version) =>
-                version.value !== undefined && !isExpired(version, low) && agree([pair], [version]),
-            ),
-      );
-      return wrong && `returns ${show([wrong])}, which was not committed or had expired`;
-    }
+    if (read.ignoresLocks === true) return this.#readCommitted(read, low, high);
     const ts = model.instantOf(read, low, high);
     if (ts === undefined) {
       const expected = show(model.expected(read, low));
@@ -111,6 +104,24 @@ class Judge {
       return `returns ${show(read.seen)}, but ${low} has ${expected}${later}`;
     }
     return this.#lifeTime(read, ts) ?? ts;
+  }
+
+  /** It may miss the newest version of a key, which can still be locked, but not the one before. */
+  #readCommitted(read: Read, low: bigint, high: bigint): string | undefined {
+    const model = this.#model;
+    const keys = [...read.seen.map(({ key }) => key), ...model.keys((key) => covers(read, key))];
+    for (const key of new Set(keys)) {
+      const seen = read.seen.filter((pair) => pair.key === key);
+      const newest = model.newest(key, low);
+      const before = newest && model.newest(key, newest.commitTs - 1n);
+      const isRight = (version: Version | undefined): boolean =>
+        version?.value === undefined || isExpired(version, low)
+          ? seen.length === 0
+          : agree(seen, [version]) || (seen.length === 0 && isExpired(version, high));
+      if (!read.has(key) || ![before, newest, ...model.between([key], low, high)].some(isRight))
+        return `returns ${show(seen)} for ${show([newest ?? { key }])}`;
+    }
+    return undefined;
   }
 
   /** Whether values had expired is judged again by true time. */
@@ -225,6 +236,18 @@ class Judge {
     if (typeof result !== "number" || (result >= own.length && result <= deletes.length))
       return undefined;
     return `returns ${result}, but has deleted ${own.length} to ${deletes.length} keys`;
+  }
+
+  #flashback({ has, ts, low, high }: Flashback): string | undefined {
+    const keys = this.#model.keys(has);
+    for (const version of this.#model.between(keys, low, high)) this.#explain(version);
+    const [before, after] = [ts, high].map((at) =>
+      keys
+        .flatMap((key) => this.#model.visible(key, at) ?? [])
+        .filter((version) => !isExpired(version, high))
+        .map((version) => ({ ...version, commitTs: undefined })),
+    );
+    return agree(after!, before!) ? undefined : `leaves ${show(after!)} for ${show(before!)}`;
   }
 
   #watch({ from, has, events }: Watch): string | bigint | undefined {

@@ -4,7 +4,7 @@ import { anyOf, type Caller, generator, type Generator, ignore, type Step } from
 import { CLIENT_CALLS, deleteRange, snapshot, timestamp, writeAlone } from "./client-calls.ts";
 import { array, boolean, constantFrom, integer } from "./fast-check.ts";
 import { get, getWithCommitTs, READS, scan, viewOf } from "./reads.ts";
-import { type Open, type RetryOptions, transaction, write } from "./transactions.ts";
+import { getForUpdate, type Open, type RetryOptions, transaction, write } from "./transactions.ts";
 import { watch } from "./watches.ts";
 
 /** Watches take a second each, and a bound holds only for keys that nobody else locks. */
@@ -29,6 +29,22 @@ const update =
   (caller, open) =>
     get(caller, open, key).then(() => write(caller, open, "put", { key }));
 
+/** Runs the same transaction several times at once. Without faults, none may fail. */
+function allCommit(
+  caller: Caller,
+  count: number,
+  options: RetryOptions,
+  body: readonly Step<Open>[],
+): Promise<unknown> {
+  const run: Step = () =>
+    transaction(caller, "transaction", options, body).catch((error: unknown) => {
+      const problem = `fails without faults: ${String(error)}`;
+      caller.expect(!caller.host.isUndisturbed, "a contended transaction", problem);
+      throw error;
+    });
+  return all(caller, Array<Step>(count).fill(run));
+}
+
 const CALLS: Record<string, Generator> = {
   ...CLIENT_CALLS,
   "concurrent calls": several(anyOf(CLIENT_CALLS), 2, 4),
@@ -42,14 +58,35 @@ const CALLS: Record<string, Generator> = {
   "concurrent updates": generator(
     1,
     { count: integer({ min: 2, max: 6 }), isolation: constantFrom("snapshot", "serializable") },
-    async (caller, { count, isolation }) => {
-      const { isUndisturbed } = caller.host;
-      const options = { isolation, attempts: isUndisturbed ? 2 : undefined } as RetryOptions;
-      const run: Step = () =>
-        transaction(caller, "transaction", options, [update(`${ROOT}y/counter`)]).catch((error) =>
-          caller.expect(!isUndisturbed, "an update", `fails without faults: ${String(error)}`),
-        );
-      await all(caller, Array<Step>(count).fill(run));
+    (caller, { count, isolation }) => {
+      const options = { isolation, attempts: caller.host.isUndisturbed ? 2 : undefined };
+      return allCommit(caller, count, options as RetryOptions, [update(`${ROOT}y/counter`)]);
+    },
+  ),
+  "concurrent counts": generator(
+    1,
+    { count: integer({ min: 2, max: 4 }) },
+    async (caller, args) => {
+      const prefix = `${ROOT}y/rows/`;
+      const body: Step<Open>[] = [
+        (_, open) => scan(caller, open, { prefix }),
+        (_, open) => write(caller, open, "insert", { key: prefix + caller.nextId() }),
+      ];
+      await allCommit(caller, args.count, { isolation: "serializable" }, body);
+      await deleteRange(caller, { prefix });
+    },
+  ),
+  // The lease may expire before the commit.
+  "work under a lease": generator(
+    2,
+    { key: anyKey, pessimistic: boolean(), read: anyOf(READS), ms: constantFrom(0, 100) },
+    async (caller, { key, pessimistic, read, ms }) => {
+      await writeAlone(caller, key, 1, { expireInMs: 100 });
+      await transaction(caller, "transaction", { isolation: "serializable", pessimistic }, [
+        (_, open) => (pessimistic ? getForUpdate(caller, open, key) : read(caller, open)),
+        () => caller.host.sleep(ms, undefined),
+        (_, open) => write(caller, open, "put", { key: `${ROOT}y/work` }),
+      ]);
     },
   ),
   "reads at an expiry": generator(
@@ -116,16 +153,19 @@ const OWN: Record<string, Generator> = Object.fromEntries(
   ]),
 );
 
-const weighted = (table: Record<string, Generator>, factor: number): Operation[] =>
+export type Operation<Target = undefined> = readonly [
+  weight: number,
+  { readonly kind: string; readonly arbitrary: Generator<Target>["arbitrary"] },
+];
+
+export const weighted = <Target>(
+  table: Record<string, Generator<Target>>,
+  factor: number,
+): Operation<Target>[] =>
   Object.entries(table).map(([kind, { weight, arbitrary }]) => [
     weight * factor,
     { kind, arbitrary },
   ]);
-
-type Operation = readonly [
-  weight: number,
-  { readonly kind: string; readonly arbitrary: Generator["arbitrary"] },
-];
 
 export const OPERATIONS: Readonly<Record<Role, readonly Operation[]>> = {
   calls: [...weighted(CALLS, 10), ...weighted(RARE, 1)],

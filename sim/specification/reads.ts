@@ -20,7 +20,7 @@ import {
 } from "./arguments.ts";
 import { type Caller, describe, generator, type Generator, type Rule, textOf } from "./caller.ts";
 import { type Arbitrary, array } from "./fast-check.ts";
-import type { Attempt, Instant, Pair, Read } from "./history.ts";
+import type { Attempt, Instant, Pair, Read, Selection } from "./history.ts";
 
 export type ReadMethod = "get" | "getWithCommitTs" | "batchGet" | "scan";
 
@@ -39,7 +39,7 @@ type Options = Drawn<OptionsOf<TxnClient["get"]>>;
 type ScanOptions = Drawn<OptionsOf<TxnClient["scan"]>>;
 
 /** A subspace's `batchGet` returns no expiry, which its adapter marks with null. */
-const pairOf = ({ key, value, expiresAtMs = 0 }: KeyValue): Pair => ({
+export const pairOf = ({ key, value, expiresAtMs = 0 }: KeyValue): Pair => ({
   key: textOf(key),
   value: textOf(value),
   expiresAtMs: expiresAtMs ?? undefined,
@@ -51,16 +51,17 @@ function begin(
   { at, attempt, outer, ignoresLocks }: View,
   what: string,
   { isolation }: Options,
-): [Rule, (result: Pick<Read, "has" | "seen" | "reverse" | "isPartial">) => void] {
+  has: Selection,
+): [Rule, (result: Pick<Read, "seen" | "reverse" | "isPartial">) => void] {
   const span = caller.open();
   const own = attempt && new Map(attempt.writes);
-  if (attempt !== undefined) attempt.hasRead = true;
+  attempt?.requested.push(has);
   ignoresLocks ??= isolation === "read_committed";
   return [
     { readTs: at?.ts, outer },
     (result) => {
       const instant = at ?? { span: caller.close(span) };
-      const read: Read = { type: "read", what, at: instant, own, ignoresLocks, ...result };
+      const read: Read = { type: "read", what, at: instant, has, own, ignoresLocks, ...result };
       attempt?.reads.push(read);
       caller.history.add(read);
     },
@@ -72,11 +73,13 @@ export async function get(
   view: View,
   key: string,
   options: Options = {},
-): Promise<void> {
+): Promise<string | undefined> {
   const what = describe(`${view.name}.get`, key, options);
-  const [rule, done] = begin(caller, view, what, options);
+  const [rule, done] = begin(caller, view, what, options, (one) => one === key);
   const value = await caller.call(what, options, rule, (given) => view.reader.get(key, given));
-  done({ has: (one) => one === key, seen: value ? [{ key, value: textOf(value) }] : [] });
+  const seen = value ? [{ key, value: textOf(value) }] : [];
+  done({ seen });
+  return seen[0]?.value;
 }
 
 export async function getWithCommitTs(
@@ -86,27 +89,28 @@ export async function getWithCommitTs(
   options: Options = {},
 ): Promise<void> {
   const what = describe(`${view.name}.getWithCommitTs`, key, options);
-  const [rule, done] = begin(caller, view, what, options);
+  const [rule, done] = begin(caller, view, what, options, (one) => one === key);
   const found = await caller.call(what, options, rule, (given) =>
     view.reader.getWithCommitTs(key, given),
   );
   const seen = found ? [{ expiresAtMs: 0, ...found, key, value: textOf(found.value) }] : [];
-  done({ has: (one) => one === key, seen });
+  done({ seen });
 }
 
-async function batchGet(
+export async function batchGet(
   caller: Caller,
   view: View,
   keys: readonly string[],
   options: Options,
-): Promise<void> {
+): Promise<readonly Pair[]> {
   const what = describe(`${view.name}.batchGet`, keys, options);
-  const [rule, done] = begin(caller, view, what, options);
+  const [rule, done] = begin(caller, view, what, options, (one) => keys.includes(one));
   const pairs = await caller.call(what, options, rule, (given) =>
     view.reader.batchGet(keys, given),
   );
   const seen = pairs.map(pairOf).sort((a, b) => (a.key < b.key ? -1 : 1));
-  done({ has: (one) => keys.includes(one), seen });
+  done({ seen });
+  return seen;
 }
 
 /** Leaves the loop after `most` pairs. */
@@ -115,9 +119,9 @@ export async function scan(
   view: View,
   options: ScanOptions,
   most: number = Infinity,
-): Promise<void> {
+): Promise<readonly Pair[]> {
   const what = describe(`${view.name}.scan`, options);
-  const [rule, done] = begin(caller, view, what, options);
+  const [rule, done] = begin(caller, view, what, options, selectionOf(options));
   const { limit = Infinity, keysOnly, reverse } = options;
   const seen: Pair[] = [];
   let isPartial = true;
@@ -130,8 +134,9 @@ export async function scan(
     });
     caller.expect(seen.length <= limit, what, `returns ${seen.length} pairs`);
     isPartial = seen.length === Math.min(limit, most);
+    return seen;
   } finally {
-    done({ has: selectionOf(options), seen, reverse, isPartial });
+    done({ seen, reverse, isPartial });
   }
 }
 

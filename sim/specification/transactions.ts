@@ -57,7 +57,7 @@ export const attemptOf = (
   writes: new Map(),
   locks: new Map(),
   conditions: new Map(),
-  hasRead: false,
+  requested: [],
   outcome: "failed",
   commitTs: undefined,
 });
@@ -105,7 +105,7 @@ async function locking<T>(
 ): Promise<T> {
   const { pessimistic = false, isolation } = attempt.options;
   for (const key of keys) if (!attempt.locks.has(key)) attempt.locks.set(key, caller.open());
-  const hasRead = isolation !== "read_committed" && attempt.hasRead;
+  const hasRead = isolation !== "read_committed" && attempt.requested.some((has) => keys.some(has));
   const all = [...errors, pessimistic && "deadlock", pessimistic && hasRead && "conflict"] as const;
   const result = await caller.call(what, options, { errors: all, readTs: start.ts, outer }, run);
   for (const [key, span] of attempt.locks)
@@ -120,16 +120,25 @@ const lockedAt = (caller: Caller, { attempt, start }: Open, key: string): Instan
   return { span: span.end === Infinity ? caller.close({ ...span }) : span };
 };
 
+interface WriteArguments {
+  readonly key: string;
+  readonly size?: number;
+  /** Instead of a new value. No other transaction may commit the same keys and values. */
+  readonly text?: string;
+  readonly options?: PutOptions;
+}
+
 export async function write(
   caller: Caller,
   open: Open,
   method: "put" | "insert" | "delete",
-  { key, size = 1, options = {} }: { key: string; size?: number; options?: PutOptions },
+  { key, size = 1, text, options = {} }: WriteArguments,
 ): Promise<void> {
   const { reader: t, attempt } = open;
   const { pessimistic = false } = attempt.options;
   const span = caller.open();
-  const value = method === "delete" ? undefined : newValue(caller, size, span, options.expireInMs);
+  const value =
+    method === "delete" ? undefined : (text ?? newValue(caller, size, span, options.expireInMs));
   const what = describe(`${open.name}.${method}`, key, options);
   const own = attempt.writes.get(key);
   const mayExist = method === "insert" && (own ? own.value !== undefined : pessimistic);
@@ -155,13 +164,14 @@ export async function getForUpdate(
   caller: Caller,
   open: Open,
   key: string,
-  options: PutOptions,
-): Promise<void> {
+  options: PutOptions = {},
+): Promise<string | undefined> {
   const { reader: t, attempt } = open;
   const what = describe(`${open.name}.getForUpdate`, key, options);
   if (attempt.options.pessimistic !== true) {
     const reason = await t.getForUpdate(key).then(() => undefined, reasonOf);
-    return caller.expect(reason === "misuse", what, "is accepted without { pessimistic: true }");
+    caller.expect(reason === "misuse", what, "is accepted without { pessimistic: true }");
+    return undefined;
   }
   const value = await locking(caller, open, [what, [key], options], [], (given) =>
     t.getForUpdate(key, given),
@@ -170,6 +180,7 @@ export async function getForUpdate(
   const read = readOf(what, lockedAt(caller, open, key), key, seen);
   if (!attempt.writes.has(key)) attempt.conditions.set(key, read);
   caller.history.add({ ...read, own: new Map(attempt.writes) });
+  return seen[0]?.value;
 }
 
 type Ending = "commit" | "rollback" | "settled" | typeof Symbol.asyncDispose;

@@ -3,18 +3,22 @@
  * acknowledged one counts exactly once. After a failed write the client moves on to new keys.
  */
 import { inRange, Key, keyFromBytes } from "../../engine/base/bytes.ts";
-import { Backoff } from "../../engine/client/backoff.ts";
-import { Cluster, REPEATABLE } from "../../engine/client/cluster.ts";
+import { Cluster } from "../../engine/client/cluster.ts";
 import { RawClient } from "../../engine/client/raw-client.ts";
 import type { LoadedPlugin, PluginCall } from "../../engine/plugin/types.ts";
-import { SplitRegionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { passed, violated } from "../checkers/verdict.ts";
 import { pickNamed } from "../base/decisions/choices.ts";
 import type { Client } from "../kernel/world.ts";
 import { between, pick, type Random, sample } from "../base/random.ts";
+import { CALL, oneIn, optionsOf, sample as generate } from "../specification/arguments.ts";
+import { describe } from "../specification/caller.ts";
+import { constant } from "../specification/fast-check.ts";
+import { History } from "../specification/history.ts";
+import { callerOf } from "./callers.ts";
+import { splitAt } from "./copies.ts";
 import { asyncClient } from "./async-client.ts";
 import { countOutcome } from "../checkers/history.ts";
-import { failureOf, PATIENCE } from "./library.ts";
+import { failureOf, libraryOf, PATIENCE } from "./library.ts";
 import { valueBytes, valueId } from "./value.ts";
 import { installPlugins } from "../kernel/machines/plugins.ts";
 import { endpointsOf } from "../kernel/endpoints.ts";
@@ -33,6 +37,19 @@ type Kind = (typeof KINDS)[number][1];
 /** Each has one key of every client. Regions split only between them. */
 const SLOTS = Array.from({ length: 6 }, (_, i) => Key(`p/${i}/`));
 const RANGE = { start: "p/", end: "p0" };
+
+const OPTIONS = optionsOf<RawClient["coprocessor"]>({
+  start: constant(RANGE.start),
+  end: constant(RANGE.end),
+  prefix: oneIn(2, "p", "p/"),
+  // Replaced by the operation.
+  data: constant(""),
+  version: oneIn(2, "^1"),
+  concurrency: oneIn(2, 1, 2, 16),
+  atMostOnce: oneIn(4, true),
+  timeoutMs: constant(PATIENCE.timeoutMs),
+  signal: CALL.signal,
+});
 
 /** Its argument is a kind of operation and keys, separated by spaces. */
 const COUNTERS_PLUGIN: LoadedPlugin = { version: "1.0.0", satisfies: () => true, run };
@@ -72,12 +89,13 @@ export const PLUGINS: WorkloadDefinition<Counts<"pluginUsers">> = {
   },
 };
 
-function pluginClient({ world, node, name, thinkUs }: ClientContext): Client {
+function pluginClient(context: ClientContext): Client {
+  const { world, node, name, thinkUs } = context;
   for (const store of world.stores) installPlugins(store, new Map([["counters", COUNTERS_PLUGIN]]));
   return asyncClient(world, node, name, async (ports, operate) => {
     const cluster = new Cluster(ports, endpointsOf(world), "raw");
     const raw = new RawClient(cluster);
-    const { timeoutMs } = PATIENCE;
+    const caller = callerOf(context, libraryOf(world, ports), new History());
     const counters = new Map<string, number>();
     let generation = 0;
 
@@ -88,17 +106,20 @@ function pluginClient({ world, node, name, thinkUs }: ClientContext): Client {
       });
     };
 
-    const call = async (kind: Kind, keys: readonly string[]): Promise<string> => {
-      const options = { data: [kind, ...keys].join(" "), atMostOnce: kind !== "list", timeoutMs };
+    const call = async (kind: Kind, keys: readonly string[], random: Random): Promise<string> => {
+      const drawn = generate(OPTIONS, () => random.int32());
+      const atMostOnce = kind !== "list" || drawn.atMostOnce === true;
+      const options = { ...drawn, data: [kind, ...keys].join(" "), atMostOnce };
+      const errors = [kind === "throw" && "refused"] as const;
+      const rule = { errors, hasParts: true, isSentOnce: atMostOnce };
       let [covered, text] = [RANGE.start, ""];
-      for await (const { start, end, data } of raw.coprocessor("counters", {
-        ...RANGE,
-        ...options,
-      })) {
-        expect("a result starts at", keyFromBytes(start), covered);
-        covered = keyFromBytes(end);
-        text += keyFromBytes(data);
-      }
+      await caller.call(describe("raw.coprocessor", options), options, rule, async (given) => {
+        for await (const { start, end, data } of raw.coprocessor("counters", given)) {
+          expect("a result starts at", keyFromBytes(start), covered);
+          covered = keyFromBytes(end);
+          text += keyFromBytes(data);
+        }
+      });
       expect("the results end at", covered, RANGE.end);
       return text;
     };
@@ -106,26 +127,17 @@ function pluginClient({ world, node, name, thinkUs }: ClientContext): Client {
     const perform = async (kind: Kind, random: Random): Promise<void> => {
       const keys = SLOTS.map((slot) => `${slot}${name}/${generation}`);
       if (kind === "split") {
-        const key = pick(random, SLOTS);
-        await cluster.send(
-          new Backoff(ports, timeoutMs, undefined),
-          key,
-          REPEATABLE,
-          (context) => ({
-            method: "SplitRegion",
-            request: SplitRegionRequest.make({ context, splitKeys: [key], isRawKv: true }),
-          }),
-        );
+        await splitAt(cluster, pick(random, SLOTS), true);
       } else if (kind === "throw") {
-        const failure = await failureOf(call(kind, []));
+        const failure = await failureOf(call(kind, [], random));
         expect("a call that throws", failure === undefined ? "succeeds" : "fails", "fails");
       } else if (kind === "list") {
         const live = keys.filter((key) => counters.has(key));
         const expected = live.map((key) => `${key}=${counters.get(key)} `).join("");
-        expect("the plugin lists", await call(kind, keys), expected);
+        expect("the plugin lists", await call(kind, keys, random), expected);
       } else {
         const some = sample(random, keys, between(random, 1, keys.length));
-        await call(kind, some).catch((error: unknown) => {
+        await call(kind, some, random).catch((error: unknown) => {
           generation += 1;
           throw error;
         });

@@ -1,120 +1,60 @@
 /**
- * Clients that write, delete and read their own keys during GC. A deleted key must stay deleted.
+ * Clients that write, delete and read their own keys during GC. Some keys are deleted long before
+ * they are read again, and must stay deleted.
  */
-import { keyFromBytes } from "../../engine/base/bytes.ts";
-import type { Transaction } from "../../engine/client/transaction.ts";
-import type { TxnClient } from "../../engine/client/txn-client.ts";
-import { passed, violated } from "../checkers/verdict.ts";
 import { pickKey, pickNamed } from "../base/decisions/choices.ts";
-import type { Client, World } from "../kernel/world.ts";
 import { seededDraws } from "../base/decisions/decisions.ts";
-import { MEDIAN, pick, type Random } from "../base/random.ts";
+import { pick, type Random } from "../base/random.ts";
+import type { Client } from "../kernel/world.ts";
+import type { Step } from "../specification/caller.ts";
+import { snapshot } from "../specification/client-calls.ts";
+import { get } from "../specification/reads.ts";
+import { type Open, transaction, write } from "../specification/transactions.ts";
 import { asyncClient } from "./async-client.ts";
-import { countOutcome } from "../checkers/history.ts";
-import { failureOf, libraryOf, type Mix, mixOf, modeOf, PATIENCE, readerOf } from "./library.ts";
+import { callerOf, counted, historyBelow } from "./callers.ts";
 import type { ClientContext, Counts, WorkloadDefinition } from "./definition.ts";
+import { libraryOf, mixOf, modeOf, PATIENCE, readerOf } from "./library.ts";
 
-/** A key, and what it may hold: 0 is nothing. Mutable. */
-interface DeletableKey {
-  readonly key: string;
-  may: Set<number>;
-}
-
-interface Digger {
-  readonly world: World;
-  readonly name: string;
-  readonly txn: TxnClient;
-  /** Of the operation under way. */
-  random: Random;
-  readonly mix: Mix;
-  lastValue: number;
-}
-
-/** Some keys are deleted long before they are looked at again. */
-const DELETABLE_KEYS = 24;
+const KEYS = 24;
 /** Values above 255 bytes are stored outside the write record. */
 const LENGTHS: readonly number[] = [1, 1, 40, 300];
 
-const deletableKeyName = (client: string, i: number): string =>
-  `grave/${client}/${String(i).padStart(2, "0")}`;
+/** As schedules name them, and as reports count them. */
+const KINDS = { write: "write a grave", bury: "bury", visit: "visit a grave" } as const;
+const ACTS: readonly (readonly [number, keyof typeof KINDS])[] = [
+  [4, "write"],
+  [3, "bury"],
+  [5, "visit"],
+];
 
 export const DELETERS: WorkloadDefinition<Counts<"deleters">> = {
   count: ({ deleters = 0 }) => deleters,
   client: resurrectionClient,
 };
 
-function resurrectionClient({ world, node, name, thinkUs }: ClientContext): Client {
+function resurrectionClient(context: ClientContext): Client {
+  const { world, node, name, thinkUs } = context;
   const mix = mixOf(seededDraws(world.decisions, `client/${name}`));
-  return asyncClient(world, node, name, async (ports, operate) => {
-    const { txn } = libraryOf(world, ports);
-    const digger: Digger = { world, name, txn, random: MEDIAN, mix, lastValue: 0 };
-    const deletableKeys = Array.from({ length: DELETABLE_KEYS }, (_, i): DeletableKey => {
-      return { key: deletableKeyName(name, i), may: new Set([0]) };
-    });
-    await operate(thinkUs, (random) => {
-      digger.random = random;
-      // Saved schedules call a delete "bury".
-      const act = pickNamed(random, "kind", ACTS, (one) => (one === deleteKey ? "bury" : one.name));
-      const place = pickKey(random, DELETABLE_KEYS, (i) => deletableKeyName(name, i));
-      return act(digger, deletableKeys[place] as DeletableKey);
+  const history = historyBelow(world, "grave/");
+  const keyOf = (i: number): string => `grave/${name}/${String(i).padStart(2, "0")}`;
+  return asyncClient(world, node, name, (ports, operate) => {
+    const caller = callerOf(context, libraryOf(world, ports), history);
+    let lastValue = 0;
+    const run = async (act: keyof typeof KINDS, key: string, random: Random): Promise<unknown> => {
+      if (act === "visit") {
+        const view = await snapshot(caller, "now", { ...readerOf(random), ...PATIENCE });
+        return get(caller, view, key, PATIENCE);
+      }
+      const text = act === "bury" ? "" : String(++lastValue).padEnd(pick(random, LENGTHS));
+      const body: Step<Open> = (_, open) =>
+        write(caller, open, act === "bury" ? "delete" : "put", { key, text });
+      const options = { ...modeOf(random, mix).options, ...PATIENCE };
+      return transaction(caller, "transaction", options, [body]);
+    };
+    return operate(thinkUs, async (random) => {
+      const act = pickNamed(random, "kind", ACTS);
+      const key = keyOf(pickKey(random, KEYS, keyOf));
+      await counted(world, caller, KINDS[act], run(act, key, random));
     });
   });
 }
-
-const write = (digger: Digger, deletableKey: DeletableKey): Promise<void> => {
-  digger.lastValue += 1;
-  const { lastValue } = digger;
-  const value = String(lastValue).padEnd(pick(digger.random, LENGTHS));
-  return change(digger, deletableKey, lastValue, (transaction) =>
-    transaction.put(deletableKey.key, value),
-  );
-};
-
-const deleteKey = (digger: Digger, deletableKey: DeletableKey): Promise<void> =>
-  change(digger, deletableKey, 0, (transaction) => transaction.delete(deletableKey.key));
-
-async function change(
-  { world, name, txn, random, mix }: Digger,
-  deletableKey: DeletableKey,
-  value: number,
-  body: (transaction: Transaction) => Promise<void>,
-): Promise<void> {
-  const { options } = modeOf(random, mix);
-  const failure = await failureOf(txn.transaction(body, { ...options, ...PATIENCE }));
-  const isUnknown = failure?.reason === "undetermined";
-  const kind = value === 0 ? "bury" : "write a grave";
-  const outcome = failure === undefined ? "ok" : isUnknown ? "unknown" : "refused";
-  countOutcome(world, name, kind, outcome);
-  // An earlier undetermined write has committed below this one, or will conflict with it.
-  if (failure === undefined) deletableKey.may = new Set([value]);
-  else if (isUnknown) deletableKey.may.add(value);
-}
-
-async function visit(
-  { world, name, txn, random }: Digger,
-  { key, may }: DeletableKey,
-): Promise<void> {
-  let seen = 0;
-  const look = async (): Promise<void> => {
-    const snapshot = await txn.snapshot(undefined, {
-      ...readerOf(random),
-      ...PATIENCE,
-    });
-    const value = await snapshot.get(key, PATIENCE);
-    seen = value === undefined ? 0 : Number(keyFromBytes(value));
-  };
-  const failure = await failureOf(look());
-  countOutcome(world, name, "visit a grave", failure === undefined ? "ok" : "refused");
-  if (failure !== undefined) return;
-  if (may.has(seen)) return passed(world, "graves");
-  const told = (value: number): string => (value === 0 ? "nothing" : String(value));
-  const expected = [...may].map(told).join(" or ");
-  const text = `${name} finds ${told(seen)} under ${key}, which holds ${expected}`;
-  violated(world, "graves", text, { nodes: [name] });
-}
-
-const ACTS = [
-  [4, write],
-  [3, deleteKey],
-  [5, visit],
-] as const;

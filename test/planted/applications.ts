@@ -12,7 +12,7 @@ const bugsOf =
     scenarios: [scenario],
   });
 
-const bug = bugsOf("docs/build/client.md", "applications");
+const bug = bugsOf("docs/build/client.md", "specification");
 
 export const APPLICATION_BUGS: readonly PlantedBug[] = [
   bug(
@@ -92,7 +92,7 @@ export const APPLICATION_BUGS: readonly PlantedBug[] = [
     "[...last.key, 0]",
     "last.key",
   ),
-  bugsOf("Percolator", "applications")(
+  bugsOf("Percolator", "specification")(
     "N20",
     "a reader takes the value from the lock of a commit above its snapshot",
     "client/resolver",
@@ -120,7 +120,7 @@ export const APPLICATION_BUGS: readonly PlantedBug[] = [
     "    this.#position = resolvedTs;\n",
     "    this.#position = resolvedTs;\n    this.#hold.advance(resolvedTs);\n",
   ),
-  bugsOf("the guarantees of flashback", "shared-keys")(
+  bugsOf("the guarantees of flashback", "specification")(
     "N30",
     "a flashback takes an imported version for its own, and keeps it",
     "mvcc/command/flashback",

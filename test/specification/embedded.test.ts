@@ -20,8 +20,14 @@ test("generated calls end as the manual says, and would not with other versions"
   assert.equal(problems, []);
   const changed = (change: (version: Version) => Version | []): string =>
     judge(history, versions.flatMap(change), true) ?? "accepted";
-  assert.not.match(changed((one) => (one.value === undefined ? [] : one)), /^accepted$/);
-  assert.not.match(changed((one) => ({ ...one, expiresAtMs: 0 })), /^accepted$/);
+  assert.not.match(
+    changed((one) => (one.value === undefined ? [] : one)),
+    /^accepted$/,
+  );
+  assert.not.match(
+    changed((one) => ({ ...one, expiresAtMs: 0 })),
+    /^accepted$/,
+  );
   const stranger = { ...versions[0]!, key: "spec/other/1" };
   assert.match(judge(history, [...versions, stranger], true) ?? "", "no call");
 });

@@ -18,7 +18,8 @@ function load(name: string): (client: TxnClient) => Recipe {
   const names: string[] = [];
   const kept = parse(code, { ecmaVersion: "latest", sourceType: "module" }).body.flatMap((node) => {
     const text = code.slice(node.start, node.end);
-    const [, declared] = /^(?:const|(?:async )?function) (\w+|\[.*?\])(?! = await)[ (]/.exec(text) ?? [];
+    const [, declared] =
+      /^(?:const|(?:async )?function) (\w+|\[.*?\])(?! = await)[ (]/.exec(text) ?? [];
     if (declared === undefined) return [];
     names.push(declared.replace(/[[\]]/g, ""));
     return text;

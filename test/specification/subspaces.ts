@@ -10,7 +10,8 @@ type Any = any;
 const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text);
 const keyOf = (text: string): Key => text.slice(ROOT.length).split("/") as unknown as Key;
 const nameOf = (key: Key): Uint8Array => bytesOf(ROOT + key.join("/"));
-const partsOf = (text: string | undefined): Any => text && keyOf(text).filter((part) => part !== "");
+const partsOf = (text: string | undefined): Any =>
+  text && keyOf(text).filter((part) => part !== "");
 
 /** Going forward, `after` skips all keys that begin with its parts, so it is given both. */
 const rangeOf = ({ prefix, start, end, after, keysOnly: _, ...rest }: Any): Any => ({

@@ -19,10 +19,8 @@ import { resourceGroupRound } from "./pd/resource-groups.ts";
 import { safePointRound } from "./pd/safe-points.ts";
 import { clusterInfoRound, regionLookupRound } from "./pd/topology.ts";
 import { rawBackupRound } from "./raw-backup.ts";
-import { rawClientRound } from "./raw-client.ts";
 import { rawRound } from "./raw-requests.ts";
 import { StoreRound } from "./store-round.ts";
-import { txnClientRound } from "./txn-client.ts";
 import { manyKeysRound, manyVersionsRound } from "./txn/bulk.ts";
 import { contentionRound } from "./txn/contention.ts";
 import { featureRound } from "./txn/features.ts";
@@ -56,8 +54,6 @@ const CONTENTION = kind("contention", TxnRound, contentionRound);
 
 const FEATURES = kind("watches and backups", TxnRound, featureRound);
 
-const TXN_CLIENT = kind("TxnClient calls", StoreRound, txnClientRound);
-
 const DESTROYED_RANGE = kind("a destroyed range", TxnRound, destroyedRangeRound);
 
 /** The first kind of each is also the audit. */
@@ -67,12 +63,8 @@ const ROUNDS: Readonly<Record<ProtocolWorkload, Mixture>> = {
     [1, kind("many keys", TxnRound, manyKeysRound)],
     [2, kind("many versions", TxnRound, manyVersionsRound)],
     [2, kind("malformed records", TxnRound, malformedRecordRound)],
-    [1, TXN_CLIENT],
   ],
-  contention: [
-    [5, CONTENTION],
-    [1, TXN_CLIENT],
-  ],
+  contention: [[1, CONTENTION]],
   features: [[1, FEATURES]],
   scheduler: [
     [0, CONTENTION],
@@ -90,7 +82,6 @@ const ROUNDS: Readonly<Record<ProtocolWorkload, Mixture>> = {
   ],
   raw: [
     [2, kind("raw requests", StoreRound, rawRound)],
-    [1, kind("RawClient calls", StoreRound, rawClientRound)],
     [0, kind("a raw backup", StoreRound, rawBackupRound)],
   ],
   placement: [

@@ -1,0 +1,99 @@
+/** Gives workloads a `Caller`, whose calls the specification (`specification/`) judges. */
+import { keyFromBytes } from "../../engine/base/bytes.ts";
+import { allows } from "../../engine/base/features.ts";
+import { Ending } from "../../engine/client/signals.ts";
+import { watchExpiredGarbage } from "../checkers/expired-garbage.ts";
+import { countOutcome } from "../checkers/history.ts";
+import { transactionSafePoint } from "../checkers/safe-points.ts";
+import { atEnd, type CheckName, checkName, passed, violated } from "../checkers/verdict.ts";
+import { sharedArchive } from "../checkers/version-archive.ts";
+import { EPOCH_MS } from "../clock/clock.ts";
+import { failoverMs, hasTrueClocks, pausedMs } from "../cluster/fault-log.ts";
+import { unavailableOf } from "../cluster/unavailable.ts";
+import { perRun } from "../kernel/run-state.ts";
+import type { World } from "../kernel/world.ts";
+import { Caller, type Host, reasonOf } from "../specification/caller.ts";
+import { History } from "../specification/history.ts";
+import { judge } from "../specification/judge.ts";
+import { judgeFailure } from "./backup/host.ts";
+import type { ClientContext } from "./definition.ts";
+import type { Library } from "./library.ts";
+
+export const SPECIFIED: CheckName = checkName("specification");
+
+export interface BoundParams {
+  /** Whether the scenario has the default timeouts and no overload, as the failover bound needs. */
+  readonly hasBounds?: boolean;
+}
+
+const runHistory = perRun((world) => {
+  const history = new History();
+  const archive = sharedArchive(world);
+  watchExpiredGarbage(world, archive);
+  atEnd(world, () => {
+    // The locks of a lost region are never resolved.
+    if (unavailableOf(world).lost.length > 0) return;
+    const roots = [...history.roots];
+    const versions = [...archive.versions]
+      .filter(([key]) => history.foreign.has(key) || roots.some((root) => key.startsWith(root)))
+      .flatMap(([key, byCommit]) => (key.endsWith("probe") ? [] : [...byCommit.values()]))
+      .filter(({ type }) => type !== "lock")
+      .map((version) => ({ ...version, value: version.value && keyFromBytes(version.value) }));
+    const problem = judge(history, versions, hasTrueClocks(world));
+    if (problem === undefined) passed(world, SPECIFIED, history.entries.length);
+    else violated(world, SPECIFIED, problem, { nodes: [] });
+  });
+  return history;
+});
+
+/** Call before the run begins. Every write below `root` must be made by a caller. */
+export function historyBelow(world: World, root: string): History {
+  runHistory(world).roots.add(root);
+  return runHistory(world);
+}
+
+export function callerOf(
+  { world, name, workload, faults, faultRules = [] }: ClientContext,
+  { cluster, txn }: Library,
+  history: History,
+): Caller {
+  const { hasBounds = false } = workload as BoundParams;
+  let hasLevel = false;
+  const host: Host = {
+    nowMs: () => EPOCH_MS + world.timeUs / 1000,
+    sleep: (ms, signal) => cluster.ports.clock.sleep(ms, signal),
+    controller() {
+      const signal = new Ending();
+      return { signal, abort: () => signal.abort() };
+    },
+    fail: (problem) => violated(world, SPECIFIED, `${name}: ${problem}`, { nodes: [name] }),
+    delayMs: (sinceMs) => pausedMs(world, name, (sinceMs - EPOCH_MS) * 1000),
+    boundMs: () => (hasBounds ? failoverMs(world) : undefined),
+    safePoint: () => transactionSafePoint(world, undefined),
+    hasOldNodes: () =>
+      !(hasLevel ||= world.members.some(({ state }) =>
+        allows(state?.catalog.level ?? 0, "expiry"),
+      )),
+    isUndisturbed: hasBounds && faults.length + faultRules.length === 0,
+  };
+  return new Caller(name, txn, host, history);
+}
+
+/** Counts how an operation ends, and returns that. */
+export async function counted(
+  world: World,
+  { name, host }: Caller,
+  kind: string,
+  operation: Promise<unknown>,
+): Promise<"ok" | "refused" | "unknown"> {
+  const outcome = await operation.then(
+    () => "ok" as const,
+    (error: unknown) => {
+      const reason = reasonOf(error);
+      if (reason === undefined) return judgeFailure(error, (problem) => host.fail(problem));
+      return reason === "undetermined" ? "unknown" : "refused";
+    },
+  );
+  countOutcome(world, name, kind, outcome);
+  return outcome;
+}

@@ -1,0 +1,99 @@
+/** Makes the specification's raw calls, each client on keys of its own. */
+import { Cluster } from "../../engine/client/cluster.ts";
+import type { Ports } from "../../engine/client/ports.ts";
+import { RawClient } from "../../engine/client/raw-client.ts";
+import { pickNamed } from "../base/decisions/choices.ts";
+import { below, pick } from "../base/random.ts";
+import { passed } from "../checkers/verdict.ts";
+import { wallErrorUs } from "../clock/clock.ts";
+import { faultLog } from "../cluster/fault-log.ts";
+import { endpointsOf } from "../kernel/endpoints.ts";
+import { perRun } from "../kernel/run-state.ts";
+import type { Audit } from "../liveness/phase.ts";
+import type { Client } from "../kernel/world.ts";
+import { sample } from "../specification/arguments.ts";
+import { History } from "../specification/history.ts";
+import { RAW_OPERATIONS, rawScan } from "../specification/raw-calls.ts";
+import { type RawHost, RawKeys } from "../specification/raw-model.ts";
+import { asyncClient } from "./async-client.ts";
+import { callerOf, counted, SPECIFIED } from "./callers.ts";
+import { splitAt } from "./copies.ts";
+import type { ClientContext, Counts, WorkloadDefinition } from "./definition.ts";
+import { untilItSucceeds } from "./leftovers.ts";
+import { failureOf, libraryOf } from "./library.ts";
+
+/** Of a client beside other workloads. */
+const THINK_US = 100_000;
+/** A client then takes new keys, and still returns to the old ones. */
+const CALLS_PER_RANGE = 30;
+
+/** They need a cluster without transactions. */
+export const RAW_CALLS: WorkloadDefinition<Counts<"rawCallers">> = {
+  count: ({ rawCallers = 0 }) => rawCallers,
+  client: (context) => rawClient(context, true),
+  audit: rawAudit,
+};
+
+/** The same calls beside transactions, in the default column family. */
+export const RANGE_DELETES: WorkloadDefinition<Counts<"rangeDeleters">> = {
+  count: ({ rangeDeleters = 0 }) => rangeDeleters,
+  client: (context) => rawClient(context, false),
+  features: { "range deletion": { enable: { rangeDeleters: 1 }, happened: /^raw: deleteRange$/ } },
+};
+
+const allRanges = perRun((): RawKeys[] => []);
+
+function rawClient(context: ClientContext, isAlone: boolean): Client {
+  const { world, node, name, thinkUs } = context;
+  return asyncClient(world, node, name, (ports, operate) => {
+    let unanswered = 0;
+    const tikv: Ports["transport"]["tikv"] = async (address, call, options) => {
+      const answer = await ports.transport.tikv(address, call, options);
+      if (!answer.ok) unanswered += 1;
+      return answer;
+    };
+    const counting = { ...ports, transport: { ...ports.transport, tikv } };
+    const cluster = new Cluster(counting, endpointsOf(world), "raw");
+    const host: RawHost = {
+      client: new RawClient(cluster),
+      hasFamilies: isAlone,
+      hasTtl: world.knobs.ttlEnabled,
+      unanswered: () => unanswered,
+      clockErrorMs: () =>
+        faultLog(world).some(({ event }) => event.type.startsWith("clock_"))
+          ? Infinity
+          : Math.max(
+              ...world.stores.map(({ clock }) => Math.abs(wallErrorUs(clock, world.timeUs))),
+            ) / 1000,
+    };
+    const caller = callerOf(context, libraryOf(world, ports), new History());
+    const ranges: RawKeys[] = [];
+    return operate(isAlone ? thinkUs : THINK_US, async (random, number) => {
+      if (ranges.length * CALLS_PER_RANGE <= number) {
+        ranges.push(new RawKeys(host, `q/${name}/${10 + below(random, 90)}/${number}/`));
+        allRanges(world).push(ranges.at(-1)!);
+      }
+      const keys = below(random, 4) === 0 ? pick(random, ranges) : ranges.at(-1)!;
+      const { kind, arbitrary } = pickNamed(random, "kind", RAW_OPERATIONS, (one) => one.kind);
+      const splits = isAlone && below(random, 4 * CALLS_PER_RANGE) === 0;
+      const splitting = splits && failureOf(splitAt(cluster, pick(random, keys.all), true));
+      const step = sample(arbitrary, () => random.int32());
+      if ((await counted(world, caller, `raw: ${kind}`, step(caller, keys))) === "ok")
+        passed(world, SPECIFIED);
+      await splitting;
+    });
+  });
+}
+
+/** Reads all keys once more, each by the client that wrote it. */
+function rawAudit(context: ClientContext): Audit {
+  const { world, node, name } = context;
+  const client = asyncClient(world, node, name, async (ports) => {
+    const caller = callerOf(context, libraryOf(world, ports), new History());
+    for (const keys of allRanges(world))
+      await untilItSucceeds(ports, () => rawScan(caller, keys, {}));
+    audit.done = true;
+  });
+  const audit: Audit = { client, doing: "reads all keys", done: false, seen: new Map() };
+  return audit;
+}
