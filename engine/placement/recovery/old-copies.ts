@@ -85,7 +85,8 @@ export function checkDirectory(
   store: Store,
 ): string | undefined {
   const known = storeById(catalog.stores, store.id);
-  if (known === undefined || !isSurvivor(known)) return undefined;
+  // A report of expiry comes from a registered process, whose heartbeats can overtake it.
+  if (known === undefined || !isSurvivor(known) || store.hasExpiry) return undefined;
   const reported = idMap.get(leadership.lastContact, store.id)?.directoryMark ?? 0;
   if (store.directoryMark >= Math.max(known.directoryMark, reported)) return undefined;
   return `the data directory is an older copy of store ${store.id}'s, and lacks votes and writes that the store has acknowledged. Use the current directory. If that is lost, remove the store with rutile ctl store remove ${store.id} --lost and start it with an empty directory. If all stores were restored, run rutile ctl recover-pd`;
