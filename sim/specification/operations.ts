@@ -67,7 +67,7 @@ const CALLS: Record<string, Generator> = {
     1,
     { count: integer({ min: 2, max: 4 }) },
     async (caller, args) => {
-      const prefix = `${ROOT}y/rows/`;
+      const prefix = `${ROOT}rows/`;
       const body: Step<Open>[] = [
         (_, open) => scan(caller, open, { prefix }),
         (_, open) => write(caller, open, "insert", { key: prefix + caller.nextId() }),
