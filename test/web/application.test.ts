@@ -52,7 +52,10 @@ test("the debugger names keys as tuples, finds commits, and lists processes firs
     /\nchecker: commit of \["stock","ring"\] has succeeded/,
   );
   assert.match(await say("nodes"), /^checker .*, commit of \["stock","ring"\] has succeeded\n/);
-  assert.match(await say("next commit of"), "has failed (conflict)");
+  assert.match(
+    await say("next commit of"),
+    'has failed (conflict): another transaction wrote ["stock","ring"]',
+  );
   assert.match(await say("prev commit of"), "has succeeded");
   await say("back");
   assert.not.match(await say("nodes"), "commit");

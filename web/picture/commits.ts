@@ -36,6 +36,8 @@ export function paintCommits({ context, pen, scene: { commits }, view, layout }:
   /** By node and row: where the last label ends. */
   const ends = layout.top.map((): number[] => []);
   context.font = pen.small;
+  /** Painted last, so that no stem crosses a label. */
+  const labels: (readonly [text: string, colour: string, left: number, top: number])[] = [];
   for (const { node, timeUs, outcome, keys } of commits.slice(at(view.beginUs), at(view.endUs))) {
     const [x, y] = [timeX(layout, view, timeUs), lineY(layout, view, node)];
     if (x - (lastX.get(`${node} ${outcome}`) ?? -Infinity) >= RADIUS) {
@@ -47,7 +49,7 @@ export function paintCommits({ context, pen, scene: { commits }, view, layout }:
     }
     const named = keys.length > MAX_LABEL_LENGTH ? `${keys.slice(0, MAX_LABEL_LENGTH)}…` : keys;
     const label = `${outcome === "succeeded" ? "commit" : outcome} ${named}`;
-    const width = 6 * label.length;
+    const width = context.measureText(label).width + 8;
     const left = Math.min(x, layout.width - width);
     // The upper third is for the bars of operations.
     const rows = Math.max(1, Math.floor((0.66 * (layout.middle[node] as number)) / ROW_HEIGHT));
@@ -57,10 +59,14 @@ export function paintCommits({ context, pen, scene: { commits }, view, layout }:
     if (row >= rows) continue;
     taken[row] = left + width;
     const top = y - RADIUS - (row + 1) * ROW_HEIGHT;
-    context.fillStyle = pen.ground;
-    context.fillRect(left, top, Math.min(width, context.measureText(label).width + 6), ROW_HEIGHT);
     context.fillStyle = colours[outcome];
     context.fillRect(x, top, 1, y - top);
-    context.fillText(label, left + 3, top + ROW_HEIGHT - 3, width - 6);
+    labels.push([label, colours[outcome], left, top]);
+  }
+  for (const [text, colour, left, top] of labels) {
+    context.fillStyle = pen.ground;
+    context.fillRect(left + 1, top, context.measureText(text).width + 4, ROW_HEIGHT);
+    context.fillStyle = colour;
+    context.fillText(text, left + 3, top + ROW_HEIGHT - 3);
   }
 }

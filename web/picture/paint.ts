@@ -97,10 +97,12 @@ function paintStatuses({ context, pen, scene, view, layout }: Painting): void {
     }
     context.stroke();
     context.restore();
-    if (width < 44) continue;
+    // The first rows are those of the run's first event.
+    const isUnstarted = status === "down" && beginUs === scene.timeline.statuses.timeUs[0];
+    if (width < (isUnstarted ? 72 : 44)) continue;
     context.fillStyle = pen.text;
     context.font = pen.small;
-    context.fillText(status, x + 4, y + high - 5);
+    context.fillText(isUnstarted ? "not started" : status, x + 4, y + high - 5);
   }
 }
 

@@ -11,6 +11,8 @@ import { transactionAuthors } from "../../checkers/authors.ts";
 /** Keys that a line names. */
 const NAMED = 3;
 const SUCCEEDED = "has succeeded";
+/** TiKV's words for a write conflict, up to the key. The log has no use for the timestamps. */
+const CONFLICT = /^write conflict: (?:\w+_ts=\d+, )+key=/;
 const KEPT_LINES = 2;
 const INDENT = " ".repeat(12);
 
@@ -24,7 +26,8 @@ export function tellEvent(world: World, name: string, event: ClientEvent): void 
   if (event.message === "committed") return tell(SUCCEEDED);
   const { reason, because } = event;
   const outcome = reason === "undetermined" ? "is undetermined" : `has failed (${reason})`;
-  tell(`${outcome}: ${namesStores(reason) ? withStoreNames(world, because) : because}`);
+  const cause = because.replace(CONFLICT, "another transaction wrote ");
+  tell(`${outcome}: ${namesStores(reason) ? withStoreNames(world, because) : cause}`);
 }
 
 /**
