@@ -55,8 +55,7 @@ export class WriteLocks {
 
   async #lockFor(primary: Key, key: Key, options: ReadOptions): Promise<Uint8Array | undefined> {
     const { startTs, locks, heartbeat, buffer, isPushable, checkOpen } = this.#owner;
-    const ttlMs = heartbeat.ttlMs();
-    const holder = { startTs, primary, ttlMs: () => ttlMs, isPushable };
+    const holder = { startTs, primary, ttlMs: () => heartbeat.ttlMs(), isPushable };
     const signal = options.signal ?? this.#owner.signal;
     const waiting = locks.lock(holder, key, options.timeoutMs ?? TIMEOUT_MS, signal);
     // Whoever commits or rolls back meanwhile does so without it.

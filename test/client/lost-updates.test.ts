@@ -113,6 +113,22 @@ test("concurrent increments are repeated until each has counted", () =>
     assert.is(text(await (await client.snapshot()).get("counter")), "8");
   }));
 
+test("a lock that was waited for gets its whole time to live", () =>
+  cluster.run(async (client, { clock }) => {
+    const begin = (): Promise<Transaction> => client.begin({ pessimistic: true, lockTtlMs: 1000 });
+    const [holder, waiter] = [await begin(), await begin()];
+    await put(holder, "awaited");
+    const waiting = put(waiter, "awaited");
+    await clock.sleep(2500, undefined);
+    await holder.rollback();
+    await waiting;
+    // Before the first heartbeat, a third transaction must not find the lock expired.
+    const third = await client.begin();
+    await put(third, "awaited");
+    await third.commit({ timeoutMs: 200 }).catch(() => undefined);
+    assert.ok(await waiter.commit());
+  }));
+
 test("a read set is exact within its bound, and loses no key beyond it", () => {
   const all = ["", ..."abcdefghijklmnop".split("")] as Key[];
   const key = fc.constantFrom(...all);
