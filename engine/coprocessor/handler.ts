@@ -25,6 +25,8 @@ export interface Environment extends ScanSource {
   readonly maxBytes: number;
   /** Whether a user key outside the request's ranges may be read from the snapshot. */
   readonly mayLookUp: (key: Key) => boolean;
+  /** Keeps later commits of such keys above the request's timestamp. For the first slice only. */
+  readonly protectLookups: () => void;
 }
 
 export interface Handler {

@@ -1,6 +1,7 @@
 import * as assert from "uvu/assert";
 import { concatBytes, EMPTY_BYTES, Key, keyToBytes } from "../../engine/base/bytes.ts";
 import { crc64 } from "../../engine/base/checksum.ts";
+import { physicalOf, Timestamp } from "../../engine/base/timestamp.ts";
 import { DistinctSketch, hashBytes } from "../../engine/coprocessor/analyze/distinct.ts";
 import { HistogramBuilder } from "../../engine/coprocessor/analyze/histogram.ts";
 import { RequestType } from "../../engine/coprocessor/handler.ts";
@@ -23,7 +24,7 @@ import {
 } from "../../sim/workloads/table/plans.ts";
 import { keyOfCategory, keyOfEntry, keyOfRow, type Row } from "../../sim/workloads/table/schema.ts";
 import { suite } from "../harness.ts";
-import { bytes } from "../store/calls.ts";
+import { bytes, LATE, prewriteCall } from "../store/calls.ts";
 import { mutation, putRow, TableCluster } from "./table-cluster.ts";
 
 const test = suite("coprocessor: requests");
@@ -50,25 +51,37 @@ test("limits and top-N apply per partition, and a limit keeps ties on request", 
   for (const top of [limit(0), topN(column(2), 0)]) assert.is(cluster.ids([tableScan(), top]), "");
 });
 
+const LOOKUP = {
+  data: encodePlan(
+    [indexScan(), tableScan(), tipb.Executor.make({ tp: tipb.ExecType.TypeIndexLookUp })],
+    3,
+    { intermediateOutputChannels: [{ executorIdx: 2, outputOffsets: [1] }] },
+  ),
+  ranges: [{ start: keyOfCategory(0), end: keyOfCategory(1) }],
+};
+
+test("a row that an index lookup has read commits above the lookup's timestamp", () => {
+  const cluster = filled();
+  cluster.commit([mutation(Op.Put, keyOfEntry(ROWS[0]!), bytes("0"))]);
+  const startTs = cluster.ts + 100n;
+  assert.equal(rowsOf(decodeResult(cluster.query({ ...LOOKUP, startTs }).data), 3), [ROWS[0]]);
+  cluster.placement.oracleMs = physicalOf(Timestamp(LATE)) + 1;
+  const more = { useAsyncCommit: true };
+  const reply = cluster.send(
+    prewriteCall(cluster.context(), keyOfRow(0), "v", cluster.ts + 1n, more),
+  );
+  assert.ok(reply.method === "KvPrewrite" && reply.response.minCommitTs > startTs);
+});
+
 test("an index lookup leaves rows that are locked or in other regions to the client", () => {
   const cluster = filled();
   cluster.commit(ROWS.slice(0, 3).map((row) => mutation(Op.Put, keyOfEntry(row), bytes("0"))));
   cluster.prewrite([putRow([1, 0, 0])]);
   cluster.split([keyOfRow(2)]);
-  const plan = [
-    indexScan(),
-    tableScan(),
-    tipb.Executor.make({ tp: tipb.ExecType.TypeIndexLookUp }),
-  ];
-  const data = encodePlan(plan, 3, {
-    intermediateOutputChannels: [{ executorIdx: 2, outputOffsets: [1] }],
-  });
   const node = cluster.nodes[0]!;
   for (const isSlow of [false, true]) {
     if (isSlow) cluster.slowDown(node, 0);
-    const result = decodeResult(
-      cluster.query({ data, ranges: [{ start: keyOfCategory(0), end: keyOfCategory(1) }] }).data,
-    );
+    const result = decodeResult(cluster.query(LOOKUP).data);
     assert.equal(rowsOf(result, 3), [ROWS[0]]);
     assert.equal(rowsOf(result.intermediateOutputs[0]!, 1), [[1], [2]]);
   }

@@ -26,6 +26,7 @@ export function indexLookup(
   unresolved: Output,
 ): Executor {
   const { stack, tables, snapshot, mayLookUp, attempt } = environment;
+  environment.protectLookups();
   const pairs = new Pairs();
   const found = new TableRows(pairs, table.columns, table.primaryColumnIds, context.zone);
   const reader = new MvccReader(stackView(stack, tables));

@@ -2,12 +2,14 @@
 import type { Key } from "../../base/bytes.ts";
 import { conflictWith } from "../../concurrency/concurrency.ts";
 import { Job } from "../../coprocessor/job.ts";
+import { maxTsOf } from "../../mvcc/calls.ts";
 import { encodeKey } from "../../mvcc/keys.ts";
 import { snapshotOf } from "../../mvcc/read/snapshot.ts";
 import type { Request } from "../../protocol/gen/coprocessor.ts";
 import { isLeader } from "../../raft/query.ts";
 import { containsKey, idOf } from "../../region/descriptor.ts";
 import type { ReadView } from "../../storage/table/cache.ts";
+import { protectRead } from "../timestamps/oracle.ts";
 import type { ReadTask, TaskStep } from "./task.ts";
 import type { TableReader } from "../../storage/lsm/reading/stack.ts";
 import type { ReadsTurn } from "./turn.ts";
@@ -61,6 +63,10 @@ function startJob(
     );
   };
   const { stack, bounds } = task.snapshot;
+  const protectLookups = (): void => {
+    const maxTs = maxTsOf({ method: "Coprocessor", request });
+    if (hasLocks) protectRead(turn, maxTs, { type: "range", range: bounds });
+  };
   return new Job(request, {
     stack,
     tables: scanReader(view),
@@ -71,6 +77,7 @@ function startJob(
     wallMs: turn.now.wallMs,
     maxBytes: config.replyBytes,
     mayLookUp,
+    protectLookups,
   });
 }
 
