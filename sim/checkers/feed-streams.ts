@@ -20,6 +20,7 @@ interface Subscription {
   readonly regionId: number;
   /** Rutile's clients ask for it. TiKV's expect a `COMMIT` also at or below the checkpoint. */
   readonly isComplete: boolean;
+  readonly knowsExpiry: boolean;
   isInitialized: boolean;
   isIdle: boolean;
   /** Events may still arrive, but the store no longer counts it among the idle ones. */
@@ -58,6 +59,7 @@ export function checkedStream(
         delivery,
         regionId,
         isComplete: request.complete,
+        knowsExpiry: request.knowsExpiry,
         isInitialized: false,
         isIdle: false,
         isDeregistered: false,
@@ -87,6 +89,8 @@ function onMessage(all: Map<string, Subscription>, message: ChangeDataEvent): Pr
     }
     const subscription = all.get(`${requestId}/${regionId}`);
     if (subscription === undefined) return [6, `an event of region ${regionId} follows its error`];
+    // Only release 0.3.0 reads this error (`engine/store/feed/old-backups.ts`).
+    if (!subscription.knowsExpiry && event?.case === "error" && idle !== undefined) continue;
     if (subscription.isIdle && event?.case === "entries" && event.value.entries.length > 0)
       return [3, `${subscription.delivery.what} has had rows queued while it counted as idle`];
     subscription.isIdle = idle !== undefined;
