@@ -3,6 +3,7 @@ import type { Part } from "../sim/parts/part.ts";
 import { raftGroups } from "../sim/parts/raft/groups.ts";
 import { servicePart } from "../sim/parts/service/service.ts";
 import { storageLife } from "../sim/parts/storage/life.ts";
+import { transactionStories } from "../sim/parts/transactions/stories.ts";
 import type { Scenario } from "../sim/runs/scenario.ts";
 
 export const partScenario = (name: string, summary: string, part: Part): Scenario => ({
@@ -31,8 +32,21 @@ const raftGroupsScenario: Scenario = {
   knobs: { tickMs: 200, heartbeatMs: 170, regionEntries: 1_000_000 },
 };
 
+const transactionStoriesScenario: Scenario = {
+  ...partScenario(
+    "transaction-stories",
+    "short contention of stalling clients, with reads and faults between any two steps of a store",
+    transactionStories,
+  ),
+  // The member of PD only lends its address to the stand-in.
+  cluster: { stores: [1, 3, 3], members: [1], replicas: [3] },
+  settings: "drawn",
+  knobs: { ...raftGroupsScenario.knobs, regionHeartbeatMs: 100 },
+};
+
 export const PART_SCENARIOS: readonly Scenario[] = [
   raftGroupsScenario,
+  transactionStoriesScenario,
   partScenario(
     "service",
     "the request path alone, with full batches, changing grants, cancellation and exhausted limits",

@@ -54,7 +54,11 @@ export function watchSafePoints(world: World): void {
   });
 }
 
-function noteTransactionSafePoint(world: World, keyspace: number | undefined, ts: bigint): void {
+export function noteTransactionSafePoint(
+  world: World,
+  keyspace: number | undefined,
+  ts: bigint,
+): void {
   if (ts > transactionSafePoint(world, keyspace)) transactionSafePoints(world).set(keyspace, ts);
 }
 

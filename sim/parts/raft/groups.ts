@@ -3,7 +3,7 @@
  * fault, and is followed by the probes of `probes.ts`.
  */
 import type { Key } from "../../../engine/base/bytes.ts";
-import { LATEST_LEVEL } from "../../../engine/base/features.ts";
+import { type FeatureLevel, LATEST_LEVEL } from "../../../engine/base/features.ts";
 import { ZERO_TIMESTAMP } from "../../../engine/base/timestamp.ts";
 import type { Peer } from "../../../engine/protocol/gen/metapb.ts";
 import { seededDraws } from "../../base/decisions/decisions.ts";
@@ -23,7 +23,13 @@ const CONVERGENCE_US = 120_000_000;
 
 export function raftGroups(world: World): PartRun {
   const registers = Array.from("abcd", (key) => new Register(key as Key));
-  const stores = startStores(world, registers);
+  const level = partSetting(world, "level", LATEST_LEVEL, [LATEST_LEVEL, LATEST_LEVEL, 3, 4]);
+  const starts = registers.slice(0, partSetting(world, "regions", 2, [1, 3, 4]));
+  const stores = startStores(
+    world,
+    level,
+    starts.map(({ stored }) => stored),
+  );
   const tick = (): void => {
     stores.tick(world.timeUs);
     schedule(world.queue, world.timeUs + TICK_US, { type: "action", name: "tick", run: tick });
@@ -104,9 +110,8 @@ function requestsOf(stores: Stores, registers: readonly Register[]): readonly Ac
   ];
 }
 
-/** Bootstraps a cluster whose regions have all their replicas. */
-function startStores(world: World, registers: readonly Register[]): Stores {
-  const level = partSetting(world, "level", LATEST_LEVEL, [LATEST_LEVEL, LATEST_LEVEL, 3, 4]);
+/** Bootstraps a cluster with a region for each of `starts`, which has all its replicas. */
+export function startStores(world: World, level: FeatureLevel, starts: readonly Key[]): Stores {
   const nodes = world.stores.map((machine): Node => {
     const random = seededDraws(world.decisions, `settings/${machine.name}`);
     machine.config = drawSettings(machine.config, random);
@@ -118,8 +123,7 @@ function startStores(world: World, registers: readonly Register[]): Stores {
   const stores = new Stores(world, nodes, pd);
   awaitAll(stores, "gets no id", ({ machine }) => machine.id !== 0);
   const voters = nodes.slice(0, world.knobs.replicas).map(({ machine }) => machine.id);
-  const starts = registers.slice(0, partSetting(world, "regions", 2, [1, 3, 4]));
-  stores.pd.operators = starts.map(({ stored: key }, i) => {
+  stores.pd.operators = starts.map((key, i) => {
     const next = i === 0 ? placement.moveTo(voters, [], false) : placement.splitAt(key);
     return { key, untilUs: Infinity, next };
   });

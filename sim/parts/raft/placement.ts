@@ -19,12 +19,13 @@ export interface Placement {
   level: FeatureLevel;
   lastId: number;
   lastTs: Timestamp;
+  gcState?: pdpb.GCState;
   regions: readonly Region[];
   /** Each concerns the region that holds its key. */
   operators: readonly { readonly key: Key; readonly untilUs: number; readonly next: Operator }[];
 }
 
-const header = pdpb.ResponseHeader.make({ clusterId: 1n });
+export const header: pdpb.ResponseHeader = pdpb.ResponseHeader.make({ clusterId: 1n });
 
 export function issueTimestamp(pd: Placement, timeUs: number): Timestamp {
   const now = composeTimestamp(EPOCH_MS + Math.floor(timeUs / 1000), 0);
@@ -32,7 +33,7 @@ export function issueTimestamp(pd: Placement, timeUs: number): Timestamp {
   return pd.lastTs;
 }
 
-const regionAt = (pd: Placement, key: Key): Region | undefined =>
+export const regionAt = (pd: Placement, key: Key): Region | undefined =>
   pd.regions.find((region) => containsKey(region, key));
 
 export const answer = (pd: Placement, timeUs: number, call: PdCall): PdReply =>
@@ -54,7 +55,7 @@ function responseTo(pd: Placement, timeUs: number, { method, request }: PdCall):
       return { header, count: 1, timestamp };
     }
     case "GetGCState":
-      return { header, gcState: pdpb.GCState.make() };
+      return { header, gcState: pd.gcState ?? pdpb.GCState.make() };
     case "GetRegion":
       return { header, region: regionAt(pd, request.regionKey) };
     case "GetRegionByID":

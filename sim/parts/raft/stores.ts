@@ -20,9 +20,10 @@ import type { CheckName } from "../../checkers/verdict.ts";
 import { readClock } from "../../clock/clock.ts";
 import type { Crash } from "../../disk/disk.ts";
 import { RAFT_MESSAGE_PRODUCED, STORE_STEPPED } from "../../kernel/events.ts";
-import { logged } from "../../kernel/machines/process.ts";
+import { answer as answerCall, logged } from "../../kernel/machines/process.ts";
 import { emitChanges } from "../../kernel/machines/replica-changes.ts";
 import { emit } from "../../kernel/run-state.ts";
+import { performStream } from "../../kernel/streams.ts";
 import type { StoreMachine, World } from "../../kernel/world.ts";
 import { answer, type Placement } from "./placement.ts";
 
@@ -63,6 +64,8 @@ export class Stores {
   timeUs = 0;
   isCopy = false;
   rules: Rule[] = [];
+  /** If set, region heartbeats wait here for their response, so that an order can come at once. */
+  heartbeats: (() => void)[] | undefined;
   #late: { readonly atUs: number; readonly to: number; readonly input: StoreInput }[] = [];
   readonly #callers = new Map<Ticket, (reply: TikvReply) => void>();
 
@@ -85,6 +88,16 @@ export class Stores {
     [copy.isCopy, copy.timeUs, copy.#late] = [true, this.timeUs, [...this.#late]];
     copy.random.reseed(this.random.int32(), 0);
     return copy;
+  }
+
+  /** When a store next has work, apart from ticks. */
+  get dueUs(): number {
+    let us = this.#late.reduce((least, { atUs }) => Math.min(least, atUs), Infinity);
+    for (const { machine, work, stoppedUntilUs, stalledUntilUs } of this.nodes) {
+      if (machine.inbox.length > 0) us = Math.min(us, stoppedUntilUs);
+      else if (work.length > 0) us = Math.min(us, Math.max(stoppedUntilUs, stalledUntilUs));
+    }
+    return us;
   }
 
   /** Ticks the stores at `timeUs`, and starts those whose time has come. */
@@ -153,6 +166,7 @@ export class Stores {
   #start(node: Node): void {
     const { machine } = node;
     machine.status = "up";
+    machine.incarnation += 1;
     machine.starts += 1;
     machine.tables = new TableCache(machine.disk, CACHE_BYTES);
     const config = { ...machine.config, seed: machine.config.seed + machine.starts };
@@ -198,12 +212,19 @@ export class Stores {
       // A rule may have crashed the store.
       if (machine.state === undefined) return;
       if (effect.type === "write" || effect.type === "job") node.work.push(effect);
-      else if (effect.type === "reply") this.#callers.get(effect.ticket)?.(effect.reply);
+      else if (effect.type === "reply") this.#reply(machine, effect);
+      else if (effect.type === "stream") performStream(machine, effect);
       else if (effect.type === "yield") machine.inbox.push({ type: "resume" });
       else if (effect.type === "stop") throw new Error(`${machine.name} stops: ${effect.reason}`);
       else if (effect.type === "ask_placement") this.#ask(machine, effect);
       else if (effect.type === "send") this.#send(machine, effect.to, received(effect.message));
     }
+  }
+
+  /** The request has come from `request`, or over the kernel's network. */
+  #reply(machine: StoreMachine, { ticket, reply }: StoreEffect & { type: "reply" }): void {
+    this.#callers.get(ticket)?.(reply);
+    answerCall(this.world, machine, ticket, { type: "reply", reply });
   }
 
   #send({ node, id: from, state }: StoreMachine, store: number, message: StoreMessage): void {
@@ -214,7 +235,17 @@ export class Stores {
       this.#give(to, input, delayUs);
   }
 
-  #ask(machine: StoreMachine, { ticket, call }: StoreEffect & { type: "ask_placement" }): void {
+  #ask(machine: StoreMachine, effect: StoreEffect & { type: "ask_placement" }): void {
+    const { incarnation } = machine;
+    if (this.heartbeats === undefined || effect.call.method !== "RegionHeartbeat")
+      return this.#respond(machine, effect);
+    answer(this.pd, this.timeUs, effect.call);
+    this.heartbeats.push(() => {
+      if (machine.incarnation === incarnation) this.#respond(machine, effect);
+    });
+  }
+
+  #respond(machine: StoreMachine, { ticket, call }: StoreEffect & { type: "ask_placement" }): void {
     const [delayUs] = this.#delaysUs(machine.node, PD, call.method);
     const given =
       delayUs === undefined

@@ -5,6 +5,7 @@ import { type Chain, readChain } from "../../../engine/client/backup/chain.ts";
 import { writeU32 } from "../../../engine/base/big-endian.ts";
 import { crc32 } from "../../../engine/base/checksum.ts";
 import { type Digest, DIGEST_BYTES, type Directory } from "../../../engine/client/backup/ports.ts";
+import { unlessExpired } from "../../checkers/expiry.ts";
 
 /** Stands in for SHA-256, which needs the host. */
 export const crcDigest: Digest = (bytes) => {
@@ -44,10 +45,16 @@ export class Volume {
   }
 }
 
-export async function valuesIn(chain: Chain, range: KeyRange): Promise<Map<Key, Uint8Array>> {
+/** Without those that have expired at `ts`. */
+export async function valuesIn(
+  chain: Chain,
+  range: KeyRange,
+  ts = 0n,
+): Promise<Map<Key, Uint8Array>> {
   const values = new Map<Key, Uint8Array>();
   for await (const chunk of readChain(chain, range, crcDigest)) {
-    for (const { key, value } of chunk) values.set(key, value!);
+    for (const { key, value, expiresAt } of chunk)
+      if (unlessExpired({ expiresAtMs: expiresAt }, ts)) values.set(key, value!);
   }
   return values;
 }

@@ -60,7 +60,7 @@ export class Connection {
 
   constructor(
     world: World,
-    scenario: ClientContext<ProtocolParams>,
+    scenario: Pick<ClientContext<ProtocolParams>, "workload" | "faults" | "network">,
     { node, name }: Pick<Client, "node" | "name">,
     ports: Ports,
   ) {

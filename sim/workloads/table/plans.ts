@@ -24,9 +24,9 @@ export const call = (sig: tipb.ScalarFuncSig, ...children: Expr[]): Expr =>
   Expr.make({ tp: ExprType.ScalarFunc, sig, children, fieldType });
 
 /** Produces id, category and amount. */
-export const tableScan = (desc: boolean = false): Executor =>
+export const tableScan = (desc: boolean = false, tableId: number = TABLE_ID): Executor =>
   Executor.make({
-    tblScan: tipb.TableScan.make({ tableId: TABLE_ID, columns: columnsOf(1, 2, 3), desc }),
+    tblScan: tipb.TableScan.make({ tableId, columns: columnsOf(1, 2, 3), desc }),
   });
 
 /** Produces category and id. */

@@ -1,5 +1,4 @@
 /** The main round: concurrent transactions of all kinds on a few keys, amid other requests. */
-import { Key } from "../../../../engine/base/bytes.ts";
 import { Mutation, Op } from "../../../../engine/protocol/gen/kvrpcpb.ts";
 import { below, between, shuffled } from "../../../base/random.ts";
 import { joinAll } from "../round.ts";
@@ -10,18 +9,13 @@ import { runPessimistic } from "./pessimistic.ts";
 import { forceStatus, resolveKeys } from "./resolver.ts";
 import type { Txn, TxnRound } from "./txn-round.ts";
 
-/** With the prefix, the first fills one group of the key encoding; the second is its successor. */
-const SUFFIXES: readonly string[] = ["a", "a\0", "b", "c\xff", "d"];
-
 export async function contentionRound(round: TxnRound): Promise<void> {
   await contend(round);
   await finishRound(round, round.keys);
 }
 
 export async function contend(round: TxnRound): Promise<void> {
-  round.keys = SUFFIXES.slice(0, between(round.random, 2, SUFFIXES.length)).map((suffix) =>
-    Key(round.prefix + suffix),
-  );
+  round.drawKeys();
   const sharesOften = round.oneIn(5);
   const pauseMs = round.connection.isCalm ? 0 : round.oneOf([0, 10, 40]);
   const begin = (): Promise<Txn> =>

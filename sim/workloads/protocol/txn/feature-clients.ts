@@ -15,6 +15,7 @@ import { Ending } from "../../../../engine/client/signals.ts";
 import { TxnClient } from "../../../../engine/client/txn-client.ts";
 import { BackupRequest } from "../../../../engine/protocol/gen/brpb.ts";
 import { UNAVAILABLE } from "../../../../engine/protocol/status.ts";
+import { LogBackupSteps } from "../../../checkers/client/log-backup-steps.ts";
 import { checkedStream } from "../../../checkers/feed-streams.ts";
 import { endpointsOf } from "../../../kernel/endpoints.ts";
 import { crcDigest, valuesIn, Volume } from "../../backup/directory.ts";
@@ -34,7 +35,8 @@ type Backups = (ts: Timestamp) => Promise<Values>;
 /** Undefined before the log's snapshot, and in a gap. */
 type Log = (range: KeyRange, ts: Timestamp) => Promise<Values | undefined>;
 
-const GC_TTL_SECONDS = 30;
+/** Short, so that barriers are renewed within a round. */
+const GC_TTL_SECONDS = 1;
 const WAIT_MS = 15_000;
 
 export class FeatureClients {
@@ -66,12 +68,18 @@ export class FeatureClients {
   }
 
   /** Starts a watch. The result waits for it to reach a timestamp. */
-  watch(range: KeyRange, from: bigint, snapshot: boolean): (to: bigint) => Promise<Change[]> {
+  watch(
+    range: KeyRange,
+    from: bigint,
+    snapshot: boolean,
+    delayMs = 0,
+  ): (to: bigint) => Promise<Change[]> {
     const [start, end, signal] = [keyToBytes(range.start), keyToBytes(range.end), new Ending()];
     const events = this.#txn.watch({ start, end, from, snapshot, signal, progress: true });
     const all: Change[] = [];
     let position = 0n;
     this.#start(signal, async () => {
+      if (delayMs > 0) await this.#round.sleep(delayMs);
       for await (const { commitTs, changes } of events) {
         for (const { key, value, previous } of changes)
           all.push([commitTs, keyFromBytes(key), textOf(value), textOf(previous)]);
@@ -83,16 +91,20 @@ export class FeatureClients {
 
   /** Starts a log backup. The result waits for it to reach a timestamp, and stops it. */
   async follow(whole: KeyRange): Promise<(to: bigint) => Promise<Log>> {
-    const [round, run, directory] = [this.#round, this.#run(), this.#volume.directory("log")];
+    const [round, directory] = [this.#round, this.#volume.directory("log")];
+    const { world, name, keyspace } = round.connection;
+    const steps = new LogBackupSteps(world, name, directory, crcDigest, keyspace);
+    const run = this.#run(steps.observe(this.#ports));
+    this.#volume.afterWrite = (file) => steps.onFileStored(file);
     let position = 0n;
     this.#start(run.stop, () =>
       followBackup(run, {
         directory,
-        keyspace: round.connection.keyspace,
+        keyspace,
         range: whole,
         bases: [],
         verify: false,
-        flushIntervalMs: 0,
+        flushIntervalMs: round.oneOf([0, 1000]),
         onStatus: ({ timestamp }) => void (position = timestamp),
         onGap: () => undefined,
         onRetry: () => undefined,
@@ -113,7 +125,7 @@ export class FeatureClients {
       const directory = this.#volume.directory(`backup ${timestamp}`);
       const request = { directory, keyspace, range, timestamp, bases, resume: false, verify: true };
       bases = [directory, ...bases];
-      return valuesIn(await takeBackup(this.#run(), request), range);
+      return valuesIn(await takeBackup(this.#run(), request), range, timestamp);
     };
   }
 
@@ -150,7 +162,7 @@ export class FeatureClients {
       if (timestamp < chain[0].timestamp) return undefined;
       const scratch = this.#volume.directory(`scratch ${reads++}`);
       const point = await chainAt(run, { chain, log, timestamp, range, scratch });
-      return point.gaps.length > 0 ? undefined : valuesIn(point.chain, range);
+      return point.gaps.length > 0 ? undefined : valuesIn(point.chain, range, timestamp);
     };
   }
 
@@ -165,9 +177,9 @@ export class FeatureClients {
     this.#tasks.push([stop, task]);
   }
 
-  #run(): Run {
+  #run(ports: Ports = this.#ports): Run {
     const { world, random } = this.#round;
-    const run = simulatedRun(world, this.#ports, this.#volume, random, GC_TTL_SECONDS, "final");
+    const run = simulatedRun(world, ports, this.#volume, random, GC_TTL_SECONDS, "final");
     return this.#round.oneIn(2) ? run : { ...run, sizes: DEFAULT_SIZES };
   }
 }

@@ -6,38 +6,64 @@ import { inRange, type Key, keyFromBytes, prefixEnd } from "../../../../engine/b
 import type { KeyRange } from "../../../../engine/base/range.ts";
 import { Timestamp } from "../../../../engine/base/timestamp.ts";
 import { Op } from "../../../../engine/protocol/gen/kvrpcpb.ts";
+import { unlessExpired } from "../../../checkers/expiry.ts";
 import { countOutcome } from "../../../checkers/history.ts";
+import { changesData, type WriteRecord } from "../../../checkers/protocol/txn/records.ts";
 import { joinAll } from "../round.ts";
 import { contend } from "./contention.ts";
 import { type Change, FeatureClients } from "./feature-clients.ts";
 import { checkSettled, flashBack, isUndisturbed, runMaintenance } from "./maintenance.ts";
 import type { TxnRound } from "./txn-round.ts";
 
-export async function featureRound(round: TxnRound): Promise<void> {
-  const clients = new FeatureClients(round);
+/** The readers that a round may leave out. */
+export type Feature = "watch" | "log" | "replay" | "backups";
+
+export function featureRound(round: TxnRound): Promise<void> {
+  return withFeatures(
+    round,
+    new FeatureClients(round),
+    () => true,
+    async () => {
+      await contend(round);
+      if (!(await checkSettled(round, round.keys))) return false;
+      if (isUndisturbed(round) && round.oneIn(3))
+        await runMaintenance(round, flashBack, round.keys);
+      return round.rows !== undefined;
+    },
+  );
+}
+
+/** `write` returns true if `round.rows` has all that was committed. */
+export async function withFeatures(
+  round: TxnRound,
+  clients: FeatureClients,
+  has: (feature: Feature) => boolean,
+  write: () => Promise<boolean>,
+): Promise<void> {
   try {
     const from = await round.timestamp();
     const whole = { start: round.prefix, end: prefixEnd(round.prefix) };
-    const log = await clients.follow(whole);
-    const watch = clients.watch(whole, from, false);
-    await contend(round);
-    if (!(await checkSettled(round, round.keys))) return;
-    if (isUndisturbed(round) && round.oneIn(3)) await runMaintenance(round, flashBack, round.keys);
-    if (round.rows === undefined) return;
+    const log = has("log") ? await clients.follow(whole) : undefined;
+    // The incremental scan of a delayed watch runs among the writes.
+    const watch = has("watch") && clients.watch(whole, from, false, round.oneOf([0, 0, 3, 10, 30]));
+    if (!(await write())) return;
     clients.mayResolveLocks = true;
     const to = await round.timestamp();
-    const checkWatch = async (): Promise<void> =>
-      compare(round, "a watch", { from }, await watch(to), changesIn(round, whole, from));
+    const checkWatch = async (): Promise<void> => {
+      if (watch)
+        compare(round, "a watch", { from }, await watch(to), changesIn(round, whole, from));
+    };
     const checkLog = async (): Promise<void> => {
-      const valuesAt = await log(to);
+      const valuesAt = await log?.(to);
       for (let i = 0; i < 4; i++) {
         const [range, ts] = [someRange(round), someTimestamp(round)];
-        const values = await valuesAt(range, ts);
+        const values = await valuesAt?.(range, ts);
         if (values !== undefined) expectValues(round, "the log backup", values, range, ts);
       }
     };
-    await joinAll([checkWatch(), checkLog(), checkReplay(round, clients, to)]);
-    await checkBackups(round, clients);
+    const replays = has("replay") ? [checkReplay(round, clients, to)] : [];
+    await joinAll([checkWatch(), checkLog(), ...replays]);
+    if (has("backups")) await checkBackups(round, clients);
   } finally {
     await clients.close();
   }
@@ -58,7 +84,8 @@ async function checkReplay(round: TxnRound, clients: FeatureClients, to: bigint)
 async function checkBackups(round: TxnRound, clients: FeatureClients): Promise<void> {
   const range = someRange(round);
   const times = new Set(Array.from({ length: 3 }, () => someTimestamp(round)));
-  const isBr = round.connection.keyspace === undefined && round.oneIn(2);
+  const expires = [...round.rows!.values()].some(({ writes }) => writes.some((w) => w.expiresAtMs));
+  const isBr = round.connection.keyspace === undefined && !expires && round.oneIn(2);
   const backUp = isBr ? clients.brBackups(range) : clients.backups(range);
   for (const ts of [...times].sort((a, b) => Number(a - b)))
     expectValues(round, isBr ? "a backup of BR" : "a backup", await backUp(ts), range, ts);
@@ -79,13 +106,12 @@ function someTimestamp(round: TxnRound): Timestamp {
 function changesIn({ rows }: TxnRound, { start, end }: KeyRange, from: bigint): Change[] {
   const changes: Change[] = [];
   for (const [key, { writes }] of rows!) {
-    let previous = "none";
     for (const { op, commitTs, value } of writes.toReversed()) {
-      if (op !== Op.Put && op !== Op.Del) continue;
+      if ((op !== Op.Put && op !== Op.Del) || commitTs <= from || !inRange(key, start, end))
+        continue;
+      const previous = valueAt(writes, commitTs - 1n);
       const next = op === Op.Put ? `=${value}` : "none";
-      if (commitTs > from && inRange(key, start, end))
-        changes.push([commitTs, key, next, previous]);
-      previous = next;
+      changes.push([commitTs, key, next, previous === undefined ? "none" : `=${previous}`]);
     }
   }
   return changes.sort(([a], [b]) => Number(a - b));
@@ -93,11 +119,14 @@ function changesIn({ rows }: TxnRound, { start, end }: KeyRange, from: bigint): 
 
 function pairsAt({ rows }: TxnRound, { start, end }: KeyRange, ts: bigint): [Key, string][] {
   return [...rows!].flatMap(([key, { writes }]): [Key, string][] => {
-    const last = writes.find(
-      ({ op, commitTs }) => commitTs <= ts && (op === Op.Put || op === Op.Del),
-    );
-    return last?.op === Op.Put && inRange(key, start, end) ? [[key, last.value]] : [];
+    const value = valueAt(writes, ts);
+    return value !== undefined && inRange(key, start, end) ? [[key, value]] : [];
   });
+}
+
+export function valueAt(writes: readonly WriteRecord[], ts: bigint): string | undefined {
+  const last = writes.find((write) => write.commitTs <= ts && changesData(write));
+  return last?.op === Op.Put ? unlessExpired(last, ts)?.value : undefined;
 }
 
 function expectValues(

@@ -32,7 +32,10 @@ export const isUndisturbed = ({ connection, world }: TxnRound): boolean =>
   connection.isCalm && world.knobs.regionEntries > 1000;
 
 export async function finishRound(round: TxnRound, inspected: readonly Key[]): Promise<void> {
-  if (!(await checkSettled(round, inspected))) return;
+  if (await checkSettled(round, inspected)) await maintain(round, inspected);
+}
+
+export async function maintain(round: TxnRound, inspected: readonly Key[]): Promise<void> {
   const calm = isUndisturbed(round) ? 1 : 0;
   const task = pickWeighted<Task | undefined>(round.random, [
     [round.keys.length > 5 ? 0 : 5, undefined],

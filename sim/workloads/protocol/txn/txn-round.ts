@@ -1,6 +1,5 @@
 /** A round of transactions: its timestamps, its transactions and the check of its history. */
-import { keyAfter } from "../../../../engine/base/bytes.ts";
-import type { Key } from "../../../../engine/base/bytes.ts";
+import { Key, keyAfter } from "../../../../engine/base/bytes.ts";
 import { MAX_TIMESTAMP } from "../../../../engine/base/timestamp.ts";
 import { atomicityProblem, snapshotProblem } from "../../../checkers/protocol/txn/guarantees.ts";
 import type { TxnSummary } from "../../../checkers/protocol/txn/guarantees.ts";
@@ -8,6 +7,7 @@ import { checkTxnHistory } from "../../../checkers/protocol/txn/model.ts";
 import { EMPTY_ROW, greatest } from "../../../checkers/protocol/txn/records.ts";
 import type { Rows } from "../../../checkers/protocol/txn/records.ts";
 import type { World } from "../../../kernel/world.ts";
+import { between } from "../../../base/random.ts";
 import { joinAll, showHistory } from "../round.ts";
 import { StoreRound } from "../store-round.ts";
 import { replicasOf } from "../../../cluster/replicas.ts";
@@ -20,6 +20,9 @@ export interface Txn extends TxnSummary {
   readonly tryOnePc: boolean;
 }
 
+/** With the prefix, the first fills one group of the key encoding; the second is its successor. */
+const SUFFIXES: readonly string[] = ["a", "a\0", "b", "c\xff", "d"];
+
 export class TxnRound extends StoreRound {
   readonly txns: Txn[] = [];
   /** The model's state at the last check; undefined before the first. */
@@ -30,6 +33,11 @@ export class TxnRound extends StoreRound {
   #leaderships = leaderships(this.world);
   #isUndecided = false;
   #initial: Rows | undefined;
+
+  drawKeys(): void {
+    const suffixes = SUFFIXES.slice(0, between(this.random, 2, SUFFIXES.length));
+    this.keys = suffixes.map((suffix) => Key(this.prefix + suffix));
+  }
 
   async timestamp(): Promise<bigint> {
     const ts = await this.connection.cluster.placement.timestamp(this.backoff());

@@ -1,0 +1,265 @@
+/**
+ * Transactions of the client library, whose clients stall or die between any two requests. Their
+ * outcomes are compared with what the stores have committed.
+ */
+import { type Key, keyFromBytes, keyToBytes } from "../../../engine/base/bytes.ts";
+import { EVERYWHERE } from "../../../engine/base/range.ts";
+import { physicalOf, Timestamp } from "../../../engine/base/timestamp.ts";
+import { clearLocks, collect } from "../../../engine/client/collector.ts";
+import { ClientError } from "../../../engine/client/errors.ts";
+import type { Transport } from "../../../engine/client/ports.ts";
+import type { RetryOptions } from "../../../engine/client/retries.ts";
+import { Ending } from "../../../engine/client/signals.ts";
+import type { Transaction } from "../../../engine/client/transaction.ts";
+import { Op } from "../../../engine/protocol/gen/kvrpcpb.ts";
+import { below, between, shuffled } from "../../base/random.ts";
+import { narrate } from "../../base/trace/trace.ts";
+import { exemptHeartbeats } from "../../checkers/heartbeats.ts";
+import { countOutcome } from "../../checkers/history.ts";
+import { show } from "../../checkers/protocol/match.ts";
+import { changesData } from "../../checkers/protocol/txn/records.ts";
+import { answerOf } from "../../kernel/endpoints.ts";
+import { storeAt } from "../../workloads/async-client.ts";
+import {
+  boundedCommits,
+  boundOf,
+  failureOf,
+  type Library,
+  libraryOf,
+  PATIENCE,
+  readerOf,
+} from "../../workloads/library.ts";
+import { joinAll } from "../../workloads/protocol/round.ts";
+import { valueAt } from "../../workloads/protocol/txn/features.ts";
+import type { Story } from "./story.ts";
+
+/** Mutable: one run of a transaction's body. */
+interface Run {
+  readonly startTs: bigint;
+  readonly writes: Map<Key, string | undefined>;
+  /** Keys that no other transaction may change between its start and its commit. */
+  readonly unchanged: Set<Key>;
+  /** It may check them under locks, where a key that was and is absent counts as unchanged. */
+  readonly mayLock: boolean;
+  /** What it has relied on: the value that its commit must follow. */
+  readonly replaced: Map<Key, string | undefined>;
+  /** Issued before its commit began. */
+  floorTs: bigint;
+  outcome: bigint | "failed" | "undetermined";
+}
+
+const textOf = (value: Uint8Array | undefined): string | undefined => value && keyFromBytes(value);
+
+export async function runLibraries(story: Story, collects: boolean): Promise<void> {
+  const [runs, late]: [Run[], Promise<unknown>[]] = [[], []];
+  const lockTtlMs = story.oneOf([300, 300, 1000]);
+  const kinds = Array.from({ length: 3 }, (): RetryOptions => {
+    const isolation = story.oneOf(["snapshot", "snapshot", "serializable"]);
+    const commit = {
+      pessimistic: story.oneIn(2),
+      asyncCommit: story.oneIn(2),
+      onePC: story.oneIn(2),
+    };
+    const attempts = story.oneOf([1, 1, 4]);
+    return { ...PATIENCE, ...commit, ...readerOf(story.random), isolation, lockTtlMs, attempts };
+  });
+  const [expires, rarity] = [story.oneIn(3), story.oneOf([8, 20, 60, 1e6])];
+  let left = between(story.random, 8, 16);
+  const work = async (): Promise<void> => {
+    const [{ txn }, closed] = connect(story, lockTtlMs, rarity, late);
+    while (!closed.aborted && left-- > 0) {
+      const options = story.oneOf(kinds);
+      let [run, attempt] = [undefined as Run | undefined, 0];
+      const body = async (transaction: Transaction): Promise<void> => {
+        const { startTs } = transaction;
+        run = {
+          startTs,
+          writes: new Map(),
+          unchanged: new Set(),
+          mayLock: options.pessimistic === true || attempt++ > 0,
+          replaced: new Map(),
+          floorTs: 0n,
+          outcome: "failed",
+        };
+        runs.push(run);
+        await runBody(story, transaction, run, options, expires);
+        run.floorTs = story.cluster.stores.pd.lastTs;
+      };
+      const committing = txn.transactionWithCommitTs(body, options);
+      const failure = await failureOf(committing);
+      if (failure?.reason === "misuse" || failure?.reason === "refused")
+        story.report(failure.message);
+      countOutcome(story.world, "part", "transaction", failure ? "refused" : "ok");
+      if (run === undefined) continue;
+      if (failure?.reason === "undetermined") run.outcome = "undetermined";
+      else if (failure === undefined) run.outcome = (await committing).commitTs ?? "failed";
+      const text = `transaction ${run.startTs} ${show(options)}: ${failure?.message ?? run.outcome}`;
+      narrate(story.world.trace, story.world.timeUs, "client", text);
+    }
+  };
+  const { cluster } = story.connection;
+  const collector = async (): Promise<void> => {
+    const plan = { lifeTimeMs: story.oneOf([0, 5, 50]), intervalMs: 0, longestMs: 1e6 };
+    for (let pauseMs = 2; collects && pauseMs < 2000; pauseMs *= 3) {
+      await story.sleep(below(story.random, 2 * pauseMs));
+      await failureOf(collect(cluster, plan, undefined));
+    }
+  };
+  await joinAll([collector(), ...Array.from({ length: between(story.random, 2, 4) }, work)]);
+  story.endFaults();
+  while (late.length > 0) await late.pop();
+  const isOwn = ({ key }: { readonly key: Key }): boolean => key.startsWith(story.prefix);
+  await story.until("all locks to be resolved", 30_000, async () => {
+    const now = Timestamp(await story.timestamp());
+    const { oldest } = await clearLocks(cluster, now, () => story.backoff(), EVERYWHERE, isOwn);
+    return oldest === undefined;
+  });
+  story.rows = new Map(
+    story.keys.map((key) => [key, { locks: [], writes: story.writesOf(key), fallbacks: [] }]),
+  );
+  for (const run of runs) {
+    const problem = problemOf(story, run);
+    story.report(
+      problem && `transaction ${run.startTs} ${problem}`,
+      problem && show([...story.rows]),
+    );
+  }
+}
+
+/** One call in `rarity` is lost, late or repeated, or the client stalls or dies at it. */
+function connect(
+  story: Story,
+  ttlMs: number,
+  rarity: number,
+  late: Promise<unknown>[],
+): readonly [Library, Ending] {
+  const { world, random } = story;
+  const [ports, client] = story.cluster.connect(`client ${story.id}/${below(random, 1000)}`);
+  const closed = new Ending();
+  const lost = answerOf<never>({ type: "lost" });
+  const tikv: Transport["tikv"] = async (address, call, options) => {
+    const { request } = call;
+    if (rarity > 1000 && "lockTtl" in request && "startVersion" in request) {
+      const leftMs =
+        physicalOf(Timestamp(request.startVersion)) +
+        request.lockTtl -
+        physicalOf(story.cluster.stores.pd.lastTs);
+      story.report(
+        leftMs > ttlMs / 2 ? undefined : `a client asks for a lock that lives ${leftMs} ms`,
+      );
+    }
+    const fault =
+      story.oneIn(rarity) &&
+      story.oneOf(["stall", "stall", "stall", "die", "late", "repeat", "lose"]);
+    const delayMs = below(random, story.oneOf([10, 4 * ttlMs]));
+    if (fault)
+      narrate(
+        world.trace,
+        world.timeUs,
+        "fault",
+        `${client.name}: ${fault} ${call.method} (${delayMs} ms)`,
+      );
+    if (fault === "die") closed.abort();
+    if (fault === "stall") {
+      world.pausedClients.set(client, world.timeUs + 1000 * delayMs);
+      exemptHeartbeats(world, client, world.timeUs + 1000 * delayMs);
+      await ports.clock.sleep(0, undefined);
+    }
+    if (fault === "late" || fault === "repeat")
+      late.push(
+        story.sleep(delayMs).then(() => story.connection.call(storeAt(world, address)!, call)),
+      );
+    if (closed.aborted || fault === "late") return lost;
+    const answering = ports.transport.tikv(address, call, options);
+    late.push(answering);
+    return fault === "lose" ? answering.then(() => lost) : answering;
+  };
+  const own = { ...ports, closed, transport: { ...ports.transport, tikv } };
+  return [libraryOf(world, boundedCommits(own, boundOf(random))), closed];
+}
+
+async function runBody(
+  story: Story,
+  transaction: Transaction,
+  { startTs, writes, unchanged, mayLock, replaced }: Run,
+  { pessimistic, isolation }: RetryOptions,
+  expires: boolean,
+): Promise<void> {
+  const seen = new Set<Key>();
+  const note = (
+    keys: readonly Key[],
+    pairs: readonly { key: Uint8Array; value: Uint8Array }[],
+  ): void => {
+    for (const key of keys) {
+      const found = textOf(pairs.find((pair) => keyFromBytes(pair.key) === key)?.value);
+      if (writes.has(key))
+        story.expect("a read of an own write", [found ?? "none"], [writes.get(key) ?? "none"]);
+      else story.noteRead("a transaction's read", key, startTs, (value) => value === found);
+      if (!writes.has(key) && !replaced.has(key)) seen.add(key);
+    }
+  };
+  for (const key of shuffled(story.random, story.someOf(story.keys, 3))) {
+    const [bytes, some] = [keyToBytes(key), story.someOf(story.keys)];
+    const read = story.oneOf(["none", "none", "get", "batch", "scan"]);
+    const value = read === "get" ? await transaction.get(bytes) : undefined;
+    if (read === "get") note([key], value ? [{ key: bytes, value }] : []);
+    if (read === "batch") note(some, await transaction.batchGet(some.map(keyToBytes)));
+    if (read === "scan") {
+      const [pairs, prefix] = [[], keyToBytes(story.prefix)] as [
+        { key: Uint8Array; value: Uint8Array }[],
+        Uint8Array,
+      ];
+      const how = { prefix, reverse: story.oneIn(2), pageSize: story.oneOf([1, 2, 100]) };
+      for await (const pair of transaction.scan(how)) pairs.push(pair);
+      note(story.keys, pairs);
+    }
+    const write = story.oneOf(["put", "put", "put", "delete", "insert", "lock"]);
+    if (pessimistic === true && write !== "lock" && story.oneIn(2))
+      replaced.set(key, textOf(await transaction.getForUpdate(bytes)));
+    const next = write === "put" || write === "insert" ? story.value() : undefined;
+    const options = expires && story.oneIn(2) ? { expireInMs: story.oneOf([1, 5, 30, 500]) } : {};
+    if (write === "lock") await transaction.lockKeys([bytes]);
+    else if (write === "delete") await transaction.delete(bytes);
+    else await transaction[write](bytes, next!, options);
+    if (write !== "lock") writes.set(key, textOf(next));
+    if (write === "insert") replaced.set(key, undefined);
+    // A retry may lock the keys of its last conflict, and then overwrites them without a check.
+    if (seen.has(key) || !mayLock) unchanged.add(key);
+    if (story.oneIn(30)) await story.sleep(below(story.random, 1000));
+  }
+  if (isolation === "serializable") for (const key of seen) unchanged.add(key);
+  if (story.oneIn(15)) throw new ClientError("cancelled", "the body rolls back");
+}
+
+function problemOf({ rows }: Story, run: Run): string | undefined {
+  const { startTs, writes, unchanged, replaced, floorTs, outcome } = run;
+  const versions = (key: Key) => rows!.get(key)!.writes.filter(changesData);
+  const found = [...writes].flatMap(([key, value]) =>
+    value ? versions(key).filter((one) => one.value === value) : [],
+  );
+  const commitTs = typeof outcome === "bigint" ? outcome : found[0]?.commitTs;
+  if (commitTs === undefined) return undefined;
+  if (outcome === "failed") return `has failed, but is committed at ${commitTs}`;
+  if (commitTs <= floorTs) return `commits at ${commitTs}, and ${floorTs} was issued before`;
+  if (found.some((one) => one.commitTs !== commitTs)) return "has several commit timestamps";
+  for (const [key, value] of writes) {
+    const own = versions(key).find((one) => one.commitTs === commitTs);
+    if (own?.op !== (value === undefined ? Op.Del : Op.Put) || own.value !== (value ?? ""))
+      return `is committed at ${commitTs} without its write of ${show(key)}`;
+  }
+  const before = (key: Key) => versions(key).filter((one) => one.commitTs < commitTs);
+  for (const key of unchanged) {
+    const missed = before(key).find((one) => one.commitTs > startTs);
+    const isAbsent =
+      (valueAt(before(key), startTs) ?? valueAt(before(key), commitTs)) === undefined;
+    if (missed !== undefined && !(run.mayLock && isAbsent))
+      return `commits at ${commitTs}, and has missed ${show(missed)}`;
+  }
+  for (const [key, value] of replaced) {
+    // The value may expire while it is locked.
+    const isLast = value !== undefined && value === before(key)[0]?.value;
+    if (!isLast && value !== valueAt(before(key), commitTs))
+      return `commits at ${commitTs}, and has relied on an older value of ${show(key)}`;
+  }
+  return undefined;
+}
