@@ -146,11 +146,12 @@ async function look(
   whole: boolean,
   at: bigint | "now",
   from: Parameters<typeof snapshot>[2],
+  pageSize: number = 64,
 ): Promise<bigint> {
   const [accounts, client, beginUs] = [accountsOf(world), caller.name, world.timeUs];
   const view = await snapshot(caller, at, { ...PATIENCE, ...from });
   const pairs = whole
-    ? await scan(caller, view, { start: "bank/", end: "bank0", pageSize: 64, ...PATIENCE })
+    ? await scan(caller, view, { start: "bank/", end: "bank0", pageSize, ...PATIENCE })
     : await batchGet(caller, view, accounts, PATIENCE);
   const balances = accounts.map((key) => Number(pairs.find((one) => one.key === key)?.value));
   const [sum, expected] = [balances.reduce((a, b) => a + b), accounts.length * OPENING];
@@ -176,7 +177,8 @@ function bankAudit(context: ClientContext): Audit {
       library.txn.transaction((t) => t.lockKeys(accountsOf(world))),
     );
     audit.doing = "reads every entry";
-    await untilItSucceeds(ports, () => look(world, caller, true, "now", {}));
+    // A disk that stays slow reads no larger page within the timeout, if the store has no cache.
+    await untilItSucceeds(ports, () => look(world, caller, true, "now", {}, 8));
     await probeRegions(world, ports, library, audit);
     await clearLocks(world, ports, library.cluster, audit);
     passed(world, "leftover locks");
