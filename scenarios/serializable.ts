@@ -4,13 +4,16 @@ import { isolation } from "./isolation.ts";
 export const serializable: Scenario = {
   ...isolation,
   name: "serializable",
-  summary: "serializable transactions scan and change small tables, checked for dependency cycles",
+  summary: "concurrent serializable transactions read and scan a few keys, and write others",
+  cluster: { stores: [1, 3, 3], members: [1], replicas: [3] },
   workload: {
-    ...isolation.workload,
-    recorded: 1,
-    serializable: 6,
+    callers: ["calls", "splits"],
+    applications: ["serializable", "serializable"],
+    lockResolvers: 1,
     collectors: 1,
     lifeTimesMs: [4000],
+    thinkMs: 200,
   },
-  safetyMs: 8000,
+  network: "calm",
+  safetyMs: 4000,
 };

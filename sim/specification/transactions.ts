@@ -276,6 +276,10 @@ export async function transaction(
           [last, runs, hasReturned] = [open.attempt, runs + 1, false];
           try {
             for (const step of body) await step(caller, open);
+          } catch (error) {
+            // It has been judged, and the last attempt rejects with a new error of its reason.
+            errors.splice(0, Infinity, reasonOf(error) ?? false);
+            throw error;
           } finally {
             span = caller.open();
           }

@@ -8,6 +8,7 @@ import { transactionAuthors } from "../checkers/authors.ts";
 import type { Client } from "../kernel/world.ts";
 import { ROOT, sample } from "../specification/arguments.ts";
 import { OPERATIONS, SPLIT_KEYS } from "../specification/operations.ts";
+import { WRITE_SKEW } from "../specification/skews.ts";
 import { getForUpdate, transaction, write } from "../specification/transactions.ts";
 import { asyncClient } from "./async-client.ts";
 import { callerOf, counted, historyBelow } from "./callers.ts";
@@ -75,7 +76,7 @@ const inOwnRange =
 const mixed = (random: Random): (typeof MIXED)[number][] =>
   Array.from({ length: 4 + below(random, 6) }, () => pick(random, MIXED));
 
-type Kind = "expiry" | "hot keys" | "deleteRange" | "shared keys";
+type Kind = "expiry" | "hot keys" | "deleteRange" | "shared keys" | "serializable";
 type Operations = Readonly<Record<string, readonly [weight: number, run: Run]>>;
 
 const KINDS: Readonly<Record<Kind, readonly [thinkMs: number, Operations]>> = {
@@ -103,6 +104,7 @@ const KINDS: Readonly<Record<Kind, readonly [thinkMs: number, Operations]>> = {
     },
   ],
   "shared keys": [200, { lock: [2, lock], "mixed writers": [1, inOwnRange(mixed)] }],
+  serializable: [30, { "write skew": [1, ({caller},random)=>sample(WRITE_SKEW.arbitrary,()=>random.int32())(caller,undefined)] }],
   deleteRange: [
     1000,
     { shared: [7, generated("deleteRange")], large: [1, generated("many keys")] },
@@ -118,6 +120,7 @@ export const APPLICATIONS: WorkloadDefinition<{ readonly applications?: readonly
     "hot keys": { enable: { applications: ["hot keys", "hot keys"] }, happened: /^hot keys/ },
     deleteRange: { enable: { applications: ["deleteRange"] }, happened: /^deleteRange/ },
     "shared keys": { enable: { applications: ["shared keys"] }, happened: /^shared keys/ },
+    serializable: { enable: { applications: ["serializable"] }, happened: /^serializable/ },
   },
 };
 

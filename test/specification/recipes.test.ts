@@ -11,13 +11,17 @@ const test = suite("specification: recipes");
 
 type Recipe = Record<string, any>;
 
-/** The top-level declarations of the program that opens `./recipe-NAME`, less those that await. */
+/** The top-level declarations of the program that opens `./recipe-NAME`, less those that await. Its `for await` loop is `loop(from)`. */
 function load(name: string): (client: TxnClient) => Recipe {
   const block = blocksOf("docs/build/recipes.md", "ts").find((one) => one.includes(`-${name}"`));
   const { code } = transformSync(block!, { loader: "ts" });
   const names: string[] = [];
   const kept = parse(code, { ecmaVersion: "latest", sourceType: "module" }).body.flatMap((node) => {
     const text = code.slice(node.start, node.end);
+    if (node.type === "ForOfStatement") {
+      names.push("loop");
+      return `async function loop(from) { ${text} }`;
+    }
     const [, declared] =
       /^(?:const|(?:async )?function) (\w+|\[.*?\])(?! = await)[ (]/.exec(text) ?? [];
     if (declared === undefined) return [];
@@ -26,8 +30,8 @@ function load(name: string): (client: TxnClient) => Recipe {
   });
   const body = `${kept.join("\n")}\nreturn { ${names.join()} };`;
   // oxlint-disable-next-line typescript/no-implied-eval
-  const make = new Function("client", "subspace", "codecs", "ClientError", body);
-  return (client) => make(client, subspace, codecs, ClientError);
+  const make = new Function("client", "subspace", "codecs", "ClientError", "console", body);
+  return (client) => make(client, subspace, codecs, ClientError, { log: () => undefined });
 }
 
 async function all<T>(items: AsyncIterable<T>): Promise<T[]> {
@@ -80,6 +84,20 @@ const WORKLOADS: Record<string, Workload> = {
       const total = (await all<any>(counts.scan(client))).reduce((sum, one) => sum + one.value, 0);
       assert.ok(total >= results.length && total <= results.length + failed, `${total}`);
     },
+  },
+  cache: {
+    // The loop ends when it sees `chat`, so one process uses these keys.
+    async call({ flags, cache, cached, loop, client }, n) {
+      if (n % 3 !== 0) return true;
+      await flags.delete(client, ["chat"]);
+      const from = await client.timestamp();
+      await flags.put(client, ["search"], n % 2 === 0);
+      await flags.put(client, ["chat"], true, { expireInMs: 600_000 });
+      cache.clear();
+      await loop(from);
+      return cached("chat") === true && cached("search") === (n % 2 === 0);
+    },
+    check: async (_, __, results) => assert.equal([...new Set(results)], [true]),
   },
   sessions: {
     async call({ sessions, resume, client }, n) {

@@ -23,10 +23,17 @@ const namesOf = ({ strikes, operations }: Schedule): string[] =>
     ...operations.map((one) => `${one.client} ${one.number}`),
   ].sort();
 
-/** The faults before the end, and the clients. A busy client may not reach its last operations. */
+/**
+ * The faults before the end, and the clients. A busy client may not reach its last operations.
+ * Damage names a table, which today's run need not have, so one strike of such a fault suffices.
+ */
 const startedIn = ({ strikes, operations, safetyUs = Infinity }: Schedule): string[] =>
   [
-    ...strikes.filter(({ atUs }) => atUs < safetyUs).map(({ name }) => name),
+    ...new Set(
+      strikes
+        .filter(({ atUs }) => atUs < safetyUs)
+        .map(({ name, strike }) => ("file" in strike ? name.replace(/\/\d+$/, "") : name)),
+    ),
     ...new Set(operations.map(({ client }) => client)),
   ].sort();
 
