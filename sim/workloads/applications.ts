@@ -29,7 +29,8 @@ const generated = (kind: string): Run => {
     sample(arbitrary, () => random.int32())(caller, undefined);
 };
 
-const split: Run = ({ cluster }, random) => splitAt(cluster, pick(random, SPLIT_KEYS));
+const split: Run = async ({ cluster, caller }, random) =>
+  caller.host.isUndisturbed || splitAt(cluster, pick(random, SPLIT_KEYS));
 
 /** The keys of other workloads that only transactions write, at any isolation level. */
 const LOCKABLE = /^(list|register|set|unique|counter|rows|bank|0\/parent|spec)\//;
@@ -55,7 +56,7 @@ const lock: Run = async ({ world, cluster, caller, context }, random) => {
   ]);
 };
 
-const MIXED = ["change", "change", "import", "clear", "rewind", "backUp", "backUp"] as const;
+const MIXED = ["change", "import", "import", "clear", "rewind", "backUp"] as const;
 
 /** Changes a new range by one feature after another. */
 const inOwnRange =
@@ -73,8 +74,11 @@ const inOwnRange =
     }
   };
 
-const mixed = (random: Random): (typeof MIXED)[number][] =>
-  Array.from({ length: 4 + below(random, 6) }, () => pick(random, MIXED));
+const mixed = (random: Random): (typeof MIXED)[number][] => [
+  ...Array.from({ length: 1 + below(random, 4) }, () => pick(random, MIXED)),
+  "rewind",
+  "backUp",
+];
 
 type Kind = "expiry" | "hot keys" | "deleteRange" | "shared keys" | "serializable";
 type Operations = Readonly<Record<string, readonly [weight: number, run: Run]>>;
@@ -104,7 +108,16 @@ const KINDS: Readonly<Record<Kind, readonly [thinkMs: number, Operations]>> = {
     },
   ],
   "shared keys": [200, { lock: [2, lock], "mixed writers": [1, inOwnRange(mixed)] }],
-  serializable: [30, { "write skew": [1, ({caller},random)=>sample(WRITE_SKEW.arbitrary,()=>random.int32())(caller,undefined)] }],
+  serializable: [
+    30,
+    {
+      "write skew": [
+        1,
+        ({ caller }, random) =>
+          sample(WRITE_SKEW.arbitrary, () => random.int32())(caller, undefined),
+      ],
+    },
+  ],
   deleteRange: [
     1000,
     { shared: [7, generated("deleteRange")], large: [1, generated("many keys")] },
@@ -132,7 +145,8 @@ function applicationClient(context: ClientContext, kind: Kind): Client {
   return asyncClient(world, node, name, (ports, operate) => {
     const library = libraryOf(world, ports);
     const user = { ...library, world, context, caller: callerOf(context, library, history) };
-    return operate(thinkMs * 1000, async (random) => {
+    const thinkUs = user.caller.host.isUndisturbed ? context.thinkUs : thinkMs * 1000;
+    return operate(thinkUs, async (random) => {
       const what = pickNamed(random, "kind", weighted);
       await counted(world, user.caller, `${kind}: ${what}`, operations[what]![1](user, random));
     });

@@ -12,7 +12,7 @@ const bugsOf =
     scenarios: [scenario],
   });
 
-const bug = bugsOf("docs/build/client.md", "specification");
+const bug = bugsOf("docs/build/client.md", "applications");
 
 export const APPLICATION_BUGS: readonly PlantedBug[] = [
   bug(
@@ -92,7 +92,7 @@ export const APPLICATION_BUGS: readonly PlantedBug[] = [
     "[...last.key, 0]",
     "last.key",
   ),
-  bugsOf("Percolator", "specification")(
+  bugsOf("Percolator", "applications")(
     "N20",
     "a reader takes the value from the lock of a commit above its snapshot",
     "client/resolver",
@@ -120,7 +120,7 @@ export const APPLICATION_BUGS: readonly PlantedBug[] = [
     "    this.#position = resolvedTs;\n",
     "    this.#position = resolvedTs;\n    this.#hold.advance(resolvedTs);\n",
   ),
-  bugsOf("the guarantees of flashback", "specification")(
+  bugsOf("the guarantees of flashback", "shared-keys")(
     "N30",
     "a flashback takes an imported version for its own, and keeps it",
     "mvcc/command/flashback",
