@@ -1,6 +1,6 @@
 /** Requests that the client library has no method for, and what workloads do with any outcome. */
 import { assert } from "../../engine/base/assert.ts";
-import { EMPTY_KEY, type Key, keyFromBytes } from "../../engine/base/bytes.ts";
+import { EMPTY_KEY, type Key, keyFromBytes, keyToBytes } from "../../engine/base/bytes.ts";
 import { type KeyRange, within } from "../../engine/base/range.ts";
 import { Backoff } from "../../engine/client/backoff.ts";
 import type { KeyValue } from "../../engine/client/bytes.ts";
@@ -70,7 +70,7 @@ export async function* sendToEach<M extends Method>(
   }
 }
 
-/** One transaction of puts. An undefined value is a delete. */
+/** One transaction of puts. A key has one character per byte; an undefined value is a delete. */
 export const commit = (
   txn: TxnClient,
   pairs: Iterable<readonly [key: string, value: string | Uint8Array | undefined]>,
@@ -80,8 +80,8 @@ export const commit = (
     async (transaction) => {
       for (const [key, value] of pairs)
         await (value === undefined
-          ? transaction.delete(key, PATIENCE)
-          : transaction.put(key, value, PATIENCE));
+          ? transaction.delete(keyToBytes(key as Key), PATIENCE)
+          : transaction.put(keyToBytes(key as Key), value, PATIENCE));
     },
     { ...mode?.options, ...PATIENCE },
   );
