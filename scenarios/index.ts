@@ -65,6 +65,7 @@ import { PROTOCOL_SCENARIOS } from "./protocol.ts";
 import { permissions } from "./permissions.ts";
 import { encryption } from "./encryption.ts";
 import { refusedJobs, requestPath, revokedStreams } from "./request-path.ts";
+import { outages } from "./outages.ts";
 import { PART_SCENARIOS } from "./parts.ts";
 import { transitions } from "./transitions.ts";
 
@@ -135,6 +136,7 @@ export const SCENARIOS: readonly Scenario[] = [
   isolationClocks,
   withForeignFaults(serializable),
   specification,
+  outages,
   applications,
   hotKeys,
   sharedKeys,

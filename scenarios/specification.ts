@@ -1,55 +1,8 @@
 /** Generated calls of the client library, judged by its specification (`sim/specification/`). */
-import type { FaultRule } from "../sim/faults/rules.ts";
 import { divided } from "../sim/runs/run-length.ts";
 import type { Scenario, Variant } from "../sim/runs/scenario.ts";
-import { CHANCE } from "./common.ts";
+import { BOUNDED, OUTAGES } from "./outages.ts";
 import { swarmTransactions } from "./swarm.ts";
-
-/** Nothing but a listed fault delays a call. */
-const BOUNDED = {
-  faults: [],
-  network: "calm",
-  settings: "usual",
-  extreme: [],
-  knobs: { productionTimers: true },
-  buggify: false,
-  hasSmallLimits: false,
-} as const;
-
-const FAILURES: readonly Pick<FaultRule, "type" | "amount">[] = [
-  { type: "power-loss" },
-  { type: "pause" },
-  { type: "partition" },
-  { type: "full-disk" },
-  { type: "slow-disk", amount: 100_000 },
-];
-
-/** One server fails for longer than a call may take. */
-const failover = (failure: (typeof FAILURES)[number], target: string): Variant => ({
-  name: `${failure.type} of ${target}`,
-  weight: 1,
-  change: (scenario) => ({
-    ...scenario,
-    ...BOUNDED,
-    cluster: { stores: [3], members: [target === "leader" ? 1 : 3], replicas: [3] },
-    workload: {
-      callers: ["calls", "own keys", "own keys", "own keys", "splits"],
-      hasBounds: true,
-      thinkMs: 100,
-    },
-    faultRules: [
-      {
-        ...failure,
-        targets: [target],
-        delay: [5000, 7000],
-        repeats: false,
-        lasts: [20_000, 20_000],
-        chance: CHANCE,
-      },
-    ],
-    safetyMs: 23_000,
-  }),
-});
 
 /** Short timeouts and brief faults, so that most events belong to calls. */
 const DENSE: Variant = {
@@ -120,7 +73,7 @@ export const specification: Scenario = {
     DENSE,
     COPIES,
     RAW,
-    ...["leader", "pd leader"].flatMap((target) => FAILURES.map((one) => failover(one, target))),
+    ...OUTAGES,
   ],
 };
 

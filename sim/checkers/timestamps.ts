@@ -3,10 +3,14 @@
  * answered before it was asked for, and no timestamp is granted twice. (Linearizability of a
  * counter, in a form that is cheap enough to check at every answer.)
  */
+import { EPOCH_MS } from "../clock/clock.ts";
+import { keepsTime } from "../cluster/fault-log.ts";
 import type { World } from "../kernel/world.ts";
 import { passed, violated } from "./verdict.ts";
 import type { Subject } from "../kernel/violation.ts";
 import { type PerRun, perRun } from "../kernel/run-state.ts";
+
+const MAX_LAG_MS = 1000;
 
 /** `count` timestamps of one physical part, the last of them (physical, logical). */
 export interface Grant {
@@ -68,6 +72,14 @@ export function timestampsGranted(world: World, floor: Grant | undefined, grant:
   if (timestamps.greatest === undefined || isLess(timestamps.greatest, grant)) {
     timestamps.greatest = grant;
   }
+}
+
+/** Values expire by timestamps, so a grant must not lag behind the true time of its request. */
+export function checkLag(world: World, askedUs: number, grant: Grant): void {
+  const lagMs = Math.floor(EPOCH_MS + askedUs / 1000 - grant.physical);
+  if (lagMs <= MAX_LAG_MS || !keepsTime(world)) return;
+  const problem = `${grant.client} got ${text(grant)}, which is ${lagMs} ms behind true time`;
+  violated(world, "timestamps", problem, about(grant));
 }
 
 const about = (...grants: readonly Grant[]): Subject => ({

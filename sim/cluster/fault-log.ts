@@ -18,6 +18,7 @@ const FAILOVER_MS: Readonly<Record<string, number>> = {
   cut: 10_000,
   full_disk: 10_000,
   failing_disk: 10_000,
+  hung_disk: 15_000,
   slow_disk: 15_000,
   sticking_disk: 15_000,
 };
@@ -45,6 +46,20 @@ export function hasTrueClocks(world: World): boolean {
     clocks.some(({ event }) => targetsOf(event).includes(name)),
   );
   return wrong.length * 2 < world.members.length;
+}
+
+/**
+ * Whether timestamps must keep up with true time: no member's clock was touched, or the run's only
+ * fault has set one back by more than the second for which timestamps stand still.
+ */
+export function keepsTime(world: World): boolean {
+  const events = faultLog(world).map(({ event }) => event);
+  if (events.length === 1 && (Reflect.get(events[0]!, "us") as number) < -2_000_000) return true;
+  return !events.some(
+    (event) =>
+      event.type.startsWith("clock_") &&
+      world.members.some(({ name }) => targetsOf(event).includes(name)),
+  );
 }
 
 export const pausedMs = (world: World, client: string, sinceUs: number): number =>

@@ -17,6 +17,8 @@ const LONGEST_US = 300_000_000;
 const ACTIVE_US = 2_000_000;
 /** The cluster has data first. */
 const MIN_OPERATIONS = 20;
+/** A busier run is left alone: its pause would cost as much as ten runs. */
+const MAX_EVENTS_PER_MS = 3;
 
 /** `lasts` is ignored, because short runs divide it. It needs a scenario with `bursts`. */
 export const LONG_PAUSE: TriggeredFault<{ readonly type: "long_pause" }> = {
@@ -26,7 +28,8 @@ export const LONG_PAUSE: TriggeredFault<{ readonly type: "long_pause" }> = {
     const wait = (): void =>
       later(world, between(random, ...every) * 1000, "long_pause", () => {
         if (injector.isSuspended() || historyOf(world).succeeded < MIN_OPERATIONS) wait();
-        else pauseLong(world, random, injector);
+        else if (world.events < (MAX_EVENTS_PER_MS * world.timeUs) / 1000)
+          pauseLong(world, random, injector);
       });
     wait();
   },

@@ -104,7 +104,7 @@ function selectNodes(
   return [...selected];
 }
 
-function nodesWithRole(world: World, role: string): readonly { readonly name: string }[] {
+export function nodesWithRole(world: World, role: string): readonly { readonly name: string }[] {
   if (role === "client")
     return world.clients.filter((one) => isClient(one.name) && !isGone(world, one));
   if (role === "leader" || role === "follower") {

@@ -1,6 +1,15 @@
 /** What the clients of a run do: generated calls, several at once, and some longer sequences. */
-import { anyKey, CALL, KEYS, ROOT } from "./arguments.ts";
-import { anyOf, type Caller, generator, type Generator, ignore, type Step } from "./caller.ts";
+import { anyKey, CALL, confined, KEYS, ROOT } from "./arguments.ts";
+import {
+  anyOf,
+  type Caller,
+  describe,
+  generator,
+  type Generator,
+  ignore,
+  reasonOf,
+  type Step,
+} from "./caller.ts";
 import { CLIENT_CALLS, deleteRange, snapshot, timestamp, writeAlone } from "./client-calls.ts";
 import { array, boolean, constantFrom, integer } from "./fast-check.ts";
 import { get, getWithCommitTs, READS, scan, viewOf } from "./reads.ts";
@@ -12,9 +21,13 @@ export type Role = "calls" | "watches" | "own keys";
 
 /** One more than a transaction of `deleteRange` takes. */
 const MANY_KEYS = 257;
+/** More than a transaction has attempts, each of which locks one more key. */
+const BUSY_KEYS = 24;
 
 /** Keys on both sides of the shared ones. Regions may be split at all of these. */
 export const SPLIT_KEYS: readonly string[] = [...KEYS, `${ROOT}0/`, `${ROOT}y/`, `${ROOT}z/`];
+
+const READ_OPTIONS: readonly object[] = [{ after: ROOT }, { limit: 1 }, { reverse: true }];
 
 const all = (caller: Caller, steps: readonly Step[]): Promise<unknown> =>
   Promise.all(steps.map((step) => step(caller, undefined).catch(ignore)));
@@ -79,14 +92,35 @@ const CALLS: Record<string, Generator> = {
   // The lease may expire before the commit.
   "work under a lease": generator(
     2,
-    { key: anyKey, pessimistic: boolean(), read: anyOf(READS), ms: constantFrom(0, 100) },
-    async (caller, { key, pessimistic, read, ms }) => {
+    {
+      key: anyKey,
+      pessimistic: boolean(),
+      read: anyOf(READS),
+      ms: constantFrom(0, 100),
+      renews: boolean(),
+    },
+    async (caller, { key, pessimistic, read, ms, renews }) => {
+      const check: Step<Open> = (_, open) => scan(caller, open, confined({ start: key, limit: 1 }));
       await writeAlone(caller, key, 1, { expireInMs: 100 });
       await transaction(caller, "transaction", { isolation: "serializable", pessimistic }, [
-        (_, open) => (pessimistic ? getForUpdate(caller, open, key) : read(caller, open)),
+        (_, open) =>
+          pessimistic ? getForUpdate(caller, open, key) : (renews ? check : read)(caller, open),
         () => caller.host.sleep(ms, undefined),
-        (_, open) => write(caller, open, "put", { key: `${ROOT}y/work` }),
+        (_, open) => write(caller, open, "put", { key: renews ? key : `${ROOT}y/work` }),
       ]);
+    },
+  ),
+  // The caller may count on such an option to spare keys.
+  "deletes with options of reads": generator(
+    1,
+    { key: anyKey, isRange: boolean(), options: constantFrom(...READ_OPTIONS) },
+    async (caller, { key, isRange, options }) => {
+      const { client } = caller;
+      const deleting = isRange
+        ? client.deleteRange({ ...options, prefix: key })
+        : client.delete(key, options);
+      const reason = await deleting.then(() => undefined, reasonOf);
+      caller.expect(reason === "misuse", describe("a delete", key, options), "is not refused");
     },
   ),
   "reads at an expiry": generator(
@@ -103,6 +137,13 @@ const CALLS: Record<string, Generator> = {
   ),
 };
 
+function fill(caller: Caller, prefix: string, count: number): Promise<unknown> {
+  const body: Step<Open> = async (_, open) => {
+    for (let i = 0; i < count; i++) await write(caller, open, "put", { key: prefix + i });
+  };
+  return transaction(caller, "transaction", {}, [body]);
+}
+
 /** Each costs as much as a hundred others. */
 const RARE: Record<string, Generator> = {
   "cancelled reads": generator(
@@ -116,12 +157,24 @@ const RARE: Record<string, Generator> = {
   ),
   "many keys": generator(1, { pessimistic: boolean() }, async (caller, { pessimistic }) => {
     const prefix = `${ROOT}many/`;
-    const fill: Step<Open> = async (_, open) => {
-      for (let i = 0; i < MANY_KEYS; i++) await write(caller, open, "put", { key: prefix + i });
-    };
-    await transaction(caller, "transaction", {}, [fill]);
+    await fill(caller, prefix, MANY_KEYS);
     await scan(caller, viewOf(caller), { prefix, reverse: pessimistic });
     await deleteRange(caller, { prefix });
+  }),
+  "deleteRange beside writers": generator(2, { pessimistic: boolean() }, async (caller, args) => {
+    const prefix = `${ROOT}busy/`;
+    let [written, isOver] = [0, false];
+    const writer: Step = async () => {
+      while (!isOver) await writeAlone(caller, prefix + (written++ % BUSY_KEYS), 1, {});
+    };
+    const deleter: Step = () =>
+      deleteRange(caller, { ...args, prefix })
+        .catch((error: unknown) =>
+          caller.expect(reasonOf(error) !== "conflict", "deleteRange", `starves: ${String(error)}`),
+        )
+        .finally(() => (isOver = true));
+    await fill(caller, prefix, BUSY_KEYS);
+    await all(caller, [deleter, writer, writer, writer, writer]);
   }),
 };
 

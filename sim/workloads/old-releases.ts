@@ -19,9 +19,13 @@ const UNSENT: Readonly<Record<Exclude<Release, "current">, Partial<ChangeDataReq
 /** The release of the run's tools, and of some of its watchers. */
 export function oldestRelease({ decisions }: World): Release {
   const random = seededDraws(decisions, "knob/release");
-  const drawn = pick<Release>(random, ["current", "0.4.0", "0.3.0"]);
+  const drawn = pick<Release>(random, ["current", "current", "0.4.0", "0.3.0"]);
   return settle<Release>(decisions, "release", drawn, "current");
 }
+
+/** Whether a store has rightly ended a log backup of 0.3.0. */
+export const isOutdated = (world: World, { message }: Error): boolean =>
+  oldestRelease(world) === "0.3.0" && message.includes("without their expiry");
 
 export function asRelease(world: World, ports: Ports, release: Release): Ports {
   if (release === "current") return ports;

@@ -7,6 +7,7 @@ import { decide } from "../base/decisions/choices.ts";
 import { below, between } from "../base/random.ts";
 import { countOutcome } from "../checkers/history.ts";
 import {
+  checkLag,
   timestampChecker,
   timestampsGranted,
   timestampsRequested,
@@ -26,7 +27,7 @@ function timestampClient(context: ClientContext): Client {
   const { world, name, thinkUs } = context;
   return new ScriptClient(context, (client) =>
     client.operate(thinkUs, function* ({ random }) {
-      const floor = timestampsRequested(timestampChecker(world));
+      const [floor, askedUs] = [timestampsRequested(timestampChecker(world)), world.timeUs];
       const drawn = below(random, 4) === 0 ? between(random, 2, 500) : 1;
       const count = decide(random, "count", drawn, (said) => said > 0);
       const reply = yield* client.askPd(
@@ -37,8 +38,10 @@ function timestampClient(context: ClientContext): Client {
       const granted = reply?.method === "Tso" ? reply.response : undefined;
       const first = granted?.header?.error === undefined ? granted?.timestamp : undefined;
       countOutcome(world, name, "timestamps", first === undefined ? "unknown" : "ok");
-      if (granted !== undefined && first !== undefined)
-        timestampsGranted(world, floor, { client: name, ...first, count: granted.count });
+      if (granted === undefined || first === undefined) return;
+      const grant = { client: name, ...first, count: granted.count };
+      timestampsGranted(world, floor, grant);
+      checkLag(world, askedUs, grant);
     }),
   );
 }

@@ -18,6 +18,7 @@ import { type Rule, RULES } from "./config-rules.ts";
 const test = suite("sim/production-config");
 
 const SEEDS = 30;
+const CLUSTERS = SCENARIOS.filter(({ part }) => part === undefined);
 
 type Fields = ReadonlyMap<string, unknown>;
 
@@ -107,7 +108,7 @@ test("a real store without a configuration file has the engine's defaults", () =
 });
 
 test("each scenario differs from production in sizes, times and the deviations that it names", () => {
-  const problems = SCENARIOS.flatMap((scenario) => {
+  const problems = CLUSTERS.flatMap((scenario) => {
     const seeds = seedsOf(scenario);
     const named = Object.keys(scenario.deviations ?? {});
     const unnamed = deviationsIn(seeds).filter((field) => !named.includes(field));
@@ -199,7 +200,7 @@ test("servers differ from their first start in the swarms, unless a schedule nam
 });
 
 test("about one seed in seven has all of production's timers, unless its scenario fixes one", () => {
-  const seeds = SCENARIOS.filter(({ knobs = {} }) =>
+  const seeds = CLUSTERS.filter(({ knobs = {} }) =>
     Object.keys(knobs).every((name) => !name.endsWith("Ms")),
   ).flatMap(seedsOf);
   const unscaled = seeds.filter((seed) => TIMERS.every((field) => isDefault(seed, field)));

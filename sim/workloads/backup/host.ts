@@ -58,8 +58,8 @@ export function simulatedRun(
     step();
     return answer;
   };
-  // Stores end a log backup of 0.3.0 once values expire, so only a caller asks for that release.
-  const old = asRelease(world, ports, oldestRelease(world) === "current" ? "current" : "0.4.0");
+  // Stores end a log backup of 0.3.0 once values expire, so the tool is upgraded for the last run.
+  const old = asRelease(world, ports, isFinal ? "current" : oldestRelease(world));
   const own: Ports = { ...ports, transport: { ...old.transport, tikv }, closed: killed };
   const concurrency = pick(random, [1, 3]);
   const fileBytes = pick(random, [200, 2000]);

@@ -35,6 +35,7 @@ import {
   SHORT_TTL_SECONDS,
   transactionalPrefixes,
 } from "./operator.ts";
+import { isOutdated } from "../old-releases.ts";
 import { OwnKeys } from "./own-keys.ts";
 
 const THINK_US = 300_000;
@@ -158,7 +159,7 @@ class FollowedBackup extends Operator {
       onRetry: () => undefined,
     });
     return following.catch((error: unknown) => {
-      if (isHeld !== undefined && error instanceof ClientError)
+      if (isHeld !== undefined && error instanceof ClientError && !isOutdated(world, error))
         this.fail(`the log has ended by itself: ${error.message}`);
       throw error;
     });
