@@ -54,6 +54,9 @@ const CLASSES: Readonly<Record<BackoffClass, Class>> = {
   transaction_not_found: { baseMs: 2, capMs: 500, jitter: "none" },
 };
 
+/** The pauses before an operation is divided among regions again. */
+const ROUTING_CLASSES: readonly BackoffClass[] = ["region_miss", "region_scheduling"];
+
 /** What is known of all calls of an operation. */
 interface Calls {
   uncertain: boolean;
@@ -102,7 +105,20 @@ export class Backoff {
     const leftMs = this.#deadlineMs - this.#ports.clock.nowMs();
     const fork = new Backoff(this.#ports, leftMs, this.#signal, this.#calls, siblings);
     fork.#startMs = this.#startMs;
+    fork.join(this);
     return fork;
+  }
+
+  /**
+   * Continues the routing pauses of `other`. Otherwise an operation whose region has no leader
+   * would start each round of batches with the shortest pause.
+   */
+  join(other: Backoff): void {
+    for (const kind of ROUTING_CLASSES) {
+      const attempts = other.#attempts?.get(kind) ?? 0;
+      if (attempts > (this.#attempts?.get(kind) ?? 0))
+        (this.#attempts ??= new Map()).set(kind, attempts);
+    }
   }
 
   /**

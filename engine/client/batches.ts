@@ -62,12 +62,15 @@ export async function mapConcurrently<T, R>(
 ): Promise<readonly R[]> {
   const results: R[] = [];
   const siblings: Siblings = { failed: false };
+  const forks: Backoff[] = [];
   let next = 0;
   const worker = async (): Promise<void> => {
     while (next < items.length && !siblings.failed) {
       const at = next++;
+      const fork = backoff.fork(siblings);
+      forks.push(fork);
       try {
-        results[at] = await work(backoff.fork(siblings), items[at] as T);
+        results[at] = await work(fork, items[at] as T);
       } catch (error) {
         siblings.failed = true;
         throw error;
@@ -75,6 +78,7 @@ export async function mapConcurrently<T, R>(
     }
   };
   await Promise.all(items.slice(0, concurrency).map(worker));
+  for (const fork of forks) backoff.join(fork);
   return results;
 }
 

@@ -167,6 +167,14 @@ test("any other error without a field means that the region is looked up again",
   assert.equal([story.pauses, story.lookUps], [["region_miss"], 1]);
 });
 
+test("the pauses of a batched operation grow while its region stays unknown", async () => {
+  const { cluster, client } = new Story();
+  const error = { message: "not found", regionNotFound: { regionId: 1 } };
+  for (let i = 0; i < 4; i++) cluster.troubles.push({ type: "region_error", error });
+  await client.batchGet(["a", "b"]);
+  assert.equal(cluster.sleeps, [2, 4, 8, 16]);
+});
+
 test("of what servers say in a status, only what no attempt would change is final", async () => {
   for (const [code, end] of [
     [3, "served"],
