@@ -20,7 +20,7 @@ export async function runUntil(
 ): Promise<void> {
   const { queue, due, checks, trace } = world;
   if (world.needsDrain) await settle(world);
-  while (nextTime(queue) <= untilUs && checks.violation === undefined) {
+  while (nextEventUs(world) <= untilUs && checks.violation === undefined) {
     if (checks.error !== undefined) throw checks.error;
     if (world.events >= untilEvents) return;
     if (world.breakpoint !== undefined && world.events >= world.breakpoint.holdAt) {
@@ -41,6 +41,18 @@ export async function runUntil(
   if (checks.error !== undefined) throw checks.error;
   if (checks.violation === undefined) world.timeUs = Math.max(world.timeUs, untilUs);
 }
+
+/** When the next event is due. Drops the cancelled timers before it. */
+export function nextEventUs({ queue, due, breakpoint }: World): number {
+  while (isCancelled(queue.events[0])) {
+    takeNext(queue, due);
+    breakpoint?.dropped.push({ ...due });
+  }
+  return nextTime(queue);
+}
+
+const isCancelled = (event: WorldEvent | undefined): boolean =>
+  event?.type === "deadline" ? event.call.over : event?.type === "wake" && "isCancelled" in event;
 
 /** Runs the continuations of settled promises. */
 async function settle(world: World): Promise<void> {
@@ -96,7 +108,7 @@ function dispatch(world: World, event: WorldEvent): void {
     case "deadline":
       mix(hash, (event.call.from << 4) | 8);
       mix(hash, event.call.id);
-      if (!event.call.over && !isPostponed(world, event, clientOf(event.call.owner))) {
+      if (!isPostponed(world, event, clientOf(event.call.owner))) {
         sendCancel(world, event.call);
         answered(world, event.call, { type: "lost" });
       }

@@ -77,6 +77,8 @@ export interface Breakpoint {
   holdAt: number;
   /** Called after pending promises have settled; resolves to resume the run. */
   readonly hold: (world: World) => Promise<void>;
+  /** Receives the timers that were cancelled, which are no events. */
+  readonly dropped: Due<WorldEvent>[];
 }
 
 /** Resolves after all pending promise continuations have run: one turn of the host's event loop. */
@@ -105,7 +107,7 @@ export type WorldEvent =
   | { readonly type: "deadline"; readonly call: Call }
   | { readonly type: "cancel"; readonly call: Call }
   | { readonly type: "retry"; readonly ask: Ask }
-  | { readonly type: "wake"; readonly client: Client; readonly tag: number }
+  | { readonly type: "wake"; readonly client: Client; readonly tag: number; isCancelled?: true }
   /** A scheduled action of the fault injector or of the run itself. */
   | { readonly type: "action"; readonly name: string; readonly run: () => void };
 

@@ -38,6 +38,7 @@ export interface EventLog extends Breakpoint {
 export const eventLogOf = (hold: EventLog["hold"]): EventLog => ({
   holdAt: 0,
   hold,
+  dropped: [],
   events: [],
   timesUs: [],
   sequences: [],

@@ -21,7 +21,7 @@ import { violated } from "../checkers/verdict.ts";
 import { readClock, trueDelay } from "../clock/clock.ts";
 import { seededDraws } from "../base/decisions/decisions.ts";
 import { schedule } from "../kernel/event-queue.ts";
-import type { Client, Machine, Outcome, World } from "../kernel/world.ts";
+import type { Client, Machine, Outcome, World, WorldEvent } from "../kernel/world.ts";
 import { failSimulator, isFromChecker } from "../kernel/simulator-error.ts";
 import { nextOperation } from "./operations.ts";
 import type { Random } from "../base/random.ts";
@@ -70,9 +70,13 @@ export function asyncClient(
     lastTag += 1;
     const tag = lastTag;
     const atUs = world.timeUs + trueUs(timerUs(ms));
-    schedule(world.queue, atUs, { type: "wake", client, tag });
+    const event: WorldEvent = { type: "wake", client, tag };
+    schedule(world.queue, atUs, event);
     const waking = new Promise<void>((wake) => asleep.set(tag, Object.assign(wake, { atUs })));
-    return unlessAborted(signal, waking, () => settle(asleep, tag, undefined));
+    return unlessAborted(signal, waking, () => {
+      event.isCancelled = true;
+      settle(asleep, tag, undefined);
+    });
   };
 
   const call = async <Reply>(

@@ -1,6 +1,6 @@
 /** What is on its way at a moment: scheduled by then, and not taken yet. */
 import type { Call, World, WorldEvent } from "../../kernel/world.ts";
-import type { EventLog } from "../../runs/event-log.ts";
+import { type EventLog, timeAt } from "../../runs/event-log.ts";
 
 export interface Pending {
   readonly timeUs: number;
@@ -23,6 +23,8 @@ export function pendingAt(eventLog: EventLog, world: World, at: number): readonl
       eventLog.events[i] as WorldEvent,
     );
   }
+  for (const { time, sequence, event } of eventLog.dropped)
+    if (time > timeAt(eventLog, at)) add(time, sequence, event);
   const { times, sequences, events } = world.queue;
   events.forEach((event, i) => add(times[i] as number, sequences[i] as number, event));
   return pending.sort((a, b) => a.timeUs - b.timeUs || a.sequence - b.sequence);

@@ -4,7 +4,6 @@
  */
 import { build, DEFAULT_OPTIONS } from "../../build.ts";
 import { CALM } from "../../network/network.ts";
-import { nextTime } from "../../kernel/event-queue.ts";
 import { NETWORKS } from "../../runs/knobs.ts";
 import type { Drain, World } from "../../kernel/world.ts";
 import type { Scenario } from "../../runs/scenario.ts";
@@ -12,7 +11,7 @@ import { type Recorder, recorderOf, noteEvent } from "../../runs/timeline/record
 import { startServers } from "../../run.ts";
 import { mix, mixNumber } from "../../base/trace/hash.ts";
 import { narrate } from "../../base/trace/trace.ts";
-import { runUntil } from "../../kernel/loop.ts";
+import { nextEventUs, runUntil } from "../../kernel/loop.ts";
 import { begin, type Console, consoleOf } from "./console.ts";
 import { type UserAction, describeUserAction, isOperation } from "./user-action.ts";
 import { faultsAfter } from "./active-faults.ts";
@@ -77,7 +76,7 @@ export const goOn = (live: LiveCluster, untilUs: number, untilEvents: number): P
 
 /** One event, whenever it comes. Nothing where none is left: all servers may be down. */
 export async function step({ world }: LiveCluster): Promise<void> {
-  const atUs = nextTime(world.queue);
+  const atUs = nextEventUs(world);
   if (atUs < Infinity) await runUntil(world, atUs, world.events + 1);
 }
 
