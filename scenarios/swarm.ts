@@ -180,7 +180,7 @@ export const swarm: Scenario = {
   buggify: true,
   requestPath: 200_000,
   testsRecoveryTime: true,
-  bursts: { maxEvents: 26_000 },
+  bursts: { maxEvents: 22_000 },
   lengths: [
     [7, "short"],
     [2, "medium"],
@@ -203,11 +203,18 @@ export const swarm: Scenario = {
  */
 const DENSE: Variant = {
   name: "dense",
-  weight: 4,
+  weight: 2,
   change: (scenario) => ({
     ...scenario,
     cluster: { stores: [3, 3, 4], members: [1, 1, 3], replicas: [3] },
-    workload: { ...scenario.workload, recorded: 16, timestamps: 0, thinkMs: 20, isDense: true },
+    workload: {
+      ...scenario.workload,
+      recorded: 16,
+      appenders: 0,
+      timestamps: 0,
+      thinkMs: 20,
+      isDense: true,
+    },
     featureRarity: 5,
     faults: scenario.faults.map((fault) => ({
       ...fault,
@@ -216,6 +223,9 @@ const DENSE: Variant = {
     })),
     knobs: {
       ...scenario.knobs,
+      storeHeartbeatMs: 300,
+      regionHeartbeatMs: 300,
+      mergeIntervalMs: 1000,
       tickMs: 40,
       heartbeatMs: 80,
       electionMs: 320,
@@ -224,10 +234,39 @@ const DENSE: Variant = {
     },
     network: "calm",
     safetyMs: 4000,
-    bursts: { maxEvents: 20_000 },
+    bursts: { maxEvents: 16_000 },
     length: "short",
     testsRecoveryTime: false,
   }),
+};
+
+/**
+ * A dense run under load: many transactions are in flight at each fault, and steps, log entries and
+ * messages carry batches. Its settings are the usual ones, with tables as large as the load needs.
+ */
+const BUSY: Variant = {
+  name: "busy",
+  weight: 2,
+  change(scenario) {
+    const dense = DENSE.change(scenario);
+    return {
+      ...dense,
+      workload: { ...dense.workload, recorded: 3, appenders: 4, thinkMs: 30 },
+      settings: "usual",
+      knobs: {
+        ...dense.knobs,
+        turnDelayUs: 500,
+        memtableBytes: 1 << 18,
+        freezeLogBytes: 1 << 18,
+        blockBytes: 1 << 12,
+        tableBytes: 1 << 16,
+        levelBytes: 1 << 17,
+        debtBytes: 1 << 19,
+      },
+      safetyMs: 6000,
+      bursts: { maxEvents: 36_000, lengthsMs: [100, 200, 400], operations: 60 },
+    };
+  },
 };
 
 /** The same around transactions, whose isolation is judged. */
@@ -238,7 +277,7 @@ export const swarmTransactions: Scenario = {
   features: SWARM_FEATURES.filter((feature) => feature !== "keyspaces"),
   // Its features need the whole time to meet each other.
   lengths: undefined,
-  variants: [{ name: "", weight: 1, change: (scenario) => scenario }, DENSE],
+  variants: [{ name: "", weight: 1, change: (scenario) => scenario }, DENSE, BUSY],
   // A restore forgets barriers and etcd keys, and raises the safe point past running transactions.
   restoresPlacement: false,
   workload: {
@@ -247,6 +286,7 @@ export const swarmTransactions: Scenario = {
     replicaReads: 0,
     inserts: 0,
     recorded: 6,
+    appenders: 1,
     lockResolvers: 1,
     futureReaders: 1,
     thinkMs: 50,

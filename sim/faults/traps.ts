@@ -39,7 +39,7 @@ export const TRAP: TimedFault<TrapSpec, TrapFaultEvent> = {
   events: {
     trap: { machine: "text", after: "text", skip: "number", power: "flag", downUs: "number" },
   },
-  draw: (world, random, spec) => drawTrap(world, spec.of, random),
+  draw: (world, random, spec, lastsUs) => drawTrap(world, spec.of, random, lastsUs),
   inject: setTrap,
   describe(event) {
     const skipped = event.skip === 0 ? "the first" : `${event.skip} others and a`;
@@ -48,7 +48,12 @@ export const TRAP: TimedFault<TrapSpec, TrapFaultEvent> = {
   install: (world) => on(world, FAULTS_ENDED, () => trapsOf(world).clear()),
 };
 
-function drawTrap(world: World, of: Among, random: Random): TrapFaultEvent | undefined {
+function drawTrap(
+  world: World,
+  of: Among,
+  random: Random,
+  lastsUs: number,
+): TrapFaultEvent | undefined {
   const candidates = machinesOf(world, of).filter(isAlive);
   if (candidates.length === 0) return undefined;
   return {
@@ -57,7 +62,7 @@ function drawTrap(world: World, of: Among, random: Random): TrapFaultEvent | und
     after: pick(random, BOUNDARIES),
     skip: chance(random, 500_000) ? 0 : below(random, 20),
     power: chance(random, 500_000),
-    downUs: between(random, 10_000, 1_500_000),
+    downUs: lastsUs,
   };
 }
 

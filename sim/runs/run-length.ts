@@ -27,7 +27,7 @@ export function withDrawnLength(decisions: Decisions, scenario: Scenario): Scena
     ...scenario,
     length,
     safetyMs: Math.round(safetyMs / run),
-    bursts: { maxEvents: Math.round(bursts.maxEvents / run) },
+    bursts: { ...bursts, maxEvents: Math.round(bursts.maxEvents / run) },
     faults: faults.map((fault): Fault => ({
       ...fault,
       every: divided(fault.every, every),

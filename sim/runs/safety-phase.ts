@@ -24,7 +24,7 @@ const MIN_OPERATIONS = 20;
 /** In a shorter run, the start of the cluster and one fault can take all the time. */
 const MIN_JUDGED_MS = 10_000;
 /** A seed has bursts of one of these lengths. The last outlasts PD's timeout for a down store. */
-const BURSTS_US: readonly number[] = [2, 3, 5, 10].map((seconds) => seconds * SECOND_US);
+const BURSTS_MS: readonly number[] = [2000, 3000, 5000, 10_000];
 /** Faults are suspended after a burst with fewer successes, until there are so many more. */
 const OPERATIONS_PER_BURST = 8;
 const MILD_FAULTS_US = 5 * SECOND_US;
@@ -87,15 +87,16 @@ async function runAdaptively(
     }
   };
   const random = seededDraws(world.decisions, "bursts");
-  const burstUs = pick(random, BURSTS_US);
+  const burstUs = pick(random, bursts?.lengthsMs ?? BURSTS_MS) * 1000;
+  const perBurst = bursts?.operations ?? OPERATIONS_PER_BURST;
   if (bursts === undefined) await run(endUs - world.timeUs);
   // Most seeds let the cluster start and get data first. The others have faults during bootstrap.
   for (let suspends = bursts === undefined || chance(random, 700_000); goesOn();) {
     if (suspends) {
-      const goal = history.succeeded + OPERATIONS_PER_BURST;
+      const goal = history.succeeded + perBurst;
       narrate(world.trace, world.timeUs, "phase", "faults are suspended until operations succeed");
       faultLimits(world).allowedFaults = "mild";
-      await run(MILD_FAULTS_US, goal);
+      await run(bursts?.lengthsMs === undefined ? MILD_FAULTS_US : burstUs, goal);
       faultLimits(world).allowedFaults = "none";
       await run(Infinity, goal);
       faultLimits(world).allowedFaults = "all";
@@ -103,7 +104,7 @@ async function runAdaptively(
     }
     const before = history.succeeded;
     await run(world.timeUs < endUs ? burstUs : SECOND_US);
-    suspends = history.succeeded < before + OPERATIONS_PER_BURST;
+    suspends = history.succeeded < before + perBurst;
   }
 }
 

@@ -47,7 +47,13 @@ export interface Scenario {
    * Suspends the faults whenever they have stopped the clients (`safety-phase.ts`). After
    * `maxEvents` and half of `safetyMs`, the faults end early.
    */
-  readonly bursts?: { readonly maxEvents: number };
+  readonly bursts?: {
+    readonly maxEvents: number;
+    /** A seed has bursts of one of these lengths, and mild faults for as long after each. */
+    readonly lengthsMs?: readonly number[];
+    /** How many must succeed during a burst, or else before the next one. */
+    readonly operations?: number;
+  };
   /** By weight, the lengths that a run with `bursts` may have (`run-length.ts`). */
   readonly lengths?: readonly (readonly [weight: number, length: RunLength])[] | undefined;
   /** Set where a length other than `long` was drawn. */

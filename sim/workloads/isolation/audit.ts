@@ -24,6 +24,7 @@ import { allowedGc } from "../../checkers/safe-points.ts";
 import type { Audit } from "../../liveness/phase.ts";
 
 const REPEATABLE = { timeoutMs: 1000, repeatable: true } as const;
+const CONCURRENT_READS = 32;
 
 export function recordedAudit(world: World, node: number, workloadState: WorkloadState): Audit {
   const client = asyncClient(world, node, AUDITOR, async (ports) => {
@@ -32,15 +33,18 @@ export function recordedAudit(world: World, node: number, workloadState: Workloa
     await clearLocks(world, ports, cluster, audit);
     await probeRegions(world, ports, library, audit);
     const versions: StoredVersion[] = [];
-    for (const key of workloadState.keys) {
-      audit.doing = `reads the versions of ${key}`;
-      const read = (): Promise<readonly StoredVersion[]> => versionsOf(world, ports, cluster, key);
-      const stored = await untilItSucceeds(ports, read);
+    const readKey = async (key: string): Promise<void> => {
+      const stored = await untilItSucceeds(ports, () => {
+        audit.doing = `reads the versions of ${key}`;
+        return versionsOf(world, ports, cluster, key);
+      });
       const archived = archivesOf(world).versionArchive?.versions.get(key)?.values() ?? [];
       const collected = collectedVersions(archived, stored, allowedGc(world).safePoint);
       if (collected.length > 0) reached(world, "old version removed");
       versions.push(...stored, ...collected);
-    }
+    };
+    const keys = [...workloadState.keys];
+    while (keys.length > 0) await Promise.all(keys.splice(0, CONCURRENT_READS).map(readKey));
     passed(world, "leftover locks");
     checkRecorded(world, workloadState, versions);
     audit.done = true;

@@ -7,6 +7,7 @@ import { withDirectCalls } from "../direct-calls.ts";
 import { boundedCommits, libraryOf, modeOf } from "../library.ts";
 import {
   type RecordedParams,
+  type TransactionKind,
   type WorkloadState,
   workloadStateBorder,
   workloadStateOf,
@@ -25,6 +26,8 @@ import {
 } from "../definition.ts";
 
 const DENSE_SILENCE_MS = 200;
+/** An appender pauses once for all transactions that it begins together. */
+const APPENDER_PAUSES = 20;
 
 export const recordedState: Shared<RecordedParams, WorkloadState> = sharedState(
   ({ world, workload }) => {
@@ -39,7 +42,7 @@ export const recordedState: Shared<RecordedParams, WorkloadState> = sharedState(
 );
 
 export const RECORDED: WorkloadDefinition<RecordedParams> = {
-  count: ({ recorded = 0, serializable = 0 }) => recorded + serializable,
+  count: ({ recorded = 0, serializable = 0, appenders = 0 }) => recorded + serializable + appenders,
   client: recordedClient,
   audit: (context) => recordedAudit(context.world, context.node, recordedState(context)),
   features: {
@@ -59,10 +62,13 @@ export const RECORDED: WorkloadDefinition<RecordedParams> = {
 };
 
 function recordedClient(context: ClientContext<RecordedParams>): Client {
-  const { world, node, name, index, thinkUs, workload } = context;
-  const { recorded = 0, directCalls } = workload;
+  const { world, node, name, index, workload } = context;
+  const { recorded = 0, serializable = 0, directCalls } = workload;
   const workloadState = recordedState(context);
-  const kinds = index < recorded ? workloadState.transactionKinds : ([[1, "table"]] as const);
+  const isAppender = index >= recorded + serializable;
+  const only = isAppender ? "appends" : "table";
+  const kinds = index < recorded ? workloadState.transactionKinds : ([[1, only]] as const);
+  const thinkUs = context.thinkUs * (isAppender ? APPENDER_PAUSES / workloadState.speedup : 1);
   return asyncClient(world, node, name, async (given, operate) => {
     const ports = directCalls === true ? withDirectCalls(world, given) : given;
     const { txn } = libraryOf(world, boundedCommits(ports, workloadState.boundMs));

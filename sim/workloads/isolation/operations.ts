@@ -26,6 +26,7 @@ import {
   write,
   type Writer,
 } from "./history-recorder.ts";
+import { runAppends } from "./appends.ts";
 import { runSerializable } from "./serializable.ts";
 import { scanSet } from "./sets.ts";
 import { readInstants, readSnapshot } from "./snapshots.ts";
@@ -42,6 +43,7 @@ export function runTransactionKind(
 ): Promise<void> {
   if (transactionKind === "instants") return readInstants(writer);
   if (transactionKind === "snapshot") return readSnapshot(writer);
+  if (transactionKind === "appends") return runAppends(writer, mode);
   if (transactionKind === "twins") return runTwins(writer, mode);
   if (transactionKind === "relapse") return runRelapse(writer, mode);
   if (transactionKind === "vigil") return runLongTransaction(writer, mode);
@@ -55,7 +57,7 @@ function bodyOf(
   historyRecorder: HistoryRecorder,
   transactionKind: Exclude<
     TransactionKind,
-    "instants" | "snapshot" | "twins" | "relapse" | "vigil" | "table"
+    "instants" | "snapshot" | "appends" | "twins" | "relapse" | "vigil" | "table"
   >,
 ): Promise<void> {
   const { writer } = historyRecorder;

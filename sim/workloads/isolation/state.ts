@@ -24,6 +24,7 @@ export type TransactionKind =
   | "insert"
   | "many"
   | "table"
+  | "appends"
   | "twins"
   | "relapse"
   | "vigil"
@@ -64,6 +65,8 @@ export interface WorkloadState {
   readonly many: Pool;
   /** Has no names unless there are serializable clients. */
   readonly tables: Pool;
+  /** Has no names unless there are appenders. */
+  readonly logs: Pool;
   readonly twins: Pool;
   readonly relapses: Pool;
   readonly longTransactions: Pool;
@@ -98,6 +101,8 @@ const DENSE = { speedup: 20, keys: 3 } as const;
 export interface RecordedParams extends ReadParams, Counts<"recorded" | "collectors"> {
   /** More clients, which run serializable transactions. */
   readonly serializable?: number;
+  /** More clients, which run many short transactions at once (`appends.ts`). */
+  readonly appenders?: number;
   /** Transactions have short pauses and TTLs and more keys, and calls time out early. */
   readonly isDense?: boolean;
   /** Transactions get timestamps and values as in an embedded database. */
@@ -158,6 +163,7 @@ export function workloadStateOf(world: World, workload: RecordedParams): Workloa
     lockingSkews: pool("locked", 2, 30),
     many: pool("many", 2, 10),
     tables: pool("rows", workload.serializable === undefined ? 0 : 1, 300),
+    logs: pool("log", workload.appenders === undefined ? 0 : 64, 32),
     twins: pool("common", 4, 20),
     relapses: pool("again", 4, 5),
     longTransactions: pool("watched", 4, 20),
@@ -216,6 +222,7 @@ export function workloadStateBorder(workloadState: WorkloadState, random: Random
     workloadState.skews,
     workloadState.counters,
     workloadState.inserts,
+    ...(workloadState.logs.next > 0 ? [workloadState.logs, workloadState.logs] : []),
   ];
   const { prefix, next } = pick(random, pools);
   return `${prefix}/${String(1 + below(random, next + 2)).padStart(4, "0")}` as Key;
