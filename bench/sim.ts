@@ -23,13 +23,15 @@ const RECOVERY_SECONDS = 5;
 /** The first rounds measure the compiler: a batch of seeds has them once. */
 const WARM_UP = 4;
 
+const SWARMS = "swarm,swarm-transactions,swarm-keyspaces";
+
 interface Options {
   readonly rounds: number;
   readonly seeds?: number;
   readonly against?: string;
   readonly programs?: number;
   readonly scenario: string;
-  readonly cpu: number;
+  readonly cpu?: number;
 }
 
 export const declare: Declare = (program) =>
@@ -43,13 +45,13 @@ export const declare: Declare = (program) =>
       "instead, compare seeds and coverage with another built checkout",
     )
     .option("--programs <seeds>", "instead, a service and an idle hour in rutile/sim", whole(1))
-    .option("--scenario <name>", "of the comparison", "swarm")
-    .option("--cpu <seconds>", "processor time of each build in the comparison", whole(1), 120)
+    .option("--scenario <names>", "of the comparison, run in turn", SWARMS)
+    .option("--cpu <seconds>", "instead, whole seeds for so long (120 with --against)", whole(1))
     .action(run);
 
 async function run({ rounds, seeds, against, programs, scenario, cpu }: Options): Promise<void> {
   if (programs !== undefined) return comparePrograms(against, programs);
-  if (against !== undefined) return compare(against, scenario, cpu);
+  if (against !== undefined || cpu !== undefined) return compare(against, scenario, cpu ?? 120);
   if (seeds !== undefined) return batch(seeds);
   const figures = (await play(WARM_UP + rounds)).slice(WARM_UP);
   const loop = median(figures.map(({ bare }) => bare));
