@@ -49,6 +49,7 @@ export interface WatcherKind {
   readonly hasGrants: boolean;
   /** It is the second of its client, and asks for no `progress` during the faults. */
   readonly isQuiet: boolean;
+  readonly smallBufferBytes: number;
 }
 
 /** Mutable: a snapshot and what watches have added to it. */
@@ -89,7 +90,7 @@ export class Watcher {
       world.decisions,
       `client/${name}/${kind.isQuiet ? "quiet " : ""}watch`,
     );
-    this.#bufferBytes = pick(this.#random, [4000, 1 << 28]);
+    this.#bufferBytes = pick(this.#random, [kind.smallBufferBytes, 1 << 28]);
   }
 
   get position(): bigint {

@@ -39,12 +39,13 @@ class FeedWorkload {
   }
 
   /** It has two watchers, which share its streams and its GC barrier. */
-  watchingClient(node: number, name: string, release: Release): Client {
+  watchingClient(node: number, name: string, release: Release, smallBufferBytes: number): Client {
     const [world, checker] = [this.#world, this.#checker];
     const hasGrants = chance(seededDraws(world.decisions, `client/${name}/grants`), 400_000);
     const steps = new WatchSteps(world, checker);
     const own = [false, true].map(
-      (isQuiet) => new Watcher(world, name, checker, steps, { hasGrants, isQuiet }),
+      (isQuiet) =>
+        new Watcher(world, name, checker, steps, { hasGrants, isQuiet, smallBufferBytes }),
     );
     this.#watchers.push(...own);
     const live = async (ports: Ports): Promise<void> => {
@@ -124,12 +125,14 @@ class FeedWorkload {
 const feedOf = perRun((world) => new FeedWorkload(world));
 
 /** One more client writes for the watchers. */
-export const CHANGE_FEED: WorkloadDefinition<Counts<"watchers">> = {
+export const CHANGE_FEED: WorkloadDefinition<Counts<"watchers" | "appenders">> = {
   count: ({ watchers }) => (watchers === undefined ? 0 : watchers + 1),
-  client({ world, node, name, index }) {
+  client({ world, node, name, index, workload }) {
     const feed = feedOf(world);
     if (index === 0) return feedWriter(world, node, name);
-    return feed.watchingClient(node, name, index === 1 ? "current" : oldestRelease(world));
+    const release = index === 1 ? "current" : oldestRelease(world);
+    // A watch catches up by half of its buffer in each pass, so the buffer must grow with the load.
+    return feed.watchingClient(node, name, release, workload.appenders ? 400_000 : 4000);
   },
   afterRecovery: ({ world, livenessMs }) => feedOf(world).finish(livenessMs),
   features: { "change feed": { enable: { watchers: 2 }, happened: "change feed" } },
