@@ -44,6 +44,7 @@ export const manyRegions: Scenario = {
     ...LARGE.workload,
     regions: 200,
     recorded: 4,
+    appenders: 0,
     thinkMs: 200,
     splits: 0,
     lockResolvers: 0,

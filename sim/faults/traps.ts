@@ -5,7 +5,7 @@
  */
 import { isAlive } from "../kernel/inbox.ts";
 import type { Machine, World } from "../kernel/world.ts";
-import { below, between, chance, pick, type Random } from "../base/random.ts";
+import { below, chance, pick, type Random } from "../base/random.ts";
 import { machineCalled, machinesOf, type Among } from "../cluster/targets.ts";
 import type { InjectedFault, TimedFault } from "./definition.ts";
 import { narrate, seconds } from "../base/trace/trace.ts";

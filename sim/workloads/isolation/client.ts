@@ -7,7 +7,6 @@ import { withDirectCalls } from "../direct-calls.ts";
 import { boundedCommits, libraryOf, modeOf } from "../library.ts";
 import {
   type RecordedParams,
-  type TransactionKind,
   type WorkloadState,
   workloadStateBorder,
   workloadStateOf,

@@ -163,7 +163,7 @@ export function workloadStateOf(world: World, workload: RecordedParams): Workloa
     lockingSkews: pool("locked", 2, 30),
     many: pool("many", 2, 10),
     tables: pool("rows", workload.serializable === undefined ? 0 : 1, 300),
-    logs: pool("log", workload.appenders === undefined ? 0 : 64, 32),
+    logs: pool("log", workload.appenders ? 64 : 0, 32),
     twins: pool("common", 4, 20),
     relapses: pool("again", 4, 5),
     longTransactions: pool("watched", 4, 20),
