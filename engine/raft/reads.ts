@@ -3,7 +3,7 @@
  * confirms its leadership with a numbered round of heartbeats to a quorum, and then answers. A
  * round confirms every read that arrived before it began, and its number is never reused in the
  * term. Reads wait until an entry of the leader's term is committed, because its commit index may
- * be stale before that.
+ * be stale before that. A leader with a lease answers a follower at once, without a round.
  */
 import type { LogIndex, PeerId, Ticket } from "../base/ids.ts";
 import type { ForwardedRead, Read, ReadRound, Reads } from "./state.ts";
@@ -11,7 +11,10 @@ import type { Turn } from "./turn.ts";
 import type { ReadIndexRequest, ReadIndexResponse } from "./types.ts";
 import { EMPTY_BYTES } from "../base/bytes.ts";
 import { nextTicket } from "../base/ids.ts";
+import { commitTo } from "./applying.ts";
 import { inForce } from "./configuration.ts";
+import { leaseReadIndex } from "./lease.ts";
+import { termAt } from "./log.ts";
 import { quorumValue } from "./quorum.ts";
 import { send } from "./turn.ts";
 
@@ -58,8 +61,9 @@ export function onRead(turn: Turn, ticket: Ticket, note: Uint8Array): void {
 /** A follower asks for a read index. */
 export function onReadIndexRequest(turn: Turn, from: PeerId, m: ReadIndexRequest): void {
   const read: Read = { from, ticket: m.ticket, note: m.note };
-  if (turn.draft.role === "leader") addWaiting(turn, read);
-  else answer(turn, read, 0 as LogIndex);
+  const leased = leaseReadIndex(turn.draft, turn.now);
+  if (leased === undefined && turn.draft.role === "leader") addWaiting(turn, read);
+  else answer(turn, read, leased ?? (0 as LogIndex));
 }
 
 function addWaiting(turn: Turn, read: Read): void {
@@ -75,6 +79,8 @@ export function onReadIndexResponse(turn: Turn, from: PeerId, m: ReadIndexRespon
   if (found === undefined || from !== draft.leader) return;
   const others = reads.forwarded.filter((read) => read !== found);
   draft.reads = withForwarded(reads, others, reads.nextNumber);
+  // No heartbeat may have told the commit index yet. An entry of the leader's term is the leader's.
+  if (termAt(draft.log, m.index) === m.term) commitTo(turn, m.index);
   const { ticket } = found;
   turn.effects.push(
     m.index === 0

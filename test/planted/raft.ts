@@ -80,6 +80,20 @@ export const RAFT_BUGS: readonly PlantedBug[] = [
     scenarios: ["raft-groups", "late-answers"],
   },
   {
+    id: "R25",
+    name: "a leader answers a follower's read under a lease that has expired",
+    source: "Raft thesis, section 6.4",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/raft/reads.ts",
+        find: "const leased = leaseReadIndex(turn.draft, turn.now);",
+        replace: "const leased = leaseReadIndex(turn.draft, 0);",
+      },
+    ],
+    scenarios: ["deposed-leaders", ...STORMS],
+  },
+  {
     id: "R16",
     name: "the commit index on disk falls back to the page that was handed out",
     source: "etcd-io/raft 8ecce32; CockroachDB #28918",

@@ -2,6 +2,7 @@
 import { equal, is, ok } from "uvu/assert";
 import { EMPTY_BYTES } from "../../engine/base/bytes.ts";
 import { LogIndex, PeerId, Term } from "../../engine/base/ids.ts";
+import type { RaftMessage } from "../../engine/raft/types.ts";
 import { suite } from "../harness.ts";
 import { Cluster, votersOf } from "./cluster.ts";
 import * as talk from "./conversation.ts";
@@ -86,6 +87,37 @@ test("thesis 6.4: a follower forwards a read, and accepts an index only from its
   is(member.took("read_ready").length, 0);
 });
 
+const forwarded = (number: number): RaftMessage => ({
+  type: "read_index_request",
+  term: Term(1),
+  ticket: ticket(number),
+  note: EMPTY_BYTES,
+});
+
+test("a leader answers a forwarded read at once under its lease, and after a round without", () => {
+  const leader = settledLeader();
+  leader.receive(2, echo(1, leader.now));
+  leader.receive(3, forwarded(1));
+  is(leader.sent("read_index_response")[0]?.index, 1);
+  leader.now += leader.state.config.leaseMs;
+  leader.receive(3, forwarded(2));
+  is(leader.sent("read_index_response").length, 0);
+  leader.receive(2, echo(1, leader.now, 1));
+  is(leader.sent("read_index_response")[0]?.index, 1);
+});
+
+test("a read index commits a follower's entry only if that is of the leader's term", () => {
+  const commitAfter = (entryTerm: number, index: number): number => {
+    const member = memberWith({ log: [[entryTerm, "a"]], term: 2 });
+    member.receive(2, heartbeat(2));
+    member.input({ type: "read", ticket: ticket(1) });
+    const request = member.sent("read_index_request")[0]!;
+    member.receive(2, { ...request, type: "read_index_response", index: LogIndex(index) });
+    return member.state.commit;
+  };
+  equal([commitAfter(2, 1), commitAfter(1, 1), commitAfter(2, 2)], [1, 0, 0]);
+});
+
 test("R14: a response to a read from before a restart matches no new read", () => {
   const numbers = [1, 2].map((seed) => {
     const member = memberWith({ config: { seed } });
@@ -98,13 +130,9 @@ test("R14: a response to a read from before a restart matches no new read", () =
 
 test("pending reads are dropped when the leader steps down, changes, or does not answer", () => {
   const leader = settledLeader();
+  leader.now += leader.state.config.leaseMs;
   leader.input({ type: "read", ticket: ticket(1) });
-  leader.receive(3, {
-    type: "read_index_request",
-    term: Term(1),
-    ticket: ticket(9),
-    note: EMPTY_BYTES,
-  });
+  leader.receive(3, forwarded(9));
   leader.look();
   leader.receive(2, heartbeat(5));
   const effects = leader.look();
