@@ -183,7 +183,7 @@ export class Snapshot {
           request: GetRequest.make({ context: this.#seen(context), key, version, needCommitTs }),
         })));
       if (response.error === undefined) {
-        if (!this.#isYoung) await this.#checkKept(backoff);
+        if (this.#mayBeCollected) await this.#checkKept(backoff);
         this.#onExpiry?.(key, response.expiresAtMs);
         return response;
       }
@@ -239,7 +239,7 @@ export class Snapshot {
       }
       rest = left.flat();
     }
-    if (!this.#isYoung) await this.#checkKept(backoff);
+    if (this.#mayBeCollected) await this.#checkKept(backoff);
     return found;
   }
 
@@ -266,7 +266,7 @@ export class Snapshot {
       const { pairs, error } = sent.response;
       const errors = error === undefined ? errorsOf(pairs) : [error];
       if (errors.length === 0) {
-        if (!this.#isYoung) await this.#checkKept(backoff);
+        if (this.#mayBeCollected) await this.#checkKept(backoff);
         return sent.response;
       }
       await this.#clear(backoff, errors);
@@ -283,8 +283,11 @@ export class Snapshot {
     this.#mayBeFuture = false;
   }
 
-  get #isYoung(): boolean {
-    return this.#cluster.placement.isYoung(this.timestamp);
+  /** A stale read must not wait for a distant PD, so it relies on the refusal of Rutile's stores. */
+  get #mayBeCollected(): boolean {
+    const { placement, stores } = this.#cluster;
+    if (placement.isYoung(this.timestamp)) return false;
+    return this.#first.readFrom?.stale !== true || !stores.areRutile;
   }
 
   /**

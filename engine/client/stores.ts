@@ -60,6 +60,12 @@ export class StoreCache {
     return allows(this.#levels.get(id) ?? BASE_LEVEL, feature);
   }
 
+  /** True once a store has named a feature level, which TiKV's do not. */
+  get areRutile(): boolean {
+    for (const level of this.#levels.values()) if (level > BASE_LEVEL) return true;
+    return false;
+  }
+
   /** As of now, because the store may have been upgraded. False if it was removed. */
   async lacks(backoff: Backoff, id: number, feature: Feature): Promise<boolean> {
     if (this.supports(id, feature)) return false;

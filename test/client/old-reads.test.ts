@@ -4,6 +4,7 @@
  */
 import * as assert from "uvu/assert";
 import type { Key } from "../../engine/base/bytes.ts";
+import { buildTag, LATEST_LEVEL } from "../../engine/base/features.ts";
 import { Cluster } from "../../engine/client/cluster.ts";
 import type { Ports, Transport } from "../../engine/client/ports.ts";
 import type { Snapshot } from "../../engine/client/snapshot.ts";
@@ -32,23 +33,30 @@ class Story {
   readonly client: TxnClient;
 
   /** `old`: the placement driver is of a version that knows one safe point only. */
-  constructor(old: boolean) {
+  constructor(old: boolean, gitHash: string = "") {
     const { ports, script } = this.cluster;
     const pairs = [KvPair.make({ key: "a" as Key, value: Uint8Array.of(1) })];
     script.set("KvGet", () => GetResponse.make({ value: Uint8Array.of(1) }));
     script.set("KvBatchGet", () => BatchGetResponse.make({ pairs }));
     script.set("KvScan", () => ScanResponse.make({ pairs }));
-    const pd: Transport["pd"] = (endpoint, call, options) => {
+    const pd: Transport["pd"] = async (endpoint, call, options) => {
       this.asked.push(call.method);
+      if (call.method === "GetStore") {
+        const answer = await ports.transport.pd(endpoint, call, options);
+        if (!answer.ok || answer.reply.method !== "GetStore") return answer;
+        const { response } = answer.reply;
+        const store = response.store && { ...response.store, gitHash };
+        return { ok: true, reply: { method: call.method, response: { ...response, store } } };
+      }
       if (!old) return ports.transport.pd(endpoint, call, options);
       if (call.method === "GetGCState") {
         const message = "unknown method GetGCState";
-        return Promise.resolve({ ok: false, reason: "refused", code: UNIMPLEMENTED, message });
+        return { ok: false, reason: "refused", code: UNIMPLEMENTED, message };
       }
       if (call.method !== "GetGCSafePoint") return ports.transport.pd(endpoint, call, options);
       const header = { clusterId: CLUSTER, error: undefined };
       const response = GetGCSafePointResponse.make({ header, safePoint: this.cluster.safePoint });
-      return Promise.resolve({ ok: true, reply: { method: call.method, response } });
+      return { ok: true, reply: { method: call.method, response } };
     };
     const told: Ports = { ...ports, transport: { ...ports.transport, pd } };
     this.client = new TxnClient(new Cluster(told, ["pd1:1"], "transactional"));
@@ -83,6 +91,17 @@ test("reads of what is young ask nobody", async () => {
   asked.length = 0;
   for (const read of READS) await read(snapshot);
   assert.equal(asked, ["GetRegion", "GetStore"]);
+});
+
+test("a stale read asks PD for the safe point only if the stores may be TiKV's", async () => {
+  const askedBy = async (gitHash: string): Promise<string[]> => {
+    const { client, asked } = new Story(false, gitHash);
+    const snapshot = await client.snapshot(1n, { staleRead: true });
+    for (const read of READS) await read(snapshot);
+    return asked.filter((method) => method === "GetGCState" || method === "Tso");
+  };
+  assert.equal(await askedBy(buildTag(LATEST_LEVEL)), []);
+  assert.is((await askedBy("")).length, READS.length);
 });
 
 test("a snapshot of the future refuses every read, until the oracle has reached it", async () => {
