@@ -50,6 +50,17 @@ export class Network {
     this.#writeHosts();
   }
 
+  addressOf(host: string): string {
+    return this.#addresses.get(host) ?? assert.fail(`there is no host ${host}`);
+  }
+
+  /** Gives the calling script another address, at which all hosts reach it. */
+  addOwnAddress(): string {
+    const address = `${SUBNET}.${++this.#last}`;
+    ip(`address add ${address}/24 dev switch0`);
+    return address;
+  }
+
   /** Disconnects the host without closing its connections, and removes its name. */
   remove(host: string): void {
     ip(`-n ${host} link delete eth0`);

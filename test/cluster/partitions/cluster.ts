@@ -116,7 +116,7 @@ export class TlsCluster {
   }
 }
 
-const hexOf = (key: string): string =>
+export const hexOf = (key: string): string =>
   Buffer.from(encodeMemcomparable(key as Key), "latin1")
     .toString("hex")
     .toUpperCase();
