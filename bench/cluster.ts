@@ -1,6 +1,6 @@
 /**
- * Three Rutile stores and a placement driver against a three-member etcd, under one load generator
- * on one machine. Rounds alternate between the systems, so that both see the machine's good and bad
+ * Three Rutile stores and a placement driver against three members of etcd and of Dragonboat, under
+ * one load generator on one machine. Rounds alternate between the systems, so that both see the machine's good and bad
  * minutes; the figure that counts is operations per second of CPU that all servers took together.
  *
  * Gets are measured after a restart with every key present: etcd 3.4 answers gets more slowly after
@@ -17,15 +17,13 @@ import { randomBytes } from "node:crypto";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { type Command, Option } from "commander";
-import type { Key } from "../engine/base/bytes.ts";
 import { time, whole } from "../runtime/cli/numbers.ts";
 import { quiet } from "./cluster/cpu.ts";
-import { etcdVersion, startEtcd } from "./cluster/etcd.ts";
+import { etcdVersion } from "./cluster/etcd.ts";
 import { bordersOf, measure, preload, SHAPES } from "./cluster/loadgen.ts";
-import type { CpuGroups, KeySpace, RawLoad, Report, Target } from "./cluster/loadgen.ts";
-import { startCluster } from "./cluster/rutile.ts";
+import type { KeySpace, RawLoad, Report } from "./cluster/loadgen.ts";
 import { describeSizes, type SizeFlags, sizesOf } from "./cluster/sizes.ts";
-import { spreadRegions } from "./cluster/spread.ts";
+import { dragonboat, etcd, rutile, type System } from "./cluster/systems.ts";
 import { ENCRYPTED, printSamples, RUTILE } from "./cluster/table.ts";
 import { buildGo } from "./go.ts";
 import { type Declare, listOption, regionsOption } from "./options.ts";
@@ -44,24 +42,12 @@ interface Course {
 
 const etcdCourse: Course = { fresh: ["put", "lone put"], restarted: ["get", "lone get"] };
 
-const rutileCourse: Course = {
+const batchingCourse: Course = {
   fresh: ["put", "batched put", "lone put"],
   restarted: ["get", "batched get", "lone get"],
 };
 
-/** A started system as the rounds see it. */
-interface System {
-  target(): Promise<Target>;
-  cpu(): CpuGroups;
-  /** Those that keep the data. */
-  servers(): readonly number[];
-  /** Where each of them keeps them. */
-  directories(): readonly string[];
-  restart(): Promise<void>;
-  stop(): Promise<void>;
-}
-
-const SYSTEMS = ["etcd", "rutile"] as const;
+const SYSTEMS = ["etcd", "dragonboat", "rutile"] as const;
 
 interface Options extends SizeFlags {
   readonly seconds: number;
@@ -83,7 +69,7 @@ interface Contestant {
 export const declare: Declare = (program) =>
   program
     .command("cluster")
-    .description("three processes against a three-member etcd: puts and gets (needs go, etcd)")
+    .description("three processes against etcd and Dragonboat: puts and gets (needs go, etcd)")
     .option("--seconds <n>", "length of a window", time(1), 5)
     .option("--warmup <n>", "seconds of load after each start, while V8 compiles", time(1), 20)
     .option("--rounds <n>", "rounds that count", whole(1), 3)
@@ -108,14 +94,19 @@ async function run(options: Options, command: Command): Promise<void> {
   const { rounds, only } = options;
   const sizes = sizesOf(options);
   const contestants = only.includes("etcd") ? await etcdPeers(options.etcd, command) : [];
+  const borders = bordersOf(sizes.space.keys, options.regions);
+  const peer = only.includes("dragonboat") ? await buildGo("bench/cluster/dragonboat") : undefined;
+  if (peer !== undefined) {
+    const start = (directory: string): Promise<System> => dragonboat(peer, directory, borders);
+    contestants.push({ name: "dragonboat", course: batchingCourse, start });
+  }
   if (only.includes("rutile")) {
-    const borders = bordersOf(sizes.space.keys, options.regions);
     const start = (directory: string): Promise<System> => rutile(directory, borders, sizes.memory);
-    contestants.push({ name: RUTILE, course: rutileCourse, start });
+    contestants.push({ name: RUTILE, course: batchingCourse, start });
     if (options.encryption === true) {
       const encrypted = (directory: string): Promise<System> =>
         rutile(directory, borders, sizes.memory, encryptionIn(directory));
-      contestants.push({ name: ENCRYPTED, course: rutileCourse, start: encrypted });
+      contestants.push({ name: ENCRYPTED, course: batchingCourse, start: encrypted });
     }
   }
   const loadgen = await buildGo("bench/cluster/loadgen");
@@ -205,18 +196,6 @@ async function etcdPeers(
   return [...peers.values()];
 }
 
-async function etcd(binary: string, directory: string): Promise<System> {
-  const cluster = await startEtcd(binary, directory);
-  return {
-    target: async () => ({ system: "etcd", endpoints: await cluster.leader() }),
-    cpu: () => ({ stores: cluster.pids }),
-    servers: () => cluster.pids,
-    directories: () => cluster.directories,
-    restart: () => cluster.restart(),
-    stop: () => cluster.stop(),
-  };
-}
-
 /** Makes a master key, and returns the settings that use it. */
 function encryptionIn(directory: string): string {
   const path = join(directory, "master.key");
@@ -224,34 +203,6 @@ function encryptionIn(directory: string): string {
   return `[security.encryption]
 data-encryption-method = "aes256-ctr"
 master-key = { type = "file", path = ${JSON.stringify(path)} }`;
-}
-
-async function rutile(
-  directory: string,
-  borders: readonly Key[],
-  memory: number | undefined,
-  shared = "",
-): Promise<System> {
-  const limit = memory === undefined ? "" : `memory-usage-limit = "${memory}MB"\n`;
-  const config = { storeConfig: limit + shared, pdConfig: shared };
-  const cluster = await startCluster({ directory, pds: 1, stores: 3, ...config });
-  await spreadRegions(cluster, borders).catch(async (error: unknown) => {
-    await cluster.stop();
-    throw error;
-  });
-  const nodes = [...cluster.pds, ...cluster.stores];
-  const pids = (of: typeof nodes): number[] => of.flatMap((node) => node.pid() ?? []);
-  return {
-    target: () => Promise.resolve({ system: "rutile", endpoints: cluster.endpoints }),
-    cpu: () => ({ stores: pids([...cluster.stores]), pd: pids([...cluster.pds]) }),
-    servers: () => pids([...cluster.stores]),
-    directories: () => cluster.stores.map(({ name: store }) => join(directory, store)),
-    restart: async () => {
-      await Promise.all(cluster.stores.map((store) => store.stop()));
-      await Promise.all(cluster.stores.map((store) => store.start()));
-    },
-    stop: () => cluster.stop(),
-  };
 }
 
 function describe(label: string, report: Report): string {

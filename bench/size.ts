@@ -1,184 +1,142 @@
 /**
- * What the size of a store costs: random gets in a last level of real files, with and without
- * partitions and compression, and the manifest of a store of 1 TB.
+ * A cluster of real size: loads three stores, so that regions split by themselves, and runs YCSB's
+ * workload A while a store is added, one is killed, one is removed and a backup is taken. It ends
+ * by comparing every key, and fails if a call has failed or a row is wrong.
  */
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { keyFromBytes } from "../engine/base/bytes.ts";
-import { createWire } from "../engine/base/wire.ts";
-import { DEFAULT_LSM, tableBytesAt } from "../engine/storage/lsm/config.ts";
-import {
-  applyEdit,
-  decodeEdit,
-  editOf,
-  encodeEdit,
-  noFacts,
-} from "../engine/storage/lsm/manifest/edit.ts";
-import { findOlder } from "../engine/storage/lsm/reading/stack.ts";
-import type { Version } from "../engine/storage/lsm/types.ts";
-import { totalBytes, versionOf, withTables } from "../engine/storage/lsm/version.ts";
-import { TableCache } from "../engine/storage/table/cache.ts";
-import { tableFile } from "../engine/storage/table/file.ts";
-import type { TableMeta, TableOptions } from "../engine/storage/table/types.ts";
-import { TableWriter } from "../engine/storage/table/writer.ts";
-import { whole } from "../runtime/cli/numbers.ts";
-import { openDisk } from "../runtime/files/disk.ts";
-import { printTable } from "./measure.ts";
+import { mkdirSync, mkdtempSync, rmSync, statfsSync } from "node:fs";
+import { totalmem } from "node:os";
+import { resolve } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Command } from "commander";
+import { time, whole } from "../runtime/cli/numbers.ts";
+import { connectTxn } from "../runtime/client/index.ts";
+import { type Cluster, startCluster } from "./cluster/rutile.ts";
 import type { Declare } from "./options.ts";
-import { KEY_BYTES, keyAt, Shuffle, VALUE_BYTES, valueAt } from "./storage/keys.ts";
+import { MOVES, secondsSince, type Site } from "./size/moves.ts";
+import { Rows } from "./size/rows.ts";
+import { Timeline } from "./size/timeline.ts";
+import { Meter } from "./size/usage.ts";
 
 interface Options {
-  readonly size: number;
-  readonly value: number;
-  readonly cache: number;
-  readonly keep?: string;
+  readonly gb: number;
+  readonly minutes: number;
+  readonly callers: number;
+  readonly memory: number;
+  readonly directory: string;
 }
 
-const TB = 1e12;
 const MIB = 1 << 20;
-/** The default on a machine with 24 GB. */
-const LARGE_CACHE = 6.6 * 1024 * MIB;
-/** A round of gets ends at either. */
-const GETS = 100_000;
-const ROUND_MS = 10_000;
+/** Four stores with all data while one is removed, and room for compactions and logs. */
+const neededBytes = (bytes: number): number => 4.75 * bytes + 2e9;
+/** The run ends below this, before it harms others that use the disk. */
+const LEAST_FREE_BYTES = 1e9;
+/** The warm-up, the steady load and each move begin at a multiple of this part of the run. */
+const PARTS = 2 + MOVES.length;
 
 export const declare: Declare = (program) =>
   program
     .command("size")
-    .description("gets at one size and at ten times that, and the manifest of 1 TB")
-    .option("--size <MB>", "the smaller size", whole(1), 1000)
-    .option("--value <bytes>", `a multiple of ${VALUE_BYTES}`, whole(VALUE_BYTES), 512)
-    .option("--cache <MiB>", "the block cache", whole(1), 128)
-    .option("--keep <dir>", "keeps the tables there, and reuses those of an earlier run")
+    .description("YCSB A on gigabytes, while stores are added, killed, removed and backed up")
+    .option("--gb <n>", "keys and values", time(1), 12)
+    .option("--minutes <n>", "of load; it goes on until the last move has ended", time(1), 60)
+    .option("--callers <n>", "each with one operation at a time", whole(1, 128), 64)
+    .option(
+      "--memory <MiB>",
+      "memory-usage-limit of each store",
+      whole(64),
+      Math.floor(totalmem() / 8 / MIB),
+    )
+    .option("--directory <dir>", "where servers keep their data while they run", "rutile-data")
     .action(run);
 
-async function run({ size, value, cache, keep }: Options): Promise<void> {
-  const { table } = DEFAULT_LSM;
-  const stores: [string, number, TableOptions][] = [
-    ["default", size, table],
-    ["default", 10 * size, table],
-    ["no partitions", size, { ...table, partitionBlocks: undefined }],
-    ["lz4", size, { ...table, compression: "lz4" }],
-  ];
-  const rows: string[][] = [];
-  for (const [name, megabytes, options] of stores) {
-    const directory =
-      keep === undefined
-        ? mkdtempSync(join(tmpdir(), "rutile-size-"))
-        : join(keep, `${name}-${megabytes}-${value}`);
-    const remove = (): void => {
-      if (keep === undefined) rmSync(directory, { recursive: true, force: true });
-    };
-    process.on("exit", remove);
-    const count = Math.floor((megabytes * 1e6) / (KEY_BYTES + value));
-    const [tables, writeUs] = once(directory, () =>
-      cpuOf(() => write(directory, count, value, options)),
-    );
-    const row = [name, String(megabytes), (totalBytes(tables) / 1e6).toFixed(0)];
-    row.push((writeUs / count).toFixed(2));
-    // The second cache is as small for this store as the default one is for 1 TB.
-    for (const bytes of [cache * MIB, (LARGE_CACHE * megabytes * 1e6) / TB])
-      row.push(await gets(directory, lastLevel(tables), count, bytes));
-    rows.push(row);
-    remove();
+function freeBytes(directory: string): number {
+  const { bavail, bsize } = statfsSync(directory);
+  return bavail * bsize;
+}
+
+const gb = (bytes: number): string => `${(bytes / 1e9).toFixed(2)} GB`;
+
+async function run(options: Options, command: Command): Promise<void> {
+  mkdirSync(options.directory, { recursive: true });
+  const [free, needed] = [freeBytes(options.directory), neededBytes(options.gb * 1e9)];
+  if (free < needed)
+    command.error(`error: ${options.directory} has ${gb(free)} free, and needs ${gb(needed)}`);
+  const directory = mkdtempSync(resolve(options.directory, "bench-size-"));
+  let isRight = false;
+  process.on("exit", () => {
+    const names = ["pd1", "store1", "store2", "store3", "store4", "backup"];
+    for (const path of isRight ? [directory] : names.map((name) => resolve(directory, name)))
+      rmSync(path, { recursive: true, force: true, maxRetries: 10 });
+    if (!isRight) console.error(`the logs are kept in ${directory}`);
+  });
+  const cluster = await startCluster({
+    directory,
+    pds: 1,
+    stores: 3,
+    spareStores: 1,
+    // The stores share one machine. By default each would take most of its memory, and PD would
+    // move nothing to a store because of what the others have on the disk.
+    storeConfig: `memory-usage-limit = "${options.memory}MiB"\n`,
+    pdConfig: "[schedule]\nhigh-space-ratio = 0.998\nlow-space-ratio = 0.999\n",
+  });
+  setInterval(() => {
+    if (freeBytes(directory) < LEAST_FREE_BYTES) throw new Error("the disk is nearly full");
+    for (const node of [...cluster.pds, ...cluster.stores])
+      if (node.pid() !== undefined && !node.running) throw new Error(`${node.name} has exited`);
+  }, 1000).unref();
+  const { client, close } = connectTxn(cluster.endpoints);
+  try {
+    const rows = new Rows(client, options.gb * 1e9);
+    await measure(options, cluster, directory, rows);
+    console.log(`failed calls: ${rows.failedCalls}; wrong rows: ${rows.wrongRows}`);
+    if (rows.messages.length > 0) throw new Error(rows.messages.join("\n"));
+    isRight = true;
+  } finally {
+    close();
+    await cluster.stop();
   }
-  const caches = [`${cache} MiB of cache`, "cache as for 1 TB"];
-  console.log(
-    "Under each cache: CPU µs; of that in the kernel; disk reads; KB read, per random get.\n",
-  );
-  printTable(["tables", "data MB", "files MB", "CPU µs per entry written", ...caches], rows);
-  manifest();
 }
 
-const lastLevel = (tables: readonly TableMeta[]): Version =>
-  versionOf({ default: [[], [], [], [], [], [], tables] });
-
-/** The result of `fill`, which is stored in the directory that it fills. */
-function once<T>(directory: string, fill: () => T): T {
-  const file = join(directory, "tables.json");
-  mkdirSync(directory, { recursive: true });
-  if (!existsSync(file)) writeFileSync(file, JSON.stringify(fill()));
-  return JSON.parse(readFileSync(file, "utf8")) as T;
-}
-
-function cpuOf<T>(work: () => T): [result: T, us: number, kernelUs: number] {
-  const before = process.cpuUsage();
-  const result = work();
-  const { user, system } = process.cpuUsage(before);
-  return [result, user + system, system];
-}
-
-function write(directory: string, count: number, size: number, options: TableOptions): TableMeta[] {
-  // Half of these bytes can be compressed, and no block repeats any.
-  const bytes = Buffer.concat(Array.from({ length: 8192 }, (_, i) => valueAt(i)));
-  const values = Math.floor(bytes.length / size);
-  const tables: TableMeta[] = [];
-  for (let i = 0; i < count;) {
-    const writer = new TableWriter(tables.length, "default", options, undefined, false);
-    for (; i < count && writer.size < DEFAULT_LSM.tableBytes; i++) {
-      const at = bytes.byteOffset + (i % values) * size;
-      writer.add(keyFromBytes(keyAt(i)), new Uint8Array(bytes.buffer, at, size));
-    }
-    const { parts, meta } = writer.finish();
-    writeFileSync(join(directory, tableFile(meta.number)), Buffer.concat(parts));
-    tables.push(meta);
-  }
-  return tables;
-}
-
-async function gets(
+async function measure(
+  { minutes, callers }: Options,
+  cluster: Cluster,
   directory: string,
-  version: Version,
-  count: number,
-  cacheBytes: number,
-): Promise<string> {
-  const opened = openDisk(directory);
-  if (!opened.ok) throw new Error(opened.detail);
-  const tables = new TableCache(opened.disk, cacheBytes);
-  const order = new Shuffle(count, 3);
-  let i = 0;
-  const round = (): number => {
-    const [from, end] = [i, performance.now() + ROUND_MS];
-    for (; i < from + GETS && (i % 256 > 0 || performance.now() < end); i++) {
-      const key = keyFromBytes(keyAt(order.at(i % count)));
-      if (findOlder({ layers: [], version }, tables, "default", key) === undefined)
-        throw new Error("an entry is missing");
-    }
-    return i - from;
-  };
-  round();
-  const { blockingReads, readBytes } = tables.reads;
-  const [done, us, kernelUs] = cpuOf(round);
-  await opened.disk.close();
-  const reads = tables.reads.blockingReads - blockingReads;
-  const kilobytes = (tables.reads.readBytes - readBytes) / 1000;
-  return [us, kernelUs, reads, kilobytes].map((sum) => (sum / done).toFixed(2)).join("; ");
-}
+  rows: Rows,
+): Promise<void> {
+  const meter = new Meter(cluster, directory);
+  const partMs = (minutes * 60_000) / PARTS;
+  const timeline = new Timeline(cluster, meter, rows, Math.max(10_000, partMs / 10));
+  const results: string[] = [];
+  const stop = new AbortController();
+  try {
+    let startMs = performance.now();
+    await timeline.during("load", () => rows.load());
+    results.push(`load: ${rows.count} rows, ${gb(rows.writtenBytes)}, in ${secondsSince(startMs)}`);
 
-/** The tables are only named. */
-function manifest(): void {
-  const size = tableBytesAt(DEFAULT_LSM, TB);
-  const tables = Array.from({ length: Math.ceil(TB / size) }, (_, number): TableMeta => {
-    const [smallest, largest] = [0, 1].map((i) => keyFromBytes(keyAt(2 * number + i)));
-    const counts = { size, entries: size >> 9, tombstones: 0, rangeTombstones: [], crc32: 0 };
-    const bounds = { smallest: smallest!, largest: largest!, largestExclusive: false };
-    return { number, cf: "default", ...counts, ...bounds };
-  });
-  const facts = { ...noFacts(), version: lastLevel(tables), nextNumber: tables.length };
-  const [bytes, writeUs] = cpuOf(() => encodeEdit(editOf(facts), createWire()));
-  const [loaded, readUs] = cpuOf(() => {
-    const edit = decodeEdit(bytes, createWire());
-    return edit.ok ? applyEdit(noFacts(), edit.value) : edit.reason;
-  });
-  if (typeof loaded === "string") throw new Error(loaded);
-  const table = tables[tables.length >> 1]!;
-  const [, editUs] = cpuOf(() =>
-    withTables(facts.version, [{ ...table, level: 6 }], [{ table, level: 6 }]),
-  );
-  const [rewrite, load, edit] = [writeUs, readUs, editUs].map((us) => (us / 1000).toFixed(1));
-  console.log(
-    `\n1 TB: ${tables.length} tables, a manifest of ${(bytes.length / 1e6).toFixed(1)} MB. ` +
-      `CPU ms to rewrite it: ${rewrite}; to load it: ${load}; for one edit: ${edit}`,
-  );
+    const running = rows.run(callers, stop.signal);
+    startMs = performance.now();
+    const untilPart = async (phase: string, part: number): Promise<void> => {
+      const leftMs = startMs + part * partMs - performance.now();
+      if (leftMs > 1000) await timeline.during(phase, () => sleep(leftMs));
+    };
+    await untilPart("warm-up", 1);
+    await untilPart("steady", 2);
+    const site: Site = { cluster, directory, meter, rows: rows.count };
+    for (const [i, [name, move]] of MOVES.entries()) {
+      results.push(`${name}: ${await timeline.during(name, () => move(site))}`);
+      await untilPart("between", i + 3);
+    }
+    stop.abort();
+    await running;
+
+    startMs = performance.now();
+    await rows.compare();
+    results.push(`compared ${rows.count} rows in ${secondsSince(startMs)}`);
+  } finally {
+    stop.abort();
+    timeline.printPhases();
+    console.log(`\n${results.join("\n")}`);
+    const memory = (meter.peakMemory / MIB).toFixed(0);
+    console.log(`peak memory of a store: ${memory} MiB; peak disk of all: ${gb(meter.peakDisk)}`);
+  }
 }

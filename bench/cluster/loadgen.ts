@@ -50,7 +50,7 @@ export interface Report {
 
 /** The system under load: its kind and where the generator reaches it. */
 export interface Target {
-  readonly system: "etcd" | "rutile";
+  readonly system: "etcd" | "dragonboat" | "rutile";
   readonly endpoints: string;
 }
 
@@ -71,7 +71,7 @@ export const bordersOf = (keys: number, regions: number): readonly Key[] =>
 
 /** Writes every key once, in the fastest way that the system has. */
 export async function preload(binary: string, target: Target, space: KeySpace): Promise<void> {
-  const batch = target.system === "rutile";
+  const batch = target.system !== "etcd";
   await exec(binary, [
     ...targetFlags(target),
     ...spaceFlags(space),
@@ -106,7 +106,11 @@ export async function measure(
 }
 
 function targetFlags(target: Target): string[] {
-  return flags({ system: target.system, endpoints: target.endpoints });
+  // The Dragonboat server speaks TiKV's protocol.
+  return flags({
+    system: target.system === "etcd" ? "etcd" : "rutile",
+    endpoints: target.endpoints,
+  });
 }
 
 function spaceFlags({ keys, valueBytes }: KeySpace): string[] {

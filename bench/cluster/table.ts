@@ -5,7 +5,7 @@ import type { Report } from "./loadgen.ts";
 export const RUTILE = "rutile";
 export const ENCRYPTED = "rutile encrypted";
 
-/** By system, `RUTILE` or an etcd with its version, and then by load: the reports of all rounds. */
+/** By system, `RUTILE` or a peer, and then by load: the reports of all rounds. */
 export type Samples = ReadonlyMap<string, ReadonlyMap<string, readonly Report[]>>;
 
 /** Medians over the rounds. CPU is that of all servers, PD included. */
@@ -17,21 +17,22 @@ interface Figures {
   readonly pdShare: number;
 }
 
-/** A row of Rutile is compared with a row of etcd by one figure. */
+/** A row of Rutile is compared with the same row of a peer by one figure. */
 interface Comparison {
   readonly rutile: string;
-  readonly etcd: string;
+  /** The row of a peer that has no batches. */
+  readonly unbatched: string;
   /** Operations per server CPU second, or the median latency. */
   readonly by: "cpu" | "latency";
 }
 
 const comparisons: readonly Comparison[] = [
-  { rutile: "put", etcd: "put", by: "cpu" },
-  { rutile: "batched put", etcd: "put", by: "cpu" },
-  { rutile: "get", etcd: "get", by: "cpu" },
-  { rutile: "batched get", etcd: "get", by: "cpu" },
-  { rutile: "lone put", etcd: "lone put", by: "latency" },
-  { rutile: "lone get", etcd: "lone get", by: "latency" },
+  { rutile: "put", unbatched: "put", by: "cpu" },
+  { rutile: "batched put", unbatched: "put", by: "cpu" },
+  { rutile: "get", unbatched: "get", by: "cpu" },
+  { rutile: "batched get", unbatched: "get", by: "cpu" },
+  { rutile: "lone put", unbatched: "lone put", by: "latency" },
+  { rutile: "lone get", unbatched: "lone get", by: "latency" },
 ];
 
 export function printSamples(samples: Samples): void {
@@ -45,9 +46,9 @@ export function printSamples(samples: Samples): void {
   printEncryption(samples);
   const peers = [...samples.keys()].filter((system) => system !== RUTILE && system !== ENCRYPTED);
   if (peers.length === 0 || !samples.has(RUTILE)) return;
-  console.log("\nRutile over etcd");
+  console.log("\nRutile over its peers");
   printTable(
-    ["load", "by", ...peers, "the faster etcd"],
+    ["load", "by", ...peers, "the fastest"],
     comparisons.map((comparison) => comparisonRow(comparison, samples, peers)),
   );
 }
@@ -80,7 +81,7 @@ function figureRow(title: string, reports: readonly Report[]): string[] {
 }
 
 function comparisonRow(
-  { rutile, etcd, by }: Comparison,
+  { rutile, unbatched, by }: Comparison,
   samples: Samples,
   peers: readonly string[],
 ): string[] {
@@ -88,7 +89,9 @@ function comparisonRow(
     const { opsPerCpuSecond, p50Us } = figures(samples.get(system)?.get(load) ?? []);
     return by === "cpu" ? opsPerCpuSecond : p50Us;
   };
-  const ratios = peers.map((peer) => figure(RUTILE, rutile) / figure(peer, etcd));
+  const loadOf = (peer: string): string =>
+    samples.get(peer)?.has(rutile) === true ? rutile : unbatched;
+  const ratios = peers.map((peer) => figure(RUTILE, rutile) / figure(peer, loadOf(peer)));
   const ofFaster = by === "cpu" ? Math.min(...ratios) : Math.max(...ratios);
   const unit = by === "cpu" ? "ops/CPU-s" : "p50";
   return [rutile, unit, ...[...ratios, ofFaster].map((ratio) => ratio.toFixed(2))];

@@ -6,6 +6,10 @@ import { join } from "node:path";
 export const peakMemory = (pid: number | "self" = "self"): number =>
   1024 * numberIn(`/proc/${pid}/status`, /VmHWM:\s+(\d+)/);
 
+/** The memory that a process holds now, in bytes. */
+export const residentMemory = (pid: number): number =>
+  1024 * numberIn(`/proc/${pid}/status`, /VmRSS:\s+(\d+)/);
+
 /** From now on `peakMemory` counts anew. */
 export function forgetPeak(): void {
   try {
@@ -16,7 +20,8 @@ export function forgetPeak(): void {
 }
 
 /** Bytes that the process has made the system write to its disks. */
-export const bytesWritten = (): number => numberIn("/proc/self/io", /^write_bytes: (\d+)/m);
+export const bytesWritten = (pid: number | "self" = "self"): number =>
+  numberIn(`/proc/${pid}/io`, /^write_bytes: (\d+)/m);
 
 /** What the system has counted of a thread, in milliseconds. */
 export interface ThreadTimes {

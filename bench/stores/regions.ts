@@ -13,6 +13,8 @@ export interface RegionJson {
   readonly end_key: string;
   readonly epoch: { readonly conf_ver: number; readonly version: number };
   readonly peers: readonly { readonly store_id: number }[];
+  readonly pending_peers?: readonly unknown[];
+  readonly down_peers?: readonly unknown[];
   readonly leader: { readonly id: number; readonly store_id: number } | null;
 }
 
@@ -22,7 +24,7 @@ export interface StoreJson {
 
 const { RawChecksum } = TIKV_SERVICE.methods;
 
-const pdPage = async <T>({ pds }: Cluster, path: string): Promise<T> =>
+export const pdPage = async <T>({ pds }: Cluster, path: string): Promise<T> =>
   (await (await fetch(`http://${pds[0]!.address}/pd/api/v1/${path}`)).json()) as T;
 
 export const regionsOf = async (cluster: Cluster): Promise<readonly RegionJson[]> =>
