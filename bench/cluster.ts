@@ -1,7 +1,8 @@
 /**
  * Three Rutile stores and a placement driver against three members of etcd and of Dragonboat, under
- * one load generator on one machine. Rounds alternate between the systems, so that both see the machine's good and bad
- * minutes; the figure that counts is operations per second of CPU that all servers took together.
+ * one load generator on one machine. Rounds alternate between the systems, so that all see the
+ * machine's good and bad minutes; the figure that counts is operations per second of CPU that all
+ * servers took together.
  *
  * Gets are measured after a restart with every key present: etcd 3.4 answers gets more slowly after
  * a burst of puts until it is restarted, and a peer is measured at its best.

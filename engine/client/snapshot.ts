@@ -283,7 +283,7 @@ export class Snapshot {
     this.#mayBeFuture = false;
   }
 
-  /** A stale read must not wait for a distant PD, so it relies on the refusal of Rutile's stores. */
+  /** A stale read must not wait for a distant PD, so it relies on Rutile's stores to refuse. */
   get #mayBeCollected(): boolean {
     const { placement, stores } = this.#cluster;
     if (placement.isYoung(this.timestamp)) return false;

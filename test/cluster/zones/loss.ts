@@ -1,4 +1,4 @@
-/** Cuts off the zone of PD's leader and of some regions' leaders, under the partition test's load. */
+/** Cuts off the zone of PD's leader and of some regions' leaders, under load. */
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import seedrandom from "seedrandom";
