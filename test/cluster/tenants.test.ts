@@ -167,6 +167,8 @@ test("ctl lists the policy, and explains what it refuses", async () => {
     ["alice", "ctl user grant alice admin", 4, 'user "alice" lacks the role admin'],
     ["admin", "ctl role grant shop-owner read", 2, "--keyspace, --prefix or both, or pass --all"],
     ["admin", "ctl role grant shop-owner read --keyspace no", 4, "keyspace does not exist: no"],
+    ["alice", "ctl may-stop 127.0.0.1", 4, 'user "alice" lacks the role admin'],
+    ["admin", "ctl store remove 1 --timeout 60s", 4, "add a store first"],
     ["admin", "cert client alice", 2, "alice.pem exists: pass --replace"],
   ] as const;
   await Promise.all(

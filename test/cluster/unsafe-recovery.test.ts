@@ -5,6 +5,7 @@ import { encodeKey } from "../../engine/mvcc/keys.ts";
 import { connectRaw } from "../../runtime/client/index.ts";
 import { skip, suite } from "../harness.ts";
 import { type Node, withNodes } from "../../bench/cluster/nodes.ts";
+import { ctlWith } from "../runtime/ctl-command.ts";
 import { eventually } from "../runtime/eventually.ts";
 import { FAST_STORE, post, run, textOf, untilVoters } from "./recovery-commands.ts";
 
@@ -60,6 +61,7 @@ const recover = (commandsFor: (pd: Node) => Commands): Promise<void> =>
   withNodes(async (nodes) => {
     const pd = await nodes.member("pd");
     const commands = commandsFor(pd);
+    const ctl = ctlWith(`--pd=${pd.address}`);
     const show = async (): Promise<Stage> => (await commands.stages()).at(-1)!;
     const stores = await Promise.all(
       ["a", "b", "c"].map((name) => nodes.store(name, [pd], FAST_STORE)),
@@ -81,15 +83,16 @@ const recover = (commandsFor: (pd: Node) => Commands): Promise<void> =>
       assert.equal(await values(), ["old", "old", "old"]);
       assert.is((await show()).info, "No on-going recovery.");
       assert.match(await commands.remove(failed), "may be alive");
+      await ctl.says(`unsafe-recovery start ${failed[0]}`, /^4 .*still serves/);
       assert.match(await commands.remove([999_999]), "store 999999 doesn't exist");
       for (const body of [{}, { stores: "1" }, { stores: [-1] }, { store: [1] }])
         assert.match(await post(pd, PATH, body), /^400 .*stores/);
 
       await Promise.all(stores.slice(1).map((store) => store.kill()));
       await eventually("the stores count as failed", async () =>
-        (await post(pd, PATH, { stores: [failed[0]], timeout: 1 })).startsWith("200"),
+        (await ctl(`unsafe-recovery start ${failed[0]} --time-limit 1s`)).includes("Collecting"),
       );
-      await eventually("the run times out", async () => (await show()).info.includes("Failed"));
+      await ctl.says("unsafe-recovery show --wait 1m", /^1 .*Unsafe recovery Failed/s);
       assert.match(
         (await show()).info,
         new RegExp(`exceeds timeout.*not reported:.* ${failed[1]}\\b`),
@@ -102,9 +105,9 @@ const recover = (commandsFor: (pd: Node) => Commands): Promise<void> =>
       await pd.kill();
       await pd.launch();
       await eventually("PD has a leader", () => pd.output.includes("became PD leader"));
-      await eventually(
-        "recovery finishes",
-        async () => (await show()).info === "Unsafe recovery Finished",
+      await ctl.says(
+        "unsafe-recovery show --wait 1m",
+        new RegExp(`^0 .*Unsafe recovery Finished.*\n${M} +${T} +all\n`, "s"),
       );
       assert.equal(
         (await show()).affected_ranges.map((range) => [range.start_key, range.end_key, range.loss]),

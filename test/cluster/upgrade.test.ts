@@ -11,6 +11,7 @@ import { addPlacement } from "../backup/placement.ts";
 import { skip, suite } from "../harness.ts";
 import { withBank } from "../upgrade/bank.ts";
 import { type Node, withNodes } from "../../bench/cluster/nodes.ts";
+import { ctlWith } from "../runtime/ctl-command.ts";
 import { eventually } from "../runtime/eventually.ts";
 
 const test = suite("cluster/upgrade");
@@ -59,6 +60,18 @@ async function upgradeFrom(release: Release): Promise<void> {
           }
         };
         await audit();
+        const ctl = ctlWith(`--pd=${pd1.address}`);
+        if (level >= 3) {
+          await ctl.says(
+            `may-stop ${s1.address} pd1 --wait 1m`,
+            /^0 .*yes: store \d+, member pd1/s,
+          );
+          await ctl.says(`store remove ${s1.address}`, /^4 .*add a store first/);
+          await ctl.says(
+            "feature-level --wait 1ms",
+            new RegExp(`^1 .*feature level ${level};`, "s"),
+          );
+        }
         for (const node of [s1, pd1, pd2, s2, s3]) await restart(node, CURRENT_CLI);
         await eventually("a new member leads", async () => {
           if ((await pd1.api<{ name?: string }>("leader")).name === "pd3")

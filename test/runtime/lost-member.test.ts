@@ -10,6 +10,7 @@ import { pdSettings } from "../../runtime/config/pd.ts";
 import type { RunningNode } from "../../runtime/node/node.ts";
 import { startPdServer } from "../../runtime/node/pd-server.ts";
 import { suite } from "../harness.ts";
+import { ctlWith } from "./ctl-command.ts";
 import { eventually } from "./eventually.ts";
 import { freePort } from "../../bench/cluster/ports.ts";
 
@@ -51,10 +52,7 @@ test("an empty member waits until the old one is removed, and then serves again"
   const headers = { connection: "close" };
   const isHealthy = async (name: string): Promise<boolean> =>
     (await fetch(`${url(name, "client")}/health`, { headers })).status === 200;
-  const remove = async (name: string): Promise<string> => {
-    const path = `${url("pd1", "client")}/pd/api/v1/members/name/${name}`;
-    return String(await (await fetch(path, { method: "DELETE", headers })).json());
-  };
+  const ctl = ctlWith(`--pd=${url("pd1", "client")},${url("pd3", "client")}`);
   try {
     for (const name of NAMES) await start(name);
     for (const name of NAMES) await eventually(`${name} has a leader`, () => isHealthy(name));
@@ -84,13 +82,18 @@ test("an empty member waits until the old one is removed, and then serves again"
     }
     const metrics = (await get("pd1", "/metrics")) + (await get("pd3", "/metrics"));
     assert.match(metrics, 'pd_member_unavailable{member="pd2"} 1');
-    assert.match(await remove("pd4"), "not found, pd: pd4");
-    await eventually("pd2 is removed", async () => (await remove("pd2")) === "removed, pd: pd2");
+    await ctl.says("members", /\npd2 .*has not joined/);
+    await ctl.says("member remove pd4", /^1 .*member pd4 not found/);
+    await ctl.says("member remove pd3", /^4 .*1 of 2 voters: member pd2 .*has not joined/);
+    await ctl.says("member remove pd2 --wait 1m", /^0 .*member pd2 removed\n$/s);
     await eventually("pd2 has a leader", () => isHealthy("pd2"));
     await eventually("no member has a problem", async () => {
       const { members } = JSON.parse(await get("pd1", "/dashboard/api/members")) as Members;
       return members.length === 3 && members.every(({ problem }) => problem === undefined);
     });
+    await ctl.says("may-stop pd1 --wait 1m", /^0 .*yes: member pd1 may be stopped now\n$/s);
+    await ctl.says("member transfer-leader pd2", /^0 /);
+    await eventually("pd2 leads", async () => /\npd2 .* leader\n/.test(await ctl("members")));
   } finally {
     for (const node of nodes.values()) await node.stop();
     rmSync(directory, { recursive: true });

@@ -1,54 +1,67 @@
-/** A store whose disk is lost is removed, and another takes its place at the same address. */
+/** `rutile ctl` replaces a store whose disk is lost, at the same address, and a running one. */
 import * as assert from "uvu/assert";
+import type { StoreRow } from "../../engine/placement/admin/dashboard-types.ts";
 import { connectRaw } from "../../runtime/client/index.ts";
 import { suite } from "../harness.ts";
+import { ctlWith } from "./ctl-command.ts";
 import { eventually } from "./eventually.ts";
 import { startSmallCluster } from "./small-cluster.ts";
 
 const test = suite("runtime/lost store");
 
-interface Stores {
-  readonly stores: readonly {
-    readonly store: { readonly id: number; readonly address: string };
-    readonly status: { readonly region_count: number };
-  }[];
-}
-
-test("a lost store is removed by force, and a new one at its address gets its replicas", async () => {
+test("a store is stopped or removed only while the others can bear it", async () => {
   const tikv = {
     "raftstore.pd-heartbeat-tick-interval": 100,
     "raftstore.pd-store-heartbeat-tick-interval": 100,
   };
-  const cluster = await startSmallCluster({ tikv });
-  const ask = async (path: string, method = "GET"): Promise<unknown> =>
+  // The test's disk may be nearly full.
+  const pd = { "schedule.low-space-ratio": 0.99 };
+  const storeFailed = (reason: string): void =>
+    assert.match(reason, "was removed from the cluster");
+  const cluster = await startSmallCluster({ tikv, pd, storeFailed });
+  const ctl = ctlWith(`--pd=${cluster.pd}`);
+  const ask = async (path: string, method: string): Promise<unknown> =>
     (await fetch(`http://${cluster.pd}/pd/api/v1/${path}`, { method })).json();
-  /** Of each store that has a replica of the one region. */
-  const holders = async (): Promise<readonly (readonly [number, string])[]> =>
-    ((await ask("stores")) as Stores).stores
-      .filter(({ status }) => status.region_count === 1)
-      .map(({ store }) => [store.id, store.address] as const);
+  const stores = async (): Promise<readonly StoreRow[]> =>
+    (JSON.parse((await ctl("stores --json")).slice(2)) as { stores: StoreRow[] }).stores;
+  const first = cluster.store.endpoints["addr"]!;
   const { client, close } = connectRaw([cluster.pd]);
   try {
     const lost = await cluster.add("second");
+    const address = lost.endpoints["addr"]!;
     await cluster.add("third");
     await client.put("key", "value");
-    await eventually("three replicas", async () => (await holders()).length === 3);
-    await lost.stop();
-    const address = lost.endpoints["addr"] ?? "";
-    const [id] = (await holders()).find(([, at]) => at === address) ?? [0];
-    assert.is(await ask(`store/${id}?force=true`, "DELETE"), "The store is set as Offline.");
+    await eventually("three replicas", async () => (await ctl("health")).startsWith("0 "));
+    await ctl.says(`may-stop ${first} --wait 1m`, /^0 .*yes: store \d+ may be stopped now\n$/s);
+    await ctl.says(`may-stop ${first} ${address}`, /^1 no: .*would have 1 of 3 voters\n$/s);
+    await ctl.says("may-stop nowhere", /^2 .*no store or member is named nowhere/);
+    await ctl.says(`store remove ${address}`, /^4 .*needs 3 matching stores, and would have 2/);
+    await ctl.says(`store remove ${address} --lost`, /^2 .*--lost needs a store's id/);
+    await ctl.says(`store remove ${address} --force --wait 1ms`, /^1 .*1 replica left/s);
+    await ctl.says(`store cancel-removal ${address}`, /^0 store \d+ stays/);
+
+    const { id } = (await stores()).find((store) => store.address === address)!;
+    await ctl.says(`store remove ${id} --lost`, /^4 .*still serves/);
+    await cluster.stopNode(lost);
+    await ctl.says(`may-stop ${first}`, new RegExp(`^1 no: .*store ${id} at .* not serve`, "s"));
+    await ctl.says(`store remove ${id} --lost`, /^0 warning: start another store.*1 replica left/s);
     await cluster.add("fourth", Number(address.split(":")[1]));
-    await eventually("the lost store has no replica", async () =>
-      (await holders()).every(([other]) => other !== id),
-    );
-    await eventually("three replicas again", async () => (await holders()).length === 3);
-    await eventually("the lost store is removed", async () => {
-      const { store } = (await ask(`store/${id}`)) as { store: { state_name: string } };
-      return store.state_name === "Tombstone";
-    });
-    assert.is(new TextDecoder().decode(await client.get("key")), "value");
+    await ctl.says(`store remove ${id} --lost --wait 1m`, /^0 .*store \d+ removed\n$/s);
     assert.is(await ask("store/none", "DELETE"), "none not found");
     assert.match(String(await ask(`store/${id}/state?state=Up`, "POST")), /tombstone/);
+
+    await cluster.add("fifth");
+    await eventually(
+      "four stores report their space",
+      async () => (await stores()).filter(({ capacityBytes }) => capacityBytes > 0).length === 4,
+    );
+    await ctl.says(`store remove ${first} --wait 1m`, /^0 .*store \d+ removed\n$/s);
+    assert.equal(
+      (await stores()).map(({ replicas }) => replicas),
+      [1, 1, 1],
+    );
+    await ctl.says("store remove-tombstones", /^0 2 tombstones removed/);
+    assert.is(new TextDecoder().decode(await client.get("key")), "value");
   } finally {
     close();
     await cluster.stop();

@@ -33,6 +33,8 @@ export interface SmallPlan {
   readonly tikv?: TikvFile;
   readonly members?: number;
   readonly log?: Logger["log"];
+  /** Called when a store ends by itself. By default that throws. */
+  readonly storeFailed?: (reason: string) => void;
 }
 
 const failed = (reason: string): void => {
@@ -73,7 +75,9 @@ export async function startSmallCluster(plan: SmallPlan = {}): Promise<SmallClus
     const flags = { pdEndpoints, addr: { ...statusAddr, port }, statusAddr, dataDir };
     const settings = tikvSettings(flags, { ...plan.tikv, ...file }, nodes.length);
     if (!settings.ok) throw new Error(settings.detail);
-    const store = node(await startTikvServer(settings.settings, logger, failed));
+    const store = node(
+      await startTikvServer(settings.settings, logger, plan.storeFailed ?? failed),
+    );
     nodes.unshift(store);
     return store;
   };

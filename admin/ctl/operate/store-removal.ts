@@ -45,6 +45,8 @@ export function findStore(stores: readonly Store[], name: string): Store {
 
 /** Repeating it for a store that is being removed only shows the progress. */
 export async function removeStores(names: readonly string[], flags: RemovalFlags): Promise<void> {
+  if (flags.lost && !names.every((name) => /^\d+$/.test(name)))
+    usage("--lost needs a store's id, because its replacement may have the same address");
   const ids = await withSession(flags, async (session) => {
     const stores = await allStores(session);
     const named = [...new Set(names.map((name) => findStore(stores, name)))];

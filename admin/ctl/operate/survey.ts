@@ -10,7 +10,11 @@ import {
   type RuleSet,
 } from "../../../engine/placement/policy/rules.ts";
 import { type Region, type Store, StoreState } from "../../../engine/protocol/gen/metapb.ts";
-import { GetAllStoresRequest, ScanRegionsRequest } from "../../../engine/protocol/gen/pdpb.ts";
+import {
+  GetAllStoresRequest,
+  IsBootstrappedRequest,
+  ScanRegionsRequest,
+} from "../../../engine/protocol/gen/pdpb.ts";
 import { parseBundle } from "../../../runtime/pd-api/rule-json.ts";
 import { CommandError, EXIT } from "../../cli/failure.ts";
 import type { Session } from "../live/session.ts";
@@ -24,8 +28,12 @@ export interface KnownRegion {
 
 const PAGE_REGIONS = 1024;
 
-/** With tombstones. */
+/** With tombstones. Empty until the first store has joined. */
 export async function allStores({ cluster, backoff }: Session): Promise<readonly Store[]> {
+  const { bootstrapped } = await callPd(cluster, backoff(), "IsBootstrapped", (header) =>
+    IsBootstrappedRequest.make({ header }),
+  );
+  if (!bootstrapped) return [];
   const { stores } = await callPd(cluster, backoff(), "GetAllStores", (header) =>
     GetAllStoresRequest.make({ header }),
   );
