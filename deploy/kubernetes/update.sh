@@ -6,6 +6,7 @@ kubectl apply -k "$(dirname "$0")"
 # The check runs in the new image: the pods may still have a release without it.
 image=$(kubectl get statefulset rutile-pd -o 'jsonpath={.spec.template.spec.containers[0].image}')
 pods=$(kubectl get pods -l 'app in (rutile-pd, rutile-store)' -o 'jsonpath={.items[*].metadata.name}')
+# With TLS, that pod needs a client certificate too: mount one with --overrides.
 pd=rutile-pd-0.rutile-pd:2379,rutile-pd-1.rutile-pd:2379,rutile-pd-2.rutile-pd:2379
 for pod in $pods; do
   kubectl run rutile-may-stop --image="$image" --image-pull-policy=IfNotPresent \

@@ -88,7 +88,7 @@ test("a member counts once it has applied an entry that was committed during the
       pause: () => Promise.resolve(void (index = 8)),
       status: ({ id }) => {
         const header = ResponseHeader.make({ memberId: BigInt(id) });
-        const own = { header, leader: 1n, raftIndex: index, raftAppliedIndex: index };
+        const own = { header, leader: 1, raftIndex: index, raftAppliedIndex: index };
         return Promise.resolve(StatusResponse.make({ ...own, ...(id === "3" && third) }));
       },
     });
