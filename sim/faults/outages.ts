@@ -5,11 +5,16 @@
 import { drawsOf } from "../base/decisions/decisions.ts";
 import { between, pick, type Random } from "../base/random.ts";
 import { later } from "../cluster/later.ts";
+import { nodesWithRole } from "../cluster/roles.ts";
 import type { NamedLink } from "../cluster/targets.ts";
 import type { World } from "../kernel/world.ts";
+import type { ClockFaultEvent } from "./clocks.ts";
 import type { TriggeredFault } from "./definition.ts";
-import type { FaultEvent } from "./fault-event.ts";
-import { nodesWithRole } from "./rules.ts";
+import type { DiskFaultEvent } from "./disks.ts";
+import type { CutFaultEvent } from "./partitions.ts";
+import type { Crash, Pause } from "./processes.ts";
+
+type FaultEvent = ClockFaultEvent | Crash | CutFaultEvent | DiskFaultEvent | Pause;
 
 export const OUTAGE: TriggeredFault<{
   readonly type: "outage";

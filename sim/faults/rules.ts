@@ -9,8 +9,8 @@ import { between, chance, pick, type Random, type Span } from "../base/random.ts
 import { narrate } from "../base/trace/trace.ts";
 import { injectFault, type FaultEvent } from "./fault-event.ts";
 import { later } from "../cluster/later.ts";
-import { isGone, type NamedLink } from "../cluster/targets.ts";
-import { placedReplicas } from "../cluster/replicas.ts";
+import type { NamedLink } from "../cluster/targets.ts";
+import { isClient, nodesWithRole } from "../cluster/roles.ts";
 
 export const RULE_TYPES = [
   "crash",
@@ -103,22 +103,6 @@ function selectNodes(
   }
   return [...selected];
 }
-
-export function nodesWithRole(world: World, role: string): readonly { readonly name: string }[] {
-  if (role === "client")
-    return world.clients.filter((one) => isClient(one.name) && !isGone(world, one));
-  if (role === "leader" || role === "follower") {
-    const wanted = [...placedReplicas(world).values()]
-      .flat()
-      .filter(({ machine, replica }) => machine.status === "up" && replica.raft.role === role);
-    return [...new Set(wanted.map(({ machine }) => machine))];
-  }
-  const leaders = world.members.filter(({ state }) => state?.raft.role === "leader");
-  const machines = { "pd leader": leaders, pd: world.members, store: world.stores }[role];
-  return (machines ?? world.servers).filter(({ status }) => status === "up");
-}
-
-const isClient = (name: string): boolean => name.startsWith("client");
 
 function eventsOf(
   world: World,
