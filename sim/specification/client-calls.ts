@@ -50,8 +50,8 @@ const BEGIN = { ...CALL, ...COMMIT, ...ISOLATION, ...REPLICAS };
 const RETRY = { ...BEGIN, attempts: oneIn(2, 1, 2, 5) };
 
 /** Of a call that runs transactions of its own. */
-const writeRule = ({ host }: Caller, expires: boolean): Rule => ({
-  errors: ["conflict", "deadlock", "undetermined", expires && host.hasOldNodes() && "refused"],
+const writeRule = ({ host }: Caller, isNewFeature: boolean): Rule => ({
+  errors: ["conflict", "deadlock", "undetermined", isNewFeature && host.hasOldNodes() && "refused"],
   hasParts: true,
   graceMs: COMMIT_GRACE_MS,
 });
@@ -114,9 +114,8 @@ export async function deleteRange(
   const [what, span] = [describe("deleteRange", options), caller.open()];
   let result: RangeDeletion["result"] = "failed";
   try {
-    result = await caller.call(what, options, writeRule(caller, false), (given) =>
-      caller.client.deleteRange(given),
-    );
+    const rule = writeRule(caller, options.isolation === "serializable");
+    result = await caller.call(what, options, rule, (given) => caller.client.deleteRange(given));
   } catch (error) {
     if (reasonOf(error) === "undetermined") result = "unknown";
     throw error;
