@@ -3,11 +3,11 @@
  * costs less to simulate than an asynchronous one.
  */
 import { GetMembersRequest, RequestHeader } from "../../engine/protocol/gen/pdpb.ts";
-import type { PdCall, PdReply, TikvCall, TikvReply } from "../../engine/protocol/services.ts";
+import type { PdCall, PdReply } from "../../engine/protocol/services.ts";
 import { clientState } from "../cluster/client-state.ts";
 import { schedule } from "../kernel/event-queue.ts";
 import { askPlacement, beginCall } from "../kernel/transport.ts";
-import type { Client, Machine, Outcome, World } from "../kernel/world.ts";
+import type { Call, Client, Machine, Outcome, World } from "../kernel/world.ts";
 import type { Operation } from "./operations.ts";
 import type { ClientContext } from "./definition.ts";
 import { firstGuess, nextOperation } from "./operations.ts";
@@ -49,12 +49,12 @@ export class ScriptClient implements Client {
   }
 
   /** Runs one operation after another, until the world stops its clients or `body` gives false. */
-  *operate(thinkUs: number, body: (operation: Operation) => Script<boolean | void>): Script {
+  *operate(thinkUs: number, body: (operation: Operation) => Script<boolean | void> | void): Script {
     const { world, name } = this;
     let operation = nextOperation(world, name, 0, thinkUs);
     while (operation !== undefined) {
       yield* this.sleep(operation.waitUs);
-      if (!clientState(world).clientsActive || (yield* body(operation)) === false) return;
+      if (!clientState(world).clientsActive || (yield* body(operation) ?? []) === false) return;
       operation = nextOperation(world, name, operation.number + 1, thinkUs);
     }
   }
@@ -65,12 +65,10 @@ export class ScriptClient implements Client {
     yield;
   }
 
-  /** Undefined if no reply comes. */
-  *callStore(store: Machine, call: TikvCall, timeoutUs: number): Script<TikvReply | undefined> {
+  *call(server: Machine, request: Call["request"], timeoutUs: number): Script<Outcome> {
     const owner = { type: "client", client: this, tag: ++this.#tag } as const;
-    beginCall(this.world, this.node, store, call, timeoutUs, owner);
-    const outcome = yield;
-    return outcome.type === "reply" ? (outcome.reply as TikvReply) : undefined;
+    beginCall(this.world, this.node, server, request, timeoutUs, owner);
+    return yield;
   }
 
   /** Until the cluster's id is known, it asks for that in place of `call`. */

@@ -85,8 +85,8 @@ export class Session {
       if (call === undefined) break;
       attempts += 1;
       const store = world.stores.find(({ id }) => id === peer.storeId);
-      const reply = store && (yield* this.#client.callStore(store, call, CALL_US));
-      if (reply === undefined) {
+      const outcome = store && (yield* this.#client.call(store, call, CALL_US));
+      if (outcome?.type !== "reply") {
         // A store that is not found has lost its disk. Any other may have carried the call out.
         if (store === undefined) this.#forget(region);
         located.leader = undefined;
@@ -94,6 +94,7 @@ export class Session {
         yield* pause(50_000);
         continue;
       }
+      const reply = outcome.reply as TikvReply;
       const error = (reply.response as { readonly regionError?: RegionError }).regionError;
       if (error === undefined) return { type: "ok", reply };
       if (error.undeterminedResult !== undefined && writes) return { type: "unknown" };

@@ -15,7 +15,8 @@ import { schedule } from "../../kernel/event-queue.ts";
 import type { Client, PlacementMachine, World } from "../../kernel/world.ts";
 import { below, pick, type Random } from "../../base/random.ts";
 import { type ClientStream, openStream } from "../../kernel/streams.ts";
-import { pacingOf } from "../pacing.ts";
+import type { ClientContext } from "../definition.ts";
+import { ScriptClient } from "../script-client.ts";
 
 interface Watch {
   readonly prefix: string;
@@ -41,20 +42,12 @@ export class Watcher {
   #stream: ClientStream<WatchCall> | undefined;
   #lastId = 0;
 
-  constructor(world: World, node: number, name: string, checker: EtcdChecker) {
-    this.#world = world;
+  constructor(context: ClientContext, checker: EtcdChecker) {
+    this.#world = context.world;
     this.#checker = checker;
-    const pacing = pacingOf(
-      world,
-      () => this.client,
-      THINK_US,
-      ({ random }) => {
-        this.#act(random);
-        pacing.rest();
-      },
+    this.client = new ScriptClient(context, (client) =>
+      client.operate(THINK_US, ({ random }) => this.#act(random)),
     );
-    const { rest: start, wake } = pacing;
-    this.client = { node, name, leader: 0, start, wake, answered: () => undefined };
   }
 
   /** Up to which all its watches are complete. */

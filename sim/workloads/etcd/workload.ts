@@ -26,10 +26,10 @@ class EtcdWorkload {
     this.#checker = new EtcdChecker(world, hasGc);
   }
 
-  client({ world, node, name, index }: ClientContext): Client {
-    const make = [writerClient, leaseClient][Math.floor(index / CLIENTS_PER_ROLE)];
-    if (make !== undefined) return make(world, node, name, this.#checker);
-    const watcher = new Watcher(world, node, name, this.#checker);
+  client(context: ClientContext): Client {
+    const make = [writerClient, leaseClient][Math.floor(context.index / CLIENTS_PER_ROLE)];
+    if (make !== undefined) return make(context, this.#checker);
+    const watcher = new Watcher(context, this.#checker);
     this.#watchers.push(watcher);
     return watcher.client;
   }

@@ -11,12 +11,13 @@ import type { PlacementCall, PlacementReply } from "../../../engine/placement/ty
 import { PutRequest } from "../../../engine/protocol/gen/etcdserverpb.ts";
 import { UNAVAILABLE } from "../../../engine/protocol/status.ts";
 import { ALL_KEYS, type Change, type EtcdChecker, LEASE_KEYS } from "../../checkers/etcd.ts";
-import { firstGuess, type Operation } from "../operations.ts";
-import type { Client, World } from "../../kernel/world.ts";
+import type { Operation } from "../operations.ts";
+import type { Client } from "../../kernel/world.ts";
 import { below, between, sample } from "../../base/random.ts";
-import { ATTEMPT_US, beginCall } from "../../kernel/transport.ts";
+import { ATTEMPT_US } from "../../kernel/transport.ts";
 import { countOutcome } from "../../checkers/history.ts";
-import { pacingOf } from "../pacing.ts";
+import type { ClientContext } from "../definition.ts";
+import { ScriptClient } from "../script-client.ts";
 
 interface Request {
   readonly call: PlacementCall;
@@ -29,13 +30,9 @@ const LARGE_VALUE_BYTES = 33_000;
 const WRITER_THINK_US = 80_000;
 const HOLDER_THINK_US = 300_000;
 
-export function writerClient(
-  world: World,
-  node: number,
-  name: string,
-  checker: EtcdChecker,
-): Client {
-  return etcdClient(world, node, name, WRITER_THINK_US, ({ random, number }) => {
+export function writerClient(context: ClientContext, checker: EtcdChecker): Client {
+  const { name } = context;
+  return etcdClient(context, WRITER_THINK_US, ({ random, number }) => {
     const known = checker.revision;
     const kind = below(random, 20);
     if (kind === 0) {
@@ -71,16 +68,12 @@ export function writerClient(
 }
 
 /** Takes a lease, attaches a key, renews it for a while and then lets it expire. */
-export function leaseClient(
-  world: World,
-  node: number,
-  name: string,
-  checker: EtcdChecker,
-): Client {
+export function leaseClient(context: ClientContext, checker: EtcdChecker): Client {
+  const { name } = context;
   let id = 0n;
   let hasKey = false;
   const key = (): Key => Key(`${LEASE_KEYS}${id}`);
-  return etcdClient(world, node, name, HOLDER_THINK_US, ({ random }) => {
+  return etcdClient(context, HOLDER_THINK_US, ({ random }) => {
     const sent = checker.readClocks();
     const replied = ({ method, response }: PlacementReply): void => {
       if (method !== "LeaseGrant" && method !== "LeaseKeepAlive") return;
@@ -101,41 +94,22 @@ export function leaseClient(
 }
 
 /** Sends each request once, and tries the next member after a failure. */
-function etcdClient(
-  world: World,
-  node: number,
-  name: string,
+const etcdClient = (
+  context: ClientContext,
   thinkUs: number,
   next: (operation: Operation) => Request,
-): Client {
-  let request: Request | undefined;
-  const pacing = pacingOf(
-    world,
-    () => client,
-    thinkUs,
-    (operation) => {
-      const member = world.members[client.leader % world.members.length];
-      if (member === undefined) return;
-      request = next(operation);
-      const owner = { type: "client", client, tag: operation.number + 1 } as const;
-      beginCall(world, node, member, request.call, ATTEMPT_US, owner);
-    },
-  );
-  const client: Client = {
-    node,
-    name,
-    leader: firstGuess(world, name),
-    start: pacing.rest,
-    wake: pacing.wake,
-    answered(_, outcome) {
+): Client =>
+  new ScriptClient(context, (client) =>
+    client.operate(thinkUs, function* (operation) {
+      const { world, name } = context;
+      const { call, replied } = next(operation);
+      const member = world.members[client.leader % world.members.length]!;
+      const outcome = yield* client.call(member, call, ATTEMPT_US);
       const isUnknown =
         outcome.type === "lost" || (outcome.type === "refused" && outcome.code === UNAVAILABLE);
       const result = outcome.type === "reply" ? "ok" : "refused";
       countOutcome(world, name, "etcd", isUnknown ? "unknown" : result);
       if (isUnknown) client.leader += 1;
-      if (outcome.type === "reply") request?.replied?.(outcome.reply as PlacementReply);
-      pacing.rest();
-    },
-  };
-  return client;
-}
+      if (outcome.type === "reply") replied?.(outcome.reply as PlacementReply);
+    }),
+  );

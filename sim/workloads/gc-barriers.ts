@@ -1,1 +1,0 @@
-export { GC_BARRIERS } from "./counters.ts";

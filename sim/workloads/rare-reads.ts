@@ -1,1 +1,0 @@
-export { RARE_READS } from "./counters.ts";
