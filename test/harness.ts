@@ -15,6 +15,8 @@ export interface Counts {
 export const counts: Counts = { suites: 0, passed: 0, failed: 0, skipped: 0 };
 
 let declared = 0;
+/** If set, only the tests whose title contains it are run. */
+const ONLY_TITLE = process.env["TEST_TITLE"] ?? "";
 
 class Skipped extends Error {}
 
@@ -36,6 +38,7 @@ export function suite(name: string): Suite {
   let tests = 0;
   const add = (title: string, body: () => void | Promise<void>): void => {
     tests += 1;
+    if (!title.includes(ONLY_TITLE)) return;
     inner(title, async () => {
       try {
         await body();

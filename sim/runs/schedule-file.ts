@@ -25,6 +25,8 @@ export interface ScheduleFile {
   /** The check that was violated, and how; empty where none was. */
   readonly check: string;
   readonly text: string;
+  /** When it was violated. Only the kept schedules of planted bugs record it. */
+  readonly failedUs?: number;
   readonly schedule: Schedule;
 }
 
@@ -64,7 +66,14 @@ export function decodeSchedule(bytes: Uint8Array): DecodedSchedule {
   }
   const problem = problemOf(value);
   if (problem !== undefined) return { ok: false, reason: problem };
-  const { scenario, seed, check, text, schedule: saved } = value as unknown as ScheduleFile;
+  const {
+    scenario,
+    seed,
+    check,
+    text,
+    failedUs,
+    schedule: saved,
+  } = value as unknown as ScheduleFile;
   const { strategy, ...schedule } = saved as Schedule & { readonly strategy?: unknown };
   const faultEvents = schedule.strikes.flatMap((planned) => {
     const faultEvent = knownFaultEvent({ ...planned.strike });
@@ -76,6 +85,7 @@ export function decodeSchedule(bytes: Uint8Array): DecodedSchedule {
     seed,
     check,
     text,
+    ...(isTime(failedUs) && { failedUs: Number(failedUs) }),
     schedule: { ...(isOlder ? withCurrentSettings(schedule) : schedule), strikes: faultEvents },
   };
   const leftOut = schedule.strikes.length - faultEvents.length;

@@ -1,6 +1,9 @@
 /** Planted bugs of expiry, hot keys and `deleteRange`, and of a client's single steps. */
 import type { PlantedBug } from "./bug.ts";
 
+/** The part `mvcc-storage` catches these sooner than a cluster. */
+const IN_MVCC = ["N01", "N02", "N06", "N07", "N30"];
+
 const bugsOf =
   (source: string, scenario: string) =>
   (id: string, name: string, file: string, find: string, replace: string): PlantedBug => ({
@@ -9,7 +12,7 @@ const bugsOf =
     source,
     tier: 1,
     edits: [{ file: `engine/${file}.ts`, find, replace }],
-    scenarios: [scenario],
+    scenarios: IN_MVCC.includes(id) ? ["mvcc-storage", scenario] : [scenario],
   });
 
 const bug = bugsOf("docs/build/client.md", "applications");

@@ -1,8 +1,9 @@
 /**
- * `npm run planted -- --refresh`: records a kept schedule again on today's engine. It tries the
- * cheapest source first: the schedule itself and its variations, which need no shrinking; then the
- * seeds that caught the bug before; then new seeds.
+ * `npm run planted -- --refresh`: records a kept schedule again on today's engine. It tries first
+ * the seeds of a part, whose schedules are the cheapest to replay; then the schedule itself and its
+ * variations, which need no shrinking; then the seeds that caught the bug before; then new seeds.
  */
+import { PART_SCENARIOS } from "../../scenarios/parts.ts";
 import type { ScheduleFile } from "../../sim/runs/schedule-file.ts";
 import { BUDGETS, type PlantedBug } from "./bug.ts";
 import type { Player } from "./engines.ts";
@@ -12,12 +13,16 @@ import { planting } from "./plant.ts";
 import { readHunts } from "./record.ts";
 import { variationsOf } from "./variations.ts";
 
+type Run = Pick<ScheduleFile, "scenario" | "seed">;
+
 const DEFAULT_SHRINK_RUNS = 30;
 const DEFAULT_CPU_SECONDS = 120;
 /**
- * Parts of the CPU time after which variations end, and after which any check may catch the bug.
+ * Shares of the CPU time after which a part's seeds end, after which variations end, and after
+ * which any check may catch the bug.
  */
-const VARIATIONS_SHARE = 0.3;
+const PART_SHARE = 0.15;
+const VARIATIONS_SHARE = 0.4;
 const SAME_CHECK_SHARE = 0.8;
 
 /** Returns why the bug still has no failing schedule, or undefined if it has one. */
@@ -36,14 +41,9 @@ export async function refresh(
     if (file.check === "" && file.text !== "") console.error(`${bug.id}: ${file.text}`);
     return file;
   };
-  for (const candidate of old === undefined ? [] : variationsOf(old)) {
-    const file = await attempt(candidate);
-    if (file.check === candidate.check && (await keep(root, bug, file))) return undefined;
-    if (spent > budget * VARIATIONS_SHARE) break;
-  }
-  const search = async (check: string, untilSpent: number): Promise<boolean> => {
-    for (const run of wholeRuns(root, bug, old, seeds)) {
-      if (spent > untilSpent) break;
+  const search = async (among: Iterable<Run>, check: string, share: number): Promise<boolean> => {
+    for (const run of among) {
+      if (spent > budget * share) break;
       const file = await attempt(wholeRunOf({ ...run, check }));
       if (file.check === "" || (check !== "" && file.check !== check)) continue;
       // A replay does not check types, and an outdated edit can cause any other failure.
@@ -53,8 +53,16 @@ export async function refresh(
     }
     return false;
   };
-  if (old !== undefined && (await search(old.check, budget * SAME_CHECK_SHARE))) return undefined;
-  if (await search("", budget)) return undefined;
+  const parts = old !== undefined && isPart(old.scenario) ? [] : bug.scenarios.filter(isPart);
+  if (await search(seedsOf(parts, seeds), "", PART_SHARE)) return undefined;
+  for (const candidate of old === undefined ? [] : variationsOf(old)) {
+    const file = await attempt(candidate);
+    if (file.check === candidate.check && (await keep(root, bug, file))) return undefined;
+    if (spent > budget * VARIATIONS_SHARE) break;
+  }
+  const whole = (): Iterable<Run> => wholeRuns(root, bug, old, seeds);
+  if (old !== undefined && (await search(whole(), old.check, SAME_CHECK_SHARE))) return undefined;
+  if (await search(whole(), "", 1)) return undefined;
   return "no seed fails within the limits; raise --cpu or --seeds";
 }
 
@@ -63,11 +71,17 @@ function* wholeRuns(
   bug: PlantedBug,
   old: ScheduleFile | undefined,
   seeds: number,
-): Iterable<Pick<ScheduleFile, "scenario" | "seed">> {
+): Iterable<Run> {
   if (old !== undefined) yield old;
   yield* readHunts(root)
     .flatMap((one) => (one.bug === bug.id ? (one.caught ?? []) : []))
     .slice(-2);
-  for (let i = 0; i < seeds; i++)
-    yield { scenario: bug.scenarios[i % bug.scenarios.length]!, seed: String(i + 1) };
+  yield* seedsOf(bug.scenarios, seeds);
 }
+
+function* seedsOf(scenarios: readonly string[], seeds: number): Iterable<Run> {
+  for (let i = 0; i < seeds && scenarios.length > 0; i++)
+    yield { scenario: scenarios[i % scenarios.length]!, seed: String(i + 1) };
+}
+
+const isPart = (scenario: string): boolean => PART_SCENARIOS.some(({ name }) => name === scenario);

@@ -14,6 +14,7 @@ import type { ScheduleFile } from "../../sim/runs/schedule-file.ts";
 import { shrink } from "../../sim/frontends/shrink/shrink.ts";
 import { signatureOf } from "../../sim/frontends/shrink/signature.ts";
 import { Trials } from "../../sim/frontends/shrink/trials.ts";
+import { PATIENCE_US, untilUsOf } from "../sim/playing.ts";
 import { answer } from "./child.ts";
 
 export interface Replay {
@@ -30,9 +31,6 @@ export interface Replayed {
   readonly file: ScheduleFile;
   readonly cpuSeconds: number;
 }
-
-/** How much later than the original a shrunk schedule may fail. */
-const PATIENCE_US = 3_000_000;
 
 function run(file: ScheduleFile, options: Partial<Options> = {}): Promise<RunResult> {
   const { scenario, seed, schedule, check } = file;
@@ -75,10 +73,17 @@ async function shrunk(file: ScheduleFile, budget: number): Promise<Schedule> {
 
 async function outcomeOf({ file, shrinkRuns }: Replay): Promise<ScheduleFile> {
   const schedule = shrinkRuns === undefined ? file.schedule : await shrunk(file, shrinkRuns);
-  const { check = "", text = "" } = (await run({ ...file, schedule })).violation ?? {};
+  const { violation } = await run({ ...file, schedule }, { untilUs: untilUsOf(file) });
+  const { check = "", text = "" } = violation ?? {};
   // A replay is not type-checked: an edit that uses a renamed identifier must not count as caught.
   if (/\S+ is not (defined|a function)/.test(text)) throw new Error(`outdated edit: ${text}`);
-  return { ...file, schedule, check, text };
+  return {
+    ...file,
+    schedule,
+    check,
+    text,
+    ...(violation && { failedUs: Math.ceil(violation.timeUs) }),
+  };
 }
 
 answer(async (task: Replay): Promise<Replayed> => {

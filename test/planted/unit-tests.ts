@@ -37,26 +37,16 @@ export const UNIT_TESTS: ReadonlyMap<string, readonly [file: string, title: stri
   ["N35", ["client/watch", "below feature level 3 a watch fails"]],
 ]);
 
-/** The titles of the tests in `files` that fail with the bug. */
-export async function failingTests(
-  root: string,
-  bug: PlantedBug,
-  files: readonly string[],
-): Promise<readonly string[]> {
+/** Why the bug's unit test does not show it; undefined if it does. */
+export async function runUnitTest(root: string, bug: PlantedBug): Promise<string | undefined> {
+  const [file, title] = UNIT_TESTS.get(bug.id)!;
   const hook = join(root, "dist/test/planted/edits-hook.js");
-  const child = spawn(process.execPath, ["--import", hook, "dist/test/main.js", ...files], {
+  const child = spawn(process.execPath, ["--import", hook, "dist/test/main.js", `${file}.test`], {
     cwd: root,
-    env: { ...process.env, NO_COLOR: "1" },
+    env: { ...process.env, NO_COLOR: "1", TEST_TITLE: title },
     stdio: ["pipe", "pipe", "ignore"],
   });
   child.stdin.end(JSON.stringify([...(await editedCode(root, bug))]));
   const [output] = await Promise.all([text(child.stdout), once(child, "exit")]);
-  return Array.from(output.matchAll(/^ *FAIL .*?"(.*)"$/gm), ([, title]) => title!);
-}
-
-/** Why the bug's unit test does not show it; undefined if it does. */
-export async function runUnitTest(root: string, bug: PlantedBug): Promise<string | undefined> {
-  const [file, title] = UNIT_TESTS.get(bug.id)!;
-  const failing = await failingTests(root, bug, [`${file}.test`]);
-  return failing.some((one) => one.includes(title)) ? undefined : `"${title}" passes in ${file}`;
+  return /^ *FAIL /m.test(output) ? undefined : `"${title}" passes in ${file}`;
 }

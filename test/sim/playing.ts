@@ -2,7 +2,6 @@
 import { setImmediate as drain } from "node:timers/promises";
 import { SCENARIOS } from "../../scenarios/index.ts";
 import { DEFAULT_OPTIONS } from "../../sim/build.ts";
-import type { CheckName } from "../../sim/checkers/verdict.ts";
 import { decodeSchedule, type ScheduleFile } from "../../sim/runs/schedule-file.ts";
 import { runSeed } from "../../sim/run.ts";
 import { byName } from "../../sim/runs/scenario.ts";
@@ -16,13 +15,18 @@ export function scheduleIn(bytes: Uint8Array): ScheduleFile {
   return decoded.file;
 }
 
+/** How much later than recorded a schedule may fail. */
+export const PATIENCE_US = 3_000_000;
+
+/** A schedule must fail with its bug by this time, and is played no further without it. */
+export const untilUsOf = ({ failedUs = Infinity }: ScheduleFile): number => failedUs + PATIENCE_US;
+
 /** What goes wrong when a schedule is played, if anything does. */
 export async function play(
-  file: ScheduleFile,
-  ignoredChecks: readonly CheckName[] = [],
+  { scenario, seed, schedule }: ScheduleFile,
+  untilUs: number = Infinity,
 ): Promise<Violation | undefined> {
-  const { scenario, seed, schedule } = file;
-  const options = { ...DEFAULT_OPTIONS, schedule, ignoredChecks };
+  const options = { ...DEFAULT_OPTIONS, schedule, untilUs };
   const { violation } = await runSeed(byName(SCENARIOS, scenario), seed, drain, options);
   return violation;
 }

@@ -7,7 +7,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import * as assert from "uvu/assert";
 import { suite } from "../harness.ts";
-import { play, scheduleIn } from "./playing.ts";
+import { play, scheduleIn, untilUsOf } from "./playing.ts";
 
 const test = suite("sim/regressions");
 
@@ -16,7 +16,8 @@ const folder = new URL("../../../scenarios/regressions/", import.meta.url);
 for (const name of readdirSync(fileURLToPath(folder)).sort()) {
   if (!name.endsWith(".schedule")) continue;
   test(`what ${name} was made of no longer fails`, async () => {
-    const violation = await play(scheduleIn(readFileSync(new URL(name, folder))));
+    const file = scheduleIn(readFileSync(new URL(name, folder)));
+    const violation = await play(file, untilUsOf(file));
     assert.is(violation, undefined, violation?.text);
   });
 }
