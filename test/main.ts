@@ -28,8 +28,6 @@ const SLOW_GROUPS: Readonly<Record<string, readonly string[]>> = {
     "sim/coverage.",
     "sim/determinism.",
     "sim/regressions.",
-    "sim/released-level.",
-    "sim/request-coverage.",
     "sim/schedule.",
     "simulation/guide.",
   ],

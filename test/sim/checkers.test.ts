@@ -22,6 +22,7 @@ import { checkInserts } from "../../sim/workloads/audit.ts";
 import { invoke, historyOf } from "../../sim/checkers/history.ts";
 import { runUntil } from "../../sim/kernel/loop.ts";
 import { suite } from "../harness.ts";
+import { THREE } from "./running.ts";
 import { replicasOf } from "../../sim/cluster/replicas.ts";
 import { clientState } from "../../sim/cluster/client-state.ts";
 
@@ -29,7 +30,7 @@ const test = suite("sim/checkers");
 
 /** A calm world that has been running for a while, with its clients. */
 async function running(): Promise<Built> {
-  const built = build(calm, "1", drain, DEFAULT_OPTIONS);
+  const built = build(THREE, "1", drain, DEFAULT_OPTIONS);
   for (const machine of built.world.servers) startLater(built.world, machine, 1000);
   for (const client of built.world.clients) client.start();
   await runUntil(built.world, 2_200_000);

@@ -10,14 +10,14 @@ import type { RaftState } from "../../engine/raft/state.ts";
 import type { Configuration, Entry } from "../../engine/raft/types.ts";
 import { Region } from "../../engine/protocol/gen/metapb.ts";
 import { type Replica, withReplica } from "../../engine/region/replica.ts";
-import { calm } from "../../scenarios/calm.ts";
-import { build, DEFAULT_OPTIONS } from "../../sim/build.ts";
+import { build } from "../../sim/build.ts";
 import { checkRaftPeer } from "../../sim/checkers/groups.ts";
 import { checkMembers } from "../../sim/checkers/members.ts";
 import { startLater } from "../../sim/kernel/machines/process.ts";
 import type { StoreMachine, World } from "../../sim/kernel/world.ts";
 import { runUntil } from "../../sim/kernel/loop.ts";
 import { suite } from "../harness.ts";
+import { QUICK, THREE } from "./running.ts";
 import { replicasOf } from "../../sim/cluster/replicas.ts";
 
 const test = suite("sim/checkers: configurations");
@@ -31,8 +31,8 @@ interface Found {
 
 /** A member of a region, in a calm world that has been running for a while. */
 async function found(role: "leader" | "follower"): Promise<Found> {
-  const scenario = { ...calm, cluster: { stores: [3], members: [1], replicas: [3] } };
-  const { world } = build(scenario, "1", drain, DEFAULT_OPTIONS);
+  const scenario = { ...THREE, cluster: { stores: [3], members: [1], replicas: [3] } };
+  const { world } = build(scenario, "1", drain, QUICK);
   for (const machine of world.servers) startLater(world, machine, 1000);
   for (const client of world.clients) client.start();
   // The tests invent its next entry, so no other peer may have one.

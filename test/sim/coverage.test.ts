@@ -1,55 +1,159 @@
+/**
+ * What whole runs reach: the formats of released feature levels, coverage points, RPCs and their
+ * fields. The tests share their runs, and each adds only those that it still needs.
+ */
 import { setImmediate as drain } from "node:timers/promises";
 import * as assert from "uvu/assert";
+import { backups } from "../../scenarios/backups.ts";
 import { SCENARIOS } from "../../scenarios/index.ts";
-import { byName } from "../../sim/runs/scenario.ts";
-import { coverageText } from "../../sim/frontends/batch/coverage.ts";
-import { runSeed } from "../../sim/run.ts";
+import { refusedJobs, requestPath, revokedStreams } from "../../scenarios/request-path.ts";
+import { DEFAULT_OPTIONS, type Options } from "../../sim/build.ts";
 import {
   addCoverage,
-  type CoveragePoint,
   type CoverageCounts,
+  type CoveragePoint,
   neverReached,
 } from "../../sim/cluster/coverage-points.ts";
+import { coverageText } from "../../sim/frontends/batch/coverage.ts";
+import { type RunResult, runSeed } from "../../sim/run.ts";
+import { byName, type Scenario } from "../../sim/runs/scenario.ts";
 import { suite } from "../harness.ts";
+import { SentRequests } from "./request-fields.ts";
+import { QUICK } from "./running.ts";
 
-const test = suite("sim/search/marks");
+const test = suite("sim/coverage");
 
-/** A few seeds that meet nearly everything between them. */
-const BATCH: readonly (readonly [scenario: string, seed: string])[] = [
-  ["isolation", "5"],
-  ["bank", "4"],
-  ["rotting-disks", "4"],
-  ["full-disks", "4"],
-  ["deposed-leaders", "1"],
-  ["bank", "1"],
-  ["membership-churn", "2"],
-  ["rearrangements", "1"],
-  ["power-loss", "4"],
-  ["isolation-clocks", "1"],
-  ["isolation-clocks", "2"],
-  ["slow-disks", "3"],
-  ["isolation", "2"],
-  ["late-calls", "12"],
-  ["full-disks", "3"],
-  ["missed-merges", "1"],
-  ["protocol-transactions", "1"],
-];
+/** Seeds are run until everything is covered. One or two usually suffice. */
+const MAX_SEEDS = 10;
 
-/** What this batch does not meet, and what would. */
+const reached: CoverageCounts = new Map();
+const sent = new SentRequests();
+/** The methods that the runs of each scenario have called. */
+const calledBy = new Map<Scenario, Set<string>>();
+
+async function run(
+  scenario: Scenario,
+  seed: number,
+  options: Options = DEFAULT_OPTIONS,
+): Promise<RunResult> {
+  const called = calledBy.get(scenario) ?? new Set();
+  calledBy.set(scenario, called);
+  const onCall = (call: unknown): void => {
+    const { method, request } = call as { method: string; request: object };
+    called.add(method);
+    sent.note(method, request);
+  };
+  const result = await runSeed(scenario, String(seed), drain, { ...options, onCall });
+  assert.is(result.violation?.text, undefined, `${scenario.name}, seed ${seed}`);
+  addCoverage(reached, result.marks);
+  return result;
+}
+
+/** Together they use the features of each level, which the upgrade scenarios mostly do not. */
+const BY_LEVEL: Readonly<Record<number, readonly string[]>> = {
+  2: [
+    "administration",
+    "etcd-watches",
+    "full-disks",
+    "joining-members",
+    "keyspaces",
+    "lost-placement",
+    "merges",
+    "unsafe-recovery",
+  ],
+  3: ["administration", "change-feed", "old-copies", "permissions", "table-ingestion"],
+  4: ["change-feed", "lease-support", "unsafe-recovery"],
+};
+
+for (const featureLevel of [2, 3, 4]) {
+  for (const name of BY_LEVEL[featureLevel]!) {
+    test(`${name} writes and sends only what the release of level ${featureLevel} reads`, async () => {
+      const schedule = { ...QUICK.schedule, settings: { featureLevel } };
+      const { checks } = await run(byName(SCENARIOS, name), 1, { ...QUICK, schedule });
+      assert.ok((checks.get("feature level") ?? 0) > 1000);
+    });
+  }
+}
+
+const REQUEST_PATH = [
+  [
+    requestPath,
+    [
+      "writes grouped",
+      "batched command",
+      "command sent again",
+      "stream forwarded",
+      "etcd call forwarded",
+      "plugin request refused",
+      "readiness",
+    ],
+  ],
+  [revokedStreams, ["stream lost its rights", "permissions"]],
+  [refusedJobs, ["import request refused", "BR request refused"]],
+] as const;
+
+for (const [scenario, names] of REQUEST_PATH) {
+  test(`${scenario.name} reaches its coverage points and checks`, async () => {
+    const missing = new Set<string>(names);
+    for (let seed = 1; seed <= MAX_SEEDS && missing.size > 0; seed++) {
+      const { marks, checks } = await run(scenario, seed);
+      for (const [name, count] of [...marks, ...checks]) if (count > 0) missing.delete(name);
+    }
+    assert.equal([...missing], []);
+  });
+}
+
+const CALLERS =
+  /^(protocol-.*|coprocessor|plugins|flashbacks|ingestion|keyspaces|backups|br|permissions|etcd-watches|old-copies|unsafe-recovery|isolation)$/;
+
+/** Under faults, few seeds of `backups` reach a restore that uploads. */
+const RESTORES: typeof backups = {
+  ...backups,
+  cluster: { stores: [1], members: [1], replicas: [1] },
+  faults: [],
+  network: "calm",
+  settings: "usual",
+};
+
+test("every served RPC, and every request field that a server reads, is in a workload", async () => {
+  assert.ok(sent.isSent.size > 100);
+  const scenarios = [RESTORES, ...SCENARIOS.filter(({ name }) => CALLERS.test(name))].toReversed();
+  /** A scenario runs again only for a field of a method that it calls, or for an unseen method. */
+  const mayCover = (scenario: Scenario, key: string): boolean => {
+    const method = key.split(".")[0]!;
+    return (calledBy.get(scenario)?.has(method) ?? true) || sent.isSent.get(method) !== true;
+  };
+  for (let seed = 1; seed <= MAX_SEEDS; seed++) {
+    // In each round, the scenarios that have not run yet come first.
+    for (const scenario of scenarios.toSorted((a, b) => +calledBy.has(a) - +calledBy.has(b)))
+      if (sent.missing().some((key) => mayCover(scenario, key))) await run(scenario, seed);
+  }
+  assert.is(sent.missing().join(" "), "");
+});
+
+/** Scenarios, and the rare points that they are run for. */
+const SOURCES: Readonly<Record<string, readonly CoveragePoint[]>> = {
+  "rotting-disks": [
+    "replica quarantined",
+    "replica rebuilt",
+    "snapshot demanded",
+    "compaction into level 1",
+    "compaction into level 2",
+  ],
+  "slow-disks": ["store in trouble", "read index refused"],
+  "late-calls": ["two leaders at once", "latest read not known"],
+  "power-loss": ["torn tail cut", "election lost", "vote refused", "log conflict truncated"],
+  "full-disks": ["disk full", "write refused for want of room", "snapshot abandoned"],
+  "change-feed": ["commit too early"],
+  "protocol-transactions": ["commit without a lock", "own rollback met", "deadlock found"],
+};
+
+/** What these runs do not meet, and what would. */
 const ELSEWHERE: Readonly<Partial<Record<CoveragePoint, string>>> = {
   "old version removed": "test/sim/swarm-features.test.ts",
   "direct get served": "test/sim/swarm-features.test.ts",
   "balance operator finished": "test/sim/swarm-features.test.ts",
   "prewrite between versions": "test/sim/swarm-features.test.ts",
-  "writes grouped": "test/sim/request-path.test.ts",
-  "batched command": "test/sim/request-path.test.ts",
-  "command sent again": "test/sim/request-path.test.ts",
-  "stream forwarded": "test/sim/request-path.test.ts",
-  "etcd call forwarded": "test/sim/request-path.test.ts",
-  "stream lost its rights": "test/sim/request-path.test.ts",
-  "import request refused": "test/sim/request-path.test.ts",
-  "plugin request refused": "test/sim/request-path.test.ts",
-  "BR request refused": "test/sim/request-path.test.ts",
   "backup request refused": "test/sim/final-tasks.test.ts",
   "GC request refused": "test/sim/final-tasks.test.ts",
   "tables built from an upload": "a batch of table-ingestion",
@@ -60,17 +164,19 @@ const ELSEWHERE: Readonly<Partial<Record<CoveragePoint, string>>> = {
   "writes slowed down": "power-loss --seed 4, which takes seconds",
 };
 
-test("every mark is reached in a fixed batch, but for those that are known to need more", async () => {
-  const marks: CoverageCounts = new Map();
-  for (const [scenario, seed] of BATCH) {
-    const result = await runSeed(byName(SCENARIOS, scenario), seed, drain);
-    assert.is(result.violation?.text, undefined, `${scenario}, seed ${seed}`);
-    addCoverage(marks, result.marks);
+test("every coverage point is reached, but for those that are known to need more", async () => {
+  const missing = (): CoveragePoint[] =>
+    neverReached(reached).filter((name) => ELSEWHERE[name] === undefined);
+  const rare = Object.values(SOURCES).flat();
+  for (let seed = 1; seed <= MAX_SEEDS; seed++) {
+    for (const [name, points] of Object.entries(SOURCES)) {
+      // Every scenario is tried for a point that has none, or whose own has missed it for long.
+      const isTriedFor = (point: CoveragePoint): boolean =>
+        points.includes(point) || !rare.includes(point) || seed > MAX_SEEDS / 2;
+      if (missing().some(isTriedFor)) await run(byName(SCENARIOS, name), seed);
+    }
   }
-  assert.equal(
-    neverReached(marks).filter((name) => ELSEWHERE[name] === undefined),
-    [],
-  );
+  assert.equal(missing(), []);
 });
 
 test("a batch is told how many marks it has reached, and the names of the others", () => {

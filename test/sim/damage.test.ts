@@ -4,7 +4,7 @@ import * as assert from "uvu/assert";
 import { inForce, isJoint } from "../../engine/raft/configuration.ts";
 import { tableFile } from "../../engine/storage/table/file.ts";
 import { calm } from "../../scenarios/calm.ts";
-import { build, type Built, DEFAULT_OPTIONS } from "../../sim/build.ts";
+import { build, type Built } from "../../sim/build.ts";
 import { tablesOf } from "../../sim/checkers/named-tables.ts";
 import { checkTables } from "../../sim/checkers/tables.ts";
 import { expendable, isSick } from "../../sim/liveness/damage-budget.ts";
@@ -15,6 +15,7 @@ import { type Random, randomOf } from "../../sim/base/random.ts";
 import type { Scenario } from "../../sim/runs/scenario.ts";
 import { runUntil } from "../../sim/kernel/loop.ts";
 import { suite } from "../harness.ts";
+import { QUICK } from "./running.ts";
 import { replicasOf } from "../../sim/cluster/replicas.ts";
 import { rearrange } from "../../sim/workloads/operators.ts";
 
@@ -33,7 +34,9 @@ function damageTable(
 
 /** A world whose stores have tables, and read them from the disk. */
 async function running(scenario: Scenario = calm): Promise<Built> {
-  const built = build({ ...scenario, extreme: ["cacheBytes"] }, "2", drain, DEFAULT_OPTIONS);
+  const workload = { ...scenario.workload, thinkMs: 60 };
+  const knobs = { memtableBytes: 4000 };
+  const built = build({ ...scenario, workload, knobs, extreme: ["cacheBytes"] }, "2", drain, QUICK);
   for (const machine of built.world.servers) startLater(built.world, machine, 1000);
   for (const client of built.world.clients) client.start();
   await runUntil(built.world, 4_000_000);

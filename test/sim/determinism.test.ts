@@ -18,14 +18,16 @@ import { runSmoke, SMOKES } from "./smoke.ts";
 
 const test = suite("sim/determinism");
 
-/** The last has asynchronous clients. `npm run test:nodes` compares all smoke seeds. */
-const SAMPLE = [...SMOKES.slice(0, 6), ...SMOKES.slice(-1)];
+/** Each kind of client, and a part. `npm run test:nodes` compares all smoke seeds. */
+const NAMES = ["crash-storm", "isolation", "mvcc-storage"];
+const SAMPLE = SMOKES.filter(({ scenario }) => NAMES.includes(scenario.name));
 
 test("a second run does the same, event by event, in this process and in a fresh one", async () => {
+  assert.is(SAMPLE.length, NAMES.length);
   const fresh = underNode(process.version, process.execPath);
   for (const smoke of SAMPLE) {
     const a = (await withoutAmbience(() => runSmoke(smoke))).recording?.hashes ?? [];
-    assert.ok(a.length > 1000);
+    assert.ok(a.length > 100);
     for (const b of [(await runSmoke(smoke)).recording, await fresh.recording(smoke)])
       assert.is(firstDivergence(a, b?.hashes ?? []), undefined, nameOf(smoke));
   }

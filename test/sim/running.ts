@@ -14,6 +14,7 @@ import type { LeftOut, PermanentFault } from "../../sim/cluster/left-out.ts";
 export const THREE: Scenario = {
   ...calm,
   cluster: { stores: [3], members: [3], replicas: [3] },
+  workload: { ...calm.workload, thinkMs: 60 },
   settings: "usual",
   knobs: { productionTimers: false },
 };

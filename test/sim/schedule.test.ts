@@ -25,10 +25,17 @@ const called = (name: string): Scenario => {
 const run = (scenario: Scenario, options: Partial<Options>): Promise<RunResult> =>
   runSeed(scenario, "3", drain, { ...DEFAULT_OPTIONS, ...options });
 
-async function taken(scenario: Scenario, decisionLog: DecisionLog): Promise<RunResult> {
-  const result = await run(scenario, { decisionLog });
-  assert.is(result.violation, undefined);
-  return result;
+const recorded = new Map<string, { drawn: RunResult; decisionLog: DecisionLog }>();
+
+/** The run of a scenario and its decisions, which the tests share. */
+async function taken({ name }: Scenario): Promise<{ drawn: RunResult; decisionLog: DecisionLog }> {
+  if (!recorded.has(name)) {
+    const decisionLog = createDecisionLog();
+    const drawn = await run(called(name), { decisionLog });
+    assert.is(drawn.violation, undefined);
+    recorded.set(name, { drawn, decisionLog });
+  }
+  return recorded.get(name)!;
 }
 
 const storyOf = ({ lines }: RunResult): string => lines.map(formatLine).join("\n");
@@ -36,8 +43,7 @@ const storyOf = ({ lines }: RunResult): string => lines.map(formatLine).join("\n
 for (const name of ["crash-storm", "bank", "clock-trouble", "swarm"]) {
   test(`strikes and operations laid down tell the story of the seed: ${name}`, async () => {
     const scenario = called(name);
-    const decisionLog = createDecisionLog();
-    const drawn = await taken(scenario, decisionLog);
+    const { drawn, decisionLog } = await taken(scenario);
     assert.ok(decisionLog.operations.length > 0);
     const again = await run(scenario, { schedule: laidDown(decisionLog) });
     assert.is(storyOf(again), storyOf(drawn));
@@ -49,7 +55,8 @@ for (const name of ["crash-storm", "bank", "clock-trouble", "swarm"]) {
 test("fates laid down do what their draws did", async () => {
   const scenario = called("partitions");
   const decisionLog = createDecisionLog(() => true);
-  const drawn = await taken(scenario, decisionLog);
+  const drawn = await run(scenario, { decisionLog });
+  assert.is(drawn.violation, undefined);
   const kinds = laidDown(decisionLog).drawn.filter((kind) => kind !== "net");
   const schedule = { ...laidDown(decisionLog), drawn: kinds, fates: decisionLog.fates };
   const again = await run(scenario, { schedule });
@@ -58,8 +65,7 @@ test("fates laid down do what their draws did", async () => {
 
 test("a strike that is left out does not happen, and those before it stay as they were", async () => {
   const scenario = called("crash-storm");
-  const decisionLog = createDecisionLog();
-  await taken(scenario, decisionLog);
+  const { drawn: complete, decisionLog } = await taken(scenario);
   const whole = laidDown(decisionLog);
   assert.ok(whole.strikes.length >= 2);
   const left = whole.strikes[whole.strikes.length >> 1];
@@ -68,7 +74,6 @@ test("a strike that is left out does not happen, and those before it stay as the
   const result = await run(scenario, { schedule: { ...whole, strikes: faultEvents } });
   const before = ({ lines }: RunResult): string[] =>
     lines.filter(({ timeUs }) => timeUs < left.atUs).map(formatLine);
-  const complete = await run(scenario, { schedule: whole });
   assert.equal(before(result), before(complete));
   assert.not.equal(storyOf(result), storyOf(complete));
 });
@@ -87,6 +92,7 @@ const FILE: ScheduleFile = {
   seed: "3",
   check: "durability",
   text: "key a is gone",
+  failedUs: 2_600_000,
   schedule: {
     drawn: ["clock", "net/store 1>store 2/vote_request"],
     settings: { stores: 5, hibernates: false, network: CALM },
@@ -124,7 +130,11 @@ test("a schedule is read from its file as it was written, strikes of all types a
     hadStrategy: false,
   });
   const types = new Set<string>();
-  for (const { name } of SCENARIOS) {
+  const listed = new Set<string>();
+  for (const { name, faults, part } of SCENARIOS) {
+    // A scenario runs only if it has a kind of fault or of step that the earlier ones lack.
+    if (part === undefined && faults.every(({ type }) => listed.has(type))) continue;
+    for (const { type } of faults) listed.add(type);
     const decisionLog = createDecisionLog();
     await run(
       { ...called(name), safetyMs: 2500, livenessMs: 1 },
@@ -185,16 +195,16 @@ test("strikes that this version does not know are left out, and a new flag is no
   assert.equal(decoded.file.schedule.strikes, [{ ...planned, strike: crash }]);
 });
 
-for (const name of ["partitions", "bank"]) {
+for (const name of ["crash-storm", "bank"]) {
   test(`settings and operations mean the same where the seed says otherwise: ${name}`, async () => {
     const scenario = called(name);
-    const [decisionLog, again] = [createDecisionLog(), createDecisionLog()];
-    const { knobs } = await taken(scenario, decisionLog);
+    const { drawn, decisionLog } = await taken(scenario);
+    const again = createDecisionLog();
     const schedule = { ...laidDown(decisionLog), drawn: [], strikes: [] };
     const other = { ...DEFAULT_OPTIONS, schedule, decisionLog: again };
     const result = await runSeed(scenario, "4", drain, other);
     assert.is(result.violation, undefined);
-    assert.equal(result.knobs, knobs);
+    assert.equal(result.knobs, drawn.knobs);
     const said = new Map(decisionLog.operations.map((one) => [`${one.client}/${one.number}`, one]));
     let kept = 0;
     for (const { client, number, choices } of again.operations) {

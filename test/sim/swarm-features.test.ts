@@ -52,7 +52,7 @@ test("a schedule keeps its features, and one that names none has those that prod
   }
 });
 
-test("every feature happens when all are on", async () => {
+test("every feature happens when it is on", async () => {
   const scenario: Scenario = {
     ...swarmTransactions,
     variants: undefined,
@@ -65,9 +65,11 @@ test("every feature happens when all are on", async () => {
     buggify: false,
     requestPath: 0,
   };
-  const settings = Object.fromEntries(DRAWN.map((name) => [`feature/${name}`, true]));
   let missing: readonly string[] = DRAWN;
-  for (let seed = 1; seed <= 6 && missing.length > 0; seed++) {
+  for (let seed = 1; seed <= 8 && missing.length > 0; seed++) {
+    const settings = Object.fromEntries(
+      DRAWN.map((name) => [`feature/${name}`, missing.includes(name)]),
+    );
     const { violation, features } = await runSeed(scenario, String(seed), drain, {
       ...DEFAULT_OPTIONS,
       schedule: { ...WHOLE, settings },

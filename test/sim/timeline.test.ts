@@ -11,6 +11,7 @@ import { CALL_ENDS, type Timeline, ROLES, STATUSES } from "../../sim/runs/timeli
 import { recorderOf } from "../../sim/runs/timeline/recorder.ts";
 import { addRow, named, tableOf } from "../../sim/runs/timeline/table.ts";
 import { runSeed, type RunResult } from "../../sim/run.ts";
+import { byName, type Scenario } from "../../sim/runs/scenario.ts";
 import { suite } from "../harness.ts";
 import type { Subject } from "../../sim/kernel/violation.ts";
 
@@ -18,18 +19,21 @@ const test = suite("the film of a run");
 
 const drain = (): Promise<void> => turnOfTheLoop();
 
+const shortened = (name: string): Scenario => ({ ...byName(SCENARIOS, name), safetyMs: 5000 });
+
+/** The run ends with its faults, unless `untilUs` is later. */
 async function withTimeline(
   name: string,
   seed: string,
   planted?: Subject,
+  untilUs: number = 5_000_000,
 ): Promise<{ timeline: Timeline; result: RunResult }> {
-  const scenario = SCENARIOS.find((one) => one.name === name);
-  if (scenario === undefined) throw new Error(`no scenario ${name}`);
   const timeline = recorderOf();
   let developed: Timeline | undefined;
-  const result = await runSeed({ ...scenario, safetyMs: 5000 }, seed, drain, {
+  const result = await runSeed(shortened(name), seed, drain, {
     ...DEFAULT_OPTIONS,
     timeline,
+    untilUs,
     inspect: (world) => {
       if (planted !== undefined) violated(world, "convergence", "planted", planted);
       developed = develop(world, timeline, name);
@@ -39,16 +43,10 @@ async function withTimeline(
   return { timeline: developed, result };
 }
 
-async function unfilmed(name: string, seed: string): Promise<RunResult> {
-  const scenario = SCENARIOS.find((one) => one.name === name);
-  if (scenario === undefined) throw new Error(`no scenario ${name}`);
-  return runSeed({ ...scenario, safetyMs: 5000 }, seed, drain, DEFAULT_OPTIONS);
-}
-
 test("a run that is filmed is the same run", async () => {
   for (const name of ["partitions", "bank"]) {
-    const { timeline, result } = await withTimeline(name, "5");
-    const plain = await unfilmed(name, "5");
+    const { timeline, result } = await withTimeline(name, "5", undefined, Infinity);
+    const plain = await runSeed(shortened(name), "5", drain, DEFAULT_OPTIONS);
     assert.is(result.trace, plain.trace);
     assert.is(timeline.trace, plain.trace, "the picture names it as the terminal does");
     assert.is(result.events, plain.events);
@@ -74,7 +72,7 @@ test("a film holds messages that arrive, are lost, are late and come twice", asy
 });
 
 test("a film holds leaders with terms, crashes, faults, clocks and how calls ended", async () => {
-  const { timeline } = await withTimeline("crash-storm", "2");
+  const { timeline } = await withTimeline("crash-storm", "2", undefined, Infinity);
   const leaders = timeline.states.role.filter((role) => ROLES[role] === "leader");
   assert.ok(leaders.length > 0);
   const statuses = new Set(timeline.statuses.status.map((status) => STATUSES[status]));
@@ -90,7 +88,7 @@ test("a film holds leaders with terms, crashes, faults, clocks and how calls end
 });
 
 test("a film holds transactions with their keys, and how they ended", async () => {
-  const { timeline } = await withTimeline("bank", "5");
+  const { timeline } = await withTimeline("bank", "5", undefined, Infinity);
   const { beginUs, lastsUs, client, text, end } = timeline.operations;
   const all = text.map((word, i) => ({
     text: timeline.words[word] ?? "",
@@ -111,7 +109,7 @@ test("a film holds transactions with their keys, and how they ended", async () =
 });
 
 test("what a film says of a group is what the members say at the end", async () => {
-  const { timeline } = await withTimeline("calm", "1");
+  const { timeline } = await withTimeline("calm", "1", undefined, 2_000_000);
   const terms = new Map<string, number>();
   timeline.states.timeUs.forEach((_, row) => {
     const key = `${timeline.states.node[row]}/${timeline.states.group[row]}`;

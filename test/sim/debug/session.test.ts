@@ -24,7 +24,7 @@ const test = suite("sim/debug/session");
 /** Nobody looks at anything later than 4 s, or at more than a few calls. */
 const calm = {
   ...wholeCalm,
-  workload: { ...wholeCalm.workload, thinkMs: 50 },
+  workload: { ...wholeCalm.workload, thinkMs: 200 },
   safetyMs: 4500,
 };
 const started = (): Promise<Debugger> => debuggerOf(() => sessionOf(calm, "1", drain));
