@@ -128,6 +128,18 @@ const DRAWN_CHANCE = 250_000;
 /** Virtual milliseconds in which a cluster without faults must have recovered from them. */
 export const RECOVERY_MS = 60_000;
 
+/** Most events of a small program are periodic work, so these are not drawn from their extremes. */
+const PERIODS = {
+  tickMs: 100,
+  heartbeatMs: 300,
+  resolveMs: 1000,
+  pollMs: 3000,
+  regionHeartbeatMs: 3000,
+  storeHeartbeatMs: 2000,
+  windowMs: 3000,
+  spaceCheckMs: 10_000,
+} as const;
+
 /** No client but the user's own. */
 export const scenarioOf = (options: CompleteOptions): Scenario => ({
   name: "simulation",
@@ -147,5 +159,5 @@ export const scenarioOf = (options: CompleteOptions): Scenario => ({
   livenessMs: RECOVERY_MS,
   settings: options.settings,
   extreme: [],
-  knobs: USER_KNOBS,
+  knobs: { ...USER_KNOBS, ...PERIODS },
 });
