@@ -91,11 +91,6 @@ export type CheckName =
   | "committed reads"
   /** Transactions that lock whatever they read are serializable. */
   | "locked reads"
-  /** No dependency cycle passes through a read of a serializable transaction. */
-  | "serializability"
-  /** What a serializable transaction has read is unchanged at its commit timestamp. */
-  | "validated reads"
-  | "counters"
   /** What is refused because it exists did exist. */
   | "inserts"
   /** What all records of all keys say together, and against what clients asked and were told. */

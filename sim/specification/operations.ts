@@ -1,5 +1,5 @@
 /** What the clients of a run do: generated calls, several at once, and some longer sequences. */
-import { anyKey, CALL, confined, KEYS, ROOT } from "./arguments.ts";
+import { anyKey, CALL, confined, KEYS, oneIn, ROOT } from "./arguments.ts";
 import {
   anyOf,
   type Caller,
@@ -13,6 +13,7 @@ import {
 import { CLIENT_CALLS, deleteRange, snapshot, timestamp, writeAlone } from "./client-calls.ts";
 import { array, boolean, constantFrom, integer } from "./fast-check.ts";
 import { get, getWithCommitTs, READS, scan, viewOf } from "./reads.ts";
+import { WRITE_SKEW } from "./skews.ts";
 import { getForUpdate, type Open, type RetryOptions, transaction, write } from "./transactions.ts";
 import { watch } from "./watches.ts";
 
@@ -61,12 +62,19 @@ function allCommit(
 const CALLS: Record<string, Generator> = {
   ...CLIENT_CALLS,
   "concurrent calls": several(anyOf(CLIENT_CALLS), 2, 4),
-  "concurrent inserts": generator(1, { key: anyKey }, async (caller, { key }) => {
-    await writeAlone(caller, key, undefined, {});
-    const body: Step<Open> = (_, open) => write(caller, open, "insert", { key });
-    const insert: Step = () => transaction(caller, "transaction", {}, [body]);
-    await all(caller, [insert, insert, insert]);
-  }),
+  "write skew": WRITE_SKEW,
+  // The key has been deleted, or has expired.
+  "concurrent inserts": generator(
+    1,
+    { key: anyKey, expireInMs: oneIn(2, 1) },
+    async (caller, { key, expireInMs }) => {
+      await writeAlone(caller, key, expireInMs && 1, expireInMs ? { expireInMs } : {});
+      await caller.host.sleep(2, undefined);
+      const body: Step<Open> = (_, open) => write(caller, open, "insert", { key });
+      const insert: Step = () => transaction(caller, "transaction", {}, [body]);
+      await all(caller, [insert, insert, insert]);
+    },
+  ),
   // After a conflict, updates of one key take turns.
   "concurrent updates": generator(
     1,

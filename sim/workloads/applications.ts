@@ -8,7 +8,6 @@ import { transactionAuthors } from "../checkers/authors.ts";
 import type { Client } from "../kernel/world.ts";
 import { ROOT, sample } from "../specification/arguments.ts";
 import { OPERATIONS, SPLIT_KEYS } from "../specification/operations.ts";
-import { WRITE_SKEW } from "../specification/skews.ts";
 import { getForUpdate, transaction, write } from "../specification/transactions.ts";
 import { asyncClient } from "./async-client.ts";
 import { callerOf, counted, historyBelow } from "./callers.ts";
@@ -33,7 +32,7 @@ const split: Run = async ({ cluster, caller }, random) =>
   caller.host.isUndisturbed || splitAt(cluster, pick(random, SPLIT_KEYS));
 
 /** The keys of other workloads that only transactions write, at any isolation level. */
-const LOCKABLE = /^(list|register|set|unique|counter|rows|bank|0\/parent|spec)\//;
+const LOCKABLE = /^(list|register|set|unique|bank|0\/parent|spec)\//;
 const RECENT_TRANSACTIONS = 8;
 
 /** Holds a shared or an exclusive lock on a key that any workload has just written. */
@@ -108,16 +107,7 @@ const KINDS: Readonly<Record<Kind, readonly [thinkMs: number, Operations]>> = {
     },
   ],
   "shared keys": [200, { lock: [2, lock], "mixed writers": [1, inOwnRange(mixed)] }],
-  serializable: [
-    30,
-    {
-      "write skew": [
-        1,
-        ({ caller }, random) =>
-          sample(WRITE_SKEW.arbitrary, () => random.int32())(caller, undefined),
-      ],
-    },
-  ],
+  serializable: [30, { "write skew": [1, generated("write skew")] }],
   deleteRange: [
     1000,
     { shared: [7, generated("deleteRange")], large: [1, generated("many keys")] },

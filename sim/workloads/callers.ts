@@ -74,7 +74,10 @@ export function callerOf(
       !(hasLevel ||= world.members.some(({ state }) =>
         allows(state?.catalog.level ?? 0, "expiry"),
       )),
-    isUndisturbed: hasBounds && faults.length + faultRules.length === 0,
+    // The liveness phase may stop servers.
+    get isUndisturbed() {
+      return hasBounds && faults.length + faultRules.length === 0 && world.phase === "safety";
+    },
   };
   return new Caller(name, txn, host, history);
 }

@@ -69,12 +69,12 @@ async function splitNext(cluster: Cluster, borders: Key[]): Promise<void> {
 
 /** Sorted. Each name of a pool starts a region, and so does each key of the first large writes. */
 function bordersOf(
-  { lists, registers, counters, inserts, sets, forks, skews, many }: WorkloadState,
+  { lists, registers, inserts, sets, skews, many }: WorkloadState,
   count: number,
 ): Key[] {
   const borders: string[] = [];
   for (let n = 1; borders.length < count; n++) {
-    for (const { prefix } of [lists, registers, counters, inserts, forks, skews])
+    for (const { prefix } of [lists, registers, inserts, skews])
       borders.push(`${prefix}/${String(n).padStart(4, "0")}`);
     for (const { prefix } of [sets, many])
       borders.push(`${prefix}/0001/${String(n).padStart(3, "0")}`);

@@ -28,8 +28,6 @@ export interface Edge {
    * that.
    */
   readonly free: boolean;
-  /** Of rw: a scan of `from` would have found what `to` inserted. */
-  readonly predicate?: boolean;
 }
 
 /** Edges by where they begin: those of part `i` are at `offsets[i]` up to `offsets[i + 1]`. */

@@ -23,8 +23,6 @@ export interface Read {
   readonly seen: readonly Value[];
   /** Nobody may write the key from this read on until the transaction has ended. */
   readonly locking: boolean;
-  /** The key lies in the range that a scan has observed. */
-  readonly scanned?: boolean;
 }
 
 export interface Transaction {
@@ -78,7 +76,6 @@ export type AnomalyName =
   | "G-single"
   | "G-nonadjacent"
   | "G2-item"
-  | "G2"
   | `${CycleName}-${"process" | "realtime"}`
   /** Two transactions read one version, and both wrote the next. */
   | "lost update"
@@ -107,7 +104,7 @@ export type AnomalyName =
   /** Timestamps that are out of order, or not unique where they must be. */
   | "timestamps";
 
-export type CycleName = "G0" | "G1c" | "G-single" | "G-nonadjacent" | "G2-item" | "G2";
+export type CycleName = "G0" | "G1c" | "G-single" | "G-nonadjacent" | "G2-item";
 
 export interface Anomaly {
   readonly name: AnomalyName;

@@ -4,8 +4,7 @@
  * serializable or have written nothing. It must have no cycle, also with the order of real time.
  *
  * The audited versions give each key's version order, and `snapshots.ts` has shown which version
- * each read saw. So a read that found nothing has an edge too: to the insert that it missed. From a
- * scan, that is a predicate anti-dependency.
+ * each read saw. So a read that found nothing has an edge too: to the insert that it missed.
  */
 import { forbiddenCycles } from "./cycles.ts";
 import { type Edge, graphOf } from "./graph.ts";
@@ -51,14 +50,12 @@ export function checkSerializable(history: History): readonly Anomaly[] {
       if (seen !== undefined)
         add(seen.transaction, transaction, { kind: "wr", key, before, after: before, free: false });
       if (missed === undefined || (serializable !== true && commitTs !== undefined)) continue;
-      const predicate = before === 0 && isScanned(transaction, key);
       add(transaction, missed.transaction, {
         kind: "rw",
         key,
         before,
         after,
         free: !locked,
-        predicate,
       });
     }
   }
@@ -103,6 +100,3 @@ function changesOf(history: History): ReadonlyMap<string, Timeline> {
 /** 0 for a delete, and for no version. */
 const valueOf = ({ elements }: Timeline, version: Version | undefined): number =>
   version === undefined || version.from === version.to ? 0 : elements[version.to - 1]!;
-
-const isScanned = ({ accesses }: Transaction, key: string): boolean =>
-  accesses.some((one) => one.type === "read" && one.key === key && one.scanned === true);

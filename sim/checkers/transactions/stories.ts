@@ -31,7 +31,7 @@ function baseName(cycle: readonly Edge[]): CycleName {
   if (antis === 0) return cycle.some(({ kind }) => kind === "wr") ? "G1c" : "G0";
   if (antis === 1) return "G-single";
   if (!cycle.some((_, i) => isAnti(i) && isAnti(i + 1))) return "G-nonadjacent";
-  return cycle.some(({ predicate }) => predicate === true) ? "G2" : "G2-item";
+  return "G2-item";
 }
 
 /** Two writers, and two readers each of whom saw one of the writes and missed the other. */
@@ -51,9 +51,8 @@ function why(edge: Edge, { transaction: from }: Part, { transaction: to }: Part)
     case "rw": {
       const found = before === 0 ? "nothing" : `${before} as the last`;
       const forbids = edge.free ? "" : ", and kept others from writing it";
-      const reader = edge.predicate === true ? "its scan" : "it";
       const missed = after === 0 ? "its removal" : after;
-      return `${from.name} is before ${to.name}: ${reader} found ${found} in ${key}${forbids}, not yet ${missed}`;
+      return `${from.name} is before ${to.name}: it found ${found} in ${key}${forbids}, not yet ${missed}`;
     }
     case "within":
       return `${from.name} reads without locks before it commits`;

@@ -3,17 +3,12 @@ import type { World } from "../../kernel/world.ts";
 import type { WorkloadState, TransactionKind, Recorded } from "./state.ts";
 import { transactionAuthors } from "../../checkers/authors.ts";
 import { countOutcome } from "../../checkers/history.ts";
-import { checkCommittedReads } from "../../checkers/transactions/committed-reads.ts";
 import {
   type Anomaly,
   describeTransaction,
   type Level,
 } from "../../checkers/transactions/history.ts";
 import { checkIsolation } from "../../checkers/transactions/isolation.ts";
-import {
-  checkSerializable,
-  checkValidatedReads,
-} from "../../checkers/transactions/serializable.ts";
 import { checkSnapshots } from "../../checkers/transactions/snapshots.ts";
 import { newestAt, type Timeline, timelinesOf } from "../../checkers/transactions/timelines.ts";
 import { type CheckName, passed, violated } from "../../checkers/verdict.ts";
@@ -51,20 +46,9 @@ export function checkRecorded(
   const { history } = audited;
   judge(world, "isolation by timestamps", history, checkSnapshots(history));
   judge(world, "isolation by data", history, checkIsolation(history, STRONG));
-  const looks = checkCommittedReads(history, workloadState.looks);
-  judge(world, "committed reads", history, looks, workloadState.looks);
   const locking = only(history, "locking skew");
   judge(world, "locked reads", locking, checkIsolation(locking, SERIALIZABLE));
-  const tables = only(history, "table");
-  if (
-    tables.some(({ serializable, commitTs }) => serializable === true && commitTs !== undefined)
-  ) {
-    judge(world, "serializability", tables, checkSerializable(tables));
-    judge(world, "validated reads", tables, checkValidatedReads(tables));
-  }
-  const timelines = timelinesOf(history);
-  checkCounters(world, workloadState, timelines);
-  checkRefusals(world, workloadState, timelines);
+  checkRefusals(world, workloadState, timelinesOf(history));
   const skews = checkIsolation(only(history, "skew"), SERIALIZABLE).length;
   for (let i = 0; i < skews; i++) countOutcome(world, "", "write skew", "ok");
 }
@@ -86,13 +70,11 @@ const aboutNamed = (history: readonly Named[], text: string): Subject => ({
   }),
 });
 
-/** `others` are in the anomalies, and not in the history. */
 function judge(
   world: World,
   check: CheckName,
   history: readonly Recorded[],
   anomalies: readonly Anomaly[],
-  others: readonly Named[] = [],
 ): void {
   const [first] = anomalies;
   if (first === undefined) return passed(world, check, history.length);
@@ -104,28 +86,7 @@ function judge(
     return `  ${one.transactionKind}, ${one.how}${reason}: ${describeTransaction(one)}`;
   });
   const text = [all, "whole transactions:", ...who].join("\n");
-  violated(world, check, text, aboutNamed([...history, ...others], first.text));
-}
-
-/** In the order of their commits counters go up by one. */
-function checkCounters(
-  world: World,
-  workloadState: WorkloadState,
-  timelines: ReadonlyMap<string, Timeline>,
-): void {
-  for (const { key, versions, elements } of timelines.values()) {
-    if (!key.startsWith(`${workloadState.counters.prefix}/`)) continue;
-    let count = 0;
-    for (const { isLock, from, transaction, commitTs } of versions) {
-      if (isLock) continue;
-      count += 1;
-      const stands = workloadState.counts.get(elements[from] ?? 0);
-      if (stands === count) continue;
-      const text = `${transaction.name} sets ${key} to ${stands} at ${commitTs}, after ${count - 1} others`;
-      return violated(world, "counters", text, aboutNamed([transaction], text));
-    }
-    passed(world, "counters", count);
-  }
+  violated(world, check, text, aboutNamed(history, first.text));
 }
 
 /** An insert is refused only where the key was there at some time since the transaction began. */

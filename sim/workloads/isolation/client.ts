@@ -41,7 +41,7 @@ export const recordedState: Shared<RecordedParams, WorkloadState> = sharedState(
 );
 
 export const RECORDED: WorkloadDefinition<RecordedParams> = {
-  count: ({ recorded = 0, serializable = 0, appenders = 0 }) => recorded + serializable + appenders,
+  count: ({ recorded = 0, appenders = 0 }) => recorded + appenders,
   client: recordedClient,
   audit: (context) => recordedAudit(context.world, context.node, recordedState(context)),
   features: {
@@ -56,17 +56,15 @@ export const RECORDED: WorkloadDefinition<RecordedParams> = {
       happened: hasReached("follower read served"),
     },
     "direct calls": { enable: { directCalls: true }, happened: hasReached("direct get served") },
-    serializable: { enable: { serializable: 3 }, happened: "serializability" },
   },
 };
 
 function recordedClient(context: ClientContext<RecordedParams>): Client {
   const { world, node, name, index, workload } = context;
-  const { recorded = 0, serializable = 0, directCalls } = workload;
+  const { recorded = 0, directCalls } = workload;
   const workloadState = recordedState(context);
-  const isAppender = index >= recorded + serializable;
-  const only = isAppender ? "appends" : "table";
-  const kinds = index < recorded ? workloadState.transactionKinds : ([[1, only]] as const);
+  const isAppender = index >= recorded;
+  const kinds = isAppender ? ([[1, "appends"]] as const) : workloadState.transactionKinds;
   const thinkUs = context.thinkUs * (isAppender ? APPENDER_PAUSES / workloadState.speedup : 1);
   return asyncClient(world, node, name, async (given, operate) => {
     const ports = directCalls === true ? withDirectCalls(world, given) : given;

@@ -116,7 +116,6 @@ function note(
     startTs,
     commitTs,
     pessimistic: mode.options.pessimistic,
-    serializable: mode.options.isolation === "serializable",
     stale: false,
     accesses: outcome === "ok" ? accesses : accesses.filter((one) => !implied.has(one)),
     transactionKind,
@@ -157,10 +156,9 @@ export async function read(
   key: string,
   locking: boolean,
 ): Promise<readonly number[]> {
-  const numbers = await fetch(historyRecorder, key, locking);
-  const seen = isCounter(key) ? numbers.slice(0, 1) : numbers;
+  const seen = await fetch(historyRecorder, key, locking);
   historyRecorder.accesses.push({ type: "read", key, seen, locking });
-  return numbers;
+  return seen;
 }
 
 /** Some lock waits are shorter than a message delay. */
@@ -180,9 +178,6 @@ export async function tryLock(historyRecorder: HistoryRecorder, key: string): Pr
   if (failure !== undefined && failure.reason !== "timeout") throw failure;
   if (seen !== undefined) historyRecorder.accesses.push({ type: "read", key, seen, locking: true });
 }
-
-/** A counter's cell holds its number in the history, and what it stands at. */
-const isCounter = (key: string): boolean => key.startsWith("counter/");
 
 async function fetch(
   { transaction, mode }: HistoryRecorder,
@@ -210,11 +205,12 @@ export function readsOf(
   pairs: readonly { readonly key: Uint8Array; readonly value: Uint8Array }[],
 ): readonly Read[] {
   const found = new Map(pairs.map(({ key, value }) => [keyFromBytes(key) as string, value]));
-  return keys.map((key) => {
-    const numbers = numbersIn(found.get(key));
-    const seen = isCounter(key) ? numbers.slice(0, 1) : numbers;
-    return { type: "read", key, seen, locking: false };
-  });
+  return keys.map((key) => ({
+    type: "read",
+    key,
+    seen: numbersIn(found.get(key)),
+    locking: false,
+  }));
 }
 
 /** Appends to a list, using the locking read if there is one. */
@@ -239,20 +235,6 @@ export async function remove(historyRecorder: HistoryRecorder, key: string): Pro
   const value = freshNumber(historyRecorder.writer.workloadState, key);
   historyRecorder.accesses.push({ type: "remove", key, value });
   await historyRecorder.transaction.delete(key, PATIENCE);
-}
-
-/** Makes a counter one more than it was. */
-export async function increment(
-  historyRecorder: HistoryRecorder,
-  key: string,
-  locking: boolean,
-): Promise<void> {
-  const { workloadState } = historyRecorder.writer;
-  const [, stands = 0] = await read(historyRecorder, key, locking);
-  const value = freshNumber(workloadState, key);
-  workloadState.counts.set(value, stands + 1);
-  historyRecorder.accesses.push({ type: "write", key, value });
-  await put(historyRecorder, key, [value, stands + 1]);
 }
 
 /** Inserts a register. A commit implies that it did not exist. */

@@ -7,7 +7,6 @@ import { below, between, chance, pick, type Random } from "../../base/random.ts"
 import {
   type WorkloadState,
   type TransactionKind,
-  FORK_KEYS,
   MANY_KEYS,
   nameIn,
   noteUse,
@@ -15,7 +14,6 @@ import {
 } from "./state.ts";
 import {
   append,
-  increment,
   insert,
   read,
   readAll,
@@ -27,7 +25,6 @@ import {
   type Writer,
 } from "./history-recorder.ts";
 import { runAppends } from "./appends.ts";
-import { runSerializable } from "./serializable.ts";
 import { scanSet } from "./sets.ts";
 import { readInstants, readSnapshot } from "./snapshots.ts";
 import { runRelapse, runTwins } from "./rollbacks.ts";
@@ -47,7 +44,6 @@ export function runTransactionKind(
   if (transactionKind === "twins") return runTwins(writer, mode);
   if (transactionKind === "relapse") return runRelapse(writer, mode);
   if (transactionKind === "vigil") return runLongTransaction(writer, mode);
-  if (transactionKind === "table") return runSerializable(writer, mode);
   return record(writer, transactionKind, mode, (historyRecorder) =>
     bodyOf(historyRecorder, transactionKind),
   );
@@ -57,7 +53,7 @@ function bodyOf(
   historyRecorder: HistoryRecorder,
   transactionKind: Exclude<
     TransactionKind,
-    "instants" | "snapshot" | "appends" | "twins" | "relapse" | "vigil" | "table"
+    "instants" | "snapshot" | "appends" | "twins" | "relapse" | "vigil"
   >,
 ): Promise<void> {
   const { writer } = historyRecorder;
@@ -68,14 +64,10 @@ function bodyOf(
       return someSteps(historyRecorder, writer.random, useRegisters);
     case "set":
       return useSet(historyRecorder);
-    case "fork":
-      return useFork(historyRecorder);
     case "skew":
       return useSkew(historyRecorder, false);
     case "locking skew":
       return useSkew(historyRecorder, true);
-    case "counter":
-      return useCounter(historyRecorder);
     case "insert":
       return useUnique(historyRecorder);
     case "many":
@@ -176,20 +168,6 @@ async function useSet(historyRecorder: HistoryRecorder): Promise<void> {
   if (count === 0 || chance(random, 300_000)) await scanSet(historyRecorder, set);
 }
 
-/** Writes one of some keys, each of which is written once, or reads all of them. */
-async function useFork(historyRecorder: HistoryRecorder): Promise<void> {
-  const { workloadState, random } = historyRecorder.writer;
-  const fork = nameIn(workloadState.forks, random);
-  if (decide(random, "writes", chance(random, 500_000))) {
-    await write(historyRecorder, `${fork}/${noteUse(workloadState.forks, fork)}`);
-    return;
-  }
-  const keys = Array.from({ length: FORK_KEYS }, (_, i) => `${fork}/${i}`);
-  if (chance(random, 300_000)) keys.reverse();
-  if (chance(random, 500_000)) await readAll(historyRecorder, keys);
-  else for (const key of keys) await read(historyRecorder, key, false);
-}
-
 /** Reads both keys of a pair and writes one: the write skew pattern. */
 async function useSkew(historyRecorder: HistoryRecorder, locking: boolean): Promise<void> {
   const { workloadState, random } = historyRecorder.writer;
@@ -203,17 +181,6 @@ async function useSkew(historyRecorder: HistoryRecorder, locking: boolean): Prom
   if (chance(random, 50_000)) await think(historyRecorder, random);
   noteUse(pool, pair);
   await write(historyRecorder, chance(random, 500_000) ? first : second);
-}
-
-async function useCounter(historyRecorder: HistoryRecorder): Promise<void> {
-  const { workloadState, random } = historyRecorder.writer;
-  const key = nameIn(workloadState.counters, random);
-  noteUse(workloadState.counters, key);
-  await increment(
-    historyRecorder,
-    key,
-    historyRecorder.mode.options.pessimistic || chance(random, 300_000),
-  );
 }
 
 /** Inserts a key that others insert and remove as well. */

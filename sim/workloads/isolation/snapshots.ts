@@ -4,7 +4,7 @@ import type { Read } from "../../checkers/transactions/history.ts";
 import { below, between, chance, pick } from "../../base/random.ts";
 import { countOutcome } from "../../checkers/history.ts";
 import { failureOf, PATIENCE, readerOf } from "../library.ts";
-import { FORK_KEYS, nameIn } from "./state.ts";
+import { nameIn } from "./state.ts";
 import type { TransactionKind } from "./state.ts";
 import { readsOf, type Writer } from "./history-recorder.ts";
 import { collect, rangeOf, scanned } from "./sets.ts";
@@ -20,14 +20,12 @@ export async function readSnapshot(writer: Writer): Promise<void> {
   const at = stale
     ? instants[instants.length - 1 - below(random, Math.min(back, instants.length))]
     : undefined;
-  const isolation = !stale && chance(random, 200_000) ? "read_committed" : "snapshot";
   const reads: Read[] = [];
   let snapshot: Snapshot | undefined;
   const run = async (): Promise<void> => {
     snapshot = await txn.snapshot(at, {
       ...readerOf(random, workloadState.readers),
       ...PATIENCE,
-      isolation,
     });
     const set = nameIn(workloadState.sets, random);
     if (chance(random, 300_000)) {
@@ -35,28 +33,21 @@ export async function readSnapshot(writer: Writer): Promise<void> {
       reads.push(...scanned(writer, set, await collect(snapshot, range), range));
       return;
     }
-    const fork = nameIn(workloadState.forks, random);
     const keys = [
       ...workloadState.lists.active.map(({ name }) => name),
       ...workloadState.registers.active.map(({ name }) => name),
-      ...workloadState.counters.active.map(({ name }) => name),
-      ...Array.from({ length: FORK_KEYS }, (_, i) => `${fork}/${i}`),
       `${nameIn(workloadState.skews, random)}/a`,
     ];
     reads.push(...readsOf(keys, await snapshot.batchGet(keys, PATIENCE)));
   };
   const failure = await failureOf(run());
-  const kind = isolation === "snapshot" ? "snapshot" : "read committed";
-  countOutcome(workloadState.world, writer.name, kind, failure === undefined ? "ok" : "refused");
+  countOutcome(
+    workloadState.world,
+    writer.name,
+    "snapshot",
+    failure === undefined ? "ok" : "refused",
+  );
   if (failure !== undefined || snapshot === undefined) return;
-  if (isolation === "read_committed") {
-    writer.count += 1;
-    const { name: client, count } = writer;
-    const { timestamp } = snapshot;
-    const end = workloadState.world.timeUs;
-    workloadState.looks.push({ name: `${client}/${count}`, client, begin, end, timestamp, reads });
-    return;
-  }
   note(writer, "snapshot", { begin, startTs: snapshot.timestamp, stale, reads });
 }
 

@@ -3,12 +3,11 @@
  * are retired after some writes to keep lists short.
  */
 import type { Key } from "../../../engine/base/bytes.ts";
-import type { CommittedLook } from "../../checkers/transactions/committed-reads.ts";
 import type { Transaction } from "../../checkers/transactions/history.ts";
 import type { World } from "../../kernel/world.ts";
 import { decide } from "../../base/decisions/choices.ts";
 import { seededDraws } from "../../base/decisions/decisions.ts";
-import { below, chance, pick, type Random } from "../../base/random.ts";
+import { below, pick, type Random } from "../../base/random.ts";
 import { boundOf, type Mix, mixOf, type Readers, readersOf, type ReadParams } from "../library.ts";
 import type { Counts } from "../definition.ts";
 
@@ -17,13 +16,10 @@ export type TransactionKind =
   | "lists"
   | "registers"
   | "set"
-  | "fork"
   | "locking skew"
   | "skew"
-  | "counter"
   | "insert"
   | "many"
-  | "table"
   | "appends"
   | "twins"
   | "relapse"
@@ -45,26 +41,18 @@ export interface WorkloadState {
   ])[];
   /** Finished transactions and their outcomes. */
   readonly history: Recorded[];
-  /** Reads at the read-committed level. */
-  readonly looks: CommittedLook[];
   readonly refusals: Refusal[];
-  /** What a counter stood at, by the value that it was recorded under. */
-  readonly counts: Map<number, number>;
   /** Issued timestamps, for historical reads. */
   readonly instants: bigint[];
   /** Every key that anybody has tried to write. */
   readonly keys: Set<string>;
   readonly lists: Pool;
   readonly registers: Pool;
-  readonly counters: Pool;
   readonly inserts: Pool;
   readonly sets: Pool;
-  readonly forks: Pool;
   readonly skews: Pool;
   readonly lockingSkews: Pool;
   readonly many: Pool;
-  /** Has no names unless there are serializable clients. */
-  readonly tables: Pool;
   /** Has no names unless there are appenders. */
   readonly logs: Pool;
   readonly twins: Pool;
@@ -99,8 +87,6 @@ export interface Pool {
 const DENSE = { speedup: 20, keys: 3 } as const;
 
 export interface RecordedParams extends ReadParams, Counts<"recorded" | "collectors"> {
-  /** More clients, which run serializable transactions. */
-  readonly serializable?: number;
   /** More clients, which run many short transactions at once (`appends.ts`). */
   readonly appenders?: number;
   /** Transactions have short pauses and TTLs and more keys, and calls time out early. */
@@ -121,10 +107,8 @@ export function workloadStateOf(world: World, workload: RecordedParams): Workloa
     weighted("lists", 4),
     weighted("registers", 3),
     weighted("set", 2),
-    weighted("fork", 2),
     weighted("skew", 2),
     weighted("locking skew", 2),
-    weighted("counter", 2),
     weighted("insert", 2),
     weighted("many", 1),
     weighted("snapshot", 2),
@@ -148,21 +132,16 @@ export function workloadStateOf(world: World, workload: RecordedParams): Workloa
     boundMs: boundOf(random),
     transactionKinds: drawn ? transactionKinds : [[1, "lists"]],
     history: [],
-    looks: [],
     refusals: [],
-    counts: new Map(),
     instants: [],
     keys: new Set(),
     lists: pool("list", pick(random, [2, 4, 8]), 32),
     registers: pool("register", pick(random, [2, 4, 8]), 64),
-    counters: pool("counter", pick(random, [1, 3]), 200),
     inserts: pool("unique", 3, 40),
     sets: pool("set", 1, 40),
-    forks: pool("fork", 1, FORK_KEYS),
     skews: pool("skew", 2, 30),
     lockingSkews: pool("locked", 2, 30),
     many: pool("many", 2, 10),
-    tables: pool("rows", workload.serializable === undefined ? 0 : 1, 300),
     logs: pool("log", workload.appenders ? 64 : 0, 32),
     twins: pool("common", 4, 20),
     relapses: pool("again", 4, 5),
@@ -173,15 +152,6 @@ export function workloadStateOf(world: World, workload: RecordedParams): Workloa
 
 /** Keys that are written together: as many as make resolvers clear a whole region at once. */
 export const MANY_KEYS = 18;
-
-/** Keys of one fork, each of which is written once. */
-export const FORK_KEYS = 5;
-
-/** Rows that one table can have. */
-export const TABLE_ROWS = 12;
-
-export const rowOf = (table: string, row: number): string =>
-  `${table}/${String(row).padStart(2, "0")}`;
 
 const nextOf = (pool: Pool): { readonly name: string; uses: number } => {
   pool.next += 1;
@@ -212,15 +182,11 @@ export function freshNumber(workloadState: WorkloadState, key: string): number {
 
 /** Where regions are to be split: before some key that is used, or will be. */
 export function workloadStateBorder(workloadState: WorkloadState, random: Random): Key {
-  const [table] = workloadState.tables.active;
-  if (table !== undefined && chance(random, 600_000))
-    return rowOf(table.name, below(random, TABLE_ROWS)) as Key;
   const pools = [
     workloadState.lists,
     workloadState.registers,
     workloadState.sets,
     workloadState.skews,
-    workloadState.counters,
     workloadState.inserts,
     ...(workloadState.logs.next > 0 ? [workloadState.logs, workloadState.logs] : []),
   ];
