@@ -95,9 +95,10 @@ const withoutFaults = (scenario: Scenario): Scenario => ({
   knobs: NO_MERGES,
 });
 
+/** PD creates it at its start, so it must not be among `CREATED_KEYSPACES`, whose ids differ. */
 const inKeyspace = (scenario: Scenario): Scenario => ({
   ...scenario,
-  workload: { ...scenario.workload, protocolKeyspace: "one" },
+  workload: { ...scenario.workload, protocolKeyspace: "first" },
 });
 
 const protocolFeatures: Scenario = {
