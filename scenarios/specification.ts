@@ -54,7 +54,7 @@ const COPIES: Variant = {
 const RAW: Variant = {
   name: "raw",
   weight: 8,
-  change: (scenario) => ({ ...scenario, workload: { rawCallers: 4, thinkMs: 20 }, safetyMs: 6000 }),
+  change: (scenario) => ({ ...DENSE.change(scenario), workload: { rawCallers: 4, thinkMs: 20 } }),
 };
 
 export const specification: Scenario = {

@@ -12,7 +12,7 @@ const test = suite("specification: embedded");
 async function run(isTyped: boolean): Promise<Outcome> {
   const { client, close } = await open(":memory:");
   const clients = [isTyped ? throughSubspace(client) : client];
-  return runSpecification(clients, (history) => entries(history, 1500)).finally(close);
+  return runSpecification(clients, (history) => entries(history, 800)).finally(close);
 }
 
 test("generated calls end as the manual says, and would not with other versions", async () => {

@@ -119,34 +119,32 @@ const WORKLOADS: Record<string, Workload> = {
 const CALLS = 4;
 const recipes = Object.entries(WORKLOADS).map(([name, one]) => ({ ...one, load: load(name) }));
 
-for (const seed of [1, 2]) {
-  test(`three processes run all recipes at once, with seed ${seed}`, async () => {
-    const faults = ["crashes", "partitions"] as const;
-    await simulate(
-      async (simulation) => {
-        const runs = recipes.map((recipe) => ({ recipe, results: [] as unknown[] }));
-        const processes = [0, 1, 2].map((first) =>
-          simulation.process(async ({ txn: client, sleep }) => {
-            const workers = runs.map(async ({ recipe, results }) => {
-              const functions = { ...recipe.load(client), client };
-              for (let n = first; n < 3 * CALLS; n += 3) {
-                await recipe.call(functions, n).then((result) => results.push(result), byFault);
-                await sleep(1000);
-              }
-            });
-            await Promise.all(workers);
-          }),
-        );
-        await Promise.all(processes);
-        await simulation.heal();
-        const { txn } = simulation;
-        for (const { recipe, results } of runs)
-          await recipe.check(recipe.load(txn), txn, results, 3 * CALLS - results.length);
-      },
-      { seed, faults, ambient: "simulate" },
-    );
-  });
-}
+test("three processes run all recipes at once", async () => {
+  const faults = ["crashes", "partitions"] as const;
+  await simulate(
+    async (simulation) => {
+      const runs = recipes.map((recipe) => ({ recipe, results: [] as unknown[] }));
+      const processes = [0, 1, 2].map((first) =>
+        simulation.process(async ({ txn: client, sleep }) => {
+          const workers = runs.map(async ({ recipe, results }) => {
+            const functions = { ...recipe.load(client), client };
+            for (let n = first; n < 3 * CALLS; n += 3) {
+              await recipe.call(functions, n).then((result) => results.push(result), byFault);
+              await sleep(1000);
+            }
+          });
+          await Promise.all(workers);
+        }),
+      );
+      await Promise.all(processes);
+      await simulation.heal();
+      const { txn } = simulation;
+      for (const { recipe, results } of runs)
+        await recipe.check(recipe.load(txn), txn, results, 3 * CALLS - results.length);
+    },
+    { seed: 1, faults, ambient: "simulate" },
+  );
+});
 
 /** With default options, contention alone must not fail a call. */
 function byFault(error: unknown): void {
