@@ -19,7 +19,7 @@ import {
   type SimulationRun,
   storyOf,
 } from "../../sim/frontends/simulation/simulation.ts";
-import { withShortSeries } from "../../sim/frontends/simulation/story.ts";
+import { lastUndetermined, withShortSeries } from "../../sim/frontends/simulation/story.ts";
 import { smallest } from "../../sim/frontends/simulation/shrinking.ts";
 import { writePicture } from "../pages/picture.ts";
 import { type Ambient, Guard } from "./guard.ts";
@@ -87,9 +87,7 @@ export class SimulationError extends Error {
     const { setup: _, html: __, plugins: ___, seed = DEFAULTS.seed, ...rest } = options;
     const given = { seed, ...rest };
     const again = `To reproduce: ${JSON.stringify(given)}`;
-    const message = [problem, endOf(withShortSeries(failed.story)), ...decided(given), again].join(
-      "\n\n",
-    );
+    const message = [problem, endOf(failed.story), ...decided(given), again].join("\n\n");
     super(message, cause === undefined ? undefined : { cause });
     this.#options = options;
     this.#failed = failed;
@@ -138,8 +136,12 @@ function decided({ seed, schedule }: Options): readonly string[] {
 /** Log lines included in an error message. */
 const TOLD = 40;
 
-/** The last lines. A line that repeats with only another time is shown once, with its count. */
-function endOf(story: readonly string[]): string {
+/**
+ * The last lines, after earlier undetermined commits. A line that repeats with only another time is
+ * shown once, with its count.
+ */
+function endOf(whole: readonly string[]): string {
+  const story = withShortSeries(whole);
   const textAt = (index: number): string | undefined => story[index]?.replace(/^ *\S+/, "");
   const lines: string[] = [];
   let left = story.length;
@@ -149,8 +151,11 @@ function endOf(story: readonly string[]): string {
     while (textAt(left - 1) === textAt(left)) left -= 1;
     lines.unshift(`${story[left]}${end - left > 1 ? ` (${end - left} times)` : ""}`);
   }
-  const before = left > 0 ? [`(${left} lines before these are in the error's \`story\`)`] : [];
-  return [...before, ...lines].join("\n");
+  if (left === 0) return lines.join("\n");
+  // A line that stands for a series is not in the whole story, but the one after it is.
+  const first = whole.indexOf(story.slice(left).find((line) => whole.includes(line))!);
+  const before = `(${first} lines before these are in the error's \`story\`)`;
+  return [...lastUndetermined(story.slice(0, left)), before, ...lines].join("\n");
 }
 
 /**

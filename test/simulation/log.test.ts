@@ -3,6 +3,7 @@ import { codecs, simulate, subspace } from "rutile/sim";
 import { type Key, keyFromBytes } from "../../engine/base/bytes.ts";
 import { descendingSuffix, encodeMemcomparable } from "../../engine/base/memcomparable.ts";
 import { Region } from "../../engine/protocol/gen/metapb.ts";
+import { shortened } from "../../sim/frontends/cli/story.ts";
 import { textOf } from "../../sim/frontends/debug/value.ts";
 import { withShortSeries } from "../../sim/frontends/simulation/story.ts";
 import { formatLine } from "../../sim/base/trace/trace.ts";
@@ -43,6 +44,27 @@ test("changes of leader do not displace the lines of the processes", () => {
     [6, commit.trim(), "… 46 more changes of leader"],
   );
   assert.equal(withShortSeries(leaders), leaders);
+});
+
+test("a message has undetermined commits from before its last lines, and few calls to PD", async () => {
+  const { message, story } = await failureOf(async ({ txn, note }) => {
+    for (let id = 1; id <= 10; id++) await orders.put(txn, [id], "new");
+    note("commit of k is undetermined: no answer");
+    for (let i = 1; i <= 50; i++) note(`line ${i}`);
+    for (let i = 1; i <= 50; i++) note(`no answer from pd ${i} to Tso`);
+    throw new Error("wrong");
+  });
+  const left = story.findIndex((line) => line.endsWith("line 16"));
+  const start = `k is undetermined: .*\\n\\(${left} lines before .*\\n.*line 16\\n`;
+  assert.match(message, new RegExp(start));
+  assert.match(message, "… 46 more unanswered calls to PD");
+});
+
+test("the command keeps five undetermined commits from the middle of a long log", () => {
+  const lines = Array.from({ length: 300 }, (_, i) => `a: commit of k${i} is undetermined: lost`);
+  const shown = shortened(lines);
+  assert.equal(shown.slice(100, 105), lines.slice(195, 200));
+  assert.match(shown[105]!, "… 95 more lines");
 });
 
 test("the log and the client's errors call a store by the same name", async () => {

@@ -8,7 +8,7 @@ import { wordsOfOperation } from "../../base/decisions/words.ts";
 import type { RunResult } from "../../run.ts";
 import type { Scenario } from "../../runs/scenario.ts";
 import { type Failure, signatureOf } from "../shrink/signature.ts";
-import { withShortSeries } from "../simulation/story.ts";
+import { lastUndetermined, withShortSeries } from "../simulation/story.ts";
 import { formatLine, type Line } from "../../base/trace/trace.ts";
 import { undecidedText } from "../batch/coverage.ts";
 import { formatTable } from "../batch/table.ts";
@@ -65,13 +65,15 @@ function tellEvents(result: RunResult, verbose: boolean): string {
   return shown.map((line) => `${typeof line === "string" ? line : formatLine(line)}\n`).join("");
 }
 
-/** The beginning and the end of a long story. */
-function shortened(lines: readonly string[]): readonly string[] {
+/** The beginning and the end of a long story, and undetermined commits between them. */
+export function shortened(lines: readonly string[]): readonly string[] {
   if (lines.length <= MOST_LINES) return lines;
   const half = MOST_LINES / 2;
-  const left = lines.length - 2 * half;
+  const undetermined = lastUndetermined(lines.slice(half, -half));
+  const left = lines.length - 2 * half - undetermined.length;
   return [
     ...lines.slice(0, half),
+    ...undetermined,
     `            … ${left} more lines (--verbose shows them)`,
     ...lines.slice(-half),
   ];

@@ -13,7 +13,9 @@ const NAMED = 3;
 const SUCCEEDED = "has succeeded";
 /** TiKV's words for a write conflict, up to the key. The log has no use for the timestamps. */
 const CONFLICT = /^write conflict: (?:\w+_ts=\d+, )+key=/;
+const UNDETERMINED = "is undetermined";
 const KEPT_LINES = 2;
+const KEPT_UNDETERMINED = 5;
 const INDENT = " ".repeat(12);
 
 /** The process `name` hears from its client library. */
@@ -25,20 +27,29 @@ export function tellEvent(world: World, name: string, event: ClientEvent): void 
     narrate(world.trace, world.timeUs, "client", `${what} ${text}`);
   if (event.message === "committed") return tell(SUCCEEDED);
   const { reason, because } = event;
-  const outcome = reason === "undetermined" ? "is undetermined" : `has failed (${reason})`;
+  const outcome = reason === "undetermined" ? UNDETERMINED : `has failed (${reason})`;
   const cause = because.replace(CONFLICT, "another transaction wrote ");
   tell(`${outcome}: ${namesStores(reason) ? withStoreNames(world, because) : cause}`);
 }
 
 /**
- * Shortens an application's log: of each series of successful commits or of changes of leader, it
- * keeps the first and last lines. So the servers do not displace the lines of the processes.
+ * Shortens an application's log: of each series of successful commits, of changes of leader or of
+ * unanswered calls to PD, it keeps the first and last lines. So the servers do not displace the
+ * lines of the processes.
  */
 export function withShortSeries(lines: readonly string[]): readonly string[] {
   if (!lines.some((line) => line.includes(": commit"))) return lines;
   const fewer = shortened(lines, "commits", (line) => line.endsWith(SUCCEEDED));
-  return shortened(fewer, "changes of leader", (line) => /^ *\S+ +leader /.test(line));
+  const calmer = shortened(fewer, "changes of leader", (line) => /^ *\S+ +leader /.test(line));
+  return shortened(calmer, "unanswered calls to PD", (line) => line.includes("no answer from pd "));
 }
+
+/**
+ * What to show of lines that are left out: the last undetermined commits. A program often
+ * mishandles one long before a check finds the result.
+ */
+export const lastUndetermined = (lines: readonly string[]): readonly string[] =>
+  lines.filter((line) => line.includes(` ${UNDETERMINED}: `)).slice(-KEPT_UNDETERMINED);
 
 function shortened(
   lines: readonly string[],
