@@ -56,6 +56,8 @@ test("the debugger names keys as tuples, finds commits, and lists processes firs
     await say("next commit of"),
     'has failed (conflict): another transaction wrote ["stock","ring"]',
   );
+  assert.match(await say("nodes"), /^client1 +has no open call$/m);
+  assert.not.match(await say("pending"), "wake of checker", "the commits cancelled their timers");
   assert.match(await say("prev commit of"), "has succeeded");
   await say("back");
   assert.not.match(await say("nodes"), "commit");

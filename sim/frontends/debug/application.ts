@@ -35,7 +35,7 @@ export function processText(session: Session, { name, node }: Client): string {
   const calls = openCallsOf(eventLog, world, at, node).map(({ call: { request } }) =>
     [request.method, keysText(request)].filter(Boolean).join(" of "),
   );
-  const waits = `waits for ${calls.join(", ") || "no answer"}`;
+  const waits = calls.length === 0 ? "has no open call" : `waits for ${calls.join(", ")}`;
   const commit = world.trace.lines.findLast(
     ({ timeUs, text }) => text.startsWith(`${name}: commit`) && eventsUntil(eventLog, timeUs) <= at,
   );

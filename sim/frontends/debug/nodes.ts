@@ -55,7 +55,7 @@ export function node(session: Session, words: string, columns: number): string {
 /** What a client, or whoever asks, waits for. */
 function waits({ eventLog, world, at }: Session, client: number, columns: number): string {
   const calls = openCallsOf(eventLog, world, at, client);
-  if (calls.length === 0) return "waits for no answer\n";
+  if (calls.length === 0) return "has no open call\n";
   const lines = calls.map(({ untilUs, call }) => {
     const asked = Object.entries(call.request.request).filter(([name]) => name !== "context");
     const what = textOf(Object.fromEntries(asked));

@@ -13,6 +13,8 @@ export function pendingAt(eventLog: EventLog, world: World, at: number): readonl
   const below = eventLog.scheduled[at] as number;
   const pending: Pending[] = [];
   const add = (timeUs: number, sequence: number, event: WorldEvent): void => {
+    // A cancelled timer stays in the queue, but never fires.
+    if (event.type === "wake" && event.isCancelled === true) return;
     if (sequence < below) pending.push({ timeUs, sequence, event });
   };
   // What has been taken since, and what the run as far as it has gone still waits for.
