@@ -71,7 +71,10 @@ test("the command restores a directory, which get and scan read", async () => {
   const { path } = await backedUp();
   const target = join(scratch(), "data");
   mkdirSync(target);
-  assert.is(rutile("ctl", "get", "a", "--data-dir", target).status, 2);
+  const empty = rutile("ctl", "get", "a", "--data-dir", target);
+  assert.is(empty.status, 2);
+  assert.match(empty.stderr, "holds no embedded database: it has no folder store/");
+  assert.match(rutile("ctl", "scan", "--data-dir", path).stderr, "it is a backup, so first run");
   assert.match(
     rutile("restore", path, "--data-dir", target, "--verify").stdout,
     /^restored 2 keys/,

@@ -3,6 +3,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { STORE_DIRECTORY } from "../../../runtime/embedded/directory.ts";
 import { Backoff } from "../../../engine/client/backoff.ts";
+import { MANIFEST } from "../../../engine/client/backup/manifest.ts";
 import { Cluster } from "../../../engine/client/cluster.ts";
 import { withKeyspaceName } from "../../../engine/client/keyspace-errors.ts";
 import type { EncodingFlags } from "../../cli/bytes.ts";
@@ -30,8 +31,11 @@ export interface Session {
 }
 
 export function checkEmbedded({ dataDir }: SessionFlags): void {
-  if (dataDir !== undefined && !existsSync(join(dataDir, STORE_DIRECTORY)))
-    usage(`${dataDir} holds no embedded database`);
+  if (dataDir === undefined || existsSync(join(dataDir, STORE_DIRECTORY))) return;
+  const cause = existsSync(join(dataDir, MANIFEST))
+    ? "it is a backup, so first run rutile restore BACKUP --data-dir DIR"
+    : `it has no folder ${STORE_DIRECTORY}/`;
+  usage(`${dataDir} holds no embedded database: ${cause}`);
 }
 
 /** Creates an embedded database that does not exist. */
