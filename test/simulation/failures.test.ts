@@ -110,7 +110,7 @@ test("a story tells of commits that failed and of answers that never came, with 
       failure.story.some((line) => pattern.test(line)),
       `${pattern.source}\n${failure.message}`,
     );
-  told(/client {3}process 2: commit of käse\/1 has failed \(conflict\): .*, key=käse\/1$/);
+  told(/client {3}process 2: commit of käse\/1 has failed \(conflict\): .* wrote käse\/1$/);
   told(/client {3}process 1: no answer from store \d to KvPrewrite of stock\/ring$/);
   told(/client {3}process 1: commit of stock\/ring is undetermined: /);
 });
