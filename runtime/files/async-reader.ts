@@ -18,7 +18,7 @@ export const MAX_READS = 64;
 const POOL_THREADS = Number.parseInt(process.env["UV_THREADPOOL_SIZE"] ?? "4", 10) || 1;
 /** For the log lane, the table lane, and a flush. */
 const RESERVED_THREADS = 3;
-/** The child starts when this many reads have queued within `DEMAND_MS`. */
+/** The child starts when this many reads have queued within `DEMAND_MS`, or behind others. */
 const DEMAND_READS = 128;
 const DEMAND_MS = 1000;
 /** It ends after this long without a read. After a failure the next one starts no sooner. */
@@ -108,7 +108,9 @@ export class AsyncReader {
   #noteDemand(): void {
     const now = performance.now();
     if (this.#localLimit >= MAX_READS / 2 || now - this.#failedAt < CHILD_IDLE_MS) return;
-    if (now - this.#demand.since > DEMAND_MS) this.#demand = { since: now, reads: 0 };
+    // The slower the disk, the fewer reads its waiting callers can start in a second.
+    const isBacklog = this.#queue.size > 1;
+    if (!isBacklog && now - this.#demand.since > DEMAND_MS) this.#demand = { since: now, reads: 0 };
     if (++this.#demand.reads >= DEMAND_READS) this.#startChild();
   }
 

@@ -58,4 +58,31 @@ test("reads give the same outcomes here and in the child process, and survive it
   }
 });
 
+test("the child starts for a few callers whose reads are too slow to make a burst", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "rutile-reads-"));
+  writeFileSync(join(directory, "table-1"), CONTENT);
+  const pinned = pinDirectory(directory);
+  const pool = new FilePool(pinned, 8);
+  const reader = new AsyncReader(pinned, pool, undefined, 4);
+  const end = Date.now() + 60_000;
+  const caller = async (): Promise<void> => {
+    while (reader.childId === undefined && Date.now() < end) {
+      await new Promise((resolve) =>
+        reader.read({ file: "table-1", offset: 0, length: 1 }, resolve),
+      );
+      // At most 100 reads complete in a second.
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10);
+    }
+  };
+  try {
+    await Promise.all(Array.from({ length: 8 }, caller));
+    assert.type(reader.childId, "number");
+  } finally {
+    await reader.close();
+    pool.closeAll();
+    closeSync(pinned.fd);
+    rmSync(directory, { recursive: true });
+  }
+});
+
 test.run();
