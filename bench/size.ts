@@ -10,12 +10,13 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Command } from "commander";
 import { time, whole } from "../runtime/cli/numbers.ts";
 import { connectTxn } from "../runtime/client/index.ts";
+import { quiet } from "./cluster/cpu.ts";
 import { type Cluster, startCluster } from "./cluster/rutile.ts";
 import type { Declare } from "./options.ts";
 import { MOVES, secondsSince, type Site } from "./size/moves.ts";
 import { Rows } from "./size/rows.ts";
 import { Timeline } from "./size/timeline.ts";
-import { Meter } from "./size/usage.ts";
+import { Meter, pidsOf } from "./size/usage.ts";
 
 interface Options {
   readonly gb: number;
@@ -30,6 +31,7 @@ const MIB = 1 << 20;
 const neededBytes = (bytes: number): number => 4.75 * bytes + 2e9;
 /** The run ends below this, before it harms others that use the disk. */
 const LEAST_FREE_BYTES = 1e9;
+const REST_SECONDS = 300;
 /** The warm-up, the steady load and each move begin at a multiple of this part of the run. */
 const PARTS = 2 + MOVES.length;
 
@@ -112,6 +114,8 @@ async function measure(
     let startMs = performance.now();
     await timeline.during("load", () => rows.load());
     results.push(`load: ${rows.count} rows, ${gb(rows.writtenBytes)}, in ${secondsSince(startMs)}`);
+    // The compactions that the load has left behind count for it.
+    await timeline.during("load", () => quiet(cluster.stores.flatMap(pidsOf), REST_SECONDS));
 
     const running = rows.run(callers, stop.signal);
     startMs = performance.now();

@@ -39,8 +39,15 @@ export const secondsSince = (startMs: number, endMs: number = performance.now())
 const until = (what: string, holds: () => Promise<boolean>): Promise<void> =>
   waitFor(what, PATIENCE_MS, async () => (await holds()) || sleep(POLL_MS, false));
 
-const idOf = async (cluster: Cluster, { address }: Node): Promise<number> =>
-  (await storesOf(cluster)).find(({ store }) => store.address === address)!.store.id;
+/** A new store answers before it has registered. */
+async function idOf(cluster: Cluster, { name, address }: Node): Promise<number> {
+  let id: number | undefined;
+  await until(`PD knows ${name}`, async () => {
+    id = (await storesOf(cluster)).find(({ store }) => store.address === address)?.store.id;
+    return id !== undefined;
+  });
+  return id!;
+}
 
 const replicasOn = async (cluster: Cluster, id: number): Promise<number> =>
   (await regionsOf(cluster)).filter(({ peers }) => peers.some((peer) => peer.store_id === id))

@@ -120,7 +120,8 @@ export class Rows {
 
   #check(row: number, value: Uint8Array | undefined, least: number): void {
     const most = this.#attempted[row]!;
-    for (let version = least; value !== undefined && version <= most; version++)
+    if (value === undefined) return this.#noteWrong(`${keyOf(row)} is missing`);
+    for (let version = least; version <= most; version++)
       if (this.#valueOf(row, version).equals(value)) return;
     this.#noteWrong(`${keyOf(row)} has none of the versions ${least} to ${most}`);
   }

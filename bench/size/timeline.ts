@@ -72,7 +72,7 @@ export class Timeline {
     const of = (wanted: string): Interval[] =>
       this.#intervals.filter((one) => one.phase === wanted);
     const underA = this.#intervals.filter(({ phase }) => phase !== "load");
-    console.log("\nwrite amplification: bytes written to disk for each byte of each replica");
+    console.log("\nwrite amplification: bytes written to the device for each byte of each replica");
     printTable(
       [...HEADER, ...COSTS],
       [...phases.map((phase) => figures(phase, of(phase))), figures("all of A", underA)],

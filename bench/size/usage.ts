@@ -2,11 +2,17 @@
 import { join } from "node:path";
 import { childrenOf, cpuSeconds } from "../cluster/cpu.ts";
 import type { Cluster, Node } from "../cluster/rutile.ts";
-import { bytesWritten, peakMemory, residentMemory, spaceBelow } from "../storage/resources.ts";
+import {
+  deviceBytesWritten,
+  peakMemory,
+  residentMemory,
+  spaceBelow,
+} from "../storage/resources.ts";
 
 export interface Usage {
   /** Of all servers since they started. */
   readonly cpuSeconds: number;
+  /** To the device, by any process. */
   readonly writtenBytes: number;
   /** For each store; 0 while it does not run. */
   readonly memory: readonly number[];
@@ -16,7 +22,7 @@ export interface Usage {
 const sum = (values: Iterable<number>): number => [...values].reduce((a, b) => a + b, 0);
 
 /** A node that needs a larger heap runs in a child process. */
-function pidsOf(node: Node): number[] {
+export function pidsOf(node: Node): number[] {
   const pid = node.pid();
   return pid === undefined || !node.running ? [] : [pid, ...childrenOf(pid)];
 }
@@ -30,7 +36,6 @@ export class Meter {
   readonly #directory: string;
   /** By process, as last read. */
   readonly #cpu = new Map<number, number>();
-  readonly #written = new Map<number, number>();
 
   constructor(cluster: Cluster, directory: string) {
     this.#cluster = cluster;
@@ -40,17 +45,14 @@ export class Meter {
   /** Call it also before a store ends, or the work since the last reading is not counted. */
   read(): Usage {
     const { pds, stores } = this.#cluster;
-    for (const pid of [...pds, ...stores].flatMap(pidsOf)) {
-      this.#cpu.set(pid, cpuSeconds(pid));
-      this.#written.set(pid, bytesWritten(pid));
-    }
+    for (const pid of [...pds, ...stores].flatMap(pidsOf)) this.#cpu.set(pid, cpuSeconds(pid));
     const peaks = stores.map((store) => sum(pidsOf(store).map((pid) => peakMemory(pid))));
     const disk = stores.map(({ name }) => spaceBelow(join(this.#directory, name)));
     this.peakMemory = Math.max(this.peakMemory, ...peaks);
     this.peakDisk = Math.max(this.peakDisk, sum(disk));
     return {
       cpuSeconds: sum(this.#cpu.values()),
-      writtenBytes: sum(this.#written.values()),
+      writtenBytes: deviceBytesWritten(this.#directory),
       memory: stores.map((store) => sum(pidsOf(store).map(residentMemory))),
       disk,
     };

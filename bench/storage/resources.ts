@@ -1,5 +1,13 @@
 /** What a process has used, as Linux tells; 0 where it does not. */
-import { lstatSync, openSync, readFileSync, readSync, readdirSync, writeFileSync } from "node:fs";
+import {
+  lstatSync,
+  openSync,
+  readFileSync,
+  readSync,
+  readdirSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 
 /** The most memory a process has held since its `forgetPeak`, in bytes, mapped files included. */
@@ -20,8 +28,18 @@ export function forgetPeak(): void {
 }
 
 /** Bytes that the process has made the system write to its disks. */
-export const bytesWritten = (pid: number | "self" = "self"): number =>
-  numberIn(`/proc/${pid}/io`, /^write_bytes: (\d+)/m);
+export const bytesWritten = (): number => numberIn("/proc/self/io", /^write_bytes: (\d+)/m);
+
+/**
+ * Bytes that all processes have written to the device of `path`. For small synced appends a
+ * process's own count is far too high, as it includes the whole of each large page that they touch.
+ */
+export function deviceBytesWritten(path: string): number {
+  const { dev } = statSync(path);
+  const [major, minor] = [(dev >>> 8) & 0xfff, (dev & 0xff) | ((dev >>> 12) & 0xfff00)];
+  // The seventh field counts sectors.
+  return 512 * numberIn(`/sys/dev/block/${major}:${minor}/stat`, /^(?:\s*\d+\b){6}\s+(\d+)/);
+}
 
 /** What the system has counted of a thread, in milliseconds. */
 export interface ThreadTimes {
