@@ -6,14 +6,15 @@ export const serializable: Scenario = {
   name: "serializable",
   summary: "concurrent serializable transactions read and scan a few keys, and write others",
   cluster: { stores: [1, 3, 3], members: [1], replicas: [3] },
+  // Released schedules name twelve clients.
   workload: {
-    callers: ["calls", "splits"],
-    applications: ["serializable", "serializable"],
-    lockResolvers: 1,
+    ...isolation.workload,
+    recorded: 4,
+    applications: ["serializable", "serializable", "serializable"],
     collectors: 1,
     lifeTimesMs: [4000],
-    thinkMs: 200,
+    thinkMs: 500,
   },
   network: "calm",
-  safetyMs: 4000,
+  safetyMs: 8000,
 };

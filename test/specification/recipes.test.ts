@@ -11,7 +11,10 @@ const test = suite("specification: recipes");
 
 type Recipe = Record<string, any>;
 
-/** The top-level declarations of the program that opens `./recipe-NAME`, less those that await. Its `for await` loop is `loop(from)`. */
+/**
+ * The top-level declarations of the program that opens `./recipe-NAME`, less those that await. Its
+ * `for await` loop is `loop(from)`.
+ */
 function load(name: string): (client: TxnClient) => Recipe {
   const block = blocksOf("docs/build/recipes.md", "ts").find((one) => one.includes(`-${name}"`));
   const { code } = transformSync(block!, { loader: "ts" });
