@@ -81,7 +81,7 @@ const CALLS: Record<string, Generator> = {
     { count: integer({ min: 2, max: 6 }), isolation: constantFrom("snapshot", "serializable") },
     (caller, { count, isolation }) => {
       const options = { isolation, attempts: caller.host.isUndisturbed ? 2 : undefined };
-      return allCommit(caller, count, options as RetryOptions, [update(`${ROOT}y/counter`)]);
+      return allCommit(caller, count, options, [update(`${ROOT}y/counter`)]);
     },
   ),
   "concurrent counts": generator(
@@ -173,6 +173,7 @@ const RARE: Record<string, Generator> = {
     const prefix = `${ROOT}busy/`;
     let [written, isOver] = [0, false];
     const writer: Step = async () => {
+      // oxlint-disable-next-line no-unmodified-loop-condition
       while (!isOver) await writeAlone(caller, prefix + (written++ % BUSY_KEYS), 1, {});
     };
     const deleter: Step = () =>

@@ -39,17 +39,17 @@ export async function runSpecification(
     isUndisturbed: false,
   };
   const from = await client.timestamp();
-  let isOver = false;
+  const over = new AbortController();
   const callers = ROLES.map(async (role, i) => {
     const caller = new Caller(`client${i}`, clients[i % clients.length]!, host, history);
     const random = randomOf(`${seed}/${i}`);
-    while (!isOver) {
+    while (!over.signal.aborted) {
       const step = sample(pickWeighted(random, OPERATIONS[role]).arbitrary, () => random.int32());
       await step(caller, undefined).catch(ignore);
       await sleep(role === "calls" ? 0 : 20);
     }
   });
-  await until(history).finally(() => (isOver = true));
+  await until(history).finally(() => over.abort());
   await Promise.all(callers);
   // Reading resolves the locks of commits whose outcome is unknown.
   for await (const _ of client.scan({ prefix: ROOT, timeoutMs: 60_000 }));

@@ -55,7 +55,7 @@ const WORKLOADS: Record<string, Workload> = {
     call: ({ save }, n) => save(n % 2, { name: "Ada", city: `city ${n}` }),
     async check({ users, byCity }, client) {
       const records = await all<any>(users.scan(client));
-      const index = (await all<any>(byCity.scan(client))).map(({ key }) => key.join());
+      const index = (await all<any>(byCity.scan(client))).map(({ key }) => String(key));
       assert.equal(index.sort(), records.map(({ key, value }) => `${value.city},${key}`).sort());
     },
   },
