@@ -10,6 +10,7 @@ import { editedCode } from "./plant.ts";
 export const UNIT_TESTS: ReadonlyMap<string, readonly [file: string, title: string]> = new Map([
   ["R06", ["raft/liveness", "a member of a later term answers an earlier leader"]],
   ["R04", ["raft/bugs", "truncating two configuration entries in two steps"]],
+  ["R25", ["raft/reads", "answers a forwarded read at once under its lease"]],
   ["R10", ["raft/membership", "a joint configuration survives a crash and a snapshot"]],
   ["S15", ["storage/crash", "a batch written after recovery from a torn tail"]],
   ["S09", ["store/merge", "power loss at any write of a merge by snapshot"]],
