@@ -4,33 +4,21 @@
  */
 import { type Key, keyFromBytes, keyToBytes } from "../../../engine/base/bytes.ts";
 import { EVERYWHERE } from "../../../engine/base/range.ts";
-import { physicalOf, Timestamp } from "../../../engine/base/timestamp.ts";
+import { Timestamp } from "../../../engine/base/timestamp.ts";
 import { clearLocks, collect } from "../../../engine/client/collector.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
-import type { Transport } from "../../../engine/client/ports.ts";
 import type { RetryOptions } from "../../../engine/client/retries.ts";
-import { Ending } from "../../../engine/client/signals.ts";
 import type { Transaction } from "../../../engine/client/transaction.ts";
 import { Op } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { below, between, shuffled } from "../../base/random.ts";
 import { narrate } from "../../base/trace/trace.ts";
-import { exemptHeartbeats } from "../../checkers/heartbeats.ts";
 import { countOutcome } from "../../checkers/history.ts";
 import { show } from "../../checkers/protocol/match.ts";
 import { changesData } from "../../checkers/protocol/txn/records.ts";
-import { answerOf } from "../../kernel/endpoints.ts";
-import { storeAt } from "../../workloads/async-client.ts";
-import {
-  boundedCommits,
-  boundOf,
-  failureOf,
-  type Library,
-  libraryOf,
-  PATIENCE,
-  readerOf,
-} from "../../workloads/library.ts";
+import { failureOf, PATIENCE, readerOf } from "../../workloads/library.ts";
 import { joinAll } from "../../workloads/protocol/round.ts";
 import { valueAt } from "../../workloads/protocol/txn/features.ts";
+import { FaultyClient } from "./client.ts";
 import type { Story } from "./story.ts";
 
 /** Mutable: one run of a transaction's body. */
@@ -65,8 +53,11 @@ export async function runLibraries(story: Story, collects: boolean): Promise<voi
   });
   const [expires, rarity] = [story.oneIn(3), story.oneOf([8, 20, 60, 1e6])];
   let left = between(story.random, 8, 16);
-  const work = async (): Promise<void> => {
-    const [{ txn }, closed] = connect(story, lockTtlMs, rarity, late);
+  const clients = Array.from(
+    { length: between(story.random, 2, 4) },
+    () => new FaultyClient(story, lockTtlMs, rarity, late),
+  );
+  const work = async ({ txn, closed }: FaultyClient): Promise<void> => {
     while (!closed.aborted && left-- > 0) {
       const options = story.oneOf(kinds);
       let [run, attempt] = [undefined as Run | undefined, 0];
@@ -105,7 +96,7 @@ export async function runLibraries(story: Story, collects: boolean): Promise<voi
       await failureOf(collect(cluster, plan, undefined));
     }
   };
-  await joinAll([collector(), ...Array.from({ length: between(story.random, 2, 4) }, work)]);
+  await joinAll([collector(), ...clients.map(work)]);
   story.endFaults();
   while (late.length > 0) await late.pop();
   const isOwn = ({ key }: { readonly key: Key }): boolean => key.startsWith(story.prefix);
@@ -114,6 +105,11 @@ export async function runLibraries(story: Story, collects: boolean): Promise<voi
     const { oldest } = await clearLocks(cluster, now, () => story.backoff(), EVERYWHERE, isOwn);
     return oldest === undefined;
   });
+  if (!collects) {
+    const committed = runs.filter(({ outcome }) => typeof outcome === "bigint");
+    for (const client of clients) await client.meetAgain(committed.map(({ startTs }) => startTs));
+    await rollBackAtCommits(story, runs);
+  }
   story.rows = new Map(
     story.keys.map((key) => [key, { locks: [], writes: story.writesOf(key), fallbacks: [] }]),
   );
@@ -126,56 +122,17 @@ export async function runLibraries(story: Story, collects: boolean): Promise<voi
   }
 }
 
-/** One call in `rarity` is lost, late or repeated, or the client stalls or dies at it. */
-function connect(
-  story: Story,
-  ttlMs: number,
-  rarity: number,
-  late: Promise<unknown>[],
-): readonly [Library, Ending] {
-  const { world, random } = story;
-  const [ports, client] = story.cluster.connect(`client ${story.id}/${below(random, 1000)}`);
-  const closed = new Ending();
-  const lost = answerOf<never>({ type: "lost" });
-  const tikv: Transport["tikv"] = async (address, call, options) => {
-    const { request } = call;
-    if (rarity > 1000 && "lockTtl" in request && "startVersion" in request) {
-      const leftMs =
-        physicalOf(Timestamp(request.startVersion)) +
-        request.lockTtl -
-        physicalOf(story.cluster.stores.pd.lastTs);
-      story.report(
-        leftMs > ttlMs / 2 ? undefined : `a client asks for a lock that lives ${leftMs} ms`,
-      );
-    }
-    const fault =
-      story.oneIn(rarity) &&
-      story.oneOf(["stall", "stall", "stall", "die", "late", "repeat", "lose"]);
-    const delayMs = below(random, story.oneOf([10, 4 * ttlMs]));
-    if (fault)
-      narrate(
-        world.trace,
-        world.timeUs,
-        "fault",
-        `${client.name}: ${fault} ${call.method} (${delayMs} ms)`,
-      );
-    if (fault === "die") closed.abort();
-    if (fault === "stall") {
-      world.pausedClients.set(client, world.timeUs + 1000 * delayMs);
-      exemptHeartbeats(world, client, world.timeUs + 1000 * delayMs);
-      await ports.clock.sleep(0, undefined);
-    }
-    if (fault === "late" || fault === "repeat")
-      late.push(
-        story.sleep(delayMs).then(() => story.connection.call(storeAt(world, address)!, call)),
-      );
-    if (closed.aborted || fault === "late") return lost;
-    const answering = ports.transport.tikv(address, call, options);
-    late.push(answering);
-    return fault === "lose" ? answering.then(() => lost) : answering;
-  };
-  const own = { ...ports, closed, transport: { ...ports.transport, tikv } };
-  return [libraryOf(world, boundedCommits(own, boundOf(random))), closed];
+/** A calculated commit ts can be the start ts of a transaction that never locks its primary. */
+async function rollBackAtCommits(story: Story, runs: readonly Run[]): Promise<void> {
+  for (const key of story.someOf(story.keys, 2)) {
+    const lockTs = story.writesOf(key)[below(story.random, 2)]?.commitTs;
+    if (lockTs === undefined || runs.some(({ startTs }) => startTs === lockTs)) continue;
+    await story.send(key, "KvCheckTxnStatus", {
+      primaryKey: key,
+      lockTs,
+      rollbackIfNotExist: true,
+    });
+  }
 }
 
 async function runBody(
