@@ -90,8 +90,9 @@ export async function runLibraries(story: Story, collects: boolean): Promise<voi
   };
   const { cluster } = story.connection;
   const collector = async (): Promise<void> => {
+    if (!collects) return;
     const plan = { lifeTimeMs: story.oneOf([0, 5, 50]), intervalMs: 0, longestMs: 1e6 };
-    for (let pauseMs = 2; collects && pauseMs < 2000; pauseMs *= 3) {
+    for (let pauseMs = 2; pauseMs < 2000; pauseMs *= 3) {
       await story.sleep(below(story.random, 2 * pauseMs));
       await failureOf(collect(cluster, plan, undefined));
     }

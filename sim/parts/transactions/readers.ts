@@ -58,7 +58,10 @@ export function probe(story: Story, reader: Reader): void {
     : older || (story.oneIn(3) ? pd.lastTs : issueTimestamp(pd, world.timeUs));
   const known = story.oneIn(4) ? [] : writes;
   const route: Partial<kv.Context> = {
-    ...{ regionId: region.id, regionEpoch: region.regionEpoch, peer, staleRead },
+    regionId: region.id,
+    regionEpoch: region.regionEpoch,
+    peer,
+    staleRead,
     replicaRead: !staleRead && !isLeader(replica.raft),
     committedLocks: known.filter(({ commitTs }) => commitTs <= ts).map(({ startTs }) => startTs),
     resolvedLocks: known.filter(({ commitTs }) => commitTs > ts).map(({ startTs }) => startTs),
