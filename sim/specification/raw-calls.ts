@@ -13,7 +13,7 @@ import {
   RANGE,
   selectionOf,
 } from "./arguments.ts";
-import { type Caller, describe, generator, type Generator, reasonOf, textOf } from "./caller.ts";
+import { type Caller, describe, generator, type Generator, textOf } from "./caller.ts";
 import { array, boolean, constantFrom } from "./fast-check.ts";
 import type { Span } from "./history.ts";
 import { type Operation, weighted } from "./operations.ts";
@@ -72,7 +72,8 @@ async function write(
     each("acknowledged");
     if (host.unanswered() > unanswered) each("mayArrive");
   } catch (error) {
-    if (!isRefused && reasonOf(error) !== "refused") each("mayArrive");
+    // A flashback may refuse a batch in only one of its regions.
+    if (!isRefused) each("mayArrive");
     throw error;
   }
 }

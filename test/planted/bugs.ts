@@ -28,6 +28,7 @@ import { REQUEST_PATH_BUGS } from "./request-path.ts";
 import { READ_BUGS } from "./reads.ts";
 import { PROTOCOL_BUGS } from "./protocol.ts";
 import { FEED_BUGS } from "./feed.ts";
+import { RELEASED_BUGS } from "./released.ts";
 
 export const BUGS: readonly PlantedBug[] = [
   ...RAFT_BUGS,
@@ -267,4 +268,5 @@ import { dropProposal, fail, noteProposed, type Proposal } from "./propose.ts";`
   ...REQUEST_PATH_BUGS,
   ...BOOKKEEPING_BUGS,
   ...OPERATION_BUGS,
+  ...RELEASED_BUGS,
 ];
