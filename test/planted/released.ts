@@ -105,7 +105,7 @@ export const RELEASED_BUGS: readonly PlantedBug[] = [
   bug(
     "I10",
     "a log backup of release 0.3.0 stores values without their expiry",
-    "specification",
+    "log-backups",
     edit("store/feed/old-backups", "rows.length === 0)", "rows.length >= 0)"),
   ),
 ];

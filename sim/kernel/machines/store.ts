@@ -147,7 +147,7 @@ function restartAfterDiskFailure(
   const { incarnation } = machine;
   const random = drawsOf(world.decisions, `operator/${machine.name}/${machine.starts}/trouble`);
   const delayUs = 200_000 + below(random, 2_000_000);
-  const awaitsRepair = below(random, 2) === 0;
+  const awaitsRepair = below(random, 2) === 0 || world.knobs.productionTimers;
   const run = (): void => {
     if (machine.incarnation !== incarnation) return;
     if (awaitsRepair && machine.disk.model.syncFailure > 0) wait();

@@ -1,5 +1,6 @@
 /** Keys that one client changes by commits, imports and range deletions, one after another. */
 import { Key, keyAfter, keyToBytes } from "../../../engine/base/bytes.ts";
+import { allows } from "../../../engine/base/features.ts";
 import type { Timestamp } from "../../../engine/base/timestamp.ts";
 import { Cluster } from "../../../engine/client/cluster.ts";
 import type { Ports, Signal } from "../../../engine/client/ports.ts";
@@ -14,6 +15,8 @@ import { failureOf, type Library, PATIENCE } from "../library.ts";
 const STEP_MS = 250;
 /** Such a commit exceeds a small buffer of the log, and two of its files. */
 const LARGE_COMMIT_KEYS = 8;
+/** Longer than a run, with all steps of its clocks. */
+const LONG_LIFE_MS = 1e9;
 const KINDS = ["import", "import", "delete", "delete", "commit", "wait"] as const;
 
 export class OwnKeys {
@@ -25,6 +28,7 @@ export class OwnKeys {
   readonly #deletable: Key[] = [];
   /** The keys at times when no change was in progress. */
   readonly #history = new Map<Timestamp, readonly Key[]>();
+  readonly #mayExpire: boolean;
   #unanswered = 0;
   #written = 0;
   /** False once the outcome of a change is unknown. */
@@ -34,6 +38,9 @@ export class OwnKeys {
     const counting = notingLosses(ports, () => (this.#unanswered += 1));
     this.#prefix = prefix;
     this.#txn = txn;
+    this.#mayExpire = world.members.some(({ state }) =>
+      allows(state?.catalog.level ?? 0, "expiry"),
+    );
     this.#cluster = new Cluster(counting, endpointsOf(world), "transactional");
   }
 
@@ -67,7 +74,12 @@ export class OwnKeys {
     if (kind === "commit") {
       const isLarge = mustBeLarge || this.#written % 3 === 0;
       const keys = [key, ...Array.from({ length: isLarge ? LARGE_COMMIT_KEYS - 1 : 0 }, nextKey)];
-      await this.#txn.transaction((t) => Promise.all(keys.map((one) => t.put(one, one))), PATIENCE);
+      const options =
+        this.#mayExpire && this.#written % 4 === 1 ? { expireInMs: LONG_LIFE_MS } : {};
+      await this.#txn.transaction(
+        (t) => Promise.all(keys.map((one) => t.put(one, one, options))),
+        PATIENCE,
+      );
       for (const one of keys) this.#keys.add(one);
     } else if (kind === "import") {
       const mutations = [Mutation.make({ key, value: keyToBytes(key) })];
