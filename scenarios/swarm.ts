@@ -246,7 +246,7 @@ const DENSE: Variant = {
  */
 const BUSY: Variant = {
   name: "busy",
-  weight: 2,
+  weight: 4,
   change(scenario) {
     const dense = DENSE.change(scenario);
     return {
