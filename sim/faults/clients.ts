@@ -69,7 +69,7 @@ function drawCrashedClient(world: World, random: Random): CrashedClient | undefi
   return {
     type: "crash_client",
     client: name,
-    restarts: guest === undefined || guest.restarts === true,
+    restarts: guest?.restarts ?? true,
   };
 }
 
