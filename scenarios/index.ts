@@ -165,6 +165,7 @@ const FEATURES = [
   "coprocessor",
   "protocol-placement",
   "protocol-scheduler",
+  "protocol-transactions",
   "etcd-watches",
   "log-backups",
   "br",
@@ -174,6 +175,7 @@ const FEATURES = [
 /** What `rutile sim` runs when it is given no scenario. */
 export const DEFAULT_BATCH: readonly Scenario[] = [
   specification,
+  outages,
   swarm,
   swarmTransactions,
   swarmKeyspaces,
