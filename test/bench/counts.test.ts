@@ -22,7 +22,7 @@ test("a put and a get on many regions", async () => {
   const loads = await serverLoads(150);
   const [puts, gets] = [await loads.record("put", 256), await loads.record("get", 256)];
   assertAtMost((await count(puts)).counts, { raftSteps: 11, messages: 4, mapLookups: 75 });
-  assertAtMost((await count(gets)).counts, { raftSteps: 0, mapLookups: 4 });
+  assertAtMost((await count(gets)).counts, { raftSteps: 0, mapLookups: 2 });
 });
 
 test.run();

@@ -45,7 +45,7 @@ export const RELEASED_BUGS: readonly PlantedBug[] = [
   bug(
     "I03",
     "a serializable transaction commits after a value that it scanned alone has expired",
-    "specification",
+    "outages",
     edit("client/serializable", "if (isOneKey(range)) this.#scanned.add(range.start);", ""),
   ),
   bug(

@@ -105,6 +105,7 @@ export function subspace<const Types extends readonly (keyof KeyPartTypes)[], Va
   prefix: string | readonly KeyPart[],
   types: { readonly key: Types; readonly value: StandardSchema<Input, Value> },
 ): Subspace<KeyOf<Types>, Value, Input>;
+/** The implementation of both. */
 export function subspace<Value, Input>(
   prefix: string | readonly KeyPart[],
   types: {
