@@ -72,6 +72,13 @@ export function noteAnswered(world: World, client: string, call: TikvCall, heard
   }
 }
 
+/** The reply to `call` has been noted, but is dropped before the library sees it. */
+export function noteDropped(world: World, { method, request }: TikvCall): void {
+  // The library then does not know that it has a primary lock.
+  if (method === "KvPessimisticLock" && request.isFirstLock)
+    heartbeatChecker(world).delete(request.startVersion);
+}
+
 /** The library says that `client` could not ask, for whichever of its transactions. */
 export function noteFailedBeat(world: World, client: string): void {
   for (const heart of heartbeatChecker(world).values()) {

@@ -1,4 +1,5 @@
 /** Makes calls, and judges at once how they end: which errors the manual allows, and how late. */
+import type { Feature } from "../../engine/base/features.ts";
 import type { ClientError, FailureReason } from "../../engine/client/errors.ts";
 import type { Signal } from "../../engine/client/ports.ts";
 import type { TxnClient } from "../../engine/client/txn-client.ts";
@@ -20,8 +21,8 @@ export interface Host {
   boundMs(sinceMs: number): number | undefined;
   /** Versions below it need not be kept. */
   safePoint(): bigint;
-  /** Whether PD must still assume nodes of an older release, which refuse expiry and watches. */
-  hasOldNodes(): boolean;
+  /** Whether PD must still assume nodes that refuse `feature`; by default, expiry and watches. */
+  hasOldNodes(feature?: Feature): boolean;
   /** Whether no fault, split or GC can take a lock from its holder. */
   readonly isUndisturbed: boolean;
 }

@@ -1,4 +1,5 @@
 /** A generator for each method of a client and of a snapshot. */
+import type { Feature } from "../../engine/base/features.ts";
 import type { Snapshot } from "../../engine/client/snapshot.ts";
 import type { TxnClient } from "../../engine/client/txn-client.ts";
 import {
@@ -50,8 +51,8 @@ const BEGIN = { ...CALL, ...COMMIT, ...ISOLATION, ...REPLICAS };
 const RETRY = { ...BEGIN, attempts: oneIn(2, 1, 2, 5) };
 
 /** Of a call that runs transactions of its own. */
-const writeRule = ({ host }: Caller, isNewFeature: boolean): Rule => ({
-  errors: ["conflict", "deadlock", "undetermined", isNewFeature && host.hasOldNodes() && "refused"],
+const writeRule = ({ host }: Caller, needs: Feature | false): Rule => ({
+  errors: ["conflict", "deadlock", "undetermined", needs && host.hasOldNodes(needs) && "refused"],
   hasParts: true,
   graceMs: COMMIT_GRACE_MS,
 });
@@ -101,7 +102,7 @@ export async function writeAlone(
   const value =
     size === undefined ? size : newValue(caller, size, attempt.span, options.expireInMs);
   attempt.writes.set(key, { value, expires, isOptional: false });
-  const writing = caller.call(what, options, writeRule(caller, expires), (given) =>
+  const writing = caller.call(what, options, writeRule(caller, expires && "expiry"), (given) =>
     value === undefined ? caller.client.delete(key, given) : caller.client.put(key, value, given),
   );
   await recordEnd(caller, attempt, writing);
@@ -114,7 +115,7 @@ export async function deleteRange(
   const [what, span] = [describe("deleteRange", options), caller.open()];
   let result: RangeDeletion["result"] = "failed";
   try {
-    const rule = writeRule(caller, options.isolation === "serializable");
+    const rule = writeRule(caller, options.isolation === "serializable" && "change_scans");
     result = await caller.call(what, options, rule, (given) => caller.client.deleteRange(given));
   } catch (error) {
     if (reasonOf(error) === "undetermined") result = "unknown";

@@ -1,6 +1,9 @@
 /** What the callers of one run have asked and been told, in the order in which the calls ended. */
 import type { TransactionOptions } from "../../engine/client/transaction-options.ts";
 
+/** Watches take a second each, and a bound holds only for keys that nobody else locks. */
+export type Role = "calls" | "watches" | "own keys";
+
 /** `start` and `end` count the entries that the history had then. The times are true Unix times. */
 export interface Span {
   readonly start: number;

@@ -12,13 +12,11 @@ import {
 } from "./caller.ts";
 import { CLIENT_CALLS, deleteRange, snapshot, timestamp, writeAlone } from "./client-calls.ts";
 import { array, boolean, constantFrom, integer } from "./fast-check.ts";
+import type { Role } from "./history.ts";
 import { get, getWithCommitTs, READS, scan, viewOf } from "./reads.ts";
 import { WRITE_SKEW } from "./skews.ts";
 import { getForUpdate, type Open, type RetryOptions, transaction, write } from "./transactions.ts";
 import { watch } from "./watches.ts";
-
-/** Watches take a second each, and a bound holds only for keys that nobody else locks. */
-export type Role = "calls" | "watches" | "own keys";
 
 /** One more than a transaction of `deleteRange` takes. */
 const MANY_KEYS = 257;

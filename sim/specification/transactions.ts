@@ -277,8 +277,9 @@ export async function transaction(
           try {
             for (const step of body) await step(caller, open);
           } catch (error) {
-            // It has been judged, and the last attempt rejects with a new error of its reason.
-            errors.splice(0, Infinity, reasonOf(error) ?? false);
+            // It has been judged. Only a call that runs out of attempts makes a new error of it.
+            const reason = reasonOf(error) ?? false;
+            errors.splice(0, Infinity, RETRIED.includes(reason) && reason);
             throw error;
           } finally {
             span = caller.open();

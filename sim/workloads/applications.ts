@@ -13,7 +13,7 @@ import { asyncClient } from "./async-client.ts";
 import { callerOf, counted, historyBelow } from "./callers.ts";
 import { backUp, backUpLog, splitAt, type User } from "./copies.ts";
 import type { ClientContext, WorkloadDefinition } from "./definition.ts";
-import { OwnRange } from "./flashback-client.ts";
+import { OwnRange } from "./own-range.ts";
 import { libraryOf, PATIENCE } from "./library.ts";
 import { withSharedLocks } from "./shared-locks.ts";
 

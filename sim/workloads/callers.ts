@@ -16,15 +16,10 @@ import { Caller, type Host, reasonOf } from "../specification/caller.ts";
 import { History } from "../specification/history.ts";
 import { judge } from "../specification/judge.ts";
 import { judgeFailure } from "./backup/host.ts";
-import type { ClientContext } from "./definition.ts";
+import type { BoundParams, ClientContext } from "./definition.ts";
 import type { Library } from "./library.ts";
 
 export const SPECIFIED: CheckName = checkName("specification");
-
-export interface BoundParams {
-  /** Whether the scenario has the default timeouts and no overload, as the failover bound needs. */
-  readonly hasBounds?: boolean;
-}
 
 const runHistory = perRun((world) => {
   const history = new History();
@@ -58,7 +53,7 @@ export function callerOf(
   history: History,
 ): Caller {
   const { hasBounds = false } = workload as BoundParams;
-  let hasLevel = false;
+  let level = 0;
   const host: Host = {
     nowMs: () => EPOCH_MS + world.timeUs / 1000,
     sleep: (ms, signal) => cluster.ports.clock.sleep(ms, signal),
@@ -70,10 +65,10 @@ export function callerOf(
     delayMs: (sinceMs) => pausedMs(world, name, (sinceMs - EPOCH_MS) * 1000),
     boundMs: () => (hasBounds ? failoverMs(world) : undefined),
     safePoint: () => transactionSafePoint(world, undefined),
-    hasOldNodes: () =>
-      !(hasLevel ||= world.members.some(({ state }) =>
-        allows(state?.catalog.level ?? 0, "expiry"),
-      )),
+    hasOldNodes(feature = "expiry") {
+      for (const { state } of world.members) level = Math.max(level, state?.catalog.level ?? 0);
+      return !allows(level, feature);
+    },
     // The liveness phase may stop servers.
     get isUndisturbed() {
       return hasBounds && faults.length + faultRules.length === 0 && world.phase === "safety";

@@ -23,6 +23,11 @@ export interface WorkloadDefinition<Params> {
 /** Parameters that are numbers of clients. */
 export type Counts<Name extends string> = { readonly [N in Name]?: number };
 
+export interface BoundParams {
+  /** Whether the scenario has the default timeouts and no overload, as the failover bound needs. */
+  readonly hasBounds?: boolean;
+}
+
 /** A client's place in the run, and what it knows of the scenario. */
 export interface ClientContext<Params = unknown> {
   readonly world: World;

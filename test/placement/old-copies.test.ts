@@ -162,12 +162,14 @@ test("a store on an older copy is refused, also by the next leader", () => {
   is(put(2000), undefined);
 });
 
-test("a report of expiry that a heartbeat has overtaken is no sign of an older copy", () => {
+test("a report of expiry that a heartbeat has overtaken is accepted, and an older copy is not", () => {
   const cluster = started(1);
   report(cluster, { directoryMark: 2000 });
   const store = { ...STORE, directoryMark: 1000, hasExpiry: true };
   is(cluster.call("PutStore", { store }).header?.error, undefined);
   ok(!isNoticed(cluster));
+  const registration = { store: { ...store, hasExpiry: false } };
+  match(cluster.call("PutStore", registration).header?.error?.message ?? "", "older copy");
 });
 
 test("of two stores from one directory the earlier is told to stop", () => {

@@ -16,6 +16,7 @@ import {
   exemptHeartbeats,
   noteAnswered,
   noteAsked,
+  noteDropped,
   noteFailedBeat,
 } from "../../sim/checkers/heartbeats.ts";
 import type { Client, Outcome, World } from "../../sim/kernel/world.ts";
@@ -96,6 +97,19 @@ test("who is told that its locks are gone need not prolong them", () => {
   const gone: Outcome = { type: "reply", reply: { method: "KvTxnHeartBeat", response } };
   story.at(700, () => noteAnswered(story.world, NAME, beat, gone));
   assert.is(story.asks(60_000, prewrite), "none");
+});
+
+test("only a dropped reply to the first lock excuses heartbeats, and only until the next reply", () => {
+  const [unaware, repeated, later] = [new Story(), new Story(), new Story()];
+  noteDropped(unaware.world, lock);
+  assert.is(unaware.asks(60_000, lock), "none");
+  noteDropped(repeated.world, lock);
+  repeated.at(200, () => noteAnswered(repeated.world, NAME, lock, locked));
+  assert.is(repeated.asks(60_000, prewrite), "heartbeats");
+  const request = PessimisticLockRequest.make({ startVersion: START });
+  for (const call of [{ method: "KvPessimisticLock", request } as const, beat, prewrite])
+    noteDropped(later.world, call);
+  assert.is(later.asks(60_000, prewrite), "heartbeats");
 });
 
 test.run();

@@ -1,9 +1,12 @@
 import { setImmediate as drain } from "node:timers/promises";
 import * as assert from "uvu/assert";
+import { Key } from "../../engine/base/bytes.ts";
+import { Op } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { PART_SCENARIOS } from "../../scenarios/parts.ts";
 import { createDecisionLog } from "../../sim/base/decisions/decision-log.ts";
 import { laidDown } from "../../sim/base/decisions/laid-down.ts";
 import { DEFAULT_OPTIONS } from "../../sim/build.ts";
+import { problemOf, type Run } from "../../sim/parts/transactions/library.ts";
 import { runSeed } from "../../sim/run.ts";
 import { byName } from "../../sim/runs/scenario.ts";
 import { suite } from "../harness.ts";
@@ -24,6 +27,35 @@ test("a seed passes, and its schedule replays it and runs with stories left out"
   assert.is((await replay()).trace, run.trace);
   const some = whole.operations.filter((_, i) => i % 3 === 0);
   assert.is((await replay(some)).violation?.text, undefined);
+});
+
+test("a transaction may miss changes only of a key that it locks, and that was and is absent", () => {
+  const [key, other] = [Key("k"), Key("other")];
+  /** The transaction reads `key` at 10 and commits at 20. An empty value is a delete. */
+  const verdict = (locked: Key, values: Readonly<Record<number, string>>): string => {
+    const writes = Object.entries(values).map(([ts, value]) => ({
+      op: value === "" ? Op.Del : Op.Put,
+      value,
+      startTs: BigInt(ts) - 1n,
+      commitTs: BigInt(ts),
+    }));
+    const rows = new Map([[key, { locks: [], writes: writes.reverse(), fallbacks: [] }]]);
+    const run: Run = {
+      startTs: 10n,
+      writes: new Map(),
+      unchanged: new Set([key]),
+      locked: new Set([locked]),
+      replaced: new Map(),
+      floorTs: 0n,
+      outcome: 20n,
+    };
+    return problemOf({ rows }, run) ?? "accepted";
+  };
+  assert.is(verdict(key, { 12: "a", 14: "" }), "accepted");
+  assert.match(verdict(other, { 12: "a", 14: "" }), "has missed");
+  assert.match(verdict(key, { 12: "a" }), "has missed");
+  assert.match(verdict(key, { 5: "a", 12: "" }), "has missed");
+  assert.match(verdict(key, { 5: "a", 12: "", 14: "a" }), "has missed");
 });
 
 test.run();

@@ -10,12 +10,12 @@ const { exports } = JSON.parse(readFileSync(new URL("package.json", root), "utf8
   readonly exports: Readonly<Record<string, { readonly types: string }>>;
 };
 
-/** The packages that the declarations of an export import, unless a missing one is ignored. */
+/** The packages that the declarations of an export import. */
 function packagesOf(path: string): readonly string[] {
   const files = new Set([new URL(exports[path]!.types, root).href]);
   const packages = new Set<string>();
   for (const file of files) {
-    const text = readFileSync(new URL(file), "utf8").replaceAll(/@ts-ignore.*\n.*/g, "");
+    const text = readFileSync(new URL(file), "utf8");
     for (const [, name = ""] of text.matchAll(/(?:from |import[ (])"(.*?)"/g)) {
       if (name.startsWith(".")) files.add(new URL(name.replace(/\.[jt]s$/, ".d.ts"), file).href);
       else packages.add(name);

@@ -5,9 +5,9 @@ import type { TxnClient } from "../../runtime/client/index.ts";
 import { pickWeighted, randomOf } from "../../sim/base/random.ts";
 import { ROOT, sample } from "../../sim/specification/arguments.ts";
 import { Caller, type Host, ignore, textOf } from "../../sim/specification/caller.ts";
-import { History, type Version } from "../../sim/specification/history.ts";
+import { History, type Role, type Version } from "../../sim/specification/history.ts";
 import { judge } from "../../sim/specification/judge.ts";
-import { OPERATIONS, type Role } from "../../sim/specification/operations.ts";
+import { OPERATIONS } from "../../sim/specification/operations.ts";
 
 export interface Outcome {
   readonly problems: readonly string[];

@@ -4,11 +4,15 @@ import { setImmediate as drain } from "node:timers/promises";
 import { decode } from "@msgpack/msgpack";
 import * as assert from "uvu/assert";
 import { LATEST_LEVEL } from "../../engine/base/features.ts";
+import { tableFile } from "../../engine/storage/table/file.ts";
 import { SCENARIOS } from "../../scenarios/index.ts";
 import { DEFAULT_OPTIONS } from "../../sim/build.ts";
 import { createDecisionLog } from "../../sim/base/decisions/decision-log.ts";
 import { laidDown } from "../../sim/base/decisions/laid-down.ts";
 import type { Schedule } from "../../sim/base/decisions/schedule.ts";
+import { tablesOf } from "../../sim/checkers/named-tables.ts";
+import { DAMAGE, damage, type DamageFaultEvent } from "../../sim/faults/rot.ts";
+import type { StoreMachine } from "../../sim/kernel/world.ts";
 import { runSeed } from "../../sim/run.ts";
 import { byName } from "../../sim/runs/scenario.ts";
 import type { ScheduleFile } from "../../sim/runs/schedule-file.ts";
@@ -23,19 +27,29 @@ const namesOf = ({ strikes, operations }: Schedule): string[] =>
     ...operations.map((one) => `${one.client} ${one.number}`),
   ].sort();
 
-/**
- * The faults before the end, and the clients. A busy client may not reach its last operations.
- * Damage names a table, which today's run need not have, so one strike of such a fault suffices.
- */
+/** The faults before the end, and the clients. A busy client may not reach its last operations. */
 const startedIn = ({ strikes, operations, safetyUs = Infinity }: Schedule): string[] =>
   [
-    ...new Set(
-      strikes
-        .filter(({ atUs }) => atUs < safetyUs)
-        .map(({ name, strike }) => ("file" in strike ? name.replace(/\/\d+$/, "") : name)),
-    ),
+    ...strikes.filter(({ atUs }) => atUs < safetyUs).map(({ name }) => name),
     ...new Set(operations.map(({ client }) => client)),
   ].sort();
+
+/** Damage names a byte of a table, which a running store of today's engine need not have. */
+function lacksTarget(stores: readonly StoreMachine[], event: DamageFaultEvent): boolean {
+  const store = stores.find(({ name }) => name === event.machine);
+  if (store?.state === undefined) return false;
+  const table = tablesOf(store).find(({ number }) => tableFile(number) === event.file);
+  return event.offset >= (table?.size ?? 0);
+}
+
+/** Adds to `found` the damage that has no target during `run`. */
+function noteLacking<T>(found: Set<unknown>, run: () => Promise<T>): Promise<T> {
+  DAMAGE.inject = (world, event) => {
+    if (lacksTarget(world.stores, event)) found.add(event);
+    return damage(world, event);
+  };
+  return run().finally(() => (DAMAGE.inject = damage));
+}
 
 for (const release of ["0.1.0", "0.2.0", "0.3.0", "0.4.0"]) {
   test(`a schedule of ${release} runs whole at the latest level`, async () => {
@@ -46,16 +60,27 @@ for (const release of ["0.1.0", "0.2.0", "0.3.0", "0.4.0"]) {
     assert.equal(namesOf(schedule), saved);
     const decisionLog = createDecisionLog();
     const options = { ...DEFAULT_OPTIONS, schedule, decisionLog };
-    const { violation, knobs } = await runSeed(byName(SCENARIOS, scenario), seed, drain, options);
+    const lacking = new Set<unknown>();
+    const { violation, knobs } = await noteLacking(lacking, () =>
+      runSeed(byName(SCENARIOS, scenario), seed, drain, options),
+    );
     assert.is(violation?.text, undefined);
     assert.equal([knobs.featureLevel, knobs.productionTimers], [LATEST_LEVEL, false]);
     // Shrinking has removed members from a cluster, and left faults that name them.
     const strikes = schedule.strikes.filter(
-      ({ strike }) => Number(/"pd (\d)"/.exec(JSON.stringify(strike))?.[1] ?? 0) <= knobs.members,
+      ({ strike }) =>
+        !lacking.has(strike) &&
+        Number(/"pd (\d)"/.exec(JSON.stringify(strike))?.[1] ?? 0) <= knobs.members,
     );
     const [planned, made] = [startedIn({ ...schedule, strikes }), startedIn(laidDown(decisionLog))];
     assert.ok(planned.length > 0);
     assert.equal(made, planned);
+    // Not all of its damage may lack a target.
+    const damaging = strikes.filter(({ strike }) => "file" in strike);
+    assert.is(
+      damaging.length > 0,
+      schedule.strikes.some(({ strike }) => "file" in strike),
+    );
   });
 }
 

@@ -8,7 +8,7 @@ import { GetResponse, KeyError, LockInfo } from "../../../engine/protocol/gen/kv
 import type { TikvCall } from "../../../engine/protocol/services.ts";
 import { below } from "../../base/random.ts";
 import { narrate } from "../../base/trace/trace.ts";
-import { exemptHeartbeats, heartbeatChecker } from "../../checkers/heartbeats.ts";
+import { exemptHeartbeats, noteDropped } from "../../checkers/heartbeats.ts";
 import { answerOf } from "../../kernel/endpoints.ts";
 import { storeAt } from "../../workloads/async-client.ts";
 import { boundedCommits, boundOf, libraryOf } from "../../workloads/library.ts";
@@ -59,9 +59,7 @@ export class FaultyClient {
       late.push(answering);
       if (fault !== "lose") return answering;
       await answering;
-      // The checker has seen the reply, but the client does not know that it has a primary lock.
-      if (method === "KvPessimisticLock" && request.isFirstLock)
-        heartbeatChecker(world).delete(request.startVersion);
+      noteDropped(world, call);
       return lost;
     };
     const own = { ...ports, closed: this.closed, transport: { ...ports.transport, tikv } };

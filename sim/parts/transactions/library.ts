@@ -22,13 +22,13 @@ import { FaultyClient } from "./client.ts";
 import type { Story } from "./story.ts";
 
 /** Mutable: one run of a transaction's body. */
-interface Run {
+export interface Run {
   readonly startTs: bigint;
   readonly writes: Map<Key, string | undefined>;
   /** Keys that no other transaction may change between its start and its commit. */
   readonly unchanged: Set<Key>;
-  /** It may check them under locks, where a key that was and is absent counts as unchanged. */
-  readonly mayLock: boolean;
+  /** Its pessimistic locks. Under one, a key that was and is absent counts as unchanged. */
+  readonly locked: Set<Key>;
   /** What it has relied on: the value that its commit must follow. */
   readonly replaced: Map<Key, string | undefined>;
   /** Issued before its commit began. */
@@ -60,14 +60,14 @@ export async function runLibraries(story: Story, collects: boolean): Promise<voi
   const work = async ({ txn, closed }: FaultyClient): Promise<void> => {
     while (!closed.aborted && left-- > 0) {
       const options = story.oneOf(kinds);
-      let [run, attempt] = [undefined as Run | undefined, 0];
+      let run = undefined as Run | undefined;
       const body = async (transaction: Transaction): Promise<void> => {
         const { startTs } = transaction;
         run = {
           startTs,
           writes: new Map(),
           unchanged: new Set(),
-          mayLock: options.pessimistic === true || attempt++ > 0,
+          locked: new Set(),
           replaced: new Map(),
           floorTs: 0n,
           outcome: "failed",
@@ -139,7 +139,7 @@ async function rollBackAtCommits(story: Story, runs: readonly Run[]): Promise<vo
 async function runBody(
   story: Story,
   transaction: Transaction,
-  { startTs, writes, unchanged, mayLock, replaced }: Run,
+  { startTs, writes, unchanged, locked, replaced }: Run,
   { pessimistic, isolation }: RetryOptions,
   expires: boolean,
 ): Promise<void> {
@@ -181,15 +181,15 @@ async function runBody(
     else await transaction[write](bytes, next!, options);
     if (write !== "lock") writes.set(key, textOf(next));
     if (write === "insert") replaced.set(key, undefined);
-    // A retry may lock the keys of its last conflict, and then overwrites them without a check.
-    if (seen.has(key) || !mayLock) unchanged.add(key);
+    if (pessimistic === true) locked.add(key);
+    if (seen.has(key) || pessimistic !== true) unchanged.add(key);
     if (story.oneIn(30)) await story.sleep(below(story.random, 1000));
   }
   if (isolation === "serializable") for (const key of seen) unchanged.add(key);
   if (story.oneIn(15)) throw new ClientError("cancelled", "the body rolls back");
 }
 
-function problemOf({ rows }: Story, run: Run): string | undefined {
+export function problemOf({ rows }: Pick<Story, "rows">, run: Run): string | undefined {
   const { startTs, writes, unchanged, replaced, floorTs, outcome } = run;
   const versions = (key: Key) => rows!.get(key)!.writes.filter(changesData);
   const found = [...writes].flatMap(([key, value]) =>
@@ -210,7 +210,7 @@ function problemOf({ rows }: Story, run: Run): string | undefined {
     const missed = before(key).find((one) => one.commitTs > startTs);
     const isAbsent =
       (valueAt(before(key), startTs) ?? valueAt(before(key), commitTs)) === undefined;
-    if (missed !== undefined && !(run.mayLock && isAbsent))
+    if (missed !== undefined && !(run.locked.has(key) && isAbsent))
       return `commits at ${commitTs}, and has missed ${show(missed)}`;
   }
   for (const [key, value] of replaced) {

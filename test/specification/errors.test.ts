@@ -1,0 +1,92 @@
+/** The specification accepts an error only where the manual allows it. */
+import * as assert from "uvu/assert";
+import { allows } from "../../engine/base/features.ts";
+import { ClientError, type FailureReason } from "../../engine/client/errors.ts";
+import type { Transaction } from "../../engine/client/transaction.ts";
+import type { TxnClient } from "../../engine/client/txn-client.ts";
+import { Caller, type Host, ignore, type Rule } from "../../sim/specification/caller.ts";
+import { deleteRange } from "../../sim/specification/client-calls.ts";
+import { History } from "../../sim/specification/history.ts";
+import { transaction } from "../../sim/specification/transactions.ts";
+import { suite } from "../harness.ts";
+
+const test = suite("specification: errors");
+
+const failing = (reason: FailureReason, message = "no"): Promise<never> =>
+  Promise.reject(new ClientError(reason, message));
+
+/** What the specification reports of `step`. No time passes. */
+async function verdictOf(
+  step: (caller: Caller) => Promise<unknown>,
+  client: object = {},
+  level = 5,
+): Promise<string> {
+  const problems: string[] = [];
+  const host: Host = {
+    nowMs: () => 0,
+    sleep: () => Promise.resolve(),
+    controller: () => new AbortController(),
+    fail: (problem) => problems.push(problem),
+    delayMs: () => 0,
+    boundMs: () => undefined,
+    safePoint: () => 0n,
+    hasOldNodes: (feature = "expiry") => !allows(level, feature),
+    isUndisturbed: false,
+  };
+  await step(new Caller("client", client as TxnClient, host, new History())).catch(ignore);
+  return problems[0] ?? "accepted";
+}
+
+test("a transaction gives up only after all attempts, and for its body's last reason", async () => {
+  /** The body fails with each of `reasons`, and then the client makes an error of its own. */
+  const verdict = (reasons: FailureReason[], given: FailureReason, attempts = reasons.length) => {
+    const client = {
+      async transaction(run: (t: Transaction) => Promise<unknown>): Promise<never> {
+        while (reasons.length > 0) await run({ startTs: 1n } as Transaction).catch(ignore);
+        return failing(given);
+      },
+    };
+    const body = (caller: Caller) =>
+      caller.call("a step", {}, { errors: [...reasons] }, () => failing(reasons.shift()!));
+    return verdictOf((caller) => transaction(caller, "transaction", { attempts }, [body]), client);
+  };
+  assert.is(await verdict(["conflict", "deadlock"], "deadlock"), "accepted");
+  assert.match(await verdict(["conflict", "deadlock"], "conflict"), "with conflict");
+  assert.match(await verdict(["conflict", "deadlock"], "deadlock", 3), "gives up after 2 runs");
+  assert.match(await verdict(["conflict", "exists"], "exists"), "with exists");
+});
+
+test("a deleteRange is refused only if it is serializable, and only below level 3", async () => {
+  const client = { deleteRange: () => failing("refused") };
+  const verdict = (isolation: "snapshot" | "serializable", level: number) =>
+    verdictOf((caller) => deleteRange(caller, { prefix: "k", isolation }), client, level);
+  assert.is(await verdict("serializable", 2), "accepted");
+  assert.match(await verdict("serializable", 3), "with refused");
+  assert.match(await verdict("snapshot", 2), "with refused");
+});
+
+test("a flashback excuses only its own refusals", async () => {
+  const text = "region 2 is in flashback progress";
+  const verdict = (hasFlashback: boolean, reason: FailureReason, message: string) =>
+    verdictOf((caller) => {
+      caller.history.hasFlashback = hasFlashback;
+      return caller.call("get", {}, {}, () => failing(reason, message));
+    });
+  assert.is(await verdict(true, "refused", text), "accepted");
+  assert.match(await verdict(false, "refused", text), "with refused");
+  assert.match(await verdict(true, "refused", "permission denied"), "with refused");
+  assert.match(await verdict(true, "timeout", text), "with timeout");
+});
+
+test("only a call that is sent once is undetermined before its time runs out", async () => {
+  const verdict = (rule: Rule, reason: FailureReason, timeoutMs = 1000) =>
+    verdictOf((caller) => caller.call("write", { timeoutMs }, rule, () => failing(reason)));
+  const commit: Rule = { errors: ["undetermined"] };
+  assert.is(await verdict({ isSentOnce: true }, "undetermined"), "accepted");
+  assert.is(await verdict(commit, "undetermined", 1), "accepted");
+  assert.match(await verdict(commit, "undetermined"), "with undetermined");
+  assert.match(await verdict({ isSentOnce: false }, "undetermined", 1), "with undetermined");
+  assert.match(await verdict({ isSentOnce: true }, "timeout"), "with timeout");
+});
+
+test.run();
