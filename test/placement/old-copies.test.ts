@@ -172,6 +172,16 @@ test("a report of expiry that a heartbeat has overtaken is accepted, and an olde
   match(cluster.call("PutStore", registration).header?.error?.message ?? "", "older copy");
 });
 
+test("an overtaken report of expiry does not lower the recorded mark", () => {
+  const cluster = started(3);
+  const store = { ...STORE, directoryMark: 1000 };
+  report(cluster, { directoryMark: 2000 });
+  cluster.run(6000);
+  cluster.call("PutStore", { store: { ...store, hasExpiry: true } });
+  cluster.crash(cluster.leader());
+  match(cluster.call("PutStore", { store }).header?.error?.message ?? "accepted", "older copy");
+});
+
 test("of two stores from one directory the earlier is told to stop", () => {
   const cluster = started(1);
   cluster.call("PutStore", { store: { ...STORE, address: "clone:20160", startTimestamp: 200 } });

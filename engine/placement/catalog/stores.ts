@@ -34,9 +34,12 @@ export function withStore(stores: readonly Store[], store: Store): readonly Stor
   const state = known?.state ?? StoreState.Up;
   const physicallyDestroyed = known?.physicallyDestroyed ?? false;
   const hasExpiry = store.hasExpiry || known?.hasExpiry === true;
+  // A report of expiry may be older than the recorded mark.
+  const floor = store.hasExpiry ? (known?.directoryMark ?? 0) : 0;
   const others = stores.filter(({ id }) => id !== store.id);
   const described = {
     ...store,
+    directoryMark: Math.max(store.directoryMark, floor),
     hasExpiry,
     state,
     nodeState: nodeStateOf(state),
