@@ -67,9 +67,12 @@ export class PdRound extends Round {
     const call = await this.callOf(method, fields);
     let response: unknown;
     await this.until(`an answer to ${method}`, 10_000, async () => {
-      // A deposed leader that does not know it yet is asked too.
+      // A deposed leader that does not know it yet is asked too, unless it stays paused.
       const leaders = world.members.filter(
-        ({ state }) => state?.raft.role === "leader" && state.catalog.bootstrapped,
+        ({ state, status }) =>
+          state?.raft.role === "leader" &&
+          state.catalog.bootstrapped &&
+          (world.phase === "safety" || status !== "paused"),
       );
       if (leaders.length === 0) return false;
       const attempt: Attempt<PlacementCall> = {
