@@ -77,7 +77,7 @@ export const RELEASED_BUGS: readonly PlantedBug[] = [
     "I06",
     "a store with a failed disk keeps its clients",
     "outages",
-    edit("store/admission/errors", "notLeader: NotLeader.make() }", "notLeader: undefined }"),
+    edit("store/admission/errors", "notLeader: NotLeader.make() }", "notLeader: void NotLeader }"),
   ),
   bug(
     "I07",
@@ -99,7 +99,7 @@ export const RELEASED_BUGS: readonly PlantedBug[] = [
     edit(
       "placement/oracle",
       "Math.min(movedMs, elapsedMs) * SLEW",
-      "Math.min(movedMs, elapsedMs) / 2",
+      "Math.min(movedMs, elapsedMs) * SLEW * 1000",
     ),
   ),
   bug(
