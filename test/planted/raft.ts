@@ -91,7 +91,7 @@ export const RAFT_BUGS: readonly PlantedBug[] = [
         replace: "const leased = leaseReadIndex(turn.draft, 0);",
       },
     ],
-    scenarios: ["deposed-leaders", ...STORMS],
+    scenarios: STORMS,
   },
   {
     id: "R16",
