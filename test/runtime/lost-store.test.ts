@@ -55,6 +55,7 @@ test("a store is stopped or removed only while the others can bear it", async ()
       "four stores report their space",
       async () => (await stores()).filter(({ capacityBytes }) => capacityBytes > 0).length === 4,
     );
+    await eventually("four stores serve", async () => (await ctl("health")).includes("4 of 4"));
     await ctl.says(`store remove ${first} --wait 1m`, /^0 .*store \d+ removed\n$/s);
     assert.equal(
       (await stores()).map(({ replicas }) => replicas),

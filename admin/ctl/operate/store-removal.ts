@@ -87,7 +87,9 @@ async function removalProblems(
     ];
   const shortages = await capacityProblems(session, stores, ids, serving);
   if (shortages.length === 0) return [];
-  if (!flags.lost) return [...shortages, "add a store first"];
+  const down = failures.filter((failure) => failure !== undefined);
+  if (!flags.lost)
+    return [...shortages, ...down, `${down.length > 0 ? "start or " : ""}add a store first`];
   // The replacement may need the address, which only this removal frees.
   note(flags, `warning: start another store: ${printable(shortages.join("; "))}`);
   return [];
