@@ -16,7 +16,7 @@ import { Caller, type Host, reasonOf } from "../specification/caller.ts";
 import { History } from "../specification/history.ts";
 import { judge } from "../specification/judge.ts";
 import { judgeFailure } from "./backup/host.ts";
-import type { BoundParams, ClientContext } from "./definition.ts";
+import type { BoundParams, ClientContext, Counts } from "./definition.ts";
 import type { Library } from "./library.ts";
 
 export const SPECIFIED: CheckName = checkName("specification");
@@ -52,7 +52,9 @@ export function callerOf(
   { cluster, txn }: Library,
   history: History,
 ): Caller {
-  const { hasBounds = false } = workload as BoundParams;
+  const { hasBounds = false, flashbackUsers } = workload as BoundParams & Counts<"flashbackUsers">;
+  // A flashback closes whole regions, which may hold the keys of any caller.
+  if (flashbackUsers !== undefined && flashbackUsers > 0) history.hasFlashback = true;
   let level = 0;
   const host: Host = {
     nowMs: () => EPOCH_MS + world.timeUs / 1000,

@@ -67,9 +67,6 @@ function rawClient(context: ClientContext, isAlone: boolean): Client {
             ) / 1000,
     };
     const caller = callerOf(context, libraryOf(world, ports), new History());
-    caller.history.hasFlashback = Boolean(
-      (context.workload as Counts<"flashbackUsers">).flashbackUsers,
-    );
     const ranges: RawKeys[] = [];
     return operate(isAlone ? thinkUs : THINK_US, async (random, number) => {
       if (ranges.length * CALLS_PER_RANGE <= number) {
