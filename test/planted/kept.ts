@@ -8,6 +8,18 @@ import type { PlantedBug } from "./bug.ts";
 import type { Player } from "./engines.ts";
 import type { Failure } from "./hunt.ts";
 
+/**
+ * Should a check ever look at nothing, runs without violations prove nothing. One bug for each way
+ * in which a cluster is judged from outside, by what it does and not by how.
+ */
+export const CANARIES: readonly (readonly [check: string, id: string])[] = [
+  ["linearizability", "S16"],
+  ["durability", "S01"],
+  ["whole transfers", "T21"],
+  ["isolation by timestamps", "T01"],
+  ["convergence", "R07"],
+];
+
 export const fileOf = (root: string, { id }: PlantedBug): string =>
   join(root, "scenarios/regressions", `${id}.schedule`);
 

@@ -9,7 +9,7 @@ import { BUGS } from "./bugs.ts";
 import { FOUND_BUGS } from "./found.ts";
 import { bugCalled } from "./entries.ts";
 import { enginesOf } from "./engines.ts";
-import { fileOf, keptOf, replayKept } from "./kept.ts";
+import { CANARIES, fileOf, keptOf, replayKept } from "./kept.ts";
 import { UNIT_TESTS } from "./unit-tests.ts";
 import { problemOf } from "./plant.ts";
 
@@ -44,18 +44,6 @@ test("each bug has a unit test or a schedule, which was recorded at the latest l
     assert.is(kept.schedule.settings?.["featureLevel"], undefined, bug.id);
   }
 });
-
-/**
- * Should a check ever look at nothing, runs without violations prove nothing. One bug for each way
- * in which a cluster is judged from outside, by what it does and not by how.
- */
-const CANARIES: readonly (readonly [check: string, id: string])[] = [
-  ["linearizability", "R14"],
-  ["durability", "S01"],
-  ["whole transfers", "T21"],
-  ["isolation by timestamps", "T01"],
-  ["convergence", "R07"],
-];
 
 const engines = await enginesOf(
   root,

@@ -7,7 +7,7 @@ import { PART_SCENARIOS } from "../../scenarios/parts.ts";
 import type { ScheduleFile } from "../../sim/runs/schedule-file.ts";
 import { BUDGETS, type PlantedBug } from "./bug.ts";
 import type { Player } from "./engines.ts";
-import { keep, keptOf, wholeRunOf } from "./kept.ts";
+import { CANARIES, keep, keptOf, wholeRunOf } from "./kept.ts";
 import type { Options } from "./options.ts";
 import { planting } from "./plant.ts";
 import { readHunts } from "./record.ts";
@@ -53,6 +53,12 @@ export async function refresh(
     }
     return false;
   };
+  const canary = CANARIES.find(([, id]) => id === bug.id)?.[0];
+  if (canary !== undefined) {
+    const clusters = bug.scenarios.filter((scenario) => !isPart(scenario));
+    const isKept = await search(seedsOf(clusters, seeds), canary, 1);
+    return isKept ? undefined : `no seed violates ${canary}; raise --cpu or --seeds`;
+  }
   const parts = old !== undefined && isPart(old.scenario) ? [] : bug.scenarios.filter(isPart);
   if (await search(seedsOf(parts, seeds), "", PART_SHARE)) return undefined;
   for (const candidate of old === undefined ? [] : variationsOf(old)) {
