@@ -319,7 +319,7 @@ test("who interrupts a command is told, and goes on from there as if nothing had
   assert.match(await impatient("next nosuch"), 'interrupted: no event with "nosuch" up to #');
   const { session } = branchOf(debug);
   assert.ok(session.eventLog.events.length < events);
-  assert.match(await impatient("goto 9s"), /^interrupted\n\d/);
+  assert.match(await impatient("goto 900s"), /^interrupted\n\d/);
   assert.is(session.at, session.eventLog.events.length);
   assert.match(await impatient("do heal"), "interrupted: nothing is changed");
   assert.is(debug.branches.length, 1);
