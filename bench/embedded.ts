@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { whole } from "../runtime/cli/numbers.ts";
-import { type Engine, ENGINES } from "./embedded/engines.ts";
+import { type Engine, ENGINES, entryOf, THIS_CHECKOUT } from "./embedded/engines.ts";
 import { median, printTable } from "./measure.ts";
 import { type Declare, listOption } from "./options.ts";
 
@@ -17,9 +17,15 @@ interface Options {
   readonly callers: number;
   readonly ms: number;
   readonly rounds: number;
+  readonly against?: string;
 }
 
-const NAMES = ["rutile", "sqlite"] as const;
+interface Side {
+  readonly name: string;
+  readonly engine: keyof typeof ENGINES;
+  readonly entry: string;
+}
+
 const VALUE_BYTES = 100;
 const LOAD_BATCH = 100;
 const START = fileURLToPath(new URL("embedded/start.js", import.meta.url));
@@ -49,13 +55,20 @@ export const declare: Declare = (program) =>
     .option("--callers <n>", "concurrent callers, measured after a single one", whole(2), 64)
     .option("--ms <n>", "length of one measurement", whole(1), 1000)
     .option("--rounds <n>", "measurements, of which the median counts", whole(1), 3)
+    .option("--against <checkout>", "another built Rutile, whose time to start is measured too")
     .action(run);
 
 async function run(options: Options): Promise<void> {
   const root = mkdtempSync(join(tmpdir(), "rutile-embedded-"));
   process.on("exit", () => rmSync(root, { recursive: true, force: true }));
+  const sides: Side[] = [
+    { name: "rutile", engine: "rutile", entry: entryOf(THIS_CHECKOUT) },
+    { name: "sqlite", engine: "sqlite", entry: "" },
+  ];
+  const open = async ({ name, engine, entry }: Side): Promise<Engine> =>
+    (await ENGINES[engine](entry))(join(root, name));
   const engines: Engine[] = [];
-  for (const name of NAMES) engines.push(await (await ENGINES[name]())(join(root, name)));
+  for (const side of sides) engines.push(await open(side));
   const loaded: number[] = [];
   for (const engine of engines) loaded.push(await load(engine, options.rows));
   const rows = [row(`load, ${LOAD_BATCH} rows a commit`, loaded)];
@@ -73,7 +86,15 @@ async function run(options: Options): Promise<void> {
   printTable(["per second", "Rutile", "SQLite", "ratio"], rows);
   if (options.only.includes("idle")) await measureIdle(10 * options.ms);
   for (const engine of engines) await engine.close();
-  if (options.only.includes("start")) measureStarts(root, options.rounds);
+  if (!options.only.includes("start")) return;
+  if (options.against !== undefined) {
+    const side = { name: "other", engine: "rutile", entry: entryOf(options.against) } as const;
+    const engine = await open(side);
+    await load(engine, options.rows);
+    await engine.close();
+    sides.push(side);
+  }
+  measureStarts(root, sides, options.rounds);
 }
 
 const row = (name: string, [ours = 0, theirs = 0]: readonly number[]): readonly string[] => [
@@ -115,19 +136,26 @@ async function measureIdle(ms: number): Promise<void> {
   console.log(`\nidle: ${((user + system) / (10 * ms)).toFixed(2)} % of a core`);
 }
 
-/** Each start is that of a new process. */
-function measureStarts(root: string, rounds: number): void {
-  const rows = NAMES.flatMap((name) =>
-    ["new", "existing"].map((kind) => {
-      const runs = Array.from({ length: rounds }, (_, round) => {
+/** Each start is that of a new process. The sides take turns. */
+function measureStarts(root: string, sides: readonly Side[], rounds: number): void {
+  const rows = ["new", "existing"].flatMap((kind) => {
+    const runs = sides.map((): number[][] => []);
+    for (let round = 0; round < rounds; round++) {
+      for (const [i, { name, engine, entry }] of sides.entries()) {
         const directory = join(root, kind === "new" ? `${name}-${round}` : name);
-        const output = execFileSync(process.execPath, [START, name, directory]);
-        return JSON.parse(String(output)) as readonly number[];
-      });
-      const medians = [0, 1, 2].map((i) => median(runs.map((times) => times[i]!)).toFixed(0));
-      return [`${name}, ${kind} directory`, ...medians];
-    }),
-  );
+        const output = execFileSync(process.execPath, [START, engine, entry, directory]);
+        const [imported = 0, opened = 0, committed = 0] = JSON.parse(String(output)) as number[];
+        runs[i]!.push([imported, opened, imported + opened, committed]);
+        if (kind === "new") rmSync(directory, { recursive: true });
+      }
+    }
+    const medians = runs.map((all) => [0, 1, 2, 3].map((i) => median(all.map((ms) => ms[i]!))));
+    return medians.map((ms, i) => [
+      `${sides[i]!.name}, ${kind} directory`,
+      ...ms.map((value) => value.toFixed(0)),
+      (medians[0]![2]! / ms[2]!).toFixed(2),
+    ]);
+  });
   console.log();
-  printTable(["milliseconds", "import", "open", "first commit"], rows);
+  printTable(["milliseconds", "import", "open", "both", "first commit", "ratio of both"], rows);
 }

@@ -3,15 +3,17 @@
 // Node needs three times as long to load the modules one by one. They stay in a clone, for the
 // tests and for the simulator's tools, which name and replace single modules.
 import { copyFileSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { basename, dirname, join, relative } from "node:path";
+import { basename, dirname, join, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
+import { divideCodecs, wireFileOf } from "./bundle-codecs.mjs";
 import { buildName } from "../dist/simhost/campaign/build.js";
 
 const root = fileURLToPath(new URL("../", import.meta.url));
 const dist = join(root, "dist");
 const FOLDER = join(dist, "runtime/bundle");
-const MSGPACK = join(root, "node_modules/@msgpack/msgpack");
+/** Every node loads these libraries. Their own files would take 25 ms. */
+const INCLUDED = { "@msgpack/msgpack": "dist.esm/index.mjs", immer: "dist/immer.mjs" };
 const manifest = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
 
 /** Entry points by their name in the bundle. */
@@ -41,20 +43,26 @@ const STARTED = [
   "simhost/coverage/probe",
   "simhost/scenarios/own-package",
 ];
-/** These load nothing that they do not import. rutile/embedded is the first. */
-const QUICK = [
-  "runtime/embedded/index",
-  "runtime/client/index",
-  "runtime/cli",
-  "runtime/jobs/store-worker",
-  "runtime/files/reader-child",
-  "runtime/plugins/worker",
-  "admin/cli/backup",
-  "admin/cli/cert",
-  "admin/cli/ctl",
-  "admin/cli/playground",
-  "runtime/cli/pd-server",
-  "runtime/cli/tikv-server",
+/** Entry points that load a part of rutile/embedded's modules, and should not load the rest. */
+const TOOLS = ["runtime/cli", "runtime/files/reader-child", "admin/cli/backup", "admin/cli/cert"];
+const CLIENT = [EXPORTS.client];
+const WORKER = ["runtime/jobs/store-worker"];
+const LAUNCHER = ["runtime/cli/tikv-server"];
+const PLAYGROUND = ["admin/cli/playground"];
+const MEMBER = ["runtime/cli/pd-server"];
+/** A module is in the first group whose entry points all load it. The last group has the rest. */
+const GROUPS = [
+  [TOOLS, CLIENT],
+  [TOOLS],
+  [WORKER, CLIENT],
+  [WORKER, LAUNCHER],
+  [WORKER],
+  [LAUNCHER, CLIENT],
+  [CLIENT],
+  [LAUNCHER],
+  [PLAYGROUND],
+  [MEMBER],
+  [],
 ];
 /** Compiled modules that `bundle-libraries.mjs` has made. */
 const WITH_LIBRARIES = ["sim/specification/fast-check", "runtime/client/typed/tuple"];
@@ -63,6 +71,8 @@ const sourceOf = (module) => join(root, module === "runtime/cli" ? "cli/cli.ts" 
 const moduleOf = (path) =>
   path === sourceOf("runtime/cli") ? "runtime/cli" : relative(root, path).replace(/\.ts$/, "");
 const slashed = (path) => path.replaceAll("\\", "/");
+
+const SERVICES = sourceOf("engine/protocol/services");
 
 const imports = new Map();
 /** The files of the project that a source loads at once, or that a declaration file names. */
@@ -87,18 +97,32 @@ function reachable(files) {
 }
 
 // esbuild makes a chunk for each set of entry points that share code, and Node takes a millisecond
-// for each. So the modules of rutile/embedded form a group if the same of `QUICK` load them, and
-// a module outside a group imports all of it or nothing.
-const loadedBy = QUICK.map((module) => reachable([sourceOf(module)]));
+// for each. So the modules of rutile/embedded form a few groups, and a module outside a group
+// imports all of it or nothing.
+const embedded = reachable([sourceOf(EXPORTS.embedded)]);
+const loadedBy = GROUPS.map((sets) => sets.map((modules) => reachable(modules.map(sourceOf))));
 const groupOf = (file) =>
-  loadedBy[0].has(file) ? loadedBy.map((files) => Number(files.has(file))).join("") : undefined;
+  embedded.has(file) ? loadedBy.findIndex((sets) => sets.every((set) => set.has(file))) : undefined;
 const importOf = (path) => `import ${JSON.stringify(path)};`;
-const membersOf = (group) => [...loadedBy[0]].filter((file) => groupOf(file) === group);
+const membersOf = (group) => [...embedded].filter((file) => groupOf(file) === group);
 
 function importOfGroups(file) {
   const groups = new Set(importsOf(file).map(groupOf));
   for (const own of [undefined, groupOf(file)]) groups.delete(own);
   return [...groups].map((group) => importOf(`group:${group}`)).join("");
+}
+
+const codecs = await divideCodecs([...embedded]);
+
+/** Any other module may encode what it imports, also through the table of a service. */
+function importOfCodecs(file) {
+  if (embedded.has(file)) return "";
+  const direct = importsOf(file).flatMap((one) => (one === SERVICES ? importsOf(one) : one));
+  return direct
+    .filter((one) => codecs.has(one))
+    .map(wireFileOf)
+    .map(importOf)
+    .join("");
 }
 
 // The nodes of an embedded database keep Node's own timers, but the client follows fake ones.
@@ -130,30 +154,37 @@ function load({ path }) {
   if (WITH_LIBRARIES.includes(module))
     return { contents: readFileSync(join(dist, `${module}.js`)), loader: "js" };
   if (path === REAL_TIMERS) return undefined;
-  const text = readFileSync(path, "utf8");
+  if (path.endsWith(".wire.ts")) return { contents: codecs.get(path), loader: "ts" };
+  const text = codecs.get(path) ?? readFileSync(path, "utf8");
   const timers = module.startsWith("runtime/") && withRealTimers.has(path);
   // This module also runs in an application's bundle, which may have no URL.
   const located = module === "runtime/embedded/nodes" ? text : withLocations(module, text);
   return {
-    contents: importOfGroups(path) + (timers ? importOfTimers(text) : "") + located,
+    contents:
+      importOfGroups(path) + importOfCodecs(path) + (timers ? importOfTimers(text) : "") + located,
     loader: "ts",
   };
 }
 
 function setup(plugin) {
   plugin.onLoad({ filter: /\.ts$/ }, load);
+  plugin.onResolve({ filter: /\.wire\.ts$/ }, ({ path, resolveDir }) => ({
+    path: resolve(resolveDir, path),
+  }));
   plugin.onResolve({ filter: /^group:/ }, ({ path }) => ({
     path: path.slice(6),
     namespace: "group",
   }));
   plugin.onLoad({ filter: /./, namespace: "group" }, ({ path }) => ({
-    contents: membersOf(path).map(importOf).join(""),
+    contents: membersOf(Number(path)).map(importOf).join(""),
     resolveDir: root,
   }));
-  // Every process loads this library, and its own files take 20 ms.
-  plugin.onResolve({ filter: /^@msgpack\/msgpack$/ }, () => ({
-    path: join(MSGPACK, "dist.esm/index.mjs"),
-  }));
+  plugin.onResolve(
+    { filter: new RegExp(`^(${Object.keys(INCLUDED).join("|")})$`) },
+    ({ path }) => ({
+      path: join(root, "node_modules", path, INCLUDED[path]),
+    }),
+  );
 }
 
 const entries = [
@@ -174,7 +205,11 @@ await build({
   plugins: [{ name: "load", setup }],
   logLevel: "warning",
 });
-copyFileSync(join(MSGPACK, "LICENSE"), join(FOLDER, "LICENSE-msgpack"));
+for (const name of Object.keys(INCLUDED))
+  copyFileSync(
+    join(root, "node_modules", name, "LICENSE"),
+    join(FOLDER, `LICENSE-${basename(name)}`),
+  );
 writeFileSync(join(FOLDER, "build-name"), buildName());
 for (const module of REPLACED) {
   const file = join(dist, `${module}.js`);

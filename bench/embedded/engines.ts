@@ -1,6 +1,8 @@
 /** The same operations on an embedded database and on SQLite. Both sync each commit. */
-import { mkdirSync } from "node:fs";
-import { join } from "node:path";
+import { mkdirSync, readFileSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { fileURLToPath, pathToFileURL } from "node:url";
+import type * as Embedded from "../../runtime/embedded/index.ts";
 
 export interface Engine {
   get(key: string): Promise<unknown>;
@@ -12,12 +14,22 @@ export interface Engine {
   close(): Promise<void>;
 }
 
+export const THIS_CHECKOUT: string = fileURLToPath(new URL("../../../", import.meta.url));
+
+/** The URL of the code that a built checkout ships as `rutile/embedded`. */
+export function entryOf(checkout: string): string {
+  const { exports } = JSON.parse(readFileSync(join(checkout, "package.json"), "utf8")) as {
+    readonly exports: Readonly<Record<"./embedded", { readonly default: string }>>;
+  };
+  return pathToFileURL(resolve(checkout, exports["./embedded"].default)).href;
+}
+
 /** Each imports its library, and returns the function that opens a directory. */
 export const ENGINES: Readonly<
-  Record<"rutile" | "sqlite", () => Promise<(directory: string) => Promise<Engine>>>
+  Record<"rutile" | "sqlite", (entry: string) => Promise<(directory: string) => Promise<Engine>>>
 > = {
-  async rutile() {
-    const { open } = await import("../../runtime/embedded/index.ts");
+  async rutile(entry) {
+    const { open } = (await import(entry)) as typeof Embedded;
     return async (directory) => {
       const { client, close } = await open(directory);
       return {

@@ -1,9 +1,9 @@
-/** `start.js ENGINE DIRECTORY` prints the milliseconds to import, to open and to commit once. */
+/** `start.js ENGINE ENTRY DIRECTORY` prints the milliseconds to import, open and commit once. */
 import { ENGINES } from "./engines.ts";
 
-const [name, directory = ""] = process.argv.slice(2);
+const [name, entry = "", directory = ""] = process.argv.slice(2);
 const begun = performance.now();
-const open = await ENGINES[name as keyof typeof ENGINES]();
+const open = await ENGINES[name as keyof typeof ENGINES](entry);
 const imported = performance.now();
 const engine = await open(directory);
 const opened = performance.now();

@@ -17,6 +17,7 @@ import { analyze } from "./analyze/analyze.ts";
 import { checksum } from "./checksum.ts";
 import { BATCH_ROWS } from "./executors/batch.ts";
 import type { Steps } from "./expression/budget.ts";
+import type { EvalPorts } from "./expression/ports.ts";
 import { reject, RequestFailure } from "./failure.ts";
 import { type Environment, type Handler, RequestType } from "./handler.ts";
 import { Meter } from "./meter.ts";
@@ -30,6 +31,14 @@ const FIRST_BATCH_ROWS = 32;
 const PAGE_BYTES = 8 << 20;
 /** An estimate of what open cursors and the last batch keep in memory. */
 const SCAN_BYTES = 512 << 10;
+
+/** A store gets this from its driver, so an embedded database does not load the coprocessor. */
+export type Coprocessor = (request: Request, environment: Omit<Environment, "ports">) => Job;
+
+export const coprocessorOf =
+  (ports: EvalPorts): Coprocessor =>
+  (request, environment) =>
+    new Job(request, { ...environment, ports });
 
 export class Job {
   readonly #meter: Meter;

@@ -1,22 +1,12 @@
 /**
  * Copies messages between the client and the store, so that the application never holds bytes of a
- * memtable or of the block cache. Frequent messages avoid the codec: keys are strings, and the
- * client has already copied the values that it writes.
+ * memtable or of the block cache. Frequent requests need no copy: keys are strings, and the client
+ * has already copied the values that it writes.
  */
-import { assert } from "../../engine/base/assert.ts";
 import { GetResponse, type KvPair } from "../../engine/protocol/gen/kvrpcpb.ts";
-import { TIKV_SERVICE, type TikvCall, type TikvReply } from "../../engine/protocol/services.ts";
-import { createWriter, writtenView } from "../../engine/protocol/writer.ts";
-import type { Codec, Method } from "../grpc/method.ts";
+import type { TikvCall, TikvReply } from "../../engine/protocol/services.ts";
 
-/** A larger buffer for encoding is dropped after its use. */
-const KEPT_BYTES = 1 << 20;
-let writer = createWriter();
-
-/** The table pairs each method with its messages; here the types are erased. */
-const codecsOf = (method: TikvCall["method"]): Method => TIKV_SERVICE.methods[method];
-
-/** Throws if the request cannot be encoded. */
+/** Undefined if a caller's `lockTtlMs` is too large for the protocol. */
 export function copyOfRequest({ method, request }: TikvCall): unknown {
   switch (method) {
     case "KvGet":
@@ -25,10 +15,12 @@ export function copyOfRequest({ method, request }: TikvCall): unknown {
     case "KvCommit":
       return request;
     case "KvPrewrite":
-      if (Number.isSafeInteger(request.lockTtl)) return request;
-      return copyOf(codecsOf(method).request, request);
+    case "KvPessimisticLock":
+      return Number.isSafeInteger(request.lockTtl) ? request : undefined;
+    case "KvTxnHeartBeat":
+      return Number.isSafeInteger(request.adviseLockTtl) ? request : undefined;
     default:
-      return copyOf(codecsOf(method).request, request);
+      return copyOf(request);
   }
 }
 
@@ -43,7 +35,7 @@ export function copyOfResponse({ method, response }: TikvReply): unknown {
     case "KvScan":
       return { ...response, pairs: copyOfPairs(response.pairs) };
     default:
-      return copyOf(codecsOf(method).response, response);
+      return copyOf(response);
   }
 }
 
@@ -65,11 +57,12 @@ function copyOfPairs(pairs: readonly KvPair[]): KvPair[] {
   });
 }
 
-export function copyOf<T>(codec: Codec<T>, message: T): T {
-  writer.size = 0;
-  codec.write(writer, message);
-  const decoded = codec.decode(writtenView(writer).slice());
-  if (writer.buffer.length > KEPT_BYTES) writer = createWriter();
-  assert(decoded.ok, "an encoded message can be decoded");
-  return decoded.value;
+export function copyOf<T>(field: T): T {
+  if (typeof field !== "object" || field === null) return field;
+  if (field instanceof Uint8Array) return new Uint8Array(field) as T;
+  if (Array.isArray(field)) return field.map(copyOf) as T;
+  if (field instanceof Map) return new Map([...field].map(copyOf)) as T;
+  const message = { ...field };
+  for (const name of Object.keys(message) as (keyof T)[]) message[name] = copyOf(message[name]);
+  return message;
 }

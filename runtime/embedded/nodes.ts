@@ -56,6 +56,8 @@ export interface Nodes {
 
 /** How long a close waits for flushes and compactions. */
 const JOBS_MS = 2000;
+/** A close flushes a larger memtable, which the next open would have to rebuild from the log. */
+const REPLAYED_BYTES = 256 << 10;
 /** How long the nodes run on so that a quarantine reaches the disk. */
 const QUARANTINE_MS = 10_000;
 /** A millisecond or more apart. They are counted because the application may block the thread. */
@@ -64,6 +66,10 @@ const START_TICKS = 20_000;
 const FULL_DISK_TICKS = 2000;
 
 const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
+
+/** Whether a write of the log is in flight, and not waiting for disk space. */
+const isLogging = ({ driver }: MemberHost | StoreHost): boolean =>
+  driver.state.storage.log.writing !== undefined && !pressure(driver.state.storage).blocked;
 
 /** A string says why the database cannot be opened. Nothing is left open then. */
 export async function startNodes(options: NodesOptions): Promise<Nodes | string> {
@@ -199,8 +205,17 @@ class LocalNodes implements Nodes {
   async #finishJobs(): Promise<void> {
     const { driver, jobs } = this.#store;
     const deadline = performance.now() + JOBS_MS;
+    const { state } = driver;
+    const mustFlush = (): boolean => pressure(driver.state.storage).memtableBytes >= REPLAYED_BYTES;
+    if (mustFlush()) {
+      driver.replaceState({ ...state, config: { ...state.config, memtableBytes: REPLAYED_BYTES } });
+      driver.push({ type: "tick" });
+    }
     const isBusy = (): boolean =>
-      pressure(driver.state.storage).frozenBytes > 0 || jobs.counts.compaction.running > 0;
+      mustFlush() ||
+      pressure(driver.state.storage).frozenBytes > 0 ||
+      jobs.counts.compaction.running > 0 ||
+      isLogging(this.#store);
     while (this.#failure === undefined && isBusy() && performance.now() < deadline) await sleep(2);
   }
 
@@ -214,7 +229,7 @@ class LocalNodes implements Nodes {
       if (ticks >= FULL_DISK_TICKS && pressure(host.driver.state.storage).blocked)
         return "the disk is full";
       await sleep(1);
-      host.driver.push({ type: "tick" });
+      if (!isLogging(this.#member) && !isLogging(host)) host.driver.push({ type: "tick" });
     }
     return this.#failure;
   }

@@ -17,6 +17,10 @@ import { copyOf, copyOfRequest, copyOfResponse } from "./copies.ts";
 const failure = (code: number, message: string): ReturnType<typeof failed> =>
   failed({ code, message }, undefined);
 const LATE = failure(status.DEADLINE_EXCEEDED, "deadline exceeded");
+const TTL_TOO_LARGE = failure(
+  status.INVALID_ARGUMENT,
+  `${ENCODING_FAILED}: the time to live of its locks is too large`,
+);
 const STOPPED = failure(status.UNAVAILABLE, "the database has stopped");
 
 export class LocalTransport implements Transport {
@@ -37,13 +41,8 @@ export class LocalTransport implements Transport {
   }
 
   tikv(_: string, call: TikvCall, options: CallOptions): Promise<Answer<TikvReply>> {
-    let request: unknown;
-    try {
-      request = copyOfRequest(call);
-    } catch (error) {
-      const message = `${ENCODING_FAILED}: ${String(error)}`;
-      return Promise.resolve(failure(status.INVALID_ARGUMENT, message));
-    }
+    const request = copyOfRequest(call);
+    if (request === undefined) return Promise.resolve(TTL_TOO_LARGE);
     return this.#call(this.#store.requests, call.method, request, options);
   }
 
@@ -66,7 +65,7 @@ export class LocalTransport implements Transport {
       method,
       context: undefined,
       lastMessageBytes: 0,
-      send: (event) => inbox.push(copyOf(method.response, event as ChangeDataEvent), taken),
+      send: (event) => inbox.push(copyOf(event as ChangeDataEvent), taken),
       whenFlushed: (callback) => (inbox.size === 0 ? callback() : void (flushed = callback)),
       setPaused: () => undefined,
       end: (code?: number, message?: string) => {

@@ -7,6 +7,7 @@ import { randomBytes } from "node:crypto";
 import { statSync, truncateSync } from "node:fs";
 import { open, rm, truncate } from "node:fs/promises";
 import { join } from "node:path";
+import { promisify } from "node:util";
 import { type Directory, pathOf } from "./directory.ts";
 import { roomIn } from "./reader.ts";
 import { inheritOwner } from "./owner.ts";
@@ -91,7 +92,7 @@ export class Placeholder {
 
 async function grow(path: string, bytes: number): Promise<void> {
   // Zeros would take no space on a file system that compresses.
-  const chunk = randomBytes(CHUNK_BYTES);
+  const chunk = await promisify(randomBytes)(CHUNK_BYTES);
   const file = await open(path, "a");
   inheritOwner(path);
   try {

@@ -6,7 +6,7 @@ import { unreachable } from "../../engine/base/assert.ts";
 import type { Key } from "../../engine/base/bytes.ts";
 import type { Ticket } from "../../engine/base/ids.ts";
 import type { Timestamp } from "../../engine/base/timestamp.ts";
-import type { EvalPorts } from "../../engine/coprocessor/expression/ports.ts";
+import type { Coprocessor } from "../../engine/coprocessor/job.ts";
 import type { GetResponse } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { PdCall, StoreStreamCall, TikvCall } from "../../engine/protocol/services.ts";
 import { TableCache } from "../../engine/storage/table/cache.ts";
@@ -42,7 +42,7 @@ export interface StoreHostOptions
   /** Never rejects. */
   readonly askPlacement: (call: PdCall) => Promise<engine.PlacementAnswer>;
   readonly send: (effect: EffectOf<"send">) => void;
-  readonly coprocessor?: EvalPorts;
+  readonly coprocessor?: Coprocessor;
   readonly runPlugin?: (effect: EffectOf<"run_plugin">) => void;
   readonly cancelled?: (ticket: Ticket) => void;
   /** Sees all stream effects, for streams that are not in `StoreHost.streams`. */
@@ -79,10 +79,11 @@ export class StoreHost {
     this.#disk = disk;
     this.#options = options;
     const { coprocessor, logger, worker, workerArguments } = options;
+    const ports = coprocessor && { coprocessor };
     this.driver = createDriver<StoreState, StoreInput, StoreEffect>({
       machine: {
         step: (before, now, inputs) =>
-          engine.step(this.reader.beforeStep(before), now, tables, inputs, coprocessor),
+          engine.step(this.reader.beforeStep(before), now, tables, inputs, ports),
       },
       state,
       effects,

@@ -3,6 +3,7 @@
  * driver.
  */
 import type { Socket } from "node:net";
+import { coprocessorOf } from "../../engine/coprocessor/job.ts";
 import { allows } from "../../engine/base/features.ts";
 import type { StoreId } from "../../engine/base/ids.ts";
 import {
@@ -185,7 +186,7 @@ class Store {
       logger,
       failed,
       worker: new URL("../jobs/store-worker.js", import.meta.url),
-      coprocessor: platformPorts,
+      coprocessor: coprocessorOf(platformPorts),
       askPlacement: (call) => this.#placement.ask(call),
       send: ({ to, message }) =>
         this.#messages.send(to, message, this.#driver.state.storage.log.level),

@@ -4,6 +4,7 @@ import { Ticket } from "../../engine/base/ids.ts";
 import { EvalBudget, MAX_ROW_WORK } from "../../engine/coprocessor/expression/budget.ts";
 import { compileExpression } from "../../engine/coprocessor/expression/compile.ts";
 import { EvalFlag, evalContext } from "../../engine/coprocessor/expression/context.ts";
+import { coprocessorOf } from "../../engine/coprocessor/job.ts";
 import type { EvalPorts } from "../../engine/coprocessor/expression/ports.ts";
 import { FieldFlag, MysqlType } from "../../engine/coprocessor/types/field-type.ts";
 import * as tipb from "../../engine/protocol/gen/tipb.ts";
@@ -140,7 +141,9 @@ function stepsOf(executors: readonly tipb.Executor[], ports: EvalPorts = platfor
   const [effects, work, bytes]: [StoreEffect[], number[], number[]] = [[], [], []];
   let input: StoreInput = { type: "request", ticket: Ticket(1e6), call };
   for (let state = node.state!; work.length < 100_000; input = { type: "resume" }) {
-    const next = step(state, cluster.now, node.tables, [input], ports);
+    const next = step(state, cluster.now, node.tables, [input], {
+      coprocessor: coprocessorOf(ports),
+    });
     ({ state } = next);
     effects.push(...next.effects);
     work.push(next.readWork);

@@ -9,6 +9,7 @@ import { Ticket } from "../../engine/base/ids.ts";
 import { Request, type Response } from "../../engine/protocol/gen/coprocessor.ts";
 import { Op } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { step, type StoreInput } from "../../engine/store/index.ts";
+import { coprocessorOf } from "../../engine/coprocessor/job.ts";
 import { platformPorts } from "../../runtime/coprocessor/ports.ts";
 import { suite } from "../harness.ts";
 import { QUERIES } from "../tidb/executor-queries.ts";
@@ -47,7 +48,9 @@ function answer(cluster: TableCluster, { tp, data, ranges, pagingSize }: Request
     call: cluster.queryCall({ tp, data, ranges, pagingSize }),
   };
   for (let state = node.state!, steps = 0; steps < 100; steps++, input = { type: "resume" }) {
-    const next = step(state, cluster.now, node.tables, [input], platformPorts);
+    const next = step(state, cluster.now, node.tables, [input], {
+      coprocessor: coprocessorOf(platformPorts),
+    });
     for (const effect of next.effects) if (effect.type === "reply") return responseOf(effect.reply);
     ({ state } = next);
   }

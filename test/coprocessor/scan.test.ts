@@ -14,6 +14,7 @@ import { decodeRow, keyOfRow } from "../../sim/workloads/table/schema.ts";
 import { suite } from "../harness.ts";
 import { contextOf, LATE, prewriteCall } from "../store/calls.ts";
 import { testConfig } from "../store/harness.ts";
+import { STEP_PORTS } from "./no-ports.ts";
 import { mutation, putRow, responseOf, TableCluster } from "./table-cluster.ts";
 
 const test = suite("coprocessor: scans");
@@ -104,13 +105,17 @@ test("a scan over deleted rows yields, and no step exceeds its budget by much", 
   cluster.commit(upTo(1000).map((id) => putRow([id, 0, 0])));
   cluster.commit(upTo(999).map((id) => mutation(kv.Op.Del, keyOfRow(id))));
   const { state, tables } = cluster.nodes[0]!;
-  let next = step(state!, cluster.now, tables, [
-    { type: "request", ticket: Ticket(1e6), call: cluster.queryCall() },
-  ]);
+  let next = step(
+    state!,
+    cluster.now,
+    tables,
+    [{ type: "request", ticket: Ticket(1e6), call: cluster.queryCall() }],
+    STEP_PORTS,
+  );
   let steps = 0;
   for (; next.effects.some(({ type }) => type === "yield"); steps++) {
     assert.ok(next.readWork < 40_000, `${next.readWork} in one step`);
-    next = step(next.state, cluster.now, tables, [{ type: "resume" }]);
+    next = step(next.state, cluster.now, tables, [{ type: "resume" }], STEP_PORTS);
   }
   assert.ok(steps > 10, `${steps} steps`);
   const reply = next.effects.find((effect) => effect.type === "reply")?.reply;

@@ -1,5 +1,5 @@
 /** The package inside an application's bundle. */
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { build } from "esbuild";
 import * as assert from "uvu/assert";
@@ -39,5 +39,15 @@ for (const format of ["esm", "cjs"] as const) {
     assert.equal(await runNode(folder, [outfile]), { status: 0, output: "400000" });
   });
 }
+
+test("rutile/embedded loads few chunks, and neither the coprocessor nor the codecs of RPCs", () => {
+  const read = (file: string): string =>
+    readFileSync(join(ROOT, "dist/runtime/bundle", file), "utf8");
+  const chunks = [...new Set(read("embedded.js").match(/chunk-\w+\.js/g))];
+  assert.ok(chunks.length <= 16, `${chunks.length} chunks`);
+  const code = chunks.map(read).join("");
+  assert.match(code, /^function readRegion\(/m);
+  assert.equal(code.match(/^\/\/ engine\/coprocessor\/.*|^function readPrewriteRequest\(/gm), null);
+});
 
 test.run();

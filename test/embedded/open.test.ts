@@ -201,6 +201,32 @@ test("the log stays short although each run of an application is brief", async (
   assert.ok(bytes < 2 << 20, `${bytes} bytes of log for 3 MiB of values`);
 });
 
+test("a close flushes a large memtable and shortens the log, and keeps a small one", async () => {
+  const directory = scratch();
+  const count = (prefix: string): number =>
+    readdirSync(join(directory, "store")).filter((name) => name.startsWith(prefix)).length;
+  await using(directory, (database) => put(database, "small", "value"));
+  assert.is(count("table-"), 0);
+  await using(directory, async (database) => {
+    for (let i = 0; i < 20; i++) await put(database, `key/${i}`, "x".repeat(100_000));
+  });
+  assert.ok(count("table-") > 0);
+  assert.ok(count("log-") <= 2, `${count("log-")} segments`);
+  assert.is((await using(directory, (database) => get(database, "key/19")))?.length, 100_000);
+});
+
+test("a lock's time to live that the protocol cannot hold is misuse", () =>
+  using(":memory:", async ({ client }) => {
+    for (const pessimistic of [false, true]) {
+      const t = await client.begin({ pessimistic, lockTtlMs: Number.MAX_SAFE_INTEGER });
+      await new Promise((resolve) => setTimeout(resolve, 3));
+      assert.match(
+        await failureOf(t.put("key", "value").then(() => t.commit())),
+        /^misuse: cannot encode/,
+      );
+    }
+  }));
+
 test("ctl verify tells the two halves apart, and finds no damage", async () => {
   const directory = scratch();
   for (const value of ["one", "two"]) await using(directory, (db) => put(db, "key", value));

@@ -27,6 +27,7 @@ import {
 import { isMvccRead, isMvccWrite, type MvccCall } from "../../engine/mvcc/calls.ts";
 import { newestTimestampOf } from "../../engine/mvcc/timestamps.ts";
 import { isLeader } from "../../engine/raft/query.ts";
+import { STEP_PORTS } from "../coprocessor/no-ports.ts";
 import type { Random } from "../../sim/disk/content.ts";
 import { DEFAULT_STORE } from "../../engine/store/defaults.ts";
 import { runStoreJob as jobCode } from "../../engine/store/disk/jobs.ts";
@@ -214,7 +215,7 @@ export class Cluster {
         busy = true;
         const inputs = node.inbox;
         node.inbox = [];
-        const next = step(node.state, this.now, node.tables, inputs);
+        const next = step(node.state, this.now, node.tables, inputs, STEP_PORTS);
         node.state = next.state;
         this.perform(node, next.effects);
       }

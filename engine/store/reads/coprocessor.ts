@@ -1,11 +1,11 @@
 /** Coprocessor requests as tasks of the read pool. */
 import type { Key } from "../../base/bytes.ts";
 import { conflictWith } from "../../concurrency/concurrency.ts";
-import { Job } from "../../coprocessor/job.ts";
+import type { Coprocessor, Job } from "../../coprocessor/job.ts";
 import { maxTsOf } from "../../mvcc/calls.ts";
 import { encodeKey } from "../../mvcc/keys.ts";
 import { snapshotOf } from "../../mvcc/read/snapshot.ts";
-import type { Request } from "../../protocol/gen/coprocessor.ts";
+import { type Request, Response } from "../../protocol/gen/coprocessor.ts";
 import { isLeader } from "../../raft/query.ts";
 import { containsKey, idOf } from "../../region/descriptor.ts";
 import type { ReadView } from "../../storage/table/cache.ts";
@@ -22,9 +22,14 @@ export function runCoprocessor(
   request: Request,
   isNew: boolean,
 ): TaskStep {
+  const { coprocessor } = turn.work.ports;
+  if (coprocessor === undefined) {
+    const response = Response.make({ otherError: "this store has no coprocessor" });
+    return { type: "done", work: 0, reply: { method: "Coprocessor", response } };
+  }
   const { monotonicMs } = turn.now;
   const running = task.running ?? {
-    job: startJob(turn, view, task, request, isNew),
+    job: startJob(coprocessor, turn, view, task, request, isNew),
     since: monotonicMs,
   };
   const { job, since } = running;
@@ -40,6 +45,7 @@ export function runCoprocessor(
 }
 
 function startJob(
+  coprocessor: Coprocessor,
   turn: ReadsTurn,
   view: ReadView,
   task: ReadTask,
@@ -49,7 +55,7 @@ function startJob(
   const { context, startTs } = request;
   const { region } = task;
   const { concurrency } = turn.timestamps;
-  const { config, ports } = turn.work;
+  const { config } = turn.work;
   const snapshot = snapshotOf(context, startTs, task.snapshot.oracleMs);
   // Admission has checked in-memory locks only for the request's ranges. Other keys need the
   // leader's locks as they were when the snapshot was taken.
@@ -67,13 +73,12 @@ function startJob(
     const maxTs = maxTsOf({ method: "Coprocessor", request });
     if (hasLocks) protectRead(turn, maxTs, { type: "range", range: bounds });
   };
-  return new Job(request, {
+  return coprocessor(request, {
     stack,
     tables: scanReader(view),
     attempt: view.reads,
     snapshot,
     bounds,
-    ports,
     wallMs: turn.now.wallMs,
     maxBytes: config.replyBytes,
     mayLookUp,

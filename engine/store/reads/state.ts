@@ -1,7 +1,6 @@
 /** The settings and state of the read pool. Work is in the units of `storage/read-budget.ts`. */
 import type { Ticket } from "../../base/ids.ts";
-import type { EvalPorts } from "../../coprocessor/expression/ports.ts";
-import { NO_PORTS } from "../../coprocessor/no-ports.ts";
+import type { Coprocessor } from "../../coprocessor/job.ts";
 import type { Pin } from "../../storage/lsm/pin.ts";
 import type { ReadTask } from "./task.ts";
 import type { StoreConfig, ReadConfig } from "../types.ts";
@@ -22,7 +21,9 @@ export interface ReadPool {
 
 export const EMPTY_POOL: ReadPool = { tasks: [], writes: [], pinned: [], hasYielded: false };
 
-export interface StepPorts extends EvalPorts {
+export interface StepPorts {
+  /** Without it, coprocessor requests fail. */
+  readonly coprocessor?: Coprocessor;
   /** A failpoint for the simulator: the error that refuses an import job's next request. */
   readonly refuseImport?: (context: Context | undefined) => RegionError | undefined;
 }
@@ -42,6 +43,8 @@ export interface StepWork {
   readonly suspendedWrites: Ticket[];
   cancelled: Set<Ticket> | undefined;
 }
+
+const NO_PORTS: StepPorts = {};
 
 export function noWork({ reads, throttle }: StoreConfig, ports: StepPorts = NO_PORTS): StepWork {
   const config = reads ?? defaultReads(throttle.memoryBytes);

@@ -40,6 +40,7 @@ import {
   MESSAGE_SENT,
 } from "../events.ts";
 import { serviceOf } from "../request-path.ts";
+import { coprocessorOf } from "../../../engine/coprocessor/job.ts";
 import type { StepPorts } from "../../../engine/store/reads/state.ts";
 
 /** The size of the observers' table cache. */
@@ -111,11 +112,13 @@ export function turn(world: World, machine: StoreMachine): void {
   stopCleanly(world, machine, state);
 }
 
+const PORTS: StepPorts = { coprocessor: coprocessorOf(SIMULATED_PORTS) };
+
 function portsOf(world: World, machine: StoreMachine): StepPorts {
   const { path } = serviceOf(world);
-  if (path === undefined) return SIMULATED_PORTS;
+  if (path === undefined) return PORTS;
   return {
-    ...SIMULATED_PORTS,
+    ...PORTS,
     refuseImport: (context) => path.refusal(machine, "import", context),
   };
 }
