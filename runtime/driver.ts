@@ -7,6 +7,7 @@
  * files that were ready have been read; a microtask would run after the first of them.
  */
 import type { Now } from "../engine/base/time.ts";
+import { TickTimer } from "../engine/service/tick-timer.ts";
 import { WriteGroup } from "../engine/service/write-group.ts";
 import { readClocks } from "./clock.ts";
 import { TIMERS } from "./timers.ts";
@@ -33,6 +34,11 @@ export interface DriverOptions<State, Input, Effect> extends Pacing {
   readonly perform: (effect: Effect) => void;
   readonly tick: Input;
   readonly tickMs: number;
+  /** For a machine that needs fewer ticks while it is idle; see `TickTimerPorts`. */
+  readonly skipping?: {
+    readonly skippable: (state: State) => number;
+    readonly tick: (skipped: number) => Input;
+  };
   /** Whether `count` inputs given to `pushGrouped` wait for a later step, and how long at most. */
   readonly grouping?: {
     readonly holds: (state: State, count: number) => boolean;
@@ -76,7 +82,7 @@ export interface DriverCounts {
 export function createDriver<State, Input, Effect>(
   options: DriverOptions<State, Input, Effect>,
 ): Driver<State, Input> {
-  const { machine, perform, grouping } = options;
+  const { machine, perform, grouping, skipping } = options;
   const counts: DriverCounts = { steps: 0, inputs: 0, effects: 0, busyMs: 0 };
   let state = options.state;
   let queue: Input[] = [];
@@ -87,15 +93,20 @@ export function createDriver<State, Input, Effect>(
     holds: (count) => grouping?.holds(state, count) === true,
     push: (input) => push(input),
   });
+  const ticks = new TickTimer({
+    timers: TIMERS,
+    tickMs: options.tickMs,
+    skippable: () => skipping?.skippable(state) ?? 0,
+    tick: (skipped) => push(skipping?.tick(skipped) ?? options.tick),
+  });
   let scheduled = false;
   let stopped = false;
-  let timer: NodeJS.Timeout | undefined;
 
   const stop = (): void => {
     stopped = true;
     queue = [];
     group.take();
-    clearInterval(timer);
+    ticks.stop();
   };
 
   const turn = (): void => {
@@ -122,6 +133,7 @@ export function createDriver<State, Input, Effect>(
       stop();
       options.failed(error);
     }
+    ticks.stepped(now.monotonicMs);
     counts.steps += 1;
     counts.inputs += inputs.length;
     counts.busyMs += performance.now() - now.monotonicMs;
@@ -176,9 +188,8 @@ export function createDriver<State, Input, Effect>(
         stop();
         options.failed(error);
       }
-      if (!stopped && options.schedule === undefined)
-        timer = setInterval(() => push(options.tick), options.tickMs);
-      push(options.tick);
+      if (options.schedule === undefined) ticks.fire();
+      else push(options.tick);
     },
   };
 }

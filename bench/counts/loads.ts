@@ -31,6 +31,8 @@ export interface Recording {
 export interface Loads {
   /** Runs the load to warm up, and then again while it records. */
   record(load: LoadName, operations: number): Promise<Recording>;
+  /** Records a time without requests, once the logs are truncated. An operation is a second. */
+  recordIdle(seconds: number): Promise<Recording>;
 }
 
 const prefixOf = (index: number): string => `k${String(index).padStart(6, "0")}`;
@@ -117,18 +119,27 @@ function loadsOn(cluster: LockstepCluster, callers: number, prefixes: number): L
     };
     await cluster.run(Promise.all(Array.from({ length: callers }, call)));
   };
+  const wait = (ms: number): Promise<unknown> =>
+    cluster.run(cluster.ports.clock.sleep(ms, undefined));
+  const recorded = async (operations: number, work: () => Promise<unknown>): Promise<Recording> => {
+    const start = new Map(cluster.stores.map((node) => [node, node.state]));
+    const steps: RecordedStep[] = [];
+    cluster.recording = steps;
+    await work();
+    cluster.recording = undefined;
+    assert(steps.length > 0, "the stores have served the load");
+    return { operations, start, steps };
+  };
   return {
     async record(load, operations) {
       // The followers apply the last writes of the previous load.
-      await cluster.run(cluster.ports.clock.sleep(1000, undefined));
+      await wait(1000);
       await run(load, operations);
-      const start = new Map(cluster.stores.map((node) => [node, node.state]));
-      const steps: RecordedStep[] = [];
-      cluster.recording = steps;
-      await run(load, operations);
-      cluster.recording = undefined;
-      assert(steps.length > 0, "the stores have served the load");
-      return { operations, start, steps };
+      return recorded(operations, () => run(load, operations));
+    },
+    async recordIdle(seconds) {
+      await wait(4 * DEFAULT_STORE.space.checkMs);
+      return recorded(seconds, () => wait(1000 * seconds));
     },
   };
 }

@@ -17,6 +17,8 @@ export interface Worklists {
   readonly unresolved: Regions;
   /** Replicas, also removed ones, whose safe ts is not known to be one that a store shares. */
   readonly unshared: Regions;
+  /** Those for which `isUntruncated` holds. The space check flushes and truncates them. */
+  readonly untruncated: Regions;
 }
 
 export const noWorklists = (): Worklists => ({
@@ -25,6 +27,7 @@ export const noWorklists = (): Worklists => ({
   unmeasured: idMap.empty(),
   unresolved: idMap.empty(),
   unshared: idMap.empty(),
+  untruncated: idMap.empty(),
 });
 
 /** A literal keeps one hidden class; repeated spreads do not. */
@@ -34,6 +37,7 @@ export const withLists = (lists: Worklists, change: Partial<Worklists>): Worklis
   unmeasured: change.unmeasured ?? lists.unmeasured,
   unresolved: change.unresolved ?? lists.unresolved,
   unshared: change.unshared ?? lists.unshared,
+  untruncated: lists.untruncated,
 });
 
 /** True during a snapshot, repair or merge, without a leader, or with a peer behind the log. */
@@ -46,6 +50,11 @@ export function isUnsettled({ raft, outgoing, incoming, damaged, merge }: Replic
 /** True if the replica leads, and has something to report to PD before its heartbeat is due. */
 export const isUnreported = ({ raft, reportedAt }: Replica): boolean =>
   isLeader(raft) && reportedAt === Number.NEGATIVE_INFINITY;
+
+/** False once all that the replica has applied is flushed, and truncated from its log. */
+export const isUntruncated = (replica: Replica | undefined): boolean =>
+  replica !== undefined &&
+  (replica.applied > replica.flushed || replica.flushed !== replica.raft.log.base);
 
 /** The lists after a replica has changed. Undefined stands for a new or a removed one. */
 export function withChange(
@@ -66,13 +75,18 @@ export function withChange(
     before?.region !== after?.region || (after?.applied ?? 0) < (before?.applied ?? 0)
       ? having(lists.unshared, region, true)
       : lists.unshared;
+  const untruncated =
+    isUntruncated(before) === isUntruncated(after)
+      ? lists.untruncated
+      : having(lists.untruncated, region, isUntruncated(after));
   return unsettled === lists.unsettled &&
     unreported === lists.unreported &&
     unmeasured === lists.unmeasured &&
     unresolved === lists.unresolved &&
-    unshared === lists.unshared
+    unshared === lists.unshared &&
+    untruncated === lists.untruncated
     ? lists
-    : { unsettled, unreported, unmeasured, unresolved, unshared };
+    : { unsettled, unreported, unmeasured, unresolved, unshared, untruncated };
 }
 
 function changesSize(before: Replica | undefined, after: Replica | undefined): boolean {

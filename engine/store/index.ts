@@ -7,6 +7,7 @@ export {
 } from "../region/codec.ts";
 export type { Replica } from "../region/replica.ts";
 export { holdsWrites, isGroupedWrite, MAX_HOLD_MS } from "./group-commit.ts";
+export { skippableTicks } from "./idle-ticks.ts";
 export { LocalReader } from "./local-reader.ts";
 export { open, type OpenStore } from "./open.ts";
 export {

@@ -51,8 +51,9 @@ import { tickFeeds } from "./feed/service.ts";
 import { reportExpiry } from "./pd/expiry-report.ts";
 import { pollAccessPolicy } from "./pd/access-policy.ts";
 
-export function onTick(turn: StoreTurn): void {
-  const sinceTickMs = discountStall(turn);
+/** `idle-ticks.ts` must know when each part has work. */
+export function onTick(turn: StoreTurn, skipped: number): void {
+  const sinceTickMs = discountStall(turn, skipped);
   measureUsage(turn);
   if (isMemoryLow(turn)) truncateFlushedLogs(turn);
   retryWrites(turn);
@@ -75,7 +76,7 @@ export function onTick(turn: StoreTurn): void {
   tickResolvedTs(turn);
   if (turn.pd.registration.type === "joined") {
     tickOracle(turn);
-    measureRegions(turn);
+    measureRegions(turn, skipped);
     report(turn, isOverloaded(turn.delays, turn.now.monotonicMs));
     pollSafePoints(turn);
     pollAccessPolicy(turn);

@@ -20,8 +20,8 @@ import type { RawCoprocessorRequest } from "../protocol/gen/kvrpcpb.ts";
 export type { StoreMessage } from "../region/types.ts";
 
 export type StoreInput =
-  /** Time has passed; comes at least every `tickMs`. */
-  | { readonly type: "tick" }
+  /** Time has passed; comes every `tickMs`, but for those `skipped` before it (`idle-ticks.ts`). */
+  | { readonly type: "tick"; readonly skipped?: number }
   | {
       readonly type: "received";
       readonly from: StoreId;

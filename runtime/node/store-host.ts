@@ -91,6 +91,10 @@ export class StoreHost {
       tick: { type: "tick" },
       schedule: options.schedule,
       tickMs: state.config.tickMs,
+      skipping: {
+        skippable: engine.skippableTicks,
+        tick: (skipped) => ({ type: "tick", skipped }),
+      },
       grouping: { holds: engine.holdsWrites, maxMs: engine.MAX_HOLD_MS },
       failed: this.#fail,
     });

@@ -124,4 +124,18 @@ export const RESOURCE_BUGS: readonly PlantedBug[] = [
     ],
     scenarios: ["late-removals"],
   },
+  {
+    id: "L10",
+    name: "an idle store skips the tick at which its keepalives are due",
+    source: "Rutile",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/store/idle-ticks.ts",
+        find: "leases.keepaliveAt + heartbeatMs,",
+        replace: "leases.keepaliveAt + 10 * heartbeatMs,",
+      },
+    ],
+    scenarios: ["hibernation"],
+  },
 ];

@@ -16,6 +16,7 @@ export const UNIT_TESTS: ReadonlyMap<string, readonly [file: string, title: stri
   ["S09", ["store/merge", "power loss at any write of a merge by snapshot"]],
   ["D21", ["store/unequal-timeouts", "awake: a restart with a shorter timeout"]],
   ["L04", ["store/space", "idleness flushes a large memtable only after deletes"]],
+  ["L10", ["bench/idle-counts", "every message and call keeps its time"]],
   ["only-voter", ["raft/lease", "the only voter keeps its quiet period"]],
   ["unprobed-copy", ["raft/lost-data", "finds a member that got its data elsewhere"]],
   ["wide-snapshot", ["region/snapshot/send", "tables that wait while their region is split"]],

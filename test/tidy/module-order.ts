@@ -162,6 +162,7 @@ const MODULE_ORDERS: readonly ModuleOrder[] = [
       "query.ts",
       "local-reader.ts",
       "group-commit.ts",
+      "idle-ticks.ts",
       "inventory.ts",
       "disk-failure.ts",
       "storage-events.ts",

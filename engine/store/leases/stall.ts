@@ -8,10 +8,10 @@ import { withRaft } from "../../region/replica.ts";
 import { setLeases } from "./state.ts";
 import type { LeasesTurn } from "./turn.ts";
 
-/** Call first in a tick. Returns the time since the previous one. */
-export function discountStall(turn: LeasesTurn): number {
+/** Call first in a tick. Returns the time since the previous one, which may have been skipped. */
+export function discountStall(turn: LeasesTurn, skipped: number): number {
   const now = turn.now.monotonicMs;
-  const sinceTickMs = now - (turn.leases.tickedAt ?? now);
+  const sinceTickMs = now - (turn.leases.tickedAt ?? now) - skipped * turn.settings.tickMs;
   setLeases(turn, { tickedAt: now });
   const stallMs = sinceTickMs - turn.settings.tickMs;
   const { heartbeatMs, electionMs } = turn.config.raft;

@@ -16,7 +16,7 @@ import { tickLiveness } from "./liveness.ts";
 import { olderProtocol } from "./older-levels.ts";
 import { tickPromises } from "./promises.ts";
 import { canPoll, expirePolls, pollFollowers } from "./polls.ts";
-import type { LeasesConfig } from "../types.ts";
+import type { LeasesConfig, StoreConfig } from "../types.ts";
 import { type Pass, setLeases } from "./state.ts";
 import { isPaced, wakeInTurn } from "./wake-queue.ts";
 import type { LeasesTurn } from "./turn.ts";
@@ -137,12 +137,14 @@ function resolveChangedLeaders(turn: LeasesTurn): void {
   pollFollowers(turn, unleased, ts);
 }
 
+export const reportPeriodMs = ({ regionHeartbeatMs }: StoreConfig): number =>
+  HEARTBEAT_INTERVALS * regionHeartbeatMs;
+
 function sendHeartbeats(turn: LeasesTurn): void {
   if (turn.pd.calls.byTicket.size >= MAX_PD_CALLS) return;
   const now = turn.now.monotonicMs;
-  const { regionHeartbeatMs } = turn.settings;
   const { report: pass, fullReportAt } = turn.leases;
-  const periodMs = HEARTBEAT_INTERVALS * regionHeartbeatMs;
+  const periodMs = reportPeriodMs(turn.settings);
   // Changes are reported by themselves, and one pass in each period repeats the rest.
   let sent = reportChanges(turn);
   const staleBefore = Math.max(now - periodMs / 2, fullReportAt);
@@ -175,11 +177,10 @@ function advance(
   if (pass.after === undefined && !isDue) return pass;
   const startedAt = pass.after === undefined ? turn.now.monotonicMs : pass.startedAt;
   let visits = 0;
-  for (const replica of turn.replicas.after(pass.after ?? 0)) {
-    if (!visit(replica) || ++visits === turn.settings.limits.maxVisits)
-      return { startedAt, after: replica.region.id };
-  }
-  return { startedAt, after: undefined };
+  const isLast = (replica: Replica): boolean =>
+    !visit(replica) || ++visits === turn.settings.limits.maxVisits;
+  const { byId } = turn.replicas.done();
+  return { startedAt, after: idMap.findId(byId, (pass.after ?? 0) + 1, isLast) };
 }
 
 /** Makes every hibernating leader send a region heartbeat. */

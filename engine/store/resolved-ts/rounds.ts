@@ -39,7 +39,7 @@ import { assert } from "../../base/assert.ts";
 const LOCKS_AT_ONCE = 2048;
 const REGION_COST = 8;
 /** A store without rounds still receives timestamps. It forgets removed replicas this often. */
-const PRUNE_MS = 5000;
+export const PRUNE_MS = 5000;
 
 export function tickResolvedTs(turn: ResolverTurn): void {
   continueScans(turn);

@@ -1,4 +1,5 @@
 /** How many flushed entries a region keeps for its followers. `log-limit.ts` bounds their bytes. */
+import * as idMap from "../../base/id-map.ts";
 import { type LogIndex, previousIndex } from "../../base/ids.ts";
 import { firstIndex, progress, termAt } from "../../raft/query.ts";
 import { isDetached } from "../../region/detached.ts";
@@ -12,16 +13,16 @@ import type { SpaceTurn } from "./turn.ts";
  * Truncates logs without waiting for a flush, when memory is low or the store is idle. Retained
  * entries may be all that blocks writes, and then no other flush would come.
  */
-export function truncateFlushedLogs(
-  turn: SpaceTurn,
-  replicas: Iterable<Replica> = turn.replicas.all(),
-): void {
-  for (const replica of replicas) {
+export function truncateFlushedLogs(turn: SpaceTurn): void {
+  for (const replica of untruncatedReplicas(turn)) {
     const { flushed } = replica;
     if (flushed === 0 || flushed === replica.raft.log.base) continue;
     truncateLog(turn, replica, truncationIndex(turn, replica, flushed));
   }
 }
+
+export const untruncatedReplicas = ({ replicas }: SpaceTurn): readonly Replica[] =>
+  idMap.values(replicas.worklists.untruncated).map((region) => replicas.get(region)!);
 
 export function truncateLog(turn: SpaceTurn, replica: Replica, index: LogIndex | undefined): void {
   const term = index === undefined ? undefined : termAt(replica.raft, index);

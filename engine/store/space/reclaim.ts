@@ -9,7 +9,7 @@ import { isMemoryLow, lacksSpace } from "../flow/control.ts";
 import { isDiskFull, reportDiskFull } from "../flow/disk-full.ts";
 import { isCatchingUp, periodMs, tableBytesOf, tickCatchUp } from "./catch-up.ts";
 import { limitLog } from "./log-limit.ts";
-import { truncateFlushedLogs } from "./log-retention.ts";
+import { truncateFlushedLogs, untruncatedReplicas } from "./log-retention.ts";
 import { continueSampling, startSampling } from "./obsolete-data.ts";
 import { deleteExpired } from "./ttl.ts";
 import type { SpaceTurn } from "./turn.ts";
@@ -50,7 +50,7 @@ function check(turn: SpaceTurn): void {
     flushedAt = now;
   }
   turn.space = { ...turn.space, checkedAt: now, flushedAt };
-  if (isIdle || isMemoryLow(turn)) truncateFlushedLogs(turn, turn.replicas.all());
+  if (isIdle || isMemoryLow(turn)) truncateFlushedLogs(turn);
   limitLog(turn);
   startSampling(turn);
 }
@@ -64,7 +64,7 @@ const hasUnsampledTables = ({ storage: { tree }, space }: SpaceTurn): boolean =>
 
 const hasUnflushed = (turn: SpaceTurn): boolean =>
   !isEmpty(turn.storage.memtable) ||
-  turn.replicas.all().some(({ applied, flushed }) => applied > flushed);
+  untruncatedReplicas(turn).some(({ applied, flushed }) => applied > flushed);
 
 /** Updates the tree's limit when free space has changed by more than an eighth. */
 function limitMerges(turn: SpaceTurn): void {

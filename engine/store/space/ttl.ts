@@ -25,7 +25,7 @@ import { meets } from "../../storage/lsm/run.ts";
 import type { SpaceTurn } from "./turn.ts";
 
 /** All tables are scanned this often, for expired values too few to show in samples. */
-const FULL_SCAN_MS = 600_000;
+export const FULL_SCAN_MS = 600_000;
 /** In bytes of budget: starting a scan, visiting an entry, and applying its delete. */
 const SEEK_COST = 64 << 10;
 const ENTRY_COST = 512;

@@ -32,12 +32,13 @@ export function sizeOf({ sizes }: SplitTurn, replica: Replica): RegionSize | und
   return size?.version === epochOf(replica.region).version ? size : undefined;
 }
 
-/** Continues the round, or starts one when it is due. */
-export function measureRegions(turn: SplitTurn): void {
+/** Continues the round, or starts one when it is due. `skipped` ticks preceded this one. */
+export function measureRegions(turn: SplitTurn, skipped: number): void {
   const { checkMs } = turn.settings.split;
   const now = turn.now.monotonicMs;
   if (turn.sizes.done === undefined) {
     if (checkMs === 0) return;
+    for (let tick = 0; tick < skipped; tick++) recheckNext(turn);
     if (now - turn.sizes.begunAt < checkMs) return recheckNext(turn);
     turn.sizes = { ...turn.sizes, begunAt: now, done: 0, rechecked: turn.sizes.rechecked ?? 0 };
   }

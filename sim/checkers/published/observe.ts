@@ -32,6 +32,7 @@ import {
   overdueOnStore,
 } from "../resources/deadlines.ts";
 import { recordTicks } from "../resources/grace.ts";
+import { checkIdleTick } from "../resources/idle-ticks.ts";
 import { checkInputIsHandled } from "../resources/ignored-input.ts";
 import { checkPlacementAccounting } from "../resources/placement-accounting.ts";
 import { checkRaftWork } from "../resources/raft-work.ts";
@@ -66,6 +67,7 @@ export function observeStore(
   checkLockWaits(step);
   checkStoreSafePoints(step);
   checkSharedTs(step);
+  checkIdleTick(step);
   for (const effect of effects) checkStoreEffect(step, effect);
   for (const [previous, replica] of changes) {
     const old = previous?.peer.id === replica.peer.id ? previous : undefined;

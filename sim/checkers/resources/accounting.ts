@@ -2,7 +2,7 @@
  * A store's counters equal what they count, and each latch, waiter and index entry has an owner.
  */
 import * as idMap from "../../../engine/base/id-map.ts";
-import { isUnreported, isUnsettled } from "../../../engine/region/worklists.ts";
+import { isUnreported, isUnsettled, isUntruncated } from "../../../engine/region/worklists.ts";
 import * as tree from "../../../engine/base/tree.ts";
 import type { Key } from "../../../engine/base/bytes.ts";
 import { itemsOf } from "../../../engine/base/queue.ts";
@@ -31,6 +31,8 @@ function registryProblem({ replicas }: StoreState): Problem {
       return `indexes region ${region.id} wrongly as settled or unsettled`;
     if (isUnreported(replica) !== idMap.has(replicas.worklists.unreported, id))
       return `indexes region ${id} wrongly as reported or unreported`;
+    if (isUntruncated(replica) !== idMap.has(replicas.worklists.untruncated, id))
+      return `indexes region ${id} wrongly as truncated or untruncated`;
     logBytes += raft.log.bytes;
     if (raft.role === "leader") for (const { parts } of pending) pendingWrites += parts.length;
     if (isInitialized(region)) initialized += 1;
