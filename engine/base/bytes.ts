@@ -73,6 +73,14 @@ export function prefixEnd(key: Key): Key {
   return (key.slice(0, length - 1) + String.fromCharCode(key.charCodeAt(length - 1) + 1)) as Key;
 }
 
+/** As `startsWith`, which V8 does not inline for a variable prefix. */
+export function hasPrefix(key: Key, prefix: Key): boolean {
+  if (key.length < prefix.length) return false;
+  for (let i = prefix.length - 1; i >= 0; i--)
+    if (key.charCodeAt(i) !== prefix.charCodeAt(i)) return false;
+  return true;
+}
+
 /** The smallest key greater than `key`. */
 export const keyAfter = (key: Key): Key => (key + "\0") as Key;
 

@@ -15,6 +15,7 @@ export const LOGICAL_COUNT: number = 2 ** LOGICAL_BITS;
 /** Milliseconds that can be told apart. */
 export const PHYSICAL_COUNT: number = 2 ** 46;
 
+const LOGICAL_SHIFT = BigInt(LOGICAL_BITS);
 const MAX_U64 = 0xffff_ffff_ffff_ffffn;
 
 export const ZERO_TIMESTAMP: Timestamp = 0n as Timestamp;
@@ -37,12 +38,11 @@ export function composeTimestamp(physical: number, logical: number): Timestamp {
     Number.isInteger(logical) && logical >= 0 && logical < LOGICAL_COUNT,
     () => `logical part ${logical} is not ${LOGICAL_BITS} bits unsigned`,
   );
-  return ((BigInt(physical) << BigInt(LOGICAL_BITS)) | BigInt(logical)) as Timestamp;
+  return ((BigInt(physical) << LOGICAL_SHIFT) | BigInt(logical)) as Timestamp;
 }
 
 /** Milliseconds since the Unix epoch. */
-export const physicalOf = (timestamp: Timestamp): number =>
-  Number(timestamp >> BigInt(LOGICAL_BITS));
+export const physicalOf = (timestamp: Timestamp): number => Number(timestamp >> LOGICAL_SHIFT);
 
 export const maxTimestamp = (a: Timestamp, b: Timestamp): Timestamp => (a > b ? a : b);
 

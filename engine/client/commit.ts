@@ -166,6 +166,7 @@ export class Committer {
         const done = await mapBatches(backoff, batches, sizeOf, (own, { located, items }) =>
           this.#prewriteBatch(own, located, items, how, state),
         );
+        if (!done.includes(false)) break;
         rest = batches.filter((_, i) => done[i] !== true).flatMap(({ items }) => items);
       }
       return state;

@@ -1,6 +1,9 @@
 /** The client library's ports for time and random numbers. */
 import type { Clock, Random, Signal } from "../../engine/client/ports.ts";
 
+/** Node fires a longer timer at once. */
+const MAX_TIMER_MS = 2 ** 31 - 1;
+
 type Timers = Pick<typeof globalThis, "setTimeout" | "clearTimeout"> & {
   readonly performance: { now(): number };
 };
@@ -28,7 +31,7 @@ export class MonotonicClock implements Clock {
         this.#sleepers.delete(wake);
         resolve();
       };
-      const timer = setTimeout(wake, ms);
+      const timer = setTimeout(wake, Math.min(ms, MAX_TIMER_MS));
       if (this.#closed || signal?.aborted === true) {
         wake();
         return;

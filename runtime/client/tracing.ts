@@ -22,7 +22,12 @@ export interface TraceMessage {
 
 const channel = tracingChannel<unknown, TraceMessage>("rutile");
 const { start, end, asyncStart, asyncEnd, error: failure } = channel;
-const EVENTS = [start, end, asyncStart, asyncEnd, failure];
+const isTraced = (): boolean =>
+  start.hasSubscribers ||
+  end.hasSubscribers ||
+  asyncStart.hasSubscribers ||
+  asyncEnd.hasSubscribers ||
+  failure.hasSubscribers;
 
 /** Errors that have the stack of the innermost operation's caller. */
 const restacked = new WeakSet<Error>();
@@ -33,7 +38,7 @@ async function trace<T>(
   run: () => Promise<T>,
 ): Promise<T> {
   try {
-    if (!EVENTS.some((one) => one.hasSubscribers)) return await run();
+    if (!isTraced()) return await run();
     return await channel.tracePromise(run, { operation, key });
   } catch (error) {
     if (error instanceof ClientError && !restacked.has(error)) {

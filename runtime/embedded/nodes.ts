@@ -208,7 +208,9 @@ class LocalNodes implements Nodes {
     const { state } = driver;
     const mustFlush = (): boolean => pressure(driver.state.storage).memtableBytes >= REPLAYED_BYTES;
     if (mustFlush()) {
-      driver.replaceState({ ...state, config: { ...state.config, memtableBytes: REPLAYED_BYTES } });
+      // As if the log had reached the length at which the store flushes.
+      const disk = { ...state.disk, loggedBytes: state.config.freezeLogBytes };
+      driver.replaceState({ ...state, disk });
       driver.push({ type: "tick" });
     }
     const isBusy = (): boolean =>

@@ -136,7 +136,8 @@ export class LocalTransport implements Transport {
         cancelled: () => settle(STOPPED),
       };
       const cancel = (): void => giveUp(CANCELLED);
-      const timer = setTimeout(giveUp, timeoutMs, LATE);
+      // Node keeps the list of such timers for the next call. The ticker keeps the process alive.
+      const timer = setTimeout(giveUp, timeoutMs, LATE).unref();
       signal?.addEventListener("abort", cancel);
       this.calls.made += 1;
       this.calls.pending += 1;

@@ -1,6 +1,12 @@
 import fc from "fast-check";
 import * as assert from "uvu/assert";
-import { compareBytes, keyFromBytes, keyToBytes, prefixEnd } from "../../engine/base/bytes.ts";
+import {
+  compareBytes,
+  hasPrefix,
+  keyFromBytes,
+  keyToBytes,
+  prefixEnd,
+} from "../../engine/base/bytes.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("bytes");
@@ -34,6 +40,7 @@ test("the end of a prefix is the least key above every key that starts with it",
       const end = prefixEnd(prefix);
       const inside = key >= prefix && (end === "" || key < end);
       assert.is(inside, key.startsWith(prefix));
+      assert.is(hasPrefix(key, prefix), inside);
     }),
     { includeErrorInReport: true },
   );

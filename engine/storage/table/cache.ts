@@ -202,8 +202,7 @@ export class TableCache {
     if (whole === undefined) return false;
     const part = whole.partitionOf(filterKey);
     // The versions of a key may begin in the next partition.
-    if (part + 1 < whole.partitionCount && whole.index.start(part + 1)!.startsWith(filterKey))
-      return true;
+    if (part + 1 < whole.partitionCount && whole.index.startsWith(part + 1, filterKey)) return true;
     const table = this.partition(whole, part);
     return table !== undefined && this.passes(table, filterKey, filterKey.length);
   }

@@ -13,7 +13,7 @@
  * all keys before the block. The first block's start is its first key. A block's keys therefore lie
  * in [its start, next start). Data blocks are contiguous from offset 0.
  */
-import { EMPTY_KEY, keyFromRange } from "../../base/bytes.ts";
+import { EMPTY_KEY, hasPrefix, keyFromRange } from "../../base/bytes.ts";
 import type { Key } from "../../base/bytes.ts";
 import { MAX_VARINT_BYTES, readVarint, writeVarint } from "../../base/varint.ts";
 import { grown, sharedLength } from "./block.ts";
@@ -82,10 +82,22 @@ export class TableIndex {
     return (prefix + keyFromRange(rests, places[ordinal]!, places[ordinal + 1]!)) as Key;
   }
 
+  /** Whether the start key of a block begins with `key`. */
+  startsWith(ordinal: number, key: Key): boolean {
+    const { prefix, rests, places } = this;
+    const offset = places[ordinal]! - prefix.length;
+    if (offset + key.length > places[ordinal + 1]!) return false;
+    for (let i = key.length - 1; i >= 0; i--) {
+      const byte = i < prefix.length ? prefix.charCodeAt(i) : rests[offset + i];
+      if (byte !== key.charCodeAt(i)) return false;
+    }
+    return true;
+  }
+
   /** The only block that can contain `key`; -1 if the key is before all blocks. */
   find(key: Key): number {
     const { prefix, count } = this;
-    if (!key.startsWith(prefix)) return key < prefix ? -1 : count - 1;
+    if (!hasPrefix(key, prefix)) return key < prefix ? -1 : count - 1;
     let low = 0;
     let high = count;
     while (low < high) {

@@ -3,7 +3,7 @@
  * version at or below a timestamp. They avoid the cost of building a merging iterator for one
  * result.
  */
-import type { Key } from "../../../base/bytes.ts";
+import { hasPrefix, type Key } from "../../../base/bytes.ts";
 import type { KeyRange } from "../../../base/range.ts";
 import * as tree from "../../../base/tree.ts";
 import type { Tree } from "../../../base/tree.ts";
@@ -73,7 +73,7 @@ class Finder {
   tables(tables: readonly TableMeta[]): void {
     const prefix = this.#prefix;
     for (const table of tables) {
-      const isBehind = table.smallest > prefix && !table.smallest.startsWith(prefix);
+      const isBehind = table.smallest > prefix && !hasPrefix(table.smallest, prefix);
       if (table.cf === this.#cf && !isBehind && !endsBefore(table, prefix)) this.#table(table);
     }
   }
@@ -83,7 +83,7 @@ class Finder {
     const from = this.#start();
     for (let at = firstReaching(run, from); at < run.length; at++) {
       const table = run[at]!;
-      if (table.smallest > from && !table.smallest.startsWith(this.#prefix)) return;
+      if (table.smallest > from && !hasPrefix(table.smallest, this.#prefix)) return;
       this.#table(table);
     }
   }
@@ -94,7 +94,7 @@ class Finder {
 
   #descend({ entries, arena }: Memtable): void {
     const found = tree.ceiling(entries[this.#cf], this.#start());
-    if (found === undefined || !found.key.startsWith(this.#prefix)) return;
+    if (found === undefined || !hasPrefix(found.key, this.#prefix)) return;
     this.#met(arena, found.key.slice(this.#prefix.length) as Key, found.value);
   }
 
@@ -110,7 +110,7 @@ class Finder {
   #table(table: TableMeta): void {
     if (this.#tables.mayContain(table, this.#prefix)) {
       const found = this.#tables.ceiling(table, this.#start());
-      if (found !== undefined && found[0].startsWith(this.#prefix)) {
+      if (found !== undefined && hasPrefix(found[0], this.#prefix)) {
         const rest = found[0].slice(this.#prefix.length) as Key;
         if (this.#isBetter(rest)) {
           this.rest = rest;
