@@ -204,6 +204,8 @@ await build({
   target: "es2023",
   plugins: [{ name: "load", setup }],
   logLevel: "warning",
+  // Such as a codec that `bundle-codecs.mjs` has moved.
+  logOverride: { "import-is-undefined": "error" },
 });
 for (const name of Object.keys(INCLUDED))
   copyFileSync(
