@@ -13,7 +13,7 @@ import type { StoreState } from "./state.ts";
 import { abandonWrites } from "./scheduler/writes.ts";
 import type { StoreTurn } from "./turn.ts";
 import { EMPTY_POOL } from "./reads/state.ts";
-import { entries } from "../base/tree.ts";
+import * as idMap from "../base/id-map.ts";
 import { itemsOf, queueOf } from "../base/queue.ts";
 import { noPdCalls } from "./pd/state.ts";
 import { failImports } from "./import/service.ts";
@@ -30,7 +30,7 @@ export function failAllRequests(turn: StoreTurn): StoreState {
   for (const { ticket, call } of [...turn.readPool.tasks, ...turn.work.suspendedReads]) {
     answerError(turn, ticket, call, error);
   }
-  for (const [, { purpose }] of entries(turn.pd.calls.byTicket)) {
+  for (const { purpose } of idMap.values(turn.pd.calls.byTicket)) {
     // An automatic split has no client.
     if (purpose.type !== "split" || purpose.ticket === undefined) continue;
     reply(turn, purpose.ticket, regionErrorReply("SplitRegion", error));

@@ -131,9 +131,12 @@ class HeartbeatStream {
   }
 
   #answered(response: RegionHeartbeatResponse): void {
-    clearTimeout(this.#timer);
     const answer = this.#waiting.shift();
-    this.#timer = this.#waiting.length > 0 ? this.#watch() : undefined;
+    if (this.#waiting.length > 0) this.#timer?.refresh();
+    else {
+      clearTimeout(this.#timer);
+      this.#timer = undefined;
+    }
     answer?.({ ok: true, reply: { method: "RegionHeartbeat", response } });
   }
 

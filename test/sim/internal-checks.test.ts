@@ -1,12 +1,10 @@
 /** Shows each internal check a falsified step of a healthy leader. */
 import { readFileSync } from "node:fs";
 import * as assert from "uvu/assert";
-import { idKey } from "../../engine/base/big-endian.ts";
 import type { Key } from "../../engine/base/bytes.ts";
 import { LogIndex, RegionId, StoreId, Term, Ticket } from "../../engine/base/ids.ts";
 import { Timestamp } from "../../engine/base/timestamp.ts";
 import * as idMap from "../../engine/base/id-map.ts";
-import * as tree from "../../engine/base/tree.ts";
 import { acquire } from "../../engine/concurrency/latches.ts";
 import { Context, RawGetRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { RaftState } from "../../engine/raft/state.ts";
@@ -231,7 +229,7 @@ test("redundant work accepts the PD call of a leader that steps down in the same
   const nowMs = healthy.resolver.askedAt + healthy.config.resolveMs + 1;
   const call = { ticket, at: nowMs, purpose: { type: "resolved_timestamp" } } as const;
   const { pd, replicas } = healthy;
-  const calls = { ...pd.calls, byTicket: tree.set(pd.calls.byTicket, idKey(ticket), call) };
+  const calls = { ...pd.calls, byTicket: idMap.set(pd.calls.byTicket, ticket, call) };
   let { byId } = replicas;
   for (const one of idMap.values(byId))
     byId = idMap.set(byId, one.region.id, { ...one, raft: { ...one.raft, role: "follower" } });

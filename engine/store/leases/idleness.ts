@@ -1,6 +1,7 @@
 /** Whether a replica can do without ticks. */
 import type { PeerId } from "../../base/ids.ts";
 import { isJoint } from "../../raft/configuration.ts";
+import type { Progress } from "../../raft/progress.ts";
 import { configuration, isLeader } from "../../raft/query.ts";
 import { isQuiescent } from "../../raft/quiescence.ts";
 import { quorumValue } from "../../raft/quorum.ts";
@@ -39,18 +40,24 @@ export function liveFollowers(
   replica: Replica,
   index: number,
 ): readonly PeerId[] | undefined {
-  const now = turn.now.monotonicMs;
   const { raft } = replica;
   const alive: PeerId[] = [];
-  for (const { peer, heardMs, matched } of raft.peers) {
-    if (now - Math.max(heardMs, seenAt(turn, replica, peer)) >= raft.config.electionMs) continue;
-    if (matched < index) return undefined;
-    alive.push(peer);
+  for (const follower of raft.peers) {
+    if (!isAlive(turn, replica, follower)) continue;
+    if (follower.matched < index) return undefined;
+    alive.push(follower.peer);
   }
   if (alive.length === raft.peers.length) return alive;
-  const isAlive = (voter: PeerId): number =>
+  const counts = (voter: PeerId): number =>
     Number(voter === raft.config.id || alive.includes(voter));
-  return quorumValue(configuration(raft), isAlive) > 0 ? alive : undefined;
+  return quorumValue(configuration(raft), counts) > 0 ? alive : undefined;
+}
+
+/** True if the follower or its store was heard within an election timeout. */
+export function isAlive(turn: LeasesTurn, leader: Replica, { peer, heardMs }: Progress): boolean {
+  const now = turn.now.monotonicMs;
+  const { electionMs } = leader.raft.config;
+  return now - heardMs < electionMs || now - seenAt(turn, leader, peer) < electionMs;
 }
 
 /** True if a hibernating replica has lost its leader or its quorum, or a live follower lags. */

@@ -22,7 +22,7 @@ import { regionId, type Replica, storeOf, withRaft } from "../../region/replica.
 import { isHibernating, isQueued } from "../../region/wake.ts";
 import { queueLockScans } from "../resolved-ts/rounds.ts";
 import { refreshSize } from "../split/checker.ts";
-import { isIdle, requiredFollowers } from "./idleness.ts";
+import { isAlive, isIdle, requiredFollowers } from "./idleness.ts";
 import { recordContact, watchStore } from "./liveness.ts";
 import { reportSoon } from "../pd/report-soon.ts";
 import { type Poll, setLeases } from "./state.ts";
@@ -182,10 +182,12 @@ function onResponse(
 
 /** Resolving a timestamp takes a quorum; going to sleep takes every live follower. */
 function isComplete(turn: LeasesTurn, replica: Replica, { ts, accepted }: Poll): boolean {
-  const hasAccepted = (peer: PeerId): boolean =>
-    accepted.some((store) => store === storeOf(replica, peer));
-  if (ts === ZERO_TIMESTAMP) return requiredFollowers(turn, replica)?.every(hasAccepted) === true;
-  return quorumValue(configuration(replica.raft), (voter) => (hasAccepted(voter) ? 1 : 0)) === 1;
+  const hasAccepted = (peer: PeerId): boolean => accepted.includes(storeOf(replica, peer)!);
+  if (ts !== ZERO_TIMESTAMP)
+    return quorumValue(configuration(replica.raft), (voter) => (hasAccepted(voter) ? 1 : 0)) === 1;
+  for (const follower of replica.raft.peers)
+    if (!hasAccepted(follower.peer) && isAlive(turn, replica, follower)) return false;
+  return requiredFollowers(turn, replica) !== undefined;
 }
 
 function hibernateLeader(turn: LeasesTurn, replica: Replica, { region, sentAt }: Poll): void {

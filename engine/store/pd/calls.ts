@@ -1,10 +1,8 @@
 /** Calls to the placement driver (PD). Each is kept with its purpose until the response arrives. */
-import { idKey } from "../../base/big-endian.ts";
-import type { Key } from "../../base/bytes.ts";
 import type { RegionId, Term, Ticket } from "../../base/ids.ts";
-import * as tree from "../../base/tree.ts";
+import * as idMap from "../../base/id-map.ts";
 import type { PdCall } from "../../protocol/services.ts";
-import type { PdCalls, PendingPdCall, Purpose } from "./state.ts";
+import type { PendingPdCall, Purpose } from "./state.ts";
 import { takeTicket } from "../context.ts";
 import type { PdTurn } from "./turn.ts";
 import { assert } from "../../base/assert.ts";
@@ -16,11 +14,15 @@ interface Subject {
   readonly term?: Term;
 }
 
-const keyOf = ({ type, region, term }: Subject): Key =>
-  `${region ?? ""}/${term ?? ""}/${type}` as Key;
+const regionOf = ({ region }: Subject): number => region ?? 0;
+
+const isSame = (a: Subject, b: Subject): boolean =>
+  a.type === b.type && a.region === b.region && a.term === b.term;
 
 export const isPdCallPending = ({ pd }: PdTurn, subject: Subject): boolean =>
-  pd.calls.counts.size > 0 && tree.has(pd.calls.counts, keyOf(subject));
+  idMap
+    .get(pd.calls.byRegion, regionOf(subject))
+    ?.some(({ purpose }) => isSame(purpose, subject)) === true;
 
 /** Calls PD unless the same call is in flight. */
 export function callPdOnce(turn: PdTurn, purpose: Purpose, call: PdCall): void {
@@ -29,29 +31,35 @@ export function callPdOnce(turn: PdTurn, purpose: Purpose, call: PdCall): void {
 
 export function callPd(turn: PdTurn, purpose: Purpose, call: PdCall): void {
   const ticket = takeTicket(turn);
-  const { byTicket, counts } = turn.pd.calls;
+  const { byTicket, byRegion } = turn.pd.calls;
+  const pending = { ticket, at: turn.now.monotonicMs, purpose };
+  const region = regionOf(purpose);
+  const others = idMap.get(byRegion, region);
   turn.pd.calls = {
-    byTicket: tree.set(byTicket, idKey(ticket), { ticket, at: turn.now.monotonicMs, purpose }),
-    counts: addCount(counts, purpose, 1),
+    byTicket: idMap.set(byTicket, ticket, pending),
+    byRegion: idMap.set(byRegion, region, others === undefined ? [pending] : [...others, pending]),
   };
   turn.effects.push({ type: "ask_placement", ticket, call });
 }
 
 /** Removes and returns the call that a response belongs to. */
 export function takePdCall({ pd }: PdTurn, ticket: Ticket): PendingPdCall | undefined {
-  const { byTicket, counts } = pd.calls;
-  const pending = tree.get(byTicket, idKey(ticket));
+  const { byTicket, byRegion } = pd.calls;
+  const pending = idMap.get(byTicket, ticket);
   if (pending === undefined) return undefined;
+  const region = regionOf(pending.purpose);
+  const calls = idMap.get(byRegion, region);
+  assert(calls?.includes(pending) === true, "a PD call is answered once");
   pd.calls = {
-    byTicket: tree.remove(byTicket, idKey(ticket)),
-    counts: addCount(counts, pending.purpose, -1),
+    byTicket: idMap.remove(byTicket, ticket),
+    byRegion:
+      calls.length === 1
+        ? idMap.remove(byRegion, region)
+        : idMap.set(
+            byRegion,
+            region,
+            calls.filter((call) => call !== pending),
+          ),
   };
   return pending;
-}
-
-function addCount(counts: PdCalls["counts"], subject: Subject, change: number): PdCalls["counts"] {
-  const key = keyOf(subject);
-  const count = (tree.get(counts, key) ?? 0) + change;
-  assert(count >= 0, "a PD call is answered once");
-  return count === 0 ? tree.remove(counts, key) : tree.set(counts, key, count);
 }

@@ -2,10 +2,9 @@
 import type { LogIndex, RegionId, Term, Ticket, StoreId } from "../../base/ids.ts";
 import type { Key } from "../../base/bytes.ts";
 import type { Region } from "../../protocol/gen/metapb.ts";
-import type { Tree } from "../../base/tree.ts";
 import type { CatalogMark } from "../../protocol/gen/recoverypb.ts";
 import type { RaftEnvelope } from "../../region/types.ts";
-import * as tree from "../../base/tree.ts";
+import * as idMap from "../../base/id-map.ts";
 import type { Now } from "../../base/time.ts";
 import type { AccessPolicy } from "../../protocol/gen/accesspb.ts";
 
@@ -70,10 +69,9 @@ export type Registration =
   | { readonly type: "joined"; readonly expiry?: "seen" | "reported" };
 
 export interface PdCalls {
-  /** By `idKey` of the ticket. */
-  readonly byTicket: Tree<PendingPdCall>;
-  /** The number of calls for each purpose, region and term. */
-  readonly counts: Tree<number>;
+  readonly byTicket: idMap.IdMap<PendingPdCall>;
+  /** The same calls by the region that they concern, or under 0. */
+  readonly byRegion: idMap.IdMap<readonly PendingPdCall[]>;
 }
 
 export interface PendingPdCall {
@@ -159,4 +157,4 @@ export const initialPd = (now: Now): PdState => ({
   access: { policy: undefined, askedAt: -Infinity, confirmedAt: -Infinity },
 });
 
-export const noPdCalls = (): PdCalls => ({ byTicket: tree.empty(), counts: tree.empty() });
+export const noPdCalls = (): PdCalls => ({ byTicket: idMap.empty(), byRegion: idMap.empty() });

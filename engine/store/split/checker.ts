@@ -38,8 +38,9 @@ export function measureRegions(turn: SplitTurn, skipped: number): void {
   const now = turn.now.monotonicMs;
   if (turn.sizes.done === undefined) {
     if (checkMs === 0) return;
-    for (let tick = 0; tick < skipped; tick++) recheckNext(turn);
-    if (now - turn.sizes.begunAt < checkMs) return recheckNext(turn);
+    const isDue = now - turn.sizes.begunAt >= checkMs;
+    recheckNext(turn, isDue ? skipped : skipped + 1);
+    if (!isDue) return;
     turn.sizes = { ...turn.sizes, begunAt: now, done: 0, rechecked: turn.sizes.rechecked ?? 0 };
   }
   const next = nextToMeasure(turn, turn.sizes.done ?? 0);
@@ -49,12 +50,18 @@ export function measureRegions(turn: SplitTurn, skipped: number): void {
 }
 
 /** GC and compactions shrink a region without a write to it. PD needs to know, to merge it. */
-function recheckNext(turn: SplitTurn): void {
-  const { rechecked } = turn.sizes;
-  if (rechecked === undefined) return;
-  const [replica] = turn.replicas.after(rechecked);
-  turn.sizes = { ...turn.sizes, rechecked: replica?.region.id };
-  if (replica === undefined || !isLeader(replica.raft) || isToMeasure(turn, replica)) return;
+function recheckNext(turn: SplitTurn, count: number): void {
+  const { known, begunAt, done, rechecked } = turn.sizes;
+  if (rechecked === undefined || count === 0) return;
+  const next: Replica[] = [];
+  const { byId } = turn.replicas.done();
+  const last = idMap.findId(byId, rechecked + 1, (replica) => next.push(replica) === count);
+  turn.sizes = { known, begunAt, done, rechecked: last };
+  for (const replica of next) recheck(turn, replica);
+}
+
+function recheck(turn: SplitTurn, replica: Replica): void {
+  if (!isLeader(replica.raft) || isToMeasure(turn, replica)) return;
   const size = sizeOf(turn, replica);
   if (size === undefined || size.bytes === 0 || replica.damaged !== undefined) return;
   if (size.edit !== turn.storage.tree.manifest?.sequence) measure(turn, replica);

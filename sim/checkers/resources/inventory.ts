@@ -48,7 +48,7 @@ function* storeItems(world: World, machine: StoreMachine, state: StoreState): It
   for (const { ticket } of scheduler.ingesting) yield `the closed range of ingestion ${ticket}`;
   for (const { ticket } of scheduler.deleting) yield `the range of deletion ${ticket}`;
   for (const { ticket } of [...disk.unsynced, ...disk.fileWrites]) yield `disk write ${ticket}`;
-  for (const [, { ticket, purpose }] of tree.entries(state.pd.calls.byTicket))
+  for (const { ticket, purpose } of idMap.values(state.pd.calls.byTicket))
     yield `PD call ${ticket} (${purpose.type})`;
   for (const pin of storage.tree.pinned) yield `a pin on tables ${[...pin.numbers].join(", ")}`;
   if (leftOutOf(world).size === 0) yield* unsettledRegions(world, machine, state);

@@ -1,14 +1,12 @@
 /** A store repeats no PD call early, and neither restarts nor stalls a snapshot without cause. */
 import * as idMap from "../../../engine/base/id-map.ts";
-import * as tree from "../../../engine/base/tree.ts";
-import { idKey } from "../../../engine/base/big-endian.ts";
 import type { Ticket } from "../../../engine/base/ids.ts";
 import type { Replica } from "../../../engine/region/replica.ts";
 import { type StoreStep, type Problem, verify, replicaIn } from "../published/step.ts";
 import type { PendingPdCall } from "../../../engine/store/pd/state.ts";
 
 export function checkPdCall(step: StoreStep, ticket: Ticket): void {
-  const call = tree.get(step.after.pd.calls.byTicket, idKey(ticket));
+  const call = idMap.get(step.after.pd.calls.byTicket, ticket);
   if (call === undefined || step.inputs.length > 1) return;
   verify(
     step,
