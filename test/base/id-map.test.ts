@@ -46,10 +46,30 @@ test("every version of a map keeps the entries of a Map, in order of id", () => 
           entries.find(([id, value]) => id >= from && value % 50 === 0)?.[0],
         );
         const emptied = entries.reduce((rest, [id]) => idMap.remove(rest, id), version);
-        assert.equal([emptied.size, emptied.root.isLeaf, emptied.root.ids], [0, true, []]);
+        assert.equal(emptied, idMap.empty());
       }
     }),
     { numRuns: 30 },
+  );
+});
+
+test("ids of any size keep their order, and other numbers are absent", () => {
+  const anyId = fc.oneof(fc.nat(70), fc.nat(), fc.maxSafeNat(), fc.constant(2 ** 64));
+  fc.assert(
+    fc.property(fc.uniqueArray(anyId), (ids) => {
+      const map = ids.reduce((some, id) => idMap.set(some, id, id), idMap.empty<number>());
+      const sorted = ids.toSorted((a, b) => a - b);
+      assert.equal(idMap.values(map), sorted);
+      assert.equal(
+        [...idMap.entries(map)].map(([id]) => id),
+        sorted,
+      );
+      for (const id of ids) assert.is(idMap.get(map, id), id);
+      for (const id of [-1, 0.5, NaN, Infinity]) {
+        assert.is(idMap.get(map, id), undefined);
+        assert.throws(() => idMap.set(map, id, 1), /whole number/);
+      }
+    }),
   );
 });
 

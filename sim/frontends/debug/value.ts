@@ -31,7 +31,7 @@ const isTree = (value: object): value is tree.Tree<unknown> =>
   "root" in value && value.root instanceof Node;
 
 const isIdMap = (value: object): value is idMap.IdMap<unknown> =>
-  "root" in value && value.root instanceof Object && "ids" in value.root;
+  "width" in value && "slots" in value && "items" in value;
 
 /** An id where the key may be one (`idKey`). */
 function keyText(key: Key): string {
