@@ -7,6 +7,7 @@ import type { LogIndex, Term } from "../base/ids.ts";
 import type { Entry } from "./types.ts";
 import { assert } from "../base/assert.ts";
 import { plusIndex } from "../base/ids.ts";
+import { withLast } from "../base/lists.ts";
 
 /** Entries `base + 1` to `last`. Build and read it only by the functions of this file. */
 export interface Log {
@@ -61,7 +62,7 @@ export function append(log: Log, entries: readonly Entry[]): Log {
   for (let i = 0; i < count; i++) bytes += entrySize(entries[i]!);
   for (let at = 0; at < count;) {
     const room = CHUNK - (entries[at]!.index % CHUNK);
-    tail = tail.concat(at === 0 && count <= room ? entries : entries.slice(at, at + room));
+    tail = count === 1 ? withLast(tail, entries[0]!) : tail.concat(entries.slice(at, at + room));
     at += room;
     if (at <= count) {
       chunks = [...chunks, tail];

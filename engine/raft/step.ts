@@ -5,7 +5,7 @@
  */
 import { EMPTY_BYTES } from "../base/bytes.ts";
 import type { PeerId, Term } from "../base/ids.ts";
-import type { RaftState } from "./state.ts";
+import { type Draft, draftOf, type RaftState } from "./state.ts";
 import type { Turn } from "./turn.ts";
 import type { RaftEffect, RaftInput, RaftMessage } from "./types.ts";
 import { assert, unreachable } from "../base/assert.ts";
@@ -73,10 +73,16 @@ const NO_EFFECTS: readonly RaftEffect[] = Object.freeze([]);
 /** Processes `input` at the monotonic time `nowMs`. Entries and their data are kept, not copied. */
 export function step(state: RaftState, nowMs: number, input: RaftInput): Step {
   if (input.type === "tick" && isIdle(state, nowMs)) return { state, effects: NO_EFFECTS };
-  const turn = turnOf(state, nowMs);
+  const draft = draftOf(state);
+  return { state: draft, effects: stepDraft(draft, nowMs, input) };
+}
+
+/** As `step`, but changes `draft`: the result of a step, to which nothing else refers yet. */
+export function stepDraft(draft: Draft, nowMs: number, input: RaftInput): readonly RaftEffect[] {
+  const turn = turnOf(draft, nowMs);
   handle(turn, input);
   settle(turn);
-  return { state: turn.draft, effects: turn.effects };
+  return turn.effects;
 }
 
 /** True if a tick has nothing to do, which is the usual case. */
@@ -238,9 +244,8 @@ function lead(turn: Turn): void {
 }
 
 function noteStatus(turn: Turn): void {
-  const { before, draft } = turn;
-  const { role, term, leader } = draft;
-  if (role === before.role && term === before.term && leader === before.leader) return;
+  const { role, term, leader } = turn.draft;
+  if (role === turn.role && term === turn.term && leader === turn.leader) return;
   turn.effects.push({
     type: "status",
     role,

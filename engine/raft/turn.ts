@@ -1,19 +1,22 @@
 /** The context of one step: the draft of the new state, the effects so far, and deferred work. */
-import type { PeerId } from "../base/ids.ts";
+import type { PeerId, Term } from "../base/ids.ts";
 import type { MutableProgress } from "./progress.ts";
-import type { Draft, RaftState } from "./state.ts";
-import type { RaftEffect, RaftMessage, RejectionReason } from "./types.ts";
+import type { Draft } from "./state.ts";
+import type { RaftEffect, RaftMessage, RejectionReason, Role } from "./types.ts";
+import { NONE, withLast } from "../base/lists.ts";
 import { copyProgress } from "./progress.ts";
-import { draftOf } from "./state.ts";
 
 export interface Turn {
   /** The monotonic clock at this step, in milliseconds. */
   readonly now: number;
-  readonly before: RaftState;
+  /** The status at the start of the step. */
+  readonly role: Role;
+  readonly term: Term;
+  readonly leader: PeerId;
   readonly draft: Draft;
   readonly effects: RaftEffect[];
   /** This step's messages that must wait for its write. */
-  readonly held: { readonly to: PeerId; readonly message: RaftMessage }[];
+  held: readonly { readonly to: PeerId; readonly message: RaftMessage }[];
   /** Leader: the log or a peer's progress changed, so there may be entries to send. */
   flush: boolean;
   /** Leader: acknowledgements or the configuration changed, so the commit index may move. */
@@ -25,13 +28,15 @@ export interface Turn {
   fresh: number;
 }
 
-export function turnOf(before: RaftState, now: number): Turn {
+export function turnOf(draft: Draft, now: number): Turn {
   return {
     now,
-    before,
-    draft: draftOf(before),
+    role: draft.role,
+    term: draft.term,
+    leader: draft.leader,
+    draft,
     effects: [],
-    held: [],
+    held: NONE,
     flush: false,
     recount: false,
     ownsPeers: false,
@@ -46,7 +51,7 @@ export function send(turn: Turn, to: PeerId, message: RaftMessage): void {
 
 /** Sends once this step's write is durable. A message to this peer itself is handled then. */
 export function hold(turn: Turn, to: PeerId, message: RaftMessage): void {
-  turn.held.push({ to, message });
+  turn.held = withLast(turn.held, { to, message });
 }
 
 /** Reports why `message` is refused or dropped. The caller sends the response, if there is one. */

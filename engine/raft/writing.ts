@@ -10,6 +10,7 @@ import type { Turn } from "./turn.ts";
 import type { Entry, HardState, RaftMessage } from "./types.ts";
 import { assert } from "../base/assert.ts";
 import { minIndex, nextIndex, nextTicket, plusIndex } from "../base/ids.ts";
+import { NONE, withLast, withoutFirst } from "../base/lists.ts";
 import { createWire } from "../base/wire.ts";
 import { decodeConfigurationEntry } from "./codec.ts";
 import { inForce, members, rolledBack } from "./configuration.ts";
@@ -26,14 +27,9 @@ export function appendOwn(
   const { draft } = turn;
   assert(draft.role === "leader", "only a leader appends entries of its own");
   const first = nextIndex(draft.log.last);
-  const entries: Entry[] = [];
-  let bytes = 0;
-  for (let i = 0; i < commands.length; i++) {
-    const entry = { index: plusIndex(first, i), term: draft.term, type, data: commands[i]! };
-    bytes += logs.entrySize(entry);
-    entries.push(entry);
-  }
-  draft.uncommittedBytes += bytes;
+  const { term } = draft;
+  const entries = commands.map((data, i) => ({ index: plusIndex(first, i), term, type, data }));
+  for (const entry of entries) draft.uncommittedBytes += logs.entrySize(entry);
   appendEntries(turn, entries);
   turn.flush = true;
   return first;
@@ -117,15 +113,13 @@ export function handOver(turn: Turn): void {
       type: "persist",
       ticket,
       hardState: isNew ? hardState : undefined,
-      entries: hasEntries ? logs.slice(draft.log, nextIndex(written), draft.log.last) : NO_ENTRIES,
+      entries: hasEntries ? logs.slice(draft.log, nextIndex(written), draft.log.last) : NONE,
     });
   }
   assert(draft.durable <= draft.written, "only written entries are durable");
   assert(draft.written === draft.log.last, "a step emits all new entries for writing");
   if (turn.held.length > 0) releaseOrHold(turn);
 }
-
-const NO_ENTRIES: readonly Entry[] = [];
 
 export function currentHardState(turn: Turn): HardState {
   return { term: turn.draft.term, vote: turn.draft.vote, commit: turn.draft.commit };
@@ -139,7 +133,7 @@ export function beginWrite(turn: Turn, last: LogIndex, hardState: HardState): Ti
   const ticket = nextTicket(draft.ticket);
   const write: Write = { ticket, last, hardState };
   draft.ticket = ticket;
-  draft.writes = draft.writes.length === 0 ? [write] : [...draft.writes, write];
+  draft.writes = withLast(draft.writes, write);
   draft.written = last;
   draft.writtenHardState = hardState;
   return ticket;
@@ -151,16 +145,15 @@ function releaseOrHold(turn: Turn): void {
     for (const { to, message } of turn.held) send(turn, to, message);
     return;
   }
-  const held: Held[] = draft.held.slice();
-  for (const { to, message } of turn.held) held.push({ ticket: draft.ticket, to, message });
-  draft.held = held;
+  for (const { to, message } of turn.held)
+    draft.held = withLast(draft.held, { ticket: draft.ticket, to, message });
 }
 
 /** All writes up to `ticket` are durable. Returns the messages that waited for them, in order. */
 export function onDurable(turn: Turn, ticket: Ticket): readonly Held[] {
   const { draft } = turn;
   assert(ticket <= draft.ticket, "only what was handed over becomes durable");
-  if (ticket <= draft.durableTicket) return NO_HELD;
+  if (ticket <= draft.durableTicket) return NONE;
   draft.durableTicket = ticket;
   let done = 0;
   while (done < draft.writes.length && draft.writes[done]!.ticket <= ticket) done += 1;
@@ -169,19 +162,17 @@ export function onDurable(turn: Turn, ticket: Ticket): readonly Held[] {
     assert(write.last <= draft.log.last, "what is durable is in the log");
     draft.durable = write.last;
     draft.durableHardState = write.hardState;
-    draft.writes = draft.writes.slice(done);
+    draft.writes = withoutFirst(draft.writes, done);
   }
   turn.recount = true;
   endRestore(turn);
-  if (draft.held.length === 0) return NO_HELD;
+  if (draft.held.length === 0) return NONE;
   let ready = 0;
   while (ready < draft.held.length && draft.held[ready]!.ticket <= ticket) ready += 1;
-  const released = draft.held.slice(0, ready);
-  draft.held = draft.held.slice(ready);
+  const released = ready === draft.held.length ? draft.held : draft.held.slice(0, ready);
+  draft.held = withoutFirst(draft.held, ready);
   return released;
 }
-
-const NO_HELD: readonly Held[] = [];
 
 /** A restore ends once the snapshot is both durable and applied. */
 export function endRestore(turn: Turn): void {
@@ -195,8 +186,8 @@ export function endRestore(turn: Turn): void {
 
 /** Discards the held messages, because their term is over. */
 export function dropHeld(turn: Turn): void {
-  turn.held.length = 0;
-  if (turn.draft.held.length > 0) turn.draft.held = NO_HELD;
+  turn.held = NONE;
+  turn.draft.held = NONE;
 }
 
 /** True if `later` makes `earlier` redundant: acknowledgments of appends are cumulative. */

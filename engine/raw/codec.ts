@@ -139,7 +139,9 @@ export function readCommands(bytes: Uint8Array, offset: number): RawCommand[] {
   const size = uint32(heads);
   const end = heads.at + size;
   const values = new Values(bytes, end);
-  const commands: RawCommand[] = [];
+  // Most entries have one command, and a literal has the exact size.
+  const commands =
+    heads.at < end && heads.failure === undefined ? [readCommand(heads, values)] : [];
   while (heads.at < end && heads.failure === undefined) commands.push(readCommand(heads, values));
   if (heads.failure !== undefined || heads.at !== end) malformed("commands: wrong length");
   if (values.at !== bytes.length) malformed("values: wrong length");

@@ -97,7 +97,9 @@ function applyEntry(turn: Turn, replica: Replica, entry: Entry): Replica | undef
   const results = turn.applyResults.length;
   const pending = settle(turn, next.pending, entry, outcome);
   if (operations !== undefined) {
-    const hasRequests = turn.applyResults.slice(results).some(({ error }) => error === undefined);
+    let hasRequests = false;
+    for (let at = results; at < turn.applyResults.length; at++)
+      hasRequests ||= turn.applyResults[at]!.error === undefined;
     turn.events.push({ type: "written", region: regionId(next), index, operations, hasRequests });
   }
   return pending === next.pending ? next : withApplied(next, index, term, pending);

@@ -4,9 +4,11 @@
  */
 import { unreachable } from "../base/assert.ts";
 import { nextIndex, type PeerId, type Term } from "../base/ids.ts";
+import { NONE } from "../base/lists.ts";
 import { keepingPromises } from "../raft/promise.ts";
 import { withRejection } from "../raft/rejections.ts";
-import { step } from "../raft/step.ts";
+import type { RaftState } from "../raft/state.ts";
+import { step, stepDraft } from "../raft/step.ts";
 import type { RaftEffect, RaftInput } from "../raft/types.ts";
 import { applyEntries } from "./apply.ts";
 import { ignoresInput } from "./detached.ts";
@@ -31,7 +33,7 @@ export function drive(
   turn: Turn,
   replica: Replica,
   input: RaftInput,
-  proposals: readonly Proposal[] = [],
+  proposals: readonly Proposal[] = NONE,
 ): Replica | undefined {
   if (ignoresInput(replica, input)) {
     turn.replicas.put(replica);
@@ -44,14 +46,20 @@ export function drive(
     proposals.length > 0 && proposals[0]!.source !== undefined
       ? prepareForWrites(turn, replica, proposals.length)
       : wakeForInput(turn, replica, input);
+  let draft: RaftState | undefined;
   for (let i = 0; i < inputs.length && current !== undefined; i++) {
-    const raft = keepingPromises(current.raft, turn.promises);
-    const next = step(raft, turn.now.monotonicMs, inputs[i] as RaftInput);
-    if (next.state !== current.raft) current = withRaft(current, next.state);
-    for (const effect of next.effects) {
-      current = perform(turn, current, effect, inputs, proposals);
-      if (current === undefined) break;
+    let effects: readonly RaftEffect[];
+    // Later steps change the state that the first has made, unless an effect has stored it.
+    if (current.raft === draft && turn.replicas.get(regionId(current))?.raft !== draft) {
+      effects = stepDraft(draft, turn.now.monotonicMs, inputs[i]!);
+    } else {
+      const raft = keepingPromises(current.raft, turn.promises);
+      const next = step(raft, turn.now.monotonicMs, inputs[i]!);
+      if (next.state !== current.raft) current = withRaft(current, (draft = next.state));
+      ({ effects } = next);
     }
+    for (let at = 0; at < effects.length && current !== undefined; at++)
+      current = perform(turn, current, effects[at]!, inputs, proposals);
   }
   if (current !== undefined) {
     current = wakeForEntries(turn, replica, serveReads(turn, current));

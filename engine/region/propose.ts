@@ -3,6 +3,7 @@
  */
 import { assert, unreachable } from "../base/assert.ts";
 import { plusIndex, type LogIndex, type Term, type Ticket } from "../base/ids.ts";
+import { NONE } from "../base/lists.ts";
 import { SplitRegionResponse } from "../protocol/gen/kvrpcpb.ts";
 import type { Region } from "../protocol/gen/metapb.ts";
 import type { TikvReply } from "../protocol/services.ts";
@@ -211,7 +212,7 @@ export function settle(
       for (const part of waiting.parts) fail(turn, part, staleCommand());
     }
   }
-  return left.length === pending.length ? pending : left;
+  return left.length === 0 ? NONE : left.length === pending.length ? pending : left;
 }
 
 function answer(turn: Turn, waiting: Pending, outcome: Outcome): void {

@@ -3,6 +3,7 @@
  * the data holds it. Followers go the second way too.
  */
 import type { LogIndex, Ticket } from "../base/ids.ts";
+import { NONE } from "../base/lists.ts";
 import { isMvccRead, isMvccWrite, refuseCall, type MvccWrite } from "../mvcc/calls.ts";
 import type { LockInfo } from "../protocol/gen/kvrpcpb.ts";
 import { decodeFoundLocks } from "../concurrency/lock-checks.ts";
@@ -82,7 +83,8 @@ export function serveReads(turn: Turn, replica: Replica): Replica {
       for (const call of waiting.calls) answerNow(turn, replica, call);
     }
   }
-  return left.length === replica.reads.length ? replica : withReplica(replica, { reads: left });
+  if (left.length === replica.reads.length) return replica;
+  return withReplica(replica, { reads: left.length === 0 ? NONE : left });
 }
 
 /** Raft can't say: the leader is unknown or not sure of itself. */

@@ -2,6 +2,7 @@
  * One replica of a region on one store: its Raft group, what it has applied, and who waits for it.
  */
 import type { LogIndex, PeerId, RegionId, StoreId, Term, Ticket } from "../base/ids.ts";
+import { NONE } from "../base/lists.ts";
 import type { Peer, Region } from "../protocol/gen/metapb.ts";
 import type { RaftState } from "../raft/state.ts";
 import type { Configuration } from "../raft/types.ts";
@@ -165,9 +166,9 @@ export const newReplica = (
   applied: known.applied,
   appliedTerm: known.appliedTerm,
   configuration: known.configuration,
-  pending: [],
-  reads: [],
-  outgoing: [],
+  pending: NONE,
+  reads: NONE,
+  outgoing: NONE,
   generation: undefined,
   incoming: undefined,
   damaged: undefined,
@@ -175,7 +176,7 @@ export const newReplica = (
   merge: undefined,
   mergedAt: 0 as LogIndex,
   flushed: 0 as LogIndex,
-  acquaintances: [],
+  acquaintances: NONE,
   reportedAt: Number.NEGATIVE_INFINITY,
   reportedPending: 0,
 });

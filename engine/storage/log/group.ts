@@ -101,14 +101,17 @@ export function unknownGroup(region: RegionId, anchored: boolean): GroupLog {
 
 /** The group after `record`, which lies in `segment`. */
 export function withRecord(group: GroupLog, record: LogRecord, segment: number): Validated {
+  if (record.type === "append") return appended(group, record.hardState, record.entries, segment);
   const validated = validate(group, record, segment);
   return validated.ok ? { ok: true, group: shaped(validated.group) } : validated;
 }
 
-function validate(group: GroupLog, record: LogRecord, segment: number): Validated {
+function validate(
+  group: GroupLog,
+  record: Exclude<LogRecord, { readonly type: "append" }>,
+  segment: number,
+): Validated {
   switch (record.type) {
-    case "append":
-      return appended(group, record.hardState, record.entries, segment);
     case "compact":
       return compacted(group, { index: record.index, term: record.term }, segment);
     case "begin":
@@ -174,7 +177,7 @@ function appended(
   const start = entries[0];
   if (start === undefined) {
     if (hardState === undefined) return { ok: true, group };
-    return { ok: true, group: { ...group, hardState, hardStateIn: segment } };
+    return { ok: true, group: shaped({ ...group, hardState, hardStateIn: segment }) };
   }
   for (let i = 1; i < entries.length; i++) {
     if (entries[i]!.index !== start.index + i) {
@@ -191,6 +194,7 @@ function appended(
     return invalid(group, `entries ${group.last + 1} to ${first - 1} are missing`);
   }
   const base = goesOn ? group.base : previousIndex(first);
+  const last = LogIndex(first + entries.length - 1);
   return {
     ok: true,
     group: {
@@ -199,12 +203,8 @@ function appended(
       truncated: group.truncated,
       begun: group.begun,
       base,
-      last: LogIndex(first + entries.length - 1),
-      spans: withSpan(goesOn ? group.spans : [], {
-        first,
-        last: LogIndex(first + entries.length - 1),
-        segment,
-      }),
+      last,
+      spans: withSpan(goesOn ? group.spans : [], spanOf(first, last, segment)),
       snapshot: group.snapshot,
       tombstone: undefined,
       hardStateIn: hardState === undefined ? group.hardStateIn : segment,

@@ -18,16 +18,15 @@ export function addToBatch(
   assert(operations.length > 0, "a batch has no empty commands");
   turn.staged.batches ??= new Map();
   const region = regionId(replica);
-  const batch = turn.staged.batches.get(region) ?? {
-    version: epochOf(replica.region).version,
-    entries: [],
-  };
-  turn.staged.batches.set(region, batch);
+  const batch = turn.staged.batches.get(region);
   const bytes = sizeOf(operations);
-  let entry = batch.entries.at(-1);
+  const entry = batch?.entries.at(-1);
   if (entry === undefined || entry.bytes + bytes > turn.config.batchBytes) {
-    entry = { operations: [], parts: [], bytes: 0 };
-    batch.entries.push(entry);
+    const added = { operations: operations.slice(), parts: [part], bytes };
+    const { version } = epochOf(replica.region);
+    if (batch === undefined) turn.staged.batches.set(region, { version, entries: [added] });
+    else batch.entries.push(added);
+    return;
   }
   for (const operation of operations) entry.operations.push(operation);
   entry.parts.push(part);
