@@ -11,7 +11,7 @@ import type { Recording } from "./loads.ts";
 /** The functions whose calls each count adds up, as `file:name` below `engine/`. */
 const COUNTED = {
   storeSteps: ["store/step:step"],
-  raftSteps: ["raft/step:step"],
+  raftSteps: ["raft/step:stepDraft"],
   raftVersions: ["raft/state:draftOf"],
   replicaVersions: ["region/replica:withRaft", "region/replica:withApplied"],
   mapLookups: ["base/id-map:get", "base/id-map:setAs"],

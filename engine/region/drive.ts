@@ -46,15 +46,16 @@ export function drive(
     proposals.length > 0 && proposals[0]!.source !== undefined
       ? prepareForWrites(turn, replica, proposals.length)
       : wakeForInput(turn, replica, input);
+  const nowMs = turn.now.monotonicMs;
   let draft: RaftState | undefined;
   for (let i = 0; i < inputs.length && current !== undefined; i++) {
     let effects: readonly RaftEffect[];
     // Later steps change the state that the first has made, unless an effect has stored it.
     if (current.raft === draft && turn.replicas.get(regionId(current))?.raft !== draft) {
-      effects = stepDraft(draft, turn.now.monotonicMs, inputs[i]!);
+      effects = stepDraft(draft, nowMs, inputs[i]!);
     } else {
       const raft = keepingPromises(current.raft, turn.promises);
-      const next = step(raft, turn.now.monotonicMs, inputs[i]!);
+      const next = step(raft, nowMs, inputs[i]!);
       if (next.state !== current.raft) current = withRaft(current, (draft = next.state));
       ({ effects } = next);
     }

@@ -15,13 +15,19 @@ function assertAtMost(counts: Counts, limits: Partial<Counts>): void {
 
 test("a lone embedded put", async () => {
   const { counts } = await count(await (await embeddedLoads()).record("put", 50));
-  assertAtMost(counts, { storeSteps: 2.1, raftSteps: 3.1, replicaVersions: 6.2, mapLookups: 33 });
+  assertAtMost(counts, { storeSteps: 2.1, raftSteps: 3.1, replicaVersions: 5.2, mapLookups: 26 });
 });
 
 test("a put and a get on many regions", async () => {
   const loads = await serverLoads(150);
   const [puts, gets] = [await loads.record("put", 256), await loads.record("get", 256)];
-  assertAtMost((await count(puts)).counts, { raftSteps: 11, messages: 4, mapLookups: 75 });
+  assertAtMost((await count(puts)).counts, {
+    raftSteps: 11,
+    raftVersions: 8.5,
+    replicaVersions: 13.5,
+    messages: 4,
+    mapLookups: 58,
+  });
   assertAtMost((await count(gets)).counts, { raftSteps: 0, mapLookups: 2 });
 });
 

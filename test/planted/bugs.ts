@@ -52,8 +52,8 @@ export const BUGS: readonly PlantedBug[] = [
       },
       {
         file: "engine/region/drive.ts",
-        find: "const next = step(raft, turn.now.monotonicMs, inputs[i] as RaftInput);",
-        replace: "const next = step(raft, turn.now.wallMs, inputs[i] as RaftInput);",
+        find: "const nowMs = turn.now.monotonicMs;",
+        replace: "const nowMs = turn.now.wallMs;",
       },
     ],
     scenarios: ["clock-trouble"],
