@@ -121,6 +121,11 @@ export const FOUND_BUGS: readonly PlantedBug[] = [
       replace: "0",
     },
   ),
+  found("empty-segment", "a log whose first segment is empty does not open", "mvcc-storage", {
+    file: "engine/storage/log/replay.ts",
+    find: "    replay.chain = header.chain;\n",
+    replace: "",
+  }),
   found(
     "unreported-region",
     "false alarm: a region is lost before PD has heard of it",

@@ -20,6 +20,7 @@ export const UNIT_TESTS: ReadonlyMap<string, readonly [file: string, title: stri
   ["only-voter", ["raft/lease", "the only voter keeps its quiet period"]],
   ["unprobed-copy", ["raft/lost-data", "finds a member that got its data elsewhere"]],
   ["wide-snapshot", ["region/snapshot/send", "tables that wait while their region is split"]],
+  ["empty-segment", ["storage/log", "a log opens if its first segment has no batch"]],
   ["whole-learners", ["raft/lost-data", "a learner that has is promoted"]],
   ["unreported-region", ["sim/unreported-regions", "lost before PD has heard of it"]],
   ["detached-leader", ["sim/internal-checks", "a leader that steps down in the same tick"]],

@@ -1,8 +1,12 @@
 import * as assert from "uvu/assert";
 import { suite } from "../harness.ts";
 import { createWire } from "../../engine/base/wire.ts";
+import { segmentFile } from "../../engine/storage/files.ts";
+import { encodeHeader } from "../../engine/storage/frame.ts";
 import { decodeBatch } from "../../engine/storage/log/record.ts";
+import { replayLog } from "../../engine/storage/log/replay.ts";
 import type { LogRecord } from "../../engine/storage/types.ts";
+import { MemoryDisk } from "../../runtime/files/memory-disk.ts";
 import { IDENTITY, Rig } from "./rig.ts";
 import {
   append,
@@ -132,6 +136,43 @@ test("an idle group holds no segment: its metadata is rewritten in a newer one",
   assert.equal(groups.get(8)?.hardState, hardState(5, 1));
   assert.ok(groups.get(9)?.tombstone !== undefined);
   assert.is(groups.get(2)?.truncated.index, 30);
+});
+
+test("a log opens if its first segment has no batch", () => {
+  const rig = new Rig({ segmentBytes: 400, sliceBytes: 1 << 16, lsm: DEFAULT_LSM }).start();
+  rig.log(append(2, [], hardState(3, 2)));
+  rig.turn();
+  const { log, wire } = rig.state;
+  const { sequence, chain, level } = log;
+  const headerOf = (number: number, follows: number): Uint8Array =>
+    encodeHeader({
+      kind: "log",
+      level,
+      identity: IDENTITY,
+      number,
+      sequence: sequence + 1,
+      oldest: 2,
+      chain: follows,
+    });
+  const replayOf = (nextChain: number) => {
+    const disk = new MemoryDisk("log");
+    for (const [number, follows] of [
+      [2, chain],
+      [3, nextChain],
+    ] as const) {
+      const file = segmentFile(number);
+      const bytes = headerOf(number, follows);
+      const operations = [
+        { type: "create", file },
+        { type: "append", file, bytes },
+      ] as const;
+      disk.performSlice(operations, () => undefined);
+    }
+    return replayLog(disk, [2, 3], wire);
+  };
+  assert.ok(replayOf(chain).ok);
+  const other = replayOf((chain ^ 1) >>> 0);
+  assert.is(!other.ok && other.detail, "the segment does not continue the one before it");
 });
 
 test("a segment stays as long as one group has entries in it", () => {

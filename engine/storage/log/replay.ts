@@ -116,6 +116,7 @@ function replaySegment(
   if (isFirst) {
     replay.identity = header.identity;
     replay.sequence = header.sequence - 1;
+    replay.chain = header.chain;
   } else {
     const { identity } = replay;
     if (identity?.cluster !== header.identity.cluster || identity.store !== header.identity.store) {
