@@ -40,10 +40,10 @@ export function ownKnobs(decisions: Decisions, knobs: Knobs, server: string): Kn
   return withSettings(knobs, Object.fromEntries(settled) as Partial<Knobs>);
 }
 
-const electionTimeouts = ({ electionMs }: Knobs): readonly number[] =>
-  [0.25, 0.5, 1, 2].map((times) =>
-    Math.max(Math.min(MIN_ELECTION_MS, electionMs), Math.floor(electionMs * times)),
-  );
+function electionTimeouts({ electionMs, heartbeatMs }: Knobs): readonly number[] {
+  const leastMs = Math.min(Math.max(MIN_ELECTION_MS, 2 * heartbeatMs), electionMs);
+  return [0.25, 0.5, 1, 2].map((times) => Math.max(leastMs, Math.floor(electionMs * times)));
+}
 
 export const changeableValues = (knobs: Knobs): Values => ({
   ...Object.fromEntries(
@@ -73,7 +73,7 @@ export const changeableValues = (knobs: Knobs): Values => ({
   batchBytes: [1, 1 << 16],
   placementCheckpointEntries: [5, 500],
   windowMs: [20, 3000],
-  heartbeatMs: [50, 150],
+  heartbeatMs: [50, 150].map((ms) => Math.min(ms, Math.floor(electionTimeouts(knobs)[0]! / 2))),
   maxInflightBytes: [500, 16 << 20],
   maxUncommittedBytes: [3000, 16 << 20],
   preallocateBytes: [0, 2048, 8192],

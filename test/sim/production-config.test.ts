@@ -155,6 +155,15 @@ const CONSTANT: Readonly<Record<string, RegExp>> = {
   "its unit, a MiB, is larger than any region": /max-merge-region-size$/,
 };
 
+test("every election timeout that a server may draw outlasts two heartbeats", () => {
+  for (const scenario of CLUSTERS) {
+    const { knobs } = build(scenario, "1", () => Promise.resolve(), DEFAULT_OPTIONS).world;
+    const { electionMs = [], heartbeatMs = [] } = changeableValues(knobs);
+    const longest = Math.max(knobs.heartbeatMs, ...heartbeatMs);
+    assert.ok(Math.min(...electionMs) >= 2 * longest, scenario.name);
+  }
+});
+
 test("restarts change every size, time and switch, except those with a reason", () => {
   const usual: Scenario = {
     ...byName(SCENARIOS, "calm"),
