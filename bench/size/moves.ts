@@ -13,7 +13,7 @@ import type { Meter } from "./usage.ts";
 const PATIENCE_MS = 3_600_000;
 const POLL_MS = 500;
 /** Balancing has ended when PD has run no move of a replica for this long. */
-const BALANCED_MS = 15_000;
+const BALANCED_MS = 60_000;
 /** Longer than a store takes to count as disconnected. */
 const DOWN_MS = 30_000;
 
@@ -58,20 +58,16 @@ async function addStore({ cluster }: Site): Promise<string> {
   const added = cluster.stores[3]!;
   await added.start();
   const id = await idOf(cluster, added);
-  let [most, movedMs] = [0, performance.now()];
+  let movedMs = performance.now();
   await until("the new store has its share", async () => {
-    const count = await replicasOn(cluster, id);
-    const regions = await regionsOf(cluster);
-    const isMoving = regions.some(
-      ({ peers }) => peers.length > 3 && peers.some((peer) => peer.store_id === id),
-    );
-    // Moves of hot regions never end, so only those count that raise the store's share.
-    if (count > most || (isMoving && count === most && count < 0.75 * regions.length))
-      [most, movedMs] = [count, performance.now()];
+    // Moves of hot regions never end, so they do not count.
+    const operators = await pdPage<string[]>(cluster, "operators");
+    if (operators.some((one) => one.startsWith("balance-region"))) movedMs = performance.now();
     return performance.now() - movedMs > BALANCED_MS;
   });
   const regions = (await regionsOf(cluster)).length;
-  return `a fourth store has ${most} of ${regions} regions after ${secondsSince(startMs, movedMs)}`;
+  const count = await replicasOn(cluster, id);
+  return `a fourth store has ${count} of ${regions} regions after ${secondsSince(startMs, movedMs)}`;
 }
 
 async function killStore({ cluster, meter }: Site): Promise<string> {
