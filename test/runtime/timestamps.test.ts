@@ -97,4 +97,12 @@ test("a stream that ends leaves nobody waiting, and the next question opens anot
   member.timestamps.close();
 });
 
+test("a pause that is longer than Node's longest timer does not end at once", async () => {
+  const clock = new MonotonicClock();
+  const long = clock.sleep(2 ** 40, undefined).then(() => "long");
+  const short = clock.sleep(5, undefined).then(() => "short");
+  assert.is(await Promise.race([long, short]), "short");
+  clock.close();
+});
+
 test.run();
