@@ -1,10 +1,13 @@
 /** Finds the keys in the range of a backup that are of another kind than the backup. */
-import type { Key } from "../../base/bytes.ts";
+import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
 import { decodeMemcomparable, SUFFIX_BYTES } from "../../base/memcomparable.ts";
 import { ClusterData } from "./cluster-data.ts";
 import { quoted } from "./entries.ts";
 import type { Manifest } from "./manifest.ts";
 import type { Run } from "./ports.ts";
+
+/** After this many pages, only the first of each region is read. All would cost a second backup. */
+const WHOLE_PAGES = 100;
 
 /** A description of each kind of keys that `plan` leaves out, with an example. */
 export async function keysLeftOut(run: Run, plan: Manifest): Promise<string[]> {
@@ -16,11 +19,20 @@ export async function keysLeftOut(run: Run, plan: Manifest): Promise<string[]> {
     fits: (key: Key) => boolean,
   ): Promise<Key | undefined> => {
     const data = new ClusterData(run, { ...plan, ...scope });
-    for await (const chunk of data.scan(plan, await data.now(), true)) {
-      const found = chunk.find(({ key }) => fits(key));
-      if (found !== undefined) return found.key;
+    const now = await data.now();
+    for (let { start } = plan, pages = 0; ;) {
+      let last: Key | undefined;
+      for await (const chunk of data.scan({ start, end: plan.end }, now, true)) {
+        const found = chunk.find(({ key }) => fits(key));
+        if (found !== undefined) return found.key;
+        if (++pages < WHOLE_PAGES) continue;
+        last = chunk.at(-1)!.key;
+        break;
+      }
+      if (last === undefined) return undefined;
+      ({ end: start } = await data.cluster.locate(data.backoff(), last));
+      if (start === EMPTY_KEY) return undefined;
     }
-    return undefined;
   };
   if (apiVersion === 2) {
     const other = mode === "raw" ? "transactional" : "raw";
