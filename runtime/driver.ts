@@ -7,9 +7,9 @@
  * files that were ready have been read; a microtask would run after the first of them.
  */
 import type { Now } from "../engine/base/time.ts";
-import { TickTimer } from "../engine/service/tick-timer.ts";
 import { WriteGroup } from "../engine/service/write-group.ts";
 import { readClocks } from "./clock.ts";
+import { TickTimer } from "./tick-timer.ts";
 import { TIMERS } from "./timers.ts";
 
 export interface Machine<State, Input, Effect> {

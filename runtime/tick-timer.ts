@@ -1,8 +1,9 @@
 /**
  * The timer of a machine's ticks. It leaves out the ticks that the machine does not need, and the
- * others come when they would have come without that. A store's rule is in `store/idle-ticks.ts`.
+ * others come when they would have come without that. A store's rule is in
+ * `engine/store/idle-ticks.ts`.
  */
-import type { Timers } from "./ports.ts";
+import type { Timers } from "../engine/service/ports.ts";
 
 export interface TickTimerPorts {
   readonly timers: Timers;

@@ -1,7 +1,7 @@
 import * as assert from "uvu/assert";
-import { TickTimer } from "../../engine/service/tick-timer.ts";
+import { TickTimer } from "../../runtime/tick-timer.ts";
 import { suite } from "../harness.ts";
-import { ManualTimers } from "./fakes.ts";
+import { ManualTimers } from "../service/fakes.ts";
 
 const test = suite("the timer of ticks");
 
