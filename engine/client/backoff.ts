@@ -188,7 +188,9 @@ export class Backoff {
       }
     }
     this.#ports.log?.({ message: "back off", class: kind, ms, because, attempt });
-    await this.#ports.clock.sleep(ms, this.#signal);
+    const pause = this.#ports.clock.sleep(ms, this.#signal);
+    this.#ports.backsOff?.(pause);
+    await pause;
     this.check();
   }
 

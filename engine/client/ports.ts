@@ -30,6 +30,8 @@ export interface Ports {
    * `reason` if that is a `ClientError`.
    */
   readonly closed?: Pick<Signal, "aborted"> & { readonly reason?: unknown };
+  /** Told of each pause before a retry, during which an operation has no call in progress. */
+  readonly backsOff?: (pause: Promise<void>) => void;
 }
 
 /** Connects the user's calls to the host's tools. */

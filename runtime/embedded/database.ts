@@ -144,13 +144,18 @@ interface Backend {
 }
 
 function databaseOf({ ports, endpoints, keyspace, ending, backUp, stop }: Backend): OpenDatabase {
-  const closable = { ...ports, observer, closed: ending.signal };
+  const pauses = new Set<Promise<void>>();
+  const backsOff = (pause: Promise<void>): void => {
+    pauses.add(pause);
+    void pause.then(() => pauses.delete(pause));
+  };
+  const closable = { ...ports, observer, backsOff, closed: ending.signal };
   const cluster = new Cluster(closable, endpoints, "transactional", keyspace);
   const watches = new Watches(cluster);
   const backups = new Set<Promise<unknown>>();
   let closing: Promise<void> | undefined;
   const close = async (): Promise<void> => {
-    await drain(ports, ending.signal);
+    await drain(ports, pauses, ending.signal);
     ending.abort(new ClientError("cancelled", "the database was closed"));
     ports.clock.close();
     await watches.close();
@@ -176,10 +181,14 @@ function databaseOf({ ports, endpoints, keyspace, ending, backUp, stop }: Backen
   return { database, cluster };
 }
 
-/** Waits for a pause in the client's calls, for a limited time. */
-async function drain({ transport: { calls }, clock }: ClosablePorts, ended: Signal): Promise<void> {
+/** Waits until the client makes no calls and is about to repeat none, for a limited time. */
+async function drain(
+  { transport: { calls }, clock }: ClosablePorts,
+  pauses: ReadonlySet<unknown>,
+  ended: Signal,
+): Promise<void> {
   const deadline = clock.nowMs() + DRAIN_MS;
-  for (let seen = -1; seen !== calls.made || calls.pending > 0;) {
+  for (let seen = -1; seen !== calls.made || calls.pending + pauses.size > 0;) {
     if (ended.aborted || clock.nowMs() >= deadline) return;
     seen = calls.made;
     await clock.sleep(1, undefined);

@@ -11,6 +11,8 @@ import {
   open,
   type OpenOptions,
 } from "../../runtime/embedded/index.ts";
+import { maxTimestampNotSynced, regionErrorReply } from "../../engine/region/errors.ts";
+import { openDatabase } from "../../runtime/embedded/database.ts";
 import { DirectoryReader } from "../../runtime/files/reader.ts";
 import { simulate } from "../../simhost/simulation/index.ts";
 import { suite } from "../harness.ts";
@@ -119,6 +121,20 @@ test("close lets a commit in progress finish, and later calls fail", async () =>
   ])
     assert.is(await failureOf(call()), "cancelled: the database was closed");
   assert.is(await using(directory, (again) => get(again, "key")), "value");
+});
+
+test("close waits for a commit that backs off", async () => {
+  const { database, cluster } = await openDatabase(scratch(), {});
+  const { transport } = cluster.ports;
+  const tikv = transport.tikv.bind(transport);
+  let rejections = 1;
+  transport.tikv = (address, call, options) =>
+    call.method === "KvPrewrite" && rejections-- > 0
+      ? Promise.resolve({ ok: true, reply: regionErrorReply(call.method, maxTimestampNotSynced()) })
+      : tikv(address, call, options);
+  await database.client.begin();
+  await Promise.all([put(database, "key", "value"), database.close()]);
+  assert.ok(rejections < 0);
 });
 
 test("old versions expire, and the latest stays", () =>
