@@ -1,4 +1,4 @@
-import { deepStrictEqual } from "node:assert";
+import { isDeepStrictEqual } from "node:util";
 import * as assert from "uvu/assert";
 import type { RecordedStep } from "../../bench/counts/cluster.ts";
 import { type Recording, serverLoads } from "../../bench/counts/loads.ts";
@@ -41,7 +41,7 @@ function run({ start, steps }: Recording, skips: boolean): { ticks: number; effe
 test("two thirds of the ticks are skipped, and every message and call keeps its time", async () => {
   const idle = await idleMinute();
   const [all, fewer] = [run(idle, false), run(idle, true)];
-  deepStrictEqual(fewer.effects, all.effects);
+  assert.ok(isDeepStrictEqual(fewer.effects, all.effects), "the effects differ");
   assert.ok(fewer.ticks < all.ticks / 3, `${fewer.ticks} of ${all.ticks} ticks`);
 });
 
@@ -54,7 +54,10 @@ test("skipped ticks delay no election after the other stores have fallen silent"
       : { ...one, inputs: one.inputs.filter(({ type }) => type === "tick") };
   const steps = idle.steps.filter(({ now }) => now.monotonicMs < silentAt + 2500).map(cutOff);
   const { effects } = run({ ...idle, steps }, true);
-  deepStrictEqual(effects, run({ ...idle, steps }, false).effects);
+  assert.ok(
+    isDeepStrictEqual(effects, run({ ...idle, steps }, false).effects),
+    "the effects differ",
+  );
   assert.match(
     JSON.stringify(effects, (_, value: unknown) => (typeof value === "bigint" ? 0 : value)),
     "raft role changed",
