@@ -88,6 +88,8 @@ export interface ApplyResult {
 
 /** Storage operations for snapshots and quarantine. */
 export interface TreePort {
+  /** The bytes of received tables that level 0 can take before they slow writes. */
+  roomInLevelZero(): number;
   /** A number for a table that will be received. */
   reserve(): number;
   /**

@@ -1,6 +1,7 @@
 import * as assert from "uvu/assert";
 import { borderAt, Model } from "../../bench/scale/model.ts";
 import { Key } from "../../engine/base/bytes.ts";
+import * as idMap from "../../engine/base/id-map.ts";
 import { createWire } from "../../engine/base/wire.ts";
 import { TICK_MS } from "../../engine/placement/config.ts";
 import { policyTuple, readPolicy } from "../../engine/placement/policy/codec.ts";
@@ -178,6 +179,18 @@ test("balancing pauses while most stores are overloaded, but an eviction does no
   for (const store of model.stores) store.stats = () => ({});
   settle(model);
   assert.equal(model.loads(), { ...model.loads(), leaders: [3, 3, 3, 3], peers: [9, 9, 9, 9] });
+});
+
+test("a store that waits for 1 GiB of snapshots gets no further replica", () => {
+  const model = modelOf(4, 24, 1000);
+  model.member.order({ type: "set_store_state", store: 1, state: "offline" });
+  let most = 0;
+  for (let ms = 0; ms < 120_000; ms += 500) {
+    model.run(500);
+    const activity = idMap.get(model.member.context.scheduling.activity, 4);
+    most = Math.max(most, activity?.snapshotSize ?? 0);
+  }
+  assert.is(most, 2000);
 });
 
 test("hot regions of one store are spread, and stay so", () => {

@@ -134,15 +134,21 @@ test("a stall of all stores starts no election, and lengthens no lease", () => {
   assert.equal(terms(node), before);
 });
 
-for (const side of ["sender", "receiver"]) {
-  test(`a returning store gets all its snapshots within the limit of the ${side}`, () => {
+const FEW_SNAPSHOTS = { region: { ...testConfig(1).region, maxSnapshots: 2 } };
+const SMALL_LEVEL_ZERO = { throttle: { ...testConfig(1).throttle, softDebtBytes: 2000 } };
+
+for (const [side, limit, change, expected] of [
+  ["sender", "count", FEW_SNAPSHOTS, 2],
+  ["receiver", "count", FEW_SNAPSHOTS, 2],
+  ["receiver", "size", SMALL_LEVEL_ZERO, 1],
+] as const) {
+  test(`a returning store gets all its snapshots within the ${side}'s limit of ${limit}`, () => {
     const keys = KEYS.slice(0, 7);
     const cluster = idleCluster({ maxElections: 100 }, keys);
     const { node: sender } = cluster.leaderAt("a");
     const receiver = cluster.nodes.find((node) => node !== sender)!;
     const limited = side === "sender" ? sender : receiver;
-    const region = { ...testConfig(1).region, maxSnapshots: 2 };
-    limited.config = { ...limited.config, region };
+    limited.config = { ...limited.config, ...change };
     limited.state = { ...limited.state!, config: limited.config };
     cluster.crash(receiver);
     cluster.run(6000);
@@ -158,7 +164,7 @@ for (const side of ["sender", "receiver"]) {
       );
       most = Math.max(most, transfers.length);
     }
-    assert.is(most, 2);
+    assert.is(most, expected);
     const applied = (node: Node): number[] => all(node).map((replica) => replica.applied);
     assert.equal(applied(receiver), applied(sender));
   });

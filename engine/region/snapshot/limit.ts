@@ -1,5 +1,6 @@
 /** Bounds the snapshots that a store sends, and those that it receives, at one time. */
 import { allows } from "../../base/features.ts";
+import { totalBytes } from "../../storage/lsm/version.ts";
 import type { Replica } from "../replica.ts";
 import type { Turn } from "../turn.ts";
 
@@ -17,7 +18,10 @@ export const sendsWholeTables = ({ level }: Turn): boolean =>
 /** How many more regions may have tables made for their followers. */
 export const freeSendSlots = (turn: Turn): number => limitOf(turn) - turn.replicas.sendingCount;
 
-/** A transfer does not count once it is complete, or silent for so long that its sender is gone. */
+/**
+ * A transfer does not count once it is complete, or silent for so long that its sender is gone.
+ * Tables can arrive faster than they are compacted, and would then stall all writes of the store.
+ */
 export function mayReceive(turn: Turn, replica: Replica): boolean {
   const sinceMs = turn.now.monotonicMs - turn.config.snapshotGiveUpMs;
   const others = turn.replicas
@@ -28,5 +32,6 @@ export function mayReceive(turn: Turn, replica: Replica): boolean {
         incoming.pieceAt > sinceMs &&
         region.id !== replica.region.id,
     );
-  return others.length < limitOf(turn);
+  const bytes = totalBytes(others.flatMap(({ incoming }) => incoming!.head.tables));
+  return others.length < limitOf(turn) && bytes < turn.tree.roomInLevelZero();
 }

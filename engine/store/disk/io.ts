@@ -6,6 +6,7 @@ import { takeRecords } from "../../region/records.ts";
 import { sendsWholeTables } from "../../region/snapshot/limit.ts";
 import type { Persisting, TreePort } from "../../region/turn.ts";
 import type { DiskOperation } from "../../storage/disk.ts";
+import { receivedBytes } from "../../storage/lsm/pressure.ts";
 import { isSameIngestion, waitingTables } from "../../storage/lsm/staged.ts";
 import type { ApplyState, IngestionId, StagedTables } from "../../storage/lsm/types.ts";
 import { reserve, stackOf, withMemtable } from "../../storage/state.ts";
@@ -118,6 +119,11 @@ export class TurnTree implements TreePort {
   /** Must be called before the other methods. */
   serve(turn: DiskTurn): void {
     this.turn = turn;
+  }
+
+  roomInLevelZero(): number {
+    const { storage, settings } = this.turn!;
+    return settings.throttle.softDebtBytes - receivedBytes(storage.tree);
   }
 
   reserve(): number {

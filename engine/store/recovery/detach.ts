@@ -82,6 +82,7 @@ export function applyRemainingLog(turn: RecoveryTurn, replica: Replica): void {
 
 /** An ingestion records the apply state of the real replica, and not that of the scratch one. */
 const treeFor = (turn: RecoveryTurn, replica: Replica): TreePort => ({
+  roomInLevelZero: () => turn.tree.roomInLevelZero(),
   reserve: () => turn.tree.reserve(),
   files: (region, operations) => turn.tree.files(region, operations),
   discard: (numbers) => turn.tree.discard(numbers),

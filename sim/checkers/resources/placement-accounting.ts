@@ -88,7 +88,13 @@ function operatorProblem({ running, runningCounts, activity }: Scheduling): Prob
       return `keeps an operator of region ${operator.region} that does not run there`;
     for (const { store, ...influence } of operator.influence) add(sums, store, influence);
   }
-  const problem = sumsProblem(activity, sums, ["size", "leaders", "leaderSize", "snapshots"]);
+  const problem = sumsProblem(activity, sums, [
+    "size",
+    "leaders",
+    "leaderSize",
+    "snapshots",
+    "snapshotSize",
+  ]);
   return problem && `${problem} in the influence of its operators`;
 }
 

@@ -5,6 +5,8 @@ import { debtOf, depthOf, rateLimitOf } from "../../../engine/storage/lsm/compac
 import { noFacts } from "../../../engine/storage/lsm/manifest/edit.ts";
 import { nextCompaction } from "../../../engine/storage/lsm/compaction/picking.ts";
 import type { Merge, Picking } from "../../../engine/storage/lsm/compaction/picking.ts";
+import { receivedBytes } from "../../../engine/storage/lsm/pressure.ts";
+import { emptyTree } from "../../../engine/storage/lsm/state.ts";
 import type { Version } from "../../../engine/storage/lsm/types.ts";
 import { versionOf, withTables } from "../../../engine/storage/lsm/version.ts";
 import type { TableMeta } from "../../../engine/storage/table/types.ts";
@@ -67,6 +69,19 @@ test("level 0 is due by its depth, and all overlapping tables are merged, newest
   const picked = merge(nextCompaction(picking(version, { config })));
   assert.equal(numbers(picked.runs), [[8], [7], [6], [1, 2]]);
   assert.equal([picked.fromLevel, picked.toLevel, picked.bottom], [0, 1, false]);
+});
+
+test("a level 0 that stalls writes goes before another family's backlog, if it is small", () => {
+  const backlog = over([huge(1, "a", "z")], [], [huge(2, "a", "z")], ...full()).levels.default;
+  const familyFor = (depth: number, size: number): string => {
+    const tables = Array.from({ length: depth }, (_, i) => meta(90 - i, "a", "z", { size }));
+    const lock = [tables.map((table) => ({ ...table, cf: "lock" as const }))];
+    return merge(nextCompaction(picking(versionOf({ default: backlog, lock })))).cf;
+  };
+  assert.equal(
+    [familyFor(6, 10), familyFor(5, 10), familyFor(6, 3000)],
+    ["lock", "default", "default"],
+  );
 });
 
 test("the output of level 0 goes to the deepest level that it can reach without overlap", () => {
@@ -392,6 +407,16 @@ test("picking is deterministic, and every pick applies as a version edit", () =>
       },
     ),
     { includeErrorInReport: true, numRuns: 300 },
+  );
+});
+
+test("received tables count while they are in level 0 and compactions can run", () => {
+  const table = (number: number, crc32: number) => meta(number, "a", "z", { size: 100, crc32 });
+  const version = ofLevels([table(4, 7), table(3, 0), table(2, 7)], [table(1, 7)]);
+  const tree = { ...emptyTree(), version, settled: false };
+  assert.equal(
+    [tree, { ...tree, stalled: true }, { ...tree, settled: true }].map(receivedBytes),
+    [200, 0, 0],
   );
 });
 

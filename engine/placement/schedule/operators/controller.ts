@@ -192,7 +192,8 @@ function replaceInfluence(
         one.store === old.store &&
         one.size === old.size &&
         one.leaderSize === old.leaderSize &&
-        one.snapshots === old.snapshots,
+        one.snapshots === old.snapshots &&
+        one.snapshotSize === old.snapshotSize,
     );
     if (same < 0) addInfluence(context, old, -1);
     else added.splice(same, 1);
@@ -201,11 +202,15 @@ function replaceInfluence(
 }
 
 function addInfluence(context: OperatorContext, influence: Influence, sign: number): void {
-  const { size, leaders, leaderSize, snapshots } = activityOf(context, influence.store);
+  const { size, leaders, leaderSize, snapshots, snapshotSize } = activityOf(
+    context,
+    influence.store,
+  );
   updateActivity(context, influence.store, {
     size: size + sign * influence.size,
     leaders: leaders + sign * influence.leaders,
     leaderSize: leaderSize + sign * influence.leaderSize,
+    snapshotSize: snapshotSize + sign * influence.snapshotSize,
     snapshots: snapshots + sign * influence.snapshots,
   });
 }

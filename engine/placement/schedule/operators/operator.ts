@@ -76,6 +76,7 @@ export interface Influence {
   readonly leaderSize: number;
   /** Snapshots that the store has yet to receive. */
   readonly snapshots: number;
+  readonly snapshotSize: number;
 }
 
 export function influenceOf(
@@ -86,7 +87,12 @@ export function influenceOf(
   const size = sizeOf(info);
   const influence: Influence[] = [];
   const add = (store: number, peers: number, leaders: number, snapshots: number): void => {
-    influence.push({ store, size: peers * size, leaders, leaderSize: leaders * size, snapshots });
+    const sizes = {
+      size: peers * size,
+      leaderSize: leaders * size,
+      snapshotSize: snapshots * size,
+    };
+    influence.push({ store, leaders, snapshots, ...sizes });
   };
   for (const [i, step] of steps.entries()) {
     if (step.type === "add_learner") {

@@ -13,6 +13,12 @@ import { activityOf, updateActivity, type OperatorContext } from "./state.ts";
 /** A bucket holds the tokens of this much time. */
 export const BURST_MS = 3000;
 
+/**
+ * A store gets no further replica while it waits for snapshots of this size. It takes them only as
+ * fast as it compacts them, and the sender of each keeps tables and log entries meanwhile.
+ */
+const SNAPSHOT_MIB = 1024;
+
 /** The part of a token that a region of this many MiB costs. */
 export const costOf = (size: number): number => (size > 20 ? 1 : size > 1 ? 1 / 5 : 1 / 20);
 
@@ -31,8 +37,9 @@ function hasToken(context: OperatorContext, store: number, type: LimitType, atMs
 }
 
 export function canAddPeer(context: OperatorContext, store: number): boolean {
-  const { addAtMs, snapshots } = activityOf(context, store);
+  const { addAtMs, snapshots, snapshotSize } = activityOf(context, store);
   return (
+    snapshotSize < SNAPSHOT_MIB &&
     hasToken(context, store, "add-peer", addAtMs) &&
     snapshots < Math.max(viewOf(context).settings["max-snapshot-count"], 1)
   );

@@ -72,6 +72,11 @@ export type Choice =
 
 /** The depth at which an idle store compacts level 0. */
 const IDLE_TABLES = 2;
+/**
+ * A level 0 of this many times its due depth stalls all writes. It goes first if it is quick to
+ * merge, at most so many `levelBytes`: another family's backlog could keep it waiting for minutes.
+ */
+const [STALLING_DEPTHS, QUICK_MERGE] = [3, 4];
 
 /** All that a choice depends on. */
 export interface Picking {
@@ -204,7 +209,9 @@ function dueLevels(picking: Picking, busy: ReadonlySet<number>): readonly Due[] 
     if (newest > 0) {
       const idle = tablesAt(version, cf, 0).filter(({ number }) => !busy.has(number));
       const count = depthOf(idle) / (isStoreIdle ? IDLE_TABLES : config.levelZeroTables);
-      const score = Math.max(newest / config.levelBytes, count);
+      const isUrgent =
+        count >= STALLING_DEPTHS && newest + first <= QUICK_MERGE * config.levelBytes;
+      const score = isUrgent ? Number.MAX_VALUE : Math.max(newest / config.levelBytes, count);
       if (score >= 1) due.push({ cf, level: 0, score, all: false });
     }
     if (first > 0) due.push({ cf, level: 1, score: 1 + first / config.levelBytes, all: false });
