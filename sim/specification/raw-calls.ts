@@ -13,7 +13,7 @@ import {
   RANGE,
   selectionOf,
 } from "./arguments.ts";
-import { type Caller, describe, generator, type Generator, textOf } from "./caller.ts";
+import { type Caller, describe, generator, type Generator, reasonOf, textOf } from "./caller.ts";
 import { array, boolean, constantFrom } from "./fast-check.ts";
 import type { Span } from "./history.ts";
 import { type Operation, weighted } from "./operations.ts";
@@ -43,7 +43,7 @@ const newText = (caller: Caller, size: number): string =>
   size === 0 ? "" : caller.nextId().padEnd(size);
 
 /** Makes a call that gives each key its text, unless `run` resolves to false. */
-async function write(
+export async function rawWrite(
   caller: Caller,
   keys: RawKeys,
   [method, writes, drawn]: readonly [string, readonly (readonly [string, string?])[], Options],
@@ -73,7 +73,8 @@ async function write(
     if (host.unanswered() > unanswered) each("mayArrive");
   } catch (error) {
     // A flashback may refuse a batch in only one of its regions.
-    if (!isRefused) each("mayArrive");
+    const mayBePartial = writes.length > 1 || host.unanswered() > unanswered;
+    if (!isRefused && (mayBePartial || reasonOf(error) !== "refused")) each("mayArrive");
     throw error;
   }
 }
@@ -176,7 +177,7 @@ const CALLS: Record<Exclude<keyof RawClient, "coprocessor">, Generator<RawKeys>>
   }),
   put: generator(3, { key: anyKey, size: anySize, options: putOptions }, (caller, args, keys) => {
     const [key, text] = [keys.own(args.key), newText(caller, args.size)];
-    return write(caller, keys, ["put", [[key, text]], args.options], (client, given) =>
+    return rawWrite(caller, keys, ["put", [[key, text]], args.options], (client, given) =>
       client.put(key, text, given),
     );
   }),
@@ -185,7 +186,7 @@ const CALLS: Record<Exclude<keyof RawClient, "coprocessor">, Generator<RawKeys>>
     { some: someKeys, size: anySize, isMap: boolean(), options: putOptions },
     (caller, args, keys) => {
       const pairs = args.some.map((key) => [keys.own(key), newText(caller, args.size)] as const);
-      return write(caller, keys, ["batchPut", pairs, args.options], (client, given) =>
+      return rawWrite(caller, keys, ["batchPut", pairs, args.options], (client, given) =>
         client.batchPut(args.isMap ? new Map(pairs) : pairs, given),
       );
     },
@@ -200,7 +201,7 @@ const CALLS: Record<Exclude<keyof RawClient, "coprocessor">, Generator<RawKeys>>
       const what = describe("raw.compareAndSwap", key, expected?.trimEnd());
       const judge = finding(caller, keys, what, args.options);
       const call = ["compareAndSwap", [[key, text]], args.options] as const;
-      return write(caller, keys, call, async (client, given) => {
+      return rawWrite(caller, keys, call, async (client, given) => {
         const { swapped, previous } = await client.compareAndSwap(key, expected, text, given);
         const found = previous && textOf(previous);
         judge(key, found, (value) => value.text === found);
@@ -211,20 +212,20 @@ const CALLS: Record<Exclude<keyof RawClient, "coprocessor">, Generator<RawKeys>>
   ),
   delete: generator(1, { key: anyKey, options }, (caller, args, keys) => {
     const key = keys.own(args.key);
-    return write(caller, keys, ["delete", [[key]], args.options], (client, given) =>
+    return rawWrite(caller, keys, ["delete", [[key]], args.options], (client, given) =>
       client.delete(key, given),
     );
   }),
   batchDelete: generator(1, { some: someKeys, options }, (caller, args, keys) => {
     const some = args.some.map((key) => [keys.own(key)] as const);
-    return write(caller, keys, ["batchDelete", some, args.options], (client, given) =>
+    return rawWrite(caller, keys, ["batchDelete", some, args.options], (client, given) =>
       client.batchDelete(some.flat(), given),
     );
   }),
   deleteRange: generator(3, { start: anyKey, end: RANGE.end, options }, (caller, args, keys) => {
     const [start, end] = [keys.own(args.start), keys.own(confined({ end: args.end }).end)];
     const some = keys.all.filter(selectionOf({ start, end })).map((key) => [key] as const);
-    return write(caller, keys, ["deleteRange", some, args.options], (client, given) =>
+    return rawWrite(caller, keys, ["deleteRange", some, args.options], (client, given) =>
       client.deleteRange(start, end, given),
     );
   }),

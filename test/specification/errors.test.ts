@@ -7,6 +7,8 @@ import type { TxnClient } from "../../engine/client/txn-client.ts";
 import { Caller, type Host, ignore, type Rule } from "../../sim/specification/caller.ts";
 import { deleteRange } from "../../sim/specification/client-calls.ts";
 import { History } from "../../sim/specification/history.ts";
+import { rawWrite } from "../../sim/specification/raw-calls.ts";
+import { type RawHost, RawKeys } from "../../sim/specification/raw-model.ts";
 import { transaction } from "../../sim/specification/transactions.ts";
 import { suite } from "../harness.ts";
 
@@ -87,6 +89,19 @@ test("only a call that is sent once is undetermined before its time runs out", a
   assert.match(await verdict(commit, "undetermined"), "with undetermined");
   assert.match(await verdict({ isSentOnce: false }, "undetermined", 1), "with undetermined");
   assert.match(await verdict({ isSentOnce: true }, "timeout"), "with timeout");
+});
+
+test("a refused raw write may have been applied in part, unless it has one key", async () => {
+  async function possibleAfter(written: string[]): Promise<(string | undefined)[]> {
+    const keys = new RawKeys({ unanswered: () => 0, clockErrorMs: () => 0 } as RawHost, "raw/");
+    const writes = written.map((key) => [key, "new"] as const);
+    await verdictOf((caller) =>
+      rawWrite(caller, keys, ["batchPut", writes, {}], () => failing("refused")),
+    );
+    return keys.possible("default", "a", { startMs: 0, endMs: 0 }).map(({ text }) => text);
+  }
+  assert.equal(await possibleAfter(["a", "b"]), [undefined, "new"]);
+  assert.equal(await possibleAfter(["a"]), [undefined]);
 });
 
 test.run();
