@@ -40,7 +40,7 @@ export function pressure({ memtable, tree, log }: StorageState): Pressure {
 
 /**
  * The bytes of received tables that wait for their compaction out of level 0. Only such tables have
- * a CRC. They do not count while no compaction can run, because a snapshot may be what repairs that.
+ * a CRC. They do not count while no compaction can run, because a snapshot may be the repair.
  */
 export function receivedBytes(tree: TreeState): number {
   if (tree.stalled || (tree.settled && tree.compactions.length === 0)) return 0;

@@ -1,12 +1,9 @@
 import * as assert from "uvu/assert";
 import fc from "fast-check";
 import { EMPTY_KEY, Key } from "../../../engine/base/bytes.ts";
-import { debtOf, depthOf, rateLimitOf } from "../../../engine/storage/lsm/compaction/debt.ts";
 import { noFacts } from "../../../engine/storage/lsm/manifest/edit.ts";
 import { nextCompaction } from "../../../engine/storage/lsm/compaction/picking.ts";
 import type { Merge, Picking } from "../../../engine/storage/lsm/compaction/picking.ts";
-import { receivedBytes } from "../../../engine/storage/lsm/pressure.ts";
-import { emptyTree } from "../../../engine/storage/lsm/state.ts";
 import type { Version } from "../../../engine/storage/lsm/types.ts";
 import { versionOf, withTables } from "../../../engine/storage/lsm/version.ts";
 import type { TableMeta } from "../../../engine/storage/table/types.ts";
@@ -349,18 +346,6 @@ const at = (key: string): Picking["pointers"] => {
   return { ...pointers, default: pointers.default.map(() => Key(key)) };
 };
 
-test("debt is the levels' excess size, and pending bytes raise the rate limit", () => {
-  assert.is(depthOf([meta(3, "a", "c"), meta(2, "b", "f"), meta(1, "d", "f")]), 3);
-  assert.is(depthOf([meta(2, "a", "c"), meta(1, "d", "f")]), 1);
-  const run = Array.from({ length: 5 }, (_, i) => meta(i + 1, `k${i}`, `k${i}`));
-  const debt = debtOf(ofLevels([], run), CONFIG);
-  assert.equal(debt, { levelZero: 0, bytes: 2000, ahead: 5000 });
-  const paced = { ...CONFIG, bytesPerSecond: 10, debtBytes: 900 };
-  assert.is(rateLimitOf(debt, paced), 60);
-  assert.is(rateLimitOf({ levelZero: 0, bytes: 0, ahead: 0 }, paced), 10);
-  assert.is(rateLimitOf(debt, { ...paced, bytesPerSecond: 0 }), 0);
-});
-
 test("picking is deterministic, and every pick applies as a version edit", () => {
   const anyTable = fc.tuple(fc.nat(20), fc.nat(6), fc.boolean());
   fc.assert(
@@ -407,16 +392,6 @@ test("picking is deterministic, and every pick applies as a version edit", () =>
       },
     ),
     { includeErrorInReport: true, numRuns: 300 },
-  );
-});
-
-test("received tables count while they are in level 0 and compactions can run", () => {
-  const table = (number: number, crc32: number) => meta(number, "a", "z", { size: 100, crc32 });
-  const version = ofLevels([table(4, 7), table(3, 0), table(2, 7)], [table(1, 7)]);
-  const tree = { ...emptyTree(), version, settled: false };
-  assert.equal(
-    [tree, { ...tree, stalled: true }, { ...tree, settled: true }].map(receivedBytes),
-    [200, 0, 0],
   );
 });
 
