@@ -3,6 +3,8 @@
 const LENGTH_BYTES = 4;
 /** A frame longer than this counts as corrupt. Snapshot chunks are far smaller. */
 export const MAX_FRAME_BYTES: number = 64 << 20;
+/** The size of the slabs from which Node cuts small buffers. */
+const SMALL_BUFFER_BYTES = 8 << 10;
 
 export class FrameSplitter {
   readonly #maxBytes: number;
@@ -50,4 +52,15 @@ export class FrameSplitter {
     }
     return undefined;
   }
+}
+
+/**
+ * `frame`, or a copy if it is a small part of a large buffer. A log entry is a view of its frame,
+ * and would otherwise keep the snapshot chunk that arrived with it in memory.
+ */
+export function withoutLargeBuffer(frame: Uint8Array): Uint8Array {
+  if (frame.buffer.byteLength <= Math.max(SMALL_BUFFER_BYTES, 4 * frame.length)) return frame;
+  const copy = Buffer.allocUnsafeSlow(frame.length);
+  copy.set(frame);
+  return copy;
 }

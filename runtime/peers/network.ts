@@ -24,7 +24,7 @@ import { inMicrotask } from "../microtask.ts";
 import { formatAddress } from "../network/address.ts";
 import type { Address } from "../network/address.ts";
 import { PEER_MAGIC } from "../network/demux.ts";
-import { FrameSplitter, MAX_FRAME_BYTES } from "../network/frame.ts";
+import { FrameSplitter, MAX_FRAME_BYTES, withoutLargeBuffer } from "../network/frame.ts";
 import { afterLookup, lookup } from "../network/lookup.ts";
 import { connectTo } from "../network/tls.ts";
 import type { NodeTls } from "../network/tls.ts";
@@ -347,7 +347,7 @@ function receiveFrom(
   let unsupported: string | undefined;
   const take = (frame: Uint8Array): boolean => {
     const announced = decodeLevels(frame);
-    if (announced === undefined) return options.received(from, frame, levels);
+    if (announced === undefined) return options.received(from, withoutLargeBuffer(frame), levels);
     levels = announced;
     unsupported = checkLevel(levels.active, levelsOf(options.self()));
     return unsupported === undefined;

@@ -26,6 +26,8 @@ interface Node {
   readonly transport: Transport;
   readonly listener: Listener;
   readonly received: string[];
+  /** For each message, the size of the buffer that it keeps in memory. */
+  readonly bufferBytes: number[];
   readonly unreachable: number[];
   close(): void;
 }
@@ -36,6 +38,7 @@ async function startNode(
   options: { cluster?: bigint; port?: number; logger?: Logger; tls?: NodeTls } = {},
 ): Promise<Node> {
   const received: string[] = [];
+  const bufferBytes: number[] = [];
   const unreachable: number[] = [];
   const transport = createTransport({
     self: () => ({ kind: "store", cluster: options.cluster ?? 7n, id }),
@@ -43,6 +46,7 @@ async function startNode(
     received(from, bytes) {
       const text = Buffer.from(bytes).toString();
       received.push(`${from}:${text}`);
+      bufferBytes.push(bytes.buffer.byteLength);
       return text !== "garbage";
     },
     unreachable: (peer) => void unreachable.push(peer),
@@ -61,6 +65,7 @@ async function startNode(
     transport,
     listener,
     received,
+    bufferBytes,
     unreachable,
     close() {
       listener.stop();
@@ -89,6 +94,20 @@ test("messages arrive in order, whatever their size", async () => {
   assert.equal(b.received, ["1:one", "1:", `1:${large}`, "1:two"]);
   a.close();
   b.close();
+});
+
+test("a small message does not keep the large ones around it in memory", async () => {
+  const addresses = new Map<number, Address>();
+  const a = await startNode(1, addresses);
+  const b = await startNode(2, addresses);
+  const large = "x".repeat(300_000);
+  const texts = [large, "one", large, "two", large, "three", large];
+  for (const text of texts) a.transport.send(2, bytes(text));
+  await eventually("all messages", () => b.received.length === texts.length);
+  a.close();
+  b.close();
+  const most = Math.max(...b.bufferBytes.filter((_, i) => texts[i] !== large));
+  assert.ok(most <= 8192, `a small message keeps ${most} bytes`);
 });
 
 test("a node that comes back on its port is reached again", async () => {
