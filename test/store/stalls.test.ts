@@ -39,6 +39,17 @@ test("a malformed snapshot header is reported on both stores, and the peer as pe
   is(problemsOn(cluster, leader) + problemsOn(cluster, follower), "");
 });
 
+test("a snapshot that its receiver does not begin is reported with the likely cause", () => {
+  const cluster = new SpaceCluster(3);
+  const [leader, follower] = [cluster.leaderAt("").node, cluster.followers[0]!];
+  follower.misses = () => true;
+  for (const key of keys(40)) cluster.put([key], 8 * KIB);
+  cluster.run(5000);
+  follower.misses = ({ type }) => type === "snapshot_chunk";
+  cluster.run(65_000);
+  match(problemsOn(cluster, leader), /does not acknowledge it, perhaps because it is busy/);
+});
+
 test("the leader of a new region reports at once that its followers are no longer pending", () => {
   const cluster = new MergeCluster({ regionHeartbeatMs: 60_000 });
   const answer = cluster.placement.answer.bind(cluster.placement);

@@ -241,7 +241,9 @@ export function tickSending(turn: Turn, replica: Replica): Sent {
       continue;
     }
     if (now - sending.cutAt > snapshotGiveUpMs) {
-      noteSnapshotFailure(turn, replica, `store ${storeOf(replica, to)} does not acknowledge it`);
+      const hint = sending.sequence === 0 ? ", perhaps because it is busy with others" : "";
+      const cause = `store ${storeOf(replica, to)} does not acknowledge it${hint}`;
+      noteSnapshotFailure(turn, replica, cause);
       current = withOutgoing(current, snapshot, undefined);
       inputs.push(ended(snapshot, false));
     } else if (now - sending.sentAt > chunkRetryMs) {
