@@ -135,12 +135,15 @@ test("a stall of all stores starts no election, and lengthens no lease", () => {
 });
 
 const FEW_SNAPSHOTS = { region: { ...testConfig(1).region, maxSnapshots: 2 } };
-const SMALL_LEVEL_ZERO = { throttle: { ...testConfig(1).throttle, softDebtBytes: 2000 } };
+const withDebt = (softDebtBytes: number) => ({
+  throttle: { ...testConfig(1).throttle, softDebtBytes },
+});
 
 for (const [side, limit, change, expected] of [
   ["sender", "count", FEW_SNAPSHOTS, 2],
   ["receiver", "count", FEW_SNAPSHOTS, 2],
-  ["receiver", "size", SMALL_LEVEL_ZERO, 1],
+  ["receiver", "size", withDebt(2000), 1],
+  ["receiver", "size 0", withDebt(0), 1],
 ] as const) {
   test(`a returning store gets all its snapshots within the ${side}'s limit of ${limit}`, () => {
     const keys = KEYS.slice(0, 7);

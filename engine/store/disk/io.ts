@@ -123,7 +123,8 @@ export class TurnTree implements TreePort {
 
   roomInLevelZero(): number {
     const { storage, settings } = this.turn!;
-    return settings.throttle.softDebtBytes - receivedBytes(storage.tree);
+    // A limit of 0 must still admit one snapshot at a time.
+    return Math.max(1, settings.throttle.softDebtBytes) - receivedBytes(storage.tree);
   }
 
   reserve(): number {
