@@ -17,12 +17,17 @@ const test = suite("store/stalls");
 const problemsOn = (cluster: Cluster, { state }: Node): string =>
   describeProblems(state!.problems, cluster.now).join("\n");
 
-test("a malformed snapshot header is reported on both stores, and the peer as pending", () => {
+function needingSnapshot() {
   const cluster = new SpaceCluster(3);
   const [leader, follower] = [cluster.leaderAt("").node, cluster.followers[0]!];
   follower.misses = () => true;
   for (const key of keys(40)) cluster.put([key], 8 * KIB);
   cluster.run(5000);
+  return { cluster, leader, follower };
+}
+
+test("a malformed snapshot header is reported on both stores, and the peer as pending", () => {
+  const { cluster, leader, follower } = needingSnapshot();
   follower.misses = (message) => {
     if (message.type === "snapshot_chunk") Object.assign(message, { bytes: Uint8Array.of(0xc1) });
     return false;
@@ -40,11 +45,7 @@ test("a malformed snapshot header is reported on both stores, and the peer as pe
 });
 
 test("a snapshot that its receiver does not begin is reported with the likely cause", () => {
-  const cluster = new SpaceCluster(3);
-  const [leader, follower] = [cluster.leaderAt("").node, cluster.followers[0]!];
-  follower.misses = () => true;
-  for (const key of keys(40)) cluster.put([key], 8 * KIB);
-  cluster.run(5000);
+  const { cluster, leader, follower } = needingSnapshot();
   follower.misses = ({ type }) => type === "snapshot_chunk";
   cluster.run(65_000);
   match(problemsOn(cluster, leader), /does not acknowledge it, perhaps because it is busy/);
