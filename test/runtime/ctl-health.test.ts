@@ -16,6 +16,13 @@ const test = suite("runtime/ctl-health");
 const CLI = fileURLToPath(new URL("../../runtime/cli.js", import.meta.url));
 const TEXT = "<b>\x1b[2J\nhealthy";
 
+const health = (address: string): Promise<[status: unknown, out: string]> =>
+  new Promise((resolve) => {
+    execFile(process.execPath, [CLI, "ctl", "health", "--pd", address], (error, text) =>
+      resolve([error?.code, text]),
+    );
+  });
+
 test("the problems of PD and of stores are listed, without their control characters", async () => {
   const cluster = await startSmallCluster({
     pd: { "replication.max-replicas": 1 },
@@ -39,16 +46,15 @@ test("the problems of PD and of stores are listed, without their control charact
       store = all.ok ? all.response.stores[0] : undefined;
       return (store?.lastHeartbeat ?? 0n) > 0n;
     });
+    await eventually("the store serves", async () =>
+      (await health(cluster.pd))[1].startsWith("healthy\n"),
+    );
     const twin = Store.make({ ...store, id: 999, gitHash: buildTag(LATEST_LEVEL) });
     await client.unary(PutStore, { header, store: twin }, options);
     const stats = pd.StoreStats.make({ storeId: store!.id });
     const heartbeat = pd.StoreHeartbeatRequest.make({ header, stats, problems: [TEXT] });
     await client.unary(StoreHeartbeat, heartbeat, options);
-    const [status, out] = await new Promise<[unknown, string]>((resolve) => {
-      execFile(process.execPath, [CLI, "ctl", "health", "--pd", cluster.pd], (error, text) =>
-        resolve([error?.code, text]),
-      );
-    });
+    const [status, out] = await health(cluster.pd);
     match(out, /^degraded\n/);
     is(status, 1);
     match(out, "\n  a store cannot register: store 999: duplicated store address");
