@@ -13,7 +13,7 @@ export type FeatureLevel = number;
 /** The level of release 0.1.0, and of a node or a catalog that has recorded none. */
 export const BASE_LEVEL: FeatureLevel = 1;
 /** The highest level that this build supports. */
-export const LATEST_LEVEL: FeatureLevel = 5;
+export const LATEST_LEVEL: FeatureLevel = 6;
 
 /** The level that each feature needs. That of a released feature never changes. */
 const FEATURES = {
@@ -51,6 +51,9 @@ const FEATURES = {
   member_clocks: 5,
   expiry_reports: 5,
   promise_lengths: 5,
+  window_lengths: 6,
+  fenced_writes: 6,
+  voter_links: 6,
 } as const;
 
 export type Feature = keyof typeof FEATURES;
