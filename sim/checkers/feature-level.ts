@@ -12,6 +12,7 @@ import { BASE_FORMATS } from "./base-formats.ts";
 import { LEVEL_2_FORMATS } from "./level-2-formats.ts";
 import { LEVEL_3_FORMATS } from "./level-3-formats.ts";
 import { LEVEL_4_FORMATS } from "./level-4-formats.ts";
+import { LEVEL_5_FORMATS } from "./level-5-formats.ts";
 import type { LevelFormats, Shape } from "./shapes.ts";
 import { passed, violated } from "./verdict.ts";
 import { isSurvivor } from "../../engine/placement/catalog/recovery-state.ts";
@@ -24,6 +25,7 @@ const RELEASED: ReadonlyMap<FeatureLevel, LevelFormats> = new Map([
   [2, LEVEL_2_FORMATS],
   [3, LEVEL_3_FORMATS],
   [4, LEVEL_4_FORMATS],
+  [5, LEVEL_5_FORMATS],
 ]);
 
 export const isOldBuild = ({ knobs }: World, { config }: Machine): boolean =>

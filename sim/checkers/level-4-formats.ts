@@ -23,6 +23,7 @@ import {
   is,
   type LevelFormats,
   list,
+  type Shape,
   tuple,
 } from "./shapes.ts";
 
@@ -34,8 +35,11 @@ const STORE_MESSAGE_4 = either(
   tuple(is(9), atom),
 );
 
-/** The byte 1, then records of appends (kind 0) and acknowledgements (kind 1). */
-function isAppendBatch(batch: Uint8Array, wire: Wire): boolean {
+/** The byte 1, then records of appends (kind 0) and of acknowledgements with `kind` numbers. */
+export const appendBatchOf = (lastKind: number): Shape =>
+  bytes((batch, wire) => isAppendBatch(batch, wire, lastKind));
+
+function isAppendBatch(batch: Uint8Array, wire: Wire, lastKind: number): boolean {
   const r = read.createReader(batch);
   const skipNumbers = (count: number): void => {
     for (let i = 0; i < count; i++) read.safeUint64(r);
@@ -43,11 +47,11 @@ function isAppendBatch(batch: Uint8Array, wire: Wire): boolean {
   if (read.safeUint64(r) !== 1) return false;
   while (r.at < batch.length) {
     const kind = read.safeUint64(r);
-    if (kind > 1) return false;
+    if (kind > lastKind) return false;
     skipNumbers(6);
     read.double(r);
-    if (kind === 1) {
-      skipNumbers(1);
+    if (kind > 0) {
+      skipNumbers(kind);
       continue;
     }
     read.key(r);
@@ -61,15 +65,14 @@ function isAppendBatch(batch: Uint8Array, wire: Wire): boolean {
   return r.failure === undefined;
 }
 
+export const COMMAND_4: Shape = either(COMMAND_3, tuple(is(17), is(4)));
+export const PAGE_4: Shape = either(PAGE_3, tuple(is("removed_stores"), IDS));
+
 const { store, magic } = LEVEL_3_FORMATS;
 
 export const LEVEL_4_FORMATS: LevelFormats = {
   ...LEVEL_3_FORMATS,
-  store: { ...store, message: either(bytes(isAppendBatch), encoded(STORE_MESSAGE_4)) },
-  ...placementFormats(
-    either(COMMAND_3, tuple(is(17), is(4))),
-    either(PAGE_3, tuple(is("removed_stores"), IDS)),
-    is(2, 3, 4),
-  ),
+  store: { ...store, message: either(appendBatchOf(1), encoded(STORE_MESSAGE_4)) },
+  ...placementFormats(COMMAND_4, PAGE_4, is(2, 3, 4)),
   magic: { ...magic, log: [...magic.log, "RUTILEL\x05"] },
 };

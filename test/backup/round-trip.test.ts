@@ -38,7 +38,7 @@ async function prewrite(keys: readonly string[], lockTtl: number): Promise<bigin
   return startVersion;
 }
 
-test("the full and the incremental backup of releases 0.2.0 to 0.4.0 are restored", async () => {
+test("the full and the incremental backup of releases 0.2.0 to 0.5.0 are restored", async () => {
   const site = new Site({});
   for (const [release, name, pairs] of [
     ["0.2.0", "full", PAIRS],
@@ -47,6 +47,8 @@ test("the full and the incremental backup of releases 0.2.0 to 0.4.0 are restore
     ["0.3.0", "incremental", PAIRS.slice(DELETED)],
     ["0.4.0", "full", PAIRS],
     ["0.4.0", "incremental", PAIRS.slice(DELETED)],
+    ["0.5.0", "full", PAIRS],
+    ["0.5.0", "incremental", PAIRS.slice(DELETED)],
   ] as const) {
     const directory = new BackupDirectory(join(fixtureOf(release, "backups"), name));
     const prefix = `${release}/${name}/`;

@@ -50,9 +50,10 @@ async function upgradeFrom(release: Release): Promise<void> {
     await withBank(
       members.map(({ address }) => address),
       async (audit) => {
-        const restart = async (node: Node, cli: string): Promise<void> => {
-          await (cli === released ? node.kill() : node.stop());
-          await node.launch(cli);
+        // A store and a member may restart together: both groups keep a quorum.
+        const restart = async (cli: string, ...some: Node[]): Promise<void> => {
+          await Promise.all(some.map((node) => (cli === released ? node.kill() : node.stop())));
+          await Promise.all(some.map((node) => node.launch(cli)));
           await audit();
           for (const { name, running, log } of nodes.all) {
             assert.ok(running, name);
@@ -72,17 +73,17 @@ async function upgradeFrom(release: Release): Promise<void> {
             new RegExp(`^1 .*feature level ${level};`, "s"),
           );
         }
-        for (const node of [s1, pd1, pd2, s2, s3]) await restart(node, CURRENT_CLI);
+        for (const some of [[s1], [pd1, s2], [pd2, s3]]) await restart(CURRENT_CLI, ...some);
         await eventually("a new member leads", async () => {
           if ((await pd1.api<{ name?: string }>("leader")).name === "pd3")
-            await restart(pd3, released);
+            await restart(released, pd3);
           return ["pd1", "pd2"].includes((await pd1.api<{ name?: string }>("leader")).name ?? "");
         });
         assert.is(await pd1.level(), level, "an old member holds the level back");
-        for (const node of [s1, pd1]) await restart(node, released);
-        for (const node of [pd1, pd3]) await restart(node, CURRENT_CLI);
+        await restart(released, s1, pd1);
+        for (const node of [pd1, pd3]) await restart(CURRENT_CLI, node);
         assert.is(await pd1.level(), level, "an old store holds the level back");
-        await restart(s1, CURRENT_CLI);
+        await restart(CURRENT_CLI, s1);
         await eventually("all nodes know the level", () =>
           nodes.all.every(({ output }) => RISEN.test(output)),
         );
@@ -91,8 +92,8 @@ async function upgradeFrom(release: Release): Promise<void> {
           await node.stop();
           await node.launch(released);
           assert.match(node.output, `version ${LATEST_LEVEL + 1} of the log format is unknown`);
-          await restart(node, CURRENT_CLI);
         }
+        await restart(CURRENT_CLI, s2, pd2);
         const late = await nodes.store("s4", members);
         await late.launch(released);
         await eventually("the old store exits", () => !late.running);

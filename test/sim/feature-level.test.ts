@@ -9,6 +9,7 @@ import { isUpgrading } from "../../sim/checkers/feature-level.ts";
 import { LEVEL_2_FORMATS } from "../../sim/checkers/level-2-formats.ts";
 import { LEVEL_3_FORMATS } from "../../sim/checkers/level-3-formats.ts";
 import { LEVEL_4_FORMATS } from "../../sim/checkers/level-4-formats.ts";
+import { LEVEL_5_FORMATS } from "../../sim/checkers/level-5-formats.ts";
 import { crash, startLater } from "../../sim/kernel/machines/process.ts";
 import { runUntil } from "../../sim/kernel/loop.ts";
 import { suite } from "../harness.ts";
@@ -93,7 +94,31 @@ test("level 4 has the messages and sections of release 0.4.0, and no later ones"
   assert.not(isSent(0, ...append(wire.encode([40, 1, 0n]))));
 });
 
-for (const firstLevel of [1, 2, 3, 4]) {
+test("level 5 has the messages and sections of release 0.5.0, and no later ones", () => {
+  const wire = createWire();
+  const { store, placement, catalogChunk } = LEVEL_5_FORMATS;
+  const isLogged = (command: unknown): boolean =>
+    placement.log(wire.encode([1, [[1, 1, null, [[5, 2, 0, wire.encode(command)]]]]]), wire);
+  assert.ok(isLogged([17, 5]));
+  assert.not(isLogged([17, 6]));
+  assert.ok(isLogged([37, 9000, 5]));
+  assert.not(isLogged([37, 9000, 5, 3000]));
+  assert.ok(catalogChunk(wire.encode([["clock_offset", 5]]), wire));
+  assert.not(catalogChunk(wire.encode([["window_length", 3000]]), wire));
+  assert.ok(placement.message(wire.encode([5, 9000]), wire));
+  assert.not(placement.message(wire.encode([5, 9000, 1]), wire));
+  assert.ok(placement.message(wire.encode([0, [6, 2, 70, 1, 3000]]), wire));
+  assert.not(placement.message(wire.encode([0, [6, 2, 70, 1, 3000, 1]]), wire));
+  assert.ok(store.message(wire.encode([7, 1n, [], [], [1, 2, 3, 4, 5, 6]]), wire));
+  assert.not(store.message(wire.encode([7, 1n, [], [], [1, 2, 3, 4, 5, 6, 7]]), wire));
+  const isSent = (kind: number, ...rest: number[]): boolean =>
+    store.message(Uint8Array.of(1, kind, 2, 3, 4, 1, 1, 6, ...new Uint8Array(8), ...rest), wire);
+  assert.ok(isSent(2, 9, 100));
+  assert.not(isSent(2, 9));
+  assert.not(isSent(3, 9, 100, 1));
+});
+
+for (const firstLevel of [1, 2, 3, 4, 5]) {
   test(`a store that takes the new level beside a node of level ${firstLevel} is caught`, async () => {
     const scenario = { ...THREE, faults: rollingUpgrade.faults };
     const schedule = { ...QUICK.schedule, settings: { firstLevel } };

@@ -142,7 +142,7 @@ for (const release of releasesWith("keyspaces")) {
     }));
 }
 
-for (const release of ["0.3.0", "0.4.0"] as const) {
+for (const release of ["0.3.0", "0.4.0", "0.5.0"] as const) {
   for (const name of ["closed", "killed"]) {
     test(`${release}: an embedded database that was ${name} opens, takes a write and opens again`, () =>
       withNodes(async ({ directory }) => {
@@ -202,12 +202,14 @@ for (const release of ["0.3.0", "0.4.0"] as const) {
     }));
 }
 
-test("0.4.0: an export file is imported with its expiry times", () =>
-  withNodes(async ({ directory }) => {
-    await runCli("ctl", "import", fixtureOf("0.4.0", "export.jsonl"), "--data-dir", directory);
-    const { client, close } = await open(directory);
-    const pairs = await pairsOf(client.scan()).finally(close);
-    assert.equal(pairs, writtenBy("0.4.0").slice(DELETED));
-  }));
+for (const release of ["0.4.0", "0.5.0"] as const) {
+  test(`${release}: an export file is imported with its expiry times`, () =>
+    withNodes(async ({ directory }) => {
+      await runCli("ctl", "import", fixtureOf(release, "export.jsonl"), "--data-dir", directory);
+      const { client, close } = await open(directory);
+      const pairs = await pairsOf(client.scan()).finally(close);
+      assert.equal(pairs, writtenBy(release).slice(DELETED));
+    }));
+}
 
 test.run();

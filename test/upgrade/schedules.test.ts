@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import { setImmediate as drain } from "node:timers/promises";
 import { decode } from "@msgpack/msgpack";
 import * as assert from "uvu/assert";
+import { RELEASES } from "../../bench/released.ts";
 import { LATEST_LEVEL } from "../../engine/base/features.ts";
 import { tableFile } from "../../engine/storage/table/file.ts";
 import { SCENARIOS } from "../../scenarios/index.ts";
@@ -51,7 +52,7 @@ function noteLacking<T>(found: Set<unknown>, run: () => Promise<T>): Promise<T> 
   return run().finally(() => (DAMAGE.inject = damage));
 }
 
-for (const release of ["0.1.0", "0.2.0", "0.3.0", "0.4.0"]) {
+for (const release of Object.keys(RELEASES)) {
   test(`a schedule of ${release} runs whole at the latest level`, async () => {
     const path = new URL(`../../../test/upgrade/schedules/${release}.schedule`, import.meta.url);
     const bytes = readFileSync(path);
@@ -65,7 +66,9 @@ for (const release of ["0.1.0", "0.2.0", "0.3.0", "0.4.0"]) {
       runSeed(byName(SCENARIOS, scenario), seed, drain, options),
     );
     assert.is(violation?.text, undefined);
-    assert.equal([knobs.featureLevel, knobs.productionTimers], [LATEST_LEVEL, false]);
+    assert.is(knobs.featureLevel, LATEST_LEVEL);
+    // Only the schedule of 0.5.0 was recorded with production's timers.
+    assert.is(knobs.productionTimers, release === "0.5.0");
     // Shrinking has removed members from a cluster, and left faults that name them.
     const strikes = schedule.strikes.filter(
       ({ strike }) =>

@@ -23,7 +23,7 @@ const CONVERGENCE_US = 120_000_000;
 
 export function raftGroups(world: World): PartRun {
   const registers = Array.from("abcd", (key) => new Register(key as Key));
-  const level = partSetting(world, "level", LATEST_LEVEL, [LATEST_LEVEL, LATEST_LEVEL, 3, 4]);
+  const level = partSetting(world, "level", LATEST_LEVEL, [LATEST_LEVEL, 5, 3, 4]);
   const starts = registers.slice(0, partSetting(world, "regions", 2, [1, 3, 4]));
   const stores = startStores(
     world,
