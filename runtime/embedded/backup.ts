@@ -1,4 +1,5 @@
 /** The backup of an open database, as `rutile backup` would write it. */
+import type { Timestamp } from "../../engine/base/timestamp.ts";
 import { takeBackup } from "../../engine/client/backup/backup.ts";
 import { BackupError, DEFAULT_SIZES, refuse } from "../../engine/client/backup/ports.ts";
 import type { Directory, Run } from "../../engine/client/backup/ports.ts";
@@ -24,17 +25,19 @@ const CONCURRENCY = 2;
 const GC_TTL_SECONDS = 60;
 const NO_CLUSTER_STATE = { resourceGroups: [], ruleGroups: [], labelRules: [], leftOut: [] };
 
+/** Without `at`, the snapshot is of now. */
 export async function backUp(
   source: Cluster,
   endpoints: readonly string[],
   path: string,
+  at?: Timestamp,
 ): Promise<BackupSummary> {
   const directory = new BackupDirectory(path);
   try {
     // Before the lock, which removes temporary files.
     const [name] = await directory.list();
     if (name !== undefined) refuse(`${path} is not empty: it holds ${JSON.stringify(name)}`);
-    return await directory.whileLocked(() => copy(source, endpoints, directory));
+    return await directory.whileLocked(() => copy(source, endpoints, directory, at));
   } catch (error) {
     throw clientErrorOf(error);
   }
@@ -80,11 +83,13 @@ async function copy(
   { ports, placement }: Cluster,
   endpoints: readonly string[],
   directory: Directory,
+  at?: Timestamp,
 ): Promise<BackupSummary> {
   const run = runOf((mode, keyspace) => new Cluster(ports, endpoints, mode, keyspace));
   const [{ timestamp, files }] = await takeBackup(run, {
     directory,
     keyspace: placement.keyspaceName,
+    timestamp: at,
     bases: [],
     resume: false,
     verify: false,
