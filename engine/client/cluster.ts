@@ -13,7 +13,7 @@ import { finalFailure, isFinal, tooLargeFailure } from "./call-errors.ts";
 import { causedBy, ClientError } from "./errors.ts";
 import { OptionChecker, RAW_CLIENT_RULES, TXN_CLIENT_RULES } from "./options.ts";
 import { type Endpoints, Placement } from "./placement.ts";
-import type { CallFailure, Observer, Ports } from "./ports.ts";
+import type { Answer, CallFailure, Observer, Ports } from "./ports.ts";
 import { nearestReader, type ReadFrom, readerOf } from "./reading.ts";
 import { contextOf, isEarlier, RegionCache, type Route } from "./regions.ts";
 import { MessageTooLarge } from "./reply-size.ts";
@@ -21,6 +21,7 @@ import { SlowCalls } from "./slow-calls.ts";
 import { StoreCache } from "./stores.ts";
 import { tracerOf } from "./keyspace-errors.ts";
 import { KeyFormat } from "./key-format.ts";
+import { Fencing } from "./write-fence.ts";
 
 /**
  * How keys stand in the placement driver's ranges: raw ones as they are, transactional ones
@@ -54,6 +55,8 @@ export interface SendOptions {
   readonly repeatable: boolean;
   /** Set for reads that other replicas than the leader may answer. */
   readonly readFrom?: ReadFrom | undefined;
+  /** Set for raw writes, whose lost attempts must not take effect later. */
+  readonly isFenced?: boolean;
 }
 
 /** Longest wait for one call, as the Go client's. */
@@ -61,9 +64,6 @@ const CALL_WITHIN_MS = 20_000;
 
 /** A call that does no harm when it arrives twice. */
 export const REPEATABLE: SendOptions = { timeoutMs: CALL_WITHIN_MS, repeatable: true };
-
-/** A call whose lost answer leaves it unknown whether it took effect. */
-export const ONCE: SendOptions = { timeoutMs: CALL_WITHIN_MS, repeatable: false };
 
 /** So often a member is asked before another one, as the Go client does. */
 const MOST_ATTEMPTS = 10;
@@ -81,6 +81,7 @@ export class Cluster {
   readonly regions: RegionCache = new RegionCache();
   readonly stores: StoreCache;
   readonly trace: Observer["trace"];
+  readonly fencing: Fencing;
   readonly #slowCalls: SlowCalls;
 
   /** With the name of a `keyspace`, requests use API version 2. */
@@ -92,6 +93,7 @@ export class Cluster {
     this.trace = tracerOf(ports, keyspace);
     this.stores = new StoreCache(ports, this.placement);
     this.keys = new KeyFormat(space, this.placement, ports.keys);
+    this.fencing = new Fencing(ports.random);
     this.#slowCalls = new SlowCalls(this, space === "raw");
   }
 
@@ -200,9 +202,11 @@ export class Cluster {
       }
       const call = this.keys.call(make, await this.#context(backoff, route));
       this.placement.checkTimestamp(call);
-      const timeoutMs = backoff.timeoutMs(options.timeoutMs);
-      const { signal } = backoff;
-      const answer = await this.#slowCalls.send(route, address, call, { timeoutMs, signal });
+      const send = (one: TikvCall): Promise<Answer<TikvReply>> => {
+        const timeoutMs = backoff.timeoutMs(options.timeoutMs);
+        return this.#slowCalls.send(route, address, one, { timeoutMs, signal: backoff.signal });
+      };
+      const answer = await (options.isFenced === true ? this.fencing.send(call, send) : send(call));
       backoff.reached = true;
       if (answer.ok) {
         this.stores.noteReply(route.peer.storeId);

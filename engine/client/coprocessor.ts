@@ -64,7 +64,7 @@ export async function* mapRegions(
       coprVersionReq: options.version ?? "*",
       data: bytesOf(options.data ?? ""),
     }),
-    send: { timeoutMs, repeatable: options.atMostOnce !== true },
+    send: { timeoutMs, repeatable: options.atMostOnce !== true, isFenced: true },
     newBackoff: () => new Backoff(cluster.ports, timeoutMs, eitherOf(ending, options.signal)),
   };
   const prefixed = { start: keyOf(prefix), end: prefixEnd(keyOf(prefix)) };

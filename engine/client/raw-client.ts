@@ -1,6 +1,7 @@
 /**
- * The raw API: single keys and ranges without transactions. Each operation on one key is
- * linearizable; those on several keys are atomic within a region only.
+ * The raw API: single keys and ranges without transactions. Each attempt on one key is
+ * linearizable, and none takes effect after its call was acknowledged (`write-fence.ts`).
+ * Operations on several keys are atomic within a region only.
  */
 import { EMPTY_BYTES, EMPTY_KEY, type Key } from "../base/bytes.ts";
 import { isEmptyRange, type KeyRange, within } from "../base/range.ts";
@@ -22,7 +23,7 @@ import type { TikvCall } from "../protocol/services.ts";
 import { listOf, pairsOf, whole } from "./arguments.ts";
 import { Backoff, TIMEOUT_MS } from "./backoff.ts";
 import { type Bytes, type BytesLike, bytesOf, type KeyValue, keyOf, keyValue } from "./bytes.ts";
-import { type Cluster, type ResponseOf, ONCE, REPEATABLE } from "./cluster.ts";
+import { type Cluster, type ResponseOf, REPEATABLE, type SendOptions } from "./cluster.ts";
 import { refuseIgnored } from "./delete-options.ts";
 import { ClientError } from "./errors.ts";
 import { keyFailure } from "./key-errors.ts";
@@ -104,14 +105,14 @@ export class RawClient {
 
   /**
    * Puts the value, whatever was there. Repeated until time runs out: one that ends in `timeout`
-   * may have happened.
+   * may have happened, or may happen until this client's next write of the key is acknowledged.
    */
   put(key: BytesLike, value: BytesLike, options: RawPutOptions = {}): Promise<void> {
     return this.#cluster.trace("put", key, async () => {
       const at = keyOf(key);
       const bytes = bytesOf(value);
       const ttl = this.#ttlOf(options);
-      const response = await this.#one(at, options, (context) => ({
+      const response = await this.#write(at, options, (context) => ({
         method: "RawPut",
         request: RawPutRequest.make({
           context,
@@ -140,7 +141,7 @@ export class RawClient {
       const backoff = this.#backoff(options);
       await forEachBatch(this.#cluster, backoff, all, keyOfPair, sizeOf, async (own, batch) => {
         const { located, items } = batch;
-        const sent = await this.#cluster.sendTo(own, located, REPEATABLE, (context) => ({
+        const sent = await this.#cluster.sendTo(own, located, FENCED, (context) => ({
           method: "RawBatchPut",
           request: RawBatchPutRequest.make({
             context,
@@ -153,7 +154,9 @@ export class RawClient {
         if (sent.type === "moved") return items;
         succeed(sent.response.error);
         return [];
-      }).catch(naming(all));
+      })
+        .catch(this.#giveUp)
+        .catch(naming(all));
     });
   }
 
@@ -162,7 +165,7 @@ export class RawClient {
     return this.#cluster.trace("delete", key, async () => {
       refuseIgnored("delete", options, RAW_RULES);
       const at = keyOf(key);
-      const response = await this.#one(at, options, (context) => ({
+      const response = await this.#write(at, options, (context) => ({
         method: "RawDelete",
         request: RawDeleteRequest.make({ context, ...ATOMIC, key: at, cf: cfOf(options) }),
       }));
@@ -175,7 +178,7 @@ export class RawClient {
     return this.#cluster.trace("batchDelete", undefined, async () => {
       refuseIgnored("batchDelete", options, RAW_RULES);
       await this.#each(keys, options, async (backoff, { located, items }) => {
-        const sent = await this.#cluster.sendTo(backoff, located, REPEATABLE, (context) => ({
+        const sent = await this.#cluster.sendTo(backoff, located, FENCED, (context) => ({
           method: "RawBatchDelete",
           request: RawBatchDeleteRequest.make({
             context,
@@ -187,7 +190,7 @@ export class RawClient {
         if (sent.type === "moved") return items;
         succeed(sent.response.error);
         return [];
-      });
+      }).catch(this.#giveUp);
     });
   }
 
@@ -210,7 +213,7 @@ export class RawClient {
       while (!isEmptyRange(rest)) {
         const located = await this.#cluster.locate(backoff, rest.start);
         const { start: startKey, end: endKey } = within(rest, located);
-        const sent = await this.#cluster.sendTo(backoff, located, REPEATABLE, (context) => ({
+        const sent = await this.#cluster.sendTo(backoff, located, FENCED, (context) => ({
           method: "RawDeleteRange",
           request: RawDeleteRangeRequest.make({ context, startKey, endKey, cf: cfOf(options) }),
         }));
@@ -239,7 +242,7 @@ export class RawClient {
       const ttl = this.#ttlOf(options);
       const backoff = this.#backoff(options);
       const response = await this.#cluster
-        .send(backoff, at, ONCE, (context) => ({
+        .send(backoff, at, FENCED_ONCE, (context) => ({
           method: "RawCompareAndSwap",
           request: RawCASRequest.make({
             context,
@@ -318,6 +321,20 @@ export class RawClient {
     return this.#cluster.send(this.#backoff(options), key, REPEATABLE, make);
   }
 
+  #write<M extends TikvCall["method"]>(
+    key: Key,
+    options: RawOptions,
+    make: (context: Context) => Extract<TikvCall, { readonly method: M }>,
+  ): Promise<ResponseOf<M>> {
+    return this.#cluster.send(this.#backoff(options), key, FENCED, make);
+  }
+
+  /** When one batch fails, the others may still be on their way. */
+  readonly #giveUp = (error: unknown): never => {
+    this.#cluster.fencing.advance();
+    throw error;
+  };
+
   /** Does `act` for each batch of `keys`, once a key; see `forEachBatch`. */
   #each(
     keys: readonly BytesLike[],
@@ -328,6 +345,10 @@ export class RawClient {
     return forEachBatch(this.#cluster, this.#backoff(options), unique, itself, sizeOfKey, act);
   }
 }
+
+const FENCED: SendOptions = { ...REPEATABLE, isFenced: true };
+/** A lost answer leaves it unknown whether the call took effect. */
+const FENCED_ONCE: SendOptions = { ...FENCED, repeatable: false };
 
 /** TiKV serializes a write with `compareAndSwap` only if it has this flag. */
 const ATOMIC = { forCas: true } as const;

@@ -4,6 +4,7 @@
 import { assert, unreachable } from "../base/assert.ts";
 import { plusIndex, type LogIndex, type Term, type Ticket } from "../base/ids.ts";
 import { NONE } from "../base/lists.ts";
+import type { WriteFence } from "../protocol/gen/errorpb.ts";
 import { SplitRegionResponse } from "../protocol/gen/kvrpcpb.ts";
 import type { Region } from "../protocol/gen/metapb.ts";
 import type { TikvReply } from "../protocol/services.ts";
@@ -39,6 +40,8 @@ export interface RawProposal {
   readonly part: PendingPart;
   readonly version: number;
   readonly commands: readonly RawCommand[];
+  /** Undefined for the writes of TiKV's clients. */
+  readonly fence?: WriteFence | undefined;
 }
 
 /**

@@ -96,6 +96,7 @@ export function openTurn(
       destroying: scheduler.destroying,
       ingesting: scheduler.ingesting,
       deleting: scheduler.deleting,
+      fences: scheduler.fences,
     },
     deadlock: state.deadlock,
     space: state.space,

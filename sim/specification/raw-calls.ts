@@ -70,7 +70,6 @@ export async function rawWrite(
     if (result === false) return;
     caller.expect(!isRefused, what, "is accepted, although the cluster has no TTL");
     each("acknowledged");
-    if (host.unanswered() > unanswered) each("mayArrive");
   } catch (error) {
     // A flashback may refuse a batch in only one of its regions.
     const mayBePartial = writes.length > 1 || host.unanswered() > unanswered;

@@ -8,7 +8,7 @@ export interface RawHost {
   /** False where the other column families hold the records of transactions. */
   readonly hasFamilies: boolean;
   readonly hasTtl: boolean;
-  /** How many requests of the client have had no reply. Such a write can arrive at any time. */
+  /** How many requests of the client have had no reply. */
   unanswered(): number;
   /** How far the clock of a store may be from true time. */
   clockErrorMs(): number;
@@ -34,7 +34,7 @@ export class RawKeys {
   readonly #prefix: string;
   /** By column family and key, the last acknowledged write. */
   readonly #values = new Map<string, RawValue>();
-  /** Likewise, the writes that may arrive at any time. */
+  /** Likewise, the calls that have failed since then, and may still take effect. */
   readonly #late = new Map<string, RawValue[]>();
 
   constructor(host: RawHost, prefix: string) {
@@ -47,7 +47,9 @@ export class RawKeys {
     return key?.replace(ROOT, this.#prefix) as T;
   }
 
+  /** No earlier attempt, of this call or of another, may take effect from now on. */
   acknowledged(family: string, key: string, value: RawValue): void {
+    this.#late.delete(family + key);
     this.#values.set(family + key, value);
   }
 

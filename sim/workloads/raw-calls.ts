@@ -1,6 +1,5 @@
 /** Makes the specification's raw calls, each client on keys of its own. */
 import { Cluster } from "../../engine/client/cluster.ts";
-import type { Ports } from "../../engine/client/ports.ts";
 import { RawClient } from "../../engine/client/raw-client.ts";
 import { pickNamed } from "../base/decisions/choices.ts";
 import { below, pick } from "../base/random.ts";
@@ -17,8 +16,10 @@ import { RAW_OPERATIONS, rawScan } from "../specification/raw-calls.ts";
 import { type RawHost, RawKeys } from "../specification/raw-model.ts";
 import { asyncClient } from "./async-client.ts";
 import { callerOf, counted, SPECIFIED } from "./callers.ts";
+import { notingLosses } from "./calls.ts";
 import { splitAt } from "./copies.ts";
 import type { ClientContext, Counts, WorkloadDefinition } from "./definition.ts";
+import { DelayedWrites } from "./delayed-writes.ts";
 import { untilItSucceeds } from "./leftovers.ts";
 import { failureOf, libraryOf } from "./library.ts";
 
@@ -47,12 +48,8 @@ function rawClient(context: ClientContext, isAlone: boolean): Client {
   const { world, node, name, thinkUs } = context;
   return asyncClient(world, node, name, (ports, operate) => {
     let unanswered = 0;
-    const tikv: Ports["transport"]["tikv"] = async (address, call, options) => {
-      const answer = await ports.transport.tikv(address, call, options);
-      if (!answer.ok) unanswered += 1;
-      return answer;
-    };
-    const counting = { ...ports, transport: { ...ports.transport, tikv } };
+    const delayed = new DelayedWrites(ports);
+    const counting = notingLosses(delayed.ports, () => (unanswered += 1));
     const cluster = new Cluster(counting, endpointsOf(world), "raw");
     const host: RawHost = {
       client: new RawClient(cluster),
@@ -78,6 +75,7 @@ function rawClient(context: ClientContext, isAlone: boolean): Client {
       const splits = isAlone && below(random, 4 * CALLS_PER_RANGE) === 0;
       const splitting = splits && failureOf(splitAt(cluster, pick(random, keys.all), true));
       const step = sample(arbitrary, () => random.int32());
+      delayed.beforeCall(random);
       if ((await counted(world, caller, `raw: ${kind}`, step(caller, keys))) === "ok")
         passed(world, SPECIFIED);
       await splitting;

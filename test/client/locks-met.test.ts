@@ -90,7 +90,7 @@ test("the troubles of one region make no other wait longer", async () => {
   cluster.regions = new ScriptedCluster(
     ["b", "c"].map((key) => encodeMemcomparable(key as Key)),
   ).regions;
-  const error = { message: "stale", staleCommand: {} };
+  const error = { message: "stale", staleCommand: { fence: undefined } };
   for (let i = 0; i < 3; i++) cluster.troubles.push({ type: "region_error", error });
   const snapshot = await story.client.snapshot();
   assert.is((await snapshot.batchGet(KEYS)).length, KEYS.length);

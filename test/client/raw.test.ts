@@ -108,7 +108,7 @@ test("a put whose answer is lost is made again; a swap is not, and says so", asy
 test("a swap that was surely not carried out is made again", async () => {
   const cluster = new ScriptedCluster();
   const client = clientOf(cluster);
-  const stale = { message: "stale", staleCommand: {} };
+  const stale = { message: "stale", staleCommand: { fence: undefined } };
   cluster.troubles.push({ type: "region_error", error: stale });
   cluster.troubles.push({ type: "refused", message: "starting" });
   const { swapped } = await client.compareAndSwap("a", undefined, "2");

@@ -550,7 +550,10 @@ export function writeServerIsBusy(w: Writer, m: ServerIsBusy): void {
 }
 
 /** The request was proposed in a term that has passed; it did not take effect. */
-export interface StaleCommand {}
+export interface StaleCommand {
+  /** Not in TiKV. Set if the request's fence was refused: the one that it needs. */
+  readonly fence: WriteFence | undefined;
+}
 
 export const StaleCommand: MessageCodec<StaleCommand> = messageCodec(
   "errorpb.StaleCommand",
@@ -559,20 +562,112 @@ export const StaleCommand: MessageCodec<StaleCommand> = messageCodec(
   writeStaleCommand,
 );
 
-function makeStaleCommand(): StaleCommand {
-  return {};
+function makeStaleCommand(partial: Partial<StaleCommand> = {}): StaleCommand {
+  return {
+    fence: partial.fence,
+  };
 }
 
 export function readStaleCommand(r: Reader, end: number): StaleCommand {
+  let fence: WriteFence | undefined;
   while (r.at < end) {
     const tag = reader.tag(r);
-    reader.skip(r, tag);
+    switch (tag) {
+      case 8002:
+        fence = readWriteFence(r, reader.nestedEnd(r));
+        break;
+      default:
+        reader.skip(r, tag);
+    }
   }
   reader.finish(r, end);
-  return {};
+  return {
+    fence,
+  };
 }
 
-export function writeStaleCommand(_w: Writer, _m: StaleCommand): void {}
+export function writeStaleCommand(w: Writer, m: StaleCommand): void {
+  if (m.fence !== undefined) {
+    const before = w.size;
+    writeWriteFence(w, m.fence);
+    writer.lengthPrefix(w, 8002, before);
+  }
+}
+
+/** Not in TiKV. Lets a leader refuse a raw write that its client has given up. */
+export interface WriteFence {
+  /** The leader's term, and the epoch of its store's table of writers. Both must match. */
+  readonly term: number;
+  readonly epoch: number;
+  /** The client's random id. */
+  readonly writer: number;
+  /** Grows when the writer gives up an attempt. A store refuses all below the greatest. */
+  readonly generation: number;
+}
+
+export const WriteFence: MessageCodec<WriteFence> = messageCodec(
+  "errorpb.WriteFence",
+  makeWriteFence,
+  readWriteFence,
+  writeWriteFence,
+);
+
+function makeWriteFence(partial: Partial<WriteFence> = {}): WriteFence {
+  return {
+    term: partial.term ?? 0,
+    epoch: partial.epoch ?? 0,
+    writer: partial.writer ?? 0,
+    generation: partial.generation ?? 0,
+  };
+}
+
+export function readWriteFence(r: Reader, end: number): WriteFence {
+  let term: number = 0;
+  let epoch: number = 0;
+  let writer: number = 0;
+  let generation: number = 0;
+  while (r.at < end) {
+    const tag = reader.tag(r);
+    switch (tag) {
+      case 8:
+        term = reader.safeUint64(r);
+        break;
+      case 16:
+        epoch = reader.safeUint64(r);
+        break;
+      case 24:
+        writer = reader.safeUint64(r);
+        break;
+      case 32:
+        generation = reader.safeUint64(r);
+        break;
+      default:
+        reader.skip(r, tag);
+    }
+  }
+  reader.finish(r, end);
+  return {
+    term,
+    epoch,
+    writer,
+    generation,
+  };
+}
+
+export function writeWriteFence(w: Writer, m: WriteFence): void {
+  if (m.generation !== 0) {
+    writer.safe64Field(w, 32, m.generation);
+  }
+  if (m.writer !== 0) {
+    writer.safe64Field(w, 24, m.writer);
+  }
+  if (m.epoch !== 0) {
+    writer.safe64Field(w, 16, m.epoch);
+  }
+  if (m.term !== 0) {
+    writer.safe64Field(w, 8, m.term);
+  }
+}
 
 /** The write does not fit into one entry of the log. Permanent. */
 export interface RaftEntryTooLarge {

@@ -5576,6 +5576,8 @@ export interface Context {
   readonly bucketsVersion: bigint;
   /** 0 is not said. */
   readonly clusterId: bigint;
+  /** Not in TiKV. For raw writes. */
+  readonly fence: errorpb.WriteFence | undefined;
 }
 
 export const Context: MessageCodec<Context> = messageCodec(
@@ -5613,6 +5615,7 @@ function makeContext(partial: Partial<Context> = {}): Context {
     keyspace: partial.keyspace,
     bucketsVersion: partial.bucketsVersion ?? 0n,
     clusterId: partial.clusterId ?? 0n,
+    fence: partial.fence,
   };
 }
 
@@ -5646,6 +5649,7 @@ export function readContext(r: Reader, end: number): Context {
     | undefined;
   let bucketsVersion: bigint = 0n;
   let clusterId: bigint = 0n;
+  let fence: errorpb.WriteFence | undefined;
   while (r.at < end) {
     const tag = reader.tag(r);
     switch (tag) {
@@ -5743,6 +5747,9 @@ export function readContext(r: Reader, end: number): Context {
           value: apipb.readKeyspaceIdentity(r, reader.nestedEnd(r)),
         };
         break;
+      case 8002:
+        fence = errorpb.readWriteFence(r, reader.nestedEnd(r));
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -5775,10 +5782,16 @@ export function readContext(r: Reader, end: number): Context {
     keyspace,
     bucketsVersion,
     clusterId,
+    fence,
   };
 }
 
 export function writeContext(w: Writer, m: Context): void {
+  if (m.fence !== undefined) {
+    const before = w.size;
+    errorpb.writeWriteFence(w, m.fence);
+    writer.lengthPrefix(w, 8002, before);
+  }
   switch (m.keyspace?.case) {
     case "keyspaceId": {
       writer.uint32Field(w, 256, m.keyspace.value);

@@ -2,15 +2,22 @@
 import { encodeEntry } from "../../region/command.ts";
 import { epochOf } from "../../region/descriptor.ts";
 import { propose } from "../../region/drive.ts";
-import { epochNotMatch, regionNotFound, regionErrorReply } from "../../region/errors.ts";
-import type { PendingPart } from "../../region/replica.ts";
+import {
+  epochNotMatch,
+  regionNotFound,
+  regionErrorReply,
+  staleCommand,
+} from "../../region/errors.ts";
+import type { PendingPart, Replica } from "../../region/replica.ts";
 import { reply } from "../../region/turn.ts";
 import { setRunning, type SchedulerTurn } from "./turn.ts";
 import { runningOf } from "./state.ts";
 import type { RegionId } from "../../base/ids.ts";
-import { pack, type RawProposal } from "../../region/propose.ts";
+import { fail, pack, type RawProposal } from "../../region/propose.ts";
 import { submitStagedReads } from "../reads/requests.ts";
 import { allows } from "../../base/features.ts";
+import { isLeader, term } from "../../raft/query.ts";
+import { neededFence, withFence } from "./fences.ts";
 
 export function submitBatches(turn: SchedulerTurn): void {
   const { batches } = turn.staged;
@@ -64,8 +71,24 @@ function proposeRawWrites(
     }
     return;
   }
-  const proposals = pack(turn, replica, writes);
+  const current = writes.filter((write) => passesFence(turn, replica, write));
+  const proposals = pack(turn, replica, current);
   if (proposals.length > 0) propose(turn, replica, proposals);
+}
+
+/** Answers a write that does not. No earlier check would do: flow control may hold it for long. */
+function passesFence(
+  turn: SchedulerTurn,
+  { raft }: Replica,
+  { part, fence }: RawProposal,
+): boolean {
+  // Raft drops the proposals of a follower.
+  if (fence === undefined || !isLeader(raft)) return true;
+  turn.scheduler.fences = withFence(turn.scheduler.fences, fence);
+  const needed = neededFence(turn.scheduler.fences, term(raft), fence);
+  if (needed !== undefined)
+    fail(turn, part, { ...staleCommand(), staleCommand: { fence: needed } });
+  return needed === undefined;
 }
 
 /** Proposes the staged raw writes and requests read indexes, once per region. */

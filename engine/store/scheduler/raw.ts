@@ -30,7 +30,12 @@ export function onRawWrite(turn: SchedulerTurn, ticket: Ticket, call: RawWrite):
   }
   const part = { ticket, method: call.method, commands: translated.commands.length };
   const { version } = epochOf(replica.region);
-  const proposal = { part, version, commands: translated.commands };
+  const proposal = {
+    part,
+    version,
+    commands: translated.commands,
+    fence: call.request.context?.fence,
+  };
   submitWrite(
     turn,
     { type: "raw", region: regionId(replica), proposal },

@@ -13,6 +13,7 @@ import type { KeyRange } from "../../base/range.ts";
 import type { TombstoneRuns } from "../../storage/read-budget.ts";
 import type { DestroyRangeCall } from "../../region/destroy-range-messages.ts";
 import type { PendingPart } from "../../region/replica.ts";
+import { type Fences, noFences } from "./fences.ts";
 
 export interface Scheduler {
   /** Writes that are not answered yet, by ticket. */
@@ -23,6 +24,7 @@ export interface Scheduler {
   readonly ingesting: readonly (KeyRange & { readonly ticket: Ticket })[];
   /** See `deleting.ts`. */
   readonly deleting: readonly PendingDeletion[];
+  readonly fences: Fences;
 }
 
 interface PendingDeletion extends KeyRange {
@@ -37,6 +39,7 @@ export const emptyScheduler = (): Scheduler => ({
   destroying: tree.empty(),
   ingesting: [],
   deleting: [],
+  fences: noFences(),
 });
 
 export const runningOf = ({ running }: Scheduler, ticket: Ticket): Running | undefined =>
