@@ -90,7 +90,7 @@ export class Committer {
     this.#cluster = cluster;
     this.#resolver = resolver;
     this.#plan = plan;
-    this.#verdict = new Verdict(cluster, plan.startTs, plan.primary);
+    this.#verdict = new Verdict(cluster, plan);
     this.#isPartlyLocked = plan.forUpdateTs > 0n && !plan.writes.every(([k]) => plan.isLocked(k));
   }
 

@@ -1,4 +1,6 @@
 /** What an operation of the client ends with if it does not end well. */
+import type { Timestamp } from "../base/timestamp.ts";
+import type { Signal } from "./ports.ts";
 
 /** In which way an operation failed. What to do about it follows from this, not from a message. */
 export type FailureReason =
@@ -26,6 +28,19 @@ export type FailureReason =
   /** The client was used in a way that it does not offer. */
   | "misuse";
 
+/** What became of a commit. One that has not committed never will. */
+export type CommitOutcome =
+  | { readonly committed: true; readonly commitTs: Timestamp }
+  | { readonly committed: false; readonly commitTs?: undefined };
+
+/** For `ClientError.outcome`. */
+export interface OutcomeOptions {
+  /** The time for all attempts together. Default: 20,000. */
+  readonly timeoutMs?: number | undefined;
+  /** An `AbortSignal`: ends the wait as `cancelled`. */
+  readonly signal?: Signal | undefined;
+}
+
 /** The one class of errors that operations reject with. */
 export class ClientError extends Error {
   /** For programs; the message is for people. */
@@ -38,6 +53,20 @@ export class ClientError extends Error {
     this.name = "ClientError";
     this.reason = reason;
     this.key = key;
+  }
+
+  /**
+   * For an `undetermined` commit: waits until it is decided, and rolls it back unless it has
+   * committed. The client must still be open. A rejection says nothing about the commit: call it
+   * again after `timeout` or `cancelled`. It is `refused` if garbage collection may have removed
+   * the commit's record, and `misuse` for any other error than that of a commit.
+   */
+  outcome(options?: OutcomeOptions): Promise<CommitOutcome>;
+  /** The error of a commit overrides this. */
+  outcome(): Promise<CommitOutcome> {
+    const advice = this.reason === "undetermined" ? "that of a raw call" : this.reason;
+    const text = `outcome() needs the undetermined error of a commit, and this is ${advice}`;
+    return Promise.reject(new ClientError("misuse", text));
   }
 }
 

@@ -1,10 +1,10 @@
 /** What became of a transaction whose commit has failed, or of which no word came. */
-import type { Key } from "../base/bytes.ts";
 import { type Timestamp, Timestamp as toTimestamp, ZERO_TIMESTAMP } from "../base/timestamp.ts";
 import { BatchRollbackRequest, CheckTxnStatusRequest } from "../protocol/gen/kvrpcpb.ts";
 import { Backoff } from "./backoff.ts";
 import { type Cluster, REPEATABLE } from "./cluster.ts";
 import { causedBy, ClientError, type FailureReason } from "./errors.ts";
+import { type SentCommit, UndeterminedCommit } from "./outcome.ts";
 import { API_MISMATCH } from "../base/keyspace.ts";
 import { DENIED } from "../protocol/status.ts";
 
@@ -18,14 +18,11 @@ const UNTOLD: ReadonlySet<FailureReason> = new Set(["timeout", "cancelled", "ref
 
 export class Verdict {
   readonly #cluster: Cluster;
-  readonly #startTs: Timestamp;
-  readonly #primary: Key;
+  readonly #commit: SentCommit;
 
-  /** Of the transaction with this start timestamp and primary. */
-  constructor(cluster: Cluster, startTs: Timestamp, primary: Key) {
+  constructor(cluster: Cluster, commit: SentCommit) {
     this.#cluster = cluster;
-    this.#startTs = startTs;
-    this.#primary = primary;
+    this.#commit = commit;
   }
 
   /**
@@ -50,7 +47,7 @@ export class Verdict {
     const committedAt = isOpen ? undefined : await this.#revoke();
     if (committedAt === undefined) {
       const text = `the result of the commit is unknown: ${error.message}`;
-      throw causedBy(backoff.signal, new ClientError("undetermined", text));
+      throw causedBy(backoff.signal, new UndeterminedCommit(text, this.#cluster, this.#commit));
     }
     if (committedAt === ZERO_TIMESTAMP) throw error;
     return committedAt;
@@ -58,7 +55,7 @@ export class Verdict {
 
   /** 0 where the primary is rolled back for good, else when it was committed, if that is known. */
   async #revoke(): Promise<Timestamp | undefined> {
-    const [primary, startTs] = [this.#primary, this.#startTs];
+    const { primary, startTs } = this.#commit;
     const backoff = new Backoff(this.#cluster.ports, REVOKED_WITHIN_MS, undefined);
     try {
       const { error } = await this.#cluster.send(backoff, primary, REPEATABLE, (context) => ({
@@ -79,7 +76,7 @@ export class Verdict {
     try {
       const backoff = new Backoff(ports, SAFE_POINT_WITHIN_MS, undefined);
       const { transaction } = await placement.safePoints(backoff);
-      return this.#startTs <= transaction;
+      return this.#commit.startTs <= transaction;
     } catch (error) {
       if (error instanceof ClientError) return true;
       throw error;
@@ -88,7 +85,7 @@ export class Verdict {
 
   /** When the primary was committed; 0 where it is not. Asks so that nothing changes. */
   async committedAt(backoff: Backoff): Promise<Timestamp> {
-    const [primary, startTs] = [this.#primary, this.#startTs];
+    const { primary, startTs } = this.#commit;
     const { commitVersion } = await this.#cluster.send(backoff, primary, REPEATABLE, (context) => ({
       method: "KvCheckTxnStatus",
       request: CheckTxnStatusRequest.make({ context, primaryKey: primary, lockTs: startTs }),

@@ -31,6 +31,8 @@ export interface Host {
 export interface Rule {
   /** Besides `timeout`, `cancelled` and `expired`, which any call may have for a cause. */
   readonly errors?: readonly (FailureReason | false)[];
+  /** Whether it asks for a lock, which others may roll back if the reply is lost for long. */
+  readonly takesLock?: boolean;
   /** The default of `timeoutMs`; 20,000 if undefined. */
   readonly defaultMs?: number;
   /** Whether `timeoutMs` applies to each of its parts: pages, transactions or attempts. */
@@ -160,7 +162,12 @@ export class Caller {
           expired: host.safePoint() > readTs,
           refused: this.history.hasFlashback && error.message.includes("in flashback progress"),
         };
-        const isListed = rule.errors?.includes(error.reason) === true;
+        const isRolledBack =
+          rule.takesLock === true &&
+          !host.isUndisturbed &&
+          error.reason === "conflict" &&
+          error.message.startsWith("PessimisticLockRolledBack");
+        const isListed = isRolledBack || rule.errors?.includes(error.reason) === true;
         const isAllowed =
           error.reason === "undetermined"
             ? rule.isSentOnce === true || (isListed && Object.values(causes).includes(true))

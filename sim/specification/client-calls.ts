@@ -33,6 +33,7 @@ import {
 } from "./caller.ts";
 import { array, boolean, constantFrom } from "./fast-check.ts";
 import type { Attempt, Moment, RangeDeletion } from "./history.ts";
+import { outcomeOf } from "./outcomes.ts";
 import { CLIENT_READS, get, type ReadMethod, READS, type View, viewOf } from "./reads.ts";
 import {
   anyBody,
@@ -80,14 +81,22 @@ export async function snapshot(
   return { name: what, reader, at, ignoresLocks: options.isolation === "read_committed" };
 }
 
-const recordEnd = (caller: Caller, attempt: Attempt, commit: Promise<void>): Promise<void> =>
-  commit.then(
-    () => ended(caller, attempt, undefined),
-    (error: unknown) => {
-      ended(caller, attempt, error);
-      throw error;
-    },
-  );
+/** Call as the commit begins. */
+async function recordEnd(
+  caller: Caller,
+  attempt: Attempt,
+  options: Parameters<typeof outcomeOf>[2],
+  commit: Promise<void>,
+): Promise<void> {
+  const since = attempt.startTs ?? caller.history.latest;
+  try {
+    await commit;
+  } catch (error) {
+    ended(caller, attempt, error, await outcomeOf(caller, error, options, since));
+    throw error;
+  }
+  ended(caller, attempt, undefined);
+}
 
 /** A put, or a delete if `size` is undefined. */
 export async function writeAlone(
@@ -105,7 +114,7 @@ export async function writeAlone(
   const writing = caller.call(what, options, writeRule(caller, expires && "expiry"), (given) =>
     value === undefined ? caller.client.delete(key, given) : caller.client.put(key, value, given),
   );
-  await recordEnd(caller, attempt, writing);
+  await recordEnd(caller, attempt, options, writing);
 }
 
 export async function deleteRange(
@@ -113,12 +122,15 @@ export async function deleteRange(
   options: Drawn<OptionsOf<TxnClient["deleteRange"]>>,
 ): Promise<void> {
   const [what, span] = [describe("deleteRange", options), caller.open()];
+  const since = caller.history.latest;
   let result: RangeDeletion["result"] = "failed";
   try {
     const rule = writeRule(caller, options.isolation === "serializable" && "change_scans");
     result = await caller.call(what, options, rule, (given) => caller.client.deleteRange(given));
   } catch (error) {
-    if (reasonOf(error) === "undetermined") result = "unknown";
+    // Once its last transaction is decided, it deletes nothing more.
+    const isDecided = (await outcomeOf(caller, error, options, since)) !== undefined;
+    if (reasonOf(error) === "undetermined" && !isDecided) result = "unknown";
     throw error;
   } finally {
     const has = selectionOf(options);
@@ -153,6 +165,7 @@ async function end(
     await recordEnd(
       caller,
       attempt,
+      options,
       committing.then((ts) => committedAt(caller, attempt, ts)),
     );
     if (ending === "settled") await t.settled();

@@ -1,5 +1,5 @@
 /** The calls of a transaction, and the ways to begin and end one. */
-import type { FailureReason } from "../../engine/client/errors.ts";
+import type { CommitOutcome, FailureReason } from "../../engine/client/errors.ts";
 import type { Signal } from "../../engine/client/ports.ts";
 import type { Transaction } from "../../engine/client/transaction.ts";
 import type { TransactionOptions } from "../../engine/client/transaction-options.ts";
@@ -27,6 +27,7 @@ import {
 } from "./caller.ts";
 import { type Arbitrary, array, constantFrom } from "./fast-check.ts";
 import type { Attempt, Instant, Pair, Read, Span } from "./history.ts";
+import { outcomeOf } from "./outcomes.ts";
 import { READS, type View } from "./reads.ts";
 
 export interface Open extends View {
@@ -107,7 +108,8 @@ async function locking<T>(
   for (const key of keys) if (!attempt.locks.has(key)) attempt.locks.set(key, caller.open());
   const hasRead = isolation !== "read_committed" && attempt.requested.some((has) => keys.some(has));
   const all = [...errors, pessimistic && "deadlock", pessimistic && hasRead && "conflict"] as const;
-  const result = await caller.call(what, options, { errors: all, readTs: start.ts, outer }, run);
+  const rule = { errors: all, takesLock: pessimistic, readTs: start.ts, outer };
+  const result = await caller.call(what, options, rule, run);
   for (const [key, span] of attempt.locks)
     if (span.end === Infinity && keys.includes(key)) caller.close(span);
   return result;
@@ -232,10 +234,16 @@ export function commitErrors(
 }
 
 /** Enters an attempt into the history. `error` is undefined if it has committed. */
-export function ended(caller: Caller, attempt: Attempt, error: unknown): void {
+export function ended(
+  caller: Caller,
+  attempt: Attempt,
+  error: unknown,
+  outcome?: CommitOutcome,
+): void {
   const reason = reasonOf(error);
-  if (error === undefined) attempt.outcome = "committed";
-  else if (reason === "undetermined") attempt.outcome = "unknown";
+  if (error === undefined || outcome?.committed === true) attempt.outcome = "committed";
+  else if (reason === "undetermined" && outcome === undefined) attempt.outcome = "unknown";
+  attempt.commitTs ??= outcome?.commitTs;
   const span = caller.close(attempt.span);
   caller.history.add(attempt);
   if (!isClientError(error) || reason !== "exists") return;
@@ -264,6 +272,7 @@ export async function transaction(
   let [span, runs] = [caller.open(), 0];
   let last = undefined as Attempt | undefined;
   let hasReturned = false;
+  const since = caller.history.latest;
   try {
     await caller.call(
       what,
@@ -299,7 +308,8 @@ export async function transaction(
     ended(caller, last!, undefined);
     return last!;
   } catch (error) {
-    if (last !== undefined) ended(caller, last, hasReturned ? error : "its body has failed");
+    if (hasReturned) ended(caller, last!, error, await outcomeOf(caller, error, drawn, since));
+    else if (last !== undefined) ended(caller, last, "its body has failed");
     const hasGivenUp =
       RETRIED.includes(reasonOf(error)) && runs < (drawn.attempts ?? DEFAULT_ATTEMPTS);
     caller.expect(!hasGivenUp, what, `gives up after ${runs} runs: ${String(error)}`);

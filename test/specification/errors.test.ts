@@ -7,6 +7,7 @@ import type { TxnClient } from "../../engine/client/txn-client.ts";
 import { Caller, type Host, ignore, type Rule } from "../../sim/specification/caller.ts";
 import { deleteRange } from "../../sim/specification/client-calls.ts";
 import { History } from "../../sim/specification/history.ts";
+import { outcomeOf } from "../../sim/specification/outcomes.ts";
 import { rawWrite } from "../../sim/specification/raw-calls.ts";
 import { type RawHost, RawKeys } from "../../sim/specification/raw-model.ts";
 import { transaction } from "../../sim/specification/transactions.ts";
@@ -22,6 +23,7 @@ async function verdictOf(
   step: (caller: Caller) => Promise<unknown>,
   client: object = {},
   level = 5,
+  overrides: Partial<Host> = {},
 ): Promise<string> {
   const problems: string[] = [];
   const host: Host = {
@@ -34,6 +36,7 @@ async function verdictOf(
     safePoint: () => 0n,
     hasOldNodes: (feature = "expiry") => !allows(level, feature),
     isUndisturbed: false,
+    ...overrides,
   };
   await step(new Caller("client", client as TxnClient, host, new History())).catch(ignore);
   return problems[0] ?? "accepted";
@@ -89,6 +92,34 @@ test("only a call that is sent once is undetermined before its time runs out", a
   assert.match(await verdict(commit, "undetermined"), "with undetermined");
   assert.match(await verdict({ isSentOnce: false }, "undetermined", 1), "with undetermined");
   assert.match(await verdict({ isSentOnce: true }, "timeout"), "with timeout");
+});
+
+test("a lock request may find itself rolled back, but only during faults", async () => {
+  const text = "PessimisticLockRolledBack { start_ts: 1, key: 6b }";
+  const verdict = (takesLock: boolean, message: string, isUndisturbed = false) =>
+    verdictOf(
+      (caller) => caller.call("delete", {}, { takesLock }, () => failing("conflict", message)),
+      {},
+      5,
+      { isUndisturbed },
+    );
+  assert.is(await verdict(true, text), "accepted");
+  assert.match(await verdict(true, text, true), "with conflict");
+  assert.match(await verdict(false, text), "with conflict");
+  assert.match(await verdict(true, "write conflict"), "with conflict");
+});
+
+test("an outcome is refused only once GC has passed its transaction, and never expires", async () => {
+  const verdict = (reason: FailureReason, safePoint: bigint) => {
+    const error = new ClientError("undetermined", "lost");
+    error.outcome = () => failing(reason);
+    return verdictOf((caller) => outcomeOf(caller, error, {}, 7n), {}, 5, {
+      safePoint: () => safePoint,
+    });
+  };
+  assert.is(await verdict("refused", 8n), "accepted");
+  assert.match(await verdict("refused", 7n), "with refused");
+  assert.match(await verdict("expired", 8n), "with expired");
 });
 
 test("a refused raw write may have been applied in part, unless it has one key", async () => {
