@@ -11,8 +11,7 @@ import { isOurs, verify } from "../ctl/verify.ts";
 import type { Finding, Progress, Report } from "../ctl/verify.ts";
 import { escaped, keyToBytes } from "../../engine/base/bytes.ts";
 import { DirectoryReader } from "../../runtime/files/reader.ts";
-import { lockDirectory } from "../../runtime/files/lock.ts";
-import type { Lock } from "../../runtime/files/lock.ts";
+import { openUnused } from "../../runtime/files/unused-directory.ts";
 import { addCompletion } from "./completion.ts";
 import { addConnectionFlags } from "./connection.ts";
 import { addLiveCommands } from "./ctl-live.ts";
@@ -121,13 +120,11 @@ function verifyDirectory(directory: string, json: boolean, masterKey: string | u
   if (!existsSync(directory) || !statSync(directory).isDirectory()) {
     refuseUsage(`there is no directory ${directory}`);
   }
-  const lock = takeLock(directory);
-  const refuse = (detail: string): never => {
-    lock.release();
-    return refuseUsage(detail);
-  };
+  const unused = openUnused(directory);
+  if (typeof unused === "string") refuseUsage(unused);
+  const { reader } = unused;
+  const refuse = (detail: string): never => refuseUsage(unused.change() ?? detail);
   const begun = performance.now();
-  const reader = new DirectoryReader(directory);
   try {
     if (!reader.list().some(isOurs)) refuse(`${directory} holds no files of a store or member`);
     const files = decrypted(reader, masterKey);
@@ -138,6 +135,8 @@ function verifyDirectory(directory: string, json: boolean, masterKey: string | u
       step = steps.next();
     }
     clearProgress();
+    const change = unused.change();
+    if (change !== undefined) refuseUsage(change);
     const seconds = (performance.now() - begun) / 1000;
     if (json) say(stringify({ directory, ...jsonOf(step.value), seconds }));
     else sayReport(step.value, seconds);
@@ -147,20 +146,7 @@ function verifyDirectory(directory: string, json: boolean, masterKey: string | u
     if ((error as NodeJS.ErrnoException).syscall === undefined) throw error;
     refuse((error as Error).message);
   }
-  reader.close();
-  lock.release();
-}
-
-function takeLock(directory: string): Lock {
-  try {
-    const locked = lockDirectory(directory);
-    return locked.ok ? locked.lock : refuseUsage(locked.detail);
-  } catch (error) {
-    const { code, message } = error as NodeJS.ErrnoException;
-    // Nobody can write there, be it in use or not.
-    if (code === "EROFS") return { release: () => undefined };
-    return refuseUsage(`${directory} cannot be used: ${message}`);
-  }
+  unused.close();
 }
 
 const say = (line: string): void => void process.stdout.write(`${line}\n`);

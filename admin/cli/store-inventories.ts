@@ -13,9 +13,8 @@ import { open } from "../../engine/store/open.ts";
 import { inventoryPage } from "../../engine/store/inventory.ts";
 import { readClocks } from "../../runtime/clock.ts";
 import { tikvSettings } from "../../runtime/config/tikv.ts";
-import { lockDirectory } from "../../runtime/files/lock.ts";
 import { isApiV2Directory } from "../../runtime/files/raw-ttl.ts";
-import { DirectoryReader } from "../../runtime/files/reader.ts";
+import { openUnused } from "../../runtime/files/unused-directory.ts";
 import { formatAddress, parseAddress } from "../../runtime/network/address.ts";
 import { INVENTORY_PATH } from "../../runtime/status/inventory.ts";
 import { pdRequest } from "./pd-http.ts";
@@ -73,22 +72,20 @@ export function stoppedStore(directory: string, masterKey?: string): InventorySo
   const refusal = (cause: string): CommandError =>
     new CommandError(EXIT.usage, `--data-dir ${directory}: ${cause}`);
   if (!existsSync(directory)) throw refusal("there is no such directory");
-  const cleanups: (() => void)[] = [];
-  const close = (): void => {
-    for (const cleanup of cleanups) cleanup();
-  };
+  const inUse = (cause: string): CommandError =>
+    refusal(`${cause}; name a running store in --stores`);
+  const unused = openUnused(directory);
+  if (typeof unused === "string") throw inUse(unused);
+  const close = (): void => unused.close();
   try {
-    const locked = lockDirectory(directory);
-    if (!locked.ok) throw new Error(`${locked.detail}; name a running store in --stores`);
-    cleanups.push(() => locked.lock.release());
-    const reader = new DirectoryReader(directory);
-    cleanups.push(() => reader.close());
-    const files = decrypted(reader, masterKey);
+    const files = decrypted(unused.reader, masterKey);
     if (typeof files === "string") throw new Error(files);
     const tables = new TableCache(files, CACHE_BYTES);
     const state = replay(directory, tables);
     const page = (position: Key): Promise<StoreInventory> => {
       const found = inventoryPage(state, tables, readClocks(), position);
+      const change = unused.change();
+      if (change !== undefined) return Promise.reject(inUse(change));
       if (found?.store === undefined) return Promise.reject(refusal("it holds no store"));
       return Promise.resolve({ ...found, store: unregistered(found.store) });
     };

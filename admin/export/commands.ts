@@ -27,7 +27,7 @@ export async function exportKeys(path: string, flags: ExportFlags): Promise<void
   if (isFile && existsSync(path)) usage(`${path} exists already`);
   checkEmbedded(flags);
   let keys = 0;
-  const readTs = await withDataSet(flags, range, async (data) => {
+  const readTs = await withDataSet({ ...flags, readOnly: true }, range, async (data) => {
     const now = await data.now();
     const at = flags.at ?? now;
     if (at > now) usage(`timestamp ${at} is ahead of the cluster's, ${now}`);

@@ -25,6 +25,8 @@ import type { NumberedPair } from "./reader.ts";
 
 export interface DataSetFlags extends SessionFlags {
   readonly cf?: "default" | "lock" | "write";
+  /** For an embedded database. */
+  readonly readOnly?: true;
 }
 
 export interface DataSet {
@@ -43,7 +45,7 @@ export interface DataSet {
 
 const GC_TTL_SECONDS = 300;
 
-/** Creates an embedded database that does not exist. */
+/** Unless `readOnly`, creates an embedded database that does not exist. */
 export async function withDataSet<T>(
   flags: DataSetFlags,
   range: KeyRange,
@@ -53,8 +55,10 @@ export async function withDataSet<T>(
   if (flags.cf !== undefined && !flags.raw) usage("--cf needs --raw");
   if (keyspace === "") usage("--keyspace is empty");
   if (dataDir !== undefined)
-    return withEmbedded(dataDir, (cluster) =>
-      work(transactional(new TxnClient(cluster), range, {}, true)),
+    return withEmbedded(
+      dataDir,
+      (cluster) => work(transactional(new TxnClient(cluster), range, {}, true)),
+      flags.readOnly,
     );
   const connection = await reachCluster(connectionOf(flags));
   const host = { concurrency: 1, gcTtlSeconds: GC_TTL_SECONDS, quiet: true };

@@ -69,6 +69,29 @@ export function storeConfig(
   };
 }
 
+/**
+ * For a store that writes to memory only. It does not compact, which would copy its tables there,
+ * so it must not wait for compactions either.
+ */
+export function readOnlyStoreConfig(memoryBytes: number, gcMs: number): StoreConfig {
+  const config = storeConfig(undefined, memoryBytes, gcMs);
+  const { storage, throttle } = config;
+  const never = Number.MAX_SAFE_INTEGER;
+  const [soft, hard] = [never - 1, never];
+  return {
+    ...config,
+    storage: { ...storage, lsm: { ...storage.lsm, compactions: 0 } },
+    throttle: {
+      ...throttle,
+      softTables: soft,
+      hardTables: hard,
+      softDebtBytes: soft,
+      hardDebtBytes: hard,
+    },
+    capacityBytes: never,
+  };
+}
+
 function capacityOf(directory: string): number {
   const { bsize, blocks } = statfsSync(directory);
   return bsize * blocks;

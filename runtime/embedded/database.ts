@@ -20,9 +20,15 @@ import { observer } from "../client/tracing.ts";
 import type { BackupSummary } from "./backup.ts";
 import { withPermissionProblem } from "./directory.ts";
 import { realClock, startNodes } from "./nodes.ts";
+import { withoutWrites } from "./read-only-calls.ts";
 
-/** How much a database may keep, and who gets its log. */
+/** Whether a database may be written, how much it may keep, and who gets its log. */
 export interface OpenOptions {
+  /**
+   * Changes nothing in the directory, which must hold a closed database. Writes are `refused`, and
+   * so are all calls once the directory has been opened for writing.
+   */
+  readonly readOnly?: boolean | undefined;
   /** For the block cache, memtables and log entries: 256 MiB by default, at least 16 MiB. */
   readonly memoryBytes?: number | undefined;
   /** How long old versions stay readable: 10 minutes by default, at least 1 second. */
@@ -63,6 +69,7 @@ const MIB = 2 ** 20;
 const isNumber = (value: unknown): boolean => typeof value === "number";
 
 const OPEN_RULES: OptionRules = {
+  readOnly: rule("a boolean", (value) => typeof value === "boolean", "readonly isReadOnly"),
   memoryBytes: rule("a number", isNumber, "memory memoryLimit cacheSize cacheBytes"),
   gcLifeTimeMs: rule("a number", isNumber, "gcLifeTime lifeTimeMs"),
   log: rule("a function", (value) => typeof value === "function", "logger"),
@@ -94,6 +101,8 @@ export async function openDatabase(
   whole("memoryBytes", memoryBytes, 16 * MIB);
   whole("gcLifeTimeMs", gcLifeTimeMs, 1000);
   const inMemory = directory === IN_MEMORY;
+  const readOnly = options.readOnly === true;
+  if (readOnly && inMemory) misuse("the directory of a read-only database", "a path", directory);
   const path = inMemory ? directory : resolve(directory);
   const ending = new AbortController();
 
@@ -103,13 +112,14 @@ export async function openDatabase(
     const ports = { ...simulatedPorts(host), keys };
     const stop = (): Promise<void> => Promise.resolve(ports.transport.close());
     const { endpoints, keyspace, backUp } = host;
-    return databaseOf({ ports, endpoints, keyspace, ending, backUp, stop });
+    return databaseOf({ ports, readOnly, endpoints, keyspace, ending, backUp, stop });
   }
 
   const clock = realClock();
   const nodes = await startNodes({
     directory: path,
     inMemory,
+    readOnly,
     memoryBytes,
     gcLifeTimeMs,
     // Outside the engine's step, which an error of the callback must not end.
@@ -123,18 +133,19 @@ export async function openDatabase(
     },
   });
   if (typeof nodes === "string")
-    throw new ClientError("refused", withPermissionProblem(path, nodes));
+    throw new ClientError("refused", readOnly ? nodes : withPermissionProblem(path, nodes));
   const { transport, direct, endpoints } = nodes;
   const ports = { transport, direct, clock, wallMs, random: chance, log: undefined, warn };
   const stop = (): Promise<void> => nodes.stop();
   const backUp: Backend["backUp"] = async (...given) =>
-    (await import("./backup.ts")).backUp(...given);
-  return databaseOf({ ports, endpoints, keyspace: undefined, ending, backUp, stop });
+    (await import("./backup.ts")).backUp(...given, nodes.storedTs);
+  return databaseOf({ ports, readOnly, endpoints, keyspace: undefined, ending, backUp, stop });
 }
 
 /** Real nodes or simulated ones. */
 interface Backend {
   readonly ports: ClosablePorts;
+  readonly readOnly: boolean;
   readonly endpoints: readonly string[];
   readonly keyspace: string | undefined;
   /** Ends the client's operations. */
@@ -143,7 +154,9 @@ interface Backend {
   readonly stop: () => Promise<void>;
 }
 
-function databaseOf({ ports, endpoints, keyspace, ending, backUp, stop }: Backend): OpenDatabase {
+function databaseOf(backend: Backend): OpenDatabase {
+  const { endpoints, keyspace, ending, backUp, stop } = backend;
+  const ports = backend.readOnly ? withoutWrites(backend.ports) : backend.ports;
   const pauses = new Set<Promise<void>>();
   const backsOff = (pause: Promise<void>): void => {
     pauses.add(pause);

@@ -7,6 +7,7 @@ import type { GetResponse } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { MemberHost } from "../node/member-host.ts";
 import type { StoreHost } from "../node/store-host.ts";
 import { copyOfGet } from "./copies.ts";
+import type { ReadOnlyTime } from "./read-only-time.ts";
 import type { TimeSlices } from "./time-slices.ts";
 import type { LocalTransport } from "./transport.ts";
 
@@ -15,13 +16,16 @@ export class LocalDirectCalls implements DirectCalls {
   readonly #store: StoreHost;
   readonly #slices: TimeSlices;
   readonly #calls: LocalTransport["calls"];
+  readonly #readOnly: ReadOnlyTime | undefined;
 
   constructor(
     member: MemberHost,
     store: StoreHost,
     slices: TimeSlices,
     calls: LocalTransport["calls"],
+    readOnly: ReadOnlyTime | undefined,
   ) {
+    this.#readOnly = readOnly;
     this.#member = member.driver;
     this.#store = store;
     this.#slices = slices;
@@ -59,15 +63,19 @@ export class LocalDirectCalls implements DirectCalls {
   }
 
   #grant(monotonicMs: number): Timestamp | undefined {
+    if (this.#member.isStopped) return undefined;
+    const issued = this.#readOnly?.now() ?? this.#fromOracle(monotonicMs);
+    if (issued !== undefined) this.#store.reader.noteIssued(issued);
+    return issued;
+  }
+
+  #fromOracle(monotonicMs: number): Timestamp | undefined {
     const member = this.#member;
-    if (member.isStopped) return undefined;
     const now = { monotonicMs, wallMs: Date.now() };
     const result = grantLocally(member.state, now);
     if (result === undefined) return undefined;
     member.replaceState(result.state);
     const { physical, logical } = result.granted;
-    const issued = composeTimestamp(physical, logical);
-    this.#store.reader.noteIssued(issued);
-    return issued;
+    return composeTimestamp(physical, logical);
   }
 }

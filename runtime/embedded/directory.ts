@@ -29,8 +29,13 @@ export function withPermissionProblem(directory: string, problem: string): strin
   return denied === undefined ? problem : `${problem} (${denied})`;
 }
 
-/** Why `directory` can neither be opened nor become a database. Changes nothing. */
-export function layoutProblem(directory: string): string | undefined {
+/**
+ * Why `directory` can neither be opened nor, if `mayCreate`, become a database. Changes nothing.
+ */
+export function layoutProblem(directory: string, mayCreate: boolean): string | undefined {
+  const absent = mayCreate
+    ? undefined
+    : `${directory} holds no embedded database, and a read-only open creates none`;
   try {
     const names = entriesOf(directory);
     if (names.includes(RESTORE_DIRECTORY) && !names.includes(STORE_DIRECTORY))
@@ -45,11 +50,11 @@ export function layoutProblem(directory: string): string | undefined {
     if (files.some((file) => /\/log-[0-9a-f]+$/.test(file)))
       return missing && `the database in ${directory} lacks its directory "${missing}"`;
     const foreign = other ?? files[0];
-    if (foreign === undefined) return undefined;
+    if (foreign === undefined) return absent;
     return `${directory} is neither empty nor an embedded database: it holds ${JSON.stringify(foreign)}`;
   } catch (error) {
     const { code, path = directory } = error as NodeJS.ErrnoException;
-    if (code === "ENOENT") return undefined;
+    if (code === "ENOENT") return absent;
     if (code === "ENOTDIR") return `${path} is not a directory`;
     return `cannot read ${path}: ${problemOf(error)}`;
   }

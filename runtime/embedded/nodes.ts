@@ -5,6 +5,7 @@
  */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
+import type { Timestamp } from "../../engine/base/timestamp.ts";
 import type { DirectCalls } from "../../engine/client/ports.ts";
 import * as placement from "../../engine/placement/index.ts";
 import type { PdCall, PdReply } from "../../engine/protocol/services.ts";
@@ -22,9 +23,18 @@ import { type Collector, startCollector } from "../node/collector.ts";
 import { MemberHost, type OpenedMember, openMember } from "../node/member-host.ts";
 import { type OpenedStore, openStore, StoreHost } from "../node/store-host.ts";
 import { catchUp } from "./catch-up.ts";
-import { collectionPlan, memberConfig, NO_ADDRESS, storeConfig } from "./config.ts";
+import {
+  collectionPlan,
+  memberConfig,
+  NO_ADDRESS,
+  readOnlyStoreConfig,
+  storeConfig,
+} from "./config.ts";
 import { LocalDirectCalls } from "./direct-calls.ts";
 import { layoutProblem, MEMBER_DIRECTORY, STORE_DIRECTORY } from "./directory.ts";
+import { withoutGarbage } from "./read-only-calls.ts";
+import { openReadOnlyDisk, ReadOnlyDisk } from "./read-only-disk.ts";
+import { ReadOnlyTime } from "./read-only-time.ts";
 import { Ticker } from "./ticker.ts";
 import { TimeSlices } from "./time-slices.ts";
 import { LocalTransport } from "./transport.ts";
@@ -37,6 +47,8 @@ export interface NodesOptions {
   /** An absolute path, or only a name for messages if the files are in memory. */
   readonly directory: string;
   readonly inMemory: boolean;
+  /** The nodes write to memory only, and take no lock. */
+  readonly readOnly: boolean;
   readonly memoryBytes: number;
   readonly gcLifeTimeMs: number;
   readonly log: Logger["log"];
@@ -50,6 +62,8 @@ export interface Nodes {
   readonly transport: LocalTransport;
   readonly direct: DirectCalls;
   readonly endpoints: readonly string[];
+  /** If read-only: above all commits so far, and below all later ones whatever the clock does. */
+  readonly storedTs: Timestamp | undefined;
   /** Ends all calls, and releases the directory. */
   stop(): Promise<void>;
 }
@@ -78,8 +92,9 @@ export async function startNodes(options: NodesOptions): Promise<Nodes | string>
   const disks: NodeDisk[] = [];
   const nodes = await openNodes(options, disks).catch(describeError);
   if (typeof nodes === "string") {
+    const change = changeOf(disks);
     await Promise.all(disks.map((disk) => disk.close()));
-    return nodes;
+    return change ?? nodes;
   }
   const problem = await nodes.start();
   if (problem === undefined) return nodes;
@@ -87,25 +102,34 @@ export async function startNodes(options: NodesOptions): Promise<Nodes | string>
   return `cannot open the database in ${options.directory}: ${problem}`;
 }
 
+/** The cause of whatever a read-only node has then made of its files. */
+const changeOf = (disks: readonly NodeDisk[]): string | undefined =>
+  disks.map((disk) => (disk instanceof ReadOnlyDisk ? disk.change() : undefined)).find(Boolean);
+
 /** Adds the disks that it opens to `disks`. */
 async function openNodes(options: NodesOptions, disks: NodeDisk[]): Promise<LocalNodes | string> {
-  const { directory, inMemory, memoryBytes, gcLifeTimeMs, log } = options;
-  const problem = inMemory ? undefined : layoutProblem(directory);
+  const { directory, inMemory, readOnly, memoryBytes, gcLifeTimeMs, log } = options;
+  const problem = inMemory ? undefined : layoutProblem(directory, !readOnly);
   if (problem !== undefined) return problem;
   for (const name of [MEMBER_DIRECTORY, STORE_DIRECTORY]) {
-    if (inMemory) {
-      disks.push(new MemoryDisk(join(directory, name)));
+    const path = join(directory, name);
+    if (inMemory || readOnly) {
+      const disk = readOnly ? await openReadOnlyDisk(path) : new MemoryDisk(path);
+      if (typeof disk === "string") return disk;
+      disks.push(disk);
       continue;
     }
     const logger = { log, close: () => undefined };
-    const opened = await openNodeDisk(join(directory, name), NO_ENCRYPTION, logger);
+    const opened = await openNodeDisk(path, NO_ENCRYPTION, logger);
     if (!opened.ok) return opened.detail;
     opened.disk.readInProcess();
     disks.push(opened.disk);
   }
   const openedMember = openMember(disks[0]!, memberConfig(inMemory));
   if (typeof openedMember === "string") return openedMember;
-  const config = storeConfig(inMemory ? undefined : directory, memoryBytes, gcLifeTimeMs);
+  const config = readOnly
+    ? readOnlyStoreConfig(memoryBytes, gcLifeTimeMs)
+    : storeConfig(inMemory ? undefined : directory, memoryBytes, gcLifeTimeMs);
   const openedStore = openStore(disks[1]!, config);
   if (typeof openedStore === "string") return openedStore;
   return new LocalNodes(options, openedMember, openedStore);
@@ -129,6 +153,7 @@ class LocalNodes implements Nodes {
   readonly #member: MemberHost;
   readonly #store: StoreHost;
   readonly #ticker: Ticker;
+  readonly #readOnly: ReadOnlyTime | undefined;
   #collector: Collector | undefined;
   #lastWarning = "";
   #failure: string | undefined;
@@ -140,24 +165,26 @@ class LocalNodes implements Nodes {
     this.#disks = [openedMember.disk, openedStore.disk];
     this.#logger = this.#loggerOf(STORE_DIRECTORY);
     const slices = new TimeSlices();
+    if (options.readOnly)
+      this.#readOnly = new ReadOnlyTime(() => this.#member.driver.state, this.#isCurrent);
     // Neither has a peer to send to.
     const shared = { failed: this.#fail, send: () => undefined, schedule: slices.schedule };
     this.#member = new MemberHost(openedMember, {
       ...shared,
       logger: this.#loggerOf(MEMBER_DIRECTORY),
-      responseOf: (reply) => reply.response,
+      responseOf: (reply) => this.#readOnly?.responseOf(reply as PdReply) ?? reply.response,
     });
     this.#store = new StoreHost(openedStore, {
       ...shared,
       logger: this.#logger,
       askPlacement: (call) => this.#askPlacement(call),
-      worker: options.inMemory ? undefined : jobWorker(),
+      worker: openedStore.disk.pinned && jobWorker(),
       // The application's loaders and preloaded modules are not for this thread.
       workerArguments: [],
     });
     this.transport = this.#newTransport();
     const { calls } = this.transport;
-    this.direct = new LocalDirectCalls(this.#member, this.#store, slices, calls);
+    this.direct = new LocalDirectCalls(this.#member, this.#store, slices, calls, this.#readOnly);
     this.#ticker = new Ticker(
       openedStore.state.config.tickMs,
       () => {
@@ -171,6 +198,10 @@ class LocalNodes implements Nodes {
       openedStore.disk.allowBlockingSyncs(() => calls.pending === 1);
   }
 
+  get storedTs(): Timestamp | undefined {
+    return this.#readOnly?.stored();
+  }
+
   /** Resolves when calls are served, or to the reason why they cannot be. */
   async start(): Promise<string | undefined> {
     const member = this.#member.driver;
@@ -182,8 +213,7 @@ class LocalNodes implements Nodes {
       this.#problem() ??
       this.#mismatch() ??
       (await this.#run(this.#store, () => store.leadsAll(driver.state))) ??
-      this.#startCollector() ??
-      (await this.#catchUp())
+      (this.#options.readOnly ? undefined : (this.#startCollector() ?? (await this.#catchUp())))
     );
   }
 
@@ -300,7 +330,10 @@ class LocalNodes implements Nodes {
   #askPlacement({ method, request }: PdCall): Promise<store.PlacementAnswer> {
     return new Promise((resolve) => {
       this.#member.requests.ask(method, request, {
-        answered: (response) => resolve({ ok: true, reply: { method, response } as PdReply }),
+        answered: (response) => {
+          const reply = { method, response } as PdReply;
+          resolve({ ok: true, reply: this.#options.readOnly ? withoutGarbage(reply) : reply });
+        },
         refused: () => resolve({ ok: false, reason: "unavailable" }),
       });
     });
@@ -308,9 +341,11 @@ class LocalNodes implements Nodes {
 
   /** The store logs an error in the step in which it fails or finds corruption. */
   #loggerOf(half: string): Logger {
-    const { directory, log, warn } = this.#options;
+    const { directory, readOnly, log, warn } = this.#options;
     return {
       log: (level, message, fields) => {
+        // It rises in memory only.
+        if (readOnly && fields?.["feature_level"] !== undefined) return;
         log(level, message, fields);
         if (message === TAIL_CUT)
           warn(`${join(directory, half, String(fields?.["file"]))}: ${message}`);
@@ -322,10 +357,20 @@ class LocalNodes implements Nodes {
     };
   }
 
-  readonly #fail = (cause: string): void => {
+  readonly #isCurrent = (): boolean => {
+    const change = changeOf(this.#disks);
+    if (change !== undefined) this.#fail(change);
+    return change === undefined;
+  };
+
+  readonly #fail = (given: string): void => {
     if (this.#failure !== undefined) return;
-    this.#failure = cause;
-    this.#reporting = this.#syncQuarantine().then(() => this.#options.failed(cause));
+    const cause = (this.#failure = changeOf(this.#disks) ?? given);
+    const { readOnly, failed } = this.#options;
+    // At once, so that the call which has found a change does not read on.
+    this.#reporting = readOnly
+      ? Promise.resolve(failed(cause))
+      : this.#syncQuarantine().then(() => failed(cause));
     // `close` reports an error of this.
     this.#reporting.then(() => this.stop()).catch(() => undefined);
   };

@@ -112,19 +112,19 @@ export function lockDirectory(path: string, probes?: Probes): LockResult {
   };
   const findHolder = (directory: string): string | undefined => {
     closeSocket = listenIn(directory, socketName(), socket);
-    const listener = socketHolder(directory, socket, probes);
+    const listener = socketHolder(directory, socket, removeStale, probes);
     if (listener !== undefined) return listener;
     // Another process took the socket for stale between bind and listen.
     if (closeSocket !== undefined && !existsSync(join(directory, socket))) return "another process";
     if (existsSync(join(directory, own))) return describeHolder(process.pid, own);
     claimFd = openSync(join(directory, own), "wx", 0o644);
-    return claimHolder(directory, own);
+    return claimHolder(directory, (name) => name === own, removeStale);
   };
   try {
     const holder = findHolder(pathOf(pinned));
     if (holder === undefined) return { ok: true, lock: { release }, pinned };
     release();
-    return { ok: false, detail: `the data directory ${path} is in use by ${holder}` };
+    return { ok: false, detail: inUse(path, holder) };
   } catch (error) {
     if (error instanceof Error && pinned.follows)
       error.message = error.message.replaceAll(pathOf(pinned), () => path);
@@ -133,16 +133,34 @@ export function lockDirectory(path: string, probes?: Probes): LockResult {
   }
 }
 
-/** Describes a process that listens in the directory. Removes the entries of ended ones. */
-function socketHolder(directory: string, own: string, probes?: Probes): string | undefined {
+/** The error message of `lockDirectory` if the directory is locked. Changes nothing. */
+export function useOf(path: string, probes?: Probes): string | undefined {
+  const stale = new Set<string>();
+  const note = (entry: string): void => void stale.add(entry);
+  const holder =
+    socketHolder(path, undefined, note, probes) ??
+    claimHolder(path, (name) => stale.has(join(path, name)), note);
+  return holder && inUse(path, holder);
+}
+
+const inUse = (path: string, holder: string): string =>
+  `the data directory ${path} is in use by ${holder}`;
+
+/** Describes a process that listens in the directory. `onStale` gets the entries of ended ones. */
+function socketHolder(
+  directory: string,
+  own: string | undefined,
+  onStale: (path: string) => void,
+  probes?: Probes,
+): string | undefined {
   for (const name of readdirSync(directory)) {
     const claimName = claimNameOf(name);
     const claim = name === own ? undefined : claimOf(claimName);
     if (claim === undefined) continue;
     if (probes?.get(name) ?? isListening(directory, name))
       return describeHolder(claim.pid, claimName);
-    removeStale(join(directory, claimName));
-    removeStale(join(directory, name));
+    onStale(join(directory, claimName));
+    onStale(join(directory, name));
   }
   return undefined;
 }
@@ -150,9 +168,13 @@ function socketHolder(directory: string, own: string, probes?: Probes): string |
 const claimNameOf = (socket: string): string => socket.slice(0, socket.lastIndexOf("."));
 
 /** The same for claims without a socket. */
-function claimHolder(directory: string, own: string): string | undefined {
+function claimHolder(
+  directory: string,
+  isSkipped: (name: string) => boolean,
+  onStale: (path: string) => void,
+): string | undefined {
   for (const name of readdirSync(directory)) {
-    const claim = name === own ? undefined : claimOf(name);
+    const claim = isSkipped(name) ? undefined : claimOf(name);
     if (claim === undefined) continue;
     const path = join(directory, name);
     const holder = describeHolder(claim.pid, name);
@@ -161,7 +183,7 @@ function claimHolder(directory: string, own: string): string | undefined {
     if (predatesContainer(claim) && (statSync(path, { throwIfNoEntry: false })?.size ?? 0) > 0) {
       return `${holder} of release 0.1.0 outside this container; if it has ended, remove that file`;
     }
-    removeStale(path);
+    onStale(path);
   }
   return undefined;
 }

@@ -1,9 +1,18 @@
-/** The disk port in memory, for `open(":memory:")`. An operation is complete at once. */
+/**
+ * The disk port in memory, for `open(":memory:")`. An operation is complete at once. It may begin
+ * with the files of a base, which it only reads: such a file is copied when it is first changed.
+ */
 
 import { assert, unreachable } from "../../engine/base/assert.ts";
 import type { Ticket } from "../../engine/base/ids.ts";
 import type { DiskFill, DiskOperation, DiskRead, FileName } from "../../engine/storage/disk.ts";
-import type { Lane, ReadEffect, ReadInput, WriteEffect } from "../../engine/storage/disk.ts";
+import type {
+  DiskReader,
+  Lane,
+  ReadEffect,
+  ReadInput,
+  WriteEffect,
+} from "../../engine/storage/disk.ts";
 import { machineBytes } from "../config/memory.ts";
 import { inMicrotask } from "../microtask.ts";
 import type { Done } from "./disk.ts";
@@ -16,6 +25,8 @@ interface MemoryFile {
   size: number;
 }
 
+type Base = Omit<DiskReader, "free">;
+
 const MISSING = { ok: false, reason: "missing" } as const;
 
 /** The disk counts as full when its files take half of the machine's or container's memory. */
@@ -26,11 +37,18 @@ export class MemoryDisk implements NodeDisk {
   readonly pinned: undefined = undefined;
   readonly keys: undefined = undefined;
   readonly lastReadUs: number = 0;
+  readonly isEncrypted: boolean;
+  readonly #base: Base | undefined;
+  /** The files that are still those of the base. */
+  readonly #unchanged: Set<FileName>;
   readonly #files = new Map<FileName, MemoryFile>();
   readonly #written = new Map<Lane, Ticket>();
 
   /** `directory` is a name for messages. */
-  constructor(directory: string) {
+  constructor(directory: string, base?: Base) {
+    this.#base = base;
+    this.#unchanged = new Set(base?.list());
+    this.isEncrypted = base?.isEncrypted === true;
     this.directory = directory;
   }
 
@@ -54,9 +72,14 @@ export class MemoryDisk implements NodeDisk {
   performRead(
     { ticket, file, offset, length }: ReadEffect,
     done: (input: ReadInput) => void,
+    failed: (error: unknown) => void,
   ): void {
-    const result = this.read(file, offset, length);
-    inMicrotask(() => done({ type: "read_done", ticket, result, waitedUs: 0 }));
+    try {
+      const result = this.read(file, offset, length);
+      inMicrotask(() => done({ type: "read_done", ticket, result, waitedUs: 0 }));
+    } catch (error) {
+      inMicrotask(() => failed(error));
+    }
   }
 
   lastWritten(lane: Lane): Promise<Ticket | undefined> {
@@ -71,23 +94,26 @@ export class MemoryDisk implements NodeDisk {
 
   close(): Promise<void> {
     this.#files.clear();
+    this.#unchanged.clear();
     return Promise.resolve();
   }
 
   list(): readonly FileName[] {
-    return [...this.#files.keys()].sort((a, b) => (a < b ? -1 : 1));
+    return [...this.#files.keys(), ...this.#unchanged].sort((a, b) => (a < b ? -1 : 1));
   }
 
   size(file: FileName): number | undefined {
-    return this.#files.get(file)?.size;
+    return this.#unchanged.has(file) ? this.#base!.size(file) : this.#files.get(file)?.size;
   }
 
   read(file: FileName, offset: number, length: number): DiskRead {
+    if (this.#unchanged.has(file)) return this.#base!.read(file, offset, length);
     const part = this.#part(file, offset, length);
     return part === undefined ? MISSING : { ok: true, bytes: part.slice() };
   }
 
   readInto(file: FileName, offset: number, length: number, into: Uint8Array): DiskFill {
+    if (this.#unchanged.has(file)) return this.#base!.readInto(file, offset, length, into);
     const part = this.#part(file, offset, length);
     if (part === undefined) return MISSING;
     into.set(part);
@@ -105,12 +131,32 @@ export class MemoryDisk implements NodeDisk {
     return file?.bytes.subarray(offset, Math.min(offset + length, file.size));
   }
 
+  /**
+   * Takes the file out of the base, with its bytes if they are needed. False if they are
+   * unreadable.
+   */
+  #detach({ type, file }: Exclude<DiskOperation, { readonly type: "sync_directory" }>): boolean {
+    try {
+      const isDropped = type === "create" || type === "remove";
+      const read = this.read(file, 0, isDropped ? 0 : (this.size(file) ?? 0));
+      if (!read.ok) return false;
+      this.#files.set(file, { bytes: read.bytes, size: read.bytes.length });
+      return this.#unchanged.delete(file);
+    } catch {
+      return false;
+    }
+  }
+
   /** Stops at the first failure. */
   #apply(operations: readonly DiskOperation[]): OperationFailure | undefined {
     const files = this.#files;
     for (const operation of operations) {
       if (operation.type === "sync_directory") continue;
       const name = operation.file;
+      if (this.#unchanged.has(name)) {
+        if (operation.type === "sync") continue;
+        if (!this.#detach(operation)) return { reason: "io_error", file: name, code: "EIO" };
+      }
       const file = operation.type === "create" ? undefined : files.get(name);
       if (operation.type === "create") files.set(name, { bytes: new Uint8Array(), size: 0 });
       else if (file === undefined) return { reason: "missing", file: name, code: "ENOENT" };
@@ -119,6 +165,7 @@ export class MemoryDisk implements NodeDisk {
       else if (operation.type === "remove") files.delete(name);
       else if (operation.type === "rename") {
         files.delete(name);
+        this.#unchanged.delete(operation.to);
         files.set(operation.to, file);
       } else if (operation.type !== "sync") unreachable(operation);
     }

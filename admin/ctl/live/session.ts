@@ -38,16 +38,18 @@ export function checkEmbedded({ dataDir }: SessionFlags): void {
   usage(`${dataDir} holds no embedded database: ${cause}`);
 }
 
-/** Creates an embedded database that does not exist. */
+/** Unless `readOnly`, it creates a database that does not exist, and upgrades an older one. */
 export async function withEmbedded<T>(
   directory: string,
   work: (cluster: Cluster) => Promise<T>,
+  readOnly: boolean = false,
 ): Promise<T> {
   const { openDatabase, TOOL_OPTIONS } = await import("../../../runtime/embedded/database.ts");
-  const { cluster, database } = await openDatabase(directory, TOOL_OPTIONS);
+  const { cluster, database } = await openDatabase(directory, { ...TOOL_OPTIONS, readOnly });
   return work(cluster).finally(database.close);
 }
 
+/** Only commands that read have `--data-dir`. */
 export async function withSession<T>(
   flags: SessionFlags,
   body: (session: Session) => Promise<T>,
@@ -60,7 +62,11 @@ export async function withSession<T>(
   };
   checkEmbedded(flags);
   if (flags.dataDir !== undefined)
-    return withEmbedded(flags.dataDir, (cluster) => body(sessionOf(connectionOf(flags), cluster)));
+    return withEmbedded(
+      flags.dataDir,
+      (cluster) => body(sessionOf(connectionOf(flags), cluster)),
+      true,
+    );
   const connection = await reachCluster(connectionOf(flags));
   const transport = new GrpcTransport(connection.options.tls);
   const [clock, closing] = [new MonotonicClock(), new AbortController()];
