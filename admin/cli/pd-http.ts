@@ -1,6 +1,7 @@
 /** Calls PD's HTTP API for a command, and explains why a connection failed. */
 import { fetchText } from "../../runtime/http/client.ts";
 import { describeExpiry, expiryOf, hasExpired } from "../../runtime/network/certificate-expiry.ts";
+import { MISDIRECTED } from "../../runtime/network/wrong-port.ts";
 import type { Connection } from "./connection.ts";
 import { CommandError, EXIT } from "./failure.ts";
 
@@ -35,10 +36,15 @@ export async function reachCluster(connection: Connection): Promise<Connection> 
       "/pd/api/v1/members",
       { signal: done.signal },
     ).catch((error: unknown) => {
+      if (error instanceof HttpFailure && error.httpStatus === MISDIRECTED)
+        throw new Error(`${endpoint} is not a placement member: ${error.message}`);
       if (error instanceof CommandError && error.status === EXIT.refused) return undefined;
       throw error;
     });
-    if (!Array.isArray(reply?.members)) throw new Error(`${endpoint} is not a placement member`);
+    if (!Array.isArray(reply?.members))
+      throw new Error(
+        `${endpoint} is not a placement member, or not its client port (2379 by default)`,
+      );
     if (reply.leader instanceof Object) return endpoint;
     withoutLeader = endpoint;
     throw new Error(`${endpoint} knows no leader`);

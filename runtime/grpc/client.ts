@@ -17,6 +17,7 @@ import type { SecureContextOptions } from "node:tls";
 import type { ClientStream, StreamEvents } from "../../engine/service/rpc.ts";
 import { NO_ADDRESS } from "../network/address.ts";
 import { afterLookup, lookup, withLookupDelay } from "../network/lookup.ts";
+import { WRONG_PORT } from "../network/wrong-port.ts";
 import { MessageReader } from "./frame.ts";
 import { FrameWriter } from "./frame-writer.ts";
 import type { Method } from "./method.ts";
@@ -151,7 +152,10 @@ export function createGrpcClient(address: string, tls?: TlsOptions): GrpcClient 
  * Plain connections that the server has accepted but not answered, as one that expects TLS does.
  */
 const unanswered = new WeakSet<ClientHttp2Session>();
-const TLS_HINT = "; if the server uses TLS, connect with the option tls, or the flag --cacert";
+const TLS_HINT =
+  "; check the port, and if the server uses TLS, connect with the option tls, or the flag --cacert";
+/** What a node has said of a port that does not serve gRPC. */
+const wrongPorts = new WeakMap<ClientHttp2Session, string>();
 
 function openSession(address: string, tls: TlsOptions | undefined): ClientHttp2Session {
   if (address === NO_ADDRESS)
@@ -178,7 +182,11 @@ function openSession(address: string, tls: TlsOptions | undefined): ClientHttp2S
   });
   // Each stream gets its own "error" and "close" events.
   session.on("error", () => session.destroy());
-  session.once("goaway", () => session.close());
+  session.once("goaway", (_code, _lastStream, data?: Buffer) => {
+    const text = data?.toString("utf8", 0, 200);
+    if (text?.startsWith(WRONG_PORT) === true) wrongPorts.set(session, text);
+    session.close();
+  });
   const timer = setInterval(() => ping(session), PING_EVERY_MS);
   timer.unref();
   session.once("close", () => {
@@ -263,7 +271,7 @@ class ClientCall<Request, Response> implements ClientStream<Request> {
     stream.on("trailers", (trailers) => this.#onTrailers(trailers as IncomingHttpHeaders));
     stream.on("data", (chunk: Buffer) => this.#onData(chunk));
     stream.on("error", (error) => (this.#failure = error.message));
-    stream.on("close", () => this.#onClose(unanswered.has(session) ? TLS_HINT : ""));
+    stream.on("close", () => this.#onClose(session));
   }
 
   send(message: Request): void {
@@ -370,8 +378,9 @@ class ClientCall<Request, Response> implements ClientStream<Request> {
     return this.#ended;
   }
 
-  #onClose(hint: string): void {
-    const message = (this.#failure === "" ? "the connection was closed" : this.#failure) + hint;
+  #onClose(session: ClientHttp2Session): void {
+    const cause = this.#failure === "" ? "the connection was closed" : this.#failure;
+    const message = wrongPorts.get(session) ?? cause + (unanswered.has(session) ? TLS_HINT : "");
     this.#finish(this.#status ?? { code: status.UNAVAILABLE, message });
   }
 

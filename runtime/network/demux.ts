@@ -12,6 +12,7 @@ import { ConnectionLimit } from "./connection-limit.ts";
 import type { Protocol } from "./connection-limit.ts";
 import { clientTls, identify, KEEPALIVE_MS, unwelcome } from "./tls.ts";
 import type { NodeTls } from "./tls.ts";
+import { refuseAtWrongPort } from "./wrong-port.ts";
 
 /** The handler of each protocol. The inspected bytes are put back into the socket first. */
 export interface Protocols {
@@ -171,8 +172,12 @@ function route(socket: Socket, head: Buffer, protocols: Protocols, limit: Connec
     return reject(socket, reason, protocols);
   }
   const serve = protocols[protocol];
-  if (serve === undefined) reject(socket, `this port does not serve ${NAMES[protocol]}`, protocols);
-  else if (limit.admit(socket, protocol)) serve(socket);
+  if (serve === undefined) {
+    const reason = `this port does not serve ${NAMES[protocol]}`;
+    if (protocol === "peer") return reject(socket, reason, protocols);
+    protocols.rejected?.(reason, remoteOf(socket));
+    refuseAtWrongPort(socket, protocol, protocols.peer !== undefined);
+  } else if (limit.admit(socket, protocol)) serve(socket);
   else reject(socket, limit.describe(), protocols);
 }
 
@@ -184,8 +189,11 @@ function protocolOf(head: Buffer): Protocol | undefined {
   return /^[A-Z]{3}/.test(start) ? "http1" : undefined;
 }
 
+const remoteOf = (socket: Socket): string =>
+  `${socket.remoteAddress ?? "?"}:${socket.remotePort ?? 0}`;
+
 function reject(socket: Socket, reason: string, protocols: Protocols): void {
-  protocols.rejected?.(reason, `${socket.remoteAddress ?? "?"}:${socket.remotePort ?? 0}`);
+  protocols.rejected?.(reason, remoteOf(socket));
   socket.on("error", () => undefined);
   socket.destroy();
 }
