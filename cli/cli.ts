@@ -13,6 +13,7 @@ import {
   endWithReader,
   statusOf,
 } from "../runtime/cli/command-line.js";
+import { suggestCommands } from "../runtime/cli/suggestions.js";
 import { RUTILE_VERSION } from "../runtime/version.js";
 import type * as Sim from "../simhost/cli/sim.js";
 
@@ -21,6 +22,8 @@ endWithReader();
 const program = commandLine("rutile")
   .description("A distributed, transactional key-value database that speaks TiKV's protocol.")
   .version(`rutile ${RUTILE_VERSION}`, "-V, --version", "print the version");
+
+const completes = process.argv[2] === "ctl" && process.argv.includes("completion");
 
 /** Each adds its command. Only the named one is loaded, so a node never loads the tools. */
 const COMMANDS = new Map<string, () => Promise<(program: Command) => void>>([
@@ -31,12 +34,13 @@ const COMMANDS = new Map<string, () => Promise<(program: Command) => void>>([
   ["restore", async () => (await import("../admin/cli/backup.js")).addRestore],
   ["cert", async () => (await import("../admin/cli/cert.js")).addCert],
   ["ctl", async () => (await import("../admin/cli/ctl.js")).addCtl],
-  ["sim", () => Promise.resolve(addSim)],
+  ["sim", async () => (completes ? (await loadSim()).describeSim : addSim)],
 ]);
 
-// The help and the suggestion for a misspelled command need all of them.
-const named = COMMANDS.get(process.argv[2] ?? "");
+// The help, the suggestion for a misspelled command and the completion need all of them.
+const named = completes ? undefined : COMMANDS.get(process.argv[2] ?? "");
 for (const load of named === undefined ? COMMANDS.values() : [named]) (await load())(program);
+suggestCommands(program);
 
 const status = await statusOf(program.parseAsync());
 if (status !== 0) process.exitCode = status;

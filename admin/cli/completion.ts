@@ -1,40 +1,61 @@
 /** `ctl completion`: scripts for bash, zsh and fish, derived from the command definitions. */
 import { Argument, type Command } from "commander";
+import { SETTINGS } from "../../engine/placement/policy/settings.ts";
+import { PD_SCHEMA } from "../../runtime/config/pd.ts";
+import { TIKV_SCHEMA } from "../../runtime/config/tikv-schema.ts";
 
 /** The words that may follow a path of commands, such as `ctl store`, or a path and an option. */
 type Table = readonly (readonly [path: string, words: string])[];
 
 interface Grammar {
-  /** Subcommands, or the choices of the first argument. */
+  /** Subcommands, or the candidates for the first argument, which may depend on an option. */
   readonly words: Table;
   readonly options: Table;
   /** Of each option that takes a value: its choices, if it has any. */
   readonly values: Table;
 }
 
-function grammarOf(ctl: Command): Grammar {
+/** For the arguments that take other words too, and so have no choices. */
+function settingNames(): ReadonlyMap<string, readonly string[]> {
+  const settings = Object.entries(SETTINGS);
+  const names = settings.flatMap(([name, { section }]) => [name, `${section}.${name}`]);
+  const sections = new Set(settings.map(([, { section }]) => section));
+  const collection = Object.keys(PD_SCHEMA).filter((key) => key.startsWith("gc."));
+  return new Map([
+    ["rutile ctl config set", names],
+    ["rutile ctl config show", [...sections, ...names, ...collection]],
+    ["rutile ctl config show --store", Object.keys(TIKV_SCHEMA).filter((key) => key.includes("."))],
+  ]);
+}
+
+function grammarOf(program: Command): Grammar {
   const walk = (command: Command, path: string): (readonly [string, Command])[] => [
     [path, command],
     ...command.commands.flatMap((one) =>
       [one.name(), ...one.aliases()].flatMap((name) => walk(one, `${path} ${name}`)),
     ),
   ];
-  const all = walk(ctl, `rutile ${ctl.name()}`);
+  const all = walk(program, "rutile");
   const wordsOf = ({ commands, registeredArguments: [first] }: Command): readonly string[] =>
     first?.argChoices ?? commands.map((one) => one.name());
+  const words = new Map([
+    ...all.map(([path, one]) => [path, wordsOf(one)] as const),
+    ...settingNames(),
+  ]);
   return {
-    words: [
-      ["rutile", ctl.name()],
-      ...all.map(([path, one]) => [path, wordsOf(one).join(" ")] as const),
-    ],
+    words: [...words].map(([path, list]) => [path, list.join(" ")]),
     options: all.map(([path, { options }]) => [
       path,
-      [...options.map(({ long }) => long), "--help"].join(" "),
+      [...options.flatMap(({ long, hidden }) => (hidden ? [] : (long ?? []))), "--help"].join(" "),
     ]),
     values: all.flatMap(([path, { options }]) =>
       options
         .filter(({ required }) => required)
-        .map(({ long, argChoices = [] }) => [`${path} ${long}`, argChoices.join(" ")] as const),
+        .flatMap(({ long, short, argChoices = [] }) =>
+          [long, short].flatMap((flag) =>
+            flag === undefined ? [] : [[`${path} ${flag}`, argChoices.join(" ")] as const],
+          ),
+        ),
     ),
   };
 }
@@ -56,9 +77,10 @@ ${table.map(([path, words]) => `    "${path}") echo "${words}" ;;`).join("\n")}
 }`,
 )}
 _rutile_complete() {
-  local current=$1 at=rutile option= argument= word
+  local current=$1 at=rutile option= argument= listed= word
   shift
   for word in "$@"; do
+    _rutile_words "$at \${word%%=*}" >/dev/null && listed="$at \${word%%=*}"
     if [ -n "$option" ]; then [ "$word" = "=" ] || option=
     elif _rutile_values "$at $word" >/dev/null; then option=$word
     elif _rutile_words "$at $word" >/dev/null; then at="$at $word" argument=
@@ -66,8 +88,9 @@ _rutile_complete() {
     fi
   done
   if [ -n "$option" ]; then _rutile_values "$at $option"
+  elif [ "\${current#--*=}" != "$current" ]; then _rutile_values "$at \${current%%=*}"
   elif [ "\${current#-}" != "$current" ]; then _rutile_options "$at"
-  elif [ -z "$argument" ]; then _rutile_words "$at"
+  elif [ -z "$argument" ]; then _rutile_words "\${listed:-$at}"
   fi
 }`;
 
@@ -79,12 +102,19 @@ _rutile() {
   for word in "\${COMP_WORDS[@]:1:COMP_CWORD-1}"; do
     if [ "$word" = : ]; then joins=1; elif [ -n "$joins" ]; then joins=; else earlier+=("$word"); fi
   done
-  COMPREPLY=($(compgen -W "$(_rutile_complete "$current" "\${earlier[@]}")" -- "$current"))
+  # It splits at an equals sign too, unless COMP_WORDBREAKS has none.
+  [ "$current" = = ] && current=
+  local before=
+  case $current in --*=*) before=\${current%%=*}= ;; esac
+  local candidates=$(_rutile_complete "$current" "\${earlier[@]}")
+  COMPREPLY=($(compgen -P "$before" -W "$candidates" -- "\${current#"$before"}"))
 }
 complete -o default -F _rutile rutile`,
   zsh: (grammar) => `${bourne(grammar)}
 _rutile() {
-  compadd -- $(_rutile_complete "\${words[CURRENT]}" "\${(@)words[2,CURRENT-1]}") || _files
+  local candidates=($(_rutile_complete "\${words[CURRENT]}" "\${(@)words[2,CURRENT-1]}"))
+  compset -P 1 '--*='
+  compadd -- $candidates || _files
 }
 compdef _rutile rutile`,
   fish: (grammar) => `${functions(
@@ -100,7 +130,13 @@ function _rutile_complete
   set -l at rutile
   set -l option
   set -l argument
-  for word in (commandline -opc)[2..-1]
+  set -l listed rutile
+  set -l current (commandline -ct)
+  set -l earlier (commandline -opc)
+  set -e earlier[1]
+  for word in $earlier
+    set -l name (string replace -r -- "=.*" "" $word)
+    if _rutile_words "$at $name" >/dev/null; set listed "$at $name"; end
     if test -n "$option"; set option
     else if _rutile_values "$at $word" >/dev/null; set option $word
     else if _rutile_words "$at $word" >/dev/null; set at "$at $word"; set argument
@@ -108,21 +144,24 @@ function _rutile_complete
     end
   end
   if test -n "$option"; _rutile_values "$at $option"
-  else if string match -q -- "-*" (commandline -ct); _rutile_options $at
-  else if test -z "$argument"; _rutile_words $at
-  end | string split -n " "
+  else if string match -q -- "--*=*" "$current"
+    set -l name (string replace -r -- "=.*" "" $current)
+    for value in (_rutile_values "$at $name" | string split -n " "); echo "$name=$value"; end
+  else if string match -q -- "-*" "$current"; _rutile_options $at
+  else if test -z "$argument"; _rutile_words $listed
+  end | string match -ar "[^ ]+"
 end
 complete -c rutile -f -n "_rutile_complete >/dev/null" -a "(_rutile_complete)"`,
 };
 
-export const completionScript = (ctl: Command, shell: string): string =>
-  `${SCRIPTS[shell]!(grammarOf(ctl))}\n`;
+export const completionScript = (program: Command, shell: string): string =>
+  `${SCRIPTS[shell]!(grammarOf(program))}\n`;
 
 export function addCompletion(ctl: Command): void {
   ctl
     .command("completion")
-    .description("print a script that completes these commands in a shell")
+    .description("print a script that completes all commands of rutile in a shell")
     .helpGroup("Shell:")
     .addArgument(new Argument("<shell>", "the shell").choices(Object.keys(SCRIPTS)))
-    .action((shell: string) => void process.stdout.write(completionScript(ctl, shell)));
+    .action((shell: string) => void process.stdout.write(completionScript(ctl.parent!, shell)));
 }

@@ -24,9 +24,13 @@ export async function main(
   let status = 0;
   const simulator = { scenarios, host, end: (ended: number) => void (status = ended) };
   const program = commandLine("npm run sim --", host);
-  for (const add of [addRuns, addList, addSchedules, addMerge, addWeb]) add(program, simulator);
+  addCommands(program, simulator);
   const wrong = await statusOf(program.parseAsync(argv, { from: "user" }));
   return wrong === 0 ? status : wrong;
+}
+
+export function addCommands(program: Command, simulator: Simulator): void {
+  for (const add of [addRuns, addList, addSchedules, addMerge, addWeb]) add(program, simulator);
 }
 
 function addList(program: Command, { scenarios, host }: Simulator): void {

@@ -2,6 +2,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { performance } from "node:perf_hooks";
 import { setImmediate as turnOfTheLoop } from "node:timers/promises";
+import type { Command } from "commander";
 import { SCENARIOS } from "../../scenarios/index.ts";
 import { type Host, type Job, runJob } from "../../sim/frontends/cli.ts";
 import { serveWeb, writeWeb } from "../pages/live.ts";
@@ -9,7 +10,7 @@ import { writePicture } from "../pages/picture.ts";
 import { CAMPAIGNS } from "../campaign/files.ts";
 import { problemOf } from "../../runtime/problem.ts";
 import { readLines } from "./lines.ts";
-import { main } from "./commands.ts";
+import { addCommands, main } from "./commands.ts";
 import { compileQuickly } from "./compiler-flags.ts";
 import { COVERAGE_FLAG, PATIENT, startWorkers, WORKER } from "./workers.ts";
 import { tinted, wantsColour } from "../../runtime/cli/tint.ts";
@@ -54,6 +55,11 @@ const HOST: Host = {
 export async function sim(argv: readonly string[]): Promise<void> {
   compileQuickly();
   process.exitCode = await main(argv, SCENARIOS, HOST);
+}
+
+/** Adds `sim` with all its commands and options, for the completion. */
+export function describeSim(program: Command): void {
+  addCommands(program.command("sim"), { scenarios: SCENARIOS, host: HOST, end: () => undefined });
 }
 
 /** The worker's main loop: runs jobs until the parent disconnects. */
