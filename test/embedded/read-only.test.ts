@@ -33,7 +33,10 @@ function stateOf(path: string): unknown {
 /** Of an open database, this is what a kill leaves, with the claims of a process that has ended. */
 function copyOf(directory: string): string {
   const copy = scratch();
-  cpSync(directory, copy, { recursive: true, filter: (path) => !/^lock\./.test(basename(path)) });
+  cpSync(directory, copy, {
+    recursive: true,
+    filter: (path) => !basename(path).startsWith("lock."),
+  });
   for (const half of ["pd", "store"]) writeFileSync(join(copy, half, "lock.ended.1.1"), "");
   return copy;
 }

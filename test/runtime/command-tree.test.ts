@@ -109,7 +109,7 @@ test("the suggestion is the command that does what was asked", () => {
     assert.is(suggested(words.slice(0, -1), words.at(-1)!), meant);
   }
   const { status, stderr } = spawnSync(process.execPath, [CURRENT_CLI, "ctl", "config", "get"]);
-  assert.is(`${status} ${stderr}`, "2 error: unknown command 'get' (did you mean show?)\n");
+  assert.is(`${status} ${String(stderr)}`, "2 error: unknown command 'get' (did you mean show?)\n");
 });
 
 test("bash completes every command, option, choice and setting", () => {
@@ -140,7 +140,7 @@ test("bash completes every command, option, choice and setting", () => {
     const quoted = words.map((word) => `'${word}'`).join(" ");
     return `COMP_WORDS=(rutile ${quoted}); COMP_CWORD=${words.length}; _rutile; echo "\${COMPREPLY[*]}"`;
   });
-  const input = `${script}${calls.join("\n")}\n`;
+  const input = `${String(script)}${calls.join("\n")}\n`;
   const lines = execFileSync("bash", { input, encoding: "utf8" }).split("\n");
   for (const [at, [words, expected]] of cases.entries()) {
     const offered = lines[at]!.split(" ");
