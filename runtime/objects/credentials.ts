@@ -1,11 +1,16 @@
-/** Finds S3 credentials: keys in the environment or in AWS's credentials file, or else a role. */
-import { problemOf } from "../problem.ts";
-import { type Profile, profileFiles, readProfile } from "./profiles.ts";
-import { roleCredentials } from "./roles.ts";
+/**
+ * Finds S3 credentials in the order of AWS's default provider chain. That chain itself is not used,
+ * because it ends by asking instance metadata, and does not see keys change in their file.
+ */
+import { type Profile, type Profiles, readProfiles, withoutQuotes } from "./profiles.ts";
+import { hasProviders, isAssumedRole, roleCredentials } from "./roles.ts";
 import { type S3Credentials, StorageError } from "./storage.ts";
 
-/** A promise means that a role's provider is asked, which may fail for a time. */
-export type CredentialSource = () => S3Credentials | Promise<S3Credentials>;
+/**
+ * A promise means that a role's provider is asked, which may fail for a time. `expired` are
+ * credentials that S3 has just rejected.
+ */
+export type CredentialSource = (expired?: S3Credentials) => S3Credentials | Promise<S3Credentials>;
 
 /**
  * Returns a function that finds keys anew, because temporary ones are replaced in their file. While
@@ -16,49 +21,55 @@ export function currentCredentials(
   asksInstanceMetadata: boolean = false,
 ): CredentialSource {
   let last: S3Credentials | undefined;
-  let role: CredentialSource | undefined;
-  return () => {
-    if (role !== undefined) return role();
-    try {
-      last = findKeys(env);
-    } catch (error) {
-      if (last !== undefined) return last;
-      if (error instanceof NoKeys) role = roleCredentials(env, asksInstanceMetadata);
-      if (role === undefined) throw error;
-      return role();
-    }
-    return last;
+  let lasting: CredentialSource | undefined;
+  return (expired) => {
+    if (lasting !== undefined) return lasting(expired);
+    const given = keysOf((name) => env[name.toUpperCase()] || undefined, false);
+    // Without the providers, the variables come first, as in releases up to 0.5.0.
+    if (given !== undefined && !(env["AWS_PROFILE"] && hasProviders()))
+      return (lasting = () => given)();
+    const profiles = readProfiles(env);
+    const profile = profiles.section(profiles.name);
+    const keys = isAssumedRole(profile) ? undefined : keysIn(profile);
+    // No key id has quotes, so the file was written for an earlier release.
+    const isQuoted = keys !== undefined && withoutQuotes(keys.accessKeyId) !== keys.accessKeyId;
+    if (keys !== undefined)
+      return (last = (isQuoted ? keysIn(profiles.lenient()) : undefined) ?? keys);
+    if (last === undefined || isAssumedRole(profile))
+      lasting = roleCredentials(env, profiles, asksInstanceMetadata);
+    if (lasting !== undefined) return lasting();
+    // AWS's chain has found nothing. Releases up to 0.5.0 also accepted these.
+    if (last === undefined && given !== undefined) return (lasting = () => given)();
+    return (last = keysIn(profiles.lenient()) ?? last ?? refuse(env, profiles));
   };
 }
 
-class NoKeys extends StorageError {}
+const keysIn = (profile: Profile): S3Credentials | undefined =>
+  keysOf((name) => profile.get(name), true);
 
-function findKeys(env: NodeJS.ProcessEnv): S3Credentials {
-  const given = credentialsOf("the environment", (name) => env[name.toUpperCase()] || undefined);
-  if (given !== undefined) return given;
-  const { name, credentials: path } = profileFiles(env);
-  const source = `profile "${name}" of ${path}`;
-  const missing = `no S3 credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or put them into ${source}, or configure a role`;
-  let profile: Profile;
-  try {
-    profile = readProfile(path, name);
-  } catch (error) {
-    throw new NoKeys(`${missing} (${problemOf(error)})`);
-  }
-  const found = credentialsOf(source, (setting) => profile.get(setting));
-  if (found === undefined) throw new NoKeys(missing);
-  return found;
-}
-
-function credentialsOf(
-  source: string,
+function keysOf(
   valueOf: (name: string) => string | undefined,
+  isRenewable: boolean,
 ): S3Credentials | undefined {
   const accessKeyId = valueOf("aws_access_key_id");
   const secretAccessKey = valueOf("aws_secret_access_key");
-  if (accessKeyId === undefined && secretAccessKey === undefined) return undefined;
-  if (accessKeyId === undefined || secretAccessKey === undefined) {
-    throw new StorageError(`${source} must have both an S3 access key id and its secret`);
+  if (accessKeyId === undefined || secretAccessKey === undefined) return undefined;
+  return { accessKeyId, secretAccessKey, sessionToken: valueOf("aws_session_token"), isRenewable };
+}
+
+function refuse(env: NodeJS.ProcessEnv, profiles: Profiles): never {
+  const { name, credentialsPath, problem } = profiles;
+  const [source, profile] = [`profile "${name}" of ${credentialsPath}`, profiles.section(name)];
+  for (const setting of ["aws_access_key_id", "aws_secret_access_key"]) {
+    const where = env[setting.toUpperCase()] ? "the environment" : profile.has(setting) && source;
+    if (where) throw new StorageError(`${where} must have both an S3 access key id and its secret`);
   }
-  return { accessKeyId, secretAccessKey, sessionToken: valueOf("aws_session_token") };
+  if (profile.has("role_arn")) {
+    throw new StorageError(
+      `profile "${name}" has role_arn, so it needs one of source_profile, credential_source and web_identity_token_file`,
+    );
+  }
+  throw new StorageError(
+    `no S3 credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or put them into ${source}, or configure a role${problem === undefined ? "" : ` (${problem})`}`,
+  );
 }

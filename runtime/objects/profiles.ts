@@ -1,39 +1,96 @@
-/** AWS's files of profiles. */
+/**
+ * AWS's files of profiles, read as AWS's SDK for JavaScript reads them. The SDK is optional and
+ * does not export its parser, so a property test compares the two.
+ */
 import { readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
-import ini from "ini";
+import { problemOf } from "../problem.ts";
 
-/** Settings by their names in lower case. */
+/** A nested setting is named `outer.inner`. */
 export type Profile = ReadonlyMap<string, string>;
+type Sections = Map<string, Map<string, string>>;
 
-export interface ProfileFiles {
+export interface Profiles {
   /** Of the profile in use. */
   readonly name: string;
-  readonly credentials: string;
-  readonly config: string;
+  readonly credentialsPath: string;
+  readonly configPath: string;
+  /** Why the credentials file cannot be read. It then counts as empty. */
+  readonly problem: string | undefined;
+  /** Merges both files. `[services NAME]` is `services.NAME`. Empty if neither has the section. */
+  readonly section: (name: string) => Profile;
+  /** The profile in use as releases up to 0.5.0 read the credentials file. */
+  readonly lenient: () => Profile;
 }
 
-export function profileFiles(env: NodeJS.ProcessEnv): ProfileFiles {
-  const folder = join(env["HOME"] || homedir(), ".aws");
+const TYPED_SECTION = /^([\w-]+)\s(["'])?([\w@+.%:/-]+)\2$/;
+const SECTION_TYPES = ["profile", "sso-session", "services"];
+
+export function readProfiles(env: NodeJS.ProcessEnv): Profiles {
+  const pathOf = (variable: string, file: string): string =>
+    (env[variable] || `~/.aws/${file}`).replace(/^~\/.*/s, (path) =>
+      join(env["HOME"] || homedir(), path.slice(2)),
+    );
+  const name = env["AWS_PROFILE"] || "default";
+  const credentialsPath = pathOf("AWS_SHARED_CREDENTIALS_FILE", "credentials");
+  const configPath = pathOf("AWS_CONFIG_FILE", "config");
+  const { text, problem } = read(credentialsPath);
+  const credentials = parse(text, sectionName);
+  const config = parse(read(configPath).text, sectionName);
+  const inConfig = (wanted: string): Profile | undefined => {
+    const isBare = /^(default$|sso-session\.|services\.)/.test(wanted);
+    return config.get(`profile.${wanted}`) ?? (isBare ? config.get(wanted) : undefined);
+  };
   return {
-    name: env["AWS_PROFILE"] || "default",
-    credentials: env["AWS_SHARED_CREDENTIALS_FILE"] || join(folder, "credentials"),
-    config: env["AWS_CONFIG_FILE"] || join(folder, "config"),
+    name,
+    credentialsPath,
+    configPath,
+    problem,
+    section: (wanted) => new Map([...(inConfig(wanted) ?? []), ...(credentials.get(wanted) ?? [])]),
+    lenient() {
+      const settings = parse(text.replace(/^\s*(\[.*?\]).*$/gm, "$1"), (header) => header.trim());
+      const entries = [...(settings.get(name) ?? [])];
+      return new Map(entries.map(([key, value]) => [key.toLowerCase(), withoutQuotes(value)]));
+    },
   };
 }
 
-/** Empty if the file lacks the section. Throws if it cannot be read. */
-export function readProfile(path: string, section: string): Profile {
-  // AWS allows indented headers and comments behind them, and a dot in them means no nesting.
-  const text = readFileSync(path, "utf8").replace(
-    /^\s*\[(.*?)\].*$/gm,
-    (_, name: string) => `[${name.trim() === section ? "wanted" : "other"}]`,
-  );
-  const settings = Object.entries((ini.parse(text)["wanted"] ?? {}) as Record<string, unknown>);
-  return new Map(
-    settings.flatMap(([name, value]) =>
-      typeof value === "string" && value !== "" ? [[name.toLowerCase(), value] as const] : [],
-    ),
-  );
+export const withoutQuotes = (value: string): string => value.replace(/^(["'])(.*)\1$/, "$2");
+
+function read(path: string): { readonly text: string; readonly problem?: string } {
+  try {
+    return { text: readFileSync(path, "utf8") };
+  } catch (error) {
+    return { text: "", problem: problemOf(error) };
+  }
+}
+
+/** Empty for a section that is ignored. */
+function sectionName(header: string): string {
+  const [, type, , name] = TYPED_SECTION.exec(header) ?? [];
+  if (type === undefined) return header;
+  return SECTION_TYPES.includes(type) ? `${type}.${name}` : "";
+}
+
+/** A comment begins only after white space, and quotes are part of a value. */
+function parse(text: string, nameOf: (header: string) => string): Sections {
+  const sections: Sections = new Map();
+  let [section, outer] = ["", ""];
+  for (const whole of text.split(/\r?\n/)) {
+    const line = whole.split(/(?:^|\s)[;#]/)[0]!.trim();
+    const at = line.indexOf("=");
+    if (line.startsWith("[") && line.endsWith("]"))
+      [section, outer] = [nameOf(line.slice(1, -1)), ""];
+    else if (section !== "" && at > 0) {
+      const [name, value] = [line.slice(0, at).trim(), line.slice(at + 1).trim()];
+      if (value === "") outer = name;
+      else {
+        if (!/^\s/.test(whole)) outer = "";
+        const settings = sections.get(section) ?? new Map<string, string>();
+        sections.set(section, settings.set(outer === "" ? name : `${outer}.${name}`, value));
+      }
+    }
+  }
+  return sections;
 }

@@ -1,75 +1,139 @@
 /**
  * Temporary S3 credentials from AWS's own providers, which are loaded only if a role is configured.
- * The SDK's default chain is not used, because it ends by asking instance metadata.
+ * They would send identity tokens to `AWS_ENDPOINT_URL`, which here names the S3 server. So every
+ * client of theirs is told to ignore it.
  */
-import { existsSync } from "node:fs";
+import { createRequire } from "node:module";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Profile, type ProfileFiles, profileFiles, readProfile } from "./profiles.ts";
+import { type Profile, type Profiles, readProfiles } from "./profiles.ts";
 import { type S3Credentials, StorageError } from "./storage.ts";
 
 type Providers = typeof import("@aws-sdk/credential-providers");
-type Provider = () => Promise<S3Credentials & { readonly expiration?: Date }>;
+type Issued = S3Credentials & { readonly expiration?: Date };
+/** One link of AWS's chain. */
+type Link = (aws: Providers, env: NodeJS.ProcessEnv, profiles: Profiles) => () => Promise<Issued>;
 
 const PACKAGE = "@aws-sdk/credential-providers";
-const ROLE_SETTINGS = ["role_arn", "credential_process", "sso_session", "sso_start_url"];
+const SSO_SETTINGS = [
+  "sso_start_url",
+  "sso_account_id",
+  "sso_session",
+  "sso_region",
+  "sso_role_name",
+];
 const RENEW_BEFORE_MS = 300_000;
 const RETRY_MS = 10_000;
 const TIMEOUT_MS = 30_000;
+/** Earlier versions of the SDK lack the option. They look up no endpoint without a service's id. */
+const NO_CONFIGURED_ENDPOINT = { ignoreConfiguredEndpointUrls: true, serviceId: "" };
+
+export function hasProviders(): boolean {
+  try {
+    return createRequire(import.meta.url).resolve(PACKAGE) !== "";
+  } catch {
+    return false;
+  }
+}
+
+/** Such a profile signs as its role, even if it has keys of its own. */
+export const isAssumedRole = (profile: Profile): boolean =>
+  profile.has("role_arn") && profile.has("source_profile") !== profile.has("credential_source");
 
 /** Undefined if no role is configured. A `StorageError` is final; other errors may pass. */
 export function roleCredentials(
   env: NodeJS.ProcessEnv,
+  first: Profiles,
   asksInstanceMetadata: boolean,
-): (() => Promise<S3Credentials>) | undefined {
-  const choose = providerOf(env, asksInstanceMetadata);
-  return choose && renewing(async () => choose(await loadProviders())());
+): ((expired?: S3Credentials) => Promise<S3Credentials>) | undefined {
+  const isDisabled = (env["AWS_EC2_METADATA_DISABLED"] || "false") !== "false";
+  const profile = first.section(first.name);
+  const links = [
+    namesRole(profile) && fromProfile,
+    profile.has("role_arn") && profile.has("credential_process") && fromProcess,
+    env["AWS_WEB_IDENTITY_TOKEN_FILE"] && fromTokenFile,
+    env["AWS_CONTAINER_CREDENTIALS_FULL_URI"] || env["AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"]
+      ? fromContainer
+      : asksInstanceMetadata && !isDisabled && fromInstance,
+  ].filter((link) => typeof link === "function");
+  if (links.length === 0) return undefined;
+  return renewing(async () => {
+    const [aws, profiles] = [await loadProviders(), readProfiles(env)];
+    if (!asksInstanceMetadata) refuseInstanceMetadata(profiles);
+    const errors: unknown[] = [];
+    for (const link of links) {
+      try {
+        return await link(aws, env, profiles)();
+      } catch (error) {
+        errors.push(error);
+        if ((error as { readonly tryNextLink?: boolean }).tryNextLink !== true) break;
+      }
+    }
+    const mayMeanSts = env["AWS_ENDPOINT_URL"] && !env["AWS_ENDPOINT_URL_STS"];
+    if (!mayMeanSts || (links[0] !== fromProfile && links[0] !== fromTokenFile)) throw errors[0];
+    const hint =
+      "AWS_ENDPOINT_URL names only S3: another STS than AWS's needs AWS_ENDPOINT_URL_STS";
+    throw new Error(`${(errors[0] as Error).message} (${hint})`);
+  });
 }
 
-function providerOf(
-  env: NodeJS.ProcessEnv,
-  asksInstanceMetadata: boolean,
-): ((aws: Providers) => Provider) | undefined {
-  const files = profileFiles(env);
-  const clientConfig = { region: env["AWS_REGION"] || env["AWS_DEFAULT_REGION"] || "us-east-1" };
-  const profile = mergedProfile(files, files.name);
-  if (ROLE_SETTINGS.some((name) => profile.has(name))) {
-    const { name, credentials: filepath, config: configFilepath } = files;
-    return (aws) => {
-      if (!asksInstanceMetadata) refuseInstanceMetadata(files);
-      return aws.fromIni({
-        profile: name,
-        filepath,
-        configFilepath,
-        ignoreCache: true,
+const namesRole = (profile: Profile): boolean =>
+  isAssumedRole(profile) ||
+  (profile.has("role_arn") && profile.has("web_identity_token_file")) ||
+  ["credential_process", "login_session", ...SSO_SETTINGS].some((name) => profile.has(name));
+
+const filesOf = ({ name, credentialsPath, configPath }: Profiles) => ({
+  profile: name,
+  filepath: credentialsPath,
+  configFilepath: configPath,
+  ignoreCache: true,
+});
+
+const fromProfile: Link = (aws, env, profiles) => {
+  const clientConfig = stsConfig(env, profiles);
+  const [sso, oidc] = [env["AWS_ENDPOINT_URL_SSO"], env["AWS_ENDPOINT_URL_SSO_OIDC"]];
+  const hasGeneral = env["AWS_ENDPOINT_URL"] || profiles.section(profiles.name).has("endpoint_url");
+  const portal = { ...NO_CONFIGURED_ENDPOINT, ...(sso && { endpoint: sso }) };
+  return aws.fromIni({
+    ...filesOf(profiles),
+    // The clients of SSO share this one, and take their region from the profile.
+    clientConfig: hasGeneral && !(sso && oidc) ? portal : {},
+    roleAssumer: (masterCredentials, params) =>
+      aws.fromTemporaryCredentials({ masterCredentials, params, clientConfig })(),
+    roleAssumerWithWebIdentity: ({ RoleArn, RoleSessionName, WebIdentityToken }) =>
+      aws.fromWebToken({
+        roleArn: RoleArn,
+        roleSessionName: RoleSessionName,
+        webIdentityToken: WebIdentityToken,
         clientConfig,
-      });
-    };
-  }
-  if (env["AWS_WEB_IDENTITY_TOKEN_FILE"]) return (aws) => aws.fromTokenFile({ clientConfig });
-  if (env["AWS_CONTAINER_CREDENTIALS_FULL_URI"] || env["AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"])
-    return (aws) => aws.fromHttp({ maxRetries: 0, timeout: 5000 });
-  return asksInstanceMetadata ? (aws) => aws.fromInstanceMetadata({ timeout: 5000 }) : undefined;
-}
+      })(),
+  });
+};
 
-function mergedProfile({ credentials, config }: ProfileFiles, name: string): Profile {
-  const sections = [
-    ...(name === "default" ? [[config, name] as const] : []),
-    [config, `profile ${name}`] as const,
-    [credentials, name] as const,
-  ];
-  return new Map(
-    sections.flatMap(([path, section]) =>
-      existsSync(path) ? [...readProfile(path, section)] : [],
-    ),
-  );
+const fromProcess: Link = (aws, _, profiles) => aws.fromProcess(filesOf(profiles));
+const fromTokenFile: Link = (aws, env, profiles) =>
+  aws.fromTokenFile({ clientConfig: stsConfig(env, profiles) });
+const fromContainer: Link = (aws) => aws.fromHttp({ maxRetries: 0, timeout: 5000 });
+const fromInstance: Link = (aws) => aws.fromInstanceMetadata({ timeout: 5000 });
+
+/** Only an endpoint that is named for STS replaces AWS's own. */
+function stsConfig(env: NodeJS.ProcessEnv, { name, section }: Profiles): { region: string } {
+  const profile = section(name);
+  const region =
+    env["AWS_REGION"] || env["AWS_DEFAULT_REGION"] || profile.get("region") || "us-east-1";
+  const ignores =
+    env["AWS_IGNORE_CONFIGURED_ENDPOINT_URLS"] ?? profile.get("ignore_configured_endpoint_urls");
+  const endpoint =
+    env["AWS_ENDPOINT_URL_STS"] ||
+    section(`services.${profile.get("services") ?? ""}`).get("sts.endpoint_url");
+  return { ...NO_CONFIGURED_ENDPOINT, region, ...(endpoint && ignores !== "true" && { endpoint }) };
 }
 
 /** A profile, or one that it names as its source, can send the SDK there. */
-function refuseInstanceMetadata(files: ProfileFiles): void {
+function refuseInstanceMetadata(profiles: Profiles): void {
   const seen = new Set<string>();
-  for (let name: string | undefined = files.name; name !== undefined && !seen.has(name);) {
+  for (let name: string | undefined = profiles.name; name !== undefined && !seen.has(name);) {
     seen.add(name);
-    const profile = mergedProfile(files, name);
+    const profile = profiles.section(name);
     if (profile.get("credential_source") === "Ec2InstanceMetadata")
       throw new StorageError(
         `profile "${name}" uses instance metadata, which needs --s3-instance-role`,
@@ -84,7 +148,9 @@ const loadProviders = (): Promise<Providers> =>
   });
 
 /** Renews credentials before they expire. While that fails, the old ones serve until they do. */
-function renewing(provider: Provider): () => Promise<S3Credentials> {
+function renewing(
+  provider: () => Promise<Issued>,
+): (expired?: S3Credentials) => Promise<S3Credentials> {
   let held: S3Credentials | undefined;
   let [renewAtMs, expiresAtMs] = [0, 0];
   let pending: Promise<S3Credentials> | undefined;
@@ -100,7 +166,7 @@ function renewing(provider: Provider): () => Promise<S3Credentials> {
       ]);
       expiresAtMs = expiration?.getTime() ?? Infinity;
       renewAtMs = expiresAtMs - Math.min(RENEW_BEFORE_MS, (expiresAtMs - Date.now()) / 2);
-      return (held = { accessKeyId, secretAccessKey, sessionToken });
+      return (held = { accessKeyId, secretAccessKey, sessionToken, isRenewable: true });
     } catch (error) {
       if (held === undefined || Date.now() >= expiresAtMs) throw error;
       renewAtMs = Math.min(Date.now() + RETRY_MS, expiresAtMs);
@@ -109,8 +175,10 @@ function renewing(provider: Provider): () => Promise<S3Credentials> {
       answered.abort();
     }
   }
-  return () =>
-    held !== undefined && Date.now() < renewAtMs
+  return (expired) => {
+    if (expired !== undefined && expired === held) held = undefined;
+    return held !== undefined && Date.now() < renewAtMs
       ? Promise.resolve(held)
       : (pending ??= renew().finally(() => (pending = undefined)));
+  };
 }

@@ -67,6 +67,10 @@ const DISCARD_WITHIN_MS = 4000;
 const MAX_XML_BYTES = 8 << 20;
 const TRANSIENT =
   /^(RequestTimeout|InternalError|ServiceUnavailable|SlowDown|ConditionalRequestConflict|OperationAborted|BadDigest|IncompleteBody)$/;
+const EXPIRED = /^(ExpiredToken|ExpiredTokenException|TokenRefreshRequired)$/;
+/** What servers answer once they have forgotten a session. */
+const UNKNOWN_SESSION = /^(InvalidToken|InvalidTokenId|InvalidAccessKeyId)$/;
+const NOT_RENEWABLE = "only the credentials of a role or of AWS's credentials file can be renewed";
 
 /** The endpoints that have answered this process. The operator names them, so they are few. */
 const answered = new Set<string>();
@@ -92,9 +96,10 @@ export class S3Bucket {
   async send(request: S3Request, ...expected: readonly string[]): Promise<S3Reply> {
     const { endpoint, timeoutMs = TIMEOUT_MS, isEndpointKnown, onOutage } = this.#options;
     let deadlineMs = performance.now() + timeoutMs;
+    let expired: S3Credentials | undefined;
     for (let attempts = 1; ; attempts++) {
       if ((await request.precondition?.()) === false) return NOT_SENT;
-      const credentials = await Promise.resolve(this.#credentials()).catch(asError);
+      const credentials = await Promise.resolve(this.#credentials(expired)).catch(asError);
       if (credentials instanceof StorageError) throw credentials;
       const reply =
         credentials instanceof Error
@@ -107,6 +112,12 @@ export class S3Bucket {
       } else if (reply instanceof Error) {
         const cause = reply.message || (reply as NodeJS.ErrnoException).code;
         problem = `no reply from ${new URL(this.url).origin}: ${cause}`;
+      } else if (hasExpired(reply, credentials)) {
+        // This is no sign that the endpoint works, so a start with old keys fails soon.
+        problem = describe(reply, credentials);
+        if (credentials.isRenewable !== true)
+          throw new StorageError(`${problem} (${NOT_RENEWABLE})`);
+        expired = credentials;
       } else {
         answered.add(endpoint);
         if (reply.code === undefined || expected.includes(reply.code)) return reply;
@@ -143,7 +154,7 @@ export class S3Bucket {
     if (this.#options.signal?.aborted) throw new StorageError("the request was cancelled");
   }
 
-  #credentials(): ReturnType<CredentialSource> {
+  #credentials(expired?: S3Credentials): ReturnType<CredentialSource> {
     const { credentials: given, region = "" } = this.#options;
     const checked = (credentials: S3Credentials): S3Credentials => {
       // The error of an invalid header would quote it.
@@ -151,7 +162,7 @@ export class S3Bucket {
         return credentials;
       throw new StorageError("S3 credentials and regions must be printable ASCII");
     };
-    const found = typeof given === "function" ? given() : given;
+    const found = typeof given === "function" ? given(expired) : given;
     return found instanceof Promise ? found.then(checked) : checked(found);
   }
 
@@ -217,6 +228,9 @@ const md5Header = (body: Uint8Array | undefined): Record<string, string> =>
     : { "content-md5": createHash("md5").update(body).digest("base64") };
 
 const asError = (error: unknown): Error => error as Error;
+
+const hasExpired = ({ code = "" }: S3Reply, { sessionToken }: S3Credentials): boolean =>
+  EXPIRED.test(code) || (sessionToken !== undefined && UNKNOWN_SESSION.test(code));
 
 const isTransient = ({ status, code = "" }: S3Reply): boolean =>
   (status >= 500 && status !== 501) || status === 408 || status === 429 || TRANSIENT.test(code);

@@ -21,6 +21,8 @@ export interface S3Credentials {
   readonly accessKeyId: string;
   readonly secretAccessKey: string;
   readonly sessionToken?: string | undefined;
+  /** True if their source may have others once they have expired. */
+  readonly isRenewable?: boolean;
 }
 
 export interface WriteOptions {
