@@ -5,7 +5,6 @@ import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { openBackup } from "../../engine/client/backup/chain.ts";
 import { ClusterData } from "../../engine/client/backup/cluster-data.ts";
-import { keysLeftOut } from "../../engine/client/backup/left-out.ts";
 import { backoffOf } from "../../engine/client/backup/ports.ts";
 import {
   backup,
@@ -16,7 +15,6 @@ import {
 import { BackupDirectory } from "../../runtime/backup/directory.ts";
 import { withRun } from "../../admin/backup/host.ts";
 import { connectRaw, connectTxn } from "../../runtime/client/index.ts";
-import { splitAt } from "../../sim/workloads/copies.ts";
 import { afterRun, suite } from "../harness.ts";
 import { type SmallPlan, startSmallCluster } from "../runtime/small-cluster.ts";
 import { entry, GOLDEN, messageOf } from "./fixtures.ts";
@@ -82,25 +80,6 @@ test("long values are not taken for raw keys, nor the GC safe point for an etcd 
     await placement.advanceTransactions(backoff, await placement.timestamp(backoff));
   });
   assert.not.match(await backUp(source, "plain"), "warning");
-});
-
-test("after a hundred pages, the search for other keys reads one page of each region", async () => {
-  const pd = await start();
-  const { client, close } = connectTxn(pd);
-  const rows = Array.from({ length: 150 }, (_, i) => `row${100 + i}`);
-  await client
-    .transaction((t) => Promise.all(rows.map((key) => t.put(key, "long ".repeat(100)))))
-    .finally(close);
-  await write(pd, "raw", "session");
-  await backUp(pd, "paged");
-  const options = { concurrency: 1, gcTtlSeconds: 600, quiet: true };
-  await withRun({ endpoints: [pd], options: {}, timeoutMs: 60_000 }, options, async (whole) => {
-    const run = { ...whole, sizes: { ...whole.sizes, pageKeys: 1 } };
-    const plan = await openBackup(new BackupDirectory(join(root, "paged")), run.digest);
-    assert.equal(await keysLeftOut(run, plan), []);
-    await splitAt(run.connect("transactional", undefined), "s");
-    assert.match((await keysLeftOut(run, plan)).join(), '"session"');
-  });
 });
 
 test("backup and verification name the keys of the other kind", async () => {

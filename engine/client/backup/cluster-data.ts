@@ -16,7 +16,7 @@ import { backoffOf, refuse, type Run } from "./ports.ts";
 
 const UPLOAD_ATTEMPTS = 3;
 
-interface EntryPage {
+export interface EntryPage {
   readonly entries: readonly Entry[];
   readonly next: Key | undefined;
 }
@@ -74,6 +74,14 @@ export class ClusterData {
       page = fetch(next);
       if (entries.length > 0) yield entries;
     }
+  }
+
+  /** The first keys of a range, from one region. */
+  keyPage({ start, end }: KeyRange, timestamp: Timestamp, limit: number): Promise<EntryPage> {
+    const request = { start, end, limit, reverse: false, keysOnly: true, sizer: new ReplySizer() };
+    if (this.isRaw) return this.#rawPage(request);
+    const snapshot = new Snapshot(this.cluster, new LockResolver(this.cluster), timestamp, {});
+    return this.#snapshotPage(snapshot, request);
   }
 
   /**

@@ -1,0 +1,78 @@
+/** The search for keys of another kind, with pages of one key, so that it is cut short early. */
+import fc from "fast-check";
+import * as assert from "uvu/assert";
+import { EVERYWHERE } from "../../engine/base/range.ts";
+import { ZERO_TIMESTAMP } from "../../engine/base/timestamp.ts";
+import { keysLeftOut } from "../../engine/client/backup/left-out.ts";
+import type { Manifest } from "../../engine/client/backup/manifest.ts";
+import { RawClient } from "../../engine/client/raw-client.ts";
+import { suite } from "../harness.ts";
+import { type Followed, withFollowed } from "./followed.ts";
+
+const test = suite("backup: keys left out");
+
+const PLAN: Manifest = {
+  ...EVERYWHERE,
+  id: "id",
+  clusterId: 1n,
+  apiVersion: 1,
+  mode: "transactional",
+  keyspace: undefined,
+  cf: "default",
+  timestamp: ZERO_TIMESTAMP,
+  base: undefined,
+  files: [],
+};
+
+async function search(site: Followed, fields: Partial<Manifest> = {}): Promise<string> {
+  const run = site.run();
+  const sizes = { ...run.sizes, pageKeys: 1 };
+  return (await keysLeftOut({ ...run, sizes }, { ...PLAN, ...fields })).join("\n");
+}
+
+/** Long values, which lie in the column family of raw keys. */
+const write = ({ txn }: Followed, from: number, to: number): Promise<void> =>
+  txn.transaction(async (transaction) => {
+    for (let i = from; i < to; i++) await transaction.put(`doc/${100 + i}`, "v".repeat(300));
+  });
+
+const rawOf = (site: Followed): RawClient => new RawClient(site.run().connect("raw", undefined));
+
+test("a raw key is named, or lies where the search says that it was cut short", () =>
+  withFollowed(async (site) => {
+    const raw = rawOf(site);
+    await write(site, 0, 50);
+    assert.is(await search(site), "");
+    await write(site, 50, 700);
+    assert.match(await search(site), /^raw keys, if there are any.*cut short/);
+    const prefix = fc.constantFrom("a/", "do/", "doc/", "docs/", "dog/", "session/");
+    const property = fc.asyncProperty(
+      prefix,
+      fc.integer({ min: 100, max: 799 }),
+      async (start, i) => {
+        const key = `${start}${i}x`;
+        await raw.put(key, "1");
+        const said = await search(site).finally(() => raw.delete(key));
+        if (said.includes(`such as "${key}"`)) return;
+        assert.is(
+          start,
+          "doc/",
+          `a key under its own prefix is found, but the search says: ${said}`,
+        );
+        assert.ok(/cut short.* from "([\w/]+)/.exec(said)![1]! <= key, said);
+      },
+    );
+    await fc.assert(property, { numRuns: 12, endOnFailure: true, includeErrorInReport: true });
+  }));
+
+test("a raw backup names both kinds of keys in the column family write, in either order", () =>
+  withFollowed(async (site) => {
+    await write(site, 0, 3);
+    for (const key of ["a", "z"]) {
+      await rawOf(site).put(key, "1", { columnFamily: "write" });
+      assert.match(await search(site, { mode: "raw" }), /--cf write\)\ntransactional keys \(/);
+      await rawOf(site).delete(key, { columnFamily: "write" });
+    }
+  }));
+
+test.run();
