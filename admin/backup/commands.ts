@@ -1,21 +1,15 @@
 /** The actions of `rutile backup` and `rutile restore`: from flags to requests, and the summary. */
-import { EVERYWHERE, isEmptyRange, type KeyRange, within } from "../../engine/base/range.ts";
+import { isEmptyRange, type KeyRange, within } from "../../engine/base/range.ts";
 import type { Timestamp } from "../../engine/base/timestamp.ts";
-import { takeBackup } from "../../engine/client/backup/backup.ts";
 import {
   type Chain,
   checkFiles,
   openChain,
   type Stored,
 } from "../../engine/client/backup/chain.ts";
-import { quoted } from "../../engine/client/backup/entries.ts";
-import { keysLeftOut } from "../../engine/client/backup/left-out.ts";
-import { lastSegmentNumber } from "../../engine/client/backup/log-segment.ts";
-import { MANIFEST } from "../../engine/client/backup/manifest.ts";
-import type { BackupRequest } from "../../engine/client/backup/plan.ts";
 import { type CheckedLog, checkLog, logExtent } from "../../engine/client/backup/point-in-time.ts";
 import { refuse, type Run } from "../../engine/client/backup/ports.ts";
-import { restoreBackup, type RestoreRequest } from "../../engine/client/backup/restore.ts";
+import type { RestoreRequest } from "../../engine/client/backup/restore.ts";
 import { type BoundFlags, parseBounds, parseKey, parsePrefix, subspaceHint } from "../cli/keys.ts";
 import { type Connection, type ConnectionFlags, connectionOf } from "../cli/connection.ts";
 import { CommandError, EXIT } from "../cli/failure.ts";
@@ -25,24 +19,25 @@ import type { Address } from "../../runtime/network/address.ts";
 import {
   CLUSTER_FILE,
   type ClusterFile,
+  countsOf,
+  NO_PLACEMENT,
   type PlacementState,
   readClusterFile,
-  writeClusterFile,
 } from "../../runtime/backup/cluster-file.ts";
 import type { BackupDirectory } from "../../runtime/backup/directory.ts";
-import { embeddedRequest, withNewDatabase } from "../../runtime/embedded/restore.ts";
-import { checkEmbedded, withEmbedded } from "../ctl/live/session.ts";
+import { checkLoadOptions, loadBackup } from "../../runtime/backup/load.ts";
+import { saveBackup, saveClusterFile } from "../../runtime/backup/save.ts";
+import { describeTimestamp, timeOf } from "../../runtime/backup/times.ts";
+import {
+  backupWarnings,
+  leftOutOf,
+  notInBackup,
+  notRestored,
+} from "../../runtime/backup/warnings.ts";
+import { withTargetDatabase } from "../../runtime/embedded/restore.ts";
 import { type HostOptions, withRun } from "./host.ts";
 import { directoryAt, type LocationFlags } from "./locations.ts";
-import {
-  describeLog,
-  describeTimestamp,
-  follow,
-  type Point,
-  summaryOfLog,
-  timeOf,
-  withPoint,
-} from "./log.ts";
+import { describeLog, follow, summaryOfLog } from "./log.ts";
 import { PdAccess } from "./pd-access.ts";
 import {
   describePermissions,
@@ -51,9 +46,7 @@ import {
   wouldBeOpen,
 } from "./permissions.ts";
 import {
-  countsOf,
   describeCounts,
-  NO_PLACEMENT,
   type RestoredPlacement,
   restorePlacement,
   savePlacement,
@@ -107,9 +100,9 @@ export async function backup(path: string, flags: BackupFlags): Promise<void> {
   }
   const options = hostOptions(flags, flags.gcTtl);
   const [directory, ...bases] = directoriesOf(path, flags, options);
-  const request: BackupRequest = {
+  const request = {
     directory,
-    mode: flags.raw && "raw",
+    mode: flags.raw && ("raw" as const),
     keyspace: flags.keyspace,
     cf: flags.cf,
     range: rangeOf(flags),
@@ -124,48 +117,40 @@ export async function backup(path: string, flags: BackupFlags): Promise<void> {
   if (flags.follow) {
     return withRun(connection, options, (run) => {
       const onPlanned = async (plan: Stored): Promise<void> => {
-        for (const what of await saveCluster(run, connection, plan))
-          warn(`not in the backup: ${what}`);
+        const state = await clusterState(run, connection, plan);
+        for (const what of await saveClusterFile(run, plan, state)) warn(notInBackup(what));
       };
       const own = { flushInterval: FLUSH_INTERVAL_MS, ...flags };
       return directory.whileLocked(() => follow(run, { ...request, onPlanned }, own));
     });
   }
-  let wasComplete = false;
   const [chain, file, log] = await withRun(connection, options, async (run) => {
+    const stateOf = (plan: Stored): Promise<ClusterFile> => clusterState(run, connection, plan);
     const found = flags.verifyOnly
       ? await openChain(directory, request.bases, run.digest)
-      : await directory.whileLocked(async () => {
-          wasComplete = (await directory.list()).includes(MANIFEST);
-          const onPlanned = async (plan: Stored): Promise<void> =>
-            void (await saveCluster(run, connection, plan));
-          return takeBackup(run, { ...request, onPlanned });
-        });
+      : await saveBackup(run, { ...request, stateOf, warn });
     if (flags.verifyOnly) await checkFiles(run, found, found[0]);
     const extent = flags.verifyOnly && (await logExtent(run, found[0]));
     const checked =
       extent && extent.segments > 0 ? await checkLog(run, found[0], extent) : undefined;
     return [found, await readClusterFile(found[0]), checked] as const;
   });
-  if (wasComplete) warn(`${directory.path} already held a complete backup; nothing new was saved`);
   printBackup(chain, file, log, flags);
 }
 
-/** Returns what the backup leaves out. */
-async function saveCluster(run: Run, connection: Connection, plan: Stored): Promise<string[]> {
+async function clusterState(run: Run, connection: Connection, plan: Stored): Promise<ClusterFile> {
   const pd = new PdAccess(run, connection);
-  const file = { ...(await savePlacement(pd, plan)), permissions: await readPermissions(pd) };
-  const leftOut = [...(await keysLeftOut(run, plan)), ...file.leftOut];
-  await writeClusterFile(plan, { ...file, leftOut });
-  return leftOut;
+  return { ...(await savePlacement(pd, plan)), permissions: await readPermissions(pd) };
 }
 
 export async function restore(path: string, flags: RestoreFlags): Promise<void> {
-  const { at, allowInexact } = flags;
-  checkRestoreFlags(flags);
+  const { at } = flags;
+  checkLoadOptions(flags);
   const options = hostOptions(flags, RESTORE_GC_TTL_SECONDS);
   const [directory, ...bases] = directoriesOf(path, flags, options);
   const fields = {
+    at,
+    allowInexact: flags.allowInexact === true,
     range: rangeOf(flags),
     addPrefix: parseKey(flags.addPrefix, flags, "--add-prefix"),
     replace: flags.replace === true,
@@ -179,48 +164,30 @@ export async function restore(path: string, flags: RestoreFlags): Promise<void> 
     options,
     async (run, pd) => {
       const chain = await openChain(directory, bases, run.digest);
-      const request =
-        pd === undefined ? embeddedRequest({ ...fields, chain }) : { ...fields, chain };
-      const file = await readClusterFile(request.chain[0]);
-      if (file === undefined && flags.placement === true)
-        refuse(`${directory.path} has no ${CLUSTER_FILE}`);
-      if (file === undefined && request.chain[0].mode === "transactional")
-        warn(
-          `${directory.path} has no ${CLUSTER_FILE}: if release 0.2.0 wrote it, values that had an expiry (expireInMs) are restored without it`,
-        );
-      if (pd !== undefined && (await wouldBeOpen(pd, file?.permissions)))
-        warn("the backup's cluster enforced permissions, but this one does not on every store");
-      const write = async ({ chain, inexact }: Point) => {
-        const [{ timestamp }] = chain;
-        return { result: await restoreBackup(run, { ...request, chain }), timestamp, inexact };
+      const check = async (file: ClusterFile | undefined): Promise<void> => {
+        if (file === undefined && flags.placement === true)
+          refuse(`${directory.path} has no ${CLUSTER_FILE}`);
+        if (pd !== undefined && (await wouldBeOpen(pd, file?.permissions)))
+          warn("the backup's cluster enforced permissions, but this one does not on every store");
       };
-      if (at === undefined && (await lastSegmentNumber(request.chain[0])) > 0) {
-        if (fields.replace) refuse(`${directory.path} has a log: choose a time with --at`);
-        warn(`${directory.path} has a log, but without --at only its snapshot is restored`);
-      }
-      const written = await (at === undefined
-        ? write({ chain: request.chain, inexact: [] })
-        : withPoint(run, request.chain, { at, allowInexact, range: fields.range }, write));
+      const request = { ...fields, chain, isEmbedded: pd === undefined, check, warn };
+      const { file, ...loaded } = await loadBackup(run, request);
+      if (pd === undefined)
+        return { ...loaded, restored: NO_PLACEMENT, access: { users: 0, roles: 0, problems: [] } };
       const saved = file ?? NO_PLACEMENT;
-      const leftOut = [...outsideBackup(request), ...leftOutOf(file)];
-      if (pd === undefined) {
-        const access = { users: 0, roles: 0, problems: [] };
-        return { ...written, leftOut, restored: NO_PLACEMENT, problems: [], access };
-      }
       const placement =
         (flags.placement ?? isWholeCluster(request))
           ? await restorePlacement(pd, saved)
           : skippedPlacement(saved);
       const access = await restorePermissions(pd, file?.permissions, flags.permissions === true);
-      return { ...written, leftOut, ...placement, access };
+      return { ...loaded, ...placement, access };
     },
   );
-  for (const what of inexact) warn(what);
-  if (!flags.json) for (const what of leftOut) warn(`not in the backup: ${what}`);
-  const notRestored = [...problems, ...access.problems];
+  if (!flags.json) for (const what of leftOut) warn(notInBackup(what));
+  const missing = [...problems, ...access.problems];
   const lacksPlacement = flags.placement === true && problems.length > 0;
   const fails = lacksPlacement || (flags.permissions === true && access.problems.length > 0);
-  if (fails || !flags.json) for (const what of notRestored) warn(`not restored: ${what}`);
+  if (fails || !flags.json) for (const what of missing) warn(notRestored(what));
   if (fails) {
     throw new CommandError(
       EXIT.refused,
@@ -248,7 +215,7 @@ export async function restore(path: string, flags: RestoreFlags): Promise<void> 
     ...counts,
     leftOut,
     ...(flags.permissions && { users, roles }),
-    notRestored,
+    notRestored: missing,
   };
   console.log(flags.json ? printableJson(summary) : parts.join("; "));
 }
@@ -264,28 +231,9 @@ async function withTarget<T>(
     const connection = await reachCluster(connectionOf(flags));
     return withRun(connection, options, (run) => work(run, new PdAccess(run, connection)));
   }
-  if (replace) checkEmbedded(flags);
-  return (replace ? withEmbedded : withNewDatabase)(dataDir, (embedded) =>
+  return withTargetDatabase(dataDir, replace === true, (embedded) =>
     withRun(connectionOf(flags), { ...options, embedded }, (run) => work(run, undefined)),
   );
-}
-
-function checkRestoreFlags({
-  at,
-  allowInexact,
-  replace,
-  prefix = "",
-  start,
-  end,
-}: RestoreFlags): void {
-  if (allowInexact && at === undefined) {
-    throw new CommandError(EXIT.usage, "--allow-inexact needs --at");
-  }
-  // A missing flag or an empty variable must not replace all keys.
-  if (replace && prefix === "" && (start === undefined || end === undefined)) {
-    const text = "--replace needs --prefix, or --start and --end; --start= --end= is all keys";
-    throw new CommandError(EXIT.usage, text);
-  }
 }
 
 /** Rules and labels name key ranges, so they fit only if every key returns to its place. */
@@ -300,20 +248,6 @@ function skippedPlacement(saved: PlacementState): RestoredPlacement {
   const what = describeCounts(countsOf(saved));
   return { restored: NO_PLACEMENT, problems: what === "" ? [] : [`${what} (add --placement)`] };
 }
-
-/** What the restore was asked for beyond the range of the backup. */
-function outsideBackup({ chain: [backup], range }: RestoreRequest): string[] {
-  const covered = within(range ?? EVERYWHERE, backup);
-  if (range === undefined || (covered.start === range.start && covered.end === range.end))
-    return [];
-  const end = backup.end === "" ? "the last" : quoted(backup.end);
-  return [`keys outside its range, from ${quoted(backup.start)} to ${end}`];
-}
-
-const leftOutOf = (file: ClusterFile | undefined): readonly string[] =>
-  file?.leftOut ?? [
-    `resource groups, placement rules, region labels and keys of another kind, if there were any (${CLUSTER_FILE} is missing, as in a backup of release 0.2.0)`,
-  ];
 
 function printBackup(
   chain: Chain,
@@ -347,10 +281,8 @@ function printBackup(
     log: log && summaryOfLog(log),
   };
   const isFull = bases.length === 0;
-  if (isFull && mode !== "raw" && summary.keys === 0) {
-    warn(`the backup holds no keys; raw data needs --raw${subspaceHint(flags)}`);
-  }
-  if (!flags.json) for (const what of summary.leftOut) warn(`not in the backup: ${what}`);
+  backupWarnings(chain, `; raw data needs --raw${subspaceHint(flags)}`, log?.to).forEach(warn);
+  if (!flags.json) for (const what of summary.leftOut) warn(notInBackup(what));
   if (flags.json) return console.log(printableJson(summary));
   const deletes = isFull ? "" : ` and ${plural(summary.deletes, "delete")}`;
   const lines = [

@@ -7,12 +7,14 @@ import { hex, Key, prefixEnd } from "../../engine/base/bytes.ts";
 import { allows, BASE_LEVEL } from "../../engine/base/features.ts";
 import type { Manifest } from "../../engine/client/backup/manifest.ts";
 import { CommandError } from "../cli/failure.ts";
-import type {
-  Bundle,
-  ClusterFile,
-  LabelRule,
-  PlacementState,
-  ResourceGroup,
+import {
+  type Bundle,
+  type ClusterFile,
+  type LabelRule,
+  NO_PLACEMENT,
+  type PlacementCounts,
+  type PlacementState,
+  type ResourceGroup,
 } from "../../runtime/backup/cluster-file.ts";
 import type { PdAccess } from "./pd-access.ts";
 import { plural } from "./progress.ts";
@@ -29,25 +31,12 @@ const GROUP_PAGE = 256;
 const NAMED_KEYSPACES = 5;
 const BUNDLES = "v1/config/placement-rule";
 
-export type PlacementCounts = Record<"resourceGroups" | "placementRules" | "labelRules", number>;
-
 export interface RestoredPlacement {
   /** What the target now has of the backup. */
   readonly restored: PlacementState;
   /** A sentence for each part that it lacks. */
   readonly problems: readonly string[];
 }
-
-export const NO_PLACEMENT: PlacementState = { resourceGroups: [], ruleGroups: [], labelRules: [] };
-
-/** Every cluster has the default rule, so it is not counted. */
-export const countsOf = (state: PlacementState): PlacementCounts => ({
-  resourceGroups: state.resourceGroups.length,
-  placementRules: state.ruleGroups.flatMap(({ group_id: group, rules }) =>
-    rules.filter(({ id }) => group !== "pd" || id !== "default"),
-  ).length,
-  labelRules: state.labelRules.length,
-});
 
 /** Empty if all counts are 0. */
 export function describeCounts(counts: PlacementCounts): string {

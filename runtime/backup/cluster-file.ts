@@ -49,6 +49,19 @@ export interface ClusterFile extends PlacementState {
   readonly leftOut: readonly string[];
 }
 
+export type PlacementCounts = Record<"resourceGroups" | "placementRules" | "labelRules", number>;
+
+export const NO_PLACEMENT: PlacementState = { resourceGroups: [], ruleGroups: [], labelRules: [] };
+
+/** Every cluster has the default rule, so it is not counted. */
+export const countsOf = (state: PlacementState): PlacementCounts => ({
+  resourceGroups: state.resourceGroups.length,
+  placementRules: state.ruleGroups.flatMap(({ group_id: group, rules }) =>
+    rules.filter(({ id }) => group !== "pd" || id !== "default"),
+  ).length,
+  labelRules: state.labelRules.length,
+});
+
 export async function writeClusterFile(
   { directory, id }: Stored,
   file: ClusterFile,

@@ -1,73 +1,98 @@
 /** The backup of an open database, as `rutile backup` would write it. */
 import type { Timestamp } from "../../engine/base/timestamp.ts";
+import { whole } from "../../engine/client/arguments.ts";
 import { takeBackup } from "../../engine/client/backup/backup.ts";
-import { BackupError, DEFAULT_SIZES, refuse } from "../../engine/client/backup/ports.ts";
+import type { Chain } from "../../engine/client/backup/chain.ts";
+import { DEFAULT_SIZES, refuse } from "../../engine/client/backup/ports.ts";
 import type { Directory, Run } from "../../engine/client/backup/ports.ts";
 import { TIMEOUT_MS } from "../../engine/client/backoff.ts";
 import { Cluster } from "../../engine/client/cluster.ts";
-import { ClientError } from "../../engine/client/errors.ts";
 import { Ending } from "../../engine/client/signals.ts";
-import { writeClusterFile } from "../backup/cluster-file.ts";
-import { BackupDirectory, sha256 } from "../backup/directory.ts";
+import { NO_PLACEMENT, readClusterFile } from "../backup/cluster-file.ts";
+import { type BackupDirectory, sha256 } from "../backup/directory.ts";
+import { openLocation } from "../backup/locations.ts";
+import { saveBackup } from "../backup/save.ts";
+import { backupWarnings, leftOutOf, notInBackup } from "../backup/warnings.ts";
+import {
+  asCall,
+  BACKUP_RULES,
+  type BackupOptions,
+  basesGiven,
+  checkedOptions,
+  locationGiven,
+  rangeGiven,
+  timeGiven,
+} from "./backup-options.ts";
 
 /** A complete backup. */
 export interface BackupSummary {
   /** The backup holds every commit up to this timestamp, and no later one. */
   readonly timestamp: bigint;
+  /** With `base`, only those that have changed. */
   readonly keys: number;
   /** The size of its data files. */
   readonly bytes: number;
+  /** What the command would warn of, if anything. Each is also emitted as a `RutileWarning`. */
+  readonly warnings?: readonly string[];
 }
 
 /** The reads share their thread with the application. */
 const CONCURRENCY = 2;
 /** How long a backup that has failed holds back GC. */
-const GC_TTL_SECONDS = 60;
-const NO_CLUSTER_STATE = { resourceGroups: [], ruleGroups: [], labelRules: [], leftOut: [] };
+const GC_TTL_MS = 60_000;
+const MAX_GC_TTL_MS = 7 * 86_400_000;
+const NAME = "the directory of a backup";
 
-/** Without `at`, the snapshot is of now. */
-export async function backUp(
+/** A read-only database passes `latest`, which lies below all commits of a later writer. */
+export function backUp(
   source: Cluster,
   endpoints: readonly string[],
-  path: string,
-  at?: Timestamp,
+  location: string,
+  latest?: Timestamp,
+  given: BackupOptions = {},
 ): Promise<BackupSummary> {
-  const directory = new BackupDirectory(path);
-  try {
+  return asCall(BACKUP_RULES, async (warn) => {
+    const { run, options, request } = prepare(source, endpoints, given);
+    const { timestamp = latest } = request;
+    if (latest !== undefined && timestamp! > latest)
+      refuse(`timestamp ${timestamp} is ahead of the read-only database (${latest})`);
+    const { closed } = source.ports;
+    const at = (one: string): BackupDirectory =>
+      openLocation(one, options, closed instanceof AbortSignal ? closed : undefined);
+    const directory = at(locationGiven(NAME, location));
+    const bases = basesGiven(options).map(at);
+    const [resume, verify] = [options.resume === true, options.verify === true];
     // Before the lock, which removes temporary files.
-    const [name] = await directory.list();
-    if (name !== undefined) refuse(`${path} is not empty: it holds ${JSON.stringify(name)}`);
-    return await directory.whileLocked(() => copy(source, endpoints, directory, at));
-  } catch (error) {
-    throw clientErrorOf(error);
-  }
+    const [name] = resume ? [] : await directory.list();
+    if (name !== undefined)
+      refuse(`${directory.path} is not empty: it holds ${JSON.stringify(name)}`);
+    const stateOf = () => Promise.resolve({ ...NO_PLACEMENT, leftOut: [] });
+    const chain = await saveBackup(run, {
+      ...request,
+      timestamp,
+      directory,
+      bases,
+      resume,
+      verify,
+      stateOf,
+      warn,
+    });
+    backupWarnings(chain).forEach(warn);
+    for (const what of leftOutOf(await readClusterFile(chain[0]))) warn(notInBackup(what));
+    return summaryOf(chain);
+  });
 }
 
-export const clientErrorOf = (error: unknown): unknown =>
-  error instanceof BackupError
-    ? new ClientError(error.reason === "expired" ? "expired" : "refused", error.message)
-    : error;
-
-export const runOf = (connect: Run["connect"]): Run => ({
-  connect,
-  digest: sha256,
-  stop: new Ending(),
-  timeoutMs: TIMEOUT_MS,
-  concurrency: CONCURRENCY,
-  gcTtlSeconds: GC_TTL_SECONDS,
-  sizes: DEFAULT_SIZES,
-  onPhase: () => undefined,
-});
-
-/** For a simulation: reads what a backup reads, and drops the files. */
-export function backUpToNowhere(
+/** For a simulation: reads what a full backup reads, and drops the files. */
+export async function backUpToNowhere(
   source: Cluster,
   endpoints: readonly string[],
-  path: string,
+  location: string,
+  given: BackupOptions = {},
 ): Promise<BackupSummary> {
   const nothing = (): Promise<undefined> => Promise.resolve(undefined);
   const directory: Directory = {
-    path,
+    path: locationGiven(NAME, location),
     list: () => Promise.resolve([]),
     read: nothing,
     write: nothing,
@@ -76,25 +101,36 @@ export function backUpToNowhere(
     resolve: () => directory,
     folder: () => directory,
   };
-  return copy(source, endpoints, directory);
+  const { run, request } = prepare(source, endpoints, given);
+  const fixed = { directory, bases: [], resume: false, verify: false };
+  return summaryOf(await takeBackup(run, { ...request, ...fixed }));
 }
 
-async function copy(
+export const runOf = (connect: Run["connect"], options: BackupOptions): Run => ({
+  connect,
+  digest: sha256,
+  stop: new Ending(),
+  timeoutMs: options.timeoutMs ?? TIMEOUT_MS,
+  concurrency: options.concurrency ?? CONCURRENCY,
+  gcTtlSeconds: Math.floor(
+    whole("gcTtlMs", options.gcTtlMs ?? GC_TTL_MS, 2000, MAX_GC_TTL_MS) / 1000,
+  ),
+  sizes: DEFAULT_SIZES,
+  onPhase: () => undefined,
+});
+
+function prepare(
   { ports, placement }: Cluster,
   endpoints: readonly string[],
-  directory: Directory,
-  at?: Timestamp,
-): Promise<BackupSummary> {
-  const run = runOf((mode, keyspace) => new Cluster(ports, endpoints, mode, keyspace));
-  const [{ timestamp, files }] = await takeBackup(run, {
-    directory,
-    keyspace: placement.keyspaceName,
-    timestamp: at,
-    bases: [],
-    resume: false,
-    verify: false,
-    onPlanned: (plan) => writeClusterFile(plan, NO_CLUSTER_STATE),
-  });
+  given: BackupOptions,
+) {
+  const options = checkedOptions(given, BACKUP_RULES);
+  const run = runOf((mode, keyspace) => new Cluster(ports, endpoints, mode, keyspace), options);
+  const [range, timestamp] = [rangeGiven(options), timeGiven(options.timestamp)];
+  return { run, options, request: { keyspace: placement.keyspaceName, range, timestamp } };
+}
+
+function summaryOf([{ timestamp, files }]: Chain): BackupSummary {
   const keys = files.reduce((sum, { puts }) => sum + puts, 0);
   return { timestamp, keys, bytes: files.reduce((sum, { bytes }) => sum + bytes, 0) };
 }

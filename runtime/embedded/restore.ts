@@ -1,20 +1,30 @@
-/** Restores a backup into a new embedded database, which appears only when it is complete. */
+/** Restores a backup into an embedded database. A new one appears only when it is complete. */
 import { existsSync } from "node:fs";
 import { rename, rm } from "node:fs/promises";
-import { join, resolve } from "node:path";
-import { fileURLToPath } from "node:url";
-import { EMPTY_KEY } from "../../engine/base/bytes.ts";
-import { misuse } from "../../engine/client/arguments.ts";
+import { join } from "node:path";
 import { openChain } from "../../engine/client/backup/chain.ts";
-import { refuse } from "../../engine/client/backup/ports.ts";
-import { restoreBackup, type RestoreRequest } from "../../engine/client/backup/restore.ts";
+import { keyOf } from "../../engine/client/bytes.ts";
 import type { Cluster } from "../../engine/client/cluster.ts";
 import { ClientError } from "../../engine/client/errors.ts";
-import { BackupDirectory, sha256 } from "../backup/directory.ts";
+import { type BackupDirectory, sha256 } from "../backup/directory.ts";
+import { checkLoadOptions, loadBackup } from "../backup/load.ts";
+import { openLocation } from "../backup/locations.ts";
+import { notInBackup, notRestored } from "../backup/warnings.ts";
 import { lockDirectory } from "../files/lock.ts";
 import { syncDirectory } from "../objects/local.ts";
 import { problemOf } from "../problem.ts";
-import { clientErrorOf, runOf } from "./backup.ts";
+import {
+  asCall,
+  basesGiven,
+  checkedOptions,
+  locationGiven,
+  pathGiven,
+  rangeGiven,
+  RESTORE_RULES,
+  type RestoreOptions,
+  timeGiven,
+} from "./backup-options.ts";
+import { runOf } from "./backup.ts";
 import { openDatabase, TOOL_OPTIONS } from "./database.ts";
 import { entriesOf, MEMBER_DIRECTORY, RESTORE_DIRECTORY, STORE_DIRECTORY } from "./directory.ts";
 
@@ -22,47 +32,64 @@ import { entriesOf, MEMBER_DIRECTORY, RESTORE_DIRECTORY, STORE_DIRECTORY } from 
 export interface RestoreSummary {
   /** The database holds every commit up to this timestamp of the backup. */
   readonly timestamp: bigint;
-  /** Without those that had expired. */
+  /** Without those that had expired, and with `replace` only those that differed. */
   readonly keys: number;
+  /** With `replace`: the keys that the backup does not have. */
+  readonly deleted?: number;
+  /** What the command would warn of, if anything. Each is also emitted as a `RutileWarning`. */
+  readonly warnings?: readonly string[];
 }
 
-export async function restoreDatabase(
+export function restoreDatabase(
   from: string | URL,
   to: string | URL,
+  given: RestoreOptions = {},
 ): Promise<RestoreSummary> {
-  const [backup, path] = [pathOf("the backup", from), pathOf("the directory", to)];
-  try {
-    const chain = await openChain(new BackupDirectory(backup), [], sha256);
-    const request = embeddedRequest({ chain, addPrefix: EMPTY_KEY, resume: false, verify: false });
-    const { keys } = await withNewDatabase(path, (cluster) =>
-      restoreBackup(
-        runOf(() => cluster),
-        request,
+  return asCall(RESTORE_RULES, async (warn) => {
+    const [location, path] = [locationGiven("the backup", from), pathGiven("the directory", to)];
+    const options = checkedOptions(given, RESTORE_RULES);
+    checkLoadOptions(options);
+    const open = (one: string): BackupDirectory => openLocation(one, options, undefined);
+    const request = {
+      at: options.at === "latest" ? ("latest" as const) : timeGiven(options.at),
+      allowInexact: options.allowInexact === true,
+      range: rangeGiven(options),
+      addPrefix: keyOf(options.addPrefix ?? ""),
+      replace: options.replace === true,
+      allowsEarlyExpiry: options.allowEarlyExpiry === true,
+      resume: false,
+      verify: options.verify === true,
+      chain: await openChain(open(location), basesGiven(options).map(open), sha256),
+    };
+    const loaded = await withTargetDatabase(path, request.replace, (cluster) =>
+      loadBackup(
+        runOf(() => cluster, options),
+        { ...request, isEmbedded: true, warn },
       ),
     );
-    return { timestamp: chain[0].timestamp, keys };
-  } catch (error) {
-    throw clientErrorOf(error);
+    [...loaded.leftOut.map(notInBackup), ...loaded.problems.map(notRestored)].forEach(warn);
+    const { keys, deleted = 0 } = loaded.result;
+    return { timestamp: loaded.timestamp, keys, ...(request.replace && { deleted }) };
+  });
+}
+
+/** Lets `fill` write to the closed database in `path` if it `exists`, or else to a new one. */
+export async function withTargetDatabase<T>(
+  path: string,
+  exists: boolean,
+  fill: (cluster: Cluster) => Promise<T>,
+): Promise<T> {
+  if (!exists) return withNewDatabase(path, fill);
+  if (!existsSync(join(path, STORE_DIRECTORY))) {
+    const text = `${path} holds no embedded database: it has no folder ${STORE_DIRECTORY}/`;
+    throw new ClientError("misuse", text);
   }
-}
-
-function pathOf(name: string, path: string | URL): string {
-  if (path instanceof URL && path.protocol === "file:") return fileURLToPath(path);
-  const isPath = typeof path === "string" && !/^$|^\w+:\/\/|^:memory:$/.test(path);
-  return isPath ? resolve(path) : misuse(name, "a path on a disk, or a file URL", path);
-}
-
-/** An embedded store ingests no files, so the keys are committed in transactions. */
-export function embeddedRequest(request: RestoreRequest): RestoreRequest {
-  const [{ mode, apiVersion }] = request.chain;
-  if (mode === "raw") refuse("an embedded database holds no raw data");
-  if (apiVersion !== 1)
-    refuse("an embedded database has no keyspaces: copy one with ctl export and ctl import");
-  return { ...request, replace: true };
+  const { cluster, database } = await openDatabase(path, TOOL_OPTIONS);
+  return fill(cluster).finally(database.close);
 }
 
 /** Lets `fill` write a database in a folder of `path`, and then moves it there. */
-export async function withNewDatabase<T>(
+async function withNewDatabase<T>(
   path: string,
   fill: (cluster: Cluster) => Promise<T>,
 ): Promise<T> {

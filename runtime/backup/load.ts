@@ -1,0 +1,119 @@
+/** Restores the keys of a backup, for `rutile restore` and for the call of `rutile/embedded`. */
+import { EVERYWHERE, within } from "../../engine/base/range.ts";
+import type { Timestamp } from "../../engine/base/timestamp.ts";
+import { quoted } from "../../engine/client/backup/entries.ts";
+import { lastSegmentNumber } from "../../engine/client/backup/log-segment.ts";
+import { refuse, type Run } from "../../engine/client/backup/ports.ts";
+import {
+  restoreBackup,
+  type RestoreRequest,
+  type RestoreResult,
+} from "../../engine/client/backup/restore.ts";
+import { ClientError } from "../../engine/client/errors.ts";
+import { CLUSTER_FILE, type ClusterFile, countsOf, readClusterFile } from "./cluster-file.ts";
+import { type Point, withPoint } from "./point.ts";
+import { leadOf, leftOutOf } from "./warnings.ts";
+
+export interface LoadRequest extends RestoreRequest {
+  readonly at: Timestamp | "latest" | undefined;
+  readonly allowInexact: boolean;
+  /** An embedded database is a new one, unless `replace` is set. */
+  readonly isEmbedded: boolean;
+  /** May refuse the restore, before anything is written. */
+  readonly check?: (file: ClusterFile | undefined) => Promise<void>;
+  readonly warn: (text: string) => void;
+}
+
+export interface Loaded {
+  readonly result: RestoreResult;
+  /** The target has the commits up to it. */
+  readonly timestamp: Timestamp;
+  readonly file: ClusterFile | undefined;
+  /** For people, like the next two. */
+  readonly inexact: readonly string[];
+  readonly leftOut: readonly string[];
+  /** What an embedded database cannot hold. */
+  readonly problems: readonly string[];
+}
+
+/** The options that depend on each other, as the user gave them. */
+export interface GivenOptions {
+  readonly at?: unknown;
+  readonly allowInexact?: boolean | undefined;
+  readonly replace?: boolean | undefined;
+  readonly prefix?: { readonly length: number } | undefined;
+  readonly start?: unknown;
+  readonly end?: unknown;
+}
+
+export function checkLoadOptions(options: GivenOptions): void {
+  const { at, allowInexact, replace, prefix = "", start, end } = options;
+  if (allowInexact && at === undefined)
+    throw new ClientError("misuse", "--allow-inexact needs --at");
+  // A missing flag or an empty variable must not replace all keys.
+  if (replace && prefix.length === 0 && (start === undefined || end === undefined)) {
+    const text = "--replace needs --prefix, or --start and --end; --start= --end= is all keys";
+    throw new ClientError("misuse", text);
+  }
+}
+
+export async function loadBackup(run: Run, given: LoadRequest): Promise<Loaded> {
+  const { at, allowInexact, range, isEmbedded, warn } = given;
+  const request = isEmbedded ? embeddedRequest(given) : given;
+  const [backup] = request.chain;
+  const { path } = backup.directory;
+  const file = await readClusterFile(backup);
+  await given.check?.(file);
+  if (file === undefined && backup.mode === "transactional")
+    warn(
+      `${path} has no ${CLUSTER_FILE}: if release 0.2.0 wrote it, values that had an expiry (expireInMs) are restored without it`,
+    );
+  if (at === undefined && (await lastSegmentNumber(backup)) > 0) {
+    if (given.replace) refuse(`${path} has a log: choose a time with --at`);
+    warn(`${path} has a log, but without --at only its snapshot is restored`);
+  }
+  const write = async ({ chain, inexact }: Point) => {
+    const [{ timestamp }] = chain;
+    return { result: await restoreBackup(run, { ...request, chain }), timestamp, inexact };
+  };
+  const written = await (at === undefined
+    ? write({ chain: request.chain, inexact: [] })
+    : withPoint(run, request.chain, { at, allowInexact, range }, write));
+  for (const what of written.inexact) warn(what);
+  const lead = backup.mode === "raw" ? undefined : leadOf(written.timestamp);
+  if (lead !== undefined) warn(`the backup's time is ${lead}, and now the target's is too`);
+  const leftOut = [...outsideBackup(request), ...leftOutOf(file)];
+  return { ...written, file, leftOut, problems: isEmbedded && file ? serverState(file) : [] };
+}
+
+/** An embedded store ingests no files, so the keys are committed in transactions. */
+function embeddedRequest(request: RestoreRequest): RestoreRequest {
+  const [{ mode, apiVersion }] = request.chain;
+  if (mode === "raw") refuse("an embedded database holds no raw data");
+  if (apiVersion !== 1)
+    refuse("an embedded database has no keyspaces: copy one with ctl export and ctl import");
+  // A new database has no values that could expire early.
+  const allowsEarlyExpiry = request.allowsEarlyExpiry === true || request.replace !== true;
+  return { ...request, replace: true, allowsEarlyExpiry };
+}
+
+function serverState(file: ClusterFile): string[] {
+  const { resourceGroups, placementRules, labelRules } = countsOf(file);
+  const kinds = Object.entries({
+    "resource groups": resourceGroups,
+    "placement rules": placementRules,
+    "region label rules": labelRules,
+    users: file.permissions?.users.length ?? 0,
+    roles: file.permissions?.roles.length ?? 0,
+  }).flatMap(([kind, count]) => (count > 0 ? [kind] : []));
+  return kinds.length === 0 ? [] : [`${kinds.join(", ")} (an embedded database has none)`];
+}
+
+/** What the restore was asked for beyond the range of the backup. */
+function outsideBackup({ chain: [backup], range }: RestoreRequest): string[] {
+  const covered = within(range ?? EVERYWHERE, backup);
+  if (range === undefined || (covered.start === range.start && covered.end === range.end))
+    return [];
+  const end = backup.end === "" ? "the last" : quoted(backup.end);
+  return [`keys outside its range, from ${quoted(backup.start)} to ${end}`];
+}
