@@ -49,7 +49,9 @@ export function readProfiles(env: NodeJS.ProcessEnv): Profiles {
     problem,
     section: (wanted) => new Map([...(inConfig(wanted) ?? []), ...(credentials.get(wanted) ?? [])]),
     lenient() {
-      const settings = parse(text.replace(/^\s*(\[.*?\]).*$/gm, "$1"), (header) => header.trim());
+      const settings = parse(text.replace(/^([^\S\n]*\[.*?\]).*/gm, "$1"), (header) =>
+        header.trim(),
+      );
       const entries = [...(settings.get(name) ?? [])];
       return new Map(entries.map(([key, value]) => [key.toLowerCase(), withoutQuotes(value)]));
     },

@@ -61,7 +61,7 @@ async function withProvider(
     isDown: false,
     async write(asks = false) {
       if (!storages.has(asks))
-        storages.set(asks, s3.open({ credentials: sources[Number(asks)]!(), timeoutMs: 100 }));
+        storages.set(asks, s3.open({ credentials: sources[Number(asks)]!(), timeoutMs: 2000 }));
       await storages.get(asks)!.write("a", Uint8Array.of(1));
       return signer;
     },

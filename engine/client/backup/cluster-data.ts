@@ -77,10 +77,10 @@ export class ClusterData {
   }
 
   /** The first keys of a range, from one region. */
-  keyPage({ start, end }: KeyRange, timestamp: Timestamp, limit: number): Promise<EntryPage> {
+  keyPage({ start, end }: KeyRange, at: Timestamp, limit: number): Promise<EntryPage> {
     const request = { start, end, limit, reverse: false, keysOnly: true, sizer: new ReplySizer() };
     if (this.isRaw) return this.#rawPage(request);
-    const snapshot = new Snapshot(this.cluster, new LockResolver(this.cluster), timestamp, {});
+    const snapshot = new Snapshot(this.cluster, new LockResolver(this.cluster), at, {});
     return this.#snapshotPage(snapshot, request);
   }
 
