@@ -1,9 +1,12 @@
+import fc from "fast-check";
 import * as assert from "uvu/assert";
 import { Key } from "../../engine/base/bytes.ts";
 import { composeTimestamp, type Timestamp } from "../../engine/base/timestamp.ts";
 import { earlyExpiry } from "../../engine/client/backup/early-expiry.ts";
+import type { RestoreResult } from "../../engine/client/backup/restore.ts";
 import { suite } from "../harness.ts";
-import { Site } from "./site.ts";
+import { messageOf } from "./fixtures.ts";
+import { prefixed, Site } from "./site.ts";
 
 const test = suite("backup: early expiry");
 
@@ -41,6 +44,22 @@ test("a restore from a clock that is ahead refuses to end other values, unless t
   assert.equal([await v1.read("copy/"), await v1.read("session")], [[], ["=v"]]);
   await restore(true);
   assert.equal([await v1.read("copy/"), await v1.read("session")], [["a=1"], []]);
+});
+
+test("a cluster takes a backup from a clock that was any distance ahead, once that is accepted", async () => {
+  let copies = 0;
+  const property = fc.asyncProperty(fc.integer({ min: 25, max: 1_000_000 }), async (hours) => {
+    await v1.write(["far=1"]);
+    const [backup] = await v1.backup(`far${(copies += 1)}`, { range: prefixed("far") });
+    const timestamp = (backup.timestamp + composeTimestamp(hours * 3_600_000, 0)) as Timestamp;
+    const addPrefix = Key(`${copies}/`);
+    const restore = (allowsEarlyExpiry: boolean): Promise<RestoreResult> =>
+      v1.restore([{ ...backup, timestamp }], { addPrefix, allowsEarlyExpiry });
+    assert.match(await messageOf(restore(false)), /24 hours ahead.*--allow-early-expiry/);
+    assert.ok((await restore(true)).commitTs > timestamp);
+    assert.equal(await v1.read(addPrefix), ["far=1"]);
+  });
+  await fc.assert(property, { numRuns: 3, endOnFailure: true, includeErrorInReport: true });
 });
 
 test.run();

@@ -38,6 +38,8 @@ import type { PeerLevels } from "../../engine/base/features.ts";
 
 export type Answer = Extract<PlacementEffect, { type: "reply" | "refuse" | "admin_done" }>;
 type Method = PlacementCall["method"];
+/** The header is added, and other clients do not know the flag of `SyncMaxTS`. */
+type LeftOut = "header" | "allowFarAhead";
 type RequestOf<M extends Method> = Extract<PlacementCall, { method: M }>["request"];
 export type ResponseOf<M extends Method> = Extract<PlacementReply, { method: M }>["response"];
 
@@ -223,7 +225,7 @@ export class Cluster {
   }
 
   /** The leader's reply. Asks the next leader where leadership is lost meanwhile, as clients do. */
-  call<M extends Method>(method: M, request: Omit<RequestOf<M>, "header">): ResponseOf<M> {
+  call<M extends Method>(method: M, request: Omit<RequestOf<M>, LeftOut>): ResponseOf<M> {
     for (let tries = 0; ; tries++) {
       const whole = { ...request, header: this.header() } as unknown as RequestOf<M>;
       const answer = this.ask(this.leader(), method, whole);

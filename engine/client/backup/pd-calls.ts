@@ -27,6 +27,12 @@ export interface ClusterInfo {
   readonly hasExpiry: boolean;
 }
 
+export interface OracleMove {
+  readonly check?: () => Promise<void>;
+  /** Lifts PD's limit of 24 hours. */
+  readonly allowFarAhead?: boolean;
+}
+
 export async function clusterInfo(run: Calling, cluster: Cluster): Promise<ClusterInfo> {
   const backoff = backoffOf(run, cluster);
   const { stores } = await callPd(cluster, backoff, "GetAllStores", (header) =>
@@ -60,16 +66,24 @@ export async function timestampAbove(
   run: Run,
   cluster: Cluster,
   floor: Timestamp,
-  check?: () => Promise<void>,
+  { check, allowFarAhead = false }: OracleMove = {},
 ): Promise<Timestamp> {
   const now = await cluster.placement.timestamp(backoffOf(run, cluster));
   if (now > floor) return now;
   await check?.();
   const maxTs = pdpb.Timestamp.make({ physical: physicalOf(floor) });
   const backoff = backoffOf(run, cluster);
-  await callPd(cluster, backoff, "SyncMaxTS", (header) =>
-    pdpb.SyncMaxTSRequest.make({ header, maxTs, skipCheck: true }),
-  );
+  try {
+    await callPd(cluster, backoff, "SyncMaxTS", (header) =>
+      pdpb.SyncMaxTSRequest.make({ header, maxTs, skipCheck: true, allowFarAhead }),
+    );
+  } catch (error) {
+    if (!(error instanceof BackupError) || !error.message.includes("hours ahead")) throw error;
+    const remedy = allowFarAhead
+      ? "Upgrade the placement members: up to release 0.5.0, they cannot move that far"
+      : "The cluster's time cannot be moved back: accept that with --allow-early-expiry";
+    refuse(`the backup is from a clock that is ahead: ${error.message}. ${remedy}`);
+  }
   return cluster.placement.timestamp(backoff);
 }
 

@@ -54,7 +54,10 @@ export interface RestoreRequest {
   readonly keyspace?: string | undefined;
   /** Makes a range of transactional keys equal to the backup, whatever it holds. */
   readonly replace?: boolean;
-  /** Moves the cluster's time ahead to the backup's, even if values then expire early. */
+  /**
+   * Moves the cluster's time ahead to the backup's, however far, and even if values then expire
+   * early.
+   */
   readonly allowsEarlyExpiry?: boolean;
   readonly resume: boolean;
   readonly verify: boolean;
@@ -146,9 +149,11 @@ class Restore {
 
   async write(): Promise<Omit<RestoreResult, "present">> {
     const [run, data, { chain, verify }] = [this.#run, this.#data, this.#request];
+    const allowFarAhead = this.#request.allowsEarlyExpiry === true;
+    const move = { check: () => this.#checkExpiry(), allowFarAhead };
     const commitTs = await (data.isRaw
       ? data.now()
-      : timestampAbove(run, data.cluster, chain[0].timestamp, () => this.#checkExpiry()));
+      : timestampAbove(run, data.cluster, chain[0].timestamp, move));
     const work = async (): Promise<Omit<RestoreResult, "present">> => {
       if (this.#request.replace === true) return this.#replace(commitTs);
       const parts = this.#parts.filter(({ state }) => state !== "complete");

@@ -10,7 +10,7 @@ import { composeTimestamp } from "../../base/timestamp.ts";
 import { failure, header, LATER, propose, refuse, reply } from "../answer.ts";
 import type { Answer, CallContext } from "../answer.ts";
 import { withOracle } from "../leadership.ts";
-import { advanceTo, grant, LOGICAL_END } from "../oracle.ts";
+import { advanceTo, believed, grant, LOGICAL_END } from "../oracle.ts";
 
 /** PD's default `max-gap-reset-ts`. The oracle cannot be moved back. */
 const MAX_ADVANCE_MS = 24 * 3_600_000;
@@ -35,10 +35,12 @@ export function getMinTs(context: CallContext): Answer {
 }
 
 /** Moves the oracle past `max_ts`, and answers when that is durable. */
-export function syncMaxTs(context: CallContext, { maxTs }: SyncMaxTSRequest): Answer {
+export function syncMaxTs(context: CallContext, request: SyncMaxTSRequest): Answer {
+  const { maxTs, allowFarAhead } = request;
   if (maxTs === undefined) return refuse(INVALID_ARGUMENT, "max_ts is missing");
   const { catalog, leadership, now } = context;
-  if (maxTs.physical > Math.max(leadership.oracle.physical, now.wallMs + MAX_ADVANCE_MS)) {
+  const clockMs = allowFarAhead ? believed(maxTs.physical) : now.wallMs;
+  if (maxTs.physical > Math.max(leadership.oracle.physical, clockMs + MAX_ADVANCE_MS)) {
     return refuse(INVALID_ARGUMENT, "the timestamp is more than 24 hours ahead of PD's clock");
   }
   context.leadership = withOracle(leadership, advanceTo(leadership.oracle, maxTs.physical + 1));

@@ -8834,6 +8834,8 @@ export interface SyncMaxTSRequest {
   readonly header: RequestHeader | undefined;
   readonly maxTs: Timestamp | undefined;
   readonly skipCheck: boolean;
+  /** Not in kvproto: `max_ts` may be more than 24 hours ahead of PD's clock. */
+  readonly allowFarAhead: boolean;
 }
 
 export const SyncMaxTSRequest: MessageCodec<SyncMaxTSRequest> = messageCodec(
@@ -8848,6 +8850,7 @@ function makeSyncMaxTSRequest(partial: Partial<SyncMaxTSRequest> = {}): SyncMaxT
     header: partial.header,
     maxTs: partial.maxTs,
     skipCheck: partial.skipCheck ?? false,
+    allowFarAhead: partial.allowFarAhead ?? false,
   };
 }
 
@@ -8855,6 +8858,7 @@ export function readSyncMaxTSRequest(r: Reader, end: number): SyncMaxTSRequest {
   let header: RequestHeader | undefined;
   let maxTs: Timestamp | undefined;
   let skipCheck: boolean = false;
+  let allowFarAhead: boolean = false;
   while (r.at < end) {
     const tag = reader.tag(r);
     switch (tag) {
@@ -8867,6 +8871,9 @@ export function readSyncMaxTSRequest(r: Reader, end: number): SyncMaxTSRequest {
       case 24:
         skipCheck = reader.bool(r);
         break;
+      case 8000:
+        allowFarAhead = reader.bool(r);
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -8876,10 +8883,14 @@ export function readSyncMaxTSRequest(r: Reader, end: number): SyncMaxTSRequest {
     header,
     maxTs,
     skipCheck,
+    allowFarAhead,
   };
 }
 
 export function writeSyncMaxTSRequest(w: Writer, m: SyncMaxTSRequest): void {
+  if (m.allowFarAhead) {
+    writer.boolField(w, 8000, m.allowFarAhead);
+  }
   if (m.skipCheck) {
     writer.boolField(w, 24, m.skipCheck);
   }
