@@ -39,11 +39,16 @@ export function addNodeCommands(ctl: Command): void {
   ]).argument("<nodes...>", "a store's id, a member's name, an address or a host");
 
   const store = group("store", "remove, label or inspect a store, named by id or address");
-  store("remove <stores...>", "move the replicas away, and remove the stores", removeStores, [
-    new Option("--lost", "the data is gone: frees the address at once, and cannot be cancelled"),
-    WAIT,
-    FORCE,
-  ]);
+  store(
+    "remove <stores...>",
+    "move the replicas away, and remove these stores or hosts",
+    removeStores,
+    [
+      new Option("--lost", "the data is gone: frees the address at once, and cannot be cancelled"),
+      WAIT,
+      FORCE,
+    ],
+  );
   store("cancel-removal <store>", "keep a store that is being removed", cancelRemoval);
   store("remove-tombstones", "forget the stores that were removed", removeTombstones, [FORCE]);
   store("label <store> <key=value...>", "set labels; an empty value deletes one", setLabels, [

@@ -32,6 +32,7 @@ export function addSchedulingCommands(ctl: Command): void {
     new Option("--ttl <duration>", "only for so long; 0 ends a temporary value").argParser(
       (text) => (text === "0" ? 0 : parseTtl(text)),
     ),
+    FORCE,
   ]);
 
   const rule = group("rule", "manage placement rules");
@@ -49,8 +50,8 @@ export function addSchedulingCommands(ctl: Command): void {
   const label = group("region-label", "manage the labels of key ranges");
   label("list", "list the label rules", rules.listLabelRules);
   label("set <id> <key=value...>", "label a key range", rules.setLabelRule, [
-    new Option("--start <hex>", "lower bound as stored, inclusive"),
-    new Option("--end <hex>", "upper bound as stored, exclusive"),
+    new Option("--start <key>", "lower bound, inclusive: as stored in hex, or a tuple"),
+    new Option("--end <key>", "upper bound, exclusive"),
     new Option("--ttl <duration>", "time after which the labels expire").argParser(parseTtl),
   ]);
   label("remove <id>", "remove a label rule", rules.removeLabelRule);

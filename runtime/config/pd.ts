@@ -101,6 +101,9 @@ export interface PdSettings extends LogSettings {
   readonly clientListen: readonly Address[];
   readonly peerListen: readonly Address[];
   readonly clientUrls: readonly string[];
+  readonly peerUrls: readonly string[];
+  /** The values of the file, with the certificates that flags name. */
+  readonly file: PdFile;
   /** For clients, stores and members. Undefined without TLS. */
   readonly tls: NodeTls | undefined;
   /** Undefined if they are off. */
@@ -183,6 +186,13 @@ export function pdSettings(flags: PdFlags, file: PdFile, seeds: Seeds): Result<P
       clientListen: clientListen.value,
       peerListen: peerListen.value,
       clientUrls: own,
+      peerUrls: peerReach.value.map((address) => `${scheme}://${formatAddress(address)}`),
+      file: {
+        ...file,
+        ...(flags.cacert !== undefined && { "security.cacert-path": flags.cacert }),
+        ...(flags.cert !== undefined && { "security.cert-path": flags.cert }),
+        ...(flags.key !== undefined && { "security.key-path": flags.key }),
+      },
       join: join.value,
       tls: security.tls,
       permissions,

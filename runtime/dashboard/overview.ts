@@ -15,6 +15,7 @@ import { describeStep, type Operator } from "../../engine/placement/schedule/ope
 import { RUTILE_VERSION } from "../version.ts";
 import { healthOf, storeProblems } from "./health.ts";
 import { problemsOf, regionBatches, regionRow } from "./regions.ts";
+import { blockedRepairs } from "./repairs.ts";
 import { MIB, reportedProblems, storeRows } from "./stores.ts";
 import { borderText, shortText } from "./text.ts";
 
@@ -49,6 +50,7 @@ export async function overviewOf(
     version: RUTILE_VERSION,
     health: healthOf(members, stores, regions, holes, [
       ...missingMember(context, members),
+      ...(await blockedRepairs(context)),
       ...reportedProblems(context),
     ]),
     members,

@@ -17,6 +17,7 @@ import { METRICS } from "./heat-sample.ts";
 import { overviewOf } from "./overview.ts";
 import { dashboardPage } from "./page.ts";
 import { listRegions, regionRow } from "./regions.ts";
+import { repairsOf } from "./repairs.ts";
 import { storeRows } from "./stores.ts";
 import { shortText } from "./text.ts";
 
@@ -45,7 +46,14 @@ export function dashboardRoutes(api: ApiContext, heat: HeatRecorder): Routes {
   const routes: Readonly<Record<string, Answer>> = {
     "/dashboard": () => (page ??= dashboardPage()),
     "/dashboard/": () => (page ??= dashboardPage()),
-    "/dashboard/api/members": () => json(localMembers(api)),
+    "/dashboard/api/members": async (_, query) => {
+      if (!query.has("poll")) return json(localMembers(api));
+      await api.members.poll();
+      return json({ ...localMembers(api), hasPolled: true });
+    },
+    "/dashboard/api/repairs": fromLeader((query) =>
+      repairsOf(leaderContext(api), optional(query, "store")),
+    ),
     "/dashboard/api/overview": fromLeader(cachedOverview(api)),
     "/dashboard/api/stores": fromLeader(() => storeRows(leaderContext(api))),
     "/dashboard/api/regions": fromLeader((query) => regions(api, query)),

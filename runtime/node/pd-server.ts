@@ -162,6 +162,7 @@ class Member {
       grpc: this.#grpc,
       transport: this.#transport,
       members: this.#members,
+      settings,
       tls,
       calls,
       heat: this.#heat,

@@ -14,6 +14,7 @@ import type {
   SettingValue,
 } from "../../engine/placement/policy/settings.ts";
 import { settingsOf } from "../../engine/placement/schedule/cluster/view.ts";
+import { PD_SCHEMA } from "../config/pd.ts";
 import { json } from "../http/server.ts";
 import type { Answer } from "../http/server.ts";
 import { changePolicy } from "./context.ts";
@@ -31,10 +32,12 @@ import {
   unsigned,
 } from "./input.ts";
 import type { Fields } from "./input.ts";
+import { memberSettings } from "./member-settings.ts";
 
 type Section = SettingSpec["section"];
 
 const NAMES = Object.keys(SETTINGS) as readonly SettingName[];
+const FILE_KEYS = Object.keys(PD_SCHEMA);
 /** TiUP asks which member runs TiDB Dashboard. */
 const NO_DASHBOARD = "none";
 const SECTIONS: readonly Section[] = ["schedule", "replication", "pd-server"];
@@ -65,7 +68,12 @@ export function configRoutes(api: ApiContext): Resource {
       return changePolicy(api, [change], "The config is updated.");
     };
   return {
-    "GET /config": () => json(configJson(driver.state)),
+    "GET /config": (_, query) =>
+      json({
+        // Only on request, because clients post this reply back, maybe to another member.
+        ...(query.has("member") && memberSettings(api.settings)),
+        ...configJson(driver.state),
+      }),
     "GET /config/default": () => json(sectionsJson(DEFAULT_SETTINGS)),
     "GET /config/schedule": show("schedule"),
     "GET /config/replicate": show("replication"),
@@ -111,12 +119,18 @@ function sectionJson(settings: Settings, section: Section): Fields {
   return section === "pd-server" ? { ...fields, "dashboard-address": NO_DASHBOARD } : fields;
 }
 
+function refuseOnline(key: string): never {
+  badRequest(
+    `${key} cannot be changed online: set it in the configuration file of each placement member, and restart them one by one`,
+  );
+}
+
 /** Takes `name`, `section.name`, and sections as objects. A fixed item may repeat its value. */
 function parseSettings(fields: Fields, fixed: Fields): Partial<Settings> {
   const settings: Record<string, SettingValue> = {};
   const take = (path: string, value: unknown): void => {
     if (Object.hasOwn(fixed, path)) {
-      if (fixed[path] !== value) badRequest(`${path} cannot be changed online`);
+      if (fixed[path] !== value) refuseOnline(path);
       return;
     }
     const name = path.slice(path.indexOf(".") + 1);
@@ -126,7 +140,10 @@ function parseSettings(fields: Fields, fixed: Fields): Partial<Settings> {
       return;
     }
     if (!isSettingName(name)) {
-      const nearest = nearestName(name.slice(0, 100), NAMES);
+      const fileKey = FILE_KEYS.find((key) => `.${key}`.endsWith(`.${path}`));
+      if (fileKey !== undefined) refuseOnline(fileKey);
+      const nearest =
+        nearestName(name.slice(0, 100), NAMES) ?? nearestName(path.slice(0, 100), FILE_KEYS);
       badRequest(
         `config item ${path} not found${nearest === undefined ? "" : `; did you mean ${nearest}?`}`,
       );
@@ -143,7 +160,7 @@ function parseSettings(fields: Fields, fixed: Fields): Partial<Settings> {
   return settings;
 }
 
-function parseValue(name: SettingName, value: unknown): SettingValue {
+export function parseValue(name: SettingName, value: unknown): SettingValue {
   const parsers = {
     count: number,
     number,

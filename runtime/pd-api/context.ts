@@ -12,6 +12,7 @@ import type { Scattered } from "../../engine/placement/admin-types.ts";
 import type { CallContext } from "../../engine/placement/answer.ts";
 import type { PolicyChange } from "../../engine/placement/policy/policy.ts";
 import { readClocks } from "../clock.ts";
+import type { PdSettings } from "../config/pd.ts";
 import type { Driver } from "../driver.ts";
 import { HttpError, json } from "../http/server.ts";
 import type { Answer, Page } from "../http/server.ts";
@@ -21,6 +22,7 @@ import type { NodeTls } from "../network/tls.ts";
 export interface ApiContext {
   readonly driver: Driver<PlacementState, PlacementInput>;
   readonly members: MemberDirectory;
+  readonly settings: PdSettings;
   readonly tls: NodeTls | undefined;
   /** Submits an admin command. Resolves to the cause if it is refused. */
   readonly order: (order: AdminOrder) => Promise<string | undefined>;

@@ -20,6 +20,8 @@ export interface MemberDirectory {
   answers(name: string): boolean;
   /** Why the member cannot count towards a quorum, by its own report or another member's. */
   problem(name: string): string | undefined;
+  /** Resolves after a poll of all others that began after this call. */
+  poll(): Promise<void>;
   page(): Page;
   stop(): void;
 }
@@ -66,26 +68,37 @@ export function createMemberDirectory(
     );
     return own ?? local.get(name) ?? others.find((found) => found !== undefined);
   };
-  const poll = async (): Promise<void> => {
-    const hasProblem = members().some(({ name }) => problem(name) !== undefined);
-    if (hasProblem || performance.now() - polledAt >= POLL_MS) {
-      polledAt = performance.now();
-      const others = members().filter(({ name }) => name !== self);
-      const fetching = others.map(async (member) => {
-        const report = await fetchReport(member, tls);
-        if (report !== undefined) urls.set(member.name, report.clientUrls);
-        return [member.name, report] as const;
-      });
-      reports = new Map(await Promise.all(fetching));
-    }
-    if (!stopped) timer = setTimeout(() => void poll(), FAST_POLL_MS).unref();
+  const pollOthers = async (): Promise<void> => {
+    polledAt = performance.now();
+    const others = members().filter(({ name }) => name !== self);
+    const fetching = others.map(async (member) => {
+      const report = await fetchReport(member, tls);
+      if (report !== undefined) urls.set(member.name, report.clientUrls);
+      return [member.name, report] as const;
+    });
+    reports = new Map(await Promise.all(fetching));
   };
-  void poll();
+  // One poll runs at a time, and all callers meanwhile share the next.
+  let last = Promise.resolve();
+  let next: Promise<void> | undefined;
+  const poll = (): Promise<void> =>
+    (next ??= last =
+      last.then(() => {
+        next = undefined;
+        return pollOthers();
+      }));
+  const pollIfDue = async (): Promise<void> => {
+    const hasProblem = members().some(({ name }) => problem(name) !== undefined);
+    if (hasProblem || performance.now() - polledAt >= POLL_MS) await poll();
+    if (!stopped) timer = setTimeout(() => void pollIfDue(), FAST_POLL_MS).unref();
+  };
+  void pollIfDue();
   return {
     clientUrls: (name) =>
       urls.get(name) ?? members().find((one) => one.name === name)?.clientUrls ?? [],
     answers,
     problem,
+    poll,
     page() {
       const unreachable = [...reports.keys()]
         .filter((name) => !answers(name))

@@ -1,5 +1,5 @@
 /** The commands of `rutile ctl` for settings, rules and schedulers, on one store with TLS. */
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { planOf, tlsFlagsOf } from "../cluster/ctl-cluster.ts";
 import { afterRun, suite } from "../harness.ts";
@@ -13,17 +13,35 @@ const test = suite("runtime/ctl-scheduling");
 const certificates = await makeCertificates();
 afterRun(() => certificates.remove());
 
-function groupFile(count: number): string {
-  const path = join(certificates.directory, `${count}.json`);
-  const rules = [{ id: "r", role: "voter", count }];
+let files = 0;
+
+function groupFile(count: number, bounds: object = {}): string {
+  const path = join(certificates.directory, `${++files}.json`);
+  const rules = [{ id: "r", role: "voter", count, ...bounds }];
   writeFileSync(path, JSON.stringify({ group_id: "q", group_override: true, rules }));
   return path;
+}
+
+/** The keys in the manual's table for the placement driver. */
+function settingsOfManual(): readonly string[] {
+  const page = readFileSync(
+    new URL("../../../docs/reference/settings.md", import.meta.url),
+    "utf8",
+  );
+  const table = /\| key of `pd-server`.*\n.*\n((?:\|.*\n)+)/.exec(page)![1]!;
+  return table.split("\n").flatMap((row) => row.split("|")[1]?.match(/(?<=`)[\w.-]+(?=`)/g) ?? []);
 }
 
 const stepsOf = (store: string): readonly (readonly [line: string, expected: RegExp])[] => [
   ["config set split-merge-interval 90m", /^0 /],
   ["config show split-merge-interval", /^0 schedule.split-merge-interval = "1h30m0s"\n$/],
   ["config set max-replica 5", /^4 .*did you mean max-replicas/],
+  ["config set max-replicas 2", /^4 .*pd\/default needs 2 matching stores, and would have 1/],
+  ["config set replication.max-replicas 2 --force", /^0 /],
+  ["config set max-replicas 1", /^0 /],
+  ["config set max-replicas many", /^4 .*max-replicas must be/],
+  ["config show gc.life-time", /^0 gc.life-time = "10m0s"\n$/],
+  ["config set life-time 1h", /^4 .*gc.life-time cannot be changed online: .*file of each/],
   ["config set leader-schedule-limit 9 --ttl 1h", /^0 /],
   ["config show leader-schedule-limit", /= 9\n$/],
   ["config set leader-schedule-limit 9 --ttl 0", /^0 /],
@@ -33,13 +51,19 @@ const stepsOf = (store: string): readonly (readonly [line: string, expected: Reg
   [`store label ${store} zone=a host=b`, /^0 /],
   [`store label ${store} host=`, /^0 /],
   ["stores", / zone=a\n$/],
+  ["config set location-labels zones,host", /^0 warning: .* zones; did you mean zone\?\nlocation/],
+  ["config set location-labels zone", /^0 location/],
   [`store weight ${store} 2 0.5`, /^0 /],
   ["store limit all 40 --type add-peer", /^0 /],
   [`store limit ${store}`, /\n\d+ +40 +15\n$/],
   [`rule set ${groupFile(2)}`, /^4 .*rule q\/r needs 2 matching stores, and would have 1/],
   [`rule set ${groupFile(1)} --wait 1m`, /^0 .*all regions satisfy the rules\n$/s],
-  ["rule list", /\nq +r +voter +1 /],
+  ["rule list", /\npd +default .* yes\nq +r +voter +1 .* -\n/],
   ["rule show q", /"group_override": true/],
+  [`rule set ${groupFile(1, { start_key: "61" })}`, /^4 .*encoded, it is 6100000000000000F8/i],
+  [`rule set ${groupFile(1, { start_key: "a/" })}`, /^2 .*stored as 612F000000000000F9/i],
+  [`rule set ${groupFile(1, { start_key: ["a"], end_key: '["a"]' })}`, /^0 /],
+  ["rule list", / in part\nq +r +voter +1 +0261000000000000FA\.\.026100FF00000000FB /i],
   ["rule remove q", /^0 /],
   ["rule show q", /^1 .*not found/],
   ["rule remove pd default", /^4 .*no rule/],
@@ -70,6 +94,8 @@ test("each command changes what the next one shows, or is refused with its cause
     await eventually("a healthy cluster", async () => (await ctl("health")).startsWith("0 "));
     for (const [line, expected] of stepsOf(cluster.store.endpoints["addr"]!))
       await ctl.says(line, expected);
+    for (const key of settingsOfManual())
+      await ctl.says(`config show ${key}`, new RegExp(`^0 ${key} = `));
     const [, region, store] = /\n(\d+) +\S+ +\S+ +(\d+)/.exec(await ctl("regions"))!;
     await ctl.says(`operator add remove-peer ${region} ${store}`, /^4 .*would have 0 of 0 voters/);
     await ctl.says(`scheduler add evict-leader-scheduler ${store}`, /^0 /);

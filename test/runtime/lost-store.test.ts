@@ -56,7 +56,14 @@ test("a store is stopped or removed only while the others can bear it", async ()
       async () => (await stores()).filter(({ capacityBytes }) => capacityBytes > 0).length === 4,
     );
     await eventually("four stores serve", async () => (await ctl("health")).includes("4 of 4"));
-    await ctl.says(`store remove ${first} --wait 1m`, /^0 .*store \d+ removed\n$/s);
+    await ctl.says("config set max-replicas 1", /^4 .*would keep 1 of their 3 voters/);
+    await ctl.says("store remove 127.0.0.1", /^4 .*cannot remove store \d+, \d+, \d+, \d+: /s);
+    await ctl.says("config set halt-scheduling true", /^0 /);
+    await ctl.says(`store remove ${first}`, /^0 .*1 replica left; .*halt-scheduling is true/s);
+    await ctl.says("health", /^1 degraded.*must move, but halt-scheduling is true/s);
+    await ctl.says("config set halt-scheduling false", /^0 /);
+    for (let i = 0; i < 2; i++)
+      await ctl.says(`store remove ${first} --wait 1m`, /^0 .*store \d+ removed\n$/s);
     assert.equal(
       (await stores()).map(({ replicas }) => replicas),
       [1, 1, 1],

@@ -92,8 +92,25 @@ export async function guard(
 ): Promise<void> {
   const reasons = flags.force ? [] : await check();
   if (reasons.length === 0) return;
-  const causes = firstOf(reasons).join("; ");
+  const causes = reasons.join("; ");
   throw new CommandError(EXIT.refused, `cannot ${action}: ${causes} (--force skips this check)`);
+}
+
+/** Each call of the result gives the flags with what is left of `--wait`. */
+export function countdown<Flags extends OperateFlags>(flags: Flags): () => Flags {
+  if (flags.wait === undefined) return () => flags;
+  const deadline = performance.now() + flags.wait;
+  return () => ({ ...flags, wait: Math.max(0, deadline - performance.now()) });
+}
+
+/** Lets Ctrl-C say `text` before it ends the process, while `work` runs. */
+export function onInterrupt<T>(text: string, work: Promise<T>): Promise<T> {
+  const interrupt = (): void => {
+    process.stderr.write(`interrupted: ${printable(text)}\n`);
+    process.kill(process.pid, "SIGINT");
+  };
+  process.once("SIGINT", interrupt);
+  return work.finally(() => process.off("SIGINT", interrupt));
 }
 
 /**

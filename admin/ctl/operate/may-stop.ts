@@ -5,9 +5,8 @@ import { print } from "../live/output.ts";
 import type { Session } from "../live/session.ts";
 import { firstOf, type OperateFlags, poll, type Progress } from "./api.ts";
 import { select, type Selection } from "./nodes.ts";
-import { checkMembers, fetchMembers } from "./probe-members.ts";
-import { checkRegions, hasPeerOn } from "./probe-regions.ts";
-import { memberShortfall } from "./quorum.ts";
+import { fetchMembers } from "./probe-members.ts";
+import { decide } from "./redundancy.ts";
 import { allStores } from "./survey.ts";
 
 interface Verdict extends Progress, Selection {
@@ -44,16 +43,7 @@ async function check(session: Session, names: readonly string[]): Promise<Verdic
   });
   const stores = [...new Set(selections.flatMap((one) => one.stores))];
   const members = [...new Set(selections.flatMap((one) => one.members))];
-  const [ofMembers, ofRegions] = await Promise.all([
-    members.length === 0
-      ? undefined
-      : checkMembers(session, allMembers, members).then((found) =>
-          memberShortfall(allMembers, found),
-        ),
-    stores.length === 0
-      ? []
-      : checkRegions(session, known, { concerns: hasPeerOn(stores), absent: stores }),
-  ]);
-  const reasons = firstOf([...(ofMembers === undefined ? [] : [ofMembers]), ...ofRegions]);
+  const { objections } = await decide(session, { type: "stop", stores, members });
+  const reasons = firstOf(objections.map(({ text }) => text));
   return { isDone: reasons.length === 0, text: reasons[0] ?? "", stores, members, reasons };
 }

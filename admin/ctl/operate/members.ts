@@ -1,6 +1,7 @@
 /** `members`, `member remove`, `member transfer-leader` and `feature-level`. */
 import { LATEST_LEVEL } from "../../../engine/base/features.ts";
 import type { Members } from "../../../engine/placement/admin/dashboard-types.ts";
+import { printable } from "../../../runtime/printable.ts";
 import { plural } from "../../../runtime/text.ts";
 import { CommandError, EXIT } from "../../cli/failure.ts";
 import { pdRequest } from "../../cli/pd-http.ts";
@@ -8,7 +9,8 @@ import { note, print, table } from "../live/output.ts";
 import { withSession } from "../live/session.ts";
 import {
   change,
-  guard,
+  countdown,
+  firstOf,
   notFound,
   type OperateFlags,
   poll,
@@ -17,8 +19,8 @@ import {
   segment,
   submit,
 } from "./api.ts";
-import { checkMembers, fetchMembers, ownProblem } from "./probe-members.ts";
-import { memberShortfall } from "./quorum.ts";
+import { fetchMembers, ownProblem } from "./probe-members.ts";
+import { approve } from "./redundancy.ts";
 
 interface Levels {
   readonly level: number;
@@ -47,17 +49,14 @@ export async function listMembers(flags: OperateFlags): Promise<void> {
 
 export async function removeMember(name: string, flags: OperateFlags): Promise<void> {
   const path = `members/name/${segment(name)}`;
-  const others = await withSession(flags, async (session) => {
+  const left = countdown(flags);
+  const { others, hasLed } = await withSession(flags, async (session) => {
     const members = await fetchMembers(session);
     const rest = members.filter((member) => member.name !== name);
     if (rest.length === members.length) notFound(`member ${name}`);
-    await guard(flags, `remove member ${name}`, async () => {
-      if (rest.length === 0) return ["it is the only one"];
-      const problem = memberShortfall(rest, await checkMembers(session, members, [name]));
-      return problem === undefined ? [] : [problem];
-    });
+    await approve(session, flags, `remove member ${name}`, { type: "remove_member", member: name });
     await change(session, "DELETE", path);
-    return rest;
+    return { others: rest, hasLed: rest.every(({ isLeader }) => !isLeader) };
   });
   if (others.length < 3)
     note(
@@ -67,9 +66,10 @@ export async function removeMember(name: string, flags: OperateFlags): Promise<v
   // `--pd` may name only the removed member.
   const scheme = flags.pd.includes("https:") ? "https://" : "";
   const pd = others.flatMap(({ address }) => (address === "" ? [] : [scheme + address])).join();
-  const progress = await poll({ ...flags, pd }, async (session) => {
-    const isDone = (await fetchMembers(session)).every((member) => member.name !== name);
-    return { isDone, text: "the other members have not applied the removal" };
+  const progress = await poll({ ...left(), pd }, async (session) => {
+    // Another leader has applied the removal, so the name would be that of a replacement.
+    const isDone = !hasLed || (await fetchMembers(session)).every((one) => one.name !== name);
+    return { isDone, text: "no other member leads yet" };
   });
   const pending = progress.isDone ? "" : `; ${progress.text}`;
   report(flags, { isDone: progress.isDone, text: `member ${name} removed${pending}` });
@@ -80,23 +80,32 @@ export const transferLeader = (name: string | undefined, flags: OperateFlags): P
     ? submit(flags, "another member leads", "POST", "leader/resign")
     : submit(flags, `member ${name} leads`, "POST", `leader/transfer/${segment(name)}`);
 
+const nodeName = ({ kind, id, name }: Levels["nodes"][number]): string =>
+  kind === "store" ? `store ${id} at ${name}` : `member ${name}`;
+
 /** `--wait` waits for the level of this build. */
 export async function featureLevel(flags: OperateFlags): Promise<void> {
   const found = await poll(flags, async (session) => {
     const levels = await read<Levels>(session, "feature-level");
     const old = levels.nodes.filter(({ supports }) => supports < LATEST_LEVEL);
-    const text = `level ${levels.level}, ${plural(old.length, "node")} below level ${LATEST_LEVEL}`;
+    const cause =
+      old.length === 0
+        ? "the placement leader has not raised it yet"
+        : `${firstOf(old.map(nodeName)).join(", ")}: an older release, a lower max-feature-level, or not running`;
+    const text = `level ${levels.level} is below ${LATEST_LEVEL}: ${cause}`;
     return { isDone: levels.level >= LATEST_LEVEL, text, levels };
   });
   if ("isUnknown" in found) throw new CommandError(EXIT.unavailable, found.text);
-  if (!found.isDone && flags.wait !== undefined) process.exitCode = EXIT.negative;
+  if (!found.isDone && flags.wait !== undefined) {
+    process.exitCode = EXIT.negative;
+    note(flags, printable(found.text));
+  }
   const { level, nodes } = found.levels;
   print(flags, { level, latest: LATEST_LEVEL, nodes }, () => [
     `feature level ${level}; this build supports ${LATEST_LEVEL}`,
     "",
     ...table(nodes, {
-      NODE: ({ kind, id, name }) =>
-        kind === "store" ? `store ${id} at ${name}` : `member ${name}`,
+      NODE: nodeName,
       SUPPORTS: ({ supports }) => supports,
     }),
   ]);

@@ -21,7 +21,7 @@ export interface Selection {
 export const addressOf = (url: string = ""): string => url.replace(/^https?:\/\/|\/$/g, "");
 
 /** Also by its host, or by the first label of its host name, which is a Kubernetes pod's name. */
-function isAt(name: string, address: string): boolean {
+export function isAt(name: string, address: string): boolean {
   const host = address.slice(0, address.lastIndexOf(":")).replace(/^\[|\]$/g, "");
   const names = [address, host, isIP(host) === 0 ? host.split(".")[0]! : host];
   return address !== "" && names.some((one) => one.toLowerCase() === addressOf(name).toLowerCase());

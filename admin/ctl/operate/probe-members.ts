@@ -4,6 +4,8 @@
  * whenever it saves the oracle's window.
  */
 import { setTimeout as sleep } from "node:timers/promises";
+import type { Members } from "../../../engine/placement/admin/dashboard-types.ts";
+import type { Findings } from "../../../engine/placement/admin/redundancy/types.ts";
 import {
   MemberListRequest,
   StatusRequest,
@@ -14,14 +16,15 @@ import {
   ETCD_MAINTENANCE_SERVICE,
 } from "../../../engine/protocol/services.ts";
 import { PERMISSION_DENIED, UNIMPLEMENTED } from "../../../engine/protocol/status.ts";
+import { shortText } from "../../../runtime/dashboard/text.ts";
 import { createGrpcClient } from "../../../runtime/grpc/client.ts";
 import type { Method } from "../../../runtime/grpc/method.ts";
 import type { Connection } from "../../cli/connection.ts";
 import { CommandError, EXIT } from "../../cli/failure.ts";
+import { pdRequest } from "../../cli/pd-http.ts";
 import type { Session } from "../live/session.ts";
 import { isUnavailable, read } from "./api.ts";
 import { addressOf, type Member } from "./nodes.ts";
-import type { Findings } from "./quorum.ts";
 
 export interface MemberProbes {
   readonly status: (member: Member) => Promise<StatusResponse>;
@@ -31,6 +34,8 @@ export interface MemberProbes {
 
 const POLL_MS = 200;
 const CATCH_UP_POLLS = 10;
+/** A member up to 0.5.0 has polled the others again after so long. */
+const OLD_POLL_MS = 5000;
 const SILENT = "does not answer, or has not joined";
 
 async function call<Request, Response>(
@@ -84,10 +89,10 @@ export async function fetchMembers(session: Session): Promise<readonly Member[]>
     .sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
-/** Of the members that are not `absent`. The leader has `timeoutMs` to commit an entry. */
+/** Of the members with these `names`. The leader has `timeoutMs` to commit an entry. */
 export async function memberFindings(
   members: readonly Member[],
-  absent: readonly string[],
+  names: readonly string[],
   timeoutMs: number,
   { status, pause }: MemberProbes,
 ): Promise<Findings<string>> {
@@ -117,7 +122,7 @@ export async function memberFindings(
     }
     return "is behind the leader's log";
   };
-  const asked = members.filter(({ name }) => !absent.includes(name));
+  const asked = members.filter(({ name }) => names.includes(name));
   const findings = asked.map(async (member) => {
     const problem = await problemOf(member).catch((error: unknown) => {
       if (!isUnavailable(error)) throw error;
@@ -131,9 +136,31 @@ export async function memberFindings(
 export const checkMembers = (
   { connection }: Session,
   members: readonly Member[],
-  absent: readonly string[],
+  names: readonly string[],
 ): Promise<Findings<string>> =>
-  memberFindings(members, absent, connection.timeoutMs, {
+  memberFindings(members, names, connection.timeoutMs, {
     status: ({ address }) => statusAt(connection, address),
     pause: () => sleep(POLL_MS),
   });
+
+/** Members poll each other on the ports that carry their Raft messages. */
+export async function memberLinks(
+  { connection }: Session,
+  { address }: Member,
+  others: readonly string[],
+): Promise<Findings<string>> {
+  const ask = (): Promise<Members> =>
+    pdRequest({ ...connection, endpoints: [address] }, "/dashboard/api/members?poll");
+  const reply = await ask()
+    .then((first) => (first.hasPolled ? first : sleep(OLD_POLL_MS).then(ask)))
+    .catch((error: unknown) => {
+      if (!(error instanceof CommandError)) throw error;
+      return `the link cannot be verified: ${error.message}`;
+    });
+  const problemOf = (other: string): string | undefined => {
+    if (typeof reply === "string") return reply;
+    const isReached = reply.members.some((one) => one.reachable && one.name === shortText(other));
+    return isReached ? undefined : "no answer on its peer port";
+  };
+  return new Map(others.map((other) => [other, problemOf(other)]));
+}

@@ -1,6 +1,7 @@
 /** Placement rules, by group, and the rules that label regions. */
 import { hex } from "../../../engine/base/bytes.ts";
-import type { Bundle, Rule } from "../../../engine/placement/policy/rules.ts";
+import { compareText, itemsAt } from "../../../engine/placement/policy/range-index.ts";
+import type { Bundle, Rule, RuleSet } from "../../../engine/placement/policy/rules.ts";
 import { HttpError } from "../../../runtime/http/server.ts";
 import { bundleJson, parseBundle } from "../../../runtime/pd-api/rule-json.ts";
 import { usage } from "../live/input.ts";
@@ -8,8 +9,9 @@ import { print, table } from "../live/output.ts";
 import { withSession } from "../live/session.ts";
 import {
   change,
-  guard,
+  countdown,
   notFound,
+  onInterrupt,
   type OperateFlags,
   poll,
   read,
@@ -18,8 +20,10 @@ import {
   segment,
   submit,
 } from "./api.ts";
-import { ruleShortages } from "./capacity.ts";
-import { allStores, fetchBundles, isKept, ruleSetOf } from "./survey.ts";
+import { approve, warnOfLabels } from "./redundancy.ts";
+import { keyReader, withEncodedKeys } from "./rule-keys.ts";
+import { stallCauses } from "./stalls.ts";
+import { allStores, fetchBundles, ruleSetOf } from "./survey.ts";
 
 interface LabelRuleJson {
   readonly id: string;
@@ -39,9 +43,31 @@ const rangeText = (start: string, end: string): string =>
 const constraintText = ({ constraints }: Rule): string =>
   constraints.map(({ key, op, values }) => `${key} ${op} ${values.join("|")}`.trim()).join(", ");
 
+/** The rules that are not in force in all of their range. */
+function overridesOf({ rules, index }: RuleSet): ReadonlyMap<Rule, "yes" | "in part"> {
+  const borders = [...new Set(rules.flatMap(({ startKey, endKey }) => [startKey, endKey]))].sort(
+    compareText,
+  );
+  const positions = new Map(borders.map((key, i) => [key, i]));
+  const overrides = new Map<Rule, "yes" | "in part">();
+  for (const rule of rules) {
+    const end = rule.endKey === "" ? undefined : positions.get(rule.endKey);
+    const own = borders.slice(positions.get(rule.startKey), end);
+    const inForce = own.filter((key) => itemsAt(index, key).includes(rule)).length;
+    if (inForce < own.length) overrides.set(rule, inForce === 0 ? "yes" : "in part");
+  }
+  return overrides;
+}
+
 export async function listRules(flags: OperateFlags): Promise<void> {
   const bundles = await withSession(flags, fetchBundles);
-  print(flags, { groups: bundles.map(bundleJson) }, () =>
+  const overrides = overridesOf(ruleSetOf(bundles));
+  const overridden = [...overrides].map(([{ group, id }, how]) => ({
+    group,
+    id,
+    inPart: how !== "yes",
+  }));
+  print(flags, { groups: bundles.map(bundleJson), overridden }, () =>
     table(
       bundles.flatMap(({ rules }) => rules),
       {
@@ -52,6 +78,7 @@ export async function listRules(flags: OperateFlags): Promise<void> {
         KEYS: ({ startKey, endKey }) => rangeText(hex(startKey), hex(endKey)),
         STORES: (rule) => constraintText(rule) || "-",
         ISOLATION: ({ isolationLevel }) => isolationLevel || "-",
+        OVERRIDDEN: (rule) => overrides.get(rule) ?? "-",
       },
     ),
   );
@@ -67,10 +94,10 @@ export async function showRules(group: string, flags: OperateFlags): Promise<voi
 }
 
 export async function setRules(file: string, flags: OperateFlags): Promise<void> {
-  const content = await readJsonFile(file);
+  const content = await withEncodedKeys(await readJsonFile(file), keyReader(flags));
   let given: readonly Bundle[];
   try {
-    given = [content].flat().map((one) => parseBundle(one, "group"));
+    given = content.map((one) => parseBundle(one, "group"));
   } catch (error) {
     if (!(error instanceof HttpError)) throw error;
     return usage(`${file}: ${error.message}`);
@@ -99,21 +126,26 @@ async function replaceGroups(
   name: string,
   replacements: (bundles: readonly Bundle[]) => readonly Bundle[],
 ): Promise<void> {
+  const left = countdown(flags);
   await withSession(flags, async (session) => {
     const before = await fetchBundles(session);
     const changed = replacements(before);
-    const after = ruleSetOf([...before, ...changed]);
-    await guard(flags, `change the rules ${name}`, async () => {
-      const stores = (await allStores(session)).filter(isKept);
-      const known = ruleShortages(ruleSetOf(before), stores);
-      return ruleShortages(after, stores).filter((shortage) => !known.includes(shortage));
-    });
+    const [rules, stores] = [ruleSetOf([...before, ...changed]), await allStores(session)];
+    const labels = changed.flatMap((bundle) => bundle.rules.flatMap((one) => one.locationLabels));
+    warnOfLabels(flags, labels, stores);
+    await approve(session, flags, `change the rules ${name}`, { type: "set_rules", rules, stores });
     await change(session, "POST", "config/placement-rule?partial", changed.map(bundleJson));
   });
-  const { isDone, text } = await poll(flags, async (session) => {
+  const waiting = poll(left(), async (session) => {
     const state = await read<string>(session, "regions/replicated?startKey=&endKey=");
-    return { isDone: state === "REPLICATED", text: REPLICATION[state] ?? state };
+    const isDone = state === "REPLICATED";
+    const causes = isDone ? [] : await stallCauses(session, flags.wait !== undefined);
+    return { isDone, text: [REPLICATION[state] ?? state, ...causes].join("; ") };
   });
+  const { isDone, text } = await onInterrupt(
+    `rules ${name} ${outcome}; replicas continue to move`,
+    waiting,
+  );
   report(flags, { isDone, text: `rules ${name} ${outcome}; ${text}` });
 }
 
@@ -133,7 +165,7 @@ export async function listLabelRules(flags: OperateFlags): Promise<void> {
   );
 }
 
-export function setLabelRule(
+export async function setLabelRule(
   id: string,
   pairs: readonly string[],
   flags: OperateFlags & { readonly start?: string; readonly end?: string; readonly ttl?: number },
@@ -144,7 +176,7 @@ export function setLabelRule(
       /^([^=]+)=(.+)$/s.exec(pair) ?? usage(`a label is KEY=VALUE, not "${pair}"`);
     return { key, value, ttl };
   });
-  const data = [{ start_key: flags.start ?? "", end_key: flags.end ?? "" }];
+  const data = [await keyReader(flags)({ start_key: flags.start ?? "", end_key: flags.end ?? "" })];
   return submit(flags, `label rule ${id} set`, "POST", LABEL_RULE, {
     id,
     labels,

@@ -1,12 +1,25 @@
 /** Schedulers and operators. */
+import type { Change } from "../../../engine/placement/admin/redundancy/types.ts";
 import { SCHEDULER_NAMES } from "../../../engine/placement/policy/policy.ts";
 import { CommandError, EXIT } from "../../cli/failure.ts";
 import { usage } from "../live/input.ts";
 import { note, print, table } from "../live/output.ts";
-import { type Session, withSession } from "../live/session.ts";
-import { change, guard, notFound, type OperateFlags, poll, read, report, submit } from "./api.ts";
-import { checkRegions } from "./probe-regions.ts";
-import { allStores } from "./survey.ts";
+import { withSession } from "../live/session.ts";
+import {
+  change,
+  countdown,
+  notFound,
+  onInterrupt,
+  type OperateFlags,
+  poll,
+  read,
+  report,
+  submit,
+} from "./api.ts";
+import { approve } from "./redundancy.ts";
+import { clusterProblems } from "./stalls.ts";
+
+type Move = Extract<Change, { readonly type: "move_replicas" }>;
 
 const EVICT_LEADER = "evict-leader-scheduler";
 
@@ -22,6 +35,14 @@ export const OPERATORS: Readonly<Record<string, readonly string[]>> = {
   "split-region": [],
   "scatter-region": [],
 };
+
+/** The kinds that take a vote from a store. */
+const MOVES: Readonly<Record<string, (ids: readonly number[]) => Pick<Move, "removed" | "added">>> =
+  {
+    "remove-peer": (ids) => ({ removed: ids, added: [] }),
+    "transfer-peer": (ids) => ({ removed: ids.slice(0, 1), added: ids.slice(1) }),
+    "transfer-region": (ids) => ({ removed: "all", added: ids }),
+  };
 
 export async function listSchedulers(flags: OperateFlags): Promise<void> {
   const schedulers = await withSession(flags, async (session) => {
@@ -115,14 +136,18 @@ export async function addOperator(
     ...Object.fromEntries(fields.map((field, i) => [field, takesList ? ids : ids[i]])),
     ...(name === "split-region" && { policy: "approximate" }),
   };
+  const left = countdown(flags);
   await withSession(flags, async (session) => {
-    if (name === "remove-peer")
-      await guard(flags, `remove the replica on store ${ids[0]}`, () =>
-        peerProblems(session, region, ids),
-      );
+    const move = MOVES[name]?.(ids);
+    if (move !== undefined)
+      await approve(session, flags, `change the replicas of region ${region}`, {
+        type: "move_replicas",
+        region,
+        ...move,
+      });
     await change(session, "POST", "operators", body);
   });
-  const progress = await poll(flags, async (session) => {
+  const waiting = poll(left(), async (session) => {
     const text = await read<string>(session, `operators/${region}`).catch((error: unknown) => {
       const isGone = error instanceof CommandError && error.status === EXIT.negative;
       if (isGone) notFound(`the placement leader has changed: operator of region ${region}`);
@@ -131,21 +156,13 @@ export async function addOperator(
     const status = /^status: (\w+)/.exec(text)?.[1];
     if (status !== "RUNNING" && status !== "SUCCESS") throw new CommandError(EXIT.negative, text);
     // Its times vary between replies, which would repeat the line of progress.
-    return { isDone: status === "SUCCESS", text: text.replace(/ createAt:[^,]*,/, "") };
+    const state = text.replace(/ createAt:[^,]*,/, "");
+    const isDone = status === "SUCCESS";
+    const causes = isDone || flags.wait === undefined ? [] : await clusterProblems(session);
+    return { isDone, text: [state, ...causes].join("; ") };
   });
-  report(flags, progress);
+  report(flags, await onInterrupt(`the operator of region ${region} continues`, waiting));
 }
-
-const peerProblems = async (
-  session: Session,
-  region: number,
-  absent: readonly number[],
-): Promise<readonly string[]> =>
-  checkRegions(session, await allStores(session), {
-    concerns: ({ id }) => id === region,
-    absent,
-    isRemoval: true,
-  });
 
 export const cancelOperator = (region: number, flags: OperateFlags): Promise<void> =>
   submit(flags, `the operator of region ${region} is cancelled`, "DELETE", `operators/${region}`);

@@ -1,10 +1,22 @@
 /** `config`, the GC safe points and `reset-ts`. */
 import { physicalOf, Timestamp } from "../../../engine/base/timestamp.ts";
+import {
+  isSettingName,
+  type Settings,
+  SETTINGS,
+  settingsProblem,
+} from "../../../engine/placement/policy/settings.ts";
+import { PD_SCHEMA } from "../../../runtime/config/pd.ts";
+import { HttpError } from "../../../runtime/http/server.ts";
+import { parseValue } from "../../../runtime/pd-api/config.ts";
 import { isObject } from "../../../runtime/pd-api/input.ts";
-import { print, table } from "../live/output.ts";
-import { withSession } from "../live/session.ts";
+import { CommandError, EXIT } from "../../cli/failure.ts";
+import { note, print, table } from "../live/output.ts";
+import { type Session, withSession } from "../live/session.ts";
 import { change, notFound, type OperateFlags, read, report, segment, submit } from "./api.ts";
+import { approve, warnOfLabels } from "./redundancy.ts";
 import { storePage } from "./stores.ts";
+import { allStores, fetchRules, fetchSettings } from "./survey.ts";
 
 interface SafePoints {
   readonly gc_safe_point: number | string;
@@ -26,12 +38,17 @@ export async function showConfig(
   const { store } = flags;
   const config = await withSession(flags, (session) =>
     store === undefined
-      ? read(session, "config")
+      ? read(session, "config?member")
       : storePage(session, store, "/config?internal=false"),
   );
   const settings = flatten(config, "").filter(
     ([key]) => name === undefined || `.${key}.`.includes(`.${name}.`),
   );
+  if (settings.length === 0 && store === undefined && Object.hasOwn(PD_SCHEMA, name ?? ""))
+    throw new CommandError(
+      EXIT.negative,
+      `the placement leader does not report ${name}: see its configuration file`,
+    );
   if (settings.length === 0) notFound(`setting ${name}`);
   print(flags, { settings: Object.fromEntries(settings) }, () =>
     settings.map(([key, value]) => `${key} = ${JSON.stringify(value)}`),
@@ -39,7 +56,7 @@ export async function showConfig(
 }
 
 /** PD reads numbers, booleans and lists from text. */
-export function setConfig(
+export async function setConfig(
   name: string,
   value: string,
   flags: OperateFlags & { readonly ttl?: number },
@@ -49,9 +66,41 @@ export function setConfig(
     ttl === 0
       ? `${name} has no temporary value`
       : `${name} = ${value}${ttl === undefined ? "" : ` for ${ttl} s`}`;
-  return submit(flags, result, "POST", `config${ttl === undefined ? "" : `?ttlSecond=${ttl}`}`, {
-    [name]: value,
+  await withSession(flags, async (session) => {
+    if (ttl === undefined)
+      await checkReplication(session, name.replace(/^replication\./, ""), value, flags);
+    const query = ttl === undefined ? "" : `?ttlSecond=${ttl}`;
+    await change(session, "POST", `config${query}`, { [name]: value });
   });
+  report(flags, { isDone: true, text: result });
+}
+
+/** The replication settings are the rule `pd/default`. PD itself refuses a malformed value. */
+async function checkReplication(
+  session: Session,
+  name: string,
+  text: string,
+  flags: OperateFlags,
+): Promise<void> {
+  if (!isSettingName(name) || SETTINGS[name].section !== "replication") return;
+  let changed: Partial<Settings>;
+  try {
+    changed = { [name]: parseValue(name, text) };
+  } catch (error) {
+    if (error instanceof HttpError) return;
+    throw error;
+  }
+  const [before, stores] = [await fetchSettings(session), await allStores(session)];
+  if (settingsProblem(before, changed) !== undefined) return;
+  warnOfLabels(flags, changed["location-labels"] ?? [], stores);
+  const after = { ...before, ...changed };
+  if (after["enable-placement-rules"] && !before["enable-placement-rules"])
+    return note(
+      flags,
+      "warning: rules cannot be checked while they are off: see rutile ctl rule list",
+    );
+  const rules = await fetchRules(session, after);
+  await approve(session, flags, `set ${name}`, { type: "set_rules", rules, stores });
 }
 
 export async function listSafePoints(flags: OperateFlags): Promise<void> {

@@ -1,30 +1,28 @@
 /** `store remove`, `cancel-removal` and `remove-tombstones`. */
 import { allows, type FeatureLevel } from "../../../engine/base/features.ts";
-import type { Overview, StoreRow } from "../../../engine/placement/admin/dashboard-types.ts";
 import { type Store, StoreState } from "../../../engine/protocol/gen/metapb.ts";
-import { MIB } from "../../../runtime/dashboard/stores.ts";
-import { printable } from "../../../runtime/printable.ts";
 import { plural } from "../../../runtime/text.ts";
 import { CommandError, EXIT } from "../../cli/failure.ts";
-import { pdRequest } from "../../cli/pd-http.ts";
-import { probe } from "../live/health.ts";
 import { usage } from "../live/input.ts";
 import { note } from "../live/output.ts";
 import { type Session, withSession } from "../live/session.ts";
 import { fetchStores } from "../live/topology.ts";
 import {
   change,
+  countdown,
   guard,
   notFound,
+  onInterrupt,
   type OperateFlags,
   poll,
   type Progress,
   read,
   report,
 } from "./api.ts";
-import { type Move, moveProblems } from "./capacity.ts";
-import { checkRegions, hasPeerOn } from "./probe-regions.ts";
-import { allRegions, allStores, fetchRules, isKept } from "./survey.ts";
+import { isAt } from "./nodes.ts";
+import { approve } from "./redundancy.ts";
+import { stallCauses } from "./stalls.ts";
+import { allStores, isKept } from "./survey.ts";
 
 export interface RemovalFlags extends OperateFlags {
   readonly lost?: true;
@@ -43,91 +41,60 @@ export function findStore(stores: readonly Store[], name: string): Store {
   return found[0] ?? notFound(`store ${name}`);
 }
 
+/** Also all stores of a host, and the tombstones of an address or host without other stores. */
+function storesNamed(
+  stores: readonly Store[],
+  name: string,
+  flags: OperateFlags,
+): readonly Store[] {
+  const byId = stores.filter(({ id }) => String(id) === name);
+  if (byId.length > 0 || /^\d+$/.test(name)) return [findStore(stores, name)];
+  const found = stores.filter(({ address }) => isAt(name, address));
+  const present = found.filter((store) => !isTombstone(store));
+  if (present.length === 0) return found.length > 0 ? found : notFound(`store ${name}`);
+  for (const { id, address } of present) {
+    findStore(stores, address);
+    const earlier = found.find((one) => isTombstone(one) && one.address === address);
+    if (earlier !== undefined)
+      note(flags, `warning: store ${earlier.id} was removed, and store ${id} has its address now`);
+  }
+  return present;
+}
+
 /** Repeating it for a store that is being removed only shows the progress. */
 export async function removeStores(names: readonly string[], flags: RemovalFlags): Promise<void> {
   if (flags.lost && !names.every((name) => /^\d+$/.test(name)))
     usage("--lost needs a store's id, because its replacement may have the same address");
+  const left = countdown(flags);
   const ids = await withSession(flags, async (session) => {
     const stores = await allStores(session);
-    const named = [...new Set(names.map((name) => findStore(stores, name)))];
-    const leaving = named.filter((store) =>
-      flags.lost ? !store.physicallyDestroyed && !isTombstone(store) : isKept(store),
-    );
+    const named = [...new Set(names.flatMap((name) => storesNamed(stores, name, flags)))];
+    const leaving = named
+      .filter((store) =>
+        flags.lost ? !store.physicallyDestroyed && !isTombstone(store) : isKept(store),
+      )
+      .map(({ id }) => id);
     if (leaving.length > 0)
-      await guard(flags, `remove ${namesOf(leaving.map(({ id }) => id))}`, () =>
-        removalProblems(session, stores, leaving, flags),
-      );
-    for (const { id } of leaving)
+      await approve(session, flags, `remove ${namesOf(leaving)}`, {
+        type: "remove_stores",
+        stores: leaving,
+        isLost: flags.lost === true,
+      });
+    for (const id of leaving)
       await change(session, "DELETE", `store/${id}${flags.lost ? "?force" : ""}`);
     return named.map(({ id }) => id);
   });
-  report(flags, await poll(flags, (session) => progressOf(session, ids)), { stores: ids });
+  const undo = flags.lost ? "" : "; rutile ctl store cancel-removal ends it";
+  const waiting = poll(left(), (session) => progressOf(session, ids, flags));
+  const progress = await onInterrupt(`the removal of ${namesOf(ids)} continues${undo}`, waiting);
+  report(flags, progress, { stores: ids });
 }
 
-async function removalProblems(
+async function progressOf(
   session: Session,
-  stores: readonly Store[],
-  leaving: readonly Store[],
-  flags: RemovalFlags,
-): Promise<readonly string[]> {
-  const ids = leaving.map(({ id }) => id);
-  const rows = await fetchStores(session);
-  const failures = await Promise.all(rows.map((row) => probe(row, session.connection)));
-  const serving = rows.filter((_, i) => failures[i] === undefined);
-  const running = serving.filter(({ id }) => ids.includes(id)).map(({ id }) => id);
-  if (flags.lost && running.length > 0)
-    return [`${namesOf(running)} still serves, so remove it without --lost`];
-  // A store that runs keeps voting until its replicas have moved.
-  const question = { concerns: hasPeerOn(ids), absent: flags.lost ? ids : [] };
-  const quorums = await checkRegions(session, stores, question);
-  if (quorums.length > 0)
-    return [
-      ...quorums,
-      "start the stores that are down, or if they are lost, use rutile ctl unsafe-recovery",
-    ];
-  const shortages = await capacityProblems(session, stores, ids, serving);
-  if (shortages.length === 0) return [];
-  const down = failures.filter((failure) => failure !== undefined);
-  if (!flags.lost)
-    return [...shortages, ...down, `${down.length > 0 ? "start or " : ""}add a store first`];
-  // The replacement may need the address, which only this removal frees.
-  note(flags, `warning: start another store: ${printable(shortages.join("; "))}`);
-  return [];
-}
-
-async function capacityProblems(
-  session: Session,
-  stores: readonly Store[],
   ids: readonly number[],
-  serving: readonly StoreRow[],
-): Promise<readonly string[]> {
-  const schedule = await read<{ "low-space-ratio": number }>(session, "config/schedule");
-  const spare = 1 - schedule["low-space-ratio"];
-  const room = new Map(
-    serving.map((row) => [row.id, row.availableBytes - spare * row.capacityBytes]),
-  );
-  const regions = new Map((await allRegions(session)).map(({ region }) => [region.id, region]));
-  const moves: Move[] = [];
-  // Earlier removals need room too.
-  for (const from of stores.filter(
-    ({ id, state }) => ids.includes(id) || state === StoreState.Offline,
-  )) {
-    const held = await read<{ regions: readonly { id: number; approximate_size: number }[] }>(
-      session,
-      `regions/store/${from.id}`,
-    );
-    for (const { id, approximate_size: size } of held.regions) {
-      const region = regions.get(id);
-      if (region !== undefined) moves.push({ region, from, bytes: size * MIB });
-    }
-  }
-  const remaining = stores.filter(
-    (one) => isKept(one) && room.has(one.id) && !ids.includes(one.id),
-  );
-  return moveProblems(moves, await fetchRules(session), remaining, room);
-}
-
-async function progressOf(session: Session, ids: readonly number[]): Promise<Progress> {
+  { wait }: OperateFlags,
+): Promise<Progress> {
   const rows = (await fetchStores(session)).filter(({ id }) => ids.includes(id));
   if (rows.length === 0) return { isDone: true, text: `${namesOf(ids)} removed` };
   const kept = rows.find(({ state }) => state !== "Offline");
@@ -136,9 +103,8 @@ async function progressOf(session: Session, ids: readonly number[]): Promise<Pro
   const states = rows.map(
     ({ id, replicas }) => `store ${id} is being removed: ${plural(replicas, "replica")} left`,
   );
-  const { health } = await pdRequest<Overview>(session.connection, "/dashboard/api/overview");
-  const obstacles = health.problems.filter((one) => one.includes("no operator can be made"));
-  return { isDone: false, text: [...states, ...obstacles.slice(0, 1)].join("; ") };
+  const causes = await stallCauses(session, wait !== undefined, rows[0]!.id);
+  return { isDone: false, text: [...states, ...causes].join("; ") };
 }
 
 export async function cancelRemoval(name: string, flags: OperateFlags): Promise<void> {

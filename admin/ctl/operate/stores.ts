@@ -5,10 +5,10 @@ import { pdRequest } from "../../cli/pd-http.ts";
 import { usage } from "../live/input.ts";
 import { print, table } from "../live/output.ts";
 import { type Session, withSession } from "../live/session.ts";
-import { change, guard, notFound, type OperateFlags, read, report, submit } from "./api.ts";
-import { ruleShortages } from "./capacity.ts";
+import { change, notFound, type OperateFlags, read, report, submit } from "./api.ts";
+import { approve } from "./redundancy.ts";
 import { findStore } from "./store-removal.ts";
-import { allStores, fetchRules, isKept } from "./survey.ts";
+import { allStores, fetchRules } from "./survey.ts";
 
 type Limits = Readonly<Record<string, Readonly<Record<"add-peer" | "remove-peer", number>>>>;
 
@@ -45,14 +45,10 @@ export function setLabels(
       ...store.labels.filter(({ key }) => !isGiven(key)),
       ...given.filter(({ value }) => value !== ""),
     ];
-    await guard(flags, `change the labels of store ${store.id}`, async () => {
-      const [rules, kept] = [await fetchRules(session), stores.filter(isKept)];
-      const after = ruleShortages(
-        rules,
-        kept.map((one) => (one === store ? { ...one, labels } : one)),
-      );
-      // Labels are set store by store, so a shortage that exists already does not refuse them.
-      return ruleShortages(rules, kept).length > 0 ? [] : after;
+    await approve(session, flags, `change the labels of store ${store.id}`, {
+      type: "set_rules",
+      rules: await fetchRules(session),
+      stores: stores.map((one) => (one === store ? { ...one, labels } : one)),
     });
     const body = Object.fromEntries(given.map(({ key, value }) => [key, value]));
     await change(session, "POST", `store/${store.id}/label`, body);

@@ -1,30 +1,32 @@
 /** Reads stores, regions and placement rules from the placement leader, for the checks. */
 import { EMPTY_KEY } from "../../../engine/base/bytes.ts";
 import { callPd } from "../../../engine/client/backup/pd-calls.ts";
+import { rulesInForce } from "../../../engine/placement/admin/redundancy/rules.ts";
+import type { KnownRegion } from "../../../engine/placement/admin/redundancy/types.ts";
 import {
   type Bundle,
   bundleEdits,
-  DEFAULT_RULE,
   defaultRules,
   editRules,
   type RuleSet,
 } from "../../../engine/placement/policy/rules.ts";
-import { type Region, type Store, StoreState } from "../../../engine/protocol/gen/metapb.ts";
+import {
+  DEFAULT_SETTINGS,
+  isSettingName,
+  type Settings,
+} from "../../../engine/placement/policy/settings.ts";
+import { type Store, StoreState } from "../../../engine/protocol/gen/metapb.ts";
 import {
   GetAllStoresRequest,
   IsBootstrappedRequest,
   ScanRegionsRequest,
 } from "../../../engine/protocol/gen/pdpb.ts";
+import { parseValue } from "../../../runtime/pd-api/config.ts";
+import type { Fields } from "../../../runtime/pd-api/input.ts";
 import { parseBundle } from "../../../runtime/pd-api/rule-json.ts";
 import { CommandError, EXIT } from "../../cli/failure.ts";
 import type { Session } from "../live/session.ts";
 import { read } from "./api.ts";
-
-export interface KnownRegion {
-  readonly region: Region;
-  /** False until the region has reported to this placement leader. Its peers may be outdated. */
-  readonly isReported: boolean;
-}
 
 const PAGE_REGIONS = 1024;
 
@@ -60,22 +62,33 @@ export async function allRegions({ cluster, backoff }: Session): Promise<readonl
 export const fetchBundles = async (session: Session): Promise<readonly Bundle[]> =>
   (await read<unknown[]>(session, "config/placement-rule")).map((one) => parseBundle(one, "group"));
 
+/** PD prints booleans and lists as strings. */
+export async function fetchSettings(session: Session): Promise<Settings> {
+  const config = await read<Record<"schedule" | "replication" | "pd-server", Fields>>(
+    session,
+    "config",
+  );
+  const values = { ...config["pd-server"], ...config.schedule, ...config.replication };
+  const known = Object.entries(values).flatMap(([name, value]) =>
+    isSettingName(name) ? [[name, parseValue(name, value)]] : [],
+  );
+  return { ...DEFAULT_SETTINGS, ...(Object.fromEntries(known) as Partial<Settings>) };
+}
+
 /** The rules in force. Without placement rules, the replication settings are the only one. */
-export async function fetchRules(session: Session): Promise<RuleSet> {
-  const settings = await read<Readonly<Record<string, unknown>>>(session, "config/replicate");
-  if (settings["enable-placement-rules"] === "true") return ruleSetOf(await fetchBundles(session));
-  const rule = {
-    ...DEFAULT_RULE,
-    count: Number(settings["max-replicas"]),
-    locationLabels: String(settings["location-labels"]).split(",").filter(Boolean),
-    isolationLevel: String(settings["isolation-level"]),
-  };
-  return ruleSetOf([{ id: rule.group, index: 0, override: false, rules: [rule] }]);
+export async function fetchRules(session: Session, settings?: Settings): Promise<RuleSet> {
+  const current = settings ?? (await fetchSettings(session));
+  const isEnabled = current["enable-placement-rules"];
+  const stored = isEnabled ? ruleSetOf(await fetchBundles(session)) : defaultRules();
+  return accepted(rulesInForce(stored, current));
 }
 
 export function ruleSetOf(bundles: readonly Bundle[]): RuleSet {
   const edits = bundles.flatMap(bundleEdits);
-  const rules = editRules(defaultRules(), [{ type: "delete_all" }, ...edits]);
+  return accepted(editRules(defaultRules(), [{ type: "delete_all" }, ...edits]));
+}
+
+function accepted(rules: RuleSet | string): RuleSet {
   if (typeof rules === "string") throw new CommandError(EXIT.refused, rules);
   return rules;
 }

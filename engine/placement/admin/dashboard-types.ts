@@ -24,6 +24,15 @@ export interface MemberRow {
 export interface Members {
   readonly self: string;
   readonly members: readonly MemberRow[];
+  /** Set if it has polled the others for this reply, as `?poll` asks. Not up to 0.5.0. */
+  readonly hasPolled?: true;
+}
+
+/** Of the regions that do not satisfy their rules. */
+export interface Repairs {
+  readonly isMoving: boolean;
+  /** What keeps the first of them waiting, other than the store limit. */
+  readonly obstacle?: string;
 }
 
 /** Per second. */

@@ -7,9 +7,11 @@ import * as tree from "../../base/tree.ts";
 import type { CallContext } from "../answer.ts";
 import { isLearner } from "../catalog/peer.ts";
 import { byId, type RegionInfo } from "../catalog/registry.ts";
+import { storeById } from "../catalog/stores.ts";
 import { checkBoundaries } from "../schedule/checkers/split-checker.ts";
 import { rulesAt, viewOf } from "../schedule/cluster/view.ts";
-import { fitRegion, isSatisfied } from "../schedule/cluster/fit.ts";
+import { isolationOf } from "./redundancy/capacity.ts";
+import { fitRegion, isSatisfied, ruleFitOn } from "../schedule/cluster/fit.ts";
 import { exceedsThreshold, isHot, type Rates } from "../schedule/hot-cache.ts";
 
 export const REGION_CHECKS = [
@@ -55,10 +57,23 @@ export function matchesCheck(context: CallContext, info: RegionInfo, check: Regi
   }
 }
 
-/** Whether the region satisfies its rules and spans no border of one. */
+/**
+ * Whether the region spans no border of a rule, and satisfies its rules with their isolation levels
+ * and the place of the leader.
+ */
 export function isReplicated(context: CallContext, info: RegionInfo): boolean {
   const view = viewOf(context);
-  return checkBoundaries(view, info) === undefined && isSatisfied(fitRegion(view, info));
+  const fit = fitRegion(view, info);
+  if (checkBoundaries(view, info) !== undefined || !isSatisfied(fit)) return false;
+  const isIsolated = fit.rules.every(({ rule, peers }) => {
+    if (rule.isolationLevel === "") return true;
+    const stores = peers.map(({ storeId }) => storeById(context.catalog.stores, storeId)!);
+    return new Set(stores.map(isolationOf(rule))).size === peers.length;
+  });
+  const roles = fit.rules.map(({ rule }) => rule.role);
+  if (!roles.includes("leader") && !roles.includes("follower")) return isIsolated;
+  const leading = ruleFitOn(fit, info.leader?.storeId ?? 0)?.rule.role;
+  return isIsolated && leading === (roles.includes("leader") ? "leader" : "voter");
 }
 
 export interface HotRegion {

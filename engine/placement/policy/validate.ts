@@ -1,7 +1,7 @@
 /** The leader's checks of a policy change before it is proposed. */
 import { unreachable } from "../../base/assert.ts";
 import { EMPTY_KEY, hex, type Key } from "../../base/bytes.ts";
-import { ceilMemcomparable } from "../../base/memcomparable.ts";
+import { ceilMemcomparable, encodeMemcomparable } from "../../base/memcomparable.ts";
 import { type Store, StoreState } from "../../protocol/gen/metapb.ts";
 import { type PolicyChange, SCHEDULER_NAMES } from "./policy.ts";
 import { isEmptySpan } from "./range-index.ts";
@@ -135,7 +135,7 @@ function ruleProblem(rule: Rule, settings: Settings): string | undefined {
   if (isEmptySpan(rule)) return "the end key must be greater than the start key";
   const key = [rule.startKey, rule.endKey].find((boundary) => !isValidBoundary(settings, boundary));
   if (key !== undefined)
-    return `key ${hex(key)} must be memcomparable-encoded unless key-type is raw`;
+    return `key ${hex(key)} must be memcomparable-encoded unless key-type is raw: encoded, it is ${hex(encodeMemcomparable(key))}`;
   if (!RULE_ROLES.includes(rule.role)) return `invalid role ${rule.role}`;
   if (!Number.isInteger(rule.count) || rule.count < 1) return `invalid count ${rule.count}`;
   if (rule.role === "leader" && rule.count > 1)

@@ -44,9 +44,16 @@ export function* problemsAtRest(world: World, context: CallContext): Generator<s
       yield `${name} leads ${led.length} regions; PD reports ${reported}`;
   }
   for (const info of all(context.leadership.registry)) {
-    const defect = isReplicated(context, info)
-      ? DEFECTS.find((check) => matchesCheck(context, info, check))
-      : "not replicated";
+    const { labels = [] } =
+      world.stores.find(({ id }) => id === info.leader?.storeId)?.config ?? {};
+    const leadsByRule =
+      rack === "" ||
+      !inRange(info.region.startKey, RULED.startKey, RULED.endKey) ||
+      labels.some(({ key, value }) => key === RACK && value === rack);
+    const defect =
+      isReplicated(context, info) === leadsByRule
+        ? DEFECTS.find((check) => matchesCheck(context, info, check))
+        : `${leadsByRule ? "not " : ""}replicated`;
     if (defect !== undefined) yield `PD reports region ${info.region.id} as ${defect}`;
   }
   if (hotRegions(context, "write").length > 0) yield "PD reports a hot region in an idle cluster";

@@ -28,15 +28,24 @@ export function noteUnrepaired(context: FilterContext, info: RegionInfo, fit: Re
     leaving === undefined
       ? "its replicas do not fit the rules"
       : `its replica must leave store ${leaving.storeId}`;
+  const obstacle =
+    placementObstacle(context, info, fit) ??
+    leaderObstacle(context, info) ??
+    "too few of its voters are healthy, or a schedule.enable-* setting forbids the repair";
   noteProblem(context, {
     message: "no operator can be made",
     subject: `region ${id}`,
-    cause: `${need}, but ${obstacleOf(context, info, fit)}`,
+    cause: `${need}, but ${obstacle}`,
     graceMs: GRACE_MS,
   });
 }
 
-function obstacleOf(context: FilterContext, info: RegionInfo, fit: RegionFit): string {
+/** Why the region cannot get the replicas that it lacks. */
+export function placementObstacle(
+  context: FilterContext,
+  info: RegionInfo,
+  fit: RegionFit,
+): string | undefined {
   const [pending] = info.pendingPeers;
   if (pending !== undefined) return `its replica on store ${pending.storeId} is pending`;
   const view = viewOf(context);
@@ -55,13 +64,17 @@ function obstacleOf(context: FilterContext, info: RegionInfo, fit: RegionFit): s
     if (causes !== undefined)
       return `no store can take a replica of rule ${rule.group}/${rule.id}: ${causes}`;
   }
+  return undefined;
+}
+
+/** Why the region cannot get another leader. */
+export function leaderObstacle(context: FilterContext, info: RegionInfo): string | undefined {
+  const view = viewOf(context);
   const followers = info.region.peers
     .filter((peer) => isVoter(peer) && peer.id !== info.leader?.id)
     .flatMap(({ storeId }) => view.stores.get(storeId) ?? []);
   const causes = rejectionsOf(followers, (store) => leaderRejection(context, store));
-  return causes === undefined
-    ? "too few of its voters are healthy, or a schedule.enable-* setting forbids the repair"
-    : `no other voter can lead it: ${causes}`;
+  return causes && `no other voter can lead it: ${causes}`;
 }
 
 /** Undefined unless there are stores and all are rejected. */

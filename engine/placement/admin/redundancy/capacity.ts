@@ -1,14 +1,8 @@
 /** Decides whether some stores can hold the replicas that the placement rules ask for. */
-import { itemsAt } from "../../../engine/placement/policy/range-index.ts";
-import {
-  labelValue,
-  matchesConstraints,
-  type Rule,
-  type RuleSet,
-} from "../../../engine/placement/policy/rules.ts";
-import { type Nodes, nodesOf } from "../../../engine/placement/schedule/cluster/nodes.ts";
-import type { Region, Store } from "../../../engine/protocol/gen/metapb.ts";
-import { plural, sizeText } from "../../../runtime/text.ts";
+import { itemsAt } from "../../policy/range-index.ts";
+import { labelValue, matchesConstraints, type Rule, type RuleSet } from "../../policy/rules.ts";
+import { type Nodes, nodesOf } from "../../schedule/cluster/nodes.ts";
+import type { Region, Store } from "../../../protocol/gen/metapb.ts";
 
 export interface Move {
   readonly region: Region;
@@ -16,15 +10,22 @@ export interface Move {
   readonly bytes: number;
 }
 
+export interface Shortage {
+  /** The rules, and what they have too few of. */
+  readonly subject: string;
+  readonly missing: number;
+  readonly text: string;
+}
+
 /** What two replicas must not share. */
-type Domain = (store: Store) => unknown;
+export type Domain = (store: Store) => unknown;
 
 const nodeOf =
   (nodes: Nodes): Domain =>
   ({ id }) =>
     nodes.get(id)?.node ?? id;
 
-function isolationOf({ locationLabels, isolationLevel }: Rule): Domain {
+export function isolationOf({ locationLabels, isolationLevel }: Rule): Domain {
   const names = locationLabels.slice(0, locationLabels.indexOf(isolationLevel) + 1);
   return ({ id, labels }) =>
     names.length === 0
@@ -54,34 +55,23 @@ function placeable(rules: readonly Rule[], stores: readonly Store[], domainOf: D
 }
 
 /** Why `stores` are too few for the rules of one key range. */
-export function storeShortage(
-  rules: readonly Rule[],
-  stores: readonly Store[],
-): string | undefined {
+export function storeShortages(rules: readonly Rule[], stores: readonly Store[]): Shortage[] {
   const voting = rules.filter(({ role }) => role !== "learner");
   const demands: readonly (readonly [readonly Rule[], Domain, string])[] = [
     [rules, ({ id }) => id, "stores"],
     [voting, nodeOf(nodesOf(stores)), "nodes"],
-    ...rules.map(
-      (rule) => [[rule], isolationOf(rule), `values of ${rule.isolationLevel}`] as const,
-    ),
+    ...rules
+      .filter(({ isolationLevel }) => isolationLevel !== "")
+      .map((rule) => [[rule], isolationOf(rule), `values of ${rule.isolationLevel}`] as const),
   ];
-  for (const [some, domainOf, what] of demands) {
+  return demands.flatMap(([some, domainOf, what]) => {
     const wanted = some.reduce((sum, { count }) => sum + count, 0);
     const found = placeable(some, stores, domainOf);
-    if (found === wanted) continue;
+    if (found === wanted) return [];
     const names = some.map(({ group, id }) => `${group}/${id}`).join(" with ");
-    return `rule ${names} needs ${wanted} matching ${what}, and would have ${found}`;
-  }
-  return undefined;
-}
-
-/** The shortages of all key ranges, each once. */
-export function ruleShortages({ rules, index }: RuleSet, stores: readonly Store[]): string[] {
-  const borders = new Set(rules.flatMap(({ startKey, endKey }) => [startKey, endKey]));
-  return [
-    ...new Set([...borders].flatMap((key) => storeShortage(itemsAt(index, key), stores) ?? [])),
-  ];
+    const text = `rule ${names} needs ${wanted} matching ${what}, and would have ${found}`;
+    return [{ subject: `${names} ${what}`, missing: wanted - found, text }];
+  });
 }
 
 /**
@@ -96,8 +86,8 @@ export function moveProblems(
 ): string[] {
   const shortages = new Set<string>();
   for (const rules of new Set(moves.map(({ region }) => itemsAt(index, region.startKey)))) {
-    const shortage = storeShortage(rules, stores);
-    if (shortage !== undefined) shortages.add(shortage);
+    const [shortage] = storeShortages(rules, stores);
+    if (shortage !== undefined) shortages.add(shortage.text);
   }
   if (shortages.size > 0) return [...shortages];
   const [left, node] = [new Map(room), nodeOf(nodesOf(stores))];
@@ -123,15 +113,16 @@ export function moveProblems(
       (store) => !held.includes(store) && own.some((rule) => admits(rule, store)),
     );
     // Without a target or an empty place, the rules are satisfied by the other replicas.
-    if (targets.length === 0 || storeShortage(rules, held) === undefined) continue;
+    if (targets.length === 0 || storeShortages(rules, held).length === 0) continue;
     const target = targets.reduce((best, store) => (roomOf(store) > roomOf(best) ? store : best));
     if (roomOf(target) < bytes) unplaced.push(move);
     else left.set(target.id, roomOf(target) - bytes);
     held.push(target);
   }
   if (unplaced.length === 0) return [];
-  const size = sizeText(unplaced.reduce((sum, { bytes }) => sum + bytes, 0));
+  const mebibytes = Math.ceil(unplaced.reduce((sum, { bytes }) => sum + bytes, 0) / 2 ** 20);
+  const replicas = `${unplaced.length} replica${unplaced.length === 1 ? "" : "s"}`;
   return [
-    `the other stores lack space for ${plural(unplaced.length, "replica")} of ${size}, within low-space-ratio`,
+    `the other stores lack space for ${replicas} of ${mebibytes} MiB, within low-space-ratio`,
   ];
 }

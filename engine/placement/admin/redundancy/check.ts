@@ -1,0 +1,127 @@
+/**
+ * The one check before anything that lowers redundancy: stopping nodes, removing a store, a member
+ * or a replica, and changing rules, replication settings or labels. `rutile ctl` and the simulator
+ * gather its evidence with `engine/client/redundancy.ts`. The placement driver does not apply it to
+ * its HTTP API, which must accept what PD accepts.
+ */
+import { StoreState } from "../../../protocol/gen/metapb.ts";
+import { type Move, moveProblems } from "./capacity.ts";
+import { counts, linkProblem, quorumObjection } from "./quorum.ts";
+import { regionObjections, storeName } from "./regions.ts";
+import { movesVoters, ruleObjections } from "./rules.ts";
+import type { Change, Evidence, Layout, Objection } from "./types.ts";
+
+type Removal = Extract<Change, { readonly type: "remove_stores" }>;
+
+export interface Decision {
+  /** The change is approved if there is none. */
+  readonly objections: readonly Objection[];
+  readonly warnings: readonly string[];
+}
+
+export function checkRedundancy(change: Change, layout: Layout, evidence: Evidence): Decision {
+  const link = linkProblem(
+    storesToConnect(change, layout, evidence),
+    evidence.storeLinks,
+    storeName,
+  );
+  const objections: Objection[] = [
+    ...memberObjections(change, layout, evidence),
+    ...regionObjections(change, layout, evidence),
+    ...(change.type === "set_rules" ? ruleObjections(change, layout) : []),
+  ];
+  if (link !== undefined)
+    objections.push({ cause: "unreachable", text: `voters would move, but ${link}` });
+  if (change.type !== "remove_stores") return { objections, warnings: [] };
+  const running = change.stores.filter((id) => evidence.stores.get(id)?.isServing !== false);
+  if (change.isLost && running.length > 0) {
+    const text = `store ${running.join(", ")} still serves, so remove it without --lost`;
+    return { objections: [{ cause: "other", text }], warnings: [] };
+  }
+  const shortages = removalShortages(change, layout, evidence);
+  // The replacement may need the address, which only this removal frees.
+  if (change.isLost) return { objections, warnings: shortages };
+  for (const text of shortages) objections.push({ cause: "shortage", text });
+  return { objections, warnings: [] };
+}
+
+/** Whether the placement driver would choose stores for voters. */
+export const placesVoters = (change: Change, layout: Layout): boolean =>
+  change.type === "remove_stores"
+    ? !change.isLost
+    : change.type === "set_rules" && movesVoters(change, layout);
+
+/**
+ * The stores that must all reach each other, because any of them may come to vote beside any other.
+ * A failing store that is being removed is not among them.
+ */
+export function storesToConnect(
+  change: Change,
+  layout: Layout,
+  { stores }: Pick<Evidence, "stores">,
+): readonly number[] {
+  if (!placesVoters(change, layout)) return [];
+  return layout.stores.flatMap(({ id, state }) => {
+    const { isServing = true, problem } = stores.get(id) ?? {};
+    const leaves =
+      state === StoreState.Offline ||
+      (change.type === "remove_stores" && change.stores.includes(id));
+    const isLeftOut = state === StoreState.Tombstone || (leaves && problem !== undefined);
+    return isServing && !isLeftOut ? [id] : [];
+  });
+}
+
+export const concernsMembers = (change: Change): boolean =>
+  change.type === "remove_member" || (change.type === "stop" && change.members.length > 0);
+
+/** The members that do not answer after the change. */
+export const absentMembers = (change: Change): readonly string[] =>
+  change.type === "stop" ? change.members : change.type === "remove_member" ? [change.member] : [];
+
+function memberObjections(change: Change, layout: Layout, evidence: Evidence): Objection[] {
+  if (!concernsMembers(change)) return [];
+  const absent = absentMembers(change);
+  const voters = layout.members
+    .filter(
+      ({ name, isLearner }) => !isLearner && (change.type === "stop" || !absent.includes(name)),
+    )
+    .map(({ name }) => name);
+  if (voters.length === 0) return [{ cause: "other", text: "it is the only one" }];
+  const found = quorumObjection({
+    voterSets: [voters],
+    findings: new Map([...evidence.members].filter(([name]) => !absent.includes(name))),
+    links: evidence.memberLinks,
+    nameOf: (name) => `member ${name}`,
+  });
+  if (found !== undefined) return [{ cause: "other", text: `the placement driver ${found.text}` }];
+  if (change.type !== "remove_member" || evidence.members.get(change.member) !== undefined)
+    return [];
+  // The name may stand for a replacement by now, if the command is repeated.
+  const well = voters.filter((name) => counts(evidence.members, name)).length;
+  const spare = (count: number, of: number): number => count - Math.floor(of / 2) - 1;
+  if (spare(well, voters.length) >= Math.max(1, spare(well + 1, voters.length + 1))) return [];
+  const text =
+    `it runs and has caught up, so if it was removed before, it has joined again. Without it ` +
+    `${spare(well, voters.length)} of the ${voters.length} voters could fail: add a member first`;
+  return [{ cause: "other", text }];
+}
+
+function removalShortages(change: Removal, layout: Layout, evidence: Evidence): readonly string[] {
+  // Earlier removals need room too.
+  const leaving = new Map(
+    layout.stores
+      .filter(({ id, state }) => change.stores.includes(id) || state === StoreState.Offline)
+      .map((store) => [store.id, store]),
+  );
+  const moves = layout.regions.flatMap(({ region }) =>
+    region.peers.flatMap(({ storeId }): Move[] => {
+      const from = leaving.get(storeId);
+      return from === undefined ? [] : [{ region, from, bytes: layout.sizes.get(region.id) ?? 0 }];
+    }),
+  );
+  const remaining = layout.stores.filter(
+    ({ id, state }) =>
+      state === StoreState.Up && !leaving.has(id) && evidence.stores.get(id)?.isServing === true,
+  );
+  return moveProblems(moves, layout.rules, remaining, layout.room);
+}
