@@ -1,5 +1,6 @@
 /** All scenarios, in the order in which they are listed and run. */
 import type { Scenario } from "../sim/runs/scenario.ts";
+import { approvedChanges } from "./approved-changes.ts";
 import { backups, br, logBackups, restoreInPlace } from "./backups.ts";
 import { bank } from "./bank.ts";
 import { bridgePartitions } from "./bridge-partitions.ts";
@@ -151,6 +152,7 @@ export const SCENARIOS: readonly Scenario[] = [
   dataCentres,
   sharedHosts,
   administration,
+  approvedChanges,
   manyRegions,
   oneHour,
   transitions,

@@ -66,6 +66,8 @@ export interface Scenario {
   readonly requestPath?: number;
   /** Whether a run may end with one of the tests of `recovery-time/`. */
   readonly testsRecoveryTime?: boolean;
+  /** Every run ends with the test `operator` of those. */
+  readonly endsWithOperator?: boolean;
   /** Whether a placement rule gives every region a learner. It needs a store of its own. */
   readonly hasLearners?: boolean;
   /**

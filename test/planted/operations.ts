@@ -44,4 +44,19 @@ export const OPERATION_BUGS: readonly PlantedBug[] = [
     ],
     scenarios: ["protocol-transactions"],
   },
+  {
+    id: "O04",
+    name: "the check of redundancy does not ask whether the remaining voters reach each other",
+    source: "Rutile 0.5.0",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/placement/admin/redundancy/quorum.ts",
+        find: "  let unchecked: readonly [Id, Id] | undefined;",
+        replace:
+          "  let unchecked: readonly [Id, Id] | undefined;\n  if (nodes.length > 0) return undefined;",
+      },
+    ],
+    scenarios: ["approved-changes"],
+  },
 ];

@@ -55,7 +55,7 @@ export async function restartAndAwaitLeaders(world: World, timeouts: number): Pr
 }
 
 /** A reconfigured server may have a longer timeout than the seed. */
-const electionUs = ({ stores, members }: World): number =>
+export const electionUs = ({ stores, members }: World): number =>
   1000 *
   Math.max(
     ...stores.map(({ config }) => config.region.raft.electionMs),

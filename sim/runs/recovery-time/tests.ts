@@ -10,6 +10,7 @@ import { pickWeighted, type Random } from "../../base/random.ts";
 import type { Scenario } from "../scenario.ts";
 import { testFailover, testRestart } from "./elections.ts";
 import { testLargeRestart } from "./large-restart.ts";
+import { testOperator } from "./operator.ts";
 import { testThroughput } from "./throughput.ts";
 import { leftOutOf } from "../../cluster/left-out.ts";
 import { unavailableOf } from "../../cluster/unavailable.ts";
@@ -19,10 +20,12 @@ const TESTS: Readonly<Record<string, (world: World, random: Random) => Promise<v
   restart: testRestart,
   "large restart": testLargeRestart,
   overload: testThroughput,
+  operator: testOperator,
 };
 
 const WEIGHTS: readonly (readonly [weight: number, test: string])[] = [
-  [2, "none"],
+  [1, "none"],
+  [1, "operator"],
   [3, "failover"],
   [1, "restart"],
   [1, "large restart"],
@@ -31,6 +34,8 @@ const WEIGHTS: readonly (readonly [weight: number, test: string])[] = [
 
 /** Runs the test of the setting `recoveryTest`. */
 export async function testRecoveryTime(world: World, scenario: Scenario): Promise<void> {
+  if (scenario.endsWithOperator === true)
+    return testOperator(world, seededDraws(world.decisions, "operator"));
   if (scenario.testsRecoveryTime !== true || !isTimed(world) || !isIntact(world)) return;
   const random = seededDraws(world.decisions, "knob/recoveryTest");
   const name = settle(world.decisions, "recoveryTest", pickWeighted(random, WEIGHTS), "none");
