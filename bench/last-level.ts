@@ -115,7 +115,7 @@ function write(directory: string, count: number, size: number, options: TableOpt
   const values = Math.floor(bytes.length / size);
   const tables: TableMeta[] = [];
   for (let i = 0; i < count;) {
-    const writer = new TableWriter(tables.length, "default", options, undefined, false);
+    const writer = new TableWriter(tables.length, "default", options, {});
     for (; i < count && writer.size < DEFAULT_LSM.tableBytes; i++) {
       const at = bytes.byteOffset + (i % values) * size;
       writer.add(keyFromBytes(keyAt(i)), new Uint8Array(bytes.buffer, at, size));

@@ -23,6 +23,9 @@ const CRC64_HIGH: Uint32Array = new Uint32Array(256);
 const CRC64_LOW: Uint32Array = new Uint32Array(256);
 fillCrc64Tables();
 
+/** `crc32`, or a host's faster code for the same result. */
+export type Crc32 = (bytes: Uint8Array, start: number, end: number, running: number) => number;
+
 /**
  * The CRC-32 of `bytes[start, end)` behind what `running` is the CRC-32 of. An unsigned 32-bit
  * integer. Borrows `bytes`.

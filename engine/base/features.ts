@@ -54,6 +54,8 @@ const FEATURES = {
   window_lengths: 6,
   fenced_writes: 6,
   voter_links: 6,
+  table_summaries: 6,
+  snapshots_by_run: 6,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

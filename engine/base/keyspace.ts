@@ -71,6 +71,16 @@ export function safePointOf(
   return id === undefined ? unified : (keyspaces.get(id) ?? ZERO_TIMESTAMP);
 }
 
+/** No key has a higher safe point. */
+export function highestSafePoint(points: {
+  readonly safePoint: bigint;
+  readonly keyspaces?: KeyspaceSafePoints | undefined;
+}): Timestamp {
+  let highest = points.safePoint;
+  for (const point of points.keyspaces?.values() ?? []) if (point > highest) highest = point;
+  return highest as Timestamp;
+}
+
 /** Takes the later point of each keyspace. Returns `known` itself if nothing changes. */
 export function mergeSafePoints(
   known: KeyspaceSafePoints,

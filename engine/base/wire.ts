@@ -14,6 +14,7 @@ import { Decoder, Encoder } from "@msgpack/msgpack";
 import { AssertionError, assert } from "./assert.ts";
 import { keyFromBytes } from "./bytes.ts";
 import type { Key } from "./bytes.ts";
+import { type Crc32, crc32 } from "./checksum.ts";
 import { Timestamp } from "./timestamp.ts";
 
 export type Decoded<T> =
@@ -37,6 +38,8 @@ export interface Wire {
    * file. Byte strings are views of `bytes`.
    */
   readonly decodeWith: <T>(bytes: Uint8Array, read: (value: unknown) => T) => Decoded<T>;
+  /** For the frames and files that hold the bytes. */
+  readonly crc32: Crc32;
 }
 
 /**
@@ -46,7 +49,10 @@ export interface Wire {
 export const MAX_PEER_ITEMS: number = 1 << 21;
 
 /** `maxItems` bounds what is decoded, and counts the items of all arrays and objects. */
-export function createWire(maxItems: number = Number.POSITIVE_INFINITY): Wire {
+export function createWire(
+  maxItems: number = Number.POSITIVE_INFINITY,
+  crcOf: Crc32 = crc32,
+): Wire {
   const encoder = new Encoder({ extensionCodec: WIRE_DATA, useBigInt64: true });
   const decoder = new Decoder({
     extensionCodec: WIRE_DATA,
@@ -70,6 +76,7 @@ export function createWire(maxItems: number = Number.POSITIVE_INFINITY): Wire {
     encodeBriefly: (value) => encoder.encodeSharedRef(value),
     decode: (bytes) => decodeWith(bytes, (value) => value),
     decodeWith,
+    crc32: crcOf,
   };
 }
 

@@ -7,14 +7,23 @@
  * delete or expired put may hide versions in lower levels. A put with a value in `default` must be
  * removed together with that value.
  */
-import { EMPTY_KEY, type Key } from "../base/bytes.ts";
+import { SUFFIX_BYTES } from "../base/memcomparable.ts";
 import { Timestamp } from "../base/timestamp.ts";
 import type { EntryFilter } from "../storage/lsm/compaction/filter.ts";
-import { GcFilter } from "./gc.ts";
+import { type EntryBytes, KeyBytes, sharedBytes } from "../storage/table/entry-bytes.ts";
+import { type GcFields, GcFilter } from "./gc.ts";
 import { decodeKey, keyOfVersion, timestampOfVersion } from "./keys.ts";
 import { hasLongValue } from "./record/fields.ts";
-import { decodeWrite } from "./record/write.ts";
-import { type KeyspaceSafePoints, NO_KEYSPACE_SAFE_POINTS, safePointOf } from "../base/keyspace.ts";
+import { decodeWrite, isPlainPut } from "./record/write.ts";
+import { TimestampWords } from "./timestamp-words.ts";
+import {
+  highestSafePoint,
+  type KeyspaceSafePoints,
+  NO_KEYSPACE_SAFE_POINTS,
+  safePointOf,
+} from "../base/keyspace.ts";
+
+const PLAIN_PUT: GcFields = { type: "put", gcFence: undefined, expiresAtMs: 0 };
 
 /** The filter of one compaction at `safePoint`. */
 export const garbageFilter = (
@@ -22,29 +31,48 @@ export const garbageFilter = (
   keyspaces: KeyspaceSafePoints = NO_KEYSPACE_SAFE_POINTS,
 ): EntryFilter => new VersionFilter(Timestamp(safePoint), keyspaces);
 
+/** Most keys have one version, a plain put. It is kept without being decoded. */
 class VersionFilter implements EntryFilter {
   private readonly safePoint: Timestamp;
   private readonly keyspaces: KeyspaceSafePoints;
-  /** The encoded key whose versions are being filtered. */
-  private key: Key = EMPTY_KEY;
-  /** For that key; undefined once one of its records could not be decoded. */
+  /** The highest of these safe points. */
+  private readonly highest: TimestampWords;
+  private readonly commitTs: TimestampWords = new TimestampWords();
+  /** The last version that was at or below `highest`, and whether it is a put that was skipped. */
+  private readonly last: KeyBytes = new KeyBytes();
+  private isSkipped = false;
+  /** For its key; undefined once one of its records could not be decoded. */
   private filter: GcFilter | undefined;
 
   constructor(safePoint: Timestamp, keyspaces: KeyspaceSafePoints) {
     this.keyspaces = keyspaces;
     this.safePoint = safePoint;
+    this.highest = TimestampWords.of(highestSafePoint({ safePoint, keyspaces }));
   }
 
-  leavesOut(stored: Key, record: Uint8Array): boolean {
-    const safePoint = safePointOf(stored, this.safePoint, this.keyspaces);
-    const commitTs = timestampOfVersion(stored);
-    if (commitTs === undefined || commitTs > safePoint) return false;
-    const key = keyOfVersion(stored);
-    if (key !== this.key) {
-      this.key = key;
+  leavesOut(entry: EntryBytes): boolean {
+    const { last } = this;
+    const length = entry.keyEnd - entry.keyStart;
+    if (length <= SUFFIX_BYTES || this.highest.isBelow(this.commitTs.read(entry))) return false;
+    const shared = sharedBytes(last, entry);
+    const isSameKey = length === last.keyEnd && shared >= length - SUFFIX_BYTES;
+    const skipped = isSameKey && this.isSkipped ? timestampOfVersion(last.key) : undefined;
+    last.copyKey(entry, shared);
+    this.isSkipped = !isSameKey && isPlainPut(entry.values, entry.valueStart, entry.valueEnd);
+    if (this.isSkipped) return false;
+    const stored = entry.key;
+    if (!isSameKey || skipped !== undefined) {
       // Entries that are not versions of a transactional key are kept.
-      this.filter = decodeKey(key) === undefined ? undefined : new GcFilter(safePoint);
+      const isVersion = decodeKey(keyOfVersion(stored)) !== undefined;
+      const safePoint = safePointOf(stored, this.safePoint, this.keyspaces);
+      this.filter = isVersion ? new GcFilter(safePoint) : undefined;
+      if (skipped !== undefined) this.filter?.decide(skipped, PLAIN_PUT);
     }
+    const record = entry.values.subarray(entry.valueStart, entry.valueEnd);
+    return this.isGarbage(timestampOfVersion(stored)!, record);
+  }
+
+  private isGarbage(commitTs: Timestamp, record: Uint8Array): boolean {
     if (this.filter === undefined) return false;
     const decoded = decodeWrite(record);
     if (!decoded.ok) {

@@ -15,7 +15,7 @@ import { afterVersions, decodeKey, keyOfVersion, timestampOfVersion, versionKey 
 import { decodeWrite } from "./record/write.ts";
 import { type KeyspaceSafePoints, NO_KEYSPACE_SAFE_POINTS, safePointOf } from "../base/keyspace.ts";
 
-/** After this many versions above the safe point, the sweep seeks past the rest. */
+/** After this many steps over entries that it does not need, the sweep seeks past the rest. */
 const NEAR_STEPS = 8;
 
 export interface WithinKey {
@@ -45,6 +45,8 @@ export interface SweepOptions {
   readonly budget?: ReadBudget;
   /** `within` of the previous batch, whose `next` is the start of the range. */
   readonly within?: WithinKey | undefined;
+  /** Has a version of each key that may have garbage. Other keys are not examined. */
+  readonly candidates?: KvView | undefined;
 }
 
 /** Sweeps [start, end) until about `limit` records are examined. An empty end is unbounded. */
@@ -53,7 +55,7 @@ export function sweep(
   { start, end }: KeyRange,
   unified: Timestamp,
   limit: number,
-  { keyspaces = NO_KEYSPACE_SAFE_POINTS, budget, within }: SweepOptions = {},
+  { keyspaces = NO_KEYSPACE_SAFE_POINTS, budget, within, candidates }: SweepOptions = {},
 ): Swept {
   if (within !== undefined)
     return sweepKey(view, start, safePointOf(start, unified, keyspaces), limit, within);
@@ -69,10 +71,20 @@ export function sweep(
     const from = versionKey(key, safePointOf(key, unified, keyspaces));
     return { ...upTo(key), within: { from, isOlder: false } };
   };
-  for (cursor.seek(start); cursor.valid;) {
+  const candidate = candidates?.cursor("write", { lower: start, upper: end });
+  candidate?.seek(start);
+  const first = candidateFrom(candidate, start);
+  if (first === undefined) return upTo(undefined);
+  for (cursor.seek(first); cursor.valid;) {
     const stored = cursor.key;
     const key = keyOfVersion(stored);
     if (looked >= limit) return upTo(key);
+    const next = candidateFrom(candidate, key);
+    if (next === undefined) return upTo(undefined);
+    if (next > stored) {
+      looked += advance(cursor, next);
+      continue;
+    }
     if (decodeKey(key) === undefined) {
       looked += 1;
       cursor.next();
@@ -97,6 +109,26 @@ export function sweep(
   const key = keyOfVersion(cursor.stoppedAt);
   if (decodeKey(key) === undefined) return upTo(cursor.stoppedAt);
   return outOfBudgetAt(key);
+}
+
+/** The first key from `key` on that may have garbage. Without a cursor, any key may. */
+function candidateFrom(candidate: KvCursor | undefined, key: Key): Key | undefined {
+  if (candidate === undefined) return key;
+  advance(candidate, key);
+  const stored = candidate.valid ? candidate.key : candidate.stoppedAt;
+  if (stored === undefined) return undefined;
+  const next = keyOfVersion(stored);
+  return next > key ? next : key;
+}
+
+/** Moves forward to `key`, by steps if it is near. Returns their number. */
+function advance(cursor: KvCursor, key: Key): number {
+  let steps = 0;
+  for (; cursor.valid && cursor.key < key; steps++) {
+    if (steps < NEAR_STEPS) cursor.next();
+    else cursor.seek(key);
+  }
+  return steps;
 }
 
 /**

@@ -4,7 +4,7 @@
  * flight. The receiver acknowledges what it has written, so the sender waits for the receiver's
  * disk, and checks each file against its CRC-32.
  */
-import { crc32 } from "../base/checksum.ts";
+import type { Crc32 } from "../base/checksum.ts";
 import type { DiskOperation } from "../storage/disk.ts";
 import { tableFile } from "../storage/table/file.ts";
 import type { TableMeta } from "../storage/table/types.ts";
@@ -154,6 +154,7 @@ export function withPiece<R extends Receipt>(receipt: R, piece: Piece): R {
 export function takePieces(
   receipt: Receipt,
   tables: readonly TableMeta[],
+  crc32: Crc32,
 ): { readonly receipt: Receipt; readonly operations: readonly DiskOperation[] } | undefined {
   let { wanted, table: at, received, crc32: running } = receipt;
   const operations: DiskOperation[] = [];

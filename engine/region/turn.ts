@@ -88,8 +88,10 @@ export interface ApplyResult {
 
 /** Storage operations for snapshots and quarantine. */
 export interface TreePort {
-  /** The bytes of received tables that level 0 can take before they slow writes. */
-  roomInLevelZero(): number;
+  /** Prepares the tree for these tables of a snapshot, until they are ingested or discarded. */
+  expect(tables: readonly TableMeta[], region: Region): void;
+  /** Whether that preparation is still under way. */
+  isDividing(tables: readonly TableMeta[]): boolean;
   /** A number for a table that will be received. */
   reserve(): number;
   /**

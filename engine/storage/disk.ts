@@ -10,6 +10,7 @@
  * each old, new or torn; any subset of the creations, renames and removals since the last
  * completed `sync_directory`.
  */
+import type { Crc32 } from "../base/checksum.ts";
 import type { Ticket } from "../base/ids.ts";
 
 export type FileName = string;
@@ -111,6 +112,8 @@ export interface DiskReader {
    * it started, and never write different bytes after a truncation.
    */
   readonly isEncrypted?: boolean;
+  /** Set by a host that has faster code for it than the engine. */
+  readonly crc32?: Crc32 | undefined;
   /** All files, in ascending order of name. */
   list(): readonly FileName[];
   /** Size in bytes, or undefined where there is no such file. */

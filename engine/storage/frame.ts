@@ -25,7 +25,7 @@ import {
   writeU32,
   writeU64,
 } from "../base/big-endian.ts";
-import { crc32 } from "../base/checksum.ts";
+import { type Crc32, crc32 } from "../base/checksum.ts";
 import type { StoreId } from "../base/ids.ts";
 import type { Identity } from "./types.ts";
 import { allows, BASE_LEVEL, type FeatureLevel, LATEST_LEVEL } from "../base/features.ts";
@@ -162,10 +162,11 @@ export function encodeFrame(
   sequence: number,
   offset: number,
   payload: Uint8Array,
+  crcOf: Crc32 = crc32,
 ): Uint8Array {
   assert(payload.length <= 0xffff_ffff, "a frame's payload is smaller than 4 GiB");
   const bytes = new Uint8Array(FRAME_BYTES + payload.length);
-  writeU32(crc32(payload, 0, payload.length, seed), bytes, 4);
+  writeU32(crcOf(payload, 0, payload.length, seed), bytes, 4);
   writeSafeU64(sequence, bytes, 8);
   writeSafeU64(offset, bytes, 16);
   writeU32(payload.length, bytes, 24);
@@ -180,7 +181,12 @@ export function frameCrc(frame: Uint8Array): number {
 }
 
 /** Reads the frame at `offset` of a file whose bytes are `bytes`. */
-export function readFrame(seed: number, bytes: Uint8Array, offset: number): FrameResult {
+export function readFrame(
+  seed: number,
+  bytes: Uint8Array,
+  offset: number,
+  crcOf: Crc32 = crc32,
+): FrameResult {
   if (offset === bytes.length) return { type: "end" };
   if (!isFrameHeader(seed, bytes, offset)) return { type: "damaged_header" };
   const sequence = readSafeU64(bytes, offset + 8)!;
@@ -188,7 +194,7 @@ export function readFrame(seed: number, bytes: Uint8Array, offset: number): Fram
   const end = start + readU32(bytes, offset + 24);
   if (end > bytes.length) return { type: "damaged_payload", sequence, end };
   const payload = bytes.subarray(start, end);
-  if (crc32(bytes, start, end, seed) !== readU32(bytes, offset + 4)) {
+  if (crcOf(bytes, start, end, seed) !== readU32(bytes, offset + 4)) {
     return { type: "damaged_payload", sequence, end };
   }
   return { type: "frame", sequence, payload, end, crc: readU32(bytes, offset) };

@@ -1,5 +1,6 @@
 /** Synchronous positional reads of a data directory, from any thread. */
 import { readSync, readdirSync, statSync, statfsSync } from "node:fs";
+import type { Crc32 } from "../../engine/base/checksum.ts";
 import type {
   DiskFailure,
   DiskFill,
@@ -7,6 +8,7 @@ import type {
   DiskReader,
   FileName,
 } from "../../engine/storage/disk.ts";
+import { nodeCrc32 } from "./crc32.ts";
 import { type Directory, pathOf } from "./directory.ts";
 import { CLAIM_PREFIX } from "./lock.ts";
 import { FilePool } from "./pool.ts";
@@ -19,6 +21,7 @@ const MAX_OPEN = 64;
  * not grow while it is read here.
  */
 export class DirectoryReader implements DiskReader {
+  readonly crc32: Crc32 = nodeCrc32;
   readonly #directory: Directory;
   readonly #pool: FilePool;
 

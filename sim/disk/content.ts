@@ -59,13 +59,14 @@ export class Content {
     return this.#changes.length > 0 || this.#stale.size > 0;
   }
 
-  /** Writes behind the end. Keeps `bytes`. */
+  /** Writes behind the end. Borrows `bytes`. */
   append(bytes: Uint8Array): void {
     this.write(this.#size, bytes);
   }
 
-  /** Writes at `offset`, which may lie behind the end: the gap reads as zeros. Keeps `bytes`. */
-  write(offset: number, bytes: Uint8Array): void {
+  /** Writes at `offset`, which may lie behind the end: the gap reads as zeros. Borrows `given`. */
+  write(offset: number, given: Uint8Array): void {
+    const bytes = given.slice();
     this.#cover(offset);
     this.#put(offset, bytes);
     this.#size = Math.max(this.#size, offset + bytes.length);

@@ -10,6 +10,7 @@ import { UNKNOWN_CHANGE } from "../../engine/mvcc/record/last-change.ts";
 import { sweep } from "../../engine/mvcc/sweep.ts";
 import { ImportRequest, Mutation, Op } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { ColumnFamily, KvOperation } from "../../engine/storage/types.ts";
+import { EntryBytes } from "../../engine/storage/table/entry-bytes.ts";
 import { suite } from "../harness.ts";
 import { Store } from "./store.ts";
 
@@ -96,7 +97,7 @@ function compact(store: Store, safePoint: number, chosen: (place: number) => boo
   const filter = garbageFilter(BigInt(safePoint));
   const gone: KvOperation[] = [];
   for (const [place, [key, value]] of entriesOf(store, "write").entries()) {
-    if (!chosen(place) || !filter.leavesOut(key, value)) continue;
+    if (!chosen(place) || !filter.leavesOut(new EntryBytes().set(key, value))) continue;
     gone.push({ type: "delete", cf: "write", key });
   }
   store.apply(gone);

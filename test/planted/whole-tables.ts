@@ -1,4 +1,4 @@
-/** Bugs in the ingestion of tables. */
+/** Bugs in work on whole tables: ingestion, excision, compaction and summaries. */
 import type { PlantedBug } from "./bug.ts";
 
 export const WHOLE_TABLE_BUGS: readonly PlantedBug[] = [
@@ -16,5 +16,75 @@ export const WHOLE_TABLE_BUGS: readonly PlantedBug[] = [
       },
     ],
     scenarios: ["table-ingestion"],
+  },
+  {
+    id: "G02",
+    name: "an excision removes a table that crosses the border of its range",
+    source: "design note 038",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/storage/lsm/manifest/next-edit.ts",
+        find: " && !old.some(({ table }) => crosses(table, replaces))",
+        replace: " && old.every(({ table }) => crosses(table, replaces) || table.size > 0)",
+      },
+    ],
+    scenarios: ["mvcc-storage"],
+  },
+  {
+    id: "G03",
+    name: "a compaction installs its output in a range that was excised while it ran",
+    source: "design note 038",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/storage/lsm/excise.ts",
+        find: "!excised.some((range) => liesWithin(table, range))",
+        replace: "table.size > 0",
+      },
+    ],
+    scenarios: ["mvcc-storage"],
+  },
+  {
+    id: "G04",
+    name: "a summary overlooks a key with two versions, so GC skips its table",
+    source: "design note 038",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/mvcc/summary.ts",
+        find: "if (this.hasVersion) this.noteGarbage();",
+        replace: "",
+      },
+    ],
+    scenarios: ["mvcc-storage"],
+  },
+  {
+    id: "G05",
+    name: "GC leaves out two tables that have versions of the same key",
+    source: "design note 038",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/store/gc/candidates.ts",
+        find: "if (!isFree(clean, userKeysOf(table))) return false;",
+        replace: "if (!isFree([], userKeysOf(table))) return false;",
+      },
+    ],
+    scenarios: ["mvcc-storage"],
+  },
+  {
+    id: "G06",
+    name: "a compaction keeps a table that a newer range tombstone hides in part",
+    source: "design note 038",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/storage/lsm/jobs/merge.ts",
+        find: "input.isPartlyHidden || table.rangeTombstones",
+        replace: "table.rangeTombstones",
+      },
+    ],
+    scenarios: ["mvcc-storage"],
   },
 ];

@@ -8,6 +8,7 @@ import { GCState, GetAllKeyspacesGCStatesResponse } from "../../engine/protocol/
 import type { PdCall, PdReply, TikvCall } from "../../engine/protocol/services.ts";
 import type { ColumnFamily } from "../../engine/storage/types.ts";
 import { view } from "../../engine/store/query.ts";
+import { EntryBytes } from "../../engine/storage/table/entry-bytes.ts";
 import { suite } from "../harness.ts";
 import { bytes, commitCall, contextOf, getCall, prewriteCall } from "./calls.ts";
 import { ScriptedPlacement } from "./driver.ts";
@@ -153,7 +154,9 @@ test("reads, the GC worker and the compaction filter use each keyspace's safe po
   );
   assert.is(
     idsOf(
-      entriesOf(cluster.nodes[0]!, "write").filter(([key, value]) => !filter.leavesOut(key, value)),
+      entriesOf(cluster.nodes[0]!, "write").filter(
+        ([key, value]) => !filter.leavesOut(new EntryBytes().set(key, value)),
+      ),
     ),
     "112333",
   );

@@ -7,6 +7,7 @@ import type { PdCall, PdReply, TikvCall } from "../../engine/protocol/services.t
 import { DEFAULT_LSM } from "../../engine/storage/lsm/config.ts";
 import type { StoreConfig } from "../../engine/store/index.ts";
 import { HEALTHY_DISK } from "../../sim/disk/model.ts";
+import { generator } from "../disk/random.ts";
 import { contextOf } from "./calls.ts";
 import { ScriptedPlacement } from "./driver.ts";
 import { Cluster, type Node, testConfig } from "./harness.ts";
@@ -25,6 +26,10 @@ class LatestPlacement extends ScriptedPlacement {
 
 export const keys = (count: number, prefix = "k"): Key[] =>
   Array.from({ length: count }, (_, i) => Key(`${prefix}${String(i).padStart(6, "0")}`));
+
+const random = generator(1);
+/** Bytes that do not compress. */
+const noise = (length: number): Uint8Array => new Uint8Array(length).map(() => 256 * random());
 
 export const fileBytes = ({ disk }: Node, prefix: "log" | "table"): number =>
   disk.list().reduce((sum, file) => sum + (file.startsWith(prefix) ? disk.size(file)! : 0), 0);
@@ -79,7 +84,7 @@ export class SpaceCluster extends Cluster {
   }
 
   put(batch: readonly Key[], bytes: number, ttl: bigint = 0n): boolean {
-    const pairs = batch.map((key) => kv.KvPair.make({ key, value: new Uint8Array(bytes) }));
+    const pairs = batch.map((key) => kv.KvPair.make({ key, value: noise(bytes) }));
     return this.send(batch[0]!, (context) => ({
       method: "RawBatchPut",
       request: kv.RawBatchPutRequest.make({ context, pairs, ttls: [ttl] }),
@@ -96,9 +101,7 @@ export class SpaceCluster extends Cluster {
   /** Commits values of `bytes` at `startVersion` + 1; undefined deletes. */
   commit(batch: Key[], startVersion: bigint, bytes: number | undefined): boolean {
     const op = bytes === undefined ? kv.Op.Del : kv.Op.Put;
-    const mutations = batch.map((key) =>
-      kv.Mutation.make({ op, key, value: new Uint8Array(bytes ?? 0) }),
-    );
+    const mutations = batch.map((key) => kv.Mutation.make({ op, key, value: noise(bytes ?? 0) }));
     const primaryLock = batch[0]!;
     const commitVersion = startVersion + 1n;
     return (

@@ -127,7 +127,17 @@ export function isRewritten(record: Uint8Array): boolean {
   return record[at] === OVERLAPPED || record[at] === FENCE;
 }
 
-const [SHORT_VALUE, OVERLAPPED, FENCE] = ["v", "R", "F"].map((tag) => tag.charCodeAt(0));
+/** True if `bytes[start, end)` is a valid put with no field but its value. Avoids a full decode. */
+export function isPlainPut(bytes: Uint8Array, start: number, end: number): boolean {
+  let at = start + 1;
+  while (at < end && bytes[at]! >= 0x80) at += 1;
+  // The varint must be in its shortest form. One of ten bytes is left to the decoder.
+  if (bytes[start] !== PUT || at >= end || at - start > 9 || bytes[at] === 0) return false;
+  at += 1;
+  return at === end || (bytes[at] === SHORT_VALUE && at + 2 + bytes[at + 1]! === end);
+}
+
+const [PUT, SHORT_VALUE, OVERLAPPED, FENCE] = ["P", "v", "R", "F"].map((tag) => tag.charCodeAt(0));
 
 /** Decodes a write record. Its short value is a view of `bytes`. */
 export function decodeWrite(bytes: Uint8Array): DecodedWrite {

@@ -1,6 +1,6 @@
 /** Bounds the snapshots that a store sends, and those that it receives, at one time. */
 import { allows } from "../../base/features.ts";
-import { totalBytes } from "../../storage/lsm/version.ts";
+import { LEVELS } from "../../storage/lsm/version.ts";
 import type { Replica } from "../replica.ts";
 import type { Turn } from "../turn.ts";
 
@@ -15,13 +15,16 @@ const limitOf = ({ config }: Turn): number => config.maxSnapshots ?? DEFAULT_MAX
 export const sendsWholeTables = ({ level }: Turn): boolean =>
   allows(level, "whole_table_snapshots");
 
+/** The runs of a region that a snapshot does not merge. Older stores put them all into level 0. */
+export function olderRunsOf(turn: Turn): number {
+  if (allows(turn.level, "snapshots_by_run")) return LEVELS - 2;
+  return sendsWholeTables(turn) ? 1 : 0;
+}
+
 /** How many more regions may have tables made for their followers. */
 export const freeSendSlots = (turn: Turn): number => limitOf(turn) - turn.replicas.sendingCount;
 
-/**
- * A transfer does not count once it is complete, or silent for so long that its sender is gone.
- * Tables can arrive faster than they are compacted, and would then stall all writes of the store.
- */
+/** A transfer does not count once it is complete, or silent for so long that its sender is gone. */
 export function mayReceive(turn: Turn, replica: Replica): boolean {
   const sinceMs = turn.now.monotonicMs - turn.config.snapshotGiveUpMs;
   const others = turn.replicas
@@ -32,6 +35,5 @@ export function mayReceive(turn: Turn, replica: Replica): boolean {
         incoming.pieceAt > sinceMs &&
         region.id !== replica.region.id,
     );
-  const bytes = totalBytes(others.flatMap(({ incoming }) => incoming!.head.tables));
-  return others.length < limitOf(turn) && bytes < turn.tree.roomInLevelZero();
+  return others.length < limitOf(turn);
 }

@@ -100,6 +100,7 @@ function begin(turn: Turn, replica: Replica, chunk: SnapshotChunk, from: StoreId
   }
   const free = withoutIncoming(turn, replica);
   const tables = head.tables.map((table) => ({ ...table, number: turn.tree.reserve() }));
+  turn.tree.expect(tables, head.region);
   const ticket = turn.tree.files(regionId(replica), creations(tables));
   return withReplica(free, {
     incoming: {
@@ -142,7 +143,7 @@ function writePieces(
   from: StoreId,
 ): Replica {
   if (incoming.writing !== undefined) return withReplica(replica, { incoming });
-  const taken = takePieces(incoming, incoming.head.tables);
+  const taken = takePieces(incoming, incoming.head.tables, turn.wire.crc32);
   if (taken === undefined) {
     noteSnapshotFailure(turn, replica, `the data from store ${from} fails its checksum`);
     acknowledge(turn, replica, incoming, from, "refused", 0);

@@ -21,12 +21,13 @@ import type { Turn } from "../turn.ts";
 import { isRangeAvailable, overlappedBy } from "./overlap.ts";
 import { mergingFrom } from "../merge/state.ts";
 
-/** Whether the data of this snapshot is here and its range is still free. */
+/** Whether the data of this snapshot is here, its range is still free, and the tree is ready. */
 export function canRestore(turn: Turn, replica: Replica, metadata: SnapshotMetadata): boolean {
   const { incoming } = replica;
   if (incoming === undefined || !incoming.complete || !canLeave(turn, replica)) return false;
   if (incoming.index !== metadata.index || incoming.term !== metadata.term) return false;
-  return isRangeAvailable(turn, replica, incoming.head.region);
+  const { region, tables } = incoming.head;
+  return isRangeAvailable(turn, replica, region) && !turn.tree.isDividing(tables);
 }
 
 /** Performs Raft's order to restore. The data was checked when it came in. */
@@ -91,6 +92,7 @@ export function ingestSnapshot(turn: Turn, replica: Replica, tables: readonly Ta
     const isCovered = tables.some((table) => table.cf === cf && table.rangeTombstones.length > 0);
     if (!isCovered) turn.data.perform({ type: "delete_range", cf, start, end });
   }
+  turn.tree.expect(tables, replica.region);
   turn.tree.ingest(tables, applyStateOf(turn, replica));
 }
 

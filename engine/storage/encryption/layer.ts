@@ -6,6 +6,7 @@
  * file's stream has reached the medium, so only the layer that created a file appends to it. For
  * the same reason a log segment's preallocated zeros are stored as zeros.
  */
+import type { Crc32 } from "../../base/checksum.ts";
 import { assert, unreachable } from "../../base/assert.ts";
 import { readSafeU64, readU32 } from "../../base/big-endian.ts";
 import type {
@@ -60,6 +61,10 @@ export class EncryptionLayer implements DiskReader {
     this.#disk = disk;
     this.ring = ring;
     this.#cipher = cipher;
+  }
+
+  get crc32(): Crc32 | undefined {
+    return this.#disk.crc32;
   }
 
   list(): readonly FileName[] {

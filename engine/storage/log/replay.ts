@@ -149,7 +149,7 @@ function replayBatches(
   const file = segmentFile(number);
   let at = HEADER_BYTES;
   for (;;) {
-    const frame = readFrame(replay.seed, bytes, at);
+    const frame = readFrame(replay.seed, bytes, at, replay.wire.crc32);
     if (frame.type === "end" || at >= written) return at;
     if (frame.type === "damaged_header") {
       if (!isLast) return corrupt(file, at, "a batch is damaged, and a segment follows");

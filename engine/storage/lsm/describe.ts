@@ -16,6 +16,8 @@ export function describeTreeInput(input: TreeInput): string {
     case "stage":
     case "unstage":
       return `${input.type} region=${input.staged.region} ${list(input.staged.tables)}`;
+    case "expect":
+      return `expect table=${input.number}`;
     case "files":
       return `files ticket=${input.ticket} ${input.operations.length} operations`;
     case "discard":

@@ -38,6 +38,8 @@ export function enterTreeInput(
       return withTree(state, withoutStaged(tree, input.staged));
     case "extract":
       return withTree(state, { ...tree, extractions: [...tree.extractions, begun(tree, input)] });
+    case "expect":
+      return expect(state, input);
     case "release":
       return withTree(state, release(tree, input.ticket));
     case "files": {
@@ -103,6 +105,16 @@ function freeze(
   });
 }
 
+function expect(
+  state: StorageState,
+  { number, range }: Extract<TreeInput, { readonly type: "expect" }>,
+): StorageState {
+  const { tree, nextTicket: since } = state;
+  if (tree.expected.some((one) => one.number === number)) return state;
+  const expected = [...tree.expected, { number, range, since }];
+  return withTree(state, { ...tree, expected, settled: false });
+}
+
 function ingest(
   state: StorageState,
   { tables, applyState, staged }: Extract<TreeInput, { readonly type: "ingest" }>,
@@ -114,11 +126,13 @@ function ingest(
     "numbers of received tables have been reserved",
   );
   const sequence = sequenceOfNow(log);
-  const layer = { type: "ingested", tables, applyState, sequence, staged } as const;
+  const replaces = tree.expected.find(({ number }) => number === tables[0]?.number)?.range;
+  const expected = tree.expected.filter(({ number }) => number !== tables[0]?.number);
+  const layer = { type: "ingested", tables, applyState, sequence, staged, replaces } as const;
   const toQuarantine = new Map(tree.toQuarantine);
   if (staged === undefined) toQuarantine.delete(applyState.region);
   const layers = [layer, ...tree.layers];
-  return withTree(state, { ...tree, layers, toQuarantine, isStoreIdle: false });
+  return withTree(state, { ...tree, layers, expected, toQuarantine, isStoreIdle: false });
 }
 
 function quarantine(
@@ -152,6 +166,7 @@ function discard(tree: TreeState, numbers: readonly number[], effects: StorageEf
   }
   return {
     ...tree,
+    expected: tree.expected.filter(({ number }) => !numbers.includes(number)),
     files: tree.files.filter((request) => !dropped.includes(request)),
     obsolete: [...tree.obsolete, ...numbers.filter((number) => !unmade.has(tableFile(number)))],
   };
@@ -165,7 +180,7 @@ function begun(
     start,
     end,
     roomBytes = Infinity,
-    reuses = false,
+    olderRuns = 0,
   }: Extract<TreeInput, { readonly type: "extract" }>,
 ): Extraction {
   assert(
@@ -179,7 +194,7 @@ function begun(
     start,
     end,
     roomBytes,
-    reuses,
+    olderRuns,
     layersBefore,
     job: undefined,
     released: false,

@@ -2,6 +2,7 @@
  * Handles completed and failed writes of the table lane: version edits, deletions, received files.
  */
 import { assert, unreachable } from "../../base/assert.ts";
+import type { KeyRange } from "../../base/range.ts";
 import type { StorageEffect } from "../types.ts";
 import { tableNumber } from "../table/file.ts";
 import type { DiskFailure, FileName } from "../disk.ts";
@@ -9,6 +10,7 @@ import { temporary, manifestFile } from "../files.ts";
 import type { StorageState } from "../state.ts";
 import { withTree } from "../state.ts";
 import { debtOf } from "./compaction/debt.ts";
+import { isOutputOf } from "./jobs/job.ts";
 import { applyEdit } from "./manifest/edit.ts";
 import { hasRangeTombstones } from "./memtable/memtable.ts";
 import { onStagingEdit, withoutStaged } from "./staged.ts";
@@ -133,10 +135,15 @@ function afterEdit(
   const now = edit.quarantined.length > 0 ? retryDamaged(next) : next;
   switch (purpose.type) {
     case "layer":
-      return afterLayer(now, effects);
+      return afterLayer(withExcised(now, purpose.excised), effects);
     case "compaction": {
-      const compactions = now.compactions.filter(({ ticket }) => ticket !== purpose.ticket);
-      return { ...now, compactions };
+      const ended = now.compactions.find(({ ticket }) => ticket === purpose.ticket)!;
+      // Those of its new tables that an excision has made needless.
+      const unused = ended
+        .result!.tables.map(({ number }) => number)
+        .filter((number) => isOutputOf(ended, number) && !moved.has(number));
+      const compactions = now.compactions.filter((other) => other !== ended);
+      return { ...now, compactions, obsolete: [...now.obsolete, ...unused] };
     }
     case "other":
       return now;
@@ -145,10 +152,19 @@ function afterEdit(
   }
 }
 
+function withExcised(now: TreeState, range: KeyRange | undefined): TreeState {
+  if (range === undefined) return now;
+  const compactions = now.compactions.map((running) => ({
+    ...running,
+    excised: [...running.excised, range],
+  }));
+  return { ...now, compactions };
+}
+
 function afterLayer(now: TreeState, effects: StorageEffect[]): TreeState {
   const layer = now.layers[now.layers.length - 1];
   assert(layer !== undefined, "the completed edit has its layer");
-  assert(now.flush.type !== "running", "a layer enters level 0 after its flush has ended");
+  assert(now.flush.type !== "running", "a layer enters the version after its flush has ended");
   const applyStates = layer.type === "memtable" ? layer.applyStates : [layer.applyState];
   effects.push({ type: "flushed", applyStates });
   // New range tombstones may cover blocks that compactions could not read.

@@ -1,12 +1,9 @@
 /** How far flushes and compactions are behind. The store's flow control uses it to stall writes. */
 import { isRefused } from "../log/state.ts";
 import type { StorageState } from "../state.ts";
-import { COLUMN_FAMILIES } from "../types.ts";
-import type { TreeState } from "./state.ts";
-import { tablesAt, totalBytes } from "./version.ts";
 
 export interface Pressure {
-  /** Immutable memtables and ingested tables that are not in level 0 yet. */
+  /** Immutable memtables and ingested tables that are not in the version yet. */
   readonly layers: number;
   /** Bytes of the memtable. */
   readonly memtableBytes: number;
@@ -36,18 +33,6 @@ export function pressure({ memtable, tree, log }: StorageState): Pressure {
     stalled: tree.stalled,
     blocked: isRefused(log),
   };
-}
-
-/**
- * The bytes of received tables that wait for their compaction out of level 0. Only such tables have
- * a CRC. They do not count while no compaction can run, because a snapshot may be the repair.
- */
-export function receivedBytes(tree: TreeState): number {
-  if (tree.stalled || (tree.settled && tree.compactions.length === 0)) return 0;
-  return totalBytes([
-    ...tree.layers.flatMap((layer) => (layer.type === "ingested" ? layer.tables : [])),
-    ...COLUMN_FAMILIES.flatMap((cf) => tablesAt(tree.version, cf, 0).filter(({ crc32 }) => crc32)),
-  ]);
 }
 
 /** Whether a failed write or deletion is waiting for a `retry` input. */

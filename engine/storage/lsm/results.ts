@@ -2,6 +2,7 @@
 import { fail } from "../../base/assert.ts";
 import type { Ticket } from "../../base/ids.ts";
 import type { StorageEffect } from "../types.ts";
+import { isOutputOf } from "./jobs/job.ts";
 import type { Build, Extraction, TreeState } from "./state.ts";
 import type { JobFailure, JobResult } from "./types.ts";
 
@@ -29,8 +30,9 @@ export function onJobDone(
   const extraction = extractionOf(tree, ticket);
   const { job } = extraction;
   const source = job.unwritten;
-  const numbers = source === undefined ? result.tables.map(({ number }) => number) : [];
-  const made = numbers.filter((number) => !job.reused.includes(number));
+  const numbers = result.tables.map(({ number }) => number);
+  const made = source === undefined ? numbers.filter((number) => isOutputOf(job, number)) : [];
+  const inputs = job.inputs.filter((number) => source !== undefined || numbers.includes(number));
   if (extraction.released) {
     return without(tree, extraction, made);
   }
@@ -41,7 +43,7 @@ export function onJobDone(
     tables: result.tables,
     ...(source && { source }),
   });
-  const done = { ...extraction, job: { ...job, made } };
+  const done = { ...extraction, job: { ...job, made, inputs } };
   return {
     ...tree,
     extractions: extractions.map((other) => (other.ticket === extraction.ticket ? done : other)),

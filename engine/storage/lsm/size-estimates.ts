@@ -15,7 +15,7 @@ import { rangeTombstonesWithin, coverAll } from "./range-tombstones.ts";
 import { firstFrom, firstReaching, meets } from "./run.ts";
 import type { Run } from "./run.ts";
 import type { Memtable, Stack } from "./types.ts";
-import { endOf, liesWithin } from "./version.ts";
+import { dataSizeOf, endOf, liesWithin } from "./version.ts";
 
 /** The size of adjacent entries of one source, all in [start, end); an empty end is no bound. */
 export interface SizeEstimate {
@@ -23,7 +23,7 @@ export interface SizeEstimate {
   /** A key, or a prefix of one. */
   readonly start: Key;
   readonly end: Key;
-  /** Their size in tables; for a memtable, after its flush. */
+  /** Their size in tables without compression; for a memtable, after its flush. */
   readonly bytes: number;
   readonly entries: number;
 }
@@ -111,7 +111,8 @@ function ofTable(
   range: KeyRange,
   grain: number,
 ): readonly SizeEstimate[] {
-  const { cf, size, entries, smallest } = table;
+  const { cf, entries, smallest } = table;
+  const size = dataSizeOf(table);
   const isWhole = liesWithin(table, range);
   if (isWhole && size <= grain)
     return [{ cf, start: smallest, end: endOf(table), bytes: size, entries }];

@@ -1,7 +1,7 @@
 /**
  * Staged tables: complete files that wait for the log entry that ingests them. `staging` is the
  * list that the owner wants, and `staged` the one in the manifest. Ingested tables stay in both
- * until the edit that adds them to level 0, so a replay of their entry finds them.
+ * until the edit that adds them to the version, so a replay of their entry finds them.
  */
 import type { StorageEffect } from "../types.ts";
 import type { ManifestEdit } from "./manifest/edit.ts";

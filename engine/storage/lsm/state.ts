@@ -24,7 +24,7 @@ import type {
 
 /** The inherited fields equal the durable manifest, except `nextNumber`, which runs ahead. */
 export interface TreeState extends Facts {
-  /** Newest first. The last one is the next to become part of level 0. */
+  /** Newest first. The last one is the next to become part of the version. */
   readonly layers: readonly Layer[];
   /** Undefined before the first edit. */
   readonly manifest: ManifestFile | undefined;
@@ -41,6 +41,7 @@ export interface TreeState extends Facts {
   readonly builds: readonly Build[];
   /** The region boundaries at the last freeze. */
   readonly boundaries: readonly Key[];
+  readonly expected: readonly ExpectedSnapshot[];
   /** What `staged` is to become (`staged.ts`). */
   readonly staging: readonly StagedTables[];
   /** Queued writes of tables that are being received. */
@@ -97,6 +98,16 @@ export interface RunningCompaction {
   readonly result: JobResult | undefined;
   /** Whether ranges were deleted or quarantined since it began, so a retry may skip corruption. */
   readonly hasChangedRanges: boolean;
+  /** The ranges that snapshots have replaced since it began. */
+  readonly excised: readonly KeyRange[];
+}
+
+/** See the input `expect`. */
+export interface ExpectedSnapshot {
+  readonly number: number;
+  readonly range: KeyRange;
+  /** Jobs from this ticket on end their tables at its borders. */
+  readonly since: Ticket;
 }
 
 export interface Extraction {
@@ -106,7 +117,7 @@ export interface Extraction {
   readonly start: Key;
   readonly end: Key;
   readonly roomBytes: number;
-  readonly reuses: boolean;
+  readonly olderRuns: number;
   /** The number of layers that must be flushed first. */
   readonly layersBefore: number;
   readonly job: ExtractionJob | undefined;
@@ -117,10 +128,8 @@ export interface Extraction {
 export interface ExtractionJob {
   readonly ticket: Ticket;
   readonly applyState: ApplyState;
-  /** Numbers of the tables it reads. */
+  /** Numbers of the tree's tables that it reads. Once it is done: those that are still needed. */
   readonly inputs: readonly number[];
-  /** Numbers of the tables that are sent as they are. */
-  readonly reused: readonly number[];
   readonly firstNumber: number;
   readonly numbers: number;
   /** The job, if it writes no tables. */
@@ -162,8 +171,8 @@ export type TreeWriting =
     };
 
 export type EditPurpose =
-  /** The oldest layer becomes part of level 0. */
-  | { readonly type: "layer" }
+  /** The oldest layer becomes part of the version. */
+  | { readonly type: "layer"; readonly excised: KeyRange | undefined }
   | { readonly type: "compaction"; readonly ticket: Ticket }
   /** A trivial move, a drop, or a change of metadata only. */
   | { readonly type: "other" };
@@ -189,6 +198,7 @@ export const shaped = (tree: TreeState): TreeState => ({
   extractions: tree.extractions,
   builds: tree.builds,
   boundaries: tree.boundaries,
+  expected: tree.expected,
   staging: tree.staging,
   files: tree.files,
   obsolete: tree.obsolete,
@@ -216,6 +226,7 @@ export const emptyTree = (): TreeState => ({
   extractions: [],
   builds: [],
   boundaries: [],
+  expected: [],
   staging: [],
   files: [],
   obsolete: [],

@@ -62,6 +62,8 @@ export type Layer =
       readonly sequence: number;
       /** Set if they add to the region's data. Otherwise they are a snapshot, and replace it. */
       readonly staged?: StagedTables | undefined;
+      /** The range of a snapshot that was expected, to be excised. */
+      readonly replaces?: KeyRange | undefined;
     };
 
 /** Identifies an ingestion: the leader of `term` has assigned it `id`. */
@@ -83,6 +85,8 @@ export type Levels = OfFamily<readonly (readonly TableMeta[])[]>;
 export interface LevelSum {
   /** Total size of its tables. */
   readonly bytes: number;
+  /** The same without compression. */
+  readonly dataBytes: number;
   /** Those of its tables that have range tombstones. */
   readonly withRangeTombstones: readonly TableMeta[];
 }
@@ -104,7 +108,7 @@ export interface Stack {
 
 export type Job = FlushJob | CompactionJob | ExtractJob | BuildJob;
 
-interface JobCommon {
+export interface JobCommon {
   /** The job's tables get numbers in [firstNumber, firstNumber + numbers). */
   readonly firstNumber: number;
   readonly numbers: number;
@@ -115,6 +119,12 @@ interface JobCommon {
   readonly sliceBytes: number;
   /** Write rate limit; 0 for none. The driver enforces it by pausing between slices. */
   readonly bytesPerSecond: number;
+  /** Whether its tables get a summary. */
+  readonly summarizes?: boolean;
+  /** Ascending region boundaries. An output table ends at one unless it is still small. */
+  readonly boundaries?: readonly Key[];
+  /** Ascending keys that no output table may cross, with its range tombstones (`excise.ts`). */
+  readonly exactCuts?: readonly Key[];
 }
 
 /** Flushes an immutable memtable: at most one table per family, plus one per `tableBytes`. */
@@ -135,8 +145,6 @@ export interface CompactionJob extends JobCommon {
   readonly bottom: boolean;
   /** Ascending keys at which output tables end. */
   readonly cuts: readonly Key[];
-  /** Ascending region boundaries. An output table ends at one unless it is still small. */
-  readonly boundaries?: readonly Key[];
   /**
    * Ascending, disjoint ranges under newer range tombstones, which are neither read nor kept. This
    * removes the corrupt blocks of a region that a snapshot has replaced.
@@ -167,8 +175,8 @@ export type CompactionFilter =
     };
 
 /**
- * Copies [start, end) into new tables, for a region snapshot. A family without `reused` gets at
- * least one table, and the range tombstones of its tables together cover the range.
+ * Makes the tables of a snapshot of [start, end). A family without `older` gets at least one table,
+ * all are new, and their range tombstones together cover the range. Other families have none.
  */
 export interface ExtractJob extends JobCommon {
   readonly type: "extract";
@@ -176,14 +184,12 @@ export interface ExtractJob extends JobCommon {
   readonly isUnwritten?: boolean;
   readonly start: Key;
   readonly end: Key;
-  /** For each family its runs, newest first. */
   readonly families: readonly {
     readonly cf: ColumnFamily;
+    /** The runs that are merged, newest first. */
     readonly runs: readonly (readonly TableMeta[])[];
-    /**
-     * Ascending, and older than all runs. They are checked, and follow the new tables as they are.
-     */
-    readonly reused?: readonly TableMeta[];
+    /** The runs below those, which stay apart. Their tables are kept where that is possible. */
+    readonly older?: readonly (readonly TableMeta[])[];
   }[];
 }
 
@@ -195,7 +201,7 @@ export interface BuildJob extends JobCommon {
 }
 
 export interface JobResult {
-  /** Ascending within each family. */
+  /** Ascending within each run. They may include tables of the input. */
   readonly tables: readonly TableMeta[];
   readonly readBytes: number;
   readonly writtenBytes: number;
@@ -262,9 +268,14 @@ export type TreeInput =
       readonly end: Key;
       /** If the tables might take more than this, they are not written. */
       readonly roomBytes?: number;
-      /** The result may name tables of the tree. They are kept until the release. */
-      readonly reuses?: boolean;
+      /** So many runs may stay apart. Tables of the tree that the result names are kept. */
+      readonly olderRuns?: number;
     }
+  /**
+   * A snapshot of `range` is on its way, whose first table has this number. It ends with `ingest`
+   * or `discard`.
+   */
+  | { readonly type: "expect"; readonly number: number; readonly range: KeyRange }
   /** The owner no longer needs the extraction or its files. */
   | { readonly type: "release"; readonly ticket: Ticket }
   /**

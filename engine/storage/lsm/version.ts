@@ -41,6 +41,12 @@ export function* allTables(version: Version): IterableIterator<Placed> {
 export const totalBytes = (tables: readonly TableMeta[]): number =>
   tables.reduce((sum, { size }) => sum + size, 0);
 
+/** The table's size without compression. Compactions and splits go by it. */
+export const dataSizeOf = ({ size, summary }: TableMeta): number => summary?.dataSize ?? size;
+
+export const dataBytes = (tables: readonly TableMeta[]): number =>
+  tables.reduce((sum, table) => sum + dataSizeOf(table), 0);
+
 /** Where the table ends, exclusively; empty: no bound. */
 export const endOf = ({ largest, largestExclusive }: TableMeta): Key =>
   largestExclusive ? largest : keyAfter(largest);
@@ -70,13 +76,17 @@ const endsWithin = (table: TableMeta, end: Key): boolean =>
     ? table.largest !== EMPTY_KEY && table.largest <= end
     : endsBefore(table, end);
 
-const NO_SUM: LevelSum = Object.freeze({ bytes: 0, withRangeTombstones: Object.freeze([]) });
+const NO_SUM: LevelSum = Object.freeze({
+  bytes: 0,
+  dataBytes: 0,
+  withRangeTombstones: Object.freeze([]),
+});
 
 const sumOf = (tables: readonly TableMeta[]): LevelSum => withSum(NO_SUM, [], tables);
 
 /** A level's totals after `left` are removed and `fresh` are added. */
 function withSum(
-  { bytes, withRangeTombstones }: LevelSum,
+  { bytes, dataBytes: data, withRangeTombstones }: LevelSum,
   left: readonly TableMeta[],
   fresh: readonly TableMeta[],
 ): LevelSum {
@@ -84,6 +94,7 @@ function withSum(
   const stays = withRangeTombstones.filter((table) => !left.includes(table));
   return {
     bytes: bytes - totalBytes(left) + totalBytes(fresh),
+    dataBytes: data - dataBytes(left) + dataBytes(fresh),
     withRangeTombstones: [...comes, ...stays],
   };
 }

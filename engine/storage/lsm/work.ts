@@ -5,7 +5,7 @@
  * 1. Sources are ordered by age: the memtable, the layers, level 0, then levels 1 to 6. For any
  *    key, a higher source has the newer entry, so entries need no sequence numbers.
  * 2. The tables of each level from 1 on are sorted and disjoint (`version.ts`).
- * 3. Layers enter level 0 oldest first, each in one version edit with its apply states. At most one
+ * 3. Layers enter the version oldest first, each in one edit with its apply states. At most one
  *    flush runs, and it is that of the oldest layer.
  * 4. A layer's edit is written only after the log batch of its freeze is durable, so the manifest's
  *    applied indexes are never ahead of the durable log.
@@ -23,14 +23,14 @@ import { assert } from "../../base/assert.ts";
 import { idKey } from "../../base/big-endian.ts";
 import { inRange } from "../../base/bytes.ts";
 import { allows } from "../../base/features.ts";
-import type { KeyRange } from "../../base/range.ts";
+import { EVERYWHERE, type KeyRange } from "../../base/range.ts";
 import * as tree from "../../base/tree.ts";
 import type { DiskOperation } from "../disk.ts";
 import { durableSequence } from "../log/state.ts";
 import { withTree } from "../state.ts";
 import type { StorageState } from "../state.ts";
 import { tableFile } from "../table/file.ts";
-import type { TableMeta, TableOptions } from "../table/types.ts";
+import type { TableOptions } from "../table/types.ts";
 import { COLUMN_FAMILIES } from "../types.ts";
 import type { StorageEffect } from "../types.ts";
 import { NO_RANGE_TOMBSTONES, unite } from "./range-tombstones.ts";
@@ -43,21 +43,19 @@ import type { NextEdit } from "./manifest/next-edit.ts";
 import { LAST } from "./compaction/tiering.ts";
 import { nextCompaction } from "./compaction/picking.ts";
 import type { Merge } from "./compaction/picking.ts";
+import { bordersOf, excisedRanges } from "./excise.ts";
+import { planExtraction } from "./extraction.ts";
+import { KEPT_FRACTION } from "./jobs/job.ts";
 import { BOUNDARY_FRACTION } from "./jobs/output.ts";
-import { withReused } from "./jobs/reuse.ts";
-import { meets } from "./run.ts";
 import type { Extraction, TreeState, TreeWriting } from "./state.ts";
-import type { ExtractJob, Job, JobFailure, LsmConfig, TreeInput } from "./types.ts";
-import { rangesMeet, totalBytes } from "./version.ts";
+import type { ExtractJob, Job, JobCommon, JobFailure, LsmConfig, TreeInput } from "./types.ts";
+import { dataBytes, rangesMeet } from "./version.ts";
 import { overlappingTables } from "./compaction/purge.ts";
 
 /** The maximum number of files that one write deletes. */
 const REMOVALS = 64;
 /** Table numbers that a job reserves beyond what its input size requires. */
 const SPARE_NUMBERS = 2;
-
-/** A table that is not written is built in one step, and should fit one snapshot chunk. */
-const UNWRITTEN_TABLE_BYTES = 768 << 10;
 
 /** Starts all work that is due. */
 export function beginTreeWork(state: StorageState, effects: StorageEffect[]): StorageState {
@@ -69,17 +67,32 @@ export function beginTreeWork(state: StorageState, effects: StorageEffect[]): St
 }
 
 function beginFlush(state: StorageState, effects: StorageEffect[]): StorageState {
-  const { tree: now, config } = state;
+  const { tree: now } = state;
   const layer = now.layers[now.layers.length - 1];
   if (layer === undefined || layer.type !== "memtable" || now.flush.type !== "idle") return state;
   if (now.stalled || isEmpty(layer.memtable)) return state;
   const { memtable } = layer;
-  const numbers = COLUMN_FAMILIES.length + Math.ceil(memtable.bytes / config.lsm.tableBytes);
-  const common = commonOf(state, numbers);
+  const { numbers: needed, ...cuts } = cutsOf(state, EVERYWHERE, memtable.bytes);
+  // Each family has its own tables at the borders of snapshots.
+  const numbers = needed + COLUMN_FAMILIES.length * (1 + cuts.exactCuts.length);
+  const common = { ...commonOf(state, numbers), ...cuts };
   const { firstNumber } = common;
   return beginJob(state, { type: "flush", ...common, bytesPerSecond: 0, memtable }, effects, {
     flush: { type: "running", ticket: state.nextTicket, firstNumber, numbers },
   });
+}
+
+/** Where the output of a job ends its tables, and the numbers that so many bytes need. */
+function cutsOf(
+  { tree: now, config }: StorageState,
+  { start, end }: KeyRange,
+  bytes: number,
+): Required<Pick<Job, "boundaries" | "exactCuts" | "numbers">> {
+  const boundaries = now.boundaries.filter((key) => inRange(key, start, end));
+  const exactCuts = bordersOf(excisedRanges(now)).filter((key) => inRange(key, start, end));
+  const full = Math.ceil(bytes / config.lsm.tableBytes);
+  const numbers = full + exactCuts.length + Math.min(boundaries.length, full / BOUNDARY_FRACTION);
+  return { boundaries, exactCuts, numbers };
 }
 
 /** The owner limits how many run at once. */
@@ -112,27 +125,20 @@ function beginExtraction(state: StorageState, effects: StorageEffect[]): Storage
     return beginExtraction(withTree(state, { ...state.tree, extractions: left }), effects);
   }
   const lsm = lsmOf(state);
-  const whole = COLUMN_FAMILIES.map((cf) => ({ cf, runs: runsWithin(state.tree, next, cf) }));
-  const bytesOf = (list: ExtractJob["families"]): number =>
-    totalBytes(list.flatMap(({ runs }) => runs.flat()));
-  const divided = next.reuses ? whole.map((family) => withReused(family, next, lsm)) : whole;
-  const isUnwritten = bytesOf(divided) > next.roomBytes;
-  const families: ExtractJob["families"] = isUnwritten ? whole : divided;
-  const bytes = bytesOf(families);
-  const reused = families.flatMap((family) => family.reused ?? []).map(({ number }) => number);
-  const tableBytes = Math.min(lsm.tableBytes, isUnwritten ? UNWRITTEN_TABLE_BYTES : Infinity);
-  const numbers = Math.ceil(bytes / tableBytes) + SPARE_NUMBERS * families.length + reused.length;
+  const plan = planExtraction(state.tree.version, next, lsm.tableBytes);
+  const { numbers, families, isUnwritten = false } = plan;
   const job: ExtractJob = {
     type: "extract",
     ...commonOf(state, numbers),
-    ...(isUnwritten && { isUnwritten, tableBytes }),
+    ...plan,
     // Use the last level's compression, like most of the input, so that the copy is no larger.
     options: optionsAt(lsm, LAST),
     start: next.start,
     end: next.end,
-    families,
   };
-  const inputs = families.flatMap(({ runs }) => runs.flat().map(({ number }) => number));
+  const inputs = families
+    .flatMap(({ runs, older = [] }) => [...runs, ...older].flat())
+    .map(({ number }) => number);
   const { firstNumber } = job;
   const ticket = state.nextTicket;
   const running = {
@@ -141,7 +147,6 @@ function beginExtraction(state: StorageState, effects: StorageEffect[]): Storage
       ticket,
       applyState,
       inputs,
-      reused,
       firstNumber,
       numbers,
       unwritten: isUnwritten ? job : undefined,
@@ -161,19 +166,6 @@ const unknownRegion = ({ region }: Extraction): JobFailure => ({
   damage: undefined,
 });
 
-/** Newest first. */
-function runsWithin(
-  now: TreeState,
-  { start, end }: Extraction,
-  cf: TableMeta["cf"],
-): readonly (readonly TableMeta[])[] {
-  return now.version.levels[cf].flatMap((run, level) => {
-    const tables = run.filter((table) => meets(table, start, end));
-    if (tables.length === 0) return [];
-    return level === 0 ? tables.map((table) => [table]) : [tables];
-  });
-}
-
 /** Requires that no edit is in flight, which could invalidate the pick (invariant 6). */
 function beginCompaction(state: StorageState, effects: StorageEffect[]): StorageState {
   const { tree: now, config } = state;
@@ -183,7 +175,12 @@ function beginCompaction(state: StorageState, effects: StorageEffect[]): Storage
   const running = compactions.map(({ merge }) => merge);
   const picking = { version, pointers, running, damaged, isStoreIdle, config: lsmOf(state) };
   const { toPurge, maxMergeBytes } = now;
-  const choice = nextCompaction({ ...picking, toPurge, maxMergeBytes });
+  const choice = nextCompaction({
+    ...picking,
+    toPurge,
+    maxMergeBytes,
+    excised: excisedRanges(now),
+  });
   if (choice === undefined) {
     const lacksSpace = maxMergeBytes < Infinity && nextCompaction(picking) !== undefined;
     return withTree(state, { ...now, settled: true, lacksSpace });
@@ -195,14 +192,12 @@ function beginCompaction(state: StorageState, effects: StorageEffect[]): Storage
 function beginMerge(state: StorageState, merge: Merge, effects: StorageEffect[]): StorageState {
   const { tree: now, config, nextTicket: ticket } = state;
   const { cf, runs, fromLevel, toLevel, bottom, covered, cuts, hull } = merge;
-  const bytes = totalBytes(runs.flat());
-  // Only the oldest tables of a region are reused by its snapshots.
-  const boundaries = bottom
-    ? now.boundaries.filter((key) => inRange(key, hull.start, hull.end))
-    : [];
-  const full = Math.ceil(bytes / config.lsm.tableBytes);
-  const numbers =
-    full + cuts.length + Math.min(boundaries.length, full / BOUNDARY_FRACTION) + SPARE_NUMBERS;
+  const inputs = runs.flat();
+  const bytes = dataBytes(inputs);
+  const { numbers: needed, boundaries, exactCuts } = cutsOf(state, hull, bytes);
+  // Each table that is kept may end one that is written.
+  const kept = Math.min(inputs.length, Math.floor(bytes / config.lsm.tableBytes / KEPT_FRACTION));
+  const numbers = needed + cuts.length + kept + SPARE_NUMBERS;
   const common = commonOf(state, numbers);
   const filter = now.filters[cf];
   const job: Job = {
@@ -217,6 +212,7 @@ function beginMerge(state: StorageState, merge: Merge, effects: StorageEffect[])
     bottom,
     cuts,
     boundaries,
+    exactCuts,
     covered,
     quarantinedRanges: quarantinedRanges(now, hull),
     filter,
@@ -224,7 +220,7 @@ function beginMerge(state: StorageState, merge: Merge, effects: StorageEffect[])
   };
   const { firstNumber } = common;
   const made = { firstNumber, numbers, result: undefined };
-  const running = { ticket, merge, ...made, hasChangedRanges: false };
+  const running = { ticket, merge, ...made, hasChangedRanges: false, excised: [] };
   return beginJob(state, job, effects, {
     compactions: [...now.compactions, running],
     // Unmarked now, so that a purge that fails does not block the others.
@@ -256,7 +252,7 @@ function lsmOf({ config: { lsm }, log, tree: { version } }: StorageState): LsmCo
   if (!allows(log.level, "partitioned_tables"))
     return { ...lsm, table: { ...lsm.table, partitionBlocks: undefined } };
   let bytes = 0;
-  for (const cf of COLUMN_FAMILIES) for (const level of version.sums[cf]) bytes += level.bytes;
+  for (const cf of COLUMN_FAMILIES) for (const level of version.sums[cf]) bytes += level.dataBytes;
   return { ...lsm, tableBytes: tableBytesAt(lsm, bytes) };
 }
 
@@ -268,10 +264,7 @@ const optionsAt = ({ table, compressFrom }: LsmConfig, level: number): TableOpti
 function commonOf(
   state: StorageState,
   numbers: number,
-): Pick<
-  Job,
-  "firstNumber" | "numbers" | "options" | "tableBytes" | "sliceBytes" | "bytesPerSecond"
-> {
+): Omit<JobCommon, "boundaries" | "exactCuts"> {
   const { config, tree: now } = state;
   const { table, tableBytes } = lsmOf(state);
   return {
@@ -281,6 +274,7 @@ function commonOf(
     tableBytes,
     sliceBytes: config.sliceBytes,
     bytesPerSecond: config.lsm.bytesPerSecond,
+    summarizes: allows(state.log.level, "table_summaries"),
   };
 }
 
@@ -336,16 +330,10 @@ function removable(now: TreeState): readonly number[] {
   const pinned = now.pinned.filter((pin) => !pin.isOf(now));
   const consulted = compactions.flatMap(({ merge }) => overlappingTables(merge.purge));
   const isRead = (number: number): boolean =>
-    extractions.some(({ job }) => job?.reused.includes(number) === true) ||
+    extractions.some(({ job }) => job?.inputs.includes(number) === true) ||
     builds.some(({ file }) => file === number) ||
     consulted.some((table) => table.number === number) ||
-    compactions.some(({ merge }) => merge.leaving.some((table) => table.number === number)) ||
-    extractions.some(
-      ({ job }) =>
-        job !== undefined &&
-        (job.made === undefined || job.unwritten !== undefined) &&
-        job.inputs.includes(number),
-    );
+    compactions.some(({ merge }) => merge.leaving.some((table) => table.number === number));
   const free: number[] = [];
   for (const number of obsolete) {
     if (free.length === REMOVALS) break;

@@ -18,18 +18,16 @@
  */
 import { assert } from "../../base/assert.ts";
 import { writeU32 } from "../../base/big-endian.ts";
-import { EMPTY_BYTES, EMPTY_KEY } from "../../base/bytes.ts";
 import type { Key } from "../../base/bytes.ts";
 import { MAX_VARINT_BYTES, writeVarint } from "../../base/varint.ts";
-import { TOMBSTONE } from "./types.ts";
-import type { Entry } from "./types.ts";
+import { type EntryBytes, NO_VALUE, wordsOf } from "./entry-bytes.ts";
 
 /** Where the restarts of a block start, and how many bytes each takes. */
 export const RESTARTS_AT = 4;
 export const RESTART_BYTES = 8;
 
-/** Below this size a loop copies faster than a call. */
-const SMALL_COPY = 24;
+/** Up to these sizes, a loop over bytes or over words copies faster than a call. */
+const [SMALL_COPY, WORD_COPY] = [24, 192];
 /** Initial capacity of the buffers for heads and values. */
 const FIRST_ROOM = 512;
 
@@ -38,12 +36,11 @@ export class BlockBuilder {
   private heads: Uint8Array = new Uint8Array(FIRST_ROOM);
   private headsEnd = 0;
   private values: Uint8Array = new Uint8Array(FIRST_ROOM);
+  private valueWords: DataView = wordsOf(this.values);
   private valuesEnd = 0;
-  private finished: Uint8Array = EMPTY_BYTES;
   /** Two numbers per restart point: its offset in `heads`, and in `values`. */
   private readonly restarts: number[] = [];
   private sinceRestart = 0;
-  private lastKey: Key = EMPTY_KEY;
 
   constructor(restartInterval: number) {
     assert(restartInterval >= 1, "a restart is an entry");
@@ -59,54 +56,62 @@ export class BlockBuilder {
     return RESTARTS_AT + 4 * this.restarts.length + this.headsEnd + this.valuesEnd;
   }
 
-  /** The caller ensures that keys ascend. Borrows `entry`. */
-  add(key: Key, entry: Entry): void {
+  /** The key must be greater than the previous one, with which it has `common` bytes in common. */
+  add(entry: EntryBytes, common: number): void {
     const isRestart = this.headsEnd === 0 || this.sinceRestart === this.restartInterval;
     if (isRestart) {
       this.restarts.push(this.headsEnd, this.valuesEnd);
       this.sinceRestart = 0;
     }
     this.sinceRestart += 1;
-    const shared = isRestart ? 0 : sharedLength(this.lastKey, key);
-    const most = this.headsEnd + 3 * MAX_VARINT_BYTES + key.length;
+    const shared = isRestart ? 0 : common;
+    const { keys, keyEnd, valueStart, valueEnd } = entry;
+    const rest = entry.keyStart + shared;
+    const most = this.headsEnd + 3 * MAX_VARINT_BYTES + keyEnd - rest;
     if (most > this.heads.length) this.heads = grown(this.heads, this.headsEnd, most);
     const { heads } = this;
     let at = writeVarint(shared, heads, this.headsEnd);
-    at = writeVarint(key.length - shared, heads, at);
-    at = writeVarint(entry === TOMBSTONE ? 0 : entry.length + 1, heads, at);
-    for (let i = shared; i < key.length; i++) heads[at++] = key.charCodeAt(i);
+    at = writeVarint(keyEnd - rest, heads, at);
+    at = writeVarint(valueEnd === NO_VALUE ? 0 : valueEnd - valueStart + 1, heads, at);
+    for (let i = rest; i < keyEnd; i++) heads[at++] = keys[i]!;
     this.headsEnd = at;
-    if (entry !== TOMBSTONE) this.addValue(entry);
-    this.lastKey = key;
+    if (valueEnd !== NO_VALUE) this.addValue(entry);
   }
 
-  /** Returns the block, which is valid until the next `finish`, and starts a new one. */
-  finish(): Uint8Array {
-    const { headsEnd, valuesEnd, restarts, size } = this;
-    if (this.finished.length < size) this.finished = grown(this.finished, 0, size);
-    const block = this.finished;
+  /** Writes the `size` bytes of the block to `target` at `offset`, and starts a new one. */
+  finish(target: Uint8Array, offset: number): void {
+    const { headsEnd, valuesEnd, restarts } = this;
     const headsAt = RESTARTS_AT + 4 * restarts.length;
     const valuesAt = headsAt + headsEnd;
-    let at = writeU32(restarts.length / 2, block, 0);
+    let at = writeU32(restarts.length / 2, target, offset);
     for (let i = 0; i < restarts.length; i += 2) {
-      at = writeU32(headsAt + restarts[i]!, block, at);
-      at = writeU32(valuesAt + restarts[i + 1]!, block, at);
+      at = writeU32(headsAt + restarts[i]!, target, at);
+      at = writeU32(valuesAt + restarts[i + 1]!, target, at);
     }
-    block.set(this.heads.subarray(0, headsEnd), headsAt);
-    block.set(this.values.subarray(0, valuesEnd), valuesAt);
+    target.set(this.heads.subarray(0, headsEnd), offset + headsAt);
+    target.set(this.values.subarray(0, valuesEnd), offset + valuesAt);
     this.headsEnd = 0;
     this.valuesEnd = 0;
     restarts.length = 0;
-    return block.subarray(0, size);
   }
 
-  private addValue(value: Uint8Array): void {
-    const { valuesEnd } = this;
-    const end = valuesEnd + value.length;
-    if (end > this.values.length) this.values = grown(this.values, valuesEnd, end);
-    if (value.length > SMALL_COPY) this.values.set(value, valuesEnd);
-    else for (let i = 0; i < value.length; i++) this.values[valuesEnd + i] = value[i]!;
-    this.valuesEnd = end;
+  private addValue({ values: source, valueWords, valueStart, valueEnd }: EntryBytes): void {
+    const length = valueEnd - valueStart;
+    let to = this.valuesEnd;
+    if (to + length > this.values.length) {
+      this.values = grown(this.values, to, to + length);
+      this.valueWords = wordsOf(this.values);
+    }
+    this.valuesEnd += length;
+    const { values, valueWords: words } = this;
+    if (length > (valueWords === undefined ? SMALL_COPY : WORD_COPY))
+      return values.set(valueWords ? source.subarray(valueStart, valueEnd) : source, to);
+    let from = valueStart;
+    if (valueWords !== undefined) {
+      for (; from + 4 <= valueEnd; from += 4, to += 4)
+        words.setInt32(to, valueWords.getInt32(from, true), true);
+    }
+    while (from < valueEnd) values[to++] = source[from++]!;
   }
 }
 

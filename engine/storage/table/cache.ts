@@ -273,7 +273,7 @@ export class TableCache {
       return known;
     }
     const room = this.roomFor(sealedSize(table.index, ordinal));
-    const read = readBlock(this.disk, table, ordinal, this.head, room);
+    const read = readBlock(this.disk, table, ordinal, this.head, room, this.spares);
     if (read.ok || read.flaw !== PENDING) this.misses += 1;
     if (!read.ok) {
       this.spares.give(room);
@@ -281,7 +281,7 @@ export class TableCache {
       return undefined;
     }
     const block = read.value;
-    // A compressed block was decompressed into a new array, so `room` is free.
+    // A compressed block was decompressed into another buffer, so `room` is free.
     if (block.bytes !== room) this.spares.give(room);
     this.remember(table, block);
     return block;

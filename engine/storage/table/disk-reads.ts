@@ -5,6 +5,7 @@
  * Its *waiter* holds all requested bytes until an attempt succeeds, so it makes progress with a
  * block cache of any size. Waiters belong to the store's state, which lends them for one step.
  */
+import type { Crc32 } from "../../base/checksum.ts";
 import { assert } from "../../base/assert.ts";
 import * as idMap from "../../base/id-map.ts";
 import type { DiskFill, DiskRead, DiskReader, FileName, ReadEffect, ReadInput } from "../disk.ts";
@@ -198,6 +199,10 @@ export class DiskReads implements DiskReader {
     const fill = this.#disk.readInto(file, offset, length, into);
     this.#observe(length);
     return fill;
+  }
+
+  get crc32(): Crc32 | undefined {
+    return this.#disk.crc32;
   }
 
   get isEncrypted(): boolean {

@@ -10,6 +10,7 @@
  */
 import { assert } from "../../base/assert.ts";
 import type { Key } from "../../base/bytes.ts";
+import type { KeyBytes } from "./entry-bytes.ts";
 
 export const LINE_BYTES = 64;
 const LINE_BITS = 8 * LINE_BYTES;
@@ -40,21 +41,49 @@ export class KeyHash {
         (key.charCodeAt(at + 1) << 8) |
         (key.charCodeAt(at + 2) << 16) |
         (key.charCodeAt(at + 3) << 24);
-      a = Math.imul(a ^ word, FACTOR_1);
-      a ^= a >>> 15;
-      b = Math.imul((b << 13) | (b >>> 19), FACTOR_2) ^ word;
+      a = mixLine(a, word);
+      b = mixBits(b, word);
     }
     for (; at < length; at++) {
-      const byte = key.charCodeAt(at);
-      a = Math.imul(a ^ byte, FACTOR_1);
-      a ^= a >>> 15;
-      b = Math.imul((b << 13) | (b >>> 19), FACTOR_2) ^ byte;
+      a = mixLine(a, key.charCodeAt(at));
+      b = mixBits(b, key.charCodeAt(at));
     }
-    a = Math.imul(a ^ (a >>> 16), FACTOR_2);
+    this.finish(a, b);
+  }
+
+  /** As `of`, for a key in a buffer. */
+  ofBytes({ keys, keyWords, keyStart }: KeyBytes, length: number): void {
+    const end = keyStart + length;
+    let a = length | 0;
+    let b = ~length;
+    let at = keyStart;
+    for (; at + 4 <= end; at += 4) {
+      const word = keyWords.getInt32(at, true);
+      a = mixLine(a, word);
+      b = mixBits(b, word);
+    }
+    for (; at < end; at++) {
+      a = mixLine(a, keys[at]!);
+      b = mixBits(b, keys[at]!);
+    }
+    this.finish(a, b);
+  }
+
+  private finish(line: number, bits: number): void {
+    const a = Math.imul(line ^ (line >>> 16), FACTOR_2);
     this.line = a ^ (a >>> 13);
-    b = Math.imul(b ^ (b >>> 16), FACTOR_3);
+    const b = Math.imul(bits ^ (bits >>> 16), FACTOR_3);
     this.bits = Math.imul(b ^ (b >>> 13), FACTOR_1);
   }
+}
+
+function mixLine(line: number, word: number): number {
+  const mixed = Math.imul(line ^ word, FACTOR_1);
+  return mixed ^ (mixed >>> 15);
+}
+
+function mixBits(bits: number, word: number): number {
+  return Math.imul((bits << 13) | (bits >>> 19), FACTOR_2) ^ word;
 }
 
 /** Collects the hashes of a table's filter keys, eight bytes each. */
@@ -75,9 +104,9 @@ export class FilterBuilder {
   }
 
   /** Adds the first `length` bytes of `key`. Consecutive duplicates are added once. */
-  add(key: Key, length: number): void {
+  add(key: KeyBytes, length: number): void {
     const { hash, count } = this;
-    hash.of(key, length);
+    hash.ofBytes(key, length);
     if (
       count > 0 &&
       this.hashes[2 * count - 2] === hash.line &&

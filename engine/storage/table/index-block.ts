@@ -44,10 +44,6 @@ export class IndexBuilder {
   }
 }
 
-/** The separator between a block's `first` key and the `last` key before it. */
-export const blockStart = (last: Key, first: Key): Key =>
-  first.slice(0, sharedLength(last, first) + 1) as Key;
-
 /**
  * A decoded index. It uses one buffer, because there is a start key for every few KiB of data, and
  * a string for each would take three times the memory.

@@ -14,7 +14,7 @@ import type { TableIndex } from "./index-block.ts";
 import { decodeDirectory, decodePartition, type Partition } from "./partitions.ts";
 import { matchesMeta, decodeProperties } from "./properties.ts";
 import type { Properties } from "./properties.ts";
-import { unseal } from "./seal.ts";
+import { type Buffers, unseal } from "./seal.ts";
 import type { TableDamage, TableMeta } from "./types.ts";
 
 /** The offset and cause of a failed read: corruption or an I/O error. */
@@ -198,10 +198,13 @@ export function readBlock(
   ordinal: number,
   head: EntryHead,
   room: Uint8Array = new Uint8Array(sealedSize(table.index, ordinal)),
+  buffers?: Buffers,
 ): Checked<Block> {
   const offset = table.index.offsets[ordinal]!;
   const size = sealedSize(table.index, ordinal);
-  return fill(disk, table.file, offset, size, room) ?? openBlock(table, ordinal, head, room);
+  return (
+    fill(disk, table.file, offset, size, room) ?? openBlock(table, ordinal, head, room, buffers)
+  );
 }
 
 /** Reads exactly `size` bytes into `room`. Returns why it could not. */
@@ -223,9 +226,10 @@ export function openBlock(
   ordinal: number,
   head: EntryHead,
   sealed: Uint8Array,
+  buffers?: Buffers,
 ): Checked<Block> {
   const offset = table.index.offsets[ordinal]!;
-  const part = unseal(sealed, table.seed, offset, sealedSize(table.index, ordinal));
+  const part = unseal(sealed, table.seed, offset, sealedSize(table.index, ordinal), buffers);
   if (!part.ok) return flawed(offset, part.detail);
   const block = decodeBlock(table.meta.number, ordinal, part, head);
   if (block === undefined)

@@ -14,11 +14,8 @@
  * that was written for another table or offset fails the check. Integers are big-endian.
  */
 import { readU32, writeU32 } from "../../base/big-endian.ts";
-import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { xxh32 } from "../../base/xxhash.ts";
-import { grown } from "./block.ts";
-import { Lz4Compressor, lz4Bound, lz4Decompress, lz4MostFrom } from "./lz4.ts";
-import type { TableOptions } from "./types.ts";
+import { type Lz4Compressor, lz4Bound, lz4Decompress, lz4MostFrom } from "./lz4.ts";
 
 /** Size of the trailer. */
 export const SEAL_BYTES = 5;
@@ -31,44 +28,55 @@ export type Unsealed =
   | { readonly ok: true; readonly bytes: Uint8Array; readonly size: number }
   | { readonly ok: false; readonly detail: string };
 
-/** Seals the blocks of one table. */
-export class Sealer {
-  private readonly seed: number;
-  private readonly compressor: Lz4Compressor | undefined;
-  private scratch: Uint8Array = EMPTY_BYTES;
-  private sealed: Uint8Array = EMPTY_BYTES;
+/** The most bytes that a block of `size` bytes takes while it is sealed. */
+export const sealBound = (size: number): number => 4 + lz4Bound(size) + SEAL_BYTES;
 
-  constructor(seed: number, compression: TableOptions["compression"]) {
-    this.seed = seed;
-    this.compressor = compression === "lz4" ? new Lz4Compressor() : undefined;
-  }
+/**
+ * Compresses `block` (borrowed) to `target` at `start`, which has `sealBound` bytes of room.
+ * Returns the compressed size, or undefined unless that saves more than an eighth.
+ */
+export function compressBlock(
+  compressor: Lz4Compressor,
+  block: Uint8Array,
+  target: Uint8Array,
+  start: number,
+): number | undefined {
+  const size =
+    4 + compressor.compress(block, target.subarray(writeU32(block.length, target, start)));
+  return size < block.length - block.length / 8 ? size : undefined;
+}
 
-  /**
-   * Encodes `block` (borrowed) for file offset `offset`. The result is valid until the next call.
-   * The block is compressed if the options ask for it and that saves more than an eighth.
-   */
-  seal(block: Uint8Array, offset: number): Uint8Array {
-    const size = this.compress(block);
-    const isCompressed = size < block.length - block.length / 8;
-    const body = isCompressed ? this.scratch.subarray(0, size) : block;
-    const end = body.length + SEAL_BYTES;
-    if (this.sealed.length < end) this.sealed = grown(this.sealed, 0, end);
-    const { sealed } = this;
-    sealed.set(body);
-    sealed[body.length] = isCompressed ? COMPRESSED : STORED;
-    const covered = body.length + 1;
-    writeU32(xxh32(sealed, 0, covered, blockSeed(this.seed, offset)), sealed, covered);
-    return sealed.subarray(0, end);
-  }
+/** Writes the trailer behind `bytes[start, end)`, a block for file offset `offset`. */
+export function seal(
+  bytes: Uint8Array,
+  start: number,
+  end: number,
+  isCompressed: boolean,
+  seed: number,
+  offset: number,
+): void {
+  bytes[end] = isCompressed ? COMPRESSED : STORED;
+  writeU32(xxh32(bytes, start, end + 1, blockSeed(seed, offset)), bytes, end + 1);
+}
 
-  /** Compresses into `scratch` and returns the size; `Infinity` if compression is off. */
-  private compress(block: Uint8Array): number {
-    if (this.compressor === undefined) return Infinity;
-    const bound = 4 + lz4Bound(block.length);
-    if (this.scratch.length < bound) this.scratch = new Uint8Array(bound);
-    writeU32(block.length, this.scratch, 0);
-    return 4 + this.compressor.compress(block, this.scratch.subarray(4));
-  }
+/** Whether `bytes[start, end)`, read from `offset`, match their checksum. */
+export const isSealed = (
+  bytes: Uint8Array,
+  start: number,
+  end: number,
+  seed: number,
+  offset: number,
+): boolean =>
+  end - start >= SEAL_BYTES &&
+  xxh32(bytes, start, end - 4, blockSeed(seed, offset)) === readU32(bytes, end - 4);
+
+/** Whether a sealed block is compressed. */
+export const isCompressedBlock = (sealed: Uint8Array): boolean =>
+  sealed[sealed.length - SEAL_BYTES] === COMPRESSED;
+
+/** Supplies the buffer for a decompressed block. It may be larger than `size`. */
+export interface Buffers {
+  take(size: number): Uint8Array;
 }
 
 /** Checks and opens the sealed block `bytes[0, length)`, read from `offset`. Keeps `bytes`. */
@@ -77,10 +85,11 @@ export function unseal(
   seed: number,
   offset: number,
   length: number = bytes.length,
+  buffers?: Buffers,
 ): Unsealed {
   const size = length - SEAL_BYTES;
   if (size < 0) return { ok: false, detail: `${length} bytes are too short for a block` };
-  if (xxh32(bytes, 0, size + 1, blockSeed(seed, offset)) !== readU32(bytes, size + 1)) {
+  if (!isSealed(bytes, 0, length, seed, offset)) {
     return { ok: false, detail: "the block does not match its checksum" };
   }
   const codec = bytes[size]!;
@@ -90,8 +99,8 @@ export function unseal(
   // Reject an impossible size before allocating it.
   if (rawSize > lz4MostFrom(size))
     return { ok: false, detail: "a compressed block has an invalid size" };
-  const raw = new Uint8Array(rawSize);
-  return lz4Decompress(bytes, 4, size, raw)
+  const raw = buffers?.take(rawSize) ?? new Uint8Array(rawSize);
+  return lz4Decompress(bytes, 4, size, raw.subarray(0, rawSize))
     ? { ok: true, bytes: raw, size: rawSize }
     : { ok: false, detail: "the block cannot be decompressed" };
 }

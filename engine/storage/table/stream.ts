@@ -6,7 +6,8 @@
 import type { Block } from "./block-reader.ts";
 import { TableBlocks, type Tables } from "./blocks.ts";
 import { EntryHead } from "./entry-head.ts";
-import { openBlock, readBlock, sealedSize } from "./open-table.ts";
+import { openBlock, readBytes, sealedSize } from "./open-table.ts";
+import type { Buffers } from "./seal.ts";
 import type { OpenTable } from "./open-table.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { TableMeta } from "./types.ts";
@@ -15,8 +16,15 @@ import type { TableMeta } from "./types.ts";
 const AHEAD_BYTES = 64 << 10;
 
 /** A read-ahead buffer, reused from table to table. It grows on demand. */
-export class ReadAhead {
+export class ReadAhead implements Buffers {
   bytes: Uint8Array = EMPTY_BYTES;
+  private decompressed: Uint8Array = EMPTY_BYTES;
+
+  /** The buffer for the current block, if that is compressed. */
+  take(size: number): Uint8Array {
+    if (this.decompressed.length < size) this.decompressed = new Uint8Array(size + (size >> 1));
+    return this.decompressed;
+  }
 
   /** Ensures a capacity of `size` bytes. */
   reserve(size: number): void {
@@ -28,6 +36,10 @@ export class ReadAhead {
 
 /** Never overwrites what it has read, so blocks and their entries may be kept. */
 export class KeptReadAhead extends ReadAhead {
+  override take(size: number): Uint8Array {
+    return new Uint8Array(size);
+  }
+
   override reserve(size: number): void {
     this.bytes = new Uint8Array(size);
   }
@@ -49,6 +61,8 @@ export class StreamedBlocks extends TableBlocks<Tables> {
 
 /** Reads the blocks of one table through a `ReadAhead`. */
 export class BlockStream {
+  /** The last block as its file has it. */
+  sealed: Uint8Array = EMPTY_BYTES;
   private readonly tables: Tables;
   private readonly head: EntryHead = new EntryHead();
   /** Holds [start, end) of the file. */
@@ -62,19 +76,22 @@ export class BlockStream {
   }
 
   block(table: OpenTable, ordinal: number): Block | undefined {
-    const sealed = this.sealed(table, ordinal);
+    const { index, file } = table;
+    const ahead = this.readAhead(table, ordinal);
     // If the read-ahead failed, a read of this block alone may still succeed.
-    const read =
-      sealed === undefined
-        ? readBlock(this.tables.disk, table, ordinal, this.head)
-        : openBlock(table, ordinal, this.head, sealed);
+    const sealed =
+      ahead === undefined
+        ? readBytes(this.tables.disk, file, index.offsets[ordinal]!, sealedSize(index, ordinal))
+        : ({ ok: true, value: ahead } as const);
+    if (sealed.ok) this.sealed = sealed.value;
+    const read = sealed.ok ? openBlock(table, ordinal, this.head, this.sealed, this.ahead) : sealed;
     if (read.ok) return read.value;
     this.tables.noteFlaw(table, ordinal, read.flaw);
     return undefined;
   }
 
   /** The on-disk bytes of the block; undefined if they could not be read. */
-  private sealed(table: OpenTable, ordinal: number): Uint8Array | undefined {
+  private readAhead(table: OpenTable, ordinal: number): Uint8Array | undefined {
     const { ahead } = this;
     const { index } = table;
     const offset = index.offsets[ordinal]!;

@@ -44,6 +44,30 @@ export interface TableMeta {
   readonly largestExclusive: boolean;
   /** CRC-32 of the whole file; 0 if it was not computed because the table stays on this store. */
   readonly crc32: number;
+  /** Absent in tables that were written below feature level 6. Only the manifest has it. */
+  readonly summary?: TableSummary;
+}
+
+/** What background work needs to know of a table's values, so that it need not read them. */
+export interface ValueSummary {
+  /** The least and the greatest commit timestamp; `NEVER` and 0 without versions. */
+  readonly oldestTs: bigint;
+  readonly newestTs: bigint;
+  /**
+   * Below this safe point no version is garbage, unless it expires or another table has its key.
+   */
+  readonly garbageTs: bigint;
+  /** No value expires earlier, in Unix milliseconds; 0 if none does. */
+  readonly expiresAtMs: number;
+}
+
+export const NEVER: bigint = 2n ** 64n - 1n;
+
+export interface TableSummary extends ValueSummary {
+  /** The size that the file would have without compression. */
+  readonly dataSize: number;
+  /** It is not compressed, and most of its sampled blocks shrink. */
+  readonly isCompressible: boolean;
 }
 
 /** How a table is written. */

@@ -53,7 +53,7 @@ function fileCrc(
     const length = Math.min(CHUNK, meta.size - offset);
     const bytes = readBytes(disk, file, offset, length);
     if (!bytes.ok) return bytes;
-    crc = crc32(bytes.value, 0, length, crc);
+    crc = (disk.crc32 ?? crc32)(bytes.value, 0, length, crc);
   }
   return { ok: true, value: crc };
 }

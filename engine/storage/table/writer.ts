@@ -1,36 +1,57 @@
 /**
  * Builds a table from entries in ascending order: data blocks first, then the filter, index,
  * properties and footer. It does no I/O; the caller takes the bytes and appends them to the file.
- * They come in chunks of many blocks, since allocating an array per block costs more than filling
- * it.
  *
  * The formats are in `block.ts`, `filter.ts`, `index-block.ts`, `properties.ts`, `seal.ts` and
  * `footer.ts`.
  */
 import { assert } from "../../base/assert.ts";
-import { EMPTY_BYTES, EMPTY_KEY } from "../../base/bytes.ts";
+import { EMPTY_BYTES, EMPTY_KEY, keyFromRange } from "../../base/bytes.ts";
 import type { Key } from "../../base/bytes.ts";
-import { crc32 } from "../../base/checksum.ts";
+import { type Crc32, crc32 } from "../../base/checksum.ts";
 import type { KeyRange } from "../../base/range.ts";
 import type { ColumnFamily } from "../types.ts";
-import { filterKeyLength } from "./filter-key.ts";
+import { filterKeyBytes } from "./filter-key.ts";
 import { BlockBuilder } from "./block.ts";
+import type { BlockEntries } from "./block-entries.ts";
+import { BlockBuffers, BlockWriter } from "./block-writer.ts";
+import { EntryBytes, KeyBytes, NO_VALUE, orderAt, sharedBytes } from "./entry-bytes.ts";
 import { FilterBuilder } from "./filter.ts";
 import { FOOTER_BYTES, encodeFooter, tableSeed } from "./footer.ts";
-import { IndexBuilder, blockStart } from "./index-block.ts";
+import { IndexBuilder } from "./index-block.ts";
 import { encodeDirectory, encodePartition } from "./partitions.ts";
 import { encodeProperties } from "./properties.ts";
-import { SEAL_BYTES, Sealer } from "./seal.ts";
-import { TOMBSTONE } from "./types.ts";
-import type { Entry, TableMeta, TableOptions } from "./types.ts";
+import { SEAL_BYTES } from "./seal.ts";
+import type { Entry, TableMeta, TableOptions, ValueSummary } from "./types.ts";
 
-/** Initial and maximum size of an output chunk. */
-const FIRST_CHUNK = 4 << 10;
-const CHUNK_BYTES = 64 << 10;
+/** Summarizes the values of one table. */
+export interface Summarizer {
+  /** Keys ascend. This one has `shared` bytes in common with the previous one. */
+  add(entry: EntryBytes, shared: number): void;
+  finish(): ValueSummary;
+}
 
-/** A filter builder that successive writers can share; undefined if filters are off. */
-export const filterBuilder = ({ filterBits }: TableOptions): FilterBuilder | undefined =>
-  filterBits > 0 ? new FilterBuilder(filterBits) : undefined;
+/** What successive writers share. One writer at a time may use it. */
+export class WriterBuffers extends BlockBuffers {
+  readonly builder: BlockBuilder;
+  /** It grows to a megabyte, and would survive young-generation GCs. */
+  readonly filter: FilterBuilder | undefined;
+  readonly entry: EntryBytes = new EntryBytes();
+
+  constructor({ restartInterval, filterBits }: TableOptions) {
+    super();
+    this.builder = new BlockBuilder(restartInterval);
+    this.filter = filterBits > 0 ? new FilterBuilder(filterBits) : undefined;
+  }
+}
+
+export interface WriterParts {
+  readonly buffers?: WriterBuffers;
+  /** For tables that are sent to another store. Local reads rely on the checksums of blocks. */
+  readonly crc32?: Crc32 | undefined;
+  /** Without it the table gets no summary. */
+  readonly summarizer?: Summarizer | undefined;
+}
 
 /** A finished table. */
 export interface FinishedTable {
@@ -54,74 +75,97 @@ export class TableWriter {
   private blocks = 0;
   private index: IndexBuilder = new IndexBuilder();
   private readonly filter: FilterBuilder | undefined;
-  /** Seals the data blocks. */
-  private readonly sealer: Sealer;
+  private readonly buffers: WriterBuffers;
+  private readonly file: BlockWriter;
+  private readonly summarizer: Summarizer | undefined;
   private readonly rangeTombstones: KeyRange[] = [];
-  private parts: Uint8Array[] = [];
-  /** The current output chunk. The bytes in [taken, filled) are not in `parts` yet. */
-  private chunk: Uint8Array = EMPTY_BYTES;
-  private taken = 0;
-  private filled = 0;
-  /** File offset after the last finished block. */
-  private end = 0;
-  /** CRC-32 of the bytes up to `end`; 0 unless `hasFileCrc`. */
-  private crc = 0;
-  private readonly hasFileCrc: boolean;
   private entries = 0;
   private tombstones = 0;
   private smallest: Key = EMPTY_KEY;
-  private lastKey: Key = EMPTY_KEY;
-  /** Start key of the current block. */
-  private start: Key = EMPTY_KEY;
+  private readonly last: KeyBytes = new KeyBytes();
+  /** Start key of the current block; undefined before its first entry. */
+  private start: Key | undefined;
   private isFinished = false;
 
-  /**
-   * `filter` must be empty, and belongs to this writer until `finish`. `hasFileCrc` is for tables
-   * that are sent to another store. The CRC-32 costs as much as a compaction's other work on the
-   * bytes, and local reads rely on the block checksums.
-   */
   constructor(
     number: number,
     cf: ColumnFamily,
     options: TableOptions,
-    filter: FilterBuilder | undefined = filterBuilder(options),
-    hasFileCrc: boolean = true,
+    parts: WriterParts = { crc32 },
   ) {
+    const { buffers = new WriterBuffers(options), summarizer } = parts;
     assert(options.blockBytes > 0, "a block has room");
     this.number = number;
     this.cf = cf;
     this.blockBytes = options.blockBytes;
     this.partitionBlocks = options.partitionBlocks ?? Number.POSITIVE_INFINITY;
     assert(this.partitionBlocks > 0, "a partition has blocks");
-    this.block = new BlockBuilder(options.restartInterval);
-    this.filter = filter;
-    this.hasFileCrc = hasFileCrc;
-    this.sealer = new Sealer(tableSeed(number), options.compression);
+    this.buffers = buffers;
+    this.block = buffers.builder;
+    this.filter = buffers.filter;
+    this.summarizer = summarizer;
+    const samples = options.compression === "none" && summarizer !== undefined;
+    const compression = samples ? "sample" : options.compression;
+    this.file = new BlockWriter(tableSeed(number), compression, buffers, parts.crc32);
   }
 
-  /** Approximate file size if the table were finished now. */
+  /** Approximate size without compression, if the table were finished now. */
   get size(): number {
     const rest = this.block.size + (this.filter?.size ?? 0) + this.index.size + this.partitionBytes;
-    return this.end + rest + 4 * SEAL_BYTES + FOOTER_BYTES;
+    return this.file.end + this.file.saved + rest + 4 * SEAL_BYTES + FOOTER_BYTES;
+  }
+
+  get isBetweenBlocks(): boolean {
+    return this.start === undefined;
   }
 
   /** Keys must ascend. Borrows `entry`. */
   add(key: Key, entry: Entry): void {
+    this.addBytes(this.buffers.entry.set(key, entry));
+  }
+
+  addBytes(entry: EntryBytes): void {
+    this.block.add(entry, this.count(entry));
+    if (this.block.size >= this.blockBytes) this.finishBlock();
+  }
+
+  /**
+   * Adds all entries of an unchanged block of another table. Its bytes are copied, unless it takes
+   * in a small block that is being built.
+   */
+  addBlock(entries: BlockEntries): void {
+    const { block, blockBytes } = this;
+    const size = entries.block!.valuesEnd;
+    const joins = !block.isEmpty && block.size < blockBytes / 2 && size < 1.5 * blockBytes;
+    if (!joins && !block.isEmpty) this.finishBlock();
+    for (let i = 0; i < entries.count; i++) {
+      entries.moveTo(i);
+      const shared = this.count(entries);
+      if (joins) block.add(entries, shared);
+    }
+    if (joins) this.finishBlock();
+    else this.indexBlock(this.file.copy(entries.sealed, size));
+  }
+
+  /** Notes the next entry, and returns what its key has in common with the previous one. */
+  private count(entry: EntryBytes): number {
+    const { last } = this;
+    const { keyStart } = entry;
+    const shared = sharedBytes(last, entry);
     assert(!this.isFinished, "nothing is added to a finished table");
     if (this.entries === 0) {
-      this.smallest = key;
-      this.start = key;
+      this.smallest = this.start = entry.key;
     } else {
-      assert(key > this.lastKey, "the keys of a table ascend");
-      if (this.block.isEmpty) this.start = blockStart(this.lastKey, key);
+      assert(orderAt(last, entry, shared) < 0, "the keys of a table ascend");
+      this.start ??= keyFromRange(entry.keys, keyStart, keyStart + shared + 1);
       if (this.blocks >= this.partitionBlocks) this.finishPartition();
     }
-    this.block.add(key, entry);
-    this.filter?.add(key, filterKeyLength(this.cf, key));
-    this.lastKey = key;
+    this.filter?.add(entry, filterKeyBytes(this.cf, entry.keyEnd - keyStart));
+    this.summarizer?.add(entry, shared);
+    last.copyKey(entry, shared);
     this.entries += 1;
-    if (entry === TOMBSTONE) this.tombstones += 1;
-    if (this.block.size >= this.blockBytes) this.finishBlock();
+    if (entry.valueEnd === NO_VALUE) this.tombstones += 1;
+    return shared;
   }
 
   /** Ranges must ascend and be disjoint. */
@@ -136,10 +180,7 @@ export class TableWriter {
 
   /** Finished parts of the file that were not taken yet, to be appended in this order. */
   take(): readonly Uint8Array[] {
-    this.part();
-    const { parts } = this;
-    this.parts = [];
-    return parts;
+    return this.buffers.output.take();
   }
 
   /** Finishes the table, which must not be empty. */
@@ -151,30 +192,34 @@ export class TableWriter {
     );
     this.isFinished = true;
     if (!this.block.isEmpty) this.finishBlock();
-    const seed = tableSeed(this.number);
-    const tail = new Sealer(seed, "none");
+    const { file } = this;
     const bounds = this.bounds();
-    const dataSize = this.end;
+    const dataSize = file.end;
     if (this.top !== undefined) this.finishPartition();
-    const sizes = this.partitions.map((partition) => this.seal(tail, partition));
-    const partitionsSize = this.end - dataSize;
+    const sizes = this.partitions.map((partition) => file.add(partition));
+    const partitionsSize = file.end - dataSize;
     const filter = this.top === undefined ? this.filter?.finish() : encodeDirectory(sizes);
-    const filterSize = filter === undefined ? 0 : this.seal(tail, filter);
-    const indexSize = this.seal(tail, (this.top ?? this.index).finish());
+    const filterSize = filter === undefined ? 0 : file.add(filter);
+    const indexSize = file.add((this.top ?? this.index).finish());
     const { cf, entries, tombstones, rangeTombstones } = this;
     const properties = { cf, entries, tombstones, rangeTombstones, ...bounds };
-    const propertiesSize = this.seal(tail, encodeProperties(properties));
+    const propertiesSize = file.add(encodeProperties(properties));
     const { number } = this;
-    this.append(
+    file.addFooter(
       encodeFooter({ number, dataSize, filterSize, indexSize, propertiesSize, partitionsSize }),
     );
-    const meta = { number, size: this.end, ...properties, crc32: this.crc };
-    return { parts: this.take(), meta };
+    const { end: size, saved, isCompressible } = file;
+    const values = this.summarizer?.finish();
+    const summary = values && { summary: { ...values, dataSize: size + saved, isCompressible } };
+    return {
+      parts: this.take(),
+      meta: { number, size, ...properties, crc32: file.crc, ...summary },
+    };
   }
 
   private finishPartition(): void {
     const { start, offset } = this.first!;
-    (this.top ??= new IndexBuilder()).add(start, this.end - offset);
+    (this.top ??= new IndexBuilder()).add(start, this.file.end - offset);
     const partition = encodePartition(this.filter?.finish() ?? EMPTY_BYTES, this.index.finish());
     this.partitions.push(partition);
     this.partitionBytes += partition.length + SEAL_BYTES;
@@ -183,60 +228,28 @@ export class TableWriter {
   }
 
   private finishBlock(): void {
-    if (this.blocks++ === 0) this.first = { start: this.start, offset: this.end };
-    this.index.add(this.start, this.seal(this.sealer, this.block.finish()));
+    this.indexBlock(this.file.finish(this.block));
   }
 
-  /** Seals and appends a block. Returns its size on disk. */
-  private seal(sealer: Sealer, block: Uint8Array): number {
-    return this.append(sealer.seal(block, this.end));
-  }
-
-  /** Copies `bytes`, and gives their size. */
-  private append(bytes: Uint8Array): number {
-    const { length } = bytes;
-    if (this.filled + length > this.chunk.length) this.makeRoom(length);
-    this.chunk.set(bytes, this.filled);
-    this.filled += length;
-    this.end += length;
-    if (this.hasFileCrc) this.crc = crc32(bytes, 0, length, this.crc);
-    return length;
-  }
-
-  /** Grows the chunk, or starts a new one if it would exceed `CHUNK_BYTES`. */
-  private makeRoom(length: number): void {
-    const { chunk, filled } = this;
-    const needed = filled + length;
-    if (needed <= CHUNK_BYTES) {
-      const doubled = Math.max(FIRST_CHUNK, needed, 2 * chunk.length);
-      this.chunk = new Uint8Array(Math.min(doubled, CHUNK_BYTES));
-      this.chunk.set(chunk.subarray(0, filled));
-      return;
-    }
-    this.part();
-    this.chunk = new Uint8Array(Math.max(CHUNK_BYTES, length));
-    this.taken = 0;
-    this.filled = 0;
-  }
-
-  /** Moves the chunk's untaken bytes to `parts`. */
-  private part(): void {
-    const { chunk, taken, filled } = this;
-    if (filled > taken) this.parts.push(chunk.subarray(taken, filled));
-    this.taken = filled;
+  /** A data block of `size` bytes has been appended. */
+  private indexBlock(size: number): void {
+    const start = this.start!;
+    if (this.blocks++ === 0) this.first = { start, offset: this.file.end - size };
+    this.index.add(start, size);
+    this.start = undefined;
   }
 
   private bounds(): Pick<TableMeta, "smallest" | "largest" | "largestExclusive"> {
     const first = this.rangeTombstones[0];
     const last = this.rangeTombstones.at(-1);
+    const lastKey = this.last.key;
     let { smallest } = this;
     if (first !== undefined && (this.entries === 0 || first.start < smallest))
       smallest = first.start;
     const endsInRangeTombstone =
-      last !== undefined &&
-      (this.entries === 0 || last.end === EMPTY_KEY || last.end > this.lastKey);
+      last !== undefined && (this.entries === 0 || last.end === EMPTY_KEY || last.end > lastKey);
     return endsInRangeTombstone
       ? { smallest, largest: last.end, largestExclusive: true }
-      : { smallest, largest: this.lastKey, largestExclusive: false };
+      : { smallest, largest: lastKey, largestExclusive: false };
   }
 }

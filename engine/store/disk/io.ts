@@ -6,7 +6,8 @@ import { takeRecords } from "../../region/records.ts";
 import { sendsWholeTables } from "../../region/snapshot/limit.ts";
 import type { Persisting, TreePort } from "../../region/turn.ts";
 import type { DiskOperation } from "../../storage/disk.ts";
-import { receivedBytes } from "../../storage/lsm/pressure.ts";
+import { isDividing } from "../../storage/lsm/excise.ts";
+import { dataBytes } from "../../storage/lsm/version.ts";
 import { isSameIngestion, waitingTables } from "../../storage/lsm/staged.ts";
 import type { ApplyState, IngestionId, StagedTables } from "../../storage/lsm/types.ts";
 import { reserve, stackOf, withMemtable } from "../../storage/state.ts";
@@ -112,6 +113,9 @@ function boundariesOf(turn: DiskTurn): readonly Key[] {
   return boundaries;
 }
 
+/** A snapshot below this part of a table is not worth dividing tables, and enters level 0. */
+const EXCISED_FRACTION = 1 / 4;
+
 /** The storage operations that replicas use during a step. */
 export class TurnTree implements TreePort {
   private turn: DiskTurn | undefined;
@@ -121,10 +125,14 @@ export class TurnTree implements TreePort {
     this.turn = turn;
   }
 
-  roomInLevelZero(): number {
-    const { storage, settings } = this.turn!;
-    // A limit of 0 must still admit one snapshot at a time.
-    return Math.max(1, settings.throttle.softDebtBytes) - receivedBytes(storage.tree);
+  expect(tables: readonly TableMeta[], { startKey: start, endKey: end }: Region): void {
+    const turn = this.turn!;
+    if (dataBytes(tables) < EXCISED_FRACTION * turn.storage.config.lsm.tableBytes) return;
+    stepDisk(turn, { type: "expect", number: tables[0]!.number, range: { start, end } });
+  }
+
+  isDividing([first]: readonly TableMeta[]): boolean {
+    return first !== undefined && isDividing(this.turn!.storage.tree, first.number);
   }
 
   reserve(): number {

@@ -1,6 +1,8 @@
-/** Runs LSM jobs with the MVCC compaction filter. */
-import type { DiskOperation, DiskReader } from "../../storage/disk.ts";
+/** Runs LSM jobs with the code that knows a store's values. */
 import { garbageFilter } from "../../mvcc/garbage-filter.ts";
+import { VersionSummarizer } from "../../mvcc/summary.ts";
+import { ExpirySummarizer } from "../../raw/summary.ts";
+import type { DiskOperation, DiskReader } from "../../storage/disk.ts";
 import { runJob } from "../../storage/lsm/jobs/job.ts";
 import type { Job, JobOutcome } from "../../storage/lsm/types.ts";
 
@@ -8,4 +10,8 @@ import type { Job, JobOutcome } from "../../storage/lsm/types.ts";
 export const runStoreJob = (
   job: Job,
   disk: DiskReader,
-): Generator<readonly DiskOperation[], JobOutcome, void> => runJob(job, disk, garbageFilter);
+): Generator<readonly DiskOperation[], JobOutcome, void> =>
+  runJob(job, disk, {
+    garbage: garbageFilter,
+    summarizer: (cf) => (cf === "write" ? new VersionSummarizer() : new ExpirySummarizer()),
+  });

@@ -1,10 +1,12 @@
 /** One batch of the GC sweep. Its deletes go straight into the memtable, not through Raft. */
 import type { KeyRange } from "../../base/range.ts";
+import { earlierExpiry } from "../../mvcc/expiry.ts";
 import { sweep, type Swept, type WithinKey } from "../../mvcc/sweep.ts";
 import { tryRead } from "../../region/try-read.ts";
 import { stackView } from "../../storage/lsm/reading/view.ts";
 import { ENTRY_WORK, ReadBudget } from "../../storage/read-budget.ts";
 import type { ReadResult, ReadView } from "../../storage/table/cache.ts";
+import { candidatesIn } from "./candidates.ts";
 import type { GcRound } from "./state.ts";
 import type { GcTurn } from "./turn.ts";
 
@@ -19,10 +21,20 @@ export function sweepBatch(
   limit: number,
   within?: WithinKey,
 ): ReadResult<Swept> {
-  const budget = new ReadBudget((4 * limit + TOMBSTONES_PER_BATCH) * ENTRY_WORK, "write");
+  const work = (4 * limit + TOMBSTONES_PER_BATCH) * ENTRY_WORK;
+  const budget = new ReadBudget(work, "write");
   const stack = turn.data.current();
-  const scan = (view: ReadView): Swept =>
-    sweep(stackView(stack, view, budget), range, safePoint, limit, { keyspaces, budget, within });
+  const others = candidatesIn(stack, range, { safePoint, keyspaces });
+  const scan = (view: ReadView): Swept => {
+    const candidates =
+      others.leftOut === 0
+        ? undefined
+        : stackView(others.stack, view, new ReadBudget(work, "write"));
+    const options = { keyspaces, budget, within, candidates };
+    const swept = sweep(stackView(stack, view, budget), range, safePoint, limit, options);
+    const expiresAtMs = earlierExpiry(swept.expiresAtMs ?? 0, others.expiresAtMs);
+    return { ...swept, newer: swept.newer || others.newer, expiresAtMs };
+  };
   const read = tryRead(turn, "gc", 0, scan, true);
   if (read.type !== "value") return read;
   const { operations } = read.value;

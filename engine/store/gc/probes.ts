@@ -5,6 +5,7 @@
  */
 import { type Key, keyAfter } from "../../base/bytes.ts";
 import { below, next, seeded } from "../../base/prng.ts";
+import { EVERYWHERE } from "../../base/range.ts";
 import { decodeKey, keyOfVersion } from "../../mvcc/keys.ts";
 import type { Swept } from "../../mvcc/sweep.ts";
 import { isInitialized } from "../../region/descriptor.ts";
@@ -13,6 +14,7 @@ import { totalBytes } from "../../storage/lsm/version.ts";
 import { readSample, sampleCount } from "../../storage/table/sampling.ts";
 import { ReadAhead } from "../../storage/table/stream.ts";
 import { sweepBatch } from "./batch.ts";
+import { candidatesIn } from "./candidates.ts";
 import type { Probes } from "./state.ts";
 import type { GcTurn } from "./turn.ts";
 
@@ -49,7 +51,10 @@ export function tickProbes(turn: GcTurn, before: Probes): void {
 function withDrawnKey(turn: GcTurn, probes: Probes): Probes | undefined {
   if (isWaiting(turn, "sampling", WAITER)) return undefined;
   const { levels } = turn.storage.tree.version;
-  const tables = [...levels.write.flat(), ...levels.default.flat()];
+  const { version } = candidatesIn(turn.data.current(), EVERYWHERE, turn.gc).stack;
+  // Garbage in the memtable is found by the round.
+  const hasCandidates = version.levels.write.some((run) => run.length > 0);
+  const tables = hasCandidates ? [...levels.write.flat(), ...levels.default.flat()] : [];
   const share = next(seeded(`${turn.seed}/${turn.gc.safePoint}/${probes.drawn}`));
   let offset = (share.value / 2 ** 32) * totalBytes(tables);
   const table = tables.find(({ size }) => (offset -= size) < 0);

@@ -82,7 +82,8 @@ export function applyRemainingLog(turn: RecoveryTurn, replica: Replica): void {
 
 /** An ingestion records the apply state of the real replica, and not that of the scratch one. */
 const treeFor = (turn: RecoveryTurn, replica: Replica): TreePort => ({
-  roomInLevelZero: () => turn.tree.roomInLevelZero(),
+  expect: (tables, region) => turn.tree.expect(tables, region),
+  isDividing: (tables) => turn.tree.isDividing(tables),
   reserve: () => turn.tree.reserve(),
   files: (region, operations) => turn.tree.files(region, operations),
   discard: (numbers) => turn.tree.discard(numbers),

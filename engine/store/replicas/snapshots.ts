@@ -4,7 +4,7 @@ import { type Sent, withGenerationTicket } from "../../region/snapshot/generatio
 import { type Replica, regionId } from "../../region/replica.ts";
 import { takeTicket } from "../context.ts";
 import { isLeader } from "../../raft/query.ts";
-import { freeSendSlots, sendsWholeTables } from "../../region/snapshot/limit.ts";
+import { freeSendSlots, olderRunsOf } from "../../region/snapshot/limit.ts";
 import { dropSilentFollowers, advanceSending, sendReadPieces } from "../../region/snapshot/send.ts";
 import { stepDisk } from "../disk/io.ts";
 import type { ReplicasTurn } from "./turn.ts";
@@ -51,7 +51,7 @@ export function generateSnapshots(turn: ReplicasTurn): void {
     const ticket = takeTicket(turn);
     const { startKey: start, endKey: end } = region;
     const roomBytes = turn.disk.freeBytes - turn.settings.throttle.reserveBytes;
-    const options = { roomBytes, reuses: sendsWholeTables(turn) };
+    const options = { roomBytes, olderRuns: olderRunsOf(turn) };
     stepDisk(turn, { type: "extract", ticket, region: regionId(replica), start, end, ...options });
     turn.replicas.put(withGenerationTicket(replica, ticket));
   }

@@ -14,7 +14,15 @@ import { stepDisk } from "../disk/io.ts";
 import { BackgroundReader } from "./background-reader.ts";
 import { isCatchingUp, rotated } from "./catch-up.ts";
 import type { Tally } from "./state.ts";
-import { entryExpiry, hasExpired, isUnflushed, leaderOf, mayExpire, queueTtlScan } from "./ttl.ts";
+import {
+  entryExpiry,
+  hasExpired,
+  isUnflushed,
+  leaderOf,
+  hasRawValues,
+  mayHaveExpired,
+  queueTtlScan,
+} from "./ttl.ts";
 import type { Key } from "../../base/bytes.ts";
 import type { SpaceTurn } from "./turn.ts";
 
@@ -64,7 +72,7 @@ export function continueSampling(turn: SpaceTurn): void {
       if (overlaps.older.length === 0) stepDisk(turn, { type: "purge", table });
       continue;
     }
-    if (overlaps.newer.length + table.tombstones === 0 && !mayExpire(turn, table)) continue;
+    if (overlaps.newer.length + table.tombstones === 0 && !mayHaveExpired(turn, table)) continue;
     const counted = checkSamples(turn, reader, table, overlaps, tally);
     if (counted === undefined) continue;
     tally = counted;
@@ -88,7 +96,7 @@ function checkSamples(
   const count = sampleCount(table);
   const samples = [...(tree.get(turn.space.samples, id) ?? [])];
   const expiryOf = (entry: Entry, key: Key): number =>
-    mayExpire(turn, table) ? entryExpiry(turn, key, entry) : 0;
+    hasRawValues(turn, table) ? entryExpiry(turn, key, entry) : 0;
   let { checked, obsolete, expired, obsoleteEntries } = tally;
   for (; checked < count && reader.hasBudget; checked++) {
     if (checked === samples.length) {

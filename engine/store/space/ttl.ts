@@ -33,8 +33,15 @@ const DELETE_COST = 1536;
 /** The scan waits while a region has more unapplied entries. */
 const MAX_UNAPPLIED = 256;
 
+/** Whether the table may have an expired raw value. */
+export function mayHaveExpired(turn: SpaceTurn, table: TableMeta): boolean {
+  const { summary } = table;
+  if (!hasRawValues(turn, table)) return false;
+  return summary === undefined || hasExpired(turn, summary.expiresAtMs / 1000);
+}
+
 /** With API version 2, raw keys start with `r`. */
-export const mayExpire = ({ config: { raw } }: SpaceTurn, table: TableMeta): boolean =>
+export const hasRawValues = ({ config: { raw } }: SpaceTurn, table: TableMeta): boolean =>
   raw.ttlEnabled &&
   table.cf === "default" &&
   (raw.apiV2 !== true || meets(table, "r" as Key, "s" as Key));
@@ -66,7 +73,7 @@ export function deleteExpired(turn: SpaceTurn): void {
   if (tables.length === 0) {
     if (turn.now.monotonicMs - fullScanAt < FULL_SCAN_MS) return;
     const all = turn.storage.tree.version.levels.default.flat();
-    tables = rotated(turn, all).filter((table) => mayExpire(turn, table));
+    tables = rotated(turn, all).filter((table) => mayHaveExpired(turn, table));
     fullScanAt = turn.now.monotonicMs;
   }
   const reader = new BackgroundReader();

@@ -8,6 +8,7 @@ import type { LogEffect } from "../../../engine/base/log.ts";
 import { runningOf } from "../../../engine/store/scheduler/state.ts";
 import { waiters } from "../../../engine/concurrency/wait-queues.ts";
 import type { World } from "../../kernel/world.ts";
+import { liesWithin } from "../../../engine/storage/lsm/version.ts";
 import { type CoveragePoint, reached } from "../../cluster/coverage-points.ts";
 
 /** Looks at a store that was `before` a step of the same life. */
@@ -101,7 +102,7 @@ export function coverJob(world: World, job: Job): void {
   if (job.type === "flush") reached(world, "memtable flushed");
   else if (job.type === "extract") {
     reached(world, "tables extracted");
-    if (job.families.some(({ reused = [] }) => reused.length > 0))
+    if (job.families.some(({ older = [] }) => older.flat().some((one) => liesWithin(one, job))))
       reached(world, "table reused by a snapshot");
   } else if (job.type === "build") reached(world, "tables built from an upload");
   else if (job.toLevel === 1) reached(world, "compaction into level 1");

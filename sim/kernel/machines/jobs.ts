@@ -34,8 +34,13 @@ export function beginJob(world: World, machine: StoreMachine, ticket: Ticket, jo
 
 /** For schedules in which work takes no time: the job reads everything when it starts. */
 function computedAtOnce(code: Slices): Slices {
-  const results = [code.next()];
-  while (results.at(-1)?.done !== true) results.push(code.next());
+  const results: ReturnType<Slices["next"]>[] = [];
+  const copied = (one: DiskOperation): DiskOperation =>
+    one.type === "append" ? { ...one, bytes: one.bytes.slice() } : one;
+  while (results.at(-1)?.done !== true) {
+    const next = code.next();
+    results.push(next.done === true ? next : { value: next.value.map(copied) });
+  }
   return { next: () => results.shift()! };
 }
 

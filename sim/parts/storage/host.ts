@@ -5,10 +5,9 @@
 import { LATEST_LEVEL } from "../../../engine/base/features.ts";
 import { StoreId, Ticket } from "../../../engine/base/ids.ts";
 import { createWire } from "../../../engine/base/wire.ts";
-import { garbageFilter } from "../../../engine/mvcc/garbage-filter.ts";
 import type { DiskInput, DiskOperation } from "../../../engine/storage/disk.ts";
 import { DEFAULT_LSM } from "../../../engine/storage/lsm/config.ts";
-import { runJob } from "../../../engine/storage/lsm/jobs/job.ts";
+import { runStoreJob } from "../../../engine/store/disk/jobs.ts";
 import type { Job } from "../../../engine/storage/lsm/types.ts";
 import { open } from "../../../engine/storage/open.ts";
 import { type StorageState, withLevel } from "../../../engine/storage/state.ts";
@@ -133,7 +132,7 @@ export abstract class Host {
   }
 
   #run(ticket: Ticket, job: Job): void {
-    const slices = runJob(job, this.disk, garbageFilter);
+    const slices = runStoreJob(job, this.disk);
     const next = (result: DiskInput): void => {
       if (result.type === "write_failed") {
         const failure = { ...result, offset: 0, detail: "", damage: undefined };

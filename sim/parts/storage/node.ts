@@ -181,6 +181,8 @@ export class Node extends Host {
   #load(replica: Replica, index: number, tables: readonly TableMeta[]): void {
     const covered = tables.filter(({ rangeTombstones }) => rangeTombstones.length > 0);
     this.perform(deletesOf(replica).filter(({ cf }) => !covered.some((table) => table.cf === cf)));
+    const expected = { number: tables[0]!.number, range: replica.region.bounds };
+    if (!this.model.oneIn(4)) this.input({ type: "expect", ...expected });
     this.#ingest(replica, index, tables);
     Object.assign(replica, { applied: index, truncated: index, isDestroyed: false });
   }

@@ -118,6 +118,9 @@ export function sendSnapshot(from: Node, to: Node, region: Region): void {
         : model.fail("tables", `${from.name} cannot send table ${table.number}`);
     });
     from.input({ type: "release", ticket });
+    // Before the tables are ingested, the receiver may or may not have divided its own.
+    if (!model.oneIn(4))
+      to.input({ type: "expect", number: to.state.tree.nextNumber, range: region.bounds });
     writeFiles(to, files, (numbers) => {
       const { applied, floor } = to.of(region);
       if (applyState.applied <= Math.max(applied, floor))
@@ -134,7 +137,7 @@ export function sendSnapshot(from: Node, to: Node, region: Region): void {
   model.commit(region, []);
   from.catchUp(region);
   from.freeze();
-  const options = { roomBytes: model.oneIn(4) ? 0 : Infinity, reuses: !model.oneIn(4) };
+  const options = { roomBytes: model.oneIn(4) ? 0 : Infinity, olderRuns: model.oneOf(0, 1, 5, 5) };
   from.input({ type: "extract", ticket, region: region.id, ...region.bounds, ...options });
 }
 

@@ -6,6 +6,7 @@ import { isSameIngestion, waitingTables } from "../../../engine/storage/lsm/stag
 import { allTables } from "../../../engine/storage/lsm/version.ts";
 import { ENTRY_WORK, ReadBudget } from "../../../engine/storage/read-budget.ts";
 import { stackOf } from "../../../engine/storage/state.ts";
+import { candidatesIn } from "../../../engine/store/gc/candidates.ts";
 import { HEALTHY_DISK } from "../../disk/model.ts";
 import type { Region } from "./model.ts";
 import { Node } from "./node.ts";
@@ -56,11 +57,11 @@ export function collect(node: Node, { bounds }: Region, limit: number, batches: 
       "write",
     );
     const view = stackView(stackOf(node.state), node.tables, budget);
-    const batch = sweep(view, { ...bounds, start: swept.next }, safePoint, limit, {
-      keyspaces,
-      budget,
-      within: swept.within,
-    });
+    const range = { ...bounds, start: swept.next };
+    const others = candidatesIn(stackOf(node.state), range, { safePoint, keyspaces }).stack;
+    const candidates = stackView(others, node.tables, new ReadBudget(budget.limit, "write"));
+    const options = { keyspaces, budget, within: swept.within, candidates };
+    const batch = sweep(view, range, safePoint, limit, options);
     node.perform(batch.operations);
     swept = batch;
   }

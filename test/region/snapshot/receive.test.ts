@@ -71,7 +71,6 @@ class Receiver {
   readonly discarded: number[] = [];
   /** Regions on this store that share keys with the snapshot's. */
   readonly others: Replica[] = [];
-  roomInLevelZero = 1;
   private readonly head: Uint8Array;
   private effects: RegionEffect[] = [];
   private ticket = 0;
@@ -128,7 +127,7 @@ class Receiver {
 
   private turn(): Turn {
     const tree: Partial<TreePort> = {
-      roomInLevelZero: () => this.roomInLevelZero,
+      expect: () => undefined,
       reserve: () => this.number++,
       files: (_, operations) => {
         this.written.push(...operations);
@@ -281,18 +280,6 @@ test("a disk that refuses ends the transfer", () => {
   receiver.take(1, 0);
   assert.is(receiver.done(false), "refused 0");
   assert.equal(receiver.discarded, [10, 11]);
-});
-
-test("a transfer does not begin while level 0 has no room, but one that has begun goes on", () => {
-  const receiver = new Receiver();
-  receiver.roomInLevelZero = 0;
-  assert.equal([receiver.take(1, 0), receiver.written], ["silence", []]);
-  receiver.roomInLevelZero = 1;
-  receiver.take(1, 0);
-  assert.is(receiver.done(), "more 1");
-  receiver.roomInLevelZero = 0;
-  receiver.take(1, 1);
-  assert.is(receiver.done(), "more 2");
 });
 
 test.run();

@@ -31,7 +31,13 @@ function damagedAt(offset: number): { disk: MemoryDisk; run: readonly TableMeta[
 
 function keysOf(input: JobInput): Key[] {
   const keys: Key[] = [];
-  for (input.seek(EMPTY_KEY); input.valid; input.next()) keys.push(input.key);
+  while (input.valid) {
+    if (input.closed !== undefined) input.nextBlock();
+    else {
+      keys.push(input.entries.key);
+      input.next();
+    }
+  }
   return keys;
 }
 
@@ -39,9 +45,12 @@ test("covered corruption is skipped anywhere in a table, and the rest of the run
   const { size } = damagedAt(0).run[0]!;
   for (let offset = 0; offset < size; offset += 7) {
     const { disk, run } = damagedAt(offset);
-    const input = new JobInput(run, new TableCache(disk, 1 << 20), [
-      { start: EMPTY_KEY, end: key(40) },
-    ]);
+    const input = new JobInput(
+      run,
+      new TableCache(disk, 1 << 20),
+      [],
+      [{ start: EMPTY_KEY, end: key(40) }],
+    );
     const keys = keysOf(input);
     assert.is(input.damage, undefined, `byte ${offset}`);
     assert.equal(
@@ -54,7 +63,7 @@ test("covered corruption is skipped anywhere in a table, and the rest of the run
 
 test("uncovered corruption ends the run and is reported", () => {
   const { disk, run } = damagedAt(10);
-  const input = new JobInput(run, new TableCache(disk, 1 << 20), []);
+  const input = new JobInput(run, new TableCache(disk, 1 << 20), [], []);
   assert.equal(keysOf(input), []);
   assert.is(input.damage?.table, 1);
 });

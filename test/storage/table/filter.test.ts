@@ -5,6 +5,7 @@ import type { Key } from "../../../engine/base/bytes.ts";
 import { FilterBuilder, KeyHash, filterHas } from "../../../engine/storage/table/filter.ts";
 import { TableCache } from "../../../engine/storage/table/cache.ts";
 import { filterKey } from "../../../engine/storage/table/filter-key.ts";
+import { KeyBytes } from "../../../engine/storage/table/entry-bytes.ts";
 import { suite } from "../../harness.ts";
 import { MemoryDisk, OPTIONS, anyKey, build } from "./tables.ts";
 
@@ -19,9 +20,9 @@ const has = (filter: Uint8Array, key: Key): boolean => {
 const filterOf = (keys: readonly Key[], bits: number): Uint8Array => {
   const builder = new FilterBuilder(bits);
   // The builder is shared, and its earlier keys must not show in a later filter.
-  for (let id = 0; id < 500; id++) builder.add(row(id), 19);
+  for (let id = 0; id < 500; id++) builder.add(new KeyBytes().setKey(row(id)), 19);
   builder.finish();
-  for (const key of keys) builder.add(key, key.length);
+  for (const key of keys) builder.add(new KeyBytes().setKey(key), key.length);
   const { size } = builder;
   const filter = builder.finish();
   assert.is(filter.length, size);

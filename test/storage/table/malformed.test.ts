@@ -3,16 +3,17 @@ import fc from "fast-check";
 import * as assert from "uvu/assert";
 import { EMPTY_KEY, Key, concatBytes, hex } from "../../../engine/base/bytes.ts";
 import { crc32 } from "../../../engine/base/checksum.ts";
-import { BlockBuilder } from "../../../engine/storage/table/block.ts";
+import { BlockBuilder, sharedLength } from "../../../engine/storage/table/block.ts";
 import { TableCache } from "../../../engine/storage/table/cache.ts";
 import { tableFile } from "../../../engine/storage/table/file.ts";
 import { encodeFooter, tableSeed } from "../../../engine/storage/table/footer.ts";
 import { IndexBuilder } from "../../../engine/storage/table/index-block.ts";
 import { encodeProperties } from "../../../engine/storage/table/properties.ts";
-import { Sealer } from "../../../engine/storage/table/seal.ts";
+import { seal } from "../../../engine/storage/table/seal.ts";
 import type { TableMeta } from "../../../engine/storage/table/types.ts";
 import { xxh32 } from "../../../engine/base/xxhash.ts";
 import { verifyTable } from "../../../engine/storage/table/verify.ts";
+import { EntryBytes } from "../../../engine/storage/table/entry-bytes.ts";
 import { suite } from "../../harness.ts";
 import { MemoryDisk } from "./tables.ts";
 
@@ -38,8 +39,12 @@ const PROPERTIES = {
 
 function honest(): Table {
   const builder = new BlockBuilder(3);
-  for (const key of KEYS) builder.add(key, Uint8Array.of(1, 2, 3));
-  const block = builder.finish();
+  for (const [i, key] of KEYS.entries()) {
+    const entry = new EntryBytes().set(key, Uint8Array.of(1, 2, 3));
+    builder.add(entry, sharedLength(KEYS[i - 1] ?? Key(""), key));
+  }
+  const block = new Uint8Array(builder.size);
+  builder.finish(block, 0);
   const index = new IndexBuilder();
   index.add(KEYS[0]!, block.length + 5);
   return { block, index: index.finish().slice(), properties: encodeProperties(PROPERTIES) };
@@ -47,11 +52,12 @@ function honest(): Table {
 
 /** Seals the parts into a file, without validating them. */
 function sealed(disk: MemoryDisk, table: Table): TableMeta {
-  const sealer = new Sealer(tableSeed(1), "none");
   const parts: Uint8Array[] = [];
   let end = 0;
   for (const part of [table.block, table.index, table.properties]) {
-    parts.push(sealer.seal(part, end).slice());
+    const bytes = Uint8Array.of(...part, 0, 0, 0, 0, 0);
+    seal(bytes, 0, part.length, false, tableSeed(1), end);
+    parts.push(bytes);
     end += part.length + 5;
   }
   const [dataSize, indexSize, propertiesSize] = parts.map((part) => part.length);

@@ -1,4 +1,5 @@
 import * as assert from "uvu/assert";
+import { allTables } from "../../../engine/storage/lsm/version.ts";
 import { generator } from "../../disk/random.ts";
 import { suite } from "../../harness.ts";
 import { Owner, startOf } from "./owner.ts";
@@ -45,6 +46,8 @@ const SCRIPT: readonly Act[] = [
   (owner) => owner.destroy(1),
   (owner) => owner.freeze(),
   (owner) => owner.write(2, puts(2, 0, 14, "last")),
+  (owner) => owner.freeze(),
+  (owner) => owner.write(2, puts(2, 3, 6, "end")),
   (owner) => owner.freeze(),
 ];
 
@@ -101,6 +104,34 @@ test("a crash before any write or slice loses nothing, and neither does a second
   assert.ok(rig.state.tree.manifest!.number > 2, "the manifest was written anew");
   assert.ok(rig.state.log.oldest > 1, "segments were removed");
   assert.ok(boundaries > 90 && crashes > 700, `${boundaries} boundaries, ${crashes} crashes`);
+});
+
+test("a compaction loses its output in a range that was excised while it ran", () => {
+  const rig = new TreeRig(CONFIG, () => 0.5).start();
+  const owner = new Owner(rig);
+  const act = (action: () => void, holdsCompactions: boolean): void => {
+    action();
+    for (;;) {
+      owner.look();
+      owner.turn();
+      const held = holdsCompactions ? rig.state.tree.compactions.map(({ ticket }) => ticket) : [];
+      const track = rig.tracks().find((one) => !held.some((ticket) => ticket === one));
+      if (track === undefined) return;
+      rig.advance(track);
+    }
+  };
+  act(() => owner.write(2, puts(2, 0, 12, "sent")), false);
+  act(() => owner.extract(2), false);
+  while (rig.state.tree.compactions.length === 0) {
+    act(() => owner.write(2, puts(2, 0, 20, "replaced")), true);
+    act(() => owner.freeze(), true);
+  }
+  act(() => owner.receive(2), true);
+  assert.is(rig.state.tree.compactions[0]!.excised.length, 1);
+  act(() => undefined, false);
+  owner.check();
+  const files = rig.disk.list().filter((file) => file.startsWith("table"));
+  assert.is(files.length, [...allTables(rig.state.tree.version)].length);
 });
 
 test("recovery deletes the files of interrupted jobs, and does not reuse their numbers", () => {

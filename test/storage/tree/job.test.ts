@@ -65,7 +65,7 @@ function tableOf(disk: SimulatedDisk, number: number, source: Source): TableMeta
 
 /** Performs a job's slices; checks what holds of the operations of any job. */
 function perform(job: Job, disk: SimulatedDisk, garbage?: GarbageFilter): JobOutcome {
-  const slices = runJob(job, disk, garbage);
+  const slices = runJob(job, disk, garbage && { garbage });
   const open = new Set<string>();
   for (let next = slices.next(); ; next = slices.next()) {
     if (next.done === true) {
@@ -107,6 +107,9 @@ const compaction = (
   filter: { type: "none" },
   ...changes,
 });
+
+/** No input is large enough to be kept. */
+const REWRITING = { tableBytes: 1 << 20 };
 
 /** The tables' state at each position: an entry, range-deleted, or nothing. */
 function said(disk: SimulatedDisk, tables: readonly TableMeta[]): Map<number, string> {
@@ -215,7 +218,7 @@ test("the table with a job's last number takes all remaining output", () => {
   const entries = new Map(
     Array.from({ length: 60 }, (_, i) => [i, bytes("v".repeat(30))] as const),
   );
-  const table = tableOf(disk, 1, { entries, rangeTombstones: [] })!;
+  const table = tableOf(disk, 1, { entries, rangeTombstones: [[60, 61]] })!;
   const tables = done(perform(compaction([[table]], { numbers: 2 }), disk));
   assert.equal(
     tables.map(({ number }) => number),
@@ -227,7 +230,7 @@ test("the table with a job's last number takes all remaining output", () => {
 test("only a table for another store has a file CRC-32, and both kinds pass verification", () => {
   const disk = new SimulatedDisk();
   const entries = new Map(Array.from({ length: 20 }, (_, i) => [i, bytes(`${i}`)] as const));
-  const table = tableOf(disk, 1, { entries, rangeTombstones: [] })!;
+  const table = tableOf(disk, 1, { entries, rangeTombstones: [[20, 21]] })!;
   const [stays] = done(perform(compaction([[table]]), disk));
   const { cf: _, runs, ...common } = compaction([[table]], { firstNumber: 200 });
   const families = [{ cf: "default" as const, runs }];
@@ -291,7 +294,7 @@ test("corruption fails a job with its location, unless a newer range tombstone c
   for (const place of entries.keys()) cache.get(table, keyOf(place));
   const [damage] = cache.takeDamage();
   assert.ok(damage !== undefined && damage.start > table.smallest);
-  const failed = perform(compaction([[table]]), disk);
+  const failed = perform(compaction([[table]], REWRITING), disk);
   assert.ok(!failed.ok);
   if (!failed.ok) {
     assert.is(failed.failure.reason, "corrupt");
@@ -315,7 +318,7 @@ test("two adjacent range tombstones of one run together cover a corrupt block", 
   const values = Array.from({ length: 60 }, (_, i) => [i, bytes("v".repeat(30))] as const);
   const old = tableOf(disk, 1, { entries: new Map(values), rangeTombstones: [] })!;
   disk.flip(tableFile(1), 400, 0x20);
-  const failed = perform(compaction([[old]]), disk);
+  const failed = perform(compaction([[old]], REWRITING), disk);
   if (failed.ok || failed.failure.damage === undefined) throw new Error("the damage is met");
   const { start, end } = failed.failure.damage;
   const inside = [...values.keys()].find((place) => keyOf(place) > start)!;
@@ -337,7 +340,7 @@ test("a filtered value becomes a tombstone, which is dropped at the bottommost l
   const table = tableOf(disk, 1, { entries, rangeTombstones: [] })!;
   const filter = { type: "garbage", safePoint: 2n } as const;
   const garbage = (safePoint: bigint): EntryFilter => ({
-    leavesOut: (_, value) => String(value) === String(bytes(`${safePoint}`)),
+    leavesOut: ({ entry }) => String(entry) === String(bytes(`${safePoint}`)),
   });
   const kept = done(perform(compaction([[table]], { filter }), disk, garbage));
   assert.equal([kept[0]!.entries, kept[0]!.tombstones], [4, 1]);

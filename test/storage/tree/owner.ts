@@ -326,6 +326,8 @@ export class Owner {
   }
 
   private ingest(region: number, index: number, tables: readonly TableMeta[]): void {
+    const range = { start: startOf(region), end: endOf(region) };
+    this.rig.input({ type: "expect", number: tables[0]!.number, range });
     this.freeze();
     this.rig.input({ type: "ingest", tables, applyState: applyStateOf(region, index) });
     Object.assign(this.region(region), { applied: index, last: index, alive: true });

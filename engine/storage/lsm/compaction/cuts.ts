@@ -9,7 +9,7 @@ import type { ColumnFamily } from "../../types.ts";
 import { LAST, isFree, overlapping } from "./tiering.ts";
 import { tableOf } from "../run.ts";
 import type { Version } from "../types.ts";
-import { tablesAt, totalBytes } from "../version.ts";
+import { dataBytes, dataSizeOf, tablesAt } from "../version.ts";
 
 /** The minimum size of a piece, as a fraction of a full table. */
 const LEAST_PART = 1 / 8;
@@ -28,24 +28,25 @@ export function cutsFor(
   while (under > level && isFree(tablesAt(version, cf, under), hull)) under -= 1;
   if (under <= level) return [];
   const run = overlapping(tablesAt(version, cf, under), hull);
-  const share = bytes / totalBytes(run);
+  const share = bytes / dataBytes(run);
   const spacing = Math.max(tableBytes, (tableBytes * LEAST_PART) / share);
   const isShared = (key: Key): boolean => {
     for (let above = 1; above < under; above++) {
-      const table = tableOf(tablesAt(version, cf, above), key);
-      if (table !== undefined && table.smallest !== key && !leaving.has(table.number)) return false;
+      const other = tableOf(tablesAt(version, cf, above), key);
+      if (other !== undefined && other.smallest !== key && !leaving.has(other.number)) return false;
     }
     return true;
   };
   const cuts: Key[] = [];
   let since = 0;
-  for (const { smallest, size } of run) {
+  for (const table of run) {
+    const { smallest } = table;
     // Prefer a cut that no table of another level straddles. Force one at twice the spacing.
     if (since >= 2 * spacing || (since >= spacing && isShared(smallest))) {
       cuts.push(smallest);
       since = 0;
     }
-    since += size;
+    since += dataSizeOf(table);
   }
   return cuts;
 }

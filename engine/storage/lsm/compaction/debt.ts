@@ -44,7 +44,7 @@ export function debtOf(version: Version, config: LsmConfig): Debt {
     const newest = tablesAt(version, cf, 0);
     const depth = depthOf(newest);
     levelZero = Math.max(levelZero, depth);
-    const [zero = 0, first = 0, ...lower] = version.sums[cf].map(({ bytes: size }) => size);
+    const [zero = 0, first = 0, ...lower] = version.sums[cf].map(({ dataBytes }) => dataBytes);
     if (depth > config.levelZeroTables) bytes += zero;
     bytes += Math.max(0, first - config.levelBytes);
     const last = lower[LAST - 2] ?? 0;

@@ -3,38 +3,37 @@
  * lower level does not reappear.
  */
 import { unreachable } from "../../../base/assert.ts";
-import type { Key } from "../../../base/bytes.ts";
-import { TOMBSTONE } from "../../table/types.ts";
-import type { Entry } from "../../table/types.ts";
+import type { EntryBytes } from "../../table/entry-bytes.ts";
 import type { CompactionFilter } from "../types.ts";
-import type { KeyspaceSafePoints } from "../../../base/keyspace.ts";
+import type { TableMeta } from "../../table/types.ts";
+import { highestSafePoint, type KeyspaceSafePoints } from "../../../base/keyspace.ts";
 
 /** Filters the entries of one job, which arrive in ascending key order. */
 export interface EntryFilter {
-  /** Whether `value` can be dropped. Borrows it. */
-  leavesOut(key: Key, value: Uint8Array): boolean;
+  /** Whether the entry, which is no tombstone, can be dropped. */
+  leavesOut(entry: EntryBytes): boolean;
 }
 
 /** Creates one job's GC filter for a safe point. The tree itself knows nothing of MVCC. */
 export type GarbageFilter = (safePoint: bigint, keyspaces?: KeyspaceSafePoints) => EntryFilter;
 
-/** Keeps every entry. For trees without MVCC data. */
-export const KEEP_VERSIONS: GarbageFilter = () => KEEP;
-
-const KEEP: EntryFilter = { leavesOut: () => false };
-
-/** The filter of one job. */
-export function filterOf(filter: CompactionFilter, garbage: GarbageFilter): EntryFilter {
+/** The filter of one job; undefined if it keeps everything. */
+export function filterOf(
+  filter: CompactionFilter,
+  garbage: GarbageFilter | undefined,
+): EntryFilter | undefined {
   switch (filter.type) {
     case "none":
-      return KEEP;
+      return undefined;
     case "garbage":
-      return garbage(filter.safePoint, filter.keyspaces);
+      return garbage?.(filter.safePoint, filter.keyspaces);
     default:
       return unreachable(filter);
   }
 }
 
-/** Returns `entry`, or a tombstone if the filter drops it. */
-export const filtered = (filter: EntryFilter, key: Key, entry: Entry): Entry =>
-  entry !== TOMBSTONE && filter.leavesOut(key, entry) ? TOMBSTONE : entry;
+/** False if the table's summary shows that the filter would keep all its entries. */
+export function mayFilter(filter: CompactionFilter, { summary }: TableMeta): boolean {
+  if (filter.type === "none") return false;
+  return summary === undefined || summary.garbageTs <= highestSafePoint(filter);
+}

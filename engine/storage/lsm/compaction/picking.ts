@@ -2,13 +2,14 @@
  * The compaction picker. It is a pure function of `Picking`, and tries these in order:
  *
  * 1. Drop, unread, the tables that a newer range tombstone covers.
- * 2. Move down the tables that overlap nothing in the next level (a trivial move).
- * 3. Compact the due level with the highest score. Level 0 is due by its depth or size; its oldest
+ * 2. Divide a table that crosses the border of an expected snapshot (`excise.ts`).
+ * 3. Move down the tables that overlap nothing in the next level (a trivial move).
+ * 4. Compact the due level with the highest score. Level 0 is due by its depth or size; its oldest
  *    table is merged with all that it overlaps in levels 0 and 1. Level 1 is due whenever it has a
  *    table (`tiering.ts`), round-robin by key. All levels are due when the upper ones are too large
  *    relative to the last.
- * 4. Purge a marked table (`purge.ts`).
- * 5. If the store is idle, merge the runs above the last level. A depth of two then also makes
+ * 5. Purge a marked table (`purge.ts`).
+ * 6. If the store is idle, merge the runs above the last level. A depth of two then also makes
  *    level 0 due.
  */
 import { EMPTY_KEY } from "../../../base/bytes.ts";
@@ -25,6 +26,7 @@ import {
   gatherAll,
   gatherDue,
   gatherWhenIdle,
+  hasTombstones,
   isBottom,
   overlapsRun,
   overlapping,
@@ -35,7 +37,8 @@ import type { Pointer, Pointers } from "../manifest/edit.ts";
 import { coveredAbove, hidden } from "../hidden.ts";
 import { firstFrom, meets } from "../run.ts";
 import type { LsmConfig, Overlaps, Version } from "../types.ts";
-import { hullOf, rangesMeet, tablesAt, totalBytes } from "../version.ts";
+import { crosses, tablesIn } from "../excise.ts";
+import { dataBytes, dataSizeOf, hullOf, rangesMeet, tablesAt, totalBytes } from "../version.ts";
 import type { Leaving, Placed } from "../version.ts";
 import { deletedRanges, overlapsOf } from "./purge.ts";
 
@@ -90,6 +93,8 @@ export interface Picking {
   readonly isStoreIdle: boolean;
   readonly config: LsmConfig;
   readonly toPurge?: readonly TableMeta[];
+  /** The ranges that will be excised. */
+  readonly excised?: readonly KeyRange[];
   /** Merges with more input are skipped. Purges and moves are not limited. */
   readonly maxMergeBytes?: number;
 }
@@ -100,6 +105,8 @@ export function nextCompaction(picking: Picking): Choice | undefined {
   const busy = busyTables(picking.running);
   const leaving = COLUMN_FAMILIES.flatMap((cf) => hidden(picking.version, cf, busy));
   if (leaving.length > 0) return { type: "drop", leaving };
+  const division = nextDivision(picking);
+  if (division !== undefined) return division;
   for (const cf of COLUMN_FAMILIES) {
     const choice = trivialMoves(picking, cf, busy);
     if (choice !== undefined) return choice;
@@ -111,26 +118,25 @@ export function nextCompaction(picking: Picking): Choice | undefined {
   return nextPurge(picking) ?? (picking.isStoreIdle ? idleCompaction(picking) : undefined);
 }
 
-function nextPurge({ version, running, damaged, toPurge = [] }: Picking): Merge | undefined {
+function nextDivision(picking: Picking): Merge | undefined {
+  for (const range of picking.excised ?? []) {
+    for (const { level, table } of tablesIn(picking.version, range)) {
+      if (!crosses(table, range) || !fits(picking, [table])) continue;
+      if (!isBlocked(picking, table.cf, level, level, rangeOf(table), [table]))
+        return rewriting(picking, table, level, level);
+    }
+  }
+  return undefined;
+}
+
+function nextPurge(picking: Picking): Merge | undefined {
+  const { version, running, damaged, toPurge = [] } = picking;
   if (running.length > 0) return undefined;
   for (const table of toPurge) {
-    const { cf, number } = table;
-    const purge = damaged.has(number) ? undefined : overlapsOf(version, table);
+    const purge = damaged.has(table.number) ? undefined : overlapsOf(version, table);
     if (purge === undefined) continue;
-    return {
-      type: "merge",
-      cf,
-      fromLevel: purge.level,
-      toLevel: purge.level,
-      runs: [[table]],
-      leaving: [{ cf, level: purge.level, number }],
-      hull: rangeOf(table),
-      bottom: purge.older.length === 0,
-      covered: deletedRanges(purge),
-      cuts: [],
-      pointers: [],
-      purge,
-    };
+    const merge = rewriting(picking, table, purge.level, purge.level);
+    return { ...merge, bottom: purge.older.length === 0, covered: deletedRanges(purge), purge };
   }
   return undefined;
 }
@@ -156,9 +162,9 @@ function trivialMoves(
       const range = rangeOf(table);
       const toLevel = deepest(version, cf, level, range);
       if (isBlocked(picking, cf, level, toLevel, range, [table])) continue;
-      if (toLevel < LAST || !hasTombstones(table)) tables.push({ level: toLevel, table });
+      if (mayMove(picking, table, toLevel)) tables.push({ level: toLevel, table });
       else if (tables.length === 0 && fits(picking, [table])) {
-        return rewriting(picking, cf, level, table);
+        return rewriting(picking, table, level, LAST);
       }
     }
     if (tables.length === 0) continue;
@@ -168,23 +174,32 @@ function trivialMoves(
   return undefined;
 }
 
-/** Rewrites one table into the last level, which drops its tombstones. */
+/** A table is rewritten for the last level if that drops tombstones, or compresses it. */
+const mayMove = ({ config }: Picking, table: TableMeta, toLevel: number): boolean =>
+  toLevel < LAST ||
+  !(
+    hasTombstones(table) ||
+    (config.compressFrom <= LAST && table.summary?.isCompressible === true)
+  );
+
+/** The merge of one table. */
 const rewriting = (
   { version }: Picking,
-  cf: ColumnFamily,
-  level: number,
   table: TableMeta,
+  level: number,
+  toLevel: number,
 ): Merge => {
+  const { cf } = table;
   const hull = rangeOf(table);
   return {
     type: "merge",
     cf,
     fromLevel: level,
-    toLevel: LAST,
+    toLevel,
     runs: [[table]],
     leaving: [{ cf, level, number: table.number }],
     hull,
-    bottom: true,
+    bottom: toLevel === LAST,
     covered: coveredAbove(version, cf, level, hull, [table]),
     cuts: [],
     pointers: [],
@@ -227,9 +242,9 @@ function dueLevels(picking: Picking, busy: ReadonlySet<number>): readonly Due[] 
 
 /** For each level, the bytes that no running compaction has as input. */
 function idleBytes({ version, running }: Picking, cf: ColumnFamily): readonly number[] {
-  const sizes = version.sums[cf].map(({ bytes }) => bytes);
+  const sizes = version.sums[cf].map((sum) => sum.dataBytes);
   for (const { runs, leaving } of running.filter((merge) => merge.cf === cf)) {
-    for (const [i, { size }] of runs.flat().entries()) sizes[leaving[i]!.level]! -= size;
+    for (const [i, table] of runs.flat().entries()) sizes[leaving[i]!.level]! -= dataSizeOf(table);
   }
   return sizes;
 }
@@ -313,7 +328,7 @@ function intoLevelOne(
     if (isBlocked(picking, cf, 0, level, hull, upper)) return undefined;
     // Rewrite a table that spans a cut. Moving it would tie the ranges on both sides together.
     const isWide = cutsOf(picking, cf, level, hull, upper).length > 0;
-    if (!isWide && (level < LAST || !hasTombstones(table))) {
+    if (!isWide && mayMove(picking, table, level)) {
       const leaving = [{ cf, level: 0, number: table.number }];
       return { type: "move", tables: [{ level, table }], leaving };
     }
@@ -358,7 +373,7 @@ const cutsOf = (
   inputs: readonly TableMeta[],
 ): readonly Key[] => {
   const leaving = new Set(inputs.map(({ number }) => number));
-  return cutsFor(version, cf, level, hull, totalBytes(inputs), config.tableBytes, leaving);
+  return cutsFor(version, cf, level, hull, dataBytes(inputs), config.tableBytes, leaving);
 };
 
 /** Whether an input is corrupt, or a running compaction overlaps these levels and this range. */
@@ -378,9 +393,3 @@ const isBlocked = (
       fromLevel <= other.toLevel &&
       rangesMeet(other.hull, range),
   );
-
-/**
- * Tombstones are useless in the last level, so such a table is rewritten instead of moved there.
- */
-const hasTombstones = ({ tombstones, rangeTombstones }: TableMeta): boolean =>
-  tombstones > 0 || rangeTombstones.length > 0;

@@ -17,7 +17,7 @@ import type { ColumnFamily } from "../../types.ts";
 import { endsBefore, firstReaching } from "../run.ts";
 import type { Run } from "../run.ts";
 import type { Version } from "../types.ts";
-import { LEVELS, endOf, hullOf, tablesAt, totalBytes } from "../version.ts";
+import { LEVELS, endOf, hullOf, tablesAt, dataBytes, dataSizeOf } from "../version.ts";
 
 /** The bottommost level. */
 export const LAST: number = LEVELS - 1;
@@ -38,6 +38,9 @@ export const rangeOf = (table: TableMeta): KeyRange => ({
   start: table.smallest,
   end: endOf(table),
 });
+
+export const hasTombstones = ({ tombstones, rangeTombstones }: TableMeta): boolean =>
+  tombstones > 0 || rangeTombstones.length > 0;
 
 /** The tables of a sorted run that overlap the range. */
 export function overlapping(run: Run, { start, end }: KeyRange): Run {
@@ -102,7 +105,7 @@ export function gatherDue(
   growth: number,
 ): Gathered {
   const whole = gatherAll(version, cf, level, table);
-  const sizes = whole.runs.map(totalBytes);
+  const sizes = whole.runs.map(dataBytes);
   const last = sizes.at(-1)!;
   const above = sizes.reduce((sum, size) => sum + size, -last);
   if (above * growth >= last) return whole;
@@ -138,11 +141,11 @@ function gather(
   const runs: Run[] = [[table]];
   const levels = [level];
   let hull = rangeOf(table);
-  let soFar = table.size;
+  let soFar = dataSizeOf(table);
   for (let down = level + 1; down <= LAST; down++) {
     const run = overlapping(tablesAt(version, cf, down), hull);
     if (run.length === 0) continue;
-    const size = totalBytes(run);
+    const size = dataBytes(run);
     if (!joins(size, soFar, down, runs.length)) break;
     runs.push(run);
     levels.push(down);

@@ -1,100 +1,134 @@
-/** A job's input cursor over one run. It makes one forward pass, and skips harmless corruption. */
-import { assert, fail } from "../../../base/assert.ts";
-import { EMPTY_KEY } from "../../../base/bytes.ts";
-import type { Key } from "../../../base/bytes.ts";
-import type { KeyRange } from "../../../base/range.ts";
-import type { TableCache } from "../../table/cache.ts";
-import { ReadAhead } from "../../table/stream.ts";
-import type { Entry, EntryCursor, TableDamage } from "../../table/types.ts";
-import { coverAll } from "../range-tombstones.ts";
-import { endsBefore, firstReaching } from "../run.ts";
-import type { Run } from "../run.ts";
-
 /**
- * Skips corrupt blocks that lie within `unseen`. Any other corruption ends the run and sets
- * `damage`. An entry is valid until the cursor moves.
+ * A job's input from one run. It makes one forward pass, block by block, and reads nothing that a
+ * newer range tombstone hides. A table is opened only on request, so that it can be kept unread.
  */
-export class JobInput implements EntryCursor {
+import { EMPTY_KEY, inRange } from "../../../base/bytes.ts";
+import type { KeyRange } from "../../../base/range.ts";
+import { BlockEntries } from "../../table/block-entries.ts";
+import type { TableCache } from "../../table/cache.ts";
+import type { OpenTable } from "../../table/open-table.ts";
+import { BlockStream, ReadAhead } from "../../table/stream.ts";
+import type { TableDamage, TableMeta } from "../../table/types.ts";
+import { rangeOf } from "../compaction/tiering.ts";
+import { coverAll, unite } from "../range-tombstones.ts";
+import type { Run } from "../run.ts";
+import { endOf, rangesMeet } from "../version.ts";
+
+export class JobInput {
+  /** The current block. While a table is `closed`, only its key is valid: the table's least. */
+  readonly entries: BlockEntries = new BlockEntries();
+  /** False at the end of the run, and after `damage`. */
+  valid = false;
+  /** The next table, if none of it has been read. */
+  closed: TableMeta | undefined = undefined;
   /** The corruption that ended the run early. */
-  damage: TableDamage | undefined;
+  damage: TableDamage | undefined = undefined;
   private readonly run: Run;
   private readonly tables: TableCache;
+  private readonly hidden: readonly KeyRange[];
   private readonly unseen: readonly KeyRange[];
   private readonly ahead: ReadAhead = new ReadAhead();
   private at = -1;
-  /** The cursor of table `at`, while it is valid. */
-  private here: EntryCursor | undefined;
+  /** The ranges of `hidden` that overlap the current table. */
+  private hiddenHere: readonly KeyRange[] = [];
+  private blocks: Iterator<void, void> | undefined = undefined;
 
-  /** `unseen` are the ranges under newer range tombstones, and those of quarantined replicas. */
-  constructor(run: Run, tables: TableCache, unseen: readonly KeyRange[]) {
+  /**
+   * `hidden` are the ranges under newer range tombstones. Corrupt blocks within those or within
+   * `quarantined` are skipped.
+   */
+  constructor(
+    run: Run,
+    tables: TableCache,
+    hidden: readonly KeyRange[],
+    quarantined: readonly KeyRange[],
+  ) {
     this.run = run;
     this.tables = tables;
-    this.unseen = unseen;
+    this.hidden = hidden;
+    this.unseen = unite(hidden, quarantined);
+    this.nextTable();
   }
 
-  get valid(): boolean {
-    return this.here !== undefined;
+  /** Whether a range tombstone hides a part of the current table. */
+  get isPartlyHidden(): boolean {
+    return this.hiddenHere.length > 0;
   }
 
-  get key(): Key {
-    return this.here!.key;
+  /** Moves to the next table that may have a visible entry, and leaves it closed. */
+  nextTable(): void {
+    const { run, hidden } = this;
+    let table: TableMeta | undefined;
+    do table = run[++this.at];
+    while (table !== undefined && (table.entries === 0 || coverAll(hidden, rangeOf(table))));
+    this.closed = table;
+    this.valid = table !== undefined;
+    if (table === undefined) return;
+    const range = rangeOf(table);
+    this.hiddenHere = hidden.filter((one) => rangesMeet(one, range));
+    this.entries.setKey(table.smallest);
   }
 
-  get entry(): Entry {
-    return this.here!.entry;
-  }
-
-  seek(key: Key): void {
-    if (this.damage === undefined) this.enter(firstReaching(this.run, key), key);
+  /** Moves to the first entry of the closed table, or of the next block. */
+  nextBlock(): void {
+    if (this.closed !== undefined) this.blocks = this.blocksOf(this.closed);
+    this.closed = undefined;
+    if (this.blocks!.next().done !== true) return;
+    if (this.damage === undefined) this.nextTable();
+    else this.valid = false;
   }
 
   next(): void {
-    const { here } = this;
-    assert(here !== undefined, "only a valid cursor moves");
-    here.next();
-    if (!here.valid) this.leave(here);
+    const { entries } = this;
+    if (entries.at + 1 < entries.count) entries.moveTo(entries.at + 1);
+    else this.nextBlock();
   }
 
-  seekBefore(): void {
-    fail("a job reads forwards");
-  }
-
-  previous(): void {
-    fail("a job reads forwards");
-  }
-
-  /** Seeks the first entry >= `key` in table `index` or a later one. */
-  private enter(index: number, key: Key): void {
-    this.here = undefined;
-    const table = this.run[index];
-    if (table === undefined) return;
-    this.at = index;
-    const cursor = this.tables.stream(table, this.ahead);
-    cursor.seek(key);
-    if (cursor.valid) this.here = cursor;
-    else this.leave(cursor);
-  }
-
-  /** Continues after `cursor` became invalid, at the end of its table or at a corrupt block. */
-  private leave(cursor: EntryCursor): void {
-    this.here = undefined;
-    for (;;) {
-      const [damage] = this.tables.takeDamage();
-      if (damage === undefined) {
-        this.enter(this.at + 1, EMPTY_KEY);
-        return;
-      }
-      if (!coverAll(this.unseen, damage)) {
-        this.damage = damage;
-        return;
-      }
-      // Do not seek past the last block: the seek would read the same corrupt block again.
-      if (damage.end === EMPTY_KEY || endsBefore(this.run[this.at]!, damage.end)) continue;
-      cursor.seek(damage.end);
-      if (cursor.valid) {
-        this.here = cursor;
-        return;
+  /** Yields whenever `entries` has the next block with a visible entry. */
+  private *blocksOf(meta: TableMeta): Generator<void, void> {
+    const { tables, entries } = this;
+    const table = tables.table(meta);
+    if (table === undefined) return void this.skipsDamage();
+    const stream = new BlockStream(tables, this.ahead);
+    for (let part = 0; part < table.partitionCount; part++) {
+      if (table.directory !== undefined && this.isHidden(table, part)) continue;
+      const partition = tables.partition(table, part);
+      if (partition === undefined && !this.skipsDamage()) return;
+      for (let ordinal = 0; ordinal < (partition?.index.count ?? 0); ordinal++) {
+        if (this.isHidden(partition!, ordinal)) continue;
+        const block = stream.block(partition!, ordinal);
+        if (block === undefined || !entries.read(block, stream.sealed)) {
+          if (block !== undefined) tables.noteDisorder(partition!, ordinal);
+          if (!this.skipsDamage()) return;
+        } else if (this.keepsVisible(partition!, ordinal)) yield;
       }
     }
   }
+
+  /** Whether all keys of a block or partition are hidden. */
+  private isHidden(table: OpenTable, ordinal: number): boolean {
+    return this.isPartlyHidden && coverAll(this.hiddenHere, rangeAt(table, ordinal));
+  }
+
+  /** Removes the hidden entries of the current block. False if none is left. */
+  private keepsVisible(table: OpenTable, ordinal: number): boolean {
+    if (!this.isPartlyHidden) return true;
+    const range = rangeAt(table, ordinal);
+    const hidden = this.hiddenHere.filter((one) => rangesMeet(one, range));
+    if (hidden.length === 0) return true;
+    this.entries.retain(({ key }) => !hidden.some(({ start, end }) => inRange(key, start, end)));
+    return this.entries.count > 0;
+  }
+
+  /** After a failed read: true if nobody needs what was lost. */
+  private skipsDamage(): boolean {
+    this.damage = this.tables.takeDamage().find((damage) => !coverAll(this.unseen, damage));
+    return this.damage === undefined;
+  }
+}
+
+/** The range of a block or partition. */
+function rangeAt({ index, parent, ordinal: own, meta }: OpenTable, ordinal: number): KeyRange {
+  const end = index.start(ordinal + 1) ?? parent?.index.start(own + 1) ?? endOf(meta);
+  return { start: index.start(ordinal) ?? EMPTY_KEY, end };
 }

@@ -12,10 +12,11 @@ import { type Key, keyFromRange, writeKey } from "../../../base/bytes.ts";
 import { xxh32 } from "../../../base/xxhash.ts";
 import type { DiskOperation, DiskReader } from "../../disk.ts";
 import { familyNumber, familyOf } from "../../family.ts";
+import { EntryBytes } from "../../table/entry-bytes.ts";
 import { tableFile } from "../../table/file.ts";
 import { COLUMN_FAMILIES, type ColumnFamily } from "../../types.ts";
 import type { BuildJob, JobOutcome } from "../types.ts";
-import { JobOutput } from "./output.ts";
+import type { JobOutput } from "./output.ts";
 
 const HEADER_BYTES = 9;
 const RECORD_BYTES = 8;
@@ -101,8 +102,9 @@ const checksumSeed = (cf: ColumnFamily, offset: number): number =>
 export function* buildTables(
   job: BuildJob,
   disk: DiskReader,
+  output: JobOutput,
 ): Generator<readonly DiskOperation[], JobOutcome, void> {
-  const output = new JobOutput(job);
+  const entry = new EntryBytes();
   for (const [i, cf] of COLUMN_FAMILIES.entries()) {
     output.begin(cf, [], COLUMN_FAMILIES.length - 1 - i);
     let work = 0;
@@ -115,7 +117,7 @@ export function* buildTables(
           failure: { reason: "corrupt", file, offset, detail, damage: undefined },
         };
       }
-      for (const { key, value } of section.records) output.add(key, value);
+      for (const { key, value } of section.records) output.add(entry.set(key, value));
       if (section.cf === cf) work += section.end - offset;
       offset = section.end;
       if (work < job.sliceBytes) continue;

@@ -6,6 +6,7 @@
 import { idKey } from "../../../base/big-endian.ts";
 import { equalBytes } from "../../../base/bytes.ts";
 import type { RegionId } from "../../../base/ids.ts";
+import type { KeyRange } from "../../../base/range.ts";
 import * as tree from "../../../base/tree.ts";
 import { durableSequence } from "../../log/state.ts";
 import type { StorageState } from "../../state.ts";
@@ -20,7 +21,8 @@ import type { Choice } from "../compaction/picking.ts";
 import type { EditPurpose, RunningCompaction, TreeState } from "../state.ts";
 import { isStagingDurable, withoutStaged } from "../staged.ts";
 import type { ApplyState, Layer } from "../types.ts";
-import { tablesAt } from "../version.ts";
+import { liesWithin, tablesAt } from "../version.ts";
+import { crosses, levelAbove, snapshotLevels, survivingTables, tablesIn } from "../excise.ts";
 
 export interface NextEdit {
   readonly edit: ManifestEdit;
@@ -33,7 +35,8 @@ export function nextEdit(state: StorageState): NextEdit | undefined {
   const layer = now.layers[now.layers.length - 1];
   const tables = layer === undefined ? undefined : readyTables(now, layer);
   if (layer !== undefined && tables !== undefined && layer.sequence <= durableSequence(log)) {
-    return { edit: layerEdit(now, layer, tables), purpose: { type: "layer" } };
+    const { excised, ...changes } = placementOf(now, layer, tables);
+    return { edit: { ...layerEdit(now, layer), ...changes }, purpose: { type: "layer", excised } };
   }
   for (const running of now.compactions) {
     const edit = compactionEdit(now, running);
@@ -65,21 +68,45 @@ function readyTables({ flush }: TreeState, layer: Layer): readonly TableMeta[] |
   return flush.type === "ready" ? flush.tables : undefined;
 }
 
-function layerEdit(now: TreeState, layer: Layer, tables: readonly TableMeta[]): ManifestEdit {
-  const applyStates = layer.type === "memtable" ? layer.applyStates : [layer.applyState];
+interface Placement extends Pick<ManifestEdit, "added" | "removed"> {
+  readonly excised?: KeyRange;
+}
+
+/** Where the tables of the oldest layer go, and which ones they make needless. */
+function placementOf(now: TreeState, layer: Layer, tables: readonly TableMeta[]): Placement {
+  const { staged, replaces } = layer.type === "ingested" ? layer : NOT_INGESTED;
+  if (staged !== undefined)
+    return {
+      added: tables.map((table) => ({ level: levelAbove(now, table), table })),
+      removed: [],
+    };
+  if (replaces !== undefined) {
+    const old = tablesIn(now.version, replaces);
+    const added = snapshotLevels(tables);
+    if (added !== undefined && !old.some(({ table }) => crosses(table, replaces))) {
+      const removed = old.map(({ level, table: { cf, number } }) => ({ cf, level, number }));
+      return { added, removed, excised: replaces };
+    }
+  }
   const busy = busyTables(now.compactions.map(({ merge }) => merge));
-  const hidden = COLUMN_FAMILIES.flatMap((cf) => {
+  const removed = COLUMN_FAMILIES.flatMap((cf) => {
     const rangeTombstones = tables
       .filter((table) => table.cf === cf)
       .reduce((all, table) => unite(all, table.rangeTombstones), NO_RANGE_TOMBSTONES);
     return tablesWithin(now.version, cf, rangeTombstones, busy);
   });
+  return { added: tables.map((table) => ({ level: 0, table })), removed };
+}
+
+const NOT_INGESTED = { staged: undefined, replaces: undefined };
+
+/** A layer's edit without its tables. */
+function layerEdit(now: TreeState, layer: Layer): ManifestEdit {
+  const applyStates = layer.type === "memtable" ? layer.applyStates : [layer.applyState];
   const staged = layer.type === "ingested" ? layer.staged : undefined;
   return {
     ...plainEdit(staged === undefined ? now : withoutStaged(now, staged)),
     batch: layer.sequence,
-    added: tables.map((table) => ({ level: 0, table })),
-    removed: hidden,
     applyStates: applyStates.filter((applyState) => !isKnown(now, applyState)),
     forgotten: layer.type === "memtable" ? forgotten(now, applyStates) : [],
     repaired: [...now.quarantined].filter(
@@ -110,15 +137,18 @@ function isRepaired(region: RegionId, layer: Layer, applyStates: readonly ApplyS
   return layer.staged === undefined && applyState !== undefined;
 }
 
-function compactionEdit(
-  now: TreeState,
-  { merge, result }: RunningCompaction,
-): ManifestEdit | undefined {
+function compactionEdit(now: TreeState, running: RunningCompaction): ManifestEdit | undefined {
+  const { merge, result, excised } = running;
   if (result === undefined) return undefined;
-  const { leaving: removed, toLevel: level, pointers } = merge;
-  const added = result.tables.map((table) => ({ level, table }));
+  const { leaving, toLevel: level, pointers } = merge;
+  const tables = survivingTables(running, result.tables);
+  const inputs = merge.runs.flat();
+  const removed = leaving.filter((_, i) => !excised.some((range) => liesWithin(inputs[i]!, range)));
+  if (tables === undefined || removed.length === 0) return plainEdit(now);
+  const added = tables.map((table) => ({ level, table }));
   if (level > 0) return { ...plainEdit(now), added, removed, pointers };
-  // An edit adds to the top of level 0. To keep a purged table's place, newer ones are added again.
+  // An edit adds to the top of level 0. To keep a rewritten table's place, newer ones are added
+  // again.
   const all = tablesAt(now.version, merge.cf, 0);
   const newer = all.slice(
     0,

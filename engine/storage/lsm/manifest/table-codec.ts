@@ -3,8 +3,9 @@
  *
  * ```
  * table  [number, family, size, entries, tombstones, [[start, end], …], smallest, largest,
- *         largest is exclusive, crc32]                family: 0 default, 1 lock, 2 write
+ *         largest is exclusive, crc32, summary?]      family: 0 default, 1 lock, 2 write
  *                                                     crc32: 0 if it was not computed
+ * summary  [oldest ts, newest ts, garbage ts, expiry, data size, is compressible]
  * ```
  */
 import { keyToBytes } from "../../../base/bytes.ts";
@@ -14,10 +15,11 @@ import {
   expectCount,
   expectKey,
   expectList,
+  expectTimestamp,
   expectTuple,
   malformed,
 } from "../../../base/wire.ts";
-import type { TableMeta } from "../../table/types.ts";
+import type { TableMeta, TableSummary } from "../../table/types.ts";
 import { familyNumber, familyOf } from "../../family.ts";
 import type { ColumnFamily } from "../../types.ts";
 
@@ -33,12 +35,23 @@ export function tableToTuple(meta: TableMeta): readonly unknown[] {
     keyToBytes(meta.largest),
     meta.largestExclusive,
     meta.crc32,
+    ...(meta.summary === undefined ? [] : [summaryToTuple(meta.summary)]),
   ];
 }
 
+const summaryToTuple = (summary: TableSummary): readonly unknown[] => [
+  summary.oldestTs,
+  summary.newestTs,
+  summary.garbageTs,
+  summary.expiresAtMs,
+  summary.dataSize,
+  summary.isCompressible,
+];
+
 /** For use within `decodeWith`. The result has no views of the decoded bytes. */
 export function readTable(value: unknown): TableMeta {
-  const tuple = expectTuple(value, 10, "table");
+  const hasSummary = Array.isArray(value) && value.length === 11;
+  const tuple = expectTuple(value, hasSummary ? 11 : 10, "table");
   return {
     number: expectCount(tuple[0], "table number"),
     cf: readFamily(tuple[1]),
@@ -50,6 +63,19 @@ export function readTable(value: unknown): TableMeta {
     largest: expectKey(tuple[7], "largest key"),
     largestExclusive: expectBoolean(tuple[8], "largest is exclusive"),
     crc32: expectCount(tuple[9], "table checksum"),
+    ...(hasSummary && { summary: readSummary(tuple[10]) }),
+  };
+}
+
+function readSummary(value: unknown): TableSummary {
+  const tuple = expectTuple(value, 6, "table summary");
+  return {
+    oldestTs: expectTimestamp(tuple[0], "oldest timestamp"),
+    newestTs: expectTimestamp(tuple[1], "newest timestamp"),
+    garbageTs: expectTimestamp(tuple[2], "garbage timestamp"),
+    expiresAtMs: expectCount(tuple[3], "expiry"),
+    dataSize: expectCount(tuple[4], "data size"),
+    isCompressible: expectBoolean(tuple[5], "is compressible"),
   };
 }
 

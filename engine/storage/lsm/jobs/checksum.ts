@@ -1,0 +1,72 @@
+/** Checks a table that a snapshot sends as it is, without decoding its blocks. */
+import { crc32 } from "../../../base/checksum.ts";
+import type { DiskOperation, DiskReader } from "../../disk.ts";
+import {
+  damageOf,
+  OpenTable,
+  readBytes,
+  readPartition,
+  readPartsOf,
+} from "../../table/open-table.ts";
+import { isSealed } from "../../table/seal.ts";
+import type { ReadAhead } from "../../table/stream.ts";
+import type { TableDamage, TableMeta } from "../../table/types.ts";
+import { verifyTable } from "../../table/verify.ts";
+
+const READ_BYTES = 512 << 10;
+
+/**
+ * The table with the CRC-32 of its file, for the receiver to check. Every block is checked too, so
+ * that the CRC does not vouch for corrupt bytes.
+ */
+export function* withChecksum(
+  table: TableMeta,
+  disk: DiskReader,
+  ahead: ReadAhead,
+): Generator<readonly DiskOperation[], TableMeta | TableDamage, void> {
+  const crc = yield* checkedCrc(table, disk, ahead);
+  if (crc !== undefined && (table.crc32 === 0 || table.crc32 === crc))
+    return { ...table, crc32: crc };
+  const detail = "the file cannot be read";
+  return (
+    verifyTable(disk, table)[0] ?? damageOf(table, { offset: 0, reason: "unreadable", detail })
+  );
+}
+
+/** Undefined if a part of the file is unreadable or corrupt. */
+function* checkedCrc(
+  meta: TableMeta,
+  disk: DiskReader,
+  ahead: ReadAhead,
+): Generator<readonly DiskOperation[], number | undefined, void> {
+  const parts = readPartsOf(disk, meta);
+  if (!parts.ok) return undefined;
+  const table = new OpenTable(meta, parts.value);
+  const { file, seed, index } = table;
+  const dataSize = index.offsets[index.count]!;
+  const tail = readBytes(disk, file, dataSize, meta.size - dataSize);
+  if (!tail.ok) return undefined;
+  const crcOf = disk.crc32 ?? crc32;
+  let crc = 0;
+  for (let part = 0; part < table.partitionCount; part++) {
+    const partition = table.directory && readPartition(disk, table, part);
+    if (partition?.ok === false) return undefined;
+    const { offsets, count } = (partition?.value ?? table).index;
+    for (let from = 0, to = 0; from < count; from = to) {
+      const start = offsets[from]!;
+      do to += 1;
+      while (to < count && offsets[to + 1]! - start <= READ_BYTES);
+      const length = offsets[to]! - start;
+      ahead.reserve(length);
+      const read = disk.readInto(file, start, length, ahead.bytes);
+      if (!read.ok || read.length < length) return undefined;
+      for (let i = from; i < to; i++) {
+        if (!isSealed(ahead.bytes, offsets[i]! - start, offsets[i + 1]! - start, seed, offsets[i]!))
+          return undefined;
+      }
+      crc = crcOf(ahead.bytes, 0, length, crc);
+      yield [];
+    }
+  }
+  return crcOf(tail.value, 0, tail.value.length, crc);
+}

@@ -1,0 +1,124 @@
+/** Compresses and seals the blocks of one table, and appends them to its output. */
+import { EMPTY_BYTES } from "../../base/bytes.ts";
+import type { Crc32 } from "../../base/checksum.ts";
+import type { BlockBuilder } from "./block.ts";
+import { Lz4Compressor } from "./lz4.ts";
+import { OutputBuffer } from "./output-buffer.ts";
+import { compressBlock, isCompressedBlock, SEAL_BYTES, seal, sealBound } from "./seal.ts";
+
+/** After so many blocks in a row that do not shrink, only every `RETRY_BLOCKS`th is tried. */
+const [FAILED_BLOCKS, RETRY_BLOCKS] = [4, 16];
+/** A table without compression tries one block in so many, beginning with this one. */
+const [SAMPLE_BLOCKS, FIRST_SAMPLE] = [64, 8];
+
+/** `sample` compresses nothing, but finds out whether the blocks would shrink. */
+export type BlockCompression = "none" | "sample" | "lz4";
+
+/** The buffers that the successive tables of a job share. */
+export class BlockBuffers {
+  readonly output: OutputBuffer = new OutputBuffer();
+  block: Uint8Array = EMPTY_BYTES;
+  compressor: Lz4Compressor | undefined = undefined;
+}
+
+export class BlockWriter {
+  /** The size of the file so far, and the bytes that compression has saved. */
+  end = 0;
+  saved = 0;
+  /** The CRC-32 of the file so far; 0 without `crc32`. */
+  crc = 0;
+  private readonly seed: number;
+  private readonly compression: BlockCompression;
+  private readonly buffers: BlockBuffers;
+  private readonly crc32: Crc32 | undefined;
+  private blocks = 0;
+  private failures = 0;
+  /** The samples that shrank, less those that did not. */
+  private votes = 0;
+
+  constructor(seed: number, compression: BlockCompression, buffers: BlockBuffers, crc32?: Crc32) {
+    this.seed = seed;
+    this.compression = compression;
+    this.buffers = buffers;
+    this.crc32 = crc32;
+  }
+
+  get isCompressible(): boolean {
+    return this.votes > 0;
+  }
+
+  /** Finishes and appends a data block. Returns its size in the file, as the other methods do. */
+  finish(builder: BlockBuilder): number {
+    const { buffers } = this;
+    const { size } = builder;
+    if (this.triesNext()) {
+      if (buffers.block.length < size) buffers.block = new Uint8Array(2 * size);
+      builder.finish(buffers.block, 0);
+      return this.compress(buffers.block.subarray(0, size));
+    }
+    buffers.output.reserve(size + SEAL_BYTES);
+    builder.finish(buffers.output.bytes, buffers.output.filled);
+    return this.seal(size, false);
+  }
+
+  /** Appends the data block `sealed` of another table, which has `size` bytes uncompressed. */
+  copy(sealed: Uint8Array, size: number): number {
+    const body = sealed.subarray(0, -SEAL_BYTES);
+    if (!isCompressedBlock(sealed)) return this.triesNext() ? this.compress(body) : this.add(body);
+    this.saved += size - body.length;
+    return this.add(body, true);
+  }
+
+  /** Appends a block as it is. */
+  add(body: Uint8Array, isCompressed: boolean = false): number {
+    this.place(body);
+    return this.seal(body.length, isCompressed);
+  }
+
+  /** Appends the footer, which has no trailer. */
+  addFooter(footer: Uint8Array): void {
+    this.place(footer);
+    this.advance(footer.length);
+  }
+
+  private triesNext(): boolean {
+    const block = this.blocks++;
+    if (this.compression === "lz4")
+      return this.failures < FAILED_BLOCKS || block % RETRY_BLOCKS === 0;
+    return this.compression === "sample" && block % SAMPLE_BLOCKS === FIRST_SAMPLE;
+  }
+
+  private compress(block: Uint8Array): number {
+    const { buffers } = this;
+    const { output } = buffers;
+    output.reserve(sealBound(block.length));
+    buffers.compressor ??= new Lz4Compressor();
+    const size = compressBlock(buffers.compressor, block, output.bytes, output.filled);
+    this.failures = size === undefined ? this.failures + 1 : 0;
+    if (this.compression === "sample") this.votes += size === undefined ? -1 : 1;
+    if (size === undefined || this.compression === "sample") return this.add(block);
+    this.saved += block.length - size;
+    return this.seal(size, true);
+  }
+
+  private place(bytes: Uint8Array): void {
+    const { output } = this.buffers;
+    output.reserve(bytes.length + SEAL_BYTES);
+    output.bytes.set(bytes, output.filled);
+  }
+
+  /** Seals the `size` bytes that lie behind the output. */
+  private seal(size: number, isCompressed: boolean): number {
+    const { bytes, filled } = this.buffers.output;
+    seal(bytes, filled, filled + size, isCompressed, this.seed, this.end);
+    return this.advance(size + SEAL_BYTES);
+  }
+
+  private advance(size: number): number {
+    const { output } = this.buffers;
+    this.crc = this.crc32?.(output.bytes, output.filled, output.filled + size, this.crc) ?? 0;
+    output.filled += size;
+    this.end += size;
+    return size;
+  }
+}

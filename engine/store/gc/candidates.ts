@@ -1,0 +1,72 @@
+/**
+ * Chooses the sources whose keys a sweep must examine. A key has garbage only if it has two
+ * versions at or below the safe point, or one that is no live put. So the sweep can leave out the
+ * tables that have only later versions, and disjoint tables without garbage of their own: if a key
+ * of those has garbage, another source has that key too.
+ */
+import { prefixEnd } from "../../base/bytes.ts";
+import { highestSafePoint } from "../../base/keyspace.ts";
+import type { KeyRange } from "../../base/range.ts";
+import { earlierExpiry, isExpiredAt } from "../../mvcc/expiry.ts";
+import { keyOfVersion } from "../../mvcc/keys.ts";
+import { isFree, overlapping } from "../../storage/lsm/compaction/tiering.ts";
+import { firstReaching, meets } from "../../storage/lsm/run.ts";
+import type { Stack } from "../../storage/lsm/types.ts";
+import { versionOf } from "../../storage/lsm/version.ts";
+import type { TableMeta, TableSummary } from "../../storage/table/types.ts";
+import type { GcRound } from "./state.ts";
+
+export interface Candidates {
+  /** The stack without the tables that are left out. */
+  readonly stack: Stack;
+  readonly leftOut: number;
+  /** Whether a table that is left out has versions above the safe point. */
+  readonly newer: boolean;
+  /** The earliest expiry in those tables; 0 if nothing expires. */
+  readonly expiresAtMs: number;
+}
+
+export function candidatesIn(
+  stack: Stack,
+  range: KeyRange,
+  points: Pick<GcRound, "safePoint" | "keyspaces">,
+): Candidates {
+  const highest = highestSafePoint(points);
+  const clean: TableMeta[] = [];
+  const summaries: TableSummary[] = [];
+  const leavesOut = (table: TableMeta): boolean => {
+    const { summary } = table;
+    // A range tombstone must go on hiding what lies below it, which may be corrupt.
+    if (summary === undefined || table.rangeTombstones.length > 0) return false;
+    if (summary.oldestTs <= highest) {
+      if (summary.garbageTs <= highest || isExpiredAt(summary, highest)) return false;
+      if (!isFree(clean, userKeysOf(table))) return false;
+      clean.splice(firstReaching(clean, table.smallest), 0, table);
+    }
+    summaries.push(summary);
+    return true;
+  };
+  // The oldest runs are the largest, so they are tried first.
+  const write = [...stack.version.levels.write.entries()]
+    .toReversed()
+    .map(([level, run]) =>
+      level === 0
+        ? run.filter((table) => meets(table, range.start, range.end))
+        : overlapping(run, range),
+    )
+    .map((run) => run.filter((table) => !leavesOut(table)))
+    .toReversed();
+  const safePoints = [points.safePoint, ...points.keyspaces.values()];
+  return {
+    stack: { ...stack, version: versionOf({ write }) },
+    leftOut: summaries.length,
+    newer: summaries.some(({ newestTs }) => safePoints.some((point) => newestTs > point)),
+    expiresAtMs: summaries.reduce((first, one) => earlierExpiry(first, one.expiresAtMs), 0),
+  };
+}
+
+/** A range with all versions of the table's keys. */
+const userKeysOf = ({ smallest, largest }: TableMeta): KeyRange => ({
+  start: keyOfVersion(smallest),
+  end: prefixEnd(keyOfVersion(largest)),
+});
