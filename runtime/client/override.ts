@@ -24,7 +24,8 @@ export interface SimulatedHost {
   readonly backUp: (
     source: Cluster,
     endpoints: readonly string[],
-    path: string,
+    location: string,
+    options?: object,
   ) => Promise<{ readonly timestamp: bigint; readonly keys: number; readonly bytes: number }>;
 }
 

@@ -17,6 +17,7 @@ import {
   simulatedPorts,
 } from "../client/override.ts";
 import { observer } from "../client/tracing.ts";
+import type { BackupOptions } from "./backup-options.ts";
 import type { BackupSummary } from "./backup.ts";
 import { withPermissionProblem } from "./directory.ts";
 import { realClock, startNodes } from "./nodes.ts";
@@ -51,10 +52,10 @@ export interface Database {
   /** The same client as that of `connectTxn`. */
   readonly client: TxnClient;
   /**
-   * Writes a snapshot of all keys into a new or empty directory, for `restore`. Reads and
-   * writes go on meanwhile.
+   * Writes a snapshot of all keys into a new or empty directory or `s3://BUCKET/PREFIX`, for
+   * `restore`. Reads and writes go on meanwhile.
    */
-  readonly backup: (directory: string) => Promise<BackupSummary>;
+  readonly backup: (directory: string, options?: BackupOptions) => Promise<BackupSummary>;
   /**
    * Gives calls in progress up to a second, ends the rest as `cancelled` or `undetermined`,
    * gives flushes and compactions two more, and releases the directory. It may be called again.
@@ -137,8 +138,8 @@ export async function openDatabase(
   const { transport, direct, endpoints } = nodes;
   const ports = { transport, direct, clock, wallMs, random: chance, log: undefined, warn };
   const stop = (): Promise<void> => nodes.stop();
-  const backUp: Backend["backUp"] = async (...given) =>
-    (await import("./backup.ts")).backUp(...given, nodes.storedTs);
+  const backUp: Backend["backUp"] = async (source, addresses, location, given) =>
+    (await import("./backup.ts")).backUp(source, addresses, location, nodes.storedTs, given);
   return databaseOf({ ports, readOnly, endpoints, keyspace: undefined, ending, backUp, stop });
 }
 
@@ -177,14 +178,8 @@ function databaseOf(backend: Backend): OpenDatabase {
   };
   const database: Database & AsyncDisposable = {
     client: new TxnClient(cluster, watches),
-    async backup(directory) {
-      if (
-        typeof directory !== "string" ||
-        /^$|^\w+:\/\//.test(directory) ||
-        directory === IN_MEMORY
-      )
-        misuse("the directory of a backup", "a path on a disk", directory);
-      const running = backUp(cluster, endpoints, resolve(directory));
+    async backup(directory, options) {
+      const running = backUp(cluster, endpoints, directory, options);
       backups.add(running);
       return running.finally(() => backups.delete(running));
     },

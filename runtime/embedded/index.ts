@@ -6,12 +6,14 @@
 import { ClientError } from "../../engine/client/errors.ts";
 import { TxnClient } from "../../engine/client/txn-client.ts";
 import { simulatedHost } from "../client/override.ts";
+import type { BackupOptions, RestoreOptions, TransferOptions } from "./backup-options.ts";
 import type { BackupSummary } from "./backup.ts";
 import { type Database, type LogEntry, openDatabase, type OpenOptions } from "./database.ts";
 import type { RestoreSummary } from "./restore.ts";
 
 export { ClientError, TxnClient };
 export type { BackupSummary, Database, LogEntry, OpenOptions, RestoreSummary };
+export type { BackupOptions, RestoreOptions, TransferOptions };
 
 /**
  * Opens the database in `directory`, or creates one if that is missing or empty and it is not
@@ -27,14 +29,16 @@ export async function open(
 }
 
 /**
- * Makes a database in `directory`, which must be missing or empty, from the snapshot of a backup.
- * `open` refuses the directory until it is complete. Rejects with a `ClientError`.
+ * Makes a database in `directory`, which must be missing or empty, from the snapshot of a backup,
+ * or with `at` from its log. `open` refuses the directory until it is complete. Rejects with a
+ * `ClientError`.
  */
 export async function restore(
   backup: string | URL,
   directory: string | URL,
+  options: RestoreOptions = {},
 ): Promise<RestoreSummary> {
   if (simulatedHost() !== undefined)
     throw new ClientError("refused", "a simulation has no files to restore");
-  return (await import("./restore.ts")).restoreDatabase(backup, directory);
+  return (await import("./restore.ts")).restoreDatabase(backup, directory, options);
 }
