@@ -134,7 +134,7 @@ export function isPlainPut(bytes: Uint8Array, start: number, end: number): boole
   // The varint must be in its shortest form. One of ten bytes is left to the decoder.
   if (bytes[start] !== PUT || at >= end || at - start > 9 || bytes[at] === 0) return false;
   at += 1;
-  return at === end || (bytes[at] === SHORT_VALUE && at + 2 + bytes[at + 1]! === end);
+  return at === end || (bytes[at] === SHORT_VALUE && end === at + 2 + bytes[at + 1]!);
 }
 
 const [PUT, SHORT_VALUE, OVERLAPPED, FENCE] = ["P", "v", "R", "F"].map((tag) => tag.charCodeAt(0));

@@ -88,7 +88,10 @@ export class JobInput {
   private *blocksOf(meta: TableMeta): Generator<void, void> {
     const { tables, entries } = this;
     const table = tables.table(meta);
-    if (table === undefined) return void this.skipsDamage();
+    if (table === undefined) {
+      this.skipsDamage();
+      return;
+    }
     const stream = new BlockStream(tables, this.ahead);
     for (let part = 0; part < table.partitionCount; part++) {
       if (table.directory !== undefined && this.isHidden(table, part)) continue;
