@@ -56,6 +56,8 @@ const FEATURES = {
   voter_links: 6,
   table_summaries: 6,
   snapshots_by_run: 6,
+  store_backups: 6,
+  file_restores: 6,
 } as const;
 
 export type Feature = keyof typeof FEATURES;
