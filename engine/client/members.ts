@@ -4,8 +4,11 @@
  */
 import type { GetMembersResponse } from "../protocol/gen/pdpb.ts";
 
-/** Members join and leave, so the list is read again even while the leader answers. */
-export const REFRESH_MEMBERS_MS = 10_000;
+/**
+ * Members join and leave, so the list is read again even while the leader answers. The
+ * removal of a member counts on this interval (`placement/new-members.ts`).
+ */
+export const REFRESH_MEMBERS_MS = 5000;
 
 /** What one endpoint has said about the leader. */
 export type Lookup =

@@ -1,5 +1,5 @@
 /** What a member has learned from the others outside the Raft log. */
-import type { PeerId } from "../base/ids.ts";
+import type { PeerId, Ticket } from "../base/ids.ts";
 import type { Now } from "../base/time.ts";
 import type { MemberPeer } from "./catalog/peers.ts";
 
@@ -15,6 +15,10 @@ export interface MemberClocks {
 export interface Discovery {
   /** Absent until a clock is sent or received. */
   readonly clocks?: MemberClocks;
+  /** By peer that has joined: since when this member lists it, on the monotonic clock. */
+  readonly listedSince?: ReadonlyMap<PeerId, number>;
+  /** The order that waits for stores and clients to learn of a new member (`new-members.ts`). */
+  readonly removal?: { readonly peer: PeerId; readonly ticket: Ticket } | undefined;
   /** The latest known peer of each member. */
   readonly peers: readonly MemberPeer[];
   /** When to send the next hello messages, on the monotonic clock. */

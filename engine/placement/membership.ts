@@ -18,8 +18,10 @@ import {
   peerOf,
 } from "./catalog/peers.ts";
 import type { MemberAddress, MemberPeer } from "./catalog/peers.ts";
+import { NOT_LEADER } from "./leader.ts";
 import type { Purpose } from "./leadership.ts";
 import { MAX_MEMBER_BYTES, textBytes } from "./limits.ts";
+import { leavesOnlyNewMembers } from "./new-members.ts";
 import type { Turn } from "./turn.ts";
 import { allows } from "../base/features.ts";
 
@@ -47,9 +49,34 @@ export function removeMember(
   if (isRunning && !(running && allows(draft.catalog.level, "placement_membership"))) {
     return `member ${member} is still reachable: only a lost member can be removed`;
   }
-  const changes = [{ type: "remove", peer: peer.id }] as const;
-  propose(turn, { changes, context: EMPTY_BYTES }, { type: "admin", ticket, removes: member });
+  if (!isRunning || !leavesOnlyNewMembers(turn, peer.id)) proposeRemoval(turn, peer.id, ticket);
+  else if (draft.discovery.removal !== undefined) return "another membership change is in progress";
+  else draft.discovery = { ...draft.discovery, removal: { peer: peer.id, ticket } };
   return undefined;
+}
+
+/** Proposes the removal that has waited, or refuses it. Call at each tick. */
+export function continueRemoval(turn: Turn): void {
+  const { catalog, discovery, leadership } = turn.draft;
+  if (discovery.removal === undefined) return;
+  const { peer, ticket } = discovery.removal;
+  const isGone = !catalog.peers.some(({ id, role }) => id === peer && role !== "removed");
+  if (isGone || leadership === undefined) {
+    turn.effects.push({
+      type: "admin_done",
+      ticket,
+      ok: isGone,
+      message: isGone ? "" : NOT_LEADER,
+    });
+  } else if (turn.proposing.length > 0 || !mayChange(turn) || leavesOnlyNewMembers(turn, peer))
+    return;
+  else proposeRemoval(turn, peer, ticket);
+  turn.draft.discovery = { ...discovery, removal: undefined };
+}
+
+function proposeRemoval(turn: Turn, peer: PeerId, ticket: Ticket): void {
+  const change = { changes: [{ type: "remove", peer }], context: EMPTY_BYTES } as const;
+  propose(turn, change, { type: "admin", ticket, removes: memberOf(peer) });
 }
 
 /** `member` has no peer, and asks with the directory of this number. */

@@ -19,7 +19,8 @@ import { findPeer, presentMembers, memberOf } from "./catalog/peers.ts";
 import { tickRaft } from "./grace.ts";
 import { announcePeers, continueJoining, seekPeer } from "./joining.ts";
 import { attend, buryDrained, expireHeld, NOT_LEADER, propose, serve } from "./leader.ts";
-import { promoteLearner, removeMember, transferLeadership } from "./membership.ts";
+import { continueRemoval, promoteLearner, removeMember, transferLeadership } from "./membership.ts";
+import { noteNewMembers } from "./new-members.ts";
 import { onRecoveryOrder } from "./admin/recovery.ts";
 import { tickUnsafeRecovery } from "./recovery/rounds.ts";
 import { isRecovering } from "./catalog/recovery-state.ts";
@@ -83,6 +84,8 @@ function handle(turn: Turn, input: PlacementInput): void {
       tickSending(turn);
       tickReceiving(turn);
       promoteLearner(turn);
+      noteNewMembers(turn);
+      continueRemoval(turn);
       retryStalled(turn);
       buryDrained(turn);
       if (!isRecovering(turn.draft.catalog)) onScheduleTick(turn);
