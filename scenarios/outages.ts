@@ -1,4 +1,5 @@
 /** Calls of the client library while one server fails for longer than a call may take. */
+import type { OracleOutage } from "../sim/faults/oracle-outages.ts";
 import type { Scenario, Variant } from "../sim/runs/scenario.ts";
 import { CHANCE } from "./common.ts";
 
@@ -36,6 +37,23 @@ function outageOf(of: "leader" | "pd leader", members: number): Omit<Scenario, "
   };
 }
 
+/** Several members fail, so no bound holds for calls. Values must still expire on time. */
+const oracleOutage = (kind: OracleOutage, members: readonly number[]): Partial<Scenario> => ({
+  ...OUTAGE,
+  cluster: { stores: [1], members, replicas: [1] },
+  workload: {
+    callers: ["calls"],
+    applications: ["expiry"],
+    timestamps: 1,
+    hasBounds: true,
+    thinkMs: 400,
+  },
+  faults: [
+    { type: "oracle_outage", kind, chance: CHANCE, every: [3000, 4000], lasts: [8000, 14_000] },
+  ],
+  safetyMs: 38_000,
+});
+
 const variant = (name: string, weight: number, outage: Partial<Scenario>): Variant => ({
   name,
   weight,
@@ -46,6 +64,9 @@ export const OUTAGES: readonly Variant[] = [
   variant("outage of a store", 9, outageOf("leader", 1)),
   variant("outage of a member", 3, outageOf("pd leader", 3)),
   variant("outage of the only member", 3, outageOf("pd leader", 1)),
+  variant("slow disks of the members", 1, oracleOutage("slow disks", [1, 3])),
+  variant("changed tso-save-interval", 1, oracleOutage("changed interval", [1, 3])),
+  variant("wrong clock beside a stopped member", 1, oracleOutage("wrong clock", [3])),
 ];
 
 export const outages: Scenario = {

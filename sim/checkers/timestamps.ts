@@ -4,13 +4,16 @@
  * counter, in a form that is cheap enough to check at every answer.)
  */
 import { EPOCH_MS } from "../clock/clock.ts";
-import { keepsTime } from "../cluster/fault-log.ts";
+import { hasTrueClocks, keepsTime } from "../cluster/fault-log.ts";
 import type { World } from "../kernel/world.ts";
 import { passed, violated } from "./verdict.ts";
 import type { Subject } from "../kernel/violation.ts";
-import { type PerRun, perRun } from "../kernel/run-state.ts";
+import { PLACEMENT_CHANGED } from "../kernel/events.ts";
+import { on, type PerRun, perRun } from "../kernel/run-state.ts";
 
 const MAX_LAG_MS = 1000;
+/** A second, and the errors with which the clocks of a run begin. */
+const MAX_LEAD_MS = 1120;
 
 /** `count` timestamps of one physical part, the last of them (physical, logical). */
 export interface Grant {
@@ -27,12 +30,23 @@ export interface TimestampChecker {
   greatest: Grant | undefined;
   /** All grants, in ascending order. */
   readonly grants: Grant[];
+  /** When PD stored its first window. */
+  firstUs: number;
 }
 
 export const timestampChecker: PerRun<TimestampChecker> = perRun(() => ({
   greatest: undefined,
   grants: [],
+  firstUs: Infinity,
 }));
+
+/** Call before the run begins, if it uses `checkTime`. */
+export function watchFirstWindow(world: World): void {
+  const checker = timestampChecker(world);
+  on(world, PLACEMENT_CHANGED, (_, __, { catalog }) => {
+    if (catalog.windowEnd > 0) checker.firstUs = Math.min(checker.firstUs, world.timeUs);
+  });
+}
 
 /** What a request made now must exceed. */
 export const timestampsRequested = (checker: TimestampChecker): Grant | undefined =>
@@ -74,11 +88,18 @@ export function timestampsGranted(world: World, floor: Grant | undefined, grant:
   }
 }
 
-/** Values expire by timestamps, so a grant must not lag behind the true time of its request. */
-export function checkLag(world: World, askedUs: number, grant: Grant): void {
+/**
+ * Values expire by timestamps, so a grant must not lag behind the true time of its request. In a
+ * run that `isBounded` nobody moves the oracle, so a grant must not be ahead of true time either.
+ */
+export function checkTime(world: World, askedUs: number, grant: Grant, isBounded: boolean): void {
   const lagMs = Math.floor(EPOCH_MS + askedUs / 1000 - grant.physical);
-  if (lagMs <= MAX_LAG_MS || !keepsTime(world)) return;
-  const problem = `${grant.client} got ${text(grant)}, which is ${lagMs} ms behind true time`;
+  const leadMs = Math.floor(grant.physical - EPOCH_MS - world.timeUs / 1000);
+  if (lagMs <= MAX_LAG_MS && leadMs <= MAX_LEAD_MS) return;
+  const isExact = isBounded && hasTrueClocks(world);
+  if (!isExact && (leadMs > 0 || !keepsTime(world, timestampChecker(world).firstUs))) return;
+  const error = leadMs > 0 ? `${leadMs} ms ahead of` : `${lagMs} ms behind`;
+  const problem = `${grant.client} got ${text(grant)}, which is ${error} true time`;
   violated(world, "timestamps", problem, about(grant));
 }
 

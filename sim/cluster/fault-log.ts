@@ -50,11 +50,13 @@ export function hasTrueClocks(world: World): boolean {
 
 /**
  * Whether timestamps must keep up with true time: no member's clock was touched, or the run's only
- * fault has set one back by more than the second for which timestamps stand still.
+ * fault has set one back by more than the second for which timestamps stand still. That fault must
+ * follow the first stored window, at `firstUs`: before it, PD has no time to go on from.
  */
-export function keepsTime(world: World): boolean {
+export function keepsTime(world: World, firstUs: number): boolean {
   const events = faultLog(world).map(({ event }) => event);
-  if (events.length === 1 && (Reflect.get(events[0]!, "us") as number) < -2_000_000) return true;
+  if (events.length === 1 && (Reflect.get(events[0]!, "us") as number) < -2_000_000)
+    if (faultLog(world)[0]!.fromUs > firstUs) return true;
   return !events.some(
     (event) =>
       event.type.startsWith("clock_") &&

@@ -11,6 +11,7 @@ export { LOG_ROT } from "./log-rot.ts";
 export { LONG_PAUSE } from "./long-pauses.ts";
 export { WIPE_MEMBER } from "./lost-members.ts";
 export { MERGE_REGION } from "./merges.ts";
+export { ORACLE_OUTAGE } from "./oracle-outages.ts";
 export { OUTAGE } from "./outages.ts";
 export { OVERLOAD } from "./overload.ts";
 export { CLOG, PARTITION } from "./partitions.ts";

@@ -7,13 +7,14 @@ import { decide } from "../base/decisions/choices.ts";
 import { below, between } from "../base/random.ts";
 import { countOutcome } from "../checkers/history.ts";
 import {
-  checkLag,
+  checkTime,
   timestampChecker,
   timestampsGranted,
   timestampsRequested,
+  watchFirstWindow,
 } from "../checkers/timestamps.ts";
 import type { Client } from "../kernel/world.ts";
-import type { ClientContext, Counts, WorkloadDefinition } from "./definition.ts";
+import type { BoundParams, ClientContext, Counts, WorkloadDefinition } from "./definition.ts";
 import { ScriptClient } from "./script-client.ts";
 
 export const TIMESTAMPS: WorkloadDefinition<Counts<"timestamps">> = {
@@ -25,6 +26,8 @@ const PATIENCE_US = 3_000_000;
 
 function timestampClient(context: ClientContext): Client {
   const { world, name, thinkUs } = context;
+  const { hasBounds = false } = context.workload as BoundParams;
+  watchFirstWindow(world);
   return new ScriptClient(context, (client) =>
     client.operate(thinkUs, function* ({ random }) {
       const [floor, askedUs] = [timestampsRequested(timestampChecker(world)), world.timeUs];
@@ -41,7 +44,7 @@ function timestampClient(context: ClientContext): Client {
       if (granted === undefined || first === undefined) return;
       const grant = { client: name, ...first, count: granted.count };
       timestampsGranted(world, floor, grant);
-      checkLag(world, askedUs, grant);
+      checkTime(world, askedUs, grant, hasBounds);
     }),
   );
 }
