@@ -1,10 +1,28 @@
 /** Makes the oracle follow the members' clocks, and reports the clocks that are wrong. */
+import { allows } from "../base/features.ts";
+import type { Term } from "../base/ids.ts";
 import { withoutProblems, withProblem } from "../base/problems.ts";
 import type { Now } from "../base/time.ts";
+import type { Command } from "./catalog/command.ts";
 import { findMember } from "./discovery.ts";
-import { withOracle } from "./leadership.ts";
-import { agreedNow, unconfirmedUntilMs, wallAt } from "./member-clocks.ts";
-import { follow, followExactly, holdUntil, leadMs, type Oracle } from "./oracle.ts";
+import { makeReady, withOracle } from "./leadership.ts";
+import {
+  agreedNow,
+  firstNow,
+  knowsClocks,
+  slowestClock,
+  unconfirmedUntilMs,
+  wallAt,
+} from "./member-clocks.ts";
+import {
+  follow,
+  followExactly,
+  heldMs,
+  holdUntil,
+  leadMs,
+  type Oracle,
+  withoutLag,
+} from "./oracle.ts";
 import type { PlacementState } from "./state.ts";
 import type { Turn } from "./turn.ts";
 
@@ -18,12 +36,51 @@ const FRESH_MS = 2000;
 export function oracleAt(state: PlacementState, oracle: Oracle, now: Now): Oracle {
   if (state.config.allowsFakeClock === true) return followExactly(oracle, now);
   const agreed = agreedNow(state, now);
-  const followed = follow(oracle, agreed);
-  return agreed === now ? followed : holdUntil(followed, unconfirmedUntilMs(state, now));
+  let followed = follow(oracle, agreed);
+  if (followed.offsetMs < 0 && !state.catalog.stores.some(({ hasExpiry }) => hasExpiry))
+    followed = withoutLag(followed);
+  if (agreed.wallMs === now.wallMs) return followed;
+  return holdUntil(followed, unconfirmedUntilMs(state, now));
+}
+
+/** A new leader begins once it has applied an entry of its term, and knows the time. */
+export function beginIfReady({ draft, now, effects }: Turn, appliedTerm: Term): void {
+  const { leadership, catalog, config } = draft;
+  if (leadership?.ready !== false || leadership.term !== appliedTerm || !knowsClocks(draft)) return;
+  draft.leadership = makeReady(leadership, catalog, firstNow(draft, now), config.windowMs);
+  const waitMs = heldMs(draft.leadership.oracle);
+  if (waitMs <= GRACE_MS) return;
+  const message = "timestamps wait until the window of the last leader has passed";
+  effects.push({ type: "log", level: "warn", message, fields: { seconds: secondsOf(waitMs) } });
+}
+
+/** The command that saves a window, with as much of `StoredWindow` as the level allows. */
+export function windowCommand(
+  { draft, now }: Turn,
+  { offsetMs, doubtMs, followed }: Oracle,
+  end: number,
+  lengthMs: number,
+): Command {
+  const [type, { level }] = ["save_window", draft.catalog] as const;
+  const stored = Math.ceil(offsetMs - doubtMs) || 0;
+  if (allows(level, "window_lengths")) {
+    const slowClock = slowestClock(draft, now, followed.wallMs + doubtMs);
+    return {
+      type,
+      end,
+      offsetMs: stored,
+      known: { lengthMs, doubtMs: Math.floor(doubtMs), ...(slowClock && { slowClock }) },
+    };
+  }
+  return allows(level, "clock_offset") && stored > 0
+    ? { type, end, offsetMs: stored }
+    : { type, end };
 }
 
 /** Precedes every use of the oracle in a step. */
-export function followClock({ draft, now, effects }: Turn): void {
+export function followClock(turn: Turn): void {
+  const { draft, now, effects } = turn;
+  beginIfReady(turn, draft.applied.term);
   const { leadership } = draft;
   if (leadership?.ready !== true) return;
   const before = leadership.oracle;
@@ -46,11 +103,17 @@ export function reportClocks(turn: Turn): void {
     const problem = { message, subject, cause, graceMs: GRACE_MS };
     draft.problems = withProblem(draft.problems, problem, turn);
   };
-  if (leadMs(oracle) > TOLERANCE_MS) {
-    const cause = `they are ${secondsOf(leadMs(oracle))} s ahead, because the clock was set back or they were moved. Values expire on time, but expiresAtMs and times given to --at, --from and AS OF are off by as much`;
+  // Of two clocks, the one that timestamps are closer to counts as right.
+  const slowMs = oracle.offsetMs > oracle.doubtMs / 2 ? oracle.doubtMs : 0;
+  const aheadMs = leadMs(oracle) - slowMs - heldMs(oracle);
+  if (oracle.offsetMs < -TOLERANCE_MS) {
+    const cause = `they are ${secondsOf(-oracle.offsetMs)} s behind, because they followed a slow clock while no third member ran. Values expire on time, but expiresAtMs and times given to --at, --from and AS OF are off by as much. To catch up, run rutile ctl reset-ts with the present time and --allow-early-expiry`;
+    report(OFF_CLOCK, "PD", cause);
+  } else if (aheadMs > TOLERANCE_MS) {
+    const cause = `they are ${secondsOf(aheadMs)} s ahead, because the clock was set back or they were moved. Values expire on time, but expiresAtMs and times given to --at, --from and AS OF are off by as much`;
     report(OFF_CLOCK, "PD", cause);
   }
-  const agreedMs = agreedNow(draft, now).wallMs;
+  const agreedMs = agreedNow(draft, now).wallMs + slowMs;
   for (const [id, clock] of [
     [draft.config.id, now] as const,
     ...(draft.discovery.clocks?.heard ?? []),

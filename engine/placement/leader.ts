@@ -3,7 +3,6 @@
  * duties that keep timestamps, ids and region records coming.
  */
 import { assert, unreachable } from "../base/assert.ts";
-import { allows } from "../base/features.ts";
 import { idKey } from "../base/big-endian.ts";
 import * as tree from "../base/tree.ts";
 import { plusIndex } from "../base/ids.ts";
@@ -19,10 +18,10 @@ import { memberOf } from "./catalog/peers.ts";
 import { clusterIdFrom } from "./catalog/catalog.ts";
 import { encodeCommand } from "./catalog/command-codec.ts";
 import type { Outcome } from "./catalog/command.ts";
-import { isUnrecorded, makeReady, win, withIds, withOracle } from "./leadership.ts";
+import { isUnrecorded, win, withIds, withOracle } from "./leadership.ts";
 import type { Held, Leadership, Purpose } from "./leadership.ts";
 import { nextWindow, withLimit, withoutProposal } from "./oracle.ts";
-import { agreedNow } from "./member-clocks.ts";
+import { beginIfReady, windowCommand } from "./clock.ts";
 import { byId, allReported, loadOf, size } from "./catalog/registry.ts";
 import { afterRaise, afterRebuild } from "./admin/recovery.ts";
 import { amend, withContext, keepHeld } from "./turn.ts";
@@ -164,14 +163,7 @@ export function onApplied(
 ): void {
   const { catalog, leadership } = turn.draft;
   if (leadership === undefined || leadership.term !== term) return;
-  const { windowMs } = turn.draft.config;
-  if (!leadership.ready)
-    turn.draft.leadership = makeReady(
-      leadership,
-      catalog,
-      agreedNow(turn.draft, turn.now),
-      windowMs,
-    );
+  if (!leadership.ready) beginIfReady(turn, term);
   // The first region comes with the bootstrap, before anyone has reported it.
   else if (size(leadership.registry) === 0) amend(turn, { registry: catalog.regions });
   if (outcome?.type === "raised") turn.draft.leadership = afterRaise(leadership, outcome.windowEnd);
@@ -325,14 +317,13 @@ function drawCluster(turn: Turn, leadership: Leadership): void {
 }
 
 function extendWindow(turn: Turn): void {
-  const { leadership, config, catalog } = turn.draft;
+  const { leadership, config } = turn.draft;
   assert(leadership !== undefined, "only a leader extends its window");
   const window = nextWindow(leadership.oracle, config.windowMs);
   if (window === undefined) return;
   turn.draft.leadership = withOracle(leadership, window.oracle);
   const end = window.limit;
-  const offsetMs = allows(catalog.level, "clock_offset") ? Math.ceil(window.oracle.offsetMs) : 0;
-  const command = { type: "save_window", end, ...(offsetMs > 0 && { offsetMs }) } as const;
+  const command = windowCommand(turn, window.oracle, end, window.lengthMs);
   turn.proposals.push({ command, purpose: { type: "window", end } });
 }
 

@@ -17,7 +17,7 @@ import type { PlacementCall } from "./types.ts";
 import type { Catalog } from "./catalog/catalog.ts";
 import { initialScheduling, type Scheduling } from "./schedule/state.ts";
 import type { Growth } from "./catalog/policy-size.ts";
-import { begin, type Oracle } from "./oracle.ts";
+import { type AgreedNow, begin, type Oracle } from "./oracle.ts";
 import type { Registry, RegionInfo } from "./catalog/registry.ts";
 import type { GroupUsage } from "./token-bucket.ts";
 import { type Origin, originOf } from "./catalog/origin.ts";
@@ -103,7 +103,7 @@ export interface Leadership {
   readonly sinceMs: number;
   /**
    * Whether an entry of this term is applied, so that the catalog holds all that was ever
-   * committed.
+   * committed, and the clocks of a majority are known.
    */
   readonly ready: boolean;
   readonly origin: Origin;
@@ -140,7 +140,7 @@ export function win(term: Term, catalog: Catalog, now: Now): Leadership {
     sinceMs: now.monotonicMs,
     ready: false,
     origin: originOf(catalog, catalog.windowEnd, 0),
-    oracle: begin(catalog, now, 0),
+    oracle: begin(catalog, now),
     ids: { next: 0, end: 0, wanted: 0, asked: false, skip: 0 },
     registry: catalog.regions,
     scheduling: initialScheduling(),
@@ -162,12 +162,12 @@ export function win(term: Term, catalog: Catalog, now: Now): Leadership {
 export function makeReady(
   leadership: Leadership,
   catalog: Catalog,
-  now: Now,
+  now: AgreedNow,
   windowMs: number,
 ): Leadership {
   assert(!leadership.ready, "a leadership becomes ready once");
-  const oracle = begin(catalog, now, windowMs);
-  const origin = originOf(catalog, oracle.physical, windowMs);
+  const oracle = begin(catalog, now);
+  const origin = originOf(catalog, oracle.physical, Math.max(windowMs, catalog.windowLengthMs));
   return {
     ...leadership,
     ready: true,

@@ -5,9 +5,10 @@
 import { allows } from "../base/features.ts";
 import type { PeerId } from "../base/ids.ts";
 import type { Now } from "../base/time.ts";
+import type { SlowClock } from "./catalog/command.ts";
 import { findPeer, memberOf } from "./catalog/peers.ts";
 import type { MemberClocks } from "./discovery-state.ts";
-import { believed } from "./oracle.ts";
+import { type AgreedNow, believed } from "./oracle.ts";
 import type { PlacementState } from "./state.ts";
 import type { Turn } from "./turn.ts";
 
@@ -51,11 +52,19 @@ export function onClock({ draft, now }: Turn, member: PeerId, wallMs: number): v
 const isMember = ({ catalog }: PlacementState, id: PeerId): boolean =>
   (findPeer(catalog.peers, id)?.role ?? "removed") !== "removed";
 
+/** The wall clocks of this member and of those that it has heard, in ascending order. */
+function knownClocks(state: PlacementState, now: Now): readonly (readonly [PeerId, number])[] {
+  const others = [...(state.discovery.clocks?.heard ?? [])].filter(([id]) => isMember(state, id));
+  return [[state.config.id, now] as const, ...others]
+    .map(([id, clock]) => [id, wallAt(clock, now)] as const)
+    .sort((a, b) => a[1] - b[1]);
+}
+
 /**
- * `now` itself if this member's wall clock agrees with the median. Of two in the middle the earlier
- * counts, because timestamps cannot go back.
+ * This member's wall clock if it agrees with the median. Of two in the middle the earlier counts,
+ * because timestamps cannot go back.
  */
-export function agreedNow(state: PlacementState, now: Now): Now {
+export function agreedNow(state: PlacementState, now: Now): AgreedNow {
   const heard = state.discovery.clocks?.heard;
   if (heard === undefined) return now;
   let [members, earlier, later] = [1, 0, 0];
@@ -66,10 +75,40 @@ export function agreedNow(state: PlacementState, now: Now): Now {
     if (differenceMs < -TOLERANCE_MS) earlier += 1;
     else if (differenceMs > TOLERANCE_MS) later += 1;
   }
-  if (2 * earlier < members && 2 * later <= members) return now;
-  const others = [...heard].filter(([id]) => isMember(state, id));
-  const all = [now.wallMs, ...others.map(([, clock]) => wallAt(clock, now))].sort((a, b) => a - b);
-  return { monotonicMs: now.monotonicMs, wallMs: all[(members - 1) >> 1]! };
+  if (2 * earlier < members && 2 * later < members) return now;
+  const all = knownClocks(state, now).map(([, wallMs]) => wallMs);
+  const isOwn = 2 * earlier < members && 2 * later <= members;
+  const wallMs = isOwn ? now.wallMs : all[(members - 1) >> 1]!;
+  const spreadMs = Math.floor(all[members >> 1]! - wallMs);
+  return { monotonicMs: now.monotonicMs, wallMs, spreadMs: spreadMs > TOLERANCE_MS ? spreadMs : 0 };
+}
+
+/** Whether a majority's clocks are known, so that this member's own cannot decide alone. */
+export function knowsClocks({ catalog, config, discovery }: PlacementState): boolean {
+  if (!allows(catalog.level, "member_clocks")) return true;
+  const voters = catalog.peers.filter(({ role }) => role === "voter").map(({ id }) => memberOf(id));
+  const known = voters.filter((id) => id === config.id || discovery.clocks?.heard.has(id));
+  return voters.length < 2 || 2 * known.length > voters.length;
+}
+
+/** The slowest clock, unless it agrees with `rightMs`. */
+export function slowestClock(
+  state: PlacementState,
+  now: Now,
+  rightMs: number,
+): SlowClock | undefined {
+  const [member, wallMs] = knownClocks(state, now)[0]!;
+  const behindMs = believed(rightMs) - believed(wallMs);
+  return behindMs > TOLERANCE_MS ? { member, behindMs } : undefined;
+}
+
+/** As `agreedNow`, with what the last leader has found out about a slow clock. */
+export function firstNow(state: PlacementState, now: Now): AgreedNow {
+  const agreed = agreedNow(state, now);
+  const { wallMs, spreadMs = 0 } = agreed;
+  const [stored, found] = [state.catalog.slowClock, slowestClock(state, now, wallMs + spreadMs)];
+  if (spreadMs === 0 || stored === undefined || found?.member !== stored.member) return agreed;
+  return { ...agreed, isUnchanged: Math.abs(found.behindMs - stored.behindMs) <= 2 * TOLERANCE_MS };
 }
 
 /** Until when the others may still confirm a step of this member's clock. */

@@ -7,7 +7,8 @@
  * only while no other leader can exist is the caller's duty: it asks the lease first.)
  *
  * Values expire by timestamps, so a grant is never below the oracle's time: the wall clock plus
- * `offsetMs`. The offset keeps that time running when the clock is behind earlier grants.
+ * `offsetMs`. The offset keeps that time running when the clock is behind earlier grants, and keeps
+ * it from jumping when a slow clock is outvoted (`docs/design/006-placement-driver.md`).
  */
 import { assert } from "../base/assert.ts";
 import type { Now } from "../base/time.ts";
@@ -23,14 +24,22 @@ export const MAX_LEAD_MS = 1000;
  * stay in reserve.
  */
 const LAST_BELIEVED_MS = 2 ** 45;
-/** A new leader waits for the end of a window up to this long. Release 0.4.0 stores 3 s. */
-const MAX_WAIT_MS = 4000;
 /** The shortest window. It is less than a start of the process takes. */
 const MIN_WINDOW_MS = 10;
 const MAX_EXTRA_MS = 30_000;
+/** Of any release: the highest `tso-save-interval`, on a slow disk. */
+const LONGEST_WINDOW_MS = 60_000 + MAX_EXTRA_MS;
 /** An offset shrinks by 0.05 % of the time that passes, the rate at which NTP slews a clock. */
 const SLEW = 1 / 2000;
 const LONG_STEP_MS = 30 * 86_400_000;
+
+/** The clocks that the oracle follows. */
+export interface AgreedNow extends Now {
+  /** If the members are evenly divided: how far the later half is ahead of `wallMs`. */
+  readonly spreadMs?: number;
+  /** The earlier half is as far behind as when the last window was saved. */
+  readonly isUnchanged?: boolean;
+}
 
 export interface Oracle {
   /** Milliseconds of the last grant, or from where the next one may begin. */
@@ -45,10 +54,12 @@ export interface Oracle {
   readonly wanted: number;
   /** Added to windows while they are used up before they are stored. */
   readonly extraMs: number;
-  /** Not negative. It has fractions while it shrinks. */
+  /** It has fractions while it shrinks. A negative one stays. */
   readonly offsetMs: number;
+  /** By how much the followed clock may be slow, while the members are evenly divided. */
+  readonly doubtMs: number;
   /** The clocks as last followed. */
-  readonly followed: Now;
+  readonly followed: AgreedNow;
   /** Nothing is granted until the oracle has followed the monotonic clock to this time. */
   readonly heldUntilMs: number;
 }
@@ -63,7 +74,12 @@ export interface Granted {
 export interface StoredWindow {
   /** Every grant lies below it. */
   readonly windowEnd: number;
+  /** From the oracle's time when it was proposed to its end. 0 if unknown, as below level 6. */
+  readonly windowLengthMs: number;
+  /** What the oracle added to the clock; in doubt, to the later one. */
   readonly clockOffsetMs: number;
+  /** How much more it added to the earlier one. */
+  readonly clockDoubtMs: number;
 }
 
 /** For frequent changes, which a spread would slow down (`docs/design/001-base-and-tree.md`). */
@@ -72,27 +88,61 @@ const withTime = (
   physical: number,
   logical: number,
   offsetMs: number,
-  followed: Now,
-): Oracle => ({ physical, logical, limit, wanted, extraMs, offsetMs, followed, heldUntilMs });
+  doubtMs: number,
+  followed: AgreedNow,
+): Oracle => ({
+  physical,
+  logical,
+  limit,
+  wanted,
+  extraMs,
+  offsetMs,
+  doubtMs,
+  followed,
+  heldUntilMs,
+});
 
 /** The oracle of a new leader. It waits rather than skip more than `MAX_LEAD_MS` of a window. */
-export function begin(stored: StoredWindow, now: Now, windowMs: number): Oracle {
-  const { windowEnd, clockOffsetMs } = stored;
-  const wallMs = believed(now.wallMs);
-  const behindMs = windowEnd - wallMs;
-  const offsetMs = isCorrection(clockOffsetMs - behindMs, behindMs) ? 0 : clockOffsetMs;
-  const skippedMs = behindMs - offsetMs;
-  const waits = skippedMs > MAX_LEAD_MS && skippedMs <= Math.max(MAX_WAIT_MS, windowMs);
+export function begin(stored: StoredWindow, now: AgreedNow): Oracle {
+  const timeMs = firstTimeMs(stored, now);
+  const skippedMs = stored.windowEnd - timeMs;
   return {
-    physical: Math.max(windowEnd, wallMs + offsetMs),
+    physical: Math.max(stored.windowEnd, timeMs),
     logical: 0,
     limit: 0,
     wanted: 0,
     extraMs: 0,
-    offsetMs,
+    offsetMs: timeMs - believed(now.wallMs),
+    doubtMs: now.spreadMs ?? 0,
     followed: now,
-    heldUntilMs: waits ? now.monotonicMs + skippedMs - 0.9 * MAX_LEAD_MS : -Infinity,
+    heldUntilMs:
+      skippedMs > MAX_LEAD_MS ? now.monotonicMs + skippedMs - 0.9 * MAX_LEAD_MS : -Infinity,
   };
+}
+
+/**
+ * The earliest time that a clock shows and that the stored window does not rule out. If all clocks
+ * were set back, time goes on from where the window was saved.
+ */
+function firstTimeMs(stored: StoredWindow, now: AgreedNow): number {
+  const { wallMs, spreadMs = 0, isUnchanged = false } = now;
+  const { windowEnd, windowLengthMs, clockOffsetMs, clockDoubtMs } = stored;
+  const savedAtMs = windowEnd - windowLengthMs;
+  const earliestMs = savedAtMs - (windowLengthMs === 0 ? LONGEST_WINDOW_MS : 0) - MAX_LEAD_MS;
+  const resumedMs = Math.min(windowEnd, savedAtMs + MAX_LEAD_MS);
+  const timeBy = (clockMs: number, offsetMs: number): number => {
+    const behindMs = resumedMs - clockMs;
+    return clockMs + (offsetMs > 0 && isCorrection(offsetMs - behindMs, behindMs) ? 0 : offsetMs);
+  };
+  const [earlierMs, laterMs] = [believed(wallMs), believed(wallMs + spreadMs)];
+  const times = isUnchanged
+    ? [timeBy(laterMs, clockOffsetMs)]
+    : [earlierMs, laterMs].flatMap((clockMs) => [
+        timeBy(clockMs, clockOffsetMs),
+        timeBy(clockMs, clockOffsetMs + clockDoubtMs),
+      ]);
+  const possible = times.filter((ms) => ms >= earliestMs);
+  return possible.length === 0 ? resumedMs : Math.min(...possible);
 }
 
 /**
@@ -103,35 +153,61 @@ export function begin(stored: StoredWindow, now: Now, windowMs: number): Oracle 
 const isCorrection = (stepMs: number, behindMs: number): boolean =>
   behindMs <= 2 * MAX_LEAD_MS || (stepMs > LONG_STEP_MS && behindMs < stepMs / 10);
 
+/** How much longer the oracle is held. */
+export const heldMs = ({ heldUntilMs, followed }: Oracle): number =>
+  Math.max(0, heldUntilMs - followed.monotonicMs);
+
 /** Moves to the oracle's time, also beyond the stored window. */
-export function follow(oracle: Oracle, now: Now): Oracle {
+export function follow(oracle: Oracle, now: AgreedNow): Oracle {
   const { physical, followed } = oracle;
   const wallMs = believed(now.wallMs);
   const movedMs = wallMs - believed(followed.wallMs);
   const elapsedMs = Math.max(0, now.monotonicMs - followed.monotonicMs);
+  const stepMs = movedMs - elapsedMs;
+  let doubtMs = doubtAt(oracle, now, stepMs);
   let { offsetMs } = oracle;
-  if (movedMs - elapsedMs > MAX_LEAD_MS) {
-    if (isCorrection(movedMs, physical + elapsedMs - wallMs)) offsetMs = 0;
-  } else if (movedMs > 0) offsetMs = Math.max(0, offsetMs - Math.min(movedMs, elapsedMs) * SLEW);
+  if (stepMs > MAX_LEAD_MS) {
+    // As far as the followed clock may have been slow, no time has passed.
+    const caughtUpMs = Math.min(stepMs, oracle.doubtMs);
+    offsetMs -= caughtUpMs;
+    doubtMs = Math.min(doubtMs, oracle.doubtMs - caughtUpMs);
+    const behindMs = physical - heldMs(oracle) + elapsedMs - wallMs;
+    if (offsetMs > 0 && isCorrection(movedMs, behindMs)) offsetMs = 0;
+  } else if (movedMs > 0 && offsetMs > doubtMs)
+    offsetMs = Math.max(doubtMs, offsetMs - Math.min(movedMs, elapsedMs) * SLEW);
   if (physical - wallMs - offsetMs > MAX_LEAD_MS && now.monotonicMs >= oracle.heldUntilMs)
     offsetMs = physical - wallMs + (movedMs < 0 ? Math.floor(elapsedMs) : 0);
-  return at(oracle, now, offsetMs);
+  // So little is the error of comparing clocks.
+  if (offsetMs < 0 && offsetMs > -MAX_LEAD_MS / 2) offsetMs = 0;
+  return at(oracle, now, offsetMs, doubtMs);
+}
+
+/** The doubt follows the spread of the clocks, except that a step of the later one raises none. */
+function doubtAt({ doubtMs, followed }: Oracle, now: AgreedNow, stepMs: number): number {
+  const { spreadMs = 0 } = now;
+  const widenedMs = spreadMs - (followed.spreadMs ?? 0);
+  const hasLaterStepped = Math.abs(stepMs + widenedMs) > MAX_LEAD_MS;
+  return Math.min(spreadMs, Math.max(0, doubtMs + (hasLaterStepped ? 0 : widenedMs)));
 }
 
 /** As `follow`, for a clock that a test may set: time passes exactly when it moves forwards. */
 export function followExactly(oracle: Oracle, now: Now): Oracle {
   const backMs = believed(oracle.followed.wallMs) - believed(now.wallMs);
-  return at(oracle, now, oracle.offsetMs + Math.max(0, backMs));
+  return at(oracle, now, oracle.offsetMs + Math.max(0, backMs), 0);
 }
 
-function at(oracle: Oracle, now: Now, offsetMs: number): Oracle {
+function at(oracle: Oracle, now: AgreedNow, offsetMs: number, doubtMs: number): Oracle {
   const physical = Math.max(oracle.physical, believed(now.wallMs + Math.ceil(offsetMs)));
   const logical = physical === oracle.physical ? oracle.logical : 0;
-  return withTime(oracle, physical, logical, offsetMs, now);
+  return withTime(oracle, physical, logical, offsetMs, doubtMs, now);
 }
 
 export const holdUntil = (oracle: Oracle, untilMs: number): Oracle =>
   untilMs <= oracle.heldUntilMs ? oracle : { ...oracle, heldUntilMs: untilMs };
+
+/** Gives up a negative offset, which shortens the life of every value by as much. */
+export const withoutLag = (oracle: Oracle): Oracle =>
+  at(oracle, oracle.followed, Math.max(0, oracle.offsetMs), oracle.doubtMs);
 
 /** How far the oracle is ahead of a wall clock, by default the one that it follows. */
 export const leadMs = (oracle: Oracle, now: Now = oracle.followed): number =>
@@ -144,13 +220,15 @@ export const leadMs = (oracle: Oracle, now: Now = oracle.followed): number =>
 export function nextWindow(
   oracle: Oracle,
   windowMs: number,
-): { readonly oracle: Oracle; readonly limit: number } | undefined {
+): { readonly oracle: Oracle; readonly limit: number; readonly lengthMs: number } | undefined {
   assert(windowMs >= 2, "a window has room for a grant");
   const aheadMs = leadMs(oracle) - Math.ceil(oracle.offsetMs);
   const lengthMs = Math.min(windowMs, Math.max(windowMs - aheadMs, MIN_WINDOW_MS)) + oracle.extraMs;
   const limit = oracle.physical + lengthMs;
   if (oracle.wanted !== oracle.limit || limit - oracle.limit <= lengthMs / 2) return undefined;
-  return { oracle: { ...oracle, wanted: limit }, limit };
+  // A lead beyond the hold is about to become the offset, so that no successor waits for it.
+  const waitedMs = Math.ceil(Math.max(0, Math.min(aheadMs, heldMs(oracle) + MAX_LEAD_MS)));
+  return { oracle: { ...oracle, wanted: limit }, limit, lengthMs: waitedMs + lengthMs };
 }
 
 /** A window of this leadership is stored. Windows grow until they outlast a slow disk. */
@@ -169,7 +247,7 @@ export const withoutProposal = (oracle: Oracle): Oracle => ({ ...oracle, wanted:
 /** Moves forward to `physical`. Grants wait until a window beyond it is stored. */
 export function advanceTo(oracle: Oracle, physical: number): Oracle {
   if (physical <= oracle.physical) return oracle;
-  return withTime(oracle, physical, 0, oracle.offsetMs, oracle.followed);
+  return withTime(oracle, physical, 0, oracle.offsetMs, oracle.doubtMs, oracle.followed);
 }
 
 /**
@@ -186,7 +264,14 @@ export function grant(
   const physical = fits ? oracle.physical : oracle.physical + 1;
   const logical = fits ? oracle.logical + count : count;
   if (physical >= oracle.limit) return undefined;
-  const next = withTime(oracle, physical, logical, oracle.offsetMs, oracle.followed);
+  const next = withTime(
+    oracle,
+    physical,
+    logical,
+    oracle.offsetMs,
+    oracle.doubtMs,
+    oracle.followed,
+  );
   return { oracle: next, granted: { physical, logical } };
 }
 

@@ -165,6 +165,19 @@ const anyCommand: fc.Arbitrary<Command> = fc.oneof(
     count: fc.integer({ min: 1, max: 1000 }),
   }),
   fc.record({ type: fc.constant("save_window" as const), end: fc.maxSafeNat() }),
+  fc.record({
+    type: fc.constant("save_window" as const),
+    end: fc.maxSafeNat(),
+    offsetMs: fc.maxSafeInteger(),
+    known: fc.record(
+      {
+        lengthMs: fc.integer({ min: 1 }),
+        doubtMs: fc.maxSafeNat(),
+        slowClock: fc.record({ member: fc.maxSafeNat(), behindMs: fc.maxSafeNat() }),
+      },
+      { requiredKeys: ["lengthMs", "doubtMs"] },
+    ),
+  }),
   fc.constant(BOOTSTRAP),
   fc.record({
     type: fc.constant("put_store" as const),

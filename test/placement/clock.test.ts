@@ -3,6 +3,7 @@ import * as assert from "uvu/assert";
 import { describeProblems } from "../../engine/base/problems.ts";
 import { Timestamp } from "../../engine/protocol/gen/pdpb.ts";
 import { suite } from "../harness.ts";
+import { withExpiry } from "./clock-kit.ts";
 import { bootstrapped, type Cluster } from "./cluster.ts";
 
 const test = suite("placement/clock");
@@ -99,6 +100,73 @@ test("one wrong clock of three changes nothing, also in a new leader, and is rep
     keepsTime(cluster, () => restart(cluster, 0));
     keepsTime(cluster, () => cluster.crash(cluster.leader()));
   }
+});
+
+/** Member 1 runs beside member 2 after an outage of all, and then member 3 returns. */
+function leadsAfterOutage(cluster: Cluster, whileDown: () => void): readonly number[] {
+  const trueLeadMs = (): number => timeOf(cluster) - cluster.clock(cluster.node(2)).wallMs;
+  cluster.run(2000);
+  for (const { id } of cluster.nodes) cluster.crash(id);
+  whileDown();
+  cluster.nowMs += 20_000;
+  for (const id of [1, 2]) cluster.start(id);
+  const before = trueLeadMs();
+  cluster.start(3);
+  cluster.run(5000);
+  return [before, trueLeadMs()].map((ms) => Math.round(ms / 1000) || 0);
+}
+
+test("beside a stopped member, a clock that is known or proved to be slow does not count", () => {
+  const known = withExpiry(bootstrapped(3, 1, { checkpointEntries: 4 }));
+  known.node(1).wallOffsetMs = -10_000;
+  assert.equal(
+    leadsAfterOutage(known, () => {}),
+    [0, 0],
+  );
+  for (const maxLevel of [5, 6]) {
+    for (const ms of [-HOUR, HOUR]) {
+      const cluster = withExpiry(bootstrapped(3, 1, { maxLevel }));
+      assert.equal(
+        leadsAfterOutage(cluster, () => (cluster.node(1).wallOffsetMs = ms)),
+        [0, 0],
+      );
+      assert.match(problemsOf(cluster), "member pd-1: it is 3600 s");
+    }
+  }
+});
+
+test("timestamps that have followed a slow clock catch up only if no value expires", () => {
+  const plain = bootstrapped(3);
+  assert.equal(
+    leadsAfterOutage(plain, () => (plain.node(1).wallOffsetMs = -10_000)),
+    [-10, 0],
+  );
+  const cluster = withExpiry(bootstrapped(3, 1, { checkpointEntries: 4 }));
+  assert.equal(
+    leadsAfterOutage(cluster, () => (cluster.node(1).wallOffsetMs = -10_000)),
+    [-10, -10],
+  );
+  keepsTime(cluster, () => restart(cluster, 0));
+  assert.match(problemsOf(cluster), /they are 10 s behind.*reset-ts/);
+  const maxTs = Timestamp.make({ physical: cluster.clock(cluster.node(2)).wallMs });
+  cluster.call("SyncMaxTS", { maxTs, skipCheck: true });
+  keepsTime(cluster, () => restart(cluster, 0));
+  assert.not.match(problemsOf(cluster), "differ from the clock");
+});
+
+test("a new leader with a fast clock grants nothing until it has heard another clock", () => {
+  const cluster = bootstrapped(3);
+  cluster.run(2000);
+  for (const { id } of cluster.nodes) cluster.crash(id);
+  cluster.holds = (_, { type }) => type === "clock";
+  for (const { id } of cluster.nodes) cluster.start(id);
+  cluster.until(() => cluster.nodes.some(({ state }) => state?.leadership !== undefined));
+  const leader = cluster.nodes.find(({ state }) => state?.leadership !== undefined)!;
+  leader.wallOffsetMs = HOUR;
+  cluster.run(200);
+  cluster.holds = () => false;
+  cluster.run(1000);
+  assert.ok(Math.abs(timeOf(cluster) - cluster.clock(leader).wallMs + HOUR) <= 1000);
 });
 
 test("a new leader waits for the end of a long window", () => {

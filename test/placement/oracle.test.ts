@@ -17,7 +17,7 @@ const test = suite("placement/oracle");
 const WINDOW_MS = 3_000;
 
 const beginAt = (windowEnd: number, now: Now): Oracle =>
-  begin({ windowEnd, clockOffsetMs: 0 }, now, WINDOW_MS);
+  begin({ windowEnd, windowLengthMs: 1000, clockOffsetMs: 0, clockDoubtMs: 0 }, now);
 
 const saved = (oracle: Oracle, limit: number): Oracle =>
   withLimit(oracle, limit, oracle.followed, WINDOW_MS);

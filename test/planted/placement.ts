@@ -39,10 +39,10 @@ export const PLACEMENT_BUGS: readonly PlantedBug[] = [
         replace: "  turn.draft.leadership = undefined;\n  turn.draft.oracle = leadership.oracle;\n",
       },
       {
-        file: "engine/placement/leader.ts",
-        find: "turn.draft.leadership = makeReady(\n      leadership,\n      catalog,\n      agreedNow(turn.draft, turn.now),\n      windowMs,\n    );",
+        file: "engine/placement/clock.ts",
+        find: "  const waitMs = heldMs(",
         replace:
-          "{\n    const won = makeReady(leadership, catalog, agreedNow(turn.draft, turn.now), windowMs);\n    turn.draft.leadership = withOracle(won, turn.draft.oracle ?? won.oracle);\n  }",
+          "  draft.leadership = withOracle(draft.leadership, draft.oracle ?? draft.leadership.oracle);\n  const waitMs = heldMs(",
       },
     ],
     scenarios: ["moving-oracle"],
@@ -88,6 +88,34 @@ export const PLACEMENT_BUGS: readonly PlantedBug[] = [
       },
     ],
     scenarios: ["lost-members"],
+  },
+  {
+    id: "P21",
+    name: "a new leader takes a long window for a clock that was set back",
+    source: "Rutile 0.5.0",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/placement/oracle.ts",
+        find: "const savedAtMs = windowEnd - windowLengthMs;",
+        replace: "const savedAtMs = windowEnd - Math.min(windowLengthMs, 3000);",
+      },
+    ],
+    scenarios: ["outages"],
+  },
+  {
+    id: "P22",
+    name: "of two clocks the earlier counts, although it is known to be slow",
+    source: "Rutile 0.5.0",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/placement/oracle.ts",
+        find: "? [timeBy(laterMs, clockOffsetMs)]",
+        replace: "? [timeBy(earlierMs, clockOffsetMs)]",
+      },
+    ],
+    scenarios: ["outages"],
   },
   {
     id: "H01",

@@ -102,9 +102,9 @@ test("level 5 has the messages and sections of release 0.5.0, and no later ones"
   assert.ok(isLogged([17, 5]));
   assert.not(isLogged([17, 6]));
   assert.ok(isLogged([37, 9000, 5]));
-  assert.not(isLogged([37, 9000, 5, 3000]));
+  assert.not(isLogged([38, 9000, 5, 3000, 0, null]));
   assert.ok(catalogChunk(wire.encode([["clock_offset", 5]]), wire));
-  assert.not(catalogChunk(wire.encode([["window_length", 3000]]), wire));
+  assert.not(catalogChunk(wire.encode([["window", [5, 3000, 0, null]]]), wire));
   assert.ok(placement.message(wire.encode([5, 9000]), wire));
   assert.not(placement.message(wire.encode([5, 9000, 1]), wire));
   assert.ok(placement.message(wire.encode([0, [6, 2, 70, 1, 3000]]), wire));

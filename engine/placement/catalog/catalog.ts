@@ -14,7 +14,7 @@ import type { Registry } from "./registry.ts";
 import { removalMessage } from "./removed-stores.ts";
 import { applySafePoint, NO_SAFE_POINTS } from "../safe-point.ts";
 import type { SafePointCommand, SafePoints } from "../safe-point.ts";
-import type { Command, Outcome, Refusal } from "./command.ts";
+import type { Command, Outcome, Refusal, SlowClock } from "./command.ts";
 import {
   checkLevel,
   checkNewStore,
@@ -52,8 +52,12 @@ export interface Catalog {
   readonly nextId: number;
   /** Every timestamp ever granted has a physical part below this. */
   readonly windowEnd: number;
-  /** What the oracle added to the wall clock when it saved that window. */
+  /** These describe that window to the next leader (`StoredWindow` in `oracle.ts`). */
+  readonly windowLengthMs: number;
   readonly clockOffsetMs: number;
+  readonly clockDoubtMs: number;
+  /** As the leader that saved it knew, from level 6. */
+  readonly slowClock: SlowClock | undefined;
   readonly bootstrapped: boolean;
   /**
    * `metapb.Cluster.max_peer_count`: how many replicas a region should have. 0: the configured
@@ -97,7 +101,10 @@ export const emptyCatalog = (peers: readonly MemberPeer[]): Catalog => ({
   clusterId: undefined,
   nextId: FIRST_ID,
   windowEnd: 0,
+  windowLengthMs: 0,
   clockOffsetMs: 0,
+  clockDoubtMs: 0,
+  slowClock: undefined,
   bootstrapped: false,
   maxPeerCount: 0,
   clusterVersion: "0.0.0",
@@ -128,7 +135,10 @@ const shaped = (catalog: Catalog): Catalog => ({
   clusterId: catalog.clusterId,
   nextId: catalog.nextId,
   windowEnd: catalog.windowEnd,
+  windowLengthMs: catalog.windowLengthMs,
   clockOffsetMs: catalog.clockOffsetMs,
+  clockDoubtMs: catalog.clockDoubtMs,
+  slowClock: catalog.slowClock,
   bootstrapped: catalog.bootstrapped,
   maxPeerCount: catalog.maxPeerCount,
   clusterVersion: catalog.clusterVersion,
@@ -159,7 +169,10 @@ function applied(catalog: Catalog, command: Command): Applied {
       return done({
         ...catalog,
         windowEnd: Math.max(catalog.windowEnd, command.end),
+        windowLengthMs: command.known?.lengthMs ?? 0,
         clockOffsetMs: command.offsetMs ?? 0,
+        clockDoubtMs: command.known?.doubtMs ?? 0,
+        slowClock: command.known?.slowClock,
       });
     case "bootstrap":
       return bootstrap(catalog, command.store, command.region);

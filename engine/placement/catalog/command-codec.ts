@@ -6,6 +6,7 @@
  *   reserve_ids             [1, count]              set_external_timestamp  [8, timestamp]
  *   save_window             [2, end]                advance_gc              [9, target, false]
  *   save_window, offset     [37, end, offset]
+ *   save_window, length     [38, end, offset, length, doubt, [slow member, by how much] | nil]
  *   bootstrap               [3, store, region]      advance_transaction     [10, target, lenient, now]
  *   put_store               [4, store]              set_barrier             [11, id, ts, expiresAt, lenient]
  *   set_store_state         [5, store id, state]    delete_barrier          [12, id]
@@ -38,7 +39,7 @@ import type { Decoded, Wire } from "../../base/wire.ts";
 import type { MessageCodec } from "../../protocol/codec.ts";
 import { Region, Store } from "../../protocol/gen/metapb.ts";
 import { readRecoveryCommand, recoveryTuple } from "./recovery-codec.ts";
-import type { Command } from "./command.ts";
+import type { Command, WindowFacts } from "./command.ts";
 import type { Barrier, SafePointCommand } from "../safe-point.ts";
 import { changesTuple, readChanges } from "../policy/codec.ts";
 import { etcdCommandTuple, readEtcdCommand } from "../etcd/codec.ts";
@@ -60,10 +61,11 @@ function commandTuple(command: Command): readonly unknown[] {
       return [17, command.level];
     case "reserve_ids":
       return [1, command.count];
-    case "save_window":
-      return command.offsetMs === undefined
-        ? [2, command.end]
-        : [37, command.end, command.offsetMs];
+    case "save_window": {
+      const { end, offsetMs, known } = command;
+      if (known !== undefined) return [38, end, ...windowTuple(offsetMs ?? 0, known)];
+      return offsetMs === undefined ? [2, end] : [37, end, offsetMs];
+    }
     case "bootstrap":
       return [3, Store.encode(command.store), Region.encode(command.region)];
     case "put_store":
@@ -120,6 +122,24 @@ export const barrierTuple = ({ id, timestamp, expiresAt, global }: Barrier): rea
 /** How many items the tuple of each command has, by its number. */
 const LENGTHS = [2, 2, 2, 3, 2, 3, 2, 2, 2, 3, 4, 5, 2, 5, 2, 3, 3, 2, 2, 0, 2, 2];
 
+export const windowTuple = (
+  offsetMs: number,
+  { lengthMs, doubtMs, slowClock: slow }: WindowFacts,
+): readonly unknown[] => [offsetMs, lengthMs, doubtMs, slow ? [slow.member, slow.behindMs] : null];
+
+export function readWindow(value: unknown): {
+  readonly offsetMs: number;
+  readonly known: WindowFacts;
+} {
+  const [offset, length, doubt, slow] = expectTuple(value, 4, "window");
+  const offsetMs = Number.isSafeInteger(offset) ? (offset as number) : malformed("clock offset");
+  const known = { lengthMs: expectCount(length, "length"), doubtMs: expectCount(doubt, "doubt") };
+  if (slow === null) return { offsetMs, known };
+  const [member, by] = expectTuple(slow, 2, "slow clock");
+  const slowClock = { member: expectCount(member, "member"), behindMs: expectCount(by, "lag") };
+  return { offsetMs, known: { ...known, slowClock } };
+}
+
 function readCommand(value: unknown): Command {
   const tag = Array.isArray(value) ? expectCount(value[0], "command") : -1;
   if (tag === 26)
@@ -133,6 +153,10 @@ function readCommand(value: unknown): Command {
       end: expectCount(end, "window"),
       offsetMs: expectCount(offset, "clock offset"),
     };
+  }
+  if (tag === 38) {
+    const [, end, ...rest] = expectTuple(value, 6, "command");
+    return { type: "save_window", end: expectCount(end, "window"), ...readWindow(rest) };
   }
   if (tag === 27) return readKeyspaceSafePoint(value);
   const [, a, b, c, d] = expectTuple(value, LENGTHS[tag] ?? 0, "command");

@@ -9,12 +9,32 @@ import type { EtcdCommand, EtcdResult } from "../etcd/apply.ts";
 import type { KeyspaceCommand } from "../keyspaces/keyspaces.ts";
 import type { AccessChange } from "../../protocol/gen/accesspb.ts";
 
+/** A member whose wall clock is behind the others'. */
+export interface SlowClock {
+  readonly member: number;
+  readonly behindMs: number;
+}
+
+/** See `StoredWindow` in `oracle.ts`. */
+export interface WindowFacts {
+  readonly lengthMs: number;
+  readonly doubtMs: number;
+  readonly slowClock?: SlowClock | undefined;
+}
+
 export type Command =
   /** The first one wins. */
   | { readonly type: "draw_cluster"; readonly clusterId: bigint }
   | { readonly type: "raise_level"; readonly level: number }
   | { readonly type: "reserve_ids"; readonly count: number }
-  | { readonly type: "save_window"; readonly end: number; readonly offsetMs?: number }
+  | {
+      readonly type: "save_window";
+      readonly end: number;
+      /** From level 5. Negative only with `known`. */
+      readonly offsetMs?: number;
+      /** From level 6. */
+      readonly known?: WindowFacts;
+    }
   | { readonly type: "bootstrap"; readonly store: Store; readonly region: Region }
   | { readonly type: "put_store"; readonly store: Store }
   | {

@@ -11,7 +11,7 @@ import { expectCount, expectList, malformed } from "../../base/wire.ts";
 import { Region } from "../../protocol/gen/metapb.ts";
 import { RECOVERY_SECTION } from "./recovery-codec.ts";
 import type { Catalog } from "./catalog.ts";
-import { message, readRegion } from "./command-codec.ts";
+import { message, readRegion, readWindow, windowTuple } from "./command-codec.ts";
 import { put, unreported } from "./registry.ts";
 import { policyTuple, readPolicy, readTemporary, temporaryTuple } from "../policy/codec.ts";
 import { DEFAULT_POLICY } from "../policy/policy.ts";
@@ -108,8 +108,23 @@ const REMOVED_STORES: Section = {
 
 const CLOCK_OFFSET: Section = {
   name: "clock_offset",
-  page: ({ clockOffsetMs }) => (clockOffsetMs === 0 ? undefined : { data: clockOffsetMs }),
+  page: ({ clockOffsetMs, windowLengthMs }) =>
+    clockOffsetMs === 0 || windowLengthMs > 0 ? undefined : { data: clockOffsetMs },
   load: (catalog, data) => ({ ...catalog, clockOffsetMs: expectCount(data, "clock offset") }),
+};
+
+/** Takes the place of `clock_offset` once a window has been saved with its length. */
+const WINDOW: Section = {
+  name: "window",
+  page: ({ clockOffsetMs, windowLengthMs: lengthMs, clockDoubtMs: doubtMs, slowClock }) =>
+    lengthMs === 0
+      ? undefined
+      : { data: windowTuple(clockOffsetMs, { lengthMs, doubtMs, slowClock }) },
+  load(catalog, data) {
+    const { offsetMs: clockOffsetMs, known } = readWindow(data);
+    const { lengthMs: windowLengthMs, doubtMs: clockDoubtMs, slowClock } = known;
+    return { ...catalog, clockOffsetMs, windowLengthMs, clockDoubtMs, slowClock };
+  },
 };
 
 export const SECTIONS: readonly Section[] = [
@@ -122,4 +137,5 @@ export const SECTIONS: readonly Section[] = [
   TEMPORARY_SETTINGS,
   REMOVED_STORES,
   CLOCK_OFFSET,
+  WINDOW,
 ];
