@@ -1,7 +1,10 @@
 /** How the values of a subspace become bytes. */
 import { misuse } from "../../../engine/client/arguments.ts";
 import { decodeMsgpack, encodeMsgpack } from "./msgpack.ts";
-import { checkedCodec, isSchema, type StandardSchema } from "./schema.ts";
+import { checkedCodec } from "./checked-codec.ts";
+import { decodeStored, type Format } from "./envelope.ts";
+import { tagOf } from "./parts.ts";
+import { isSchema, type StandardSchema } from "./schema.ts";
 
 /** Converts values of one type. An error of either function becomes `misuse` with the key. */
 export interface Codec<Value, Input = Value> {
@@ -41,10 +44,6 @@ const OPAQUE = new Set(["Map", "Set", "Error", "RegExp", "Promise", "Date", "Str
 /** `JSON.stringify` unwraps these. */
 const BOXED = new Set(["Number", "String", "Boolean"]);
 
-/** Unlike `instanceof`, it also knows the classes of a test runner's context. */
-const tagOf = (value: unknown): string =>
-  Object.prototype.toString.call(value).slice("[object ".length, -1);
-
 /** Both formats store only an object's own properties, which for most built-in ones gives `{}`. */
 function refuseOpaque(value: object): void {
   if (Array.isArray(value)) return;
@@ -74,15 +73,18 @@ function jsonOf(value: unknown, changed: (how: string) => void): string {
   return text ?? misuse("a value", "something that JSON can hold", value);
 }
 
-function jsonCodec(): Codec<unknown> {
+/** With a schema, an envelope keeps what JSON would change, so there is nothing to warn of. */
+function jsonFormat(warns: boolean): Format {
   const warned = new Set<string>();
   const changed = (how: string): void => {
-    if (!warned.has(how)) process.emitWarning(`codecs.json stores ${how}`, "RutileWarning");
+    if (warns && !warned.has(how))
+      process.emitWarning(`codecs.json stores ${how}`, "RutileWarning");
     warned.add(how);
   };
   return {
     encode: (value) => encoder.encode(jsonOf(value, changed)),
     decode: (bytes) => JSON.parse(decoder.decode(bytes)) as unknown,
+    envelopeHeader: encoder.encode("[ "),
   };
 }
 
@@ -106,7 +108,7 @@ function checkMsgpack(value: unknown): void {
   }
 }
 
-const MSGPACK: Codec<unknown> = {
+const MSGPACK: Format = {
   encode(value) {
     if (value === undefined) misuse("a value", "something that MessagePack can hold", value);
     const bytes = encodeMsgpack(value);
@@ -114,13 +116,16 @@ const MSGPACK: Codec<unknown> = {
     return bytes;
   },
   decode: (bytes) => decodeMsgpack(bytes),
+  // Three items, as an array 16.
+  envelopeHeader: Uint8Array.of(0xdc, 0, 3),
 };
 
 function withSchema<Value, Input>(
-  format: Codec<unknown>,
+  format: Format,
   schema: StandardSchema<Input, Value> | undefined,
 ): Codec<Value, Input> {
-  if (schema === undefined) return { ...format } as Codec<Value, Input>;
+  if (schema === undefined)
+    return { encode: format.encode, decode: (bytes) => decodeStored(format, bytes).value as Value };
   if (!isSchema(schema)) misuse("the argument of a codec", "a Standard Schema", schema);
   return checkedCodec(schema, format);
 }
@@ -142,6 +147,6 @@ export const codecs: Codecs = {
       value === undefined ? new Uint8Array(0) : misuse("a value", "undefined", value),
     decode: () => undefined,
   },
-  json: (schema) => withSchema(jsonCodec(), schema),
+  json: (schema) => withSchema(jsonFormat(schema === undefined), schema),
   msgpack: (schema) => withSchema(MSGPACK, schema),
 };

@@ -1,7 +1,6 @@
 /** Values that a validation library checks, through the Standard Schema interface. */
 import { isObject } from "../../../engine/client/arguments.ts";
-import { compareBytes } from "../../../engine/base/bytes.ts";
-import type { Codec } from "./codecs.ts";
+import type { Path } from "./parts.ts";
 
 /** What a subspace needs of a Standard Schema, such as one of Zod, Valibot or ArkType. */
 export interface StandardSchema<Input = unknown, Output = Input> {
@@ -13,12 +12,12 @@ export interface StandardSchema<Input = unknown, Output = Input> {
   };
 }
 
-interface Issue {
+export interface Issue {
   readonly message: string;
   readonly path?: Iterable<PropertyKey | { readonly key: PropertyKey }> | undefined;
 }
 
-interface Result {
+export interface Result {
   readonly value?: unknown;
   readonly issues?: readonly Issue[] | undefined;
 }
@@ -46,54 +45,29 @@ export function isBytesCodec(schema: StandardSchema): boolean {
   return accepts(new Uint8Array(0)) && !accepts({});
 }
 
-function issueText({ message, path = [] }: Issue): string {
-  const keys = Array.from(path, (part) => String(typeof part === "object" ? part.key : part));
-  return keys.length === 0 ? message : `${keys.join(".")}: ${message}`;
+export const pathOf = ({ path = [] }: Issue): Path =>
+  Array.from(path, (part) => {
+    const key: unknown = typeof part === "object" ? part.key : part;
+    return typeof key === "number" ? key : String(key);
+  });
+
+function issueText(issue: Issue): string {
+  const path = pathOf(issue);
+  return path.length === 0 ? issue.message : `${path.join(".")}: ${issue.message}`;
 }
 
-function validated<Output>(schema: StandardSchema<unknown, Output>, value: unknown): Output {
+export const errorOf = (issues: readonly Issue[]): Error =>
+  new Error(Array.from(issues).slice(0, MAX_ISSUES).map(issueText).join("; "), { cause: issues });
+
+export function resultOf(schema: StandardSchema, value: unknown): Result {
   const result = schema["~standard"].validate(value) as Result | PromiseLike<Result>;
-  if ("then" in result) {
-    result.then(undefined, () => undefined);
-    throw new Error("the schema must validate synchronously");
-  }
-  const { issues } = result;
-  if (issues === undefined) return result.value as Output;
-  const named = Array.from(issues).slice(0, MAX_ISSUES).map(issueText);
-  throw new Error(named.join("; "), { cause: issues });
+  if (!("then" in result)) return result;
+  result.then(undefined, () => undefined);
+  throw new Error("the schema must validate synchronously");
 }
 
-/**
- * Checks values as they are written and read. It stores the schema's output, so that a default is
- * fixed when it is written. If a read would reject or transform that again, it stores the input.
- */
-export function checkedCodec<Input, Output>(
-  schema: StandardSchema<Input, Output>,
-  format: Codec<unknown>,
-): Codec<Output, Input> {
-  const decode = (bytes: Uint8Array): Output => validated(schema, format.decode(bytes));
-  function stableBytes(output: Output): Uint8Array | undefined {
-    try {
-      const bytes = format.encode(output);
-      return compareBytes(format.encode(decode(bytes)), bytes) === 0 ? bytes : undefined;
-    } catch {
-      return undefined;
-    }
-  }
-  return {
-    decode,
-    encode(value) {
-      const stable = stableBytes(validated(schema, value));
-      if (stable !== undefined) return stable;
-      const bytes = format.encode(value);
-      try {
-        decode(bytes);
-      } catch (cause) {
-        const remedy = "codecs.msgpack(schema) keeps Date, bigint and Uint8Array";
-        const problem = cause instanceof Error ? cause.message : String(cause);
-        throw new Error(`a read would reject its stored form (${problem}); ${remedy}`, { cause });
-      }
-      return bytes;
-    },
-  };
+export function validated(schema: StandardSchema, value: unknown): unknown {
+  const result = resultOf(schema, value);
+  if (result.issues !== undefined) throw errorOf(result.issues);
+  return result.value;
 }

@@ -27,6 +27,7 @@ import type {
 import type { Transaction } from "../../../engine/client/transaction.ts";
 import type { PutOptions } from "../../../engine/client/transaction-options.ts";
 import type { RetryOptions, TxnClient } from "../../../engine/client/txn-client.ts";
+import { FOR_KEY, type KeyedCodec } from "./checked-codec.ts";
 import { type Codec, codecs } from "./codecs.ts";
 import { isBytesCodec, isSchema, type StandardSchema } from "./schema.ts";
 import {
@@ -127,7 +128,7 @@ export function subspace<Value, Input>(
 /** Typed access to the keys of one prefix. Made by `subspace`. */
 export class Subspace<Key, Value, Input = Value> {
   readonly #format: TupleFormat;
-  readonly #codec: Codec<Value, Input>;
+  readonly #codec: KeyedCodec<Value, Input>;
 
   constructor(format: TupleFormat, codec: Codec<Value, Input>) {
     this.#format = format;
@@ -222,14 +223,19 @@ export class Subspace<Key, Value, Input = Value> {
   async put(
     to: Transaction | TxnClient,
     key: Key,
-    value: Input,
+    value: Input | Value,
     options: RetryOptions & PutOptions = {},
   ): Promise<void> {
     await checked(to, "put").put(...this.#encode(key, value), options);
   }
 
   /** An existing key fails with `exists`, at the latest in the commit. */
-  async insert(to: Transaction, key: Key, value: Input, options: PutOptions = {}): Promise<void> {
+  async insert(
+    to: Transaction,
+    key: Key,
+    value: Input | Value,
+    options: PutOptions = {},
+  ): Promise<void> {
     await checked(to, "insert").insert(...this.#encode(key, value), options);
   }
 
@@ -277,7 +283,7 @@ export class Subspace<Key, Value, Input = Value> {
           {
             key: this.#keyOf(key),
             value: this.#decodeIfAny(key, value),
-            previous: this.#decodePrevious(previous),
+            previous: this.#decodePrevious(key, previous),
             deleted: value === undefined,
           },
           expiresAtMs,
@@ -309,10 +315,14 @@ export class Subspace<Key, Value, Input = Value> {
     return key;
   }
 
-  #encode(key: Key, value: Input): [Uint8Array, Uint8Array] {
+  #codecOf(key: Uint8Array): Codec<Value, Input> {
+    return this.#codec[FOR_KEY]?.(keyFromBytes(key)) ?? this.#codec;
+  }
+
+  #encode(key: Key, value: Input | Value): [Uint8Array, Uint8Array] {
     const packed = this.pack(key);
     try {
-      return [packed, this.#codec.encode(value)];
+      return [packed, this.#codecOf(packed).encode(value as Input)];
     } catch (error) {
       throw keyMisuse(packed, "cannot be given this value", error);
     }
@@ -320,7 +330,7 @@ export class Subspace<Key, Value, Input = Value> {
 
   #decode(key: Uint8Array, bytes: Uint8Array): Value {
     try {
-      return this.#codec.decode(bytes);
+      return this.#codecOf(key).decode(bytes);
     } catch (error) {
       throw keyMisuse(key, "has a value that the codec cannot decode", error);
     }
@@ -331,9 +341,9 @@ export class Subspace<Key, Value, Input = Value> {
   }
 
   /** The change that replaces a value of an old shape is valid, and must be delivered. */
-  #decodePrevious(bytes: Uint8Array | undefined): Value | undefined {
+  #decodePrevious(key: Uint8Array, bytes: Uint8Array | undefined): Value | undefined {
     try {
-      return bytes === undefined ? undefined : this.#codec.decode(bytes);
+      return bytes === undefined ? undefined : this.#codecOf(key).decode(bytes);
     } catch {
       return undefined;
     }

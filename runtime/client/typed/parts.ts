@@ -1,0 +1,108 @@
+/** The parts of a value by path: finding, comparing and replacing them. No value is changed. */
+
+/** Property names and array indexes, from the root. */
+export type Path = readonly (string | number)[];
+
+type Fields = Readonly<Record<string | number, unknown>>;
+
+/** Unlike `instanceof`, it also knows the classes of a test runner's context. */
+export const tagOf = (value: unknown): string =>
+  Object.prototype.toString.call(value).slice("[object ".length, -1);
+
+export function isPlain(value: unknown): value is Fields {
+  if (tagOf(value) !== "Object") return false;
+  const prototype: unknown = Object.getPrototypeOf(value);
+  return prototype === null || Object.getPrototypeOf(prototype) === null;
+}
+
+/** The fields of a plain object or the items of an array. Other values have none. */
+export function childrenOf(value: unknown): readonly (readonly [string | number, unknown])[] {
+  if (Array.isArray(value)) return [...value.entries()];
+  return isPlain(value) ? Object.entries(value) : [];
+}
+
+const childOf = (value: unknown, name: string | number): unknown =>
+  typeof value === "object" && value !== null && Object.hasOwn(value, name)
+    ? (value as Fields)[name]
+    : undefined;
+
+export const partAt = (value: unknown, path: Path): unknown => path.reduce(childOf, value);
+
+/** A copy with other parts. Undefined removes a field. A path that has no parent is ignored. */
+export function withParts(
+  value: unknown,
+  parts: readonly (readonly [Path, unknown])[],
+  depth: number = 0,
+): unknown {
+  const whole = parts.find(([path]) => path.length === depth);
+  if (whole !== undefined) return whole[1];
+  if (parts.length === 0 || !(Array.isArray(value) || isPlain(value))) return value;
+  const groups = new Map<string | number, (readonly [Path, unknown])[]>();
+  for (const part of parts) {
+    const name = part[0][depth]!;
+    if (groups.get(name)?.push(part) === undefined) groups.set(name, [part]);
+  }
+  const child = (name: string | number): unknown =>
+    withParts(childOf(value, name), groups.get(name) ?? [], depth + 1);
+  if (Array.isArray(value)) return Array.from(value, (_, index) => child(index));
+  const names = [...new Set([...Object.keys(value), ...groups.keys()])];
+  const fields = names.map((name) => [name, child(name)] as const);
+  // `fromEntries` defines `__proto__` as a property, and leaves the prototype alone.
+  return Object.fromEntries(fields.filter(([name, one]) => one !== undefined || !groups.has(name)));
+}
+
+/** The smallest parts in which two values differ. An undefined field equals a missing one. */
+export function differences(a: unknown, b: unknown, path: Path = [], found: Path[] = []): Path[] {
+  if (a === b) return found;
+  if (Array.isArray(a) && Array.isArray(b) && a.length === b.length) {
+    for (let i = 0; i < a.length; i++)
+      if (a[i] !== b[i]) differences(a[i], b[i], [...path, i], found);
+  } else if (isPlain(a) && isPlain(b)) {
+    for (const name of Object.keys(a))
+      if (a[name] !== b[name]) differences(a[name], childOf(b, name), [...path, name], found);
+    for (const name of Object.keys(b))
+      if (!Object.hasOwn(a, name) && b[name] !== undefined) found.push([...path, name]);
+  } else if (!isSameLeaf(a, b)) found.push(path);
+  return found;
+}
+
+export const isSame = (a: unknown, b: unknown): boolean => differences(a, b).length === 0;
+
+function isSameLeaf(a: unknown, b: unknown): boolean {
+  const tag = tagOf(a);
+  if (tag !== tagOf(b) || Array.isArray(a)) return false;
+  // A transform makes its functions anew at each call.
+  if (typeof a !== "object") return typeof a === "function" || Object.is(a, b);
+  if (tag === "Date") return Object.is(Number(a), Number(b));
+  if (tag === "Uint8Array") return Buffer.compare(a as Uint8Array, b as Uint8Array) === 0;
+  if (tag === "Set" || tag === "Map") return isSame([...(a as [])], [...(b as [])]);
+  if (Object.getPrototypeOf(a) !== Object.getPrototypeOf(b)) return false;
+  if (tag === "RegExp") return (a as RegExp).toString() === (b as RegExp).toString();
+  return isSame(contentOf(a!), contentOf(b!));
+}
+
+/** What JSON stores of an instance of a class. */
+export function contentOf(instance: object): unknown {
+  const { toJSON } = instance as { readonly toJSON?: unknown };
+  return typeof toJSON === "function" ? toJSON.call(instance) : { ...instance };
+}
+
+/** A set of paths, each of which also stands for everything below it. */
+export class PathSet {
+  readonly #indexes = new Map<string, number>();
+
+  constructor(paths: readonly Path[]) {
+    paths.forEach((path, index) => this.#indexes.set(JSON.stringify(path), index));
+  }
+
+  /** The index of the outermost path that is `path` or contains it. */
+  indexOf(path: Path): number | undefined {
+    for (let length = 0; length <= path.length; length++) {
+      const index = this.#indexes.get(JSON.stringify(path.slice(0, length)));
+      if (index !== undefined) return index;
+    }
+    return undefined;
+  }
+}
+
+export const pathText = (path: Path): string => (path.length === 0 ? "the value" : path.join("."));

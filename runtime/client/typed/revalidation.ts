@@ -1,0 +1,76 @@
+/**
+ * Validates a value of which some parts are final: the schema has already produced them. The
+ * Standard Schema interface cannot leave a part out. So the schema is given a placeholder that it
+ * accepts there, and its result for that part is discarded.
+ */
+import { pack } from "./built-ins.ts";
+import { partAt, type Path, PathSet, withParts } from "./parts.ts";
+import { type Issue, pathOf, resultOf, type StandardSchema } from "./schema.ts";
+
+/** Tried in order. Most transforms keep the type, or parse a text. */
+const PLACEHOLDERS: readonly ((part: unknown) => unknown)[] = [
+  (part) => part,
+  (part) => pack(part).value,
+  (part) => String(pack(part).value),
+  (part) => JSON.stringify(pack(part).value),
+  (part) => Number(part),
+  () => undefined,
+  () => "",
+  () => 0,
+  () => new Date(0),
+  () => [],
+  () => "a@example.com",
+  () => "https://example.com/",
+  () => "00000000-0000-4000-8000-000000000000",
+  () => "2000-01-01T00:00:00Z",
+];
+
+export type Revalidation =
+  /** `value` has the schema's results for the placeholders. */
+  | { readonly type: "valid"; readonly value: unknown }
+  /** Parts that are not final are invalid. */
+  | { readonly type: "invalid"; readonly issues: readonly Issue[] }
+  /** The schema accepts no placeholder, and has found nothing else. */
+  | { readonly type: "incomplete" };
+
+export function revalidate(
+  schema: StandardSchema,
+  value: unknown,
+  final: readonly Path[],
+): Revalidation {
+  const paths = new PathSet(final);
+  const tried = final.map(() => 0);
+  let enclosing: readonly Issue[] | undefined;
+  for (let round = 0; round < 2 * PLACEHOLDERS.length; round++) {
+    // An exception, or an issue of an enclosing union, does not tell which placeholder has failed.
+    let failed: readonly number[] = [...final.keys()];
+    try {
+      const parts = final.map(
+        (at, i) => [at, PLACEHOLDERS[tried[i]!]!(partAt(value, at))] as const,
+      );
+      const { issues, value: output } = resultOf(schema, withParts(value, parts));
+      if (issues === undefined) return { type: "valid", value: output };
+      const indexes = Array.from(issues, (issue) => paths.indexOf(pathOf(issue)));
+      const others = Array.from(issues).filter((_, i) => indexes[i] === undefined);
+      if (others.length === 0) failed = indexes as number[];
+      else if (others.every((issue) => encloses(pathOf(issue), final))) enclosing ??= others;
+      else return { type: "invalid", issues: others };
+    } catch {
+      // A transform has thrown at a placeholder.
+    }
+    const next = [...new Set(failed)].filter((index) => tried[index]! < PLACEHOLDERS.length - 1);
+    if (next.length === 0) break;
+    for (const index of next) tried[index]! += 1;
+  }
+  return enclosing === undefined ? { type: "incomplete" } : { type: "invalid", issues: enclosing };
+}
+
+const encloses = (outer: Path, paths: readonly Path[]): boolean =>
+  paths.some((path) => outer.every((name, depth) => path[depth] === name));
+
+/** `result` with the final parts of `value`. */
+export const withFinal = (result: unknown, value: unknown, final: readonly Path[]): unknown =>
+  withParts(
+    result,
+    final.map((path) => [path, partAt(value, path)]),
+  );

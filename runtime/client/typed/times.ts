@@ -1,0 +1,44 @@
+/** Finds the parts of a schema's output that it has taken from the clock. */
+import { childrenOf, partAt, type Path, tagOf, withParts } from "./parts.ts";
+import { revalidate } from "./revalidation.ts";
+import type { StandardSchema } from "./schema.ts";
+
+/** Smaller numbers are no Unix times in seconds or milliseconds. */
+const MIN_TIME = 1e9;
+const SHIFT = 1e8;
+
+/** The parts that look like times. */
+export const timesIn = (part: unknown, path: Path): readonly Path[] =>
+  timeOf(part) >= MIN_TIME
+    ? [path]
+    : childrenOf(part).flatMap(([name, child]) => timesIn(child, [...path, name]));
+
+/**
+ * A transform that reads the clock seems to reproduce its output, until the clock moves on. It
+ * differs from a default in that it ignores an earlier time in its input. Undefined if the schema
+ * rejects the test.
+ */
+export function timesSetBy(
+  schema: StandardSchema,
+  output: unknown,
+  times: readonly Path[],
+  replaced: readonly Path[],
+): readonly Path[] | undefined {
+  if (times.length === 0) return times;
+  const shifted = times.map((path) => [path, earlier(partAt(output, path))] as const);
+  const result = revalidate(schema, withParts(output, shifted), replaced);
+  if (result.type !== "valid") return undefined;
+  const distance = (path: Path): number =>
+    Math.abs(timeOf(partAt(result.value, path)) - timeOf(partAt(output, path)));
+  return times.filter((path) => distance(path) < SHIFT / 100);
+}
+
+function timeOf(part: unknown): number {
+  if (typeof part === "string") return /^\d{4}-\d\d-\d\d/.test(part) ? Date.parse(part) : NaN;
+  return typeof part === "number" || tagOf(part) === "Date" ? Number(part) : NaN;
+}
+
+function earlier(time: unknown): unknown {
+  if (typeof time === "string") return `${Number(time.slice(0, 4)) - 4}${time.slice(4)}`;
+  return typeof time === "number" ? time - SHIFT : new Date(Number(time) - SHIFT);
+}

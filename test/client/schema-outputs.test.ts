@@ -1,0 +1,231 @@
+/** Generated schemas of Zod, Valibot and ArkType: a read returns what the write's schema made. */
+import { deepStrictEqual } from "node:assert/strict";
+import { createHash } from "node:crypto";
+import { mock } from "node:test";
+import { type } from "arktype";
+import fc from "fast-check";
+import * as assert from "uvu/assert";
+import * as v from "valibot";
+import { z } from "zod";
+import { codecs, type StandardSchema } from "../../runtime/client/index.ts";
+import { suite } from "../harness.ts";
+
+const test = suite("client: outputs of generated schemas");
+
+type Base = "string" | "number" | "date";
+
+/** The same constructs in each library. */
+interface Library {
+  readonly base: (base: Base) => any;
+  readonly transform: (schema: any, convert: (input: any) => unknown) => any;
+  /** Only as a field. */
+  readonly withDefault: (schema: any, make: () => unknown) => any;
+  readonly array: (item: any) => any;
+  /** It removes unknown fields. */
+  readonly object: (fields: Record<string, any>) => any;
+}
+
+const LIBRARIES: Record<string, Library> = {
+  zod: {
+    base: (base) => ({ string: z.string(), number: z.number(), date: z.date() })[base],
+    transform: (schema, convert) => schema.transform(convert),
+    withDefault: (schema, make) => schema.default(make),
+    array: (item) => z.array(item),
+    object: (fields) => z.object(fields),
+  },
+  valibot: {
+    base: (base) => ({ string: v.string(), number: v.number(), date: v.date() })[base],
+    transform: (schema, convert) => v.pipe(schema, v.transform(convert)),
+    withDefault: (schema, make) => v.optional(schema, make),
+    array: (item) => v.array(item),
+    object: (fields) => v.object(fields),
+  },
+  arktype: {
+    base: (base) => type.raw(base === "date" ? "Date" : base),
+    transform: (schema, convert) => schema.pipe((input: unknown) => convert(input)),
+    withDefault: (schema, make) => schema.default(make),
+    array: (item) => item.array(),
+    object: (fields) => type.raw({ "+": "delete", ...fields }),
+  },
+};
+
+/** Inputs that the schema removes or replaces contain this. */
+const SECRET = "SECRET";
+let counter = 0;
+
+interface Shape {
+  readonly name: string;
+  readonly build: (library: Library) => any;
+  readonly input: fc.Arbitrary<unknown>;
+}
+
+const word = fc.stringMatching(/^[a-z]{1,5}$/);
+const secret = word.map((text) => `${SECRET},${text}`);
+const number = fc.integer({ min: -5, max: 500 });
+const date = fc.date({ noInvalidDate: true });
+
+const plain = (base: Base, input: Shape["input"]): Shape => ({
+  name: base,
+  build: (library) => library.base(base),
+  input,
+});
+
+const made = (name: string, base: Base, input: Shape["input"], by: (x: any) => unknown): Shape => ({
+  name,
+  build: (library) => library.transform(library.base(base), by),
+  input,
+});
+
+const drawn = (base: Base, make: () => unknown): Shape => ({
+  name: `default ${base}`,
+  build: (library) => library.withDefault(library.base(base), make),
+  input: fc.constant(undefined),
+});
+
+const LEAVES = [
+  plain("string", word),
+  plain("number", number),
+  plain("date", date),
+  made("hash", "string", secret, (text) => createHash("md5").update(text).digest("hex")),
+  made("split", "string", secret, (text) => text.toLowerCase().split(",")),
+  made("lower", "string", secret, (text) => text.toLowerCase()),
+  made("length", "string", secret, (text) => text.length),
+  made("set", "string", secret, (text) => new Set(text.toLowerCase())),
+  made("map", "string", secret, (text) => new Map([[text.length, new Date(1)]])),
+  made("bytes", "string", secret, (text) => Uint8Array.of(text.length)),
+  made("url", "string", word, (text) => new URL(`https://example.com/${text}`)),
+  made(
+    "parse",
+    "string",
+    word.map((a) => JSON.stringify({ a })),
+    (text) => JSON.parse(text),
+  ),
+  made("salted", "string", secret, () => `salt ${++counter}`),
+  made("cents", "number", number, (euros) => euros * 100),
+  made("bigint", "number", number, (n) => BigInt(n) << 70n),
+  made("infinity", "number", number, (n) => n / 0),
+  made("to date", "number", number, (ms) => new Date(ms)),
+  made("from date", "date", date, (at) => at.getTime()),
+  made("now", "number", number, () => Date.now()),
+];
+
+const DEFAULTS = [
+  drawn("string", () => `id ${++counter}`),
+  drawn("date", () => new Date()),
+  drawn("number", () => Date.now()),
+];
+
+function objectOf(fields: readonly Shape[], more?: (library: Library) => object): Shape {
+  const named = <T>(of: (field: Shape) => T): Record<string, T> =>
+    Object.fromEntries(fields.map((field, i) => [`f${i}`, of(field)]));
+  return {
+    name: `{${fields.map(({ name }) => name).join(", ")}}`,
+    build: (library) =>
+      library.object({ ...named((field) => field.build(library)), ...more?.(library) }),
+    input: fc
+      .record({ ...named((field) => field.input), unknown: secret })
+      .map((all) => Object.fromEntries(Object.entries(all).filter(([, x]) => x !== undefined))),
+  };
+}
+
+const arrayOf = (item: Shape): Shape => ({
+  name: `[${item.name}]`,
+  build: (library) => library.array(item.build(library)),
+  input: fc.array(item.input, { maxLength: 3 }),
+});
+
+const renamed = (inner: Shape): Shape => ({
+  name: `renamed ${inner.name}`,
+  build: (library) => library.transform(inner.build(library), ({ f0 }) => ({ first: f0 })),
+  input: inner.input,
+});
+
+const { fields: anyFields } = fc.letrec<{ shape: Shape; fields: Shape[] }>((tie) => ({
+  shape: fc.oneof(
+    { maxDepth: 2 },
+    { weight: 8, arbitrary: fc.constantFrom(...LEAVES) },
+    tie("shape").map(arrayOf),
+    tie("fields").map((fields) => objectOf(fields)),
+    tie("fields").map((fields) => renamed(objectOf(fields))),
+  ),
+  fields: fc.array(fc.oneof(tie("shape"), tie("shape"), fc.constantFrom(...DEFAULTS)), {
+    minLength: 1,
+    maxLength: 4,
+  }),
+}));
+
+const anyCase = anyFields.chain((fields) =>
+  objectOf(fields).input.map((input) => ({
+    fields,
+    input,
+    [fc.toStringMethod]: () => `${objectOf(fields).name} of ${fc.stringify(input)}`,
+  })),
+);
+
+/** Records the schema's outputs. */
+function observed(schema: StandardSchema, outputs: unknown[]): StandardSchema {
+  const validate = (value: unknown): unknown => {
+    const result = schema["~standard"].validate(value) as { value?: unknown };
+    outputs.push(result.value);
+    return result;
+  };
+  return { "~standard": { version: 1, validate } };
+}
+
+/** What 0.5.0 stored for a schema with a transform, if its reads were right. */
+function oldBytes(codec: typeof codecs.json, schema: StandardSchema, input: unknown) {
+  const bytes = codec().encode(input);
+  const result = schema["~standard"].validate(codec().decode(bytes)) as { issues?: unknown };
+  return result.issues === undefined ? bytes : undefined;
+}
+
+for (const [name, library] of Object.entries(LIBRARIES)) {
+  test(`${name}: outputs are stored, read, written back, and completed by a new schema`, () => {
+    const property = fc.property(anyCase, fc.boolean(), ({ fields, input }, isJson) => {
+      const codec = isJson ? codecs.json : codecs.msgpack;
+      const schemaWith = (more: object): StandardSchema =>
+        objectOf(fields, () => more).build(library);
+      const schema = schemaWith({});
+      const outputs: unknown[] = [];
+      const bytes = codec(observed(schema, outputs)).encode(input);
+      const output = outputs[0] as object;
+      assert.not(Buffer.from(bytes).includes(SECRET), "a removed or replaced input is stored");
+      mock.timers.tick(5000);
+      const reader = codec(schema);
+      const read = reader.decode(bytes) as object;
+      deepStrictEqual(read, output);
+
+      // A time that the schema sets is set again. A renamed object is no input of the schema.
+      const { name: text } = objectOf(fields);
+      const isKept = !/now|renamed/.test(text);
+      if (isKept) deepStrictEqual(reader.decode(reader.encode({ ...read })), output);
+
+      const added = library.withDefault(library.base("string"), () => "new");
+      if (!text.includes("renamed"))
+        deepStrictEqual(codec(schemaWith({ added })).decode(bytes), { ...output, added: "new" });
+      if (!text.includes("renamed")) {
+        const fewer = fields.slice(0, -1);
+        const { [`f${fewer.length}`]: _, ...rest } = output as Record<string, unknown>;
+        deepStrictEqual(codec(objectOf(fewer).build(library)).decode(bytes), rest);
+      }
+      const stricter = codec(schemaWith({ required: library.base("string") }));
+      assert.throws(() => stricter.decode(bytes), /required/);
+
+      const old = /default|salted|now/.test(text) ? undefined : oldBytes(codec, schema, input);
+      if (old === undefined) return;
+      const oldRead = reader.decode(old) as object;
+      deepStrictEqual(oldRead, output);
+      if (isKept) deepStrictEqual(reader.decode(reader.encode({ ...oldRead })), output);
+    });
+    mock.timers.enable({ apis: ["Date"], now: 1_800_000_000_000 });
+    try {
+      fc.assert(property, {
+        numRuns: Number(process.env["RUNS"] ?? (name === "arktype" ? 40 : 150)),
+      });
+    } finally {
+      mock.timers.reset();
+    }
+  });
+}
+
+test.run();
