@@ -2,7 +2,7 @@
  * `rutile/sim`: a user's own code against a simulated cluster. See docs/simulate/testing.md.
  */
 import { tellSchedule } from "../../sim/frontends/cli/schedules.ts";
-import { laidDown } from "../../sim/base/decisions/laid-down.ts";
+import { KINDS, laidDown } from "../../sim/base/decisions/laid-down.ts";
 import type { Schedule } from "../../sim/base/decisions/schedule.ts";
 import { type DecisionLog, createDecisionLog } from "../../sim/base/decisions/decision-log.ts";
 import { recorderOf } from "../../sim/runs/timeline/recorder.ts";
@@ -115,6 +115,12 @@ export class SimulationError extends Error {
   shrink({ runs = 200 }: { readonly runs?: number | undefined } = {}): Promise<SimulationError> {
     return this.#failed.shrink(this, runs);
   }
+
+  /** For test runners: without it, Vitest prints `story` and `schedule` below the message. */
+  toJSON(): Pick<Error, "name" | "message" | "stack" | "cause"> {
+    const { name, message, stack = "", cause } = this;
+    return Object.defineProperty({ name, message, stack }, "cause", { value: cause });
+  }
 }
 
 /** Details of a failed run. */
@@ -141,7 +147,7 @@ const TOLD = 40;
  * shown once, with its count.
  */
 function endOf(whole: readonly string[]): string {
-  const story = withShortSeries(whole);
+  const story = withShortSeries(whole, TOLD);
   const textAt = (index: number): string | undefined => story[index]?.replace(/^ *\S+/, "");
   const lines: string[] = [];
   let left = story.length;
@@ -225,10 +231,20 @@ async function simulateOnce<T>(
   }
   const failed = {
     story,
-    schedule: laidDown(decisionLog, run.endUs),
+    schedule: scheduleOf(options.schedule, laidDown(decisionLog, run.endUs)),
     shrink: shrinkOf(body, options),
   };
   throw new SimulationError(problems.join("\n"), options, failed, cause);
+}
+
+/**
+ * A given schedule also decides about delays and single messages, which `laid` leaves to the seed.
+ */
+function scheduleOf(given: Schedule | undefined, laid: Schedule): Schedule {
+  if (given === undefined) return laid;
+  const drawn = given.drawn.filter((name) => KINDS.includes(name.split("/")[0]!));
+  if (drawn.length === given.drawn.length) return given;
+  return { ...given, ...laid, fates: given.fates, ...(given.drawn.includes("*") ? {} : { drawn }) };
 }
 
 /** Runs the program by ever smaller schedules, and once more by the smallest one. */

@@ -163,6 +163,8 @@ test("a failure is cut down to few faults, which do it again, and is drawn", asy
     const told = /To reproduce: (.*)$/.exec(least.message)?.[1] ?? "";
     const again = await failureOf(deposits, JSON.parse(told) as SimulationOptions);
     assert.equal(again.story, least.story);
+    const replayed = await failureOf(deposits, { ...failure!.options, schedule: least.schedule });
+    assert.equal(replayed.story, least.story);
   } finally {
     rmSync(folder, { recursive: true });
   }

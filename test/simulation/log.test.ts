@@ -1,3 +1,4 @@
+import fc from "fast-check";
 import * as assert from "uvu/assert";
 import { codecs, simulate, subspace } from "rutile/sim";
 import { type Key, keyFromBytes } from "../../engine/base/bytes.ts";
@@ -27,7 +28,42 @@ test("a message has the commits next to each other line, and the story has all",
   });
   assert.is(story.filter((line) => line.endsWith("has succeeded")).length, 60);
   assert.match(message, /\["orders",10\] has succeeded\n.*crash\n.*\["orders",11\] has succeeded/);
-  assert.match(message, /\["orders",12\].*\n *… 46 more commits\n.*\["orders",59\]/);
+  assert.match(message, /\["orders",2\d\].*\n *… 2\d more commits\n.*\["orders",4\d\]/);
+});
+
+test("a shortened log uses its room, counts what it omits, and keeps related commits", () => {
+  const anyLine = fc.oneof(
+    { weight: 12, arbitrary: fc.nat(40).map((k) => `a: commit of j, k${k} has succeeded`) },
+    fc.nat(40).map((k) => `a: no answer from store 1 to KvCommit of k${k}, x and 2 more`),
+  );
+  const property = fc.property(fc.array(anyLine, { maxLength: 90, size: "max" }), (texts) => {
+    const lines = texts.map((text, i) => `${i} ${text}`);
+    const shown = withShortSeries(lines, 40);
+    const counts = shown.map((line) => Number(/… (\d+) more/.exec(line)?.[1] ?? 1));
+    let at = 0;
+    let related = 0;
+    shown.forEach((line, i) => {
+      const covered = lines.slice(at, (at += counts[i]!));
+      if (counts[i] === 1) assert.equal([line], covered);
+      if (line.includes("no answer")) related = 0;
+      for (const one of covered) {
+        const key = /(k\d+) has/.exec(one)?.[1];
+        if (!texts.some((text) => text.includes(`KvCommit of ${key},`))) continue;
+        assert.ok(++related > 6 || counts[i] === 1, `${one} is hidden`);
+      }
+    });
+    assert.is(at, lines.length);
+    const omissions = counts.filter((count) => count > 1).length;
+    assert.ok(omissions === 0 || shown.length + 3 * omissions > 40, "there is room for more");
+  });
+  fc.assert(property);
+});
+
+test("the JSON form of an error, which Vitest prints, has its cause but not its story", async () => {
+  const cause = new Error("wrong");
+  const error = await failureOf(() => Promise.reject(cause));
+  assert.equal(Object.keys(error.toJSON()), ["name", "message", "stack"]);
+  assert.is(error.toJSON().cause, cause);
 });
 
 test("changes of leader do not displace the lines of the processes", () => {

@@ -1,5 +1,6 @@
 /** The picture and the debugger show a run in the terms of the application. */
 import { setImmediate as drain } from "node:timers/promises";
+import fc from "fast-check";
 import * as assert from "uvu/assert";
 import { debuggerOf } from "../../sim/frontends/debug/branches.ts";
 import { answer } from "../../sim/frontends/debug/commands.ts";
@@ -9,7 +10,7 @@ import { develop } from "../../sim/runs/timeline/assemble.ts";
 import { transactionsOf } from "../../sim/runs/timeline/transactions.ts";
 import { compileScenario } from "../../simhost/scenarios/compile.ts";
 import { codecs, defineScenario, subspace } from "../../simhost/simulation/index.ts";
-import { commitsOf } from "../../web/picture/commits.ts";
+import { commitsOf, labelsOf } from "../../web/picture/commits.ts";
 import { suite } from "../harness.ts";
 import { smallTimeline } from "./timelines.ts";
 
@@ -94,8 +95,36 @@ test("the picture marks an undetermined commit, and no other line", () => {
     "store 1: commit of a has succeeded",
   ].map((text) => ({ timeUs: 5, topic: "client", text }));
   assert.equal(commitsOf({ ...timeline, nodes, lines }), [
-    { node: 3, timeUs: 5, outcome: "undetermined", keys: "a, b" },
+    { node: 3, timeUs: 5, outcome: "undetermined", keys: "a, b", isRelated: true },
   ]);
+});
+
+test("labels of commits never overlap, count those without one, and prefer related commits", () => {
+  const anyCommit = fc.record({
+    node: fc.constant(0),
+    timeUs: fc.nat(800),
+    outcome: fc.constantFrom("succeeded", "failed"),
+    keys: fc.string({ maxLength: 40 }),
+  });
+  const property = fc.property(fc.array(anyCommit), anyCommit, fc.nat(2), (others, one, rows) => {
+    const related = { ...one, isRelated: true } as const;
+    const labels = labelsOf([...others, related], {
+      xOf: ({ timeUs }) => timeUs,
+      widthOf: (text) => 6 * text.length,
+      right: 800,
+      rows: rows + 1,
+    });
+    assert.ok(labels.some(({ commit }) => commit === related));
+    assert.is(
+      labels.reduce((sum, label) => sum + 1 + label.others, 0),
+      others.length + 1,
+    );
+    for (const a of labels) {
+      for (const b of labels.filter((label) => label !== a && label.row === a.row))
+        assert.ok(a.left + a.width <= b.left || b.left + b.width <= a.left);
+    }
+  });
+  fc.assert(property);
 });
 
 test.run();

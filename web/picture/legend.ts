@@ -16,7 +16,10 @@ const SIGNS: readonly (readonly [sign: string, text: string])[] = [
   ["M2 15 14 3M10 15 22 3M18 15 30 3|down", "down; vertical hatching: paused"],
   ["M2 9h26|fault", "wall clock offset"],
   ["M9 4h12l-6 9z|fault|fill", "a fault starts"],
-  ["M12 9a4 4 0 1 0 8 0a4 4 0 1 0-8 0|call|fill", "a commit of the application, and its keys"],
+  [
+    "M12 9a4 4 0 1 0 8 0a4 4 0 1 0-8 0|call|fill",
+    "a commit of the application, and its keys; +N more nearby",
+  ],
   ["M2 6h26v6H2z|call|fill", "call that was answered"],
   ["M2 5h26v8H2z|vote", "answered with an error"],
   ["M28 5H2v8h26|bad", "never answered (open end)"],

@@ -190,6 +190,9 @@ function paintClocks({ context, pen, scene, view, layout }: Painting): void {
 function paintBars({ context, pen, scene, view, layout }: Painting): void {
   context.font = pen.small;
   const painted = new Map<number, number>();
+  /** By line: where its last label ends. Concurrent bars may share a line. */
+  const labelEnds = new Map<number, number>();
+  const labels: (readonly [text: string, x: number, y: number])[] = [];
   const { bars, barStarts, longestBarUs } = scene;
   const end = firstAt(barStarts, view.endUs);
   for (let i = firstAt(barStarts, view.beginUs - longestBarUs); i < end; i++) {
@@ -223,12 +226,15 @@ function paintBars({ context, pen, scene, view, layout }: Painting): void {
       context.lineWidth = 2;
       context.strokeRect(x, y, width, height);
     }
-    if (height < 9 || width < 60) continue;
-    context.fillStyle = pen.text;
-    const room = Math.floor((width - 8) / 6.2);
-    const text = bar.isAbout ? `! ${bar.text}` : bar.text;
-    context.fillText(text.slice(0, room), Math.max(x, LABEL_WIDTH) + 3, y + height - 2);
+    const left = Math.max(x, LABEL_WIDTH, labelEnds.get(lane) ?? 0);
+    if (height < 9 || until - left < 60) continue;
+    const room = Math.floor((until - left - 8) / 6.2);
+    const text = (bar.isAbout ? `! ${bar.text}` : bar.text).slice(0, room);
+    labelEnds.set(lane, left + context.measureText(text).width + 8);
+    labels.push([text, left + 3, y + height - 2]);
   }
+  context.fillStyle = pen.text;
+  for (const label of labels) context.fillText(...label);
 }
 
 export function barBox(layout: Layout, view: View, bar: Bar): readonly [number, number] {

@@ -15,6 +15,7 @@ const SUCCEEDED = "has succeeded";
 const CONFLICT = /^write conflict: (?:\w+_ts=\d+, )+key=/;
 const UNDETERMINED = "is undetermined";
 const KEPT_LINES = 2;
+const KEPT_RELATED = 6;
 const KEPT_UNDETERMINED = 5;
 const INDENT = " ".repeat(12);
 
@@ -35,14 +36,30 @@ export function tellEvent(world: World, name: string, event: ClientEvent): void 
 /**
  * Shortens an application's log: of each series of successful commits, of changes of leader or of
  * unanswered calls to PD, it keeps the first and last lines. So the servers do not displace the
- * lines of the processes.
+ * lines of the processes. It also keeps commits of keys that an unanswered call names, and as many
+ * other commits as fit into `room` lines.
  */
-export function withShortSeries(lines: readonly string[]): readonly string[] {
-  if (!lines.some((line) => line.includes(": commit"))) return lines;
-  const fewer = shortened(lines, "commits", (line) => line.endsWith(SUCCEEDED));
-  const calmer = shortened(fewer, "changes of leader", (line) => /^ *\S+ +leader /.test(line));
-  return shortened(calmer, "unanswered calls to PD", (line) => line.includes("no answer from pd "));
+export function withShortSeries(lines: readonly string[], room: number = 0): readonly string[] {
+  if (lines.length <= room || !lines.some((line) => line.includes(": commit"))) return lines;
+  const calmer = shortened(lines, "changes of leader", (line) => /^ *\S+ +leader /.test(line));
+  const rest = shortened(calmer, "unanswered calls to PD", (line) =>
+    line.includes("no answer from pd "),
+  );
+  const unanswered = new Set(lines.flatMap((line) => keysIn(line, UNANSWERED_KEYS)));
+  const isRelated = (line: string): boolean =>
+    keysIn(line, COMMITTED_KEYS).some((key) => unanswered.has(key));
+  const keeping = (ends: number): readonly string[] =>
+    shortened(rest, "commits", (line) => line.endsWith(SUCCEEDED), ends, isRelated);
+  let ends = KEPT_LINES;
+  while (ends < room && keeping(ends + 1).length <= room) ends += 1;
+  return keeping(ends);
 }
+
+const UNANSWERED_KEYS = /: no answer from .*? to \w+ of (.*?)(?: and \d+ more)?$/;
+const COMMITTED_KEYS = /: commit of (.*?)(?: and \d+ more)? has succeeded$/;
+
+const keysIn = (line: string, pattern: RegExp): readonly string[] =>
+  pattern.exec(line)?.[1]?.split(", ") ?? [];
 
 /**
  * What to show of lines that are left out: the last undetermined commits. A program often
@@ -55,14 +72,23 @@ function shortened(
   lines: readonly string[],
   what: string,
   matches: (line: string) => boolean,
+  ends: number = KEPT_LINES,
+  isRelated: (line: string) => boolean = () => false,
 ): readonly string[] {
   const kept: string[] = [];
   for (let at = 0, end = 1; at < lines.length; at = end++) {
     while (matches(lines[at]!) && matches(lines[end] ?? "")) end += 1;
     const series = lines.slice(at, end);
-    const middle = series.length - 2 * KEPT_LINES;
-    if (middle > 1) series.splice(KEPT_LINES, middle, `${INDENT}… ${middle} more ${what}`);
-    kept.push(...series);
+    const middle = [...series.keys()].slice(ends, -ends);
+    const related = middle.filter((index) => isRelated(series[index]!)).slice(0, KEPT_RELATED);
+    let from = Math.min(ends, series.length);
+    kept.push(...series.slice(0, from));
+    for (const index of [...related, from + middle.length]) {
+      if (index - from > 1) kept.push(`${INDENT}… ${index - from} more ${what}`);
+      else kept.push(...series.slice(from, index));
+      from = index + 1;
+      kept.push(...series.slice(index, related.includes(index) ? from : undefined));
+    }
   }
   return kept;
 }
