@@ -89,4 +89,60 @@ export const REQUEST_PATH_BUGS: readonly PlantedBug[] = [
     ],
     scenarios: ["service"],
   },
+  {
+    id: "Y07",
+    name: "a leader accepts a raw write that its client has given up and sent again",
+    source: "design note 008",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/store/scheduler/fences.ts",
+        find: " && given.generation >= generation",
+        replace: "",
+      },
+    ],
+    scenarios: ["specification"],
+  },
+  {
+    id: "Y08",
+    name: "a leader accepts a raw write that was sent to it in an earlier term",
+    source: "design note 008",
+    tier: 2,
+    edits: [
+      {
+        file: "engine/store/scheduler/fences.ts",
+        find: "given.term === term && ",
+        replace: "given.term > 0 && ",
+      },
+    ],
+    scenarios: ["specification"],
+  },
+  {
+    id: "Y09",
+    name: "an asynchronous commit whose keys are all locked is reported as not committed",
+    source: "design note 010",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/client/outcome.ts",
+        find: "      if (lockInfo === undefined) return Timestamp(commitVersion);",
+        replace: "      if (lockInfo?.useAsyncCommit !== false) return Timestamp(commitVersion);",
+      },
+    ],
+    scenarios: ["specification"],
+  },
+  {
+    id: "Y10",
+    name: "a commit whose record may have been collected is reported as not committed",
+    source: "design note 010",
+    tier: 3,
+    edits: [
+      {
+        file: "engine/client/outcome.ts",
+        find: "return this.#startTs < transaction;",
+        replace: "return this.#startTs < transaction && false;",
+      },
+    ],
+    scenarios: ["specification"],
+  },
 ];
