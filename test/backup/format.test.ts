@@ -88,7 +88,7 @@ test("every altered byte, truncation and missing file is found", async () => {
     }
     for (const variant of variants) {
       files.set(name, variant);
-      assert.match(await check(volume, "b"), new RegExp(`damaged: b/${name}|has backup format 3`));
+      assert.match(await check(volume, "b"), new RegExp(`damaged: b/${name}`));
     }
     files.delete(name);
     assert.match(await check(volume, "b"), `${name} is missing`);
@@ -113,8 +113,8 @@ test("valid checksums do not excuse wrong contents", async () => {
     await messageOf(writeBackup(directory, entries, fields));
     assert.match(await check(volume, "b"), message);
   }
-  await directory.write(MANIFEST, Buffer.from('{"format": "rutile-backup", "version": 3}'));
-  assert.is(await check(volume, "b"), "b has backup format 3; this release reads formats 1 and 2");
+  await directory.write(MANIFEST, Buffer.from('{"format": "rutile-backup", "version": 4}'));
+  assert.is(await check(volume, "b"), "b has backup format 4; this release reads formats 1 to 3");
 });
 
 test("only a backup of transactional values that expire has a version that 0.3.0 refuses", async () => {

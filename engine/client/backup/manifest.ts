@@ -15,6 +15,8 @@ export const MANIFEST = "manifest.json";
 const FORMAT = "rutile-backup";
 /** Release 0.3.0 reads only the first, and would restore transactional values without expiry. */
 const [VERSION, VERSION_WITH_EXPIRY] = [1, 2];
+/** Has compressed files, which releases before 0.6.0 would report as damaged. */
+const COMPRESSED_VERSION = 3;
 const MAX_MANIFEST_BYTES = 256 << 20;
 
 /** Which data a backup holds. Keys have no keyspace prefix. */
@@ -50,9 +52,10 @@ export interface Backup extends Manifest {
 export function encodeManifest(manifest: Manifest, digest: Digest): Uint8Array {
   const { id, apiVersion, mode, keyspace, cf, base } = manifest;
   const hasExpiry = mode === "transactional" && manifest.files.some(({ expiring }) => expiring > 0);
+  const isCompressed = manifest.files.some(({ dataBytes }) => dataBytes !== undefined);
   const body = {
     format: FORMAT,
-    version: hasExpiry ? VERSION_WITH_EXPIRY : VERSION,
+    version: isCompressed ? COMPRESSED_VERSION : hasExpiry ? VERSION_WITH_EXPIRY : VERSION,
     id,
     clusterId: String(manifest.clusterId),
     apiVersion,
@@ -84,8 +87,8 @@ export async function readManifest(
   if (body["format"] !== FORMAT) fail("is not the manifest of a Rutile backup");
   const fields = new Fields(body, fail);
   const version = fields.number("version");
-  if (version !== VERSION && version !== VERSION_WITH_EXPIRY) {
-    refuse(`${directory.path} has backup format ${version}; this release reads formats 1 and 2`);
+  if (version < VERSION || version > COMPRESSED_VERSION) {
+    refuse(`${directory.path} has backup format ${version}; this release reads formats 1 to 3`);
   }
   const checksum = checksumOf(body, digest);
   if (sha256 !== checksum) fail("fails its checksum");
@@ -139,6 +142,7 @@ export const fileOf = (file: Fields, names: RegExp): FileInfo => ({
   puts: file.number("puts"),
   deletes: file.number("deletes"),
   expiring: file.number("expiring"),
+  ...(file.has("dataBytes") ? { dataBytes: file.number("dataBytes") } : {}),
   sha256: file.text("sha256"),
 });
 

@@ -1,7 +1,10 @@
 /** What backup and restore need from their host: the runtime or the simulator. */
+import type { Digest } from "../../storage/backup-file/format.ts";
 import { Backoff } from "../backoff.ts";
 import type { Cluster, KeySpace } from "../cluster.ts";
 import type { Ending } from "../signals.ts";
+
+export { type Digest, DIGEST_BYTES } from "../../storage/backup-file/format.ts";
 
 /** Failures are `BackupError`s. The host keeps other writers out. */
 export interface Directory {
@@ -19,10 +22,6 @@ export interface Directory {
   /** A folder inside it, which its first file creates. */
   folder(name: string): Directory;
 }
-
-export const DIGEST_BYTES = 32;
-/** SHA-256 in the runtime. */
-export type Digest = (bytes: Uint8Array) => Uint8Array;
 
 export interface Totals {
   keys: number;
