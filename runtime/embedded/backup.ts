@@ -125,7 +125,9 @@ function prepare(
   given: BackupOptions,
 ) {
   const options = checkedOptions(given, BACKUP_RULES);
-  const run = runOf((mode, keyspace) => new Cluster(ports, endpoints, mode, keyspace), options);
+  // The database's own client warns of the clock.
+  const quiet = { ...ports, warn: () => undefined };
+  const run = runOf((mode, keyspace) => new Cluster(quiet, endpoints, mode, keyspace), options);
   const [range, timestamp] = [rangeGiven(options), timeGiven(options.timestamp)];
   return { run, options, request: { keyspace: placement.keyspaceName, range, timestamp } };
 }

@@ -12,6 +12,15 @@ type Providers = typeof import("@aws-sdk/credential-providers");
 type Issued = S3Credentials & { readonly expiration?: Date };
 /** One link of AWS's chain. */
 type Link = (aws: Providers, env: NodeJS.ProcessEnv, profiles: Profiles) => () => Promise<Issued>;
+type IdentityConfig = Pick<
+  Parameters<Providers["fromWebToken"]>[0],
+  "clientConfig" | "clientPlugins"
+>;
+
+interface StsConfig {
+  readonly region: string;
+  readonly endpoint?: string;
+}
 
 const PACKAGE = "@aws-sdk/credential-providers";
 const SSO_SETTINGS = [
@@ -64,6 +73,7 @@ export function roleCredentials(
       try {
         return await link(aws, env, profiles)();
       } catch (error) {
+        if (error instanceof StorageError) throw error;
         errors.push(error);
         if ((error as { readonly tryNextLink?: boolean }).tryNextLink !== true) break;
       }
@@ -104,19 +114,19 @@ const fromProfile: Link = (aws, env, profiles) => {
         roleArn: RoleArn,
         roleSessionName: RoleSessionName,
         webIdentityToken: WebIdentityToken,
-        clientConfig,
+        ...identityConfig(env, profiles),
       })(),
   });
 };
 
 const fromProcess: Link = (aws, _, profiles) => aws.fromProcess(filesOf(profiles));
 const fromTokenFile: Link = (aws, env, profiles) =>
-  aws.fromTokenFile({ clientConfig: stsConfig(env, profiles) });
+  aws.fromTokenFile(identityConfig(env, profiles));
 const fromContainer: Link = (aws) => aws.fromHttp({ maxRetries: 0, timeout: 5000 });
 const fromInstance: Link = (aws) => aws.fromInstanceMetadata({ timeout: 5000 });
 
 /** Only an endpoint that is named for STS replaces AWS's own. */
-function stsConfig(env: NodeJS.ProcessEnv, { name, section }: Profiles): { region: string } {
+function stsConfig(env: NodeJS.ProcessEnv, { name, section }: Profiles): StsConfig {
   const profile = section(name);
   const region =
     env["AWS_REGION"] || env["AWS_DEFAULT_REGION"] || profile.get("region") || "us-east-1";
@@ -126,6 +136,33 @@ function stsConfig(env: NodeJS.ProcessEnv, { name, section }: Profiles): { regio
     env["AWS_ENDPOINT_URL_STS"] ||
     section(`services.${profile.get("services") ?? ""}`).get("sts.endpoint_url");
   return { ...NO_CONFIGURED_ENDPOINT, region, ...(endpoint && ignores !== "true" && { endpoint }) };
+}
+
+/** Earlier versions of the SDK ignore the endpoint for web identity, so its request is checked. */
+function identityConfig(env: NodeJS.ProcessEnv, profiles: Profiles): IdentityConfig {
+  const clientConfig = stsConfig(env, profiles);
+  const check = ({ hostname, port = "" }: { hostname: string; port?: number | "" }): void => {
+    const named = clientConfig.endpoint === undefined ? undefined : new URL(clientConfig.endpoint);
+    const isSts =
+      named === undefined
+        ? /^sts[.-]/.test(hostname)
+        : hostname === named.hostname && String(port) === named.port;
+    if (isSts) return;
+    throw new StorageError(
+      `this version of ${PACKAGE} would send the identity token to ${hostname}: update it, or set AWS_ENDPOINT_URL_STS`,
+    );
+  };
+  const plugin: NonNullable<IdentityConfig["clientPlugins"]>[number] = {
+    applyToStack: (stack) =>
+      stack.add(
+        (next) => (call) => {
+          check(call.request as Parameters<typeof check>[0]);
+          return next(call);
+        },
+        { step: "build" },
+      ),
+  };
+  return { clientConfig, clientPlugins: [plugin] };
 }
 
 /** A profile, or one that it names as its source, can send the SDK there. */
