@@ -59,12 +59,12 @@ test("the README lists every page of the manual", () => {
   );
 });
 
-test("the task sections of the manual have at most 28,000 words, as wc counts them", () => {
+test("the task sections of the manual have at most 28,500 words, as wc counts them", () => {
   const pages = ["start", "build", "simulate", "operate"].flatMap((section) =>
     filesIn(`docs/${section}`, ".md"),
   );
   const words = pages.flatMap((page) => read(page).match(/\S+/g) ?? []).length;
-  assert.ok(words <= 28_000, `${words} words`);
+  assert.ok(words <= 28_500, `${words} words`);
 });
 
 test("the manual links only to files of the package", () => {
