@@ -164,7 +164,9 @@ class Store {
   readonly http: HttpServer;
   readonly guard: Guard;
   readonly #logger: Logger;
-  readonly #messages = new StoreMessages((to, bytes) => this.transport.send(to, bytes));
+  readonly #messages = new StoreMessages((to, bytes, isBulk) =>
+    this.transport.send(to, bytes, isBulk),
+  );
   readonly #host: StoreHost;
   readonly #driver: Driver<StoreState, StoreInput>;
   readonly #plugins: PluginPool;

@@ -1,6 +1,7 @@
 /**
  * The transport between stores, or between placement members: the engine's encoded messages, over
- * one TCP connection for each direction. Messages may be lost, but are never corrupted or delivered
+ * one TCP connection for each direction. The pieces of tables have a second one, so that Raft's
+ * messages do not wait behind them. Messages may be lost, but are never corrupted or delivered
  * to another cluster.
  *
  * A connection begins with a preamble, then carries frames:
@@ -61,7 +62,7 @@ export interface TransportOptions {
 
 export interface Transport {
   /** Copies a message. It is sent at the end of the current turn, in one write with the others. */
-  send(to: number, bytes: Uint8Array): void;
+  send(to: number, bytes: Uint8Array, isBulk?: boolean): void;
   /** Takes over a connection that another node has made. */
   accept(socket: Socket): void;
   /** Bytes waiting to be sent and messages dropped, over all peers. */
@@ -88,32 +89,38 @@ const MISSED_KEEPALIVES = 3;
 
 export function createTransport(options: TransportOptions): Transport {
   const peers = new Map<number, Peer>();
+  const bulkPeers = new Map<number, Peer>();
+  const all = (): readonly Peer[] => [...peers.values(), ...bulkPeers.values()];
   const incoming = new Set<Socket>();
   let closed = false;
   const keepalive = setInterval(() => {
     for (const socket of incoming) socket.write(encodeKeepalive(levelsOf(options.self())));
-    for (const peer of peers.values()) peer.expectKeepalive();
+    for (const peer of all()) peer.expectKeepalive();
   }, KEEPALIVE_EVERY_MS);
   keepalive.unref();
   return {
-    send(to, bytes) {
+    send(to, bytes, isBulk = false) {
       if (closed) return;
-      let peer = peers.get(to);
+      const known = isBulk ? bulkPeers : peers;
+      let peer = known.get(to);
       if (peer === undefined) {
-        peer = new Peer(to, options);
-        peers.set(to, peer);
+        // A lost piece is sent again after its timeout.
+        peer = new Peer(to, isBulk ? { ...options, unreachable: () => undefined } : options);
+        known.set(to, peer);
       }
       peer.send(bytes);
     },
     accept(socket) {
       incoming.add(socket);
       socket.once("close", () => incoming.delete(socket));
-      receiveFrom(socket, options, (from) => peers.get(from)?.endBackoff());
+      receiveFrom(socket, options, (from) => {
+        for (const known of [peers, bulkPeers]) known.get(from)?.endBackoff();
+      });
     },
     load() {
       let queuedBytes = 0;
       let dropped = 0;
-      for (const peer of peers.values()) {
+      for (const peer of all()) {
         queuedBytes += peer.queuedBytes;
         dropped += peer.dropped;
       }
@@ -122,7 +129,7 @@ export function createTransport(options: TransportOptions): Transport {
     close() {
       closed = true;
       clearInterval(keepalive);
-      for (const peer of peers.values()) peer.close();
+      for (const peer of all()) peer.close();
       for (const socket of incoming) socket.destroy();
     },
   };

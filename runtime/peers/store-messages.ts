@@ -21,6 +21,8 @@ const BATCH_BYTES = 256 << 10;
 /** The maximum overhead of a record or an entry, beside its keys or data. */
 const ITEM_BYTES = 100;
 
+type Send = (to: number, bytes: Uint8Array, isBulk?: boolean) => void;
+
 interface Batch {
   readonly envelopes: AppendEnvelope[];
   bytes: number;
@@ -30,19 +32,20 @@ export class StoreMessages {
   readonly #wire = createWire(MAX_PEER_ITEMS);
   readonly #writer = createWriter();
   readonly #batches = new Map<number, Batch>();
-  readonly #send: (to: number, bytes: Uint8Array) => void;
+  readonly #send: Send;
   #isFlushDue = false;
 
   /** `send` must copy the bytes. */
-  constructor(send: (to: number, bytes: Uint8Array) => void) {
+  constructor(send: Send) {
     this.#send = send;
   }
 
-  /** Messages to one store keep their order, and are sent at the end of the current turn. */
+  /** Sends at the end of the current turn. Messages keep their order, except pieces of tables. */
   send(to: number, message: StoreMessage, level: FeatureLevel): void {
     if (!fitsAppendBatch(message) || !allows(level, "append_batches")) {
       this.#flush(to);
-      this.#send(to, lendStoreMessage(message, this.#wire));
+      const isBulk = message.type === "snapshot_chunk" || message.type === "ingest_chunk";
+      this.#send(to, lendStoreMessage(message, this.#wire), isBulk);
       return;
     }
     let batch = this.#batches.get(to);

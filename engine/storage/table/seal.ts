@@ -33,7 +33,7 @@ export const sealBound = (size: number): number => 4 + lz4Bound(size) + SEAL_BYT
 
 /**
  * Compresses `block` (borrowed) to `target` at `start`, which has `sealBound` bytes of room.
- * Returns the compressed size, or undefined unless that saves more than an eighth.
+ * Returns the compressed size, or undefined unless that saves more than a quarter.
  */
 export function compressBlock(
   compressor: Lz4Compressor,
@@ -43,7 +43,7 @@ export function compressBlock(
 ): number | undefined {
   const size =
     4 + compressor.compress(block, target.subarray(writeU32(block.length, target, start)));
-  return size < block.length - block.length / 8 ? size : undefined;
+  return size < block.length - block.length / 4 ? size : undefined;
 }
 
 /** Writes the trailer behind `bytes[start, end)`, a block for file offset `offset`. */
