@@ -10526,6 +10526,10 @@ export interface ImportRequest {
   readonly upload: UploadPart | undefined;
   /** Not in TiKV, and only for the store's own batches: the commit timestamp of each mutation. */
   readonly commitVersions: readonly bigint[];
+  /** Not in TiKV; level 6. A part of an upload may be a data file of a backup, without mutations. */
+  readonly file: UploadedFile | undefined;
+  /** Not in TiKV. With `file`: only the keys in this range are written. */
+  readonly range: KeyRange | undefined;
 }
 
 export const ImportRequest: MessageCodec<ImportRequest> = messageCodec(
@@ -10542,6 +10546,8 @@ function makeImportRequest(partial: Partial<ImportRequest> = {}): ImportRequest 
     context: partial.context,
     upload: partial.upload,
     commitVersions: partial.commitVersions ?? NO_ITEMS,
+    file: partial.file,
+    range: partial.range,
   };
 }
 
@@ -10551,6 +10557,8 @@ export function readImportRequest(r: Reader, end: number): ImportRequest {
   let context: Context | undefined;
   let upload: UploadPart | undefined;
   let commitVersions: bigint[] | undefined;
+  let file: UploadedFile | undefined;
+  let range: KeyRange | undefined;
   while (r.at < end) {
     const tag = reader.tag(r);
     switch (tag) {
@@ -10574,6 +10582,12 @@ export function readImportRequest(r: Reader, end: number): ImportRequest {
       case 8016:
         (commitVersions ??= []).push(reader.uint64(r));
         break;
+      case 8026:
+        file = readUploadedFile(r, reader.nestedEnd(r));
+        break;
+      case 8034:
+        range = readKeyRange(r, reader.nestedEnd(r));
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -10585,10 +10599,22 @@ export function readImportRequest(r: Reader, end: number): ImportRequest {
     context,
     upload,
     commitVersions: commitVersions ?? NO_ITEMS,
+    file,
+    range,
   };
 }
 
 export function writeImportRequest(w: Writer, m: ImportRequest): void {
+  if (m.range !== undefined) {
+    const before = w.size;
+    writeKeyRange(w, m.range);
+    writer.lengthPrefix(w, 8034, before);
+  }
+  if (m.file !== undefined) {
+    const before = w.size;
+    writeUploadedFile(w, m.file);
+    writer.lengthPrefix(w, 8026, before);
+  }
   if (m.commitVersions.length !== 0) {
     const before = w.size;
     for (let i = m.commitVersions.length - 1; i >= 0; i--) {
@@ -10613,6 +10639,144 @@ export function writeImportRequest(w: Writer, m: ImportRequest): void {
     const before = w.size;
     writeMutation(w, m.mutations[i]!);
     writer.lengthPrefix(w, 10, before);
+  }
+}
+
+/** Not in TiKV. It counts as one pair of its upload. */
+export interface UploadedFile {
+  readonly content: Uint8Array;
+  /** So many bytes at the end of the range's start are a key of the backup. The rest is put before every key. */
+  readonly startLength: number;
+  /** The size of its keys and values, which decides the number of tables. */
+  readonly dataBytes: number;
+}
+
+export const UploadedFile: MessageCodec<UploadedFile> = messageCodec(
+  "kvrpcpb.UploadedFile",
+  makeUploadedFile,
+  readUploadedFile,
+  writeUploadedFile,
+);
+
+function makeUploadedFile(partial: Partial<UploadedFile> = {}): UploadedFile {
+  return {
+    content: partial.content ?? EMPTY_BYTES,
+    startLength: partial.startLength ?? 0,
+    dataBytes: partial.dataBytes ?? 0,
+  };
+}
+
+export function readUploadedFile(r: Reader, end: number): UploadedFile {
+  let content: Uint8Array = EMPTY_BYTES;
+  let startLength: number = 0;
+  let dataBytes: number = 0;
+  while (r.at < end) {
+    const tag = reader.tag(r);
+    switch (tag) {
+      case 10:
+        content = reader.bytes(r);
+        break;
+      case 16:
+        startLength = reader.uint32(r);
+        break;
+      case 24:
+        dataBytes = reader.uint32(r);
+        break;
+      default:
+        reader.skip(r, tag);
+    }
+  }
+  reader.finish(r, end);
+  return {
+    content,
+    startLength,
+    dataBytes,
+  };
+}
+
+export function writeUploadedFile(w: Writer, m: UploadedFile): void {
+  if (m.dataBytes !== 0) {
+    writer.uint32Field(w, 24, m.dataBytes);
+  }
+  if (m.startLength !== 0) {
+    writer.uint32Field(w, 16, m.startLength);
+  }
+  if (m.content.length !== 0) {
+    writer.bytesField(w, 10, m.content);
+  }
+}
+
+/** Not in TiKV. What a store has written from data files. */
+export interface RestoredRows {
+  readonly puts: number;
+  /** Of their keys in the backup, and their values. */
+  readonly dataBytes: number;
+  readonly expiring: number;
+  /** Those that had expired at the commit timestamp. */
+  readonly expired: number;
+}
+
+export const RestoredRows: MessageCodec<RestoredRows> = messageCodec(
+  "kvrpcpb.RestoredRows",
+  makeRestoredRows,
+  readRestoredRows,
+  writeRestoredRows,
+);
+
+function makeRestoredRows(partial: Partial<RestoredRows> = {}): RestoredRows {
+  return {
+    puts: partial.puts ?? 0,
+    dataBytes: partial.dataBytes ?? 0,
+    expiring: partial.expiring ?? 0,
+    expired: partial.expired ?? 0,
+  };
+}
+
+export function readRestoredRows(r: Reader, end: number): RestoredRows {
+  let puts: number = 0;
+  let dataBytes: number = 0;
+  let expiring: number = 0;
+  let expired: number = 0;
+  while (r.at < end) {
+    const tag = reader.tag(r);
+    switch (tag) {
+      case 8:
+        puts = reader.safeUint64(r);
+        break;
+      case 16:
+        dataBytes = reader.safeUint64(r);
+        break;
+      case 24:
+        expiring = reader.safeUint64(r);
+        break;
+      case 32:
+        expired = reader.safeUint64(r);
+        break;
+      default:
+        reader.skip(r, tag);
+    }
+  }
+  reader.finish(r, end);
+  return {
+    puts,
+    dataBytes,
+    expiring,
+    expired,
+  };
+}
+
+export function writeRestoredRows(w: Writer, m: RestoredRows): void {
+  if (m.expired !== 0) {
+    writer.safe64Field(w, 32, m.expired);
+  }
+  if (m.expiring !== 0) {
+    writer.safe64Field(w, 24, m.expiring);
+  }
+  if (m.dataBytes !== 0) {
+    writer.safe64Field(w, 16, m.dataBytes);
+  }
+  if (m.puts !== 0) {
+    writer.safe64Field(w, 8, m.puts);
   }
 }
 
@@ -10686,6 +10850,8 @@ export interface ImportResponse {
   readonly error: string;
   /** Not in TiKV. False if the store has ignored `upload`, and written the batch by itself. */
   readonly staged: boolean;
+  /** Not in TiKV. Answers the last part of an upload of data files. */
+  readonly restored: RestoredRows | undefined;
 }
 
 export const ImportResponse: MessageCodec<ImportResponse> = messageCodec(
@@ -10700,6 +10866,7 @@ function makeImportResponse(partial: Partial<ImportResponse> = {}): ImportRespon
     regionError: partial.regionError,
     error: partial.error ?? "",
     staged: partial.staged ?? false,
+    restored: partial.restored,
   };
 }
 
@@ -10707,6 +10874,7 @@ export function readImportResponse(r: Reader, end: number): ImportResponse {
   let regionError: errorpb.Error | undefined;
   let error: string = "";
   let staged: boolean = false;
+  let restored: RestoredRows | undefined;
   while (r.at < end) {
     const tag = reader.tag(r);
     switch (tag) {
@@ -10719,6 +10887,9 @@ export function readImportResponse(r: Reader, end: number): ImportResponse {
       case 8000:
         staged = reader.bool(r);
         break;
+      case 8010:
+        restored = readRestoredRows(r, reader.nestedEnd(r));
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -10728,10 +10899,16 @@ export function readImportResponse(r: Reader, end: number): ImportResponse {
     regionError,
     error,
     staged,
+    restored,
   };
 }
 
 export function writeImportResponse(w: Writer, m: ImportResponse): void {
+  if (m.restored !== undefined) {
+    const before = w.size;
+    writeRestoredRows(w, m.restored);
+    writer.lengthPrefix(w, 8010, before);
+  }
   if (m.staged) {
     writer.boolField(w, 8000, m.staged);
   }

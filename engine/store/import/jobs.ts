@@ -39,7 +39,8 @@ export function finish(turn: ImportTurn, stream: Ticket, answer: ImportReply): v
 }
 
 export function answerCaller(turn: ImportTurn, { ticket, method }: Caller, error: string): void {
-  reply(turn, ticket, { method, response: { regionError: undefined, error, staged: true } });
+  const response = { regionError: undefined, error, staged: true, restored: undefined };
+  reply(turn, ticket, { method, response });
 }
 
 const jobAt = (turn: ImportTurn, stream: Ticket): ImportJob | undefined =>
