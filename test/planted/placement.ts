@@ -118,6 +118,20 @@ export const PLACEMENT_BUGS: readonly PlantedBug[] = [
     scenarios: ["outages"],
   },
   {
+    id: "P23",
+    name: "the last member that stores know is removed at once",
+    source: "Rutile 0.5.0",
+    tier: 3,
+    edits: [
+      {
+        file: "engine/placement/new-members.ts",
+        find: "others.length > 0 &&",
+        replace: "others.length < 0 &&",
+      },
+    ],
+    scenarios: ["joining-members"],
+  },
+  {
     id: "H01",
     name: "a learner is promoted before the voter on its node is demoted",
     source: "the guarantees of nodes with several stores",

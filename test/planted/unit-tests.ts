@@ -27,6 +27,7 @@ export const UNIT_TESTS: ReadonlyMap<string, readonly [file: string, title: stri
   ["whole-learners", ["raft/lost-data", "a learner that has is promoted"]],
   ["unreported-region", ["sim/unreported-regions", "lost before PD has heard of it"]],
   ["detached-leader", ["sim/internal-checks", "a leader that steps down in the same tick"]],
+  ["P23", ["placement/new-members", "stores and clients find a new member"]],
   ["T07", ["mvcc/golden", "overlaps: responses and writes"]],
   ["T10", ["mvcc/golden", "status: responses and writes"]],
   ["T14", ["mvcc/golden", "async-commit: responses and writes"]],
