@@ -8,7 +8,8 @@ import { assert } from "../base/assert.ts";
 import type { LogEffect } from "../base/log.ts";
 import { GetMembersRequest, type RequestHeader } from "../protocol/gen/pdpb.ts";
 import type { PdCall, PdReply } from "../protocol/services.ts";
-import { UNAVAILABLE } from "../protocol/status.ts";
+import { UNAVAILABLE, UNIMPLEMENTED } from "../protocol/status.ts";
+import { NOT_PD } from "./leader-finder.ts";
 import { describeFailures, type Lookup, Members, REFRESH_MEMBERS_MS } from "./members.ts";
 import type { Answer, CallFailure } from "./ports.ts";
 
@@ -155,7 +156,10 @@ export class LeaderClient {
     this.#refreshAtMs = this.#ports.nowMs() + REFRESH_MEMBERS_MS;
     const call: PdCall = { method: "GetMembers", request: GetMembersRequest.make() };
     this.#ports.call(endpoint, call, LOOKUP_TIMEOUT_MS, (answer) => {
-      if (!answer.ok) return done({ type: "failed", problem: answer.message });
+      if (!answer.ok) {
+        const problem = answer.code === UNIMPLEMENTED ? NOT_PD : answer.message;
+        return done({ type: "failed", problem });
+      }
       assert(answer.reply.method === "GetMembers", "an answer is to the call that was made");
       done(this.#members.read(answer.reply.response));
     });

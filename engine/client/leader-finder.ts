@@ -10,7 +10,7 @@ import { ClientError } from "./errors.ts";
 import { describeFailures, type Lookup, Members, REFRESH_MEMBERS_MS } from "./members.ts";
 import type { CallOptions, Ports } from "./ports.ts";
 
-const NOT_PD = "not a PD endpoint, perhaps a store: GetMembers is unimplemented";
+export const NOT_PD = "not a PD endpoint, perhaps a store: GetMembers is unimplemented";
 const LOOKUP_TIMEOUT_MS = 1000;
 
 type TimestampRange = readonly [least: bigint, greatest: bigint];
