@@ -23,7 +23,7 @@ import { isKeyspaceName, KEYSPACE_NAME_RULE } from "../../engine/base/keyspace.t
 export { ClientError, ClientMetrics, RawClient, TxnClient };
 export type { ClientEvent, CommitMode } from "../../engine/client/events.ts";
 export type { TlsOptions } from "../grpc/client.ts";
-export type { FailureReason } from "../../engine/client/errors.ts";
+export type { CommitOutcome, FailureReason, OutcomeOptions } from "../../engine/client/errors.ts";
 export type { BytesLike, KeyValue } from "../../engine/client/bytes.ts";
 export type {
   RawOptions,

@@ -9,6 +9,8 @@ import { editedCode } from "./plant.ts";
 /** By the bug's id: the test's file below `test/`, and a part of its title. */
 export const UNIT_TESTS: ReadonlyMap<string, readonly [file: string, title: string]> = new Map([
   ["R06", ["raft/liveness", "a member of a later term answers an earlier leader"]],
+  ["Y08", ["client/write-fence", "with a leader that returns"]],
+  ["Y10", ["client/outcome", "after garbage collection"]],
   ["R04", ["raft/bugs", "truncating two configuration entries in two steps"]],
   ["R25", ["raft/reads", "answers a forwarded read at once under its lease"]],
   ["R10", ["raft/membership", "a joint configuration survives a crash and a snapshot"]],

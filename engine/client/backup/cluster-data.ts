@@ -161,7 +161,8 @@ export class ClusterData {
       const pairs = batch.map(({ key, value = EMPTY_BYTES, expiresAt }) =>
         kvrpcpb.KvPair.make({ key, value, expiresAt }),
       );
-      return this.cluster.sendTo(backoff, located, REPEATABLE, (context) => ({
+      const fenced = { ...REPEATABLE, isFenced: true };
+      return this.cluster.sendTo(backoff, located, fenced, (context) => ({
         method: "RawBatchPut",
         request: kvrpcpb.RawBatchPutRequest.make({ context, pairs, cf: this.#cf, upload }),
       }));
