@@ -38,7 +38,7 @@ import type { Answer } from "./answer.ts";
 import { checkSecondaries, keysOfCheckSecondaries } from "./command/check-secondaries.ts";
 import { checkStatus, keysOfCheckStatus } from "./command/check-status.ts";
 import { commit, keysOfCommit } from "./command/commit.ts";
-import { deleteRange } from "./command/delete-range.ts";
+import { deleteRange, partOfDeleteRange } from "./command/delete-range.ts";
 import {
   flashback,
   partOfFlashback,
@@ -243,9 +243,15 @@ export const needsSyncedMaxTs = (call: MvccWrite): boolean =>
 
 /**
  * The next part of a write within the region's `bounds`. `from` is empty for the first part, and
- * otherwise the `next` of the previous one.
+ * otherwise the `next` of the previous one. Only a range deletion uses the GC `safePoint`.
  */
-export function partOf(view: KvView, call: MvccWrite, bounds: KeyRange, from: Key): Part {
+export function partOf(
+  view: KvView,
+  call: MvccWrite,
+  bounds: KeyRange,
+  from: Key,
+  safePoint?: Timestamp,
+): Part {
   const rest = { start: from > bounds.start ? from : bounds.start, end: bounds.end };
   if (call.method === "KvResolveLock") return partOfResolveLock(view, call.request, rest);
   if (call.method === "KVPessimisticRollback") {
@@ -255,6 +261,8 @@ export function partOf(view: KvView, call: MvccWrite, bounds: KeyRange, from: Ke
     return partOfPrepareFlashback(view, call.request, rest);
   }
   if (call.method === "KvFlashbackToVersion") return partOfFlashback(view, call.request, rest);
+  if (call.method === "KvDeleteRange")
+    return partOfDeleteRange(view, call.request, rest, safePoint);
   const footprint = footprintOf(call);
   return wholePart(footprint.type === "keys" ? footprint.keys : []);
 }
@@ -299,7 +307,7 @@ export function evaluateWrite(
       return reply(evaluation, (response) => ({ method, response }));
     }
     case "KvDeleteRange":
-      return reply(deleteRange(call.request, bounds), (response) => ({ method, response }));
+      return reply(deleteRange(call.request, bounds, part), (response) => ({ method, response }));
     case "KvPrepareFlashbackToVersion": {
       const evaluation = prepareFlashback(view, call.request, part, bounds);
       return reply(evaluation, (response) => ({ method, response }));

@@ -2,9 +2,10 @@
  * Who wrote what: the writes that transactions asked stores for, and what their clients were told.
  * Taken from the calls and the log of the client library, so every workload of transactions is in.
  */
-import type { Key } from "../../engine/base/bytes.ts";
+import { inRange, type Key } from "../../engine/base/bytes.ts";
 import type { ClientEvent } from "../../engine/client/events.ts";
 import {
+  type DeleteRangeRequest,
   Op,
   type PrepareFlashbackToVersionRequest,
   type PrewriteRequest,
@@ -39,6 +40,8 @@ export interface Author {
   readonly client: string;
   /** By the user's key. */
   readonly writes: Map<Key, Intent>;
+  /** Those of its keys that a range deletion was asked for afterwards. */
+  deletedKeys?: Set<Key>;
   /** Set of a flashback. */
   rewinds?: Rewind;
   /** An ingestion commits at its start timestamp, and is complete only once it is acknowledged. */
@@ -62,6 +65,7 @@ export const knownRawKeys: PerRun<Set<Key>> = perRun(() => new Set());
 /** Notes what `client` asks a store for. */
 export function noteCall(authors: Authors, client: string, call: TikvCall): void {
   if (call.method === "KvPrewrite") notePrewrite(authors, client, call.request);
+  else if (call.method === "KvDeleteRange") noteDeletion(authors, call.request);
   else if (call.method === "KvPrepareFlashbackToVersion") {
     noteRewind(authors, client, call.request);
   } else if (call.method === "KvFlashbackToVersion") {
@@ -93,6 +97,13 @@ function writtenRawKeys(call: TikvCall): readonly Key[] {
       return call.request.pairs.map(({ key }) => key);
     default:
       return [];
+  }
+}
+
+function noteDeletion(authors: Authors, { startKey, endKey }: DeleteRangeRequest): void {
+  for (const author of authors.values()) {
+    for (const key of author.writes.keys())
+      if (inRange(key, startKey, endKey)) (author.deletedKeys ??= new Set()).add(key);
   }
 }
 

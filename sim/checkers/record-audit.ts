@@ -202,6 +202,7 @@ function judgeVersion(
   }
   const intent = author?.writes.get(key);
   if (intent === undefined) return `${startTs} is committed, which never wrote here`;
+  if (type === "lock" && author?.deletedKeys?.has(key) === true) return undefined;
   if (intent.type !== type) return `${startTs} did a ${type}, and meant a ${intent.type}`;
   if (type === "put" && (value === undefined || !equalBytes(value, intent.value))) {
     return `${startTs} did not put the value that it meant to`;
@@ -316,6 +317,7 @@ const flashbacksOver = (
 /** Whether what the transaction did to `key` at `commitTs` may have been collected. */
 function isGarbage(author: Author, key: Key, commitTs: bigint, txnStatuses: TxnStatuses): boolean {
   if (commitTs > txnStatuses.safePoint) return false;
+  if (author.deletedKeys?.has(key) === true) return true;
   if (author.writes.get(key)?.type !== "put" || txnStatuses.deleted.has(key)) return true;
   return (txnStatuses.newest.get(key) ?? 0n) > commitTs;
 }

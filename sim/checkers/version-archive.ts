@@ -2,7 +2,7 @@
  * Keeps every version as it is first applied, so that the isolation checkers have the complete
  * history after GC. The archive replaces only those missing versions that GC may remove.
  */
-import { type Key, keyAfter } from "../../engine/base/bytes.ts";
+import { inRange, type Key, keyAfter } from "../../engine/base/bytes.ts";
 import type { LogIndex } from "../../engine/base/ids.ts";
 import { decodeKey, keyOfVersion, timestampOfVersion, versionKey } from "../../engine/mvcc/keys.ts";
 import { decodeWrite } from "../../engine/mvcc/record/write.ts";
@@ -98,7 +98,12 @@ function archiveEntries(
     if (entry?.type !== "write") continue;
     const puts = entry.operations.filter((operation) => operation.type === "put");
     for (const { cf, key, value } of puts) if (cf === "default") archive.values.set(key, value);
-    for (const { cf, key } of puts) if (cf === "write") archiveRecord(archive, view, key);
+    // A range deletion writes old records again, without their values.
+    const deleted = entry.operations.filter((operation) => operation.type === "delete_range");
+    for (const { cf, key } of puts) {
+      if (cf === "write" && !deleted.some(({ start, end }) => inRange(key, start, end)))
+        archiveRecord(archive, view, key);
+    }
     const isCertain = entry.version === region.regionEpoch?.version;
     for (const range of entry.operations.flatMap(gapOf))
       archive.gaps.push({ ...range, atUs: timeUs, isCertain, isRecorded: entry.hasGaps === true });

@@ -340,7 +340,7 @@ export const TRANSCRIPTS: Readonly<Record<string, readonly string[]>> = {
     "gc a @9",
     "gc a @20",
     "show a",
-    "# Deleting outright.",
+    "# Deleting outright: only what decides a transaction stays, without its value.",
     "drop a..b notify",
     "drop a..b",
     "show a",

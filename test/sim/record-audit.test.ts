@@ -92,6 +92,18 @@ test("a late rollback counts unless it stands where a commit may have been colle
   );
 });
 
+test("a range deletion excuses the values of its own keys, and no other key", () => {
+  const authors = authorsOf();
+  authors.get(1n)!.deletedKeys = new Set(["a" as Key]);
+  const emptied = (key: string): KeyRecords => stored(key, record(3n, 1n, { type: "lock" }));
+  assert.is(judgeRecords(authors, [emptied("a"), whole[1]!]), undefined);
+  assert.match(judgeRecords(authors, [whole[1]!]) ?? "", /and not on "a"/);
+  assert.match(judgeRecords(authors, [whole[0]!, emptied("b")]) ?? "", /did a lock/);
+  assert.match(judgeRecords(authors, [emptied("a")]) ?? "", /and not on "b"/);
+  const undone = [emptied("a"), stored("b", rollback(1n))];
+  assert.match(judgeRecords(authors, undone) ?? "", /rolled back on "b"/);
+});
+
 test("a flashback writes what was there, and what it rolls back need not be whole", () => {
   const rewinds = { to: 4n, start: "a" as Key, end: "b" as Key };
   const flashbackUser: Author = { ...author(7n, NOTHING, "", "put"), rewinds };

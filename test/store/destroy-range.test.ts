@@ -108,7 +108,7 @@ test("nothing is forwarded below feature level 3", () => {
 });
 
 for (const method of ["KvDeleteRange", "UnsafeDestroyRange"] as const) {
-  test(`a commit behind ${method} in the log leaves no record; other keys do not wait`, () => {
+  test(`a commit behind ${method} in the log leaves no value; other keys do not wait`, () => {
     const cluster = new Destroyer();
     const { leader } = cluster;
     const [context, startTs] = [cluster.context(), LATE + 2n];
@@ -126,7 +126,9 @@ for (const method of ["KvDeleteRange", "UnsafeDestroyRange"] as const) {
     for (const node of cluster.followers) node.misses = () => false;
     cluster.run(1000);
     const isDone = commits.map((ticket) => said(cluster.replies.get(ticket)) === "done");
-    assert.equal(isDone, [false, false, true]);
+    // `KvDeleteRange` keeps a prewritten lock, without its value.
+    const isKept = method === "KvDeleteRange";
+    assert.equal(isDone, [isKept, isKept, true]);
     const read = (key: string): string => said(cluster.send(getCall(context, key, startTs + 2n)));
     assert.equal(Object.keys(values).map(read), ["none", "none", "outside"]);
     assert.equal(leader.state?.scheduler.deleting, []);

@@ -8,6 +8,7 @@ import { keyAfter } from "../../base/bytes.ts";
 import { intersecting } from "../../base/range-set.ts";
 import type { KeyRange } from "../../base/range.ts";
 import type { KeyRange as RequestRange } from "../../protocol/gen/kvrpcpb.ts";
+import type { KvOperation } from "../../storage/types.ts";
 import type { KvView } from "../../storage/view.ts";
 import { rangeOf } from "../keys.ts";
 import { scanLocks } from "../read/locks.ts";
@@ -24,6 +25,18 @@ export interface Part {
   readonly next: Key | undefined;
   /** A damaged record that the scan met. The request must fail. */
   readonly damage: RecordDamage | undefined;
+  /** Of a range deletion, which latches no keys. */
+  readonly deletion?: Deletion;
+}
+
+/** A part of a range deletion reaches from `start` to the part's `next`. */
+export interface Deletion {
+  readonly start: Key;
+  /** The records to write again, and their size. */
+  readonly kept: readonly Extract<KvOperation, { readonly type: "put" }>[];
+  readonly bytes: number;
+  /** Where the scan for them continues, if a budget has stopped it. The part is incomplete then. */
+  readonly stoppedAt: Key | undefined;
 }
 
 /**

@@ -1,16 +1,76 @@
 /**
- * Ranges whose deletion is proposed and not yet applied. A range deletion takes no latches, so a
+ * Ranges whose deletion is being evaluated or replicated. A range deletion takes no latches, so a
  * write to such a range waits: evaluated now, it would rest on records that are gone when it is
- * applied, as a commit whose value was deleted.
+ * applied, as a commit whose value was deleted. `endDeletion` in `running.ts` ends the wait.
  */
 import { inRange, type Key } from "../../base/bytes.ts";
+import * as idMap from "../../base/id-map.ts";
 import type { Ticket } from "../../base/ids.ts";
+import { safePointOf } from "../../base/keyspace.ts";
+import { isEmptyRange, type KeyRange, within } from "../../base/range.ts";
+import { partOfDeleteRange } from "../../mvcc/command/delete-range.ts";
+import type { Part } from "../../mvcc/command/part.ts";
+import { rangeOf } from "../../mvcc/keys.ts";
+import type { DeleteRangeRequest } from "../../protocol/gen/kvrpcpb.ts";
+import type { Replica } from "../../region/replica.ts";
 import type { KvOperation } from "../../storage/types.ts";
-import { confirm } from "./running.ts";
-import { runningOf } from "./state.ts";
-import type { SchedulerTurn } from "./turn.ts";
+import { suspendWrite } from "../reads/work.ts";
+import { readForWrite } from "./budget.ts";
+import type { Running } from "./state.ts";
+import { type SchedulerTurn, setRunning } from "./turn.ts";
 
-/** Call when the operations of `ticket` are proposed. Those of a deletion share one range. */
+/**
+ * The next part of a `KvDeleteRange`; undefined while it waits or scans. It closes its range to new
+ * writes and waits for those in the log, so that its scan sees every record that it deletes.
+ */
+export function findDeletedPart(
+  turn: SchedulerTurn,
+  running: Running,
+  request: DeleteRangeRequest,
+  replica: Replica,
+): Part | undefined {
+  const { scheduler, gc } = turn;
+  const { region, raft } = replica;
+  const { ticket, from = region.startKey } = running;
+  const range = within(rangeOf(request), { start: from, end: region.endKey });
+  if (!request.notifyOnly && !isEmptyRange(range)) {
+    if (!scheduler.deleting.some((one) => one.ticket === ticket))
+      scheduler.deleting = [...scheduler.deleting, { ticket, ...range, waiting: [] }];
+    if (awaitWrites(turn, ticket, range)) return undefined;
+  }
+  // Another leader may have written since an earlier slice of the scan.
+  const earlier = running.skipped?.term === raft.term ? running.part : undefined;
+  const resumed = { ...running, part: earlier };
+  const safePoint = safePointOf(range.start, gc.safePoint, gc.keyspaces);
+  const part = readForWrite(turn, resumed, replica, "write", (view) =>
+    partOfDeleteRange(view, request, range, safePoint, earlier),
+  );
+  if (part?.deletion?.stoppedAt === undefined) return part;
+  setRunning(turn, { ...running, part, skipped: { term: raft.term, applied: 0, runs: undefined } });
+  suspendWrite(turn, ticket);
+  return undefined;
+}
+
+/** True if `deletion` must wait for a write to `range` that is not applied yet. */
+function awaitWrites({ scheduler }: SchedulerTurn, deletion: Ticket, range: KeyRange): boolean {
+  const overlaps = (other: KeyRange): boolean => !isEmptyRange(within(other, range));
+  const touches = (operation: KvOperation): boolean =>
+    operation.type === "delete_range"
+      ? overlaps(operation)
+      : inRange(operation.key, range.start, range.end);
+  // A deletion that is no running write is an `UnsafeDestroyRange`.
+  const write =
+    idMap.values(scheduler.running).find(({ operations }) => operations.some(touches)) ??
+    scheduler.deleting.find((one) => overlaps(one) && !idMap.has(scheduler.running, one.ticket));
+  if (write === undefined) return false;
+  const wait = { ticket: write.ticket, ...NO_KEYS, waiting: [deletion] };
+  scheduler.deleting = [...scheduler.deleting, wait];
+  return true;
+}
+
+const NO_KEYS: KeyRange = { start: "\0" as Key, end: "\0" as Key };
+
+/** Call when the operations of an `UnsafeDestroyRange` are proposed. They share one range. */
 export function noteDeletion(
   { scheduler }: SchedulerTurn,
   ticket: Ticket,
@@ -36,15 +96,4 @@ export function awaitDeletion(
     one === found ? { ...one, waiting: [...one.waiting, ticket] } : one,
   );
   return true;
-}
-
-/** Call when all entries of `ticket` are applied or have failed. */
-export function endDeletion(turn: SchedulerTurn, ticket: Ticket): void {
-  const { deleting } = turn.scheduler;
-  if (deleting.length === 0) return;
-  turn.scheduler.deleting = deleting.filter((one) => one.ticket !== ticket);
-  for (const next of deleting.flatMap((one) => (one.ticket === ticket ? one.waiting : []))) {
-    const running = runningOf(turn.scheduler, next);
-    if (running !== undefined) confirm(turn, running);
-  }
 }

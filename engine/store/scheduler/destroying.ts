@@ -11,6 +11,7 @@ import { allows } from "../../base/features.ts";
 import type { StoreId, Ticket } from "../../base/ids.ts";
 import * as tree from "../../base/tree.ts";
 import { deleteRange } from "../../mvcc/command/delete-range.ts";
+import { wholePart } from "../../mvcc/command/part.ts";
 import { rangeOf } from "../../mvcc/keys.ts";
 import {
   DeleteRangeRequest,
@@ -30,7 +31,8 @@ import { reply, type ApplyResult } from "../../region/turn.ts";
 import { refuse } from "../admission/errors.ts";
 import { takeTicket } from "../context.ts";
 import { addToBatch } from "./batch.ts";
-import { endDeletion, noteDeletion } from "./deleting.ts";
+import { noteDeletion } from "./deleting.ts";
+import { endDeletion } from "./running.ts";
 import type { SchedulerTurn } from "./turn.ts";
 import type { Destruction } from "./state.ts";
 
@@ -105,7 +107,7 @@ function onForwarded(turn: SchedulerTurn, from: StoreId, request: DestroyRangeRe
 
 const canPropose = ({ raft, damaged }: Replica): boolean => isLeader(raft) && damaged === undefined;
 
-/** Proposes the deletion in the regions of `led`. It is replicated like a `KvDeleteRange`. */
+/** Proposes the deletion in the regions of `led`. Unlike `KvDeleteRange` it keeps no record. */
 function begin(
   turn: SchedulerTurn,
   under: Omit<Destruction, "left" | "deadlineAt">,
@@ -116,7 +118,7 @@ function begin(
   let left = 0;
   for (const replica of led) {
     const bounds = { start: replica.region.startKey, end: replica.region.endKey };
-    const { operations } = deleteRange(request, bounds);
+    const { operations } = deleteRange(request, bounds, wholePart([]));
     if (operations.length === 0) continue;
     addToBatch(turn, replica, operations, { ticket, method: "KvDeleteRange", commands: 0 });
     noteDeletion(turn, ticket, operations);

@@ -1,5 +1,6 @@
 /** Schedules and ends a running write, and passes its latches on. */
 import * as idMap from "../../base/id-map.ts";
+import type { Ticket } from "../../base/ids.ts";
 import type { TikvReply } from "../../protocol/services.ts";
 import { canReadLocally } from "../../raft/query.ts";
 import { type RegionError, regionErrorReply } from "../../region/errors.ts";
@@ -30,6 +31,18 @@ export function end(turn: SchedulerTurn, running: Running, answer: TikvReply): v
   if (!running.answered) reply(turn, running.ticket, answer);
   turn.scheduler.running = idMap.remove(turn.scheduler.running, running.ticket);
   free(turn, running);
+  endDeletion(turn, running.ticket);
+}
+
+/** Schedules the writes that wait for `ticket` (`deleting.ts`), which is applied or has ended. */
+export function endDeletion(turn: SchedulerTurn, ticket: Ticket): void {
+  const { deleting } = turn.scheduler;
+  if (deleting.length === 0) return;
+  turn.scheduler.deleting = deleting.filter((one) => one.ticket !== ticket);
+  for (const next of deleting.flatMap((one) => (one.ticket === ticket ? one.waiting : []))) {
+    const running = runningOf(turn.scheduler, next);
+    if (running !== undefined) confirm(turn, running);
+  }
 }
 
 /** Releases the command's latches, if it holds any. */

@@ -6,11 +6,15 @@ import type { Scheduler, Batch, Running } from "./state.ts";
 import { RegionId } from "../../base/ids.ts";
 import type { RawProposal } from "../../region/propose.ts";
 import type { Wait } from "../../concurrency/deadlock.ts";
+import type { KeyspaceSafePoints } from "../../base/keyspace.ts";
+import type { Timestamp } from "../../base/timestamp.ts";
 import * as idMap from "../../base/id-map.ts";
 
 export interface SchedulerTurn extends Uses<ReadsTurn & FlowTurn> {
   readonly scheduler: Mutable<Scheduler>;
   readonly staged: Staged;
+  /** The GC safe points. No lock is left at or below them. */
+  readonly gc: { readonly safePoint: Timestamp; readonly keyspaces: KeyspaceSafePoints };
 }
 
 /** What one phase of a step leaves for a later one. */

@@ -35,7 +35,7 @@ import { admit, checkContext } from "../admission/checks.ts";
 import { answerError } from "../admission/errors.ts";
 import { isSynced, showLocks, forgetLocks } from "../timestamps/max-ts.ts";
 import { addToBatch } from "./batch.ts";
-import { awaitDeletion, endDeletion, noteDeletion } from "./deleting.ts";
+import { awaitDeletion, findDeletedPart } from "./deleting.ts";
 import { expireDestructions, onDestroyed } from "./destroying.ts";
 import {
   admitFlashback,
@@ -62,7 +62,7 @@ import { setRunning, type SchedulerTurn } from "./turn.ts";
 import { type Running, runningOf, withProgress } from "./state.ts";
 import { hasExclusiveWaiter, park, wakeWaiters } from "./lock-manager.ts";
 import { findPart, readForWrite } from "./budget.ts";
-import { confirm, end, endWith, free } from "./running.ts";
+import { confirm, end, endDeletion, endWith, free } from "./running.ts";
 import { submitBatches, submitStaged } from "./proposals.ts";
 import { acquireLatches, hasLatches } from "../locks/latches.ts";
 import { takeSuspendedWrites, suspendWrite } from "../reads/work.ts";
@@ -176,6 +176,10 @@ function evaluateCall(turn: SchedulerTurn, ticket: Ticket): void {
     suspendWrite(turn, ticket);
   } else if (isUnverified(turn, bulkTimestampOf(call))) {
     verify(turn, running, bulkTimestampOf(call));
+  } else if (call.method === "KvDeleteRange") {
+    const part = findDeletedPart(turn, running, call.request, replica);
+    if (part !== undefined)
+      evaluatePart(turn, { ...running, part, skipped: undefined }, part, replica);
   } else if (running.part === undefined) {
     if (isFlashback(call) && running.from === undefined)
       beginFlashback(turn, running, replica, call);
@@ -301,7 +305,6 @@ function replicate(
   const progress = { part, response, memoryLocks, released, operations, skipped };
   setRunning(turn, withProgress(running, progress));
   addToBatch(turn, replica, operations, { ticket, method: call.method, commands: 0 });
-  noteDeletion(turn, ticket, operations);
 }
 
 /** The command's entry was applied, or the command has failed. */

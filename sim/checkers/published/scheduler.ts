@@ -1,4 +1,5 @@
 /** The bounds that the transaction scheduler maintains: `max_ts`, `min_commit_ts` and latches. */
+import { inRange } from "../../../engine/base/bytes.ts";
 import * as idMap from "../../../engine/base/id-map.ts";
 import * as tree from "../../../engine/base/tree.ts";
 import { keyOfVersion } from "../../../engine/mvcc/keys.ts";
@@ -94,6 +95,7 @@ function latchProblem({ after }: StoreStep, { ticket, call, operations }: Runnin
   // A flashback excludes other writers by closing the region.
   if (call.method === "KvPrepareFlashbackToVersion" || call.method === "KvFlashbackToVersion")
     return undefined;
+  if (call.method === "KvDeleteRange") return deletionProblem(after, ticket, operations);
   for (const operation of operations) {
     if (operation.type === "delete_range") continue;
     const key = operation.cf === "lock" ? operation.key : keyOfVersion(operation.key);
@@ -101,6 +103,23 @@ function latchProblem({ after }: StoreStep, { ticket, call, operations }: Runnin
     return `writes a key for ${call.method} without holding its latch`;
   }
   return undefined;
+}
+
+/** A range deletion takes no latches, so it must be the only write to its range. */
+function deletionProblem(
+  { scheduler }: StoreState,
+  ticket: Running["ticket"],
+  [range, ...rest]: Running["operations"],
+): Problem {
+  if (range?.type !== "delete_range") return "deletes no range for KvDeleteRange";
+  const isInside = (operation: Running["operations"][number]): boolean =>
+    operation.type !== "delete_range" && inRange(operation.key, range.start, range.end);
+  if (rest.some((one) => one.type !== "delete_range" && !isInside(one)))
+    return "writes a key outside the range of a KvDeleteRange";
+  const other = idMap
+    .values(scheduler.running)
+    .find((write) => write.ticket !== ticket && write.operations.some(isInside));
+  return other && `deletes a range while a ${other.call.method} of one of its keys is in the log`;
 }
 
 function minCommitTsProblem(

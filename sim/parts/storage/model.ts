@@ -15,6 +15,7 @@ import { below, MEDIAN, pick, type Random } from "../../base/random.ts";
 import { matches, show } from "../../checkers/protocol/match.ts";
 import { rawModel, type RawState } from "../../checkers/protocol/raw-model.ts";
 import { coveredKeys, type StoreAttempt } from "../../checkers/protocol/store-attempt.ts";
+import { withoutGarbage as collected } from "../../checkers/protocol/txn/maintenance.ts";
 import { execute } from "../../checkers/protocol/txn/model.ts";
 import { EMPTY_ROW, type Rows, Table } from "../../checkers/protocol/txn/records.ts";
 import { type CheckName, passed, violated } from "../../checkers/verdict.ts";
@@ -119,6 +120,10 @@ export class Model {
     } else {
       const table = new Table(region.rows, now);
       expected = execute(table, { ...attempt, keys: coveredKeys(attempt, region.keys) }, now);
+      // A deletion makes garbage of the value that was kept for the safe point.
+      if (call.method === "KvDeleteRange") {
+        for (const [key, row] of table.rows) table.update(key, collected(row, region.safePoint));
+      }
       region.rows = table.rows;
       actual = withoutGarbage(response, expected, region);
     }

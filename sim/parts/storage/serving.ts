@@ -43,7 +43,7 @@ export function write(node: Node, region: Region, call: TikvCall): object {
       reply = made.ok ? writeReply(raw.method, "", results) : made.reply;
       model.commit(region, operations);
     } else {
-      const part = partOf(view, call as MvccWrite, bounds, from);
+      const part = partOf(view, call as MvccWrite, bounds, from, Timestamp(region.safePoint));
       const evaluated = evaluateWrite(view, call as MvccWrite, part, { bounds, maxTs });
       if (evaluated.operations.length > 0) model.commit(region, evaluated.operations);
       if (part.next === undefined || evaluated.isRefused) reply = evaluated.response;

@@ -1,4 +1,4 @@
-/** The model of flashback, ingestion and garbage collection. */
+/** The model of flashback, ingestion, range deletion and garbage collection. */
 import { keyFromBytes } from "../../../../engine/base/bytes.ts";
 import type { Key } from "../../../../engine/base/bytes.ts";
 import { Op } from "../../../../engine/protocol/gen/kvrpcpb.ts";
@@ -9,7 +9,15 @@ import type {
 } from "../../../../engine/protocol/gen/kvrpcpb.ts";
 import type { Expected } from "../match.ts";
 import { rollbackKey } from "./endings.ts";
-import { changesData, commitTsOf, INVALID, isReserved, rollbackOf, visiblePut } from "./records.ts";
+import {
+  changesData,
+  commitTsOf,
+  INVALID,
+  isReserved,
+  PROTECTED,
+  rollbackOf,
+  visiblePut,
+} from "./records.ts";
 import type { LockRecord, Row, Table, WriteRecord } from "./records.ts";
 
 function restored(row: Row, version: bigint): Pick<WriteRecord, "op" | "value" | "expiresAtMs"> {
@@ -77,6 +85,25 @@ export function modelIngest(
     const newer = writes.filter(({ commitTs }) => commitTs > ts);
     const fence = newer.length === 0 ? undefined : (newer.findLast(changesData)?.commitTs ?? 0n);
     table.putWrite(key, { op, value, expiresAtMs, startTs: ts, commitTs: ts, hasRollback, fence });
+  }
+  return {};
+}
+
+/** No value is left, but every record that may decide a transaction. */
+export function modelDeleteRange(table: Table, keys: readonly Key[]): Expected {
+  const noValue = { op: Op.Lock, value: "", expiresAtMs: undefined, hint: undefined };
+  for (const key of keys) {
+    const row = table.row(key);
+    const locks = row.locks
+      .filter(({ op, isShared }) => op !== Op.PessimisticLock && isShared !== true)
+      .map((lock) => ({ ...lock, ...noValue }));
+    const writes = row.writes.flatMap((write): WriteRecord[] => {
+      const { op, startTs, commitTs, hasRollback } = write;
+      if (op === Op.Rollback) return [write];
+      if (startTs !== commitTs) return [{ ...write, ...noValue, fence: undefined }];
+      return hasRollback === true ? [{ op: Op.Rollback, value: PROTECTED, startTs, commitTs }] : [];
+    });
+    table.update(key, { locks, writes, fallbacks: [] });
   }
   return {};
 }

@@ -18,7 +18,12 @@ import { coveredKeys, namedKeys, overlap } from "../store-attempt.ts";
 import type { StoreAttempt } from "../store-attempt.ts";
 import { modelCommit, modelResolve, modelRollback } from "./endings.ts";
 import { isSharedLock, modelLock, modelUnlock } from "./locking.ts";
-import { modelFlashback, modelIngest, modelPrepareFlashback } from "./maintenance.ts";
+import {
+  modelDeleteRange,
+  modelFlashback,
+  modelIngest,
+  modelPrepareFlashback,
+} from "./maintenance.ts";
 import { metMemoryLock, possibleMaxTs, type MaxTsValues } from "./max-ts.ts";
 import type { TxnAttempt } from "./max-ts.ts";
 import { modelFlush, modelPrewrite } from "./prewrite.ts";
@@ -196,7 +201,9 @@ export function execute(
     case "KvImport":
       return modelIngest(table, request);
     case "KvDeleteRange":
-      if (!request.notifyOnly) for (const key of keys) table.update(key, EMPTY_ROW);
+      return request.notifyOnly ? {} : modelDeleteRange(table, keys);
+    case "UnsafeDestroyRange":
+      for (const key of keys) table.update(key, EMPTY_ROW);
       return {};
     default:
       return fail(`the transactional model has no ${method}`);

@@ -141,8 +141,8 @@ async function destroyRange(
     });
   }
   requireCalm(round);
-  // For the model, these calls together are one range deletion.
-  const call = storeCall("KvDeleteRange", range);
+  // For the model, these calls together are one.
+  const call = storeCall("UnsafeDestroyRange", range);
   const end = round.connection.position();
   round.attempts.push({
     ...round.attempts.at(-1)!,
