@@ -60,7 +60,7 @@ import { keyspaces } from "./keyspaces.ts";
 import { manyRegions, oneHour } from "./scale.ts";
 import { steadyReads } from "./steady-reads.ts";
 import { replicaRepair } from "./replica-repair.ts";
-import { lockContention } from "./lock-contention.ts";
+import { lockContention, mixedModes } from "./lock-contention.ts";
 import { lostPlacement, oldCopies, unsafeRecovery } from "./disasters.ts";
 import { PROTOCOL_SCENARIOS } from "./protocol.ts";
 import { permissions } from "./permissions.ts";
@@ -131,6 +131,7 @@ export const SCENARIOS: readonly Scenario[] = [
   withForeignFaults(br),
   sharedLocks,
   lockContention,
+  mixedModes,
   plugins,
   isolation,
   directCalls,

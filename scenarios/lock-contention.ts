@@ -31,3 +31,16 @@ export const lockContention: Scenario = {
   knobs: { slots: 3, resolveMs: 100 },
   buggify: true,
 };
+
+export const mixedModes: Scenario = {
+  name: "mixed-modes",
+  summary: "without faults, transactions of all modes contend, and clients die with locks",
+  cluster: { stores: [1, 3], members: [1], replicas: [3] },
+  workload: { ...NO_WORKLOAD, contenders: 6, deadClients: 2, thinkMs: 20 },
+  faults: [],
+  network: "calm",
+  safetyMs: 6000,
+  livenessMs: 20_000,
+  settings: "usual",
+  extreme: [],
+};

@@ -30,6 +30,7 @@ import { ClientError } from "./errors.ts";
 import type { CommitMode } from "./events.ts";
 import { describeLock, keyFailure, lockConflict, prewriteFailure } from "./key-errors.ts";
 import { splitBatches, forEachBatch, mapBatches, itself, sendAll, sizeOfKey } from "./batches.ts";
+import { waitToPrewrite } from "./lock-waits.ts";
 import { isOneRequest, isSmall, mutationOf, sizeOf } from "./mutations.ts";
 import { withLargestPair } from "./reply-size.ts";
 import type { LockResolver } from "./resolver.ts";
@@ -267,8 +268,8 @@ export class Committer {
     }
     if (this.#isPartlyLocked) return this.#waitBriefly(backoff, locks);
     if (this.#plan.validate !== undefined) return this.#waitOrDie(backoff, locks);
-    const waitMs = await this.#resolver.resolve(backoff, locks, this.#plan.startTs);
-    if (waitMs > 0) await backoff.wait("lock", describeLock(locks[0]));
+    const [live] = await this.#resolver.liveLocks(backoff, locks, this.#plan.startTs);
+    if (live !== undefined) await waitToPrewrite(this.#cluster, backoff, live, this.#plan.startTs);
   }
 
   /** The holder of one of `locks` may be waiting for this transaction, and no detector knows it. */
@@ -288,7 +289,7 @@ export class Committer {
     const live = await this.#resolver.liveLocks(backoff, locks, startTs);
     const older = live.find(({ lock }) => lock.lockVersion < startTs && !lock.useAsyncCommit);
     if (older !== undefined) throw lockConflict(older.lock);
-    if (live.length > 0) await backoff.wait("lock_fast", describeLock(live[0]?.lock));
+    if (live[0] !== undefined) await waitToPrewrite(this.#cluster, backoff, live[0], startTs);
   }
 
   /**

@@ -13,12 +13,13 @@ import { Backoff } from "./backoff.ts";
 import { type Cluster, REPEATABLE } from "./cluster.ts";
 import { describeLock, keyFailure } from "./key-errors.ts";
 import { sendAll } from "./batches.ts";
+import { queueTimeMs } from "./lock-waits.ts";
 import type { Signal } from "./ports.ts";
 import type { LockResolver } from "./resolver.ts";
 import { eitherOf, Ending } from "./signals.ts";
 
-/** A store lets a request wait this long for a lock before it answers. */
-const WAIT_MS = 1000;
+/** As `wait_timeout`, where 0 is the store's default. */
+const NO_WAIT = -1n;
 
 /** What a key held when it was locked. */
 export interface LockedValue {
@@ -112,10 +113,13 @@ export class PessimisticLocks {
     key: Key,
   ): Promise<LockedValue> {
     this.#doubtful.add(key);
-    for (;;) {
+    const { clock } = this.#cluster.ports;
+    // A store lets a request wait also for a dead lock, so it waits only once it has seen the lock.
+    for (let waitMs = 0; ;) {
       const now = await this.#cluster.placement.timestamp(backoff);
       const forUpdateTs = maxTimestamp(now, this.#forUpdateTs);
       this.#askedTs = maxTimestamp(this.#askedTs, forUpdateTs);
+      const sentMs = clock.nowMs();
       const response = await this.#cluster.send(backoff, key, REPEATABLE, (context) => ({
         method: "KvPessimisticLock",
         request: PessimisticLockRequest.make({
@@ -126,7 +130,7 @@ export class PessimisticLocks {
           lockTtl: ttlMs(),
           forUpdateTs,
           isFirstLock: this.#held.size === 0,
-          waitTimeout: BigInt(WAIT_MS),
+          waitTimeout: waitMs > 0 ? BigInt(waitMs) : NO_WAIT,
           returnValues: true,
           minCommitTs: isPushable ? forUpdateTs + 1n : ZERO_TIMESTAMP,
         }),
@@ -146,8 +150,14 @@ export class PessimisticLocks {
       // Somebody has committed since the timestamp was drawn: the next one sees it.
       if (error.conflict !== undefined) continue;
       if (error.locked === undefined) throw keyFailure(error);
-      const waitMs = await this.#resolver.resolve(backoff, [error.locked], startTs);
-      if (waitMs > 0) await backoff.wait("lock", describeLock(error.locked));
+      const isCutShort = clock.nowMs() - sentMs < waitMs / 2;
+      const presumedMs = waitMs > 0 ? 0 : this.#resolver.presumedLifeMs(error.locked, now);
+      const lifeMs = presumedMs || (await this.#resolver.resolve(backoff, [error.locked], startTs));
+      backoff.noteFailure(describeLock(error.locked));
+      waitMs = queueTimeMs(backoff, lifeMs);
+      // Without time for the queue, or at a store that allows only short waits.
+      if (lifeMs > 0 && (waitMs === 0 || isCutShort))
+        await backoff.wait("lock_fast", describeLock(error.locked));
     }
   }
 

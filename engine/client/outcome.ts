@@ -14,6 +14,7 @@ import {
 } from "../protocol/gen/kvrpcpb.ts";
 import { Backoff, TIMEOUT_MS } from "./backoff.ts";
 import { sendAll } from "./batches.ts";
+import { cleanUp } from "./clean-ups.ts";
 import { type Cluster, REPEATABLE } from "./cluster.ts";
 import { ClientError, type CommitOutcome, type OutcomeOptions } from "./errors.ts";
 import { keyFailure } from "./key-errors.ts";
@@ -52,14 +53,24 @@ export class UndeterminedCommit extends ClientError {
       cluster.options.check(options, CALL_RULES);
       if (this.#outcome !== undefined) return this.#outcome;
       const backoff = new Backoff(cluster.ports, options.timeoutMs ?? TIMEOUT_MS, options.signal);
-      const commitTs = await this.#decide(backoff);
-      // A collected commit looks like none. The safe point only grows, so it is read afterwards.
-      if (commitTs === ZERO_TIMESTAMP && (await this.#mayBeCollected(backoff)))
-        throw new ClientError("refused", COLLECTED);
-      void this.#cleanUp(commitTs);
-      return (this.#outcome =
-        commitTs === ZERO_TIMESTAMP ? { committed: false } : { committed: true, commitTs });
+      const outcome = await this.#find(backoff);
+      void cleanUp(cluster.ports, CLEAN_UP_MS, (later) => this.#finish(later, outcome));
+      return outcome;
     });
+  }
+
+  /** Decides the commit and resolves its locks, whether or not its caller asks for the outcome. */
+  static async settle(commit: UndeterminedCommit, backoff: Backoff): Promise<void> {
+    await commit.#finish(backoff, await commit.#find(backoff));
+  }
+
+  async #find(backoff: Backoff): Promise<CommitOutcome> {
+    const commitTs = await this.#decide(backoff);
+    // A collected commit looks like none. The safe point only grows, so it is read afterwards.
+    if (commitTs === ZERO_TIMESTAMP && (await this.#mayBeCollected(backoff)))
+      throw new ClientError("refused", COLLECTED);
+    return (this.#outcome =
+      commitTs === ZERO_TIMESTAMP ? { committed: false } : { committed: true, commitTs });
   }
 
   /** The commit timestamp, or 0 if the primary has a rollback record. */
@@ -137,15 +148,10 @@ export class UndeterminedCommit extends ClientError {
     return this.#startTs < transaction;
   }
 
-  /** Other clients resolve the locks that this leaves. */
-  async #cleanUp(commitTs: Timestamp): Promise<void> {
-    const { ports } = this.#cluster;
+  async #finish(backoff: Backoff, outcome: CommitOutcome): Promise<void> {
     const secondaries = this.#keys.filter((key) => key !== this.#primary);
-    try {
-      await this.#resolve(new Backoff(ports, CLEAN_UP_MS, undefined), secondaries, commitTs);
-    } catch (error) {
-      ports.log?.({ message: "clean-up failed", because: String(error) });
-    }
+    const commitTs = outcome.committed ? Timestamp(outcome.commitTs) : ZERO_TIMESTAMP;
+    await this.#resolve(backoff, secondaries, commitTs);
   }
 }
 

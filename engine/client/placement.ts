@@ -73,6 +73,8 @@ export class Placement {
   #keyspace: number | undefined;
   /** The greatest timestamp that this client has received; 0 before the first. */
   latest: bigint = 0n;
+  /** The least one; undefined before the first. */
+  earliest: Timestamp | undefined;
   /** Each is told the timestamps that were requested while it was listed. */
   readonly listeners: Set<(issued: Timestamp) => void> = new Set();
   readonly clock: OracleClock;
@@ -182,6 +184,7 @@ export class Placement {
     }
     this.clock.record(physicalOf(issued), askedMs);
     if (issued > this.latest) this.latest = issued;
+    if (this.earliest === undefined || issued < this.earliest) this.earliest = issued;
     if (listeners !== undefined) for (const listener of listeners) listener(issued);
     return issued;
   }

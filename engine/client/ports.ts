@@ -30,6 +30,16 @@ export interface Ports {
    * `reason` if that is a `ClientError`.
    */
   readonly closed?: Pick<Signal, "aborted"> & { readonly reason?: unknown };
+  /** Lets the clean-up of ended transactions go on after `closed`, until `ended`. */
+  readonly cleanUps?: {
+    readonly ended: Pick<Signal, "aborted">;
+    add(work: Promise<void>): void;
+  };
+  /**
+   * Set if no other client can reach the database. A transaction that began before this client's
+   * first timestamp is then dead, whatever the time to live of its locks.
+   */
+  readonly isOnlyClient?: boolean;
   /** Told of each pause before a retry, during which an operation has no call in progress. */
   readonly backsOff?: (pause: Promise<void>) => void;
 }

@@ -5,7 +5,13 @@
  */
 import { assert } from "../base/assert.ts";
 import type { Key } from "../base/bytes.ts";
-import { type Timestamp, maxTimestamp, physicalOf, ZERO_TIMESTAMP } from "../base/timestamp.ts";
+import {
+  MAX_TIMESTAMP,
+  type Timestamp,
+  maxTimestamp,
+  physicalOf,
+  ZERO_TIMESTAMP,
+} from "../base/timestamp.ts";
 import {
   Action,
   CheckSecondaryLocksRequest,
@@ -48,8 +54,8 @@ interface Met {
 
 /** What a read may make of the locks in its way. */
 export interface Passage {
-  /** How long the youngest that it has to wait for may live; 0 where there is none. */
-  readonly waitMs: number;
+  /** One of those that it has to wait for. */
+  readonly blocker: LiveLock | undefined;
   /** Transactions whose locks say nothing of what it sees. */
   readonly resolved: readonly bigint[];
   /** Transactions whose locks hold what it sees. */
@@ -59,6 +65,8 @@ export interface Passage {
 /** A lock of a transaction that may still commit. */
 export interface LiveLock {
   readonly lock: LockInfo;
+  /** How long it lives without a heartbeat. */
+  readonly ttlMs: number;
   /** It will not commit at or below the timestamp of the caller. */
   readonly pushed: boolean;
 }
@@ -69,6 +77,8 @@ const BEHIND_MS = 20_000;
 export class LockResolver {
   readonly #cluster: Cluster;
   readonly #statuses = new Map<bigint, Ended>();
+  /** When pessimistic transactions were found expired, by `nameOf` their locks. */
+  readonly #expired = new Map<string, Timestamp>();
   /** Transactions whose locks are being cleared away behind a reader. */
   readonly #behind = new Set<bigint>();
 
@@ -95,18 +105,24 @@ export class LockResolver {
   }
 
   /**
-   * Like `resolve`, but returns the locks that are left and never waits for a primary lock that is
-   * not written yet: its prewrite may be waiting for the caller.
+   * How long a pessimistic lock may live whose holder nothing shows to be dead; 0 for any other.
+   * Its waiters need not ask the primary first, which would slow down the holder's commit.
    */
+  presumedLifeMs(lock: LockInfo, now: Timestamp): number {
+    if (lock.lockType !== Op.PessimisticLock || this.#known(lock) !== undefined) return 0;
+    return this.#isOrphan(lock) || isExpired(lock, now) ? 0 : leftOf(lock, lock.lockTtl, now);
+  }
+
+  /** Like `resolve`, but returns the locks that are left. */
   async liveLocks(
     backoff: Backoff,
     locks: readonly LockInfo[],
     callerTs: Timestamp,
   ): Promise<readonly LiveLock[]> {
     const live: LiveLock[] = [];
-    for (const met of await this.#judge(backoff, locks, callerTs, false)) {
+    for (const met of await this.#judge(backoff, locks, callerTs)) {
       const { status, lock } = met;
-      if (status.type === "alive") live.push({ lock, pushed: status.pushed });
+      if (status.type === "alive") live.push({ lock, ttlMs: status.ttlMs, pushed: status.pushed });
       else await this.#clear(backoff, met, status);
     }
     return live;
@@ -117,20 +133,20 @@ export class LockResolver {
    * cleared away behind it: it needs to know only what has become of them.
    */
   async pass(backoff: Backoff, locks: readonly LockInfo[], readTs: Timestamp): Promise<Passage> {
-    let waitMs = 0;
+    let blocker: LiveLock | undefined;
     const resolved: bigint[] = [];
     const committed: bigint[] = [];
     for (const met of await this.#judge(backoff, locks, readTs)) {
       const { status, lock } = met;
       if (status.type === "alive" && !status.pushed) {
-        waitMs = Math.max(waitMs, status.ttlMs, 1);
+        blocker ??= { lock, ttlMs: status.ttlMs, pushed: false };
         continue;
       }
       const isSeen = status.type === "committed" && status.commitTs <= readTs;
       (isSeen ? committed : resolved).push(lock.lockVersion);
       if (status.type !== "alive") void this.#clearBehind(met, status);
     }
-    return { waitMs, resolved, committed };
+    return { blocker, resolved, committed };
   }
 
   /** `locks` by transaction, and what has become of each. */
@@ -138,7 +154,6 @@ export class LockResolver {
     backoff: Backoff,
     locks: readonly LockInfo[],
     callerTs: Timestamp,
-    awaitsPrimary: boolean = true,
   ): Promise<Iterable<Met>> {
     const found = new Map<string, Met>();
     const holders = locks.flatMap((lock) =>
@@ -152,39 +167,42 @@ export class LockResolver {
       const known = found.get(name);
       if (known !== undefined) known.keys.push(lock.key);
       else {
-        const status = await this.#statusOf(backoff, lock, callerTs, awaitsPrimary);
+        const status = this.#known(lock) ?? (await this.#statusOf(backoff, lock, callerTs));
         found.set(name, { lock, keys: [lock.key], status });
       }
     }
     return found.values();
   }
 
-  async #statusOf(
-    backoff: Backoff,
-    lock: LockInfo,
-    callerTs: Timestamp,
-    awaitsPrimary: boolean,
-  ): Promise<TxnStatus> {
+  #known(lock: LockInfo): Over | undefined {
     const known = this.#statuses.get(lock.lockVersion);
-    if (known !== undefined) return known;
-    const status = await this.#askPrimary(backoff, lock, callerTs, awaitsPrimary);
-    if (status.type === "committed" || status.type === "rolled_back") {
-      this.#remember(lock.lockVersion, status);
-    }
+    if (known !== undefined || lock.lockType !== Op.PessimisticLock) return known;
+    // A lock that was taken later shows that its transaction has come back.
+    const foundAt = this.#expired.get(nameOf(lock)) ?? ZERO_TIMESTAMP;
+    return lock.lockForUpdateTs < foundAt ? { type: "unwritten" } : undefined;
+  }
+
+  /** Whether the lock is from an earlier process, in a database that has one client at a time. */
+  #isOrphan({ lockVersion }: LockInfo): boolean {
+    const { ports, placement } = this.#cluster;
+    return ports.isOnlyClient === true && lockVersion < (placement.earliest ?? ZERO_TIMESTAMP);
+  }
+
+  async #statusOf(backoff: Backoff, lock: LockInfo, callerTs: Timestamp): Promise<TxnStatus> {
+    const status = await this.#askPrimary(backoff, lock, callerTs);
+    if (status.type === "committed" || status.type === "rolled_back")
+      remember(this.#statuses, lock.lockVersion, status);
     return status;
   }
 
-  async #askPrimary(
-    backoff: Backoff,
-    lock: LockInfo,
-    callerTs: Timestamp,
-    awaitsPrimary: boolean,
-  ): Promise<TxnStatus> {
+  async #askPrimary(backoff: Backoff, lock: LockInfo, callerTs: Timestamp): Promise<TxnStatus> {
     const isPessimistic = lock.lockType === Op.PessimisticLock;
     let rollbackIfNotExist = false;
     let forceSyncCommit = false;
     for (;;) {
-      const currentTs = await this.#cluster.placement.timestamp(backoff);
+      const now = await this.#cluster.placement.timestamp(backoff);
+      // At the greatest timestamp every lock has expired.
+      const currentTs = this.#isOrphan(lock) ? MAX_TIMESTAMP : now;
       const response = await this.#cluster.send(
         backoff,
         lock.primaryLock,
@@ -205,17 +223,11 @@ export class LockResolver {
         }),
       );
       if (response.error?.txnNotFound !== undefined) {
-        // Its first lock may still be on its way, as long as this one may live.
         rollbackIfNotExist = isExpired(lock, currentTs);
-        if (!rollbackIfNotExist) {
-          const ttlMs = leftOf(lock, lock.lockTtl, currentTs);
-          if (!awaitsPrimary) return { type: "alive", ttlMs, pushed: false };
-          await backoff.wait(
-            "transaction_not_found",
-            "the primary lock of a transaction was not found",
-          );
-        }
-        continue;
+        if (rollbackIfNotExist) continue;
+        // The primary's lock may be on its way. Or all locks have been released since this one was
+        // met, and left no record: only the caller's next attempt can tell.
+        return { type: "alive", ttlMs: leftOf(lock, lock.lockTtl, currentTs), pushed: false };
       }
       if (response.error?.primaryMismatch !== undefined && isPessimistic) {
         // Its transaction has chosen another primary since and has forgotten this lock.
@@ -224,6 +236,7 @@ export class LockResolver {
       if (response.error !== undefined) throw keyFailure(response.error);
       const { lockTtl, commitVersion, lockInfo, action } = response;
       if (commitVersion > 0n) return { type: "committed", commitTs: commitVersion as Timestamp };
+      if (lockTtl === 0 && !isFinal(action)) remember(this.#expired, nameOf(lock), now);
       if (lockTtl === 0) return { type: isFinal(action) ? "rolled_back" : "unwritten" };
       if (lockInfo?.useAsyncCommit === true && isExpired(lockInfo, currentTs)) {
         const status = await this.#askSecondaries(backoff, lockInfo);
@@ -323,14 +336,17 @@ export class LockResolver {
     }));
     for (const { errors } of responses) if (errors[0] !== undefined) throw keyFailure(errors[0]);
   }
-
-  #remember(startTs: bigint, status: Ended): void {
-    this.#statuses.set(startTs, status);
-    if (this.#statuses.size <= REMEMBERED) return;
-    const [oldest] = this.#statuses.keys();
-    if (oldest !== undefined) this.#statuses.delete(oldest);
-  }
 }
+
+function remember<Name, Value>(cache: Map<Name, Value>, name: Name, value: Value): void {
+  cache.set(name, value);
+  if (cache.size <= REMEMBERED) return;
+  const [oldest] = cache.keys();
+  if (oldest !== undefined) cache.delete(oldest);
+}
+
+/** A transaction may give up a primary, and go on with another one. */
+const nameOf = ({ lockVersion, primaryLock }: LockInfo): string => `${lockVersion} ${primaryLock}`;
 
 const PUSHED: Action = Action.MinCommitTSPushed;
 

@@ -7,8 +7,9 @@
 import type { Key } from "../base/bytes.ts";
 import type { Timestamp } from "../base/timestamp.ts";
 import { isExpiredAt } from "../mvcc/expiry.ts";
-import { Backoff, TIMEOUT_MS } from "./backoff.ts";
+import { TIMEOUT_MS } from "./backoff.ts";
 import type { Buffer } from "./buffer.ts";
+import { cleanUp } from "./clean-ups.ts";
 import type { Cluster } from "./cluster.ts";
 import { Heartbeat } from "./heartbeat.ts";
 import { existsError } from "./key-errors.ts";
@@ -93,12 +94,9 @@ export class RetryLocks {
   release(): Promise<void> {
     if (!this.takeOver()) return this.#released;
     this.heartbeat.stop();
-    const { ports } = this.#cluster;
-    this.#released = this.locks
-      .release(new Backoff(ports, TIMEOUT_MS, undefined), this.startTs)
-      .catch((error: unknown) => {
-        ports.log?.({ message: "clean-up failed", because: String(error) });
-      });
+    this.#released = cleanUp(this.#cluster.ports, TIMEOUT_MS, (backoff) =>
+      this.locks.release(backoff, this.startTs),
+    );
     return this.#released;
   }
 

@@ -28,6 +28,7 @@ import {
 import { type Cluster, type SendOptions, REPEATABLE } from "./cluster.ts";
 import { ClientError } from "./errors.ts";
 import { describeLock, keyFailure } from "./key-errors.ts";
+import { waitToRead } from "./lock-waits.ts";
 import { CALL_RULES, SCAN_RULES } from "./options.ts";
 import { type Page, pageOf, type PageRequest, type RangeOptions, scan } from "./paging.ts";
 import type { Signal } from "./ports.ts";
@@ -96,6 +97,7 @@ export class Snapshot {
   #committed: Set<bigint> | undefined;
   #mayBeFuture: boolean;
   #onExpiry: ((key: Key, expiresAtMs: number) => void) | undefined;
+  #lockHolder: (() => Timestamp | undefined) | undefined;
 
   constructor(
     cluster: Cluster,
@@ -116,6 +118,12 @@ export class Snapshot {
   /** Reports the expiry of each value that is read by key. For a serializable transaction. */
   static reportExpiries(snapshot: Snapshot, to: (key: Key, expiresAtMs: number) => void): void {
     snapshot.#onExpiry = to;
+  }
+
+  /** `holder` gives the start timestamp of the reader's own locks, while it has any. */
+  static readAs(snapshot: Snapshot, holder: () => Timestamp | undefined): Snapshot {
+    snapshot.#lockHolder = holder;
+    return snapshot;
   }
 
   /** The value, or undefined where there is none. */
@@ -328,7 +336,11 @@ export class Snapshot {
     const passage = await this.#resolver.pass(backoff, locks, this.timestamp);
     for (const startTs of passage.resolved) this.#resolved.add(startTs);
     for (const startTs of passage.committed) this.#committed.add(startTs);
-    if (passage.waitMs > 0) await backoff.wait("lock_fast", describeLock(locks[0]));
+    const { blocker } = passage;
+    if (blocker === undefined) return;
+    const holder = this.#lockHolder?.();
+    if (holder === undefined) await backoff.wait("lock_fast", describeLock(blocker.lock));
+    else await waitToRead(this.#cluster, backoff, blocker, holder);
   }
 }
 

@@ -19,6 +19,7 @@ import {
   userPair,
   withExpiry,
 } from "./bytes.ts";
+import { cleanUp } from "./clean-ups.ts";
 import type { Cluster } from "./cluster.ts";
 import { Committer } from "./commit.ts";
 import { planOf } from "./commit-plan.ts";
@@ -29,6 +30,7 @@ import { Heartbeat } from "./heartbeat.ts";
 import { existsError } from "./key-errors.ts";
 import { PessimisticLocks } from "./locking.ts";
 import { CALL_RULES, isSignal, PUT_RULES, RETRY_RULES, SCAN_RULES } from "./options.ts";
+import { UndeterminedCommit } from "./outcome.ts";
 import { PAGE, type Page, type PageRequest, scan } from "./paging.ts";
 import type { Signal } from "./ports.ts";
 import { ReadValidation } from "./read-validation.ts";
@@ -103,6 +105,7 @@ export class Transaction {
     }
     this.#heartbeat = new Heartbeat(cluster, this.startTs, options);
     this.#retryLocks = retryLocks;
+    if (retryLocks !== undefined || options.pessimistic === true) this.#asHolder(snapshot);
     if (options.pessimistic !== true) return;
     this.#writeLocks = new WriteLocks({
       startTs: this.startTs,
@@ -300,6 +303,12 @@ export class Transaction {
           await committer.rollback(later);
           await this.#releaseUnwritten(later);
         });
+      } else if (error instanceof UndeterminedCommit) {
+        // Also a signal or a short timeout leads here, and nobody need wait for these locks.
+        this.#goOn(async (later) => {
+          await UndeterminedCommit.settle(error, later);
+          await this.#releaseUnwritten(later);
+        });
       }
       throw error;
     }
@@ -384,11 +393,7 @@ export class Transaction {
 
   /** Does `work` behind the caller's back; what it leaves undone, others clear away. */
   #goOn(work: (backoff: Backoff) => Promise<void>): void {
-    const { log } = this.#cluster.ports;
-    const begun = work(new Backoff(this.#cluster.ports, COMMIT_TIMEOUT_MS, undefined));
-    this.#background = begun.catch((error: unknown) => {
-      log?.({ message: "clean-up failed", because: String(error) });
-    });
+    this.#background = cleanUp(this.#cluster.ports, COMMIT_TIMEOUT_MS, work);
   }
 
   #backoff(options: ReadOptions, budgetMs: number = TIMEOUT_MS, rules = CALL_RULES): Backoff {
@@ -405,6 +410,13 @@ export class Transaction {
   async #snapshotNow(backoff: Backoff): Promise<Snapshot> {
     const now = await this.#cluster.placement.timestamp(backoff);
     const options = { ...this.#options, isolation: "snapshot" } as const;
-    return new Snapshot(this.#cluster, this.#resolver, now, options);
+    return this.#asHolder(new Snapshot(this.#cluster, this.#resolver, now, options));
+  }
+
+  /** A commit that a read waits for may itself be waiting for a lock of this transaction. */
+  #asHolder(snapshot: Snapshot): Snapshot {
+    return Snapshot.readAs(snapshot, () =>
+      this.#writeLocks?.primary === undefined ? this.#retryLocks?.startTs : this.startTs,
+    );
   }
 }

@@ -2,13 +2,14 @@
  * `rutile/client`: the client library over real sockets. See docs/build/client.md.
  */
 /// <reference lib="esnext.disposable" preserve="true" />
+import { CleanUps } from "../../engine/client/clean-ups.ts";
 import { Cluster, type KeySpace } from "../../engine/client/cluster.ts";
 import type { ClientEvent } from "../../engine/client/events.ts";
 import { ClientError } from "../../engine/client/errors.ts";
 import { Watches } from "../../engine/client/feed/watch.ts";
 import { TxnClient } from "../../engine/client/txn-client.ts";
 import { RawClient } from "../../engine/client/raw-client.ts";
-import type { Ports } from "../../engine/client/ports.ts";
+import type { Clock, Ports } from "../../engine/client/ports.ts";
 import { isObject, listOf, misuse } from "../../engine/client/arguments.ts";
 import { isRecord, OptionChecker, type OptionRules, rule } from "../../engine/client/options.ts";
 import { formatAddress, parseAddress } from "../network/address.ts";
@@ -94,9 +95,9 @@ export interface Connected<Client> {
   readonly client: Client;
   /**
    * Ends running operations as `cancelled` or, if a store may have applied them,
-   * `undetermined`, and lets the process end. Locks that transactions have not yet committed in the
-   * background are left for other clients to resolve; `Transaction.settled` waits for that work.
-   * The connections stay open until the GC barrier of open watches is removed, for at most 2 s.
+   * `undetermined`, and lets the process end. The connections stay open for at most 2 s, until
+   * ended transactions have released their locks and the GC barrier of open watches is removed.
+   * `await using` waits for that.
    */
   readonly close: () => void;
 }
@@ -126,12 +127,13 @@ export function connectTxn(
 }
 
 /** For `using` and `await using`. */
-const disposable = <Client>(
-  connected: Connected<Client>,
-): Connected<Client> & Disposable & AsyncDisposable => ({
+const disposable = <Client>(connected: {
+  readonly client: Client;
+  readonly close: () => Promise<void>;
+}): Connected<Client> & Disposable & AsyncDisposable => ({
   ...connected,
-  [Symbol.dispose]: connected.close,
-  [Symbol.asyncDispose]: () => Promise.resolve(connected.close()),
+  [Symbol.dispose]: () => void connected.close(),
+  [Symbol.asyncDispose]: connected.close,
 });
 
 const keyspaceOf = (options: ConnectOptions | undefined): string | undefined =>
@@ -154,13 +156,14 @@ function connect(
   given: string | readonly string[],
   space: KeySpace,
   options: ConnectOptions,
-): { readonly cluster: Cluster; readonly close: (watches: Watches | undefined) => void } {
+): { readonly cluster: Cluster; readonly close: Closer } {
   const ending = new AbortController();
+  const cleanUps = new CleanUps();
   const host = simulatedHost();
   if (host !== undefined) {
-    const ports = { ...simulatedPorts(host), closed: ending.signal };
+    const ports = { ...simulatedPorts(host), closed: ending.signal, cleanUps };
     const cluster = new Cluster(ports, host.endpoints, space, keyspaceOf(options) ?? host.keyspace);
-    return { cluster, close: closerOf(ending, ports.transport, ports.clock) };
+    return { cluster, close: closerOf(ending, cleanUps, ports.transport, ports.clock) };
   }
   new OptionChecker(CONNECT_RULES, warn).check(options, CONNECT_RULES);
   const { log, metrics } = options;
@@ -186,23 +189,34 @@ function connect(
     warn,
     observer,
     closed: ending.signal,
+    cleanUps,
   };
   const cluster = new Cluster(ports, addresses, space, keyspaceOf(options));
-  return { cluster, close: closerOf(ending, transport, clock) };
+  return { cluster, close: closerOf(ending, cleanUps, transport, clock) };
 }
+
+type Closer = (watches: Watches | undefined) => Promise<void>;
+
+/** How long a close waits for the clean-up of ended transactions. */
+const CLEAN_UP_MS = 2000;
 
 function closerOf(
   ending: AbortController,
+  cleanUps: CleanUps,
   transport: { close(): void },
-  clock: { close(): void },
-): (watches: Watches | undefined) => void {
-  return (watches) => {
+  clock: Clock & { close(): void },
+): Closer {
+  const close: Closer = async (watches) => {
     ending.abort();
     const releasing = watches?.close();
-    if (releasing === undefined) transport.close();
-    else void releasing.finally(() => transport.close());
+    if (!cleanUps.isIdle) await cleanUps.finish(clock, CLEAN_UP_MS);
+    cleanUps.ended.abort();
     clock.close();
+    if (releasing !== undefined) await releasing;
+    transport.close();
   };
+  let closing: Promise<void> | undefined;
+  return (watches) => (closing ??= close(watches));
 }
 
 interface Endpoint {

@@ -140,7 +140,8 @@ export async function openDatabase(
   const stop = (): Promise<void> => nodes.stop();
   const backUp: Backend["backUp"] = async (source, addresses, location, given) =>
     (await import("./backup.ts")).backUp(source, addresses, location, nodes.storedTs, given);
-  return databaseOf({ ports, readOnly, endpoints, keyspace: undefined, ending, backUp, stop });
+  const backend = { readOnly, endpoints, keyspace: undefined, ending, backUp, stop };
+  return databaseOf({ ...backend, ports: { ...ports, isOnlyClient: true } });
 }
 
 /** Real nodes or simulated ones. */

@@ -21,6 +21,7 @@ import { watchOperators } from "./scheduling.ts";
 import { watchFormats } from "./feature-level.ts";
 import { watchRequestPath } from "./request-path.ts";
 import { watchRemovedVoters } from "./removed-voters.ts";
+import { watchEndedTransactions } from "./client/ended-transactions.ts";
 
 export const CHECKERS: readonly ((world: World) => void)[] = [
   watchFailures,
@@ -41,4 +42,5 @@ export const CHECKERS: readonly ((world: World) => void)[] = [
   watchRemovedVoters,
   watchFormats,
   watchRequestPath,
+  watchEndedTransactions,
 ];

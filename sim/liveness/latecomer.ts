@@ -5,6 +5,7 @@
  * a later term; neither may leave the other behind.
  */
 import { drawsOf, isDrawn } from "../base/decisions/decisions.ts";
+import { unloggedFaults } from "../checkers/client/ended-transactions.ts";
 import type { Machine, World } from "../kernel/world.ts";
 import { cut, mend } from "../network/network.ts";
 import type { Link } from "../network/topology.ts";
@@ -44,6 +45,7 @@ export async function wait(world: World, { machine, lateUs }: Latecomer): Promis
   ]);
   const text = `${machine.name} stays cut off for another ${seconds(lateUs)}`;
   narrate(world.trace, world.timeUs, "phase", text);
+  unloggedFaults(world).count += 1;
   cut(world.network, links);
   await runUntil(world, world.timeUs + lateUs);
   mend(world.network, links);

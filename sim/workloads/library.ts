@@ -13,6 +13,7 @@ import { pick, pickWeighted, type Random } from "../base/random.ts";
 import { clientState } from "../cluster/client-state.ts";
 import { endpointsOf } from "../kernel/endpoints.ts";
 import { withCommitChecks } from "../checkers/client/commit-protocol.ts";
+import { withEndChecks } from "../checkers/client/ended-transactions.ts";
 
 /** One way of running a transaction. */
 export interface Mode {
@@ -127,7 +128,7 @@ export interface Library {
 
 export function libraryOf(world: World, ports: Ports, keyspace?: string): Library {
   const cluster = new Cluster(
-    withCommitChecks(world, ports),
+    withEndChecks(world, withCommitChecks(world, ports)),
     endpointsOf(world),
     "transactional",
     keyspace,

@@ -37,3 +37,5 @@ export { ETCD as W31 } from "./etcd/workload.ts";
 export { CHANGE_FEED as W32 } from "./feed/workload.ts";
 export { TENANTS as W33 } from "./keyspaces/workload.ts";
 export { RAW_CALLS as W34 } from "./raw-calls.ts";
+export { CONTENDERS as W35 } from "./contenders.ts";
+export { DEAD_CLIENTS as W36 } from "./dead-clients.ts";

@@ -10,6 +10,7 @@ import { STORAGE_BUGS } from "./storage.ts";
 import { TIMING_BUGS } from "./timing.ts";
 import { STORE_BUGS } from "./store.ts";
 import { TRANSACTION_BUGS } from "./transactions.ts";
+import { LOCK_BUGS } from "./locks.ts";
 import { SERIALIZABLE_BUGS } from "./serializable.ts";
 import { MERGE_BUGS } from "./merges.ts";
 import { ETCD_BUGS } from "./etcd.ts";
@@ -253,6 +254,7 @@ import { dropProposal, fail, noteProposed, type Proposal } from "./propose.ts";`
   },
   ...STORAGE_BUGS,
   ...TRANSACTION_BUGS,
+  ...LOCK_BUGS,
   ...SERIALIZABLE_BUGS,
   ...PLACEMENT_BUGS,
   ...MERGE_BUGS,

@@ -1,0 +1,106 @@
+/**
+ * In a run without faults, a transaction that has ended holds nobody up: soon after its end nobody
+ * asks for its status any more, and no store has one of its locks when the run is over.
+ */
+import * as idMap from "../../../engine/base/id-map.ts";
+import { EMPTY_KEY } from "../../../engine/base/bytes.ts";
+import * as tree from "../../../engine/base/tree.ts";
+import type { Ports } from "../../../engine/client/ports.ts";
+import { decodeLock, holdersOf } from "../../../engine/mvcc/record/lock.ts";
+import type { TikvCall } from "../../../engine/protocol/services.ts";
+import { view as viewOf } from "../../../engine/store/query.ts";
+import { seconds } from "../../base/trace/trace.ts";
+import { faultLog } from "../../cluster/fault-log.ts";
+import { liveSites } from "../../kernel/buggify.ts";
+import { type PerRun, perRun } from "../../kernel/run-state.ts";
+import type { World } from "../../kernel/world.ts";
+import { atEnd, type CheckName, checkName, passed, violated } from "../verdict.ts";
+
+export const ENDED_TRANSACTIONS: CheckName = checkName("ended transactions");
+
+/** The time for a clean-up. It is below the default time to live of a lock. */
+export const GRACE_US = 2_000_000;
+
+interface Ended {
+  readonly atUs: number;
+  /** A client that has died cleans nothing up. */
+  readonly closed: Ports["closed"];
+}
+
+/** By start timestamp. */
+const endedOf: PerRun<Map<bigint, Ended>> = perRun(() => new Map());
+
+/** For a fault that the log of faults does not list. */
+export const unloggedFaults: PerRun<{ count: number }> = perRun(() => ({ count: 0 }));
+
+export const isFaultFree = (world: World): boolean =>
+  faultLog(world).length + unloggedFaults(world).count === 0 &&
+  world.servers.every(({ status, starts }) => starts === 0 || (starts === 1 && status === "up")) &&
+  liveSites(world).size === 0 &&
+  world.network.profile.ordered &&
+  world.network.profile.loss === 0;
+
+/** It only listens, and does not change a trace. */
+export function withEndChecks(world: World, ports: Ports): Ports {
+  const { transport, log, closed } = ports;
+  /** A rollback is not logged, but shows in the release of the transaction's first lock. */
+  const primaries = new Map<bigint, string>();
+  const end = (startTs: bigint): void => {
+    primaries.delete(startTs);
+    endedOf(world).set(startTs, { atUs: world.timeUs, closed });
+  };
+  const onRequest = ({ method, request }: TikvCall): void => {
+    if (method === "KvPessimisticLock" && request.isFirstLock)
+      primaries.set(request.startVersion, request.primaryLock);
+    else if (method === "KVPessimisticRollback") {
+      const primary = primaries.get(request.startVersion);
+      if (request.keys.some((key) => key === primary)) end(request.startVersion);
+    } else if (method === "KvCheckTxnStatus" && request.verifyIsPrimary)
+      check(world, request.lockTs, "a client still waits for it");
+  };
+  return {
+    ...ports,
+    transport: {
+      ...transport,
+      tikv(address, call, options) {
+        if (isFaultFree(world)) onRequest(call);
+        return transport.tikv(address, call, options);
+      },
+    },
+    log(event) {
+      const isOver = event.message === "committed" || event.message === "not committed";
+      if (isOver && isFaultFree(world)) end(event.startTs);
+      log?.(event);
+    },
+  };
+}
+
+export function watchEndedTransactions(world: World): void {
+  atEnd(world, () => {
+    if (endedOf(world).size === 0 || !isFaultFree(world)) return;
+    for (const record of lockRecords(world)) {
+      const decoded = decodeLock(record);
+      for (const { startTs } of decoded.ok ? holdersOf(decoded.lock) : [])
+        check(world, startTs, "a store still has one of its locks");
+    }
+    passed(world, ENDED_TRANSACTIONS);
+  });
+}
+
+function* lockRecords(world: World): Iterable<Uint8Array> {
+  for (const { state, watched } of world.stores) {
+    if (state === undefined) continue;
+    const cursor = viewOf(state, watched).cursor("lock", { lower: EMPTY_KEY, upper: EMPTY_KEY });
+    for (cursor.seek(EMPTY_KEY); cursor.valid; cursor.next()) yield cursor.value;
+    for (const { locks } of idMap.values(state.locks.held.tables))
+      for (const [, record] of tree.entries(locks)) yield record;
+  }
+}
+
+function check(world: World, startTs: bigint, problem: string): void {
+  const ended = endedOf(world).get(startTs);
+  if (ended === undefined || ended.closed?.aborted === true) return;
+  if (world.timeUs - ended.atUs <= GRACE_US) return passed(world, ENDED_TRANSACTIONS);
+  const text = `transaction ${startTs} ended at ${seconds(ended.atUs)} without a fault, and ${problem}`;
+  violated(world, ENDED_TRANSACTIONS, text, {});
+}

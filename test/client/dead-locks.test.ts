@@ -1,0 +1,121 @@
+/** What a client leaves when it is closed or dies, and what that costs the next one. */
+import fc from "fast-check";
+import * as assert from "uvu/assert";
+import { connectTxn } from "rutile/client";
+import { simulate } from "rutile/sim";
+import type { Key } from "../../engine/base/bytes.ts";
+import { cleanUp, CleanUps } from "../../engine/client/clean-ups.ts";
+import { Ending } from "../../engine/client/signals.ts";
+import type { TxnClient } from "../../engine/client/txn-client.ts";
+import { withTikv } from "../../sim/workloads/calls.ts";
+import { failureOf } from "../../sim/workloads/library.ts";
+import { suite } from "../harness.ts";
+import { SimulatedCluster } from "./simulated.ts";
+
+const test = suite("client: dead locks");
+
+const modes = fc.record({
+  pessimistic: fc.boolean(),
+  asyncCommit: fc.boolean(),
+  onePC: fc.boolean(),
+});
+
+async function twoRegions(seed: string): Promise<SimulatedCluster> {
+  const cluster = new SimulatedCluster(seed, 1);
+  await cluster.split("m");
+  return cluster;
+}
+
+let rounds = 0;
+const newKeys = (): Key[] => [`a${++rounds}`, `b${rounds}`, `z${rounds}`] as Key[];
+
+async function write(txn: TxnClient, keys: readonly Key[], mode: object): Promise<void> {
+  const transaction = await txn.begin(mode);
+  for (const key of keys) await transaction.put(key, "v");
+  await transaction.commit();
+}
+
+test("the only client waits for no lock of an earlier one, and sees all of a commit or nothing", async () => {
+  const cluster = await twoRegions("orphans");
+  const property = fc.asyncProperty(modes, fc.nat(8), fc.boolean(), (mode, calls, readsFirst) =>
+    cluster.run(async (_, ports) => {
+      const [keys, closed] = [newKeys(), new Ending()];
+      let left = calls;
+      const dying = withTikv({ ...ports, closed }, (...call) => {
+        if (left-- === 0) closed.abort();
+        return ports.transport.tikv(...call);
+      });
+      const failure = await failureOf(write(cluster.clientOf(dying), keys, mode));
+      closed.abort();
+      await ports.clock.sleep(50, undefined);
+      const next = cluster.clientOf({ ...ports, isOnlyClient: true });
+      const begunMs = ports.clock.nowMs();
+      if (!readsFirst) await next.transaction((t) => t.lockKeys(keys.toReversed()), mode);
+      const found = (await next.batchGet(keys)).length;
+      await write(next, keys, mode);
+      assert.ok(found === keys.length || (found === 0 && failure !== undefined), `${found} keys`);
+      assert.ok(ports.clock.nowMs() - begunMs < 500);
+    }),
+  );
+  await fc.assert(property, { numRuns: 25, includeErrorInReport: true });
+});
+
+test("the only client still waits for its own transactions", async () => {
+  const cluster = await twoRegions("own");
+  await cluster.run(async (_, ports) => {
+    const txn = cluster.clientOf({ ...ports, isOnlyClient: true });
+    const holder = await txn.begin({ pessimistic: true });
+    await holder.put("a", "first");
+    const waiter = await txn.begin({ pessimistic: true });
+    assert.is((await failureOf(waiter.put("a", "second", { timeoutMs: 1500 })))?.reason, "timeout");
+    await holder.commit();
+  });
+});
+
+/** The package's errors are not of the engine's class. */
+const reasonOf = (work: Promise<unknown>): Promise<string | undefined> =>
+  work.then(
+    () => undefined,
+    (error: { reason: string }) => error.reason,
+  );
+
+test("the next client waits for no commit that has succeeded or failed before a close", async () => {
+  const small = { faults: [], stores: 1, members: 1, settings: "usual" } as const;
+  await simulate(async ({ txn, split, sleep }) => {
+    await split("m");
+    for (let bits = 0; bits < 8; bits++) {
+      const [pessimistic, asyncCommit, conflicts] = [(bits & 1) > 0, (bits & 2) > 0, bits > 3];
+      const keys = newKeys();
+      const { client, close } = connectTxn("pd:2379");
+      const transaction = await client.begin({ pessimistic, asyncCommit });
+      for (const key of keys.slice(0, 2)) await transaction.put(key, "v");
+      if (conflicts && !pessimistic) await txn.put(keys[2]!, "other");
+      await transaction.put(keys[2]!, "v");
+      if (conflicts && pessimistic) void transaction.rollback();
+      else assert.is(await reasonOf(transaction.commit()), conflicts ? "conflict" : undefined);
+      close();
+      assert.is(await reasonOf(client.get("a")), "cancelled");
+      await sleep(50);
+      await txn.transaction((t) => t.lockKeys(keys, { timeoutMs: 400 }), { pessimistic: true });
+    }
+  }, small);
+});
+
+test("a close ends a clean-up that takes longer than its limit", async () => {
+  await new SimulatedCluster("bound", 1).run(async (_, ports) => {
+    const [cleanUps, begunMs] = [new CleanUps(), ports.clock.nowMs()];
+    const work = cleanUp(
+      { ...ports, closed: { aborted: true }, cleanUps },
+      60_000,
+      async (backoff) => {
+        for (;;) await backoff.wait("region_miss", "no store");
+      },
+    );
+    await cleanUps.finish(ports.clock, 2000);
+    assert.is(Math.round(ports.clock.nowMs() - begunMs), 2000);
+    await work;
+    assert.ok(ports.clock.nowMs() - begunMs < 3000);
+  });
+});
+
+test.run();
