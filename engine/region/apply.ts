@@ -2,6 +2,8 @@
  * Applies committed entries to the data and to the replica itself, in order, on every replica
  * alike.
  */
+import { afterOperation } from "../mvcc/read/empty-ranges.ts";
+import type { KvOperation } from "../storage/types.ts";
 import { fail as failProgram } from "../base/assert.ts";
 import type { Decoded } from "../base/wire.ts";
 import type { Entry } from "../raft/types.ts";
@@ -118,8 +120,13 @@ const isVoidInMerge = (replica: Replica, { type }: RegionEntry): boolean =>
 
 function applyWrite(turn: Turn, { region }: Replica, entry: WriteEntry): Outcome {
   if (entry.version !== epochOf(region).version) return { type: "void", currentRegions: [region] };
-  for (const operation of entry.operations) turn.data.perform(operation);
+  for (const operation of entry.operations) perform(turn, operation);
   return { type: "write" };
+}
+
+function perform(turn: Turn, operation: KvOperation): void {
+  turn.data.perform(operation);
+  turn.emptyRanges = afterOperation(turn.emptyRanges, operation);
 }
 
 function applyRaw(turn: Turn, replica: Replica, entry: RawEntry, below: Below): Outcome {
@@ -130,7 +137,7 @@ function applyRaw(turn: Turn, replica: Replica, entry: RawEntry, below: Below): 
   const results: RawResult[] = [];
   const target: RawTarget = {
     get: (cf, key) => data.getAbove(below[results.length], cf, key),
-    perform: (operation) => data.perform(operation),
+    perform: (operation) => perform(turn, operation),
   };
   for (const command of entry.commands) {
     results.push(evaluate(command, target, turn.config.raw, entry.nowSeconds));

@@ -22,6 +22,7 @@ import type { MvccRead } from "../mvcc/calls.ts";
 import type { RawRead } from "../raw/request.ts";
 import type { KeyspaceSafePoints } from "../base/keyspace.ts";
 import { type Problem, type Problems, withProblem } from "../base/problems.ts";
+import type { EmptyRanges } from "../mvcc/read/empty-ranges.ts";
 import type { RegionEvent } from "./events.ts";
 
 export interface Turn {
@@ -55,6 +56,8 @@ export interface Turn {
   readonly persisting: Persisting[];
   /** The applied data. Ingestion replaces it. */
   data: Omit<Workspace, "get" | "snapshot">;
+  /** They must follow each change of `data`. */
+  emptyRanges: EmptyRanges;
   /** Read them with `tryRead`. */
   readonly tables: Pick<TableCache, "usedBytes"> & { readonly disk: Pick<DiskReader, "free"> };
   /** Starts a read of what the replica has applied. It may be answered in a later step. */

@@ -38,6 +38,7 @@ import { closeTurn, openTurn } from "./working-copy.ts";
 import type { StoreTurn } from "./turn.ts";
 import { type MergeState, type Merging, mergingFrom } from "../region/merge/state.ts";
 import { initialSpaceState } from "./space/state.ts";
+import { NO_EMPTY_RANGES } from "../mvcc/read/empty-ranges.ts";
 import { EMPTY_POOL } from "./reads/state.ts";
 import { NO_DELAYS } from "../raft/delays.ts";
 import { recoverPromises } from "./leases/promises.ts";
@@ -105,6 +106,7 @@ export function open(tables: TableCache, config: StoreConfig, now: Now): OpenSto
     delays: NO_DELAYS,
     waiters: noWaiters(),
     readPool: EMPTY_POOL,
+    emptyRanges: NO_EMPTY_RANGES,
     imports: NO_IMPORTS,
     feeds: NO_FEEDS,
     drain: undefined,

@@ -2,6 +2,7 @@
 import type { Ticket } from "../base/ids.ts";
 import type { Timestamp } from "../base/timestamp.ts";
 import type { Wire } from "../base/wire.ts";
+import type { EmptyRanges } from "../mvcc/read/empty-ranges.ts";
 import type { Delays } from "../raft/delays.ts";
 import type { RejectionLog } from "../raft/rejections.ts";
 import type { Replicas } from "../region/registry.ts";
@@ -60,6 +61,7 @@ export interface StoreState {
   /** The readers that wait for the disk. */
   readonly waiters: Waiters;
   readonly readPool: ReadPool;
+  readonly emptyRanges: EmptyRanges;
   readonly imports: Imports;
   readonly feeds: Feeds;
   readonly drain: Drain | undefined;

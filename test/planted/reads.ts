@@ -31,6 +31,20 @@ export const READ_BUGS: readonly PlantedBug[] = [
     scenarios: ["splits"],
   },
   {
+    id: "stale-empty-range",
+    name: "a suspended scan records a range as empty, although a key was written there meanwhile",
+    source: "design note 032",
+    tier: 3,
+    edits: [
+      {
+        file: "engine/store/reads/empty-ranges.ts",
+        find: "const part = within(range, unchanged);",
+        replace: "const part = range;",
+      },
+    ],
+    scenarios: ["splits"],
+  },
+  {
     id: "C08",
     name: "a split resets the safe ts, stores skip zeros, and PD keeps their highest reports",
     source: "Rutile 0.2.0",

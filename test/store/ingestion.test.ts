@@ -4,6 +4,7 @@ import { Ticket } from "../../engine/base/ids.ts";
 import { createWire } from "../../engine/base/wire.ts";
 import { encodeKey } from "../../engine/mvcc/keys.ts";
 import { Pair, SSTMeta } from "../../engine/protocol/gen/import_sstpb.ts";
+import { ScanRequest, type ScanResponse } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { ImportCall } from "../../engine/protocol/services.ts";
 import type { StreamInput } from "../../engine/protocol/stream.ts";
 import { decodeEntry } from "../../engine/region/command.ts";
@@ -219,6 +220,26 @@ test("pairs keep their own timestamps, in tables and through the log", () => {
     assert.is(store.ingest(), "");
     assert.equal([store.get("a", 7n), store.get("a", 8n)], ["none", value]);
   }
+});
+
+test("a scan finds ingested keys in a range that it has found empty", () => {
+  const store = new Store(1, {}, 3);
+  const scanned = (): readonly Key[] => {
+    const bounds = { startKey: Key("a"), endKey: Key("z") };
+    const request = ScanRequest.make({
+      context: store.context(),
+      ...bounds,
+      limit: 9,
+      version: 99n,
+    });
+    const { response } = store.send({ method: "KvScan", request });
+    return (response as ScanResponse).pairs.map(({ key }) => key);
+  };
+  assert.is(store.write(numberedKeys(100), 10n, "half_closed", { op: 1 }) + store.ingest(), "");
+  assert.equal(scanned(), []);
+  assert.is(store.nodes[0]!.state!.emptyRanges.ranges.length, 1);
+  assert.is(store.write(["k0050"], 20n) + store.ingest(), "");
+  assert.equal(scanned(), ["k0050"]);
 });
 
 test.run();

@@ -4,7 +4,7 @@
  * skip any number of tombstones to find the next lock.
  */
 import { EMPTY_BYTES, type Key, keyAfter } from "../../base/bytes.ts";
-import { type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
+import { MAX_TIMESTAMP, type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import { IsolationLevel } from "../../protocol/gen/kvrpcpb.ts";
 import { afterVersions, keyOfVersion, versionKey } from "../keys.ts";
 import { type Outcome, done, refused } from "../outcome.ts";
@@ -13,6 +13,7 @@ import { OldestFirst } from "./downwards.ts";
 import { NearCursor } from "./near-cursor.ts";
 import { type Found, foundInLock, isReadable } from "./point.ts";
 import type { MvccReader } from "./reader.ts";
+import { type ScanRanges, Skipping } from "./skipping.ts";
 import { type Snapshot, checksLocks, conflictOf, hasExpired, newerVersion } from "./snapshot.ts";
 import { deleteOfExpired, type Version, Versions } from "./versions.ts";
 import type { KeyRange } from "../../base/range.ts";
@@ -56,6 +57,7 @@ export interface ScanProgress {
   seen: number;
   /** Out: the unread part of the range, if the budget ended the scan. */
   rest: KeyRange | undefined;
+  readonly emptyRanges?: ScanRanges | undefined;
 }
 
 /** The maximum number of keys in a batch. */
@@ -68,7 +70,7 @@ export function scan(
   range: ScanRange,
   progress?: ScanProgress,
 ): Outcome<readonly ScanItem[]> {
-  const walk = new Walk(reader, snapshot, range, progress?.budget);
+  const walk = new Walk(reader, snapshot, range, progress);
   const items: ScanItem[] = [];
   let seen = progress?.seen ?? 0;
   while (items.length < range.limit) {
@@ -116,12 +118,12 @@ class Walk {
     reader: MvccReader,
     snapshot: Snapshot,
     range: ScanRange,
-    budget: ReadBudget | undefined,
+    progress: ScanProgress | undefined,
   ) {
     this.reader = reader;
     this.snapshot = snapshot;
     this.range = range;
-    this.data = new Data(reader, snapshot, range, budget);
+    this.data = new Data(reader, snapshot, range, progress);
     this.boundary = range.reverse ? range.upper : range.lower;
   }
 
@@ -215,6 +217,7 @@ class Data {
   private readonly range: ScanRange;
   private readonly writes: NearCursor;
   private readonly budget: ReadBudget | undefined;
+  private readonly skipping: Skipping | undefined;
   /** The last key that was read completely. */
   lastKey: Key | undefined;
   /** True if the budget ended before the range. */
@@ -224,29 +227,43 @@ class Data {
     reader: MvccReader,
     snapshot: Snapshot,
     range: ScanRange,
-    budget: ReadBudget | undefined,
+    progress: ScanProgress | undefined,
   ) {
-    this.budget = budget;
+    this.budget = progress?.budget;
     this.reader = reader;
     this.snapshot = snapshot;
     this.range = range;
     const { lower, upper } = range;
+    const { readTs } = snapshot;
+    // At `MAX_TIMESTAMP`, expiry depends on the store's clock.
+    if (!range.reverse && readTs !== MAX_TIMESTAMP && progress?.emptyRanges !== undefined) {
+      // A scan for changes must find the deletes since `changedAfter`.
+      const since = range.changedAfter && range.changedAfter < readTs ? range.changedAfter : readTs;
+      this.skipping = new Skipping(progress.emptyRanges, since, progress.budget, lower);
+    }
     this.writes = new NearCursor(reader.view.cursor("write", { lower, upper }));
     if (range.reverse) this.writes.seekBefore(upper);
-    else this.writes.seek(lower);
+    else this.writes.seek(this.skipping?.skip(lower) ?? lower);
   }
 
   next(): Row | undefined {
     const { reader, writes, budget } = this;
     while (writes.valid && reader.damage === undefined) {
       this.isStopped = budget?.isExhausted === true && this.lastKey !== undefined;
-      if (this.isStopped) return undefined;
-      const key = keyOfVersion(writes.key);
+      if (this.isStopped) break;
+      const newest = writes.key;
+      const used = budget?.used ?? 0;
+      const key = keyOfVersion(newest);
       const user = reader.userKey("write", key);
       if (user === undefined) return undefined;
       const version = this.visible(key, user);
       if (budget?.interrupted === true) break;
       this.lastKey = key;
+      const isEmpty = version.ok && version.value === undefined && !this.range.changedAfter;
+      if (!isEmpty || newest < versionKey(key, this.snapshot.readTs)) {
+        this.skipping?.endAt(key, used);
+        this.skipping?.beginAt(afterVersions(key));
+      }
       this.leave(key);
       if (!version.ok) return { key, item: version };
       const item = itemOf(user, this.found(key, version.value));
@@ -254,8 +271,16 @@ class Data {
       const isPlain = this.range.changedAfter === undefined;
       return { key, item: done(isPlain ? item : { ...item, version: version.value! }) };
     }
-    this.isStopped = budget?.interrupted === true;
+    this.isStopped ||= budget?.interrupted === true;
+    this.endSkipping();
     return undefined;
+  }
+
+  private endSkipping(): void {
+    const { lastKey, range, budget } = this;
+    if (this.reader.damage !== undefined || budget === undefined) return;
+    if (!this.isStopped && range.upper !== "") this.skipping?.endAt(range.upper, budget.used);
+    else if (lastKey !== undefined) this.skipping?.endAt(afterVersions(lastKey), budget.used);
   }
 
   /** The version of `key` that the snapshot sees. The cursor is among the key's records. */
@@ -294,8 +319,13 @@ class Data {
   /** Moves the cursor from any record of `key` to the next key in scan order. */
   private leave(key: Key): void {
     const { writes } = this;
-    if (!this.range.reverse) writes.forwardTo(afterVersions(key));
-    else if (writes.valid) writes.backwardBefore(key);
+    if (!this.range.reverse) {
+      const next = afterVersions(key);
+      const target = this.skipping?.skip(next) ?? next;
+      // A step would pass the tombstones of the range one by one.
+      if (target === next) writes.forwardTo(next);
+      else writes.seek(target);
+    } else if (writes.valid) writes.backwardBefore(key);
     // The search for the version may have run off the upper end of the range.
     else writes.seekBefore(key);
   }

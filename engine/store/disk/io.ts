@@ -1,4 +1,6 @@
 /** A step's access to storage: completions, log batches, memtable freezes and snapshot files. */
+import { keyAfter } from "../../base/bytes.ts";
+import { afterChange } from "../../mvcc/read/empty-ranges.ts";
 import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
 import { RegionId, type Ticket } from "../../base/ids.ts";
 import type { Region } from "../../protocol/gen/metapb.ts";
@@ -160,6 +162,10 @@ export class TurnTree implements TreePort {
     storeMemtable(turn);
     freeze(turn);
     stepDisk(turn, { type: "ingest", tables, applyState, staged });
+    for (const { cf, smallest: start, largest, largestExclusive } of tables) {
+      const end = largestExclusive ? largest : keyAfter(largest);
+      if (cf === "write") turn.emptyRanges = afterChange(turn.emptyRanges, { start, end });
+    }
     reopenData(turn);
   }
 

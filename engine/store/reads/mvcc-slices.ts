@@ -48,7 +48,8 @@ export function mvccSlice(
         response: bufferBatchGet(view, request, keys).response,
       }));
     case "KvScan": {
-      const progress: ScanProgress = { budget, seen: at.seen, rest: undefined };
+      const emptyRanges = { known: input.snapshot.emptyRanges ?? [], found: [] };
+      const progress: ScanProgress = { budget, seen: at.seen, rest: undefined, emptyRanges };
       const limit = request.limit - at.count;
       const { response } = scanData(
         view,
@@ -60,7 +61,7 @@ export function mvccSlice(
       const { rest, seen } = progress;
       const count = at.count + response.pairs.length;
       const next = rest === undefined ? undefined : { ...at, rest, seen, count };
-      return { part: { method, response }, next };
+      return { part: { method, response }, next, emptyRanges: emptyRanges.found };
     }
     case "KvScanLock": {
       // A limit of 0 means all locks.

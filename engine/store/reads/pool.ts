@@ -22,6 +22,7 @@ import { answerError } from "../admission/errors.ts";
 import { deadlineOf } from "../admission/checks.ts";
 import { runCoprocessor } from "./coprocessor.ts";
 import { withExecDetails } from "./details.ts";
+import { forgetEndedScans, noteEmptyRanges } from "./empty-ranges.ts";
 import { overMemoryLimit, pinTables } from "./pins.ts";
 import { getNow } from "./point.ts";
 import { START } from "./slice.ts";
@@ -140,6 +141,7 @@ export function yieldIfSuspended(turn: ReadsTurn): void {
   const { suspendedReads, suspendedWrites, resumes } = turn.work;
   if (pool === EMPTY_POOL && suspendedReads.length + suspendedWrites.length === 0) return;
   const tasks = withoutAbandoned(turn, [...pool.tasks, ...suspendedReads]);
+  forgetEndedScans(turn, tasks);
   const writes = [...pool.writes, ...suspendedWrites];
   const pinned = pinTables(turn, tasks);
   const hasWork =
@@ -211,6 +213,7 @@ function run(
   const read = tryRead(turn, "read", ticket, slice, call.method !== "RawGet");
   work[account] += used;
   const step = read.type === "value" ? read.value : undefined;
+  if (read.type !== "corrupt") noteEmptyRanges(turn, task, step, isNew);
   if (read.type === "corrupt") fail(turn, task, regionNotFound(task.region.id));
   else if (step?.type === "done") {
     releaseWaiter(turn, "read", ticket);

@@ -37,6 +37,8 @@ export interface Slice {
   readonly part: TikvReply | undefined;
   /** Undefined if the read is complete. */
   readonly next: Position | undefined;
+  /** Where a transactional scan has found no value. */
+  readonly emptyRanges?: readonly KeyRange[];
 }
 
 export const boundsOf = ({ at, snapshot }: SliceInput): KeyRange => at.rest ?? snapshot.bounds;

@@ -2,6 +2,7 @@
 import type { KeyRange } from "../../base/range.ts";
 import type { Tree } from "../../base/tree.ts";
 import { withLocks } from "../../concurrency/overlay.ts";
+import type { EmptyRange } from "../../mvcc/read/empty-ranges.ts";
 import type { RawMode } from "../../raw/command.ts";
 import type { Replica } from "../../region/replica.ts";
 import type { TableReader } from "../../storage/lsm/reading/stack.ts";
@@ -20,6 +21,7 @@ export interface RegionSnapshot {
   readonly stack: Stack;
   /** In-memory pessimistic locks. */
   readonly locks: Tree<Uint8Array> | undefined;
+  readonly emptyRanges?: readonly EmptyRange[];
   readonly bounds: KeyRange;
   readonly mode: RawMode;
   /** The time by which raw values expire. */
@@ -33,6 +35,7 @@ export function takeSnapshot(turn: ReadsTurn, replica: Replica, isMvcc: boolean)
   return {
     stack: turn.data.current(),
     locks: isMvcc ? locksForRead(turn, replica) : undefined,
+    emptyRanges: turn.emptyRanges.ranges,
     bounds: { start: replica.region.startKey, end: replica.region.endKey },
     mode: turn.config.raw,
     nowSeconds: Math.floor(turn.now.wallMs / 1000),

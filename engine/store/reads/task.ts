@@ -1,6 +1,7 @@
 /** One read in progress. To add a resumable method, give it a slice function and a way to join. */
 import { assert } from "../../base/assert.ts";
 import type { Ticket } from "../../base/ids.ts";
+import type { KeyRange } from "../../base/range.ts";
 import type { Job } from "../../coprocessor/job.ts";
 import { isMvccRead, type MvccRead } from "../../mvcc/calls.ts";
 import type { Region } from "../../protocol/gen/metapb.ts";
@@ -35,14 +36,15 @@ export interface ReadTask {
   readonly running?: { readonly job: Job; readonly since: number };
 }
 
-export type TaskStep =
+export type TaskStep = { readonly emptyRanges?: readonly KeyRange[] } & (
   | {
       readonly type: "done";
       readonly work: number;
       readonly reply: TikvReply;
       readonly log?: Extract<StoreEffect, { readonly type: "log" }>;
     }
-  | { readonly type: "suspended"; readonly work: number; readonly task: ReadTask };
+  | { readonly type: "suspended"; readonly work: number; readonly task: ReadTask }
+);
 
 export const isMvcc = (call: ReadTask["call"]): call is MvccRead => isMvccRead(call.method);
 
@@ -52,18 +54,21 @@ export function runTask(task: ReadTask, tables: TableReader, config: ReadConfig)
   assert(call.method !== "Coprocessor", "coprocessor requests run as jobs");
   let { at, skipped, parts, bytes } = task;
   let work = 0;
+  const emptyRanges: KeyRange[] = [];
   while (work < config.sliceWork) {
     const budget = new ReadBudget(config.sliceWork, scanFamilyOf(call, at), skipped);
     const input = { snapshot, view: budgetedView(snapshot, tables, budget), budget, at };
-    const { part, next } = isMvcc(call) ? mvccSlice(call, input) : rawSlice(call, input);
+    const slice = isMvcc(call) ? mvccSlice(call, input) : rawSlice(call, input);
+    const { part, next } = slice;
+    if (slice.emptyRanges !== undefined) emptyRanges.push(...slice.emptyRanges);
     work += Math.max(budget.used, ENTRY_WORK);
     if (part !== undefined) {
       const isWhole = (next === undefined && parts === undefined) || isFailure(part);
-      if (isWhole) return { type: "done", work, reply: part };
+      if (isWhole) return { type: "done", work, reply: part, emptyRanges };
       parts = { part, earlier: parts };
       bytes += replyBytes(part);
       if (isPageFull(call, bytes, config) || (next === undefined && bytes <= config.replyBytes)) {
-        return { type: "done", work, reply: joinParts(parts, next !== undefined) };
+        return { type: "done", work, reply: joinParts(parts, next !== undefined), emptyRanges };
       }
       // TiKV's clients take a short reply for the end of the region, so it cannot be cut.
       if (bytes > config.replyBytes) {
@@ -74,7 +79,7 @@ export function runTask(task: ReadTask, tables: TableReader, config: ReadConfig)
     at = next ?? at;
     ({ skipped } = budget);
   }
-  return { type: "suspended", work, task: { ...task, at, skipped, parts, bytes } };
+  return { type: "suspended", work, task: { ...task, at, skipped, parts, bytes }, emptyRanges };
 }
 
 function isPageFull(
