@@ -102,8 +102,8 @@ export interface PdSettings extends LogSettings {
   readonly peerListen: readonly Address[];
   readonly clientUrls: readonly string[];
   readonly peerUrls: readonly string[];
-  /** The values of the file, with the certificates that flags name. */
-  readonly file: PdFile;
+  /** The files of `tls`, by their keys below `security`. Empty without TLS. */
+  readonly tlsPaths: Readonly<Record<"cacert-path" | "cert-path" | "key-path", string>>;
   /** For clients, stores and members. Undefined without TLS. */
   readonly tls: NodeTls | undefined;
   /** Undefined if they are off. */
@@ -116,6 +116,8 @@ export interface PdSettings extends LogSettings {
   readonly placement: PlacementConfig;
   /** How this member collects garbage while it leads; undefined: not at all. */
   readonly collection: CollectionPlan | undefined;
+  /** The same also while `gc.enable` is false. */
+  readonly configuredCollection: CollectionPlan;
 }
 
 type Result<T> =
@@ -187,11 +189,10 @@ export function pdSettings(flags: PdFlags, file: PdFile, seeds: Seeds): Result<P
       peerListen: peerListen.value,
       clientUrls: own,
       peerUrls: peerReach.value.map((address) => `${scheme}://${formatAddress(address)}`),
-      file: {
-        ...file,
-        ...(flags.cacert !== undefined && { "security.cacert-path": flags.cacert }),
-        ...(flags.cert !== undefined && { "security.cert-path": flags.cert }),
-        ...(flags.key !== undefined && { "security.key-path": flags.key }),
+      tlsPaths: {
+        "cacert-path": flags.cacert ?? file["security.cacert-path"] ?? "",
+        "cert-path": flags.cert ?? file["security.cert-path"] ?? "",
+        "key-path": flags.key ?? file["security.key-path"] ?? "",
       },
       join: join.value,
       tls: security.tls,
@@ -215,6 +216,7 @@ export function pdSettings(flags: PdFlags, file: PdFile, seeds: Seeds): Result<P
         storeDownMs: file["schedule.max-store-down-time"] ?? DEFAULT_CONFIG.storeDownMs,
       },
       collection: file["gc.enable"] === false ? undefined : collectionOf(file),
+      configuredCollection: collectionOf(file),
     },
   };
 }

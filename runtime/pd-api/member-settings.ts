@@ -1,11 +1,10 @@
 /** The settings that a member reads only at its start, under the keys of its file. */
-import { DEFAULT_PLAN } from "../../engine/client/collector.ts";
 import type { PdSettings } from "../config/pd.ts";
 import { formatAddress } from "../network/address.ts";
 import { duration } from "./format.ts";
 
 export function memberSettings(settings: PdSettings): Readonly<Record<string, unknown>> {
-  const { file, placement, tls } = settings;
+  const { configuredCollection, placement, tls } = settings;
   const urls = (addresses: PdSettings["clientListen"]): string =>
     addresses
       .map((one) => `${tls === undefined ? "http" : "https"}://${formatAddress(one)}`)
@@ -25,14 +24,10 @@ export function memberSettings(settings: PdSettings): Readonly<Record<string, un
     "max-feature-level": placement.maxLevel,
     gc: {
       enable: settings.collection !== undefined,
-      "life-time": duration(file["gc.life-time"] ?? DEFAULT_PLAN.lifeTimeMs),
-      "run-interval": duration(file["gc.run-interval"] ?? DEFAULT_PLAN.intervalMs),
+      "life-time": duration(configuredCollection.lifeTimeMs),
+      "run-interval": duration(configuredCollection.intervalMs),
     },
     keyspace: { "pre-alloc": placement.keyspaces ?? [] },
-    security: {
-      "cacert-path": file["security.cacert-path"] ?? "",
-      "cert-path": file["security.cert-path"] ?? "",
-      "key-path": file["security.key-path"] ?? "",
-    },
+    security: settings.tlsPaths,
   };
 }
