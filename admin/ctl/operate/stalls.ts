@@ -29,13 +29,14 @@ export async function stallCauses(
   if (!isWaiting) return [];
   const path = `/dashboard/api/repairs${store === undefined ? "" : `?store=${store}`}`;
   const repairs = await pdRequest<Repairs>(session.connection, path).catch((error: unknown) => {
-    // Releases up to 0.5.0 report an obstacle only as a problem, after a minute.
+    // Releases up to 0.5.0 lack the route.
     if (error instanceof HttpFailure && error.httpStatus === 404) return undefined;
     throw error;
   });
   if (repairs?.isMoving === true && repairs.obstacle === undefined) return [];
   const causes = [repairs?.obstacle ?? [], await clusterProblems(session)].flat();
   if (causes.length > 0) return causes;
+  if (repairs === undefined) return ["this placement leader names an obstacle only after a minute"];
   const limits = await read<Record<string, Record<string, number>>>(session, "stores/limit");
   const lowest = Math.min(...Object.values(limits).flatMap((one) => Object.values(one)));
   return [
