@@ -10,6 +10,7 @@ import {
 import { type CheckedLog, checkLog, logExtent } from "../../engine/client/backup/point-in-time.ts";
 import { refuse, type Run } from "../../engine/client/backup/ports.ts";
 import type { RestoreRequest } from "../../engine/client/backup/restore.ts";
+import type { Ways } from "../../engine/client/backup/store-files.ts";
 import { type BoundFlags, parseBounds, parseKey, parsePrefix, subspaceHint } from "../cli/keys.ts";
 import { type Connection, type ConnectionFlags, connectionOf } from "../cli/connection.ts";
 import { CommandError, EXIT } from "../cli/failure.ts";
@@ -52,6 +53,7 @@ import {
   savePlacement,
 } from "./placement.ts";
 import { formatSize, plural, warn } from "./progress.ts";
+import { describeWays, storeLocation } from "./store-files.ts";
 
 interface CommonFlags extends ConnectionFlags, BoundFlags, LocationFlags {
   readonly keyspace?: string;
@@ -100,8 +102,11 @@ export async function backup(path: string, flags: BackupFlags): Promise<void> {
   }
   const options = hostOptions(flags, flags.gcTtl);
   const [directory, ...bases] = directoriesOf(path, flags, options);
+  let ways: Ways | undefined;
   const request = {
     directory,
+    location: storeLocation(directory, flags, connectionOf(flags).options.tls !== undefined),
+    onWays: (taken: Ways) => void (ways = taken),
     mode: flags.raw && ("raw" as const),
     keyspace: flags.keyspace,
     cf: flags.cf,
@@ -135,7 +140,7 @@ export async function backup(path: string, flags: BackupFlags): Promise<void> {
       extent && extent.segments > 0 ? await checkLog(run, found[0], extent) : undefined;
     return [found, await readClusterFile(found[0]), checked] as const;
   });
-  printBackup(chain, file, log, flags);
+  printBackup(chain, file, log, ways, flags);
 }
 
 async function clusterState(run: Run, connection: Connection, plan: Stored): Promise<ClusterFile> {
@@ -253,6 +258,7 @@ function printBackup(
   chain: Chain,
   file: ClusterFile | undefined,
   log: CheckedLog | undefined,
+  ways: Ways | undefined,
   flags: BackupFlags,
 ): void {
   const [{ directory, mode, keyspace, timestamp, files }, ...bases] = chain;
@@ -288,6 +294,9 @@ function printBackup(
   const lines = [
     `${isFull ? "full" : "incremental"} backup in ${directory.path}${summary.verified ? ", verified" : ""}`,
     `  ${plural(summary.keys, `${mode} key`)}${deletes}, ${formatSize(summary.bytes)} in ${plural(files.length, "file")}`,
+    ...(ways === undefined ? [] : describeWays(ways, !isFull && mode !== "raw")).map(
+      (line) => `  ${line}`,
+    ),
     ...(describeCounts(counts) === "" ? [] : [`  ${describeCounts(counts)}`]),
     ...(users + roles === 0 ? [] : [`  ${describePermissions(users, roles)}`]),
     `  timestamp ${timestamp} (${summary.time})`,

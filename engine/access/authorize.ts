@@ -37,7 +37,7 @@ export function authorize(rights: Rights, path: string, request: unknown): Verdi
   switch (needed) {
     case "read":
     case "write":
-      return checkKeys(rights, needed, callAt(path, request));
+      return checkKeys(rights, needed, withoutLocation(callAt(path, request)));
     case "resolve":
       return rights.hasGcRole ? allowed : checkKeys(rights, "read", callAt(path, request));
     case "feed":
@@ -78,6 +78,13 @@ const lacks = ({ name }: Rights, right: string): Denial => ({
 
 const callAt = (path: string, request: unknown): TikvCall =>
   ({ method: path.slice(path.lastIndexOf("/") + 1), request }) as TikvCall;
+
+/** Only an administrator may have a store write a backup's file. Others get it in the reply. */
+function withoutLocation(call: TikvCall): TikvCall {
+  if (call.method !== "KvScan" || call.request.file?.location === undefined) return call;
+  const file = { ...call.request.file, location: undefined };
+  return { method: call.method, request: { ...call.request, file } };
+}
 
 const readsSafePoint = ({ key, rangeEnd }: RangeRequest): boolean =>
   rangeEnd === EMPTY_KEY && SAFE_POINT_KEY.test(key);

@@ -6,13 +6,13 @@
  * records there concern only transactions that started before the safe point, which have all ended.
  */
 import type { Key } from "../base/bytes.ts";
-import type { Timestamp } from "../base/timestamp.ts";
+import { type Timestamp, ZERO_TIMESTAMP } from "../base/timestamp.ts";
 import type { KvOperation } from "../storage/types.ts";
 import type { KvView } from "../storage/view.ts";
 import { Draft } from "./draft.ts";
 import { isExpiredAt } from "./expiry.ts";
 import { MvccReader, type RecordDamage } from "./read/reader.ts";
-import type { Version } from "./read/versions.ts";
+import { deleteOfExpired, type Version } from "./read/versions.ts";
 import { hasLongValue } from "./record/fields.ts";
 import { isBehindFence, type Write } from "./record/write.ts";
 
@@ -66,6 +66,8 @@ export interface Collected {
   readonly complete: boolean;
   /** When the put that stays expires; 0 for never. */
   readonly expiresAtMs: number;
+  /** If the operations remove the key's last trace: since when it has had no value. Else 0. */
+  readonly collectedTs: Timestamp;
   /** A damaged record. If set, no version of the key is removed. */
   readonly damage: RecordDamage | undefined;
 }
@@ -97,14 +99,18 @@ export function collectGarbage(
     }
   }
   const complete = version === undefined;
+  let collectedTs = ZERO_TIMESTAMP;
   if (complete && last !== undefined) {
     drop(draft, key, last);
     dropped += 1;
+    collectedTs = isExpiredAt(last.write, safePoint)
+      ? deleteOfExpired(last).commitTs
+      : last.commitTs;
   }
   const { damage } = reader;
-  if (damage !== undefined)
-    return { operations: [], found, dropped: 0, complete: true, expiresAtMs, damage };
-  return { operations: draft.operations, found, dropped, complete, expiresAtMs, damage };
+  const common = { found, expiresAtMs, collectedTs, damage };
+  if (damage !== undefined) return { ...common, operations: [], dropped: 0, complete: true };
+  return { ...common, operations: draft.operations, dropped, complete };
 }
 
 export function drop(draft: Draft, key: Key, { commitTs, write }: Version): void {

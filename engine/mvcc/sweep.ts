@@ -4,7 +4,7 @@
  */
 import type { Key } from "../base/bytes.ts";
 import type { KeyRange } from "../base/range.ts";
-import type { Timestamp } from "../base/timestamp.ts";
+import { maxTimestamp, type Timestamp, ZERO_TIMESTAMP } from "../base/timestamp.ts";
 import type { KvOperation } from "../storage/types.ts";
 import type { KvCursor, KvView } from "../storage/view.ts";
 import type { ReadBudget } from "../storage/read-budget.ts";
@@ -37,6 +37,8 @@ export interface Swept {
   readonly newer: boolean;
   /** The earliest expiry among the puts that stay; absent or 0 if none expires. */
   readonly expiresAtMs?: number;
+  /** The highest `collectedTs` of its keys (`gc.ts`); absent or 0 if there is none. */
+  readonly collectedTs?: Timestamp;
 }
 
 export interface SweepOptions {
@@ -64,7 +66,15 @@ export function sweep(
   let looked = 0;
   let newer = false;
   let expiresAtMs = 0;
-  const upTo = (next: Key | undefined): Swept => ({ operations, next, looked, newer, expiresAtMs });
+  let collectedTs = ZERO_TIMESTAMP;
+  const upTo = (next: Key | undefined): Swept => ({
+    operations,
+    next,
+    looked,
+    newer,
+    expiresAtMs,
+    collectedTs,
+  });
   const outOfBudgetAt = (key: Key): Swept => {
     if (key > start) return upTo(key);
     // Starting at this key again would never end.
@@ -100,6 +110,7 @@ export function sweep(
     if (budget?.interrupted === true) return outOfBudgetAt(key);
     for (const operation of collected.operations) operations.push(operation);
     looked += collected.found;
+    collectedTs = maxTimestamp(collectedTs, collected.collectedTs);
     expiresAtMs = earlierExpiry(expiresAtMs, collected.expiresAtMs);
     // The next batch starts at the same key, after these deletes have been applied.
     if (!collected.complete) return upTo(key);

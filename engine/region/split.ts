@@ -134,6 +134,7 @@ function partOf(parent: Region, part: SplitPart, startKey: Key, epoch: RegionEpo
   const gaps = gapsWithin(parent.feedGaps, { start: startKey, end: part.key });
   return Region.make({
     feedGaps: inheritGaps([], gaps, INITIAL_INDEX),
+    collectedTs: parent.collectedTs,
     id: part.region,
     startKey,
     endKey: part.key,

@@ -19,15 +19,22 @@ const MAGIC = Buffer.from("RUTILEX\x01", "latin1");
 export const isEncryptedFile = (bytes: Uint8Array): boolean => MAGIC.equals(bytes.subarray(0, 8));
 
 export class BackupKey {
+  readonly #secret: Uint8Array;
   readonly #id: Buffer;
   readonly #macKey: Uint8Array;
   readonly #key: CipherKey;
 
   constructor(secret: Uint8Array) {
+    this.#secret = secret;
     const derived = Buffer.from(hkdfSync("sha256", secret, "", "rutile backup", 72));
     this.#key = { method: "aes256-ctr", secret: derived.subarray(0, 32) };
     this.#macKey = derived.subarray(32, 64);
     this.#id = derived.subarray(64);
+  }
+
+  /** For a store that writes files of the backup. */
+  get secret(): Uint8Array {
+    return this.#secret;
   }
 
   encrypt(name: string, bytes: Uint8Array): Uint8Array {

@@ -14,6 +14,7 @@ import {
 import * as engine from "../../engine/store/index.ts";
 import type { StoreInput, StoreState } from "../../engine/store/index.ts";
 import { formatAddress } from "../network/address.ts";
+import { savingDataFiles } from "../br/data-files.ts";
 import { BrService } from "../br/service.ts";
 import { createBatchHandler } from "../service/batch-commands.ts";
 import { readClocks } from "../clock.ts";
@@ -200,6 +201,7 @@ class Store {
     this.#driver = driver;
     this.#plugins = new PluginPool(plugins, pluginSettings(settings.file), requests, logger);
     this.#br = new BrService(settings.file, driver, requests, streams, logger);
+    requests.intercept = savingDataFiles(settings.file, logger);
     this.#health = createHealth([TIKV_SERVICE.name]);
     this.#placement = createPlacementClient(settings.pdEndpoints, logger, settings.tls);
     const cluster = (): bigint => engine.identity(this.#driver.state)?.cluster ?? 0n;

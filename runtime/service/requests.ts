@@ -16,6 +16,8 @@ export interface Asker {
 }
 
 export class Requests implements Server {
+  /** May put a waiter of its own before that of a request, to do more work on the reply. */
+  intercept: ((method: string, request: unknown, waiter: Waiter) => Waiter) | undefined;
   readonly #asker: Asker;
   readonly #waiting = new RecentMap<Waiter>(4096);
   #last = Ticket(0);
@@ -30,7 +32,7 @@ export class Requests implements Server {
 
   ask(method: string, request: unknown, waiter: Waiter): Ticket {
     this.#last = nextTicket(this.#last);
-    this.#waiting.add(this.#last, waiter);
+    this.#waiting.add(this.#last, this.intercept?.(method, request, waiter) ?? waiter);
     this.#asker.request(this.#last, method, request);
     return this.#last;
   }

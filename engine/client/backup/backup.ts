@@ -1,19 +1,20 @@
 /**
- * Takes a backup (docs/operate/backup.md). An incremental backup compares the snapshot with the
- * contents of its base, not with old versions in the cluster. So GC, range deletes and ingestion
- * below the base's timestamp cannot hide a change from it.
+ * Takes a backup (docs/operate/backup.md). The stores make its files where they can
+ * (`store-files.ts`). Other ranges are read row by row, and an incremental backup compares those
+ * with the contents of its base, so that GC, range deletes and ingestion cannot hide a change.
  */
 import type { Key } from "../../base/bytes.ts";
 import type { KeyRange } from "../../base/range.ts";
 import { ClientError } from "../errors.ts";
 import { type Chain, checkFiles, readChain } from "./chain.ts";
-import { dataFileName, DataFileWriter, type FileInfo } from "./data-file.ts";
+import { DataFileWriter, type FileInfo } from "./data-file.ts";
 import { changesBetween, counted, type Entries } from "./entries.ts";
 import { byStart, encodeManifest, gapsOf, MANIFEST, PLAN } from "./manifest.ts";
 import { GcBarrier } from "./pd-calls.ts";
 import { runPhase } from "./phase.ts";
 import { type BackupJob, type BackupRequest, planBackup, recoverFiles } from "./plan.ts";
 import { BackupError, damaged, type Run } from "./ports.ts";
+import { StoreFiles } from "./store-files.ts";
 import { verifyRanges } from "./verify.ts";
 
 /** What to do when GC has passed the timestamp. */
@@ -40,7 +41,7 @@ export async function takeBackup(run: Run, request: BackupRequest): Promise<Chai
     }
     isResumable = true;
     await request.onPlanned?.(plan);
-    chain = [{ ...plan, files: await writeMissingFiles(run, job) }, ...bases];
+    chain = [{ ...plan, files: await writeMissingFiles(run, job, request) }, ...bases];
     if (request.verify) await verify(run, job, chain);
     await request.onCopied?.(chain[0]);
     await directory.write(MANIFEST, encodeManifest(chain[0], run.digest));
@@ -65,22 +66,31 @@ export async function takeBackup(run: Run, request: BackupRequest): Promise<Chai
   return chain;
 }
 
-async function writeMissingFiles(run: Run, job: BackupJob): Promise<readonly FileInfo[]> {
+async function writeMissingFiles(
+  run: Run,
+  job: BackupJob,
+  request: BackupRequest,
+): Promise<readonly FileInfo[]> {
   const { plan, data, bases } = job;
+  const { directory } = plan;
   const files = job.state === "new" ? [] : await recoverFiles(run, plan);
-  const gaps = gapsOf(plan, files) ?? damaged(plan.directory, "*.data", "have overlapping ranges");
-  let number = files.reduce((last, { name }) => Math.max(last, Number.parseInt(name, 10)), 0);
+  const gaps = gapsOf(plan, files) ?? damaged(directory, "*.data", "exceed the backup's range");
+  const stores = await StoreFiles.open(run, job, request.location, files);
   const save = async (writer: DataFileWriter, range: KeyRange): Promise<void> => {
-    const { info, bytes } = writer.finish(dataFileName((number += 1)), plan.id, range, run.digest);
-    await plan.directory.write(info.name, bytes);
+    const { info, bytes } = writer.finish(stores.nextName(), plan.id, range, run.digest);
+    await directory.write(info.name, bytes);
     files.push(info);
   };
-  await runPhase(run, "backing up", await data.byRegion(gaps), (range, progress) => {
-    const current = counted(data.scan(range, plan.timestamp), progress);
-    const entries =
-      bases.length === 0 ? current : changesBetween(readChain(bases, range, run.digest), current);
-    return cutIntoFiles(entries, range, run.sizes.fileBytes, save);
-  });
+  await runPhase(run, "backing up", await data.byRegion(gaps), (part, progress) =>
+    stores.save(part, progress, (range) => {
+      const current = counted(data.scan(range, plan.timestamp), progress);
+      const entries =
+        bases.length === 0 ? current : changesBetween(readChain(bases, range, run.digest), current);
+      return cutIntoFiles(entries, range, run.sizes.fileBytes, save, stores.isCompressed);
+    }),
+  );
+  await stores.finish();
+  request.onWays?.(stores.ways);
   return files.sort(byStart);
 }
 
@@ -90,9 +100,10 @@ export async function cutIntoFiles(
   range: KeyRange,
   fileBytes: number,
   save: (writer: DataFileWriter, range: KeyRange) => Promise<void>,
+  isCompressed: boolean = false,
 ): Promise<void> {
   let { start } = range;
-  let writer = new DataFileWriter();
+  let writer = new DataFileWriter(isCompressed);
   let saving: Promise<void> | undefined;
   try {
     for await (const chunk of entries) {
@@ -101,7 +112,7 @@ export async function cutIntoFiles(
           await saving;
           saving = save(writer, { start, end: entry.key });
           saving.catch(() => undefined);
-          [writer, start] = [new DataFileWriter(), entry.key];
+          [writer, start] = [new DataFileWriter(isCompressed), entry.key];
         }
         writer.add(entry);
       }

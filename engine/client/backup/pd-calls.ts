@@ -25,6 +25,7 @@ export interface ClusterInfo {
   readonly hasChangeFeed: boolean;
   readonly ingestsTables: boolean;
   readonly hasExpiry: boolean;
+  readonly hasStoreBackups: boolean;
 }
 
 export interface OracleMove {
@@ -45,6 +46,7 @@ export async function clusterInfo(run: Calling, cluster: Cluster): Promise<Clust
     isUpgraded: stores.every(({ gitHash }) => allows(levelOfTag(gitHash), "ingestion")),
     hasChangeFeed: stores.every(({ gitHash }) => allows(levelOfTag(gitHash), "change_feed")),
     ingestsTables: stores.every(({ gitHash }) => allows(levelOfTag(gitHash), "table_ingestion")),
+    hasStoreBackups: stores.every(({ gitHash }) => allows(levelOfTag(gitHash), "store_backups")),
     hasExpiry: stores.every(({ gitHash }) => allows(levelOfTag(gitHash), "expiry")),
   };
 }

@@ -8,6 +8,7 @@ import { type Backup, byStart, MANIFEST, PLAN, readManifest, type Scope } from "
 import { checkKeyspace, clusterInfo } from "./pd-calls.ts";
 import { runPhase } from "./phase.ts";
 import { BackupError, type Directory, refuse, type Run } from "./ports.ts";
+import type { StoreLocation, Ways } from "./store-files.ts";
 
 /** What is left out is taken from the interrupted backup or the base. */
 export interface BackupRequest {
@@ -21,6 +22,10 @@ export interface BackupRequest {
   readonly bases: readonly Directory[];
   readonly resume: boolean;
   readonly verify: boolean;
+  /** Where the stores find `directory`, or why they are not asked to write there. */
+  readonly location?: StoreLocation | string | undefined;
+  /** Tells how this run has made its data files. */
+  readonly onWays?: ((ways: Ways) => void) | undefined;
   /** Lets the host add files. Every run calls it between the plan and the data files. */
   readonly onPlanned?: (plan: Stored) => Promise<void>;
   /** Called before the manifest is written, while the barrier still holds back GC. */
@@ -34,6 +39,8 @@ export interface BackupJob {
   readonly data: ClusterData;
   /** Drawn for this run. */
   readonly now: Timestamp;
+  /** All stores support feature level 6. */
+  readonly hasNewStores: boolean;
 }
 
 export async function planBackup(run: Run, request: BackupRequest): Promise<BackupJob> {
@@ -71,7 +78,8 @@ export async function planBackup(run: Run, request: BackupRequest): Promise<Back
     directory,
   };
   const state = existing === undefined ? "new" : plan.files.length > 0 ? "complete" : "interrupted";
-  return { state, plan, bases: await basesOf(plan, request.bases, run.digest), data, now };
+  const bases = await basesOf(plan, request.bases, run.digest);
+  return { state, plan, bases, data, now, hasNewStores: info.hasStoreBackups };
 }
 
 async function existingBackup(run: Run, request: BackupRequest): Promise<Backup | undefined> {
@@ -109,7 +117,10 @@ function scopeOf(request: BackupRequest, model: Stored | undefined): Scope {
   return scope;
 }
 
-/** The intact files of an interrupted backup, in key order. Damaged ones are removed. */
+/**
+ * The intact files of an interrupted backup, in key order. Damaged ones are removed. Files that
+ * overlap an earlier one are left out: a store may write a file although its reply is lost.
+ */
 export async function recoverFiles(run: Run, { directory, id }: Stored): Promise<FileInfo[]> {
   const files: FileInfo[] = [];
   const names = (await directory.list()).filter((name) => DATA_FILE.test(name));
@@ -128,5 +139,10 @@ export async function recoverFiles(run: Run, { directory, id }: Stored): Promise
       await directory.remove(name);
     }
   });
-  return files.sort(byStart);
+  const disjoint: FileInfo[] = [];
+  for (const file of files.sort(byStart)) {
+    const end = disjoint.at(-1)?.end;
+    if (end === undefined || (end !== "" && end <= file.start)) disjoint.push(file);
+  }
+  return disjoint;
 }

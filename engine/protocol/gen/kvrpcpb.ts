@@ -385,6 +385,8 @@ export interface ScanRequest {
   readonly withTimestamps: boolean;
   /** Not in TiKV. With timestamps and above 0: only keys changed after it, deleted ones too. */
   readonly changedAfter: bigint;
+  /** Not in TiKV. Asks for a `file` instead of pairs. Ignored below feature level 6. */
+  readonly file: DataFileRequest | undefined;
 }
 
 export const ScanRequest: MessageCodec<ScanRequest> = messageCodec(
@@ -407,6 +409,7 @@ function makeScanRequest(partial: Partial<ScanRequest> = {}): ScanRequest {
     pageBytes: partial.pageBytes ?? 0,
     withTimestamps: partial.withTimestamps ?? false,
     changedAfter: partial.changedAfter ?? 0n,
+    file: partial.file,
   };
 }
 
@@ -422,6 +425,7 @@ export function readScanRequest(r: Reader, end: number): ScanRequest {
   let pageBytes: number = 0;
   let withTimestamps: boolean = false;
   let changedAfter: bigint = 0n;
+  let file: DataFileRequest | undefined;
   while (r.at < end) {
     const tag = reader.tag(r);
     switch (tag) {
@@ -458,6 +462,9 @@ export function readScanRequest(r: Reader, end: number): ScanRequest {
       case 8016:
         changedAfter = reader.uint64(r);
         break;
+      case 8026:
+        file = readDataFileRequest(r, reader.nestedEnd(r));
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -475,10 +482,16 @@ export function readScanRequest(r: Reader, end: number): ScanRequest {
     pageBytes,
     withTimestamps,
     changedAfter,
+    file,
   };
 }
 
 export function writeScanRequest(w: Writer, m: ScanRequest): void {
+  if (m.file !== undefined) {
+    const before = w.size;
+    writeDataFileRequest(w, m.file);
+    writer.lengthPrefix(w, 8026, before);
+  }
   if (m.changedAfter !== 0n) {
     writer.big64Field(w, 8016, m.changedAfter);
   }
@@ -516,6 +529,316 @@ export function writeScanRequest(w: Writer, m: ScanRequest): void {
   }
 }
 
+/** Not in TiKV. One data file of a backup, from the start of a scan's range. */
+export interface DataFileRequest {
+  readonly backupId: string;
+  /** The scan's range without the keyspace's prefix, which no key of the file has. */
+  readonly first: Key;
+  readonly limit: Key;
+  /** The file ends once its entries have this size before compression. */
+  readonly maxBytes: number;
+  /** Above 0: only the changes since the snapshot of this timestamp. */
+  readonly baseVersion: bigint;
+  /** Where the store should write the file. Only for administrators. */
+  readonly location: BackupLocation | undefined;
+  readonly name: string;
+}
+
+export const DataFileRequest: MessageCodec<DataFileRequest> = messageCodec(
+  "kvrpcpb.DataFileRequest",
+  makeDataFileRequest,
+  readDataFileRequest,
+  writeDataFileRequest,
+);
+
+function makeDataFileRequest(partial: Partial<DataFileRequest> = {}): DataFileRequest {
+  return {
+    backupId: partial.backupId ?? "",
+    first: partial.first ?? EMPTY_KEY,
+    limit: partial.limit ?? EMPTY_KEY,
+    maxBytes: partial.maxBytes ?? 0,
+    baseVersion: partial.baseVersion ?? 0n,
+    location: partial.location,
+    name: partial.name ?? "",
+  };
+}
+
+export function readDataFileRequest(r: Reader, end: number): DataFileRequest {
+  let backupId: string = "";
+  let first: Key = EMPTY_KEY;
+  let limit: Key = EMPTY_KEY;
+  let maxBytes: number = 0;
+  let baseVersion: bigint = 0n;
+  let location: BackupLocation | undefined;
+  let name: string = "";
+  while (r.at < end) {
+    const tag = reader.tag(r);
+    switch (tag) {
+      case 10:
+        backupId = reader.string(r);
+        break;
+      case 18:
+        first = reader.key(r);
+        break;
+      case 26:
+        limit = reader.key(r);
+        break;
+      case 32:
+        maxBytes = reader.uint32(r);
+        break;
+      case 40:
+        baseVersion = reader.uint64(r);
+        break;
+      case 50:
+        location = readBackupLocation(r, reader.nestedEnd(r));
+        break;
+      case 58:
+        name = reader.string(r);
+        break;
+      default:
+        reader.skip(r, tag);
+    }
+  }
+  reader.finish(r, end);
+  return {
+    backupId,
+    first,
+    limit,
+    maxBytes,
+    baseVersion,
+    location,
+    name,
+  };
+}
+
+export function writeDataFileRequest(w: Writer, m: DataFileRequest): void {
+  if (m.name.length !== 0) {
+    writer.stringField(w, 58, m.name);
+  }
+  if (m.location !== undefined) {
+    const before = w.size;
+    writeBackupLocation(w, m.location);
+    writer.lengthPrefix(w, 50, before);
+  }
+  if (m.baseVersion !== 0n) {
+    writer.big64Field(w, 40, m.baseVersion);
+  }
+  if (m.maxBytes !== 0) {
+    writer.uint32Field(w, 32, m.maxBytes);
+  }
+  if (m.limit.length !== 0) {
+    writer.keyField(w, 26, m.limit);
+  }
+  if (m.first.length !== 0) {
+    writer.keyField(w, 18, m.first);
+  }
+  if (m.backupId.length !== 0) {
+    writer.stringField(w, 10, m.backupId);
+  }
+}
+
+/** Not in TiKV. The directory of a backup, as a store should find it. */
+export interface BackupLocation {
+  /** An encoded `backup.StorageBackend`. */
+  readonly storage: Uint8Array;
+  /** The secret of an encrypted backup. */
+  readonly secret: Uint8Array;
+  /** The digest of the backup's plan, which the store must find there. */
+  readonly planDigest: Uint8Array;
+}
+
+export const BackupLocation: MessageCodec<BackupLocation> = messageCodec(
+  "kvrpcpb.BackupLocation",
+  makeBackupLocation,
+  readBackupLocation,
+  writeBackupLocation,
+);
+
+function makeBackupLocation(partial: Partial<BackupLocation> = {}): BackupLocation {
+  return {
+    storage: partial.storage ?? EMPTY_BYTES,
+    secret: partial.secret ?? EMPTY_BYTES,
+    planDigest: partial.planDigest ?? EMPTY_BYTES,
+  };
+}
+
+export function readBackupLocation(r: Reader, end: number): BackupLocation {
+  let storage: Uint8Array = EMPTY_BYTES;
+  let secret: Uint8Array = EMPTY_BYTES;
+  let planDigest: Uint8Array = EMPTY_BYTES;
+  while (r.at < end) {
+    const tag = reader.tag(r);
+    switch (tag) {
+      case 10:
+        storage = reader.bytes(r);
+        break;
+      case 18:
+        secret = reader.bytes(r);
+        break;
+      case 26:
+        planDigest = reader.bytes(r);
+        break;
+      default:
+        reader.skip(r, tag);
+    }
+  }
+  reader.finish(r, end);
+  return {
+    storage,
+    secret,
+    planDigest,
+  };
+}
+
+export function writeBackupLocation(w: Writer, m: BackupLocation): void {
+  if (m.planDigest.length !== 0) {
+    writer.bytesField(w, 26, m.planDigest);
+  }
+  if (m.secret.length !== 0) {
+    writer.bytesField(w, 18, m.secret);
+  }
+  if (m.storage.length !== 0) {
+    writer.bytesField(w, 10, m.storage);
+  }
+}
+
+/** Not in TiKV. */
+export interface DataFile {
+  /** Consecutive parts of the file between its header and its digest. */
+  readonly parts: readonly Uint8Array[];
+  /** Where the file's range ends, without the keyspace's prefix. */
+  readonly limit: Key;
+  readonly puts: number;
+  readonly deletes: number;
+  readonly expiring: number;
+  readonly dataBytes: number;
+  /** The store cannot list all changes since `base_version`. No other field is set. */
+  readonly hasUnknownChanges: boolean;
+  /** Set if the store has written the file. There are no parts then. */
+  readonly sha256: string;
+  readonly fileBytes: number;
+  /** Why the store has not written it. */
+  readonly problem: string;
+}
+
+export const DataFile: MessageCodec<DataFile> = messageCodec(
+  "kvrpcpb.DataFile",
+  makeDataFile,
+  readDataFile,
+  writeDataFile,
+);
+
+function makeDataFile(partial: Partial<DataFile> = {}): DataFile {
+  return {
+    parts: partial.parts ?? NO_ITEMS,
+    limit: partial.limit ?? EMPTY_KEY,
+    puts: partial.puts ?? 0,
+    deletes: partial.deletes ?? 0,
+    expiring: partial.expiring ?? 0,
+    dataBytes: partial.dataBytes ?? 0,
+    hasUnknownChanges: partial.hasUnknownChanges ?? false,
+    sha256: partial.sha256 ?? "",
+    fileBytes: partial.fileBytes ?? 0,
+    problem: partial.problem ?? "",
+  };
+}
+
+export function readDataFile(r: Reader, end: number): DataFile {
+  let parts: Uint8Array[] | undefined;
+  let limit: Key = EMPTY_KEY;
+  let puts: number = 0;
+  let deletes: number = 0;
+  let expiring: number = 0;
+  let dataBytes: number = 0;
+  let hasUnknownChanges: boolean = false;
+  let sha256: string = "";
+  let fileBytes: number = 0;
+  let problem: string = "";
+  while (r.at < end) {
+    const tag = reader.tag(r);
+    switch (tag) {
+      case 10:
+        (parts ??= []).push(reader.bytes(r));
+        break;
+      case 18:
+        limit = reader.key(r);
+        break;
+      case 24:
+        puts = reader.uint32(r);
+        break;
+      case 32:
+        deletes = reader.uint32(r);
+        break;
+      case 40:
+        expiring = reader.uint32(r);
+        break;
+      case 48:
+        dataBytes = reader.uint32(r);
+        break;
+      case 56:
+        hasUnknownChanges = reader.bool(r);
+        break;
+      case 66:
+        sha256 = reader.string(r);
+        break;
+      case 72:
+        fileBytes = reader.uint32(r);
+        break;
+      case 82:
+        problem = reader.string(r);
+        break;
+      default:
+        reader.skip(r, tag);
+    }
+  }
+  reader.finish(r, end);
+  return {
+    parts: parts ?? NO_ITEMS,
+    limit,
+    puts,
+    deletes,
+    expiring,
+    dataBytes,
+    hasUnknownChanges,
+    sha256,
+    fileBytes,
+    problem,
+  };
+}
+
+export function writeDataFile(w: Writer, m: DataFile): void {
+  if (m.problem.length !== 0) {
+    writer.stringField(w, 82, m.problem);
+  }
+  if (m.fileBytes !== 0) {
+    writer.uint32Field(w, 72, m.fileBytes);
+  }
+  if (m.sha256.length !== 0) {
+    writer.stringField(w, 66, m.sha256);
+  }
+  if (m.hasUnknownChanges) {
+    writer.boolField(w, 56, m.hasUnknownChanges);
+  }
+  if (m.dataBytes !== 0) {
+    writer.uint32Field(w, 48, m.dataBytes);
+  }
+  if (m.expiring !== 0) {
+    writer.uint32Field(w, 40, m.expiring);
+  }
+  if (m.deletes !== 0) {
+    writer.uint32Field(w, 32, m.deletes);
+  }
+  if (m.puts !== 0) {
+    writer.uint32Field(w, 24, m.puts);
+  }
+  if (m.limit.length !== 0) {
+    writer.keyField(w, 18, m.limit);
+  }
+  for (let i = m.parts.length - 1; i >= 0; i--) {
+    writer.bytesField(w, 10, m.parts[i]!);
+  }
+}
+
 /** The answer to `ScanRequest`. */
 export interface ScanResponse {
   readonly regionError: errorpb.Error | undefined;
@@ -523,6 +846,8 @@ export interface ScanResponse {
   readonly error: KeyError | undefined;
   /** Not in TiKV. The scan ended at `page_bytes`: continue after the last pair. */
   readonly hasMore: boolean;
+  /** Not in TiKV. Absent if locks are in the way: the pairs then have their errors. */
+  readonly file: DataFile | undefined;
 }
 
 export const ScanResponse: MessageCodec<ScanResponse> = messageCodec(
@@ -538,6 +863,7 @@ function makeScanResponse(partial: Partial<ScanResponse> = {}): ScanResponse {
     pairs: partial.pairs ?? NO_ITEMS,
     error: partial.error,
     hasMore: partial.hasMore ?? false,
+    file: partial.file,
   };
 }
 
@@ -546,6 +872,7 @@ export function readScanResponse(r: Reader, end: number): ScanResponse {
   let pairs: KvPair[] | undefined;
   let error: KeyError | undefined;
   let hasMore: boolean = false;
+  let file: DataFile | undefined;
   while (r.at < end) {
     const tag = reader.tag(r);
     switch (tag) {
@@ -561,6 +888,9 @@ export function readScanResponse(r: Reader, end: number): ScanResponse {
       case 8000:
         hasMore = reader.bool(r);
         break;
+      case 8010:
+        file = readDataFile(r, reader.nestedEnd(r));
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -571,10 +901,16 @@ export function readScanResponse(r: Reader, end: number): ScanResponse {
     pairs: pairs ?? NO_ITEMS,
     error,
     hasMore,
+    file,
   };
 }
 
 export function writeScanResponse(w: Writer, m: ScanResponse): void {
+  if (m.file !== undefined) {
+    const before = w.size;
+    writeDataFile(w, m.file);
+    writer.lengthPrefix(w, 8010, before);
+  }
   if (m.hasMore) {
     writer.boolField(w, 8000, m.hasMore);
   }

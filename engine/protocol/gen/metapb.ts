@@ -706,6 +706,9 @@ export interface Region {
   readonly flashbackStartTs: bigint;
   /** Not in TiKV. Oldest first. Stores keep them, and do not send them to PD. */
   readonly feedGaps: readonly FeedGap[];
+  /** Not in TiKV. This replica's GC has removed no delete or expiry above it; 0 if that is not
+   * recorded. Stores keep it, and do not send it to PD. */
+  readonly collectedTs: bigint;
 }
 
 export const Region: MessageCodec<Region> = messageCodec(
@@ -725,6 +728,7 @@ function makeRegion(partial: Partial<Region> = {}): Region {
     isInFlashback: partial.isInFlashback ?? false,
     flashbackStartTs: partial.flashbackStartTs ?? 0n,
     feedGaps: partial.feedGaps ?? NO_ITEMS,
+    collectedTs: partial.collectedTs ?? 0n,
   };
 }
 
@@ -737,6 +741,7 @@ export function readRegion(r: Reader, end: number): Region {
   let isInFlashback: boolean = false;
   let flashbackStartTs: bigint = 0n;
   let feedGaps: FeedGap[] | undefined;
+  let collectedTs: bigint = 0n;
   while (r.at < end) {
     const tag = reader.tag(r);
     switch (tag) {
@@ -764,6 +769,9 @@ export function readRegion(r: Reader, end: number): Region {
       case 8002:
         (feedGaps ??= []).push(readFeedGap(r, reader.nestedEnd(r)));
         break;
+      case 8008:
+        collectedTs = reader.uint64(r);
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -778,10 +786,14 @@ export function readRegion(r: Reader, end: number): Region {
     isInFlashback,
     flashbackStartTs,
     feedGaps: feedGaps ?? NO_ITEMS,
+    collectedTs,
   };
 }
 
 export function writeRegion(w: Writer, m: Region): void {
+  if (m.collectedTs !== 0n) {
+    writer.big64Field(w, 8008, m.collectedTs);
+  }
   for (let i = m.feedGaps.length - 1; i >= 0; i--) {
     const before = w.size;
     writeFeedGap(w, m.feedGaps[i]!);

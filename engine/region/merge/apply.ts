@@ -19,6 +19,7 @@ import {
   type MergeState,
   mergingFrom,
 } from "./state.ts";
+import { mergedCollectedTs } from "../collected.ts";
 import { inheritGaps } from "../feed-gaps.ts";
 import type { LogIndex } from "../../base/ids.ts";
 
@@ -86,7 +87,10 @@ function commit(turn: Turn, target: Replica, other: Region): Replica {
   const source = localSource(turn, target);
   assert(turn.replaying || source !== undefined, "a merge commits where its source is");
   const merged = withReplica(cancelPendingGeneration(turn, target), {
-    region: union(target.region, other, target.applied),
+    region: Region.make({
+      ...union(target.region, other, target.applied),
+      collectedTs: mergedCollectedTs(target.region, source?.region),
+    }),
     merge: undefined,
     mergedAt: target.applied,
     splitAt: target.applied,

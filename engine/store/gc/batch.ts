@@ -2,6 +2,7 @@
 import type { KeyRange } from "../../base/range.ts";
 import { earlierExpiry } from "../../mvcc/expiry.ts";
 import { sweep, type Swept, type WithinKey } from "../../mvcc/sweep.ts";
+import { noteCollected } from "../../region/collected.ts";
 import { tryRead } from "../../region/try-read.ts";
 import { stackView } from "../../storage/lsm/reading/view.ts";
 import { ENTRY_WORK, ReadBudget } from "../../storage/read-budget.ts";
@@ -37,7 +38,8 @@ export function sweepBatch(
   };
   const read = tryRead(turn, "gc", 0, scan, true);
   if (read.type !== "value") return read;
-  const { operations } = read.value;
+  const { operations, collectedTs = 0n } = read.value;
+  noteCollected(turn, range, collectedTs);
   for (const operation of operations) turn.data.perform(operation);
   turn.gc = { ...turn.gc, removed: turn.gc.removed + operations.length };
   return read;

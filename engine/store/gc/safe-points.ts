@@ -6,6 +6,7 @@ import {
   type GCState,
   type GetAllKeyspacesGCStatesResponse,
 } from "../../protocol/gen/pdpb.ts";
+import { beginRecording, collectedAtMost } from "../../region/collected.ts";
 import { advanceKeyspaceSafePoints, advanceSafePoint } from "../../region/safe-point.ts";
 import { header } from "../pd/header.ts";
 import { stepDisk } from "../disk/io.ts";
@@ -37,7 +38,10 @@ export function pollSafePoints(turn: GcTurn): void {
 }
 
 export function onSafePoints(turn: GcTurn, { header: head, gcState }: GetGCStateResponse): void {
-  if (head?.error === undefined && gcState !== undefined) advance(turn, gcState, turn.gc.keyspaces);
+  if (head?.error !== undefined || gcState === undefined) return;
+  const before = collectedAtMost(turn);
+  advance(turn, gcState, turn.gc.keyspaces);
+  beginRecording(turn, before);
 }
 
 export function onAllSafePoints(turn: GcTurn, { gcStates }: GetAllKeyspacesGCStatesResponse): void {
@@ -49,8 +53,10 @@ export function onAllSafePoints(turn: GcTurn, { gcStates }: GetAllKeyspacesGCSta
       const point = Timestamp((state.isKeyspaceLevelGc ? state : unified)[field]);
       return id?.case === "keyspaceId" ? [[id.value, point] as const] : [];
     });
+  const before = collectedAtMost(turn);
   advanceKeyspaceSafePoints(turn, pointsOf("txnSafePoint"));
   advance(turn, unified, mergeSafePoints(turn.gc.keyspaces, pointsOf("gcSafePoint")));
+  beginRecording(turn, before);
 }
 
 function advance(turn: GcTurn, gcState: GCState, keyspaces: KeyspaceSafePoints): void {

@@ -21,6 +21,7 @@ import type { ReadView } from "../../storage/table/cache.ts";
 import { answerError } from "../admission/errors.ts";
 import { deadlineOf } from "../admission/checks.ts";
 import { runCoprocessor } from "./coprocessor.ts";
+import { runDataFile } from "./data-file.ts";
 import { withExecDetails } from "./details.ts";
 import { forgetEndedScans, noteEmptyRanges } from "./empty-ranges.ts";
 import { overMemoryLimit, pinTables } from "./pins.ts";
@@ -204,7 +205,7 @@ function run(
     const step =
       call.method === "Coprocessor"
         ? runCoprocessor(turn, view, task, call.request, isNew)
-        : runTask(task, view, work.config);
+        : (runDataFile(turn, view, task) ?? runTask(task, view, work.config));
     used = step.work;
     // A job keeps its progress, and repeats only its last batch.
     if (call.method === "Coprocessor" && step.type === "suspended") repeated = step.task;

@@ -6,6 +6,7 @@ import { assert } from "../../base/assert.ts";
 import { gapsIn, keyRangeOf } from "../../base/range-set.ts";
 import type { Region } from "../../protocol/gen/metapb.ts";
 import { NOBODY } from "../../raft/roles.ts";
+import { withLostData } from "../../region/collected.ts";
 import { epochOf, idOf, peerIdOf, configurationOf } from "../../region/descriptor.ts";
 import { start } from "../../raft/start.ts";
 import { clearRange, destroy } from "../../region/destroy.ts";
@@ -28,7 +29,7 @@ export function createRegions(turn: RecoveryTurn, regions: readonly Region[]): v
       destroy(turn, replica, epochOf(replica.region), regionId(replica));
       retired.push(replica.region);
     }
-    createRegion(turn, region);
+    createRegion(turn, withLostData(turn, region));
   }
   for (const region of retired) clearUnowned(turn, region);
 }

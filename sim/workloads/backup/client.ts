@@ -33,6 +33,7 @@ import {
   transactionalPrefixes,
 } from "./operator.ts";
 import { rawRoundTrip } from "./raw.ts";
+import { SHARED_LOCATION, withStoreWrites } from "./store-writes.ts";
 
 const THINK_US = 400_000;
 const KINDS = [
@@ -118,7 +119,8 @@ class BackupOperator extends Operator {
       if (!files.has(MANIFEST) && below(random, 4) === 0) truncateOne(files, random);
       const verify = below(random, 4) === 0;
       try {
-        await takeBackup(this.#run(random, ttlSeconds), { ...request, resume, verify });
+        const run = this.#run(random, ttlSeconds, withStoreWrites(this.ports, files, random));
+        await takeBackup(run, { ...request, resume, verify, location: SHARED_LOCATION });
       } catch (error) {
         const isProtected =
           files.has(PLAN) && !files.has(MANIFEST) && this.world.timeUs < protectedUntilUs;
@@ -165,15 +167,8 @@ class BackupOperator extends Operator {
     this.expect(next > floor, `the oracle gives ${next} after it was moved past ${floor}`);
   }
 
-  #run(random: Random, gcTtlSeconds: number): Run {
-    return simulatedRun(
-      this.world,
-      this.ports,
-      this.#volume,
-      random,
-      gcTtlSeconds,
-      this.#interruption,
-    );
+  #run(random: Random, gcTtlSeconds: number, ports: Ports = this.ports): Run {
+    return simulatedRun(this.world, ports, this.#volume, random, gcTtlSeconds, this.#interruption);
   }
 }
 

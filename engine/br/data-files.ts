@@ -1,0 +1,76 @@
+/**
+ * Writes the data files of `rutile backup` to the storage that BR may use. It runs beside the
+ * store, on the reply of the scan that has made a file. A file that is not written stays in it.
+ */
+import { equalBytes, hex } from "../base/bytes.ts";
+import { DATA_FILE } from "../client/backup/data-file.ts";
+import { PLAN } from "../client/backup/manifest.ts";
+import { Ending } from "../client/signals.ts";
+import { type BackupLocation, DataFile, type DataFileRequest } from "../protocol/gen/kvrpcpb.ts";
+import { FAILED_PRECONDITION, INVALID_ARGUMENT } from "../protocol/status.ts";
+import { DIGEST_BYTES } from "../storage/backup-file/format.ts";
+import { joinedFile } from "../storage/backup-file/parts.ts";
+import { BrError, type BrPorts, type Crypto, type ExternalStorage } from "./ports.ts";
+
+/** Half of a call's time, so that the file can still pass through the command. */
+export const WRITE_WITHIN_MS = 10_000;
+const MAX_PLAN_BYTES = 1 << 20;
+/** Each holds its file in memory. */
+const MAX_WRITES = 32;
+
+export interface DataFilePorts {
+  /** Encrypts and decrypts if the location has a secret. Throws unless the location is allowed. */
+  readonly open: (location: BackupLocation) => Pick<ExternalStorage, "read" | "write">;
+  readonly sha256: Crypto["sha256"];
+  readonly clock: Pick<BrPorts["clock"], "sleep">;
+}
+
+export class DataFileSaver {
+  readonly #ports: DataFilePorts;
+  #writes = 0;
+
+  constructor(ports: DataFilePorts) {
+    this.#ports = ports;
+  }
+
+  async save(request: DataFileRequest, file: DataFile): Promise<DataFile> {
+    const { location } = request;
+    if (location === undefined || file.hasUnknownChanges) return file;
+    const unwritten = (problem: string): DataFile => DataFile.make({ ...file, problem });
+    if (this.#writes >= MAX_WRITES) return unwritten(`${MAX_WRITES} files are being written`);
+    const ended = new Ending();
+    const late = this.#ports.clock
+      .sleep(WRITE_WITHIN_MS, ended)
+      .then(() => unwritten(`the storage has not answered in ${WRITE_WITHIN_MS / 1000} s`));
+    this.#writes += 1;
+    const writing = this.#write(request, location, file).finally(() => (this.#writes -= 1));
+    try {
+      return await Promise.race([writing, late]);
+    } catch (error) {
+      if (!(error instanceof BrError)) throw error;
+      return unwritten(error.message);
+    } finally {
+      ended.abort();
+    }
+  }
+
+  async #write(
+    { backupId, first, name }: DataFileRequest,
+    location: BackupLocation,
+    file: DataFile,
+  ): Promise<DataFile> {
+    const { open, sha256 } = this.#ports;
+    if (!DATA_FILE.test(name)) throw new BrError(INVALID_ARGUMENT, "the file's name is not valid");
+    const storage = open(location);
+    const plan = await storage.read(PLAN, MAX_PLAN_BYTES);
+    if (plan === undefined || !equalBytes(await sha256(plan), location.planDigest)) {
+      const text = `the directory is not shared: the store does not find this backup's ${PLAN}`;
+      throw new BrError(FAILED_PRECONDITION, text);
+    }
+    const bytes = joinedFile(backupId, { start: first, end: file.limit }, file.parts);
+    const digest = await sha256(bytes.subarray(0, -DIGEST_BYTES));
+    bytes.set(digest, bytes.length - DIGEST_BYTES);
+    await storage.write(name, bytes);
+    return DataFile.make({ ...file, parts: [], sha256: hex(digest), fileBytes: bytes.length });
+  }
+}

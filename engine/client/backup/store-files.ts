@@ -1,0 +1,223 @@
+/**
+ * Has the stores make a backup's data files (docs/design/033-backups.md). A store writes a file
+ * itself if it can. Otherwise the file is its reply, and is stored without being decoded.
+ */
+import { EMPTY_KEY, type Key, keyAfter } from "../../base/bytes.ts";
+import { type KeyRange, within } from "../../base/range.ts";
+import { StorageBackend } from "../../protocol/gen/brpb.ts";
+import {
+  BackupLocation,
+  type DataFile,
+  DataFileRequest,
+  type KeyError,
+  ScanRequest,
+} from "../../protocol/gen/kvrpcpb.ts";
+import { joinedFile } from "../../storage/backup-file/parts.ts";
+import { writeDigest } from "../../storage/backup-file/writer.ts";
+import type { Backoff } from "../backoff.ts";
+import { REPEATABLE } from "../cluster.ts";
+import { describeLock, keyFailure } from "../key-errors.ts";
+import { LockResolver } from "../resolver.ts";
+import { DATA_FILE, dataFileName, type FileInfo, MAX_FILE_BYTES } from "./data-file.ts";
+import { PLAN } from "./manifest.ts";
+import type { BackupJob } from "./plan.ts";
+import { damaged, type Run, type Totals } from "./ports.ts";
+
+export interface StoreLocation {
+  readonly storage: StorageBackend;
+  /** Empty unless the backup is encrypted. */
+  readonly secret: Uint8Array;
+}
+
+export interface Ways {
+  /** Files that the stores have written, and files that they have sent. */
+  written: number;
+  sent: number;
+  /** Why the first of those was sent. */
+  problem: string | undefined;
+  /** Key ranges that were read row by row. */
+  scanned: number;
+}
+
+/** A store's answer for a range within one region. */
+interface Made {
+  readonly range: KeyRange;
+  readonly name: string;
+  readonly storeId: number;
+  /** Undefined if the store makes no files. */
+  readonly file: DataFile | undefined;
+}
+
+const NO_ADMIN = "only an administrator may have the stores write files";
+
+export class StoreFiles {
+  readonly ways: Ways = { written: 0, sent: 0, problem: undefined, scanned: 0 };
+  /** The cluster has feature level 6. */
+  isCompressed = false;
+  readonly #run: Run;
+  readonly #job: BackupJob;
+  readonly #files: FileInfo[];
+  readonly #resolver: LockResolver;
+  /** Transactions that cannot commit at or below the backup's timestamp any more. */
+  readonly #passed = new Set<bigint>();
+  /** Stores that have not written a file, and are not asked again. */
+  readonly #sending = new Set<number>();
+  #location: BackupLocation | undefined;
+  #number = 0;
+
+  private constructor(run: Run, job: BackupJob, files: FileInfo[]) {
+    this.#run = run;
+    this.#job = job;
+    this.#files = files;
+    this.#resolver = new LockResolver(job.data.cluster);
+  }
+
+  /** Adds to `files`, which begins with those of earlier runs. The plan must have been written. */
+  static async open(
+    run: Run,
+    job: BackupJob,
+    location: StoreLocation | string | undefined,
+    files: FileInfo[],
+  ): Promise<StoreFiles> {
+    const { plan, data, state } = job;
+    const self = new StoreFiles(run, job, files);
+    const first = { start: plan.start, end: keyAfter(plan.start) };
+    self.isCompressed = data.isRaw
+      ? job.hasNewStores
+      : job.hasNewStores && (await self.#ask(first, 0n)).file !== undefined;
+    if (state !== "new") {
+      for (const name of await plan.directory.list())
+        if (DATA_FILE.test(name)) self.#number = Math.max(self.#number, Number.parseInt(name, 10));
+      // A store may still be writing a file for an earlier run, whose name must not be used again.
+      if (self.#makesFiles) self.#number += Math.ceil(1e3 + 1e6 * data.cluster.ports.random.next());
+    }
+    if (typeof location === "string") self.ways.problem = location;
+    else if (location !== undefined && self.#makesFiles) {
+      const bytes = await plan.directory.read(PLAN, MAX_FILE_BYTES);
+      const planDigest = run.digest(bytes ?? damaged(plan.directory, PLAN, "is missing"));
+      const storage = StorageBackend.encode(location.storage);
+      self.#location = BackupLocation.make({ storage, secret: location.secret, planDigest });
+    }
+    return self;
+  }
+
+  /** Below feature level 6, stores may not have recorded what has changed since a base. */
+  get #makesFiles(): boolean {
+    const { data, bases } = this.#job;
+    const isNewBase = bases[0]?.files.every(({ dataBytes }) => dataBytes !== undefined) ?? true;
+    return this.isCompressed && !data.isRaw && isNewBase;
+  }
+
+  nextName(): string {
+    return dataFileName((this.#number += 1));
+  }
+
+  /** Saves `range`, and calls `scan` for its parts of which the stores make no files. */
+  async save(
+    range: KeyRange,
+    totals: Totals,
+    scan: (range: KeyRange) => Promise<void>,
+  ): Promise<void> {
+    const baseTs = this.#job.bases[0]?.timestamp ?? 0n;
+    // One file is stored while the next is made.
+    let storing: Promise<void> | undefined;
+    try {
+      for (let start: Key | undefined = range.start; start !== undefined;) {
+        const rest: KeyRange = { start, end: range.end };
+        const made = this.#makesFiles ? await this.#ask(rest, baseTs) : undefined;
+        await storing;
+        let { end }: KeyRange = made?.range ?? rest;
+        if (made?.file === undefined || made.file.hasUnknownChanges) {
+          this.ways.scanned += 1;
+          await scan({ start, end });
+        } else {
+          end = made.file.limit;
+          storing = this.#store(made, made.file, totals);
+          storing.catch(() => undefined);
+        }
+        start = end === range.end || end === EMPTY_KEY ? undefined : end;
+      }
+    } finally {
+      await storing;
+    }
+  }
+
+  /** Checks that the stores' files are here, and removes those whose replies were lost. */
+  async finish(): Promise<void> {
+    const { plan, state } = this.#job;
+    if (this.#location === undefined && state === "new") return;
+    const names = new Set((await plan.directory.list()).filter((name) => DATA_FILE.test(name)));
+    for (const { name } of this.#files)
+      if (!names.delete(name)) damaged(plan.directory, name, "is missing");
+    for (const name of names) await plan.directory.remove(name);
+  }
+
+  async #store(made: Made, file: DataFile, totals: Totals): Promise<void> {
+    const { plan } = this.#job;
+    const { puts, deletes, expiring, dataBytes } = file;
+    const range = { start: made.range.start, end: file.limit };
+    let { name } = made;
+    let { sha256, fileBytes: size } = file;
+    if (sha256 !== "") this.ways.written += 1;
+    else {
+      if (name !== "") {
+        this.#sending.add(made.storeId);
+        this.ways.problem ??= `store ${made.storeId}: ${file.problem || NO_ADMIN}`;
+      }
+      // The store may yet finish a write that has taken too long.
+      name = this.nextName();
+      const bytes = joinedFile(plan.id, range, file.parts);
+      [sha256, size] = [writeDigest(bytes, this.#run.digest), bytes.length];
+      await plan.directory.write(name, bytes);
+      this.ways.sent += 1;
+    }
+    this.#files.push({ name, ...range, bytes: size, puts, deletes, expiring, dataBytes, sha256 });
+    totals.keys += puts + deletes;
+    totals.bytes += dataBytes;
+  }
+
+  /** The first file of `whole`. */
+  async #ask(whole: KeyRange, baseVersion: bigint): Promise<Made> {
+    const { plan, data } = this.#job;
+    const { cluster } = data;
+    for (const backoff = data.backoff(); ;) {
+      const located = await cluster.locate(backoff, whole.start);
+      const range = within(whole, located);
+      const { start: first, end: limit } = range;
+      const maxBytes = this.#run.sizes.fileBytes;
+      const asked = { backupId: plan.id, first, limit, maxBytes, baseVersion };
+      let [name, storeId] = ["", 0];
+      const sent = await cluster.sendTo(backoff, located, REPEATABLE, (context) => {
+        storeId = context.peer?.storeId ?? 0;
+        const location = this.#sending.has(storeId) ? undefined : this.#location;
+        // Each attempt has a name of its own, because each may write a different file.
+        name = location === undefined ? "" : this.nextName();
+        const request = ScanRequest.make({
+          context: { ...context, resolvedLocks: [...this.#passed] },
+          startKey: first,
+          endKey: limit,
+          version: plan.timestamp,
+          file: DataFileRequest.make({ ...asked, location, name }),
+        });
+        return { method: "KvScan", request };
+      });
+      if (sent.type === "moved") continue;
+      const { error, pairs, file } = sent.response;
+      const errors = error === undefined ? pairs.flatMap((pair) => pair.error ?? []) : [error];
+      if (errors.length === 0) return { range, name, storeId, file };
+      await this.#clear(backoff, errors);
+    }
+  }
+
+  /** Resolves the locks that `errors` name, pushes them past the backup, or waits for them. */
+  async #clear(backoff: Backoff, errors: readonly KeyError[]): Promise<void> {
+    const locks = errors.map((error) => {
+      if (error.locked === undefined) throw keyFailure(error);
+      return error.locked;
+    });
+    const live = await this.#resolver.liveLocks(backoff, locks, this.#job.plan.timestamp);
+    for (const { lock, pushed } of live) if (pushed) this.#passed.add(lock.lockVersion);
+    const blocking = live.find(({ pushed }) => !pushed);
+    if (blocking !== undefined) await backoff.wait("lock_fast", describeLock(blocking.lock));
+  }
+}

@@ -1,0 +1,158 @@
+/**
+ * Turns write records, in storage order, into the entries of a backup's data file. The common
+ * record, a put with a short value, is copied without a string or an object.
+ */
+import { EMPTY_BYTES, type Key, keyFromRange } from "../../base/bytes.ts";
+import { SUFFIX_BYTES } from "../../base/memcomparable.ts";
+import type { Timestamp } from "../../base/timestamp.ts";
+import { isExpiredAt } from "../../mvcc/expiry.ts";
+import { keyOfVersion, timestampOfVersion, versionKey } from "../../mvcc/keys.ts";
+import { NEAR_STEPS } from "../../mvcc/read/near-cursor.ts";
+import type { MvccReader } from "../../mvcc/read/reader.ts";
+import { isBehindFence, isChange, isPlainPut, type Write } from "../../mvcc/record/write.ts";
+import { TimestampWords } from "../../mvcc/timestamp-words.ts";
+import { DataFileWriter } from "../../storage/backup-file/writer.ts";
+import { LOOKUP_WORK } from "../../storage/read-budget.ts";
+import { EntrySink } from "../../storage/table/entry-sink.ts";
+import { type EntryCursor, TOMBSTONE } from "../../storage/table/types.ts";
+
+/** The cost of a record that is read in place, in the units of `ReadBudget`. */
+const RECORD_WORK = 64;
+/** A memcomparable key has groups of eight bytes and a marker. */
+const GROUP = 8;
+
+export interface EntryOptions {
+  /** Reads all sources, also if the records come from some of them. */
+  readonly reader: MvccReader;
+  /** Over the long values, if most of them are needed. */
+  readonly values: EntryCursor | undefined;
+  readonly readTs: Timestamp;
+  /** Above 0, the entries are the changes since then. */
+  readonly baseTs: Timestamp;
+  /** So many bytes are left out at the start of each key. */
+  readonly prefixBytes: number;
+  readonly maxBytes: number;
+  readonly maxWork: number;
+}
+
+export class FileEntries extends EntrySink {
+  readonly writer: DataFileWriter = new DataFileWriter(true);
+  work = 0;
+  /** The older records of the current key do not matter. */
+  isDecided = false;
+  readonly #options: EntryOptions;
+  readonly #readTs: TimestampWords;
+  readonly #baseTs: TimestampWords;
+  readonly #commitTs = new TimestampWords();
+  #user: Uint8Array = EMPTY_BYTES;
+  #hasSoughtValues = false;
+
+  constructor(options: EntryOptions) {
+    super();
+    this.#options = options;
+    this.#readTs = TimestampWords.of(options.readTs);
+    this.#baseTs = TimestampWords.of(options.baseTs);
+  }
+
+  get isFull(): boolean {
+    return this.writer.bytes >= this.#options.maxBytes;
+  }
+
+  get hasRoom(): boolean {
+    const { maxWork, reader } = this.#options;
+    return this.work < maxWork && !this.isFull && reader.damage === undefined;
+  }
+
+  get storedKey(): Key {
+    return keyFromRange(this.key, 0, this.keyLength);
+  }
+
+  override accept(bytes: Uint8Array, start: number, end: number): boolean {
+    const suffix = this.keyLength - SUFFIX_BYTES;
+    this.work += RECORD_WORK;
+    if (this.shared < suffix || suffix <= 0) this.isDecided = false;
+    if (this.isDecided || end < 0) return this.hasRoom;
+    if (suffix <= 0 || suffix % (GROUP + 1) !== 0) return this.#malformed();
+    const commitTs = this.#commitTs;
+    commitTs.high = ~this.keyView.getInt32(suffix) >>> 0;
+    commitTs.low = ~this.keyView.getInt32(suffix + 4) >>> 0;
+    if (this.#readTs.isBelow(commitTs)) return this.hasRoom;
+    const isNew = this.#options.baseTs === 0n || this.#baseTs.isBelow(commitTs);
+    if (isPlainPut(bytes, start, end)) {
+      // The last byte of the start timestamp. A short value follows its tag and its length.
+      let at = start + 1;
+      while (bytes[at]! >= 0x80) at++;
+      this.isDecided = !isNew || at + 1 < end;
+      if (isNew && this.isDecided) this.#add(bytes, at + 3, end, 0);
+    }
+    if (!this.isDecided) this.#decode(bytes.subarray(start, end), isNew);
+    return this.hasRoom;
+  }
+
+  #decode(record: Uint8Array, isNew: boolean): void {
+    const { reader, readTs, baseTs } = this.#options;
+    const stored = this.storedKey;
+    const write = reader.writeOf(stored, record);
+    this.work += RECORD_WORK;
+    if (write === undefined) return;
+    const isFenced = isBehindFence(write, readTs);
+    if (!isFenced && !isChange(write)) return;
+    this.isDecided = true;
+    const isPut = write.type === "put" && !isFenced;
+    if (isPut && !isExpiredAt(write, readTs)) {
+      const value = isNew ? (write.shortValue ?? this.#longValue(stored, write)) : undefined;
+      if (value !== undefined) this.#add(value, 0, value.length, write.expiresAtMs);
+    } else if (isNew ? baseTs !== 0n : isPut && this.#wasInBase(stored, write)) {
+      this.#add(undefined, 0, 0, 0);
+    }
+  }
+
+  /** A source that is not scanned may have a newer version that precedes the base. */
+  #wasInBase(stored: Key, write: Write): boolean {
+    const { reader, readTs, baseTs } = this.#options;
+    if (isExpiredAt(write, baseTs)) return false;
+    this.work += LOOKUP_WORK;
+    const visible = reader.versions(keyOfVersion(stored)).visibleAt(readTs, readTs);
+    return visible?.commitTs === timestampOfVersion(stored);
+  }
+
+  #longValue(stored: Key, write: Write): Uint8Array | undefined {
+    const { reader, values } = this.#options;
+    const key = keyOfVersion(stored);
+    if (values !== undefined && values.isPending !== true) {
+      const wanted = versionKey(key, write.startTs);
+      for (let i = 0; i < NEAR_STEPS && values.valid && values.key < wanted; i++) values.next();
+      if (!this.#hasSoughtValues || (values.valid && values.key < wanted)) values.seek(wanted);
+      this.#hasSoughtValues = true;
+      if (values.valid && values.key === wanted && values.entry !== TOMBSTONE) return values.entry;
+    }
+    this.work += LOOKUP_WORK;
+    return reader.value(key, write);
+  }
+
+  /** Adds the current key, without its markers and its padding. A delete has no `values`. */
+  #add(values: Uint8Array | undefined, start: number, end: number, expiresAtMs: number): void {
+    const { key } = this;
+    const suffix = this.keyLength - SUFFIX_BYTES;
+    if (this.#user.length < suffix) this.#user = new Uint8Array(2 * suffix);
+    const user = this.#user;
+    const padding = 0xff - key[suffix - 1]!;
+    let isValid = padding >= 1 && padding <= GROUP;
+    let length = 0;
+    for (let from = 0; from < suffix; from += GROUP + 1) {
+      isValid &&= from === 0 || key[from - 1] === 0xff;
+      for (let i = 0; i < GROUP; i++) user[length++] = key[from + i]!;
+    }
+    for (let i = length - padding; i < length; i++) isValid &&= user[i] === 0;
+    if (!isValid) return void this.#malformed();
+    const { prefixBytes } = this.#options;
+    this.writer.addBytes(user, prefixBytes, length - padding, values, start, end, expiresAtMs);
+    this.work += length + end - start;
+  }
+
+  #malformed(): false {
+    const { reader } = this.#options;
+    reader.note({ cf: "write", key: this.storedKey, reason: "malformed_key", offset: 0 });
+    return false;
+  }
+}

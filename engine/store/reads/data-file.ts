@@ -1,0 +1,151 @@
+/**
+ * A `KvScan` that asks for a backup's data file (docs/design/033-backups.md). It has passed the
+ * checks of every snapshot read, and takes its turns in the read pool.
+ */
+import { EMPTY_KEY, type Key, prefixEnd } from "../../base/bytes.ts";
+import { allows } from "../../base/features.ts";
+import { type KeyRange, within } from "../../base/range.ts";
+import { MAX_TIMESTAMP, Timestamp } from "../../base/timestamp.ts";
+import { refuseCall } from "../../mvcc/calls.ts";
+import { encodeKey, rangeOf } from "../../mvcc/keys.ts";
+import { MvccReader } from "../../mvcc/read/reader.ts";
+import { snapshotOf } from "../../mvcc/read/snapshot.ts";
+import { keyErrorOf } from "../../mvcc/refusal.ts";
+import {
+  DataFile,
+  type DataFileRequest,
+  KvPair,
+  type ScanRequest,
+  ScanResponse,
+} from "../../protocol/gen/kvrpcpb.ts";
+import type { TikvReply } from "../../protocol/services.ts";
+import { hasAllChanges } from "../../region/collected.ts";
+import { partOf } from "../../storage/backup-file/parts.ts";
+import type { TableReader } from "../../storage/lsm/reading/stack.ts";
+import { stackEntries, stackView } from "../../storage/lsm/reading/view.ts";
+import { LOOKUP_WORK } from "../../storage/read-budget.ts";
+import { changedSources } from "../backup/changed-sources.ts";
+import { FileEntries } from "../backup/entries.ts";
+import { checkLocks, readEntries } from "../backup/slices.ts";
+import type { ReadTask, TaskStep } from "./task.ts";
+import type { ReadsTurn } from "./turn.ts";
+
+/** The values of `Position.index`. Its `count` is the size of the entries so far. */
+const [ENTRIES, LOCKS] = [0, 1];
+const MAX_BYTES = 16 << 20;
+
+interface FileRead {
+  readonly task: ReadTask;
+  readonly tables: TableReader;
+  readonly reader: MvccReader;
+  readonly request: ScanRequest;
+  readonly file: DataFileRequest;
+  /** Encoded, and within the region. */
+  readonly range: KeyRange;
+  /** What the earlier slices have made. */
+  readonly made: DataFile;
+}
+
+/** Runs one slice. Undefined if `task` is another kind of read. */
+export function runDataFile(
+  turn: ReadsTurn,
+  tables: TableReader,
+  task: ReadTask,
+): TaskStep | undefined {
+  const { call, snapshot, parts } = task;
+  if (call.method !== "KvScan") return undefined;
+  const { request } = call;
+  const { file } = request;
+  if (file === undefined || !allows(turn.level, "store_backups")) return undefined;
+  const range = within(rangeOf(request), snapshot.bounds);
+  const made = parts?.part.method === "KvScan" ? parts.part.response.file : undefined;
+  if (made === undefined) {
+    const detail = problemOf(request, file);
+    if (detail !== undefined)
+      return done(refuseCall("KvScan", { type: "invalid_request", detail }));
+    if (file.baseVersion !== 0n && !hasAllChanges(turn, task.region, range, file.baseVersion))
+      return done(replyWith(DataFile.make({ hasUnknownChanges: true })));
+  }
+  const reader = new MvccReader(stackView(snapshot.stack, tables));
+  const empty = DataFile.make({ limit: file.limit });
+  const read = { task, tables, reader, request, file, range, made: made ?? empty };
+  const { sliceWork } = turn.work.config;
+  const step =
+    task.at.index === ENTRIES ? entriesSlice(read, sliceWork) : locksSlice(read, sliceWork);
+  const { damage } = reader;
+  if (damage === undefined) return step;
+  return done(refuseCall("KvScan", { type: "damaged", damage }), step.work);
+}
+
+const prefixOf = ({ startKey }: ScanRequest, { first }: DataFileRequest): Key =>
+  startKey.slice(0, startKey.length - first.length) as Key;
+
+function problemOf(request: ScanRequest, file: DataFileRequest): string | undefined {
+  const { startKey, endKey, version } = request;
+  if (request.reverse) return "a data file needs a forward scan";
+  if (version === MAX_TIMESTAMP || file.baseVersion > version)
+    return "a data file needs a timestamp that is not below its base's";
+  const prefix = prefixOf(request, file);
+  const end = file.limit === EMPTY_KEY ? prefixEnd(prefix) : prefix + file.limit;
+  const isSame = startKey === prefix + file.first && endKey === end;
+  return isSame ? undefined : "the range of a data file must be that of its scan";
+}
+
+function entriesSlice(read: FileRead, maxWork: number): TaskStep {
+  const { task, tables, reader, request, file, range, made } = read;
+  const { stack } = task.snapshot;
+  const rest = task.at.rest ?? range;
+  const bounds = { lower: rest.start, upper: rest.end };
+  const [readTs, baseTs] = [Timestamp(request.version), Timestamp(file.baseVersion)];
+  const prefixBytes = prefixOf(request, file).length;
+  const maxBytes = Math.min(Math.max(file.maxBytes, 1), MAX_BYTES) - task.at.count;
+  const values = baseTs === 0n ? stackEntries(stack, tables, "default", bounds) : undefined;
+  const options = { reader, values, readTs, baseTs, prefixBytes, maxBytes, maxWork };
+  const entries = new FileEntries(options);
+  const sources = baseTs === 0n ? stack : changedSources(stack, rest, baseTs, readTs);
+  const end = readEntries(stackEntries(sources, tables, "write", bounds), rest, entries);
+  const { bytes, counts } = partOf(entries.writer);
+  const grown = DataFile.make({
+    parts: bytes.length === 0 ? made.parts : [...made.parts, bytes],
+    limit: end.type === "full" ? (end.next.slice(prefixBytes) as Key) : made.limit,
+    puts: made.puts + counts.puts,
+    deletes: made.deletes + counts.deletes,
+    expiring: made.expiring + counts.expiring,
+    dataBytes: made.dataBytes + (counts.dataBytes ?? 0),
+  });
+  const covered = end.type === "full" ? { ...range, end: encodeKey(end.next) } : range;
+  const next =
+    end.type === "suspended"
+      ? { index: ENTRIES, rest: { ...rest, start: end.from } }
+      : { index: LOCKS, rest: covered };
+  const at = { ...task.at, ...next, count: task.at.count + entries.writer.bytes };
+  const parts = { part: replyWith(grown), earlier: undefined };
+  const suspended = { ...task, at, parts, bytes: task.bytes + bytes.length };
+  return { type: "suspended", work: entries.work + LOOKUP_WORK, task: suspended };
+}
+
+function locksSlice({ task, tables, reader, request, made }: FileRead, maxWork: number): TaskStep {
+  const rest = task.at.rest!;
+  const bounds = { lower: rest.start, upper: rest.end };
+  const locks = stackEntries(task.snapshot.stack, tables, "lock", bounds);
+  const snapshot = snapshotOf(request.context, request.version);
+  const { conflicts, from, work } = checkLocks(locks, rest, reader, snapshot, maxWork);
+  if (conflicts.length > 0) {
+    const pairs = conflicts.map((conflict) => KvPair.make({ error: keyErrorOf(conflict) }));
+    return done({ method: "KvScan", response: ScanResponse.make({ pairs }) }, work);
+  }
+  if (from === undefined) return done(replyWith(made), work);
+  const at = { ...task.at, rest: { ...rest, start: from } };
+  return { type: "suspended", work, task: { ...task, at } };
+}
+
+const replyWith = (file: DataFile): TikvReply => ({
+  method: "KvScan",
+  response: ScanResponse.make({ file }),
+});
+
+const done = (reply: TikvReply, work: number = 0): TaskStep => ({
+  type: "done",
+  work: work + LOOKUP_WORK,
+  reply,
+});

@@ -1,0 +1,70 @@
+/** Connects `engine/br/data-files.ts` to a store's replies and to its storage. */
+import { DataFileSaver, type DataFilePorts, WRITE_WITHIN_MS } from "../../engine/br/data-files.ts";
+import { BrError } from "../../engine/br/ports.ts";
+import { StorageBackend } from "../../engine/protocol/gen/brpb.ts";
+import type {
+  BackupLocation,
+  ScanRequest,
+  ScanResponse,
+} from "../../engine/protocol/gen/kvrpcpb.ts";
+import * as status from "../../engine/protocol/status.ts";
+import type { Waiter } from "../../engine/service/ports.ts";
+import { BackupKey } from "../backup/encryption.ts";
+import { MonotonicClock } from "../client/transport.ts";
+import { type AllowedStorage, brSettings } from "../config/br.ts";
+import type { TikvFile } from "../config/tikv-schema.ts";
+import { describeError, type Logger } from "../log.ts";
+import { CRYPTO } from "./algorithms.ts";
+import { openStorage } from "./storage.ts";
+
+/** For `Requests.intercept`. */
+export function savingDataFiles(
+  settings: TikvFile,
+  logger: Logger,
+): (method: string, request: unknown, waiter: Waiter) => Waiter {
+  const { allowed } = brSettings(settings);
+  const saver = new DataFileSaver({
+    open: (location) => openLocation(allowed, location),
+    sha256: (bytes) => CRYPTO.sha256(bytes),
+    clock: new MonotonicClock(),
+  });
+  return (method, request, waiter) => {
+    const asked = method === "KvScan" ? (request as ScanRequest).file : undefined;
+    if (asked?.location === undefined) return waiter;
+    const fail = (error: unknown): void => {
+      logger.log("error", "cannot write a file of a backup", { detail: describeError(error) });
+      waiter.refused(status.INTERNAL, String(error));
+    };
+    return {
+      ...(waiter.call && { call: waiter.call }),
+      cancelled: () => waiter.cancelled?.(),
+      refused: (code, message) => waiter.refused(code, message),
+      answered(reply) {
+        const response = reply as ScanResponse;
+        if (response.file === undefined) return waiter.answered(response);
+        saver
+          .save(asked, response.file)
+          .then((file) => waiter.answered({ ...response, file }), fail);
+      },
+    };
+  };
+}
+
+function openLocation(
+  allowed: readonly AllowedStorage[],
+  { storage: encoded, secret }: BackupLocation,
+): ReturnType<DataFilePorts["open"]> {
+  const backend = StorageBackend.decode(encoded);
+  if (!backend.ok) throw new BrError(status.INVALID_ARGUMENT, "the location is malformed");
+  const storage = openStorage(allowed, backend.value, AbortSignal.timeout(WRITE_WITHIN_MS));
+  if (secret.length === 0) return storage;
+  const key = new BackupKey(secret);
+  return {
+    async read(name, maxBytes) {
+      const stored = await storage.read(name, maxBytes);
+      const bytes = stored && key.decrypt(name, stored);
+      return typeof bytes === "string" ? undefined : bytes;
+    },
+    write: (name, bytes) => storage.write(name, key.encrypt(name, bytes)),
+  };
+}
