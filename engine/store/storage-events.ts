@@ -10,6 +10,7 @@ import { advanceSending } from "../region/snapshot/send.ts";
 import { warnOfFailedWrite } from "../storage/write-warning.ts";
 import type { StorageEffect } from "../storage/types.ts";
 import { onFlushed } from "./space/flush.ts";
+import { noteExpiry } from "./pd/expiry-report.ts";
 import { onRegistrationDurable } from "./pd/registration.ts";
 import { onPromiseDurable } from "./leases/promises.ts";
 import type { StoreTurn } from "./turn.ts";
@@ -61,7 +62,8 @@ export function onStorageEvent(turn: StoreTurn, effect: StorageEffect): void {
       return;
     }
     case "built":
-      onBuilt(turn, effect.ticket, effect.tables);
+      if ((effect.restored?.expiring ?? 0) > 0) noteExpiry(turn);
+      onBuilt(turn, effect.ticket, effect.tables, effect.restored);
       return;
     case "staged":
       onTablesStaged(turn, effect.staged);

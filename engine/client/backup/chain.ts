@@ -105,7 +105,7 @@ export async function checkFiles(run: Run, chain: Chain, range: KeyRange): Promi
   });
 }
 
-async function openFile(
+export async function openFile(
   { directory }: Stored,
   { name, bytes: size, sha256 }: FileInfo,
   digest: Digest,

@@ -3,7 +3,7 @@
  * restore keeps no record of its progress: a resumed one writes the keys that the target lacks.
  * With `replace`, it commits the differences between the target and the backup in transactions.
  */
-import { EMPTY_KEY, type Key, prefixEnd } from "../../base/bytes.ts";
+import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
 import { EVERYWHERE, hullOf, isEmptyRange, type KeyRange, within } from "../../base/range.ts";
 import { physicalOf, type Timestamp } from "../../base/timestamp.ts";
 import { NEEDS_LEVEL } from "../../mvcc/expiry.ts";
@@ -23,6 +23,13 @@ import {
 } from "./entries.ts";
 import { byStart } from "./manifest.ts";
 import { earlyExpiry } from "./early-expiry.ts";
+import {
+  dataSizeOf,
+  FileUploads,
+  type RestoreWays,
+  withoutPrefix,
+  withPrefix,
+} from "./file-uploads.ts";
 import { checkKeyspace, clusterInfo, GcBarrier, timestampAbove } from "./pd-calls.ts";
 import { forEachConcurrently, runPhase } from "./phase.ts";
 import { type Progress, refuse, type Run, type Totals } from "./ports.ts";
@@ -61,6 +68,8 @@ export interface RestoreRequest {
   readonly allowsEarlyExpiry?: boolean;
   readonly resume: boolean;
   readonly verify: boolean;
+  /** Tells how the data files have reached the stores. */
+  readonly onWays?: ((ways: RestoreWays) => void) | undefined;
 }
 
 export interface RestoreResult extends Totals {
@@ -92,6 +101,7 @@ class Restore {
   /** In the backup's keys. */
   readonly #range: KeyRange;
   readonly #parts: readonly Part[];
+  #files: FileUploads | undefined;
   #expired = 0;
   #uploads = false;
 
@@ -105,8 +115,7 @@ class Restore {
     if (request.replace === true && this.#data.isRaw) refuse("--replace needs transactional data");
     if (isEmptyRange(this.#range)) refuse("the key range lies outside that of the backup");
     this.#parts = divide(request.chain, this.#range, run.sizes.regionBytes).map((range) => ({
-      start: (prefix + range.start) as Key,
-      end: range.end === EMPTY_KEY ? prefixEnd(prefix) : ((prefix + range.end) as Key),
+      ...withPrefix(prefix, range),
       state: "empty",
     }));
   }
@@ -130,8 +139,10 @@ class Restore {
       if (data.isRaw) await requireTtl(data, this.#parts[0]!.start);
       else if (!info.hasExpiry) refuse(`cannot restore this backup: ${NEEDS_LEVEL}`);
     }
+    const { replace = false, addPrefix } = this.#request;
+    if (!replace) this.#files = await FileUploads.open(data, chain, addPrefix);
     await checkFiles(run, chain, this.#range);
-    if (this.#request.replace === true) return { keys: 0, bytes: 0 };
+    if (replace) return { keys: 0, bytes: 0 };
     return runPhase(run, "checking target", this.#parts, (part, progress) =>
       this.#checkPart(part, progress),
     );
@@ -169,6 +180,7 @@ class Restore {
         parts,
         (part, progress) => this.#writePart(part, commitTs, progress),
       );
+      if (this.#files !== undefined) this.#request.onWays?.(this.#files.ways);
       if (verify)
         await verifyRanges(data, this.#parts, await data.now(), (part) => this.#read(part));
       return { keys, bytes, expired: this.#expired, commitTs };
@@ -220,9 +232,25 @@ class Restore {
   }
 
   async #writePart(part: Part, commitTs: Timestamp, progress: Progress): Promise<void> {
+    const write = (entries: Entries): Promise<void> => this.#writeRows(entries, commitTs, progress);
+    if (part.state !== "empty") return write(this.#missing(part, this.#data.scan(part, commitTs)));
+    const files = this.#files;
+    if (files === undefined) return write(this.#read(part));
+    const { addPrefix: prefix } = this.#request;
+    const sections = files.sections(withoutPrefix(prefix, part));
+    await forEachConcurrently(this.#run, UPLOADS_IN_FLIGHT, sections, async (section) => {
+      if (!section.hasWholeFiles) return write(this.#read(withPrefix(prefix, section)));
+      const left = await files.upload(section, commitTs, ({ puts, dataBytes, expired }) => {
+        progress.keys += puts;
+        progress.bytes += dataBytes + puts * prefix.length;
+        this.#expired += expired;
+      });
+      for (const range of left) await write(this.#read(range));
+    });
+  }
+
+  async #writeRows(entries: Entries, commitTs: Timestamp, progress: Progress): Promise<void> {
     const [run, data] = [this.#run, this.#data];
-    const isEmpty = part.state === "empty";
-    const entries = isEmpty ? this.#read(part) : this.#missing(part, data.scan(part, commitTs));
     const batches = batchesOf(entries, run.sizes.batchBytes * (this.#uploads ? PART_BATCHES : 1));
     const now = physicalOf(commitTs) / (data.isRaw ? 1000 : 1);
     const note = (batch: Batch): void => {
@@ -257,13 +285,9 @@ class Restore {
   }
 
   /** The entries for a range of the target. */
-  async *#read({ start, end }: KeyRange): Entries {
+  async *#read(target: KeyRange): Entries {
     const { chain, addPrefix: prefix } = this.#request;
-    // The end of the prefix is never longer than the prefix, so it becomes the empty key.
-    const range = {
-      start: start.slice(prefix.length) as Key,
-      end: end.slice(prefix.length) as Key,
-    };
+    const range = withoutPrefix(prefix, target);
     for await (const chunk of readChain(chain, range, this.#run.digest)) {
       yield prefix === EMPTY_KEY
         ? chunk
@@ -281,7 +305,7 @@ function divide(chain: Chain, range: KeyRange, partBytes: number): KeyRange[] {
       starts.push(file.start);
       bytes = 0;
     }
-    bytes += file.bytes;
+    bytes += dataSizeOf(file);
   }
   return starts.map((start, i) => ({ start, end: starts[i + 1] ?? range.end }));
 }

@@ -26,7 +26,7 @@ export function onJobDone(
     };
   }
   const build = tree.builds.find(({ job }) => job === ticket);
-  if (build !== undefined) return endBuild(tree, build, result.tables, effects);
+  if (build !== undefined) return endBuild(tree, build, result, effects);
   const extraction = extractionOf(tree, ticket);
   const { job } = extraction;
   const source = job.unwritten;
@@ -88,7 +88,7 @@ export function onJobFailed(
     return endBuild(
       { ...tree, obsolete: [...tree.obsolete, ...numbersOf(build)] },
       build,
-      [],
+      { tables: [] },
       effects,
     );
   }
@@ -102,10 +102,10 @@ export function onJobFailed(
 function endBuild(
   tree: TreeState,
   build: Build,
-  tables: JobResult["tables"],
+  { tables, restored }: Pick<JobResult, "tables" | "restored">,
   effects: StorageEffect[],
 ): TreeState {
-  effects.push({ type: "built", ticket: build.ticket, tables });
+  effects.push({ type: "built", ticket: build.ticket, tables, ...(restored && { restored }) });
   return { ...tree, builds: tree.builds.filter((other) => other !== build) };
 }
 

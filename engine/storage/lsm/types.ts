@@ -198,6 +198,27 @@ export interface BuildJob extends JobCommon {
   readonly type: "build";
   readonly file: number;
   readonly bytes: number;
+  /** Set if it holds data files of a backup. The owner's code then runs the job. */
+  readonly restore?: RestoreRules;
+}
+
+/** Which entries of data files become which versions. The range is in keys with the prefix. */
+export interface RestoreRules extends KeyRange {
+  readonly prefix: Key;
+  readonly commitTs: bigint;
+  /** An estimate of the size of the keys and values. */
+  readonly dataBytes: number;
+  /** Of an encoded key, and of a value with two such keys. */
+  readonly maxKeyBytes: number;
+  readonly maxPairBytes: number;
+}
+
+/** As `RestoredRows` of the protocol. */
+export interface RestoredCounts {
+  readonly puts: number;
+  readonly dataBytes: number;
+  readonly expiring: number;
+  readonly expired: number;
 }
 
 export interface JobResult {
@@ -205,6 +226,7 @@ export interface JobResult {
   readonly tables: readonly TableMeta[];
   readonly readBytes: number;
   readonly writtenBytes: number;
+  readonly restored?: RestoredCounts;
 }
 
 /** Why a job has failed. Failed writes are `no_space` or `io_error`. */
@@ -251,6 +273,7 @@ export type TreeInput =
       readonly ticket: Ticket;
       readonly file: number;
       readonly bytes: number;
+      readonly restore?: RestoreRules;
     }
   /** Keep these durable files over restarts, until `ingest` or `unstage`. Answered by `staged`. */
   | { readonly type: "stage"; readonly staged: StagedTables }
@@ -331,7 +354,12 @@ export type TreeEffect =
     }
   | { readonly type: "extract_failed"; readonly ticket: Ticket; readonly failure: JobFailure }
   /** No tables if the job has failed. */
-  | { readonly type: "built"; readonly ticket: Ticket; readonly tables: readonly TableMeta[] }
+  | {
+      readonly type: "built";
+      readonly ticket: Ticket;
+      readonly tables: readonly TableMeta[];
+      readonly restored?: RestoredCounts;
+    }
   | { readonly type: "staged"; readonly staged: StagedTables }
   | { readonly type: "files_written"; readonly ticket: Ticket }
   /** They were not begun when their tables were discarded. */

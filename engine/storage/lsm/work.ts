@@ -98,16 +98,23 @@ function cutsOf(
 /** The owner limits how many run at once. */
 export function beginBuild(
   state: StorageState,
-  { ticket, file, bytes }: Extract<TreeInput, { readonly type: "build" }>,
+  { ticket, file, bytes, restore }: Extract<TreeInput, { readonly type: "build" }>,
   effects: StorageEffect[],
 ): StorageState {
   const lsm = lsmOf(state);
-  const numbers = Math.ceil(bytes / lsm.tableBytes) + COLUMN_FAMILIES.length;
+  const needed = Math.ceil((restore?.dataBytes ?? bytes) / lsm.tableBytes) + COLUMN_FAMILIES.length;
+  // The two families of data files are written at once, each with half of the numbers.
+  const numbers = restore === undefined ? needed : 2 * needed;
   const common = { ...commonOf(state, numbers), options: optionsAt(lsm, LAST), bytesPerSecond: 0 };
   const build = { ticket, job: state.nextTicket, file, firstNumber: common.firstNumber, numbers };
-  return beginJob(state, { type: "build", ...common, file, bytes }, effects, {
-    builds: [...state.tree.builds, build],
-  });
+  return beginJob(
+    state,
+    { type: "build", ...common, file, bytes, ...(restore && { restore }) },
+    effects,
+    {
+      builds: [...state.tree.builds, build],
+    },
+  );
 }
 
 /** One runs at a time; others wait in the order they came. */

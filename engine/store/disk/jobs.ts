@@ -3,15 +3,21 @@ import { garbageFilter } from "../../mvcc/garbage-filter.ts";
 import { VersionSummarizer } from "../../mvcc/summary.ts";
 import { ExpirySummarizer } from "../../raw/summary.ts";
 import type { DiskOperation, DiskReader } from "../../storage/disk.ts";
+import type { JobHost } from "../../storage/lsm/jobs/host.ts";
 import { runJob } from "../../storage/lsm/jobs/job.ts";
 import type { Job, JobOutcome } from "../../storage/lsm/types.ts";
+import { restoreTables } from "./restore-job.ts";
+
+const HOST: JobHost = {
+  garbage: garbageFilter,
+  summarizer: (cf) => (cf === "write" ? new VersionSummarizer() : new ExpirySummarizer()),
+};
 
 /** The slices of `job`. Reads its tables through `disk`. */
 export const runStoreJob = (
   job: Job,
   disk: DiskReader,
 ): Generator<readonly DiskOperation[], JobOutcome, void> =>
-  runJob(job, disk, {
-    garbage: garbageFilter,
-    summarizer: (cf) => (cf === "write" ? new VersionSummarizer() : new ExpirySummarizer()),
-  });
+  job.type === "build" && job.restore !== undefined
+    ? restoreTables(job, job.restore, disk, HOST)
+    : runJob(job, disk, HOST);

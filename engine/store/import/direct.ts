@@ -12,6 +12,7 @@ import { admit, deadlineOf } from "../admission/checks.ts";
 import { answerError } from "../admission/errors.ts";
 import { submitWrite } from "../scheduler/intake.ts";
 import { safePointFor } from "../../region/safe-point.ts";
+import { appendFile, fileProblem } from "./files.ts";
 import type { UploadedVersion } from "./frames.ts";
 import { answerCaller, discard, ownTicket, setJob, takeUploads } from "./jobs.ts";
 import { safePointProblem, UNKNOWN_SAFE_POINT } from "./safe-point.ts";
@@ -32,10 +33,14 @@ export function onImportCall(turn: ImportTurn, ticket: Ticket, request: ImportRe
     const error = readIndexNotReady(replica.region.id, UNKNOWN_SAFE_POINT);
     return answerError(turn, ticket, call, error);
   }
-  const detail = ingestionProblem(turn) ?? problemOf(turn, request);
+  const detail = ingestionProblem(turn) ?? problemOf(turn, request) ?? fileProblem(turn, request);
   const { context, upload: part, mutations, commitVersion: commitTs } = request;
   if (detail !== undefined) {
     reply(turn, ticket, refuseCall(call.method, { type: "invalid_request", detail }));
+  } else if (request.file !== undefined) {
+    const caller = { ticket, method: call.method, context: context!, isLast: part!.last };
+    const job = continueUpload(turn, caller, part!, 1, true);
+    if (job !== undefined) appendFile(turn, job, request, request.file);
   } else if (part === undefined || isLimitedToLog(turn)) {
     submitWrite(turn, { type: "transactional", ticket, call }, deadlineOf(turn, context));
   } else {
@@ -54,6 +59,7 @@ export function continueUpload(
   caller: Caller,
   { uuid: text, offset }: UploadPart,
   pairs: number,
+  isFile: boolean = false,
 ): WriteJob | undefined {
   const reject = (error: string): undefined => {
     answerCaller(turn, caller, error);
@@ -69,7 +75,8 @@ export function continueUpload(
   const meta = SSTMeta.make({ uuid, regionId, regionEpoch });
   const upload = offset === 0 ? { ...emptyUpload(turn, meta), isRaw } : earlier[0];
   const isFull = turn.imports.jobs.length >= MAX_JOBS || !hasRoomForUpload(turn);
-  const continues = upload?.pairs === offset && upload.isRaw === isRaw;
+  const hasSameParts = offset === 0 || (upload?.restore !== undefined) === isFile;
+  const continues = upload?.pairs === offset && upload.isRaw === isRaw && hasSameParts;
   if (offset === 0 || isFull || !continues) discard(turn, earlier);
   if (isFull) return reject("too many uploads are in progress");
   if (!continues) return reject(`upload ${text} does not continue at pair ${offset}`);

@@ -82,7 +82,13 @@ export function ingestNext(turn: ImportTurn, job: IngestJob): void {
   if (problem !== undefined) return fail(turn, abandonTables(turn, job), failure(problem));
   if (job.tables !== undefined) return advanceTables(turn, job);
   if (takesTables(turn, job)) return beginTables(turn, job);
-  if (upload.isRaw) return fail(turn, job, failure("the pairs cannot be ingested as tables now"));
+  const now = turn.now.monotonicMs;
+  // Sending the rows of data files instead would only add to the stall.
+  const waits = upload.restore !== undefined && !upload.takesLog && writeStall(turn) !== undefined;
+  if (waits && now - job.activeAt < MAX_STALL_MS)
+    return setJob(turn, { ...job, retryAt: now + RETRY_MS, tables: undefined });
+  if (upload.isRaw || upload.restore !== undefined)
+    return fail(turn, job, failure("the pairs cannot be ingested as tables now"));
   const read = tryRead(turn, "import", job.stream, ({ disk }) => readFrame(disk, upload), true);
   if (read.type === "pending") return;
   const frame = read.type === "value" ? read.value : undefined;

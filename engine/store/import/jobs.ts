@@ -38,8 +38,10 @@ export function finish(turn: ImportTurn, stream: Ticket, answer: ImportReply): v
   removeJob(turn, stream);
 }
 
-export function answerCaller(turn: ImportTurn, { ticket, method }: Caller, error: string): void {
-  const response = { regionError: undefined, error, staged: true, restored: undefined };
+export function answerCaller(turn: ImportTurn, caller: Caller, error: string): void {
+  const { ticket, method } = caller;
+  const restored = error === "" ? caller.restored : undefined;
+  const response = { regionError: undefined, error, staged: true, restored };
   reply(turn, ticket, { method, response });
 }
 

@@ -8,7 +8,7 @@ import type { DuplicateScan } from "../../mvcc/read/duplicates.ts";
 import type { DuplicateDetectRequest, SSTMeta } from "../../protocol/gen/import_sstpb.ts";
 import type { Context } from "../../protocol/gen/kvrpcpb.ts";
 import type { Receipt, Window } from "../../region/transfer.ts";
-import type { StagedTables } from "../../storage/lsm/types.ts";
+import type { RestoredCounts, RestoreRules, StagedTables } from "../../storage/lsm/types.ts";
 
 export interface Imports {
   /** Calls in progress, next to run first. */
@@ -34,6 +34,8 @@ export interface Upload {
   /** The offset in the file up to which it has been ingested. */
   readonly ingested: number;
   readonly isRaw: boolean;
+  /** Set if its parts are data files. It then has no `keys` until its tables are built. */
+  readonly restore?: RestoreRules;
   /** Its first and last user key; of raw pairs, the stored key. */
   readonly keys: readonly [first: Key, last: Key] | undefined;
   readonly pairs: number;
@@ -63,6 +65,8 @@ export interface Caller {
   readonly context: Context;
   /** The call has the last part of its upload. */
   readonly isLast: boolean;
+  /** What the tables of its data files hold. */
+  readonly restored?: RestoredCounts;
 }
 
 export interface WriteJob extends JobBase {

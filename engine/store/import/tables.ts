@@ -12,14 +12,15 @@
 import { keyAfter } from "../../base/bytes.ts";
 import type { PeerId, RegionId, Ticket } from "../../base/ids.ts";
 import type { KeyRange } from "../../base/range.ts";
-import { afterVersions, encodeKey } from "../../mvcc/keys.ts";
+import { afterVersions, decodeKey, encodeKey, keyOfVersion } from "../../mvcc/keys.ts";
 import { ImportRequest } from "../../protocol/gen/kvrpcpb.ts";
 import { configuration, lastIndex, term } from "../../raft/query.ts";
 import { quorumValue } from "../../raft/quorum.ts";
 import { encodeEntry } from "../../region/command.ts";
-import { epochOf } from "../../region/descriptor.ts";
+import { containsKey, epochOf } from "../../region/descriptor.ts";
 import { propose } from "../../region/drive.ts";
 import { regionId, type Replica } from "../../region/replica.ts";
+import type { RestoredCounts } from "../../storage/lsm/types.ts";
 import { rangesMeet } from "../../storage/lsm/version.ts";
 import type { TableMeta } from "../../storage/table/types.ts";
 import { checkContext } from "../admission/checks.ts";
@@ -40,8 +41,9 @@ import { fail } from "../../region/propose.ts";
 const WAIT_MS = 20;
 
 export function takesTables(turn: ImportTurn, { uploads, context }: IngestJob): boolean {
-  const { bytes, ingested, takesLog, keys, isRaw } = uploads[0]!;
-  const least = isRaw ? 0 : (turn.settings.ingestBytes ?? DEFAULT_INGEST_BYTES);
+  const { bytes, ingested, takesLog, keys, isRaw, restore } = uploads[0]!;
+  const least =
+    isRaw || restore !== undefined ? 0 : (turn.settings.ingestBytes ?? DEFAULT_INGEST_BYTES);
   if (isLimitedToLog(turn) || takesLog || ingested > 0 || bytes < least) return false;
   // API version 2 checks only the first and the last key here, and has raw keys between TiDB's.
   if (turn.config.raw.apiV2 === true && keys?.[0][0] !== keys?.[1][0]) return false;
@@ -83,24 +85,45 @@ export function advanceTables(turn: ImportTurn, job: IngestJob): void {
   if (replica === undefined) return takeLog(turn, job);
   if (tables?.phase === "sending") return beginChecking(turn, job, tables, replica);
   if (tables?.phase === "checking") return check(turn, job, tables, replica);
-  const { file, bytes } = job.uploads[0]!;
+  const { file, bytes, restore } = job.uploads[0]!;
   const ticket = takeTicket(turn);
-  stepDisk(turn, { type: "build", ticket, file: file!, bytes });
+  stepDisk(turn, { type: "build", ticket, file: file!, bytes, ...(restore && { restore }) });
   setJob(turn, { ...job, awaits: ticket, tables: { phase: "building" } });
 }
 
-export function onBuilt(turn: ImportTurn, id: Ticket, tables: readonly TableMeta[]): void {
+export function onBuilt(
+  turn: ImportTurn,
+  id: Ticket,
+  tables: readonly TableMeta[],
+  restored: RestoredCounts | undefined,
+): void {
   const found = turn.imports.jobs.find(({ awaits }) => awaits === id);
   const job = found?.type === "ingest" ? { ...found, awaits: undefined } : undefined;
   const replica = job && leaderFor(turn, job);
-  if (job === undefined || replica === undefined || tables.length === 0) {
+  const built = replica && restored ? withRestored(job, replica, tables, restored) : job;
+  if (built === undefined || replica === undefined || tables.length === 0) {
     turn.tree.discard(tables.map(({ number }) => number));
     if (job !== undefined) takeLog(turn, job);
     return;
   }
   const staged = { region: regionId(replica), term: term(replica.raft), id, tables };
   stepDisk(turn, { type: "stage", staged });
-  beginSending(turn, { ...job, activeAt: turn.now.monotonicMs }, staged, replica);
+  beginSending(turn, { ...built, activeAt: turn.now.monotonicMs }, staged, replica);
+}
+
+/** Takes the keys of data files from their tables. Undefined unless they lie in the region. */
+function withRestored(
+  job: IngestJob,
+  { region }: Replica,
+  tables: readonly TableMeta[],
+  restored: RestoredCounts,
+): IngestJob | undefined {
+  const first = tables.find(({ cf }) => cf === "write");
+  if (first === undefined) return undefined;
+  const [low, high] = [keyOfVersion(first.smallest), keyOfVersion(tables.at(-1)!.largest)];
+  if (!containsKey(region, low) || !containsKey(region, high)) return undefined;
+  const upload: Upload = { ...job.uploads[0]!, keys: [decodeKey(low)!, decodeKey(high)!] };
+  return { ...job, uploads: [upload], caller: { ...job.caller!, restored } };
 }
 
 /** Writes that were evaluated before this moment are in the log already. */

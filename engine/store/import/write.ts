@@ -26,7 +26,7 @@ import type { ImportTurn } from "./turn.ts";
 export const MAX_UPLOADS = 1024;
 export const UUID_BYTES = 16;
 /** What a log entry needs for one pair, besides the value and two copies of the key. */
-const PAIR_OVERHEAD_BYTES = 128;
+export const PAIR_OVERHEAD_BYTES = 128;
 
 export const hasRoomForUpload = ({ imports: { jobs, uploads } }: ImportTurn): boolean =>
   uploads.length + jobs.flatMap(uploadsOf).length < MAX_UPLOADS;

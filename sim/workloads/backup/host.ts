@@ -10,6 +10,7 @@ import { PATIENCE } from "../library.ts";
 import { asRelease, oldestRelease } from "../old-releases.ts";
 import { withRefusals } from "../refused-calls.ts";
 import { crcDigest, type Volume } from "./directory.ts";
+import { noteDataFile } from "./store-reads.ts";
 import { endpointsOf } from "../../kernel/endpoints.ts";
 import { clientState } from "../../cluster/client-state.ts";
 
@@ -55,6 +56,7 @@ export function simulatedRun(
   const tikv: Ports["transport"]["tikv"] = (address, call, options) => {
     // The last call of an interrupted run is still delivered.
     const answer = transport.tikv(address, call, options);
+    noteDataFile(world, call);
     step();
     return answer;
   };

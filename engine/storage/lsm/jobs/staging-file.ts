@@ -5,6 +5,8 @@
  *   section   family (1), length of the records (u32), XXH32 of the records (u32), records
  *   record    length of the key (u32), length of the value (u32), key, value
  *
+ * A section of family 255 holds a backup's data file in place of records.
+ *
  * It is named like a table, but no manifest lists it, so the next start deletes it.
  */
 import { readU32, writeU32 } from "../../../base/big-endian.ts";
@@ -20,6 +22,7 @@ import type { JobOutput } from "./output.ts";
 
 const HEADER_BYTES = 9;
 const RECORD_BYTES = 8;
+const DATA_FILE = 0xff;
 
 export interface StagedRecord {
   readonly key: Key;
@@ -48,17 +51,37 @@ export function encodeSections(all: readonly Section[], offset: number): Uint8Ar
   let at = 0;
   for (const { cf, records } of sections) {
     const header = at;
-    const start = (at += HEADER_BYTES);
+    at += HEADER_BYTES;
     for (const { key, value } of records) {
       at = writeKey(key, bytes, writeU32(value.length, bytes, writeU32(key.length, bytes, at)));
       bytes.set(value, at);
       at += value.length;
     }
-    bytes[header] = familyNumber(cf);
-    const checksum = xxh32(bytes, start, at, checksumSeed(cf, offset + header));
-    writeU32(checksum, bytes, writeU32(at - start, bytes, header + 1));
+    writeHeader(bytes, header, at, familyNumber(cf), offset);
   }
   return bytes;
+}
+
+/** As `encodeSections`, for a data file. */
+export function encodeDataFile(file: Uint8Array, offset: number): Uint8Array {
+  const bytes = new Uint8Array(HEADER_BYTES + file.length);
+  bytes.set(file, HEADER_BYTES);
+  writeHeader(bytes, 0, bytes.length, DATA_FILE, offset);
+  return bytes;
+}
+
+/** Of the section `bytes[at, end)`. `bytes` will lie at `offset` of the file. */
+function writeHeader(
+  bytes: Uint8Array,
+  at: number,
+  end: number,
+  kind: number,
+  offset: number,
+): void {
+  const start = at + HEADER_BYTES;
+  bytes[at] = kind;
+  const checksum = xxh32(bytes, start, end, checksumSeed(kind, offset + at));
+  writeU32(checksum, bytes, writeU32(end - start, bytes, at + 1));
 }
 
 /**
@@ -67,24 +90,19 @@ export function encodeSections(all: readonly Section[], offset: number): Uint8Ar
  */
 export function readSection(
   disk: DiskReader,
-  { file, bytes: size }: StagingFile,
+  staging: StagingFile,
   offset: number,
   only?: ColumnFamily,
 ): (Section & { readonly end: number }) | undefined {
-  const header = disk.read(tableFile(file), offset, HEADER_BYTES);
-  if (!header.ok || header.bytes.length < HEADER_BYTES) return undefined;
-  const cf = familyOf(header.bytes[0]!);
-  const length = readU32(header.bytes, 1);
-  const end = offset + HEADER_BYTES + length;
-  if (cf === undefined || length === 0 || end > size) return undefined;
+  const header = readHeader(disk, staging, offset);
+  const cf = header && familyOf(header.kind);
+  if (header === undefined || cf === undefined) return undefined;
+  const { end } = header;
   const records: StagedRecord[] = [];
   if (only !== undefined && cf !== only) return { cf, records, end };
-  const read = disk.read(tableFile(file), end - length, length);
-  if (!read.ok || read.bytes.length < length) return undefined;
-  const { bytes } = read;
-  if (xxh32(bytes, 0, length, checksumSeed(cf, offset)) !== readU32(header.bytes, 5))
-    return undefined;
-  for (let at = 0; at < length;) {
+  const bytes = readBody(disk, staging, offset, header);
+  if (bytes === undefined) return undefined;
+  for (let at = 0; at < bytes.length;) {
     const valueAt = at + RECORD_BYTES + readU32(bytes, at);
     const next = valueAt + readU32(bytes, at + 4);
     const key = keyFromRange(bytes, at + RECORD_BYTES, valueAt);
@@ -94,9 +112,53 @@ export function readSection(
   return { cf, records, end };
 }
 
+/** As `readSection`, for a data file. */
+export function readDataFile(
+  disk: DiskReader,
+  staging: StagingFile,
+  offset: number,
+): { readonly bytes: Uint8Array; readonly end: number } | undefined {
+  const header = readHeader(disk, staging, offset);
+  if (header?.kind !== DATA_FILE) return undefined;
+  const bytes = readBody(disk, staging, offset, header);
+  return bytes && { bytes, end: header.end };
+}
+
+interface Header {
+  readonly kind: number;
+  readonly checksum: number;
+  readonly end: number;
+}
+
+function readHeader(disk: DiskReader, staging: StagingFile, offset: number): Header | undefined {
+  const read = disk.read(tableFile(staging.file), offset, HEADER_BYTES);
+  if (!read.ok || read.bytes.length < HEADER_BYTES) return undefined;
+  const length = readU32(read.bytes, 1);
+  const end = offset + HEADER_BYTES + length;
+  if (length === 0 || end > staging.bytes) return undefined;
+  return { kind: read.bytes[0]!, checksum: readU32(read.bytes, 5), end };
+}
+
+function readBody(
+  disk: DiskReader,
+  { file }: StagingFile,
+  offset: number,
+  { kind, checksum, end }: Header,
+): Uint8Array | undefined {
+  const length = end - offset - HEADER_BYTES;
+  const read = disk.read(tableFile(file), end - length, length);
+  if (!read.ok || read.bytes.length < length) return undefined;
+  const isIntact = xxh32(read.bytes, 0, length, checksumSeed(kind, offset)) === checksum;
+  return isIntact ? read.bytes : undefined;
+}
+
+export const failedBuild = ({ file }: BuildJob, offset: number, detail: string): JobOutcome => ({
+  ok: false,
+  failure: { reason: "corrupt", file: tableFile(file), offset, detail, damage: undefined },
+});
+
 /** Binds a section to its offset, so that stale bytes after a lost write fail the checksum. */
-const checksumSeed = (cf: ColumnFamily, offset: number): number =>
-  (offset + familyNumber(cf)) >>> 0;
+const checksumSeed = (kind: number, offset: number): number => (offset + kind) >>> 0;
 
 /** The slices of a `build` job. It reads the records of the file once, family by family. */
 export function* buildTables(
@@ -110,13 +172,7 @@ export function* buildTables(
     let work = 0;
     for (let offset = 0; offset < job.bytes;) {
       const section = readSection(disk, job, offset, cf);
-      if (section === undefined) {
-        const [file, detail] = [tableFile(job.file), "the staging file is corrupt"];
-        return {
-          ok: false,
-          failure: { reason: "corrupt", file, offset, detail, damage: undefined },
-        };
-      }
+      if (section === undefined) return failedBuild(job, offset, "the staging file is corrupt");
       for (const { key, value } of section.records) output.add(entry.set(key, value));
       if (section.cf === cf) work += section.end - offset;
       offset = section.end;

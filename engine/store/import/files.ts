@@ -1,0 +1,48 @@
+/**
+ * `KvImport` with a data file of a backup as a part of an upload. The file is staged as it is, and
+ * `disk/restore-job.ts` checks its entries. If its tables cannot be ingested the call fails, and
+ * the client sends the rows.
+ */
+import type { Key } from "../../base/bytes.ts";
+import { allows } from "../../base/features.ts";
+import { isEmptyRange } from "../../base/range.ts";
+import type { ImportRequest, UploadedFile } from "../../protocol/gen/kvrpcpb.ts";
+import { encodeDataFile } from "../../storage/lsm/jobs/staging-file.ts";
+import type { WriteJob } from "./state.ts";
+import type { ImportTurn } from "./turn.ts";
+import { appendBytes, PAIR_OVERHEAD_BYTES } from "./write.ts";
+
+export function fileProblem({ level }: ImportTurn, request: ImportRequest): string | undefined {
+  const { file, range, upload, mutations, commitVersion } = request;
+  if (file === undefined) return undefined;
+  if (!allows(level, "file_restores"))
+    return "a data file needs feature level 6: upgrade all nodes";
+  if (upload === undefined || range === undefined || mutations.length > 0)
+    return "a data file needs an upload and a range, and no mutations";
+  if (commitVersion === 0n) return "commit_version 0 is invalid";
+  const { startKey: start, endKey: end } = range;
+  const isValid = file.startLength <= start.length && !isEmptyRange({ start, end });
+  return isValid ? undefined : "the range of the data file is invalid";
+}
+
+/** The range and the timestamp of the last part hold for the whole upload. */
+export function appendFile(
+  turn: ImportTurn,
+  job: WriteJob,
+  { range, commitVersion: commitTs }: ImportRequest,
+  { content, startLength, dataBytes }: UploadedFile,
+): void {
+  const { startKey: start, endKey: end } = range!;
+  const { pairs, bytes, restore: earlier } = job.upload;
+  const restore = {
+    prefix: start.slice(0, start.length - startLength) as Key,
+    start,
+    end,
+    commitTs,
+    dataBytes: (earlier?.dataBytes ?? 0) + Math.max(dataBytes, content.length),
+    maxKeyBytes: turn.config.maxKeyBytes,
+    maxPairBytes: turn.config.maxEntryBytes - PAIR_OVERHEAD_BYTES,
+  };
+  const upload = { ...job.upload, restore, pairs: pairs + 1, minTs: commitTs, maxTs: commitTs };
+  appendBytes(turn, { ...job, upload }, encodeDataFile(content, bytes));
+}
