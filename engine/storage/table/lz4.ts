@@ -11,8 +11,10 @@
  * ```
  *
  * The last sequence has literals only. As the format demands, the last 5 bytes are literals and no
- * copy begins within the last 12.
+ * copy begins within the last 12. Bytes are compared and copied as words where there is room.
  */
+import { wordsOf } from "./entry-bytes.ts";
+
 const MIN_MATCH = 4;
 const LAST_LITERALS = 5;
 /** No copy begins within this many bytes of the end. */
@@ -24,6 +26,9 @@ const HASH_FACTOR = 0x9e3779b1 | 0;
 const SKIP_SHIFT = 6;
 /** Positions stay below this, so that V8 keeps them as small integers. */
 const LAST_PLACE = 2 ** 30;
+
+/** Longer copies are faster by a call. */
+const LOOP_BYTES = 128;
 
 /** A block of this size never compresses to more than this. */
 export const lz4Bound = (size: number): number => size + Math.ceil(size / 255) + 16;
@@ -49,30 +54,42 @@ export class Lz4Compressor {
     }
     const { before } = this;
     this.before += source.length;
+    const words = wordsOf(source);
+    const output = wordsOf(target);
     const lastStart = source.length - MATCH_MARGIN;
     let anchor = 0;
     let at = 0;
     let out = 0;
     let tries = 1 << SKIP_SHIFT;
     while (at < lastStart) {
-      const slot = hashAt(source, at);
+      const word = words.getInt32(at, true);
+      const slot = Math.imul(word, HASH_FACTOR) >>> (32 - HASH_BITS);
       const candidate = places[slot]! - before - 1;
       places[slot] = before + at + 1;
-      if (candidate < 0 || at - candidate > MAX_DISTANCE || !sameWord(source, candidate, at)) {
+      if (
+        candidate < 0 ||
+        at - candidate > MAX_DISTANCE ||
+        words.getInt32(candidate, true) !== word
+      ) {
         at += tries++ >>> SKIP_SHIFT;
         continue;
       }
       tries = 1 << SKIP_SHIFT;
-      const length = matchLength(source, candidate, at);
-      out = writeLiterals(source, anchor, at, length - MIN_MATCH, target, out);
-      const distance = at - candidate;
-      target[out++] = distance;
-      target[out++] = distance >>> 8;
+      const length = matchLength(words, candidate, at, source.length - LAST_LITERALS - at);
+      const literals = at - anchor;
+      out = writeToken(literals, length - MIN_MATCH, target, out);
+      if (literals > LOOP_BYTES) target.set(source.subarray(anchor, at), out);
+      else copyWords(words, anchor, output, out, literals);
+      out += literals;
+      output.setUint16(out, at - candidate, true);
+      out += 2;
       if (length - MIN_MATCH >= 15) out = writeLength(length - MIN_MATCH - 15, target, out);
       at += length;
       anchor = at;
     }
-    return writeLiterals(source, anchor, source.length, 0, target, out);
+    out = writeToken(source.length - anchor, 0, target, out);
+    target.set(source.subarray(anchor), out);
+    return out + source.length - anchor;
   }
 }
 
@@ -87,6 +104,8 @@ export function lz4Decompress(
   target: Uint8Array,
 ): boolean {
   const size = target.length;
+  const words = wordsOf(source);
+  const output = wordsOf(target);
   let at = start;
   let out = 0;
   while (at < end) {
@@ -98,8 +117,9 @@ export function lz4Decompress(
       if (more === 255) return false;
     }
     if (at + literals > end || out + literals > size) return false;
-    if (literals > 32) target.set(source.subarray(at, at + literals), out);
-    else for (let i = 0; i < literals; i++) target[out + i] = source[at + i]!;
+    if (literals > LOOP_BYTES || at + literals + 4 > end || out + literals + 4 > size)
+      target.set(source.subarray(at, at + literals), out);
+    else copyWords(words, at, output, out, literals);
     at += literals;
     out += literals;
     if (at === end) return out === size && (token & 15) === 0;
@@ -113,52 +133,41 @@ export function lz4Decompress(
       if (more === 255) return false;
     }
     if (distance === 0 || distance > out || out + length > size) return false;
-    if (length > 32 && distance >= length)
+    if (length > LOOP_BYTES && distance >= length)
       target.copyWithin(out, out - distance, out - distance + length);
+    else if (distance >= 4 && out + length + 4 <= size)
+      copyWords(output, out - distance, output, out, length);
     else for (let i = out; i < out + length; i++) target[i] = target[i - distance]!;
     out += length;
   }
   return false;
 }
 
-function hashAt(bytes: Uint8Array, at: number): number {
-  const word = bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24);
-  return Math.imul(word, HASH_FACTOR) >>> (32 - HASH_BITS);
+/** Copies `length` bytes, and up to three more. */
+function copyWords(
+  source: DataView,
+  from: number,
+  target: DataView,
+  to: number,
+  length: number,
+): void {
+  for (let i = 0; i < length; i += 4)
+    target.setInt32(to + i, source.getInt32(from + i, true), true);
 }
 
-function sameWord(bytes: Uint8Array, a: number, b: number): boolean {
-  return (
-    bytes[a] === bytes[b] &&
-    bytes[a + 1] === bytes[b + 1] &&
-    bytes[a + 2] === bytes[b + 2] &&
-    bytes[a + 3] === bytes[b + 3]
-  );
+/** Length of the match between `candidate` and `at`, which is at most `most`. */
+function matchLength(words: DataView, candidate: number, at: number, most: number): number {
+  for (let length = MIN_MATCH; length < most; length += 4) {
+    const difference = words.getInt32(candidate + length) ^ words.getInt32(at + length);
+    if (difference !== 0) return Math.min(most, length + (Math.clz32(difference) >> 3));
+  }
+  return most;
 }
 
-/** Length of the match between `candidate` and `at`, excluding the final literals. */
-function matchLength(bytes: Uint8Array, candidate: number, at: number): number {
-  const most = bytes.length - LAST_LITERALS - at;
-  let length = MIN_MATCH;
-  while (length < most && bytes[candidate + length] === bytes[at + length]) length += 1;
-  return length;
-}
-
-/** Writes the token and literals of a sequence whose match has `4 + copyRest` bytes. */
-function writeLiterals(
-  source: Uint8Array,
-  start: number,
-  end: number,
-  copyRest: number,
-  target: Uint8Array,
-  offset: number,
-): number {
-  const count = end - start;
-  let out = offset;
-  target[out++] = (Math.min(count, 15) << 4) | Math.min(copyRest, 15);
-  if (count >= 15) out = writeLength(count - 15, target, out);
-  if (count > 32) target.set(source.subarray(start, end), out);
-  else for (let i = 0; i < count; i++) target[out + i] = source[start + i]!;
-  return out + count;
+/** Writes what precedes the literals of a sequence whose match has `4 + copyRest` bytes. */
+function writeToken(count: number, copyRest: number, target: Uint8Array, offset: number): number {
+  target[offset] = (Math.min(count, 15) << 4) | Math.min(copyRest, 15);
+  return count < 15 ? offset + 1 : writeLength(count - 15, target, offset + 1);
 }
 
 function writeLength(rest: number, target: Uint8Array, offset: number): number {
