@@ -52,7 +52,6 @@ const FEATURES = {
   expiry_reports: 5,
   promise_lengths: 5,
   window_lengths: 6,
-  voter_links: 6,
   table_summaries: 6,
   snapshots_by_run: 6,
   store_backups: 6,

@@ -159,7 +159,7 @@ export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference:
     blockBytes: setting("blockBytes", 1 << 10, [64, 256, 1 << 14]),
     restartInterval: setting("restartInterval", 16, [1, 2]),
     compression: setting("compression", "none", ["lz4"]),
-    compressFrom: setting("compressFrom", 7, [1, 2]),
+    compressFrom: setting("compressFrom", 6, [1, 2, 7]),
     filterBits: setting("filterBits", 10, [0, 1]),
     partitionBlocks: settle(decisions, "partitionBlocks", partitionBlocks, 128),
     tableBytes: setting("tableBytes", 1 << 13, [300, 2000, 1 << 20]),

@@ -27,8 +27,8 @@ interface Break {
   readonly boundMs?: number | undefined;
 }
 
-/** Requests beyond `fates` are delayed, until the commit has ended. */
-async function breakCommit(ports: Ports, how: Break) {
+/** Requests beyond `fates` are delayed, until the commit has ended or `heal` is called. */
+async function breakCommit(ports: Ports, how: Break, staysBroken = false) {
   const run = (runs += 1);
   const keys = how.regions.flatMap((region) =>
     Array.from({ length: how.keysPerRegion ?? 1 }, (_, i) => `${region}/${run}/${i}`),
@@ -50,8 +50,9 @@ async function breakCommit(ports: Ports, how: Break) {
   };
   const client = simulated.clientOf(boundedCommits(breaking, how.boundMs));
   const error = await failureOf(client.transaction(body, { ...how.options, timeoutMs: 400 }));
-  isBroken = false;
-  return { keys, error, deliver: () => Promise.all(delayed.map((send) => send())) };
+  isBroken = staysBroken;
+  const heal = (): void => void (isBroken = false);
+  return { keys, error, heal, deliver: () => Promise.all(delayed.map((send) => send())) };
 }
 
 const anyBreak: fc.Arbitrary<Break> = fc.record({
@@ -133,7 +134,8 @@ test("after garbage collection only a commit whose record is left is reported", 
   simulated.run(async (txn, ports) => {
     const [committed, lost] = [
       await breakCommit(ports, EXAMPLES[0]!),
-      await breakCommit(ports, EXAMPLES[1]!),
+      // Otherwise the client would decide it in the background, before the safe point moves.
+      await breakCommit(ports, EXAMPLES[1]!, true),
     ];
     const { placement } = libraryOf(simulated.world, ports).cluster;
     await placement.advanceTransactions(
@@ -141,6 +143,7 @@ test("after garbage collection only a commit whose record is left is reported", 
       await txn.timestamp(),
       undefined,
     );
+    lost.heal();
     assert.is((await committed.error!.outcome()).committed, true);
     const refusal = await failureOf(lost.error!.outcome());
     assert.equal(

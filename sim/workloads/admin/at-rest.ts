@@ -8,6 +8,7 @@ import {
   isReplicated,
   matchesCheck,
 } from "../../../engine/placement/admin/region-queries.ts";
+import { repairObstacle } from "../../../engine/placement/admin/repairs.ts";
 import type { CallContext } from "../../../engine/placement/answer.ts";
 import { all } from "../../../engine/placement/catalog/registry.ts";
 import { RACK } from "../../cluster/configs.ts";
@@ -55,6 +56,8 @@ export function* problemsAtRest(world: World, context: CallContext): Generator<s
         ? DEFECTS.find((check) => matchesCheck(context, info, check))
         : `${leadsByRule ? "not " : ""}replicated`;
     if (defect !== undefined) yield `PD reports region ${info.region.id} as ${defect}`;
+    else if (!leadsByRule && repairObstacle(context, info) === undefined)
+      yield `PD names no cause why region ${info.region.id} is not led by its rule`;
   }
   if (hotRegions(context, "write").length > 0) yield "PD reports a hot region in an idle cluster";
   if (context.catalog.policy.labels.rules.some(({ id }) => id === "schedule"))
