@@ -189,9 +189,9 @@ import { dropProposal, fail, noteProposed, type Proposal } from "./propose.ts";`
     edits: [
       {
         file: "engine/storage/frame.ts",
-        find: "  if (crc32(bytes, start, end, seed) !== readU32(bytes, offset + 4)) {\n",
+        find: "  if (crcOf(bytes, start, end, seed) !== readU32(bytes, offset + 4)) {\n",
         replace:
-          "  if (end < start && crc32(bytes, start, end, seed) !== readU32(bytes, offset + 4)) {\n",
+          "  if (end < start && crcOf(bytes, start, end, seed) !== readU32(bytes, offset + 4)) {\n",
       },
     ],
     scenarios: ["mvcc-storage", "power-loss", "crash-storm"],
