@@ -1,6 +1,6 @@
 /**
- * What one more gigabyte costs when it is loaded, moved to a new store, backed up and restored, with
- * no other load. A small run is subtracted, which removes fixed costs such as compiling.
+ * What one more gigabyte costs when it is loaded, moved to a new store, backed up and restored,
+ * with no other load. A small run is subtracted, which removes fixed costs such as compiling.
  */
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { resolve } from "node:path";

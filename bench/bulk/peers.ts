@@ -1,4 +1,6 @@
-/** The same bytes through `cp` and through RocksDB's `db_bench`, which has no Raft or transactions. */
+/**
+ * The same bytes through `cp` and through RocksDB's `db_bench`, which has no Raft or transactions.
+ */
 import { spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { appendFileSync, rmSync } from "node:fs";

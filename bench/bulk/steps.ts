@@ -1,7 +1,7 @@
 /**
- * Loads a cluster, adds a store, backs it up and restores it. CPU is that of all servers, the client
- * and the commands. A step ends when the stores have stopped writing. Memtables and regions are
- * scaled with the data, so that every size has about sixteen regions.
+ * Loads a cluster, adds a store, backs it up and restores it. CPU is that of all servers, the
+ * client and the commands. A step ends when the stores have stopped writing. Memtables and regions
+ * are scaled with the data, so that every size has about sixteen regions.
  */
 import { execFile } from "node:child_process";
 import { randomBytes } from "node:crypto";

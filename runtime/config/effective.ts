@@ -132,7 +132,7 @@ function storageValues(config: StoreConfig): KeyValues {
     "rocksdb.defaultcf.block-size": lsm.table.blockBytes,
     "rocksdb.defaultcf.bloom-filter-bits-per-key": lsm.table.filterBits,
     "rocksdb.defaultcf.compression-per-level": Array.from({ length: 7 }, (_, level) =>
-      level < lsm.compressFrom ? "no" : "lz4",
+      level < (lsm.compressFrom ?? 6) ? "no" : "lz4",
     ),
     "rocksdb.defaultcf.target-file-size-base": lsm.tableBytes,
     "rocksdb.defaultcf.level0-file-num-compaction-trigger": lsm.levelZeroTables,

@@ -215,7 +215,7 @@ const storageConfig = (defaults: StorageConfig, knobs: Knobs): StorageConfig => 
     compactions: knobs.compactions,
     bytesPerSecond: knobs.compactionBytesPerSecond,
     debtBytes: knobs.debtBytes,
-    compressFrom: knobs.compressFrom,
+    compressFrom: knobs.compressFrom === 6 ? undefined : knobs.compressFrom,
     manifestBytes: knobs.manifestBytes,
   },
 });

@@ -10862,7 +10862,9 @@ export interface ImportRequest {
   readonly upload: UploadPart | undefined;
   /** Not in TiKV, and only for the store's own batches: the commit timestamp of each mutation. */
   readonly commitVersions: readonly bigint[];
-  /** Not in TiKV; level 6. A part of an upload may be a data file of a backup, without mutations. */
+  /**
+   * Not in TiKV; level 6. A part of an upload may be a data file of a backup, without mutations.
+   */
   readonly file: UploadedFile | undefined;
   /** Not in TiKV. With `file`: only the keys in this range are written. */
   readonly range: KeyRange | undefined;
@@ -10981,7 +10983,10 @@ export function writeImportRequest(w: Writer, m: ImportRequest): void {
 /** Not in TiKV. It counts as one pair of its upload. */
 export interface UploadedFile {
   readonly content: Uint8Array;
-  /** So many bytes at the end of the range's start are a key of the backup. The rest is put before every key. */
+  /**
+   * So many bytes at the end of the range's start are a key of the backup. The rest is put before
+   * every key.
+   */
   readonly startLength: number;
   /** The size of its keys and values, which decides the number of tables. */
   readonly dataBytes: number;

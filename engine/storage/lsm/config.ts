@@ -18,7 +18,7 @@ export const DEFAULT_LSM: LsmConfig = {
   compactions: 1,
   bytesPerSecond: 32 * MIB,
   debtBytes: 64 * MIB,
-  compressFrom: 6,
+  compressFrom: undefined,
   manifestBytes: MIB,
 };
 

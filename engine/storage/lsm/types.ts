@@ -400,8 +400,8 @@ export interface LsmConfig {
   readonly bytesPerSecond: number;
   /** The rate limit grows by `bytesPerSecond` for each this many bytes of debt. */
   readonly debtBytes: number;
-  /** Tables of this level and those below are compressed; 7 for none. */
-  readonly compressFrom: number;
+  /** Tables from this level on are compressed; 7 for none. Undefined: the last level. */
+  readonly compressFrom: number | undefined;
   /** The size at which the manifest is rewritten, unless too little of it is obsolete. */
   readonly manifestBytes: number;
 }

@@ -49,7 +49,7 @@ import { KEPT_FRACTION } from "./jobs/job.ts";
 import { BOUNDARY_FRACTION } from "./jobs/output.ts";
 import type { Extraction, TreeState, TreeWriting } from "./state.ts";
 import type { ExtractJob, Job, JobCommon, JobFailure, LsmConfig, TreeInput } from "./types.ts";
-import { dataBytes, rangesMeet } from "./version.ts";
+import { dataBytes, LEVELS, rangesMeet } from "./version.ts";
 import { overlappingTables } from "./compaction/purge.ts";
 
 /** The maximum number of files that one write deletes. */
@@ -254,8 +254,13 @@ function quarantinedRanges(
   return ranges;
 }
 
-/** The settings for new tables. Large ones need partitions, which need their feature level. */
-function lsmOf({ config: { lsm }, log, tree: { version } }: StorageState): LsmConfig {
+/**
+ * The settings for new tables at the store's feature level. Large tables need partitions. Without
+ * summaries, compression would hide the size of regions, so it is then off by default.
+ */
+function lsmOf({ config, log, tree: { version } }: StorageState): LsmConfig {
+  const { compressFrom = allows(log.level, "table_summaries") ? LAST : LEVELS } = config.lsm;
+  const lsm = { ...config.lsm, compressFrom };
   if (!allows(log.level, "partitioned_tables"))
     return { ...lsm, table: { ...lsm.table, partitionBlocks: undefined } };
   let bytes = 0;
@@ -264,7 +269,7 @@ function lsmOf({ config: { lsm }, log, tree: { version } }: StorageState): LsmCo
 }
 
 /** The table options for a level. Only long-lived data is worth compressing. */
-const optionsAt = ({ table, compressFrom }: LsmConfig, level: number): TableOptions =>
+const optionsAt = ({ table, compressFrom = LAST }: LsmConfig, level: number): TableOptions =>
   level < compressFrom ? table : { ...table, compression: "lz4" };
 
 /** The fields that all jobs share. The job gets the next `numbers` table numbers. */
