@@ -2,14 +2,14 @@
  * Writes the data files of `rutile backup` to the storage that BR may use. It runs beside the
  * store, on the reply of the scan that has made a file. A file that is not written stays in it.
  */
-import { equalBytes, hex } from "../base/bytes.ts";
+import { equalBytes, hex, keyFromBytes } from "../base/bytes.ts";
 import { DATA_FILE } from "../client/backup/data-file.ts";
 import { PLAN } from "../client/backup/manifest.ts";
 import { Ending } from "../client/signals.ts";
 import { type BackupLocation, DataFile, type DataFileRequest } from "../protocol/gen/kvrpcpb.ts";
 import { FAILED_PRECONDITION, INVALID_ARGUMENT } from "../protocol/status.ts";
 import { DIGEST_BYTES } from "../storage/backup-file/format.ts";
-import { joinedFile } from "../storage/backup-file/parts.ts";
+import { joinedFile } from "../storage/backup-file/writer.ts";
 import { BrError, type BrPorts, type Crypto, type ExternalStorage } from "./ports.ts";
 
 /** Half of a call's time, so that the file can still pass through the command. */
@@ -67,7 +67,8 @@ export class DataFileSaver {
       const text = `the directory is not shared: the store does not find this backup's ${PLAN}`;
       throw new BrError(FAILED_PRECONDITION, text);
     }
-    const bytes = joinedFile(backupId, { start: first, end: file.limit }, file.parts);
+    const range = { start: keyFromBytes(first), end: keyFromBytes(file.limit) };
+    const bytes = joinedFile(backupId, range, file.parts);
     const digest = await sha256(bytes.subarray(0, -DIGEST_BYTES));
     bytes.set(digest, bytes.length - DIGEST_BYTES);
     await storage.write(name, bytes);

@@ -2,7 +2,7 @@
  * Has the stores make a backup's data files (docs/design/033-backups.md). A store writes a file
  * itself if it can. Otherwise the file is its reply, and is stored without being decoded.
  */
-import { EMPTY_KEY, type Key, keyAfter } from "../../base/bytes.ts";
+import { EMPTY_KEY, type Key, keyAfter, keyFromBytes, keyToBytes } from "../../base/bytes.ts";
 import { type KeyRange, within } from "../../base/range.ts";
 import { StorageBackend } from "../../protocol/gen/brpb.ts";
 import {
@@ -12,8 +12,7 @@ import {
   type KeyError,
   ScanRequest,
 } from "../../protocol/gen/kvrpcpb.ts";
-import { joinedFile } from "../../storage/backup-file/parts.ts";
-import { writeDigest } from "../../storage/backup-file/writer.ts";
+import { joinedFile, writeDigest } from "../../storage/backup-file/writer.ts";
 import type { Backoff } from "../backoff.ts";
 import { REPEATABLE } from "../cluster.ts";
 import { describeLock, keyFailure } from "../key-errors.ts";
@@ -131,7 +130,7 @@ export class StoreFiles {
           this.ways.scanned += 1;
           await scan({ start, end });
         } else {
-          end = made.file.limit;
+          end = keyFromBytes(made.file.limit);
           storing = this.#store(made, made.file, totals);
           storing.catch(() => undefined);
         }
@@ -155,7 +154,7 @@ export class StoreFiles {
   async #store(made: Made, file: DataFile, totals: Totals): Promise<void> {
     const { plan } = this.#job;
     const { puts, deletes, expiring, dataBytes } = file;
-    const range = { start: made.range.start, end: file.limit };
+    const range = { start: made.range.start, end: keyFromBytes(file.limit) };
     let { name } = made;
     let { sha256, fileBytes: size } = file;
     if (sha256 !== "") this.ways.written += 1;
@@ -183,7 +182,7 @@ export class StoreFiles {
     for (const backoff = data.backoff(); ;) {
       const located = await cluster.locate(backoff, whole.start);
       const range = within(whole, located);
-      const { start: first, end: limit } = range;
+      const [first, limit] = [keyToBytes(range.start), keyToBytes(range.end)];
       const maxBytes = this.#run.sizes.fileBytes;
       const asked = { backupId: plan.id, first, limit, maxBytes, baseVersion };
       let [name, storeId] = ["", 0];
@@ -194,8 +193,8 @@ export class StoreFiles {
         name = location === undefined ? "" : this.nextName();
         const request = ScanRequest.make({
           context: { ...context, resolvedLocks: [...this.#passed] },
-          startKey: first,
-          endKey: limit,
+          startKey: range.start,
+          endKey: range.end,
           version: plan.timestamp,
           file: DataFileRequest.make({ ...asked, location, name }),
         });

@@ -533,8 +533,8 @@ export function writeScanRequest(w: Writer, m: ScanRequest): void {
 export interface DataFileRequest {
   readonly backupId: string;
   /** The scan's range without the keyspace's prefix, which no key of the file has. */
-  readonly first: Key;
-  readonly limit: Key;
+  readonly first: Uint8Array;
+  readonly limit: Uint8Array;
   /** The file ends once its entries have this size before compression. */
   readonly maxBytes: number;
   /** Above 0: only the changes since the snapshot of this timestamp. */
@@ -554,8 +554,8 @@ export const DataFileRequest: MessageCodec<DataFileRequest> = messageCodec(
 function makeDataFileRequest(partial: Partial<DataFileRequest> = {}): DataFileRequest {
   return {
     backupId: partial.backupId ?? "",
-    first: partial.first ?? EMPTY_KEY,
-    limit: partial.limit ?? EMPTY_KEY,
+    first: partial.first ?? EMPTY_BYTES,
+    limit: partial.limit ?? EMPTY_BYTES,
     maxBytes: partial.maxBytes ?? 0,
     baseVersion: partial.baseVersion ?? 0n,
     location: partial.location,
@@ -565,8 +565,8 @@ function makeDataFileRequest(partial: Partial<DataFileRequest> = {}): DataFileRe
 
 export function readDataFileRequest(r: Reader, end: number): DataFileRequest {
   let backupId: string = "";
-  let first: Key = EMPTY_KEY;
-  let limit: Key = EMPTY_KEY;
+  let first: Uint8Array = EMPTY_BYTES;
+  let limit: Uint8Array = EMPTY_BYTES;
   let maxBytes: number = 0;
   let baseVersion: bigint = 0n;
   let location: BackupLocation | undefined;
@@ -578,10 +578,10 @@ export function readDataFileRequest(r: Reader, end: number): DataFileRequest {
         backupId = reader.string(r);
         break;
       case 18:
-        first = reader.key(r);
+        first = reader.bytes(r);
         break;
       case 26:
-        limit = reader.key(r);
+        limit = reader.bytes(r);
         break;
       case 32:
         maxBytes = reader.uint32(r);
@@ -627,10 +627,10 @@ export function writeDataFileRequest(w: Writer, m: DataFileRequest): void {
     writer.uint32Field(w, 32, m.maxBytes);
   }
   if (m.limit.length !== 0) {
-    writer.keyField(w, 26, m.limit);
+    writer.bytesField(w, 26, m.limit);
   }
   if (m.first.length !== 0) {
-    writer.keyField(w, 18, m.first);
+    writer.bytesField(w, 18, m.first);
   }
   if (m.backupId.length !== 0) {
     writer.stringField(w, 10, m.backupId);
@@ -707,7 +707,7 @@ export interface DataFile {
   /** Consecutive parts of the file between its header and its digest. */
   readonly parts: readonly Uint8Array[];
   /** Where the file's range ends, without the keyspace's prefix. */
-  readonly limit: Key;
+  readonly limit: Uint8Array;
   readonly puts: number;
   readonly deletes: number;
   readonly expiring: number;
@@ -731,7 +731,7 @@ export const DataFile: MessageCodec<DataFile> = messageCodec(
 function makeDataFile(partial: Partial<DataFile> = {}): DataFile {
   return {
     parts: partial.parts ?? NO_ITEMS,
-    limit: partial.limit ?? EMPTY_KEY,
+    limit: partial.limit ?? EMPTY_BYTES,
     puts: partial.puts ?? 0,
     deletes: partial.deletes ?? 0,
     expiring: partial.expiring ?? 0,
@@ -745,7 +745,7 @@ function makeDataFile(partial: Partial<DataFile> = {}): DataFile {
 
 export function readDataFile(r: Reader, end: number): DataFile {
   let parts: Uint8Array[] | undefined;
-  let limit: Key = EMPTY_KEY;
+  let limit: Uint8Array = EMPTY_BYTES;
   let puts: number = 0;
   let deletes: number = 0;
   let expiring: number = 0;
@@ -761,7 +761,7 @@ export function readDataFile(r: Reader, end: number): DataFile {
         (parts ??= []).push(reader.bytes(r));
         break;
       case 18:
-        limit = reader.key(r);
+        limit = reader.bytes(r);
         break;
       case 24:
         puts = reader.uint32(r);
@@ -832,7 +832,7 @@ export function writeDataFile(w: Writer, m: DataFile): void {
     writer.uint32Field(w, 24, m.puts);
   }
   if (m.limit.length !== 0) {
-    writer.keyField(w, 18, m.limit);
+    writer.bytesField(w, 18, m.limit);
   }
   for (let i = m.parts.length - 1; i >= 0; i--) {
     writer.bytesField(w, 10, m.parts[i]!);

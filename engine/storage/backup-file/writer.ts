@@ -33,11 +33,14 @@ export class DataFileWriter {
   #compressor: Lz4Compressor | undefined;
   #block: Uint8Array = EMPTY_BYTES;
   #skipped = 0;
-  #toSkip = 0;
+  #toSkip: number;
 
-  /** Releases before 0.6.0 cannot read a compressed file. */
-  constructor(isCompressed: boolean = false) {
+  /**
+   * Releases before 0.6.0 cannot read a compressed file. Its first `storedChunks` are not tried.
+   */
+  constructor(isCompressed: boolean = false, storedChunks: number = 0) {
     this.#isCompressed = isCompressed;
+    this.#toSkip = storedChunks;
   }
 
   get hasExpiring(): boolean {
@@ -87,16 +90,16 @@ export class DataFileWriter {
   /** The file with room for its digest, which `writeDigest` fills in. */
   finishWithoutDigest(
     id: string,
-    { start, end }: KeyRange,
+    range: KeyRange,
   ): { readonly counts: EntryCounts; readonly bytes: Uint8Array } {
+    const { parts, counts } = this.finishParts();
+    return { bytes: joinedFile(id, range, parts, this.#isCompressed), counts };
+  }
+
+  /** What lies between the header and the digest. The parts of several writers may be joined. */
+  finishParts(): { readonly counts: EntryCounts; readonly parts: readonly Uint8Array[] } {
     this.#endChunk();
-    const magic = this.#isCompressed ? COMPRESSED_MAGIC : PLAIN_MAGIC;
-    const texts = [Key(id), start, end];
-    const header = new Uint8Array(magic.length + texts.join("").length + 3 * MAX_VARINT_BYTES);
-    let at = writeKey(magic, header, 0);
-    for (const text of texts) at = writeKey(text, header, writeVarint(text.length, header, at));
-    const parts = [header.subarray(0, at), ...this.#parts, new Uint8Array(DIGEST_BYTES)];
-    return { bytes: concatBytes(parts), counts: this.#counter.counts(this.#isCompressed) };
+    return { parts: this.#parts, counts: this.#counter.counts(this.#isCompressed) };
   }
 
   /** Makes room for an entry, and returns the offset of its key. */
@@ -164,6 +167,21 @@ export class DataFileWriter {
     this.#toSkip = this.#skipped;
     return shrinks ? this.#block.slice(0, size) : undefined;
   }
+}
+
+/** A file with room for its digest. */
+export function joinedFile(
+  id: string,
+  { start, end }: KeyRange,
+  parts: readonly Uint8Array[],
+  isCompressed: boolean = true,
+): Uint8Array {
+  const magic = isCompressed ? COMPRESSED_MAGIC : PLAIN_MAGIC;
+  const texts = [Key(id), start, end];
+  const header = new Uint8Array(magic.length + texts.join("").length + 3 * MAX_VARINT_BYTES);
+  let at = writeKey(magic, header, 0);
+  for (const text of texts) at = writeKey(text, header, writeVarint(text.length, header, at));
+  return concatBytes([header.subarray(0, at), ...parts, new Uint8Array(DIGEST_BYTES)]);
 }
 
 /** Fills in the digest at the end of `file`, and returns it in hex. */

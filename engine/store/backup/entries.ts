@@ -13,6 +13,7 @@ import { isBehindFence, isChange, isPlainPut, type Write } from "../../mvcc/reco
 import { TimestampWords } from "../../mvcc/timestamp-words.ts";
 import { DataFileWriter } from "../../storage/backup-file/writer.ts";
 import { LOOKUP_WORK } from "../../storage/read-budget.ts";
+import { wordsOf } from "../../storage/table/entry-bytes.ts";
 import { EntrySink } from "../../storage/table/entry-sink.ts";
 import { type EntryCursor, TOMBSTONE } from "../../storage/table/types.ts";
 
@@ -33,10 +34,11 @@ export interface EntryOptions {
   readonly prefixBytes: number;
   readonly maxBytes: number;
   readonly maxWork: number;
+  readonly triesCompression: boolean;
 }
 
 export class FileEntries extends EntrySink {
-  readonly writer: DataFileWriter = new DataFileWriter(true);
+  readonly writer: DataFileWriter;
   work = 0;
   /** The older records of the current key do not matter. */
   isDecided = false;
@@ -45,10 +47,12 @@ export class FileEntries extends EntrySink {
   readonly #baseTs: TimestampWords;
   readonly #commitTs = new TimestampWords();
   #user: Uint8Array = EMPTY_BYTES;
+  #userWords: DataView = wordsOf(EMPTY_BYTES);
   #hasSoughtValues = false;
 
   constructor(options: EntryOptions) {
     super();
+    this.writer = new DataFileWriter(true, options.triesCompression ? 0 : Infinity);
     this.#options = options;
     this.#readTs = TimestampWords.of(options.readTs);
     this.#baseTs = TimestampWords.of(options.baseTs);
@@ -132,16 +136,21 @@ export class FileEntries extends EntrySink {
 
   /** Adds the current key, without its markers and its padding. A delete has no `values`. */
   #add(values: Uint8Array | undefined, start: number, end: number, expiresAtMs: number): void {
-    const { key } = this;
+    const { key, keyView } = this;
     const suffix = this.keyLength - SUFFIX_BYTES;
-    if (this.#user.length < suffix) this.#user = new Uint8Array(2 * suffix);
+    if (this.#user.length < suffix) {
+      this.#user = new Uint8Array(2 * suffix);
+      this.#userWords = wordsOf(this.#user);
+    }
     const user = this.#user;
+    const words = this.#userWords;
     const padding = 0xff - key[suffix - 1]!;
     let isValid = padding >= 1 && padding <= GROUP;
     let length = 0;
-    for (let from = 0; from < suffix; from += GROUP + 1) {
+    for (let from = 0; from < suffix; from += GROUP + 1, length += GROUP) {
       isValid &&= from === 0 || key[from - 1] === 0xff;
-      for (let i = 0; i < GROUP; i++) user[length++] = key[from + i]!;
+      words.setInt32(length, keyView.getInt32(from, true), true);
+      words.setInt32(length + 4, keyView.getInt32(from + 4, true), true);
     }
     for (let i = length - padding; i < length; i++) isValid &&= user[i] === 0;
     if (!isValid) return void this.#malformed();

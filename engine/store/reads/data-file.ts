@@ -2,7 +2,7 @@
  * A `KvScan` that asks for a backup's data file (docs/design/033-backups.md). It has passed the
  * checks of every snapshot read, and takes its turns in the read pool.
  */
-import { EMPTY_KEY, type Key, prefixEnd } from "../../base/bytes.ts";
+import { EMPTY_KEY, type Key, keyFromBytes, keyToBytes, prefixEnd } from "../../base/bytes.ts";
 import { allows } from "../../base/features.ts";
 import { type KeyRange, within } from "../../base/range.ts";
 import { MAX_TIMESTAMP, Timestamp } from "../../base/timestamp.ts";
@@ -20,7 +20,6 @@ import {
 } from "../../protocol/gen/kvrpcpb.ts";
 import type { TikvReply } from "../../protocol/services.ts";
 import { hasAllChanges } from "../../region/collected.ts";
-import { partOf } from "../../storage/backup-file/parts.ts";
 import type { TableReader } from "../../storage/lsm/reading/stack.ts";
 import { stackEntries, stackView } from "../../storage/lsm/reading/view.ts";
 import { LOOKUP_WORK } from "../../storage/read-budget.ts";
@@ -30,8 +29,13 @@ import { checkLocks, readEntries } from "../backup/slices.ts";
 import type { ReadTask, TaskStep } from "./task.ts";
 import type { ReadsTurn } from "./turn.ts";
 
-/** The values of `Position.index`. Its `count` is the size of the entries so far. */
+/**
+ * The values of `Position.index`. Its `count` is the size of the entries so far, and `seen` the
+ * number of slices that do not try to compress theirs.
+ */
 const [ENTRIES, LOCKS] = [0, 1];
+/** After a slice whose entries do not shrink. */
+const STORED_SLICES = 15;
 const MAX_BYTES = 16 << 20;
 
 interface FileRead {
@@ -86,8 +90,9 @@ function problemOf(request: ScanRequest, file: DataFileRequest): string | undefi
   if (version === MAX_TIMESTAMP || file.baseVersion > version)
     return "a data file needs a timestamp that is not below its base's";
   const prefix = prefixOf(request, file);
-  const end = file.limit === EMPTY_KEY ? prefixEnd(prefix) : prefix + file.limit;
-  const isSame = startKey === prefix + file.first && endKey === end;
+  const limit = keyFromBytes(file.limit);
+  const end = limit === EMPTY_KEY ? prefixEnd(prefix) : prefix + limit;
+  const isSame = startKey === prefix + keyFromBytes(file.first) && endKey === end;
   return isSame ? undefined : "the range of a data file must be that of its scan";
 }
 
@@ -101,13 +106,16 @@ function entriesSlice(read: FileRead, maxWork: number): TaskStep {
   const maxBytes = Math.min(Math.max(file.maxBytes, 1), MAX_BYTES) - task.at.count;
   const values = baseTs === 0n ? stackEntries(stack, tables, "default", bounds) : undefined;
   const options = { reader, values, readTs, baseTs, prefixBytes, maxBytes, maxWork };
-  const entries = new FileEntries(options);
+  const entries = new FileEntries({ ...options, triesCompression: task.at.seen === 0 });
   const sources = baseTs === 0n ? stack : changedSources(stack, rest, baseTs, readTs);
   const end = readEntries(stackEntries(sources, tables, "write", bounds), rest, entries);
-  const { bytes, counts } = partOf(entries.writer);
+  const { writer } = entries;
+  const { parts: added, counts } = writer.finishParts();
+  const size = added.reduce((sum, { length }) => sum + length, 0);
+  const seen = task.at.seen > 0 ? task.at.seen - 1 : size > writer.bytes ? STORED_SLICES : 0;
   const grown = DataFile.make({
-    parts: bytes.length === 0 ? made.parts : [...made.parts, bytes],
-    limit: end.type === "full" ? (end.next.slice(prefixBytes) as Key) : made.limit,
+    parts: [...made.parts, ...added],
+    limit: end.type === "full" ? keyToBytes(end.next).subarray(prefixBytes) : made.limit,
     puts: made.puts + counts.puts,
     deletes: made.deletes + counts.deletes,
     expiring: made.expiring + counts.expiring,
@@ -118,9 +126,9 @@ function entriesSlice(read: FileRead, maxWork: number): TaskStep {
     end.type === "suspended"
       ? { index: ENTRIES, rest: { ...rest, start: end.from } }
       : { index: LOCKS, rest: covered };
-  const at = { ...task.at, ...next, count: task.at.count + entries.writer.bytes };
+  const at = { ...task.at, ...next, seen, count: task.at.count + writer.bytes };
   const parts = { part: replyWith(grown), earlier: undefined };
-  const suspended = { ...task, at, parts, bytes: task.bytes + bytes.length };
+  const suspended = { ...task, at, parts, bytes: task.bytes + size };
   return { type: "suspended", work: entries.work + LOOKUP_WORK, task: suspended };
 }
 
