@@ -73,4 +73,14 @@ test("an incremental backup lists the changes, unless a range deletion hides som
   assert.equal([sum(second, "puts"), sum(second, "deletes"), after.scanned], [0, 2, 1]);
 });
 
+test("a resumed backup removes a file that a store has written twice", async () => {
+  await site.write(rows("r/"));
+  await site.interruptedBackup("twice", { range: prefixed("r/") });
+  const files = site.volume.files("twice");
+  files.set("000077.data", files.get("000001.data")!);
+  const [[backup]] = await backUp("twice", { resume: true });
+  const names = [...backup.files.map(({ name }) => name), "manifest.json"];
+  assert.equal([...files.keys()].sort(), names.sort());
+});
+
 test.run();

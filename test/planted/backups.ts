@@ -13,6 +13,11 @@ export const BACKUP_BUGS: readonly PlantedBug[] = [
         find: "timestamp, {});",
         replace: 'timestamp, { isolation: "read_committed" });',
       },
+      {
+        file: "engine/client/backup/store-files.ts",
+        find: "resolvedLocks: [...this.#passed] }",
+        replace: "isolationLevel: 1 }",
+      },
     ],
     scenarios: ["backups"],
   },
@@ -107,5 +112,43 @@ export const BACKUP_BUGS: readonly PlantedBug[] = [
       },
     ],
     scenarios: ["restore-in-place"],
+  },
+  {
+    id: "B20",
+    name: "an incremental backup lists changes although GC has removed a delete",
+    source: "design note 033",
+    tier: 2,
+    edits: [
+      {
+        file: "engine/store/gc/batch.ts",
+        find: "noteCollected(turn, range, collectedTs);",
+        replace: "noteCollected(turn, range, 0n);",
+      },
+    ],
+    scenarios: ["backups"],
+  },
+  {
+    id: "B21",
+    name: "an incremental backup lists changes across a range deletion",
+    source: "design note 033",
+    tier: 2,
+    edits: [
+      {
+        file: "engine/region/collected.ts",
+        find: "ts !== 0n && ts <= baseTs",
+        replace: "ts >= 0n",
+      },
+    ],
+    scenarios: ["backups"],
+  },
+  {
+    id: "B22",
+    name: "a resumed backup keeps the overlapping files of lost replies",
+    source: "design note 033",
+    tier: 2,
+    edits: [
+      { file: "engine/client/backup/plan.ts", find: "return disjoint;", replace: "return files;" },
+    ],
+    scenarios: ["backups"],
   },
 ];

@@ -8,7 +8,7 @@ import { FULL_SCAN_MS } from "../../engine/store/space/ttl.ts";
 import { suite } from "../harness.ts";
 import { numberedKeys, RunningCluster } from "./clients.ts";
 import { type Node, testConfig } from "./harness.ts";
-import { fileBytes, keys, SpaceCluster } from "./space-kit.ts";
+import { fileBytes, keys, meter, SpaceCluster } from "./space-kit.ts";
 
 const test = suite("store: bulk data");
 
@@ -18,21 +18,6 @@ function entriesOf({ state, tables }: Node, cf: "default" | "write"): string[] {
   for (cursor.seek(Key("")); cursor.valid; cursor.next())
     entries.push(`${cursor.key}=${cursor.value.length}`);
   return entries;
-}
-
-/** Counts the bytes that the node reads from tables from now on. */
-function meter({ disk }: Node): { bytes: number } {
-  const counted = { bytes: 0 };
-  const [read, readInto] = [disk.read.bind(disk), disk.readInto.bind(disk)];
-  const count = (file: string, length: number): void => {
-    if (file.startsWith("table")) counted.bytes += length;
-  };
-  disk.read = (file, offset, length) => (count(file, length), read(file, offset, length));
-  disk.readInto = (file, offset, length, into) => (
-    count(file, length),
-    readInto(file, offset, length, into)
-  );
-  return counted;
 }
 
 test("a snapshot replaces the tables of its range, and none of its own enters level 0", () => {

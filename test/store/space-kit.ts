@@ -34,6 +34,21 @@ const noise = (length: number): Uint8Array => new Uint8Array(length).map(() => 2
 export const fileBytes = ({ disk }: Node, prefix: "log" | "table"): number =>
   disk.list().reduce((sum, file) => sum + (file.startsWith(prefix) ? disk.size(file)! : 0), 0);
 
+/** Counts the bytes that the node reads from tables from now on. */
+export function meter({ disk }: Node): { bytes: number } {
+  const counted = { bytes: 0 };
+  const [read, readInto] = [disk.read.bind(disk), disk.readInto.bind(disk)];
+  const count = (file: string, length: number): void => {
+    if (file.startsWith("table")) counted.bytes += length;
+  };
+  disk.read = (file, offset, length) => (count(file, length), read(file, offset, length));
+  disk.readInto = (file, offset, length, into) => (
+    count(file, length),
+    readInto(file, offset, length, into)
+  );
+  return counted;
+}
+
 export function leaveFree({ disk }: Node, bytes: number): void {
   disk.become({ ...HEALTHY_DISK, capacityBytes: disk.usedBytes + bytes });
 }

@@ -1,0 +1,190 @@
+/** The data files that a store makes for a backup, against a model of its keys. */
+import fc from "fast-check";
+import * as assert from "uvu/assert";
+import { Key, keyFromBytes, keyToBytes } from "../../engine/base/bytes.ts";
+import { EVERYWHERE } from "../../engine/base/range.ts";
+import { composeTimestamp } from "../../engine/base/timestamp.ts";
+import { decodeKey, encodeKey } from "../../engine/mvcc/keys.ts";
+import * as kv from "../../engine/protocol/gen/kvrpcpb.ts";
+import { joinedFile } from "../../engine/storage/backup-file/writer.ts";
+import { DataFileCursor } from "../../engine/storage/backup-file/reader.ts";
+import { DEFAULT_STORE } from "../../engine/store/defaults.ts";
+import { suite } from "../harness.ts";
+import { contextOf } from "./calls.ts";
+import type { Node } from "./harness.ts";
+import { fileBytes, keys, meter, SpaceCluster } from "./space-kit.ts";
+
+const test = suite("store: files of backups");
+
+/** For each key, the length of its value and its expiry; undefined for a delete. */
+type Rows = Map<string, string | undefined>;
+
+const at = (ms: number): bigint => composeTimestamp(ms, 0);
+
+class Store extends SpaceCluster {
+  readonly node: Node = this.nodes[0]!;
+
+  constructor(sliceWork: number = DEFAULT_STORE.reads.sliceWork) {
+    super(1, false, { reads: { ...DEFAULT_STORE.reads, sliceWork } });
+  }
+
+  write(key: Key, ms: number, length: number | undefined, expiresAtMs: number = 0): void {
+    const op = length === undefined ? kv.Op.Del : expiresAtMs ? kv.Op.ExpiringPut : kv.Op.Put;
+    const mutations = [
+      kv.Mutation.make({ op, key, value: new Uint8Array(length ?? 0), expiresAtMs }),
+    ];
+    const [startVersion, commitVersion] = [at(ms) - 1n, at(ms)];
+    this.send(encodeKey(key), (context) => ({
+      method: "KvPrewrite",
+      request: kv.PrewriteRequest.make({ context, mutations, primaryLock: key, startVersion }),
+    }));
+    this.send(encodeKey(key), (context) => ({
+      method: "KvCommit",
+      request: kv.CommitRequest.make({ context, keys: [key], startVersion, commitVersion }),
+    }));
+  }
+
+  split(key: Key): void {
+    const context = contextOf(this.leaderAt(encodeKey(key)).replica);
+    const request = kv.SplitRegionRequest.make({ context, splitKeys: [key] });
+    this.call(this.node, { method: "SplitRegion", request });
+    this.run(1000);
+  }
+
+  collect(ts: bigint): void {
+    this.placement.safePoints = { transaction: ts, gc: ts };
+    this.run(3000);
+  }
+
+  restart(): void {
+    this.crash(this.node);
+    this.start(this.node);
+    this.run(3000);
+  }
+
+  /** The entries of all files; undefined if a region does not know its changes. */
+  files(version: bigint, baseVersion: bigint, maxBytes: number): Rows | undefined {
+    const rows: Rows = new Map();
+    for (let first: Key | undefined = Key(""); first !== undefined;) {
+      const { replica } = this.leaderAt(encodeKey(first));
+      const limit: Key = decodeKey(replica.region.endKey) ?? EVERYWHERE.end;
+      const bounds = { first: keyToBytes(first), limit: keyToBytes(limit) };
+      const file = kv.DataFileRequest.make({ ...bounds, maxBytes, baseVersion });
+      const scan = { context: contextOf(replica), startKey: first, endKey: limit, version, file };
+      const reply = this.call(this.node, { method: "KvScan", request: kv.ScanRequest.make(scan) });
+      const made = (reply.response as kv.ScanResponse).file!;
+      if (made.hasUnknownChanges) return undefined;
+      const end = keyFromBytes(made.limit);
+      const bytes = joinedFile("id", { start: first, end }, made.parts);
+      const { puts, deletes, expiring, dataBytes } = made;
+      assert.equal(new DataFileCursor(bytes).inspect(), { puts, deletes, expiring, dataBytes });
+      for (const row = new DataFileCursor(bytes); row.next();)
+        rows.set(
+          row.key,
+          row.isPut ? `${row.valueEnd - row.valueStart} ${row.expiresAt}` : undefined,
+        );
+      first = end === "" ? undefined : end;
+    }
+    return rows;
+  }
+}
+
+const live = (rows: Rows): unknown[] => [...rows].filter(([, row]) => row !== undefined).sort();
+
+const KEYS = ["a", "a\0", "abcdefgh", "abcdefghi", "z"].map((key) => Key(key));
+const STEP = fc.record({
+  kind: fc.constantFrom(
+    "put",
+    "put",
+    "put",
+    "delete",
+    "expiring",
+    "base",
+    "gc",
+    "fill",
+    "restart",
+    "split",
+  ),
+  key: fc.constantFrom(...KEYS),
+  length: fc.constantFrom(0, 20, 255, 256),
+});
+
+test("a base and the changes that a store lists since then give its snapshot", () => {
+  const sizes = fc.constantFrom(1, 300, 1 << 20);
+  let listed = 0;
+  fc.assert(
+    fc.property(
+      fc.array(STEP, { minLength: 15, maxLength: 30 }),
+      sizes,
+      sizes,
+      (steps, work, maxBytes) => {
+        const store = new Store(work);
+        const written = new Map<string, readonly [number | undefined, number]>();
+        let base: { readonly ms: number; readonly rows: Rows } | undefined;
+        for (const [i, { kind, key, length }] of steps.entries()) {
+          const ms = i + 1;
+          if (kind === "gc") store.collect(at(ms));
+          else if (kind === "restart") store.restart();
+          else if (kind === "split") store.split(key);
+          else if (kind !== "base") {
+            // A large value fills the memtable, and is overwritten at the key's next write.
+            const size = kind === "delete" ? undefined : kind === "fill" ? 70_000 : length;
+            const row = [size, kind === "expiring" ? ms + 3 : 0] as const;
+            store.write(key, ms, ...row);
+            written.set(key, row);
+          }
+          const expected: Rows = new Map();
+          for (const [one, [size, expiry]] of written)
+            if (size !== undefined && (expiry === 0 || expiry > ms))
+              expected.set(one, `${size} ${expiry}`);
+          const changes = base && store.files(at(ms), at(base.ms), maxBytes);
+          if (changes !== undefined) {
+            assert.equal(live(new Map([...base!.rows, ...changes])), live(expected));
+            listed += changes.size;
+          }
+          if (kind !== "base" && i !== 4) continue;
+          base = { ms, rows: store.files(at(ms), 0n, maxBytes)! };
+          assert.equal([...base.rows].sort(), live(expected));
+        }
+      },
+    ),
+    { numRuns: 12 },
+  );
+  assert.ok(listed > 0);
+});
+
+test("a delete that GC has removed hides the changes, also after a split and a restart", () => {
+  const store = new Store();
+  for (const key of KEYS) store.write(key, 1, 5);
+  store.write(KEYS[0]!, 3, 6);
+  store.collect(at(4));
+  assert.equal([...store.files(at(4), at(2), 100)!], [["a", "6 0"]]);
+  store.write(KEYS[0]!, 5, undefined);
+  store.collect(at(6));
+  assert.is(store.files(at(6), at(4), 100), undefined);
+  store.split(Key("b"));
+  store.write(KEYS[4]!, 7, 70_000);
+  store.run(3000);
+  store.collect(at(8));
+  store.restart();
+  assert.is(store.files(at(8), at(4), 100), undefined);
+  assert.equal([...store.files(at(8), at(5), 100)!], [["z", "70000 0"]]);
+});
+
+test("listing the changes reads no table that has none", () => {
+  const store = new Store();
+  const all = keys(3000);
+  for (let from = 0; from < all.length; from += 250)
+    store.commit(all.slice(from, from + 250), BigInt(10 + from), 100);
+  store.run(10_000);
+  store.restart();
+  store.commit([all[5]!, all[2900]!], 20_000n, 50);
+  store.collect(30_000n);
+  store.restart();
+  const read = meter(store.node);
+  assert.equal([...store.files(30_000n, 10_000n, 1 << 20)!.keys()], [all[5], all[2900]]);
+  // A compaction may have merged each change into a table of old keys.
+  assert.ok(read.bytes < fileBytes(store.node, "table") / 4, `${read.bytes} bytes read`);
+});
+
+test.run();
