@@ -14,7 +14,13 @@ import {
   Grant,
   GrantMode,
 } from "../../engine/protocol/gen/accesspb.ts";
-import { APIVersion, Context } from "../../engine/protocol/gen/kvrpcpb.ts";
+import {
+  APIVersion,
+  BackupLocation,
+  Context,
+  DataFileRequest,
+  type ScanRequest,
+} from "../../engine/protocol/gen/kvrpcpb.ts";
 import {
   CHANGE_DATA_SERVICE,
   PD_SERVICE,
@@ -99,6 +105,14 @@ test("a key or a range is allowed exactly if every key in it is granted", () => 
     }),
     { numRuns: 300, includeErrorInReport: true },
   );
+});
+
+test("only an administrator may have a store write a backup's file", () => {
+  const scan = { file: DataFileRequest.make({ location: BackupLocation.make() }) };
+  const locationFor = (rights: Rights): unknown =>
+    (passed(rights, "KvScan", scan) as ScanRequest).file!.location;
+  assert.is(locationFor(userWith({ write: true })), undefined);
+  assert.is(locationFor(rightsOf(NAMES, EMPTY_POLICY, "root")), scan.file.location);
 });
 
 test("a keyspace is judged by the keys, in the granted mode, and not by the context", () => {

@@ -11,11 +11,15 @@ import type { Ways } from "../../engine/client/backup/store-files.ts";
 import { BackupDirectory } from "../../runtime/backup/directory.ts";
 import { BackupKey, isEncryptedFile } from "../../runtime/backup/encryption.ts";
 import { afterRun, suite } from "../harness.ts";
+import { failure, FakeS3 } from "../objects/fake-s3.ts";
+import { messageOf } from "./fixtures.ts";
 import { prefixed, Site } from "./site.ts";
 
 const test = suite("backup: files by the stores");
 const root = realpathSync(mkdtempSync(join(tmpdir(), "rutile-store-files-")));
-const site = new Site({ tikv: { "backup.allowed-storage": [join(root, "allowed")] } });
+const s3 = await FakeS3.start();
+const allowed = [join(root, "allowed"), `s3://db/allowed?endpoint=${s3.endpoint}`];
+const site = new Site({ tikv: { "backup.allowed-storage": allowed } });
 afterRun(() => Promise.resolve(rmSync(root, { recursive: true })));
 
 /** Each backup is verified against the cluster. */
@@ -24,6 +28,12 @@ async function backUp(path: string, request: Partial<BackupRequest>): Promise<[C
   const chain = await site.backup(path, { ...request, onWays: (taken) => void (ways = taken) });
   await site.run((run) => checkFiles(run, chain, chain[0]));
   return [chain, ways!];
+}
+
+function latch(): { readonly opened: Promise<void>; readonly open: () => void } {
+  let open = (): void => undefined;
+  const opened = new Promise<void>((resolve) => (open = resolve));
+  return { opened, open };
 }
 
 const rows = (prefix: string): string[] =>
@@ -58,6 +68,50 @@ test("a store writes files only to an allowed directory that holds the plan", as
     storeLocation(new BackupDirectory(root, undefined, key), {} as never, false) as string,
     "TLS",
   );
+});
+
+const inS3 = (prefix: string): BackupDirectory =>
+  new BackupDirectory(`s3://db/${prefix}`, (_, path) => s3.open({ prefix: path }));
+
+test("a store writes to S3 with its own credentials, or sends the files", async () => {
+  await site.write(rows("s/"));
+  const waysTo = async (prefix: string): Promise<Ways> => {
+    const directory = inS3(prefix);
+    const location = storeLocation(directory, { s3Endpoint: s3.endpoint } as never, false);
+    return (await backUp(prefix, { directory, location, range: prefixed("s/") }))[1];
+  };
+  const { env } = process;
+  process.env = { AWS_ACCESS_KEY_ID: "store-id", AWS_SECRET_ACCESS_KEY: "store-secret" };
+  try {
+    const written = await waysTo("allowed/1");
+    assert.equal([written.written > 2, written.sent], [true, 0]);
+    s3.intercept = ({ headers }) =>
+      headers.authorization!.includes("store-id") ? failure(403, "AccessDenied") : undefined;
+    const denied = await waysTo("allowed/2");
+    assert.equal([denied.written, denied.sent], [0, written.written]);
+    assert.match(denied.problem!, "AccessDenied");
+  } finally {
+    process.env = env;
+  }
+});
+
+test("of two runs in S3, only the first to end writes a manifest, and its files stay", async () => {
+  await site.write(rows("t/"));
+  const request = { directory: inS3("both"), range: prefixed("t/") };
+  const [resume, paused] = [latch(), latch()];
+  let later: Promise<string> | undefined;
+  // The second run begins before the first has written a file, and writes when that has ended.
+  const directory = inS3("both");
+  const write = directory.write.bind(directory);
+  directory.write = (name, bytes) => (paused.open(), resume.opened.then(() => write(name, bytes)));
+  const onPlanned = async (): Promise<void> => {
+    later = messageOf(site.backup("both", { ...request, directory, resume: true }));
+    await paused.opened;
+  };
+  const first = await site.backup("both", { ...request, onPlanned });
+  resume.open();
+  assert.match(await later!, "manifest.json");
+  await site.run((run) => checkFiles(run, first, first[0]));
 });
 
 test("an incremental backup lists the changes, unless a range deletion hides some", async () => {

@@ -79,7 +79,7 @@ test("a backup under load survives Ctrl-C and kill -9, and keeps a second run ou
     first.child.kill("SIGCONT");
     await first.ends(130, "interrupted");
     const second = rutile(source, "backup full --resume");
-    await until(second, () => filesOf("full").includes("000001.data"));
+    await until(second, () => filesOf("full").some((name) => name.endsWith(".data")));
     second.child.kill("SIGKILL");
     await second.ends("SIGKILL");
     await rutile(target, "restore full").ends(1, "is incomplete");

@@ -89,7 +89,8 @@ class Store extends SpaceCluster {
   }
 }
 
-const live = (rows: Rows): unknown[] => [...rows].filter(([, row]) => row !== undefined).sort();
+const listOf = (rows: Rows): string[] => Array.from(rows, ([key, row]) => `${key}=${row}`).sort();
+const live = (rows: Rows): string[] => listOf(rows).filter((row) => !row.endsWith("=undefined"));
 
 const KEYS = ["a", "a\0", "abcdefgh", "abcdefghi", "z"].map((key) => Key(key));
 const STEP = fc.record({
@@ -141,10 +142,13 @@ test("a base and the changes that a store lists since then give its snapshot", (
           if (changes !== undefined) {
             assert.equal(live(new Map([...base!.rows, ...changes])), live(expected));
             listed += changes.size;
+            // Unless GC has passed the base, the store knows which keys were in it.
+            const needless = [...changes].filter(([one, row]) => !row && !base!.rows.has(one));
+            if (store.placement.safePoints.gc <= at(base!.ms)) assert.equal(needless, []);
           }
           if (kind !== "base" && i !== 4) continue;
           base = { ms, rows: store.files(at(ms), 0n, maxBytes)! };
-          assert.equal([...base.rows].sort(), live(expected));
+          assert.equal(listOf(base.rows), live(expected));
         }
       },
     ),
@@ -169,6 +173,17 @@ test("a delete that GC has removed hides the changes, also after a split and a r
   store.restart();
   assert.is(store.files(at(8), at(4), 100), undefined);
   assert.equal([...store.files(at(8), at(5), 100)!], [["z", "70000 0"]]);
+});
+
+test("a key whose old value GC has removed still gets its delete, and a new key gets none", () => {
+  const store = new Store();
+  const [old, added] = KEYS as [Key, Key];
+  store.write(old, 1, 5);
+  store.write(old, 3, 6);
+  store.collect(at(4));
+  store.write(added, 5, 5);
+  for (const key of [old, added]) store.write(key, 6, undefined);
+  assert.equal([...store.files(at(6), at(2), 100)!], [[old, undefined]]);
 });
 
 test("listing the changes reads no table that has none", () => {

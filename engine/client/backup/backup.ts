@@ -41,10 +41,13 @@ export async function takeBackup(run: Run, request: BackupRequest): Promise<Chai
     }
     isResumable = true;
     await request.onPlanned?.(plan);
-    chain = [{ ...plan, files: await writeMissingFiles(run, job, request) }, ...bases];
+    const { files, stray } = await writeMissingFiles(run, job, request);
+    chain = [{ ...plan, files }, ...bases];
     if (request.verify) await verify(run, job, chain);
     await request.onCopied?.(chain[0]);
     await directory.write(MANIFEST, encodeManifest(chain[0], run.digest));
+    // S3 has no lock. Until this manifest was written, they could be the files of a second run.
+    for (const name of stray) await directory.remove(name);
   };
   const held = (body: () => Promise<void>): Promise<void> => barrier?.holdDuring(body) ?? body();
   try {
@@ -70,7 +73,7 @@ async function writeMissingFiles(
   run: Run,
   job: BackupJob,
   request: BackupRequest,
-): Promise<readonly FileInfo[]> {
+): Promise<{ readonly files: readonly FileInfo[]; readonly stray: readonly string[] }> {
   const { plan, data, bases } = job;
   const { directory } = plan;
   const files = job.state === "new" ? [] : await recoverFiles(run, plan);
@@ -89,9 +92,8 @@ async function writeMissingFiles(
       return cutIntoFiles(entries, range, run.sizes.fileBytes, save, stores.isCompressed);
     }),
   );
-  await stores.finish();
   request.onWays?.(stores.ways);
-  return files.sort(byStart);
+  return { files: files.sort(byStart), stray: await stores.strayFiles() };
 }
 
 /** One file is saved while the next is filled. */

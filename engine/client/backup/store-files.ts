@@ -141,14 +141,14 @@ export class StoreFiles {
     }
   }
 
-  /** Checks that the stores' files are here, and removes those whose replies were lost. */
-  async finish(): Promise<void> {
+  /** Checks that all files are here. Returns the names of others, whose replies were lost. */
+  async strayFiles(): Promise<readonly string[]> {
     const { plan, state } = this.#job;
-    if (this.#location === undefined && state === "new") return;
+    if (this.#location === undefined && state === "new") return [];
     const names = new Set((await plan.directory.list()).filter((name) => DATA_FILE.test(name)));
     for (const { name } of this.#files)
       if (!names.delete(name)) damaged(plan.directory, name, "is missing");
-    for (const name of names) await plan.directory.remove(name);
+    return [...names];
   }
 
   async #store(made: Made, file: DataFile, totals: Totals): Promise<void> {

@@ -30,6 +30,8 @@ export interface EntryOptions {
   readonly readTs: Timestamp;
   /** Above 0, the entries are the changes since then. */
   readonly baseTs: Timestamp;
+  /** GC has passed no later version. At least `baseTs`, and at most `readTs`. */
+  readonly safeTs: Timestamp;
   /** So many bytes are left out at the start of each key. */
   readonly prefixBytes: number;
   readonly maxBytes: number;
@@ -106,9 +108,20 @@ export class FileEntries extends EntrySink {
     if (isPut && !isExpiredAt(write, readTs)) {
       const value = isNew ? (write.shortValue ?? this.#longValue(stored, write)) : undefined;
       if (value !== undefined) this.#add(value, 0, value.length, write.expiresAtMs);
-    } else if (isNew ? baseTs !== 0n : isPut && this.#wasInBase(stored, write)) {
+    } else if (baseTs === 0n) return;
+    else if (isNew ? this.#mayBeInBase(stored) : isPut && this.#wasInBase(stored, write)) {
       this.#add(undefined, 0, 0, 0);
     }
+  }
+
+  /** A key that was added since the base needs no delete. But GC may have removed an old value. */
+  #mayBeInBase(stored: Key): boolean {
+    const { reader, baseTs, safeTs } = this.#options;
+    const key = keyOfVersion(stored);
+    this.work += 2 * LOOKUP_WORK;
+    const old = reader.versions(key).visibleAt(baseTs, baseTs);
+    if (old !== undefined && !isExpiredAt(old.write, baseTs)) return true;
+    return reader.versions(key).changeBetween(baseTs, safeTs) !== undefined;
   }
 
   /** A source that is not scanned may have a newer version that precedes the base. */

@@ -5,7 +5,7 @@
 import { EMPTY_KEY, type Key, keyFromBytes, keyToBytes, prefixEnd } from "../../base/bytes.ts";
 import { allows } from "../../base/features.ts";
 import { type KeyRange, within } from "../../base/range.ts";
-import { MAX_TIMESTAMP, Timestamp } from "../../base/timestamp.ts";
+import { MAX_TIMESTAMP, maxTimestamp, Timestamp } from "../../base/timestamp.ts";
 import { refuseCall } from "../../mvcc/calls.ts";
 import { encodeKey, rangeOf } from "../../mvcc/keys.ts";
 import { MvccReader } from "../../mvcc/read/reader.ts";
@@ -19,7 +19,7 @@ import {
   ScanResponse,
 } from "../../protocol/gen/kvrpcpb.ts";
 import type { TikvReply } from "../../protocol/services.ts";
-import { hasAllChanges } from "../../region/collected.ts";
+import { collectedAtMost, hasAllChanges } from "../../region/collected.ts";
 import type { TableReader } from "../../storage/lsm/reading/stack.ts";
 import { stackEntries, stackView } from "../../storage/lsm/reading/view.ts";
 import { LOOKUP_WORK } from "../../storage/read-budget.ts";
@@ -75,7 +75,7 @@ export function runDataFile(
   const read = { task, tables, reader, request, file, range, made: made ?? empty };
   const { sliceWork } = turn.work.config;
   const step =
-    task.at.index === ENTRIES ? entriesSlice(read, sliceWork) : locksSlice(read, sliceWork);
+    task.at.index === ENTRIES ? entriesSlice(turn, read, sliceWork) : locksSlice(read, sliceWork);
   const { damage } = reader;
   if (damage === undefined) return step;
   return done(refuseCall("KvScan", { type: "damaged", damage }), step.work);
@@ -96,16 +96,18 @@ function problemOf(request: ScanRequest, file: DataFileRequest): string | undefi
   return isSame ? undefined : "the range of a data file must be that of its scan";
 }
 
-function entriesSlice(read: FileRead, maxWork: number): TaskStep {
+function entriesSlice(turn: ReadsTurn, read: FileRead, maxWork: number): TaskStep {
   const { task, tables, reader, request, file, range, made } = read;
   const { stack } = task.snapshot;
   const rest = task.at.rest ?? range;
   const bounds = { lower: rest.start, upper: rest.end };
   const [readTs, baseTs] = [Timestamp(request.version), Timestamp(file.baseVersion)];
+  const collectedTs = Timestamp(collectedAtMost(turn) ?? readTs);
+  const safeTs = maxTimestamp(baseTs, collectedTs < readTs ? collectedTs : readTs);
   const prefixBytes = prefixOf(request, file).length;
   const maxBytes = Math.min(Math.max(file.maxBytes, 1), MAX_BYTES) - task.at.count;
   const values = baseTs === 0n ? stackEntries(stack, tables, "default", bounds) : undefined;
-  const options = { reader, values, readTs, baseTs, prefixBytes, maxBytes, maxWork };
+  const options = { reader, values, readTs, baseTs, safeTs, prefixBytes, maxBytes, maxWork };
   const entries = new FileEntries({ ...options, triesCompression: task.at.seen === 0 });
   const sources = baseTs === 0n ? stack : changedSources(stack, rest, baseTs, readTs);
   const end = readEntries(stackEntries(sources, tables, "write", bounds), rest, entries);
