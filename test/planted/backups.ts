@@ -122,7 +122,7 @@ export const BACKUP_BUGS: readonly PlantedBug[] = [
       {
         file: "engine/store/gc/batch.ts",
         find: "noteCollected(turn, range, collectedTs);",
-        replace: "noteCollected(turn, range, 0n);",
+        replace: "noteCollected(turn, range, collectedTs * 0n);",
       },
     ],
     scenarios: ["backups"],
