@@ -8,6 +8,7 @@ import {
   type Stored,
 } from "../../engine/client/backup/chain.ts";
 import { type CheckedLog, checkLog, logExtent } from "../../engine/client/backup/point-in-time.ts";
+import type { RestoreWays } from "../../engine/client/backup/file-uploads.ts";
 import { refuse, type Run } from "../../engine/client/backup/ports.ts";
 import type { RestoreRequest } from "../../engine/client/backup/restore.ts";
 import type { Ways } from "../../engine/client/backup/store-files.ts";
@@ -53,6 +54,7 @@ import {
   savePlacement,
 } from "./placement.ts";
 import { formatSize, plural, warn } from "./progress.ts";
+import { describeRestoreWays, locator } from "./restored-files.ts";
 import { describeWays, storeLocation } from "./store-files.ts";
 
 interface CommonFlags extends ConnectionFlags, BoundFlags, LocationFlags {
@@ -153,7 +155,10 @@ export async function restore(path: string, flags: RestoreFlags): Promise<void> 
   checkLoadOptions(flags);
   const options = hostOptions(flags, RESTORE_GC_TTL_SECONDS);
   const [directory, ...bases] = directoriesOf(path, flags, options);
+  const ways: string[] = [];
+  const locate = locator(flags, () => connectionOf(flags).options.tls !== undefined);
   const fields = {
+    onWays: (taken: RestoreWays) => void ways.push(...describeRestoreWays(taken)),
     at,
     allowInexact: flags.allowInexact === true,
     range: rangeOf(flags),
@@ -176,7 +181,7 @@ export async function restore(path: string, flags: RestoreFlags): Promise<void> 
           warn("the backup's cluster enforced permissions, but this one does not on every store");
       };
       const request = { ...fields, chain, isEmbedded: pd === undefined, check, warn };
-      const { file, ...loaded } = await loadBackup(run, request);
+      const { file, ...loaded } = await loadBackup({ ...run, locate }, request);
       if (pd === undefined)
         return { ...loaded, restored: NO_PLACEMENT, access: { users: 0, roles: 0, problems: [] } };
       const saved = file ?? NO_PLACEMENT;
@@ -210,6 +215,7 @@ export async function restore(path: string, flags: RestoreFlags): Promise<void> 
   if (result.expired > 0) parts.push(`${plural(result.expired, "key")} had expired`);
   if (result.present > 0) parts.push(`${plural(result.present, "key")} already present`);
   if (fields.verify) parts.push("verified");
+  parts.push(...ways);
   if (fields.replace) parts.push(`the replaced data is that of timestamp ${result.commitTs}`);
   if (result.keys + result.present + (result.deleted ?? 0) === 0 && subspaceHint(flags) !== "")
     warn(`no key was written${subspaceHint(flags)}`);

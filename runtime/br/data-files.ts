@@ -17,17 +17,21 @@ import { describeError, type Logger } from "../log.ts";
 import { CRYPTO } from "./algorithms.ts";
 import { openStorage } from "./storage.ts";
 
+export function dataFilePorts(settings: TikvFile): DataFilePorts {
+  const { allowed } = brSettings(settings);
+  return {
+    open: (location) => openLocation(allowed, location),
+    sha256: (bytes) => CRYPTO.sha256(bytes),
+    clock: new MonotonicClock(),
+  };
+}
+
 /** For `Requests.intercept`. */
 export function savingDataFiles(
   settings: TikvFile,
   logger: Logger,
 ): (method: string, request: unknown, waiter: Waiter) => Waiter {
-  const { allowed } = brSettings(settings);
-  const saver = new DataFileSaver({
-    open: (location) => openLocation(allowed, location),
-    sha256: (bytes) => CRYPTO.sha256(bytes),
-    clock: new MonotonicClock(),
-  });
+  const saver = new DataFileSaver(dataFilePorts(settings));
   return (method, request, waiter) => {
     const asked = method === "KvScan" ? (request as ScanRequest).file : undefined;
     if (asked?.location === undefined) return waiter;

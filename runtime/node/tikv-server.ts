@@ -16,6 +16,7 @@ import type { StoreInput, StoreState } from "../../engine/store/index.ts";
 import { formatAddress } from "../network/address.ts";
 import { savingDataFiles } from "../br/data-files.ts";
 import { BrService } from "../br/service.ts";
+import { loadingDataFiles } from "../br/stored-files.ts";
 import { createBatchHandler } from "../service/batch-commands.ts";
 import { readClocks } from "../clock.ts";
 import type { TikvSettings } from "../config/tikv.ts";
@@ -202,6 +203,7 @@ class Store {
     this.#plugins = new PluginPool(plugins, pluginSettings(settings.file), requests, logger);
     this.#br = new BrService(settings.file, driver, requests, streams, logger);
     requests.intercept = savingDataFiles(settings.file, logger);
+    requests.prepare = loadingDataFiles(settings.file);
     this.#health = createHealth([TIKV_SERVICE.name]);
     this.#placement = createPlacementClient(settings.pdEndpoints, logger, settings.tls);
     const cluster = (): bigint => engine.identity(this.#driver.state)?.cluster ?? 0n;

@@ -3,6 +3,7 @@
  * the caller has cancelled.
  */
 import { Ticket, nextTicket } from "../../engine/base/ids.ts";
+import { INTERNAL } from "../../engine/protocol/status.ts";
 import type { Server, Waiter } from "../../engine/service/ports.ts";
 import { RecentMap } from "../recent-map.ts";
 
@@ -15,9 +16,13 @@ export interface Asker {
   readonly cancelled: (ticket: Ticket) => void;
 }
 
+type Prepared = { readonly request: unknown } | { readonly response: unknown };
+
 export class Requests implements Server {
   /** May put a waiter of its own before that of a request, to do more work on the reply. */
   intercept: ((method: string, request: unknown, waiter: Waiter) => Waiter) | undefined;
+  /** May do work before a request is submitted, and then replace or answer it. */
+  prepare: ((method: string, request: unknown) => Promise<Prepared> | undefined) | undefined;
   readonly #asker: Asker;
   readonly #waiting = new RecentMap<Waiter>(4096);
   #last = Ticket(0);
@@ -33,8 +38,21 @@ export class Requests implements Server {
   ask(method: string, request: unknown, waiter: Waiter): Ticket {
     this.#last = nextTicket(this.#last);
     this.#waiting.add(this.#last, this.intercept?.(method, request, waiter) ?? waiter);
-    this.#asker.request(this.#last, method, request);
+    const preparing = this.prepare?.(method, request);
+    if (preparing === undefined) this.#asker.request(this.#last, method, request);
+    else this.#submitLater(this.#last, method, preparing);
     return this.#last;
+  }
+
+  #submitLater(ticket: Ticket, method: string, preparing: Promise<Prepared>): void {
+    preparing.then(
+      (prepared) => {
+        if ("response" in prepared) this.answer(ticket, prepared.response);
+        else if (this.#waiting.get(ticket) !== undefined)
+          this.#asker.request(ticket, method, prepared.request);
+      },
+      (error: unknown) => this.refuse(ticket, INTERNAL, String(error)),
+    );
   }
 
   /** Resolves to the cause if the request is refused, and drops the reply. */

@@ -1,33 +1,47 @@
 /** Restores in which the stores take whole data files. */
+import { mkdtempSync, realpathSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import * as assert from "uvu/assert";
+import { locator } from "../../admin/backup/restored-files.ts";
 import { Key } from "../../engine/base/bytes.ts";
 import type { Chain } from "../../engine/client/backup/chain.ts";
 import type { RestoreWays } from "../../engine/client/backup/file-uploads.ts";
-import type { RestoreRequest } from "../../engine/client/backup/restore.ts";
+import type { Run } from "../../engine/client/backup/ports.ts";
+import { restoreBackup, type RestoreRequest } from "../../engine/client/backup/restore.ts";
 import { KeyRange, UploadedFile } from "../../engine/protocol/gen/kvrpcpb.ts";
-import { suite } from "../harness.ts";
-import { entry, writeBackup } from "./fixtures.ts";
+import { BackupDirectory } from "../../runtime/backup/directory.ts";
+import { BackupKey } from "../../runtime/backup/encryption.ts";
+import { afterRun, suite } from "../harness.ts";
+import { entry, messageOf, writeBackup } from "./fixtures.ts";
 import { Site } from "./site.ts";
 
 const test = suite("backup: restores from whole files");
+const root = realpathSync(mkdtempSync(join(tmpdir(), "rutile-file-uploads-")));
+afterRun(() => Promise.resolve(rmSync(root, { recursive: true })));
 const site = new Site({
   pd: { "keyspace.pre-alloc": ["shop"] },
-  tikv: { "storage.api-version": 2 },
+  tikv: { "storage.api-version": 2, "backup.allowed-storage": [join(root, "allowed")] },
 });
 
 /** Four files. The value of `b` has expired. */
 const ENTRIES = "abcdefgh".split("").map((key) => entry(key, key.repeat(9), key === "b" ? 5 : 0));
+
+const LIVE = "acdefgh".split("").map((key) => `${key}=${key.repeat(9)}`);
 
 /** Each restore is verified, in a keyspace. */
 async function restore(
   chain: Chain,
   prefix: string,
   request: Partial<RestoreRequest> = {},
+  host: Pick<Run, "locate"> = {},
 ): Promise<RestoreWays & { keys: number; bytes: number; expired: number }> {
   let ways: RestoreWays | undefined;
   const onWays = (taken: RestoreWays): void => void (ways = taken);
-  const fields = { addPrefix: Key(prefix), keyspace: "shop", onWays };
-  const { keys, bytes, expired } = await site.restore(chain, { ...fields, ...request });
+  const fields = { chain, addPrefix: Key(prefix), keyspace: "shop", resume: false, verify: true };
+  const { keys, bytes, expired } = await site.run((run) =>
+    restoreBackup({ ...run, ...host }, { ...fields, onWays, ...request }),
+  );
   return { ...ways!, keys, bytes, expired };
 }
 
@@ -43,6 +57,44 @@ test("only the files that an incremental backup changes are merged", async () =>
   const cut = await restore([full], "3/", { range: { start: Key("d"), end: Key("h") } });
   assert.equal([cut.sent, cut.refused, cut.keys], [3, 0, 4]);
   assert.equal((await site.read("3/", "shop")).map((pair) => pair[0]).join(""), "defg");
+});
+
+const locate = locator({} as never, () => true);
+const at = (path: string, key?: BackupKey): BackupDirectory =>
+  new BackupDirectory(join(root, path), undefined, key);
+
+test("stores check and read the files of an allowed directory, and the command none", async () => {
+  for (const [i, key] of [undefined, new BackupKey(new Uint8Array(32).fill(7))].entries()) {
+    const backup = await writeBackup(at(`allowed/${i}`, key), ENTRIES);
+    // The command's own directory is empty.
+    const host = { locate: () => locate(backup.directory) };
+    const chain = [{ ...backup, directory: site.volume.directory("empty") }] as const;
+    const ways = await restore(chain, `read${i}/`, { verify: false }, host);
+    assert.equal([ways.read, ways.sent, ways.refused, ways.problem], [4, 0, 0, undefined]);
+    assert.equal(await site.read(`read${i}/`, "shop"), LIVE);
+  }
+});
+
+test("files pass through the command if a store may not read them, or finds others", async () => {
+  const backup = await writeBackup(at("other"), ENTRIES);
+  await writeBackup(at("allowed/different"), ENTRIES, { id: "else" });
+  for (const [seen, problem] of [
+    ["other", "backup.allowed-storage"],
+    ["allowed/missing", "is not shared"],
+    ["allowed/different", "finds another"],
+  ] as const) {
+    const ways = await restore([backup], `${seen}/`, {}, { locate: () => locate(at(seen)) });
+    assert.equal([ways.read, ways.sent, ways.refused], [0, 4, 0]);
+    assert.match(ways.problem!, problem);
+  }
+});
+
+test("a file that a store checks must match the manifest before anything is written", async () => {
+  const backup = await writeBackup(at("allowed/checked"), ENTRIES);
+  const files = backup.files.with(3, { ...backup.files[3]!, puts: 1 });
+  const restoring = restore([{ ...backup, files }], "bad/", {}, { locate });
+  assert.match(await messageOf(restoring), "000004.data does not match the manifest");
+  assert.equal(await site.read("bad/", "shop"), []);
 });
 
 test("a store refuses a file with a wrong range or content", async () => {

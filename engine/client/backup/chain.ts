@@ -90,11 +90,19 @@ export function filesIn({ files }: Manifest, range: KeyRange): readonly FileInfo
   return files.slice(first, end);
 }
 
-/** Reads every file that `range` needs, and compares it with its manifest. */
-export async function checkFiles(run: Run, chain: Chain, range: KeyRange): Promise<void> {
+/**
+ * Compares every file that `range` needs with its manifest. Reads those that are not `isIntact`.
+ */
+export async function checkFiles(
+  run: Run,
+  chain: Chain,
+  range: KeyRange,
+  isIntact?: (backup: Stored, file: FileInfo) => Promise<boolean>,
+): Promise<void> {
   const parts = chain.flatMap((backup) => filesIn(backup, range).map((file) => ({ backup, file })));
   await runPhase(run, "checking files", parts, async ({ backup, file }, progress) => {
-    const found = (await openFile(backup, file, run.digest)).inspect();
+    const isKnown = (await isIntact?.(backup, file)) === true;
+    const found = isKnown ? file : (await openFile(backup, file, run.digest)).inspect();
     const fields = Object.keys(found) as (keyof FileInfo)[];
     const hasStrayDeletes = backup.base === undefined && found.deletes > 0;
     if (hasStrayDeletes || fields.some((field) => found[field] !== file[field])) {

@@ -1,14 +1,17 @@
 /**
  * Restores ranges from whole data files, which the stores turn into tables
- * (docs/design/026-ingestion.md). The command does not decode them.
+ * (docs/design/026-ingestion.md). A store reads a file itself if it can. Otherwise the file
+ * passes through the command, which does not decode it.
  */
-import { EMPTY_KEY, type Key, prefixEnd } from "../../base/bytes.ts";
+import { EMPTY_KEY, hex, type Key, prefixEnd } from "../../base/bytes.ts";
 import { allows, levelOfTag } from "../../base/features.ts";
 import { type KeyRange, within } from "../../base/range.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
 import * as kvrpcpb from "../../protocol/gen/kvrpcpb.ts";
+import type { Store } from "../../protocol/gen/metapb.ts";
 import { GetAllStoresRequest } from "../../protocol/gen/pdpb.ts";
-import { type Located, REPEATABLE } from "../cluster.ts";
+import type { EntryCounts } from "../../storage/backup-file/format.ts";
+import { type Located, REPEATABLE, type Sent } from "../cluster.ts";
 import { MessageTooLarge } from "../reply-size.ts";
 import { type Chain, filesIn, openFile, readBackup, type Stored } from "./chain.ts";
 import type { ClusterData } from "./cluster-data.ts";
@@ -29,8 +32,11 @@ export interface Section extends KeyRange {
 }
 
 export interface RestoreWays {
-  /** Files that have passed through the command undecoded. */
+  /** Files that the stores have read, and files that have passed through the command. */
+  read: number;
   sent: number;
+  /** Why the first of those was sent. */
+  problem: string | undefined;
   /** Key ranges whose files were refused, and why the first was. */
   refused: number;
   refusal: string | undefined;
@@ -38,6 +44,12 @@ export interface RestoreWays {
 
 export const dataSizeOf = ({ bytes, dataBytes = 0 }: FileInfo): number =>
   Math.max(bytes, dataBytes);
+
+/** What a store compares when it checks a file. */
+export function descriptionOf(file: KeyRange & EntryCounts): string {
+  const { start, end, puts, deletes, expiring, dataBytes } = file;
+  return [hex(start), hex(end), puts, deletes, expiring, dataBytes ?? ""].join(",");
+}
 
 export const withPrefix = (prefix: Key, { start, end }: KeyRange): KeyRange => ({
   start: (prefix + start) as Key,
@@ -51,11 +63,23 @@ export const withoutPrefix = (prefix: Key, { start, end }: KeyRange): KeyRange =
 });
 
 export class FileUploads {
-  readonly ways: RestoreWays = { sent: 0, refused: 0, refusal: undefined };
+  readonly ways: RestoreWays = {
+    read: 0,
+    sent: 0,
+    problem: undefined,
+    refused: 0,
+    refusal: undefined,
+  };
   readonly #data: ClusterData;
   readonly #full: Stored;
   readonly #changes: readonly Stored[];
   readonly #prefix: Key;
+  readonly #location: kvrpcpb.BackupLocation | undefined;
+  /** Stores that have not read a file, and are not asked again. */
+  readonly #unable = new Set<number>();
+  /** The stores that check files, in turn. */
+  #checkers: readonly Store[];
+  #checks = 0;
 
   /** Undefined if the stores take no files of this backup. */
   static async open(
@@ -68,14 +92,45 @@ export class FileUploads {
       GetAllStoresRequest.make({ header, excludeTombstoneStores: true }),
     );
     const areNew = stores.every(({ gitHash }) => allows(levelOfTag(gitHash), "file_restores"));
-    return areNew ? new FileUploads(data, chain, prefix) : undefined;
+    return areNew ? new FileUploads(data, chain, prefix, stores) : undefined;
   }
 
-  private constructor(data: ClusterData, chain: Chain, prefix: Key) {
+  private constructor(data: ClusterData, chain: Chain, prefix: Key, stores: readonly Store[]) {
     this.#data = data;
     this.#full = chain.at(-1)!;
     this.#changes = chain.slice(0, -1);
     this.#prefix = prefix;
+    this.#checkers = stores;
+    const location = data.run.locate?.(this.#full.directory);
+    if (typeof location === "string") this.ways.problem = location;
+    else this.#location = location;
+  }
+
+  /** True if a store has read the file, and found it to match the manifest. */
+  readonly isIntact = async (backup: Stored, info: FileInfo): Promise<boolean> => {
+    const { cluster, run } = this.#data;
+    const store = this.#checkers[this.#checks++ % this.#checkers.length];
+    const isAsked = backup === this.#full && info.puts > 0 && info.bytes <= MAX_UPLOADED_FILE_BYTES;
+    if (store === undefined || this.#location === undefined || !isAsked) return false;
+    const source = { ...this.#sourceOf(info), description: descriptionOf(info) };
+    const request = kvrpcpb.ImportRequest.make({ file: kvrpcpb.UploadedFile.make({ source }) });
+    const options = { timeoutMs: Math.min(run.timeoutMs, REPEATABLE.timeoutMs), signal: run.stop };
+    const call = { method: "KvImport", request } as const;
+    const answer = await cluster.ports.transport.tikv(store.address, call, options);
+    const reply = answer.ok && answer.reply.method === "KvImport" ? answer.reply : undefined;
+    if (reply?.response.restored !== undefined) return true;
+    this.#checkers = this.#checkers.filter((other) => other !== store);
+    if (reply?.response.unread) this.#noteUnable(store.id, reply.response.unread);
+    return false;
+  };
+
+  #sourceOf({ name, bytes: fileBytes, sha256 }: FileInfo): kvrpcpb.StoredFile {
+    return kvrpcpb.StoredFile.make({ location: this.#location, name, fileBytes, sha256 });
+  }
+
+  #noteUnable(storeId: number, problem: string): void {
+    this.#unable.add(storeId);
+    this.ways.problem ??= `store ${storeId}: ${problem}`;
   }
 
   /** Cuts `range` at file borders into uploads, and ranges that later backups change. */
@@ -143,8 +198,8 @@ export class FileUploads {
     target: KeyRange,
     commitVersion: Timestamp,
   ): Promise<kvrpcpb.RestoredRows | string> {
-    const data = this.#data;
-    const { cluster, run } = data;
+    const { cluster, run } = this.#data;
+    let read = 0;
     const own = withoutPrefix(this.#prefix, target);
     const files = filesIn(this.#full, own).filter(({ puts }) => puts > 0);
     const range = kvrpcpb.KeyRange.make({ startKey: target.start, endKey: target.end });
@@ -154,12 +209,21 @@ export class FileUploads {
     try {
       for (const [offset, info] of files.entries()) {
         const upload = { uuid, offset, last: offset + 1 === files.length };
-        const { bytes: content } = await openFile(this.#full, info, run.digest);
-        const file = { content, startLength: own.start.length, dataBytes: dataSizeOf(info) };
-        const sent = await cluster.sendTo(data.backoff(), located, REPEATABLE, (context) => ({
-          method: "KvImport",
-          request: kvrpcpb.ImportRequest.make({ context, commitVersion, upload, range, file }),
-        }));
+        const sizes = { startLength: own.start.length, dataBytes: dataSizeOf(info) };
+        let { storeId } = located.route.peer;
+        const send = (data: Partial<kvrpcpb.UploadedFile>): Promise<Sent<"KvImport">> =>
+          cluster.sendTo(this.#data.backoff(), located, REPEATABLE, (context) => {
+            storeId = context.peer?.storeId ?? storeId;
+            const file = kvrpcpb.UploadedFile.make({ ...sizes, ...data });
+            const fields = { context, commitVersion, upload, range, file };
+            return { method: "KvImport", request: kvrpcpb.ImportRequest.make(fields) };
+          });
+        const mayRead = this.#location !== undefined && !this.#unable.has(storeId);
+        let sent = mayRead ? await send({ source: this.#sourceOf(info) }) : undefined;
+        const unread = sent?.type === "reply" ? sent.response.unread : "";
+        if (unread !== "") this.#noteUnable(storeId, unread);
+        if (sent !== undefined && unread === "") read += 1;
+        else sent = await send({ content: (await openFile(this.#full, info, run.digest)).bytes });
         if (sent.type === "moved") return "the region has changed";
         const { error, restored: rows } = sent.response;
         if (error !== "" || (upload.last && rows === undefined)) return error;
@@ -169,7 +233,8 @@ export class FileUploads {
       if (error instanceof MessageTooLarge) return error.message;
       throw error;
     }
-    this.ways.sent += files.length;
+    this.ways.read += read;
+    this.ways.sent += files.length - read;
     return restored;
   }
 }

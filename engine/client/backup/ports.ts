@@ -1,4 +1,5 @@
 /** What backup and restore need from their host: the runtime or the simulator. */
+import type { BackupLocation } from "../../protocol/gen/kvrpcpb.ts";
 import type { Digest } from "../../storage/backup-file/format.ts";
 import { Backoff } from "../backoff.ts";
 import type { Cluster, KeySpace } from "../cluster.ts";
@@ -56,6 +57,8 @@ export interface Run {
   /** How long the GC barrier outlives the run. */
   readonly gcTtlSeconds: number;
   readonly sizes: Sizes;
+  /** Where the stores find a directory that is restored, or why they are not asked to read it. */
+  readonly locate?: (directory: Directory) => BackupLocation | string;
   readonly onPhase: (progress: Readonly<Progress>) => void;
 }
 

@@ -141,7 +141,7 @@ class Restore {
     }
     const { replace = false, addPrefix } = this.#request;
     if (!replace) this.#files = await FileUploads.open(data, chain, addPrefix);
-    await checkFiles(run, chain, this.#range);
+    await checkFiles(run, chain, this.#range, this.#files?.isIntact);
     if (replace) return { keys: 0, bytes: 0 };
     return runPhase(run, "checking target", this.#parts, (part, progress) =>
       this.#checkPart(part, progress),

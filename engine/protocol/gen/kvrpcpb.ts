@@ -10862,9 +10862,7 @@ export interface ImportRequest {
   readonly upload: UploadPart | undefined;
   /** Not in TiKV, and only for the store's own batches: the commit timestamp of each mutation. */
   readonly commitVersions: readonly bigint[];
-  /**
-   * Not in TiKV; level 6. A part of an upload may be a data file of a backup, without mutations.
-   */
+  /** Not in TiKV; level 6. Makes a data file of a backup this part of an upload. */
   readonly file: UploadedFile | undefined;
   /** Not in TiKV. With `file`: only the keys in this range are written. */
   readonly range: KeyRange | undefined;
@@ -10983,13 +10981,12 @@ export function writeImportRequest(w: Writer, m: ImportRequest): void {
 /** Not in TiKV. It counts as one pair of its upload. */
 export interface UploadedFile {
   readonly content: Uint8Array;
-  /**
-   * So many bytes at the end of the range's start are a key of the backup. The rest is put before
-   * every key.
-   */
+  /** The start of the range is a prefix for every key, and a key of the backup of this length. */
   readonly startLength: number;
   /** The size of its keys and values, which decides the number of tables. */
   readonly dataBytes: number;
+  /** In place of `content`: where the store should read it. */
+  readonly source: StoredFile | undefined;
 }
 
 export const UploadedFile: MessageCodec<UploadedFile> = messageCodec(
@@ -11004,6 +11001,7 @@ function makeUploadedFile(partial: Partial<UploadedFile> = {}): UploadedFile {
     content: partial.content ?? EMPTY_BYTES,
     startLength: partial.startLength ?? 0,
     dataBytes: partial.dataBytes ?? 0,
+    source: partial.source,
   };
 }
 
@@ -11011,6 +11009,7 @@ export function readUploadedFile(r: Reader, end: number): UploadedFile {
   let content: Uint8Array = EMPTY_BYTES;
   let startLength: number = 0;
   let dataBytes: number = 0;
+  let source: StoredFile | undefined;
   while (r.at < end) {
     const tag = reader.tag(r);
     switch (tag) {
@@ -11023,6 +11022,9 @@ export function readUploadedFile(r: Reader, end: number): UploadedFile {
       case 24:
         dataBytes = reader.uint32(r);
         break;
+      case 34:
+        source = readStoredFile(r, reader.nestedEnd(r));
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -11032,10 +11034,16 @@ export function readUploadedFile(r: Reader, end: number): UploadedFile {
     content,
     startLength,
     dataBytes,
+    source,
   };
 }
 
 export function writeUploadedFile(w: Writer, m: UploadedFile): void {
+  if (m.source !== undefined) {
+    const before = w.size;
+    writeStoredFile(w, m.source);
+    writer.lengthPrefix(w, 34, before);
+  }
   if (m.dataBytes !== 0) {
     writer.uint32Field(w, 24, m.dataBytes);
   }
@@ -11044,6 +11052,91 @@ export function writeUploadedFile(w: Writer, m: UploadedFile): void {
   }
   if (m.content.length !== 0) {
     writer.bytesField(w, 10, m.content);
+  }
+}
+
+/** Not in TiKV. A data file in the directory of a backup. */
+export interface StoredFile {
+  readonly location: BackupLocation | undefined;
+  readonly name: string;
+  readonly fileBytes: number;
+  readonly sha256: string;
+  /** If set, the store only checks the file, and sets `restored` if it matches. */
+  readonly description: string;
+}
+
+export const StoredFile: MessageCodec<StoredFile> = messageCodec(
+  "kvrpcpb.StoredFile",
+  makeStoredFile,
+  readStoredFile,
+  writeStoredFile,
+);
+
+function makeStoredFile(partial: Partial<StoredFile> = {}): StoredFile {
+  return {
+    location: partial.location,
+    name: partial.name ?? "",
+    fileBytes: partial.fileBytes ?? 0,
+    sha256: partial.sha256 ?? "",
+    description: partial.description ?? "",
+  };
+}
+
+export function readStoredFile(r: Reader, end: number): StoredFile {
+  let location: BackupLocation | undefined;
+  let name: string = "";
+  let fileBytes: number = 0;
+  let sha256: string = "";
+  let description: string = "";
+  while (r.at < end) {
+    const tag = reader.tag(r);
+    switch (tag) {
+      case 10:
+        location = readBackupLocation(r, reader.nestedEnd(r));
+        break;
+      case 18:
+        name = reader.string(r);
+        break;
+      case 24:
+        fileBytes = reader.uint32(r);
+        break;
+      case 34:
+        sha256 = reader.string(r);
+        break;
+      case 42:
+        description = reader.string(r);
+        break;
+      default:
+        reader.skip(r, tag);
+    }
+  }
+  reader.finish(r, end);
+  return {
+    location,
+    name,
+    fileBytes,
+    sha256,
+    description,
+  };
+}
+
+export function writeStoredFile(w: Writer, m: StoredFile): void {
+  if (m.description.length !== 0) {
+    writer.stringField(w, 42, m.description);
+  }
+  if (m.sha256.length !== 0) {
+    writer.stringField(w, 34, m.sha256);
+  }
+  if (m.fileBytes !== 0) {
+    writer.uint32Field(w, 24, m.fileBytes);
+  }
+  if (m.name.length !== 0) {
+    writer.stringField(w, 18, m.name);
+  }
+  if (m.location !== undefined) {
+    const before = w.size;
+    writeBackupLocation(w, m.location);
+    writer.lengthPrefix(w, 10, before);
   }
 }
 
@@ -11193,6 +11286,8 @@ export interface ImportResponse {
   readonly staged: boolean;
   /** Not in TiKV. Answers the last part of an upload of data files. */
   readonly restored: RestoredRows | undefined;
+  /** Not in TiKV. Why the store has not read the `source` of a file. The call has had no effect. */
+  readonly unread: string;
 }
 
 export const ImportResponse: MessageCodec<ImportResponse> = messageCodec(
@@ -11208,6 +11303,7 @@ function makeImportResponse(partial: Partial<ImportResponse> = {}): ImportRespon
     error: partial.error ?? "",
     staged: partial.staged ?? false,
     restored: partial.restored,
+    unread: partial.unread ?? "",
   };
 }
 
@@ -11216,6 +11312,7 @@ export function readImportResponse(r: Reader, end: number): ImportResponse {
   let error: string = "";
   let staged: boolean = false;
   let restored: RestoredRows | undefined;
+  let unread: string = "";
   while (r.at < end) {
     const tag = reader.tag(r);
     switch (tag) {
@@ -11231,6 +11328,9 @@ export function readImportResponse(r: Reader, end: number): ImportResponse {
       case 8010:
         restored = readRestoredRows(r, reader.nestedEnd(r));
         break;
+      case 8018:
+        unread = reader.string(r);
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -11241,10 +11341,14 @@ export function readImportResponse(r: Reader, end: number): ImportResponse {
     error,
     staged,
     restored,
+    unread,
   };
 }
 
 export function writeImportResponse(w: Writer, m: ImportResponse): void {
+  if (m.unread.length !== 0) {
+    writer.stringField(w, 8018, m.unread);
+  }
   if (m.restored !== undefined) {
     const before = w.size;
     writeRestoredRows(w, m.restored);

@@ -14,6 +14,7 @@ import type { NewestIndex } from "./memtable/newest-index.ts";
 import type { BloomFilter } from "./memtable/bloom-filter.ts";
 import type { KeyspaceSafePoints } from "../../base/keyspace.ts";
 import type { Pin } from "./pin.ts";
+import type { RestoredCounts, RestoreRules } from "./restore-rules.ts";
 
 type OfFamily<T> = { readonly [F in ColumnFamily]: T };
 
@@ -200,25 +201,6 @@ export interface BuildJob extends JobCommon {
   readonly bytes: number;
   /** Set if it holds data files of a backup. The owner's code then runs the job. */
   readonly restore?: RestoreRules;
-}
-
-/** Which entries of data files become which versions. The range is in keys with the prefix. */
-export interface RestoreRules extends KeyRange {
-  readonly prefix: Key;
-  readonly commitTs: bigint;
-  /** An estimate of the size of the keys and values. */
-  readonly dataBytes: number;
-  /** Of an encoded key, and of a value with two such keys. */
-  readonly maxKeyBytes: number;
-  readonly maxPairBytes: number;
-}
-
-/** As `RestoredRows` of the protocol. */
-export interface RestoredCounts {
-  readonly puts: number;
-  readonly dataBytes: number;
-  readonly expiring: number;
-  readonly expired: number;
 }
 
 export interface JobResult {

@@ -14,7 +14,8 @@ import type { DiskOperation, DiskReader } from "../../storage/disk.ts";
 import type { JobHost } from "../../storage/lsm/jobs/host.ts";
 import { JobOutput } from "../../storage/lsm/jobs/output.ts";
 import { failedBuild, readDataFile } from "../../storage/lsm/jobs/staging-file.ts";
-import type { BuildJob, JobOutcome, RestoreRules } from "../../storage/lsm/types.ts";
+import type { RestoreRules } from "../../storage/lsm/restore-rules.ts";
+import type { BuildJob, JobOutcome } from "../../storage/lsm/types.ts";
 import { compareKeys, EntryBytes, wordsOf } from "../../storage/table/entry-bytes.ts";
 
 const SHORT_VALUE_TAG = "v".charCodeAt(0);

@@ -19,6 +19,7 @@ export function fileProblem({ level }: ImportTurn, request: ImportRequest): stri
     return "a data file needs feature level 6: upgrade all nodes";
   if (upload === undefined || range === undefined || mutations.length > 0)
     return "a data file needs an upload and a range, and no mutations";
+  if (file.source !== undefined) return "this store reads no storage";
   if (commitVersion === 0n) return "commit_version 0 is invalid";
   const { startKey: start, endKey: end } = range;
   const isValid = file.startLength <= start.length && !isEmptyRange({ start, end });

@@ -41,7 +41,7 @@ export function finish(turn: ImportTurn, stream: Ticket, answer: ImportReply): v
 export function answerCaller(turn: ImportTurn, caller: Caller, error: string): void {
   const { ticket, method } = caller;
   const restored = error === "" ? caller.restored : undefined;
-  const response = { regionError: undefined, error, staged: true, restored };
+  const response = { regionError: undefined, error, staged: true, restored, unread: "" };
   reply(turn, ticket, { method, response });
 }
 

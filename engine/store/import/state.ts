@@ -8,7 +8,8 @@ import type { DuplicateScan } from "../../mvcc/read/duplicates.ts";
 import type { DuplicateDetectRequest, SSTMeta } from "../../protocol/gen/import_sstpb.ts";
 import type { Context } from "../../protocol/gen/kvrpcpb.ts";
 import type { Receipt, Window } from "../../region/transfer.ts";
-import type { RestoredCounts, RestoreRules, StagedTables } from "../../storage/lsm/types.ts";
+import type { RestoredCounts, RestoreRules } from "../../storage/lsm/restore-rules.ts";
+import type { StagedTables } from "../../storage/lsm/types.ts";
 
 export interface Imports {
   /** Calls in progress, next to run first. */

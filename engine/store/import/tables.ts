@@ -20,7 +20,7 @@ import { encodeEntry } from "../../region/command.ts";
 import { containsKey, epochOf } from "../../region/descriptor.ts";
 import { propose } from "../../region/drive.ts";
 import { regionId, type Replica } from "../../region/replica.ts";
-import type { RestoredCounts } from "../../storage/lsm/types.ts";
+import type { RestoredCounts } from "../../storage/lsm/restore-rules.ts";
 import { rangesMeet } from "../../storage/lsm/version.ts";
 import type { TableMeta } from "../../storage/table/types.ts";
 import { checkContext } from "../admission/checks.ts";

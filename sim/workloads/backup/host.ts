@@ -10,7 +10,7 @@ import { PATIENCE } from "../library.ts";
 import { asRelease, oldestRelease } from "../old-releases.ts";
 import { withRefusals } from "../refused-calls.ts";
 import { crcDigest, type Volume } from "./directory.ts";
-import { noteDataFile } from "./store-reads.ts";
+import { locate, noteDataFile, withStoreReads } from "./store-reads.ts";
 import { endpointsOf } from "../../kernel/endpoints.ts";
 import { clientState } from "../../cluster/client-state.ts";
 
@@ -62,7 +62,9 @@ export function simulatedRun(
   };
   // Stores end a log backup of 0.3.0 once values expire, so the tool is upgraded for the last run.
   const old = asRelease(world, ports, isFinal ? "current" : oldestRelease(world));
-  const own: Ports = { ...ports, transport: { ...old.transport, tikv }, closed: killed };
+  const sharing = writeMs === 1 ? "all" : writeMs === 10 ? "some" : "none";
+  const reading = withStoreReads(tikv, ports, volume, sharing);
+  const own: Ports = { ...ports, transport: { ...old.transport, tikv: reading }, closed: killed };
   const concurrency = pick(random, [1, 3]);
   const fileBytes = pick(random, [200, 2000]);
   const overflows = fileBytes === 200 || isFinal;
@@ -81,6 +83,7 @@ export function simulatedRun(
       uploadBytes: 1000,
       feedBytes: overflows ? SMALL_FEED_BYTES : DEFAULT_SIZES.feedBytes,
     },
+    locate,
     onPhase: () => undefined,
   };
 }

@@ -1,0 +1,34 @@
+/** The stores' part in `rutile restore`: where they should read, and what they have done. */
+import type { RestoreWays } from "../../engine/client/backup/file-uploads.ts";
+import type { Run } from "../../engine/client/backup/ports.ts";
+import { StorageBackend } from "../../engine/protocol/gen/brpb.ts";
+import { BackupLocation } from "../../engine/protocol/gen/kvrpcpb.ts";
+import { BackupDirectory } from "../../runtime/backup/directory.ts";
+import type { LocationFlags } from "./locations.ts";
+import { plural } from "./progress.ts";
+import { storeLocation } from "./store-files.ts";
+
+export const locator =
+  (flags: LocationFlags, hasTls: () => boolean): NonNullable<Run["locate"]> =>
+  (directory) => {
+    if (!(directory instanceof BackupDirectory)) return "the backup is not in a storage";
+    const found = storeLocation(directory, flags, hasTls());
+    if (typeof found === "string") return found;
+    const storage = StorageBackend.encode(found.storage);
+    return BackupLocation.make({ storage, secret: found.secret });
+  };
+
+export function describeRestoreWays({
+  read,
+  sent,
+  problem,
+  refused,
+  refusal,
+}: RestoreWays): string[] {
+  const cause = problem === undefined ? "" : ` (${problem})`;
+  return [
+    ...(read === 0 ? [] : [`${plural(read, "file")} read by the stores`]),
+    ...(sent === 0 ? [] : [`${plural(sent, "file")} passed through this command${cause}`]),
+    ...(refused === 0 ? [] : [`${plural(refused, "key range")} sent row by row (${refusal})`]),
+  ];
+}

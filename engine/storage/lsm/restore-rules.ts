@@ -1,0 +1,22 @@
+/** What a `build` job for a backup's data files is told, and what it reports. */
+import type { Key } from "../../base/bytes.ts";
+import type { KeyRange } from "../../base/range.ts";
+
+/** Which entries of data files become which versions. The range is in keys with the prefix. */
+export interface RestoreRules extends KeyRange {
+  readonly prefix: Key;
+  readonly commitTs: bigint;
+  /** An estimate of the size of the keys and values. */
+  readonly dataBytes: number;
+  /** Of an encoded key, and of a value with two such keys. */
+  readonly maxKeyBytes: number;
+  readonly maxPairBytes: number;
+}
+
+/** As `RestoredRows` of the protocol. */
+export interface RestoredCounts {
+  readonly puts: number;
+  readonly dataBytes: number;
+  readonly expiring: number;
+  readonly expired: number;
+}
