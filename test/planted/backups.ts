@@ -151,4 +151,46 @@ export const BACKUP_BUGS: readonly PlantedBug[] = [
     ],
     scenarios: ["backups"],
   },
+  {
+    id: "B30",
+    name: "a restore uploads whole files that an incremental backup has changed",
+    source: "design note 026",
+    tier: 2,
+    edits: [
+      {
+        file: "engine/client/backup/file-uploads.ts",
+        find: "if (first !== undefined) return true;",
+        replace: "if (first !== undefined) return false;",
+      },
+    ],
+    scenarios: ["backups"],
+  },
+  {
+    id: "B31",
+    name: "the tables of a data file hold keys behind the range of its upload",
+    source: "design note 026",
+    tier: 2,
+    edits: [
+      {
+        file: "engine/store/disk/restore-job.ts",
+        find: "cursor.compareKey(this.#upper) >= 0",
+        replace: "cursor.compareKey(this.#upper) > 0",
+      },
+    ],
+    scenarios: ["backups"],
+  },
+  {
+    id: "B32",
+    name: "a store restores any file that it finds under the name",
+    source: "design note 026",
+    tier: 2,
+    edits: [
+      {
+        file: "engine/br/stored-files.ts",
+        find: "return isSame ? bytes",
+        replace: "return isSame || bytes.length > 0 ? bytes",
+      },
+    ],
+    scenarios: ["backups"],
+  },
 ];
