@@ -10,7 +10,8 @@ import type { LogIndex, RegionId, StoreId, Term, Ticket } from "../base/ids.ts";
 import type { LogEffect } from "../base/log.ts";
 import type { Entry, HardState, SnapshotMetadata } from "../raft/types.ts";
 import type { DiskFailure, DiskInput, FileName, WriteEffect } from "./disk.ts";
-import type { ApplyState, LsmConfig, Stack, TreeEffect, TreeInput } from "./lsm/types.ts";
+import type { LsmConfig } from "./lsm/config.ts";
+import type { ApplyState, Stack, TreeEffect, TreeInput } from "./lsm/types.ts";
 import type { TableDamage, TableMeta } from "./table/types.ts";
 
 /** A change to one Raft group's durable state. Records are logged in the order of the changes. */

@@ -2,8 +2,7 @@
  * The settings of a store's LSM tree under TiKV's names. The tree treats its families alike, so
  * what TiKV sets for `defaultcf` counts for all of them.
  */
-import { DEFAULT_LSM } from "../../engine/storage/lsm/config.ts";
-import type { LsmConfig } from "../../engine/storage/lsm/types.ts";
+import { DEFAULT_LSM, type LsmConfig } from "../../engine/storage/lsm/config.ts";
 import { boundsProblem } from "./bounds.ts";
 import type { Bound } from "./bounds.ts";
 import type { Values } from "./file.ts";

@@ -38,9 +38,9 @@ export const WHOLE_TABLE_BUGS: readonly PlantedBug[] = [
     tier: 1,
     edits: [
       {
-        file: "engine/storage/lsm/excise.ts",
-        find: "!excised.some((range) => liesWithin(table, range))",
-        replace: "table.size > 0",
+        file: "engine/storage/lsm/manifest/next-edit.ts",
+        find: "if (isExcised) return plainEdit(now);",
+        replace: "if (isExcised && result.tables.length === 0) return plainEdit(now);",
       },
     ],
     scenarios: ["mvcc-storage"],

@@ -88,6 +88,15 @@ test("GC reads no table without garbage, and only the blocks around a changed ke
   assert.is(entriesOf(node, "write").length, all.length);
 });
 
+test("GC reads a table that has two versions of a key", () => {
+  const cluster = new SpaceCluster(1);
+  for (const startVersion of [10n, 20n]) cluster.commit(keys(1), startVersion, 100);
+  cluster.run(10_000);
+  cluster.placement.safePoints = { transaction: 40n, gc: 40n };
+  cluster.run(12_000);
+  assert.is(entriesOf(cluster.nodes[0]!, "write").length, 1);
+});
+
 test("the TTL scan reads a table only once a value in it has expired", () => {
   const cluster = new SpaceCluster(1, true, { tickMs: 500 });
   const [node] = cluster.nodes as [Node];

@@ -1,5 +1,28 @@
-/** The default settings of the LSM tree. */
-import type { LsmConfig } from "./types.ts";
+/** The settings of the LSM tree, and their defaults. */
+import type { TableOptions } from "../table/types.ts";
+
+/** Sizes are in bytes. */
+export interface LsmConfig {
+  readonly table: TableOptions;
+  /** Size at which a table is closed and the next one begun. */
+  readonly tableBytes: number;
+  /** Level 0 is compacted when this many of its tables overlap one key. */
+  readonly levelZeroTables: number;
+  /** The size at which level 0 is compacted, and the target size of level 1. */
+  readonly levelBytes: number;
+  /** The target ratio of the last level's size to that of all levels between it and level 0. */
+  readonly levelGrowth: number;
+  /** The maximum number of concurrent compactions. */
+  readonly compactions: number;
+  /** A compaction's write rate limit while there is no debt; 0 for no limit. */
+  readonly bytesPerSecond: number;
+  /** The rate limit grows by `bytesPerSecond` for each this many bytes of debt. */
+  readonly debtBytes: number;
+  /** Tables from this level on are compressed; 7 for none. Undefined: the last level. */
+  readonly compressFrom: number | undefined;
+  /** The size at which the manifest is rewritten, unless too little of it is obsolete. */
+  readonly manifestBytes: number;
+}
 
 const MIB = 1 << 20;
 

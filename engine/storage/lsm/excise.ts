@@ -17,7 +17,7 @@ import {
   rangeOf,
 } from "./compaction/tiering.ts";
 import { meets } from "./run.ts";
-import type { RunningCompaction, TreeState } from "./state.ts";
+import type { TreeState } from "./state.ts";
 import type { Version } from "./types.ts";
 import { liesWithin, type Placed, rangesMeet, tablesAt } from "./version.ts";
 
@@ -94,16 +94,4 @@ export function levelAbove({ version, compactions }: TreeState, table: TableMeta
       level = Math.min(level, Math.max(0, merge.fromLevel - 1));
   }
   return level;
-}
-
-/**
- * The tables of a finished compaction, without those in the ranges that were excised while it ran.
- * Undefined if one crosses the border of such a range, so that the result must be discarded.
- */
-export function survivingTables(
-  { excised }: RunningCompaction,
-  tables: readonly TableMeta[],
-): readonly TableMeta[] | undefined {
-  if (tables.some((table) => excised.some((range) => crosses(table, range)))) return undefined;
-  return tables.filter((table) => !excised.some((range) => liesWithin(table, range)));
 }

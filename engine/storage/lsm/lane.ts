@@ -15,6 +15,7 @@ import { applyEdit } from "./manifest/edit.ts";
 import { hasRangeTombstones } from "./memtable/memtable.ts";
 import { onStagingEdit, withoutStaged } from "./staged.ts";
 import { retryDamaged, type TreeState, type TreeWriting } from "./state.ts";
+import { rangesMeet } from "./version.ts";
 
 type EditWriting = Extract<TreeWriting, { readonly type: "edit" }>;
 
@@ -138,7 +139,7 @@ function afterEdit(
       return afterLayer(withExcised(now, purpose.excised), effects);
     case "compaction": {
       const ended = now.compactions.find(({ ticket }) => ticket === purpose.ticket)!;
-      // Those of its new tables that an excision has made needless.
+      // Its new tables, if its result was discarded.
       const unused = ended
         .result!.tables.map(({ number }) => number)
         .filter((number) => isOutputOf(ended, number) && !moved.has(number));
@@ -154,10 +155,9 @@ function afterEdit(
 
 function withExcised(now: TreeState, range: KeyRange | undefined): TreeState {
   if (range === undefined) return now;
-  const compactions = now.compactions.map((running) => ({
-    ...running,
-    excised: [...running.excised, range],
-  }));
+  const compactions = now.compactions.map((running) =>
+    rangesMeet(running.merge.hull, range) ? { ...running, isExcised: true } : running,
+  );
   return { ...now, compactions };
 }
 

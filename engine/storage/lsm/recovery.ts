@@ -4,7 +4,7 @@ import type { Facts } from "./manifest/edit.ts";
 import type { ManifestFile } from "./manifest/manifest.ts";
 import { emptyTree } from "./state.ts";
 import type { TreeState } from "./state.ts";
-import type { LsmConfig } from "./types.ts";
+import type { LsmConfig } from "./config.ts";
 
 /** The table numbers that recovery has found. */
 interface TablesFound {

@@ -98,8 +98,8 @@ export interface RunningCompaction {
   readonly result: JobResult | undefined;
   /** Whether ranges were deleted or quarantined since it began, so a retry may skip corruption. */
   readonly hasChangedRanges: boolean;
-  /** The ranges that snapshots have replaced since it began. */
-  readonly excised: readonly KeyRange[];
+  /** A snapshot has replaced a part of its range since it began, so its result is discarded. */
+  readonly isExcised: boolean;
 }
 
 /** See the input `expect`. */

@@ -34,7 +34,7 @@ import type { TableOptions } from "../table/types.ts";
 import { COLUMN_FAMILIES } from "../types.ts";
 import type { StorageEffect } from "../types.ts";
 import { NO_RANGE_TOMBSTONES, unite } from "./range-tombstones.ts";
-import { tableBytesAt } from "./config.ts";
+import { tableBytesAt, type LsmConfig } from "./config.ts";
 import { rateLimitOf } from "./compaction/debt.ts";
 import { appendEdit, isRewriteDue, rewriteManifest } from "./manifest/manifest.ts";
 import { isEmpty } from "./memtable/memtable.ts";
@@ -48,7 +48,7 @@ import { planExtraction } from "./extraction.ts";
 import { KEPT_FRACTION } from "./jobs/job.ts";
 import { BOUNDARY_FRACTION } from "./jobs/output.ts";
 import type { Extraction, TreeState, TreeWriting } from "./state.ts";
-import type { ExtractJob, Job, JobCommon, JobFailure, LsmConfig, TreeInput } from "./types.ts";
+import type { ExtractJob, Job, JobCommon, JobFailure, TreeInput } from "./types.ts";
 import { dataBytes, LEVELS, rangesMeet } from "./version.ts";
 import { overlappingTables } from "./compaction/purge.ts";
 
@@ -227,7 +227,7 @@ function beginMerge(state: StorageState, merge: Merge, effects: StorageEffect[])
   };
   const { firstNumber } = common;
   const made = { firstNumber, numbers, result: undefined };
-  const running = { ticket, merge, ...made, hasChangedRanges: false, excised: [] };
+  const running = { ticket, merge, ...made, hasChangedRanges: false, isExcised: false };
   return beginJob(state, job, effects, {
     compactions: [...now.compactions, running],
     // Unmarked now, so that a purge that fails does not block the others.

@@ -127,7 +127,7 @@ test("a compaction loses its output in a range that was excised while it ran", (
     act(() => owner.freeze(), true);
   }
   act(() => owner.receive(2), true);
-  assert.is(rig.state.tree.compactions[0]!.excised.length, 1);
+  assert.is(rig.state.tree.compactions[0]!.isExcised, true);
   act(() => undefined, false);
   owner.check();
   const files = rig.disk.list().filter((file) => file.startsWith("table"));

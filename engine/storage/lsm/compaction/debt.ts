@@ -4,7 +4,8 @@ import type { TableMeta } from "../../table/types.ts";
 import { LAST, overlapsRun } from "./tiering.ts";
 import { firstReaching } from "../run.ts";
 import { tablesAt } from "../version.ts";
-import type { LsmConfig, Version } from "../types.ts";
+import type { LsmConfig } from "../config.ts";
+import type { Version } from "../types.ts";
 
 export interface Debt {
   /** The maximum number of level 0 tables that overlap one key, over all families. */

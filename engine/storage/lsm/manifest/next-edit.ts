@@ -21,8 +21,8 @@ import type { Choice } from "../compaction/picking.ts";
 import type { EditPurpose, RunningCompaction, TreeState } from "../state.ts";
 import { isStagingDurable, withoutStaged } from "../staged.ts";
 import type { ApplyState, Layer } from "../types.ts";
-import { liesWithin, tablesAt } from "../version.ts";
-import { crosses, levelAbove, snapshotLevels, survivingTables, tablesIn } from "../excise.ts";
+import { tablesAt } from "../version.ts";
+import { crosses, levelAbove, snapshotLevels, tablesIn } from "../excise.ts";
 
 export interface NextEdit {
   readonly edit: ManifestEdit;
@@ -138,14 +138,11 @@ function isRepaired(region: RegionId, layer: Layer, applyStates: readonly ApplyS
 }
 
 function compactionEdit(now: TreeState, running: RunningCompaction): ManifestEdit | undefined {
-  const { merge, result, excised } = running;
+  const { merge, result, isExcised } = running;
   if (result === undefined) return undefined;
-  const { leaving, toLevel: level, pointers } = merge;
-  const tables = survivingTables(running, result.tables);
-  const inputs = merge.runs.flat();
-  const removed = leaving.filter((_, i) => !excised.some((range) => liesWithin(inputs[i]!, range)));
-  if (tables === undefined || removed.length === 0) return plainEdit(now);
-  const added = tables.map((table) => ({ level, table }));
+  if (isExcised) return plainEdit(now);
+  const { leaving: removed, toLevel: level, pointers } = merge;
+  const added = result.tables.map((table) => ({ level, table }));
   if (level > 0) return { ...plainEdit(now), added, removed, pointers };
   // An edit adds to the top of level 0. To keep a rewritten table's place, newer ones are added
   // again.
