@@ -31,6 +31,7 @@ import { checkLoadOptions, loadBackup } from "../../runtime/backup/load.ts";
 import { saveBackup, saveClusterFile } from "../../runtime/backup/save.ts";
 import { describeTimestamp, timeOf } from "../../runtime/backup/times.ts";
 import {
+  NOTHING_WRITTEN,
   backupWarnings,
   leftOutOf,
   notInBackup,
@@ -217,8 +218,8 @@ export async function restore(path: string, flags: RestoreFlags): Promise<void> 
   if (fields.verify) parts.push("verified");
   parts.push(...ways);
   if (fields.replace) parts.push(`the replaced data is that of timestamp ${result.commitTs}`);
-  if (result.keys + result.present + (result.deleted ?? 0) === 0 && subspaceHint(flags) !== "")
-    warn(`no key was written${subspaceHint(flags)}`);
+  if (result.keys + result.present + (result.deleted ?? 0) === 0 && flags.prefix !== undefined)
+    warn(NOTHING_WRITTEN + subspaceHint(flags));
   const summary = {
     ...result,
     ...(at !== undefined && { timestamp, time: timeOf(timestamp), inexact }),

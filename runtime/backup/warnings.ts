@@ -48,3 +48,6 @@ export function leadOf(timestamp: Timestamp): string | undefined {
   const [unit, ms] = UNITS.find(([, length]) => leadMs >= 2 * length) ?? ["seconds", 1000];
   return `${Math.round(leadMs / ms)} ${unit} ahead of this machine's clock`;
 }
+
+/** A restore of a prefix has found nothing. */
+export const NOTHING_WRITTEN = "no key was written";

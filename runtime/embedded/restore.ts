@@ -9,7 +9,7 @@ import { ClientError } from "../../engine/client/errors.ts";
 import { type BackupDirectory, sha256 } from "../backup/directory.ts";
 import { checkLoadOptions, loadBackup } from "../backup/load.ts";
 import { openLocation } from "../backup/locations.ts";
-import { notInBackup, notRestored } from "../backup/warnings.ts";
+import { NOTHING_WRITTEN, notInBackup, notRestored } from "../backup/warnings.ts";
 import { lockDirectory } from "../files/lock.ts";
 import { syncDirectory } from "../objects/local.ts";
 import { problemOf } from "../problem.ts";
@@ -68,7 +68,8 @@ export function restoreDatabase(
       ),
     );
     [...loaded.leftOut.map(notInBackup), ...loaded.problems.map(notRestored)].forEach(warn);
-    const { keys, deleted = 0 } = loaded.result;
+    const { keys, present, deleted = 0 } = loaded.result;
+    if (keys + present + deleted === 0 && options.prefix !== undefined) warn(NOTHING_WRITTEN);
     return { timestamp: loaded.timestamp, keys, ...(request.replace && { deleted }) };
   });
 }

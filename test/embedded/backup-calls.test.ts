@@ -37,7 +37,8 @@ async function warningsOf(work: () => Promise<unknown>): Promise<string[]> {
   // The client's own warning of the clock.
   return lines
     .filter((line) => !line.startsWith("the database's time"))
-    .map((line) => line.replace(/^warning: /, "").replace("the option at", "--at"));
+    .map((line) => line.replace(/^warning: /, "").replace("the option at", "--at"))
+    .map((line) => line.replace(/; a subspace needs --encoding.*/, ""));
 }
 
 test("the call restores what the command does, with the same warnings", async () => {
@@ -86,6 +87,7 @@ test("the call restores what the command does, with the same warnings", async ()
       leadMs > 0,
       state !== "none",
       state === "missing",
+      keys.prefix !== undefined && (model.get("a") ?? model.get("ab")) === undefined,
     ];
     assert.is(warnings.length, causes.filter(Boolean).length, warnings.join("\n"));
     const expected = [...model]
