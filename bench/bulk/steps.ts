@@ -95,7 +95,7 @@ export async function measureSteps(
       await put(0);
       await step(cluster, "incremental", () => command(cluster, "backup", changes, "--base", full));
     } finally {
-      await close();
+      close();
     }
   });
   if (wants("restore")) {
