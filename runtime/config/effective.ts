@@ -132,8 +132,9 @@ function storageValues(config: StoreConfig): KeyValues {
     "rocksdb.defaultcf.block-size": lsm.table.blockBytes,
     "rocksdb.defaultcf.bloom-filter-bits-per-key": lsm.table.filterBits,
     "rocksdb.defaultcf.compression-per-level": Array.from({ length: 7 }, (_, level) =>
-      level < (lsm.compressFrom ?? 6) ? "no" : "lz4",
+      level < lsm.compressFrom ? "no" : "lz4",
     ),
+    "rocksdb.defaultcf.bottommost-level-compression": lsm.compressesLast ? "lz4" : "disable",
     "rocksdb.defaultcf.target-file-size-base": lsm.tableBytes,
     "rocksdb.defaultcf.level0-file-num-compaction-trigger": lsm.levelZeroTables,
     "rocksdb.defaultcf.max-bytes-for-level-base": lsm.levelBytes,

@@ -14,6 +14,7 @@ export const LSM_SCHEMA = {
   "rocksdb.defaultcf.block-size": "size",
   "rocksdb.defaultcf.bloom-filter-bits-per-key": "count",
   "rocksdb.defaultcf.compression-per-level": "texts",
+  "rocksdb.defaultcf.bottommost-level-compression": "text",
   "rocksdb.defaultcf.target-file-size-base": "size",
   "rocksdb.defaultcf.level0-file-num-compaction-trigger": "count",
   "rocksdb.defaultcf.max-bytes-for-level-base": "size",
@@ -27,6 +28,9 @@ const MIB = 1024 * KIB;
 const LEVELS = 7;
 /** RocksDB's codecs. Each of them selects LZ4, the only one here. */
 const CODECS = ["lz4", "lz4hc", "snappy", "zlib", "bzip2", "zstd"];
+
+const NO_CODECS = ["disable", "no"];
+const BOTTOMMOST = "rocksdb.defaultcf.bottommost-level-compression";
 
 /** The bounds of each key. With extreme sizes, compaction never catches up. */
 const BOUNDS: readonly Bound<keyof LsmFile>[] = [
@@ -43,6 +47,8 @@ const BOUNDS: readonly Bound<keyof LsmFile>[] = [
 /** An error message, or undefined. */
 export function lsmProblem(file: LsmFile): string | undefined {
   const problem = boundsProblem(file, BOUNDS);
+  if (![...CODECS, ...NO_CODECS].includes(file[BOTTOMMOST] ?? "lz4"))
+    return `${BOTTOMMOST} must be "lz4" or "disable"`;
   const codecs = file["rocksdb.defaultcf.compression-per-level"];
   if (problem !== undefined || codecs === undefined) return problem;
   const first = codecs.findIndex((codec) => codec !== "no");
@@ -80,6 +86,7 @@ export function lsmSettings(file: LsmFile, memtableBytes: number): LsmConfig {
     bytesPerSecond: file["rocksdb.rate-bytes-per-sec"] ?? DEFAULT_LSM.bytesPerSecond,
     debtBytes: levelBytes,
     compressFrom,
+    compressesLast: !NO_CODECS.includes(file[BOTTOMMOST] ?? codecs?.at(-1) ?? "lz4"),
     manifestBytes: file["rocksdb.max-manifest-file-size"] ?? DEFAULT_LSM.manifestBytes,
   };
 }

@@ -215,7 +215,8 @@ const storageConfig = (defaults: StorageConfig, knobs: Knobs): StorageConfig => 
     compactions: knobs.compactions,
     bytesPerSecond: knobs.compactionBytesPerSecond,
     debtBytes: knobs.debtBytes,
-    compressFrom: knobs.compressFrom === 6 ? undefined : knobs.compressFrom,
+    compressFrom: knobs.compressFrom === 6 ? 7 : knobs.compressFrom,
+    compressesLast: knobs.compressFrom < 7,
     manifestBytes: knobs.manifestBytes,
   },
 });

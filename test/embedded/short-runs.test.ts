@@ -1,4 +1,5 @@
 /** A database that is opened once an hour, and is gone before any timer of its store is due. */
+import { randomBytes } from "node:crypto";
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
@@ -11,7 +12,8 @@ const MIB = 1 << 20;
 /** A run does the less, the busier the machine is. */
 const MAX_RUNS = 30;
 const VALUES = 80;
-const VALUE = new Uint8Array(MIB).fill(7);
+/** It does not compress. */
+const VALUE = randomBytes(MIB);
 
 const sizeOf = (directory: string): number =>
   readdirSync(directory)

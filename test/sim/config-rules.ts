@@ -62,6 +62,7 @@ const STORAGE: Rules<StorageConfig> = {
     bytesPerSecond: "size or 0",
     debtBytes: "size",
     compressFrom: "switch",
+    compressesLast: "switch",
     manifestBytes: "size",
   },
 };

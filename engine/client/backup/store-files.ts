@@ -49,6 +49,10 @@ interface Made {
 
 const NO_ADMIN = "only an administrator may have the stores write files";
 
+/** Stores make no files of raw data, nor of keys that the client translates one by one. */
+const needsRows = ({ isRaw, cluster }: BackupJob["data"]): boolean =>
+  isRaw || cluster.ports.keys !== undefined;
+
 export class StoreFiles {
   readonly ways: Ways = { written: 0, sent: 0, problem: undefined, scanned: 0 };
   /** The cluster has feature level 6. */
@@ -81,7 +85,7 @@ export class StoreFiles {
     const { plan, data, state } = job;
     const self = new StoreFiles(run, job, files);
     const first = { start: plan.start, end: keyAfter(plan.start) };
-    self.isCompressed = data.isRaw
+    self.isCompressed = needsRows(data)
       ? job.hasNewStores
       : job.hasNewStores && (await self.#ask(first, 0n)).file !== undefined;
     if (state !== "new") {
@@ -104,7 +108,7 @@ export class StoreFiles {
   get #makesFiles(): boolean {
     const { data, bases } = this.#job;
     const isNewBase = bases[0]?.files.every(({ dataBytes }) => dataBytes !== undefined) ?? true;
-    return this.isCompressed && !data.isRaw && isNewBase;
+    return this.isCompressed && !needsRows(data) && isNewBase;
   }
 
   nextName(): string {

@@ -18,8 +18,10 @@ export interface LsmConfig {
   readonly bytesPerSecond: number;
   /** The rate limit grows by `bytesPerSecond` for each this many bytes of debt. */
   readonly debtBytes: number;
-  /** Tables from this level on are compressed; 7 for none. Undefined: the last level. */
-  readonly compressFrom: number | undefined;
+  /** Tables of this level and those below are compressed; 7 for none. */
+  readonly compressFrom: number;
+  /** From feature level 6, those of the last level are compressed in any case. */
+  readonly compressesLast: boolean;
   /** The size at which the manifest is rewritten, unless too little of it is obsolete. */
   readonly manifestBytes: number;
 }
@@ -41,7 +43,8 @@ export const DEFAULT_LSM: LsmConfig = {
   compactions: 1,
   bytesPerSecond: 32 * MIB,
   debtBytes: 64 * MIB,
-  compressFrom: undefined,
+  compressFrom: 7,
+  compressesLast: true,
   manifestBytes: MIB,
 };
 

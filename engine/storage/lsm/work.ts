@@ -259,7 +259,8 @@ function quarantinedRanges(
  * summaries, compression would hide the size of regions, so it is then off by default.
  */
 function lsmOf({ config, log, tree: { version } }: StorageState): LsmConfig {
-  const { compressFrom = allows(log.level, "table_summaries") ? LAST : LEVELS } = config.lsm;
+  const compressesLast = config.lsm.compressesLast && allows(log.level, "table_summaries");
+  const compressFrom = Math.min(config.lsm.compressFrom, compressesLast ? LAST : LEVELS);
   const lsm = { ...config.lsm, compressFrom };
   if (!allows(log.level, "partitioned_tables"))
     return { ...lsm, table: { ...lsm.table, partitionBlocks: undefined } };
@@ -269,7 +270,7 @@ function lsmOf({ config, log, tree: { version } }: StorageState): LsmConfig {
 }
 
 /** The table options for a level. Only long-lived data is worth compressing. */
-const optionsAt = ({ table, compressFrom = LAST }: LsmConfig, level: number): TableOptions =>
+const optionsAt = ({ table, compressFrom }: LsmConfig, level: number): TableOptions =>
   level < compressFrom ? table : { ...table, compression: "lz4" };
 
 /** The fields that all jobs share. The job gets the next `numbers` table numbers. */

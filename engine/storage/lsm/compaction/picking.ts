@@ -180,7 +180,7 @@ const mayMove = ({ config }: Picking, table: TableMeta, toLevel: number): boolea
   toLevel < LAST ||
   !(
     hasTombstones(table) ||
-    ((config.compressFrom ?? LAST) <= LAST && table.summary?.isCompressible === true)
+    (config.compressFrom <= LAST && table.summary?.isCompressible === true)
   );
 
 /** The merge of one table. */
