@@ -165,6 +165,9 @@ function serverOf(
   return server;
 }
 
+/** How the methods of HTTP begin. */
+const METHOD = /^(GET|PUT|POS|HEA|DEL|PAT|OPT)/;
+
 function route(socket: Socket, head: Buffer, protocols: Protocols, limit: ConnectionLimit): void {
   const protocol = protocolOf(head);
   if (protocol === undefined) {
@@ -174,7 +177,12 @@ function route(socket: Socket, head: Buffer, protocols: Protocols, limit: Connec
   const serve = protocols[protocol];
   if (serve === undefined) {
     const reason = `this port does not serve ${NAMES[protocol]}`;
-    if (protocol === "peer") return reject(socket, reason, protocols);
+    // HTTP/2 demands that an invalid preface closes the connection, so only methods are answered.
+    if (
+      protocol === "peer" ||
+      (protocol === "http1" && !METHOD.test(head.toString("latin1", 0, 3)))
+    )
+      return reject(socket, reason, protocols);
     protocols.rejected?.(reason, remoteOf(socket));
     refuseAtWrongPort(socket, protocol, protocols.peer !== undefined);
   } else if (limit.admit(socket, protocol)) serve(socket);
