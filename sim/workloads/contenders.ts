@@ -38,7 +38,7 @@ export const CONTENDERS: WorkloadDefinition<Counts<"contenders">> = {
   client: contender,
   audit: lockAudit,
   features: {
-    "mixed modes": { chance: 100_000, enable: { contenders: 3 }, happened: /^contend/ },
+    "mixed modes": { chance: 300_000, enable: { contenders: 3 }, happened: /^contend/ },
   },
 };
 

@@ -31,7 +31,7 @@ export const DEAD_CLIENTS: WorkloadDefinition<Counts<"deadClients">> = {
   client: deadClient,
   audit: lockAudit,
   features: {
-    "dead clients": { chance: 100_000, enable: { deadClients: 1 }, happened: RANGE_DELETION },
+    "dead clients": { chance: 300_000, enable: { deadClients: 1 }, happened: RANGE_DELETION },
   },
 };
 

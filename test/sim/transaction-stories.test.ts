@@ -1,11 +1,18 @@
 import { setImmediate as drain } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import { Key } from "../../engine/base/bytes.ts";
-import { Op } from "../../engine/protocol/gen/kvrpcpb.ts";
+import {
+  Assertion,
+  Mutation,
+  Op,
+  PessimisticLockRequest,
+} from "../../engine/protocol/gen/kvrpcpb.ts";
 import { PART_SCENARIOS } from "../../scenarios/parts.ts";
 import { createDecisionLog } from "../../sim/base/decisions/decision-log.ts";
 import { laidDown } from "../../sim/base/decisions/laid-down.ts";
 import { DEFAULT_OPTIONS } from "../../sim/build.ts";
+import { lockTtlProblem } from "../../sim/parts/transactions/client.ts";
+import { ZERO_TIMESTAMP } from "../../engine/base/timestamp.ts";
 import { problemOf, type Run } from "../../sim/parts/transactions/library.ts";
 import { runSeed } from "../../sim/run.ts";
 import { byName } from "../../sim/runs/scenario.ts";
@@ -56,6 +63,17 @@ test("a transaction may miss changes only of a key that it locks, and that was a
   assert.match(verdict(key, { 12: "a" }), "has missed");
   assert.match(verdict(key, { 5: "a", 12: "" }), "has missed");
   assert.match(verdict(key, { 5: "a", 12: "", 14: "a" }), "has missed");
+});
+
+test("only a request that cannot take its lock may ask for no time to live", () => {
+  const problem = (lockOnlyIfExists: boolean, assertion: Assertion): string | undefined => {
+    const mutations = [Mutation.make({ key: Key("k"), assertion })];
+    const request = PessimisticLockRequest.make({ mutations, lockOnlyIfExists });
+    return lockTtlProblem({ method: "KvPessimisticLock", request }, ZERO_TIMESTAMP, 300);
+  };
+  assert.is(problem(true, Assertion.NotExist), undefined);
+  assert.ok(problem(true, Assertion.None));
+  assert.ok(problem(false, Assertion.NotExist));
 });
 
 test.run();

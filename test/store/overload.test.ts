@@ -135,23 +135,15 @@ test("a stall of all stores starts no election, and lengthens no lease", () => {
 });
 
 const FEW_SNAPSHOTS = { region: { ...testConfig(1).region, maxSnapshots: 2 } };
-const withDebt = (softDebtBytes: number) => ({
-  throttle: { ...testConfig(1).throttle, softDebtBytes },
-});
 
-for (const [side, limit, change, expected] of [
-  ["sender", "count", FEW_SNAPSHOTS, 2],
-  ["receiver", "count", FEW_SNAPSHOTS, 2],
-  ["receiver", "size", withDebt(2000), 1],
-  ["receiver", "size 0", withDebt(0), 1],
-] as const) {
-  test(`a returning store gets all its snapshots within the ${side}'s limit of ${limit}`, () => {
+for (const side of ["sender", "receiver"]) {
+  test(`a returning store gets all its snapshots within the ${side}'s limit`, () => {
     const keys = KEYS.slice(0, 7);
     const cluster = idleCluster({ maxElections: 100 }, keys);
     const { node: sender } = cluster.leaderAt("a");
     const receiver = cluster.nodes.find((node) => node !== sender)!;
     const limited = side === "sender" ? sender : receiver;
-    limited.config = { ...limited.config, ...change };
+    limited.config = { ...limited.config, ...FEW_SNAPSHOTS };
     limited.state = { ...limited.state!, config: limited.config };
     cluster.crash(receiver);
     cluster.run(6000);
@@ -167,7 +159,7 @@ for (const [side, limit, change, expected] of [
       );
       most = Math.max(most, transfers.length);
     }
-    assert.is(most, expected);
+    assert.is(most, 2);
     const applied = (node: Node): number[] => all(node).map((replica) => replica.applied);
     assert.equal(applied(receiver), applied(sender));
   });

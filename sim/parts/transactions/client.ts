@@ -4,7 +4,12 @@ import { physicalOf, Timestamp } from "../../../engine/base/timestamp.ts";
 import type { Transport } from "../../../engine/client/ports.ts";
 import { Ending } from "../../../engine/client/signals.ts";
 import type { TxnClient } from "../../../engine/client/txn-client.ts";
-import { GetResponse, KeyError, LockInfo } from "../../../engine/protocol/gen/kvrpcpb.ts";
+import {
+  GetResponse,
+  KeyError,
+  Assertion,
+  LockInfo,
+} from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../../engine/protocol/services.ts";
 import { below } from "../../base/random.ts";
 import { narrate } from "../../base/trace/trace.ts";
@@ -12,6 +17,7 @@ import { exemptHeartbeats, noteDropped } from "../../checkers/heartbeats.ts";
 import { answerOf } from "../../kernel/endpoints.ts";
 import { storeAt } from "../../workloads/async-client.ts";
 import { boundedCommits, boundOf, libraryOf } from "../../workloads/library.ts";
+import { unloggedFaults } from "../../checkers/client/ended-transactions.ts";
 import type { Story } from "./story.ts";
 
 const FAULTS = ["stall", "stall", "stall", "die", "late", "repeat", "lose"] as const;
@@ -34,7 +40,7 @@ export class FaultyClient {
     const lost = answerOf<never>({ type: "lost" });
     const tikv: Transport["tikv"] = async (address, call, options) => {
       const { method, request } = call;
-      if (rarity > 1000) checkLockTtl(story, call, ttlMs);
+      if (rarity > 1000) story.report(lockTtlProblem(call, story.cluster.stores.pd.lastTs, ttlMs));
       if (method === "KvCheckTxnStatus") this.#asked.set(request.lockTs, request.primaryKey);
       if (method === "KvGet") this.#committed = request.context?.committedLocks ?? [];
       if (method === "KvGet" && this.#locked !== undefined) {
@@ -46,6 +52,7 @@ export class FaultyClient {
       const delayMs = below(random, story.oneOf([10, 4 * ttlMs]));
       const text = `${client.name}: ${fault} ${method} (${delayMs} ms)`;
       if (fault) narrate(world.trace, world.timeUs, "fault", text);
+      if (fault) unloggedFaults(world).count += 1;
       if (fault === "die") this.closed.abort();
       if (fault === "stall") {
         world.pausedClients.set(client, world.timeUs + 1000 * delayMs);
@@ -82,9 +89,17 @@ export class FaultyClient {
   }
 }
 
-function checkLockTtl(story: Story, { method, request }: TikvCall, ttlMs: number): void {
-  if (method !== "KvPrewrite" && method !== "KvPessimisticLock") return;
-  const endMs = physicalOf(Timestamp(request.startVersion)) + request.lockTtl;
-  const leftMs = endMs - physicalOf(story.cluster.stores.pd.lastTs);
-  story.report(leftMs > ttlMs / 2 ? undefined : `a client asks for a lock that lives ${leftMs} ms`);
+/** Why the lock that a call asks for would expire too soon after `nowTs`, if it would. */
+export function lockTtlProblem(
+  { method, request }: TikvCall,
+  nowTs: Timestamp,
+  ttlMs: number,
+): string | undefined {
+  if (method !== "KvPrewrite" && method !== "KvPessimisticLock") return undefined;
+  // A request for a key that must both exist and not exist only waits in the store's queue.
+  const mustExist = method === "KvPessimisticLock" && request.lockOnlyIfExists;
+  if (mustExist && request.mutations.every(({ assertion }) => assertion === Assertion.NotExist))
+    return undefined;
+  const leftMs = physicalOf(Timestamp(request.startVersion)) + request.lockTtl - physicalOf(nowTs);
+  return leftMs > ttlMs / 2 ? undefined : `a client asks for a lock that lives ${leftMs} ms`;
 }

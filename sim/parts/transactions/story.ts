@@ -15,6 +15,7 @@ import { encodeRow } from "../../workloads/table/schema.ts";
 import type { Action } from "../raft/faults.ts";
 import { mergeAt, moveTo, regionAt, transferTo } from "../raft/placement.ts";
 import { failureOf } from "../../workloads/library.ts";
+import { unloggedFaults } from "../../checkers/client/ended-transactions.ts";
 import type { SteppedCluster } from "./cluster.ts";
 
 /** Whether a reader's result agrees with the value of one key. */
@@ -112,6 +113,7 @@ export class Story extends TxnRound {
       [3 * isReplicated, ["fault", other]],
     ]);
     this.faults += 1;
+    unloggedFaults(world).count += 1;
     const text = inject();
     const where = `region ${region.id} on ${leader.machine.name}`;
     narrate(

@@ -162,8 +162,10 @@ class BackupOperator extends Operator {
   async #advanceOracle(random: Random): Promise<void> {
     const { cluster, txn } = this;
     const nowMs = physicalOf(await txn.timestamp(PATIENCE));
-    const floor = composeTimestamp(nowMs + pick(random, [50, 200]), 1000);
-    const next = await timestampAbove(this.#run(random, SHORT_TTL_SECONDS), cluster, floor);
+    const leadMs = pick(random, [50, 200]);
+    const floor = composeTimestamp(nowMs + leadMs, 1000);
+    const move = { allowFarAhead: leadMs === 200 };
+    const next = await timestampAbove(this.#run(random, SHORT_TTL_SECONDS), cluster, floor, move);
     this.expect(next > floor, `the oracle gives ${next} after it was moved past ${floor}`);
   }
 
