@@ -29,6 +29,7 @@ export const declare: Declare = (program) =>
       new Option("--order <order>", "of the load").choices(["sorted", "random"]).default("sorted"),
     )
     .option("--text", "values are text that compresses by about half", false)
+    .option("--shared", "the stores may write and read the backups themselves", false)
     .addOption(listOption("--steps", STEPS))
     .option("--against <commit>", "also measures this commit, which is built once")
     .option("--directory <dir>", "where servers keep their data while they run", "rutile-data")

@@ -24,6 +24,7 @@ export interface Shape {
   readonly value: number;
   readonly order: "sorted" | "random";
   readonly text: boolean;
+  readonly shared: boolean;
   readonly steps: readonly string[];
 }
 
@@ -110,7 +111,7 @@ export async function measureSteps(
 async function inCluster(
   cli: string,
   root: string,
-  { mib }: Shape,
+  { mib, shared }: Shape,
   body: (cluster: Cluster) => Promise<void>,
 ): Promise<void> {
   const directory = mkdtempSync(join(root, "cluster-"));
@@ -121,6 +122,7 @@ async function inCluster(
     spareStores: 1,
     firstCli: cli,
     storeConfig: `memory-usage-limit = "3GiB"
+backup.allowed-storage = ${JSON.stringify(shared ? [root] : [])}
 coprocessor.region-split-size = "${Math.round(mib / 16)}MiB"
 rocksdb.defaultcf.write-buffer-size = "${Math.round(mib / 32)}MiB"\n`,
     pdConfig: "[schedule]\nlow-space-ratio = 0.99\nhigh-space-ratio = 0.98\n",
