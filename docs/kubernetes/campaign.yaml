@@ -50,13 +50,13 @@ spec:
           command: ["/bin/sh", "-c"]
           args:
             - |
+              trap 'kill -TERM $! || exit 143; stopped=1' TERM
               node dist/runtime/cli.js sim all --hours 2 --jobs 2 \
                 --shard "$JOB_COMPLETION_INDEX/$SHARDS" --dir "/campaigns/$JOB_COMPLETION_INDEX" &
               sim=$!
-              trap 'kill -TERM $sim' TERM
               wait $sim; status=$?
               # A signal ends the first wait before the report is written.
-              if kill -0 $sim 2>/dev/null; then wait $sim; exit 143; fi
+              if [ -n "$stopped" ]; then wait $sim; exit 143; fi
               [ $status -le 1 ]
           resources:
             requests: { cpu: "2", memory: 2Gi }
