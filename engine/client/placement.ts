@@ -18,6 +18,7 @@ import {
   ErrorType,
   type KeyspaceScope,
 } from "../protocol/gen/pdpb.ts";
+import { BUILT_IN_COLLECTOR } from "../protocol/collector.ts";
 import type { PdCall, PdReply, TikvCall } from "../protocol/services.ts";
 import { PERMISSION_DENIED, UNIMPLEMENTED } from "../protocol/status.ts";
 import { composeTimestamp, physicalOf, Timestamp } from "../base/timestamp.ts";
@@ -243,7 +244,11 @@ export class Placement {
       if (transaction >= target) return transaction;
       const attempt = await this.attempt(backoff, "AdvanceTxnSafePoint", (header) => ({
         method: "AdvanceTxnSafePoint",
-        request: AdvanceTxnSafePointRequest.make({ header, keyspaceScope, target }),
+        request: AdvanceTxnSafePointRequest.make({
+          header: { ...header, callerComponent: BUILT_IN_COLLECTOR },
+          keyspaceScope,
+          target,
+        }),
       }));
       if (attempt.ok) return Timestamp(attempt.response.newTxnSafePoint);
       await backoff.wait("placement_rpc", attempt.problem);

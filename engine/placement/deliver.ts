@@ -2,6 +2,7 @@
 import { unreachable } from "../base/assert.ts";
 import type { Ticket } from "../base/ids.ts";
 import type { Answer } from "./answer.ts";
+import { noteClientGc } from "./calls/client-gc.ts";
 import { checkQuotas } from "./quotas.ts";
 import { startBulkJob } from "./schedule/jobs/bulk-jobs.ts";
 import { startSplitJob } from "./schedule/jobs/split-jobs.ts";
@@ -23,6 +24,7 @@ export function deliver(turn: Turn, ticket: Ticket, call: PlacementCall, answer:
     case "propose": {
       const instead = checkQuotas(turn, call, answer.command);
       if (instead !== undefined) return deliver(turn, ticket, call, instead);
+      noteClientGc(turn, call, answer.command);
       turn.proposals.push({ command: answer.command, purpose: { type: "call", ticket, call } });
       return true;
     }

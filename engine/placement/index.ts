@@ -10,7 +10,8 @@ import { resolvedOf } from "./resolved.ts";
 import type { Resolved } from "./resolved.ts";
 import type { Member } from "./types.ts";
 import { isUsedByTidb } from "./etcd/gc-keys.ts";
-import { keyspaceScopes, safePointsOf } from "./catalog/keyspace-gc.ts";
+import { keyspaceScopes, safePointsOf, type Scope } from "./catalog/keyspace-gc.ts";
+import { clientGcUntil } from "./safe-point.ts";
 import { isApiV2 } from "./catalog/stores.ts";
 import { physicalOf, Timestamp } from "../base/timestamp.ts";
 import type { AccessPolicy } from "../protocol/gen/accesspb.ts";
@@ -73,21 +74,22 @@ export const runsCollector = (state: PlacementState): boolean =>
   (isApiV2(state.catalog.stores) || !isUsedByTidb(state.catalog));
 
 /**
- * What the built-in collector looks at now: no scope of a TiDB, and no keyspace that is not due.
+ * What the built-in collector looks at now: no scope that a TiDB or another client collects, and no
+ * keyspace that is not due. `wallMs` is the member's clock.
  */
 export function collectorScopes(
   { catalog }: PlacementState,
   plan: { readonly lifeTimeMs: number; readonly intervalMs: number },
+  wallMs: number,
 ): readonly { readonly keyspace?: number; readonly excluded?: ReadonlySet<number> }[] {
   const keyspaces = keyspaceScopes(catalog);
   const dueMs = catalog.windowEnd - plan.lifeTimeMs - plan.intervalMs;
+  const isOwn = (scope: Scope): boolean =>
+    !isUsedByTidb(catalog, scope) && clientGcUntil(safePointsOf(catalog, scope)) <= wallMs / 1000;
   const due = keyspaces
-    .filter(
-      (id) =>
-        physicalOf(Timestamp(safePointsOf(catalog, id).gc)) <= dueMs && !isUsedByTidb(catalog, id),
-    )
+    .filter((id) => physicalOf(Timestamp(safePointsOf(catalog, id).gc)) <= dueMs && isOwn(id))
     .map((keyspace) => ({ keyspace }));
-  return isUsedByTidb(catalog) ? due : [{ excluded: new Set(keyspaces) }, ...due];
+  return isOwn(undefined) ? [{ excluded: new Set(keyspaces) }, ...due] : due;
 }
 
 /** Whether this member knows a leader, and has applied the log into that leader's term. */

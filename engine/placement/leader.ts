@@ -145,6 +145,7 @@ function withdraw(turn: Turn, leadership: Leadership, purpose: Purpose): void {
     case "recovery":
     case "marks":
     case "expiry":
+    case "client_gc":
     case "lease_expiry":
     case "pre_alloc":
     case "membership":
@@ -204,6 +205,7 @@ function conclude(turn: Turn, purpose: Purpose, outcome: Outcome): void {
     case "burial":
     case "marks":
     case "expiry":
+    case "client_gc":
     case "lease_expiry":
     case "pre_alloc":
     case "membership":

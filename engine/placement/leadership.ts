@@ -64,6 +64,7 @@ export type Purpose =
   | { readonly type: "marks" }
   /** Of region labels or GC barriers. */
   | { readonly type: "expiry" }
+  | { readonly type: "client_gc" }
   | { readonly type: "lease_expiry" }
   | { readonly type: "pre_alloc" }
   /** A directory takes the place of a lost one. */

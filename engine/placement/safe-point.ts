@@ -7,6 +7,7 @@
  * its entry is the transaction safe point, every other service is a barrier.
  */
 import { unreachable } from "../base/assert.ts";
+import { MAX_TIMESTAMP } from "../base/timestamp.ts";
 
 /** The service that older clients run the collection under. */
 export const GC_WORKER = "gc_worker";
@@ -22,6 +23,24 @@ export interface Barrier {
   /** Holds the safe points of all keyspaces. Global barriers have a namespace of their own. */
   readonly global: boolean;
 }
+
+/**
+ * Marks a scope in which a client runs its own GC (`calls/client-gc.ts`). It is stored as a barrier
+ * that holds nothing back, which members of every feature level replicate and expire.
+ */
+export const clientGcMark = (expiresAt: number): Barrier => ({
+  id: "client-gc",
+  timestamp: MAX_TIMESTAMP,
+  expiresAt,
+  global: false,
+});
+
+/** PD refuses any other barrier that is ahead of the oracle. */
+export const isClientGcMark = ({ timestamp }: Barrier): boolean => timestamp === MAX_TIMESTAMP;
+
+/** Seconds since the Unix epoch; 0 without a mark. */
+export const clientGcUntil = ({ barriers }: SafePoints): number =>
+  barriers.find(isClientGcMark)?.expiresAt ?? 0;
 
 export interface SafePoints {
   readonly gc: bigint;

@@ -300,7 +300,7 @@ class LocalNodes implements Nodes {
     const plan = collectionPlan(this.#options.gcLifeTimeMs);
     this.#collector = startCollector({
       leads: () => placement.runsCollector(driver.state),
-      scopes: () => placement.collectorScopes(driver.state, plan),
+      scopes: () => placement.collectorScopes(driver.state, plan, Date.now()),
       transport: this.#newTransport(),
       endpoints: this.endpoints,
       plan,

@@ -207,7 +207,7 @@ class Member {
     if (plan === undefined) return;
     this.#collector = startCollector({
       leads: () => engine.runsCollector(this.#driver.state),
-      scopes: () => engine.collectorScopes(this.#driver.state, plan),
+      scopes: () => engine.collectorScopes(this.#driver.state, plan, Date.now()),
       transport: new GrpcTransport(tls && clientTls(tls)),
       endpoints: clientUrls.map((url) => url.replace(/^https?:\/\//, "")),
       plan,

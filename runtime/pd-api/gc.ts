@@ -1,5 +1,5 @@
 /** GC safe points and the minimum resolved timestamp. */
-import { GC_WORKER, NEVER } from "../../engine/placement/safe-point.ts";
+import { GC_WORKER, isClientGcMark, NEVER } from "../../engine/placement/safe-point.ts";
 import * as engine from "../../engine/placement/index.ts";
 import type { PlacementState } from "../../engine/placement/index.ts";
 import { RECOVERY_BARRIER } from "../../engine/placement/catalog/recovery.ts";
@@ -38,7 +38,10 @@ export function gcRoutes(api: ApiContext): Resource {
 
 function safePointsJson({ catalog }: PlacementState): object {
   const { gc, transaction, barriers } = catalog.safePoints;
-  const live = barriers.filter(({ expiresAt }) => expiresAt >= Date.now() / 1000);
+  const live = barriers
+    .filter(({ expiresAt }) => expiresAt >= Date.now() / 1000)
+    // The built-in collector leaves the safe point where it is.
+    .map((one) => (isClientGcMark(one) ? { ...one, timestamp: transaction } : one));
   const services = [{ id: GC_WORKER, timestamp: transaction, expiresAt: NEVER }, ...live];
   return {
     service_gc_safe_points: services.map(({ id, timestamp, expiresAt }) => ({

@@ -76,8 +76,8 @@ export async function runWorkers(
   };
   const workers = world.members.map((member) => {
     const leads = (): boolean => member.state !== undefined && runsCollector(member.state);
-    const scopes: GcWorker["scopes"] = () => collectorScopes(member.state!, plan);
     const wallMs = (): number => readClock(member.clock, world.timeUs).wallMs;
+    const scopes: GcWorker["scopes"] = () => collectorScopes(member.state!, plan, wallMs());
     return runGcWorker({ cluster, plan, leads, scopes, wallMs, report }, stop);
   });
   const timeout = cluster.ports.clock.sleep(WORKERS_MS, stop).then(() => stop.abort());

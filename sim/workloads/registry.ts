@@ -39,3 +39,4 @@ export { TENANTS as W33 } from "./keyspaces/workload.ts";
 export { RAW_CALLS as W34 } from "./raw-calls.ts";
 export { CONTENDERS as W35 } from "./contenders.ts";
 export { DEAD_CLIENTS as W36 } from "./dead-clients.ts";
+export { GC_CLIENTS as W37 } from "./client-gc.ts";

@@ -141,7 +141,7 @@ test("a TiDB holds and collects only its own scope", () => {
     [1, 2, undefined].map((id) => advance(cluster, id, 90n)),
     ["30", "90", "90"],
   );
-  assert.equal(collectorScopes(cluster.stateOf(1), { lifeTimeMs: 1, intervalMs: 1 }), [
+  assert.equal(collectorScopes(cluster.stateOf(1), { lifeTimeMs: 1, intervalMs: 1 }, Infinity), [
     { keyspace: 2 },
   ]);
 });

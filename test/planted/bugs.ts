@@ -18,6 +18,7 @@ import { KEYSPACE_BUGS } from "./keyspaces.ts";
 import { PERMISSION_BUGS } from "./permissions.ts";
 import { ENCRYPTION_BUGS } from "./encryption.ts";
 import { APPLICATION_BUGS } from "./applications.ts";
+import { OTHER_CLIENT_BUGS } from "./other-clients.ts";
 import { BACKUP_BUGS } from "./backups.ts";
 import { PUSH_DOWN_BUGS } from "./push-down.ts";
 import { WHOLE_TABLE_BUGS } from "./whole-tables.ts";
@@ -264,6 +265,7 @@ import { dropProposal, fail, noteProposed, type Proposal } from "./propose.ts";`
   ...WHOLE_TABLE_BUGS,
   ...BACKUP_BUGS,
   ...APPLICATION_BUGS,
+  ...OTHER_CLIENT_BUGS,
   ...FEED_BUGS,
   ...PROTOCOL_BUGS,
   ...READ_BUGS,

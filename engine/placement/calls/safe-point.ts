@@ -22,7 +22,7 @@ import { readUtf8, utf8Size, writeUtf8 } from "../../protocol/utf8.ts";
 import { INVALID_ARGUMENT } from "../../protocol/status.ts";
 import { header, propose, refuse, reply, secondsOf } from "../answer.ts";
 import type { Answer, CallContext } from "../answer.ts";
-import { expire, GC_WORKER, lowestService, NEVER } from "../safe-point.ts";
+import { expire, GC_WORKER, isClientGcMark, lowestService, NEVER } from "../safe-point.ts";
 import type { Barrier, SafePointCommand, SafePoints } from "../safe-point.ts";
 import { requestedScope, type ScopedRequest } from "./gc-scope.ts";
 import { keyspaceScopes, safePointsOf, type Scope } from "../catalog/keyspace-gc.ts";
@@ -202,7 +202,7 @@ function stateOf(context: CallContext, scope: Scope, excludeBarriers: boolean): 
     gcBarriers: excludeBarriers
       ? []
       : barriers
-          .filter(({ global, expiresAt }) => !global && expiresAt > now)
+          .filter((one) => !one.global && one.expiresAt > now && !isClientGcMark(one))
           .map((barrier) => barrierInfo(barrier, now)),
   });
 }
@@ -221,7 +221,8 @@ export function infoOf(
   barrier: Barrier | undefined,
 ): (GCBarrierInfo & GlobalGCBarrierInfo) | undefined {
   const now = secondsOf(context.now);
-  return barrier === undefined || barrier.expiresAt <= now ? undefined : barrierInfo(barrier, now);
+  const isAbsent = barrier === undefined || barrier.expiresAt <= now || isClientGcMark(barrier);
+  return isAbsent ? undefined : barrierInfo(barrier, now);
 }
 
 const expiry = (ttl: bigint, now: number): number =>

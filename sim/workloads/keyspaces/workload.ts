@@ -2,6 +2,7 @@
 import type { Key } from "../../../engine/base/bytes.ts";
 import { DEFAULT_KEYSPACE } from "../../../engine/base/keyspace.ts";
 import type { Cluster } from "../../../engine/client/cluster.ts";
+import { readClock } from "../../clock/clock.ts";
 import { collect, type CollectionPlan } from "../../../engine/client/collector.ts";
 import {
   collectorScopes,
@@ -68,8 +69,10 @@ export function createKeyspaces(world: World): boolean {
 
 /** Runs the rounds that the leader's built-in collector would. */
 export async function collectAll(world: World, cluster: Cluster): Promise<void> {
-  const state = leaderOf(world)?.state;
-  for (const scope of state === undefined ? [] : collectorScopes(state, PLAN))
+  const leader = leaderOf(world);
+  if (leader?.state === undefined) return;
+  const { wallMs } = readClock(leader.clock, world.timeUs);
+  for (const scope of collectorScopes(leader.state, PLAN, wallMs))
     await collect(cluster, PLAN, undefined, scope);
 }
 

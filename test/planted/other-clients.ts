@@ -1,0 +1,27 @@
+/** Planted bugs in what applications of TiKV's own clients rely on. */
+import type { PlantedBug } from "./bug.ts";
+
+const bug = (
+  id: string,
+  name: string,
+  file: string,
+  find: string,
+  replace: string,
+): PlantedBug => ({
+  id,
+  name,
+  source: "JuiceFS",
+  tier: 1,
+  edits: [{ file: `engine/${file}.ts`, find, replace }],
+  scenarios: ["swarm-transactions"],
+});
+
+export const OTHER_CLIENT_BUGS: readonly PlantedBug[] = [
+  bug(
+    "J01",
+    "the built-in collector passes a client that runs its own GC",
+    "placement/calls/client-gc",
+    "if (until >= expiresAt) return;",
+    "if (until >= 0) return;",
+  ),
+];
