@@ -6,6 +6,7 @@ import { Cluster } from "../../engine/client/cluster.ts";
 import { ClientError } from "../../engine/client/errors.ts";
 import { LeaderFinder } from "../../engine/client/leader-finder.ts";
 import { Ending } from "../../engine/client/signals.ts";
+import { BACKUP_SOURCE } from "../../engine/protocol/request-source.ts";
 import type { Connection } from "../cli/connection.ts";
 import { CommandError, EXIT } from "../cli/failure.ts";
 import { chance, GrpcTransport, MonotonicClock } from "../../runtime/client/transport.ts";
@@ -32,7 +33,8 @@ export async function withRun<T>(
 ): Promise<T> {
   const [stop, closed] = [new Ending(), new Ending()];
   const [transport, clock] = [new GrpcTransport(options.tls), new MonotonicClock()];
-  const ports = { transport, clock, random: chance, log: undefined, closed };
+  const requestSource = BACKUP_SOURCE;
+  const ports = { transport, clock, random: chance, log: undefined, closed, requestSource };
   const finder = new LeaderFinder(ports, endpoints);
   const printer = quiet ? undefined : new ProgressPrinter();
   let received: NodeJS.Signals | undefined;

@@ -2,6 +2,7 @@
  * A placement member, stores and the ports of a client in one thread and in virtual time. In each
  * round every node with inputs makes one step. A message, a reply and a sync take one round.
  */
+import { crc32 } from "../../engine/base/checksum.ts";
 import { setImmediate } from "node:timers/promises";
 import { assert } from "../../engine/base/assert.ts";
 import { PeerId, Ticket } from "../../engine/base/ids.ts";
@@ -142,7 +143,8 @@ export class LockstepCluster {
       if (effect.type === "send") {
         const from = store.storeId(node.state)!;
         const target = this.stores.find(({ state }) => store.storeId(state) === effect.to);
-        target?.inputs.push({ type: "received", from, message: effect.message });
+        const message = store.receivedMessage(store.sentMessage(effect, disk), crc32);
+        target?.inputs.push({ type: "received", from, message });
       } else if (effect.type === "write") {
         disk.perform(effect, (done) => inputs.push(done));
       } else if (effect.type === "job") {

@@ -39,6 +39,27 @@ export function crc32(
   return crcBy(CRC32_TABLES, bytes, start, end, running);
 }
 
+/** The CRC-32 of two byte strings joined, from that of each and the length of the second. */
+export function joinedCrc32(first: number, second: number, secondLength: number): number {
+  // Each byte multiplies the register by x^8. The highest bit is the lowest power.
+  let shifted = first;
+  for (let left = secondLength, power = 1 << 23; left > 0; left >>>= 1) {
+    if (left & 1) shifted = crc32Product(shifted, power);
+    power = crc32Product(power, power);
+  }
+  return (shifted ^ second) >>> 0;
+}
+
+/** The product of two polynomials, modulo that of CRC-32. */
+function crc32Product(a: number, b: number): number {
+  let product = 0;
+  for (let bits = a, term = b; bits !== 0; bits <<= 1) {
+    if (bits >>> 31) product ^= term;
+    term = (term >>> 1) ^ (term & 1 ? CRC32_POLYNOMIAL : 0);
+  }
+  return product;
+}
+
 /** The CRC-32C of `bytes[start, end)`. Borrows `bytes`. */
 export const crc32c = (bytes: Uint8Array, start: number, end: number): number =>
   crcBy(CRC32C_TABLES, bytes, start, end, 0);

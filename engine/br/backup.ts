@@ -16,6 +16,7 @@ import { isLeader } from "../raft/query.ts";
 import { epochOf } from "../region/descriptor.ts";
 import type { Replica } from "../region/replica.ts";
 import type { StoreState } from "../store/state.ts";
+import { BACKUP_SOURCE } from "../protocol/request-source.ts";
 import { cipherOf } from "./cipher.ts";
 import { FileSet } from "./file-set.ts";
 import { apiVersionFor, userRangeOf } from "./keys.ts";
@@ -203,6 +204,7 @@ class Backup {
       regionEpoch: region.regionEpoch,
       peer,
       replicaRead,
+      requestSource: BACKUP_SOURCE,
       resolvedLocks: given?.resolvedLocks ?? [],
       apiVersion: apiVersionFor(this.#ports.store.state(), startKey),
     });

@@ -288,7 +288,9 @@ export class Cluster {
     backoff: Backoff,
     { region, peer }: Pick<Route, "region" | "peer">,
   ): Promise<Context> {
-    return contextOf(region, peer, await this.placement.clusterId(backoff));
+    const context = contextOf(region, peer, await this.placement.clusterId(backoff));
+    const { requestSource } = this.ports;
+    return requestSource === undefined ? context : { ...context, requestSource };
   }
 
   /** The store gave no answer, or a status instead of one. */

@@ -21,6 +21,8 @@ export interface Ports {
   /** Told what the client does; undefined for nobody. */
   readonly log: ((event: ClientEvent) => void) | undefined;
   readonly observer?: Observer | undefined;
+  /** Sent with each request to a store. */
+  readonly requestSource?: string;
   /** Confines a transactional client to a part of the keys. */
   readonly keys?: KeyTranslation;
   /** Reports a harmless mistake of the caller. */

@@ -17,7 +17,7 @@ import {
 import { readTable, tableToTuple } from "../storage/lsm/manifest/table-codec.ts";
 import type { IngestionId } from "../storage/lsm/types.ts";
 import type { TableMeta } from "../storage/table/types.ts";
-import type { Piece } from "./transfer.ts";
+import type { Piece } from "./types.ts";
 
 export type IngestMessage = IngestChunk | IngestAck | IngestRelease;
 

@@ -114,10 +114,14 @@ export interface Sending extends Window {
   readonly term: Term;
   /** Tells this transfer from earlier ones of the same snapshot. */
   readonly attempt: number;
+  /** Pieces of the window wait for the rate limit. */
+  readonly isHeld: boolean;
 }
 
 /** The snapshot of this region that is being generated or kept. Concurrent transfers share it. */
 export interface SnapshotGeneration {
+  /** A receiver has refused a piece, which may be unreadable. No new transfer uses the tables. */
+  readonly isSuspect?: true;
   /** Of the job that writes the tables; undefined until the memtable is frozen. */
   readonly ticket: Ticket | undefined;
   /** The applied index when the job started. */

@@ -3,20 +3,21 @@
  * the tables, and the others are their bytes in order. The sender keeps a window of pieces in
  * flight. The receiver acknowledges what it has written, so the sender waits for the receiver's
  * disk, and checks each file against its CRC-32.
+ *
+ * No step reads the bytes. The drivers do, in `sentMessage` and `receivedMessage` or as those do.
  */
-import type { Crc32 } from "../base/checksum.ts";
-import type { DiskOperation } from "../storage/disk.ts";
+import { assert } from "../base/assert.ts";
+import { EMPTY_BYTES } from "../base/bytes.ts";
+import { type Crc32, joinedCrc32 } from "../base/checksum.ts";
+import type { DiskOperation, DiskReader } from "../storage/disk.ts";
 import { tableFile } from "../storage/table/file.ts";
 import type { TableMeta } from "../storage/table/types.ts";
-import { tryRead, type WaiterKind } from "./try-read.ts";
-import type { Turn } from "./turn.ts";
+import type { FileRange, Piece, SendEffect, StoreMessage } from "./types.ts";
 
 /** The most pieces of one transfer in flight. A receiver drops those beyond. */
 export const MAX_WINDOW = 8;
 
-/**
- * The transfers of a store share one window, so that Raft messages do not wait behind many pieces.
- */
+/** The transfers of a store share one window, which bounds the memory of pieces in flight. */
 export const windowShare = (window: number, transfers: number): number =>
   Math.max(1, Math.floor(window / Math.max(1, transfers)));
 
@@ -56,7 +57,7 @@ export function slideWindow(
   return fillWindow({ sequence: wanted, next, cutAt: now, sentAt: now }, last, size);
 }
 
-/** Sends what fits. A sender whose read has to wait takes `next` back to that piece. */
+/** Sends what fits. A sender that has to wait takes `next` back to that piece. */
 export function fillWindow(old: Window, last: number, size: number): Moved {
   const { sequence, next: from, cutAt, sentAt } = old;
   const next = Math.max(from, Math.min(sequence + size, last + 1));
@@ -99,25 +100,28 @@ export function pieceAt(
   return undefined;
 }
 
-/** Undefined if the file cannot be read. After `pending` the waiter is woken. */
-export function readPiece(
-  turn: Turn,
-  kind: WaiterKind,
-  id: number,
-  { table, offset, length }: PiecePlace,
-): Uint8Array | "pending" | undefined {
-  const file = tableFile(table.number);
-  const read = tryRead(turn, kind, id, ({ disk }) => disk.read(file, offset, length));
-  if (read.type === "pending") return "pending";
-  if (read.type === "corrupt" || !read.value.ok) return undefined;
-  return read.value.bytes.length === length ? read.value.bytes : undefined;
+export const rangeOfPiece = ({ table, offset, length }: PiecePlace): FileRange => ({
+  file: tableFile(table.number),
+  offset,
+  length,
+});
+
+export const isPiece = (message: StoreMessage): message is Extract<StoreMessage, Piece> =>
+  message.type === "snapshot_chunk" || message.type === "ingest_chunk";
+
+/** For a driver: the message that `effect` sends. */
+export function sentMessage({ message, range }: SendEffect, disk: DiskReader): StoreMessage {
+  if (range === undefined || !isPiece(message)) return message;
+  const read = disk.read(range.file, range.offset, range.length);
+  const isWhole = read.ok && read.bytes.length === range.length;
+  return { ...message, bytes: isWhole ? read.bytes : EMPTY_BYTES };
 }
 
-export interface Piece {
-  readonly sequence: number;
-  readonly last: boolean;
-  readonly bytes: Uint8Array;
-}
+/** For a driver: `message` as an input of the receiver. */
+export const receivedMessage = (message: StoreMessage, crc32: Crc32): StoreMessage =>
+  isPiece(message)
+    ? { ...message, crc32: crc32(message.bytes, 0, message.bytes.length, 0) }
+    : message;
 
 /** The receiver's side. */
 export interface Receipt {
@@ -154,17 +158,17 @@ export function withPiece<R extends Receipt>(receipt: R, piece: Piece): R {
 export function takePieces(
   receipt: Receipt,
   tables: readonly TableMeta[],
-  crc32: Crc32,
 ): { readonly receipt: Receipt; readonly operations: readonly DiskOperation[] } | undefined {
   let { wanted, table: at, received, crc32: running } = receipt;
   const operations: DiskOperation[] = [];
-  for (const { sequence, last, bytes } of receipt.early.toSorted(
+  for (const { sequence, last, bytes, crc32 } of receipt.early.toSorted(
     (a, b) => a.sequence - b.sequence,
   )) {
     if (sequence !== wanted) break;
     const table = tables[at];
     received += bytes.length;
-    running = crc32(bytes, 0, bytes.length, running);
+    assert(crc32 !== undefined, "the driver computes the checksum of a piece");
+    running = joinedCrc32(running, crc32, bytes.length);
     if (table === undefined || bytes.length === 0 || received > table.size) return undefined;
     const isWhole = received === table.size;
     if (last !== (isWhole && at + 1 === tables.length)) return undefined;

@@ -20,8 +20,6 @@ export type WaiterKind =
   | "import"
   | "feed_scan"
   | "feed_values"
-  | "snapshot_piece"
-  | "ingest_piece"
   /** Gives up if it has to wait. */
   | "optional";
 

@@ -14,6 +14,7 @@ import type { TableCache } from "../storage/table/cache.ts";
 import type { TableDamage, TableMeta } from "../storage/table/types.ts";
 import type { LogRecord } from "../storage/types.ts";
 import type { Error as RegionError } from "../protocol/gen/errorpb.ts";
+import type { BulkLimit } from "./bulk-limit.ts";
 import type { Replica } from "./replica.ts";
 import type { Registry } from "./registry.ts";
 import type { RegionConfig, RegionEffect } from "./types.ts";
@@ -68,6 +69,7 @@ export interface Turn {
   readonly replicas: Registry;
   /** Out: for the subsystems of the store. */
   readonly events: RegionEvent[];
+  bulk: BulkLimit;
   problems: Problems;
   rejections: RejectionLog;
   /** Out: requests a flush. */

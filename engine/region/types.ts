@@ -9,6 +9,7 @@ import type { SharedConfig } from "../raft/config.ts";
 import type { RaftMessage } from "../raft/types.ts";
 import type { ResolvedTs } from "../concurrency/resolved-ts.ts";
 import type { DetectorMessage } from "../concurrency/messages.ts";
+import type { ReadEffect } from "../storage/disk.ts";
 import type { RawMode } from "../raw/command.ts";
 import type { DestroyRangeMessage } from "./destroy-range-messages.ts";
 import type { SharedTsMessage } from "./shared-ts-messages.ts";
@@ -59,7 +60,7 @@ export interface RaftEnvelope {
  * and count up from 0; another attempt may cut the same snapshot at other places. Which one is the
  * later is said by `snapshot/attempt.ts`.
  */
-export interface SnapshotChunk {
+export interface SnapshotChunk extends Piece {
   readonly type: "snapshot_chunk";
   readonly region: RegionId;
   readonly from: PeerId;
@@ -67,9 +68,14 @@ export interface SnapshotChunk {
   readonly index: LogIndex;
   readonly term: Term;
   readonly attempt: number;
+}
+
+export interface Piece {
   readonly sequence: number;
   readonly last: boolean;
   readonly bytes: Uint8Array;
+  /** The CRC-32 of `bytes`. It is not sent: the receiver's driver computes it. */
+  readonly crc32?: number;
 }
 
 /** The receiver wants piece `next`; or has all, or wants none of it. */
@@ -106,8 +112,21 @@ export interface MergeReady {
   readonly version: number;
 }
 
+export type FileRange = Pick<ReadEffect, "file" | "offset" | "length">;
+
+export interface SendEffect {
+  readonly type: "send";
+  readonly to: StoreId;
+  readonly message: StoreMessage;
+  /**
+   * The message is a piece without its `bytes`, which the driver reads here. If it cannot, it sends
+   * the piece empty, and the receiver refuses the transfer.
+   */
+  readonly range?: FileRange;
+}
+
 export type RegionEffect =
-  | { readonly type: "send"; readonly to: StoreId; readonly message: StoreMessage }
+  | SendEffect
   | { readonly type: "reply"; readonly ticket: Ticket; readonly reply: TikvReply }
   /** The call ends with this gRPC status. */
   | {

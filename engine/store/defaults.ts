@@ -29,6 +29,7 @@ export const DEFAULT_LOAD: LoadConfig = {
   detectMs: 10_000,
   splitBalance: 0.25,
   inspectMs: 100,
+  bulkBytesPerSecond: 100 * MIB,
 };
 
 type Optional = "load" | "maxTombstones" | "reads";

@@ -40,6 +40,7 @@ import { type MergeState, type Merging, mergingFrom } from "../region/merge/stat
 import { initialSpaceState } from "./space/state.ts";
 import { NO_EMPTY_RANGES } from "../mvcc/read/empty-ranges.ts";
 import { EMPTY_POOL } from "./reads/state.ts";
+import { NO_BULK_LIMIT } from "../region/bulk-limit.ts";
 import { NO_DELAYS } from "../raft/delays.ts";
 import { recoverPromises } from "./leases/promises.ts";
 import { initialLeases } from "./leases/state.ts";
@@ -101,6 +102,7 @@ export function open(tables: TableCache, config: StoreConfig, now: Now): OpenSto
     gc: initialGcState(),
     sizes: noSizes(),
     load: noLoad(),
+    bulk: NO_BULK_LIMIT,
     leases: initialLeases(),
     promises: promisesAtStart(config.region.raft.electionMs),
     delays: NO_DELAYS,

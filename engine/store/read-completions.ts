@@ -5,8 +5,6 @@ import { resumeApply } from "../region/drive.ts";
 import { releaseWaiter, type WaiterKind } from "../region/try-read.ts";
 import { setFeeds } from "./feed/turn.ts";
 import { tickGc } from "./gc/worker.ts";
-import { resumeSending } from "./import/send.ts";
-import { resumeSnapshots } from "./replicas/snapshots.ts";
 import { resumeWokenReads } from "./reads/pool.ts";
 import { continueScans } from "./resolved-ts/rounds.ts";
 import { continueSampling } from "./space/obsolete-data.ts";
@@ -45,12 +43,6 @@ export function resumeWaiters(turn: StoreTurn): void {
       case "feed_scan":
       case "feed_values":
         setFeeds(turn, { isUrgent: true });
-        break;
-      case "snapshot_piece":
-        resumeSnapshots(turn);
-        break;
-      case "ingest_piece":
-        resumeSending(turn);
         break;
       case "optional":
         releaseWaiter(turn, kind, id);

@@ -5,6 +5,7 @@ import type { Wire } from "../base/wire.ts";
 import type { EmptyRanges } from "../mvcc/read/empty-ranges.ts";
 import type { Delays } from "../raft/delays.ts";
 import type { RejectionLog } from "../raft/rejections.ts";
+import type { BulkLimit } from "../region/bulk-limit.ts";
 import type { Replicas } from "../region/registry.ts";
 import type { StorageState } from "../storage/state.ts";
 import type { Waiters } from "../storage/table/waiters.ts";
@@ -55,6 +56,7 @@ export interface StoreState {
   readonly gc: GcState;
   readonly sizes: Sizes;
   readonly load: Load;
+  readonly bulk: BulkLimit;
   readonly leases: LeasesState;
   readonly promises: Promises;
   readonly delays: Delays;

@@ -135,7 +135,7 @@ function handle(turn: StoreTurn, input: StoreInput): void {
   switch (input.type) {
     case "tick":
       turn.work.resumes = true;
-      onTick(turn, input.skipped ?? 0);
+      onTick(turn, input.skipped ?? 0, input.isBusy === true);
       return;
     case "resume":
       turn.work.resumes = true;

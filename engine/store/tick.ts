@@ -42,6 +42,7 @@ import { checkReplication } from "./leases/replication.ts";
 import { graceOf } from "./leases/grace.ts";
 import { discountStall } from "./leases/stall.ts";
 import { deferElection, tickWakeQueue } from "./leases/wake-queue.ts";
+import { adjustBulkRate } from "./load/bulk-rate.ts";
 import { sumFlow } from "./load/flow.ts";
 import { inspectDisk } from "./load/health.ts";
 import { tickImports } from "./import/service.ts";
@@ -52,12 +53,13 @@ import { reportExpiry } from "./pd/expiry-report.ts";
 import { pollAccessPolicy } from "./pd/access-policy.ts";
 
 /** `idle-ticks.ts` must know when each part has work. */
-export function onTick(turn: StoreTurn, skipped: number): void {
+export function onTick(turn: StoreTurn, skipped: number, isBusy: boolean): void {
   const sinceTickMs = discountStall(turn, skipped);
   measureUsage(turn);
   if (isMemoryLow(turn)) truncateFlushedLogs(turn);
   retryWrites(turn);
   tickIdle(turn);
+  adjustBulkRate(turn, isBusy);
   sumFlow(turn);
   inspectDisk(turn, turn.before.waiters);
   if (turn.load.health.read?.isHung === true) redirectDiskWaiters(turn, turn.before.waiters);

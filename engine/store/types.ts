@@ -20,8 +20,11 @@ import type { RawCoprocessorRequest } from "../protocol/gen/kvrpcpb.ts";
 export type { StoreMessage } from "../region/types.ts";
 
 export type StoreInput =
-  /** Time has passed; comes every `tickMs`, but for those `skipped` before it (`idle-ticks.ts`). */
-  | { readonly type: "tick"; readonly skipped?: number }
+  /**
+   * Time has passed; comes every `tickMs`, but for those `skipped` before it (`idle-ticks.ts`).
+   * `isBusy`: the store has had little processor time to spare.
+   */
+  | { readonly type: "tick"; readonly skipped?: number; readonly isBusy?: boolean }
   | {
       readonly type: "received";
       readonly from: StoreId;
@@ -249,6 +252,8 @@ export interface LoadConfig {
   readonly splitBalance: number;
   /** A log write that takes longer counts towards the slow score. */
   readonly inspectMs: number;
+  /** The most that snapshots and backups read while clients are served; 0 for no limit. */
+  readonly bulkBytesPerSecond: number;
 }
 
 export interface ReadConfig {

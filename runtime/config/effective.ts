@@ -174,6 +174,7 @@ const loadValues = ({ load = DEFAULT_LOAD }: StoreConfig): KeyValues => ({
   "split.detect-times": load.detectMs / 1000,
   "split.split-balance-score": load.splitBalance,
   "raftstore.inspect-interval": load.inspectMs,
+  "server.snap-io-max-bytes-per-sec": load.bulkBytesPerSecond,
 });
 
 function regionValues(file: TikvFile, config: StoreConfig): KeyValues {

@@ -1,4 +1,4 @@
-/** Load-based split and the slow score, under TiKV's names. */
+/** Load-based split, the slow score and the rate of snapshots and backups, under TiKV's names. */
 import { DEFAULT_LOAD } from "../../engine/store/defaults.ts";
 import type { LoadConfig } from "../../engine/store/types.ts";
 import { boundsProblem } from "./bounds.ts";
@@ -10,6 +10,7 @@ export const LOAD_SCHEMA = {
   "split.detect-times": "count",
   "split.split-balance-score": "ratio",
   "raftstore.inspect-interval": "duration",
+  "server.snap-io-max-bytes-per-sec": "size",
 } as const;
 
 type LoadFile = Values<typeof LOAD_SCHEMA>;
@@ -28,4 +29,5 @@ export const loadSettings = (file: LoadFile): LoadConfig => ({
   detectMs: (file["split.detect-times"] ?? DEFAULT_LOAD.detectMs / 1000) * 1000,
   splitBalance: file["split.split-balance-score"] ?? DEFAULT_LOAD.splitBalance,
   inspectMs: file["raftstore.inspect-interval"] ?? DEFAULT_LOAD.inspectMs,
+  bulkBytesPerSecond: file["server.snap-io-max-bytes-per-sec"] ?? DEFAULT_LOAD.bulkBytesPerSecond,
 });

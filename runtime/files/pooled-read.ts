@@ -3,7 +3,10 @@ import { read } from "node:fs";
 import type { ReadEffect } from "../../engine/storage/disk.ts";
 import type { FilePool } from "./pool.ts";
 
-export type ReadRange = Pick<ReadEffect, "file" | "offset" | "length">;
+export interface ReadRange extends Pick<ReadEffect, "file" | "offset" | "length"> {
+  /** Room for the bytes, which the read may use in place of a new buffer. */
+  readonly into?: Uint8Array;
+}
 
 /** The bytes, fewer only at the end of the file, and a lower bound of the disk's time. */
 export type ReadDone = (outcome: Uint8Array | NodeJS.ErrnoException, waitedUs: number) => void;
@@ -17,7 +20,7 @@ export function readOnPool(pool: FilePool, range: ReadRange, done: ReadDone): vo
     return queueMicrotask(() => done(error as NodeJS.ErrnoException, 0));
   }
   const length = Math.max(0, Math.min(range.length, file.size - range.offset));
-  const { buffer, byteOffset } = Buffer.allocUnsafe(length);
+  const { buffer, byteOffset } = range.into ?? Buffer.allocUnsafe(length);
   const bytes = new Uint8Array(buffer, byteOffset, length);
   // A busy event loop notices a completion late. Only its idle time is certainly the disk's.
   const idleMs = performance.nodeTiming.idleTime;

@@ -43,6 +43,8 @@ export interface StoreHostOptions
   readonly askPlacement: (call: PdCall) => Promise<engine.PlacementAnswer>;
   readonly send: (effect: EffectOf<"send">) => void;
   readonly coprocessor?: Coprocessor;
+  /** Whether the store has little processor time to spare. */
+  readonly isBusy?: () => boolean;
   readonly runPlugin?: (effect: EffectOf<"run_plugin">) => void;
   readonly cancelled?: (ticket: Ticket) => void;
   /** Sees all stream effects, for streams that are not in `StoreHost.streams`. */
@@ -93,7 +95,7 @@ export class StoreHost {
       tickMs: state.config.tickMs,
       skipping: {
         skippable: engine.skippableTicks,
-        tick: (skipped) => ({ type: "tick", skipped }),
+        tick: (skipped) => ({ type: "tick", skipped, isBusy: options.isBusy?.() === true }),
       },
       grouping: { holds: engine.holdsWrites, maxMs: engine.MAX_HOLD_MS },
       failed: this.#fail,

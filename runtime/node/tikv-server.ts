@@ -24,6 +24,7 @@ import { watchCertificates } from "../network/certificate-reload.ts";
 import { rejectionLog } from "../network/rejection-log.ts";
 import { storeAddresses } from "../peers/store-addresses.ts";
 import { listen, type Protocols } from "../network/demux.ts";
+import { nodeCrc32 } from "../files/crc32.ts";
 import type { FileDisk } from "../files/disk.ts";
 import type { Driver } from "../driver.ts";
 import { choosing } from "../grpc/server-call.ts";
@@ -31,7 +32,7 @@ import { createGrpcServer, limitsFor, type GrpcServer } from "../grpc/server.ts"
 import { createHealth, type Health } from "../service/health.ts";
 import { createHttpServer, type HttpServer } from "../http/server.ts";
 import { collectBuffersAbove } from "../jobs/buffer-gc.ts";
-import type { Logger } from "../log.ts";
+import { describeError, type Logger } from "../log.ts";
 import { LatencyTable } from "../metrics/latency.ts";
 import { createTransport, type Transport } from "../peers/network.ts";
 import { DRAIN_MS, type Failed, type Started } from "./node.ts";
@@ -53,6 +54,8 @@ import { auditLogProblem } from "../access/audit.ts";
 import { createGuard, type Guard } from "../access/guard.ts";
 import { openNodeDisk } from "../files/node-keys.ts";
 import { fitTimeouts, olderTimeouts } from "./older-timeouts.ts";
+import { PieceSender } from "./piece-sender.ts";
+import { ProcessorLoad } from "./processor-load.ts";
 import { type OpenedStore, openStore, StoreHost } from "./store-host.ts";
 
 const HANDOVER_MS = 20_000;
@@ -166,9 +169,10 @@ class Store {
   readonly http: HttpServer;
   readonly guard: Guard;
   readonly #logger: Logger;
-  readonly #messages = new StoreMessages((to, bytes, isBulk) =>
-    this.transport.send(to, bytes, isBulk),
+  readonly #messages = new StoreMessages((to, bytes, piece) =>
+    this.transport.send(to, bytes, piece),
   );
+  readonly #pieces: PieceSender;
   readonly #host: StoreHost;
   readonly #driver: Driver<StoreState, StoreInput>;
   readonly #plugins: PluginPool;
@@ -186,14 +190,22 @@ class Store {
     plugins: PluginFiles,
   ) {
     this.#logger = logger;
+    this.#pieces = new PieceSender(opened.disk, logger, (error) => failed(describeError(error)));
+    const processor = new ProcessorLoad();
     this.#host = new StoreHost(opened, {
       logger,
       failed,
       worker: new URL("../jobs/store-worker.js", import.meta.url),
       coprocessor: coprocessorOf(platformPorts),
       askPlacement: (call) => this.#placement.ask(call),
-      send: ({ to, message }) =>
-        this.#messages.send(to, message, this.#driver.state.storage.log.level),
+      isBusy: () => processor.isBusy(),
+      send: ({ to, message, range }) => {
+        if (range === undefined)
+          return this.#messages.send(to, message, this.#driver.state.storage.log.level);
+        return this.#pieces.add(range, (bytes, release) =>
+          this.#messages.sendPiece(to, message, { bytes, release }),
+        );
+      },
       runPlugin: ({ ticket, request }) => this.#plugins.submit(ticket, request),
       cancelled: (ticket) => this.#plugins.dequeue(ticket),
       streamed: (effect) => this.#br.perform(effect),
@@ -259,6 +271,7 @@ class Store {
     this.#health.set(false);
     await this.grpc.close(DRAIN_MS);
     this.#forwarder.close();
+    this.#pieces.close();
     await this.#host.stop();
     this.#plugins.close();
     this.#placement.close();
@@ -306,8 +319,10 @@ class Store {
       received: (from, bytes, levels) => {
         const decoded = this.#messages.decode(bytes);
         if (!decoded.ok) return false;
-        for (const message of decoded.value)
+        for (const one of decoded.value) {
+          const message = engine.receivedMessage(one, nodeCrc32);
           this.#driver.push({ type: "received", from: from as StoreId, message, levels });
+        }
         return true;
       },
       unreachable: (id) => {

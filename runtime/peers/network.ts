@@ -60,9 +60,16 @@ export interface TransportOptions {
   readonly logger: Logger;
 }
 
+/** The end of a message that carries a piece of a table. It is not copied. */
+export interface PieceBody {
+  readonly bytes: Uint8Array;
+  /** Called once the socket has taken the bytes; perhaps never, if they are dropped. */
+  readonly release: () => void;
+}
+
 export interface Transport {
   /** Copies a message. It is sent at the end of the current turn, in one write with the others. */
-  send(to: number, bytes: Uint8Array, isBulk?: boolean): void;
+  send(to: number, bytes: Uint8Array, piece?: PieceBody): void;
   /** Takes over a connection that another node has made. */
   accept(socket: Socket): void;
   /** Bytes waiting to be sent and messages dropped, over all peers. */
@@ -99,8 +106,9 @@ export function createTransport(options: TransportOptions): Transport {
   }, KEEPALIVE_EVERY_MS);
   keepalive.unref();
   return {
-    send(to, bytes, isBulk = false) {
+    send(to, bytes, piece) {
       if (closed) return;
+      const isBulk = piece !== undefined;
       const known = isBulk ? bulkPeers : peers;
       let peer = known.get(to);
       if (peer === undefined) {
@@ -108,7 +116,7 @@ export function createTransport(options: TransportOptions): Transport {
         peer = new Peer(to, isBulk ? { ...options, unreachable: () => undefined } : options);
         known.set(to, peer);
       }
-      peer.send(bytes);
+      peer.send(bytes, piece);
     },
     accept(socket) {
       incoming.add(socket);
@@ -197,9 +205,12 @@ class Peer {
     return this.#queued + (this.#socket?.writableLength ?? 0);
   }
 
-  send(bytes: Uint8Array): void {
+  send(bytes: Uint8Array, piece?: PieceBody): void {
     if (this.#closed) return;
-    if (this.queuedBytes + bytes.length > MAX_QUEUED_BYTES) return this.#refuse();
+    if (piece !== undefined && !this.#connected)
+      return this.send(Buffer.concat([bytes, piece.bytes]));
+    const length = bytes.length + (piece?.bytes.length ?? 0);
+    if (this.queuedBytes + length > MAX_QUEUED_BYTES) return this.#refuse();
     if (!this.#connected && performance.now() < this.#retryAt) {
       // The engine already knows that the node is unreachable.
       this.dropped += 1;
@@ -207,10 +218,13 @@ class Peer {
     }
     const at = this.#queue.reserve(4 + bytes.length);
     const { slab } = this.#queue;
-    slab.set(bytes, slab.writeUInt32BE(bytes.length, at));
+    slab.set(bytes, slab.writeUInt32BE(length, at));
     this.#count += 1;
     this.#queued += bytes.length;
-    if (this.#connected) this.#flushSoon();
+    if (piece !== undefined) {
+      this.#flush();
+      this.#socket?.write(piece.bytes, piece.release);
+    } else if (this.#connected) this.#flushSoon();
     else if (!this.#connecting) void this.#connect();
   }
 

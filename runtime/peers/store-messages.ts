@@ -11,17 +11,22 @@ import {
 } from "../../engine/region/append-batch.ts";
 import {
   decodeStoreMessages,
+  isPiece,
   lendStoreMessage,
   type StoreMessage,
 } from "../../engine/store/index.ts";
 import { inMicrotask } from "../microtask.ts";
+import type { PieceBody } from "./network.ts";
 
 /** A batch is sent once it has about this many bytes. */
 const BATCH_BYTES = 256 << 10;
 /** The maximum overhead of a record or an entry, beside its keys or data. */
 const ITEM_BYTES = 100;
+/** A piece ends with its bytes. In msgpack: the size of none, and the tag for any length. */
+const [EMPTY_BIN_BYTES, BIN_32] = [2, 0xc6];
+const NO_BODY: PieceBody = { bytes: new Uint8Array(0), release: () => undefined };
 
-type Send = (to: number, bytes: Uint8Array, isBulk?: boolean) => void;
+type Send = (to: number, bytes: Uint8Array, piece?: PieceBody) => void;
 
 interface Batch {
   readonly envelopes: AppendEnvelope[];
@@ -44,8 +49,7 @@ export class StoreMessages {
   send(to: number, message: StoreMessage, level: FeatureLevel): void {
     if (!fitsAppendBatch(message) || !allows(level, "append_batches")) {
       this.#flush(to);
-      const isBulk = message.type === "snapshot_chunk" || message.type === "ingest_chunk";
-      this.#send(to, lendStoreMessage(message, this.#wire), isBulk);
+      this.#send(to, lendStoreMessage(message, this.#wire), isPiece(message) ? NO_BODY : undefined);
       return;
     }
     let batch = this.#batches.get(to);
@@ -57,6 +61,16 @@ export class StoreMessages {
       this.#isFlushDue = true;
       inMicrotask(this.#flushAll);
     }
+  }
+
+  /** Sends `message`, a piece without bytes, with those of `body`. */
+  sendPiece(to: number, message: StoreMessage, body: PieceBody): void {
+    const empty = lendStoreMessage(message, this.#wire);
+    const at = empty.length - EMPTY_BIN_BYTES;
+    const head = Buffer.allocUnsafe(at + 5);
+    head.set(empty.subarray(0, at));
+    head.writeUInt32BE(body.bytes.length, head.writeUInt8(BIN_32, at));
+    this.#send(to, head, body);
   }
 
   decode(bytes: Uint8Array): Decoded<readonly StoreMessage[]> {

@@ -5,6 +5,7 @@
 import type { World } from "../kernel/world.ts";
 import { watchFailures } from "./failures.ts";
 import { watchReadWork } from "./read-work.ts";
+import { watchBulkRate } from "./bulk-rate.ts";
 import { watchLogSize } from "./space.ts";
 import { watchSafePoints } from "./safe-points.ts";
 import { watchRaftGroups } from "./groups.ts";
@@ -26,6 +27,7 @@ import { watchEndedTransactions } from "./client/ended-transactions.ts";
 export const CHECKERS: readonly ((world: World) => void)[] = [
   watchFailures,
   watchReadWork,
+  watchBulkRate,
   watchLogSize,
   watchSafePoints,
   watchRaftGroups,

@@ -23,6 +23,7 @@ const LIMITS: SmallValues = {
   "store.space.logBytes": [4000],
   "store.load.splitQps": [30],
   "store.load.splitBytesPerSecond": [20_000],
+  "store.load.bulkBytesPerSecond": [100_000],
   "store.pessimistic.regionBytes": [100, 300],
   "store.pessimistic.storeBytes": [100, 500],
   "store.feed.quotaBytes": [8000],

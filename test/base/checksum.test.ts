@@ -2,7 +2,7 @@ import fc from "fast-check";
 import * as assert from "uvu/assert";
 import { keyToBytes } from "../../engine/base/bytes.ts";
 import type { Key } from "../../engine/base/bytes.ts";
-import { crc32, crc64 } from "../../engine/base/checksum.ts";
+import { crc32, crc64, joinedCrc32 } from "../../engine/base/checksum.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("checksum");
@@ -60,6 +60,16 @@ test("one flipped bit changes the checksum", () => {
     assert.is.not(crc32(damaged), right);
     assert.is.not(crc64(damaged), crc64(bytes));
   }
+});
+
+test("the CRC-32 of joined bytes follows from those of the parts", () => {
+  fc.assert(
+    fc.property(anyBytes, anyBytes, fc.nat(100_000), (first, end, zeros) => {
+      const second = Buffer.concat([new Uint8Array(zeros), end]);
+      const joined = joinedCrc32(crc32(first), crc32(second), second.length);
+      assert.is(joined, crc32(Buffer.concat([first, second])));
+    }),
+  );
 });
 
 test.run();

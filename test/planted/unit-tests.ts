@@ -30,6 +30,7 @@ export const UNIT_TESTS: ReadonlyMap<string, readonly [file: string, title: stri
   ["G04", ["store/bulk", "GC reads a table that has two versions of a key"]],
   ["G05", ["store/bulk", "GC reads no table without garbage"]],
   ["G06", ["storage/tree/merge", "an extraction has the values of its range"]],
+  ["G07", ["store/bulk-rate", "beside clients a snapshot has the full rate"]],
   ["only-voter", ["raft/lease", "the only voter keeps its quiet period"]],
   ["unprobed-copy", ["raft/lost-data", "finds a member that got its data elsewhere"]],
   ["wide-snapshot", ["region/snapshot/send", "tables that wait while their region is split"]],

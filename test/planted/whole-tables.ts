@@ -87,4 +87,18 @@ export const WHOLE_TABLE_BUGS: readonly PlantedBug[] = [
     ],
     scenarios: ["mvcc-storage"],
   },
+  {
+    id: "G07",
+    name: "snapshots ignore the rate limit, and take the time of clients",
+    source: "design note 038",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/region/snapshot/send.ts",
+        find: "!isRepeated && !admitsBulk(turn)) return",
+        replace: "isRepeated && !admitsBulk(turn)) return",
+      },
+    ],
+    scenarios: ["swarm"],
+  },
 ];

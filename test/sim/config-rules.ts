@@ -97,6 +97,7 @@ const STORE: Rules<StoreConfig> = {
     detectMs: "time",
     splitBalance: "fixed",
     inspectMs: "time",
+    bulkBytesPerSecond: "size",
   },
   maxTombstones: "size",
   ingestBytes: "size",

@@ -2,6 +2,8 @@
  * A few stores in one process, with simulated disks, a lossless network, and a scripted placement
  * driver.
  */
+import { crc32 } from "../../engine/base/checksum.ts";
+import { receivedMessage, sentMessage } from "../../engine/region/transfer.ts";
 import { Ticket, type StoreId } from "../../engine/base/ids.ts";
 import { createWire, type Wire } from "../../engine/base/wire.ts";
 import type {
@@ -229,12 +231,16 @@ export class Cluster {
           const target = this.nodes.find((n) => n.state?.identity?.store === effect.to);
           const from = node.state?.identity?.store as StoreId;
           const decoded = decodeStoreMessage(
-            encodeStoreMessage(effect.message, this.wire),
+            encodeStoreMessage(sentMessage(effect, node.disk), this.wire),
             this.wire,
           );
           if (!decoded.ok) throw new Error(decoded.reason);
           if (target === undefined || target.misses(decoded.value)) break;
-          target.inbox.push({ type: "received", from, message: decoded.value });
+          target.inbox.push({
+            type: "received",
+            from,
+            message: receivedMessage(decoded.value, crc32),
+          });
           break;
         }
         case "write":

@@ -13,13 +13,8 @@ import {
 } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { Error as RegionError } from "../../engine/protocol/gen/errorpb.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
-import {
-  emptyBucket,
-  filled,
-  decideThrottling,
-  mayPass,
-  taken,
-} from "../../engine/store/flow/throttle.ts";
+import { emptyBucket, filled, mayPass, taken } from "../../engine/base/bucket.ts";
+import { decideThrottling } from "../../engine/store/flow/throttle.ts";
 import { step, type StoreConfig } from "../../engine/store/index.ts";
 import { HEALTHY_DISK } from "../../sim/disk/model.ts";
 import { suite } from "../harness.ts";

@@ -78,7 +78,8 @@ export function advanceGeneration(turn: Turn, replica: Replica): Replica {
  * Whether a new transfer can use an earlier snapshot. The log must continue from its index, and the
  * range must be unchanged: the receiver may have the regions that were split off since.
  */
-export const isUsable = ({ raft, region }: Replica, made: SnapshotHead): boolean =>
+export const isUsable = ({ raft, region, generation }: Replica, made: SnapshotHead): boolean =>
+  generation?.isSuspect !== true &&
   made.metadata.index + 1 >= firstIndex(raft) &&
   epochOf(made.region).version === epochOf(region).version &&
   holdsOwnRange(made);

@@ -143,7 +143,7 @@ function writePieces(
   from: StoreId,
 ): Replica {
   if (incoming.writing !== undefined) return withReplica(replica, { incoming });
-  const taken = takePieces(incoming, incoming.head.tables, turn.wire.crc32);
+  const taken = takePieces(incoming, incoming.head.tables);
   if (taken === undefined) {
     noteSnapshotFailure(turn, replica, `the data from store ${from} fails its checksum`);
     acknowledge(turn, replica, incoming, from, "refused", 0);

@@ -1,12 +1,14 @@
 /**
  * The sending side of a snapshot. The tables are made once (see `generation.ts`); then each
- * follower gets their pieces (`transfer.ts`). A piece is read from the disk whenever it is sent, so
+ * follower gets their pieces (`transfer.ts`). The driver reads a piece whenever it is sent, so
  * a transfer keeps nothing in memory. Where the disk had no room for the tables, each is built
  * again when it is sent.
  */
+import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { LogIndex, PeerId } from "../../base/ids.ts";
 import { isLeader, term } from "../../raft/query.ts";
 import type { RaftInput } from "../../raft/types.ts";
+import { admitsBulk, chargeBulk } from "../bulk-limit.ts";
 import { sendMessage } from "../envelope.ts";
 import { tryRead } from "../try-read.ts";
 import {
@@ -34,14 +36,14 @@ import {
   openWindow,
   pieceAt,
   pieceCount,
-  readPiece,
+  rangeOfPiece,
   repeatPiece,
   slideWindow,
   windowShare,
 } from "../transfer.ts";
 import { sendsWholeTables } from "./limit.ts";
 import type { Turn } from "../turn.ts";
-import type { SnapshotAck } from "../types.ts";
+import type { FileRange, SnapshotAck } from "../types.ts";
 import { buildTable } from "../../storage/lsm/jobs/unwritten.ts";
 import type { ExtractJob } from "../../storage/lsm/types.ts";
 import { noteSnapshotFailure, noteSnapshotSuccess } from "./failure.ts";
@@ -94,28 +96,41 @@ function sendPieces(
   transfer: Pick<Sending, "index" | "term" | "attempt">,
   { window, pieces }: Moved,
   inputs: RaftInput[],
+  isRepeated: boolean = false,
 ): Replica {
   const { to } = snapshot;
   const store = storeOf(replica, to);
   const { made, source } = replica.generation ?? {};
   const { index, term: at, attempt } = transfer;
-  const upTo = (next: number): Replica =>
-    withOutgoing(replica, snapshot, { ...snapshot, sending: { ...transfer, ...window, next } });
+  const upTo = (next: number): Replica => {
+    const sending = { ...transfer, ...window, next, isHeld: next < window.next };
+    return withOutgoing(replica, snapshot, { ...snapshot, sending });
+  };
   if (store === undefined || made === undefined) return upTo(window.next);
   const address = { region: regionId(replica), from: replica.peer.id as PeerId, to };
   for (const sequence of pieces) {
-    const bytes = pieceOf(turn, made, source, to, sequence);
-    if (bytes === "pending") return upTo(sequence);
-    if (bytes === undefined) {
+    // A repeated piece does not wait, so each transfer advances, however many there are.
+    if (sequence > 0 && !isRepeated && !admitsBulk(turn)) return upTo(sequence);
+    const content = pieceOf(turn, made, source, sequence);
+    if (content === undefined) {
       noteSnapshotFailure(turn, replica, "its tables cannot be read");
       const cancelled = cancelGeneration(turn, upTo(sequence));
       inputs.push(...cancelled.inputs);
       return cancelled.replica;
     }
+    chargeBulk(turn, content.length);
     const last = sequence === pieceCount(made.tables, turn.config.chunkBytes);
-    const piece = { index, term: at, attempt, sequence, last, bytes };
+    const isRange = "file" in content;
+    const piece = {
+      index,
+      term: at,
+      attempt,
+      sequence,
+      last,
+      bytes: isRange ? EMPTY_BYTES : content,
+    };
     const message = { type: "snapshot_chunk", ...address, ...piece } as const;
-    turn.effects.push({ type: "send", to: store, message });
+    turn.effects.push({ type: "send", to: store, message, ...(isRange && { range: content }) });
   }
   return upTo(window.next);
 }
@@ -124,13 +139,12 @@ function pieceOf(
   turn: Turn,
   made: SnapshotHead,
   source: ExtractJob | undefined,
-  to: PeerId,
   sequence: number,
-): Uint8Array | "pending" | undefined {
+): Uint8Array | FileRange | undefined {
   if (sequence === 0) return encodeHead(made, turn.wire);
   const place = pieceAt(made.tables, sequence, turn.config.chunkBytes);
   if (place === undefined) return undefined;
-  if (source === undefined) return readPiece(turn, "snapshot_piece", to, place);
+  if (source === undefined) return rangeOfPiece(place);
   const { table, offset, length } = place;
   const read = tryRead(turn, "blocking", 0, ({ disk }) => buildTable(source, table, disk));
   if (read.type !== "value") return undefined;
@@ -145,20 +159,14 @@ const windowOf = (turn: Turn, { generation }: Replica): number =>
     ? windowShare(MAX_WINDOW, turn.replicas.sendingCount)
     : 1;
 
-/** Sends the pieces that have waited for the disk. */
-export function sendReadPieces(turn: Turn, replica: Replica): Sent {
-  const inputs: RaftInput[] = [];
-  let current = replica;
-  for (const snapshot of replica.outgoing) {
-    const made = current.generation?.made;
-    const { sending } = snapshot;
-    if (sending === undefined || made === undefined) continue;
-    const last = pieceCount(made.tables, turn.config.chunkBytes);
-    const moved = fillWindow(sending, last, windowOf(turn, current));
-    if (moved.pieces.length > 0)
-      current = sendPieces(turn, current, snapshot, sending, moved, inputs);
-  }
-  return { replica: current, inputs };
+/** The pieces that have waited for the rate limit. If none is in flight, the timeout starts now. */
+function waitingPieces(turn: Turn, replica: Replica, sending: Sending): Moved | undefined {
+  const made = replica.generation?.made;
+  if (made === undefined || !admitsBulk(turn)) return undefined;
+  const sentAt = sending.next === sending.sequence ? turn.now.monotonicMs : sending.sentAt;
+  const last = pieceCount(made.tables, turn.config.chunkBytes);
+  const moved = fillWindow({ ...sending, sentAt }, last, windowOf(turn, replica));
+  return moved.pieces.length > 0 ? moved : undefined;
 }
 
 /** Goes on after the receiver's answer. */
@@ -181,7 +189,8 @@ export function onAck(turn: Turn, replica: Replica, ack: SnapshotAck): Sent {
     noteSnapshotFailure(turn, replica, `store ${storeOf(replica, snapshot.to)} refuses it`);
     // For whatever reason: the next transfer gets tables made anew.
     const left = failAllRequests(replica, snapshot);
-    if (left.replica.outgoing.some((other) => other.sending !== undefined)) return left;
+    if (left.replica.outgoing.some((other) => other.sending !== undefined))
+      return sending.sequence === 0 ? left : { ...left, replica: asSuspect(left.replica) };
     const ended = cancelGeneration(turn, left.replica);
     return { replica: ended.replica, inputs: [...left.inputs, ...ended.inputs] };
   }
@@ -198,6 +207,9 @@ export function onAck(turn: Turn, replica: Replica, ack: SnapshotAck): Sent {
   const input = ended(snapshot, true);
   return { replica: withOutgoing(replica, snapshot, undefined), inputs: [input] };
 }
+
+const asSuspect = (replica: Replica): Replica =>
+  withReplica(replica, { generation: { ...replica.generation!, isSuspect: true } });
 
 const failAllRequests = (replica: Replica, snapshot: OutgoingSnapshot): Sent => ({
   replica: withOutgoing(replica, snapshot, undefined),
@@ -247,7 +259,12 @@ export function tickSending(turn: Turn, replica: Replica): Sent {
       current = withOutgoing(current, snapshot, undefined);
       inputs.push(ended(snapshot, false));
     } else if (now - sending.sentAt > chunkRetryMs) {
-      current = sendPieces(turn, current, snapshot, sending, repeatPiece(sending, now), inputs);
+      const moved = repeatPiece(sending, now);
+      current = sendPieces(turn, current, snapshot, sending, moved, inputs, true);
+    } else if (sending.isHeld) {
+      const moved = waitingPieces(turn, current, sending);
+      if (moved !== undefined)
+        current = sendPieces(turn, current, snapshot, sending, moved, inputs);
     }
   }
   const next = advanceSending(turn, current);

@@ -17,15 +17,8 @@ import type { Replica } from "../../region/replica.ts";
 import { reply } from "../../region/turn.ts";
 import { pressure } from "../../storage/lsm/pressure.ts";
 import { diskFailureError } from "../admission/errors.ts";
-import {
-  filled,
-  decideThrottling,
-  type Usage,
-  mayPass,
-  taken,
-  type Throttling,
-  waitMs,
-} from "./throttle.ts";
+import { filled, mayPass, taken } from "../../base/bucket.ts";
+import { decideThrottling, type Usage, type Throttling, waitMs } from "./throttle.ts";
 import type { IncomingWrite, QueuedWrite } from "./state.ts";
 import type { RegionId } from "../../base/ids.ts";
 import { enqueue, itemsOf, queueOf } from "../../base/queue.ts";

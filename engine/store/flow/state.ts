@@ -3,7 +3,7 @@ import type { RegionId, Ticket, StoreId } from "../../base/ids.ts";
 import { type Queue, queueOf } from "../../base/queue.ts";
 import type { MvccWrite } from "../../mvcc/calls.ts";
 import type { RawProposal } from "../../region/propose.ts";
-import { type Bucket, emptyBucket } from "./throttle.ts";
+import { type Bucket, emptyBucket } from "../../base/bucket.ts";
 
 /** Write flow control. */
 export interface FlowState {

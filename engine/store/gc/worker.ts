@@ -11,6 +11,7 @@ import { isInitialized } from "../../region/descriptor.ts";
 import { type Replica, regionId } from "../../region/replica.ts";
 import { isWaiting } from "../../region/try-read.ts";
 import { admitsDeletes, throttlingOf } from "../flow/control.ts";
+import { isBusyWithClients } from "../load/bulk-rate.ts";
 import { sweepBatch } from "./batch.ts";
 import { tickProbes } from "./probes.ts";
 import { noteExpiry } from "../pd/expiry-report.ts";
@@ -43,7 +44,8 @@ export function tickGc(turn: GcTurn): void {
 function batchRecords(turn: GcTurn, round: GcRound): number {
   const { collection, space } = turn.settings;
   const isUrgent = throttlingOf(turn).type === "full" || turn.gc.safePoint > round.safePoint;
-  return collection.sweepRecords * (isUrgent || turn.disk.idle.notified ? space.gcSpeedup : 1);
+  const isIdle = turn.disk.idle.notified && !isBusyWithClients(turn);
+  return collection.sweepRecords * (isUrgent || isIdle ? space.gcSpeedup : 1);
 }
 
 /**

@@ -80,7 +80,7 @@ function begin(turn: ImportTurn, chunk: IngestChunk, sender: IncomingTables["sen
 /** One write is under way at a time. */
 function writePieces(turn: ImportTurn, incoming: IncomingTables, receipt: Receipt): void {
   if (incoming.writing !== undefined) return setIncoming(turn, { ...incoming, receipt });
-  const taken = takePieces(receipt, incoming.staged.tables, turn.wire.crc32);
+  const taken = takePieces(receipt, incoming.staged.tables);
   if (taken === undefined) return refuse(turn, incoming);
   const writing = taken.operations.length === 0 ? undefined : write(turn, taken.operations);
   setIncoming(turn, { ...incoming, receipt: taken.receipt, writing });

@@ -1,17 +1,17 @@
 /** A leader sends the tables of an ingestion to its followers (`region/transfer.ts`). */
+import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { PeerId, StoreId } from "../../base/ids.ts";
 import { isLeader, term } from "../../raft/query.ts";
 import { peerIdOf, storeIdOf } from "../../region/descriptor.ts";
 import { encodeTables, type IngestAck } from "../../region/ingest-messages.ts";
 import type { Replica } from "../../region/replica.ts";
 import {
-  fillWindow,
   MAX_WINDOW,
   type Moved,
   openWindow,
   pieceAt,
   pieceCount,
-  readPiece,
+  rangeOfPiece,
   repeatPiece,
   slideWindow,
   windowShare,
@@ -108,21 +108,6 @@ export function tickSending(turn: ImportTurn): void {
   }
 }
 
-/** Sends the pieces that have waited for the disk. */
-export function resumeSending(turn: ImportTurn): void {
-  for (const job of turn.imports.jobs) {
-    if (job.type !== "ingest" || job.tables?.phase !== "sending") continue;
-    const { staged } = job.tables;
-    const replica = turn.replicas.get(staged.region);
-    const last = pieceCount(staged.tables, turn.config.chunkBytes);
-    update(turn, job, job.tables, (follower) =>
-      replica === undefined || follower.status !== "sending"
-        ? follower
-        : send(turn, replica, staged, follower, fillWindow(follower, last, windowOf(turn))),
-    );
-  }
-}
-
 function windowOf({ imports }: ImportTurn): number {
   const all = imports.jobs.filter(
     (job) => job.type === "ingest" && job.tables?.phase === "sending",
@@ -148,19 +133,13 @@ function send(
 ): Follower {
   const { chunkBytes } = turn.config;
   const address = { ...ingestion, from: peerIdOf(replica.peer), to: follower.peer };
-  // One for each ingestion and follower.
-  const place = replica.region.peers.findIndex(({ id }) => id === follower.peer);
-  const waiter = 256 * ingestion.id + place;
   for (const sequence of pieces) {
-    const bytes =
-      sequence === 0
-        ? encodeTables(tables, turn.wire)
-        : readPiece(turn, "ingest_piece", waiter, pieceAt(tables, sequence, chunkBytes)!);
-    if (bytes === "pending") return { ...follower, ...window, next: sequence };
-    if (bytes === undefined) return { ...follower, status: "failed" };
+    const place = sequence === 0 ? undefined : pieceAt(tables, sequence, chunkBytes);
+    const bytes = sequence === 0 ? encodeTables(tables, turn.wire) : EMPTY_BYTES;
     const last = sequence === pieceCount(tables, chunkBytes);
     const message = { type: "ingest_chunk", ...address, sequence, last, bytes } as const;
-    turn.effects.push({ type: "send", to: follower.store, message });
+    const range = place && { range: rangeOfPiece(place) };
+    turn.effects.push({ type: "send", to: follower.store, message, ...range });
   }
   return { ...follower, ...window };
 }

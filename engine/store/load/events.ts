@@ -1,6 +1,7 @@
 /** Records the flow of a step's reads and writes. */
 import type { Key } from "../../base/bytes.ts";
 import type { Ticket } from "../../base/ids.ts";
+import { isBackupScan } from "../../protocol/request-source.ts";
 import type { TikvCall, TikvReply } from "../../protocol/services.ts";
 import type { StoreEffect, StoreInput } from "../types.ts";
 import type { FlowEvent } from "./state.ts";
@@ -21,6 +22,8 @@ export function recordFlow(turn: LoadTurn, inputs: readonly StoreInput[]): void 
   for (const input of inputs) {
     if (input.type !== "request") continue;
     const { ticket, call } = input;
+    // A backup makes no region hot, and is no client that it would have to yield to.
+    if (isBackupScan(call)) continue;
     if (call.method === "RawGet" || call.method === "KvGet") {
       // Most gets are answered in their own step, in order.
       while (at < replies.length && replies[at]!.ticket < ticket) unpaired.push(replies[at++]!);

@@ -4,6 +4,8 @@
  * handles I/O. A slice that lacks a block is repeated when the disk has delivered it.
  */
 import type { Ticket } from "../../base/ids.ts";
+import { isBackupScan } from "../../protocol/request-source.ts";
+import { admitsBulk, chargeBulk } from "../../region/bulk-limit.ts";
 import { epochOf, idOf } from "../../region/descriptor.ts";
 import {
   deadlineExceeded,
@@ -35,6 +37,8 @@ import type { ReadsTurn } from "./turn.ts";
 /** The deadline of a read that names none. */
 const DEFAULT_DEADLINE_MS = 60_000;
 const BACKOFF_MS = 100;
+/** The scan of a backup yields to clients for this long, or for half of its time limit. */
+const MAX_YIELD_MS = 5000;
 
 /** Starts a read of what `replica` has applied by now. */
 export function startRead(
@@ -69,7 +73,7 @@ export function startRead(
     bytes: 0,
   };
   const unstarted = task;
-  if (runsNow && !isGet) task = run(turn, task, "newReads", true);
+  if (runsNow && !isGet && !yieldsToClients(turn, task)) task = run(turn, task, "newReads", true);
   if (task === undefined) return;
   const { tasks } = turn.readPool;
   if (tasks.length + work.suspendedReads.length >= turn.settings.limits.maxReadTasks) {
@@ -112,7 +116,7 @@ export function resumeReads(turn: ReadsTurn): void {
   const waiting: ReadTask[] = [];
   while (at < queue.length && work.resumedReads < resumeWork) {
     const task = queue[at++]!;
-    if (awaitsDisk(turn, task)) {
+    if (awaitsDisk(turn, task) || (!isFull && yieldsToClients(turn, task))) {
       waiting.push(task);
       if (isFull) break;
       continue;
@@ -126,10 +130,16 @@ export function resumeReads(turn: ReadsTurn): void {
 const awaitsDisk = (turn: ReadsTurn, { ticket }: ReadTask): boolean =>
   isWaiting(turn, "read", ticket);
 
+/** Whether the task is the scan of a backup that must wait for a later tick. */
+function yieldsToClients(turn: ReadsTurn, { call, queuedAt, deadlineAt }: ReadTask): boolean {
+  if (!isBackupScan(call) || admitsBulk(turn)) return false;
+  return turn.now.monotonicMs - queuedAt < Math.min(MAX_YIELD_MS, (deadlineAt - queuedAt) / 2);
+}
+
 /** Whether `resumeReads` would run a slice. */
 function canResume(turn: ReadsTurn, tasks: readonly ReadTask[]): boolean {
   if (heldBytes(tasks) < turn.work.config.replyBytes)
-    return tasks.some((task) => !awaitsDisk(turn, task));
+    return tasks.some((task) => !awaitsDisk(turn, task) && !yieldsToClients(turn, task));
   return !awaitsDisk(
     turn,
     tasks.reduce((largest, task) => (task.bytes > largest.bytes ? task : largest)),
@@ -213,6 +223,7 @@ function run(
   };
   const read = tryRead(turn, "read", ticket, slice, call.method !== "RawGet");
   work[account] += used;
+  if (isBackupScan(call)) chargeBulk(turn, used);
   const step = read.type === "value" ? read.value : undefined;
   if (read.type !== "corrupt") noteEmptyRanges(turn, task, step, isNew);
   if (read.type === "corrupt") fail(turn, task, regionNotFound(task.region.id));

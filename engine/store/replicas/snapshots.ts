@@ -5,7 +5,7 @@ import { type Replica, regionId } from "../../region/replica.ts";
 import { takeTicket } from "../context.ts";
 import { isLeader } from "../../raft/query.ts";
 import { freeSendSlots, olderRunsOf } from "../../region/snapshot/limit.ts";
-import { dropSilentFollowers, advanceSending, sendReadPieces } from "../../region/snapshot/send.ts";
+import { dropSilentFollowers, advanceSending } from "../../region/snapshot/send.ts";
 import { stepDisk } from "../disk/io.ts";
 import type { ReplicasTurn } from "./turn.ts";
 
@@ -15,13 +15,6 @@ export function applySendResult(turn: ReplicasTurn, { replica, inputs }: Sent): 
   let current: Replica | undefined = replica;
   for (const input of inputs) {
     if (current !== undefined) current = drive(turn, current, input);
-  }
-}
-
-/** The disk has read a piece. */
-export function resumeSnapshots(turn: ReplicasTurn): void {
-  for (const replica of turn.replicas.active()) {
-    if (replica.outgoing.length > 0) applySendResult(turn, sendReadPieces(turn, replica));
   }
 }
 

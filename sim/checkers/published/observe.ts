@@ -1,4 +1,5 @@
 /** Runs the checks of published values and resources after each step of a server. */
+import { sentMessage } from "../../../engine/region/transfer.ts";
 import { peerOf } from "../../../engine/placement/catalog/peers.ts";
 import type { RaftState } from "../../../engine/raft/state.ts";
 import type { StoreMessage } from "../../../engine/region/types.ts";
@@ -94,7 +95,7 @@ function checkStoreEffect(step: StoreStep, effect: StoreEffect): void {
         recordSupport(step, effect.to, effect.message);
         checkWithdrawals(step, effect.to, effect.message);
       }
-      return checkMessage(step, effect.message);
+      return checkMessage(step, sentMessage(effect, step.machine.disk.observer()));
     case "reply":
       checkLockReply(step, effect.ticket, effect.reply);
       return checkReply(step, effect.ticket, effect.reply);

@@ -70,12 +70,16 @@ export function diskDone(world: World, machine: Machine, track: Track): void {
     guarded(world, machine, () => finishSlice(world, machine, track));
 }
 
+/** Periods in which stores are told that their processor is busy alternate with others. */
+const BUSY_US = 3_000_000;
+
 /** A process that is paused or busy piles up no ticks. */
 export function tick(world: World, machine: Machine): void {
   const waiting = isTimed(world)
     ? machine.inbox.some(({ type }) => type === "tick")
     : machine.status === "paused" && machine.inbox.at(-1)?.type === "tick";
-  if (!waiting) machine.inbox.push({ type: "tick" });
+  const isBusy = Math.floor(world.timeUs / BUSY_US) % 2 === 1;
+  if (!waiting) machine.inbox.push({ type: "tick", ...(isBusy && { isBusy }) });
   wake(world, machine);
   scheduleTick(world, machine);
 }

@@ -7,6 +7,7 @@ import type { PdReply, TikvCall } from "../../../engine/protocol/services.ts";
 import type { StoreEffect, StoreMessage } from "../../../engine/store/types.ts";
 import type { AskOrigin, Call, Outcome, Payload, StoreMachine, World } from "../world.ts";
 import { unreachable } from "../../../engine/base/assert.ts";
+import { crc32 } from "../../../engine/base/checksum.ts";
 import { TableCache } from "../../../engine/storage/table/cache.ts";
 import { allows } from "../../../engine/base/features.ts";
 import { createWriter } from "../../../engine/protocol/writer.ts";
@@ -170,7 +171,7 @@ export function receive(
 ): void {
   const sender = world.stores.find((store) => store.node === from);
   if (sender === undefined) return;
-  const message = decoded(world, payload);
+  const message = engine.receivedMessage(decoded(world, payload), crc32);
   giveStore(world, machine, { type: "received", from: sender.id, message, levels });
 }
 
@@ -200,7 +201,7 @@ function perform(world: World, machine: StoreMachine, effects: readonly StoreEff
     emit(world, EFFECT_STARTING, machine, effect);
     switch (effect.type) {
       case "send":
-        send(world, machine, effect.to, effect.message);
+        send(world, machine, effect.to, engine.sentMessage(effect, machine.disk.observer()));
         break;
       case "write":
         write(world, machine, effect);

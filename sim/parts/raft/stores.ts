@@ -3,6 +3,8 @@
  * fault delays them, so nearly every step is one of Raft or of leases. The cluster's checkers
  * watch these stores through the kernel's event types. They do not watch a copy.
  */
+import { crc32 } from "../../../engine/base/checksum.ts";
+import { receivedMessage, sentMessage } from "../../../engine/region/transfer.ts";
 import { assert } from "../../../engine/base/assert.ts";
 import type { Ticket } from "../../../engine/base/ids.ts";
 import type { TikvCall, TikvReply } from "../../../engine/protocol/services.ts";
@@ -217,7 +219,10 @@ export class Stores {
       else if (effect.type === "yield") machine.inbox.push({ type: "resume" });
       else if (effect.type === "stop") throw new Error(`${machine.name} stops: ${effect.reason}`);
       else if (effect.type === "ask_placement") this.#ask(machine, effect);
-      else if (effect.type === "send") this.#send(machine, effect.to, received(effect.message));
+      else if (effect.type === "send") {
+        const sent = received(sentMessage(effect, machine.disk.observer()));
+        this.#send(machine, effect.to, receivedMessage(sent, crc32));
+      }
     }
   }
 

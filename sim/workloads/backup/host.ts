@@ -4,6 +4,7 @@ import { Cluster } from "../../../engine/client/cluster.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
 import type { Ports } from "../../../engine/client/ports.ts";
 import { Ending } from "../../../engine/client/signals.ts";
+import { BACKUP_SOURCE } from "../../../engine/protocol/request-source.ts";
 import type { World } from "../../kernel/world.ts";
 import { below, pick, type Random } from "../../base/random.ts";
 import { PATIENCE } from "../library.ts";
@@ -69,7 +70,8 @@ export function simulatedRun(
   const fileBytes = pick(random, [200, 2000]);
   const overflows = fileBytes === 200 || isFinal;
   return {
-    connect: (mode, keyspace) => new Cluster(own, endpointsOf(world), mode, keyspace),
+    connect: (mode, keyspace) =>
+      new Cluster({ ...own, requestSource: BACKUP_SOURCE }, endpointsOf(world), mode, keyspace),
     digest: crcDigest,
     stop,
     timeoutMs: isFinal ? FINAL_TIMEOUT_MS : PATIENCE.timeoutMs,

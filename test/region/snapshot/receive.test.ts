@@ -102,7 +102,12 @@ class Receiver {
       last: sequence === PIECES.length,
       bytes: bytes ?? (sequence === 0 ? this.head : PIECES[sequence - 1]!),
     } as const;
-    this.replica = onChunk(this.turn(), this.replica, chunk, 1 as StoreId);
+    this.replica = onChunk(
+      this.turn(),
+      this.replica,
+      { ...chunk, crc32: crc32(chunk.bytes) },
+      1 as StoreId,
+    );
     return this.answer();
   }
 

@@ -23,6 +23,8 @@ import type { RegionEffect, SnapshotAck, SnapshotChunk } from "../../../engine/r
 import { TableCache } from "../../../engine/storage/table/cache.ts";
 import { tableFile } from "../../../engine/storage/table/file.ts";
 import type { TableMeta } from "../../../engine/storage/table/types.ts";
+import { NO_BULK_LIMIT } from "../../../engine/region/bulk-limit.ts";
+import { sentMessage } from "../../../engine/region/transfer.ts";
 import { replicas } from "../../../engine/store/index.ts";
 import { SimulatedDisk } from "../../../sim/disk/disk.ts";
 import { suite } from "../../harness.ts";
@@ -65,6 +67,7 @@ class Sender {
       events: [],
       damage: [],
       problems: [],
+      bulk: NO_BULK_LIMIT,
       replicas: { sendingCount: 0, activity: { queued: { size: 0 } } },
       wantsFreeze: false,
       tables: new TableCache(this.disk, 0),
@@ -127,9 +130,8 @@ class Sender {
   sent(): SnapshotChunk[] {
     return this.effects
       .splice(0)
-      .flatMap((effect) =>
-        effect.type === "send" && effect.message.type === "snapshot_chunk" ? [effect.message] : [],
-      );
+      .flatMap((effect) => (effect.type === "send" ? [sentMessage(effect, this.disk)] : []))
+      .filter((message) => message.type === "snapshot_chunk");
   }
 
   offers(): number {
@@ -282,8 +284,26 @@ test("tables that cannot be made or read end what waits for them", () => {
   const [head] = unread.sent();
   unread.disk.perform({ type: "remove", file: tableFile(1) }, () => 0.5);
   unread.ack(head, "more", 1);
+  assert.is(unread.sent()[0]!.bytes.length, 0);
+  unread.ack(head, "refused", 0);
   assert.equal(unread.inputs, [`${unread.peer(0)} false`]);
   assert.equal(unread.released, [5]);
+});
+
+test("tables of which one follower has refused a piece serve only the transfers under way", () => {
+  const sender = new Sender();
+  sender.start(sender.peer(0));
+  sender.start(sender.peer(1));
+  sender.make(5, 8);
+  const [first, second] = sender.sent();
+  sender.ack(first, "more", 1);
+  sender.ack(first, "refused", 0);
+  sender.sent();
+  sender.start(sender.peer(0));
+  assert.equal([sender.sent(), sender.released], [[], []]);
+  sender.ack(second, "done", 0);
+  sender.tick(50);
+  assert.equal(sender.released, [5]);
 });
 
 test("a replica that has ceased to lead offers nothing", () => {

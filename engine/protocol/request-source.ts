@@ -1,0 +1,10 @@
+/** Marks the scans of backups, which stores run with what clients leave. */
+import type { TikvCall } from "./services.ts";
+
+/** The `request_source` in their context. */
+export const BACKUP_SOURCE = "backup";
+
+export const isBackupScan = ({ method, request }: TikvCall): boolean =>
+  (method === "KvScan" && request.file !== undefined) ||
+  ((method === "KvScan" || method === "RawScan") &&
+    request.context?.requestSource === BACKUP_SOURCE);

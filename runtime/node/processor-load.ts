@@ -1,0 +1,33 @@
+/** Tells whether this thread has processor time to spare. */
+import { readFileSync } from "node:fs";
+
+const WINDOW_MS = 200;
+/** A thread that works or waits for a processor for more than this part of the time is busy. */
+const BUSY_PART = 0.5;
+
+/** Linux counts how long the thread has waited for a processor. */
+function queuedMs(): number {
+  try {
+    return Number(readFileSync("/proc/thread-self/schedstat", "latin1").split(" ")[1]) / 1e6 || 0;
+  } catch {
+    return 0;
+  }
+}
+
+const usedMs = (): number => performance.eventLoopUtilization().active + queuedMs();
+
+export class ProcessorLoad {
+  #since = performance.now();
+  #usedMs = usedMs();
+  #isBusy = false;
+
+  /** Of the last complete window. */
+  isBusy(): boolean {
+    const now = performance.now();
+    if (now - this.#since < WINDOW_MS) return this.#isBusy;
+    const used = usedMs();
+    this.#isBusy = used - this.#usedMs > BUSY_PART * (now - this.#since);
+    [this.#since, this.#usedMs] = [now, used];
+    return this.#isBusy;
+  }
+}
