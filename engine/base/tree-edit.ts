@@ -27,6 +27,8 @@ import {
 import type { Owner } from "./tree-node.ts";
 import type { Edit, Tree } from "./tree.ts";
 
+const NO_HINT = -1;
+
 export class TreeEdit<V> implements Edit<V> {
   private readonly base: Tree<V>;
   private readonly owner: Owner = { open: true };
@@ -39,6 +41,13 @@ export class TreeEdit<V> implements Edit<V> {
   private readonly path: Node<V>[] = [];
   private readonly taken: number[] = [];
   private depth = 0;
+  /**
+   * The index in the leaf of the way at which the last change was made, or `NO_HINT` if that has
+   * moved nodes. Batches are mostly sorted, so the next key is often its neighbour.
+   */
+  private hint = NO_HINT;
+  /** The least key behind the leaf of the way; undefined for the last leaf. */
+  private limit: Key | undefined = undefined;
 
   constructor(base: Tree<V>) {
     this.base = base;
@@ -55,9 +64,11 @@ export class TreeEdit<V> implements Edit<V> {
 
   set(key: Key, value: V): V | undefined {
     this.assertOpen();
-    const leaf = this.descend(key);
-    const at = lowerBound(leaf, key);
-    if (isEntry(leaf, at, key)) {
+    const follows = this.hint !== NO_HINT && this.followsHint(key);
+    const leaf = follows ? this.path[this.depth]! : this.descend(key);
+    const at = follows ? this.hint + 1 : lowerBound(leaf, key);
+    this.hint = at;
+    if (!follows && isEntry(leaf, at, key)) {
       const before = valueAt(leaf, at);
       if (before !== value) this.owned(this.depth).slots[2 * at + 1] = value;
       return before;
@@ -77,15 +88,22 @@ export class TreeEdit<V> implements Edit<V> {
 
   remove(key: Key): V | undefined {
     this.assertOpen();
-    const found = this.descend(key);
-    const at = lowerBound(found, key);
-    if (!isEntry(found, at, key)) return undefined;
+    let at = this.hint === NO_HINT ? NO_HINT : this.besideHint(key);
+    if (at === NO_HINT) {
+      this.hint = NO_HINT;
+      const leaf = this.descend(key);
+      at = lowerBound(leaf, key);
+      if (!isEntry(leaf, at, key)) return undefined;
+    }
+    this.hint = at;
+    const found = this.path[this.depth]!;
     const before = valueAt(found, at);
     if (found.owner === this.owner) removePair(found.slots, 2 * at);
     else this.replace(this.depth, new Node(this.owner, true, found.slots.toSpliced(2 * at, 2)));
     this.size -= 1;
     let depth = this.depth;
     while (depth > 0 && countOf(this.path[depth]!) < MIN_NODE) {
+      this.hint = NO_HINT;
       depth -= 1;
       const taken = this.taken[depth]!;
       mend(this.owner, this.owned(depth), taken, taken);
@@ -97,6 +115,7 @@ export class TreeEdit<V> implements Edit<V> {
   removeRange(start: Key, end: Key): number {
     this.assertOpen();
     if (end !== EMPTY_KEY && start >= end) return 0;
+    this.hint = NO_HINT;
     const rest = cut(this.owner, this.root, start, end === EMPTY_KEY ? undefined : end);
     this.root = countOf(rest.node) === 0 ? emptyLeaf<V>() : rest.node;
     this.size -= rest.removed;
@@ -114,13 +133,32 @@ export class TreeEdit<V> implements Edit<V> {
     assert(this.owner.open, "an edit is not used after done()");
   }
 
+  /** Whether `key` is new, and belongs right behind the entry at `hint`. */
+  private followsHint(key: Key): boolean {
+    const { slots } = this.path[this.depth]!;
+    const at = 2 * this.hint;
+    if (at >= slots.length) return false;
+    const next = at + 2 < slots.length ? (slots[at + 2] as Key) : this.limit;
+    return (next === undefined || key < next) && (slots[at] as Key) < key;
+  }
+
+  /** The index of `key` if it is at `hint` or right before it; otherwise `NO_HINT`. */
+  private besideHint(key: Key): number {
+    const { hint } = this;
+    const leaf = this.path[this.depth]!;
+    if (isEntry(leaf, hint, key)) return hint;
+    return hint > 0 && isEntry(leaf, hint - 1, key) ? hint - 1 : NO_HINT;
+  }
+
   /** Goes to the leaf of `key` and remembers the way. */
   private descend(key: Key): Node<V> {
     let node = this.root;
     let depth = 0;
     this.path[0] = node;
+    this.limit = undefined;
     while (!node.isLeaf) {
       const index = childIndex(node, key);
+      if (2 * index + 1 < node.slots.length) this.limit = node.slots[2 * index + 1] as Key;
       node = childAt(node, index);
       this.taken[depth] = index;
       depth += 1;
@@ -151,6 +189,7 @@ export class TreeEdit<V> implements Edit<V> {
    * elsewhere is halved.
    */
   private split(grownAt: number): void {
+    this.hint = NO_HINT;
     let at = grownAt;
     for (let depth = this.depth; countOf(this.path[depth]!) > MAX_NODE; depth--) {
       const { left, separator, right } = divide(
@@ -171,6 +210,9 @@ export class TreeEdit<V> implements Edit<V> {
   }
 
   private dropSingleRoots(): void {
-    while (!this.root.isLeaf && countOf(this.root) === 1) this.root = childAt(this.root, 0);
+    while (!this.root.isLeaf && countOf(this.root) === 1) {
+      this.root = childAt(this.root, 0);
+      this.hint = NO_HINT;
+    }
   }
 }

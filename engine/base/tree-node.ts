@@ -154,7 +154,7 @@ function join<V>(owner: Owner, branch: Node<V>, i: number): void {
   const left = childAt(branch, i);
   const right = childAt(branch, i + 1);
   const middle = left.isLeaf ? [] : [separatorAt(branch, i)];
-  const joined = new Node<V>(owner, left.isLeaf, [...left.slots, ...middle, ...right.slots]);
+  const joined = new Node<V>(owner, left.isLeaf, left.slots.concat(middle, right.slots));
   // Children that had no neighbour before may be too small as well, and have one now.
   if (!left.isLeaf) mend(owner, joined, countOf(left) - 1, countOf(left));
   const count = countOf(joined);

@@ -46,7 +46,8 @@ export function forget(concurrency: Concurrency, gone: readonly MemoryLock[]): C
   if (gone.length === 0) return concurrency;
   const { maxTs, locks } = concurrency;
   const run = tree.edit(locks);
-  for (const { key } of gone) run.remove(key);
+  // Keys mostly ascend, and a leaf gives up its last entry fastest.
+  for (let i = gone.length - 1; i >= 0; i--) run.remove(gone[i]!.key);
   return { maxTs, locks: run.done() };
 }
 

@@ -62,7 +62,9 @@ export function release(
   const queues = tree.edit(latches.queues);
   let holders = idMap.remove(latches.holders, ticket);
   const granted: Ticket[] = [];
-  for (const key of holder.keys) {
+  // Keys mostly ascend, and a leaf gives up its last entry fastest.
+  for (let i = holder.keys.length - 1; i >= 0; i--) {
+    const key = holder.keys[i]!;
     const queue = queues.remove(key);
     assert(queue !== undefined, "a holder is in the queues of its keys");
     if (queue.length === 1) continue;

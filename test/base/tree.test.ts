@@ -58,17 +58,32 @@ const settingMany = fc
   .map(([start, count, stride]): Step => (run, model) => {
     for (let i = 0; i < count; i++) {
       const key = (((start + i * stride) % KEYS) + KEYS) % KEYS;
-      run.set(keyOf(key), i);
+      assert.is(run.set(keyOf(key), i), model.values.get(key));
       model.values.set(key, i);
     }
   });
 const removingMany = fc
-  .tuple(anyNumber, fc.nat(600), fc.constantFrom(1, 3, 611))
+  .tuple(anyNumber, fc.nat(600), fc.constantFrom(1, -1, 3, 611))
   .map(([start, count, stride]): Step => (run, model) => {
     for (let i = 0; i < count; i++) {
-      const key = (start + i * stride) % KEYS;
-      run.remove(keyOf(key));
+      const key = (start + i * stride + KEYS) % KEYS;
+      assert.is(run.remove(keyOf(key)), model.values.get(key));
       model.values.delete(key);
+    }
+  });
+/** Each change is near the last one, where an edit looks first. */
+const changingNearby = fc
+  .tuple(
+    anyNumber,
+    fc.array(fc.tuple(fc.integer({ min: -2, max: 3 }), fc.boolean()), { size: "medium" }),
+  )
+  .map(([start, moves]): Step => (run, model) => {
+    let key = start;
+    for (const [move, isSet] of moves) {
+      key = (key + move + KEYS) % KEYS;
+      assert.is(isSet ? run.set(keyOf(key), move) : run.remove(keyOf(key)), model.values.get(key));
+      if (isSet) model.values.set(key, move);
+      else model.values.delete(key);
     }
   });
 const anyStep = fc.oneof(
@@ -78,6 +93,7 @@ const anyStep = fc.oneof(
   removingTail,
   { arbitrary: settingMany, weight: 3 },
   removingMany,
+  { arbitrary: changingNearby, weight: 2 },
 );
 const anyRun = fc.array(anyStep, { maxLength: 8 });
 
