@@ -4,9 +4,16 @@ import type { Timestamp } from "../base/timestamp.ts";
 import type { LockInfo } from "../protocol/gen/kvrpcpb.ts";
 import type { KvOperation } from "../storage/types.ts";
 import type { MemoryLock, ReleasedLock } from "./evaluation.ts";
-import { versionKey } from "./keys.ts";
-import { type Lock, encodeLock, holdersOf, isPessimisticTransaction } from "./record/lock.ts";
-import { type Write, encodeWrite } from "./record/write.ts";
+import { VersionKeys } from "./keys.ts";
+import { FieldWriter } from "./record/fields.ts";
+import {
+  type Lock,
+  encodeLock,
+  encodeLockWith,
+  holdersOf,
+  isPessimisticTransaction,
+} from "./record/lock.ts";
+import { type Write, encodeWriteWith } from "./record/write.ts";
 
 /** All keys are encoded. */
 export class Draft {
@@ -17,9 +24,13 @@ export class Draft {
   /** For shared locks that have lost holders: those that remain, and the index of the operation. */
   private shrunk:
     Map<Key, { readonly remaining: readonly Lock[]; readonly at: number }> | undefined;
+  private readonly records: FieldWriter = new FieldWriter();
+  private readonly startKeys: VersionKeys = new VersionKeys();
+  private readonly commitKeys: VersionKeys = new VersionKeys();
 
   putLock(key: Key, lock: Lock): void {
-    this.operations.push({ type: "put", cf: "lock", key, value: encodeLock(lock) });
+    const value = encodeLockWith(this.records, lock);
+    this.operations.push({ type: "put", cf: "lock", key, value });
   }
 
   /** Removes `lock`. `commitTs` is its transaction's commit ts, or 0 for a rollback. */
@@ -48,21 +59,27 @@ export class Draft {
   }
 
   putWrite(key: Key, commitTs: Timestamp, write: Write): void {
-    const value = encodeWrite(write);
-    this.operations.push({ type: "put", cf: "write", key: versionKey(key, commitTs), value });
+    const value = encodeWriteWith(this.records, write);
+    const stored = this.commitKeys.of(key, commitTs);
+    this.operations.push({ type: "put", cf: "write", key: stored, value });
   }
 
   deleteWrite(key: Key, commitTs: Timestamp): void {
-    this.operations.push({ type: "delete", cf: "write", key: versionKey(key, commitTs) });
+    this.operations.push({ type: "delete", cf: "write", key: this.commitKeys.of(key, commitTs) });
   }
 
   /** Keeps a reference to `value`. */
   putValue(key: Key, startTs: Timestamp, value: Uint8Array): void {
-    this.operations.push({ type: "put", cf: "default", key: versionKey(key, startTs), value });
+    this.operations.push({
+      type: "put",
+      cf: "default",
+      key: this.startKeys.of(key, startTs),
+      value,
+    });
   }
 
   deleteValue(key: Key, startTs: Timestamp): void {
-    this.operations.push({ type: "delete", cf: "default", key: versionKey(key, startTs) });
+    this.operations.push({ type: "delete", cf: "default", key: this.startKeys.of(key, startTs) });
   }
 
   /** Removes [start, end) from all column families. An empty end is unbounded. */

@@ -49,6 +49,20 @@ export function decodeKey(encoded: Key): Key | undefined {
 export const versionKey = (encoded: Key, timestamp: Timestamp): Key =>
   (encoded + descendingSuffix(timestamp)) as Key;
 
+/** `versionKey` for many keys, most of which have the same timestamp. */
+export class VersionKeys {
+  private timestamp: Timestamp | undefined = undefined;
+  private suffix: Key = EMPTY_KEY;
+
+  of(encoded: Key, timestamp: Timestamp): Key {
+    if (timestamp !== this.timestamp) {
+      this.suffix = descendingSuffix(timestamp);
+      this.timestamp = timestamp;
+    }
+    return (encoded + this.suffix) as Key;
+  }
+}
+
 /** The encoded key that `stored` is a version of. */
 export const keyOfVersion = (stored: Key): Key => stored.slice(0, -SUFFIX_BYTES) as Key;
 

@@ -10,13 +10,20 @@ import {
   timestampOfVersion,
   versionKey,
 } from "../../engine/mvcc/keys.ts";
+import { FieldWriter } from "../../engine/mvcc/record/fields.ts";
 import { NO_CHANGE, UNKNOWN_CHANGE } from "../../engine/mvcc/record/last-change.ts";
-import { type Lock, decodeLock, encodeLock } from "../../engine/mvcc/record/lock.ts";
+import {
+  type Lock,
+  decodeLock,
+  encodeLock,
+  encodeLockWith,
+} from "../../engine/mvcc/record/lock.ts";
 import {
   type Write,
   decodeWrite,
   isRewritten,
   encodeWrite,
+  encodeWriteWith,
   rollbackWrite,
 } from "../../engine/mvcc/record/write.ts";
 import { suite } from "../harness.ts";
@@ -171,6 +178,21 @@ const anyWrite: fc.Arbitrary<Write> = plain({
   lastChange: anyChange,
   txnSource: timestamps,
   expiresAtMs: fc.oneof(fc.constant(0), fc.maxSafeNat()),
+});
+
+test("records that share a writer are those that are written alone", () => {
+  fc.assert(
+    fc.property(fc.array(fc.tuple(anyLock, anyWrite)), (pairs) => {
+      const to = new FieldWriter();
+      assert.equal(
+        pairs
+          .flatMap(([lock, write]) => [encodeLockWith(to, lock), encodeWriteWith(to, write)])
+          .map(hex),
+        pairs.flatMap(([lock, write]) => [encodeLock(lock), encodeWrite(write)]).map(hex),
+      );
+    }),
+    { includeErrorInReport: true, numRuns: 40 },
+  );
 });
 
 test("records survive encoding and decoding", () => {

@@ -16,7 +16,7 @@ import type { Timestamp } from "../../base/timestamp.ts";
 import { readVarint, varintSize, writeVarint } from "../../base/varint.ts";
 
 /** The maximum size of a 64-bit varint. */
-export const MAX_VARINT64_BYTES = 10;
+const MAX_VARINT64_BYTES = 10;
 /** The maximum size of a value stored inline in a lock or write record. */
 export const SHORT_VALUE_BYTES = 255;
 
@@ -32,15 +32,17 @@ export const hasLongValue = ({
 /** V8 keeps an array of up to this size on its heap. A larger one takes twenty times as long. */
 const ON_HEAP_BYTES = 64;
 
-export class FieldWriter {
-  private readonly capacity: number;
-  private bytes: Uint8Array = new Uint8Array(ON_HEAP_BYTES);
-  private at = 0;
+/** The size up to which the buffer of a `FieldWriter` grows for further records. */
+const CHUNK_BYTES = 32 << 10;
 
-  /** `capacity` is an upper bound of the record's size. */
-  constructor(capacity: number) {
-    this.capacity = capacity;
-  }
+/** Writes one record after another. Large ones share buffers, because each costs an allocation. */
+export class FieldWriter {
+  private bytes: Uint8Array = new Uint8Array(ON_HEAP_BYTES);
+  /** Cached from `bytes` once those are large, because the getter calls into the V8 runtime. */
+  private buffer: ArrayBufferLike | undefined = undefined;
+  /** The current record is `bytes[start, at)`. */
+  private start = 0;
+  private at = 0;
 
   /** The byte of an ASCII character. */
   tag(character: string): void {
@@ -85,18 +87,30 @@ export class FieldWriter {
     this.at += value.length;
   }
 
-  /** Returns the encoded record. */
+  /** Returns the encoded record, and begins the next. */
   done(): Uint8Array {
-    assert(this.at <= this.bytes.length, "a record has the capacity for its fields");
-    const { bytes, at } = this;
-    return at <= ON_HEAP_BYTES ? bytes.slice(0, at) : bytes.subarray(0, at);
+    const { bytes, buffer, start, at } = this;
+    if (buffer === undefined || at - start <= ON_HEAP_BYTES) {
+      this.at = start;
+      return bytes.slice(start, at);
+    }
+    this.start = at;
+    return new Uint8Array(buffer, start, at - start);
   }
 
   private reserve(count: number): void {
-    const { bytes, capacity } = this;
-    if (this.at + count <= bytes.length || capacity <= bytes.length) return;
-    this.bytes = new Uint8Array(capacity);
-    this.bytes.set(bytes);
+    if (this.at + count > this.bytes.length) this.grow(count);
+  }
+
+  /** Moves the current record to a new buffer. */
+  private grow(count: number): void {
+    const { bytes, start, at } = this;
+    const size = Math.max(2 * (at - start + count), Math.min(4 * bytes.length, CHUNK_BYTES));
+    this.bytes = new Uint8Array(size);
+    this.buffer = this.bytes.buffer;
+    for (let i = start; i < at; i++) this.bytes[i - start] = bytes[i]!;
+    this.start = 0;
+    this.at = at - start;
   }
 }
 

@@ -25,7 +25,7 @@
  */
 import { type Key, keyFromBytes, keyToBytes } from "../../base/bytes.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
-import { FieldReader, FieldWriter, MAX_VARINT64_BYTES } from "./fields.ts";
+import { FieldReader, FieldWriter } from "./fields.ts";
 import {
   LAST_CHANGE_TAG,
   type LastChange,
@@ -75,12 +75,11 @@ export type DecodedLock =
     };
 
 const TYPES: readonly LockType[] = ["put", "delete", "lock", "pessimistic"];
-const TYPE_TAGS = "PDLS";
+const TAG_OF = { put: "P", delete: "D", lock: "L", pessimistic: "S" } as const;
+const TYPE_TAGS = TYPES.map((type) => TAG_OF[type]).join("");
 const SHARED_TAG = "H";
 /** The tags, in record order. */
 const FIELDS = `vftcar${LAST_CHANGE_TAG}sFgE`;
-/** The maximum size of the type, two varints, and the fixed-size fields with their tags. */
-const FIXED_BYTES = 1 + 2 * MAX_VARINT64_BYTES + 6 * 9 + 6 * (1 + MAX_VARINT64_BYTES) + 2;
 
 /** Whether its transaction takes pessimistic locks. */
 export const isPessimisticTransaction = (lock: Lock): boolean => lock.forUpdateTs !== 0n;
@@ -101,22 +100,21 @@ export function lockFor(lock: Lock, startTs: bigint): Lock {
   return { ...own, sharedWith: holdersOf(lock).filter((holder) => holder !== own) };
 }
 
-export function encodeLock(lock: Lock): Uint8Array {
-  if (lock.sharedWith === undefined) return encodeHolder(lock);
+export const encodeLock = (lock: Lock): Uint8Array => encodeLockWith(new FieldWriter(), lock);
+
+export function encodeLockWith(to: FieldWriter, lock: Lock): Uint8Array {
+  if (lock.sharedWith === undefined) return encodeHolder(to, lock);
   const records = holdersOf(lock)
     .toSorted((a, b) => (a.startTs < b.startTs ? -1 : 1))
-    .map(encodeHolder);
-  const bytes = records.reduce((sum, { length }) => sum + MAX_VARINT64_BYTES + length, 0);
-  const to = new FieldWriter(1 + MAX_VARINT64_BYTES + bytes);
+    .map((holder) => encodeHolder(to, holder));
   to.tag(SHARED_TAG);
   to.count(records.length);
   for (const record of records) to.key(keyFromBytes(record));
   return to.done();
 }
 
-function encodeHolder(lock: Lock): Uint8Array {
-  const to = new FieldWriter(capacity(lock));
-  to.tag(TYPE_TAGS.charAt(TYPES.indexOf(lock.type)));
+function encodeHolder(to: FieldWriter, lock: Lock): Uint8Array {
+  to.tag(TAG_OF[lock.type]);
   to.key(lock.primary);
   to.varint(lock.startTs);
   to.count(lock.ttlMs);
@@ -143,7 +141,7 @@ function encodeHolder(lock: Lock): Uint8Array {
     to.varint(lock.txnSource);
   }
   if (lock.lockedWithConflict) to.tag("F");
-  writeU64(to, "g", BigInt(lock.generation));
+  if (lock.generation !== 0) writeU64(to, "g", BigInt(lock.generation));
   if (lock.expiresAtMs !== 0) writeU64(to, "E", BigInt(lock.expiresAtMs));
   return to.done();
 }
@@ -152,13 +150,6 @@ function writeU64(to: FieldWriter, tag: string, value: bigint): void {
   if (value === 0n) return;
   to.tag(tag);
   to.u64(value);
-}
-
-function capacity(lock: Lock): number {
-  let bytes = FIXED_BYTES + lock.primary.length + 8 * lock.rollbackTs.length;
-  if (lock.shortValue !== undefined) bytes += 2 + lock.shortValue.length;
-  for (const key of lock.secondaries ?? []) bytes += MAX_VARINT64_BYTES + key.length;
-  return bytes;
 }
 
 /** Decodes a lock; a shared one as its oldest holder's. The short value is a view of `bytes`. */

@@ -15,7 +15,7 @@
  * their default. Any other tag is from a later release, and is reported as `unknown_field`.
  */
 import type { Timestamp } from "../../base/timestamp.ts";
-import { FieldReader, FieldWriter, MAX_VARINT64_BYTES } from "./fields.ts";
+import { FieldReader, FieldWriter } from "./fields.ts";
 import {
   LAST_CHANGE_TAG,
   type LastChange,
@@ -58,10 +58,10 @@ export type DecodedWrite =
     };
 
 const TYPES: readonly WriteType[] = ["put", "delete", "lock", "rollback"];
-const TYPE_TAGS = "PDLR";
+const TAG_OF = { put: "P", delete: "D", lock: "L", rollback: "R" } as const;
+const TYPE_TAGS = TYPES.map((type) => TAG_OF[type]).join("");
 /** The tags, in record order. */
 const FIELDS = `vRF${LAST_CHANGE_TAG}SE`;
-const FIXED_BYTES = 1 + 3 * (1 + MAX_VARINT64_BYTES) + 3 * 9 + 3;
 
 const PROTECTED = Uint8Array.of("p".charCodeAt(0));
 
@@ -94,8 +94,11 @@ export const isBehindFence = (write: Pick<Write, "gcFence">, readTs: Timestamp):
   write.gcFence !== undefined && write.gcFence !== 0n && write.gcFence <= readTs;
 
 export function encodeWrite(write: Write): Uint8Array {
-  const to = new FieldWriter(FIXED_BYTES + (write.shortValue?.length ?? 0));
-  to.tag(TYPE_TAGS.charAt(TYPES.indexOf(write.type)));
+  return encodeWriteWith(new FieldWriter(), write);
+}
+
+export function encodeWriteWith(to: FieldWriter, write: Write): Uint8Array {
+  to.tag(TAG_OF[write.type]);
   to.varint(write.startTs);
   if (write.shortValue !== undefined) {
     to.tag("v");
