@@ -19,19 +19,23 @@ export type Write =
 
 export class Buffer {
   #writes: Tree<Write> = tree.empty();
+  /** The changes since `#writes` was last needed. */
+  #edit: tree.Edit<Write> | undefined;
+  #size = 0;
 
   get size(): number {
-    return this.#writes.size;
+    return this.#size;
   }
 
   set(key: Key, write: Write): void {
-    const before = tree.get(this.#writes, key);
-    if (write.type === "lock" && before !== undefined) return;
-    this.#writes = tree.set(this.#writes, key, before === undefined ? write : after(before, write));
+    const edit = (this.#edit ??= tree.edit(this.#writes));
+    const before = edit.set(key, write);
+    if (before === undefined) this.#size += 1;
+    else edit.set(key, write.type === "lock" ? before : after(before, write));
   }
 
   get(key: Key): Write | undefined {
-    return tree.get(this.#writes, key);
+    return this.#edit === undefined ? tree.get(this.#writes, key) : this.#edit.get(key);
   }
 
   /** The pairs that the writes give, and the `rest` of the keys, which the snapshot decides. */
@@ -49,13 +53,13 @@ export class Buffer {
 
   /** In ascending order of keys. */
   entries(): IterableIterator<readonly [Key, Write]> {
-    return tree.entries(this.#writes);
+    return tree.entries(this.#current());
   }
 
   /** The snapshot's pairs of a range as they look through the buffer, in the scan's order. */
   over(pairs: readonly Pair[], { start, end, reverse, keysOnly }: PageRequest): readonly Pair[] {
     const merged = new Map(pairs.map((pair) => [pair.key, pair]));
-    for (const [key, write] of tree.entries(this.#writes, start, end)) {
+    for (const [key, write] of tree.entries(this.#current(), start, end)) {
       if (write.type === "lock") continue;
       const value = valueOf(write);
       if (value === undefined) merged.delete(key);
@@ -63,6 +67,12 @@ export class Buffer {
     }
     const sorted = [...merged.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
     return reverse ? sorted.reverse() : sorted;
+  }
+
+  #current(): Tree<Write> {
+    this.#writes = this.#edit?.done() ?? this.#writes;
+    this.#edit = undefined;
+    return this.#writes;
   }
 }
 

@@ -15,6 +15,36 @@ export type Bytes = ReturnType<Uint8Array["slice"]>;
 export const bytesOf = (value: BytesLike): Uint8Array =>
   typeof value === "string" ? utf8(value) : new Uint8Array(given(value));
 
+/** A value of this size shares a chunk. V8 allocates a smaller one faster on its heap. */
+const [LEAST_SHARED, MOST_SHARED] = [65, 8 << 10];
+const CHUNK_BYTES = 64 << 10;
+
+/** `bytesOf` for the values of one transaction. An array for each would cost more than its copy. */
+export class ValueCopies {
+  #chunk: ArrayBuffer | undefined;
+  #size = 0;
+  #used = 0;
+
+  of(value: BytesLike): Uint8Array {
+    const length = typeof value === "string" ? utf8Size(value) : given(value).length;
+    const copy = this.#allocate(length);
+    if (typeof value === "string") writeUtf8(value, copy, 0);
+    else copy.set(given(value));
+    return copy;
+  }
+
+  #allocate(length: number): Uint8Array {
+    if (length < LEAST_SHARED || length > MOST_SHARED) return new Uint8Array(length);
+    if (this.#chunk === undefined || this.#used + length > this.#size) {
+      this.#size = Math.max(length, Math.min(4 * this.#size, CHUNK_BYTES));
+      this.#chunk = new ArrayBuffer(this.#size);
+      this.#used = 0;
+    }
+    this.#used += length;
+    return new Uint8Array(this.#chunk, this.#used - length, length);
+  }
+}
+
 /** Far above what stores accept by default. Encoding a longer key would block the process. */
 export const MAX_KEY_BYTES: number = 4 << 20;
 

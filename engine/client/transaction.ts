@@ -13,7 +13,7 @@ import { Buffer, coveredBy, expiryOf, valueOf, type Write } from "./buffer.ts";
 import {
   type Bytes,
   type BytesLike,
-  bytesOf,
+  ValueCopies,
   type KeyValue,
   keyOf,
   userPair,
@@ -67,6 +67,7 @@ export class Transaction {
   /** Ends operations that are given none of their own. */
   readonly #signal: Signal | undefined;
   readonly #buffer = new Buffer();
+  readonly #values = new ValueCopies();
   readonly #locks: PessimisticLocks;
   /** Only in a pessimistic transaction that reads from one snapshot. */
   readonly #reads: ReadValidation | undefined;
@@ -213,7 +214,11 @@ export class Transaction {
 
   /** Writes when it commits. A pessimistic one locks now: `deadlock`, `timeout`, `conflict`. */
   async put(key: BytesLike, value: BytesLike, options: PutOptions = {}): Promise<void> {
-    await this.#write(keyOf(key), { type: "put", value: bytesOf(value), expiresAtMs: 0 }, options);
+    await this.#write(
+      keyOf(key),
+      { type: "put", value: this.#values.of(value), expiresAtMs: 0 },
+      options,
+    );
   }
 
   /**
@@ -223,7 +228,7 @@ export class Transaction {
   async insert(key: BytesLike, value: BytesLike, options: PutOptions = {}): Promise<void> {
     await this.#write(
       keyOf(key),
-      { type: "insert", value: bytesOf(value), expiresAtMs: 0 },
+      { type: "insert", value: this.#values.of(value), expiresAtMs: 0 },
       options,
     );
   }
