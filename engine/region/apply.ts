@@ -3,6 +3,7 @@
  * alike.
  */
 import { afterOperation } from "../mvcc/read/empty-ranges.ts";
+import { MANY_ENTRIES } from "../storage/lsm/memtable/memtable.ts";
 import type { KvOperation } from "../storage/types.ts";
 import { fail as failProgram } from "../base/assert.ts";
 import type { Decoded } from "../base/wire.ts";
@@ -120,12 +121,34 @@ const isVoidInMerge = (replica: Replica, { type }: RegionEntry): boolean =>
 
 function applyWrite(turn: Turn, { region }: Replica, entry: WriteEntry): Outcome {
   if (entry.version !== epochOf(region).version) return { type: "void", currentRegions: [region] };
-  for (const operation of entry.operations) perform(turn, operation);
+  const { operations } = entry;
+  const older = findOlderLocks(turn, operations);
+  for (let i = 0; i < operations.length; i++) perform(turn, operations[i]!, older?.[i]);
   return { type: "write" };
 }
 
-function perform(turn: Turn, operation: KvOperation): void {
-  turn.data.perform(operation);
+/**
+ * False for each operation that deletes a lock which no table has. Every flush writes the few locks
+ * that exist at that moment, so the key ranges of tables would call for a tombstone for each lock.
+ */
+function findOlderLocks(
+  turn: Turn,
+  operations: readonly KvOperation[],
+): readonly boolean[] | undefined {
+  const { data } = turn;
+  if (turn.replaying || data.lockEntries < MANY_ENTRIES || !operations.some(deletesLock))
+    return undefined;
+  const read = tryRead(turn, "optional", 0, (view) =>
+    operations.map((one) => !deletesLock(one) || data.mayBeOlder(view, "lock", one.key)),
+  );
+  return read.type === "value" ? read.value : undefined;
+}
+
+const deletesLock = (operation: KvOperation): operation is KvOperation & { type: "delete" } =>
+  operation.type === "delete" && operation.cf === "lock";
+
+function perform(turn: Turn, operation: KvOperation, mayBeOlder?: boolean): void {
+  turn.data.perform(operation, mayBeOlder);
   turn.emptyRanges = afterOperation(turn.emptyRanges, operation);
 }
 

@@ -22,6 +22,8 @@ export interface KvView {
   ): KvVersion | undefined;
   /** An unpositioned cursor that never leaves `bounds`. */
   cursor(cf: ColumnFamily, bounds: Bounds): KvCursor;
+  /** True if `bounds` are known to hold a value, without a read of any table. */
+  isKnownToHold?(cf: ColumnFamily, bounds: Bounds): boolean;
 }
 
 /** An entry among those of one filter key. */

@@ -147,7 +147,10 @@ export function hasNoVersions(
     if (key < first) first = key;
     if (key > last) last = key;
   }
-  const cursor = reader.view.cursor("write", { lower: first, upper: afterVersions(last) });
+  const bounds = { lower: first, upper: afterVersions(last) };
+  // A seek reads a block of every run, which is wasted on keys that lie far apart.
+  if (reader.view.isKnownToHold?.("write", bounds) === true) return false;
+  const cursor = reader.view.cursor("write", bounds);
   cursor.seek(first);
   return !cursor.valid && cursor.stoppedAt === undefined;
 }

@@ -10,7 +10,7 @@ import type { ColumnFamily, KvOperation } from "../types.ts";
 import type { KvView } from "../view.ts";
 import { isExposed } from "./exposure.ts";
 import { MemtableEdit } from "./memtable/memtable.ts";
-import { findOlder, inMemtable, type TableReader } from "./reading/stack.ts";
+import { findOlder, inMemtable, mayHold, type TableReader } from "./reading/stack.ts";
 import type { Memtable, Stack } from "./types.ts";
 import { stackView } from "./reading/view.ts";
 
@@ -48,14 +48,24 @@ export class Workspace {
     return entry === TOMBSTONE ? undefined : entry;
   }
 
-  /** Copies the value. */
-  perform(operation: KvOperation): void {
+  /** The number of locks and their tombstones in the memtable, as of the last snapshot. */
+  get lockEntries(): number {
+    return this.stack.memtable.entries.lock.size;
+  }
+
+  /** False if no source below the memtable has a value for `key`. Reads only filters. */
+  mayBeOlder(tables: TableReader, cf: ColumnFamily, key: Key): boolean {
+    return mayHold(this.stack, cf, key, tables);
+  }
+
+  /** Copies the value. A delete leaves no tombstone unless its key `mayBeOlder`. */
+  perform(operation: KvOperation, mayBeOlder: boolean = true): void {
     const edit = (this.edit ??= new MemtableEdit(this.stack.memtable, this.stack));
     switch (operation.type) {
       case "put":
         return edit.put(operation.cf, operation.key, operation.value);
       case "delete":
-        return edit.delete(operation.cf, operation.key);
+        return edit.delete(operation.cf, operation.key, mayBeOlder);
       case "delete_range":
         return edit.deleteRange(operation.cf, operation.start, operation.end);
       default:

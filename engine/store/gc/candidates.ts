@@ -1,26 +1,28 @@
 /**
  * Chooses the sources whose keys a sweep must examine. A key has garbage only if it has two
  * versions at or below the safe point, or one that is no live put. So the sweep can leave out the
- * tables that have only later versions, and disjoint tables without garbage of their own: if a key
- * of those has garbage, another source has that key too.
+ * memtables and tables that have only later versions, and disjoint tables without garbage of their
+ * own: if a key of those has garbage, another source has that key too.
  */
+import { highWord } from "../../base/big-endian.ts";
 import { prefixEnd } from "../../base/bytes.ts";
 import { highestSafePoint } from "../../base/keyspace.ts";
 import type { KeyRange } from "../../base/range.ts";
 import { earlierExpiry, isExpiredAt } from "../../mvcc/expiry.ts";
 import { keyOfVersion } from "../../mvcc/keys.ts";
 import { isFree, overlapping } from "../../storage/lsm/compaction/tiering.ts";
+import { emptyMemtable, keepsKeys, MANY_ENTRIES } from "../../storage/lsm/memtable/memtable.ts";
 import { firstReaching, meets } from "../../storage/lsm/run.ts";
-import type { Stack } from "../../storage/lsm/types.ts";
+import type { Memtable, Stack } from "../../storage/lsm/types.ts";
 import { versionOf } from "../../storage/lsm/version.ts";
 import type { TableMeta, TableSummary } from "../../storage/table/types.ts";
 import type { GcRound } from "./state.ts";
 
 export interface Candidates {
-  /** The stack without the tables that are left out. */
+  /** The stack without the sources that are left out. */
   readonly stack: Stack;
   readonly leftOut: number;
-  /** Whether a table that is left out has versions above the safe point. */
+  /** Whether a source that is left out has versions above the safe point. */
   readonly newer: boolean;
   /** The earliest expiry in those tables; 0 if nothing expires. */
   readonly expiresAtMs: number;
@@ -57,13 +59,28 @@ export function candidatesIn(
     .map((run) => run.filter((table) => !leavesOut(table)))
     .toReversed();
   const safePoints = [points.safePoint, ...points.keyspaces.values()];
+  const isLater = (memtable: Memtable): boolean => hasOnlyLater(memtable, highest);
+  const memtable = isLater(stack.memtable) ? emptyMemtable() : stack.memtable;
+  const layers = stack.layers.filter(
+    (layer) => layer.type !== "memtable" || !isLater(layer.memtable),
+  );
+  const memtables = Number(memtable !== stack.memtable) + stack.layers.length - layers.length;
   return {
-    stack: { ...stack, version: versionOf({ write }) },
-    leftOut: summaries.length,
-    newer: summaries.some(({ newestTs }) => safePoints.some((point) => newestTs > point)),
+    stack: { memtable, layers, version: versionOf({ write }) },
+    leftOut: summaries.length + memtables,
+    newer:
+      memtables > 0 ||
+      summaries.some(({ newestTs }) => safePoints.some((point) => newestTs > point)),
     expiresAtMs: summaries.reduce((first, one) => earlierExpiry(first, one.expiresAtMs), 0),
   };
 }
+
+/** True for a large memtable that hides nothing, and has only versions above `safePoint`. */
+const hasOnlyLater = (memtable: Memtable, safePoint: bigint): boolean =>
+  memtable.entries.write.size >= MANY_ENTRIES &&
+  !memtable.hasDeletes &&
+  keepsKeys(memtable, "write") &&
+  memtable.newest.oldestHigh > highWord(safePoint);
 
 /** A range with all versions of the table's keys. */
 const userKeysOf = ({ smallest, largest }: TableMeta): KeyRange => ({

@@ -12,7 +12,7 @@ import { EMPTY_KEY } from "../../../base/bytes.ts";
 import type { KeyRange } from "../../../base/range.ts";
 import type { DiskOperation, DiskReader } from "../../disk.ts";
 import { TableCache } from "../../table/cache.ts";
-import { EntryBytes, NO_VALUE } from "../../table/entry-bytes.ts";
+import { type EntryBytes, NO_VALUE } from "../../table/entry-bytes.ts";
 import { ReadAhead } from "../../table/stream.ts";
 import type { TableDamage, TableMeta } from "../../table/types.ts";
 import { COLUMN_FAMILIES, type ColumnFamily } from "../../types.ts";
@@ -24,7 +24,7 @@ import {
 } from "../range-tombstones.ts";
 import { filterOf, mayFilter } from "../compaction/filter.ts";
 import { isObsolete } from "../compaction/purge.ts";
-import { MemtableEntries } from "../reading/source.ts";
+import { MemtableBytes } from "../reading/source.ts";
 import type { Run } from "../run.ts";
 import type { CompactionJob, ExtractJob, FlushJob, Job, JobOutcome } from "../types.ts";
 import { dataSizeOf, totalBytes } from "../version.ts";
@@ -88,15 +88,14 @@ function* flush({ memtable, sliceBytes }: FlushJob, output: JobOutput): Slices<v
   const families = COLUMN_FAMILIES.filter(
     (cf) => memtable.entries[cf].size + memtable.rangeTombstones[cf].size > 0,
   );
-  const entry = new EntryBytes();
   for (const [i, cf] of families.entries()) {
     const rangeTombstones = rangeTombstonesWithin(memtable.rangeTombstones[cf], ALL);
     const isNeeded = tombstoneRule(false, rangeTombstones);
     output.begin(cf, rangeTombstones, families.length - 1 - i);
-    const cursor = new MemtableEntries(memtable, cf);
+    const cursor = new MemtableBytes(memtable, cf);
     let work = 0;
-    for (cursor.seek(EMPTY_KEY); cursor.valid; cursor.next()) {
-      if (isNeeded(entry.set(cursor.key, cursor.entry))) output.add(entry);
+    for (let entry = cursor.next(); entry !== undefined; entry = cursor.next()) {
+      if (isNeeded(entry)) output.add(entry);
       work += workOf(entry);
       if (work < sliceBytes) continue;
       work = 0;

@@ -16,6 +16,7 @@ import { readU32, writeU32 } from "../../../base/big-endian.ts";
 import { assert } from "../../../base/assert.ts";
 import { EMPTY_BYTES, keyFromRange, writeKey } from "../../../base/bytes.ts";
 import type { Key } from "../../../base/bytes.ts";
+import { type EntryBytes, wordsOf } from "../../table/entry-bytes.ts";
 import { TOMBSTONE } from "../../table/types.ts";
 import type { Entry, Sink } from "../../table/types.ts";
 import { filterKeyBytes } from "../../table/filter-key.ts";
@@ -25,6 +26,8 @@ export interface Arena {
   readonly chunks: Uint8Array[];
   /** The buffer of each chunk, cached because the getter calls into the V8 runtime. */
   readonly buffers: ArrayBufferLike[];
+  /** A view of each chunk. */
+  readonly words: DataView[];
   /** The index of the current chunk, and how many of its bytes are used. */
   filling: number;
   used: number;
@@ -47,6 +50,7 @@ export const MAX_KEPT_KEY: number = CHUNK - SIZE_BYTES - 1;
 export const newArena = (): Arena => ({
   chunks: [EMPTY_BYTES],
   buffers: [EMPTY_BYTES.buffer],
+  words: [wordsOf(EMPTY_BYTES)],
   filling: 0,
   used: 0,
 });
@@ -100,6 +104,10 @@ export function keptPrecedes(arena: Arena, slot: Slot, key: Key, length: number)
   return size < key.length;
 }
 
+/** The first four of the last eight bytes of the key stored at `slot`. */
+export const keptSuffixHigh = (arena: Arena, slot: Slot): number =>
+  arena.words[Math.floor((slot - 1) / CHUNK)]!.getInt32(((slot - 1) % CHUNK) - SIZE_BYTES - 8);
+
 /** The key stored at `slot`, without its first `length` bytes. */
 export function keptRest(arena: Arena, slot: Slot, length: number): Key {
   const position = slot - 1;
@@ -124,6 +132,21 @@ export function passEntry(arena: Arena, slot: Slot, sink: Sink): boolean {
   const chunk = arena.chunks[Math.floor((slot - 1) / CHUNK)]!;
   const start = ((slot - 1) % CHUNK) + SIZE_BYTES;
   return sink.accept(chunk, start, start + readU32(chunk, start - SIZE_BYTES));
+}
+
+/** Points `entry` to the value at `slot`, which is no tombstone, and to its key if that is kept. */
+export function pointTo(arena: Arena, slot: Slot, entry: EntryBytes, hasKey: boolean): void {
+  const index = Math.floor((slot - 1) / CHUNK);
+  const start = (slot - 1) % CHUNK;
+  const words = (entry.valueWords = arena.words[index]!);
+  entry.values = arena.chunks[index]!;
+  entry.valueStart = start + SIZE_BYTES;
+  entry.valueEnd = start + SIZE_BYTES + words.getUint32(start);
+  if (!hasKey) return;
+  entry.keys = entry.values;
+  entry.keyWords = words;
+  entry.keyEnd = start - SIZE_BYTES;
+  entry.keyStart = start - SIZE_BYTES - words.getUint32(start - SIZE_BYTES);
 }
 
 /** Writes `value` at an allocated position. */
@@ -152,8 +175,9 @@ function refill(arena: Arena, atLeast: number): void {
 }
 
 /** Returns its index. */
-function addChunk({ chunks, buffers }: Arena, size: number): number {
+function addChunk({ chunks, buffers, words }: Arena, size: number): number {
   const chunk = new Uint8Array(size);
   buffers.push(chunk.buffer);
+  words.push(wordsOf(chunk));
   return chunks.push(chunk) - 1;
 }

@@ -58,6 +58,15 @@ export function emptyMemtable(): Memtable {
 export const isEmpty = (memtable: Memtable): boolean =>
   sizeOf(memtable.entries) === 0 && !hasRangeTombstones(memtable);
 
+/**
+ * From this many entries of a family on, it pays to spare a memtable's readers and writers work.
+ */
+export const MANY_ENTRIES = 1024;
+
+/** Whether each value of `cf` has its key before it in the arena. */
+export const keepsKeys = ({ generation }: Memtable, cf: ColumnFamily): boolean =>
+  cf === "write" && generation !== NO_GENERATION;
+
 /** Whether any column family has a range tombstone. */
 export const hasRangeTombstones = ({ rangeTombstones }: Memtable): boolean =>
   sizeOf(rangeTombstones) > 0;
@@ -102,10 +111,12 @@ export class MemtableEdit {
     this.bytes += keptBytes(value.length);
   }
 
-  delete(cf: ColumnFamily, key: Key): void {
+  /** `mayBeOlder` is false if the caller knows that no older source has a value for `key`. */
+  delete(cf: ColumnFamily, key: Key, mayBeOlder: boolean = true): void {
     this.hasDeletes ||= cf !== "lock";
     const edit = this.edit(cf);
-    if (!isRangeDeleted(this.rangeTombstones[cf], key) && mayHold(this.older, cf, key)) {
+    const isHidden = isRangeDeleted(this.rangeTombstones[cf], key);
+    if (mayBeOlder && !isHidden && mayHold(this.older, cf, key)) {
       if (edit.set(key, TOMBSTONE) === undefined) this.added(cf, key);
     } else if (edit.remove(key) !== undefined) {
       this.bytes -= heapBytes(key);

@@ -14,7 +14,7 @@ import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import type { Key } from "../../../base/bytes.ts";
 import { KeyHash } from "../../table/filter.ts";
 import { filterKeyLength } from "../../table/filter-key.ts";
-import { keepWithKey, keptBeginsWith, keptPrecedes } from "./arena.ts";
+import { keepWithKey, keptBeginsWith, keptPrecedes, keptSuffixHigh } from "./arena.ts";
 import type { Arena, Slot } from "./arena.ts";
 
 /** Approximate memory per filter key. */
@@ -35,6 +35,8 @@ const MAX_SLOT = 2 ** 31 - 1;
 export class NewestIndex {
   /** Counts the edits that have changed it. */
   generation = 0;
+  /** A lower bound of the upper 32 bits of all timestamps that were put. */
+  oldestHigh: number = 2 ** 32 - 1;
   private readonly arena: Arena;
   private readonly hash: KeyHash = new KeyHash();
   /**
@@ -66,6 +68,9 @@ export class NewestIndex {
     const length = filterKeyLength("write", key);
     const bucket = this.bucketOf(key, length);
     if (slot > MAX_SLOT) this.isOverrun = true;
+    const hasTimestamp = !this.isOverrun && length < key.length;
+    const high = hasTimestamp ? ~keptSuffixHigh(this.arena, slot) >>> 0 : 0;
+    if (high < this.oldestHigh) this.oldestHigh = high;
     if (this.isOverrun) return false;
     const known = Math.abs(this.buckets[bucket + 1]!);
     if (known === NONE) {

@@ -5,11 +5,13 @@ import type { Key } from "../../../base/bytes.ts";
 import type { KeyRange } from "../../../base/range.ts";
 import * as tree from "../../../base/tree.ts";
 import type { Tree } from "../../../base/tree.ts";
-import type { Entry, EntryCursor, Sink } from "../../table/types.ts";
+import { EntryBytes } from "../../table/entry-bytes.ts";
+import { type Entry, type EntryCursor, type Sink, TOMBSTONE } from "../../table/types.ts";
 import type { ColumnFamily } from "../../types.ts";
 import type { Bounds } from "../../view.ts";
-import { entryAt, passEntry } from "../memtable/arena.ts";
+import { entryAt, passEntry, pointTo } from "../memtable/arena.ts";
 import type { Arena, Slot } from "../memtable/arena.ts";
+import { keepsKeys } from "../memtable/memtable.ts";
 import { NO_RANGE_TOMBSTONES } from "../range-tombstones.ts";
 import { firstFrom, firstReaching } from "../run.ts";
 import type { Run } from "../run.ts";
@@ -70,6 +72,35 @@ export class MemtableEntries implements EntryCursor {
       wantsMore = passEntry(this.arena, cursor.value, sink);
       cursor.next();
     } while (wantsMore && cursor.valid && (bound.length === 0 || cursor.key < bound));
+  }
+}
+
+/** One pass over a column family of a memtable, with entries that point into its arena. */
+export class MemtableBytes {
+  private readonly cursor: tree.Cursor<Slot>;
+  private readonly arena: Arena;
+  /** For entries whose key is in the arena, if there are such, and for the others. */
+  private readonly inArena: EntryBytes | undefined;
+  private readonly copied: EntryBytes = new EntryBytes();
+
+  constructor(memtable: Memtable, cf: ColumnFamily) {
+    this.cursor = tree.first(memtable.entries[cf]);
+    this.arena = memtable.arena;
+    this.inArena = keepsKeys(memtable, cf) ? new EntryBytes() : undefined;
+  }
+
+  /** The next entry, valid until the next call; undefined at the end. */
+  next(): EntryBytes | undefined {
+    const { cursor, arena, inArena, copied } = this;
+    if (!cursor.valid) return undefined;
+    const slot = cursor.value;
+    const entry =
+      slot === TOMBSTONE
+        ? copied.set(cursor.key, TOMBSTONE)
+        : (inArena ?? copied.setKey(cursor.key));
+    if (slot !== TOMBSTONE) pointTo(arena, slot, entry, inArena !== undefined);
+    cursor.next();
+    return entry;
   }
 }
 

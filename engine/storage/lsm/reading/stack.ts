@@ -9,7 +9,7 @@ import * as tree from "../../../base/tree.ts";
 import { TOMBSTONE } from "../../table/types.ts";
 import type { Entry, EntryCursor, TableMeta } from "../../table/types.ts";
 import type { ColumnFamily } from "../../types.ts";
-import { filterKeyLength } from "../../table/filter-key.ts";
+import { filterKey, filterKeyLength } from "../../table/filter-key.ts";
 import { entryAt } from "../memtable/arena.ts";
 import { NONE } from "../memtable/newest-index.ts";
 import { isRangeDeleted, isRangeDeletedIn } from "../range-tombstones.ts";
@@ -88,18 +88,32 @@ export function findOlder(
   return undefined;
 }
 
-/** Whether there may be a value for `key` under the memtable. Reads no table. */
-export function mayHold({ layers, version }: Older, cf: ColumnFamily, key: Key): boolean {
+/**
+ * Whether there may be a value for `key` under the memtable. Reads the filters of tables through
+ * `filters`; without it, a table may have any key of its range.
+ */
+export function mayHold(
+  { layers, version }: Older,
+  cf: ColumnFamily,
+  key: Key,
+  filters?: Pick<TableReader, "mayContain">,
+): boolean {
+  const passes = (table: TableMeta | undefined): boolean =>
+    table !== undefined &&
+    (filters === undefined ||
+      (table.entries > table.tombstones && filters.mayContain(table, filterKey(cf, key))));
+  const mayHave = (table: TableMeta): boolean =>
+    table.cf === cf && spans(table, key) && passes(table);
   for (const layer of layers) {
     if (layer.type === "memtable") {
       const found = inMemtable(layer.memtable, cf, key);
       if (found !== undefined) return found !== TOMBSTONE;
-    } else if (layer.tables.some((table) => table.cf === cf && spans(table, key))) {
+    } else if (layer.tables.some(mayHave)) {
       return true;
     }
   }
   return version.levels[cf].some((run, level) =>
-    level === 0 ? run.some((table) => spans(table, key)) : tableOf(run, key) !== undefined,
+    level === 0 ? run.some(mayHave) : passes(tableOf(run, key)),
   );
 }
 

@@ -1,7 +1,8 @@
 /** The read view of a stack: its sources merged, without deleted keys. */
 import { assert } from "../../../base/assert.ts";
-import { EMPTY_BYTES, EMPTY_KEY, type Key } from "../../../base/bytes.ts";
+import { EMPTY_BYTES, EMPTY_KEY, inRange, type Key } from "../../../base/bytes.ts";
 import { isEmptyRange, type KeyRange, within } from "../../../base/range.ts";
+import * as tree from "../../../base/tree.ts";
 import { afterFilterKey } from "../../table/filter-key.ts";
 import { type EntryCursor, type TableMeta, TOMBSTONE } from "../../table/types.ts";
 import type { ColumnFamily } from "../../types.ts";
@@ -12,6 +13,7 @@ import {
   type KvVersion,
   type KvView,
 } from "../../view.ts";
+import { MANY_ENTRIES } from "../memtable/memtable.ts";
 import { NO_RANGE_TOMBSTONES, rangeTombstonesWithin, unite } from "../range-tombstones.ts";
 import { MergeCursor, type MergeInput } from "./merge.ts";
 import { firstEntry, HIDDEN } from "./point.ts";
@@ -76,6 +78,12 @@ class StackView implements KvView {
     const inputs = this.inputs(cf, bounds);
     if (this.budget !== undefined) return new BudgetedCursor(inputs, cf, bounds, this.budget);
     return new ViewCursor(inputs, bounds);
+  }
+
+  isKnownToHold(cf: ColumnFamily, { lower, upper }: Bounds): boolean {
+    const entries = this.stack.memtable.entries[cf];
+    const first = entries.size < MANY_ENTRIES ? undefined : tree.ceiling(entries, lower);
+    return first !== undefined && first.value !== TOMBSTONE && inRange(first.key, lower, upper);
   }
 
   inputs(cf: ColumnFamily, bounds: Bounds): readonly MergeInput[] {
