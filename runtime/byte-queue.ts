@@ -27,6 +27,12 @@ export class ByteQueue {
     return this.#end - size;
   }
 
+  /** Appends `bytes` without a copy. They must not change any more. */
+  keep(bytes: Uint8Array): void {
+    this.#endChunk();
+    this.#chunks.push(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length));
+  }
+
   /** Empties the queue. */
   take(): readonly Buffer[] {
     if (this.slab.length > this.#slabBytes) this.#replaceSlab(EMPTY);

@@ -57,6 +57,8 @@ export interface GrpcClient {
 }
 
 const WINDOW_BYTES = 16 << 20;
+/** With the default of 16 KiB, a large reply costs both sides hundreds of calls. */
+const FRAME_BYTES = 256 << 10;
 const MAX_MESSAGE_BYTES = 256 << 20;
 /** A connection that answers no ping within this time is broken. */
 const PING_EVERY_MS = 10_000;
@@ -163,7 +165,7 @@ function openSession(address: string, tls: TlsOptions | undefined): ClientHttp2S
   if (!URL.canParse(`http://${address}`)) throw new Error(`${address} is not a valid address`);
   let connecting: NodeJS.Timeout | undefined;
   const session = connect(`${tls === undefined ? "http" : "https"}://${address}`, {
-    settings: { enablePush: false, initialWindowSize: WINDOW_BYTES },
+    settings: { enablePush: false, initialWindowSize: WINDOW_BYTES, maxFrameSize: FRAME_BYTES },
     maxSessionMemory: 1024,
     createConnection(url) {
       const socket = openSocket(url, tls);

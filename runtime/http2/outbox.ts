@@ -5,7 +5,7 @@
 import type { Socket } from "node:net";
 import { ByteQueue } from "../byte-queue.ts";
 import { inMicrotask } from "../microtask.ts";
-import { FRAME_HEADER_BYTES, writeFrameHeader } from "./frames.ts";
+import { DATA, FRAME_HEADER_BYTES, writeFrameHeader } from "./frames.ts";
 
 /** Shared by the connections of a server. */
 export interface SendBudget {
@@ -18,6 +18,8 @@ export const CONNECTION_UNSENT_BYTES: number = 8 << 20;
 /** Further data waits in its stream, where a reset frees it and control frames overtake it. */
 const SOCKET_BYTES = 1 << 20;
 const SLAB_BYTES = 16 << 10;
+/** A payload of this size is not copied. */
+export const KEPT_PAYLOAD_BYTES: number = SLAB_BYTES;
 
 export class Outbox {
   /** Frames that the kernel has not taken yet. */
@@ -62,11 +64,24 @@ export class Outbox {
 
   /** Appends `size` bytes of frames, which the caller fills at once. Returns their offset. */
   reserve(size: number): number {
+    this.#queue(size);
+    return this.#frames.reserve(size);
+  }
+
+  #queue(size: number): void {
     if (this.#queuedBytes === 0) inMicrotask(() => this.flush());
     this.#queuedBytes += size;
     this.framedBytes += size;
     this.count(size);
-    return this.#frames.reserve(size);
+  }
+
+  /** A DATA frame. Keeps a payload from `KEPT_PAYLOAD_BYTES` on, and copies a smaller one. */
+  data(stream: number, payload: Uint8Array): void {
+    if (payload.length < KEPT_PAYLOAD_BYTES) return this.frame(DATA, 0, stream, payload);
+    const at = this.reserve(FRAME_HEADER_BYTES);
+    writeFrameHeader(this.slab, at, payload.length, DATA, 0, stream);
+    this.#queue(payload.length);
+    this.#frames.keep(payload);
   }
 
   /** Copies `payload`. */

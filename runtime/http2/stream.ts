@@ -4,7 +4,7 @@
  */
 import type { Headers } from "./hpack.ts";
 import * as frames from "./frames.ts";
-import type { Outbox } from "./outbox.ts";
+import { KEPT_PAYLOAD_BYTES, type Outbox } from "./outbox.ts";
 import type { Client } from "../network/tls.ts";
 
 /** Receives the client's events on a stream. */
@@ -94,8 +94,9 @@ export class ServerStream {
     this.flush();
   }
 
-  /** Borrows `bytes`: what the windows do not admit at once is copied. */
+  /** Borrows `bytes`. */
   writeCopy(bytes: Uint8Array): void {
+    if (bytes.length >= KEPT_PAYLOAD_BYTES) return this.write(Buffer.from(bytes));
     this.write(bytes);
     const rest = this.#waiting.pop();
     if (rest !== undefined) this.#waiting.push(Buffer.from(rest));
@@ -170,7 +171,7 @@ export class ServerStream {
       const part = this.#take(room);
       this.window -= part.length;
       this.connection.sent(part.length);
-      this.connection.outbox.frame(frames.DATA, 0, this.id, part);
+      this.connection.outbox.data(this.id, part);
     }
     const flushed = this.#flushed;
     this.#flushed = undefined;
