@@ -7,6 +7,7 @@
  */
 import type { Crc32 } from "../../base/checksum.ts";
 import { assert } from "../../base/assert.ts";
+import { concatBytes } from "../../base/bytes.ts";
 import * as idMap from "../../base/id-map.ts";
 import type { DiskFill, DiskRead, DiskReader, FileName, ReadEffect, ReadInput } from "../disk.ts";
 import { ReadLatency } from "./read-latency.ts";
@@ -38,6 +39,15 @@ export const NO_WAIT = "no_wait";
 
 const PENDING = { ok: false, reason: "pending" } as const;
 const NO_WAITERS: readonly WaiterName[] = [];
+
+type Gathered =
+  { readonly ok: true; readonly parts: readonly Uint8Array[] } | Extract<DiskFill, { ok: false }>;
+
+/** A small part is copied, so that it does not keep its whole extent in memory. */
+function joinParts(parts: readonly Uint8Array[]): Uint8Array {
+  const only = parts.length === 1 ? parts[0] : undefined;
+  return only !== undefined && only.length === only.buffer.byteLength ? only : concatBytes(parts);
+}
 
 export class DiskReads implements DiskReader {
   readonly latency: ReadLatency = new ReadLatency();
@@ -183,19 +193,28 @@ export class DiskReads implements DiskReader {
       this.#observe(read.ok ? read.bytes.length : 0);
       return read;
     }
+    // A pending read is repeated, and must not cost a buffer each time.
+    const held = this.#gather(file, offset, offset + length);
+    if (held !== undefined) return held.ok ? { ok: true, bytes: joinParts(held.parts) } : held;
     const bytes = new Uint8Array(length);
-    const fill = this.readInto(file, offset, length, bytes);
+    const fill = this.#readNow(file, offset, length, bytes);
     if (!fill.ok) return fill;
     return { ok: true, bytes: fill.length < length ? bytes.slice(0, fill.length) : bytes };
   }
 
   readInto(file: FileName, offset: number, length: number, into: Uint8Array): DiskFill {
-    if (this.#kind === NO_WAIT && this.#defers()) {
-      this.hasMissed = true;
-      return PENDING;
+    const held = this.#blocks() ? undefined : this.#gather(file, offset, offset + length);
+    if (held === undefined) return this.#readNow(file, offset, length, into);
+    if (!held.ok) return held;
+    let filled = 0;
+    for (const part of held.parts) {
+      into.set(part, filled);
+      filled += part.length;
     }
-    const held = this.#blocks() ? undefined : this.#gather(file, offset, offset + length, into);
-    if (held !== undefined) return held;
+    return { ok: true, length: filled };
+  }
+
+  #readNow(file: FileName, offset: number, length: number, into: Uint8Array): DiskFill {
     const fill = this.#disk.readInto(file, offset, length, into);
     this.#observe(length);
     return fill;
@@ -235,8 +254,13 @@ export class DiskReads implements DiskReader {
     if (this.#lastReadUs !== undefined) this.latency.observeBlocking(this.#lastReadUs(), bytes);
   }
 
-  /** Copies [start, end) from extents, and requests what is missing. Undefined: the read blocks. */
-  #gather(file: FileName, start: number, end: number, into: Uint8Array): DiskFill | undefined {
+  /** Finds [start, end) in extents, and requests what is missing. Undefined: the read blocks. */
+  #gather(file: FileName, start: number, end: number): Gathered | undefined {
+    if (this.#kind === NO_WAIT && this.#defers()) {
+      this.hasMissed = true;
+      return PENDING;
+    }
+    const parts: Uint8Array[] = [];
     let isComplete = true;
     for (let at = start; at < end;) {
       let extent = this.#covering(file, at);
@@ -263,13 +287,12 @@ export class DiskReads implements DiskReader {
       } else if (!result.ok) return result;
       else {
         const part = result.bytes.subarray(at - extent.start, to - extent.start);
-        into.set(part, at - start);
-        if (at + part.length < to && isComplete)
-          return { ok: true, length: at + part.length - start };
+        parts.push(part);
+        if (at + part.length < to && isComplete) break;
       }
       at = to;
     }
-    return isComplete ? { ok: true, length: end - start } : PENDING;
+    return isComplete ? { ok: true, parts } : PENDING;
   }
 
   #covering(file: FileName, offset: number): Extent | undefined {
@@ -302,7 +325,7 @@ export class DiskReads implements DiskReader {
     return owner === waiter.name && bytes < HOLDERS_BYTES + RESERVE_BYTES;
   }
 
-  #withoutMemory(): DiskFill | undefined {
+  #withoutMemory(): typeof PENDING | undefined {
     if (this.hasMissed) return PENDING;
     const { name } = this.#running();
     if (name === this.#waiters.reserveOwner) return undefined;
