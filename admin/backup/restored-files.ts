@@ -22,6 +22,7 @@ export function describeRestoreWays({
   read,
   sent,
   problem,
+  merged,
   refused,
   refusal,
 }: RestoreWays): string[] {
@@ -29,6 +30,9 @@ export function describeRestoreWays({
   return [
     ...(read === 0 ? [] : [`${plural(read, "file")} read by the stores`]),
     ...(sent === 0 ? [] : [`${plural(sent, "file")} passed through this command${cause}`]),
+    ...(merged === 0
+      ? []
+      : [`${plural(merged, "file")} merged with later changes by this command`]),
     ...(refused === 0 ? [] : [`${plural(refused, "key range")} sent row by row (${refusal})`]),
   ];
 }

@@ -8,9 +8,9 @@ import { PLAN } from "../client/backup/manifest.ts";
 import { Ending } from "../client/signals.ts";
 import { type BackupLocation, DataFile, type DataFileRequest } from "../protocol/gen/kvrpcpb.ts";
 import { FAILED_PRECONDITION, INVALID_ARGUMENT } from "../protocol/status.ts";
-import { DIGEST_BYTES } from "../storage/backup-file/format.ts";
-import { joinedFile } from "../storage/backup-file/writer.ts";
-import { BrError, type BrPorts, type Crypto, type ExternalStorage } from "./ports.ts";
+import { type Content, lengthOf } from "../storage/backup-file/format.ts";
+import { fileHeader } from "../storage/backup-file/writer.ts";
+import { BrError, type BrPorts, type ExternalStorage } from "./ports.ts";
 
 /** Half of a call's time, so that the file can still pass through the command. */
 export const WRITE_WITHIN_MS = 10_000;
@@ -20,8 +20,10 @@ const MAX_WRITES = 32;
 
 export interface DataFilePorts {
   /** Encrypts and decrypts if the location has a secret. Throws unless the location is allowed. */
-  readonly open: (location: BackupLocation) => Pick<ExternalStorage, "read" | "write">;
-  readonly sha256: Crypto["sha256"];
+  readonly open: (
+    location: BackupLocation,
+  ) => Pick<ExternalStorage, "read"> & { write(name: string, content: Content): Promise<void> };
+  readonly sha256: (content: Content) => Promise<Uint8Array>;
   readonly clock: Pick<BrPorts["clock"], "sleep">;
 }
 
@@ -68,10 +70,10 @@ export class DataFileSaver {
       throw new BrError(FAILED_PRECONDITION, text);
     }
     const range = { start: keyFromBytes(first), end: keyFromBytes(file.limit) };
-    const bytes = joinedFile(backupId, range, file.parts);
-    const digest = await sha256(bytes.subarray(0, -DIGEST_BYTES));
-    bytes.set(digest, bytes.length - DIGEST_BYTES);
-    await storage.write(name, bytes);
-    return DataFile.make({ ...file, parts: [], sha256: hex(digest), fileBytes: bytes.length });
+    const body = [fileHeader(backupId, range), ...file.parts];
+    const digest = await sha256(body);
+    await storage.write(name, [...body, digest]);
+    const fileBytes = lengthOf(body) + digest.length;
+    return DataFile.make({ ...file, parts: [], sha256: hex(digest), fileBytes });
   }
 }

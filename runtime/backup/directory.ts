@@ -11,6 +11,7 @@ import {
   type Directory,
   refuse,
 } from "../../engine/client/backup/ports.ts";
+import { type Content, joined, partsOf } from "../../engine/storage/backup-file/format.ts";
 import { lockDirectory } from "../files/lock.ts";
 import { createDirectory, LocalStorage } from "../objects/local.ts";
 import { type ObjectStorage, StorageError } from "../objects/storage.ts";
@@ -25,7 +26,10 @@ const IGNORED = /^(lock\.[0-9a-z]+\.\d+\.\d+(\.\w+)?|lost\+found)$/;
 /** The only file that a resumed backup writes again. */
 const REPLACED = "cluster.json";
 
-export const sha256: Digest = (bytes) => createHash("sha256").update(bytes).digest();
+export const sha256: Digest = (content) =>
+  partsOf(content)
+    .reduce((hash, part) => hash.update(part), createHash("sha256"))
+    .digest();
 
 export class BackupDirectory implements Directory {
   readonly path: string;
@@ -73,10 +77,10 @@ export class BackupDirectory implements Directory {
     return names.filter((name) => !IGNORED.test(name));
   }
 
-  async read(name: string, maxBytes: number): Promise<Uint8Array | undefined> {
+  async read(name: string, maxBytes: number, into?: Uint8Array): Promise<Uint8Array | undefined> {
     const { key } = this;
     const limit = maxBytes + BACKUP_HEADER_BYTES;
-    const stored = await attempt("read", () => this.#storage.read(name, limit + 1));
+    const stored = await attempt("read", () => this.#storage.read(name, limit + 1, 0, into));
     if (stored === undefined) return undefined;
     const path = `${this.path}/${name}`;
     if (key === undefined) {
@@ -92,9 +96,9 @@ export class BackupDirectory implements Directory {
     return bytes === "damaged" ? damaged(this, name, "fails its authentication") : bytes;
   }
 
-  write(name: string, bytes: Uint8Array): Promise<void> {
+  write(name: string, content: Content): Promise<void> {
     const options = { exclusive: name !== REPLACED };
-    const stored = this.key?.encrypt(name, bytes) ?? bytes;
+    const stored = this.key?.encrypt(name, joined(content)) ?? content;
     return attempt("write", () => this.#storage.write(name, stored, options));
   }
 

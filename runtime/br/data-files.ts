@@ -1,4 +1,6 @@
 /** Connects `engine/br/data-files.ts` to a store's replies and to its storage. */
+import { createHash } from "node:crypto";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { DataFileSaver, type DataFilePorts, WRITE_WITHIN_MS } from "../../engine/br/data-files.ts";
 import { BrError } from "../../engine/br/ports.ts";
 import { StorageBackend } from "../../engine/protocol/gen/brpb.ts";
@@ -9,21 +11,40 @@ import type {
 } from "../../engine/protocol/gen/kvrpcpb.ts";
 import * as status from "../../engine/protocol/status.ts";
 import type { Waiter } from "../../engine/service/ports.ts";
+import { type Content, joined, partsOf } from "../../engine/storage/backup-file/format.ts";
 import { BackupKey } from "../backup/encryption.ts";
 import { MonotonicClock } from "../client/transport.ts";
 import { type AllowedStorage, brSettings } from "../config/br.ts";
 import type { TikvFile } from "../config/tikv-schema.ts";
 import { describeError, type Logger } from "../log.ts";
-import { CRYPTO } from "./algorithms.ts";
 import { openStorage } from "./storage.ts";
+
+/** So much is hashed in one turn of the event loop. */
+const SLICE_BYTES = 256 << 10;
 
 export function dataFilePorts(settings: TikvFile): DataFilePorts {
   const { allowed } = brSettings(settings);
   return {
     open: (location) => openLocation(allowed, location),
-    sha256: (bytes) => CRYPTO.sha256(bytes),
+    sha256,
     clock: new MonotonicClock(),
   };
+}
+
+/** On this thread, because `subtle.digest` would first copy the file here, which takes as long. */
+async function sha256(content: Content): Promise<Uint8Array> {
+  const hash = createHash("sha256");
+  let hashed = 0;
+  for (const part of partsOf(content)) {
+    for (let at = 0; at < part.length; at += SLICE_BYTES) {
+      const slice = part.subarray(at, at + SLICE_BYTES);
+      hash.update(slice);
+      if ((hashed += slice.length) < SLICE_BYTES) continue;
+      hashed = 0;
+      await nextTurn();
+    }
+  }
+  return hash.digest();
 }
 
 /** For `Requests.intercept`. */
@@ -69,6 +90,6 @@ function openLocation(
       const bytes = stored && key.decrypt(name, stored);
       return typeof bytes === "string" ? undefined : bytes;
     },
-    write: (name, bytes) => storage.write(name, key.encrypt(name, bytes)),
+    write: (name, content) => storage.write(name, key.encrypt(name, joined(content))),
   };
 }

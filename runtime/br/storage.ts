@@ -3,7 +3,7 @@
  * be one that the store's configuration lists. No message holds credentials.
  */
 import { isAbsolute, resolve } from "node:path";
-import { BrError, type ExternalStorage } from "../../engine/br/ports.ts";
+import { BrError } from "../../engine/br/ports.ts";
 import type { Signal } from "../../engine/client/ports.ts";
 import type { S3, StorageBackend } from "../../engine/protocol/gen/brpb.ts";
 import * as status from "../../engine/protocol/status.ts";
@@ -17,7 +17,7 @@ export function openStorage(
   allowed: readonly AllowedStorage[],
   given: StorageBackend | undefined,
   signal: Signal,
-): ExternalStorage {
+): Pick<ObjectStorage, "read" | "size" | "write"> {
   const backend = given?.backend;
   if (backend === undefined) {
     throw new BrError(status.INVALID_ARGUMENT, "only local:// and s3:// storage is supported");

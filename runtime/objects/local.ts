@@ -2,6 +2,13 @@
 import { constants, existsSync } from "node:fs";
 import { access, mkdir, open, readdir, rename, rm, stat } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
+import { EMPTY_BYTES } from "../../engine/base/bytes.ts";
+import {
+  type Content,
+  joined,
+  lengthOf,
+  partsOf,
+} from "../../engine/storage/backup-file/format.ts";
 import {
   attempt,
   holds,
@@ -25,9 +32,14 @@ export class LocalStorage implements ObjectStorage {
     return attempt("list", this, folder, async () => (await unlessAbsent(readdir(path))) ?? []);
   }
 
-  read(name: string, maxBytes: number, offset: number = 0): Promise<Uint8Array | undefined> {
+  read(
+    name: string,
+    maxBytes: number,
+    offset: number = 0,
+    into?: Uint8Array,
+  ): Promise<Uint8Array | undefined> {
     const path = join(this.location, name);
-    return attempt("read", this, name, () => unlessAbsent(readPart(path, maxBytes, offset)));
+    return attempt("read", this, name, () => unlessAbsent(readPart(path, maxBytes, offset, into)));
   }
 
   size(name: string): Promise<number | undefined> {
@@ -35,11 +47,11 @@ export class LocalStorage implements ObjectStorage {
     return attempt("read", this, name, async () => (await unlessAbsent(stat(path)))?.size);
   }
 
-  write(name: string, bytes: Uint8Array, { exclusive }: WriteOptions = {}): Promise<void> {
+  write(name: string, content: Content, { exclusive }: WriteOptions = {}): Promise<void> {
     const path = join(this.location, name);
     const temporary = `${path}.tmp`;
     return attempt("write", this, name, async () => {
-      if (exclusive === true && existsSync(path) && !(await holds(this, name, bytes))) {
+      if (exclusive === true && existsSync(path) && !(await holds(this, name, joined(content)))) {
         throw new StorageError(WRITTEN_BY_ANOTHER);
       }
       const folder = dirname(path);
@@ -49,7 +61,10 @@ export class LocalStorage implements ObjectStorage {
       await rm(temporary, { force: true });
       const file = await open(temporary, "wx");
       try {
-        for (let at = 0; at < bytes.length;) at += (await file.write(bytes, at)).bytesWritten;
+        let { bytesWritten: at } = await file.writev([...partsOf(content)]);
+        // After a short write, the next one tells the cause.
+        const bytes = at < lengthOf(content) ? joined(content) : EMPTY_BYTES;
+        while (at < bytes.length) at += (await file.write(bytes, at)).bytesWritten;
         await file.sync();
         await rename(temporary, path);
       } catch (error) {
@@ -94,13 +109,18 @@ const unlessAbsent = <T>(work: Promise<T>): Promise<T | undefined> =>
     throw error;
   });
 
-async function readPart(path: string, maxBytes: number, offset: number): Promise<Uint8Array> {
+async function readPart(
+  path: string,
+  maxBytes: number,
+  offset: number,
+  into: Uint8Array | undefined,
+): Promise<Uint8Array> {
   // Without O_NONBLOCK, opening a FIFO would wait for a writer.
   const file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK);
   try {
-    const bytes = new Uint8Array(
-      Math.min(Math.max((await file.stat()).size - offset, 0), maxBytes),
-    );
+    const size = Math.min(Math.max((await file.stat()).size - offset, 0), maxBytes);
+    const bytes =
+      into !== undefined && size <= into.length ? into.subarray(0, size) : new Uint8Array(size);
     for (let at = 0; at < bytes.length;) {
       const { bytesRead } = await file.read(bytes, at, bytes.length - at, offset + at);
       if (bytesRead === 0) return bytes.subarray(0, at);

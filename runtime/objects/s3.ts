@@ -1,4 +1,5 @@
 /** Object storage below a prefix of an S3 bucket. */
+import { type Content, joined } from "../../engine/storage/backup-file/format.ts";
 import { type BucketOptions, EXISTS, S3Bucket, type S3Reply, type S3Request } from "./s3-bucket.ts";
 import { sendIfAbsent } from "./s3-exclusive.ts";
 import {
@@ -89,7 +90,8 @@ export class S3Storage implements ObjectStorage {
     });
   }
 
-  write(name: string, body: Uint8Array, { exclusive }: WriteOptions = {}): Promise<void> {
+  write(name: string, content: Content, { exclusive }: WriteOptions = {}): Promise<void> {
+    const body = joined(content);
     const [bucket, { headers = {} }, key] = [this.#bucket, this.#options, this.#prefix + name];
     const finish: Finish = (request, ...expected) =>
       exclusive === true

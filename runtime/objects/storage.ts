@@ -1,4 +1,5 @@
 /** Where backups are kept: whole files under names, in a local directory or an S3 bucket. */
+import type { Content } from "../../engine/storage/backup-file/format.ts";
 import { problemOf } from "../problem.ts";
 
 /** Every failure is a `StorageError`. A name may have folders, as in `1/a.sst`. */
@@ -7,12 +8,19 @@ export interface ObjectStorage {
   readonly location: string;
   /** The files and folders directly below `folder`; none if it is absent. */
   list(folder?: string): Promise<string[]>;
-  /** At most `maxBytes`, by default from the start; undefined if the file is absent. */
-  read(name: string, maxBytes: number, offset?: number): Promise<Uint8Array | undefined>;
+  /**
+   * At most `maxBytes`, by default from the start; undefined if the file is absent. May use `into`.
+   */
+  read(
+    name: string,
+    maxBytes: number,
+    offset?: number,
+    into?: Uint8Array,
+  ): Promise<Uint8Array | undefined>;
   /** Undefined if the file is absent. */
   size(name: string): Promise<number | undefined>;
   /** Atomic and durable. */
-  write(name: string, bytes: Uint8Array, options?: WriteOptions): Promise<void>;
+  write(name: string, content: Content, options?: WriteOptions): Promise<void>;
   /** An absent file is no error. */
   remove(name: string): Promise<void>;
 }

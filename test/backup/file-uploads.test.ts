@@ -6,7 +6,8 @@ import * as assert from "uvu/assert";
 import { locator } from "../../admin/backup/restored-files.ts";
 import { Key } from "../../engine/base/bytes.ts";
 import type { Chain } from "../../engine/client/backup/chain.ts";
-import type { RestoreWays } from "../../engine/client/backup/file-uploads.ts";
+import { ClusterData } from "../../engine/client/backup/cluster-data.ts";
+import { FileUploads, type RestoreWays } from "../../engine/client/backup/file-uploads.ts";
 import type { Run } from "../../engine/client/backup/ports.ts";
 import { restoreBackup, type RestoreRequest } from "../../engine/client/backup/restore.ts";
 import { KeyRange, UploadedFile } from "../../engine/protocol/gen/kvrpcpb.ts";
@@ -53,10 +54,28 @@ test("only the files that an incremental backup changes are merged", async () =>
   assert.equal([whole.sent, whole.refused, whole.keys, whole.bytes], [4, 0, 8, 8 * 12]);
   assert.is(whole.expired, 1);
   const merged = await restore([next, full], "2/");
-  assert.equal([merged.sent, merged.refused, merged.keys], [3, 0, 7]);
+  assert.equal([merged.sent, merged.merged, merged.refused, merged.keys], [3, 1, 0, 7]);
   const cut = await restore([full], "3/", { range: { start: Key("d"), end: Key("h") } });
   assert.equal([cut.sent, cut.refused, cut.keys], [3, 0, 4]);
   assert.equal((await site.read("3/", "shop")).map((pair) => pair[0]).join(""), "defg");
+});
+
+test("the last part of an upload waits for as long as a busy store may need", async () => {
+  const full = await writeBackup(site.volume.directory("large"), ENTRIES.slice(0, 2));
+  const waits: number[] = [];
+  await site.run(async (run) => {
+    const data = new ClusterData(run, { ...full, keyspace: "shop" });
+    const { transport } = data.cluster.ports;
+    const tikv = transport.tikv.bind(transport);
+    transport.tikv = (address, call, options) => {
+      if (call.method === "KvImport") waits.push(options.timeoutMs);
+      return tikv(address, call, options);
+    };
+    const files = [{ ...full.files[0]!, dataBytes: 24_000_000 }];
+    const uploads = await FileUploads.open(data, [{ ...full, files }], Key("slow/"));
+    assert.equal(await uploads!.upload(full, await data.now(), () => undefined), []);
+  });
+  assert.is(waits.at(-1), 140_000);
 });
 
 const locate = locator({} as never, () => true);

@@ -191,9 +191,8 @@ test("a restore resumes only into a part of its own data, and verification finds
     await v1.write([change]);
     const verifying = v1.run(async (run) => {
       const data = new ClusterData(run, chain[0]);
-      await verifyRanges(data, [chain[0]], await data.now(), (range) =>
-        readChain(chain, range, sha256),
-      );
+      const compared = { data, chain, prefix: Key(""), hasNewStores: true };
+      await verifyRanges({ ...compared, timestamp: await data.now() }, [chain[0]]);
     });
     assert.match(await messageOf(verifying), problem);
   }

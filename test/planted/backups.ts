@@ -14,7 +14,7 @@ export const BACKUP_BUGS: readonly PlantedBug[] = [
         replace: 'timestamp, { isolation: "read_committed" });',
       },
       {
-        file: "engine/client/backup/store-files.ts",
+        file: "engine/client/backup/file-requests.ts",
         find: "resolvedLocks: [...this.#passed] }",
         replace: "isolationLevel: 1 }",
       },
@@ -158,9 +158,9 @@ export const BACKUP_BUGS: readonly PlantedBug[] = [
     tier: 2,
     edits: [
       {
-        file: "engine/client/backup/file-uploads.ts",
-        find: "if (first !== undefined) return true;",
-        replace: "if (first !== undefined) return false;",
+        file: "engine/client/backup/chain-files.ts",
+        find: "if (changes.nextIn(own) !== undefined) yield*",
+        replace: "if (info.puts === 0) yield*",
       },
     ],
     scenarios: ["backups"],

@@ -31,7 +31,12 @@ class Store extends SpaceCluster {
   write(key: Key, ms: number, length: number | undefined, expiresAtMs: number = 0): void {
     const op = length === undefined ? kv.Op.Del : expiresAtMs ? kv.Op.ExpiringPut : kv.Op.Put;
     const mutations = [
-      kv.Mutation.make({ op, key, value: new Uint8Array(length ?? 0), expiresAtMs }),
+      kv.Mutation.make({
+        op,
+        key,
+        value: new Uint8Array(length ?? 0).fill(length ?? 0),
+        expiresAtMs,
+      }),
     ];
     const [startVersion, commitVersion] = [at(ms) - 1n, at(ms)];
     this.send(encodeKey(key), (context) => ({
@@ -78,11 +83,12 @@ class Store extends SpaceCluster {
       const bytes = joinedFile("id", { start: first, end }, made.parts);
       const { puts, deletes, expiring, dataBytes } = made;
       assert.equal(new DataFileCursor(bytes).inspect(), { puts, deletes, expiring, dataBytes });
-      for (const row = new DataFileCursor(bytes); row.next();)
-        rows.set(
-          row.key,
-          row.isPut ? `${row.valueEnd - row.valueStart} ${row.expiresAt}` : undefined,
-        );
+      for (const row = new DataFileCursor(bytes); row.next();) {
+        const value = row.bytes.subarray(row.valueStart, row.valueEnd);
+        rows.set(row.key, row.isPut ? `${value.length} ${row.expiresAt}` : undefined);
+        // What `write` has written.
+        if (value.length > 1000) assert.ok(value.every((byte) => byte === value.length % 256));
+      }
       first = end === "" ? undefined : end;
     }
     return rows;
@@ -157,6 +163,21 @@ test("a base and the changes that a store lists since then give its snapshot", (
   assert.ok(listed > 0);
 });
 
+test("each long value is that of its version, also if others lie between them", () => {
+  const writes = fc.array(fc.constantFrom(...keys(25)), { minLength: 60, maxLength: 60 });
+  fc.assert(
+    fc.property(writes, fc.integer({ min: 30, max: 60 }), (written, count) => {
+      const store = new Store();
+      for (const [i, key] of written.entries()) store.write(key, i + 1, 3000 + i);
+      const expected = new Map(written.slice(0, count).map((key, i) => [key, `${3000 + i} 0`]));
+      // The second read finds some blocks in the cache.
+      for (const maxBytes of [1 << 20, 10_000])
+        assert.equal(listOf(store.files(at(count), 0n, maxBytes)!), listOf(expected));
+    }),
+    { numRuns: 3 },
+  );
+});
+
 test("a delete that GC has removed hides the changes, also after a split and a restart", () => {
   const store = new Store();
   for (const key of KEYS) store.write(key, 1, 5);
@@ -184,6 +205,19 @@ test("a key whose old value GC has removed still gets its delete, and a new key 
   store.write(added, 5, 5);
   for (const key of [old, added]) store.write(key, 6, undefined);
   assert.equal([...store.files(at(6), at(2), 100)!], [[old, undefined]]);
+});
+
+test("a full backup leaves the block cache to other readers", () => {
+  const store = new Store();
+  const all = keys(2000);
+  for (let from = 0; from < all.length; from += 250)
+    store.commit(all.slice(from, from + 250), BigInt(10 + from), 300);
+  store.run(10_000);
+  store.restart();
+  store.files(30_000n, 0n, 1 << 20);
+  const read = meter(store.node);
+  assert.is(store.files(30_000n, 0n, 1 << 20)!.size, all.length);
+  assert.ok(read.bytes > (300 * all.length) / 2, `${read.bytes} bytes read again`);
 });
 
 test("listing the changes reads no table that has none", () => {

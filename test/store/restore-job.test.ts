@@ -4,8 +4,7 @@ import * as assert from "uvu/assert";
 import { concatBytes, EMPTY_KEY, hex, inRange, Key } from "../../engine/base/bytes.ts";
 import { EVERYWHERE, isEmptyRange } from "../../engine/base/range.ts";
 import { composeTimestamp } from "../../engine/base/timestamp.ts";
-import type { Entry } from "../../engine/client/backup/entries.ts";
-import { withPrefix } from "../../engine/client/backup/file-uploads.ts";
+import { type Entry, withPrefix } from "../../engine/client/backup/entries.ts";
 import { DataFileWriter } from "../../engine/storage/backup-file/writer.ts";
 import { encodeDataFile } from "../../engine/storage/lsm/jobs/staging-file.ts";
 import type { RestoreRules } from "../../engine/storage/lsm/restore-rules.ts";
@@ -61,7 +60,7 @@ function stagedFiles(files: readonly (readonly Entry[])[]): Uint8Array {
     const writer = new DataFileWriter(i % 2 === 0);
     for (const one of entries) writer.add(one);
     const { bytes } = writer.finishWithoutDigest("id", EVERYWHERE);
-    staged = concatBytes([staged, encodeDataFile(bytes, staged.length)]);
+    staged = concatBytes([staged, ...encodeDataFile(bytes, staged.length)]);
   }
   return staged;
 }
@@ -104,7 +103,7 @@ test("files that no restore should send fail the job", () => {
     [stagedFiles([[entry("k".repeat(96), "")]]), "too large"],
     [stagedFiles([[entry("a", "v".repeat(990))]]), "too large"],
     [stagedFiles([[entry("a", "", 2 ** 46)]]), "expiry"],
-    [encodeDataFile(new Uint8Array(99), 0), "malformed"],
+    [concatBytes(encodeDataFile(new Uint8Array(99), 0)), "malformed"],
     [good.with(20, good[20]! ^ 1), "corrupt"],
   ] as const) {
     const [outcome] = built(staged, RULES);

@@ -3,7 +3,7 @@
  * (`store-files.ts`). Other ranges are read row by row, and an incremental backup compares those
  * with the contents of its base, so that GC, range deletes and ingestion cannot hide a change.
  */
-import type { Key } from "../../base/bytes.ts";
+import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
 import type { KeyRange } from "../../base/range.ts";
 import { ClientError } from "../errors.ts";
 import { type Chain, checkFiles, readChain } from "./chain.ts";
@@ -126,8 +126,12 @@ export async function cutIntoFiles(
 }
 
 /** Raw data may have changed since it was read, so only its files are checked. */
-async function verify(run: Run, { plan, data }: BackupJob, chain: Chain): Promise<void> {
+async function verify(
+  run: Run,
+  { plan, data, hasNewStores }: BackupJob,
+  chain: Chain,
+): Promise<void> {
   if (data.isRaw) return checkFiles(run, chain, plan);
-  const read = (range: KeyRange): Entries => readChain(chain, range, run.digest);
-  return verifyRanges(data, await data.byRegion([plan]), plan.timestamp, read);
+  const compared = { data, chain, prefix: EMPTY_KEY, timestamp: plan.timestamp, hasNewStores };
+  return verifyRanges(compared, await data.byRegion([plan]));
 }

@@ -1,7 +1,8 @@
 /** Reads a backup together with its bases, as one sorted stream. */
+import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
 import { isEmptyRange, type KeyRange, within } from "../../base/range.ts";
 import { DataFileReader, type FileInfo } from "./data-file.ts";
-import { type Entries, withChanges } from "./entries.ts";
+import { type Entries, withChanges, withoutPrefix } from "./entries.ts";
 import { type Backup, MANIFEST, type Manifest, PLAN, readManifest } from "./manifest.ts";
 import { runPhase } from "./phase.ts";
 import { BackupError, damaged, type Digest, type Directory, refuse, type Run } from "./ports.ts";
@@ -71,6 +72,20 @@ export const readChain = (chain: readonly Stored[], range: KeyRange, digest: Dig
     .map((backup) => readBackup(backup, range, digest))
     .reduceRight((base, changes) => withChanges(base, changes));
 
+/** The entries for a range of a cluster in which the backup's keys have `prefix`. */
+export async function* readRestored(
+  chain: Chain,
+  prefix: Key,
+  target: KeyRange,
+  digest: Digest,
+): Entries {
+  for await (const chunk of readChain(chain, withoutPrefix(prefix, target), digest)) {
+    yield prefix === EMPTY_KEY
+      ? chunk
+      : chunk.map((entry) => ({ ...entry, key: (prefix + entry.key) as Key }));
+  }
+}
+
 /** The puts and deletes of one backup, without its bases. */
 export async function* readBackup(backup: Stored, range: KeyRange, digest: Digest): Entries {
   for (const file of filesIn(backup, range)) {
@@ -100,9 +115,17 @@ export async function checkFiles(
   isIntact?: (backup: Stored, file: FileInfo) => Promise<boolean>,
 ): Promise<void> {
   const parts = chain.flatMap((backup) => filesIn(backup, range).map((file) => ({ backup, file })));
+  // New buffers would cost a full garbage collection for every few files.
+  const spares: Uint8Array[] = [];
+  const inspect = async (backup: Stored, file: FileInfo): Promise<FileInfo> => {
+    const into = spares.pop() ?? new Uint8Array(Math.ceil(1.25 * run.sizes.fileBytes));
+    const found = (await openFile(backup, file, run.digest, into)).inspect();
+    spares.push(into);
+    return found;
+  };
   await runPhase(run, "checking files", parts, async ({ backup, file }, progress) => {
     const isKnown = (await isIntact?.(backup, file)) === true;
-    const found = isKnown ? file : (await openFile(backup, file, run.digest)).inspect();
+    const found = isKnown ? file : await inspect(backup, file);
     const fields = Object.keys(found) as (keyof FileInfo)[];
     const hasStrayDeletes = backup.base === undefined && found.deletes > 0;
     if (hasStrayDeletes || fields.some((field) => found[field] !== file[field])) {
@@ -117,8 +140,10 @@ export async function openFile(
   { directory }: Stored,
   { name, bytes: size, sha256 }: FileInfo,
   digest: Digest,
+  into?: Uint8Array,
 ): Promise<DataFileReader> {
-  const bytes = (await directory.read(name, size + 1)) ?? damaged(directory, name, "is missing");
+  const bytes =
+    (await directory.read(name, size + 1, into)) ?? damaged(directory, name, "is missing");
   if (bytes.length < size) damaged(directory, name, `has ${bytes.length} of ${size} bytes`);
   if (bytes.length > size) damaged(directory, name, `is longer than ${size} bytes`);
   const reader = new DataFileReader(directory, name, bytes, digest);

@@ -4,17 +4,19 @@ import { isEmptyRange, type KeyRange, within } from "../../base/range.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
 import * as kvrpcpb from "../../protocol/gen/kvrpcpb.ts";
 import type { Backoff } from "../backoff.ts";
-import { type Cluster, type Located, REPEATABLE, type Sent } from "../cluster.ts";
+import { type Cluster, type Located, REPEATABLE, type SendOptions, type Sent } from "../cluster.ts";
 import { keyFailure } from "../key-errors.ts";
 import { pageOf, type PageRequest } from "../paging.ts";
 import { MessageTooLarge, ReplySizer, TARGET_BYTES } from "../reply-size.ts";
 import { LockResolver } from "../resolver.ts";
 import { Snapshot } from "../snapshot.ts";
-import { type Batch, cutBatches, type Entries, type Entry, quoted } from "./entries.ts";
+import { type Batch, count, cutBatches, type Entries, type Entry, quoted } from "./entries.ts";
 import type { Scope } from "./manifest.ts";
 import { backoffOf, refuse, type Run } from "./ports.ts";
 
 const UPLOAD_ATTEMPTS = 3;
+/** A busy store may ingest an upload this slowly. Sending it again would only add to its work. */
+const LEAST_BYTES_PER_MS = 200;
 
 export interface EntryPage {
   readonly entries: readonly Entry[];
@@ -36,6 +38,16 @@ export class ClusterData {
 
   backoff(): Backoff {
     return backoffOf(this.run, this.cluster);
+  }
+
+  /** For the last part of an upload of so many bytes, whose reply waits for the ingestion. */
+  patienceFor(bytes: number): readonly [Backoff, SendOptions] {
+    const extraMs = 1000 * Math.floor(bytes / LEAST_BYTES_PER_MS / 1000);
+    const backoff = backoffOf(
+      { ...this.run, timeoutMs: this.run.timeoutMs + extraMs },
+      this.cluster,
+    );
+    return [backoff, { ...REPEATABLE, timeoutMs: REPEATABLE.timeoutMs + extraMs }];
   }
 
   now(): Promise<Timestamp> {
@@ -112,14 +124,15 @@ export class ClusterData {
         .toString(16)
         .padStart(8, "0");
     const uuid = half() + half();
-    let offset = 0;
+    const totals = { keys: 0, bytes: 0 };
     try {
       for (const [i, batch] of batches.entries()) {
-        const part = { uuid, offset, last: i + 1 === batches.length };
-        const sent = await this.#send(this.backoff(), located, batch, commitTs, part);
+        const part = { uuid, offset: totals.keys, last: i + 1 === batches.length };
+        count(batch, totals);
+        const patience = this.patienceFor(part.last ? totals.bytes : 0);
+        const sent = await this.#send(patience, located, batch, commitTs, part);
         if (sent.type === "moved" || sent.response.error !== "") return false;
         if (!sent.response.staged) return false;
-        offset += batch.length;
       }
       return true;
     } catch (error) {
@@ -136,7 +149,7 @@ export class ClusterData {
       const located = await this.cluster.locate(backoff, first);
       const batch = rest.filter(({ key }, i) => i < most && inRange(key, first, located.end));
       try {
-        const sent = await this.#send(backoff, located, batch, commitTs);
+        const sent = await this.#send([backoff, REPEATABLE], located, batch, commitTs);
         if (sent.type === "moved") continue;
         if (sent.response.error !== "") refuse(`cannot ingest: ${sent.response.error}`);
         rest = rest.slice(batch.length);
@@ -151,7 +164,7 @@ export class ClusterData {
   }
 
   #send(
-    backoff: Backoff,
+    [backoff, options]: readonly [Backoff, SendOptions],
     located: Located,
     batch: readonly Entry[],
     commitVersion: Timestamp,
@@ -161,7 +174,7 @@ export class ClusterData {
       const pairs = batch.map(({ key, value = EMPTY_BYTES, expiresAt }) =>
         kvrpcpb.KvPair.make({ key, value, expiresAt }),
       );
-      const fenced = { ...REPEATABLE, isFenced: true };
+      const fenced = { ...options, isFenced: true };
       return this.cluster.sendTo(backoff, located, fenced, (context) => ({
         method: "RawBatchPut",
         request: kvrpcpb.RawBatchPutRequest.make({ context, pairs, cf: this.#cf, upload }),
@@ -171,7 +184,7 @@ export class ClusterData {
       const op = expiresAtMs === 0 ? kvrpcpb.Op.Put : kvrpcpb.Op.ExpiringPut;
       return kvrpcpb.Mutation.make({ op, key, value, expiresAtMs });
     });
-    return this.cluster.sendTo(backoff, located, REPEATABLE, (context) => ({
+    return this.cluster.sendTo(backoff, located, options, (context) => ({
       method: "KvImport",
       request: kvrpcpb.ImportRequest.make({ mutations, commitVersion, context, upload }),
     }));

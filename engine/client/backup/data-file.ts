@@ -2,7 +2,7 @@
 import { hex, inRange } from "../../base/bytes.ts";
 import type { KeyRange } from "../../base/range.ts";
 import { DIGEST_BYTES, type FileInfo } from "../../storage/backup-file/format.ts";
-import { DataFileCursor, hasValidDigest } from "../../storage/backup-file/reader.ts";
+import { DataFileCursor, hasValidDigest, RangeCursor } from "../../storage/backup-file/reader.ts";
 import type { Entry } from "./entries.ts";
 import { damaged, type Digest, type Directory } from "./ports.ts";
 
@@ -47,6 +47,10 @@ export class DataFileReader {
     }
     if (cursor.malformedAt !== undefined) this.#malformed(cursor);
     if (chunk.length > 0) yield chunk;
+  }
+
+  within(range: KeyRange): DataFileCursor {
+    return new RangeCursor(this.bytes, range, (cursor) => this.#malformed(cursor));
   }
 
   /** Validates and counts all entries. */

@@ -1,5 +1,6 @@
 /** Sorted streams of entries, and their merge. They come in chunks, to save a promise per key. */
-import { equalBytes, escaped, type Key } from "../../base/bytes.ts";
+import { EMPTY_KEY, equalBytes, escaped, type Key, prefixEnd } from "../../base/bytes.ts";
+import type { KeyRange } from "../../base/range.ts";
 import { likelyTupleText } from "../../base/tuple-text.ts";
 import type { Totals } from "./ports.ts";
 
@@ -99,6 +100,17 @@ export function count(chunk: readonly Entry[], totals: Totals): void {
 }
 
 export const sizeOf = ({ key, value }: Entry): number => key.length + (value?.length ?? 0);
+
+export const withPrefix = (prefix: Key, { start, end }: KeyRange): KeyRange => ({
+  start: (prefix + start) as Key,
+  end: end === EMPTY_KEY ? prefixEnd(prefix) : ((prefix + end) as Key),
+});
+
+/** The end of the prefix is never longer than the prefix, so it becomes the empty key. */
+export const withoutPrefix = (prefix: Key, { start, end }: KeyRange): KeyRange => ({
+  start: start.slice(prefix.length) as Key,
+  end: end.slice(prefix.length) as Key,
+});
 
 export const quoted = (key: Key): string =>
   (key.length <= 100 ? likelyTupleText(key) : undefined) ??

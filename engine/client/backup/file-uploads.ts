@@ -1,9 +1,9 @@
 /**
  * Restores ranges from whole data files, which the stores turn into tables
  * (docs/design/026-ingestion.md). A store reads a file itself if it can. Otherwise the file
- * passes through the command, which does not decode it.
+ * passes through the command, which does not decode it. So does one that later backups change.
  */
-import { EMPTY_KEY, hex, type Key, prefixEnd } from "../../base/bytes.ts";
+import { hex, type Key } from "../../base/bytes.ts";
 import { allows, levelOfTag } from "../../base/features.ts";
 import { type KeyRange, within } from "../../base/range.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
@@ -13,10 +13,11 @@ import { GetAllStoresRequest } from "../../protocol/gen/pdpb.ts";
 import type { EntryCounts } from "../../storage/backup-file/format.ts";
 import { type Located, REPEATABLE, type Sent } from "../cluster.ts";
 import { MessageTooLarge } from "../reply-size.ts";
-import { type Chain, filesIn, openFile, readBackup, type Stored } from "./chain.ts";
+import { chainFiles } from "./chain-files.ts";
+import { type Chain, filesIn, openFile, type Stored } from "./chain.ts";
 import type { ClusterData } from "./cluster-data.ts";
 import type { FileInfo } from "./data-file.ts";
-import { nextChunk } from "./entries.ts";
+import { withoutPrefix, withPrefix } from "./entries.ts";
 import { callPd } from "./pd-calls.ts";
 
 const UPLOAD_ATTEMPTS = 3;
@@ -27,8 +28,8 @@ const LEAST_FRACTION = 1 / 24;
 
 /** A range in the backup's keys. */
 export interface Section extends KeyRange {
-  /** False if the command must merge its rows. */
-  readonly hasWholeFiles: boolean;
+  /** False if the command must send rows. */
+  readonly takesFiles: boolean;
 }
 
 export interface RestoreWays {
@@ -37,6 +38,8 @@ export interface RestoreWays {
   sent: number;
   /** Why the first of those was sent. */
   problem: string | undefined;
+  /** Files that the command has made by merging changes. */
+  merged: number;
   /** Key ranges whose files were refused, and why the first was. */
   refused: number;
   refusal: string | undefined;
@@ -51,28 +54,18 @@ export function descriptionOf(file: KeyRange & EntryCounts): string {
   return [hex(start), hex(end), puts, deletes, expiring, dataBytes ?? ""].join(",");
 }
 
-export const withPrefix = (prefix: Key, { start, end }: KeyRange): KeyRange => ({
-  start: (prefix + start) as Key,
-  end: end === EMPTY_KEY ? prefixEnd(prefix) : ((prefix + end) as Key),
-});
-
-/** The end of the prefix is never longer than the prefix, so it becomes the empty key. */
-export const withoutPrefix = (prefix: Key, { start, end }: KeyRange): KeyRange => ({
-  start: start.slice(prefix.length) as Key,
-  end: end.slice(prefix.length) as Key,
-});
-
 export class FileUploads {
   readonly ways: RestoreWays = {
     read: 0,
     sent: 0,
     problem: undefined,
+    merged: 0,
     refused: 0,
     refusal: undefined,
   };
   readonly #data: ClusterData;
   readonly #full: Stored;
-  readonly #changes: readonly Stored[];
+  readonly #chain: Chain;
   readonly #prefix: Key;
   readonly #location: kvrpcpb.BackupLocation | undefined;
   /** Stores that have not read a file, and are not asked again. */
@@ -98,7 +91,7 @@ export class FileUploads {
   private constructor(data: ClusterData, chain: Chain, prefix: Key, stores: readonly Store[]) {
     this.#data = data;
     this.#full = chain.at(-1)!;
-    this.#changes = chain.slice(0, -1);
+    this.#chain = chain;
     this.#prefix = prefix;
     this.#checkers = stores;
     const location = data.run.locate?.(this.#full.directory);
@@ -133,35 +126,28 @@ export class FileUploads {
     this.ways.problem ??= `store ${storeId}: ${problem}`;
   }
 
-  /** Cuts `range` at file borders into uploads, and ranges that later backups change. */
-  async *sections(range: KeyRange): AsyncGenerator<Section, void, undefined> {
+  /** Cuts `range` at the full backup's file borders into uploads. */
+  *sections(range: KeyRange): Generator<Section, void, undefined> {
     const { uploadBytes } = this.#data.run.sizes;
-    let [start, bytes, isWhole] = [range.start, 0, true];
+    let [start, bytes, didFit] = [range.start, 0, true];
     const upTo = (end: Key): Section => ({
       start,
       end,
-      hasWholeFiles: isWhole && bytes >= LEAST_FRACTION * uploadBytes,
+      takesFiles: didFit && bytes >= LEAST_FRACTION * uploadBytes,
     });
     for (const file of filesIn(this.#full, range)) {
-      const fits = dataSizeOf(file) <= MAX_UPLOADED_FILE_BYTES;
-      const isUnchanged = fits && !(await this.#isChanged(within(file, range)));
-      if (file.start > start && (isUnchanged !== isWhole || bytes >= uploadBytes)) {
+      const own = within(file, range);
+      const changes = this.#chain.slice(0, -1).flatMap((backup) => filesIn(backup, own));
+      const fits = [file, ...changes].every((one) => dataSizeOf(one) <= MAX_UPLOADED_FILE_BYTES);
+      if (file.start > start && (fits !== didFit || bytes >= uploadBytes)) {
         yield upTo(file.start);
         [start, bytes] = [file.start, 0];
       }
-      isWhole = isUnchanged;
-      if (file.puts > 0) bytes += dataSizeOf(file);
+      didFit = fits;
+      for (const one of [file, ...changes.filter((change) => change.start >= own.start)])
+        if (one.puts > 0) bytes += dataSizeOf(one);
     }
     yield upTo(range.end);
-  }
-
-  async #isChanged(range: KeyRange): Promise<boolean> {
-    for (const backup of this.#changes) {
-      if (filesIn(backup, range).every(({ puts, deletes }) => puts + deletes === 0)) continue;
-      const first = await nextChunk(readBackup(backup, range, this.#data.run.digest));
-      if (first !== undefined) return true;
-    }
-    return false;
   }
 
   /**
@@ -199,31 +185,45 @@ export class FileUploads {
     commitVersion: Timestamp,
   ): Promise<kvrpcpb.RestoredRows | string> {
     const { cluster, run } = this.#data;
-    let read = 0;
+    const taken = { read: 0, sent: 0, merged: 0 };
     const own = withoutPrefix(this.#prefix, target);
-    const files = filesIn(this.#full, own).filter(({ puts }) => puts > 0);
+    const files = chainFiles(run, this.#chain, own);
     const range = kvrpcpb.KeyRange.make({ startKey: target.start, endKey: target.end });
     const digit = (): string => Math.floor(16 * cluster.ports.random.next()).toString(16);
     const uuid = Array.from({ length: 16 }, digit).join("");
+    let uploadBytes = 0;
     let restored = kvrpcpb.RestoredRows.make();
     try {
-      for (const [offset, info] of files.entries()) {
-        const upload = { uuid, offset, last: offset + 1 === files.length };
-        const sizes = { startLength: own.start.length, dataBytes: dataSizeOf(info) };
+      for (let next = await files.next(), offset = 0; next.done !== true; offset++) {
+        const part = next.value;
+        next = await files.next();
+        const upload = { uuid, offset, last: next.done === true };
+        const dataBytes = part.type === "merged" ? part.dataBytes : dataSizeOf(part.info);
+        const sizes = { startLength: own.start.length, dataBytes };
+        uploadBytes += dataBytes;
+        const [backoff, options] = this.#data.patienceFor(upload.last ? uploadBytes : 0);
         let { storeId } = located.route.peer;
         const send = (data: Partial<kvrpcpb.UploadedFile>): Promise<Sent<"KvImport">> =>
-          cluster.sendTo(this.#data.backoff(), located, REPEATABLE, (context) => {
+          cluster.sendTo(backoff, located, options, (context) => {
             storeId = context.peer?.storeId ?? storeId;
             const file = kvrpcpb.UploadedFile.make({ ...sizes, ...data });
             const fields = { context, commitVersion, upload, range, file };
             return { method: "KvImport", request: kvrpcpb.ImportRequest.make(fields) };
           });
         const mayRead = this.#location !== undefined && !this.#unable.has(storeId);
-        let sent = mayRead ? await send({ source: this.#sourceOf(info) }) : undefined;
+        let sent =
+          mayRead && part.type === "unchanged"
+            ? await send({ source: this.#sourceOf(part.info) })
+            : undefined;
         const unread = sent?.type === "reply" ? sent.response.unread : "";
         if (unread !== "") this.#noteUnable(storeId, unread);
-        if (sent !== undefined && unread === "") read += 1;
-        else sent = await send({ content: (await openFile(this.#full, info, run.digest)).bytes });
+        if (sent !== undefined && unread === "") taken.read += 1;
+        else {
+          const { bytes: content } =
+            part.type === "merged" ? part : await openFile(this.#full, part.info, run.digest);
+          taken[part.type === "merged" ? "merged" : "sent"] += 1;
+          sent = await send({ content });
+        }
         if (sent.type === "moved") return "the region has changed";
         const { error, restored: rows } = sent.response;
         if (error !== "" || (upload.last && rows === undefined)) return error;
@@ -233,8 +233,7 @@ export class FileUploads {
       if (error instanceof MessageTooLarge) return error.message;
       throw error;
     }
-    this.ways.read += read;
-    this.ways.sent += files.length - read;
+    for (const way of ["read", "sent", "merged"] as const) this.ways[way] += taken[way];
     return restored;
   }
 }

@@ -1,6 +1,6 @@
 /** What backup and restore need from their host: the runtime or the simulator. */
 import type { BackupLocation } from "../../protocol/gen/kvrpcpb.ts";
-import type { Digest } from "../../storage/backup-file/format.ts";
+import type { Content, Digest } from "../../storage/backup-file/format.ts";
 import { Backoff } from "../backoff.ts";
 import type { Cluster, KeySpace } from "../cluster.ts";
 import type { Ending } from "../signals.ts";
@@ -12,10 +12,12 @@ export interface Directory {
   /** For messages. */
   readonly path: string;
   list(): Promise<readonly string[]>;
-  /** At most the first `maxBytes`; undefined if the file does not exist. */
-  read(name: string, maxBytes: number): Promise<Uint8Array | undefined>;
+  /**
+   * At most the first `maxBytes`; undefined if the file does not exist. May be a view of `into`.
+   */
+  read(name: string, maxBytes: number, into?: Uint8Array): Promise<Uint8Array | undefined>;
   /** Atomic and durable. */
-  write(name: string, bytes: Uint8Array): Promise<void>;
+  write(name: string, content: Content): Promise<void>;
   remove(name: string): Promise<void>;
   /** A relative path that `resolve` turns back into `other`. */
   pathTo(other: Directory): string;
@@ -78,7 +80,8 @@ export interface Sizes {
 }
 
 export const DEFAULT_SIZES: Sizes = {
-  fileBytes: 4 << 20,
+  // Below 4 MiB, so that gRPC keeps the buffer of one file for the next.
+  fileBytes: 4_000_000,
   pageKeys: 2048,
   batchBytes: 256 << 10,
   uploadBytes: 24 << 20,

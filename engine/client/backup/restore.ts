@@ -3,13 +3,14 @@
  * restore keeps no record of its progress: a resumed one writes the keys that the target lacks.
  * With `replace`, it commits the differences between the target and the backup in transactions.
  */
-import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
+import type { Key } from "../../base/bytes.ts";
 import { EVERYWHERE, hullOf, isEmptyRange, type KeyRange, within } from "../../base/range.ts";
 import { physicalOf, type Timestamp } from "../../base/timestamp.ts";
 import { NEEDS_LEVEL } from "../../mvcc/expiry.ts";
 import { TxnClient } from "../txn-client.ts";
-import { type Chain, checkFiles, filesIn, readChain } from "./chain.ts";
+import { type Chain, checkFiles, filesIn, readRestored } from "./chain.ts";
 import { ClusterData } from "./cluster-data.ts";
+import { type Compared, differences } from "./comparison.ts";
 import {
   type Batch,
   count,
@@ -20,16 +21,12 @@ import {
   nextChunk,
   quoted,
   sizeOf,
+  withoutPrefix,
+  withPrefix,
 } from "./entries.ts";
 import { byStart } from "./manifest.ts";
 import { earlyExpiry } from "./early-expiry.ts";
-import {
-  dataSizeOf,
-  FileUploads,
-  type RestoreWays,
-  withoutPrefix,
-  withPrefix,
-} from "./file-uploads.ts";
+import { dataSizeOf, FileUploads, type RestoreWays } from "./file-uploads.ts";
 import { checkKeyspace, clusterInfo, GcBarrier, timestampAbove } from "./pd-calls.ts";
 import { forEachConcurrently, runPhase } from "./phase.ts";
 import { type Progress, refuse, type Run, type Totals } from "./ports.ts";
@@ -104,6 +101,7 @@ class Restore {
   #files: FileUploads | undefined;
   #expired = 0;
   #uploads = false;
+  #hasNewStores = false;
 
   constructor(run: Run, request: RestoreRequest) {
     const [backup] = request.chain;
@@ -125,6 +123,7 @@ class Restore {
     const [run, data, { chain }] = [this.#run, this.#data, this.#request];
     const info = await clusterInfo(run, data.cluster);
     const { apiVersion, isUpgraded } = info;
+    this.#hasNewStores = info.hasStoreBackups;
     const keyspace = data.cluster.placement.keyspaceName;
     // A keyspace's prefix is added to transactional keys as for any client.
     const fitsKeyspace = apiVersion === 2 && !data.isRaw;
@@ -181,8 +180,7 @@ class Restore {
         (part, progress) => this.#writePart(part, commitTs, progress),
       );
       if (this.#files !== undefined) this.#request.onWays?.(this.#files.ways);
-      if (verify)
-        await verifyRanges(data, this.#parts, await data.now(), (part) => this.#read(part));
+      if (verify) await verifyRanges(this.#comparedAt(await data.now()), this.#parts);
       return { keys, bytes, expired: this.#expired, commitTs };
     };
     if (data.isRaw) return work();
@@ -195,9 +193,10 @@ class Restore {
     const client = new TxnClient(data.cluster);
     const options = { timeoutMs: run.timeoutMs, signal: run.stop };
     const nowMs = physicalOf(commitTs);
+    const compared = this.#comparedAt(commitTs);
     let deleted = 0;
     const replacePart = async (part: Part, progress: Progress): Promise<void> => {
-      const changes = join(this.#read(part), data.scan(part, commitTs), (saved, found) => {
+      const changes = differences(compared, part, { keys: 0, bytes: 0 }, (saved, found) => {
         const isLive = saved !== undefined && (saved.expiresAt === 0 || saved.expiresAt > nowMs);
         if (isLive) return isSame(saved, found) ? undefined : saved;
         if (saved !== undefined) this.#expired += 1;
@@ -211,8 +210,7 @@ class Restore {
       }
     };
     const { keys, bytes } = await runPhase(run, "restoring", this.#parts, replacePart);
-    if (this.#request.verify)
-      await verifyRanges(data, this.#parts, await data.now(), (part) => this.#read(part));
+    if (this.#request.verify) await verifyRanges(this.#comparedAt(await data.now()), this.#parts);
     return { keys, bytes, deleted, expired: this.#expired, commitTs };
   }
 
@@ -239,7 +237,7 @@ class Restore {
     const { addPrefix: prefix } = this.#request;
     const sections = files.sections(withoutPrefix(prefix, part));
     await forEachConcurrently(this.#run, UPLOADS_IN_FLIGHT, sections, async (section) => {
-      if (!section.hasWholeFiles) return write(this.#read(withPrefix(prefix, section)));
+      if (!section.takesFiles) return write(this.#read(withPrefix(prefix, section)));
       const left = await files.upload(section, commitTs, ({ puts, dataBytes, expired }) => {
         progress.keys += puts;
         progress.bytes += dataBytes + puts * prefix.length;
@@ -285,14 +283,14 @@ class Restore {
   }
 
   /** The entries for a range of the target. */
-  async *#read(target: KeyRange): Entries {
+  #read(target: KeyRange): Entries {
+    const { chain, addPrefix } = this.#request;
+    return readRestored(chain, addPrefix, target, this.#run.digest);
+  }
+
+  #comparedAt(timestamp: Timestamp): Compared {
     const { chain, addPrefix: prefix } = this.#request;
-    const range = withoutPrefix(prefix, target);
-    for await (const chunk of readChain(chain, range, this.#run.digest)) {
-      yield prefix === EMPTY_KEY
-        ? chunk
-        : chunk.map((entry) => ({ ...entry, key: (prefix + entry.key) as Key }));
-    }
+    return { data: this.#data, chain, prefix, timestamp, hasNewStores: this.#hasNewStores };
   }
 }
 

@@ -2,22 +2,14 @@
  * Has the stores make a backup's data files (docs/design/033-backups.md). A store writes a file
  * itself if it can. Otherwise the file is its reply, and is stored without being decoded.
  */
-import { EMPTY_KEY, type Key, keyAfter, keyFromBytes, keyToBytes } from "../../base/bytes.ts";
-import { type KeyRange, within } from "../../base/range.ts";
+import { EMPTY_KEY, hex, type Key, keyAfter, keyFromBytes } from "../../base/bytes.ts";
+import type { KeyRange } from "../../base/range.ts";
 import { StorageBackend } from "../../protocol/gen/brpb.ts";
-import {
-  BackupLocation,
-  type DataFile,
-  DataFileRequest,
-  type KeyError,
-  ScanRequest,
-} from "../../protocol/gen/kvrpcpb.ts";
-import { joinedFile, writeDigest } from "../../storage/backup-file/writer.ts";
-import type { Backoff } from "../backoff.ts";
-import { REPEATABLE } from "../cluster.ts";
-import { describeLock, keyFailure } from "../key-errors.ts";
-import { LockResolver } from "../resolver.ts";
+import { BackupLocation, type DataFile } from "../../protocol/gen/kvrpcpb.ts";
+import { lengthOf } from "../../storage/backup-file/format.ts";
+import { fileHeader } from "../../storage/backup-file/writer.ts";
 import { DATA_FILE, dataFileName, type FileInfo, MAX_FILE_BYTES } from "./data-file.ts";
+import { FileRequests, type Made, needsRows } from "./file-requests.ts";
 import { PLAN } from "./manifest.ts";
 import type { BackupJob } from "./plan.ts";
 import { damaged, type Run, type Totals } from "./ports.ts";
@@ -38,20 +30,7 @@ export interface Ways {
   scanned: number;
 }
 
-/** A store's answer for a range within one region. */
-interface Made {
-  readonly range: KeyRange;
-  readonly name: string;
-  readonly storeId: number;
-  /** Undefined if the store makes no files. */
-  readonly file: DataFile | undefined;
-}
-
 const NO_ADMIN = "only an administrator may have the stores write files";
-
-/** Stores make no files of raw data, nor of keys that the client translates one by one. */
-const needsRows = ({ isRaw, cluster }: BackupJob["data"]): boolean =>
-  isRaw || cluster.ports.keys !== undefined;
 
 export class StoreFiles {
   readonly ways: Ways = { written: 0, sent: 0, problem: undefined, scanned: 0 };
@@ -60,9 +39,7 @@ export class StoreFiles {
   readonly #run: Run;
   readonly #job: BackupJob;
   readonly #files: FileInfo[];
-  readonly #resolver: LockResolver;
-  /** Transactions that cannot commit at or below the backup's timestamp any more. */
-  readonly #passed = new Set<bigint>();
+  readonly #requests: FileRequests;
   /** Stores that have not written a file, and are not asked again. */
   readonly #sending = new Set<number>();
   #location: BackupLocation | undefined;
@@ -72,7 +49,7 @@ export class StoreFiles {
     this.#run = run;
     this.#job = job;
     this.#files = files;
-    this.#resolver = new LockResolver(job.data.cluster);
+    this.#requests = new FileRequests(job.data, job.plan.timestamp);
   }
 
   /** Adds to `files`, which begins with those of earlier runs. The plan must have been written. */
@@ -169,9 +146,10 @@ export class StoreFiles {
       }
       // The store may yet finish a write that has taken too long.
       name = this.nextName();
-      const bytes = joinedFile(plan.id, range, file.parts);
-      [sha256, size] = [writeDigest(bytes, this.#run.digest), bytes.length];
-      await plan.directory.write(name, bytes);
+      const body = [fileHeader(plan.id, range), ...file.parts];
+      const digest = this.#run.digest(body);
+      [sha256, size] = [hex(digest), lengthOf(body) + digest.length];
+      await plan.directory.write(name, [...body, digest]);
       this.ways.sent += 1;
     }
     this.#files.push({ name, ...range, bytes: size, puts, deletes, expiring, dataBytes, sha256 });
@@ -180,47 +158,12 @@ export class StoreFiles {
   }
 
   /** The first file of `whole`. */
-  async #ask(whole: KeyRange, baseVersion: bigint): Promise<Made> {
-    const { plan, data } = this.#job;
-    const { cluster } = data;
-    for (const backoff = data.backoff(); ;) {
-      const located = await cluster.locate(backoff, whole.start);
-      const range = within(whole, located);
-      const [first, limit] = [keyToBytes(range.start), keyToBytes(range.end)];
-      const maxBytes = this.#run.sizes.fileBytes;
-      const asked = { backupId: plan.id, first, limit, maxBytes, baseVersion };
-      let [name, storeId] = ["", 0];
-      const sent = await cluster.sendTo(backoff, located, REPEATABLE, (context) => {
-        storeId = context.peer?.storeId ?? 0;
-        const location = this.#sending.has(storeId) ? undefined : this.#location;
-        // Each attempt has a name of its own, because each may write a different file.
-        name = location === undefined ? "" : this.nextName();
-        const request = ScanRequest.make({
-          context: { ...context, resolvedLocks: [...this.#passed] },
-          startKey: range.start,
-          endKey: range.end,
-          version: plan.timestamp,
-          file: DataFileRequest.make({ ...asked, location, name }),
-        });
-        return { method: "KvScan", request };
-      });
-      if (sent.type === "moved") continue;
-      const { error, pairs, file } = sent.response;
-      const errors = error === undefined ? pairs.flatMap((pair) => pair.error ?? []) : [error];
-      if (errors.length === 0) return { range, name, storeId, file };
-      await this.#clear(backoff, errors);
-    }
-  }
-
-  /** Resolves the locks that `errors` name, pushes them past the backup, or waits for them. */
-  async #clear(backoff: Backoff, errors: readonly KeyError[]): Promise<void> {
-    const locks = errors.map((error) => {
-      if (error.locked === undefined) throw keyFailure(error);
-      return error.locked;
+  #ask(whole: KeyRange, baseVersion: bigint): Promise<Made> {
+    return this.#requests.first(whole, (storeId) => {
+      const location = this.#sending.has(storeId) ? undefined : this.#location;
+      // Each attempt has a name of its own, because each may write a different file.
+      const name = location === undefined ? "" : this.nextName();
+      return { backupId: this.#job.plan.id, baseVersion, location, name };
     });
-    const live = await this.#resolver.liveLocks(backoff, locks, this.#job.plan.timestamp);
-    for (const { lock, pushed } of live) if (pushed) this.#passed.add(lock.lockVersion);
-    const blocking = live.find(({ pushed }) => !pushed);
-    if (blocking !== undefined) await backoff.wait("lock_fast", describeLock(blocking.lock));
   }
 }

@@ -1,20 +1,16 @@
 /** Compares the contents of a backup with a cluster, key by key. */
 import type { KeyRange } from "../../base/range.ts";
-import { physicalOf, type Timestamp } from "../../base/timestamp.ts";
-import type { ClusterData } from "./cluster-data.ts";
-import { counted, type Entries, isSame, join, quoted } from "./entries.ts";
+import { physicalOf } from "../../base/timestamp.ts";
+import { type Compared, differences } from "./comparison.ts";
+import { isSame, quoted } from "./entries.ts";
 import { runPhase } from "./phase.ts";
 import { BackupError } from "./ports.ts";
 
 /** Raw values expire by a store's clock, which may be ahead of the oracle. */
 const CLOCK_SKEW_SECONDS = 10;
 
-export async function verifyRanges(
-  data: ClusterData,
-  ranges: readonly KeyRange[],
-  timestamp: Timestamp,
-  read: (range: KeyRange) => Entries,
-): Promise<void> {
+export async function verifyRanges(compared: Compared, ranges: readonly KeyRange[]): Promise<void> {
+  const { data, timestamp } = compared;
   const { clock } = data.cluster.ports;
   const offsetMs = physicalOf(timestamp) - clock.nowMs();
   const expiredUpTo = (): number =>
@@ -22,8 +18,7 @@ export async function verifyRanges(
   const mayBeExpired = (expiresAt: number): boolean =>
     expiresAt !== 0 && expiresAt <= expiredUpTo();
   await runPhase(data.run, "verifying", ranges, async (range, progress) => {
-    const actual = counted(data.scan(range, timestamp), progress);
-    await join(read(range), actual, (saved, found) => {
+    await differences(compared, range, progress, (saved, found) => {
       if (found === undefined ? mayBeExpired(saved!.expiresAt) : isSame(saved, found)) {
         return undefined;
       }

@@ -9,7 +9,7 @@
  *
  * Numbers are varints. The id, keys and values are a length followed by bytes.
  */
-import { Key } from "../../base/bytes.ts";
+import { concatBytes, Key } from "../../base/bytes.ts";
 import type { KeyRange } from "../../base/range.ts";
 
 export const PLAIN_MAGIC: Key = Key("RUTILEB1");
@@ -20,8 +20,20 @@ export const EXPIRING_PUT = 2;
 export const DIGEST_BYTES = 32;
 export const MAX_FILE_BYTES: number = 1 << 30;
 
+/** Bytes, or parts that follow each other. Joining those of a file would cost a copy. */
+export type Content = Uint8Array | readonly Uint8Array[];
+
+export const partsOf = (content: Content): readonly Uint8Array[] =>
+  content instanceof Uint8Array ? [content] : content;
+
+export const joined = (content: Content): Uint8Array =>
+  content instanceof Uint8Array ? content : concatBytes(content);
+
+export const lengthOf = (content: Content): number =>
+  partsOf(content).reduce((sum, { length }) => sum + length, 0);
+
 /** SHA-256 in the runtime. */
-export type Digest = (bytes: Uint8Array) => Uint8Array;
+export type Digest = (content: Content) => Uint8Array;
 
 export interface EntryCounts {
   readonly puts: number;

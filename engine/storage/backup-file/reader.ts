@@ -2,6 +2,7 @@
 import { EMPTY_BYTES, equalBytes, type Key, keyFromRange, keyToBytes } from "../../base/bytes.ts";
 import type { KeyRange } from "../../base/range.ts";
 import { readVarint } from "../../base/varint.ts";
+import { wordsOf } from "../table/entry-bytes.ts";
 import { lz4Decompress, lz4MostFrom } from "../table/lz4.ts";
 import {
   COMPRESSED_MAGIC,
@@ -39,6 +40,8 @@ export class DataFileCursor {
   /** In the file: where the current chunk begins and ends. */
   #chunkStart = 0;
   #chunkEnd: number;
+  /** Of `bytes`. */
+  #words: DataView | undefined;
 
   /** Keeps `file`. Unless it `keepsEntries`, only the current and the previous one are valid. */
   constructor(file: Uint8Array, keepsEntries: boolean = false) {
@@ -82,6 +85,21 @@ export class DataFileCursor {
     return length - (end - start);
   }
 
+  /** Whether both cursors are at the same key, with the same value and expiry. */
+  isSameEntry(other: DataFileCursor): boolean {
+    const shift = other.keyStart - this.keyStart;
+    if (other.keyEnd !== this.keyEnd + shift || other.valueEnd !== this.valueEnd + shift)
+      return false;
+    const ours = (this.#words ??= wordsOf(this.bytes));
+    const theirs = (other.#words ??= wordsOf(other.bytes));
+    const end = this.valueEnd;
+    let at = this.keyStart;
+    for (; at + 4 <= end; at += 4)
+      if (ours.getInt32(at, true) !== theirs.getInt32(at + shift, true)) return false;
+    for (; at < end; at++) if (ours.getUint8(at) !== theirs.getUint8(at + shift)) return false;
+    return true;
+  }
+
   /** Counts all entries. Undefined unless they are well-formed and ascend within the range. */
   inspect(): EntryCounts | undefined {
     const counter = new EntryCounter();
@@ -104,6 +122,7 @@ export class DataFileCursor {
     const body = this.#body;
     if (this.malformedAt !== undefined || this.#chunkEnd >= body.length) return false;
     this.bytes = body;
+    this.#words = undefined;
     this.#at = this.#chunkStart = this.#chunkEnd;
     const size = this.#number();
     const blockSize = this.#number();
@@ -145,6 +164,11 @@ export class DataFileCursor {
       this.#at += 1;
       return first;
     }
+    const second = this.bytes[this.#at + 1] ?? 0;
+    if (second > 0 && second < 0x80) {
+      this.#at += 2;
+      return (first & 0x7f) | (second << 7);
+    }
     const read = readVarint(this.bytes, this.#at);
     if (read.ok) this.#at = read.next;
     else this.#fail();
@@ -153,5 +177,33 @@ export class DataFileCursor {
 
   #fail(): void {
     this.malformedAt ??= this.#chunkStart === 0 ? this.#at : this.#chunkStart;
+  }
+}
+
+/** Moves through the entries of one key range. It does not return from a malformed file. */
+export class RangeCursor extends DataFileCursor {
+  /** Undefined if no key is left to lie outside. */
+  #lower: Uint8Array | undefined;
+  readonly #upper: Uint8Array | undefined;
+  readonly #onMalformed: (cursor: DataFileCursor) => never;
+
+  constructor(
+    file: Uint8Array,
+    { start, end }: KeyRange,
+    onMalformed: (cursor: DataFileCursor) => never,
+  ) {
+    super(file);
+    this.#lower = keyToBytes(start);
+    this.#upper = end === "" || end === this.range.end ? undefined : keyToBytes(end);
+    this.#onMalformed = onMalformed;
+  }
+
+  override next(): boolean {
+    while (super.next()) {
+      if (this.#lower !== undefined && this.compareKey(this.#lower) < 0) continue;
+      this.#lower = undefined;
+      return this.#upper === undefined || this.compareKey(this.#upper) < 0;
+    }
+    return this.malformedAt !== undefined && this.#onMalformed(this);
   }
 }

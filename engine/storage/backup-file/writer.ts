@@ -34,13 +34,15 @@ export class DataFileWriter {
   #block: Uint8Array = EMPTY_BYTES;
   #skipped = 0;
   #toSkip: number;
+  readonly #expectedBytes: number;
 
   /**
    * Releases before 0.6.0 cannot read a compressed file. Its first `storedChunks` are not tried.
    */
-  constructor(isCompressed: boolean = false, storedChunks: number = 0) {
+  constructor(isCompressed: boolean = false, storedChunks: number = 0, expectedBytes: number = 0) {
     this.#isCompressed = isCompressed;
     this.#toSkip = storedChunks;
+    this.#expectedBytes = expectedBytes;
   }
 
   get hasExpiring(): boolean {
@@ -109,7 +111,8 @@ export class DataFileWriter {
       if (this.#at + room > CHUNK_BYTES) this.#endChunk();
       if (this.#at + room > this.#chunk.length) {
         // The buffer starts small, because many files have few entries.
-        const size = Math.max(this.#at + room, Math.min(4 * this.bytes, CHUNK_BYTES));
+        const expected = Math.max(4 * this.bytes, this.#expectedBytes);
+        const size = Math.max(this.#at + room, Math.min(expected, CHUNK_BYTES));
         const chunk = new Uint8Array(size);
         chunk.set(this.#chunk.subarray(0, this.#at));
         this.#chunk = chunk;
@@ -170,10 +173,17 @@ export class DataFileWriter {
 }
 
 /** A file with room for its digest. */
-export function joinedFile(
+export const joinedFile = (
+  id: string,
+  range: KeyRange,
+  parts: readonly Uint8Array[],
+  isCompressed: boolean = true,
+): Uint8Array =>
+  concatBytes([fileHeader(id, range, isCompressed), ...parts, new Uint8Array(DIGEST_BYTES)]);
+
+export function fileHeader(
   id: string,
   { start, end }: KeyRange,
-  parts: readonly Uint8Array[],
   isCompressed: boolean = true,
 ): Uint8Array {
   const magic = isCompressed ? COMPRESSED_MAGIC : PLAIN_MAGIC;
@@ -181,11 +191,11 @@ export function joinedFile(
   const header = new Uint8Array(magic.length + texts.join("").length + 3 * MAX_VARINT_BYTES);
   let at = writeKey(magic, header, 0);
   for (const text of texts) at = writeKey(text, header, writeVarint(text.length, header, at));
-  return concatBytes([header.subarray(0, at), ...parts, new Uint8Array(DIGEST_BYTES)]);
+  return header.subarray(0, at);
 }
 
 /** Fills in the digest at the end of `file`, and returns it in hex. */
-export function writeDigest(file: Uint8Array, digest: Digest): string {
+function writeDigest(file: Uint8Array, digest: Digest): string {
   const sum = digest(file.subarray(0, -DIGEST_BYTES));
   file.set(sum, file.length - DIGEST_BYTES);
   return hex(sum);

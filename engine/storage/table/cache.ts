@@ -5,7 +5,7 @@
  */
 import { type Key, keyFromRange } from "../../base/bytes.ts";
 import type { DiskReader } from "../disk.ts";
-import { CachedBlocks, ScannedBlocks, SHARED_FROM } from "./cached-blocks.ts";
+import { CachedBlocks, PassedBlocks, ScannedBlocks, SHARED_FROM } from "./cached-blocks.ts";
 import { filterKeyLength } from "./filter-key.ts";
 import { CORRUPT, blockWeight } from "./block-reader.ts";
 import type { Block } from "./block-reader.ts";
@@ -28,8 +28,7 @@ import {
 } from "./open-table.ts";
 import type { Flaw } from "./open-table.ts";
 import { Spares, roomOf } from "./spares.ts";
-import { StreamedBlocks } from "./stream.ts";
-import type { ReadAhead } from "./stream.ts";
+import { ReadAhead, StreamedBlocks } from "./stream.ts";
 import { TOMBSTONE } from "./types.ts";
 import type { Entry, EntryCursor, TableDamage, TableMeta } from "./types.ts";
 
@@ -40,6 +39,9 @@ const TAIL_BYTES = 8 << 10;
  * read needlessly. As a placeholder for a long value, it lets a scan go on to request the next one.
  */
 const PENDING_VALUE = new Uint8Array(8);
+
+/** So many buffers are kept for `passCursor`. */
+const KEPT_BUFFERS = 4;
 
 const PENDING_READ = { type: "pending" } as const;
 
@@ -53,7 +55,7 @@ type Lookups = "get" | "ceiling" | "mayContain" | "table" | "partition";
 
 /** What a reader may use during an attempt. */
 export interface ReadView extends Readonly<
-  Pick<TableCache, Lookups | "cursor" | "scanCursor" | "stream" | "disk">
+  Pick<TableCache, Lookups | "cursor" | "scanCursor" | "passCursor" | "stream" | "disk">
 > {
   /** For a reader that keeps its progress when the attempt is pending. */
   readonly reads: Readonly<Pick<DiskReads, "hasMissed" | "advance">>;
@@ -81,6 +83,9 @@ export class TableCache {
   private hashedKey: Key | undefined;
   private hashedLength = 0;
   private damage: TableDamage[] = [];
+  /** The first `lent` are in use by the running attempt. */
+  private readonly buffers: ReadAhead[] = [];
+  private lent = 0;
 
   /** A cache that takes up to `capacityBytes` of memory. See `DiskReads` for `lastReadUs`. */
   constructor(disk: DiskReader, capacityBytes: number, lastReadUs?: () => number) {
@@ -105,6 +110,7 @@ export class TableCache {
   ): ReadResult<T> {
     const { reads } = this;
     if (this.damage.length > 0) this.damage = [];
+    this.lent = 0;
     reads.beginAttempt(kind, id);
     let value: T;
     let isComplete: boolean;
@@ -182,6 +188,22 @@ export class TableCache {
   /** As `cursor`, for scans that may be longer than the cache is large. */
   scanCursor(meta: TableMeta): EntryCursor {
     return new TableCursor(new ScannedBlocks(this, meta));
+  }
+
+  /**
+   * A cursor for one ascending pass, which leaves the cache to other readers. An entry is valid
+   * until the cursor moves, and the cursor until its attempt ends.
+   */
+  passCursor(meta: TableMeta): EntryCursor {
+    return new TableCursor(new PassedBlocks(this, meta));
+  }
+
+  /** A buffer that is the caller's until the running attempt ends. */
+  lendBuffer(): ReadAhead {
+    const { buffers } = this;
+    if (this.lent === KEPT_BUFFERS) return new ReadAhead();
+    if (buffers[this.lent]?.isOversized !== false) buffers[this.lent] = new ReadAhead();
+    return buffers[this.lent++]!;
   }
 
   get isNearlyFull(): boolean {

@@ -1,14 +1,16 @@
 /** The block sources of cursors that read through the cache. */
-import type { Block } from "./block-reader.ts";
+import { Block } from "./block-reader.ts";
 import { TableBlocks } from "./blocks.ts";
 import type { TableCache } from "./cache.ts";
 import type { OpenTable } from "./open-table.ts";
-import { BlockStream, KeptReadAhead } from "./stream.ts";
+import { BlockStream, KeptReadAhead, type ReadAhead } from "./stream.ts";
 
 /** After this many copies from a block, readers get views of it instead. */
 export const SHARED_FROM = 4;
 /** After this many consecutive blocks, a scan no longer evicts others from the cache. */
 const LONG_SCAN_BLOCKS = 16;
+/** What a pass has read ahead is lost at the end of its slice. */
+const PASS_AHEAD_BYTES = 32 << 10;
 
 /** Supplies a cursor with one table's blocks from the cache. */
 export class CachedBlocks extends TableBlocks<TableCache> {
@@ -41,5 +43,36 @@ export class ScannedBlocks extends CachedBlocks {
     }
     tables.misses += 1;
     return (this.stream ??= new BlockStream(tables, new KeptReadAhead())).block(partition, ordinal);
+  }
+}
+
+/**
+ * One ascending pass. Only the block that a seek reaches enters the cache. The others go through
+ * one buffer, so each is valid until the next is requested.
+ */
+export class PassedBlocks extends CachedBlocks {
+  private ahead: ReadAhead | undefined;
+  private stream: BlockStream | undefined;
+  private expected = -1;
+
+  override block(ordinal: number): Block | undefined {
+    const { tables } = this;
+    const partition = this.used();
+    const isNext = ordinal === this.expected;
+    this.expected = (ordinal + 1) % partition.index.count;
+    if (!isNext) return tables.copied(partition, ordinal);
+    const ahead = (this.ahead ??= tables.lendBuffer());
+    const cached = partition.blocks[ordinal];
+    if (cached !== undefined) {
+      const { table, valuesEnd, groups } = cached;
+      const bytes = ahead.take(cached.bytes.length);
+      bytes.set(cached.bytes);
+      tables.hits += 1;
+      return new Block(table, ordinal, bytes, valuesEnd, groups);
+    }
+    tables.misses += 1;
+    // Reads that do not block have a read-ahead of their own.
+    const aheadBytes = tables.reads.latency.isSlow ? 0 : PASS_AHEAD_BYTES;
+    return (this.stream ??= new BlockStream(tables, ahead, aheadBytes)).block(partition, ordinal);
   }
 }

@@ -20,6 +20,11 @@ export class ReadAhead implements Buffers {
   bytes: Uint8Array = EMPTY_BYTES;
   private decompressed: Uint8Array = EMPTY_BYTES;
 
+  /** It has grown for a large value. */
+  get isOversized(): boolean {
+    return this.bytes.length + this.decompressed.length > 4 * AHEAD_BYTES;
+  }
+
   /** The buffer for the current block, if that is compressed. */
   take(size: number): Uint8Array {
     if (this.decompressed.length < size) this.decompressed = new Uint8Array(size + (size >> 1));
@@ -69,10 +74,12 @@ export class BlockStream {
   private readonly ahead: ReadAhead;
   private start = 0;
   private end = 0;
+  private readonly aheadBytes: number;
 
-  constructor(tables: Tables, ahead: ReadAhead) {
+  constructor(tables: Tables, ahead: ReadAhead, aheadBytes: number = AHEAD_BYTES) {
     this.tables = tables;
     this.ahead = ahead;
+    this.aheadBytes = aheadBytes;
   }
 
   block(table: OpenTable, ordinal: number): Block | undefined {
@@ -97,7 +104,10 @@ export class BlockStream {
     const offset = index.offsets[ordinal]!;
     const size = sealedSize(index, ordinal);
     if (offset < this.start || offset + size > this.end) {
-      const wanted = Math.min(Math.max(AHEAD_BYTES, size), index.offsets[index.count]! - offset);
+      const wanted = Math.min(
+        Math.max(this.aheadBytes, size),
+        index.offsets[index.count]! - offset,
+      );
       ahead.reserve(wanted);
       const read = this.tables.disk.readInto(table.file, offset, wanted, ahead.bytes);
       this.start = offset;

@@ -1,6 +1,6 @@
 /**
  * Turns write records, in storage order, into the entries of a backup's data file. The common
- * record, a put with a short value, is copied without a string or an object.
+ * record, a put without further fields, is not decoded.
  */
 import { EMPTY_BYTES, type Key, keyFromRange } from "../../base/bytes.ts";
 import { SUFFIX_BYTES } from "../../base/memcomparable.ts";
@@ -37,6 +37,7 @@ export interface EntryOptions {
   readonly maxBytes: number;
   readonly maxWork: number;
   readonly triesCompression: boolean;
+  readonly expectedBytes: number;
 }
 
 export class FileEntries extends EntrySink {
@@ -51,10 +52,16 @@ export class FileEntries extends EntrySink {
   #user: Uint8Array = EMPTY_BYTES;
   #userWords: DataView = wordsOf(EMPTY_BYTES);
   #hasSoughtValues = false;
+  /** The cursor over the long values is at one that has been added. */
+  #isValueTaken = false;
 
   constructor(options: EntryOptions) {
     super();
-    this.writer = new DataFileWriter(true, options.triesCompression ? 0 : Infinity);
+    this.writer = new DataFileWriter(
+      true,
+      options.triesCompression ? 0 : Infinity,
+      options.expectedBytes,
+    );
     this.#options = options;
     this.#readTs = TimestampWords.of(options.readTs);
     this.#baseTs = TimestampWords.of(options.baseTs);
@@ -90,9 +97,34 @@ export class FileEntries extends EntrySink {
       while (bytes[at]! >= 0x80) at++;
       this.isDecided = !isNew || at + 1 < end;
       if (isNew && this.isDecided) this.#add(bytes, at + 3, end, 0);
+      else if (isNew && this.#isValueTaken)
+        this.isDecided = this.#addNextValue(bytes, start + 1, end);
     }
     if (!this.isDecided) this.#decode(bytes.subarray(start, end), isNew);
     return this.hasRoom;
+  }
+
+  /** Adds the next long value if it is that of this put, whose start timestamp is the varint. */
+  #addNextValue(varint: Uint8Array, start: number, end: number): boolean {
+    const values = this.#options.values!;
+    values.next();
+    this.#isValueTaken = false;
+    if (!values.valid) return false;
+    const { key: found, entry } = values;
+    const { key, keyLength } = this;
+    if (found.length !== keyLength || entry === TOMBSTONE) return false;
+    const suffix = keyLength - SUFFIX_BYTES;
+    for (let i = 0; i < suffix; i++) if (found.charCodeAt(i) !== key[i]) return false;
+    // The suffix is the complement of the timestamp, with its lowest byte last.
+    for (let i = keyLength - 1, at = start, bits = 0, count = 0; i >= suffix; i--) {
+      for (; count < 8; count += 7) bits |= (at < end ? varint[at++]! & 0x7f : 0) << count;
+      if (found.charCodeAt(i) !== (~bits & 0xff)) return false;
+      bits >>= 8;
+      count -= 8;
+    }
+    this.work += RECORD_WORK;
+    this.#add(entry, 0, entry.length, 0);
+    return (this.#isValueTaken = true);
   }
 
   #decode(record: Uint8Array, isNew: boolean): void {
@@ -141,7 +173,9 @@ export class FileEntries extends EntrySink {
       for (let i = 0; i < NEAR_STEPS && values.valid && values.key < wanted; i++) values.next();
       if (!this.#hasSoughtValues || (values.valid && values.key < wanted)) values.seek(wanted);
       this.#hasSoughtValues = true;
-      if (values.valid && values.key === wanted && values.entry !== TOMBSTONE) return values.entry;
+      const entry = values.valid && values.key === wanted ? values.entry : TOMBSTONE;
+      this.#isValueTaken = entry !== TOMBSTONE;
+      if (entry !== TOMBSTONE) return entry;
     }
     this.work += LOOKUP_WORK;
     return reader.value(key, write);

@@ -17,6 +17,7 @@ import { failedBuild, readDataFile } from "../../storage/lsm/jobs/staging-file.t
 import type { RestoreRules } from "../../storage/lsm/restore-rules.ts";
 import type { BuildJob, JobOutcome } from "../../storage/lsm/types.ts";
 import { compareKeys, EntryBytes, wordsOf } from "../../storage/table/entry-bytes.ts";
+import { ReadAhead } from "../../storage/table/stream.ts";
 
 const SHORT_VALUE_TAG = "v".charCodeAt(0);
 const EXPIRY_TAG = "E".charCodeAt(0);
@@ -34,10 +35,11 @@ export function* restoreTables(
     new JobOutput({ ...job, firstNumber, numbers }, host, disk.crc32);
   const [values, writes] = [outputAt(job.firstNumber), outputAt(job.firstNumber + numbers)];
   const versions = new Versions(rules, values, writes);
+  const buffers = new ReadAhead();
   values.begin("default", [], 0);
   writes.begin("write", [], 0);
   for (let offset = 0; offset < job.bytes;) {
-    const file = readDataFile(disk, job, offset);
+    const file = readDataFile(disk, job, offset, buffers);
     if (file === undefined) return failedBuild(job, offset, "the staging file is corrupt");
     const cursor = new DataFileCursor(file.bytes);
     while (versions.add(cursor, job.sliceBytes)) yield [...values.slice(), ...writes.slice()];

@@ -55,6 +55,8 @@ export function takeRawUpload(
   }
   const keys = [job.upload.keys?.[0] ?? records[0]!.key, records.at(-1)!.key] as const;
   const upload = { ...job.upload, keys, pairs: job.upload.pairs + records.length };
-  appendBytes(turn, { ...job, upload }, encodeSections([{ cf: "default", records }], upload.bytes));
+  appendBytes(turn, { ...job, upload }, [
+    encodeSections([{ cf: "default", records }], upload.bytes),
+  ]);
   return true;
 }

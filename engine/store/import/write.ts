@@ -96,17 +96,22 @@ export function appendVersions(
   if (!job.stages) return readNext(turn, { ...job, upload });
   const { batchBytes, maxEntryBytes } = turn.config;
   const frames = encodeFrames(versions, Math.min(batchBytes, maxEntryBytes / 16), upload.bytes);
-  appendBytes(turn, { ...job, upload }, frames);
+  appendBytes(turn, { ...job, upload }, [frames]);
 }
 
-export function appendBytes(turn: ImportTurn, job: WriteJob, bytes: Uint8Array): void {
+export function appendBytes(turn: ImportTurn, job: WriteJob, parts: readonly Uint8Array[]): void {
   if (isDiskFull(turn)) return abort(turn, job, RESOURCE_EXHAUSTED, "the disk is full");
   const file = job.upload.file ?? turn.tree.reserve();
-  const operations: DiskOperation[] = [{ type: "append", file: tableFile(file), bytes }];
+  const operations: DiskOperation[] = parts.map((bytes) => ({
+    type: "append",
+    file: tableFile(file),
+    bytes,
+  }));
   if (job.upload.file === undefined) operations.unshift({ type: "create", file: tableFile(file) });
   const ticket = takeTicket(turn);
   stepDisk(turn, { type: "files", ticket, operations });
-  const upload: Upload = { ...job.upload, file, bytes: job.upload.bytes + bytes.length };
+  const bytes = parts.reduce((sum, { length }) => sum + length, job.upload.bytes);
+  const upload: Upload = { ...job.upload, file, bytes };
   setJob(turn, { ...job, awaits: ticket, upload });
 }
 

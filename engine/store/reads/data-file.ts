@@ -23,6 +23,7 @@ import { collectedAtMost, hasAllChanges } from "../../region/collected.ts";
 import type { TableReader } from "../../storage/lsm/reading/stack.ts";
 import { stackEntries, stackView } from "../../storage/lsm/reading/view.ts";
 import { LOOKUP_WORK } from "../../storage/read-budget.ts";
+import type { ReadView } from "../../storage/table/cache.ts";
 import { changedSources } from "../backup/changed-sources.ts";
 import { FileEntries } from "../backup/entries.ts";
 import { checkLocks, readEntries } from "../backup/slices.ts";
@@ -40,7 +41,7 @@ const MAX_BYTES = 16 << 20;
 
 interface FileRead {
   readonly task: ReadTask;
-  readonly tables: TableReader;
+  readonly tables: ReadView;
   readonly reader: MvccReader;
   readonly request: ScanRequest;
   readonly file: DataFileRequest;
@@ -53,7 +54,7 @@ interface FileRead {
 /** Runs one slice. Undefined if `task` is another kind of read. */
 export function runDataFile(
   turn: ReadsTurn,
-  tables: TableReader,
+  tables: ReadView,
   task: ReadTask,
 ): TaskStep | undefined {
   const { call, snapshot, parts } = task;
@@ -96,6 +97,13 @@ function problemOf(request: ScanRequest, file: DataFileRequest): string | undefi
   return isSame ? undefined : "the range of a data file must be that of its scan";
 }
 
+const passingThrough = (tables: ReadView): TableReader => ({
+  get: (table, key) => tables.get(table, key),
+  ceiling: (table, key) => tables.ceiling(table, key),
+  mayContain: (table, key) => tables.mayContain(table, key),
+  cursor: (table) => tables.passCursor(table),
+});
+
 function entriesSlice(turn: ReadsTurn, read: FileRead, maxWork: number): TaskStep {
   const { task, tables, reader, request, file, range, made } = read;
   const { stack } = task.snapshot;
@@ -106,11 +114,21 @@ function entriesSlice(turn: ReadsTurn, read: FileRead, maxWork: number): TaskSte
   const safeTs = maxTimestamp(baseTs, collectedTs < readTs ? collectedTs : readTs);
   const prefixBytes = prefixOf(request, file).length;
   const maxBytes = Math.min(Math.max(file.maxBytes, 1), MAX_BYTES) - task.at.count;
-  const values = baseTs === 0n ? stackEntries(stack, tables, "default", bounds) : undefined;
-  const options = { reader, values, readTs, baseTs, safeTs, prefixBytes, maxBytes, maxWork };
-  const entries = new FileEntries({ ...options, triesCompression: task.at.seen === 0 });
+  const passing = passingThrough(tables);
+  const entries = new FileEntries({
+    reader,
+    values: baseTs === 0n ? stackEntries(stack, passing, "default", bounds) : undefined,
+    readTs,
+    baseTs,
+    safeTs,
+    prefixBytes,
+    maxBytes,
+    maxWork,
+    triesCompression: task.at.seen === 0,
+    expectedBytes: baseTs === 0n ? task.at.count : 0,
+  });
   const sources = baseTs === 0n ? stack : changedSources(stack, rest, baseTs, readTs);
-  const end = readEntries(stackEntries(sources, tables, "write", bounds), rest, entries);
+  const end = readEntries(stackEntries(sources, passing, "write", bounds), rest, entries);
   const { writer } = entries;
   const { parts: added, counts } = writer.finishParts();
   const size = added.reduce((sum, { length }) => sum + length, 0);

@@ -5,10 +5,12 @@ import { type Chain, readChain } from "../../../engine/client/backup/chain.ts";
 import { writeU32 } from "../../../engine/base/big-endian.ts";
 import { crc32 } from "../../../engine/base/checksum.ts";
 import { type Digest, DIGEST_BYTES, type Directory } from "../../../engine/client/backup/ports.ts";
+import { joined } from "../../../engine/storage/backup-file/format.ts";
 import { unlessExpired } from "../../checkers/expiry.ts";
 
 /** Stands in for SHA-256, which needs the host. */
-export const crcDigest: Digest = (bytes) => {
+export const crcDigest: Digest = (content) => {
+  const bytes = joined(content);
   const digest = new Uint8Array(DIGEST_BYTES);
   writeU32(crc32(bytes, 0, bytes.length), digest, 0);
   return digest;
@@ -32,9 +34,9 @@ export class Volume {
       path,
       list: () => Promise.resolve([...files.keys()]),
       read: (name, maxBytes) => Promise.resolve(files.get(name)?.slice(0, maxBytes)),
-      write: (name, bytes) =>
+      write: (name, content) =>
         this.beforeChange().then(() => {
-          files.set(name, bytes);
+          files.set(name, joined(content));
           this.afterWrite(name);
         }),
       remove: (name) => this.beforeChange().then(() => void files.delete(name)),

@@ -10,6 +10,7 @@ import type { StoreLocation } from "../../../engine/client/backup/store-files.ts
 import type { Ports } from "../../../engine/client/ports.ts";
 import { StorageBackend } from "../../../engine/protocol/gen/brpb.ts";
 import { FAILED_PRECONDITION, UNAVAILABLE } from "../../../engine/protocol/status.ts";
+import { type Content, joined } from "../../../engine/storage/backup-file/format.ts";
 import { below, pick, type Random } from "../../base/random.ts";
 import { crcDigest } from "./directory.ts";
 
@@ -32,9 +33,9 @@ export function withStoreWrites(
   const saverAt = (address: string, delayMs: number, fails: boolean): DataFileSaver => {
     const isShared = sharing === "all" || (sharing === "some" && /[13579]\D/.test(address));
     const own = isShared ? files : new Map<string, Uint8Array>();
-    const write = async (name: string, bytes: Uint8Array): Promise<void> => {
+    const write = async (name: string, content: Content): Promise<void> => {
       await clock.sleep(delayMs, undefined);
-      own.set(name, bytes);
+      own.set(name, joined(content));
       if (fails) throw new BrError(FAILED_PRECONDITION, "the storage failed");
     };
     return new DataFileSaver({

@@ -16,6 +16,7 @@ import type { DiskOperation, DiskReader } from "../../disk.ts";
 import { familyNumber, familyOf } from "../../family.ts";
 import { EntryBytes } from "../../table/entry-bytes.ts";
 import { tableFile } from "../../table/file.ts";
+import type { Buffers } from "../../table/seal.ts";
 import { COLUMN_FAMILIES, type ColumnFamily } from "../../types.ts";
 import type { BuildJob, JobOutcome } from "../types.ts";
 import type { JobOutput } from "./output.ts";
@@ -62,12 +63,13 @@ export function encodeSections(all: readonly Section[], offset: number): Uint8Ar
   return bytes;
 }
 
-/** As `encodeSections`, for a data file. */
-export function encodeDataFile(file: Uint8Array, offset: number): Uint8Array {
-  const bytes = new Uint8Array(HEADER_BYTES + file.length);
-  bytes.set(file, HEADER_BYTES);
-  writeHeader(bytes, 0, bytes.length, DATA_FILE, offset);
-  return bytes;
+/** As `encodeSections`, for a data file, which is one of the parts. */
+export function encodeDataFile(file: Uint8Array, offset: number): readonly Uint8Array[] {
+  const header = new Uint8Array(HEADER_BYTES);
+  header[0] = DATA_FILE;
+  const checksum = xxh32(file, 0, file.length, checksumSeed(DATA_FILE, offset));
+  writeU32(checksum, header, writeU32(file.length, header, 1));
+  return [header, file];
 }
 
 /** Of the section `bytes[at, end)`. `bytes` will lie at `offset` of the file. */
@@ -112,15 +114,16 @@ export function readSection(
   return { cf, records, end };
 }
 
-/** As `readSection`, for a data file. */
+/** As `readSection`, for a data file. `buffers` may supply the same buffer for the next. */
 export function readDataFile(
   disk: DiskReader,
   staging: StagingFile,
   offset: number,
+  buffers: Buffers,
 ): { readonly bytes: Uint8Array; readonly end: number } | undefined {
   const header = readHeader(disk, staging, offset);
   if (header?.kind !== DATA_FILE) return undefined;
-  const bytes = readBody(disk, staging, offset, header);
+  const bytes = readBody(disk, staging, offset, header, buffers);
   return bytes && { bytes, end: header.end };
 }
 
@@ -144,12 +147,13 @@ function readBody(
   { file }: StagingFile,
   offset: number,
   { kind, checksum, end }: Header,
+  buffers?: Buffers,
 ): Uint8Array | undefined {
   const length = end - offset - HEADER_BYTES;
-  const read = disk.read(tableFile(file), end - length, length);
-  if (!read.ok || read.bytes.length < length) return undefined;
-  const isIntact = xxh32(read.bytes, 0, length, checksumSeed(kind, offset)) === checksum;
-  return isIntact ? read.bytes : undefined;
+  const bytes = buffers?.take(length).subarray(0, length) ?? new Uint8Array(length);
+  const read = disk.readInto(tableFile(file), end - length, length, bytes);
+  if (!read.ok || read.length < length) return undefined;
+  return xxh32(bytes, 0, length, checksumSeed(kind, offset)) === checksum ? bytes : undefined;
 }
 
 export const failedBuild = ({ file }: BuildJob, offset: number, detail: string): JobOutcome => ({
