@@ -57,7 +57,6 @@ export interface GrpcClient {
 }
 
 const WINDOW_BYTES = 16 << 20;
-/** With the default of 16 KiB, a large reply costs both sides hundreds of calls. */
 const FRAME_BYTES = 256 << 10;
 const MAX_MESSAGE_BYTES = 256 << 20;
 /** A connection that answers no ping within this time is broken. */

@@ -28,7 +28,7 @@ import {
 } from "./open-table.ts";
 import type { Flaw } from "./open-table.ts";
 import { Spares, roomOf } from "./spares.ts";
-import { ReadAhead, StreamedBlocks } from "./stream.ts";
+import { type ReadAhead, ReadAheads, StreamedBlocks } from "./stream.ts";
 import { TOMBSTONE } from "./types.ts";
 import type { Entry, EntryCursor, TableDamage, TableMeta } from "./types.ts";
 
@@ -39,9 +39,6 @@ const TAIL_BYTES = 8 << 10;
  * read needlessly. As a placeholder for a long value, it lets a scan go on to request the next one.
  */
 const PENDING_VALUE = new Uint8Array(8);
-
-/** So many buffers are kept for `passCursor`. */
-const KEPT_BUFFERS = 4;
 
 const PENDING_READ = { type: "pending" } as const;
 
@@ -72,6 +69,8 @@ export class TableCache {
   readonly reads: DiskReads;
   /** Whether the last failed read of a table or block is merely pending. */
   isPending = false;
+  /** What it lends is valid until the running attempt ends. */
+  readonly aheads: ReadAheads = new ReadAheads();
   private readonly capacityBytes: number;
   private readonly tables: Map<number, OpenTable> = new Map();
   private readonly ring: EvictionRing<OpenTable | Block> = new EvictionRing();
@@ -83,9 +82,6 @@ export class TableCache {
   private hashedKey: Key | undefined;
   private hashedLength = 0;
   private damage: TableDamage[] = [];
-  /** The first `lent` are in use by the running attempt. */
-  private readonly buffers: ReadAhead[] = [];
-  private lent = 0;
 
   /** A cache that takes up to `capacityBytes` of memory. See `DiskReads` for `lastReadUs`. */
   constructor(disk: DiskReader, capacityBytes: number, lastReadUs?: () => number) {
@@ -110,7 +106,7 @@ export class TableCache {
   ): ReadResult<T> {
     const { reads } = this;
     if (this.damage.length > 0) this.damage = [];
-    this.lent = 0;
+    this.aheads.reclaim();
     reads.beginAttempt(kind, id);
     let value: T;
     let isComplete: boolean;
@@ -196,14 +192,6 @@ export class TableCache {
    */
   passCursor(meta: TableMeta): EntryCursor {
     return new TableCursor(new PassedBlocks(this, meta));
-  }
-
-  /** A buffer that is the caller's until the running attempt ends. */
-  lendBuffer(): ReadAhead {
-    const { buffers } = this;
-    if (this.lent === KEPT_BUFFERS) return new ReadAhead();
-    if (buffers[this.lent]?.isOversized !== false) buffers[this.lent] = new ReadAhead();
-    return buffers[this.lent++]!;
   }
 
   get isNearlyFull(): boolean {

@@ -61,7 +61,7 @@ export class PassedBlocks extends CachedBlocks {
     const isNext = ordinal === this.expected;
     this.expected = (ordinal + 1) % partition.index.count;
     if (!isNext) return tables.copied(partition, ordinal);
-    const ahead = (this.ahead ??= tables.lendBuffer());
+    const ahead = (this.ahead ??= tables.aheads.lend());
     const cached = partition.blocks[ordinal];
     if (cached !== undefined) {
       const { table, valuesEnd, groups } = cached;

@@ -39,6 +39,27 @@ export class ReadAhead implements Buffers {
   }
 }
 
+const KEPT_BUFFERS = 4;
+
+/** Buffers for short-lived cursors. */
+export class ReadAheads {
+  private readonly kept: ReadAhead[] = [];
+  private lent = 0;
+
+  lend(): ReadAhead {
+    const { kept } = this;
+    if (this.lent === KEPT_BUFFERS) return new ReadAhead();
+    return (kept[this.lent++] ??= new ReadAhead());
+  }
+
+  /** No buffer is in use any more. */
+  reclaim(): void {
+    const { kept } = this;
+    for (; this.lent > 0; this.lent--)
+      if (kept[this.lent - 1]!.isOversized) kept[this.lent - 1] = new ReadAhead();
+  }
+}
+
 /** Never overwrites what it has read, so blocks and their entries may be kept. */
 export class KeptReadAhead extends ReadAhead {
   override take(size: number): Uint8Array {
