@@ -50,7 +50,8 @@ async function* merge(
     if (!changes.isLoaded) await changes.load();
     const change = changes.nextIn(range);
     const key = change && keyToBytes(change.key);
-    for (; hasBase && (key === undefined || base.compareKey(key) < 0); hasBase = base.next()) {
+    for (; hasBase; hasBase = base.next()) {
+      if (key !== undefined && base.compareKey(key) >= 0) break;
       const { bytes, keyStart, keyEnd, valueStart, valueEnd, expiresAt } = base;
       writer.addBytes(bytes, keyStart, keyEnd, bytes, valueStart, valueEnd, expiresAt);
       if (writer.bytes >= sizes.fileBytes) yield finish();
