@@ -22,6 +22,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<{ readonly declare: Decl
   compare: () => import("./compare.ts"),
   churn: () => import("./churn.ts"),
   bulk: () => import("./bulk.ts"),
+  "large-store": () => import("./large-store.ts"),
   feed: () => import("./feed.ts"),
   scale: () => import("./scale.ts"),
   sql: () => import("./sql.ts"),

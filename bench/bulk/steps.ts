@@ -14,16 +14,19 @@ import { cpuSeconds } from "../cluster/cpu.ts";
 import { waitFor } from "../cluster/processes.ts";
 import { type Cluster, startCluster } from "../cluster/rutile.ts";
 import { pidsOf } from "../size/usage.ts";
-import { pdPage, storesOf } from "../stores/regions.ts";
+import { type RegionJson, regionsOf, storesOf } from "../stores/regions.ts";
 
 /** The load always runs. The last two need the backup. */
 export const STEPS: readonly string[] = ["load", "move", "backup", "incremental", "restore"];
 
-export interface Shape {
+export interface Data {
   readonly mib: number;
   readonly value: number;
   readonly order: "sorted" | "random";
   readonly text: boolean;
+}
+
+export interface Shape extends Data {
   readonly shared: boolean;
   readonly steps: readonly string[];
 }
@@ -31,11 +34,6 @@ export interface Shape {
 export interface Cost {
   readonly cpuSeconds: number;
   readonly gb: number;
-}
-
-interface SizedRegion {
-  readonly approximate_size: number;
-  readonly peers: readonly { readonly store_id: number; readonly role?: number }[];
 }
 
 export const KEY_BYTES = 14;
@@ -48,7 +46,7 @@ const REST_MS = 6000;
 /** A prime, so that its multiples visit every row. */
 const STRIDE = 1_000_003;
 
-export const rowsOf = ({ mib, value }: Shape): number =>
+export const rowsOf = ({ mib, value }: Data): number =>
   TRANSACTION_ROWS * Math.round((mib * 2 ** 20) / (KEY_BYTES + value) / TRANSACTION_ROWS);
 
 export async function measureSteps(
@@ -62,10 +60,8 @@ export async function measureSteps(
   const directory = mkdtempSync(join(root, "run-"));
   const [full, changes] = [join(directory, "full"), join(directory, "changes")];
   const wants = (...steps: string[]): boolean => steps.some((one) => shape.steps.includes(one));
-  const command = async ({ endpoints }: Cluster, ...args: string[]): Promise<number> => {
-    await promisify(execFile)(process.execPath, [cli, ...args, "--pd", endpoints, "--quiet"]);
-    return 1;
-  };
+  const command = (cluster: Cluster, ...args: string[]): Promise<number> =>
+    runCommand(cli, cluster, ...args).then(() => 1);
   /** `work` returns the share of the data that it has handled. */
   const step = async (
     cluster: Cluster,
@@ -108,6 +104,21 @@ export async function measureSteps(
   return costs;
 }
 
+/** Returns what the command has printed. */
+export async function runCommand(
+  cli: string,
+  cluster: Cluster,
+  ...args: string[]
+): Promise<string> {
+  const all = [cli, ...args, "--pd", cluster.endpoints, "--quiet"];
+  return (await promisify(execFile)(process.execPath, all)).stdout;
+}
+
+export async function loadRows({ endpoints }: Cluster, shape: Data): Promise<void> {
+  const { client, close } = connectTxn(endpoints);
+  await load(writerOf(client, shape), rowsOf(shape)).finally(close);
+}
+
 async function inCluster(
   cli: string,
   root: string,
@@ -136,12 +147,12 @@ rocksdb.defaultcf.write-buffer-size = "${Math.round(mib / 32)}MiB"\n`,
 }
 
 /** CPU-seconds of the servers, and of this process with the commands that have ended. */
-function usedBy({ pds, stores }: Cluster): readonly number[] {
+export function usedBy({ pds, stores }: Cluster): readonly number[] {
   const servers = [...pds, ...stores].flatMap(pidsOf);
   return [servers.reduce((sum, pid) => sum + cpuSeconds(pid), 0), cpuSeconds(process.pid)];
 }
 
-function rest({ stores }: Cluster): Promise<void> {
+export function rest({ stores }: Cluster): Promise<void> {
   const written = (): number =>
     stores
       .flatMap(pidsOf)
@@ -155,7 +166,7 @@ function rest({ stores }: Cluster): Promise<void> {
 }
 
 /** Commits the rows from the given one on. Values are pieces of one pool. */
-function writerOf(client: TxnClient, shape: Shape): (from: number) => Promise<void> {
+function writerOf(client: TxnClient, shape: Data): (from: number) => Promise<void> {
   const pool = shape.text ? textOf(POOL_BYTES) : randomBytes(POOL_BYTES);
   const rows = rowsOf(shape);
   const keyOf = (row: number): string =>
@@ -196,15 +207,15 @@ async function load(put: (from: number) => Promise<void>, rows: number): Promise
 /** Waits until the fourth store has filled, and returns its share of the data. */
 async function movedShare(cluster: Cluster): Promise<number> {
   const { address } = cluster.stores[3]!;
-  const sizeOf = (regions: readonly SizedRegion[]): number =>
+  const sizeOf = (regions: readonly RegionJson[]): number =>
     regions.reduce((sum, region) => sum + region.approximate_size, 0);
   let share = 0;
   await waitFor("the new store fills", PATIENCE_MS, async () => {
     const before = share;
     await sleep(2 * REST_MS);
     const id = (await storesOf(cluster)).find(({ store }) => store.address === address)?.store.id;
-    const { regions } = await pdPage<{ regions: SizedRegion[] }>(cluster, "regions");
-    const isThere = ({ peers }: SizedRegion): boolean =>
+    const regions = await regionsOf(cluster);
+    const isThere = ({ peers }: RegionJson): boolean =>
       peers.some(({ store_id: store, role = 0 }) => store === id && role === 0);
     share = sizeOf(regions.filter(isThere)) / sizeOf(regions);
     return share > 0.4 && share === before;

@@ -12,7 +12,8 @@ export interface RegionJson {
   readonly start_key: string;
   readonly end_key: string;
   readonly epoch: { readonly conf_ver: number; readonly version: number };
-  readonly peers: readonly { readonly store_id: number }[];
+  readonly approximate_size: number;
+  readonly peers: readonly { readonly store_id: number; readonly role?: number }[];
   readonly pending_peers?: readonly unknown[];
   readonly down_peers?: readonly unknown[];
   readonly leader: { readonly id: number; readonly store_id: number } | null;
