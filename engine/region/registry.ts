@@ -20,8 +20,9 @@ import { noWorklists, withChange, type Worklists } from "./worklists.ts";
 /** As a value, between steps. */
 export interface Replicas {
   readonly activity: Activity;
-  /** Memory used by all Raft logs. */
+  /** The size of all Raft logs in memory, and the number of their entries. */
   readonly logBytes: number;
+  readonly logEntries: number;
   /** Replicas that make or send a snapshot. */
   readonly sendingCount: number;
   /** Requests whose entries leaders have proposed and not applied yet. */
@@ -60,6 +61,7 @@ export interface Tombstone {
 export const noReplicas = (): Replicas => ({
   activity: noActivity(),
   logBytes: 0,
+  logEntries: 0,
   sendingCount: 0,
   pendingWrites: 0,
   worklists: noWorklists(),
@@ -80,6 +82,9 @@ function pendingWritesOf(replica: Replica | undefined): number {
   return count;
 }
 
+const entriesOf = (replica: Replica | undefined): number =>
+  replica === undefined ? 0 : replica.raft.log.last - replica.raft.log.base;
+
 /**
  * The replicas while one step changes them. Those touched in the step are kept aside and written
  * back at its end; most steps touch one.
@@ -87,6 +92,7 @@ function pendingWritesOf(replica: Replica | undefined): number {
 export class Registry {
   activity: Activity;
   logBytes: number;
+  logEntries: number;
   sendingCount: number;
   worklists: Worklists;
   private pendingWrites: number;
@@ -107,6 +113,7 @@ export class Registry {
   constructor(start: Replicas) {
     this.activity = start.activity;
     this.logBytes = start.logBytes;
+    this.logEntries = start.logEntries;
     this.sendingCount = start.sendingCount;
     this.pendingWrites = start.pendingWrites;
     this.worklists = start.worklists;
@@ -150,6 +157,7 @@ export class Registry {
       assert(this.tombstone(region)?.mergedInto === undefined, "a merged region does not return");
     }
     this.logBytes += replica.raft.log.bytes - (before?.raft.log.bytes ?? 0);
+    this.logEntries += entriesOf(replica) - entriesOf(before);
     this.sendingCount += sendsOf(replica) - sendsOf(before);
     this.pendingWrites += pendingWritesOf(replica) - pendingWritesOf(before);
     this.worklists = withChange(this.worklists, region, before, replica);
@@ -189,6 +197,7 @@ export class Registry {
   private drop(replica: Replica): void {
     const before = this.get(regionId(replica));
     this.logBytes -= before?.raft.log.bytes ?? 0;
+    this.logEntries -= entriesOf(before);
     this.sendingCount -= sendsOf(before);
     this.pendingWrites -= pendingWritesOf(before);
     this.worklists = withChange(this.worklists, regionId(replica), before, undefined);
@@ -301,6 +310,7 @@ export class Registry {
     return {
       activity: this.activity,
       logBytes: this.logBytes,
+      logEntries: this.logEntries,
       sendingCount: this.sendingCount,
       pendingWrites: this.pendingWrites,
       worklists: this.worklists,

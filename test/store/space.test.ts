@@ -1,9 +1,11 @@
+import fc from "fast-check";
 import * as assert from "uvu/assert";
 import { Key } from "../../engine/base/bytes.ts";
 import { Timestamp } from "../../engine/base/timestamp.ts";
 import { encodeKey, versionKey } from "../../engine/mvcc/keys.ts";
 import * as kv from "../../engine/protocol/gen/kvrpcpb.ts";
 import { allTables } from "../../engine/storage/lsm/version.ts";
+import { ENTRY_OBJECT_BYTES } from "../../engine/store/space/log-limit.ts";
 import { suite } from "../harness.ts";
 import { contextOf, getCall, said } from "./calls.ts";
 import { testConfig } from "./harness.ts";
@@ -210,6 +212,23 @@ test("the log is bounded with a follower down, and keeps what it lacks of a quie
   for (const key of ["a", "z"]) {
     assert.is(cluster.replicaAt(down, key).applied, cluster.leaderAt(key).replica.applied);
   }
+});
+
+test("entries of any size take at most a quarter of the memory limit, objects included", () => {
+  const memoryBytes = 256 * KIB;
+  const throttle = { ...testConfig(1).throttle, reserveBytes: RESERVE, memoryBytes };
+  const isBounded = fc.property(fc.nat(200), (valueBytes) => {
+    const cluster = new SpaceCluster(1, false, { throttle, cacheBytes: 0 });
+    for (const key of keys(500)) {
+      assert.ok(cluster.put([key], valueBytes + 1));
+      cluster.run(20);
+      const { logBytes, logEntries } = cluster.nodes[0]!.state!.replicas;
+      // The entries of two checks' intervals may wait for a flush, and a segment stays whole.
+      const bytes = logBytes + ENTRY_OBJECT_BYTES * logEntries;
+      assert.ok(bytes <= memoryBytes / 4 + 80 * KIB, `${logEntries} entries take ${bytes} bytes`);
+    }
+  });
+  fc.assert(isBounded, { numRuns: 2, examples: [[0]], includeErrorInReport: true });
 });
 
 test("an uncommitted entry of a region without a quorum pins no segment, and is not lost", () => {

@@ -22,17 +22,21 @@ import type { SpaceTurn } from "./turn.ts";
 const CATCH_UP_FACTOR = 8;
 /** A follower counts as reachable for this many election timeouts after its last message. */
 const CONTACT_TIMEOUTS = 3;
+/** Memory of an entry besides its bytes: an object, a typed array and its buffer (measured). */
+export const ENTRY_OBJECT_BYTES = 450;
 
 /** Called after each flush and at each space check. */
 export function limitLog(turn: SpaceTurn): void {
-  const { space, throttle } = turn.settings;
+  const { space } = turn.settings;
   if (space.checkMs === 0) return;
   const { segments, groups } = turn.storage.log;
   const isFull = isDiskFull(turn);
-  const limit = isFull ? 0 : space.logBytes / (turn.disk.idle.notified ? 2 : 1);
+  const affordable = affordableBytes(turn);
+  const usual = Math.min(space.logBytes / (turn.disk.idle.notified ? 2 : 1), affordable);
+  const limit = isFull ? 0 : usual;
   const oldest = oldestWithin(turn, limit);
   if (oldest === segments[0]?.number && turn.flow.fullStores.size === 0) return;
-  const catchUpLimit = Math.min(CATCH_UP_FACTOR * space.logBytes, throttle.memoryBytes / 4);
+  const catchUpLimit = Math.min(CATCH_UP_FACTOR * space.logBytes, affordable);
   const oldestForCatchUp = Math.min(
     oldest,
     oldestWithin(turn, isFull ? space.logBytes : catchUpLimit),
@@ -59,6 +63,16 @@ export function limitLog(turn: SpaceTurn): void {
       rewriteEntries(turn, replica, group);
     }
   }
+}
+
+/** The size of a log that takes a quarter of the memory limit. Small entries are mostly objects. */
+function affordableBytes({
+  settings,
+  replicas: { logBytes: bytes, logEntries },
+}: SpaceTurn): number {
+  const quarter = settings.throttle.memoryBytes / 4;
+  const memory = bytes + ENTRY_OBJECT_BYTES * logEntries;
+  return memory <= quarter ? quarter : (quarter * bytes) / memory;
 }
 
 /** The number of the oldest segment in the last `bytes` of the log; at most the current one. */

@@ -23,7 +23,7 @@ export function checkAccounting(step: StoreStep): void {
 function registryProblem({ replicas }: StoreState): Problem {
   const { byId, byStart, activity } = replicas;
   let [logBytes, initialized, leaderless, sending] = [0, 0, 0, 0];
-  let pendingWrites = 0;
+  let [pendingWrites, logEntries] = [0, 0];
   for (const replica of idMap.values(byId)) {
     const { id } = replica.region;
     const { raft, region, generation, outgoing, pending } = replica;
@@ -34,6 +34,7 @@ function registryProblem({ replicas }: StoreState): Problem {
     if (isUntruncated(replica) !== idMap.has(replicas.worklists.untruncated, id))
       return `indexes region ${id} wrongly as truncated or untruncated`;
     logBytes += raft.log.bytes;
+    logEntries += raft.log.last - raft.log.base;
     if (raft.role === "leader") for (const { parts } of pending) pendingWrites += parts.length;
     if (isInitialized(region)) initialized += 1;
     const isLeaderless = idMap.get(activity.queued, id)?.reason === "election";
@@ -55,6 +56,8 @@ function registryProblem({ replicas }: StoreState): Problem {
   }
   if (logBytes !== replicas.logBytes)
     return `counts ${replicas.logBytes} bytes of Raft log and has ${logBytes}`;
+  if (logEntries !== replicas.logEntries)
+    return `counts ${replicas.logEntries} log entries and has ${logEntries}`;
   if (pendingWrites !== replicas.pendingWrites)
     return `counts ${replicas.pendingWrites} pending writes and has ${pendingWrites}`;
   if (sending !== replicas.sendingCount)
