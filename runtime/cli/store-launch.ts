@@ -11,7 +11,7 @@ import { tikvSettings } from "../config/tikv.ts";
 import { describeError } from "../log.ts";
 import type { StoreLaunch } from "../supervisor/store-process.ts";
 import { FAILED_STATUS, refuseUsage, serve } from "./serve.ts";
-import { letSmallHeapGrow } from "./v8-flags.ts";
+import { setHeapGrowth } from "./v8-flags.ts";
 
 /** An event of `process` and its argument. */
 export type RelayedEvent = readonly [name: string, argument: unknown];
@@ -40,7 +40,7 @@ export async function serveStore({ flags, file, ignored, storeIndex }: StoreLaun
         "memory-usage-limit exceeds the heap: the store may run out of memory",
         shortage,
       );
-    letSmallHeapGrow(limit);
+    setHeapGrowth(limit);
     return startTikvServer(made.settings, logger, failed);
   });
 }

@@ -1,9 +1,7 @@
 /** V8 settings for a process that runs only a node. Flags given to Node take precedence. */
 import { getHeapSpaceStatistics, setFlagsFromString } from "node:v8";
-import { isFlagGiven } from "../config/memory.ts";
+import { heapGrowthPercent, isFlagGiven } from "../config/memory.ts";
 
-const GROWTH = 4;
-const MAX_GROWTH_BYTES = 512 << 20;
 const CHECK_MS = 1000;
 const START_UP_MS = 5000;
 
@@ -29,21 +27,16 @@ export function optimiseEarly(): void {
   }, START_UP_MS).unref();
 }
 
-/**
- * V8 starts a full collection when the heap has grown by a fraction, and counts short-lived buffers
- * as growth. Under load it would collect a small heap every second, so that may grow further.
- */
-export function letSmallHeapGrow(memoryLimitBytes: number): void {
+/** Keeps V8's threshold for the next full collection at `heapGrowthPercent`. */
+export function setHeapGrowth(memoryLimitBytes: number): void {
   if (isFlagGiven(/heap-growing-percent/)) return;
-  const smallBytes = Math.min(memoryLimitBytes / 16, MAX_GROWTH_BYTES) / GROWTH;
-  let wasSmall = false;
+  let last = 0;
   const check = (): void => {
     const old = getHeapSpaceStatistics().find(({ space_name: name }) => name === "old_space");
-    const isSmall = old !== undefined && old.space_used_size <= smallBytes;
-    // 0 restores V8's own choice.
-    if (isSmall !== wasSmall)
-      setFlagsFromString(`--heap-growing-percent=${isSmall ? 100 * GROWTH : 0}`);
-    wasSmall = isSmall;
+    if (old === undefined) return;
+    const percent = heapGrowthPercent(memoryLimitBytes, old.space_used_size);
+    if (percent !== last) setFlagsFromString(`--heap-growing-percent=${percent}`);
+    last = percent;
   };
   check();
   setInterval(check, CHECK_MS).unref();

@@ -35,6 +35,10 @@ const MIB = 2 ** 20;
 const YOUNG_SPACES = 3;
 const DEFAULT_SEMI_SPACE_MIB = 16;
 const MAX_SEMI_SPACE_MIB = 64;
+/** Whatever the heap's size, V8 starts a full collection when buffers have grown by 64 MiB. */
+const AMPLE_GARBAGE_BYTES = 96 * MIB;
+/** In percent. */
+const [MIN_GROWTH, MAX_GROWTH, GROWTH_STEP] = [50, 400, 25];
 
 /** True if Node was started with a matching flag. `name` has dashes; V8 also takes underscores. */
 export const isFlagGiven = (name: RegExp): boolean =>
@@ -92,6 +96,17 @@ export function largerHeap(limitBytes: number, heap: Heap): ResourceLimits | und
     maxOldGenerationSizeMb: Math.ceil(Math.max(limitBytes, heap.limitBytes) / MIB),
     maxYoungGenerationSizeMb: YOUNG_SPACES * Math.max(semiSpaceMib, DEFAULT_SEMI_SPACE_MIB),
   };
+}
+
+/**
+ * By how much an old generation of `heapBytes` may grow until the next full collection. V8 counts
+ * new buffers as growth. Its own choice is a factor that ignores the memory limit: it collects a
+ * small heap several times a second, and lets a large one grow fourfold.
+ */
+export function heapGrowthPercent(limitBytes: number, heapBytes: number): number {
+  const garbageBytes = Math.max(Math.min(limitBytes / 5, AMPLE_GARBAGE_BYTES), limitBytes / 16);
+  const percent = GROWTH_STEP * Math.round((100 * garbageBytes) / heapBytes / GROWTH_STEP);
+  return Math.min(Math.max(percent, MIN_GROWTH), MAX_GROWTH);
 }
 
 /**

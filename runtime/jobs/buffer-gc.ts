@@ -1,17 +1,17 @@
 /**
- * Bounds a thread's unreachable buffers. V8 lets about 64 MiB of them accumulate per thread, and
- * the allocator rarely returns that peak to the system, which matters under a small memory limit.
+ * Frees a thread's short-lived buffers early. V8 lets 32 MiB of them accumulate before it collects
+ * the young generation, but counts them towards the next full collection, which they would start
+ * needlessly. The allocator also rarely returns such a peak to the system.
  */
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 
-/** A full collection of a larger heap would pause the thread for too long. */
-const MAX_HEAP_BYTES = 64 << 20;
-const CHECK_MS = 25;
-const MAIN_THREAD_SLACK_BYTES = 12 << 20;
+const SLACK_BYTES = 12 << 20;
+/** The interval of checks doubles up to the second value while buffers hardly grow. */
+const [BUSY_MS, IDLE_MS] = [25, 800];
 
 export interface Heap {
-  readonly usage: () => { readonly external_memory: number; readonly used_heap_size: number };
+  readonly bufferBytes: () => number;
   readonly collect: (options?: { readonly type: "minor" }) => void;
 }
 
@@ -21,42 +21,44 @@ export function garbageCollector(): Heap["collect"] {
   return runInNewContext("gc") as Heap["collect"];
 }
 
+const threadHeap = (): Heap => ({
+  bufferBytes: () => getHeapStatistics().external_memory,
+  collect: garbageCollector(),
+});
+
 /**
- * Returns a check to call often. Growth of buffers by `slackBytes` starts a young collection; a
- * full one follows if twice that much survives it.
+ * Returns a check to call often, which collects the young generation whenever buffers have grown by
+ * `slackBytes`. It returns their growth since the last check.
  */
-export function bufferCollector(
-  slackBytes: number,
-  heap: Heap = { usage: getHeapStatistics, collect: garbageCollector() },
-): () => void {
+export function bufferCollector(slackBytes: number, heap: Heap = threadHeap()): () => number {
   // Buffers are freed concurrently, so what survived a collection shows only in later readings.
-  let leastSinceYoung = Infinity;
-  let leastSinceFull = Infinity;
+  let least = Infinity;
+  let last = 0;
   return () => {
-    const { external_memory: bytes, used_heap_size: heapBytes } = heap.usage();
-    leastSinceYoung = Math.min(leastSinceYoung, bytes);
-    leastSinceFull = Math.min(leastSinceFull, bytes);
-    if (bytes - leastSinceYoung < slackBytes) return;
-    if (leastSinceYoung - leastSinceFull >= 2 * slackBytes && heapBytes <= MAX_HEAP_BYTES) {
-      heap.collect();
-      leastSinceFull = bytes;
-    } else {
+    const bytes = heap.bufferBytes();
+    const growth = bytes - last;
+    last = bytes;
+    least = Math.min(least, bytes);
+    if (bytes - least >= slackBytes) {
       heap.collect({ type: "minor" });
+      least = bytes;
     }
-    leastSinceYoung = bytes;
+    return growth;
   };
 }
 
-/** Collects the main thread's buffers once the process has exceeded `limitBytes`, until stopped. */
-export function collectBuffersAbove(limitBytes: number): () => void {
-  const check = bufferCollector(MAIN_THREAD_SLACK_BYTES);
+/** The time until the next check, after buffers have changed by `growth` within `lastMs`. */
+export const nextCheckMs = (lastMs: number, growth: number): number =>
+  Math.abs(growth) > SLACK_BYTES / 8 ? BUSY_MS : Math.min(2 * lastMs, IDLE_MS);
+
+/** Collects the calling thread's short-lived buffers, until stopped. */
+export function collectBuffers(): () => void {
+  const check = bufferCollector(SLACK_BYTES);
   let timer: NodeJS.Timeout;
-  const poll = (): void => {
-    // The peak, because reading the current size needs a free file descriptor.
-    const isAbove = 1024 * process.resourceUsage().maxRSS > limitBytes;
-    if (isAbove) check();
-    timer = setTimeout(poll, isAbove ? CHECK_MS : 20 * CHECK_MS).unref();
+  const poll = (lastMs: number): void => {
+    const waitMs = nextCheckMs(lastMs, check());
+    timer = setTimeout(poll, waitMs, waitMs).unref();
   };
-  poll();
+  poll(IDLE_MS);
   return () => clearTimeout(timer);
 }

@@ -1,30 +1,43 @@
+import fc from "fast-check";
 import * as assert from "uvu/assert";
-import { bufferCollector } from "../../runtime/jobs/buffer-gc.ts";
+import { bufferCollector, nextCheckMs } from "../../runtime/jobs/buffer-gc.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("runtime/buffer-gc");
 
-/** The collections that these readings of buffer memory cause, with a slack of 10. */
-function collections(readings: readonly number[], heapBytes = 0): string[] {
-  const started: string[] = [];
-  let bytes = 0;
-  const check = bufferCollector(10, {
-    usage: () => ({ external_memory: bytes, used_heap_size: heapBytes }),
-    collect: (options) => void started.push(options?.type ?? "full"),
-  });
-  for (bytes of readings) check();
-  return started;
-}
+const SLACK = 10;
 
-test("steady memory causes no collection, and short-lived buffers only young ones", () => {
-  assert.equal(collections([100, 109, 100, 109]), []);
-  assert.equal(collections([100, 130, 100, 130]), ["minor", "minor"]);
+test("young collections bound the garbage, and each follows a growth by the slack", () => {
+  const anySteps = fc.array(fc.record({ kept: fc.nat(8), dropped: fc.nat(8) }), { size: "medium" });
+  const isBounded = fc.property(anySteps, (steps) => {
+    let [live, garbage, allocated, collections] = [100, 0, 0, 0];
+    const check = bufferCollector(SLACK, {
+      bufferBytes: () => live + garbage,
+      collect: (options) => {
+        assert.equal(options, { type: "minor" });
+        garbage = 0;
+        collections += 1;
+      },
+    });
+    check();
+    for (const { kept, dropped } of steps) {
+      live += kept;
+      garbage += dropped;
+      allocated += kept + dropped;
+      check();
+      // What a collection has left shows only at the next check, one step later.
+      assert.ok(garbage < SLACK + 8, `${garbage} bytes of garbage`);
+    }
+    assert.ok(collections <= allocated / SLACK);
+  });
+  fc.assert(isBounded, { includeErrorInReport: true });
 });
 
-test("surviving buffers cause a full collection, unless the heap is large", () => {
-  const growing = [100, 110, 120, 130, 130];
-  assert.equal(collections(growing), ["minor", "minor", "full"]);
-  assert.equal(collections(growing, 1 << 30), ["minor", "minor", "minor"]);
+test("checks become rare while buffers are steady, and frequent as soon as they change", () => {
+  let waitMs = 25;
+  for (let i = 0; i < 10; i++) waitMs = nextCheckMs(waitMs, 1000);
+  assert.is(waitMs, 800);
+  for (const growth of [4 << 20, -4 << 20]) assert.is(nextCheckMs(waitMs, growth), 25);
 });
 
 test.run();

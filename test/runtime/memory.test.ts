@@ -1,5 +1,12 @@
+import fc from "fast-check";
 import * as assert from "uvu/assert";
-import { heapShortage, largerHeap, memoryShares, type Heap } from "../../runtime/config/memory.ts";
+import {
+  heapGrowthPercent,
+  heapShortage,
+  largerHeap,
+  memoryShares,
+  type Heap,
+} from "../../runtime/config/memory.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("memory sizes");
@@ -43,6 +50,24 @@ test("a limit that a fixed heap cannot hold is a cause to warn", () => {
   assert.is(heapShortage({ "memory-usage-limit": 6 * GIB }, FIXED), undefined);
   assert.is(heapShortage({ "memory-usage-limit": 16 * GIB }, USUAL), undefined);
   assert.is(heapShortage({ "memory-usage-limit": 16 * GIB }, FIXED)?.["heap_limit"], 4 * GIB);
+});
+
+test("a small heap may grow by more than short-lived buffers, and a large one by half", () => {
+  const anyMib = (min: number, max: number): fc.Arbitrary<number> => fc.integer({ min, max });
+  const isBounded = fc.property(anyMib(256, 65_536), anyMib(16, 4096), (limit, heap) => {
+    const growth = (heap * heapGrowthPercent(limit * MIB, heap * MIB)) / 100;
+    assert.ok(growth >= 40, `${growth} MiB`);
+    const share = limit >= 1536 ? limit / 16 : limit / 5;
+    assert.ok(growth <= Math.max(1.2 * share, heap / 2), `${growth} MiB`);
+  });
+  fc.assert(isBounded, {
+    numRuns: 1000,
+    examples: [
+      [300, 35],
+      [3072, 400],
+    ],
+    includeErrorInReport: true,
+  });
 });
 
 test.run();
