@@ -2,7 +2,7 @@
 // threads and processes. Each module is in one chunk, so a class is the same for every entry point.
 // Node needs three times as long to load the modules one by one. They stay in a clone, for the
 // tests and for the simulator's tools, which name and replace single modules.
-import { copyFileSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, dirname, join, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
@@ -13,7 +13,11 @@ const root = fileURLToPath(new URL("../", import.meta.url));
 const dist = join(root, "dist");
 const FOLDER = join(dist, "runtime/bundle");
 /** Every node loads these libraries. Their own files would take 25 ms. */
-const INCLUDED = { "@msgpack/msgpack": "dist.esm/index.mjs", immer: "dist/immer.mjs" };
+const INCLUDED = {
+  "@msgpack/msgpack": "dist.esm/index.mjs",
+  immer: "dist/immer.mjs",
+  "xxhash-wasm": "esm/xxhash-wasm.js",
+};
 const manifest = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
 
 /** Entry points by their name in the bundle. */
@@ -207,11 +211,11 @@ await build({
   // Such as a codec that `bundle-codecs.mjs` has moved.
   logOverride: { "import-is-undefined": "error" },
 });
-for (const name of Object.keys(INCLUDED))
-  copyFileSync(
-    join(root, "node_modules", name, "LICENSE"),
-    join(FOLDER, `LICENSE-${basename(name)}`),
-  );
+for (const name of Object.keys(INCLUDED)) {
+  const folder = join(root, "node_modules", name);
+  const license = readdirSync(folder).find((file) => file.startsWith("LICENSE"));
+  copyFileSync(join(folder, license), join(FOLDER, `LICENSE-${basename(name)}`));
+}
 writeFileSync(join(FOLDER, "build-name"), buildName());
 for (const module of REPLACED) {
   const file = join(dist, `${module}.js`);

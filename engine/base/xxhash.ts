@@ -14,6 +14,9 @@ const PRIME_5 = 0x165667b1 | 0;
 /** Bytes of one round over all four lanes. */
 const STRIPE = 16;
 
+/** `xxh32`, or a host's faster code for the same result. */
+export type Xxh32 = (bytes: Uint8Array, start: number, end: number, seed: number) => number;
+
 /** The XXH32 of `bytes[start, end)` under `seed`, an unsigned 32-bit integer. Borrows `bytes`. */
 export function xxh32(bytes: Uint8Array, start: number, end: number, seed: number): number {
   const size = end - start;

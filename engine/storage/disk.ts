@@ -11,6 +11,7 @@
  * completed `sync_directory`.
  */
 import type { Crc32 } from "../base/checksum.ts";
+import type { Xxh32 } from "../base/xxhash.ts";
 import type { Ticket } from "../base/ids.ts";
 
 export type FileName = string;
@@ -112,8 +113,9 @@ export interface DiskReader {
    * it started, and never write different bytes after a truncation.
    */
   readonly isEncrypted?: boolean;
-  /** Set by a host that has faster code for it than the engine. */
+  /** Set by a host that has faster code for them than the engine. */
   readonly crc32?: Crc32 | undefined;
+  readonly xxh32?: Xxh32 | undefined;
   /** All files, in ascending order of name. */
   list(): readonly FileName[];
   /** Size in bytes, or undefined where there is no such file. */

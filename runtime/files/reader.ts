@@ -1,6 +1,7 @@
 /** Synchronous positional reads of a data directory, from any thread. */
 import { readSync, readdirSync, statSync, statfsSync } from "node:fs";
 import type { Crc32 } from "../../engine/base/checksum.ts";
+import type { Xxh32 } from "../../engine/base/xxhash.ts";
 import type {
   DiskFailure,
   DiskFill,
@@ -9,6 +10,7 @@ import type {
   FileName,
 } from "../../engine/storage/disk.ts";
 import { nodeCrc32 } from "./crc32.ts";
+import { nodeXxh32 } from "./xxh32.ts";
 import { type Directory, pathOf } from "./directory.ts";
 import { CLAIM_PREFIX } from "./lock.ts";
 import { FilePool } from "./pool.ts";
@@ -22,6 +24,7 @@ const MAX_OPEN = 64;
  */
 export class DirectoryReader implements DiskReader {
   readonly crc32: Crc32 = nodeCrc32;
+  readonly xxh32: Xxh32 = nodeXxh32;
   readonly #directory: Directory;
   readonly #pool: FilePool;
 

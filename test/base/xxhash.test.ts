@@ -2,6 +2,7 @@ import fc from "fast-check";
 import * as assert from "uvu/assert";
 import { Key, keyToBytes } from "../../engine/base/bytes.ts";
 import { xxh32 } from "../../engine/base/xxhash.ts";
+import { loadXxh32, nodeXxh32 } from "../../runtime/files/xxh32.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("xxhash");
@@ -42,6 +43,19 @@ test("no change of one bit, of bytes or of the seed, goes unseen", () => {
   for (let bit = 0; bit < 32; bit++) {
     assert.is.not(xxh32(bytes, 0, bytes.length, (5 ^ (1 << bit)) >>> 0), expected);
   }
+});
+
+test("the runtime's checksum is the engine's, before and after WebAssembly has loaded", async () => {
+  const bytes = Uint8Array.from({ length: 300_000 }, (_, i) => Math.imul(i, 0x9e3779b1) >>> 24);
+  const anyLength = fc.oneof(fc.nat(5000), fc.nat(bytes.length - 64));
+  const anySeed = fc.integer({ min: 0, max: 2 ** 32 - 1 });
+  const isEqual = fc.property(fc.nat(63), anyLength, anySeed, (start, length, seed) => {
+    const end = start + length;
+    assert.is(nodeXxh32(bytes, start, end, seed), xxh32(bytes, start, end, seed));
+  });
+  fc.assert(isEqual, { includeErrorInReport: true });
+  assert.ok(await loadXxh32());
+  fc.assert(isEqual, { includeErrorInReport: true });
 });
 
 test.run();

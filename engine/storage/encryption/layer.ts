@@ -7,6 +7,7 @@
  * the same reason a log segment's preallocated zeros are stored as zeros.
  */
 import type { Crc32 } from "../../base/checksum.ts";
+import type { Xxh32 } from "../../base/xxhash.ts";
 import { assert, unreachable } from "../../base/assert.ts";
 import { readSafeU64, readU32 } from "../../base/big-endian.ts";
 import type {
@@ -65,6 +66,10 @@ export class EncryptionLayer implements DiskReader {
 
   get crc32(): Crc32 | undefined {
     return this.#disk.crc32;
+  }
+
+  get xxh32(): Xxh32 | undefined {
+    return this.#disk.xxh32;
   }
 
   list(): readonly FileName[] {

@@ -1,6 +1,7 @@
 /** Compresses and seals the blocks of one table, and appends them to its output. */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { Crc32 } from "../../base/checksum.ts";
+import type { Xxh32 } from "../../base/xxhash.ts";
 import type { BlockBuilder } from "./block.ts";
 import { Lz4Compressor } from "./lz4.ts";
 import { OutputBuffer } from "./output-buffer.ts";
@@ -19,6 +20,8 @@ export class BlockBuffers {
   readonly output: OutputBuffer = new OutputBuffer();
   block: Uint8Array = EMPTY_BYTES;
   compressor: Lz4Compressor | undefined = undefined;
+  /** The host's code for the checksums of blocks. */
+  xxh32: Xxh32 | undefined = undefined;
 }
 
 export class BlockWriter {
@@ -110,7 +113,7 @@ export class BlockWriter {
   /** Seals the `size` bytes that lie behind the output. */
   private seal(size: number, isCompressed: boolean): number {
     const { bytes, filled } = this.buffers.output;
-    seal(bytes, filled, filled + size, isCompressed, this.seed, this.end);
+    seal(bytes, filled, filled + size, isCompressed, this.seed, this.end, this.buffers.xxh32);
     return this.advance(size + SEAL_BYTES);
   }
 

@@ -1,6 +1,7 @@
 /** Opens a table: reads and validates its footer, filter, index and properties. */
 import { keyAfter } from "../../base/bytes.ts";
 import type { Key } from "../../base/bytes.ts";
+import type { Xxh32 } from "../../base/xxhash.ts";
 import type { DiskReader, FileName, ReadFailure } from "../disk.ts";
 import { decodeBlock } from "./block-reader.ts";
 import type { Block } from "./block-reader.ts";
@@ -27,6 +28,8 @@ export type Checked<T> =
 export interface TableParts extends Partition {
   /** The checksum seed of its blocks. */
   readonly seed: number;
+  /** The host's code for those checksums. */
+  readonly xxh32: Xxh32 | undefined;
   /** The offset of each partition, and the end of the last. */
   readonly directory: Uint32Array | undefined;
   readonly properties: Properties;
@@ -47,6 +50,7 @@ export class OpenTable implements Resident {
   readonly meta: TableMeta;
   readonly file: FileName;
   readonly seed: number;
+  readonly xxh32: Xxh32 | undefined;
   readonly index: TableIndex;
   readonly filter: Uint8Array | undefined;
   readonly filterSize: number;
@@ -71,6 +75,7 @@ export class OpenTable implements Resident {
     this.meta = meta;
     this.file = parent?.file ?? tableFile(meta.number);
     this.seed = parts.seed;
+    this.xxh32 = parts.xxh32;
     this.index = parts.index;
     this.filter = parts.filter;
     this.filterSize = parts.filterSize;
@@ -117,17 +122,17 @@ export function readPartition(
   ordinal: number,
   room: Uint8Array = new Uint8Array(partitionSize(table, ordinal)),
 ): Checked<OpenTable> {
-  const { meta, seed, index, directory } = table;
+  const { meta, seed, xxh32, index, directory } = table;
   const offset = directory![ordinal]!;
   const size = partitionSize(table, ordinal);
   const failure = fill(disk, table.file, offset, size, room);
   if (failure !== undefined) return failure;
-  const part = unseal(room, seed, offset, size);
+  const part = unseal(room, seed, offset, xxh32, size);
   if (!part.ok) return flawed(offset, part.detail);
   const found = decodePartition(part.bytes.subarray(0, part.size), index, ordinal);
   if (found === undefined) return flawed(offset, "the partition does not match the table's index");
   const { index: own, filter, filterSize } = found;
-  const parts = { seed, index: own, filter, filterSize, directory: undefined };
+  const parts = { seed, xxh32, index: own, filter, filterSize, directory: undefined };
   return { ok: true, value: new OpenTable(meta, parts, table, ordinal) };
 }
 
@@ -175,6 +180,7 @@ export function readParts(disk: DiskReader, number: number, fileSize: number): C
   if (properties === undefined) return flawed(propertiesAt, "the table properties are malformed");
   const value = {
     seed,
+    xxh32: disk.xxh32,
     index,
     filter: hasFilter ? bytes : undefined,
     filterSize: hasFilter ? size : 0,
@@ -229,7 +235,14 @@ export function openBlock(
   buffers?: Buffers,
 ): Checked<Block> {
   const offset = table.index.offsets[ordinal]!;
-  const part = unseal(sealed, table.seed, offset, sealedSize(table.index, ordinal), buffers);
+  const part = unseal(
+    sealed,
+    table.seed,
+    offset,
+    table.xxh32,
+    sealedSize(table.index, ordinal),
+    buffers,
+  );
   if (!part.ok) return flawed(offset, part.detail);
   const block = decodeBlock(table.meta.number, ordinal, part, head);
   if (block === undefined)
@@ -303,7 +316,7 @@ function readPart(
 ): Checked<Part> {
   const bytes = readBytes(disk, file, offset, size);
   if (!bytes.ok) return bytes;
-  const part = unseal(bytes.value, seed, offset);
+  const part = unseal(bytes.value, seed, offset, disk.xxh32);
   return part.ok ? { ok: true, value: part } : flawed(offset, part.detail);
 }
 

@@ -14,7 +14,7 @@
  * that was written for another table or offset fails the check. Integers are big-endian.
  */
 import { readU32, writeU32 } from "../../base/big-endian.ts";
-import { xxh32 } from "../../base/xxhash.ts";
+import { type Xxh32, xxh32 } from "../../base/xxhash.ts";
 import { type Lz4Compressor, lz4Bound, lz4Decompress, lz4MostFrom } from "./lz4.ts";
 
 /** Size of the trailer. */
@@ -54,9 +54,10 @@ export function seal(
   isCompressed: boolean,
   seed: number,
   offset: number,
+  checksum: Xxh32 = xxh32,
 ): void {
   bytes[end] = isCompressed ? COMPRESSED : STORED;
-  writeU32(xxh32(bytes, start, end + 1, blockSeed(seed, offset)), bytes, end + 1);
+  writeU32(checksum(bytes, start, end + 1, blockSeed(seed, offset)), bytes, end + 1);
 }
 
 /** Whether `bytes[start, end)`, read from `offset`, match their checksum. */
@@ -66,9 +67,10 @@ export const isSealed = (
   end: number,
   seed: number,
   offset: number,
+  checksum: Xxh32 = xxh32,
 ): boolean =>
   end - start >= SEAL_BYTES &&
-  xxh32(bytes, start, end - 4, blockSeed(seed, offset)) === readU32(bytes, end - 4);
+  checksum(bytes, start, end - 4, blockSeed(seed, offset)) === readU32(bytes, end - 4);
 
 /** Whether a sealed block is compressed. */
 export const isCompressedBlock = (sealed: Uint8Array): boolean =>
@@ -84,12 +86,13 @@ export function unseal(
   bytes: Uint8Array,
   seed: number,
   offset: number,
+  checksum: Xxh32 | undefined,
   length: number = bytes.length,
   buffers?: Buffers,
 ): Unsealed {
   const size = length - SEAL_BYTES;
   if (size < 0) return { ok: false, detail: `${length} bytes are too short for a block` };
-  if (!isSealed(bytes, 0, length, seed, offset)) {
+  if (!isSealed(bytes, 0, length, seed, offset, checksum)) {
     return { ok: false, detail: "the block does not match its checksum" };
   }
   const codec = bytes[size]!;

@@ -42,7 +42,7 @@ function* checkedCrc(
   const parts = readPartsOf(disk, meta);
   if (!parts.ok) return undefined;
   const table = new OpenTable(meta, parts.value);
-  const { file, seed, index } = table;
+  const { file, seed, xxh32, index } = table;
   const dataSize = index.offsets[index.count]!;
   const tail = readBytes(disk, file, dataSize, meta.size - dataSize);
   if (!tail.ok) return undefined;
@@ -61,7 +61,8 @@ function* checkedCrc(
       const read = disk.readInto(file, start, length, ahead.bytes);
       if (!read.ok || read.length < length) return undefined;
       for (let i = from; i < to; i++) {
-        if (!isSealed(ahead.bytes, offsets[i]! - start, offsets[i + 1]! - start, seed, offsets[i]!))
+        const at = offsets[i]!;
+        if (!isSealed(ahead.bytes, at - start, offsets[i + 1]! - start, seed, at, xxh32))
           return undefined;
       }
       crc = crcOf(ahead.bytes, 0, length, crc);

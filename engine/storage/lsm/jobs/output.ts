@@ -8,7 +8,7 @@ import { EMPTY_KEY } from "../../../base/bytes.ts";
 import type { Key } from "../../../base/bytes.ts";
 import { type Crc32, crc32 } from "../../../base/checksum.ts";
 import type { KeyRange } from "../../../base/range.ts";
-import type { DiskOperation } from "../../disk.ts";
+import type { DiskOperation, DiskReader } from "../../disk.ts";
 import type { BlockEntries } from "../../table/block-entries.ts";
 import { compareKeys, type EntryBytes, KeyBytes } from "../../table/entry-bytes.ts";
 import { tableFile } from "../../table/file.ts";
@@ -56,11 +56,16 @@ export class JobOutput {
   private writer: TableWriter | undefined = undefined;
   private number = 0;
 
-  constructor(job: Job, host: JobHost, crcOf: Crc32 = crc32) {
+  constructor(
+    job: Job,
+    host: JobHost,
+    { crc32: crcOf = crc32, xxh32 }: Pick<DiskReader, "crc32" | "xxh32"> = {},
+  ) {
     this.crc32 = job.type === "extract" || job.type === "build" ? crcOf : undefined;
     this.job = job;
     this.host = host;
     this.buffers = new WriterBuffers(job.options);
+    this.buffers.xxh32 = xxh32;
   }
 
   /** Begins a run, which `later` runs follow. */

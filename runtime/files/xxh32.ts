@@ -1,0 +1,30 @@
+/** XXH32 by WebAssembly, which is about a third faster than the engine's code on a block. */
+import instantiate, { type XXHashAPI } from "xxhash-wasm";
+import { type Xxh32, xxh32 } from "../../engine/base/xxhash.ts";
+
+/** Below this, the call costs more than it saves. */
+const LEAST_BYTES = 1024;
+/** The input is copied into the module's memory, which never shrinks. */
+const MOST_BYTES = 256 << 10;
+
+let library: XXHashAPI | undefined;
+let loading: Promise<boolean> | undefined;
+
+/** Instantiates the module once for each thread. False without WebAssembly, as with `--jitless`. */
+export const loadXxh32 = (): Promise<boolean> =>
+  (loading ??= instantiate().then(
+    (loaded) => {
+      library = loaded;
+      return true;
+    },
+    () => false,
+  ));
+
+/** The first block starts the loading. Until that ends, the engine's code gives the same result. */
+export const nodeXxh32: Xxh32 = (bytes, start, end, seed) => {
+  if (end - start >= LEAST_BYTES && end - start <= MOST_BYTES) {
+    if (library !== undefined) return library.h32Raw(bytes.subarray(start, end), seed);
+    void loadXxh32();
+  }
+  return xxh32(bytes, start, end, seed);
+};
