@@ -31,7 +31,7 @@ import { choosing } from "../grpc/server-call.ts";
 import { createGrpcServer, limitsFor, type GrpcServer } from "../grpc/server.ts";
 import { createHealth, type Health } from "../service/health.ts";
 import { createHttpServer, type HttpServer } from "../http/server.ts";
-import { collectBuffersAbove } from "../jobs/buffer-gc.ts";
+import { collectBuffers } from "../jobs/buffer-gc.ts";
 import { describeError, type Logger } from "../log.ts";
 import { LatencyTable } from "../metrics/latency.ts";
 import { createTransport, type Transport } from "../peers/network.ts";
@@ -125,7 +125,7 @@ async function startOnDisk(
   });
   const running = store;
   const stopWatching = watchCertificates(settings.tls, logger);
-  const stopCollecting = collectBuffersAbove(config.throttle.memoryBytes);
+  const stopCollecting = collectBuffers();
   const stop = async (): Promise<void> => {
     await running.drain();
     stopWatching();

@@ -6,6 +6,7 @@
  * block cache of any size. Waiters belong to the store's state, which lends them for one step.
  */
 import type { Crc32 } from "../../base/checksum.ts";
+import type { Xxh32 } from "../../base/xxhash.ts";
 import { assert } from "../../base/assert.ts";
 import { concatBytes } from "../../base/bytes.ts";
 import * as idMap from "../../base/id-map.ts";
@@ -222,6 +223,10 @@ export class DiskReads implements DiskReader {
 
   get crc32(): Crc32 | undefined {
     return this.#disk.crc32;
+  }
+
+  get xxh32(): Xxh32 | undefined {
+    return this.#disk.xxh32;
   }
 
   get isEncrypted(): boolean {

@@ -32,7 +32,7 @@ export function* restoreTables(
 ): Generator<readonly DiskOperation[], JobOutcome, void> {
   const numbers = job.numbers >> 1;
   const outputAt = (firstNumber: number): JobOutput =>
-    new JobOutput({ ...job, firstNumber, numbers }, host, disk.crc32);
+    new JobOutput({ ...job, firstNumber, numbers }, host, disk);
   const [values, writes] = [outputAt(job.firstNumber), outputAt(job.firstNumber + numbers)];
   const versions = new Versions(rules, values, writes);
   const buffers = new ReadAhead();

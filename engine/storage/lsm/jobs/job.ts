@@ -54,7 +54,7 @@ interface Part extends MergeRules {
 
 /** The slices of `job`. Reads its tables through `disk`. */
 export function* runJob(job: Job, disk: DiskReader, host: JobHost = {}): Slices<JobOutcome> {
-  const output = new JobOutput(job, host, disk.crc32);
+  const output = new JobOutput(job, host, disk);
   switch (job.type) {
     case "build":
       return yield* buildTables(job, disk, output);
