@@ -19,8 +19,13 @@ export const defaultReads = (memoryBytes: number): ReadConfig => ({
   sliceWork: 256 << 10,
   stepWork: 2 << 20,
   resumeWork: 512 << 10,
-  replyBytes: Math.min(Math.max(Math.floor(memoryBytes / 8), 64 << 20), 1 << 30),
+  replyBytes: replyLimit(memoryBytes / 8),
+  // A reply is in memory twice while it is encoded.
+  scanBytes: replyLimit(memoryBytes / 4),
 });
+
+const replyLimit = (bytes: number): number =>
+  Math.min(Math.max(Math.floor(bytes), 64 << 20), 1 << 30);
 
 /** TiKV's defaults. */
 export const DEFAULT_LOAD: LoadConfig = {
@@ -77,7 +82,7 @@ export function defaultStoreSettings(base: BaseSettings = DEFAULT_BASE): StoreSe
     storeHeartbeatMs: 3000,
     regionHeartbeatMs: 3000,
     resolveMs: 20_000,
-    collection: { pollMs: 10_000, sweepRecords: 512, inCompactions: true },
+    collection: { pollMs: 10_000, graceMs: 15_000, sweepRecords: 512, inCompactions: true },
     split: {
       checkMs: 10_000,
       bytes: splitLimit(SPLIT_BYTES),

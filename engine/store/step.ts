@@ -28,6 +28,7 @@ import type { StoreEffect, StoreInput } from "./types.ts";
 import { onTick, retryWrites } from "./tick.ts";
 import { adoptLevel } from "./disk/feature-level.ts";
 import { resumeReads, yieldIfSuspended } from "./reads/pool.ts";
+import { splitForScans } from "./split/large-scans.ts";
 import { cancelScan } from "./scheduler/budget.ts";
 import { recordReachability } from "./leases/grace.ts";
 import { beginDrain } from "./drain/transfers.ts";
@@ -77,6 +78,7 @@ export function step(
   splitMemoryLocks(turn, splitOff);
   if (resumeWrites(turn)) runScheduler(turn);
   resumeReads(turn);
+  if (turn.work.largeScans !== undefined) splitForScans(turn, turn.work.largeScans);
   serveFeeds(turn);
   while (quarantineDamaged(turn)) runScheduler(turn);
   const changed = changedRegions(turn.events);

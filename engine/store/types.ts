@@ -103,6 +103,8 @@ export interface SplitConfig {
 export interface CollectionConfig {
   /** The interval at which safe points are polled. */
   readonly pollMs: number;
+  /** A new safe point is enforced at the first poll after this time. Default: at once. */
+  readonly graceMs?: number;
   /** Approximate records scanned per tick. */
   readonly sweepRecords: number;
   /** Enables the compaction filter. */
@@ -265,6 +267,8 @@ export interface ReadConfig {
   readonly resumeWork: number;
   /** Largest reply. Also bounds the partial replies, and the flushed memtables, that reads hold. */
   readonly replyBytes: number;
+  /** Largest reply to a scan without pages that runs alone. Default: `replyBytes`. */
+  readonly scanBytes?: number;
 }
 
 export interface LeasesConfig {

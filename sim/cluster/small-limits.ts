@@ -41,6 +41,7 @@ const LIMITS: SmallValues = {
 /** From shorter than what each waits for, to as long as a fault. */
 const PERIODS: SmallValues = {
   "store.collection.pollMs": [200, 3000],
+  "store.collection.graceMs": [300, 1500],
   "store.split.checkMs": [100, 3000],
   "store.load.detectMs": [1000],
   "store.load.inspectMs": [20, 500],

@@ -18,6 +18,8 @@ export type Rule =
   | "size or 0"
   /** A time that users may set to 0. Most seeds have a positive value. */
   | "time or off"
+  /** A wait for clients that the simulator does not run. It is 0 unless a seed draws one. */
+  | "delay"
   /** Users can change it. Most seeds have the default, and some have another value. */
   | "switch"
   /** Identifies a node or describes the deployment. */
@@ -82,7 +84,7 @@ const STORE: Rules<StoreConfig> = {
   resolveMs: "time or off",
   memtableBytes: "size",
   cacheBytes: "size or 0",
-  collection: { pollMs: "time", sweepRecords: "size", inCompactions: "switch" },
+  collection: { pollMs: "time", graceMs: "delay", sweepRecords: "size", inCompactions: "switch" },
   space: { checkMs: "time", logBytes: "size", gcSpeedup: "fixed" },
   split: {
     checkMs: "time",
@@ -123,7 +125,13 @@ const STORE: Rules<StoreConfig> = {
     waitMs: "time",
     wakeDelayMs: "time",
   },
-  reads: { sliceWork: "size", stepWork: "size", resumeWork: "size", replyBytes: "size" },
+  reads: {
+    sliceWork: "size",
+    stepWork: "size",
+    resumeWork: "size",
+    replyBytes: "size",
+    scanBytes: "fixed",
+  },
   hibernation: { idleMs: "time or off", checkMs: "time or off" },
   maxElections: "size",
   limits: {

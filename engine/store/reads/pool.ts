@@ -26,6 +26,7 @@ import { runCoprocessor } from "./coprocessor.ts";
 import { runDataFile } from "./data-file.ts";
 import { withExecDetails } from "./details.ts";
 import { forgetEndedScans, noteEmptyRanges } from "./empty-ranges.ts";
+import { askForSplit } from "./large-scans.ts";
 import { overMemoryLimit, pinTables } from "./pins.ts";
 import { getNow } from "./point.ts";
 import { START } from "./slice.ts";
@@ -226,7 +227,9 @@ function run(
   if (isBackupScan(call)) chargeBulk(turn, used);
   const step = read.type === "value" ? read.value : undefined;
   if (read.type !== "corrupt") noteEmptyRanges(turn, task, step, isNew);
+  const busy = askForSplit(turn, task, step);
   if (read.type === "corrupt") fail(turn, task, regionNotFound(task.region.id));
+  else if (busy !== undefined) fail(turn, task, busy);
   else if (step?.type === "done") {
     releaseWaiter(turn, "read", ticket);
     if (step.log !== undefined) turn.effects.push(step.log);
