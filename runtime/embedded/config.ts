@@ -60,7 +60,8 @@ export function storeConfig(
   return {
     ...settings,
     region: { ...region, raft: { ...region.raft, heartbeatMs: HEARTBEAT_MS } },
-    collection: { ...collection, pollMs: Math.min(collection.pollMs, gcMs) },
+    // No client of this store caches the safe point.
+    collection: { ...collection, pollMs: Math.min(collection.pollMs, gcMs), graceMs: 0 },
     address: NO_ADDRESS,
     statusAddress: "",
     labels: [],

@@ -64,6 +64,7 @@ function storeSettings(knobs: Knobs): StoreSettings {
     collection: {
       ...collection,
       pollMs: knobs.pollMs,
+      graceMs: 0,
       sweepRecords: knobs.sweepRecords,
       inCompactions: knobs.compactionFilter,
     },

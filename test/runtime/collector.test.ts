@@ -55,7 +55,7 @@ test("a placement driver that leads has old versions collected, down to one", as
     ...store.settings,
     store: (addr, status) => {
       const config = store.settings.store(addr, status);
-      return { ...config, collection: { ...config.collection, pollMs: 100 } };
+      return { ...config, collection: { ...config.collection, pollMs: 100, graceMs: 200 } };
     },
   };
   const server = node(await startTikvServer(hurried, logger, failed));

@@ -79,6 +79,7 @@ function follows(rule: Rule | undefined, field: string, seeds: readonly Fields[]
     case "size":
       return positive === seeds.length;
     case "size or 0":
+    case "delay":
       return values.every(Number.isFinite);
     // A scenario whose settings are all `odd` changes each of them in half of its seeds.
     case "time or off":
@@ -179,7 +180,7 @@ test("restarts change every size, time and switch, except those with a reason", 
       fieldsOf({ store: storeConfig(one, 0, 1), placement: placementConfig(one, [], 0, 1) }),
     );
   const variable = [...rules.keys()].filter((field) =>
-    /^(size|time|switch)/.test(rules.get(field)!),
+    /^(size|time|switch|delay)/.test(rules.get(field)!),
   );
   assert.equal(
     variable.filter((field) => new Set(configs.map((one) => one.get(field))).size === 1),

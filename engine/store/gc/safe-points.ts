@@ -12,6 +12,8 @@ import { header } from "../pd/header.ts";
 import { stepDisk } from "../disk/io.ts";
 import { callPd, isPdCallPending } from "../pd/calls.ts";
 import { isCatchingUp, periodMs } from "../space/catch-up.ts";
+import { afterGrace } from "./grace.ts";
+import type { SafePoints } from "./state.ts";
 import { startProbes } from "./probes.ts";
 import { startGcRound } from "./worker.ts";
 import { type KeyspaceSafePoints, mergeSafePoints } from "../../base/keyspace.ts";
@@ -38,30 +40,40 @@ export function pollSafePoints(turn: GcTurn): void {
 }
 
 export function onSafePoints(turn: GcTurn, { header: head, gcState }: GetGCStateResponse): void {
-  if (head?.error !== undefined || gcState === undefined) return;
-  const before = collectedAtMost(turn);
-  advance(turn, gcState, turn.gc.keyspaces);
-  beginRecording(turn, before);
+  if (head?.error === undefined && gcState !== undefined) onReport(turn, gcState, []);
 }
 
 export function onAllSafePoints(turn: GcTurn, { gcStates }: GetAllKeyspacesGCStatesResponse): void {
   const [unified, ...keyspaces] = gcStates;
-  if (unified === undefined) return;
-  const pointsOf = (field: "txnSafePoint" | "gcSafePoint"): (readonly [number, Timestamp])[] =>
-    keyspaces.flatMap((state) => {
-      const id = state.keyspaceScope?.keyspace;
-      const point = Timestamp((state.isKeyspaceLevelGc ? state : unified)[field]);
-      return id?.case === "keyspaceId" ? [[id.value, point] as const] : [];
-    });
+  if (unified !== undefined) onReport(turn, unified, keyspaces);
+}
+
+function onReport(turn: GcTurn, unified: GCState, keyspaces: readonly GCState[]): void {
+  const pointsOf = (field: "txnSafePoint" | "gcSafePoint"): KeyspaceSafePoints =>
+    new Map(
+      keyspaces.flatMap((state) => {
+        const id = state.keyspaceScope?.keyspace;
+        const point = Timestamp((state.isKeyspaceLevelGc ? state : unified)[field]);
+        return id?.case === "keyspaceId" ? [[id.value, point] as const] : [];
+      }),
+    );
+  const points = afterGrace(turn, {
+    transaction: Timestamp(unified.txnSafePoint),
+    gc: Timestamp(unified.gcSafePoint),
+    keyspaceTransactions: pointsOf("txnSafePoint"),
+    keyspaceGc: pointsOf("gcSafePoint"),
+  });
+  if (points === undefined) return;
   const before = collectedAtMost(turn);
-  advanceKeyspaceSafePoints(turn, pointsOf("txnSafePoint"));
-  advance(turn, unified, mergeSafePoints(turn.gc.keyspaces, pointsOf("gcSafePoint")));
+  advance(turn, points);
   beginRecording(turn, before);
 }
 
-function advance(turn: GcTurn, gcState: GCState, keyspaces: KeyspaceSafePoints): void {
-  const txnSafePoint = advanceSafePoint(turn, Timestamp(gcState.txnSafePoint));
-  const gcSafePoint = maxTimestamp(turn.gc.safePoint, Timestamp(gcState.gcSafePoint));
+function advance(turn: GcTurn, points: SafePoints): void {
+  advanceKeyspaceSafePoints(turn, points.keyspaceTransactions);
+  const keyspaces = mergeSafePoints(turn.gc.keyspaces, points.keyspaceGc);
+  const txnSafePoint = advanceSafePoint(turn, points.transaction);
+  const gcSafePoint = maxTimestamp(turn.gc.safePoint, points.gc);
   if (gcSafePoint === turn.gc.safePoint && keyspaces === turn.gc.keyspaces) return;
   // PD keeps it at or below the transaction safe point; the store checks that again.
   if (gcSafePoint > txnSafePoint) return;

@@ -12,6 +12,8 @@ export interface GcState {
   readonly keyspaces: KeyspaceSafePoints;
   /** Monotonic time of the last request for the safe points. */
   readonly polledAt: number;
+  /** Points that are not enforced yet, and when PD reported them (`grace.ts`). */
+  readonly announced: { readonly points: SafePoints; readonly at: number } | undefined;
   readonly round: GcRound | undefined;
   /** They precede the round while the store catches up after a start. */
   readonly probes: Probes | undefined;
@@ -19,6 +21,14 @@ export interface GcState {
   readonly scanned: tree.Tree<RegionScan>;
   /** Versions and values deleted since the store started. */
   readonly removed: number;
+}
+
+/** What PD reports: the unified points, and those of each keyspace. */
+export interface SafePoints {
+  readonly transaction: Timestamp;
+  readonly gc: Timestamp;
+  readonly keyspaceTransactions: KeyspaceSafePoints;
+  readonly keyspaceGc: KeyspaceSafePoints;
 }
 
 /** Sweeps from random keys (`probes.ts`). */
@@ -63,6 +73,7 @@ export const shaped = (gc: GcState): GcState => ({
   safePoint: gc.safePoint,
   keyspaces: gc.keyspaces,
   polledAt: gc.polledAt,
+  announced: gc.announced,
   round: gc.round,
   probes: gc.probes,
   scanned: gc.scanned,
@@ -73,6 +84,7 @@ export const initialGcState = (): GcState => ({
   safePoint: ZERO_TIMESTAMP,
   keyspaces: NO_KEYSPACE_SAFE_POINTS,
   polledAt: Number.NEGATIVE_INFINITY,
+  announced: undefined,
   round: undefined,
   probes: undefined,
   scanned: tree.empty(),

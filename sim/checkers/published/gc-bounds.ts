@@ -5,6 +5,7 @@
 import { composeTimestamp } from "../../../engine/base/timestamp.ts";
 import { type StoreStep, type PlacementStep, type Problem, verify } from "./step.ts";
 import { allowedGc } from "../safe-points.ts";
+import { checkGrace } from "./gc-grace.ts";
 import { publishedOf } from "./state.ts";
 import { NEVER, type SafePoints } from "../../../engine/placement/safe-point.ts";
 import { keyspaceById, listKeyspaces } from "../../../engine/placement/keyspaces/keyspaces.ts";
@@ -56,6 +57,7 @@ function placementProblem(
 
 export function checkStoreSafePoints(step: StoreStep): void {
   const { before, after } = step;
+  checkGrace(step);
   const isSame =
     before.safePoint === after.safePoint &&
     before.gc.safePoint === after.gc.safePoint &&
