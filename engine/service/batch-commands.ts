@@ -91,6 +91,7 @@ class Batch {
         requestIds: this.#requestIds,
         healthFeedback,
       }),
+      this.#bytes,
     );
     this.#responses = [];
     this.#requestIds = [];

@@ -19,11 +19,11 @@ export interface RpcCall {
   readonly ended: boolean;
   /** Belongs to the handler that serves the call. */
   context: unknown;
-  /** Sends the only response, and ends the call. */
-  reply(message: unknown): void;
+  /** Sends the only response, and ends the call. `bytes` is its estimated size, if known. */
+  reply(message: unknown, bytes?: number): void;
   /** The message may wait for others of this step. */
   send(message: unknown): void;
-  sendNow(message: unknown): void;
+  sendNow(message: unknown, bytes?: number): void;
   end(code?: number, message?: string): void;
   /** Ends the call, and tells its handler to drop its work. */
   abort(code: number, message: string): void;

@@ -9,7 +9,7 @@ import type { Connection, ServerStream, StreamListener } from "../http2/stream.t
 import { inMicrotask } from "../microtask.ts";
 import { decompress, ENCODINGS } from "./compression.ts";
 import { MessageReader } from "./frame.ts";
-import type { FrameWriter } from "./frame-writer.ts";
+import { type FrameWriter, isLargeMessage, largeFrame } from "./frame-writer.ts";
 import type { Method } from "./method.ts";
 import * as status from "./status.ts";
 
@@ -84,8 +84,12 @@ export class ServerCall implements StreamListener, rpc.RpcCall {
   }
 
   /** Answers a unary call, or the one answer of a client's stream, with `message`. */
-  reply(message: unknown): void {
+  reply(message: unknown, bytes = 0): void {
     if (this.#ended) return;
+    if (isLargeMessage(bytes)) {
+      this.sendNow(message, bytes);
+      return this.end();
+    }
     this.#flush();
     const { frames, method } = this.#route;
     this.#finish(status.OK);
@@ -113,12 +117,13 @@ export class ServerCall implements StreamListener, rpc.RpcCall {
   }
 
   /** As `send`, for a handler that gathers a turn's answers itself. Saves a buffer and a copy. */
-  sendNow(message: unknown): void {
+  sendNow(message: unknown, bytes = 0): void {
     if (this.#ended) return;
     this.#flush();
     this.#respond();
     const { frames, method } = this.#route;
-    this.#stream.writeCopy(frames.view(method.response, message));
+    if (isLargeMessage(bytes)) this.#stream.write(largeFrame(method.response, message, bytes));
+    else this.#stream.writeCopy(frames.view(method.response, message));
   }
 
   /** Calls back once, when flow control has admitted all that was sent. */

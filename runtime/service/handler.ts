@@ -42,12 +42,12 @@ class UnaryWaiter implements Waiter {
     return this.call.ended;
   }
 
-  answered(response: unknown): void {
+  answered(response: unknown, bytes?: number): void {
     if (this.call.method.serverStreaming) {
       this.call.send(response);
       this.call.end();
     } else {
-      this.call.reply(response);
+      this.call.reply(response, bytes);
     }
   }
 

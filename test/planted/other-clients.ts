@@ -24,4 +24,18 @@ export const OTHER_CLIENT_BUGS: readonly PlantedBug[] = [
     "if (until >= expiresAt) return;",
     "if (until >= 0) return;",
   ),
+  bug(
+    "J02",
+    "a store enforces a safe point before clients can know it",
+    "store/gc/grace",
+    "const due = isValid ? announced.points : undefined;",
+    "const due = isValid ? announced.points : latest;",
+  ),
+  bug(
+    "J03",
+    "a region that is too large for one reply can never be scanned",
+    "store/split/large-scans",
+    "if (replica === undefined) continue;",
+    "if (replica === undefined || limitBytes > 0) continue;",
+  ),
 ];

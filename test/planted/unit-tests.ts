@@ -15,6 +15,8 @@ export const UNIT_TESTS: ReadonlyMap<string, readonly [file: string, title: stri
   ["B31", ["store/restore-job", "data files become the records that their rows become"]],
   ["B32", ["backup/file-uploads", "if a store may not read them, or finds others"]],
   ["J01", ["placement/client-gc", "the collector pauses for three life times"]],
+  ["J02", ["store/gc-grace", "a safe point is enforced only after"]],
+  ["J03", ["store/large-scans", "a client without pages reads every pair"]],
   ["R04", ["raft/bugs", "truncating two configuration entries in two steps"]],
   ["R25", ["raft/reads", "answers a forwarded read at once under its lease"]],
   ["R10", ["raft/membership", "a joint configuration survives a crash and a snapshot"]],

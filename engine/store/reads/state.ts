@@ -1,5 +1,5 @@
 /** The settings and state of the read pool. Work is in the units of `storage/read-budget.ts`. */
-import type { Ticket } from "../../base/ids.ts";
+import type { RegionId, Ticket } from "../../base/ids.ts";
 import type { Coprocessor } from "../../coprocessor/job.ts";
 import type { Pin } from "../../storage/lsm/pin.ts";
 import type { ReadTask } from "./task.ts";
@@ -42,6 +42,8 @@ export interface StepWork {
   readonly suspendedReads: ReadTask[];
   readonly suspendedWrites: Ticket[];
   cancelled: Set<Ticket> | undefined;
+  /** The regions to split, with the limit that a scan has exceeded in each. */
+  largeScans: Map<RegionId, number> | undefined;
 }
 
 const NO_PORTS: StepPorts = {};
@@ -59,5 +61,6 @@ export function noWork({ reads, throttle }: StoreConfig, ports: StepPorts = NO_P
     suspendedReads: [],
     suspendedWrites: [],
     cancelled: undefined,
+    largeScans: undefined,
   };
 }

@@ -41,6 +41,8 @@ export type TaskStep = { readonly emptyRanges?: readonly KeyRange[] } & (
       readonly type: "done";
       readonly work: number;
       readonly reply: TikvReply;
+      /** The reply refuses a scan that would succeed in a smaller region. */
+      readonly needsSplit?: boolean;
       readonly log?: Extract<StoreEffect, { readonly type: "log" }>;
     }
   | { readonly type: "suspended"; readonly work: number; readonly task: ReadTask }
@@ -67,13 +69,14 @@ export function runTask(task: ReadTask, tables: TableReader, config: ReadConfig)
       if (isWhole) return { type: "done", work, reply: part, emptyRanges };
       parts = { part, earlier: parts };
       bytes += replyBytes(part);
-      if (isPageFull(call, bytes, config) || (next === undefined && bytes <= config.replyBytes)) {
+      const limit = replyLimitOf(call, config);
+      if (isPageFull(call, bytes, config) || (next === undefined && bytes <= limit)) {
         return { type: "done", work, reply: joinParts(parts, next !== undefined), emptyRanges };
       }
       // TiKV's clients take a short reply for the end of the region, so it cannot be cut.
-      if (bytes > config.replyBytes) {
-        const error = replyTooLarge(task.region.id, bytes, config.replyBytes);
-        return { type: "done", work, reply: regionErrorReply(call.method, error) };
+      if (bytes > limit) {
+        const reply = regionErrorReply(call.method, replyTooLarge(task.region.id, bytes, limit));
+        return { type: "done", work, reply, needsSplit: isScan(call) };
       }
     }
     at = next ?? at;
@@ -81,6 +84,13 @@ export function runTask(task: ReadTask, tables: TableReader, config: ReadConfig)
   }
   return { type: "suspended", work, task: { ...task, at, skipped, parts, bytes }, emptyRanges };
 }
+
+export const isScan = ({ method }: ReadTask["call"]): boolean =>
+  method === "RawScan" || method === "RawBatchScan" || method === "KvScan";
+
+/** A client chooses the keys of other reads, but cannot know how much a range holds. */
+export const replyLimitOf = (call: ReadTask["call"], config: ReadConfig): number =>
+  isScan(call) ? (config.scanBytes ?? config.replyBytes) : config.replyBytes;
 
 function isPageFull(
   { method, request }: ReadTask["call"],

@@ -149,14 +149,24 @@ export function splitAt(turn: SplitTurn, replica: Replica, boundaries: readonly 
 
 /** The placement driver orders a split at `keys`, or in half by size if there are none. */
 export function onSplitOrder(turn: SplitTurn, replica: Replica, keys: readonly Key[]): void {
-  if (keys.length > 0) return void splitAt(turn, replica, keys);
+  if (keys.length > 0) splitAt(turn, replica, keys);
+  else splitIntoParts(turn, replica, Number.POSITIVE_INFINITY, 1);
+}
+
+/** Splits off up to `atOnce` parts of `partBytes`, or of half the region if that is less. */
+export function splitIntoParts(
+  turn: SplitTurn,
+  replica: Replica,
+  partBytes: number,
+  atOnce: number,
+): void {
   const size = sizeOf(turn, replica);
   if (size === undefined || size.bytes === 0 || replica.damaged !== undefined) return;
   if (replica.region.isInFlashback || isSplitting(turn, replica)) return;
-  const part = size.bytes * 0.45;
-  const half = { ...turn.settings.split, bytes: { part, max: part + 1 }, atOnce: 1 };
-  const boundaries = findSplitKeys(turn, replica, size, "bytes", half);
-  // PD repeats its order.
+  const part = Math.min(size.bytes * 0.45, partBytes);
+  const split = { ...turn.settings.split, bytes: { part, max: part + 1 }, atOnce };
+  const boundaries = findSplitKeys(turn, replica, size, "bytes", split);
+  // PD repeats its order, and a client its scan.
   if (isWaiting(turn, "split_keys", regionId(replica))) return;
   askForIds(turn, replica, undefined, boundaries);
 }
