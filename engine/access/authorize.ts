@@ -81,9 +81,10 @@ const callAt = (path: string, request: unknown): TikvCall =>
 
 /** Only an administrator may have a store write a backup's file. Others get it in the reply. */
 function withoutLocation(call: TikvCall): TikvCall {
-  if (call.method !== "KvScan" || call.request.file?.location === undefined) return call;
+  if (call.method !== "KvScan" && call.method !== "RawScan") return call;
+  if (call.request.file?.location === undefined) return call;
   const file = { ...call.request.file, location: undefined };
-  return { method: call.method, request: { ...call.request, file } };
+  return { method: call.method, request: { ...call.request, file } } as TikvCall;
 }
 
 const readsSafePoint = ({ key, rangeEnd }: RangeRequest): boolean =>

@@ -54,7 +54,8 @@ export function savingDataFiles(
 ): (method: string, request: unknown, waiter: Waiter) => Waiter {
   const saver = new DataFileSaver(dataFilePorts(settings));
   return (method, request, waiter) => {
-    const asked = method === "KvScan" ? (request as ScanRequest).file : undefined;
+    const isScan = method === "KvScan" || method === "RawScan";
+    const asked = isScan ? (request as Pick<ScanRequest, "file">).file : undefined;
     if (asked?.location === undefined) return waiter;
     const fail = (error: unknown): void => {
       logger.log("error", "cannot write a file of a backup", { detail: describeError(error) });
@@ -65,7 +66,7 @@ export function savingDataFiles(
       cancelled: () => waiter.cancelled?.(),
       refused: (code, message) => waiter.refused(code, message),
       answered(reply) {
-        const response = reply as ScanResponse;
+        const response = reply as Pick<ScanResponse, "file">;
         if (response.file === undefined) return waiter.answered(response);
         saver
           .save(asked, response.file)

@@ -109,10 +109,12 @@ test("a key or a range is allowed exactly if every key in it is granted", () => 
 
 test("only an administrator may have a store write a backup's file", () => {
   const scan = { file: DataFileRequest.make({ location: BackupLocation.make() }) };
-  const locationFor = (rights: Rights): unknown =>
-    (passed(rights, "KvScan", scan) as ScanRequest).file!.location;
-  assert.is(locationFor(userWith({ write: true })), undefined);
-  assert.is(locationFor(rightsOf(NAMES, EMPTY_POLICY, "root")), scan.file.location);
+  for (const method of ["KvScan", "RawScan"] as const) {
+    const locationFor = (rights: Rights): unknown =>
+      (passed(rights, method, scan) as ScanRequest).file!.location;
+    assert.is(locationFor(userWith({ write: true })), undefined);
+    assert.is(locationFor(rightsOf(NAMES, EMPTY_POLICY, "root")), scan.file.location);
+  }
 });
 
 test("a keyspace is judged by the keys, in the granted mode, and not by the context", () => {

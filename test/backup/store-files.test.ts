@@ -1,14 +1,17 @@
 /** Data files that the stores make, and incremental backups that read only the changes. */
+import fc from "fast-check";
 import { mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { storeLocation } from "../../admin/backup/store-files.ts";
-import { Key } from "../../engine/base/bytes.ts";
-import { type Chain, checkFiles } from "../../engine/client/backup/chain.ts";
+import { Key, keyFromBytes, keyToBytes } from "../../engine/base/bytes.ts";
+import { type Chain, checkFiles, readChain } from "../../engine/client/backup/chain.ts";
+import { ClusterData } from "../../engine/client/backup/cluster-data.ts";
+import type { Entries } from "../../engine/client/backup/entries.ts";
 import type { BackupRequest } from "../../engine/client/backup/plan.ts";
 import type { Ways } from "../../engine/client/backup/store-files.ts";
-import { BackupDirectory } from "../../runtime/backup/directory.ts";
+import { BackupDirectory, sha256 } from "../../runtime/backup/directory.ts";
 import { BackupKey, isEncryptedFile } from "../../runtime/backup/encryption.ts";
 import { afterRun, suite } from "../harness.ts";
 import { failure, FakeS3 } from "../objects/fake-s3.ts";
@@ -68,6 +71,49 @@ test("a store writes files only to an allowed directory that holds the plan", as
     storeLocation(new BackupDirectory(root, undefined, key), {} as never, false) as string,
     "TLS",
   );
+});
+
+test("the stores' files of raw data hold what a scan of its rows finds", async () => {
+  const tikv = { "storage.api-version": 2, "backup.allowed-storage": allowed } as const;
+  const v2 = new Site({ pd: { "keyspace.pre-alloc": ["shop"] }, tikv });
+  const key = fc.string({ unit: fc.constantFrom("\0", "a", "\xff"), maxLength: 9, size: "max" });
+  const change = fc.tuple(key, fc.constantFrom(undefined, 0, 9, 300), fc.constantFrom(0, 1000));
+  const listed = async (entries: Entries): Promise<unknown[]> => {
+    const found: unknown[] = [];
+    for await (const chunk of entries)
+      found.push(...chunk.map((one) => [one.key, keyFromBytes(one.value!), one.expiresAt]));
+    return found;
+  };
+  let count = 0;
+  const check = async (
+    changes: (readonly [string, number | undefined, number])[],
+  ): Promise<void> => {
+    for (const [one, keyspace, prefix] of [
+      [site, undefined, "raw/"],
+      [v2, "shop", ""],
+    ] as const) {
+      await one.raw(async (client) => {
+        for (const [text, length, ttl] of changes) {
+          const bytes = keyToBytes(Key(`${prefix}${text}.`));
+          const options = { ttlSeconds: one === v2 ? ttl : 0 };
+          if (length === undefined) await client.delete(bytes);
+          else await client.put(bytes, `${count++}`.repeat(length).slice(0, length), options);
+        }
+      }, keyspace);
+      const directory = new BackupDirectory(join(root, `allowed/raw/${count++}`));
+      const location = storeLocation(directory, {} as never, true);
+      let ways: Ways | undefined;
+      const onWays = (taken: Ways): void => void (ways = taken);
+      const scope = { mode: "raw", keyspace, range: prefixed(prefix) } as const;
+      const chain = await one.backup("", { ...scope, directory, location, onWays });
+      assert.equal([ways!.written > 0, ways!.sent, ways!.scanned], [true, 0, 0]);
+      const scanned = await one.run((run) =>
+        listed(new ClusterData(run, chain[0]).scan(chain[0], chain[0].timestamp)),
+      );
+      assert.equal(await listed(readChain(chain, chain[0], sha256)), scanned);
+    }
+  };
+  await fc.assert(fc.asyncProperty(fc.array(change, { minLength: 6 }), check), { numRuns: 2 });
 });
 
 const inS3 = (prefix: string): BackupDirectory =>

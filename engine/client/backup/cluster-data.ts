@@ -27,13 +27,14 @@ export class ClusterData {
   readonly run: Run;
   readonly cluster: Cluster;
   readonly isRaw: boolean;
-  readonly #cf: string;
+  /** As requests name it. */
+  readonly cf: string;
 
   constructor(run: Run, { mode, keyspace, cf }: Scope) {
     this.run = run;
     this.cluster = run.connect(mode, keyspace);
     this.isRaw = mode === "raw";
-    this.#cf = cf === "default" ? "" : cf;
+    this.cf = cf === "default" ? "" : cf;
   }
 
   backoff(): Backoff {
@@ -177,7 +178,7 @@ export class ClusterData {
       const fenced = { ...options, isFenced: true };
       return this.cluster.sendTo(backoff, located, fenced, (context) => ({
         method: "RawBatchPut",
-        request: kvrpcpb.RawBatchPutRequest.make({ context, pairs, cf: this.#cf, upload }),
+        request: kvrpcpb.RawBatchPutRequest.make({ context, pairs, cf: this.cf, upload }),
       }));
     }
     const mutations = batch.map(({ key, value = EMPTY_BYTES, expiresAt: expiresAtMs }) => {
@@ -204,7 +205,7 @@ export class ClusterData {
     const { cluster } = this;
     const backoff = this.backoff();
     const { keysOnly: keyOnly } = request;
-    const common = { cf: this.#cf, pageBytes: TARGET_BYTES, keyOnly, withExpiry: !keyOnly };
+    const common = { cf: this.cf, pageBytes: TARGET_BYTES, keyOnly, withExpiry: !keyOnly };
     let entries: readonly Entry[] = [];
     const page = await pageOf(
       cluster,

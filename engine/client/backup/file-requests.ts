@@ -6,7 +6,10 @@ import {
   type DataFile,
   DataFileRequest,
   type KeyError,
+  RawScanRequest,
+  type RawScanResponse,
   ScanRequest,
+  type ScanResponse,
 } from "../../protocol/gen/kvrpcpb.ts";
 import type { Backoff } from "../backoff.ts";
 import { REPEATABLE } from "../cluster.ts";
@@ -24,9 +27,13 @@ export interface Made {
   readonly file: DataFile | undefined;
 }
 
-/** Stores make no files of raw data, nor of keys that the client translates one by one. */
-export const needsRows = ({ isRaw, cluster }: ClusterData): boolean =>
-  isRaw || cluster.ports.keys !== undefined;
+/** Stores make no files of keys that the client translates one by one. */
+export const needsRows = ({ cluster }: ClusterData): boolean => cluster.ports.keys !== undefined;
+
+function errorsOf(response: ScanResponse | RawScanResponse): readonly KeyError[] {
+  if ("error" in response && response.error !== undefined) return [response.error];
+  return ("kvs" in response ? response.kvs : response.pairs).flatMap((pair) => pair.error ?? []);
+}
 
 export class FileRequests {
   readonly #data: ClusterData;
@@ -59,22 +66,28 @@ export class FileRequests {
       const [first, limit] = [keyToBytes(range.start), keyToBytes(range.end)];
       const asked = { first, limit, maxBytes: data.run.sizes.fileBytes };
       let [name, storeId] = ["", 0];
-      const sent = await cluster.sendTo(backoff, located, REPEATABLE, (context) => {
-        storeId = context.peer?.storeId ?? 0;
-        const file = DataFileRequest.make({ ...asked, ...fieldsFor?.(storeId) });
-        ({ name } = file);
-        const request = ScanRequest.make({
-          context: { ...context, resolvedLocks: [...this.#passed] },
-          startKey: scanned.start,
-          endKey: scanned.end,
-          version: this.#timestamp,
-          file,
-        });
-        return { method: "KvScan", request };
-      });
+      const sent = await cluster.sendTo<"KvScan" | "RawScan">(
+        backoff,
+        located,
+        REPEATABLE,
+        (context) => {
+          storeId = context.peer?.storeId ?? 0;
+          const file = DataFileRequest.make({ ...asked, ...fieldsFor?.(storeId) });
+          ({ name } = file);
+          const common = { context, startKey: scanned.start, endKey: scanned.end, file };
+          if (data.isRaw)
+            return { method: "RawScan", request: RawScanRequest.make({ ...common, cf: data.cf }) };
+          const request = ScanRequest.make({
+            ...common,
+            context: { ...context, resolvedLocks: [...this.#passed] },
+            version: this.#timestamp,
+          });
+          return { method: "KvScan", request };
+        },
+      );
       if (sent.type === "moved") continue;
-      const { error, pairs, file } = sent.response;
-      const errors = error === undefined ? pairs.flatMap((pair) => pair.error ?? []) : [error];
+      const { file } = sent.response;
+      const errors = errorsOf(sent.response);
       if (errors.length === 0) return { range, name, storeId, file };
       await this.#clear(backoff, errors);
     }

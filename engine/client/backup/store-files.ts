@@ -81,11 +81,16 @@ export class StoreFiles {
     return self;
   }
 
-  /** Below feature level 6, stores may not have recorded what has changed since a base. */
+  /**
+   * Below feature level 6, stores may not have recorded what has changed since a base. They never
+   * do for raw data.
+   */
   get #makesFiles(): boolean {
     const { data, bases } = this.#job;
-    const isNewBase = bases[0]?.files.every(({ dataBytes }) => dataBytes !== undefined) ?? true;
-    return this.isCompressed && !needsRows(data) && isNewBase;
+    const [base] = bases;
+    const knowsChanges =
+      !data.isRaw && base?.files.every(({ dataBytes }) => dataBytes !== undefined) === true;
+    return this.isCompressed && !needsRows(data) && (base === undefined || knowsChanges);
   }
 
   nextName(): string {

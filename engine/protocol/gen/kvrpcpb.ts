@@ -4861,6 +4861,8 @@ export interface RawScanRequest {
   readonly pageBytes: number;
   /** Not in TiKV. Fills `expires_at` of each pair. */
   readonly withExpiry: boolean;
+  /** Not in TiKV; level 6. Asks for a data file of a backup in place of pairs. */
+  readonly file: DataFileRequest | undefined;
 }
 
 export const RawScanRequest: MessageCodec<RawScanRequest> = messageCodec(
@@ -4881,6 +4883,7 @@ function makeRawScanRequest(partial: Partial<RawScanRequest> = {}): RawScanReque
     endKey: partial.endKey ?? EMPTY_KEY,
     pageBytes: partial.pageBytes ?? 0,
     withExpiry: partial.withExpiry ?? false,
+    file: partial.file,
   };
 }
 
@@ -4894,6 +4897,7 @@ export function readRawScanRequest(r: Reader, end: number): RawScanRequest {
   let endKey: Key = EMPTY_KEY;
   let pageBytes: number = 0;
   let withExpiry: boolean = false;
+  let file: DataFileRequest | undefined;
   while (r.at < end) {
     const tag = reader.tag(r);
     switch (tag) {
@@ -4924,6 +4928,9 @@ export function readRawScanRequest(r: Reader, end: number): RawScanRequest {
       case 8008:
         withExpiry = reader.bool(r);
         break;
+      case 8018:
+        file = readDataFileRequest(r, reader.nestedEnd(r));
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -4939,10 +4946,16 @@ export function readRawScanRequest(r: Reader, end: number): RawScanRequest {
     endKey,
     pageBytes,
     withExpiry,
+    file,
   };
 }
 
 export function writeRawScanRequest(w: Writer, m: RawScanRequest): void {
+  if (m.file !== undefined) {
+    const before = w.size;
+    writeDataFileRequest(w, m.file);
+    writer.lengthPrefix(w, 8018, before);
+  }
   if (m.withExpiry) {
     writer.boolField(w, 8008, m.withExpiry);
   }
@@ -4980,6 +4993,8 @@ export interface RawScanResponse {
   readonly kvs: readonly KvPair[];
   /** Not in TiKV. The scan ended at `page_bytes`: continue after the last pair. */
   readonly hasMore: boolean;
+  /** Not in TiKV. */
+  readonly file: DataFile | undefined;
 }
 
 export const RawScanResponse: MessageCodec<RawScanResponse> = messageCodec(
@@ -4994,6 +5009,7 @@ function makeRawScanResponse(partial: Partial<RawScanResponse> = {}): RawScanRes
     regionError: partial.regionError,
     kvs: partial.kvs ?? NO_ITEMS,
     hasMore: partial.hasMore ?? false,
+    file: partial.file,
   };
 }
 
@@ -5001,6 +5017,7 @@ export function readRawScanResponse(r: Reader, end: number): RawScanResponse {
   let regionError: errorpb.Error | undefined;
   let kvs: KvPair[] | undefined;
   let hasMore: boolean = false;
+  let file: DataFile | undefined;
   while (r.at < end) {
     const tag = reader.tag(r);
     switch (tag) {
@@ -5013,6 +5030,9 @@ export function readRawScanResponse(r: Reader, end: number): RawScanResponse {
       case 8000:
         hasMore = reader.bool(r);
         break;
+      case 8010:
+        file = readDataFile(r, reader.nestedEnd(r));
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -5022,10 +5042,16 @@ export function readRawScanResponse(r: Reader, end: number): RawScanResponse {
     regionError,
     kvs: kvs ?? NO_ITEMS,
     hasMore,
+    file,
   };
 }
 
 export function writeRawScanResponse(w: Writer, m: RawScanResponse): void {
+  if (m.file !== undefined) {
+    const before = w.size;
+    writeDataFile(w, m.file);
+    writer.lengthPrefix(w, 8010, before);
+  }
   if (m.hasMore) {
     writer.boolField(w, 8000, m.hasMore);
   }

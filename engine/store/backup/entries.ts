@@ -2,7 +2,7 @@
  * Turns write records, in storage order, into the entries of a backup's data file. The common
  * record, a put without further fields, is not decoded.
  */
-import { EMPTY_BYTES, type Key, keyFromRange } from "../../base/bytes.ts";
+import { type Key, keyFromRange } from "../../base/bytes.ts";
 import { SUFFIX_BYTES } from "../../base/memcomparable.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
 import { isExpiredAt } from "../../mvcc/expiry.ts";
@@ -13,12 +13,12 @@ import { isBehindFence, isChange, isPlainPut, type Write } from "../../mvcc/reco
 import { TimestampWords } from "../../mvcc/timestamp-words.ts";
 import { DataFileWriter } from "../../storage/backup-file/writer.ts";
 import { LOOKUP_WORK } from "../../storage/read-budget.ts";
-import { wordsOf } from "../../storage/table/entry-bytes.ts";
 import { EntrySink } from "../../storage/table/entry-sink.ts";
 import { type EntryCursor, TOMBSTONE } from "../../storage/table/types.ts";
+import { UserKey } from "./user-key.ts";
 
 /** The cost of a record that is read in place, in the units of `ReadBudget`. */
-const RECORD_WORK = 64;
+export const RECORD_WORK = 64;
 /** A memcomparable key has groups of eight bytes and a marker. */
 const GROUP = 8;
 
@@ -49,8 +49,7 @@ export class FileEntries extends EntrySink {
   readonly #readTs: TimestampWords;
   readonly #baseTs: TimestampWords;
   readonly #commitTs = new TimestampWords();
-  #user: Uint8Array = EMPTY_BYTES;
-  #userWords: DataView = wordsOf(EMPTY_BYTES);
+  readonly #user = new UserKey();
   #hasSoughtValues = false;
   /** The cursor over the long values is at one that has been added. */
   #isValueTaken = false;
@@ -183,27 +182,11 @@ export class FileEntries extends EntrySink {
 
   /** Adds the current key, without its markers and its padding. A delete has no `values`. */
   #add(values: Uint8Array | undefined, start: number, end: number, expiresAtMs: number): void {
-    const { key, keyView } = this;
-    const suffix = this.keyLength - SUFFIX_BYTES;
-    if (this.#user.length < suffix) {
-      this.#user = new Uint8Array(2 * suffix);
-      this.#userWords = wordsOf(this.#user);
-    }
     const user = this.#user;
-    const words = this.#userWords;
-    const padding = 0xff - key[suffix - 1]!;
-    let isValid = padding >= 1 && padding <= GROUP;
-    let length = 0;
-    for (let from = 0; from < suffix; from += GROUP + 1, length += GROUP) {
-      isValid &&= from === 0 || key[from - 1] === 0xff;
-      words.setInt32(length, keyView.getInt32(from, true), true);
-      words.setInt32(length + 4, keyView.getInt32(from + 4, true), true);
-    }
-    for (let i = length - padding; i < length; i++) isValid &&= user[i] === 0;
-    if (!isValid) return void this.#malformed();
+    if (!user.decode(this, this.keyLength - SUFFIX_BYTES)) return void this.#malformed();
     const { prefixBytes } = this.#options;
-    this.writer.addBytes(user, prefixBytes, length - padding, values, start, end, expiresAtMs);
-    this.work += length + end - start;
+    this.writer.addBytes(user.bytes, prefixBytes, user.length, values, start, end, expiresAtMs);
+    this.work += GROUP * ((user.length >> 3) + 1) + end - start;
   }
 
   #malformed(): false {

@@ -2,7 +2,7 @@
  * A `KvScan` that asks for a backup's data file (docs/design/033-backups.md). It has passed the
  * checks of every snapshot read, and takes its turns in the read pool.
  */
-import { EMPTY_KEY, type Key, keyFromBytes, keyToBytes, prefixEnd } from "../../base/bytes.ts";
+import { keyToBytes } from "../../base/bytes.ts";
 import { allows } from "../../base/features.ts";
 import { type KeyRange, within } from "../../base/range.ts";
 import { MAX_TIMESTAMP, maxTimestamp, Timestamp } from "../../base/timestamp.ts";
@@ -20,24 +20,19 @@ import {
 } from "../../protocol/gen/kvrpcpb.ts";
 import type { TikvReply } from "../../protocol/services.ts";
 import { collectedAtMost, hasAllChanges } from "../../region/collected.ts";
-import type { TableReader } from "../../storage/lsm/reading/stack.ts";
 import { stackEntries, stackView } from "../../storage/lsm/reading/view.ts";
 import { LOOKUP_WORK } from "../../storage/read-budget.ts";
 import type { ReadView } from "../../storage/table/cache.ts";
 import { changedSources } from "../backup/changed-sources.ts";
 import { FileEntries } from "../backup/entries.ts";
+import { passingThrough, prefixOf, rangeProblem, roomIn, withEntries } from "../backup/growth.ts";
 import { checkLocks, readEntries } from "../backup/slices.ts";
+import { runRawDataFile } from "./raw-data-file.ts";
 import type { ReadTask, TaskStep } from "./task.ts";
 import type { ReadsTurn } from "./turn.ts";
 
-/**
- * The values of `Position.index`. Its `count` is the size of the entries so far, and `seen` the
- * number of slices that do not try to compress theirs.
- */
+/** The values of `Position.index`. */
 const [ENTRIES, LOCKS] = [0, 1];
-/** After a slice whose entries do not shrink. */
-const STORED_SLICES = 15;
-const MAX_BYTES = 16 << 20;
 
 interface FileRead {
   readonly task: ReadTask;
@@ -58,10 +53,12 @@ export function runDataFile(
   task: ReadTask,
 ): TaskStep | undefined {
   const { call, snapshot, parts } = task;
-  if (call.method !== "KvScan") return undefined;
-  const { request } = call;
-  const { file } = request;
+  if (call.method !== "KvScan" && call.method !== "RawScan") return undefined;
+  const { file } = call.request;
   if (file === undefined || !allows(turn.level, "store_backups")) return undefined;
+  const { sliceWork } = turn.work.config;
+  if (call.method === "RawScan") return runRawDataFile(tables, task, call.request, file, sliceWork);
+  const { request } = call;
   const range = within(rangeOf(request), snapshot.bounds);
   const made = parts?.part.method === "KvScan" ? parts.part.response.file : undefined;
   if (made === undefined) {
@@ -74,7 +71,6 @@ export function runDataFile(
   const reader = new MvccReader(stackView(snapshot.stack, tables));
   const empty = DataFile.make({ limit: file.limit });
   const read = { task, tables, reader, request, file, range, made: made ?? empty };
-  const { sliceWork } = turn.work.config;
   const step =
     task.at.index === ENTRIES ? entriesSlice(turn, read, sliceWork) : locksSlice(read, sliceWork);
   const { damage } = reader;
@@ -82,27 +78,13 @@ export function runDataFile(
   return done(refuseCall("KvScan", { type: "damaged", damage }), step.work);
 }
 
-const prefixOf = ({ startKey }: ScanRequest, { first }: DataFileRequest): Key =>
-  startKey.slice(0, startKey.length - first.length) as Key;
-
 function problemOf(request: ScanRequest, file: DataFileRequest): string | undefined {
   const { startKey, endKey, version } = request;
   if (request.reverse) return "a data file needs a forward scan";
   if (version === MAX_TIMESTAMP || file.baseVersion > version)
     return "a data file needs a timestamp that is not below its base's";
-  const prefix = prefixOf(request, file);
-  const limit = keyFromBytes(file.limit);
-  const end = limit === EMPTY_KEY ? prefixEnd(prefix) : prefix + limit;
-  const isSame = startKey === prefix + keyFromBytes(file.first) && endKey === end;
-  return isSame ? undefined : "the range of a data file must be that of its scan";
+  return rangeProblem({ start: startKey, end: endKey }, file);
 }
-
-const passingThrough = (tables: ReadView): TableReader => ({
-  get: (table, key) => tables.get(table, key),
-  ceiling: (table, key) => tables.ceiling(table, key),
-  mayContain: (table, key) => tables.mayContain(table, key),
-  cursor: (table) => tables.passCursor(table),
-});
 
 function entriesSlice(turn: ReadsTurn, read: FileRead, maxWork: number): TaskStep {
   const { task, tables, reader, request, file, range, made } = read;
@@ -112,8 +94,8 @@ function entriesSlice(turn: ReadsTurn, read: FileRead, maxWork: number): TaskSte
   const [readTs, baseTs] = [Timestamp(request.version), Timestamp(file.baseVersion)];
   const collectedTs = Timestamp(collectedAtMost(turn) ?? readTs);
   const safeTs = maxTimestamp(baseTs, collectedTs < readTs ? collectedTs : readTs);
-  const prefixBytes = prefixOf(request, file).length;
-  const maxBytes = Math.min(Math.max(file.maxBytes, 1), MAX_BYTES) - task.at.count;
+  const prefixBytes = prefixOf(request.startKey, file).length;
+  const maxBytes = roomIn(file, task.at);
   const passing = passingThrough(tables);
   const entries = new FileEntries({
     reader,
@@ -129,26 +111,16 @@ function entriesSlice(turn: ReadsTurn, read: FileRead, maxWork: number): TaskSte
   });
   const sources = baseTs === 0n ? stack : changedSources(stack, rest, baseTs, readTs);
   const end = readEntries(stackEntries(sources, passing, "write", bounds), rest, entries);
-  const { writer } = entries;
-  const { parts: added, counts } = writer.finishParts();
-  const size = added.reduce((sum, { length }) => sum + length, 0);
-  const seen = task.at.seen > 0 ? task.at.seen - 1 : size > writer.bytes ? STORED_SLICES : 0;
-  const grown = DataFile.make({
-    parts: [...made.parts, ...added],
-    limit: end.type === "full" ? keyToBytes(end.next).subarray(prefixBytes) : made.limit,
-    puts: made.puts + counts.puts,
-    deletes: made.deletes + counts.deletes,
-    expiring: made.expiring + counts.expiring,
-    dataBytes: made.dataBytes + (counts.dataBytes ?? 0),
-  });
+  const limit = end.type === "full" ? keyToBytes(end.next).subarray(prefixBytes) : made.limit;
+  const grown = withEntries(made, task.at, entries.writer, limit);
   const covered = end.type === "full" ? { ...range, end: encodeKey(end.next) } : range;
   const next =
     end.type === "suspended"
       ? { index: ENTRIES, rest: { ...rest, start: end.from } }
       : { index: LOCKS, rest: covered };
-  const at = { ...task.at, ...next, seen, count: task.at.count + writer.bytes };
-  const parts = { part: replyWith(grown), earlier: undefined };
-  const suspended = { ...task, at, parts, bytes: task.bytes + size };
+  const at = { ...task.at, ...next, ...grown.growth };
+  const parts = { part: replyWith(grown.file), earlier: undefined };
+  const suspended = { ...task, at, parts, bytes: task.bytes + grown.bytes };
   return { type: "suspended", work: entries.work + LOOKUP_WORK, task: suspended };
 }
 
