@@ -32,8 +32,9 @@ spec:
   # A quorum needs several pods, so none may wait for another to become ready.
   podManagementPolicy: Parallel
   # With Parallel, a rolling update would stop a pod while another is not ready. Pods are
-  # therefore updated one by one, by update.sh.
-  updateStrategy: { type: OnDelete }
+  # therefore updated one by one, by update.sh. The null removes the default that the API server
+  # gave the StatefulSets of releases up to 0.4.0, which it does not allow with OnDelete.
+  updateStrategy: { type: OnDelete, rollingUpdate: null }
   selector:
     matchLabels: { app: rutile-store }
   template:
