@@ -24,8 +24,8 @@ const FOLDERS = [
   "test",
   "bench",
 ];
-/** First line of what a program of ours wrote. */
-const GENERATED = /generated/i;
+/** What a program of ours wrote. */
+const GENERATED: readonly string[] = ["engine/protocol/gen/", "runtime/coprocessor/gen/"];
 /** Full of offences, for the rules to find. */
 const PLANTED = "test/tidy/rules.ts";
 
@@ -34,7 +34,7 @@ const sources: SourceFile[] = FOLDERS.flatMap((folder) =>
     .filter((name) => name.endsWith(".ts") && !name.includes("node_modules"))
     .sort()
     .map((name) => sourceOf(`${folder}/${name.replaceAll("\\", "/")}`)),
-).filter(({ path, lines }) => path !== PLANTED && !GENERATED.test(lines.slice(0, 3).join("\n")));
+).filter(({ path }) => path !== PLANTED && !GENERATED.some((folder) => path.startsWith(folder)));
 
 function sourceOf(path: string, text: string = readFileSync(join(root, path), "utf8")): SourceFile {
   return { path, lines: text.replace(/\n$/, "").split("\n") };
@@ -71,6 +71,7 @@ test("a server or `open` can select every switch of the engine", () => {
 
 test("there are sources to be tidy about", () => {
   assert.ok(sources.length > 20, `${sources.length} files`);
+  assert.ok(sources.some(({ path }) => path === "sim/specification/operations.ts"));
 });
 
 test.run();

@@ -161,7 +161,9 @@ test("a token goes to the service that it is for, never to the general endpoint"
   const source = oneOf("variables", "identity", "role", "sso");
   const place = oneOf("none", "variable", "file");
   const property = fc.asyncProperty(source, place, place, (kind, general, own) => {
-    const endpoints = `${general === "file" ? `endpoint_url = ${s3.url}\n` : ""}${own === "file" ? "services = own\n" : ""}`;
+    const endpoints =
+      (general === "file" ? `endpoint_url = ${s3.url}\n` : "") +
+      (own === "file" ? "services = own\n" : "");
     const HOME = homeWith({
       ".aws/config": `[default]\n${sources[kind]}${endpoints}[services own]\nsts =\n  endpoint_url = ${sts.url}\n`,
       [cache]: JSON.stringify({ accessToken: "bearer", expiresAt }),

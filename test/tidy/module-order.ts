@@ -55,6 +55,27 @@ const MODULE_ORDERS: readonly ModuleOrder[] = [
     ],
   },
   {
+    module: "admin/",
+    parts: [
+      // What the commands share. The rest of `cli/` declares their command lines.
+      "cli/failure.ts",
+      "cli/time.ts",
+      "cli/tuple.ts",
+      "cli/bytes.ts",
+      "cli/keys.ts",
+      "cli/connection.ts",
+      "cli/pd-http.ts",
+      "cert/",
+      "playground/",
+      "backup/",
+      "ctl/live/",
+      "ctl/operate/",
+      "ctl/",
+      "export/",
+      "cli/",
+    ],
+  },
+  {
     module: "engine/placement/",
     parts: [
       "safe-point.ts",
