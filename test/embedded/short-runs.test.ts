@@ -9,8 +9,9 @@ import { get, scratch, using } from "./databases.ts";
 const test = suite("embedded: short runs");
 
 const MIB = 1 << 20;
-/** A run does the less, the busier the machine is. */
 const MAX_RUNS = 30;
+/** `open` may stop freeing space after this time. */
+const BUDGET_MS = 1000;
 const VALUES = 80;
 /** It does not compress. */
 const VALUE = randomBytes(MIB);
@@ -19,6 +20,17 @@ const sizeOf = (directory: string): number =>
   readdirSync(directory)
     .filter((file) => /^(table|log)-/.test(file))
     .reduce((sum, file) => sum + statSync(join(directory, file)).size, 0);
+
+/**
+ * Opens and closes the database, and resolves to the part of a run that this counts as. If its time
+ * may have run out, that is the share of a core that the machine gave it.
+ */
+async function runOnce(directory: string): Promise<number> {
+  const [startMs, cpu] = [performance.now(), process.cpuUsage()];
+  await using(directory, () => Promise.resolve());
+  const [ms, { user, system }] = [performance.now() - startMs, process.cpuUsage(cpu)];
+  return ms < BUDGET_MS ? 1 : Math.min(1, (user + system) / 1000 / ms);
+}
 
 test("runs that only open and close free expired and overwritten values behind live keys", async () => {
   const directory = scratch();
@@ -35,10 +47,10 @@ test("runs that only open and close free expired and overwritten values behind l
   assert.ok(bytes() > 2 * VALUES * MIB);
   const realNow = Date.now;
   try {
-    for (let run = 1; bytes() > 128 * MIB; run++) {
-      assert.ok(run <= MAX_RUNS, `${bytes() / MIB} MiB are left`);
-      Date.now = () => realNow() + run * 3_600_000;
-      await using(directory, () => Promise.resolve());
+    for (let hour = 1, runs = 0; bytes() > 128 * MIB; hour++) {
+      assert.ok(runs < MAX_RUNS, `${bytes() / MIB} MiB are left`);
+      Date.now = () => realNow() + hour * 3_600_000;
+      runs += await runOnce(directory);
     }
     await using(directory, async (database) => {
       assert.is(await get(database, "account/4999"), "x");

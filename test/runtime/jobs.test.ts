@@ -12,6 +12,7 @@ import { Pace } from "../../runtime/jobs/pace.ts";
 import type { JobEnded } from "../../runtime/jobs/code.ts";
 import { SILENT } from "../../runtime/log.ts";
 import { suite } from "../harness.ts";
+import { eventually } from "./eventually.ts";
 import { DIES, FINDS_DAMAGE, IS_REFUSED, THROWS, countingCode } from "./job-code.ts";
 
 const test = suite("runtime/jobs");
@@ -136,10 +137,15 @@ for (const make of [flush, compaction]) {
 
   test(`a ${type} keeps to its bytes a second`, () =>
     withRunner(async ({ run }) => {
-      const begun = performance.now();
-      await run(make(9, 10, 50_000, 2_000_000));
-      const took = performance.now() - begun;
-      assert.ok(took > 120 && took < 1500, `${took}`);
+      let number = 100;
+      // A busy machine only adds time, so one run within the upper bound suffices.
+      await eventually("a run that is not too slow", async () => {
+        const begun = performance.now();
+        assert.is((await run(make(number++, 10, 50_000, 2_000_000))).type, "job_done");
+        const took = performance.now() - begun;
+        assert.ok(took > 120, `${took}`);
+        return took < 1500;
+      });
     }));
 }
 
@@ -189,20 +195,24 @@ test("closing cuts off what is under way, with no outcome and nothing written af
 
 test("the event loop turns while a compaction works, and between the slices of a flush", () =>
   withRunner(async ({ run }) => {
-    let turns = 0;
-    let longest = 0;
-    let last = performance.now();
-    const turn = (): void => {
-      turns += 1;
-      longest = Math.max(longest, performance.now() - last);
-      last = performance.now();
-      timer = setImmediate(turn);
-    };
-    let timer = setImmediate(turn);
-    await Promise.all([run(compaction(1, 200, 100_000)), run(flush(2, 200, 1000))]);
-    clearImmediate(timer);
-    assert.ok(turns > 200, `${turns} turns`);
-    assert.ok(longest < 200, `${longest} ms`);
+    let number = 100;
+    // A busy machine may pause this process too, but not in every run.
+    await eventually("a run without a pause of 200 ms", async () => {
+      let turns = 0;
+      let longest = 0;
+      let last = performance.now();
+      const turn = (): void => {
+        turns += 1;
+        longest = Math.max(longest, performance.now() - last);
+        last = performance.now();
+        timer = setImmediate(turn);
+      };
+      let timer = setImmediate(turn);
+      await Promise.all([run(compaction(number++, 200, 100_000)), run(flush(number++, 200, 1000))]);
+      clearImmediate(timer);
+      assert.ok(turns > 200, `${turns} turns`);
+      return longest < 200;
+    });
   }));
 
 test("a pace lets a job catch up on a tenth of a second at most", () => {

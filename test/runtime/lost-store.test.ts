@@ -14,11 +14,9 @@ test("a store is stopped or removed only while the others can bear it", async ()
     "raftstore.pd-heartbeat-tick-interval": 100,
     "raftstore.pd-store-heartbeat-tick-interval": 100,
   };
-  // The test's disk may be nearly full.
-  const pd = { "schedule.low-space-ratio": 0.99 };
   const storeFailed = (reason: string): void =>
     assert.match(reason, "was removed from the cluster");
-  const cluster = await startSmallCluster({ tikv, pd, storeFailed });
+  const cluster = await startSmallCluster({ tikv, storeFailed });
   const ctl = ctlWith(`--pd=${cluster.pd}`);
   const ask = async (path: string, method: string): Promise<unknown> =>
     (await fetch(`http://${cluster.pd}/pd/api/v1/${path}`, { method })).json();

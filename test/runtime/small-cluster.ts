@@ -13,6 +13,7 @@ import type { Logger } from "../../runtime/log.ts";
 import type { RunningNode, Started } from "../../runtime/node/node.ts";
 import { startPdServer } from "../../runtime/node/pd-server.ts";
 import { startTikvServer } from "../../runtime/node/tikv-server.ts";
+import { eventually } from "./eventually.ts";
 
 export interface SmallCluster {
   /** Where the first member of the placement driver serves clients, as `host:port`. */
@@ -37,6 +38,9 @@ export interface SmallPlan {
   readonly storeFailed?: (reason: string) => void;
 }
 
+/** Far below the free space of any host, so that PD never finds a store short of space. */
+const CAPACITY: TikvFile = { "raftstore.capacity": 2 ** 30 };
+
 const failed = (reason: string): void => {
   throw new Error(reason);
 };
@@ -46,6 +50,7 @@ const node = (started: Started): RunningNode => {
   return started.node;
 };
 
+/** Resolves when the first store is ready. */
 export async function startSmallCluster(plan: SmallPlan = {}): Promise<SmallCluster> {
   const logger: Logger = { log: plan.log ?? (() => undefined), close: () => undefined };
   const directory = mkdtempSync(join(tmpdir(), "rutile-cluster-"));
@@ -73,7 +78,7 @@ export async function startSmallCluster(plan: SmallPlan = {}): Promise<SmallClus
     const statusAddr = { host: "127.0.0.1", port: 0 };
     const dataDir = join(directory, name);
     const flags = { pdEndpoints, addr: { ...statusAddr, port }, statusAddr, dataDir };
-    const settings = tikvSettings(flags, { ...plan.tikv, ...file }, nodes.length);
+    const settings = tikvSettings(flags, { ...CAPACITY, ...plan.tikv, ...file }, nodes.length);
     if (!settings.ok) throw new Error(settings.detail);
     const store = node(
       await startTikvServer(settings.settings, logger, plan.storeFailed ?? failed),
@@ -89,5 +94,10 @@ export async function startSmallCluster(plan: SmallPlan = {}): Promise<SmallClus
     for (const each of nodes) await each.stop();
     rmSync(directory, { recursive: true });
   };
+  const isReady = async (): Promise<boolean> => (await store.page!("/ready")).status === 200;
+  await eventually("the store is ready", isReady).catch(async (error: unknown) => {
+    await stop();
+    throw error;
+  });
   return { pd: members[0]?.client ?? "", store, add, members: running, stopNode, stop };
 }

@@ -8,6 +8,7 @@ import { Caller, type Host, ignore, textOf } from "../../sim/specification/calle
 import { History, type Role, type Version } from "../../sim/specification/history.ts";
 import { judge } from "../../sim/specification/judge.ts";
 import { OPERATIONS } from "../../sim/specification/operations.ts";
+import { Pauses } from "./pauses.ts";
 
 export interface Outcome {
   readonly problems: readonly string[];
@@ -15,7 +16,7 @@ export interface Outcome {
   readonly versions: readonly Version[];
 }
 
-/** A busy machine may not run this process, or a server, for so long. */
+/** A busy machine may delay a server or a disk for so long. Pauses of this process are measured. */
 const DELAY_MS = 5000;
 const ROLES: readonly Role[] = ["calls", "calls", "calls", "calls", "watches", "own keys"];
 
@@ -27,13 +28,15 @@ export async function runSpecification(
   const seed = process.env["FC_SEED"] ?? "1";
   const [client, history] = [clients[0]!, new History()];
   const problems: string[] = [];
+  const nowMs = (): number => performance.timeOrigin + performance.now();
+  const pauses = new Pauses(nowMs);
   const host: Host = {
-    nowMs: () => performance.timeOrigin + performance.now(),
+    nowMs,
     sleep: (ms, signal) => rest(ms, signal),
     controller: () => new AbortController(),
     fail: (problem) => problems.push(problem),
-    delayMs: () => DELAY_MS,
-    boundMs: () => 10_000 + DELAY_MS,
+    delayMs: (sinceMs) => DELAY_MS + pauses.since(sinceMs),
+    boundMs: (sinceMs) => 10_000 + DELAY_MS + pauses.since(sinceMs),
     safePoint: () => 0n,
     hasOldNodes: () => false,
     isUndisturbed: false,
@@ -49,8 +52,12 @@ export async function runSpecification(
       await sleep(role === "calls" ? 0 : 20);
     }
   });
-  await until(history).finally(() => over.abort());
-  await Promise.all(callers);
+  try {
+    await until(history).finally(() => over.abort());
+    await Promise.all(callers);
+  } finally {
+    pauses.stop();
+  }
   // Reading resolves the locks of commits whose outcome is unknown.
   for await (const _ of client.scan({ prefix: ROOT, timeoutMs: 60_000 }));
   const to = await client.timestamp();
