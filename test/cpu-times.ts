@@ -1,8 +1,8 @@
 /**
  * The CPU seconds of each test file, as `main.js --record` last measured them. They decide which
- * files are too slow for `npm test`, and how files are dealt to shards.
+ * files are too slow for `npm test`, and in which order shards take them.
  */
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { appendFileSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 
 /** By the file's path below `test/`, without `.test.js`. */
 export type CpuTimes = Readonly<Record<string, number>>;
@@ -34,16 +34,18 @@ export function cpuSeconds(): number {
   return own + (Number(fields[13]) + Number(fields[14])) / TICKS_PER_SECOND;
 }
 
-/**
- * Deals the files to `count` shards of about equal cost: the dearest first, to the cheapest shard.
- */
-export function deal(names: readonly string[], times: CpuTimes, count: number): string[][] {
-  const shards = Array.from({ length: count }, () => ({ names: [] as string[], seconds: 0 }));
-  for (const name of names.toSorted((a, b) => secondsOf(times, b) - secondsOf(times, a))) {
-    const cheapest = shards.reduce((a, b) => (b.seconds < a.seconds ? b : a));
-    cheapest.names.push(name);
-    // A file that was recorded as free still counts, so that no shard stays empty.
-    cheapest.seconds += Math.max(secondsOf(times, name), 0.01);
-  }
-  return shards.map((shard) => shard.names.sort((a, b) => (a < b ? -1 : 1)));
+/** Several processes may append to one log. */
+export function logCpuTime(log: string, name: string, seconds: number): void {
+  appendFileSync(log, `${JSON.stringify([name, seconds])}\n`);
+}
+
+export function readCpuLog(log: string): CpuTimes {
+  const lines = readFileSync(log, "utf8").split("\n").filter(Boolean);
+  return Object.fromEntries(lines.map((line) => JSON.parse(line) as [string, number]));
+}
+
+/** So that no shard ends long after the others. A file without a figure may be the longest. */
+export function longestFirst(names: readonly string[], times: CpuTimes): string[] {
+  const costOf = (name: string): number => times[name] ?? Number.MAX_VALUE;
+  return names.toSorted((a, b) => costOf(a) - costOf(b)).reverse();
 }

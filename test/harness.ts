@@ -72,7 +72,7 @@ export const forgottenSuites = (): number => declared;
 
 const cleanups: (() => void | Promise<void>)[] = [];
 
-/** Registers the cleanup of something that several test files share. */
+/** Registers a cleanup for the end of the run. With `--cluster` it may follow the file at once. */
 export function afterRun(cleanup: () => void | Promise<void>): void {
   cleanups.push(cleanup);
 }

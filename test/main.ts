@@ -4,14 +4,23 @@
  * flag, such as `--cluster`, or when an argument selects its files. An argument that selects
  * nothing is an error. Without arguments the files run in `TEST_JOBS` processes, by default one per
  * core and at most four. `--record` runs them in one process, and records their CPU times.
+ * A run of a whole group appends them to `CPU_TIMES_LOG`; `--record=LOG` then records those.
  */
 import { existsSync, readdirSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { run } from "uvu/run";
-import { cpuSeconds, deal, readCpuTimes, secondsOf, writeCpuTimes } from "./cpu-times.ts";
-import { runShards } from "./shards.ts";
+import {
+  cpuSeconds,
+  logCpuTime,
+  longestFirst,
+  readCpuLog,
+  readCpuTimes,
+  secondsOf,
+  writeCpuTimes,
+} from "./cpu-times.ts";
+import { claim, runShards } from "./shards.ts";
 
 // Tells uvu, which the harness loads, that a runner will start the suites.
 Object.assign(globalThis, { UVU_DEFER: 1 });
@@ -34,6 +43,8 @@ const SLOW_GROUPS: Readonly<Record<string, readonly string[]>> = {
 };
 /** Any other file that takes more CPU seconds is in the group `slow`, or `seeds`. */
 const FAST_SECONDS = 3;
+/** The canaries and a run of the specification, which `npm test` has whatever they take. */
+const ALWAYS_FAST: readonly string[] = ["planted/planted", "specification/embedded"];
 /** Folders whose slow files run in virtual time, and so belong to `seeds`. */
 const SIMULATED = /^(sim|store|placement)\//;
 const SUFFIX = ".test.js";
@@ -41,22 +52,30 @@ const SUFFIX = ".test.js";
 const times = readCpuTimes();
 const only = Object.keys(SLOW_GROUPS).find((group) => process.argv.includes(`--${group}`));
 const records = process.argv.includes("--record");
-const [shardFlag, shard = 0, shards = 1] =
-  /^--shard=(\d+)\/(\d+)$/.exec(process.argv.at(-1)!) ?? [];
+const claims = valueOf("--claims=");
 const wanted = process.argv
   .slice(2)
-  .filter((argument) => ![`--${only}`, "--record", shardFlag].includes(argument));
+  .filter((argument) => ![`--${only}`, "--record", `--claims=${claims}`].includes(argument));
+const timesLog = wanted.length === 0 ? process.env["CPU_TIMES_LOG"] : undefined;
 const names = readdirSync(root, { recursive: true, encoding: "utf8" })
   .filter((file) => file.endsWith(SUFFIX))
   .map((file) => file.replaceAll(sep, "/").slice(0, -SUFFIX.length))
   // The compiler keeps the output of a deleted source.
   .filter((name) => existsSync(join(root, "../../test", `${name}.test.ts`)))
   .sort();
-const files = deal(names.filter(isSelected), times, Number(shards))[Number(shard)]!.map(
-  (name) => name + SUFFIX,
-);
+const logToRecord = valueOf("--record=");
+if (logToRecord !== undefined) {
+  writeCpuTimes(readCpuLog(logToRecord), names);
+  process.exit(0);
+}
+const selected = names.filter(isSelected);
+
+function valueOf(flag: string): string | undefined {
+  return process.argv.find((argument) => argument.startsWith(flag))?.slice(flag.length);
+}
 
 function groupOf(name: string): string | undefined {
+  if (ALWAYS_FAST.includes(name)) return undefined;
   const named = Object.keys(SLOW_GROUPS).find((group) =>
     SLOW_GROUPS[group]!.some((prefix) => (name + SUFFIX).startsWith(prefix)),
   );
@@ -70,31 +89,31 @@ function isSelected(name: string): boolean {
   return isInGroup && wanted.some((part) => (name + SUFFIX).includes(part));
 }
 
-/**
- * With more shards than processes, the processes finish at about the same time. But each shard
- * compiles the engine again, which costs as much as several simulations.
- */
-function shardsPerJob(group: string | undefined): number {
-  if (group === "seeds" || group === "slow") return 1;
-  return group === undefined ? 2 : 5;
-}
-
 const runFiles = (some: readonly string[]): Promise<void> =>
-  run(some.map((file) => ({ name: file, file: join(root, file) })));
+  run(some.map((name) => ({ name: name + SUFFIX, file: join(root, name + SUFFIX) })));
 
-async function record(): Promise<void> {
-  for (const file of files) {
+/** Of a shard, which may find every file taken. */
+let isIdle = claims !== undefined;
+
+/** Measures each file. A shard runs those that no other has taken. */
+async function runInTurn(): Promise<void> {
+  for (const name of claims === undefined ? selected : longestFirst(selected, times)) {
+    if (claims !== undefined && !claim(claims, name)) continue;
+    isIdle = false;
     // uvu would run the suites of the earlier files again.
     Object.assign(globalThis, { UVU_QUEUE: [] });
     const before = cpuSeconds();
-    await runFiles([file]);
+    await runFiles([name]);
+    // Idle servers would use the processor while the later files run.
+    if (only === "cluster") await cleanUp();
     const seconds = Number((cpuSeconds() - before).toFixed(1));
-    writeCpuTimes({ [file.slice(0, -SUFFIX.length)]: seconds }, names);
+    if (records) writeCpuTimes({ [name]: seconds }, names);
+    if (timesLog) logCpuTime(timesLog, name, seconds);
   }
 }
 
-const unmatched = wanted.filter((part) => !files.some((file) => file.includes(part)));
-if (unmatched.length > 0 || files.length === 0) {
+const unmatched = wanted.filter((part) => !selected.some((name) => (name + SUFFIX).includes(part)));
+if (unmatched.length > 0 || selected.length === 0) {
   console.error(
     `no test file matches ${unmatched.join(", ") || (only === undefined ? root : `--${only}`)}`,
   );
@@ -105,9 +124,10 @@ if (unmatched.length > 0 || files.length === 0) {
 let done = false;
 process.on("exit", () => {
   // Whoever ends the process in the middle of a test has broken it.
-  const broken = forgottenSuites() + (counts.suites === 0 || !done ? 1 : 0);
+  const lacksSuites = counts.suites === 0 && !isIdle;
+  const broken = forgottenSuites() + (lacksSuites || !done ? 1 : 0);
   if (forgottenSuites() > 0) console.error(`${forgottenSuites()} suite(s) never called run()`);
-  if (counts.suites === 0) console.error("the selected files contain no suite");
+  if (lacksSuites) console.error("the selected files contain no suite");
   if (counts.failed + broken > 0) process.exitCode = 1;
   console.log(
     `${counts.passed} passed, ${counts.failed + broken} failed, ${counts.skipped} skipped`,
@@ -116,13 +136,16 @@ process.on("exit", () => {
 
 const jobs = Number(process.env["TEST_JOBS"] ?? Math.min(4, availableParallelism()));
 // The TiDB tests share one cluster.
-if (jobs > 1 && shardFlag === undefined && wanted.length === 0 && only !== "tidb" && !records) {
+if (jobs > 1 && claims === undefined && wanted.length === 0 && only !== "tidb" && !records) {
   process.on("SIGTERM", () => process.exit(1));
-  const count = Math.min(files.length, jobs * shardsPerJob(only));
-  const totals = await runShards(process.argv.slice(1), count, jobs, console.log);
-  Object.assign(counts, totals, { suites: files.length });
+  const totals = await runShards(
+    process.argv.slice(1),
+    Math.min(selected.length, jobs),
+    console.log,
+  );
+  Object.assign(counts, totals, { suites: selected.length });
 } else {
-  await (records ? record() : runFiles(files));
+  await (records || timesLog || claims !== undefined ? runInTurn() : runFiles(selected));
   await cleanUp();
 }
 done = true;

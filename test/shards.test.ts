@@ -1,16 +1,24 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import * as assert from "uvu/assert";
-import { deal } from "./cpu-times.ts";
+import { logCpuTime, longestFirst, readCpuLog } from "./cpu-times.ts";
 import { suite } from "./harness.ts";
 import { runShards } from "./shards.ts";
 
 const test = suite("test shards");
 
-const totalsOf = (script: string) => runShards(["-e", script, "--"], 2, 2, () => undefined);
+const totalsOf = (script: string) => runShards(["-e", script, "--"], 2, () => undefined);
 
-test("each shard runs once, and only its last line is counted", async () => {
-  const script = `console.log("9 passed, 9 failed, 9 skipped");
-    console.log(process.argv[1] === "--shard=0/2" ? 1 : 10, "passed, 2 failed, 3 skipped")`;
-  assert.equal(await totalsOf(script), { passed: 11, failed: 4, skipped: 6 });
+test("each file is claimed once, and only the last line of a shard is counted", async () => {
+  const shards = JSON.stringify(new URL("shards.js", import.meta.url));
+  const script = `import(${shards}).then(({ claim }) => {
+    const names = Array.from({ length: 200 }, (_, i) => "folder/" + i);
+    const own = names.filter((name) => claim(process.argv[1].replace("--claims=", ""), name));
+    console.log("9 passed, 9 failed, 9 skipped");
+    console.log(own.length + " passed, 2 failed, 3 skipped");
+  })`;
+  assert.equal(await totalsOf(script), { passed: 200, failed: 4, skipped: 6 });
 });
 
 test("a shard fails if it prints no counts or ends with an error status", async () => {
@@ -19,13 +27,17 @@ test("a shard fails if it prints no counts or ends with an error status", async 
   assert.is((await totalsOf(script)).failed, 2);
 });
 
-test("every file is dealt once, and the shards cost about the same", () => {
-  const times = { a: 9, b: 1, c: 5, d: 4, e: 0 };
-  assert.equal(deal(["a", "b", "c", "d", "e", "unrecorded"], times, 2), [
-    ["a", "b", "e"],
-    ["c", "d", "unrecorded"],
-  ]);
-  assert.equal(deal(["a", "b"], { a: 0, b: 0 }, 2), [["a"], ["b"]]);
+test("the files without a figure come first, and then the longest", () => {
+  const names = ["a", "b", "unrecorded", "c", "d"];
+  assert.equal(longestFirst(names, { a: 9, b: 1, c: 5, d: 0 }), ["unrecorded", "a", "c", "b", "d"]);
+});
+
+test("a log of CPU times has the last figure of each file", () => {
+  const directory = mkdtempSync(join(tmpdir(), "rutile-times-"));
+  const log = join(directory, "log");
+  for (const [i, name] of ["a/b", "c", "a/b"].entries()) logCpuTime(log, name, i + 0.5);
+  assert.equal(readCpuLog(log), { "a/b": 2.5, c: 1.5 });
+  rmSync(directory, { recursive: true });
 });
 
 test.run();

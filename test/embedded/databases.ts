@@ -9,10 +9,9 @@ import {
   open,
   type OpenOptions,
 } from "../../runtime/embedded/index.ts";
-import { afterRun } from "../harness.ts";
 
 const root = mkdtempSync(join(tmpdir(), "rutile-embedded-"));
-afterRun(() => rmSync(root, { recursive: true }));
+process.on("exit", () => rmSync(root, { recursive: true }));
 export const scratch = (): string => mkdtempSync(join(root, "db-"));
 
 export const text = (bytes: Uint8Array | undefined): string | undefined =>
