@@ -1,6 +1,6 @@
 # The node image. Build it from the root of the repository:
 #   docker build -f deploy/Dockerfile -t rutile .
-FROM node:22-slim AS build
+FROM node:24-slim AS build
 WORKDIR /opt/rutile
 COPY . .
 RUN npm ci --no-audit --no-fund \
@@ -9,7 +9,7 @@ RUN npm ci --no-audit --no-fund \
   && rm -r dist/test dist/bench \
   && chmod +x dist/runtime/cli.js
 
-FROM node:22-slim
+FROM node:24-slim
 ENV NODE_ENV=production
 COPY --from=build /opt/rutile/package.json /opt/rutile/LICENSE /opt/rutile/
 COPY --from=build /opt/rutile/node_modules /opt/rutile/node_modules
