@@ -16,9 +16,9 @@ export interface Kubernetes {
   /** Makes `kubectl` the server's own, and points it there. */
   readonly env: NodeJS.ProcessEnv;
   /** Resolves to the standard output. */
-  kubectl(...args: string[]): Promise<string>;
+  readonly kubectl: (...args: string[]) => Promise<string>;
   /** Reads the path, or merges `patch` into it. A missing or replaced object is no error. */
-  api<T>(path: string, patch?: object): Promise<T>;
+  readonly api: <T>(path: string, patch?: object) => Promise<T>;
 }
 
 const SERVER = "https://127.0.0.1:6443";
