@@ -94,10 +94,14 @@ export async function startSmallCluster(plan: SmallPlan = {}): Promise<SmallClus
     for (const each of nodes) await each.stop();
     rmSync(directory, { recursive: true });
   };
-  const isReady = async (): Promise<boolean> => (await store.page!("/ready")).status === 200;
-  await eventually("the store is ready", isReady).catch(async (error: unknown) => {
+  let answer = "";
+  const isReady = async (): Promise<boolean> => {
+    answer = (await store.page!("/ready")).body;
+    return answer === "ready\n";
+  };
+  await eventually("the store is ready", isReady).catch(async (cause: unknown) => {
     await stop();
-    throw error;
+    throw new Error(`the small cluster did not start: ${answer}`, { cause });
   });
   return { pd: members[0]?.client ?? "", store, add, members: running, stopNode, stop };
 }
