@@ -14,6 +14,7 @@ export type ReadVarint =
 
 /** How many bytes `value` takes. */
 export function varintSize(value: number): number {
+  if (value < 0x4000) return value < 0x80 ? 1 : 2;
   let size = 1;
   for (let rest = value; rest >= 0x80; rest = Math.floor(rest / 0x80)) size += 1;
   return size;
@@ -21,6 +22,18 @@ export function varintSize(value: number): number {
 
 /** Writes `value` at `offset` of `target`; returns the offset behind it. */
 export function writeVarint(value: number, target: Uint8Array, offset: number): number {
+  // Sizes of keys and values are nearly all of them, and this part is small enough to be inlined.
+  if ((value & 0x7f) !== value || offset >= target.length) return writeLong(value, target, offset);
+  target[offset] = value;
+  return offset + 1;
+}
+
+function writeLong(value: number, target: Uint8Array, offset: number): number {
+  if ((value & 0x3fff) === value && value >= 0x80 && offset + 2 <= target.length) {
+    target[offset] = value | 0x80;
+    target[offset + 1] = value >>> 7;
+    return offset + 2;
+  }
   assert(Number.isSafeInteger(value) && value >= 0, "a varint is a safe integer, not negative");
   let at = offset;
   let rest = value;

@@ -27,7 +27,7 @@ export const RESTARTS_AT = 4;
 export const RESTART_BYTES = 8;
 
 /** Up to these sizes, a loop over bytes or over words copies faster than a call. */
-const [SMALL_COPY, WORD_COPY] = [24, 192];
+const [SMALL_COPY, WORD_COPY] = [24, 288];
 /** Initial capacity of the buffers for heads and values. */
 const FIRST_ROOM = 512;
 
@@ -108,6 +108,12 @@ export class BlockBuilder {
       return values.set(valueWords ? source.subarray(valueStart, valueEnd) : source, to);
     let from = valueStart;
     if (valueWords !== undefined) {
+      for (; from + 16 <= valueEnd; from += 16, to += 16) {
+        words.setInt32(to, valueWords.getInt32(from, true), true);
+        words.setInt32(to + 4, valueWords.getInt32(from + 4, true), true);
+        words.setInt32(to + 8, valueWords.getInt32(from + 8, true), true);
+        words.setInt32(to + 12, valueWords.getInt32(from + 12, true), true);
+      }
       for (; from + 4 <= valueEnd; from += 4, to += 4)
         words.setInt32(to, valueWords.getInt32(from, true), true);
     }
