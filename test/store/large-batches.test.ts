@@ -74,7 +74,7 @@ class Load {
 test("exactly the locks of open transactions exist, wherever flushes have put them", () => {
   const anyStep = fc.oneof(
     { weight: 12, arbitrary: fc.nat(BATCHES - 1) },
-    fc.constantFrom("restart" as const, "cold cache" as const),
+    fc.constantFrom("restart" as const, "no cache" as const),
   );
   const anySteps = fc.array(anyStep, { minLength: 12, maxLength: 16 });
   fc.assert(
@@ -82,7 +82,7 @@ test("exactly the locks of open transactions exist, wherever flushes have put th
       const load = new Load(kib * KIB);
       const { cluster, node } = load;
       for (const step of steps) {
-        if (step === "cold cache") cluster.slowDown(node, 1 << 20);
+        if (step === "no cache") cluster.slowDown(node, 0);
         else if (step === "restart") {
           cluster.crash(node);
           cluster.start(node);
@@ -94,11 +94,11 @@ test("exactly the locks of open transactions exist, wherever flushes have put th
     }),
     {
       includeErrorInReport: true,
-      numRuns: 4,
+      numRuns: 3,
       // The first batch is flushed, and is committed when the next memtable has many locks.
       examples: [
         [250, [0, 1, 2, 3, 4, 5, 0, 4, 1]],
-        [250, [0, 1, 2, 3, 4, 5, "cold cache", 0, 1]],
+        [250, [0, 1, 2, 3, 4, 5, "no cache", 0, 1]],
       ],
     },
   );

@@ -37,6 +37,8 @@ export const NO_TABLES: TableReader = {
   mayContain: () => fail("there is no table"),
 };
 
+type Filters = Pick<TableReader, "mayContain">;
+
 /** The sources below the memtable. */
 export type Older = Pick<Stack, "layers" | "version">;
 
@@ -96,25 +98,40 @@ export function mayHold(
   { layers, version }: Older,
   cf: ColumnFamily,
   key: Key,
-  filters?: Pick<TableReader, "mayContain">,
+  filters?: Filters,
 ): boolean {
-  const passes = (table: TableMeta | undefined): boolean =>
-    table !== undefined &&
-    (filters === undefined ||
-      (table.entries > table.tombstones && filters.mayContain(table, filterKey(cf, key))));
-  const mayHave = (table: TableMeta): boolean =>
-    table.cf === cf && spans(table, key) && passes(table);
   for (const layer of layers) {
     if (layer.type === "memtable") {
       const found = inMemtable(layer.memtable, cf, key);
       if (found !== undefined) return found !== TOMBSTONE;
-    } else if (layer.tables.some(mayHave)) {
+    } else if (anyMayHold(layer.tables, cf, key, filters)) {
       return true;
     }
   }
-  return version.levels[cf].some((run, level) =>
-    level === 0 ? run.some(mayHave) : passes(tableOf(run, key)),
-  );
+  const levels = version.levels[cf];
+  for (let level = 0; level < levels.length; level++) {
+    const run = levels[level]!;
+    if (run.length === 0) continue;
+    if (level === 0 ? anyMayHold(run, cf, key, filters) : passes(tableOf(run, key), key, filters))
+      return true;
+  }
+  return false;
+}
+
+function anyMayHold(
+  tables: readonly TableMeta[],
+  cf: ColumnFamily,
+  key: Key,
+  filters: Filters | undefined,
+): boolean {
+  for (const table of tables)
+    if (table.cf === cf && spans(table, key) && passes(table, key, filters)) return true;
+  return false;
+}
+
+function passes(table: TableMeta | undefined, key: Key, filters: Filters | undefined): boolean {
+  if (table === undefined || filters === undefined) return table !== undefined;
+  return table.entries > table.tombstones && filters.mayContain(table, filterKey(table.cf, key));
 }
 
 /** Whether there may be a value in [start, end) under the memtable. Reads no table. */
