@@ -104,10 +104,6 @@ export function keptPrecedes(arena: Arena, slot: Slot, key: Key, length: number)
   return size < key.length;
 }
 
-/** The first four of the last eight bytes of the key stored at `slot`. */
-export const keptSuffixHigh = (arena: Arena, slot: Slot): number =>
-  arena.words[Math.floor((slot - 1) / CHUNK)]!.getInt32(((slot - 1) % CHUNK) - SIZE_BYTES - 8);
-
 /** The key stored at `slot`, without its first `length` bytes. */
 export function keptRest(arena: Arena, slot: Slot, length: number): Key {
   const position = slot - 1;

@@ -12,9 +12,10 @@
  */
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import type { Key } from "../../../base/bytes.ts";
+import { EntryBytes } from "../../table/entry-bytes.ts";
 import { KeyHash } from "../../table/filter.ts";
 import { filterKeyLength } from "../../table/filter-key.ts";
-import { keepWithKey, keptBeginsWith, keptPrecedes, keptSuffixHigh } from "./arena.ts";
+import { keepWithKey, keptBeginsWith, keptPrecedes, pointTo } from "./arena.ts";
 import type { Arena, Slot } from "./arena.ts";
 
 /** Approximate memory per filter key. */
@@ -39,6 +40,7 @@ export class NewestIndex {
   oldestHigh: number = 2 ** 32 - 1;
   private readonly arena: Arena;
   private readonly hash: KeyHash = new KeyHash();
+  private readonly kept: EntryBytes = new EntryBytes();
   /**
    * Two numbers each: a hash, and the slot of the newest version; negative where that is deleted, 0
    * where the bucket is empty.
@@ -65,12 +67,19 @@ export class NewestIndex {
 
   /** Records a put of `key`, which is stored at `slot`. Returns whether its filter key is new. */
   put(key: Key, slot: Slot): boolean {
-    const length = filterKeyLength("write", key);
-    const bucket = this.bucketOf(key, length);
     if (slot > MAX_SLOT) this.isOverrun = true;
-    const hasTimestamp = !this.isOverrun && length < key.length;
-    const high = hasTimestamp ? ~keptSuffixHigh(this.arena, slot) >>> 0 : 0;
+    if (this.isOverrun) {
+      this.oldestHigh = 0;
+      return false;
+    }
+    const { kept } = this;
+    const length = filterKeyLength("write", key);
+    // The copy in the arena is read in words, and so faster than the string.
+    pointTo(this.arena, slot, kept, true);
+    const high = length < key.length ? ~kept.keyWords.getInt32(kept.keyStart + length) >>> 0 : 0;
     if (high < this.oldestHigh) this.oldestHigh = high;
+    this.hash.ofBytes(kept, length);
+    const bucket = this.probe(key, length);
     if (this.isOverrun) return false;
     const known = Math.abs(this.buckets[bucket + 1]!);
     if (known === NONE) {
@@ -96,8 +105,13 @@ export class NewestIndex {
 
   /** The bucket of the first `length` bytes of `key`, or the empty bucket for them. */
   private bucketOf(key: Key, length: number): number {
+    this.hash.of(key, length);
+    return this.probe(key, length);
+  }
+
+  /** As `bucketOf`, once `hash` is that of these bytes. */
+  private probe(key: Key, length: number): number {
     const { arena, buckets, hash } = this;
-    hash.of(key, length);
     const mask = buckets.length - 2;
     let bucket = (hash.line << 1) & mask;
     for (let step = 1; step <= MOST_STEPS; step++) {
