@@ -40,7 +40,7 @@ export class Block implements Resident {
   readonly weight: number;
   chances = 0;
   place = -1;
-  /** How often the block or one of its values was copied for a reader. */
+  /** The cost of copying the block or its values for readers so far; see `SHARED_FROM`. */
   copies = 0;
   /** While it is cached: the list that has it at `ordinal`. */
   siblings: (Block | undefined)[] | undefined = undefined;

@@ -5,7 +5,13 @@
  */
 import { type Key, keyFromRange } from "../../base/bytes.ts";
 import type { DiskReader } from "../disk.ts";
-import { CachedBlocks, PassedBlocks, ScannedBlocks, SHARED_FROM } from "./cached-blocks.ts";
+import {
+  CachedBlocks,
+  COPY_COST,
+  PassedBlocks,
+  ScannedBlocks,
+  SHARED_FROM,
+} from "./cached-blocks.ts";
 import { filterKeyLength } from "./filter-key.ts";
 import { CORRUPT, blockWeight } from "./block-reader.ts";
 import type { Block } from "./block-reader.ts";
@@ -171,7 +177,7 @@ export class TableCache {
   private entryAt(block: Block, value: number): Entry {
     const { isTombstone, valueSize } = this.head;
     if (isTombstone) return TOMBSTONE;
-    return this.isShared(block)
+    return this.isShared(block, this.isNearlyFull ? 1 : COPY_COST)
       ? block.view(value, valueSize)
       : this.copies.of(block.bytes, value, value + valueSize);
   }
@@ -300,16 +306,18 @@ export class TableCache {
   /** As `block`, but the result stays valid. */
   copied(table: OpenTable, ordinal: number): Block | undefined {
     const block = this.block(table, ordinal);
-    return block === undefined || this.isShared(block) ? block : block.copied(this.copies);
+    return block === undefined || this.isShared(block, COPY_COST)
+      ? block
+      : block.copied(this.copies);
   }
 
   /**
    * Whether readers may get views of the block. A hot block will stay cached, so copying from it
    * would cost more than leaving its buffer to the garbage collector after its eviction.
    */
-  private isShared(block: Block): boolean {
+  private isShared(block: Block, cost: number): boolean {
     if (block.copies >= SHARED_FROM) return true;
-    block.copies += 1;
+    block.copies += cost;
     return false;
   }
 

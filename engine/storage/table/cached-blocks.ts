@@ -5,8 +5,10 @@ import type { TableCache } from "./cache.ts";
 import type { OpenTable } from "./open-table.ts";
 import { BlockStream, KeptReadAhead, type ReadAhead } from "./stream.ts";
 
-/** After this many copies from a block, readers get views of it instead. */
-export const SHARED_FROM = 4;
+/** When the copies from a block have cost this much, readers get views of it instead. */
+export const SHARED_FROM = 64;
+/** What a copy costs. One of a single value from a full cache costs 1. */
+export const COPY_COST = 16;
 /** After this many consecutive blocks, a scan no longer evicts others from the cache. */
 const LONG_SCAN_BLOCKS = 16;
 /** What a pass has read ahead is lost at the end of its slice. */

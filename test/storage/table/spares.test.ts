@@ -1,8 +1,13 @@
 import fc from "fast-check";
 import * as assert from "uvu/assert";
+import { idKey } from "../../../engine/base/big-endian.ts";
+import { DEFAULT_LSM } from "../../../engine/storage/lsm/config.ts";
+import { TableCache } from "../../../engine/storage/table/cache.ts";
 import { Copies } from "../../../engine/storage/table/copies.ts";
 import { Spares, roomOf } from "../../../engine/storage/table/spares.ts";
+import { generator } from "../../disk/random.ts";
 import { suite } from "../../harness.ts";
+import { MemoryDisk, build } from "./tables.ts";
 
 const test = suite("memory of blocks");
 
@@ -33,6 +38,32 @@ test("returned buffers are reused, up to one megabyte", () => {
   const again = Array.from({ length: 500 }, () => spares.take(4100));
   const reused = again.filter((array) => all.includes(array)).length;
   assert.is(reused, Math.floor((1 << 20) / roomOf(4200)));
+});
+
+test("random gets through a full cache reuse the buffers of evicted blocks", () => {
+  const ROWS = 800;
+  const entries = Array.from({ length: ROWS }, (_, i) => [idKey(i), new Uint8Array(1000)] as const);
+  const reuses = fc.property(fc.integer({ min: 10, max: 75 }), fc.nat(), (percent, seed) => {
+    const disk = new MemoryDisk();
+    const meta = build(disk, 1, { cf: "default", entries, rangeTombstones: [] }, DEFAULT_LSM.table);
+    const buffers = new Set<Uint8Array>();
+    const readInto = disk.readInto.bind(disk);
+    disk.readInto = (file, offset, length, into) => {
+      buffers.add(into);
+      return readInto(file, offset, length, into);
+    };
+    const cache = new TableCache(disk, (meta.size * percent) / 100);
+    const random = generator(seed + 1);
+    const getMany = (): void => {
+      for (let i = 0; i < 4000; i++) cache.get(meta, idKey(Math.floor(ROWS * random())));
+    };
+    getMany();
+    const [known, misses] = [buffers.size, cache.misses];
+    getMany();
+    const [fresh, missed] = [buffers.size - known, cache.misses - misses];
+    assert.ok(fresh <= missed / 25, `${fresh} new buffers for ${missed} misses`);
+  });
+  fc.assert(reuses, { numRuns: 5, examples: [[70, 0]], includeErrorInReport: true });
 });
 
 test("a copy keeps its bytes, whatever becomes of the original and of other copies", () => {
