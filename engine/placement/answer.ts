@@ -6,7 +6,12 @@ import type { Catalog } from "./catalog/catalog.ts";
 import type { Command, Refusal } from "./catalog/command.ts";
 import type { Leadership } from "./leadership.ts";
 import type { PlacementReply } from "./types.ts";
-import { BASE_LEVEL } from "../base/features.ts";
+import { allows, BASE_LEVEL, type Feature, levelOfTag } from "../base/features.ts";
+import type { FeatureLevel } from "../base/features.ts";
+import type { PeerId } from "../base/ids.ts";
+import { StoreState } from "../protocol/gen/metapb.ts";
+import { memberOf } from "./catalog/peers.ts";
+import { maxLevelOf } from "./config.ts";
 import type { SplitRequest, BulkRequest } from "./schedule/jobs/state.ts";
 import type { ScheduleContext } from "./schedule/state.ts";
 import { header } from "./catalog/header.ts";
@@ -32,6 +37,19 @@ export type Answer =
 export interface CallContext extends ScheduleContext {
   /** Its `scheduling` is that from before the step: use the field of the context. */
   leadership: Leadership;
+  readonly memberLevels: ReadonlyMap<PeerId, { readonly supported: number; readonly atMs: number }>;
+}
+
+/** What a member knows of the levels of all nodes. */
+export type Levels = Pick<CallContext, "catalog" | "config" | "memberLevels">;
+
+/** The highest level that a node is known to support. */
+export interface NodeSupport {
+  readonly kind: "member" | "store";
+  readonly id: number;
+  readonly level: FeatureLevel;
+  /** A member that has not reported lately. It may support more. */
+  readonly isSilent?: boolean;
 }
 
 export { header, noteProblem };
@@ -40,6 +58,48 @@ export const LATER: Answer = { type: "later" };
 
 /** The field `feature_level` of replies to stores. It is not sent at the base level. */
 export const levelField = ({ level }: Catalog): number => (level === BASE_LEVEL ? 0 : level);
+
+/**
+ * Complete only on the leader. A silent member may have been rolled back, so its report expires.
+ */
+export function supportedLevels(levels: Levels, nowMs: number): readonly NodeSupport[] {
+  const { catalog, config, memberLevels } = levels;
+  const ofMember = (id: PeerId): NodeSupport => {
+    if (id === config.id) return { kind: "member", id, level: maxLevelOf(config) };
+    const report = memberLevels.get(id);
+    if (report === undefined || nowMs - report.atMs >= config.raft.electionMs)
+      return { kind: "member", id, level: catalog.level, isSilent: true };
+    return { kind: "member", id, level: Math.max(catalog.level, report.supported) };
+  };
+  return [
+    ...catalog.peers
+      .filter(({ role }) => role !== "removed")
+      .map(({ id }) => ofMember(memberOf(id))),
+    ...catalog.stores
+      .filter(
+        ({ state: phase, physicallyDestroyed }) =>
+          phase !== StoreState.Tombstone && !physicallyDestroyed,
+      )
+      .map(({ id, gitHash }): NodeSupport => ({ kind: "store", id, level: levelOfTag(gitHash) })),
+  ];
+}
+
+/** What makes the cluster allow `feature`, which it does not. Names one node that is in the way. */
+export function levelRemedy(levels: Levels, now: Now, feature: Feature): string {
+  const lacking = supportedLevels(levels, now.monotonicMs).filter(
+    ({ level }) => !allows(level, feature),
+  );
+  const node = lacking.find(({ isSilent }) => isSilent !== true) ?? lacking[0];
+  if (node === undefined) return "the level is about to rise, so try again";
+  const { kind, id, isSilent } = node;
+  const member =
+    levels.catalog.peers.find((peer) => memberOf(peer.id) === id)?.address ??
+    levels.config.members.find((one) => one.id === id);
+  const name = `${kind} ${kind === "member" ? (member?.name ?? id) : id}`;
+  return isSilent === true
+    ? `${name} has not reported its level: start it, or restore its connection`
+    : `upgrade all nodes, including ${name}`;
+}
 
 /** Whole seconds of the leader's wall clock: times to live are dates. */
 export const secondsOf = (now: Now): number => Math.max(Math.floor(now.wallMs / 1_000), 0);

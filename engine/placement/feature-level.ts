@@ -2,24 +2,17 @@
  * The leader raises the cluster's feature level when every member and every store that is not a
  * tombstone supports the higher one. Each member records the level in its own log.
  */
-import { BASE_LEVEL, levelOfTag } from "../base/features.ts";
 import type { FeatureLevel, PeerLevels } from "../base/features.ts";
 import { nextTicket, type PeerId } from "../base/ids.ts";
-import { StoreState } from "../protocol/gen/metapb.ts";
 import { withLevel } from "../storage/state.ts";
-import { memberOf } from "./catalog/peers.ts";
+import { supportedLevels } from "./answer.ts";
 import type { Purpose } from "./leadership.ts";
 import { tellStorage } from "./replica.ts";
 import type { PlacementState } from "./state.ts";
 import type { Turn } from "./turn.ts";
 import { maxLevelOf } from "./config.ts";
 
-/** The highest level that a node is known to support. */
-export interface NodeSupport {
-  readonly kind: "member" | "store";
-  readonly id: number;
-  readonly level: FeatureLevel;
-}
+export { supportedLevels };
 
 /** What this member announces to the others. */
 export const levelsOf = ({ storage, config }: PlacementState): PeerLevels => ({
@@ -49,34 +42,6 @@ export function recordLevel(turn: Turn, level: FeatureLevel): void {
   if (draft.storage.identity === undefined) return;
   draft.ticket = nextTicket(draft.ticket);
   tellStorage(turn, { type: "log", ticket: draft.ticket, records: [] });
-}
-
-/**
- * Complete only on the leader. A silent member may have been rolled back, so its report expires.
- */
-export function supportedLevels(state: PlacementState, nowMs: number): readonly NodeSupport[] {
-  const { catalog, config, memberLevels } = state;
-  const ofMember = (id: PeerId): NodeSupport => {
-    if (id === config.id) return { kind: "member", id, level: maxLevelOf(config) };
-    const report = memberLevels.get(id);
-    const isFresh = report !== undefined && nowMs - report.atMs < config.raft.electionMs;
-    return {
-      kind: "member",
-      id,
-      level: Math.max(catalog.level, isFresh ? report.supported : BASE_LEVEL),
-    };
-  };
-  return [
-    ...catalog.peers
-      .filter(({ role }) => role !== "removed")
-      .map(({ id }) => ofMember(memberOf(id))),
-    ...catalog.stores
-      .filter(
-        ({ state: phase, physicallyDestroyed }) =>
-          phase !== StoreState.Tombstone && !physicallyDestroyed,
-      )
-      .map(({ id, gitHash }): NodeSupport => ({ kind: "store", id, level: levelOfTag(gitHash) })),
-  ];
 }
 
 export function proposeLevel(turn: Turn): void {

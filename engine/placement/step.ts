@@ -215,7 +215,7 @@ function onAdmin(turn: Turn, ticket: Ticket, order: AdminOrder): void {
       return onKeyspaceOrder(turn, ticket, order.command);
     case "access": {
       const change = { ...order.change, wallMs: Math.max(0, Math.floor(turn.now.wallMs)) };
-      const problem = accessProblem(turn.draft.catalog, change);
+      const problem = accessProblem(turn.draft, turn.now, change);
       if (problem !== undefined) return done(problem);
       const purpose = { type: "admin", ticket } as const;
       return void turn.proposals.push({ command: { type: "access", change }, purpose });

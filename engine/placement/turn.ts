@@ -102,6 +102,7 @@ export function withContext<T>(turn: Turn, ask: (context: CallContext) => T): T 
     scheduling: draftScheduling(leadership.scheduling),
     problems,
     effects: turn.effects,
+    memberLevels: draft.memberLevels,
   };
   const result = ask(context);
   const scheduling = finishScheduling(leadership.scheduling, context.scheduling);

@@ -25,12 +25,12 @@ import { draftScheduling } from "../schedule/state.ts";
 
 /** The context for queries, which leave `state` as it is. Undefined unless the member leads. */
 export function inspect(
-  { config, catalog, leadership, problems }: PlacementState,
+  { config, catalog, leadership, problems, memberLevels }: PlacementState,
   now: Now,
 ): CallContext | undefined {
   if (leadership?.ready !== true) return undefined;
   const scheduling = draftScheduling(leadership.scheduling);
-  return { config, catalog, leadership, now, problems, scheduling, effects: [] };
+  return { config, catalog, leadership, now, problems, scheduling, effects: [], memberLevels };
 }
 
 export interface StoreStatus {

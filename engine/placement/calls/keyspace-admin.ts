@@ -1,8 +1,8 @@
 /** Proposes keyspace commands: an administrator's, and those for `keyspace.pre-alloc`. */
 import { allows } from "../../base/features.ts";
 import type { Ticket } from "../../base/ids.ts";
-import { secondsOf } from "../answer.ts";
-import type { Catalog } from "../catalog/catalog.ts";
+import type { Now } from "../../base/time.ts";
+import { levelRemedy, type Levels, secondsOf } from "../answer.ts";
 import type { Turn } from "../turn.ts";
 import {
   applyKeyspace,
@@ -12,16 +12,21 @@ import {
 } from "../keyspaces/keyspaces.ts";
 
 /** Why the command would be refused now. Applying it checks again. */
-export function keyspaceProblem(catalog: Catalog, command: KeyspaceCommand): string | undefined {
+export function keyspaceProblem(
+  levels: Levels,
+  now: Now,
+  command: KeyspaceCommand,
+): string | undefined {
+  const { catalog } = levels;
   if (!catalog.bootstrapped) return "cluster is not bootstrapped";
   if (!allows(catalog.level, "keyspaces"))
-    return "keyspaces need feature level 2: upgrade all nodes";
+    return `keyspaces need feature level 2: ${levelRemedy(levels, now, "keyspaces")}`;
   const result = applyKeyspace(catalog.keyspaces, catalog.safePoints, command);
   return typeof result === "string" ? result : undefined;
 }
 
 export function onKeyspaceOrder(turn: Turn, ticket: Ticket, command: KeyspaceCommand): void {
-  const message = keyspaceProblem(turn.draft.catalog, command);
+  const message = keyspaceProblem(turn.draft, turn.now, command);
   if (message !== undefined) turn.effects.push({ type: "admin_done", ticket, ok: false, message });
   else
     turn.proposals.push({
@@ -46,7 +51,7 @@ export function preAllocate(turn: Turn): void {
   for (const name of config.keyspaces) {
     if (keyspaceByName(catalog.keyspaces, name) !== undefined) continue;
     const command = creationOf(name, secondsOf(turn.now));
-    if (keyspaceProblem(catalog, command) !== undefined) continue;
+    if (keyspaceProblem(turn.draft, turn.now, command) !== undefined) continue;
     turn.proposals.push({ command: { type: "keyspace", command }, purpose: { type: "pre_alloc" } });
   }
 }

@@ -14,13 +14,14 @@ import { keyspaceById, keyspaceByName, listKeyspaces } from "../keyspaces/keyspa
 
 type Method = "LoadKeyspace" | "LoadKeyspaceByID" | "UpdateKeyspaceState";
 
-export function loadKeyspace({ catalog, config }: CallContext, name: string): Answer {
+export function loadKeyspace(context: CallContext, name: string): Answer {
+  const { catalog, config, now } = context;
   const keyspace = keyspaceByName(catalog.keyspaces, name)?.meta;
   if (keyspace !== undefined) return reply("LoadKeyspace", { header: header(catalog), keyspace });
   if (config.keyspaces?.includes(name) !== true)
     return notFound(catalog, "LoadKeyspace", JSON.stringify(name));
   // Clients retry on this error.
-  const cause = keyspaceProblem(catalog, creationOf(name, 0)) ?? "it is being created";
+  const cause = keyspaceProblem(context, now, creationOf(name, 0)) ?? "it is being created";
   return failed(
     catalog,
     "LoadKeyspace",
@@ -51,14 +52,15 @@ export function getAllKeyspaces(catalog: Catalog, request: GetAllKeyspacesReques
 }
 
 export function updateKeyspaceState(
-  { catalog, now }: CallContext,
+  context: CallContext,
   request: UpdateKeyspaceStateRequest,
 ): Answer {
+  const { catalog, now } = context;
   const id = keyspaceById(catalog.keyspaces, idOf(request))?.id;
   if (id === undefined)
     return notFound(catalog, "UpdateKeyspaceState", idOf(request) ?? "by identity");
   const command = { type: "set_state", id, state: request.state, now: secondsOf(now) } as const;
-  const problem = keyspaceProblem(catalog, command);
+  const problem = keyspaceProblem(context, now, command);
   if (problem === undefined) return propose({ type: "keyspace", command });
   return failed(catalog, "UpdateKeyspaceState", ErrorType.UNKNOWN, problem);
 }

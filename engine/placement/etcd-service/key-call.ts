@@ -20,7 +20,7 @@ import type {
 } from "../../protocol/gen/etcdserverpb.ts";
 import { FAILED_PRECONDITION } from "../../protocol/status.ts";
 import { readUtf8, utf8Size, writeUtf8 } from "../../protocol/utf8.ts";
-import { type Answer, type CallContext, propose, refuse } from "../answer.ts";
+import { type Answer, type CallContext, levelRemedy, propose, refuse } from "../answer.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import { warnRarely } from "../schedule/timers.ts";
 import type { PlacementCall } from "../types.ts";
@@ -57,13 +57,11 @@ export function startKeyCall<R>(context: CallContext, call: KeyCall<R>, request:
   return isError(ran) ? ran : call.reply(context, ran.response, request);
 }
 
-export const proposeEtcd = ({ catalog }: CallContext, command: EtcdCommand): Answer =>
-  allows(catalog.level, "etcd")
-    ? propose({ type: "etcd", command })
-    : refuse(
-        FAILED_PRECONDITION,
-        "etcd writes need feature level 2: upgrade all members and stores",
-      );
+export function proposeEtcd(context: CallContext, command: EtcdCommand): Answer {
+  if (allows(context.catalog.level, "etcd")) return propose({ type: "etcd", command });
+  const remedy = levelRemedy(context, context.now, "etcd");
+  return refuse(FAILED_PRECONDITION, `etcd writes need feature level 2: ${remedy}`);
+}
 
 export const memberHeader = (catalog: Catalog, member: number, term: number): ResponseHeader => ({
   clusterId: catalog.clusterId ?? 0n,
