@@ -16,6 +16,8 @@ import { tableFile } from "../../engine/storage/table/file.ts";
 import type { StoreState } from "../../engine/store/state.ts";
 import { INTERNAL_CHECKS, type InternalCheck } from "../../sim/checkers/internal-checks.ts";
 import { observePlacement, observeStore } from "../../sim/checkers/published/observe.ts";
+import { checkStoreMessage } from "../../sim/checkers/published/regions.ts";
+import type { StoreStep } from "../../sim/checkers/published/step.ts";
 import { checkPdCall } from "../../sim/checkers/resources/store-work.ts";
 import { awaitRelease } from "../../sim/liveness/leaks.ts";
 import { MEDIAN } from "../../sim/base/random.ts";
@@ -197,6 +199,22 @@ for (const [check, title, forgery] of FORGERIES) {
     assert.is(checkOf(forgery), check, violation(world));
   });
 }
+
+test("store reports judges a claim to be idle by the peer that the step has replaced", () => {
+  const checkOfClaim = (index: number, peer: number): string | undefined => {
+    world.checks.violation = undefined;
+    const empty = { ...replica, peer: { ...replica.peer, id: peer }, applied: LogIndex(0) };
+    const byId = idMap.set(healthy.replicas.byId, region, empty);
+    const after = { ...healthy, replicas: { ...healthy.replicas, byId } };
+    const regions = [{ region, term: raft.term, index: LogIndex(index) }];
+    const message = { type: "hibernate_request", ts: Timestamp(0n), regions } as const;
+    checkStoreMessage({ world, machine, before: healthy, after } as StoreStep, message);
+    return violatedCheck();
+  };
+  assert.is(checkOfClaim(replica.applied, 999), undefined);
+  assert.is(checkOfClaim(raft.log.last + 1, 999), "store reports");
+  assert.is(checkOfClaim(replica.applied, replica.peer.id), "store reports");
+});
 
 test("a timeout may be overdue at one audit, but not at two", () => {
   const late = { raft: { heartbeatAtMs: 1 } };

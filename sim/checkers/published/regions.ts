@@ -72,10 +72,11 @@ function confVerProblem(before: Replica, { region, raft, applied }: Replica): Pr
 export function checkStoreMessage(step: StoreStep, message: StoreMessage): void {
   if (message.type === "hibernate_request" || message.type === "hibernate_response") {
     for (const { region, term, index } of message.regions) {
-      const replica = replicaIn(step.after, region);
-      if (replica === undefined) continue;
-      const isTrue =
-        replica.applied >= index && (replicaIn(step.before, region)?.raft.term ?? 0) <= term;
+      const [before, after] = [replicaIn(step.before, region), replicaIn(step.after, region)];
+      if (after === undefined) continue;
+      // A peer that the step has replaced since may have applied its log, and answered.
+      const replaced = before?.peer.id === after.peer.id ? 0 : (before?.raft.log.last ?? 0);
+      const isTrue = Math.max(after.applied, replaced) >= index && (before?.raft.term ?? 0) <= term;
       const problem = isTrue ? undefined : `claims to be idle at entry ${index} of term ${term}`;
       verify(step, "store reports", problem, region);
     }
