@@ -75,8 +75,8 @@ async function deleteBatch(
   const listAndDelete: Body<Batch> = async (t) => {
     const batch = (listed = await listBatch(t, scan));
     for (const key of batch.keys) {
-      if (options.pessimistic === true) await lockInBatch(t, key);
-      await t.delete(key);
+      if (options.pessimistic === true) await lockInBatch(t, key, options);
+      await t.delete(key, { timeoutMs: options.timeoutMs });
     }
     return batch;
   };
@@ -113,17 +113,24 @@ async function deleteExisting(
   const existing: Uint8Array[] = [];
   if (options.pessimistic === true) {
     for (const key of keys) {
-      const value = await (keys.length > 1 ? lockInBatch(t, key) : t.getForUpdate(key, options));
+      const value = await (keys.length > 1
+        ? lockInBatch(t, key, options)
+        : t.getForUpdate(key, options));
       if (value !== undefined) existing.push(key);
     }
   } else for (const { key } of await t.batchGet(keys, options)) existing.push(key);
-  for (const key of existing) await t.delete(key);
+  for (const key of existing) await t.delete(key, { timeoutMs: options.timeoutMs });
   return existing.length;
 }
 
-async function lockInBatch(t: Transaction, key: Uint8Array): Promise<Uint8Array | undefined> {
+async function lockInBatch(
+  t: Transaction,
+  key: Uint8Array,
+  options: RetryOptions,
+): Promise<Uint8Array | undefined> {
+  const timeoutMs = Math.min(options.timeoutMs ?? Infinity, BATCH_LOCK_WAIT_MS);
   try {
-    return await t.getForUpdate(key, { timeoutMs: BATCH_LOCK_WAIT_MS });
+    return await t.getForUpdate(key, { timeoutMs });
   } catch (error) {
     if (!(error instanceof ClientError) || error.reason !== "timeout") throw error;
     throw new ClientError("conflict", error.message, key);

@@ -8,13 +8,15 @@ import { misuse } from "./arguments.ts";
 import { Backoff, TIMEOUT_MS } from "./backoff.ts";
 import { keyOf } from "./bytes.ts";
 import type { Cluster } from "./cluster.ts";
+import { Deadline } from "./deadline.ts";
 import { ClientError, type FailureReason } from "./errors.ts";
 import { RETRY_RULES } from "./options.ts";
 import type { Signal } from "./ports.ts";
 import type { ReplicaOptions } from "./reading.ts";
 import type { LockResolver } from "./resolver.ts";
 import { RetryLocks } from "./retry-locks.ts";
-import { RetryQueues } from "./retry-queue.ts";
+import { MAX_TIMER_MS, RetryQueues } from "./retry-queue.ts";
+import { Ending } from "./signals.ts";
 import { Snapshot } from "./snapshot.ts";
 import { Transaction } from "./transaction.ts";
 import type { TransactionOptions } from "./transaction-options.ts";
@@ -22,8 +24,9 @@ import type { TransactionOptions } from "./transaction-options.ts";
 /** Options of a transaction that is run again after a conflict. */
 export interface RetryOptions extends TransactionOptions, ReplicaOptions {
   /**
-   * The time for each beginning (default 20,000) and each commit (default 40,000). The calls of the
-   * body have their own limits.
+   * For `put` and `delete`, the time for all attempts (default 60,000). Otherwise the time for each
+   * beginning (default 20,000), commit (default 40,000), rollback and wait for a contended key; the
+   * calls of a body have their own limits.
    */
   readonly timeoutMs?: number | undefined;
   /** An `AbortSignal`: ends the transaction and the body's database calls as `cancelled`. */
@@ -33,6 +36,8 @@ export interface RetryOptions extends TransactionOptions, ReplicaOptions {
 }
 
 export type Body<T> = (transaction: Transaction) => Promise<T>;
+
+type Finish<T, Result> = (result: T, commitTs: Timestamp | undefined) => Result;
 
 const ATTEMPTS = 16;
 /** The first pause before another attempt; it doubles. */
@@ -74,20 +79,42 @@ export class Retrier {
     this.#queues = new RetryQueues(cluster.ports.clock);
   }
 
-  /** Resolves with what `finish` makes of the attempt that has committed. */
-  async run<T, Result>(
-    body: Body<T>,
+  /** As `run`, but `timeoutMs` covers all attempts. `write` limits its call by the deadline. */
+  runWrite(
+    write: (transaction: Transaction, deadline: Deadline) => Promise<void>,
     options: RetryOptions,
-    finish: (result: T, commitTs: Timestamp | undefined) => Result,
+  ): Promise<void> {
+    this.#cluster.options.check(options, RETRY_RULES);
+    const deadline = new Deadline(this.#cluster.ports.clock, options);
+    return this.#run(
+      (t) => write(t, deadline),
+      options,
+      () => undefined,
+      deadline,
+    );
+  }
+
+  /** Resolves with what `finish` makes of the attempt that has committed. */
+  run<T, Result>(body: Body<T>, options: RetryOptions, finish: Finish<T, Result>): Promise<Result> {
+    return this.#run(body, options, finish, undefined);
+  }
+
+  async #run<T, Result>(
+    body: Body<T>,
+    given: RetryOptions,
+    finish: Finish<T, Result>,
+    deadline: Deadline | undefined,
   ): Promise<Result> {
     if (typeof body !== "function") misuse("the body of a transaction", "a function", body);
-    this.#cluster.options.check(options, RETRY_RULES);
+    if (deadline === undefined) this.#cluster.options.check(given, RETRY_RULES);
+    const limited = (): RetryOptions => deadline?.limit(given) ?? given;
+    const waitMs = (): number | undefined => deadline?.leftMs() ?? given.timeoutMs ?? undefined;
     const { clock } = this.#cluster.ports;
     let contention: Contention | undefined;
     try {
       for (let attempt = 1; ; attempt++) {
-        const locks = contention && (await this.#lock(contention, options));
-        const transaction = locks ? this.#beginAt(locks, options) : await this.#begin(options);
+        const locks = contention && (await this.#lock(contention, limited));
+        const transaction = locks ? this.#beginAt(locks, given) : await this.#begin(limited());
         const begunMs = clock.nowMs();
         let bodyMs: number | undefined;
         try {
@@ -95,17 +122,19 @@ export class Retrier {
           bodyMs = clock.nowMs() - begunMs;
           const byBody = Transaction.commitOf(transaction);
           if (byBody !== undefined) this.#cluster.options.warnOnce(COMMITTED_BY_BODY);
+          const options = limited();
           return finish(result, await (byBody ?? transaction.commit(options)));
         } catch (error) {
           bodyMs ??= clock.nowMs() - begunMs;
-          await transaction.rollback(options);
+          await this.#rollBack(transaction, given, waitMs());
           if (!mayPass(error) || (await mayHaveCommitted(transaction))) throw error;
-          if (attempt >= (options.attempts ?? ATTEMPTS)) throw exhausted(error, attempt);
-          await this.#pause(attempt, options);
+          if (attempt >= (given.attempts ?? ATTEMPTS)) throw exhausted(error, attempt);
+          if (deadline !== undefined) deadline.lastFailure = error;
+          await this.#pause(attempt, given, deadline?.leftMs());
           if (contention !== undefined && locks?.hasExpired === true) contention.lockFailures += 1;
           if (error.key === undefined) continue;
           const key = Transaction.contendedKey(transaction, keyOf(error.key));
-          contention ??= await this.#enterQueue(key, bodyMs, options);
+          contention ??= await this.#enterQueue(key, bodyMs, given, waitMs());
           contention.keys = [...new Set([...contention.keys, key])].slice(-MAX_LOCKED_KEYS);
         }
       }
@@ -114,28 +143,51 @@ export class Retrier {
     }
   }
 
+  /** After `waitMs`, the removal of the locks goes on in the background. */
+  #rollBack(transaction: Transaction, options: RetryOptions, waitMs = Infinity): Promise<void> {
+    const rollback = transaction.rollback(options);
+    if (waitMs >= MAX_TIMER_MS || Transaction.commitOf(transaction) !== undefined) return rollback;
+    const done = new Ending();
+    void rollback.then(() => done.abort());
+    return this.#cluster.ports.clock.sleep(Math.max(0, waitMs), done);
+  }
+
   /** A call stays in the queue of its first conflict. */
-  async #enterQueue(key: Key, bodyMs: number, options: RetryOptions): Promise<Contention> {
+  async #enterQueue(
+    key: Key,
+    bodyMs: number,
+    { signal }: RetryOptions,
+    waitMs: number | undefined,
+  ): Promise<Contention> {
     const holdMs = Math.min(MAX_HOLD_MS, HOLD_MS + 2 * bodyMs);
-    const { timeoutMs, signal } = options;
     const leaveQueue = await this.#queues.enter(
       key,
       holdMs,
-      timeoutMs ?? undefined,
+      waitMs && Math.max(0, waitMs),
       signal ?? undefined,
     );
     return { keys: [], holdMs, leaveQueue, lockFailures: 0 };
   }
 
   /** Undefined if the attempt runs without locks, such as on a key that the user may only read. */
-  async #lock(contention: Contention, options: RetryOptions): Promise<RetryLocks | undefined> {
+  async #lock(
+    contention: Contention,
+    limited: () => RetryOptions,
+  ): Promise<RetryLocks | undefined> {
+    const options = limited();
     // A pessimistic transaction takes its own locks.
     if (options.pessimistic === true || contention.lockFailures >= MAX_LOCK_FAILURES)
       return undefined;
     const { ports, placement } = this.#cluster;
     const backoff = new Backoff(ports, options.timeoutMs ?? TIMEOUT_MS, options.signal);
     const startTs = await placement.timestamp(backoff);
-    const locks = new RetryLocks(this.#cluster, this.#resolver, startTs, contention.keys, options);
+    const locks = new RetryLocks(
+      this.#cluster,
+      this.#resolver,
+      startTs,
+      contention.keys,
+      limited(),
+    );
     try {
       await locks.acquire(contention.holdMs);
       return locks;
@@ -153,10 +205,10 @@ export class Retrier {
     return new Transaction(this.#cluster, this.#resolver, snapshot, options, options.signal, locks);
   }
 
-  async #pause(attempt: number, { signal }: RetryOptions): Promise<void> {
+  async #pause(attempt: number, { signal }: RetryOptions, leftMs = Infinity): Promise<void> {
     const { clock, random } = this.#cluster.ports;
     const ms = Math.min(MAX_PAUSE_MS, PAUSE_MS * 2 ** attempt);
-    await clock.sleep(ms * random.next(), signal);
+    await clock.sleep(Math.max(0, Math.min(leftMs, ms * random.next())), signal);
   }
 }
 

@@ -56,4 +56,4 @@ export class RetryQueues {
   }
 }
 
-const MAX_TIMER_MS = 2 ** 31;
+export const MAX_TIMER_MS: number = 2 ** 31;

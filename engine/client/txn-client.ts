@@ -137,7 +137,7 @@ export class TxnClient {
     return this.#cluster.trace("put", key, async () => {
       const pair = [bytesOf(key), bytesOf(value)] as const;
       const retry = withoutExpiry(options);
-      await this.#retrier.run((t) => t.put(...pair, options), retry, resultOf);
+      await this.#retrier.runWrite((t, deadline) => t.put(...pair, deadline.limit(options)), retry);
     });
   }
 
@@ -146,14 +146,18 @@ export class TxnClient {
     return this.#cluster.trace("delete", key, async () => {
       refuseIgnored("delete", options, RETRY_RULES);
       const fixed = bytesOf(key);
-      await this.#retrier.run((t) => t.delete(fixed, options), options, resultOf);
+      await this.#retrier.runWrite(
+        (t, deadline) => t.delete(fixed, deadline.limit(options)),
+        options,
+      );
     });
   }
 
   /**
    * Deletes the keys of a range in ascending order, in transactions of at most 256 keys, and
    * returns their number. A conflict halves the transaction, and `attempts` applies to single keys.
-   * After an error, the earlier transactions stay committed: call it again.
+   * `timeoutMs` applies to each step of each transaction. After an error, the earlier transactions
+   * stay committed: call it again.
    */
   deleteRange(options: DeleteRangeOptions): Promise<number> {
     return this.#cluster.trace("deleteRange", undefined, async () => {
