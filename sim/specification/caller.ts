@@ -35,8 +35,8 @@ export interface Rule {
   readonly takesLock?: boolean;
   /** The default of `timeoutMs`; 20,000 if undefined. */
   readonly defaultMs?: number;
-  /** Whether `timeoutMs` applies to each of its parts: pages, transactions or attempts. */
-  readonly hasParts?: boolean;
+  /** How many times `timeoutMs` it may take, from its last `Lap` on. Default: 1. */
+  readonly parts?: number;
   /** Whether a lost reply ends it at once, as `undetermined`. */
   readonly isSentOnce?: boolean;
   /** How long it may go on after its timeout or signal, during faults. */
@@ -47,10 +47,20 @@ export interface Rule {
   readonly outer?: Signal | undefined;
 }
 
+/**
+ * For a call whose `timeoutMs` applies to each of its parts: at most so many have ended since it
+ * began or since the last lap. `graceMs` is as in a `Rule`, and `pauseMs` applies without faults
+ * too.
+ */
+export type Lap = (parts: number, graceMs?: number, pauseMs?: number) => void;
+
+/** The parts that a caller cannot see, such as pages of empty regions, are fewer than this. */
+export const UNSEEN_PARTS = 32;
+
 const DEFAULT_TIMEOUT_MS = 20_000;
 /** Timers are rounded, and some clocks count whole milliseconds. */
 const PRECISION_MS = 2;
-const ROUND_TRIPS_MS = 200;
+export const ROUND_TRIPS_MS = 200;
 
 /** A commit that has failed may need this long to learn its outcome. */
 export const COMMIT_GRACE_MS = 5000;
@@ -139,7 +149,7 @@ export class Caller {
     what: string,
     drawn: Options,
     rule: Rule,
-    run: (options: Omit<Options, "signal"> & { signal: Signal | undefined }) => Promise<T>,
+    run: (given: Omit<Options, "signal"> & { signal: Signal | undefined }, lap: Lap) => Promise<T>,
   ): Promise<T> {
     const { host } = this;
     const { signal: abortMs, timeoutMs } = drawn;
@@ -149,8 +159,19 @@ export class Caller {
       void host.sleep(abortMs, undefined).then(() => controller?.abort());
     const [startMs, readTs] = [host.nowMs(), rule.readTs ?? this.history.latest];
     const allowedMs = timeoutMs ?? rule.defaultMs ?? DEFAULT_TIMEOUT_MS;
+    const limit = (sinceMs: number, limitMs: number, graceMs = 0): void => {
+      const ms = host.nowMs() - sinceMs;
+      const slackMs = Math.min(graceMs, host.isUndisturbed ? ROUND_TRIPS_MS : Infinity);
+      if (ms > limitMs + slackMs + PRECISION_MS + host.delayMs(sinceMs))
+        host.fail(`${what} takes ${Math.round(ms)} ms, and may take ${limitMs}`);
+    };
+    let lapMs = startMs;
+    const lap: Lap = (parts, graceMs, pauseMs = 0) => {
+      limit(lapMs, parts * allowedMs + pauseMs, graceMs);
+      lapMs = host.nowMs();
+    };
     try {
-      return await run({ ...drawn, signal: controller?.signal });
+      return await run({ ...drawn, signal: controller?.signal }, lap);
     } catch (error) {
       if (!isClientError(error)) host.fail(`${what} throws ${String(error)}`);
       else if (!this.#judged.has(error)) {
@@ -177,11 +198,8 @@ export class Caller {
       }
       throw error;
     } finally {
-      const limitMs = Math.min(rule.hasParts === true ? Infinity : allowedMs, abortMs ?? Infinity);
-      const ms = host.nowMs() - startMs;
-      const graceMs = Math.min(rule.graceMs ?? 0, host.isUndisturbed ? ROUND_TRIPS_MS : Infinity);
-      if (ms > Math.max(0, limitMs) + graceMs + PRECISION_MS + host.delayMs(startMs))
-        host.fail(`${what} takes ${Math.round(ms)} ms`);
+      lap(rule.parts ?? 1, rule.graceMs);
+      if (abortMs !== undefined) limit(startMs, Math.max(0, abortMs), rule.graceMs);
     }
   }
 }

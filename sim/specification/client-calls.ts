@@ -30,11 +30,13 @@ import {
   ignore,
   reasonOf,
   type Rule,
+  UNSEEN_PARTS,
 } from "./caller.ts";
 import { array, boolean, constantFrom } from "./fast-check.ts";
 import type { Attempt, Moment, RangeDeletion } from "./history.ts";
 import { outcomeOf } from "./outcomes.ts";
 import { CLIENT_READS, get, type ReadMethod, READS, type View, viewOf } from "./reads.ts";
+import { expectRival, newClaim } from "./rivals.ts";
 import {
   anyBody,
   attemptOf,
@@ -52,9 +54,9 @@ const BEGIN = { ...CALL, ...COMMIT, ...ISOLATION, ...REPLICAS };
 const RETRY = { ...BEGIN, attempts: oneIn(2, 1, 2, 5) };
 
 /** Of a call that runs transactions of its own. */
-const writeRule = ({ host }: Caller, needs: Feature | false): Rule => ({
+const writeRule = ({ host }: Caller, needs: Feature | false, parts: number): Rule => ({
   errors: ["conflict", "deadlock", "undetermined", needs && host.hasOldNodes(needs) && "refused"],
-  hasParts: true,
+  parts,
   graceMs: COMMIT_GRACE_MS,
 });
 
@@ -106,12 +108,16 @@ export async function writeAlone(
   options: Drawn<OptionsOf<TxnClient["put"]>>,
 ): Promise<void> {
   const what = describe(size === undefined ? "delete" : "put", key, options);
-  const attempt = attemptOf(what, {}, caller.open());
+  const attempt = attemptOf(what, {}, caller.open(), newClaim(caller));
+  attempt.claim.keys.add(key);
+  attempt.claim.lifeMs = options.expireInMs ?? 0;
   const expires = options.expireInMs !== undefined;
   const value =
     size === undefined ? size : newValue(caller, size, attempt.span, options.expireInMs);
   attempt.writes.set(key, { value, expires, isOptional: false });
-  const writing = caller.call(what, options, writeRule(caller, expires && "expiry"), (given) =>
+  // By default it has the time of a beginning and of a commit.
+  const rule = writeRule(caller, expires && "expiry", options.timeoutMs === undefined ? 3 : 1);
+  const writing = caller.call(what, options, rule, (given) =>
     value === undefined ? caller.client.delete(key, given) : caller.client.put(key, value, given),
   );
   await recordEnd(caller, attempt, options, writing);
@@ -122,18 +128,21 @@ export async function deleteRange(
   options: Drawn<OptionsOf<TxnClient["deleteRange"]>>,
 ): Promise<void> {
   const [what, span] = [describe("deleteRange", options), caller.open()];
-  const since = caller.history.latest;
+  const [since, has, claim] = [caller.history.latest, selectionOf(options), newClaim(caller)];
+  claim.ranges.push(has);
   let result: RangeDeletion["result"] = "failed";
   try {
-    const rule = writeRule(caller, options.isolation === "serializable" && "change_scans");
+    const needs = options.isolation === "serializable" && "change_scans";
+    const rule = writeRule(caller, needs, UNSEEN_PARTS);
     result = await caller.call(what, options, rule, (given) => caller.client.deleteRange(given));
   } catch (error) {
+    expectRival(caller, what, claim, error);
     // Once its last transaction is decided, it deletes nothing more.
     const isDecided = (await outcomeOf(caller, error, options, since)) !== undefined;
     if (reasonOf(error) === "undetermined" && !isDecided) result = "unknown";
     throw error;
   } finally {
-    const has = selectionOf(options);
+    if (result !== "unknown") claim.endMs = caller.host.nowMs();
     caller.history.add({ type: "deleteRange", what, span: caller.close(span), has, result });
   }
 }
@@ -151,7 +160,7 @@ async function end(
     ended(caller, attempt, ending);
     if (ending === "dispose") await t[Symbol.asyncDispose]();
     else
-      await caller.call(what, { signal: options.signal }, { hasParts: true }, (given) =>
+      await caller.call(what, { signal: options.signal }, { parts: Infinity }, (given) =>
         t.rollback(given),
       );
   } else {
@@ -242,9 +251,9 @@ export const CLIENT_CALLS: Record<keyof TxnClient, Generator> = {
       last: optionsOf<Open["reader"]["commit" | "rollback"]>(CALL),
     },
     async (caller, { options, body, ending, last }) => {
-      const [what, span] = [describe("begin", options), caller.open()];
+      const [what, span, claim] = [describe("begin", options), caller.open(), newClaim(caller)];
       const t = await caller.call(what, options, {}, (given) => caller.client.begin(given));
-      const open = opened(caller, what, t, options, span);
+      const open = opened(caller, what, t, options, span, claim);
       for (const step of body) await step(caller, open).catch(ignore);
       await end(caller, open, ending, last);
     },

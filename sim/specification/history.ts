@@ -55,12 +55,27 @@ export interface Read {
   readonly own?: ReadonlyMap<string, Write> | undefined;
 }
 
+/** The keys on which a call may conflict with others, in any of its attempts. Mutable. */
+export interface Claim {
+  /** Those that it writes or locks. */
+  readonly keys: Set<string>;
+  /** Its serializable reads, or the range that it deletes. */
+  readonly ranges: Selection[];
+  readonly startMs: number;
+  endMs: number;
+  /** The longest life of its values: an expiry is a change too. */
+  lifeMs: number;
+  /** A later attempt may meet the locks of an earlier one. */
+  isRepeated: boolean;
+}
+
 /** One run of a transaction. Mutable until it enters the history. */
 export interface Attempt {
   readonly type: "attempt";
   readonly what: string;
   readonly options: TransactionOptions;
   readonly span: Span;
+  readonly claim: Claim;
   readonly startTs: bigint | undefined;
   readonly reads: Read[];
   readonly writes: Map<string, Write>;
@@ -124,6 +139,8 @@ const RECENT_EXPIRIES = 16;
 
 export class History {
   readonly entries: Entry[] = [];
+  /** Also of calls that have not ended. */
+  readonly claims: Claim[] = [];
   /** By value, which is unique if it expires: its `expireInMs`, and the call that wrote it. */
   readonly lives: Map<string, { readonly ms: number; readonly span: Span }> = new Map();
   /** The prefixes below which only these callers write. */

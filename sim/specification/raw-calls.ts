@@ -13,7 +13,15 @@ import {
   RANGE,
   selectionOf,
 } from "./arguments.ts";
-import { type Caller, describe, generator, type Generator, reasonOf, textOf } from "./caller.ts";
+import {
+  type Caller,
+  describe,
+  generator,
+  type Generator,
+  reasonOf,
+  textOf,
+  UNSEEN_PARTS,
+} from "./caller.ts";
 import { array, boolean, constantFrom } from "./fast-check.ts";
 import type { Span } from "./history.ts";
 import { type Operation, weighted } from "./operations.ts";
@@ -102,7 +110,7 @@ async function read(
 ): Promise<void> {
   const what = describe(`raw.${method}`, asked, drawn);
   const judge = finding(caller, keys, what, drawn);
-  const rule = { hasParts: method === "scan" };
+  const rule = { parts: method === "scan" ? asked.length + UNSEEN_PARTS : 1 };
   const pairs = await caller.call(what, allowed(keys, drawn), rule, (given) =>
     run(keys.host.client, given),
   );

@@ -18,7 +18,8 @@ import {
   REPLICAS,
   selectionOf,
 } from "./arguments.ts";
-import { type Caller, describe, generator, type Generator, type Rule, textOf } from "./caller.ts";
+import type { Caller, Generator, Rule } from "./caller.ts";
+import { describe, generator, textOf, UNSEEN_PARTS } from "./caller.ts";
 import { type Arbitrary, array } from "./fast-check.ts";
 import type { Attempt, Instant, Pair, Read, Selection } from "./history.ts";
 
@@ -56,6 +57,7 @@ function begin(
   const span = caller.open();
   const own = attempt && new Map(attempt.writes);
   attempt?.requested.push(has);
+  if (attempt?.options.isolation === "serializable") attempt.claim.ranges.push(has);
   ignoresLocks ??= isolation === "read_committed";
   return [
     { readTs: at?.ts, outer },
@@ -126,8 +128,9 @@ export async function scan(
   const seen: Pair[] = [];
   let isPartial = true;
   try {
-    await caller.call(what, options, { ...rule, hasParts: true }, async (given) => {
+    await caller.call(what, options, { ...rule, parts: UNSEEN_PARTS }, async (given, lap) => {
       for await (const pair of view.reader.scan(given)) {
+        lap(UNSEEN_PARTS);
         caller.expect(keysOnly !== true || pair.value.length === 0, what, "returns a value");
         if (seen.push(keysOnly ? { key: textOf(pair.key) } : pairOf(pair)) === most) break;
       }

@@ -24,11 +24,13 @@ import {
   reasonOf,
   type Step,
   textOf,
+  UNSEEN_PARTS,
 } from "./caller.ts";
 import { type Arbitrary, array, constantFrom } from "./fast-check.ts";
-import type { Attempt, Instant, Pair, Read, Span } from "./history.ts";
+import type { Attempt, Claim, Instant, Pair, Read, Span } from "./history.ts";
 import { outcomeOf } from "./outcomes.ts";
 import { READS, type View } from "./reads.ts";
+import { expectRival, hasRival, newClaim } from "./rivals.ts";
 
 export interface Open extends View {
   readonly reader: Transaction;
@@ -41,18 +43,23 @@ type PutOptions = Drawn<OptionsOf<Transaction["put"]>>;
 export type RetryOptions = Drawn<OptionsOf<TxnClient["transaction"]>>;
 
 const DEFAULT_ATTEMPTS = 16;
+const MAX_PAUSE_MS = 500;
+/** Only a commit ends a `transaction` whose body has returned with one of these. */
+const OF_COMMIT: readonly unknown[] = ["conflict", "undetermined", "exists"];
 const RETRIED: readonly unknown[] = ["conflict", "deadlock", "expired"];
 
 export const attemptOf = (
   what: string,
   options: TransactionOptions,
   span: Span,
+  claim: Claim,
   startTs?: bigint,
 ): Attempt => ({
   type: "attempt",
   what,
   options,
   span,
+  claim,
   startTs,
   reads: [],
   writes: new Map(),
@@ -70,11 +77,12 @@ export function opened(
   reader: Transaction,
   options: TransactionOptions,
   span: Span,
+  claim: Claim,
   outer?: Signal,
 ): Open {
   const { startTs: ts } = reader;
   const name = `transaction ${ts}`;
-  const attempt = attemptOf(`${name} of ${what}`, options, { ...span }, ts);
+  const attempt = attemptOf(`${name} of ${what}`, options, { ...span }, claim, ts);
   caller.stamp(what, ts, span);
   const start = { ts, span };
   const at = options.isolation === "read_committed" ? undefined : start;
@@ -106,13 +114,21 @@ async function locking<T>(
 ): Promise<T> {
   const { pessimistic = false, isolation } = attempt.options;
   for (const key of keys) if (!attempt.locks.has(key)) attempt.locks.set(key, caller.open());
+  const { claim } = attempt;
+  for (const key of keys) claim.keys.add(key);
+  claim.lifeMs = Math.max(claim.lifeMs, options.expireInMs ?? 0);
   const hasRead = isolation !== "read_committed" && attempt.requested.some((has) => keys.some(has));
   const all = [...errors, pessimistic && "deadlock", pessimistic && hasRead && "conflict"] as const;
   const rule = { errors: all, takesLock: pessimistic, readTs: start.ts, outer };
-  const result = await caller.call(what, options, rule, run);
-  for (const [key, span] of attempt.locks)
-    if (span.end === Infinity && keys.includes(key)) caller.close(span);
-  return result;
+  try {
+    const result = await caller.call(what, options, rule, run);
+    for (const [key, span] of attempt.locks)
+      if (span.end === Infinity && keys.includes(key)) caller.close(span);
+    return result;
+  } catch (error) {
+    expectRival(caller, what, claim, error);
+    throw error;
+  }
 }
 
 /** When an insert or `getForUpdate` looks at the key. */
@@ -246,6 +262,8 @@ export function ended(
   attempt.commitTs ??= outcome?.commitTs;
   const span = caller.close(attempt.span);
   caller.history.add(attempt);
+  expectRival(caller, attempt.what, attempt.claim, error);
+  attempt.claim.endMs = attempt.outcome === "unknown" ? Infinity : span.endMs;
   if (!isClientError(error) || reason !== "exists") return;
   const key = textOf(error.key ?? new Uint8Array());
   caller.expect(attempt.conditions.has(key), attempt.what, `fails because "${key}" exists`);
@@ -273,38 +291,57 @@ export async function transaction(
   let last = undefined as Attempt | undefined;
   let hasReturned = false;
   const since = caller.history.latest;
+  const claim = newClaim(caller);
+  /** By default, a commit has twice the time. */
+  const commitParts = drawn.timeoutMs === undefined ? 2 : 1;
   try {
-    await caller.call(
-      what,
-      drawn,
-      { errors, hasParts: true, graceMs: COMMIT_GRACE_MS },
-      async (given) => {
-        const run = async (t: Transaction): Promise<number> => {
-          if (last !== undefined) ended(caller, last, "run again");
-          const open = opened(caller, what, t, given, span, given.signal);
-          [last, runs, hasReturned] = [open.attempt, runs + 1, false];
-          try {
-            for (const step of body) await step(caller, open);
-          } catch (error) {
-            // It has been judged. Only a call that runs out of attempts makes a new error of it.
-            const reason = reasonOf(error) ?? false;
-            errors.splice(0, Infinity, RETRIED.includes(reason) && reason);
-            throw error;
-          } finally {
-            span = caller.open();
-          }
-          errors.splice(0, Infinity, ...commitErrors(caller, last));
-          hasReturned = true;
-          return runs;
-        };
+    await caller.call(what, drawn, { errors, graceMs: COMMIT_GRACE_MS }, async (given, lap) => {
+      // Before a later attempt come a commit or a rollback, a pause, a turn and locks.
+      const lapBeginning = (): void =>
+        runs === 0 ? lap(1) : lap(UNSEEN_PARTS, COMMIT_GRACE_MS, MAX_PAUSE_MS);
+      const run = async (t: Transaction): Promise<number> => {
+        lapBeginning();
+        if (last !== undefined) {
+          const hasCause = !hasReturned || !caller.host.isUndisturbed || hasRival(caller, claim);
+          caller.expect(
+            hasCause || caller.host.safePoint() > since,
+            what,
+            "has no rival, but runs again",
+          );
+          ended(caller, last, "run again");
+          [claim.endMs, claim.isRepeated] = [Infinity, true];
+        }
+        const open = opened(caller, what, t, given, span, claim, given.signal);
+        [last, runs, hasReturned] = [open.attempt, runs + 1, false];
+        try {
+          for (const step of body) await step(caller, open);
+        } catch (error) {
+          // It has been judged. Only a call that runs out of attempts makes a new error of it.
+          const reason = reasonOf(error) ?? false;
+          errors.splice(0, Infinity, RETRIED.includes(reason) && reason);
+          throw error;
+        } finally {
+          span = caller.open();
+          lap(Infinity);
+        }
+        errors.splice(0, Infinity, ...commitErrors(caller, last));
+        hasReturned = true;
+        return runs;
+      };
+      try {
         const { result, commitTs } =
           method === "transaction"
             ? { result: await caller.client.transaction(run, given), commitTs: undefined }
             : await caller.client.transactionWithCommitTs(run, given);
+        lap(commitParts, COMMIT_GRACE_MS);
         caller.expect(result === runs, what, `returns the result of run ${result} of ${runs}`);
         if (method !== "transaction") committedAt(caller, last!, commitTs);
-      },
-    );
+      } catch (error) {
+        if (hasReturned && OF_COMMIT.includes(reasonOf(error))) lap(commitParts, COMMIT_GRACE_MS);
+        else lapBeginning();
+        throw error;
+      }
+    });
     ended(caller, last!, undefined);
     return last!;
   } catch (error) {

@@ -1,7 +1,7 @@
 /** A watch, which must deliver a write that its caller makes after the call. */
 import type { TxnClient } from "../../engine/client/txn-client.ts";
 import { type Drawn, type OptionsOf, selectionOf } from "./arguments.ts";
-import { type Caller, describe, ignore, textOf } from "./caller.ts";
+import { type Caller, describe, ignore, textOf, UNSEEN_PARTS } from "./caller.ts";
 import type { Change, Instant, Pair, Watch } from "./history.ts";
 import { writeOne } from "./transactions.ts";
 
@@ -30,14 +30,12 @@ export async function watch(
   const isEmpty = !has(start > prefix ? start : prefix) || (end !== "" && start >= end);
   let position: Instant | undefined = from === undefined ? undefined : { ts: from };
   let snapshot: Pair[] | undefined = drawn.snapshot === true ? [] : undefined;
-  const rule = {
-    errors: [isEmpty && "misuse"],
-    defaultMs: Infinity,
-    hasParts: true,
-    graceMs: GRACE_MS,
-  } as const;
+  // Only `progress` shows whether it advances.
+  const parts = drawn.progress === true ? UNSEEN_PARTS : Infinity;
+  const errors = [isEmpty && "misuse"] as const;
+  const rule = { errors, defaultMs: Infinity, parts, graceMs: GRACE_MS, readTs: from };
   try {
-    await caller.call(what, drawn, { ...rule, readTs: from, outer: stop.signal }, async (given) => {
+    await caller.call(what, drawn, { ...rule, outer: stop.signal }, async (given, lap) => {
       given.signal?.addEventListener("abort", () => stop.abort());
       if (given.signal?.aborted === true) stop.abort();
       const stream = client.watch({ ...given, from, signal: stop.signal });
@@ -46,7 +44,9 @@ export async function watch(
           ? 0n
           : await writeOne(caller, key, { signal: drawn.signal }).catch(ignore);
       if (goal === undefined) stop.abort();
+      lap(Infinity);
       for await (const event of stream) {
+        lap(parts, GRACE_MS);
         const { commitTs, partial } = event;
         const changes = event.changes.map(({ key, value, previous, expiresAtMs = 0 }): Change => ({
           key: textOf(key),

@@ -15,6 +15,7 @@ import { selectionOf } from "../specification/arguments.ts";
 import type { Step } from "../specification/caller.ts";
 import { deleteRange, snapshot, timestamp } from "../specification/client-calls.ts";
 import { scan } from "../specification/reads.ts";
+import { newClaim } from "../specification/rivals.ts";
 import { attemptOf, ended, type Open, transaction, write } from "../specification/transactions.ts";
 import { crcDigest, Volume } from "./backup/directory.ts";
 import { readBackup, runOf, splitAt, type User } from "./copies.ts";
@@ -96,7 +97,8 @@ export class OwnRange {
     const { ports } = cluster;
     await commitRest({ ...this.#user, ports, name: this.#name });
     const [key, value] = [Key(pick(random, this.#keys)), Key(caller.nextId())];
-    const attempt = attemptOf(`an import of ${key}`, {}, caller.open());
+    const attempt = attemptOf(`an import of ${key}`, {}, caller.open(), newClaim(caller));
+    attempt.claim.keys.add(key);
     attempt.writes.set(key, { value, expires: false, isOptional: false });
     const commitVersion = (attempt.commitTs = await timestamp(caller, PATIENCE));
     const mutations = [Mutation.make({ key, value: keyToBytes(value) })];

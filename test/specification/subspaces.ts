@@ -39,7 +39,8 @@ const CALLS: Record<keyof Subspace<Key, Uint8Array>, (target: Any) => object> = 
       space.getWithCommitTs(target, keyOf(key), options),
   }),
   getForUpdate: (target) => ({
-    getForUpdate: (key: string, options: Any) => space.getForUpdate(target, keyOf(key), options),
+    getForUpdate: (key: string, options: Any) =>
+      space.getForUpdate(target, keyOf(key), options).catch(renamed),
   }),
   batchGet: (target) => ({
     async batchGet(keys: string[], options: Any) {
@@ -58,16 +59,18 @@ const CALLS: Record<keyof Subspace<Key, Uint8Array>, (target: Any) => object> = 
   }),
   put: (target) => ({
     put: (key: string, value: string, options: Any) =>
-      space.put(target, keyOf(key), bytesOf(value), options),
+      space.put(target, keyOf(key), bytesOf(value), options).catch(renamed),
   }),
   insert: (target) => ({
     insert: (key: string, value: string, options: Any) =>
-      space.insert(target, keyOf(key), bytesOf(value), options),
+      space.insert(target, keyOf(key), bytesOf(value), options).catch(renamed),
   }),
   delete: (target) => ({
-    delete: (key: string, options: Any) => space.delete(target, keyOf(key), options),
+    delete: (key: string, options: Any) => space.delete(target, keyOf(key), options).catch(renamed),
   }),
-  clear: (target) => ({ deleteRange: (options: Any) => space.clear(target, rangeOf(options)) }),
+  clear: (target) => ({
+    deleteRange: (options: Any) => space.clear(target, rangeOf(options)).catch(renamed),
+  }),
   watch: (target) => ({
     watch(options: Any) {
       const events = space.watch(target, rangeOf(options));
@@ -79,12 +82,14 @@ const CALLS: Record<keyof Subspace<Key, Uint8Array>, (target: Any) => object> = 
   }),
   pack: (target) => ({
     lockKeys: (keys: string[], options: Any) =>
-      target.lockKeys(
-        keys.map((key) => space.pack(keyOf(key))),
-        options,
-      ),
+      target
+        .lockKeys(
+          keys.map((key) => space.pack(keyOf(key))),
+          options,
+        )
+        .catch(renamed),
   }),
-  // The key of `exists`, and the calls that return a transaction or a snapshot.
+  // The keys of errors, and the calls that return a transaction or a snapshot.
   unpack: (target) => ({
     commit: (options: Any) => target.commit(options).catch(renamed),
     begin: (options: Any) => target.begin(options).then(throughSubspace),

@@ -1,0 +1,135 @@
+/** The specification rejects a call that outlasts its `timeoutMs`, or conflicts without a rival. */
+import * as assert from "uvu/assert";
+import { Key, keyToBytes } from "../../engine/base/bytes.ts";
+import { ClientError, type FailureReason } from "../../engine/client/errors.ts";
+import type { TxnClient } from "../../engine/client/txn-client.ts";
+import { Caller, type Host, ignore, type Step } from "../../sim/specification/caller.ts";
+import { deleteRange, writeAlone } from "../../sim/specification/client-calls.ts";
+import { History } from "../../sim/specification/history.ts";
+import { get, scan, viewOf } from "../../sim/specification/reads.ts";
+import { type Open, transaction, write } from "../../sim/specification/transactions.ts";
+import { watch } from "../../sim/specification/watches.ts";
+import { suite } from "../harness.ts";
+
+const test = suite("specification: time limits and rivals");
+
+let nowMs = 0;
+const pass = (ms: number): Promise<void> => Promise.resolve(void (nowMs += ms));
+const failing = (reason: FailureReason, key?: string, message = "no"): Promise<never> =>
+  Promise.reject(
+    new ClientError(reason, message, key === undefined ? undefined : keyToBytes(Key(key))),
+  );
+
+async function verdictOf(client: object, steps: Step[], isUndisturbed = true): Promise<string> {
+  const problems: string[] = [];
+  const host: Host = {
+    nowMs: () => nowMs,
+    sleep: pass,
+    controller: () => new AbortController(),
+    fail: (problem) => problems.push(problem),
+    delayMs: () => 0,
+    boundMs: () => undefined,
+    safePoint: () => 0n,
+    hasOldNodes: () => false,
+    isUndisturbed,
+  };
+  const caller = new Caller("client", client as TxnClient, host, new History());
+  for (const step of steps) await step(caller, undefined).catch(ignore);
+  return problems[0] ?? "accepted";
+}
+
+const T = { startTs: 1n, get: () => pass(0), put: () => pass(0) };
+type Body = (t: typeof T) => Promise<unknown>;
+const timeoutMs = 1000;
+
+test("each call with parts has its time for each of them", async () => {
+  const slowly = (ms: number): object => ({
+    put: () => pass(ms),
+    deleteRange: () => pass(ms).then(() => 0),
+    async *scan() {
+      for (const key of ["a", "b"]) {
+        await pass(ms);
+        yield { key: keyToBytes(Key(key)), value: new Uint8Array() };
+      }
+    },
+    watch: async function* () {
+      yield await pass(ms).then(() => ({ commitTs: 1n, changes: [] }));
+    },
+  });
+  const calls: [allowedMs: number, Step][] = [
+    [1000, (caller) => writeAlone(caller, "k", 1, { timeoutMs })],
+    [60_000, (caller) => writeAlone(caller, "k", 1, {})],
+    [32_000, (caller) => deleteRange(caller, { prefix: "k", timeoutMs })],
+    [32_000, (caller) => scan(caller, viewOf(caller), { timeoutMs })],
+    [32_000, (caller) => watch(caller, { timeoutMs, progress: true }, undefined, 0)],
+  ];
+  for (const [ms, step] of calls) {
+    assert.is(await verdictOf(slowly(ms), [step]), "accepted");
+    assert.match(await verdictOf(slowly(ms + 300), [step]), `may take ${ms}`);
+  }
+});
+
+test("a transaction has its time for the beginning and the commit, and any for its body", async () => {
+  const verdict = (beginMs: number, commitMs: number): Promise<string> => {
+    const client = {
+      async transaction(body: Body): Promise<unknown> {
+        await pass(beginMs);
+        return body(T).finally(() => pass(commitMs));
+      },
+    };
+    const body = [() => pass(3_600_000)];
+    return verdictOf(client, [(caller) => transaction(caller, "transaction", { timeoutMs }, body)]);
+  };
+  assert.is(await verdict(1000, 1000), "accepted");
+  assert.match(await verdict(1100, 0), "takes 1100 ms");
+  assert.match(await verdict(0, 1300), "takes 1300 ms");
+});
+
+test("a conflict needs a recent write of its key; during faults, any earlier one", async () => {
+  const verdict = (rival: string, pauseMs: number, isUndisturbed: boolean, message?: string) => {
+    const client = { put: () => pass(1), delete: () => failing("conflict", "k", message) };
+    const steps: Step[] = [
+      (caller) => writeAlone(caller, rival, 1, {}),
+      () => pass(pauseMs),
+      (caller) => writeAlone(caller, "k", undefined, {}),
+    ];
+    return verdictOf(client, steps, isUndisturbed);
+  };
+  assert.is(await verdict("k", 0, true), "accepted");
+  assert.is(await verdict("k", 1000, false), "accepted");
+  assert.match(await verdict("k", 1000, true), "has no rival");
+  assert.match(await verdict("other", 0, false), "has no rival");
+  const lost = "lock not found: the transaction was rolled back";
+  assert.is(await verdict("other", 0, false, lost), "accepted");
+  assert.match(await verdict("other", 0, true, lost), "has no rival");
+});
+
+test("only a serializable transaction conflicts on a key that it has read, and on no other", async () => {
+  const verdict = (isolation: "snapshot" | "serializable", changed: string): Promise<string> => {
+    const client = {
+      put: () => pass(1),
+      transaction: (body: Body) => body(T).then(() => failing("conflict", changed)),
+    };
+    const body: Step<Open>[] = [
+      (caller, open) => get(caller, open, "read"),
+      (caller, open) => write(caller, open, "put", { key: "written" }),
+    ];
+    return verdictOf(client, [
+      (caller) => writeAlone(caller, changed, 1, {}),
+      (caller) => transaction(caller, "transaction", { isolation, attempts: 1 }, body),
+    ]);
+  };
+  assert.is(await verdict("serializable", "read"), "accepted");
+  assert.match(await verdict("snapshot", "read"), "has no rival");
+  assert.match(await verdict("serializable", "other"), "has no rival");
+});
+
+test("without faults, a transaction runs again only with a rival", async () => {
+  const client = { transaction: (body: Body) => body(T).then(() => body(T)) };
+  const body: Step<Open> = (caller, open) => write(caller, open, "put", { key: "k" });
+  const step: Step = (caller) => transaction(caller, "transaction", {}, [body]);
+  assert.match(await verdictOf(client, [step]), "has no rival, but runs again");
+  assert.is(await verdictOf(client, [step], false), "accepted");
+});
+
+test.run();
