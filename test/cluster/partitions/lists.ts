@@ -2,10 +2,7 @@
 import type { TxnClient } from "../../../runtime/client/index.ts";
 import type { Access, History, Transaction } from "../../../sim/checkers/transactions/history.ts";
 import { checkIsolation } from "../../../sim/checkers/transactions/isolation.ts";
-import {
-  checkSerializable,
-  checkValidatedReads,
-} from "../../../sim/checkers/transactions/serializable.ts";
+import { checkSerializable, checkValidatedReads } from "./serializable.ts";
 import { checkSnapshots } from "../../../sim/checkers/transactions/snapshots.ts";
 import { type Draw, FINAL_TIMEOUT, nowUs, outcomeOf, textOf, TIMEOUT } from "./workload.ts";
 

@@ -6,14 +6,24 @@
  * The audited versions give each key's version order, and `snapshots.ts` has shown which version
  * each read saw. So a read that found nothing has an edge too: to the insert that it missed.
  */
-import { forbiddenCycles } from "./cycles.ts";
-import { type Edge, graphOf } from "./graph.ts";
-import type { Anomaly, History, Level, Transaction } from "./history.ts";
-import { addOrder } from "./isolation.ts";
-import { ownView } from "./own-view.ts";
-import type { Part } from "./parts.ts";
-import { tellCycle } from "./stories.ts";
-import { countUntil, type Timeline, timelinesOf, type Version } from "./timelines.ts";
+import { forbiddenCycles } from "../../../sim/checkers/transactions/cycles.ts";
+import { type Edge, graphOf } from "../../../sim/checkers/transactions/graph.ts";
+import type {
+  Anomaly,
+  History,
+  Level,
+  Transaction,
+} from "../../../sim/checkers/transactions/history.ts";
+import { addOrder } from "../../../sim/checkers/transactions/isolation.ts";
+import { ownView } from "../../../sim/checkers/transactions/own-view.ts";
+import type { Part } from "../../../sim/checkers/transactions/parts.ts";
+import { tellCycle } from "../../../sim/checkers/transactions/stories.ts";
+import {
+  countUntil,
+  type Timeline,
+  timelinesOf,
+  type Version,
+} from "../../../sim/checkers/transactions/timelines.ts";
 
 const STRICT: Level = { isolation: "serializable", order: "real time" };
 const NO_WRITES: Part["writes"] = new Map();
