@@ -175,10 +175,11 @@ const FEATURES = [
   "administration",
 ];
 
-/** What `rutile sim` runs when it is given no scenario. */
+/** What `rutile sim` runs when it is given no scenario. A time limit adds those of `yields.ts`. */
 export const DEFAULT_BATCH: readonly Scenario[] = [
   specification,
   outages,
+  hotKeys,
   swarm,
   swarmTransactions,
   swarmKeyspaces,

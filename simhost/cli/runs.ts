@@ -14,6 +14,7 @@ import type { Simulator } from "./commands.ts";
 import { time, whole } from "../../runtime/cli/numbers.ts";
 import { jobs, seeds, shard, strategyOption } from "./flags.ts";
 import { DEFAULT_BATCH } from "../../scenarios/index.ts";
+import { YIELDS } from "../../scenarios/yields.ts";
 import { hostFor } from "../scenarios/load.ts";
 import { formatReference, isScenarioFile, type Overrides } from "../scenarios/reference.ts";
 import { addOverrides, loadScenarios } from "./selection.ts";
@@ -45,13 +46,14 @@ interface Flags extends Overrides {
 const ONE = ["seed", "verbose", "twice", "html", "save"];
 const BATCH = ["json", "novelty", "neverRun"];
 const MANY = ["seeds", "jobs", ...BATCH];
-const CAMPAIGN = ["hours", "minutes", "seconds", "dir", "shard"];
+const TIME = ["hours", "minutes", "seconds"];
+const CAMPAIGN = [...TIME, "dir", "shard"];
 
 function declare(program: Command, names: readonly string[]): Command {
   addOverrides(program)
     .argument(
       "[scenario]",
-      `a built-in scenario, a .mjs or .json file, or "${ALL}" (if none: the default batch)`,
+      `a built-in scenario, a .mjs or .json file, or "${ALL}" (if none: the default batch, and with a time limit all that have caught bugs)`,
       (text) => {
         if (text === ALL || names.includes(text) || isScenarioFile(text)) return text;
         throw new InvalidArgumentError(
@@ -104,20 +106,24 @@ function declare(program: Command, names: readonly string[]): Command {
 export function addRuns(program: Command, { scenarios, host, end }: Simulator): void {
   const names = scenarios.map(({ name }) => name);
   const defaults = DEFAULT_BATCH.map(({ name }) => name).filter((name) => names.includes(name));
+  const withYield = [...new Set([...defaults, ...names.filter((name) => name in YIELDS)])];
   const run = async (name: string | undefined, flags: Flags, command: Command): Promise<number> => {
     const refuse: Refuse = (problem) => command.error(`error: ${problem}`);
     const given = (those: readonly string[]): string | undefined =>
       those.find((flag) => command.getOptionValueSource(flag) === "cli");
     if (name === undefined && given([...MANY, ...CAMPAIGN]) === undefined)
-      return refuse(`missing scenario; ${LIST}. With --seeds or --minutes, the default batch runs`);
-    const sources = name === undefined ? defaults : name === ALL ? names : [name];
+      return refuse(`missing scenario; ${LIST}. With --seeds or --minutes, none is needed`);
+    const unnamed = given(TIME) === undefined ? defaults : withYield;
+    const sources = name === undefined ? unnamed : name === ALL ? names : [name];
     const chosen = sources.map((source) => formatReference(source, flags));
     const loaded = await loadScenarios(chosen, scenarios, command);
     const one = given(ONE);
     if (name === ALL && one !== undefined) return refuse(`--${one} needs a single scenario`);
     if (given(CAMPAIGN) !== undefined) {
       const first = firstSeedOf(host.campaigns.build());
-      return runCampaign(campaignOf(chosen, flags, first, refuse), hostFor(host, loaded));
+      const yields = Object.fromEntries(chosen.map((one, i) => [one, YIELDS[sources[i]!] ?? 0]));
+      const campaign = { ...campaignOf(chosen, flags, first, refuse), yields };
+      return runCampaign(campaign, hostFor(host, loaded));
     }
     if (name === undefined || name === ALL || given(MANY) !== undefined) {
       const batch = batchOf(chosen, flags, refuse);
@@ -164,7 +170,7 @@ function campaignOf(
   flags: Flags,
   first: number,
   refuse: Refuse,
-): Campaign {
+): Omit<Campaign, "yields"> {
   const { hours = 0, minutes = 0, seconds = 0, dir: directory, jobs: at } = flags;
   const range = flags.seeds ?? { first, last: NO_LAST };
   const total = hours + minutes + seconds;

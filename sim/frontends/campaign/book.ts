@@ -12,7 +12,6 @@ import type { Run } from "./journal.ts";
 import { Ledger } from "./ledger.ts";
 import { differenceOf } from "./plan.ts";
 import type { Tally } from "../batch/tally.ts";
-import { Turns } from "./turns.ts";
 
 /**
  * Reads a journal into the ledger that `begin` chooses by its header; a text is why it refuses.
@@ -63,7 +62,6 @@ export type BookOpened =
 /** Mutable: a ledger, and a journal that says the same. */
 export class Book {
   readonly ledger: Ledger;
-  readonly turns: Turns;
   /** As it is written in the journal. */
   header: Header;
   readonly #files: CampaignFiles;
@@ -71,10 +69,7 @@ export class Book {
   private constructor(header: Header, files: CampaignFiles) {
     this.header = header;
     this.#files = files;
-    this.turns = new Turns(header.plan);
-    this.ledger = new Ledger(header.plan.scenarios, ({ scenario, wallSeconds }) =>
-      this.turns.charge(scenario, wallSeconds, this.ledger),
-    );
+    this.ledger = new Ledger(header.plan.scenarios);
   }
 
   /** Goes on with what is there, or begins. */

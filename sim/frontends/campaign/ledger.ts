@@ -19,10 +19,6 @@ export interface ScenarioTotals {
   wallSeconds: number;
   /** By seed, the trace of its run. */
   readonly done: Map<number, string>;
-  /** By what a run can meet (a mark, a failure's signature), in how many runs it was met. */
-  readonly met: Map<string, number>;
-  /** How many of those were met in one run only (`turns.ts`). */
-  metOnce: number;
 }
 
 /** Mutable. */
@@ -37,14 +33,11 @@ export class Ledger {
   differing = 0;
   /** When the last line was written: the time that the campaign has had. */
   spentSeconds = 0;
-  readonly #onRun: (run: Run) => void;
   readonly #names: string[] = [];
   readonly #numbers: Map<string, number> = new Map();
 
-  /** `onRun` is told of each run behind its counting. */
-  constructor(scenarios: readonly string[], onRun: (run: Run) => void = () => undefined) {
+  constructor(scenarios: readonly string[]) {
     this.scenarios = new Map(scenarios.map((name) => [name, emptyTotals()]));
-    this.#onRun = onRun;
   }
 
   /** The number of a name, and whether it is new: then its line must be written first. */
@@ -110,16 +103,14 @@ export class Ledger {
       const name = this.#names[counts[i] as number] as string;
       this.sum.set(name, (this.sum.get(name) ?? 0) + (counts[i + 1] as number));
       if (name === STALLED) totals.stalled += 1;
-      if (name.startsWith("mark/")) meet(totals, name);
     }
     if (run.failure !== undefined) {
       totals.failed += 1;
-      meet(totals, addFailure(this.failures, run, run.failure).signature);
+      addFailure(this.failures, run, run.failure);
     }
     if (repeatsOne(run.scenario, String(run.seed)) && run.trace !== "") {
       this.toRepeat.set(nameOf(run), run);
     }
-    this.#onRun(run);
     return undefined;
   }
 
@@ -161,13 +152,6 @@ export class Ledger {
 export const nameOf = ({ scenario, seed }: Pick<Run, "scenario" | "seed">): string =>
   `${scenario}/${seed}`;
 
-function meet(totals: ScenarioTotals, what: string): void {
-  const times = (totals.met.get(what) ?? 0) + 1;
-  totals.met.set(what, times);
-  if (times === 1) totals.metOnce += 1;
-  if (times === 2) totals.metOnce -= 1;
-}
-
 const emptyTotals = (): ScenarioTotals => ({
   runs: 0,
   failed: 0,
@@ -178,6 +162,4 @@ const emptyTotals = (): ScenarioTotals => ({
   virtualSeconds: 0,
   wallSeconds: 0,
   done: new Map(),
-  met: new Map(),
-  metOnce: 0,
 });

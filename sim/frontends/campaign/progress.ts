@@ -11,6 +11,7 @@ import { durationText, kindsText } from "./duration.ts";
 import type { Run } from "./journal.ts";
 import type { Ledger } from "./ledger.ts";
 import { runNameIn, type Plan } from "./plan.ts";
+import type { Yields } from "./turns.ts";
 import { displayName } from "../../base/labels.ts";
 
 export interface Progress {
@@ -76,6 +77,7 @@ export function progressOf(host: Host, command: Campaign, ledger: Ledger): Progr
 
 export interface Campaign {
   readonly plan: Plan;
+  readonly yields: Yields;
   /** Where it keeps what it has done. */
   readonly directory: string;
   /** What all its sessions may take together; Infinity where only the seeds end it. */

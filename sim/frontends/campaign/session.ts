@@ -18,7 +18,7 @@ import { progressOf, type Progress, type Campaign } from "./progress.ts";
 import { reportOf } from "./report.ts";
 import { reportsIn, writeReport } from "./report-files.ts";
 import { tellLedger, verdictOf } from "./tell.ts";
-import type { Turn } from "./turns.ts";
+import { type Turn, Turns } from "./turns.ts";
 
 /**
  * Runs that are repeated in one fresh process, and wait for that until there are as many: the first
@@ -57,6 +57,7 @@ export async function runCampaign(command: Campaign, host: Host): Promise<number
 class Session {
   readonly #command: Campaign;
   readonly #book: Book;
+  readonly #turns: Turns;
   readonly #files: CampaignFiles;
   readonly #host: Host;
   readonly #progress: Progress;
@@ -76,6 +77,7 @@ class Session {
   constructor(command: Campaign, book: Book, files: CampaignFiles, host: Host) {
     this.#command = command;
     this.#book = book;
+    this.#turns = new Turns(command.plan, command.yields);
     this.#files = files;
     this.#host = host;
     this.#spentBefore = book.ledger.spentSeconds;
@@ -139,7 +141,7 @@ class Session {
   async #lane(workers: Workers): Promise<void> {
     while (!this.#stopped) {
       if (this.#toRepeat().length >= REPEATS) await this.#repeat();
-      const turn = this.#hasTime() ? this.#book.turns.next(this.#book.ledger) : undefined;
+      const turn = this.#hasTime() ? this.#turns.next(this.#book.ledger) : undefined;
       if (turn !== undefined) await this.#runOne(turn, workers);
       else if (this.#toRepeat().length > 0) await this.#repeat();
       else return;
@@ -158,7 +160,7 @@ class Session {
     this.#check(this.#book.addRun(line, summary.tally ?? []));
     const name = nameOf(turn);
     if (this.#book.ledger.toRepeat.has(name)) this.#before.set(name, summary.before ?? []);
-    this.#book.turns.ended(turn);
+    this.#turns.ended(turn);
     this.#progress.ran({ ...turn, failure });
   }
 

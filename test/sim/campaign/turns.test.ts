@@ -1,9 +1,13 @@
 import fc from "fast-check";
 import * as assert from "uvu/assert";
+import { DEFAULT_BATCH, SCENARIOS } from "../../../scenarios/index.ts";
+import { YIELDS } from "../../../scenarios/yields.ts";
 import { Ledger } from "../../../sim/frontends/campaign/ledger.ts";
 import { NO_LAST, type Plan } from "../../../sim/frontends/campaign/plan.ts";
 import { Turns } from "../../../sim/frontends/campaign/turns.ts";
+import type { Scenario } from "../../../sim/runs/scenario.ts";
 import { suite } from "../../harness.ts";
+import { machine, onMachine } from "./machine.ts";
 
 const test = suite("sim/campaign/turns");
 
@@ -16,65 +20,51 @@ const planOf = (scenarios: readonly string[]): Plan => ({
   byReference: false,
 });
 
-/** Deals out time to scenarios whose runs last so long; gives the seconds that each has had. */
-function deal(
-  lasts: readonly number[],
-  seconds: number,
-  meets: (scenario: number, run: number) => string | undefined,
-): number[] {
-  const plan = planOf(lasts.map(String).map((text, i) => `${i}: ${text}`));
-  const turns = new Turns(plan);
-  const ledger: Ledger = new Ledger(plan.scenarios, ({ scenario, wallSeconds }) =>
-    turns.charge(scenario, wallSeconds, ledger),
-  );
-  const had = lasts.map(() => 0);
-  const seen = new Set<string>();
-  for (let spent = 0; spent < seconds;) {
+/** Deals out time to scenarios with such runs and yields; gives the seconds that each has had. */
+function deal(lasts: readonly number[], yields: readonly number[], seconds: number): number[] {
+  const plan = planOf(lasts.map((_, i) => String(i)));
+  const turns = new Turns(plan, Object.fromEntries(yields.entries()));
+  const ledger = new Ledger(plan.scenarios);
+  while (ledger.total(({ wallSeconds }) => wallSeconds) < seconds) {
     const turn = turns.next(ledger);
     assert.ok(turn !== undefined);
-    const at = plan.scenarios.indexOf(turn.scenario);
-    const wallSeconds = lasts[at] as number;
-    assert.not(seen.has(`${turn.scenario}/${turn.seed}`), "nothing is given out twice");
-    seen.add(`${turn.scenario}/${turn.seed}`);
-    const name = meets(at, turn.seed);
-    const counts: number[] = [];
-    if (name !== undefined) {
-      const { number, isNew } = ledger.numberOf(name);
-      if (isNew) ledger.add({ type: "name", name });
-      counts.push(number, 1);
-    }
+    assert.not(ledger.scenarios.get(turn.scenario)!.done.has(turn.seed), "no run is given twice");
+    const wallSeconds = lasts[Number(turn.scenario)]!;
     const nothing = { at: 0, events: 0, operations: 0, virtualSeconds: 0, excused: false };
-    ledger.add({ type: "run", ...turn, ...nothing, trace: "t", wallSeconds, counts });
+    ledger.add({ type: "run", ...turn, ...nothing, trace: "t", wallSeconds, counts: [] });
     turns.ended(turn);
-    had[at] = (had[at] as number) + wallSeconds;
-    spent += wallSeconds;
   }
-  return had;
+  return Array.from(ledger.scenarios.values(), ({ wallSeconds }) => wallSeconds);
 }
 
-test("where nothing promises anything, all have the same time, however long their runs are", () => {
-  const lasts = fc.array(fc.integer({ min: 1, max: 40 }), { minLength: 2, maxLength: 12 });
+test("each scenario has time by its yield, however long its runs are", () => {
+  const scenario = fc.tuple(fc.integer({ min: 1, max: 40 }), fc.nat(9));
   fc.assert(
-    fc.property(lasts, (tenths) => {
-      const seconds = tenths.map((tenth) => tenth / 10);
-      const had = deal(seconds, 500, () => undefined);
-      assert.ok(Math.max(...had) - Math.min(...had) <= 2 * Math.max(...seconds) + 1);
+    fc.property(fc.array(scenario, { minLength: 2, maxLength: 12 }), (scenarios) => {
+      const lasts = scenarios.map(([tenths]) => tenths / 10);
+      const yields = scenarios.map(([, bugs]) => bugs);
+      const perShare = deal(lasts, yields, 1000).map((had, i) => had / (1 + yields[i]!));
+      assert.ok(Math.max(...perShare) - Math.min(...perShare) <= 4.001, String(perShare));
     }),
     { numRuns: 30, includeErrorInReport: true },
   );
 });
 
-test("whoever goes on meeting new things has more, and nobody less than half of his share", () => {
-  const had = deal([1, 1, 1, 1], 2000, (scenario, run) =>
-    scenario === 2 ? `mark/${run}` : undefined,
-  );
-  assert.ok((had[2] as number) > 1000, String(had));
-  for (const seconds of had) assert.ok(seconds >= 240, String(had));
+test("a short campaign leaves out the scenarios with a low yield", () => {
+  assert.equal(deal([3, 3, 3], [0, 9, 4], 18), [0, 12, 6]);
 });
 
-test("what is met again and again promises nothing", () => {
-  const had = deal([1, 1, 1, 1], 2000, (scenario) => (scenario === 2 ? "mark/same" : undefined));
-  assert.ok(Math.max(...had) - Math.min(...had) <= 4, String(had));
+test("a time limit alone runs the scenarios with a yield, the highest most often", async () => {
+  const { ran } = await onMachine(machine(), "--seconds 1000");
+  const runsOf = (name: string): number => ran.filter((run) => run.startsWith(`${name}/`)).length;
+  const ranked = Object.keys(YIELDS).sort((a, b) => YIELDS[b]! - YIELDS[a]!);
+  assert.equal(
+    ranked.filter((name) => runsOf(name) === 0),
+    [],
+  );
+  assert.ok(runsOf(ranked[0]!) > 3 * runsOf(ranked.at(-1)!));
+  const isLeftOut = (one: Scenario) => !(one.name in YIELDS) && !DEFAULT_BATCH.includes(one);
+  assert.is(runsOf(SCENARIOS.find(isLeftOut)!.name), 0);
 });
 
 test.run();
