@@ -1,121 +1,110 @@
 /** `npm run mutate`: measures how many random mutants of the engine the simulator catches. */
-import { createHash } from "node:crypto";
+import { appendFileSync, readFileSync } from "node:fs";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { Option } from "commander";
 import { commandLine, endWithReader, statusOf } from "../../runtime/cli/command-line.ts";
 import { whole } from "../../runtime/cli/numbers.ts";
 import { SCENARIOS } from "../../scenarios/index.ts";
 import { buildName } from "../../simhost/campaign/build.ts";
-import { LIMITS } from "../../simhost/cli/watchdog.ts";
-import { Journal } from "./journal.ts";
-import { ORDERS, runsOf } from "./order.ts";
-import { resultLines, siteLine, summaryOf } from "./report.ts";
-import { Runner, setupOf } from "./runner.ts";
-import { allSites, sampleOf, type Site } from "./sites.ts";
-import { type Measurement, type Result, type Run, tryMutant } from "./trial.ts";
+import { runCommand } from "./command.ts";
+import { HARMLESS } from "./harmless.ts";
+import { resultLines, summaryOf } from "./report.ts";
+import { Runner } from "./runner.ts";
+import { allSites, instrument, sampleOf, type Site } from "./sites.ts";
+import { type Measure, Survey } from "./survey.ts";
 
 interface Options {
   readonly seed: string;
   readonly count: number;
   readonly jobs: number;
   readonly budget: number;
-  readonly journal: string;
+  readonly firstSeed: number;
+  readonly journal?: string;
   readonly scenario?: readonly string[];
   readonly list?: true;
 }
 
 const root = fileURLToPath(new URL("../../..", import.meta.url));
 
-async function runSample(
-  sample: readonly Site[],
-  journal: Journal,
-  options: Options,
-): Promise<void> {
-  const setup = setupOf(root, sample);
-  const results = new Map<Site, Result>();
-  const baselines = new Map<string, Promise<Measurement>>();
-  const queue = sample.entries();
-  const runners = Array.from({ length: options.jobs }, () => new Runner(setup));
-  process.on("exit", () => runners.forEach((runner) => runner.stop()));
-
-  const work = async (runner: Runner): Promise<void> => {
-    const unchanged = (run: Run): Promise<Measurement> => {
-      const name = `${run.scenario} --seed ${run.seed}`;
-      const baseline = baselines.get(name) ?? runner.run({ ...run, mutant: -1 }, LIMITS.seconds);
-      baselines.set(name, baseline);
-      return baseline;
-    };
-    for (const [mutant, site] of queue) {
-      let result = journal.get(site.id);
-      if (result === undefined) {
-        result = await tryMutant(
-          mutant,
-          runsOf(options.scenario ?? ORDERS[site.area]),
-          options.budget,
-          {
-            unchanged,
-            mutated: (run, limitSeconds) => runner.run({ ...run, mutant }, limitSeconds),
-          },
-        );
-        journal.add(site.id, result);
-      }
-      results.set(site, result);
-      console.log(resultLines(site, result));
-    }
-    runner.stop();
-  };
-  await Promise.all(runners.map(work));
-  console.log(`\n${summaryOf(results)}`);
-  for (const [name, baseline] of baselines) {
-    const { failure } = await baseline;
-    if (failure === undefined) continue;
-    console.error(`${name} fails without a mutant and was not counted: ${failure.text}`);
-    process.exitCode = 1;
+async function runSurvey(sample: readonly Site[], options: Options): Promise<Survey> {
+  const { budget: seconds, jobs, firstSeed, scenario: scenarios = [] } = options;
+  const files = new Map<string, string>();
+  for (const file of new Set(sample.map((site) => site.file))) {
+    const code = instrument(file, readFileSync(join(root, file), "utf8"), sample);
+    files.set(join("dist", file.replace(/\.ts$/, ".js")), code);
   }
+  const runners = Array.from({ length: jobs }, () => new Runner(root, files, sample.length));
+  const stop = (): void => runners.forEach((runner) => runner.stop());
+  process.on("exit", stop);
+  const idle = [...runners];
+  const measure: Measure = (task, limitSeconds) => {
+    const runner = idle.pop()!;
+    return runner.run(task, limitSeconds).finally(() => idle.push(runner));
+  };
+  const survey: Survey = new Survey(sample.length, seconds, measure, (mutant) =>
+    console.log(resultLines(sample[mutant]!, survey.results[mutant]!)),
+  );
+  await runCommand({ seconds, firstSeed, scenarios, jobs }, survey).finally(stop);
+  return survey;
 }
 
-function openJournal({ journal, budget, scenario }: Options): Journal {
-  const order = createHash("sha256")
-    .update(JSON.stringify(scenario ?? ORDERS))
-    .digest("hex");
+function append(journal: string | undefined, text: string): void {
   try {
-    return new Journal(journal, `build ${buildName()}, order ${order.slice(0, 8)}, ${budget} s`);
+    if (journal !== undefined) appendFileSync(journal, text);
   } catch (error) {
-    return program.error(`error: --journal: ${(error as Error).message}`);
+    program.error(`error: --journal: ${(error as Error).message}`);
   }
 }
 
 async function mutate(places: readonly string[], options: Options): Promise<void> {
-  const isAt = ({ id }: Site, place: string): boolean =>
-    id === place || id.startsWith(`${place}:`) || id.startsWith(place.replace(/\/?$/, "/"));
-  const all = allSites(root);
+  const isAt = ({ place }: Site, given: string): boolean =>
+    `${place}:`.startsWith(`${given}:`) || place.startsWith(given.replace(/\/?$/, "/"));
+  const all = allSites(
+    root,
+    (file) => places.length === 0 || places.some((one) => file.startsWith(one.split(":")[0]!)),
+  );
   const unknown = places.find((place) => !all.some((site) => isAt(site, place)));
   if (unknown !== undefined) program.error(`error: there is no mutant at ${unknown}; see --list`);
-  const sites = all.filter(
-    (site) => places.length === 0 || places.some((place) => isAt(site, place)),
-  );
-  if (options.list) return console.log(sites.map(siteLine).join("\n"));
-  const { seed, count, budget } = options;
-  const journal = openJournal(options);
-  const sample = sampleOf(sites, seed, count);
-  console.log(
-    `${sample.length} of ${sites.length} mutants, seed ${seed}, ${budget} CPU-seconds each\n`,
-  );
-  await runSample(sample, journal, options);
+  const sites = all.filter((site) => places.length === 0 || places.some((one) => isAt(site, one)));
+  if (options.list) {
+    for (const { place, name } of sites)
+      console.log(`${place}  ${name}${name in HARMLESS ? `  (harmless: ${HARMLESS[name]})` : ""}`);
+    return;
+  }
+  const { seed, count, budget, journal } = options;
+  const unmarked = sites.filter(({ name }) => !(name in HARMLESS));
+  const sample = sampleOf(unmarked, seed, count);
+  if (sample.length === 0) program.error("error: all of these mutants are marked harmless");
+  append(journal, "");
+  const marked = `${sites.length - unmarked.length} more are marked harmless`;
+  console.log(`${sample.length} of ${unmarked.length} mutants (${marked}), seed ${seed}\n`);
+  const { results, falseAlarms, seeds, spentSeconds } = await runSurvey(sample, options);
+  for (const which of ["unnoticed", "never decided"]) {
+    for (const [i, site] of sample.entries())
+      if (results[i]!.class === which) console.log(resultLines(site, results[i]!));
+  }
+  console.log(`\n${summaryOf(sample, results)}`);
+  console.log(`${seeds} seeds, ${spentSeconds.toFixed(0)} of ${budget} CPU-seconds`);
+  const mutants = sample.map(({ name, place }, i) => ({ name, place, ...results[i] }));
+  append(journal, `${JSON.stringify({ build: buildName(), places, ...options, mutants })}\n`);
+  for (const alarm of falseAlarms) {
+    console.error(`${alarm.scenario} --seed ${alarm.seed} fails without a mutant: ${alarm.text}`);
+    process.exitCode = 1;
+  }
 }
 
 const program = commandLine("npm run mutate --")
-  .description(
-    "Removes guards and flips comparisons in the engine, and runs the simulator on each mutant.",
-  )
-  .argument("[places...]", "sample only these folders, files, lines (FILE:LINE) or mutants")
+  .description("Removes guards and their terms from the engine, and hunts them in the simulator.")
+  .argument("[places...]", "sample only these folders, files, or FILE:LINE[:COLUMN]")
   .option("--seed <text>", "selects the sample", "1")
-  .option("--count <n>", "size of the sample", whole(1), 40)
-  .option("--budget <n>", "CPU-seconds per mutant", whole(1), 60)
-  .option("--jobs <n>", "processes at a time", whole(1), 2)
-  .option("--journal <file>", "keeps finished mutants, which a later call skips", "mutation.log")
+  .option("--count <n>", "size of the sample", whole(1), 200)
+  .option("--budget <n>", "CPU-seconds for the whole sample", whole(1), 600)
+  .option("--first-seed <n>", "of each scenario", whole(0), 1)
+  .option("--jobs <n>", "processes at a time", whole(1, 256), 1)
+  .option("--journal <file>", "append the results, as a line of JSON")
   .addOption(
-    new Option("--scenario <names...>", "run these instead of the usual order").choices(
+    new Option("--scenario <names...>", "run only these").choices(
       SCENARIOS.map(({ name }) => name),
     ),
   )

@@ -1,38 +1,36 @@
 /** What `npm run mutate` prints. */
 import { displayName } from "../../sim/base/labels.ts";
-import { AREAS, type Site } from "./sites.ts";
-import { type Outcome, OUTCOMES, type Result } from "./trial.ts";
+import type { Site } from "./sites.ts";
+import { CLASSES, type Result } from "./survey.ts";
 
-export const siteLine = ({ id, condition }: Site): string => `${id}  ${condition}`;
-
-export function resultLines(
-  site: Site,
-  { outcome, cpuSeconds, runs, run, failure }: Result,
-): string {
-  const where = run === undefined ? "" : `; ${run.scenario} --seed ${run.seed}`;
+export function resultLines({ name, place }: Site, result: Result): string {
+  const { run, seconds = 0, failure } = result;
+  const where = run && `; ${seconds.toFixed(0)} s, ${run.scenario} --seed ${run.seed}`;
   const why =
-    failure === undefined
-      ? ""
-      : `; ${displayName(failure.check)}: ${failure.text.split("\n")[0]!.slice(0, 160)}`;
-  return `${outcome.padEnd(14)}${siteLine(site)}\n${" ".repeat(14)}${cpuSeconds.toFixed(1)} s, run ${runs}${where}${why}`;
+    failure && `; ${displayName(failure.check)}: ${failure.text.split("\n")[0]!.slice(0, 160)}`;
+  return `${result.class.padEnd(14)}${name}\n${" ".repeat(14)}${place}${where ?? ""}${why ?? ""}`;
 }
 
-export function summaryOf(results: ReadonlyMap<Site, Result>): string {
-  const count = (outcome: Outcome, group = "all"): number =>
-    [...results].filter(
-      ([{ area, kind }, result]) =>
-        result.outcome === outcome && [area, kind, "all"].includes(group),
+const folderOf = ({ file }: Site): string => file.split("/")[1]!;
+
+export function summaryOf(sample: readonly Site[], results: readonly Result[]): string {
+  const count = (which: Result["class"], group: string): number =>
+    sample.filter(
+      (site, i) =>
+        results[i]!.class === which && [folderOf(site), site.kind, "all"].includes(group),
     ).length;
-  const caught = count("caught");
-  const share = (total: number): string =>
-    `${caught} of ${total}${total === 0 ? "" : ` (${Math.floor((100 * caught) / total)} %)`}`;
+  const groups = [...[...new Set(sample.map(folderOf))].sort(), "guard", "term", "all"];
+  const caught = count("caught", "all");
+  const share = Math.floor((100 * caught) / sample.length);
+  // Many guards and terms narrow a type, so that the compiler would refuse their mutants.
+  const thrown = results.filter(
+    (result) => result.class === "caught" && result.failure!.text.includes("TypeError"),
+  ).length;
   return [
-    `| mutants | ${OUTCOMES.join(" | ")} |`,
-    `| --- |${" ---: |".repeat(OUTCOMES.length)}`,
-    ...[...Object.keys(AREAS), "guard", "comparison", "all"].map(
-      (group) => `| ${group} | ${OUTCOMES.map((outcome) => count(outcome, group)).join(" | ")} |`,
-    ),
+    `| mutants | ${CLASSES.join(" | ")} |`,
+    `| --- |${" ---: |".repeat(CLASSES.length)}`,
+    ...groups.map((group) => `| ${group} | ${CLASSES.map((c) => count(c, group)).join(" | ")} |`),
     "",
-    `Caught ${share(results.size)} of all mutants, and ${share(caught + count("other trace"))} of those that changed a trace.`,
+    `Caught ${caught} of ${sample.length} (${share} %), ${thrown} of them by a TypeError.`,
   ].join("\n");
 }

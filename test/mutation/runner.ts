@@ -1,33 +1,26 @@
-/** Runs seeds in a worker process, and replaces the worker when a mutant crashes or hangs it. */
+/** Runs seeds in a worker process, and replaces the worker when a bug crashes or hangs it. */
 import { type ChildProcess, fork } from "node:child_process";
-import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { statOf } from "../../runtime/files/lock.ts";
 import { WORKER_FLAGS } from "../../simhost/cli/workers.ts";
-import { instrument, PROBE, type Site } from "./sites.ts";
-import { type Measurement, TIMEOUT } from "./trial.ts";
-import type { Setup, Task } from "./worker.ts";
+import type { Measurement, Setup, Task } from "./worker.ts";
 
 const POLL_MS = 200;
 const STDERR_CHARACTERS = 8000;
-
-export function setupOf(root: string, sample: readonly Site[]): Setup {
-  const sources = new Map<string, string>();
-  for (const file of new Set(sample.map((site) => site.file))) {
-    const url = pathToFileURL(join(root, "dist", file.replace(/\.ts$/, ".js"))).href;
-    sources.set(url, instrument(file, readFileSync(join(root, file), "utf8"), sample));
-  }
-  return { probe: PROBE, sources, isGuard: sample.map(({ kind }) => kind === "guard") };
-}
 
 export class Runner {
   readonly #setup: Setup;
   #child: ChildProcess | undefined;
   #stderr = "";
 
-  constructor(setup: Setup) {
-    this.#setup = setup;
+  /** `files` has the code of the built files that differ, by their path from `root`. */
+  constructor(root: string, files: ReadonlyMap<string, string>, count: number) {
+    const urlOf = (path: string): string => pathToFileURL(join(root, path)).href;
+    this.#setup = {
+      sources: new Map([...files].map(([path, code]) => [urlOf(path), code])),
+      count,
+    };
   }
 
   /** One call at a time. The run is stopped after `limitSeconds` of CPU time. */
@@ -45,11 +38,18 @@ export class Runner {
     clearInterval(poll);
     if (measurement !== undefined) return measurement;
     const failure = child.killed
-      ? { check: TIMEOUT, text: `the run did not end within ${limitSeconds.toFixed(0)} s` }
+      ? { check: "timeout", text: `the run did not end within ${limitSeconds.toFixed(0)} s` }
       : { check: "crash", text: /^(?:\w*Error|FATAL ERROR)\b.*/m.exec(this.#stderr)?.[0] ?? "" };
     this.stop();
     if (failure.text === "") throw new Error(`a worker was ended from outside\n${this.#stderr}`);
-    return { cpuSeconds, failure, trace: "", reached: [], differed: [] };
+    const isOfSimulator = failure.text.startsWith("SimulatorError");
+    return {
+      cpuSeconds,
+      failure: { ...failure, isOfSimulator },
+      hits: [],
+      changed: task.on,
+      decided: [],
+    };
   }
 
   stop(): void {

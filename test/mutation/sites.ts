@@ -1,4 +1,4 @@
-/** Finds the guards and comparisons that can be mutated, samples them, and instruments modules. */
+/** Finds the guards and their terms that can be removed, samples them, and instruments modules. */
 import { createHash } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
 import { SourceMap, type SourceMapping, type SourceMapPayload } from "node:module";
@@ -6,85 +6,98 @@ import { join } from "node:path";
 import { type AnyNode, parse } from "acorn";
 import { fullAncestor } from "acorn-walk";
 import { transformSync } from "esbuild";
-
-export const AREAS = {
-  raft: ["engine/raft"],
-  region: ["engine/region"],
-  mvcc: ["engine/mvcc"],
-  scheduler: [
-    "engine/store/scheduler",
-    "engine/store/timestamps",
-    "engine/store/resolved-ts",
-    "engine/store/locks",
-    "engine/store/deadlock",
-    "engine/concurrency",
-  ],
-} as const;
-export type Area = keyof typeof AREAS;
+import { PROBES } from "./probes.ts";
 
 export interface Site {
-  /** `file:line:column:kind`, in the TypeScript source. */
-  readonly id: string;
+  /** `file:line:column`, in the TypeScript source. */
+  readonly place: string;
+  /** File, function, condition and term. Edits of other lines do not change it. */
+  readonly name: string;
   readonly file: string;
-  readonly area: Area;
-  /** The mutant's guard is never taken; its comparison gives the opposite result. */
-  readonly kind: "guard" | "comparison";
-  readonly condition: string;
-  /** Identifies the site across edits that move it within its file. */
-  readonly fingerprint: string;
-  /** Offsets of the condition in the transpiled module. */
-  readonly start: number;
-  readonly end: number;
+  readonly kind: "guard" | "term";
+  /** What the mutant puts in the place of the guard's condition, or of the term. */
+  readonly removedAs: boolean;
+  /** In the transpiled module: the condition or term, and the `&&` or `||` that holds the term. */
+  readonly part: Offsets;
+  readonly whole: Offsets;
 }
 
-/** The global function through which instrumented conditions pass. */
-export const PROBE = "rutileMutationProbe";
+type Offsets = Pick<AnyNode, "start" | "end">;
 
-const COMPARISONS = new Set(["<", "<=", ">", ">=", "===", "!=="]);
 const EXITS = new Set(["ReturnStatement", "ContinueStatement", "BreakStatement", "ThrowStatement"]);
+/** Printers for the debugger and generated codecs. */
+const DECIDES_NOTHING = /\/describe\.ts$|^engine\/protocol\/gen\/|\.d\.ts$/;
 
-export const allSites = (root: string): readonly Site[] =>
-  (Object.keys(AREAS) as Area[]).flatMap((area) =>
-    AREAS[area]
-      .flatMap((folder) => sourcesIn(root, folder))
-      .flatMap((file) => sitesOf(area, file, readFileSync(join(root, file), "utf8"))),
-  );
+export const allSites = (root: string, isWanted: (file: string) => boolean): readonly Site[] =>
+  readdirSync(join(root, "engine"), { recursive: true, encoding: "utf8" })
+    .map((name) => `engine/${name.replaceAll("\\", "/")}`)
+    .filter((file) => file.endsWith(".ts") && !DECIDES_NOTHING.test(file) && isWanted(file))
+    .sort()
+    .flatMap((file) => sitesOf(file, readFileSync(join(root, file), "utf8")));
 
-/** `describe.ts` only formats states for the debugger. */
-const sourcesIn = (root: string, folder: string): readonly string[] =>
-  readdirSync(join(root, folder), { recursive: true, encoding: "utf8" })
-    .filter((name) => name.endsWith(".ts") && name !== "describe.ts")
-    .map((name) => `${folder}/${name.replaceAll("\\", "/")}`)
-    .sort();
-
-export function sitesOf(area: Area, file: string, source: string): readonly Site[] {
+export function sitesOf(file: string, source: string): readonly Site[] {
   const { code, map } = transpile(source);
   const positions = new SourceMap(JSON.parse(map) as SourceMapPayload);
+  const words = new Set(source.match(/\w+/g));
+  // The transpiler numbers a variable if another line declares the same name.
+  const textOf = ({ start, end }: Offsets): string =>
+    code
+      .slice(start, end)
+      .replaceAll("void 0", "undefined")
+      .replace(/\s+/g, " ")
+      .replace(/\b([a-z_]\w*?)\d+\b/gi, (word, stem: string) => (words.has(word) ? word : stem));
   const sites: Site[] = [];
-  const add = (kind: Site["kind"], { start, end }: AnyNode, { loc }: AnyNode): void => {
-    const at = positions.findEntry(loc!.start.line - 1, loc!.start.column) as SourceMapping;
-    const id = `${file}:${at.originalLine + 1}:${at.originalColumn + 1}:${kind}`;
-    const condition = code.slice(start, end).replaceAll("void 0", "undefined").replace(/\s+/g, " ");
-    const nth = sites.filter((site) => site.kind === kind && site.condition === condition).length;
-    const fingerprint = `${file} ${kind} ${condition} ${nth}`;
-    sites.push({ id, file, area, kind, condition, fingerprint, start, end });
-  };
+  const counts = new Map<string, number>();
   const program = parse(code, { ecmaVersion: "latest", sourceType: "module", locations: true });
   fullAncestor(program, (node, _, ancestors) => {
-    // A flipped assertion fails at once, which says nothing about the simulator.
-    if (ancestors.some(isAssertion)) return;
-    if (node.type === "IfStatement" && exits(node.consequent)) add("guard", node.test, node);
-    if (node.type === "BinaryExpression" && COMPARISONS.has(node.operator)) {
-      add("comparison", node, node.right);
+    if (node.type !== "IfStatement" || !exits(node.consequent)) return;
+    const { test } = node;
+    const owner = ancestors
+      .flatMap((one) => nameOf(one) ?? [])
+      .map(textOf)
+      .join(".");
+    for (const [part, whole, removedAs] of [[test, test, false] as const, ...termsOf(test)]) {
+      const kind = part === test ? "guard" : "term";
+      const { line, column } = (kind === "guard" ? node : part).loc!.start;
+      const at = positions.findEntry(line - 1, column) as SourceMapping;
+      const place = `${file}:${at.originalLine + 1}:${at.originalColumn + 1}`;
+      const term = kind === "term" ? `, without ${textOf(part)}` : "";
+      const text = `${file} ${owner}: ${textOf(test)}${term}`;
+      const nth = (counts.get(text) ?? 0) + 1;
+      counts.set(text, nth);
+      const name = nth === 1 ? text : `${text} (${nth})`;
+      sites.push({ place, name, file, kind, removedAs, part, whole });
     }
   });
-  return sites.sort((a, b) => a.start - b.start);
+  return sites;
+}
+
+type Term = readonly [term: AnyNode, chain: AnyNode, removedAs: boolean];
+
+/** Of the chains of `&&` and `||` in a condition. */
+function termsOf(node: AnyNode): readonly Term[] {
+  if (node.type === "UnaryExpression" && node.operator === "!") return termsOf(node.argument);
+  if (node.type !== "LogicalExpression" || node.operator === "??") return [];
+  const flat = (one: AnyNode): readonly AnyNode[] =>
+    one.type === "LogicalExpression" && one.operator === node.operator
+      ? [...flat(one.left), ...flat(one.right)]
+      : [one];
+  return flat(node).flatMap((term) => [[term, node, node.operator === "&&"], ...termsOf(term)]);
+}
+
+/** The name of a class, method or function. */
+function nameOf(node: AnyNode): AnyNode | undefined {
+  if (node.type === "FunctionDeclaration" || node.type === "ClassDeclaration")
+    return node.id ?? undefined;
+  if (node.type === "VariableDeclarator")
+    return node.init?.type.includes("Function") === true ? node.id : undefined;
+  return node.type === "MethodDefinition" || node.type === "Property" ? node.key : undefined;
 }
 
 /** A uniform sample without replacement. A larger count extends a smaller one. */
 export function sampleOf(sites: readonly Site[], seed: string, count: number): readonly Site[] {
-  const rankOf = ({ fingerprint }: Site): string =>
-    createHash("sha256").update(`${seed} ${fingerprint}`).digest("hex");
+  const rankOf = ({ name }: Site): string =>
+    createHash("sha256").update(`${seed} ${name}`).digest("hex");
   return sites
     .map((site) => ({ site, rank: rankOf(site) }))
     .sort((a, b) => (a.rank < b.rank ? -1 : 1))
@@ -92,31 +105,35 @@ export function sampleOf(sites: readonly Site[], seed: string, count: number): r
     .map(({ site }) => site);
 }
 
-/** The module with each condition `c` of `sample` replaced by `PROBE(index in sample, c)`. */
+/** The module with the sites of `sample` passed through `Probes`, by their index in it. */
 export function instrument(file: string, source: string, sample: readonly Site[]): string {
   const insertions = sample.flatMap((site, index) => {
     if (site.file !== file) return [];
-    // Of two sites that start together, the longer one or else the guard is outside.
-    const width = 2 * (site.end - site.start) + (site.kind === "guard" ? 1 : 0);
-    return [
-      { at: site.start, width, text: `${PROBE}(${index}, ` },
-      { at: site.end, width, text: ")" },
-    ];
+    const around = ({ start, end }: Offsets, method: string, isOuter: boolean) => {
+      // Of two that start together, the longer one is outside. A chain is inside its own guard.
+      const width = 3 * (end - start) + (isOuter ? (site.kind === "guard" ? 2 : 0) : 1);
+      const text = `${PROBES}.${method}(${index}, ${site.removedAs}, `;
+      return [
+        { at: start, width, text },
+        { at: end, width, text: ")" },
+      ];
+    };
+    return [...around(site.whole, "whole", true), ...around(site.part, "part", false)];
   });
   let { code } = transpile(source);
   for (const { at, text } of insertions.sort((a, b) => b.at - a.at || a.width - b.width)) {
     code = code.slice(0, at) + text + code.slice(at);
   }
-  return code.replace(/(from "\.[^"]*)\.ts"/g, '$1.js"');
+  return code.replace(/((?:from|import) "\.[^"]*)\.ts"/g, '$1.js"');
 }
 
 const transpile = (source: string): { readonly code: string; readonly map: string } =>
-  transformSync(source, { loader: "ts", target: "es2023", sourcemap: true });
-
-const isAssertion = (node: AnyNode): boolean =>
-  node.type === "CallExpression" &&
-  node.callee.type === "Identifier" &&
-  node.callee.name === "assert";
+  transformSync(source, {
+    loader: "ts",
+    target: "es2023",
+    sourcemap: true,
+    tsconfigRaw: { compilerOptions: { verbatimModuleSyntax: true } },
+  });
 
 const exits = (node: AnyNode | undefined): boolean =>
   node?.type === "BlockStatement" ? exits(node.body.at(-1)) : EXITS.has(node?.type ?? "");

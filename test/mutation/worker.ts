@@ -1,49 +1,72 @@
 /**
- * A process that runs seeds on the instrumented engine, with one mutant active or none. It must not
- * import the engine before its loader is registered.
+ * A process that runs seeds on the instrumented engine, with any of its bugs on. It must not import
+ * the engine before its loader is registered.
  */
 import { register } from "node:module";
 import { setImmediate as drain } from "node:timers/promises";
-import type { Measurement, Run } from "./trial.ts";
+import { SWITCH } from "../planted/switches.ts";
+import { Probes, PROBES } from "./probes.ts";
 
 /** The first message. */
 export interface Setup {
-  readonly probe: string;
+  /** By URL. */
   readonly sources: ReadonlyMap<string, string>;
-  readonly isGuard: readonly boolean[];
+  /** Of the mutants or planted bugs. */
+  readonly count: number;
+}
+
+export interface Run {
+  readonly scenario: string;
+  readonly seed: string;
 }
 
 export interface Task extends Run {
-  /** The mutant's index in the sample; -1 for the unchanged engine. */
-  readonly mutant: number;
+  readonly on: readonly number[];
+  /** The hits of this run with no bug on, if they are known. */
+  readonly usual?: ArrayLike<number>;
 }
 
-async function serve({ probe, sources, isGuard }: Setup): Promise<void> {
-  const reached = new Float64Array(isGuard.length);
-  const differed = new Float64Array(isGuard.length);
-  let active = -1;
-  Reflect.set(globalThis, probe, (site: number, value: unknown): unknown => {
-    reached[site]! += 1;
-    if (isGuard[site] === true && !value) return value;
-    differed[site]! += 1;
-    return site === active ? !value : value;
-  });
+export interface Failure {
+  readonly check: string;
+  readonly text: string;
+  /** An exception in a checker, workload or fault says nothing about the engine. */
+  readonly isOfSimulator: boolean;
+}
+
+/** The last three are those of `Probes`. */
+export interface Measurement {
+  readonly cpuSeconds: number;
+  readonly failure: Failure | undefined;
+  readonly hits: ArrayLike<number>;
+  readonly changed: readonly number[];
+  readonly decided: readonly number[];
+}
+
+async function serve({ sources, count }: Setup): Promise<void> {
+  let probes = new Probes(count, []);
+  Reflect.set(globalThis, PROBES, probes);
+  Reflect.set(globalThis, SWITCH, (index: string) => probes.isOn(Number(index)));
   register("./loader.js", import.meta.url, { data: sources });
   const { SCENARIOS } = await import("../../scenarios/index.ts");
   const { byName } = await import("../../sim/runs/scenario.ts");
   const { runSeed } = await import("../../sim/run.ts");
 
-  const measure = async ({ scenario, seed, mutant }: Task): Promise<Measurement> => {
-    active = mutant;
-    reached.fill(0);
-    differed.fill(0);
+  const measure = async ({ scenario, seed, on, usual }: Task): Promise<Measurement> => {
+    probes = new Probes(count, on, usual);
+    Reflect.set(globalThis, PROBES, probes);
     const before = process.cpuUsage();
-    const { violation, trace } = await runSeed(byName(SCENARIOS, scenario), seed, drain);
+    let failure = await runSeed(byName(SCENARIOS, scenario), seed, drain).then(
+      ({ violation: found }) =>
+        found && { check: found.check, text: found.text, isOfSimulator: false },
+      (error: unknown) => ({ check: "simulator", text: String(error), isOfSimulator: true }),
+    );
     // An unhandled rejection must end the process during its own run.
     await drain();
     const { user, system } = process.cpuUsage(before);
-    const failure = violation && { check: violation.check, text: violation.text };
-    return { cpuSeconds: (user + system) / 1e6, failure, trace, reached, differed };
+    const { hits, changed, decided, endless } = probes;
+    if (endless !== undefined)
+      failure = { check: "timeout", text: "an endless loop", isOfSimulator: false };
+    return { cpuSeconds: (user + system) / 1e6, failure, hits, changed, decided: [...decided] };
   };
   process.on("message", (task: Task) => void measure(task).then((done) => process.send?.(done)));
   process.send?.("ready");
