@@ -25,7 +25,7 @@ import type { TransactionOptions } from "./transaction-options.ts";
 export interface RetryOptions extends TransactionOptions, ReplicaOptions {
   /**
    * For `put` and `delete`, the time for all attempts (default 60,000). Otherwise the time for each
-   * beginning (default 20,000), commit (default 40,000), rollback and wait for a contended key; the
+   * beginning (default 20,000), commit (default 40,000) and wait for a contended key; the
    * calls of a body have their own limits.
    */
   readonly timeoutMs?: number | undefined;
@@ -94,9 +94,17 @@ export class Retrier {
     );
   }
 
-  /** Resolves with what `finish` makes of the attempt that has committed. */
-  run<T, Result>(body: Body<T>, options: RetryOptions, finish: Finish<T, Result>): Promise<Result> {
-    return this.#run(body, options, finish, undefined);
+  /**
+   * Resolves with what `finish` makes of the attempt that has committed. It waits for a rollback
+   * for at most `rollbackMs`.
+   */
+  run<T, Result>(
+    body: Body<T>,
+    options: RetryOptions,
+    finish: Finish<T, Result>,
+    rollbackMs?: number,
+  ): Promise<Result> {
+    return this.#run(body, options, finish, undefined, rollbackMs);
   }
 
   async #run<T, Result>(
@@ -104,11 +112,11 @@ export class Retrier {
     given: RetryOptions,
     finish: Finish<T, Result>,
     deadline: Deadline | undefined,
+    rollbackMs?: number,
   ): Promise<Result> {
     if (typeof body !== "function") misuse("the body of a transaction", "a function", body);
     if (deadline === undefined) this.#cluster.options.check(given, RETRY_RULES);
     const limited = (): RetryOptions => deadline?.limit(given) ?? given;
-    const waitMs = (): number | undefined => deadline?.leftMs() ?? given.timeoutMs ?? undefined;
     const { clock } = this.#cluster.ports;
     let contention: Contention | undefined;
     try {
@@ -126,7 +134,7 @@ export class Retrier {
           return finish(result, await (byBody ?? transaction.commit(options)));
         } catch (error) {
           bodyMs ??= clock.nowMs() - begunMs;
-          await this.#rollBack(transaction, given, waitMs());
+          await this.#rollBack(transaction, given, deadline?.leftMs() ?? rollbackMs);
           if (!mayPass(error) || (await mayHaveCommitted(transaction))) throw error;
           if (attempt >= (given.attempts ?? ATTEMPTS)) throw exhausted(error, attempt);
           if (deadline !== undefined) deadline.lastFailure = error;
@@ -134,7 +142,8 @@ export class Retrier {
           if (contention !== undefined && locks?.hasExpired === true) contention.lockFailures += 1;
           if (error.key === undefined) continue;
           const key = Transaction.contendedKey(transaction, keyOf(error.key));
-          contention ??= await this.#enterQueue(key, bodyMs, given, waitMs());
+          const waitMs = deadline?.leftMs() ?? given.timeoutMs ?? undefined;
+          contention ??= await this.#enterQueue(key, bodyMs, given, waitMs);
           contention.keys = [...new Set([...contention.keys, key])].slice(-MAX_LOCKED_KEYS);
         }
       }

@@ -165,7 +165,7 @@ export class TxnClient {
       if (isRecord(second) && !Object.values(second).every(isAbsent))
         misuse("the options of deleteRange", "in its first argument", second);
       return await deleteRange(this.#cluster.options, options, (body, retry) =>
-        this.#retrier.run(body, retry, resultOf),
+        this.#retrier.run(body, retry, resultOf, retry.timeoutMs ?? undefined),
       );
     });
   }

@@ -44,6 +44,7 @@ export type RetryOptions = Drawn<OptionsOf<TxnClient["transaction"]>>;
 
 const DEFAULT_ATTEMPTS = 16;
 const MAX_PAUSE_MS = 500;
+const ROLLBACK_MS = 40_000;
 /** Only a commit ends a `transaction` whose body has returned with one of these. */
 const OF_COMMIT: readonly unknown[] = ["conflict", "undetermined", "exists"];
 const RETRIED: readonly unknown[] = ["conflict", "deadlock", "expired"];
@@ -298,7 +299,9 @@ export async function transaction(
     await caller.call(what, drawn, { errors, graceMs: COMMIT_GRACE_MS }, async (given, lap) => {
       // Before a later attempt come a commit or a rollback, a pause, a turn and locks.
       const lapBeginning = (): void =>
-        runs === 0 ? lap(1) : lap(UNSEEN_PARTS, COMMIT_GRACE_MS, MAX_PAUSE_MS);
+        runs === 0
+          ? lap(1)
+          : lap(UNSEEN_PARTS, hasReturned ? COMMIT_GRACE_MS : ROLLBACK_MS, MAX_PAUSE_MS);
       const run = async (t: Transaction): Promise<number> => {
         lapBeginning();
         if (last !== undefined) {
