@@ -34,7 +34,7 @@ export class Survey implements Hunter {
   readonly #onCatch: (mutant: number) => void;
 
   constructor(count: number, seconds: number, measure: Measure, onCatch: (mutant: number) => void) {
-    this.results = Array<Result>(count).fill({ class: "never decided" });
+    this.results = Array.from({ length: count }, () => ({ class: "never decided" }));
     [this.#budgetSeconds, this.#measure, this.#onCatch] = [seconds, measure, onCatch];
   }
 
