@@ -29,6 +29,7 @@ export const UNIT_TESTS: ReadonlyMap<string, readonly [file: string, title: stri
   ["B20", ["store/backup-files", "a delete that GC has removed hides the changes"]],
   ["B21", ["backup/store-files", "unless a range deletion hides some"]],
   ["B22", ["backup/store-files", "removes a file that a store has written twice"]],
+  ["G20", ["store/large-batches", "exactly the locks of open transactions exist"]],
   ["G04", ["store/bulk", "GC reads a table that has two versions of a key"]],
   ["G05", ["store/bulk", "GC reads no table without garbage"]],
   ["G06", ["storage/tree/merge", "an extraction has the values of its range"]],

@@ -101,4 +101,18 @@ export const WHOLE_TABLE_BUGS: readonly PlantedBug[] = [
     ],
     scenarios: ["swarm"],
   },
+  {
+    id: "G20",
+    name: "a lock's delete leaves no tombstone while the filter of its table is being read",
+    source: "design note 009",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/region/apply.ts",
+        find: 'return read.type === "value" ? read.value : undefined;',
+        replace: 'return read.type === "value" ? read.value : operations.map(() => false);',
+      },
+    ],
+    scenarios: ["swarm"],
+  },
 ];
