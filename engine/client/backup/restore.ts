@@ -14,10 +14,8 @@ import { type Compared, differences } from "./comparison.ts";
 import {
   type Batch,
   count,
-  counted,
   type Entries,
   isSame,
-  join,
   nextChunk,
   quoted,
   sizeOf,
@@ -225,13 +223,13 @@ class Restore {
       refuse(`the target is not empty: it holds key ${quoted(first.key)} (${advice})`);
     }
     part.state = "complete";
-    const missing = this.#missing(part, counted(data.scan(part, now), progress));
+    const missing = this.#missing(part, now, progress);
     while ((await nextChunk(missing)) !== undefined) part.state = "partial";
   }
 
   async #writePart(part: Part, commitTs: Timestamp, progress: Progress): Promise<void> {
     const write = (entries: Entries): Promise<void> => this.#writeRows(entries, commitTs, progress);
-    if (part.state !== "empty") return write(this.#missing(part, this.#data.scan(part, commitTs)));
+    if (part.state !== "empty") return write(this.#missing(part, commitTs));
     const files = this.#files;
     if (files === undefined) return write(this.#read(part));
     const { addPrefix: prefix } = this.#request;
@@ -272,8 +270,8 @@ class Restore {
   }
 
   /** The entries that the target lacks. Refuses a target with anything that is not the backup's. */
-  #missing(part: Part, present: Entries): Entries {
-    return join(this.#read(part), present, (saved, found) => {
+  #missing(part: Part, at: Timestamp, present: Totals = { keys: 0, bytes: 0 }): Entries {
+    return differences(this.#comparedAt(at), part, present, (saved, found) => {
       if (found === undefined) return saved;
       if (isSame(saved, found)) return undefined;
       return refuse(
