@@ -122,7 +122,8 @@ export function addRuns(program: Command, { scenarios, host, end }: Simulator): 
     if (given(CAMPAIGN) !== undefined) {
       const first = firstSeedOf(host.campaigns.build());
       const yields = Object.fromEntries(chosen.map((one, i) => [one, YIELDS[sources[i]!] ?? 0]));
-      const campaign = { ...campaignOf(chosen, flags, first, refuse), yields };
+      const early = chosen.filter((_, i) => defaults.includes(sources[i]!));
+      const campaign = { ...campaignOf(chosen, flags, first, refuse), yields, early };
       return runCampaign(campaign, hostFor(host, loaded));
     }
     if (name === undefined || name === ALL || given(MANY) !== undefined) {
@@ -170,7 +171,7 @@ function campaignOf(
   flags: Flags,
   first: number,
   refuse: Refuse,
-): Omit<Campaign, "yields"> {
+): Omit<Campaign, "yields" | "early"> {
   const { hours = 0, minutes = 0, seconds = 0, dir: directory, jobs: at } = flags;
   const range = flags.seeds ?? { first, last: NO_LAST };
   const total = hours + minutes + seconds;

@@ -78,6 +78,8 @@ export function progressOf(host: Host, command: Campaign, ledger: Ledger): Progr
 export interface Campaign {
   readonly plan: Plan;
   readonly yields: Yields;
+  /** The scenarios that run once whatever their yield, before the others. */
+  readonly early: readonly string[];
   /** Where it keeps what it has done. */
   readonly directory: string;
   /** What all its sessions may take together; Infinity where only the seeds end it. */

@@ -77,7 +77,7 @@ class Session {
   constructor(command: Campaign, book: Book, files: CampaignFiles, host: Host) {
     this.#command = command;
     this.#book = book;
-    this.#turns = new Turns(command.plan, command.yields);
+    this.#turns = new Turns(command.plan, command.yields, command.early);
     this.#files = files;
     this.#host = host;
     this.#spentBefore = book.ledger.spentSeconds;

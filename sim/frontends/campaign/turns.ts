@@ -19,6 +19,8 @@ const FIRST_SECONDS = 3;
 
 interface Line {
   readonly shares: number;
+  /** Its first run comes before any second one. */
+  readonly isEarly: boolean;
   underWay: number;
   /** Where to look for the next seed. */
   place: number;
@@ -29,10 +31,12 @@ export class Turns {
   readonly #plan: Plan;
   readonly #lines = new Map<string, Line>();
 
-  constructor(plan: Plan, yields: Yields) {
+  constructor(plan: Plan, yields: Yields, early: readonly string[]) {
     this.#plan = plan;
-    for (const name of plan.scenarios)
-      this.#lines.set(name, { shares: 1 + (yields[name] ?? 0), underWay: 0, place: 0 });
+    for (const name of plan.scenarios) {
+      const [shares, isEarly] = [1 + (yields[name] ?? 0), early.includes(name)];
+      this.#lines.set(name, { shares, isEarly, underWay: 0, place: 0 });
+    }
   }
 
   /** The next run that has not been done and is not under way; undefined where there is none. */
@@ -43,7 +47,8 @@ export class Turns {
       let seed = seedAt(this.#plan, line.place);
       while (seed !== undefined && done.has(seed)) seed = seedAt(this.#plan, (line.place += 1));
       const meanSeconds = runs === 0 ? FIRST_SECONDS : wallSeconds / runs;
-      const due = (wallSeconds + (line.underWay + 1) * meanSeconds) / line.shares;
+      const isFirst = line.isEarly && line.place === 0;
+      const due = isFirst ? 0 : (wallSeconds + (line.underWay + 1) * meanSeconds) / line.shares;
       if (seed !== undefined && due < (best?.due ?? Infinity)) best = { scenario, seed, line, due };
     }
     if (best === undefined) return undefined;

@@ -23,7 +23,7 @@ const planOf = (scenarios: readonly string[]): Plan => ({
 /** Deals out time to scenarios with such runs and yields; gives the seconds that each has had. */
 function deal(lasts: readonly number[], yields: readonly number[], seconds: number): number[] {
   const plan = planOf(lasts.map((_, i) => String(i)));
-  const turns = new Turns(plan, Object.fromEntries(yields.entries()));
+  const turns = new Turns(plan, Object.fromEntries(yields.entries()), []);
   const ledger = new Ledger(plan.scenarios);
   while (ledger.total(({ wallSeconds }) => wallSeconds) < seconds) {
     const turn = turns.next(ledger);
@@ -54,8 +54,13 @@ test("a short campaign leaves out the scenarios with a low yield", () => {
   assert.equal(deal([3, 3, 3], [0, 9, 4], 18), [0, 12, 6]);
 });
 
-test("a time limit alone runs the scenarios with a yield, the highest most often", async () => {
+test("a time limit alone runs the default batch once, and then scenarios by their yield", async () => {
   const { ran } = await onMachine(machine(), "--seconds 1000");
+  const first = ran.slice(0, DEFAULT_BATCH.length).map((run) => run.split("/")[0]);
+  assert.equal(
+    first,
+    DEFAULT_BATCH.map(({ name }) => name),
+  );
   const runsOf = (name: string): number => ran.filter((run) => run.startsWith(`${name}/`)).length;
   const ranked = Object.keys(YIELDS).sort((a, b) => YIELDS[b]! - YIELDS[a]!);
   assert.equal(
