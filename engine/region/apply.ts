@@ -136,8 +136,8 @@ function findOlderLocks(
   operations: readonly KvOperation[],
 ): readonly boolean[] | undefined {
   const { data } = turn;
-  if (turn.replaying || data.lockEntries < MANY_ENTRIES || !operations.some(deletesLock))
-    return undefined;
+  const isLarge = data.lockEntries >= (turn.config.manyEntries ?? MANY_ENTRIES);
+  if (turn.replaying || !isLarge || !operations.some(deletesLock)) return undefined;
   const read = tryRead(turn, "optional", 0, (view) =>
     operations.map((one) => !deletesLock(one) || data.mayBeOlder(view, "lock", one.key)),
   );

@@ -159,6 +159,8 @@ export interface RegionConfig {
   readonly snapshotGiveUpMs: number;
   /** How many regions a store sends at one time, and how many it receives; 32 by default. */
   readonly maxSnapshots?: number;
+  /** Overrides `MANY_ENTRIES` for apply and GC. */
+  readonly manyEntries?: number;
   /** A read that could not be confirmed for this long is answered `ReadIndexNotReady`. */
   readonly readTimeoutMs: number;
   /** A peer that was silent for this long is reported as down. */

@@ -5,6 +5,7 @@
 import { LEASE_PERCENT } from "../raft/promise.ts";
 import { DEFAULT_MAX_SNAPSHOTS } from "../region/snapshot/limit.ts";
 import { DEFAULT_LSM } from "../storage/lsm/config.ts";
+import { MANY_ENTRIES } from "../storage/lsm/memtable/memtable.ts";
 import type { SizeLimit, StoreConfig, ReadConfig, LoadConfig, PermissionsConfig } from "./types.ts";
 
 const KIB = 1024;
@@ -162,6 +163,7 @@ export function defaultStoreSettings(base: BaseSettings = DEFAULT_BASE): StoreSe
       downAfterMs: 600_000,
       retainedEntries: 10_000,
       maxSnapshots: DEFAULT_MAX_SNAPSHOTS,
+      manyEntries: MANY_ENTRIES,
     },
     storage: {
       segmentBytes: Math.min(32 * MIB, Math.floor(memoryBytes / 32)),

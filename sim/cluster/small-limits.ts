@@ -19,6 +19,7 @@ const LIMITS: SmallValues = {
   "store.limits.maxReadTasks": [2, 8],
   "store.limits.maxIngestions": [1],
   "store.region.maxSnapshots": [1, 2],
+  "store.region.manyEntries": [1, 4],
   "store.split.atOnce": [1, 10],
   "store.space.logBytes": [4000],
   "store.load.splitQps": [30],

@@ -161,6 +161,7 @@ const STORE: Rules<StoreConfig> = {
     downAfterMs: "time",
     retainedEntries: "size or 0",
     maxSnapshots: "size",
+    manyEntries: "size",
   },
   storage: STORAGE,
 };

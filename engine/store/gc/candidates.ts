@@ -32,6 +32,7 @@ export function candidatesIn(
   stack: Stack,
   range: KeyRange,
   points: Pick<GcRound, "safePoint" | "keyspaces">,
+  manyEntries: number = MANY_ENTRIES,
 ): Candidates {
   const highest = highestSafePoint(points);
   const clean: TableMeta[] = [];
@@ -59,7 +60,8 @@ export function candidatesIn(
     .map((run) => run.filter((table) => !leavesOut(table)))
     .toReversed();
   const safePoints = [points.safePoint, ...points.keyspaces.values()];
-  const isLater = (memtable: Memtable): boolean => hasOnlyLater(memtable, highest);
+  const isLater = (memtable: Memtable): boolean =>
+    memtable.entries.write.size >= manyEntries && hasOnlyLater(memtable, highest);
   const memtable = isLater(stack.memtable) ? emptyMemtable() : stack.memtable;
   const layers = stack.layers.filter(
     (layer) => layer.type !== "memtable" || !isLater(layer.memtable),
@@ -75,9 +77,8 @@ export function candidatesIn(
   };
 }
 
-/** True for a large memtable that hides nothing, and has only versions above `safePoint`. */
+/** True for a memtable that hides nothing, and has only versions above `safePoint`. */
 const hasOnlyLater = (memtable: Memtable, safePoint: bigint): boolean =>
-  memtable.entries.write.size >= MANY_ENTRIES &&
   !memtable.hasDeletes &&
   keepsKeys(memtable, "write") &&
   memtable.newest.oldestHigh > highWord(safePoint);
