@@ -193,4 +193,46 @@ export const BACKUP_BUGS: readonly PlantedBug[] = [
     ],
     scenarios: ["backups"],
   },
+  {
+    id: "B33",
+    name: "a backup takes the long value of another version",
+    source: "design note 033",
+    tier: 2,
+    edits: [
+      {
+        file: "engine/store/backup/entries.ts",
+        find: "if (found.charCodeAt(i) !== (~bits & 0xff)) return false;",
+        replace: "",
+      },
+    ],
+    scenarios: ["backups"],
+  },
+  {
+    id: "B34",
+    name: "a comparison of data files ignores the last bytes of a value",
+    source: "design note 033",
+    tier: 2,
+    edits: [
+      {
+        file: "engine/storage/backup-file/reader.ts",
+        find: "for (; at < end; at++)",
+        replace: "for (; at < 0; at++)",
+      },
+    ],
+    scenarios: ["restore-in-place"],
+  },
+  {
+    id: "B35",
+    name: "a raw data file holds the expiry as a part of the value",
+    source: "design note 033",
+    tier: 2,
+    edits: [
+      {
+        file: "engine/store/backup/raw-entries.ts",
+        find: "start + userValue(stored, true).length",
+        replace: "end",
+      },
+    ],
+    scenarios: ["protocol-raw"],
+  },
 ];
