@@ -159,13 +159,12 @@ const windowOf = (turn: Turn, { generation }: Replica): number =>
     ? windowShare(MAX_WINDOW, turn.replicas.sendingCount)
     : 1;
 
-/** The pieces that have waited for the rate limit. If none is in flight, the timeout starts now. */
+/** The pieces that have waited for the rate limit. */
 function waitingPieces(turn: Turn, replica: Replica, sending: Sending): Moved | undefined {
   const made = replica.generation?.made;
   if (made === undefined || !admitsBulk(turn)) return undefined;
-  const sentAt = sending.next === sending.sequence ? turn.now.monotonicMs : sending.sentAt;
   const last = pieceCount(made.tables, turn.config.chunkBytes);
-  const moved = fillWindow({ ...sending, sentAt }, last, windowOf(turn, replica));
+  const moved = fillWindow(sending, last, windowOf(turn, replica));
   return moved.pieces.length > 0 ? moved : undefined;
 }
 
