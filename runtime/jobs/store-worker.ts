@@ -1,7 +1,16 @@
 /** The thread on which a store's compactions and extractions run. */
+import { getPriority, setPriority } from "node:os";
 import { parentPort, workerData } from "node:worker_threads";
 import { runStoreJob } from "../../engine/store/disk/jobs.ts";
 import type { PinnedDirectory } from "../files/directory.ts";
 import { serveJobs } from "./thread.ts";
 
-if (parentPort !== null) serveJobs(parentPort, workerData as PinnedDirectory, runStoreJob);
+/** On a busy core, jobs get a third of the time that a thread with requests gets. */
+const NICENESS = 5;
+const MAX_NICENESS = 19;
+
+if (parentPort !== null) {
+  // Only on Linux does each thread have a priority of its own.
+  if (process.platform === "linux") setPriority(Math.min(getPriority() + NICENESS, MAX_NICENESS));
+  serveJobs(parentPort, workerData as PinnedDirectory, runStoreJob);
+}

@@ -6,7 +6,7 @@ import { EVERYWHERE } from "../../engine/base/range.ts";
 import { composeTimestamp } from "../../engine/base/timestamp.ts";
 import { decodeKey, encodeKey } from "../../engine/mvcc/keys.ts";
 import * as kv from "../../engine/protocol/gen/kvrpcpb.ts";
-import { joinedFile } from "../../engine/storage/backup-file/writer.ts";
+import { DataFileWriter, joinedFile } from "../../engine/storage/backup-file/writer.ts";
 import { DataFileCursor } from "../../engine/storage/backup-file/reader.ts";
 import { DEFAULT_STORE } from "../../engine/store/defaults.ts";
 import { suite } from "../harness.ts";
@@ -175,6 +175,77 @@ test("each long value is that of its version, also if others lie between them", 
         assert.equal(listOf(store.files(at(count), 0n, maxBytes)!), listOf(expected));
     }),
     { numRuns: 3 },
+  );
+});
+
+test("on a slow disk the files have the same entries, and no slice is made twice", () => {
+  const all = keys(600);
+  const batch = fc.tuple(fc.subarray(all, { minLength: 100 }), fc.constantFrom(20, 300));
+  const maxBytes = fc.constantFrom(5000, 1 << 20);
+  fc.assert(
+    fc.property(fc.array(batch, { minLength: 4, maxLength: 4 }), maxBytes, (batches, most) => {
+      const store = new Store();
+      for (const [i, [some, length]] of batches.entries())
+        store.commit(some, BigInt(100 * (i + 1)), length + i);
+      store.commit(batches[0]![0].slice(0, 50), 1000n, undefined);
+      store.run(3000);
+      for (const base of [0n, 250n]) {
+        store.restart();
+        const expected = [...store.files(at(9), base, most)!];
+        store.slowDown(store.node, 0);
+        const added = countAdded(() =>
+          assert.equal([...store.files(at(9), base, most)!], expected),
+        );
+        assert.is(added, expected.length);
+      }
+    }),
+    { numRuns: 3 },
+  );
+});
+
+/** The entries that writers take while `work` runs. */
+function countAdded(work: () => void): number {
+  const { prototype } = DataFileWriter;
+  const original = Object.getOwnPropertyDescriptor(prototype, "addBytes")!;
+  let count = 0;
+  prototype.addBytes = function (...args) {
+    count += 1;
+    Reflect.apply(original.value as typeof prototype.addBytes, this, args);
+  };
+  try {
+    work();
+  } finally {
+    Object.defineProperty(prototype, "addBytes", original);
+  }
+  return count;
+}
+
+test("on a slow disk the file of raw keys has the same entries", () => {
+  const store = new Store();
+  for (const step of [1, 2, 3, 7])
+    store.put(
+      keys(600).filter((_, i) => i % step === 0),
+      200 + step,
+    );
+  store.run(3000);
+  const rowsOf = (): readonly string[] => {
+    const file = kv.DataFileRequest.make({ maxBytes: 1 << 20 });
+    const request = kv.RawScanRequest.make({
+      context: contextOf(store.leaderAt("").replica),
+      file,
+    });
+    const { response } = store.call(store.node, { method: "RawScan", request });
+    const bytes = joinedFile("id", EVERYWHERE, (response as kv.RawScanResponse).file!.parts);
+    const rows: string[] = [];
+    for (const row = new DataFileCursor(bytes); row.next();)
+      rows.push(`${row.key} ${row.valueEnd - row.valueStart}`);
+    return rows;
+  };
+  const expected = rowsOf();
+  store.slowDown(store.node, 0);
+  assert.is(
+    countAdded(() => assert.equal(rowsOf(), expected)),
+    600,
   );
 });
 

@@ -25,6 +25,8 @@ const GROUP = 8;
 export interface EntryOptions {
   /** Reads all sources, also if the records come from some of them. */
   readonly reader: MvccReader;
+  /** Once a block is pending, nothing more is added. */
+  readonly reads: { readonly hasMissed: boolean };
   /** Over the long values, if most of them are needed. */
   readonly values: EntryCursor | undefined;
   readonly readTs: Timestamp;
@@ -71,8 +73,13 @@ export class FileEntries extends EntrySink {
   }
 
   get hasRoom(): boolean {
-    const { maxWork, reader } = this.#options;
-    return this.work < maxWork && !this.isFull && reader.damage === undefined;
+    const { maxWork, reader, reads } = this.#options;
+    return this.work < maxWork && !this.isFull && reader.damage === undefined && !reads.hasMissed;
+  }
+
+  /** The user key of the last entry. */
+  get lastKey(): Key {
+    return keyFromRange(this.#user.bytes, 0, this.#user.length);
   }
 
   get storedKey(): Key {
@@ -165,7 +172,7 @@ export class FileEntries extends EntrySink {
   }
 
   #longValue(stored: Key, write: Write): Uint8Array | undefined {
-    const { reader, values } = this.#options;
+    const { reader, values, reads } = this.#options;
     const key = keyOfVersion(stored);
     if (values !== undefined && values.isPending !== true) {
       const wanted = versionKey(key, write.startTs);
@@ -176,12 +183,14 @@ export class FileEntries extends EntrySink {
       this.#isValueTaken = entry !== TOMBSTONE;
       if (entry !== TOMBSTONE) return entry;
     }
+    if (reads.hasMissed) return undefined;
     this.work += LOOKUP_WORK;
     return reader.value(key, write);
   }
 
   /** Adds the current key, without its markers and its padding. A delete has no `values`. */
   #add(values: Uint8Array | undefined, start: number, end: number, expiresAtMs: number): void {
+    if (this.#options.reads.hasMissed) return;
     const user = this.#user;
     if (!user.decode(this, this.keyLength - SUFFIX_BYTES)) return void this.#malformed();
     const { prefixBytes } = this.#options;

@@ -8,6 +8,8 @@ import { UserKey } from "./user-key.ts";
 
 export interface RawEntryOptions {
   readonly writer: DataFileWriter;
+  /** The entry during which a block becomes pending is the last. */
+  readonly reads: { readonly hasMissed: boolean };
   readonly mode: RawMode;
   readonly nowSeconds: number;
   /** So many bytes are left out at the start of each key. */
@@ -34,7 +36,8 @@ export class RawEntries extends EntrySink {
   }
 
   get hasRoom(): boolean {
-    return this.work < this.#options.maxWork && !this.isFull && !this.hasMalformedKey;
+    const { maxWork, reads } = this.#options;
+    return this.work < maxWork && !this.isFull && !this.hasMalformedKey && !reads.hasMissed;
   }
 
   override accept(bytes: Uint8Array, start: number, end: number): boolean {

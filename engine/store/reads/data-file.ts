@@ -7,7 +7,7 @@ import { allows } from "../../base/features.ts";
 import { type KeyRange, within } from "../../base/range.ts";
 import { MAX_TIMESTAMP, maxTimestamp, Timestamp } from "../../base/timestamp.ts";
 import { refuseCall } from "../../mvcc/calls.ts";
-import { encodeKey, rangeOf } from "../../mvcc/keys.ts";
+import { afterVersions, encodeKey, rangeOf } from "../../mvcc/keys.ts";
 import { MvccReader } from "../../mvcc/read/reader.ts";
 import { snapshotOf } from "../../mvcc/read/snapshot.ts";
 import { keyErrorOf } from "../../mvcc/refusal.ts";
@@ -26,7 +26,7 @@ import type { ReadView } from "../../storage/table/cache.ts";
 import { changedSources } from "../backup/changed-sources.ts";
 import { FileEntries } from "../backup/entries.ts";
 import { passingThrough, prefixOf, rangeProblem, roomIn, withEntries } from "../backup/growth.ts";
-import { checkLocks, readEntries } from "../backup/slices.ts";
+import { checkLocks, type EntriesEnd, readEntries } from "../backup/slices.ts";
 import { runRawDataFile } from "./raw-data-file.ts";
 import type { ReadTask, TaskStep } from "./task.ts";
 import type { ReadsTurn } from "./turn.ts";
@@ -74,7 +74,8 @@ export function runDataFile(
   const step =
     task.at.index === ENTRIES ? entriesSlice(turn, read, sliceWork) : locksSlice(read, sliceWork);
   const { damage } = reader;
-  if (damage === undefined) return step;
+  // A pending block reads as absent. Real damage ends the slice, and the next one meets it again.
+  if (damage === undefined || tables.reads.hasMissed) return step;
   return done(refuseCall("KvScan", { type: "damaged", damage }), step.work);
 }
 
@@ -99,6 +100,7 @@ function entriesSlice(turn: ReadsTurn, read: FileRead, maxWork: number): TaskSte
   const passing = passingThrough(tables);
   const entries = new FileEntries({
     reader,
+    reads: tables.reads,
     values: baseTs === 0n ? stackEntries(stack, passing, "default", bounds) : undefined,
     readTs,
     baseTs,
@@ -110,7 +112,11 @@ function entriesSlice(turn: ReadsTurn, read: FileRead, maxWork: number): TaskSte
     expectedBytes: baseTs === 0n ? task.at.count : 0,
   });
   const sources = baseTs === 0n ? stack : changedSources(stack, rest, baseTs, readTs);
-  const end = readEntries(stackEntries(sources, passing, "write", bounds), rest, entries);
+  const reached = readEntries(stackEntries(sources, passing, "write", bounds), rest, entries);
+  const keepsProgress = tables.reads.hasMissed && entries.writer.bytes > 0;
+  const end: EntriesEnd = keepsProgress
+    ? { type: "suspended", from: afterVersions(encodeKey(entries.lastKey)) }
+    : reached;
   const limit = end.type === "full" ? keyToBytes(end.next).subarray(prefixBytes) : made.limit;
   const grown = withEntries(made, task.at, entries.writer, limit);
   const covered = end.type === "full" ? { ...range, end: encodeKey(end.next) } : range;
@@ -121,7 +127,7 @@ function entriesSlice(turn: ReadsTurn, read: FileRead, maxWork: number): TaskSte
   const at = { ...task.at, ...next, ...grown.growth };
   const parts = { part: replyWith(grown.file), earlier: undefined };
   const suspended = { ...task, at, parts, bytes: task.bytes + grown.bytes };
-  return { type: "suspended", work: entries.work + LOOKUP_WORK, task: suspended };
+  return { type: "suspended", work: entries.work + LOOKUP_WORK, task: suspended, keepsProgress };
 }
 
 function locksSlice({ task, tables, reader, request, made }: FileRead, maxWork: number): TaskStep {

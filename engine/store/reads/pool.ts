@@ -219,7 +219,8 @@ function run(
         : (runDataFile(turn, view, task) ?? runTask(task, view, work.config));
     used = step.work;
     // A job keeps its progress, and repeats only its last batch.
-    if (call.method === "Coprocessor" && step.type === "suspended") repeated = step.task;
+    if (step.type === "suspended" && (step.keepsProgress ?? call.method === "Coprocessor"))
+      repeated = step.task;
     return step;
   };
   const read = tryRead(turn, "read", ticket, slice, call.method !== "RawGet");

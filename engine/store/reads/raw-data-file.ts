@@ -1,5 +1,5 @@
 /** A `RawScan` that asks for a backup's data file (docs/design/033-backups.md). */
-import { EMPTY_KEY, keyToBytes } from "../../base/bytes.ts";
+import { EMPTY_KEY, keyAfter, keyFromRange, keyToBytes } from "../../base/bytes.ts";
 import { within } from "../../base/range.ts";
 import {
   DataFile,
@@ -41,14 +41,25 @@ export function runRawDataFile(
   const prefixBytes = prefixOf(asked.start, file).length;
   const writer = new DataFileWriter(true, at.seen === 0 ? 0 : Infinity, at.count);
   const maxBytes = roomIn(file, at);
-  const entries = new RawEntries({ writer, mode, nowSeconds, prefixBytes, maxBytes, maxWork });
+  const { reads } = tables;
+  const entries = new RawEntries({
+    writer,
+    reads,
+    mode,
+    nowSeconds,
+    prefixBytes,
+    maxBytes,
+    maxWork,
+  });
   const bounds = { lower: rest.start, upper: rest.end };
   const cursor = stackEntries(snapshot.stack, passingThrough(tables), cf, bounds);
   const hasMore = (): boolean => cursor.valid && (rest.end === EMPTY_KEY || cursor.key < rest.end);
   for (cursor.seek(rest.start); hasMore() && entries.hasRoom;) cursor.drain(entries, rest.end);
   if (entries.hasMalformedKey) return refused("a stored key is not of API version 2");
-  const next = hasMore() ? cursor.key : undefined;
-  const isCut = next !== undefined && entries.isFull;
+  const keepsProgress = reads.hasMissed && entries.work > 0;
+  const last = keepsProgress ? keyFromRange(entries.key, 0, entries.keyLength) : undefined;
+  const next = last !== undefined ? keyAfter(last) : hasMore() ? cursor.key : undefined;
+  const isCut = next !== undefined && entries.isFull && !keepsProgress;
   const limit = isCut ? keyToBytes(wireKey(mode, next)).subarray(prefixBytes) : file.limit;
   const earlier = task.parts?.part.method === "RawScan" ? task.parts.part.response.file : undefined;
   const grown = withEntries(earlier ?? DataFile.make(), at, writer, limit);
@@ -58,7 +69,7 @@ export function runRawDataFile(
   const position = { ...at, ...grown.growth, rest: { ...rest, start: next } };
   const parts = { part: reply, earlier: undefined };
   const bytes = task.bytes + grown.bytes;
-  return { type: "suspended", work, task: { ...task, at: position, parts, bytes } };
+  return { type: "suspended", work, task: { ...task, at: position, parts, bytes }, keepsProgress };
 }
 
 const replyWith = (fields: Partial<RawScanResponse>): TikvReply => ({

@@ -45,7 +45,13 @@ export type TaskStep = { readonly emptyRanges?: readonly KeyRange[] } & (
       readonly needsSplit?: boolean;
       readonly log?: Extract<StoreEffect, { readonly type: "log" }>;
     }
-  | { readonly type: "suspended"; readonly work: number; readonly task: ReadTask }
+  | {
+      readonly type: "suspended";
+      readonly work: number;
+      readonly task: ReadTask;
+      /** The slice has ended at a pending block, and what it has read before is valid. */
+      readonly keepsProgress?: boolean;
+    }
 );
 
 export const isMvcc = (call: ReadTask["call"]): call is MvccRead => isMvccRead(call.method);
