@@ -1,7 +1,8 @@
 /**
  * Schedules reads so that none blocks the thread. A read takes a snapshot and runs one slice at
  * once, which completes most reads. The others take turns in later steps, between which the driver
- * handles I/O. A slice that lacks a block is repeated when the disk has delivered it.
+ * handles I/O. A slice that lacks a block is repeated when the disk has delivered it, unless it
+ * keeps its progress.
  */
 import type { Ticket } from "../../base/ids.ts";
 import { isBackupScan } from "../../protocol/request-source.ts";
