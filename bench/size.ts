@@ -125,7 +125,8 @@ async function measure(
     };
     await untilPart("warm-up", 1);
     await untilPart("steady", 2);
-    const site: Site = { cluster, directory, meter, rows: rows.count };
+    const endedAt = (ms: number): void => timeline.endPhaseAt(ms);
+    const site: Site = { cluster, directory, meter, rows: rows.count, endedAt };
     for (const [i, [name, move]] of MOVES.entries()) {
       results.push(`${name}: ${await timeline.during(name, () => move(site))}`);
       await untilPart("between", i + 3);

@@ -98,7 +98,7 @@ function addCommonFlags(command: Command): Command {
     .option("--s3-region <name>", "its region (default: $AWS_REGION, or us-east-1)")
     .option("--s3-virtual-host", "put the bucket into the host name instead of the path")
     .option("--s3-instance-role", "without other credentials, ask the EC2 instance's metadata")
-    .option("--concurrency <n>", "key ranges in progress at once", whole(1, 64), 4)
+    .option("--concurrency <n>", "key ranges in progress at once", whole(1, 1024), 4)
     .option("--json", "print the result as JSON")
     .option("--quiet", "print no progress");
   return addConnectionFlags(command, TIMEOUT_SECONDS);

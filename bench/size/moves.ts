@@ -12,7 +12,7 @@ import type { Meter } from "./usage.ts";
 
 const PATIENCE_MS = 3_600_000;
 const POLL_MS = 500;
-/** Balancing has ended when PD has run no move of a replica for this long. */
+/** Balancing has ended when the new store has not gained a replica for this long. */
 const BALANCED_MS = 60_000;
 /** Longer than a store takes to count as disconnected. */
 const DOWN_MS = 30_000;
@@ -22,6 +22,8 @@ export interface Site {
   readonly directory: string;
   readonly meter: Meter;
   readonly rows: number;
+  /** For a move that learns only later when it has ended. */
+  readonly endedAt: (ms: number) => void;
 }
 
 export type Move = (site: Site) => Promise<string>;
@@ -53,18 +55,27 @@ const replicasOn = async (cluster: Cluster, id: number): Promise<number> =>
   (await regionsOf(cluster)).filter(({ peers }) => peers.some((peer) => peer.store_id === id))
     .length;
 
-async function addStore({ cluster }: Site): Promise<string> {
+async function addStore({ cluster, endedAt }: Site): Promise<string> {
   const startMs = performance.now();
   const added = cluster.stores[3]!;
   await added.start();
   const id = await idOf(cluster, added);
+  const isOnIt = (peer: { readonly store_id: number }): boolean => peer.store_id === id;
   let movedMs = performance.now();
+  let most = 0;
   await until("the new store has its share", async () => {
-    // Moves of hot regions never end, so they do not count.
+    // Moves of hot regions never end, so they count only while they raise the store's share.
     const operators = await pdPage<string[]>(cluster, "operators");
-    if (operators.some((one) => one.startsWith("balance-region"))) movedMs = performance.now();
+    const regions = await regionsOf(cluster);
+    const complete = regions.filter(
+      ({ peers, pending_peers = [] }) => peers.some(isOnIt) && !pending_peers.some(isOnIt),
+    ).length;
+    if (complete > most || operators.some((one) => one.startsWith("balance-region")))
+      movedMs = performance.now();
+    most = Math.max(most, complete);
     return performance.now() - movedMs > BALANCED_MS;
   });
+  endedAt(movedMs);
   const regions = (await regionsOf(cluster)).length;
   const count = await replicasOn(cluster, id);
   return `a fourth store has ${count} of ${regions} regions after ${secondsSince(startMs, movedMs)}`;

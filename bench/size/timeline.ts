@@ -19,6 +19,7 @@ interface Totals {
 
 interface Interval extends Totals {
   readonly phase: string;
+  readonly startMs: number;
   readonly read: Float32Array;
   readonly update: Float32Array;
 }
@@ -39,6 +40,7 @@ export class Timeline {
   readonly #intervals: Interval[] = [];
   readonly #startMs = performance.now();
   #last: Totals;
+  #endMs = Infinity;
 
   constructor(cluster: Cluster, meter: Meter, rows: Rows, intervalMs: number) {
     this.#cluster = cluster;
@@ -64,7 +66,15 @@ export class Timeline {
     } finally {
       clearInterval(timer);
       await this.#endInterval(phase);
+      for (const [i, one] of this.#intervals.entries())
+        if (one.startMs > this.#endMs) this.#intervals[i] = { ...one, phase: "between" };
+      this.#endMs = Infinity;
     }
+  }
+
+  /** The intervals of the current phase that begin after `ms` do not count for it. */
+  endPhaseAt(ms: number): void {
+    this.#endMs = ms;
   }
 
   printPhases(): void {
@@ -86,6 +96,7 @@ export class Timeline {
     this.#last = { ms, cpuSeconds, diskBytes: writtenBytes, userBytes, failed };
     const interval: Interval = {
       phase,
+      startMs: last.ms,
       ms: ms - last.ms,
       cpuSeconds: cpuSeconds - last.cpuSeconds,
       diskBytes: writtenBytes - last.diskBytes,

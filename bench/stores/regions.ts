@@ -14,7 +14,7 @@ export interface RegionJson {
   readonly epoch: { readonly conf_ver: number; readonly version: number };
   readonly approximate_size: number;
   readonly peers: readonly { readonly store_id: number; readonly role?: number }[];
-  readonly pending_peers?: readonly unknown[];
+  readonly pending_peers?: readonly { readonly store_id: number }[];
   readonly down_peers?: readonly unknown[];
   readonly leader: { readonly id: number; readonly store_id: number } | null;
 }

@@ -66,6 +66,24 @@ export function decodeMemcomparable(text: Key, offset: number = 0): DecodedKey {
   return { ok: false, reason: "malformed_key", offset: text.length };
 }
 
+/** Whether `text` is an encoded key, with or without a suffix. Transactions store no others. */
+export function isEncodedKey(text: Key): boolean {
+  const decoded = decodeMemcomparable(text);
+  return decoded.ok && (text.length === decoded.end || text.length === decoded.end + SUFFIX_BYTES);
+}
+
+/** As `isEncodedKey`, for a range of bytes. */
+export function isEncodedKeyAt(bytes: Uint8Array, start: number, end: number): boolean {
+  const rest = (end - start) % GROUP_ENCODED;
+  const last = end - rest - 1;
+  if ((rest !== 0 && rest !== SUFFIX_BYTES) || last < start) return false;
+  for (let at = start + GROUP; at < last; at += GROUP_ENCODED) if (bytes[at] !== FULL) return false;
+  const padding = FULL - bytes[last]!;
+  if (padding === 0 || padding > GROUP) return false;
+  for (let at = last - padding; at < last; at++) if (bytes[at] !== 0) return false;
+  return true;
+}
+
 /**
  * The first encoded key that is not before `text`, which may be a part of one, one with something
  * behind it, or anything else. As it begins none of the others, whatever follows those lies on one

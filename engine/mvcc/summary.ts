@@ -1,5 +1,5 @@
 /** Summarizes the versions in a table of the `write` family, so that GC can skip the table. */
-import { SUFFIX_BYTES } from "../base/memcomparable.ts";
+import { isEncodedKeyAt, SUFFIX_BYTES } from "../base/memcomparable.ts";
 import { type EntryBytes, NO_VALUE } from "../storage/table/entry-bytes.ts";
 import { NEVER, type ValueSummary } from "../storage/table/types.ts";
 import type { Summarizer } from "../storage/table/writer.ts";
@@ -12,6 +12,7 @@ export class VersionSummarizer implements Summarizer {
   private readonly newest: TimestampWords = new TimestampWords();
   private readonly garbage: TimestampWords = TimestampWords.of(NEVER);
   private expiresAtMs = 0;
+  private hasRawKeys = false;
   /** The timestamp of the last version, and whether that is of the key of the last entry. */
   private readonly commitTs: TimestampWords = new TimestampWords();
   private hasVersion = false;
@@ -21,6 +22,7 @@ export class VersionSummarizer implements Summarizer {
     const { commitTs, oldest, newest } = this;
     const { values, valueStart, valueEnd } = entry;
     const length = entry.keyEnd - entry.keyStart;
+    this.hasRawKeys ||= !isEncodedKeyAt(entry.keys, entry.keyStart, entry.keyEnd);
     this.hasVersion &&= length === this.lastLength && shared >= length - SUFFIX_BYTES;
     this.lastLength = length;
     if (valueEnd === NO_VALUE || length <= SUFFIX_BYTES) return;
@@ -39,12 +41,13 @@ export class VersionSummarizer implements Summarizer {
   }
 
   finish(): ValueSummary {
-    const { oldest, newest, garbage, expiresAtMs } = this;
+    const { oldest, newest, garbage, expiresAtMs, hasRawKeys } = this;
     return {
       oldestTs: oldest.timestamp,
       newestTs: newest.timestamp,
       garbageTs: garbage.timestamp,
       expiresAtMs,
+      hasRawKeys,
     };
   }
 

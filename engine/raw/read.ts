@@ -4,6 +4,7 @@
  */
 import { crc64 } from "../base/checksum.ts";
 import { EMPTY_BYTES, type Key, keyToBytes } from "../base/bytes.ts";
+import { isEncodedKey } from "../base/memcomparable.ts";
 import type { KeyRange } from "../base/range.ts";
 import type { ColumnFamily } from "../storage/types.ts";
 import type { KvView } from "../storage/view.ts";
@@ -33,6 +34,7 @@ export interface RawScan {
   /** From the end of the range downwards. */
   readonly reverse: boolean;
   readonly withExpiry?: boolean;
+  readonly skipTransactional?: boolean;
 }
 
 /** The user's value, or undefined. A view of what is stored. */
@@ -58,7 +60,8 @@ export function scan(view: RawView, what: RawScan): readonly RawPair[] {
   if (what.reverse) cursor.seekBefore(upper);
   else cursor.seek(lower);
   while (cursor.valid) {
-    if (isLive(cursor.value, view.mode.ttlEnabled, view.nowSeconds)) {
+    const isSkipped = what.skipTransactional === true && isEncodedKey(cursor.key);
+    if (!isSkipped && isLive(cursor.value, view.mode.ttlEnabled, view.nowSeconds)) {
       const value = what.keyOnly ? EMPTY_BYTES : userValue(cursor.value, view.mode.ttlEnabled);
       const key = wireKey(view.mode, cursor.key);
       if (what.withExpiry !== true) pairs.push({ key, value });

@@ -332,14 +332,21 @@ function scanned(
   view: RawView,
   cf: ColumnFamily,
   { startKey, endKey }: { readonly startKey: Key; readonly endKey: Key },
-  { keyOnly, reverse, withExpiry = false }: Pick<RawScan, "keyOnly" | "reverse" | "withExpiry">,
+  {
+    keyOnly,
+    reverse,
+    withExpiry = false,
+    skipTransactional = false,
+  }: Omit<RawScan, "cf" | "range" | "limit">,
   limit: number,
   bounds: KeyRange,
 ): KvPair[] {
   if (reverse && startKey === EMPTY_KEY) return [];
   const asked = reverse ? { start: endKey, end: startKey } : { start: startKey, end: endKey };
   const range = within(asked, bounds);
-  return scan(view, { cf, range, limit, keyOnly, reverse, withExpiry }).map(toKvPair);
+  return scan(view, { cf, range, limit, keyOnly, reverse, withExpiry, skipTransactional }).map(
+    toKvPair,
+  );
 }
 
 const toKvPair = (pair: RawPair): KvPair => KvPair.make(pair);

@@ -3,6 +3,7 @@
  * end in an expiry. Where none does, the result is only too early.
  */
 import { readU32 } from "../base/big-endian.ts";
+import { isEncodedKeyAt } from "../base/memcomparable.ts";
 import type { EntryBytes } from "../storage/table/entry-bytes.ts";
 import { NEVER, type ValueSummary } from "../storage/table/types.ts";
 import type { Summarizer } from "../storage/table/writer.ts";
@@ -12,8 +13,10 @@ const LAST_SECOND = 2 ** 32;
 
 export class ExpirySummarizer implements Summarizer {
   private earliest: number = Number.POSITIVE_INFINITY;
+  private hasRawKeys = false;
 
-  add({ values, valueStart, valueEnd }: EntryBytes): void {
+  add({ keys, keyStart, keyEnd, values, valueStart, valueEnd }: EntryBytes): void {
+    this.hasRawKeys ||= !isEncodedKeyAt(keys, keyStart, keyEnd);
     if (valueEnd - valueStart < 8) return;
     const seconds =
       readU32(values, valueEnd - 8) === 0 ? readU32(values, valueEnd - 4) : LAST_SECOND;
@@ -22,6 +25,12 @@ export class ExpirySummarizer implements Summarizer {
 
   finish(): ValueSummary {
     const expiresAtMs = Number.isFinite(this.earliest) ? 1000 * this.earliest : 0;
-    return { oldestTs: NEVER, newestTs: 0n, garbageTs: NEVER, expiresAtMs };
+    return {
+      oldestTs: NEVER,
+      newestTs: 0n,
+      garbageTs: NEVER,
+      expiresAtMs,
+      hasRawKeys: this.hasRawKeys,
+    };
   }
 }

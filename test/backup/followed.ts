@@ -12,6 +12,7 @@ import { Cluster } from "../../engine/client/cluster.ts";
 import type { Ports } from "../../engine/client/ports.ts";
 import { Ending } from "../../engine/client/signals.ts";
 import type { TxnClient } from "../../engine/client/txn-client.ts";
+import type { TikvCall } from "../../engine/protocol/services.ts";
 import { Volume } from "../../sim/workloads/backup/directory.ts";
 import { SimulatedCluster } from "../client/simulated.ts";
 import { pairsOf } from "./fixtures.ts";
@@ -29,6 +30,8 @@ export class Followed {
   gcTtlSeconds = 600;
   /** Called before the backup scans keys. */
   beforeScan: (() => Promise<void>) | undefined;
+  /** Changes the backup's calls to stores. */
+  edit = (call: TikvCall): TikvCall => call;
 
   constructor(txn: TxnClient, ports: Ports) {
     this.txn = txn;
@@ -40,7 +43,7 @@ export class Followed {
     const { ports } = this.cluster;
     const tikv: Ports["transport"]["tikv"] = async (address, call, options) => {
       if (call.method === "KvScan") await this.beforeScan?.();
-      return ports.transport.tikv(address, call, options);
+      return ports.transport.tikv(address, this.edit(call), options);
     };
     const own = { ...ports, transport: { ...ports.transport, tikv } };
     return {

@@ -41,6 +41,11 @@ const rawOf = (site: Followed): RawClient => new RawClient(site.run().connect("r
 test("a raw key is named, or lies where the search says that it was cut short", () =>
   withFollowed(async (site) => {
     const raw = rawOf(site);
+    // Stores of 0.5.0 ignore that field.
+    site.edit = (call) =>
+      call.method === "RawScan"
+        ? { ...call, request: { ...call.request, skipTransactional: false } }
+        : call;
     await write(site, 0, 50);
     assert.is(await search(site), "");
     await write(site, 50, 700);
@@ -63,6 +68,19 @@ test("a raw key is named, or lies where the search says that it was cut short", 
       },
     );
     await fc.assert(property, { numRuns: 12, endOnFailure: true, includeErrorInReport: true });
+  }));
+
+test("the search is complete without raw keys, and finds one in a memtable or a table", () =>
+  withFollowed(async (site) => {
+    await write(site, 0, 700);
+    assert.is(await search(site), "");
+    await rawOf(site).put("doc/500x", "1");
+    assert.match(await search(site), 'such as "doc/500x"');
+    await rawOf(site).delete("doc/500x");
+    assert.is(await search(site), "");
+    await rawOf(site).put("a", "1");
+    await write(site, 0, 700);
+    assert.match(await search(site), 'such as "a"');
   }));
 
 test("a raw backup names both kinds of keys in the column family write, in either order", () =>

@@ -1,13 +1,15 @@
 import fc from "fast-check";
 import * as assert from "uvu/assert";
 import { AssertionError } from "../../engine/base/assert.ts";
-import { hex, keyFromBytes } from "../../engine/base/bytes.ts";
+import { hex, keyFromBytes, keyToBytes } from "../../engine/base/bytes.ts";
 import type { Key } from "../../engine/base/bytes.ts";
 import {
   ceilMemcomparable,
   decodeMemcomparable,
   descendingSuffix,
   encodeMemcomparable,
+  isEncodedKey,
+  isEncodedKeyAt,
   readDescendingSuffix,
 } from "../../engine/base/memcomparable.ts";
 import { suite } from "../harness.ts";
@@ -124,6 +126,19 @@ test("of one key the newest version comes first", () => {
     () => descendingSuffix(-1n),
     (e: unknown) => e instanceof AssertionError,
   );
+});
+
+test("both tests for a transaction's key agree, also if one byte is changed", () => {
+  const suffix = fc.nat(10).map((length) => "\xf7".repeat(length));
+  const byte = fc.constantFrom(0, 1, 0xf6, 0xf7, 0xfe, 0xff);
+  const property = fc.property(anyKey, suffix, fc.nat(50), byte, (key, end, at, value) => {
+    const bytes = Uint8Array.from(keyToBytes(`xy${encodeMemcomparable(key)}${end}z` as Key));
+    assert.is(isEncodedKeyAt(bytes, 2, bytes.length - 1), [0, 8].includes(end.length));
+    bytes[at] = value;
+    const expected = isEncodedKey(keyFromBytes(bytes.subarray(2, -1)));
+    assert.is(isEncodedKeyAt(bytes, 2, bytes.length - 1), expected);
+  });
+  fc.assert(property, { numRuns: 3000 });
 });
 
 test.run();

@@ -55,18 +55,24 @@ export class ClusterData {
     return this.cluster.placement.timestamp(this.backoff());
   }
 
-  /** Cuts ranges at the current region borders. This only divides work: they may change. */
+  /**
+   * Cuts ranges at the current region borders. This only divides work: they may change. The
+   * leaders' stores take turns in the result, so that concurrent workers use all of them.
+   */
   async byRegion(ranges: readonly KeyRange[]): Promise<KeyRange[]> {
-    const parts: KeyRange[] = [];
+    const parts: { readonly part: KeyRange; readonly round: number }[] = [];
+    const counts = new Map<number, number>();
     for (const { start: first, end } of ranges) {
       for (let start: Key | undefined = first; start !== undefined;) {
         const located: Located = await this.cluster.locate(this.backoff(), start);
         const part: KeyRange = within({ start, end }, located);
-        parts.push(part);
+        const round = counts.get(located.route.peer.storeId) ?? 0;
+        counts.set(located.route.peer.storeId, round + 1);
+        parts.push({ part, round });
         start = part.end === end ? undefined : part.end;
       }
     }
-    return parts;
+    return parts.sort((a, b) => a.round - b.round).map(({ part }) => part);
   }
 
   /** Reads one page ahead. Raw data has no versions, and ignores `timestamp`. */
@@ -90,9 +96,14 @@ export class ClusterData {
   }
 
   /** The first keys of a range, from one region. */
-  keyPage({ start, end }: KeyRange, at: Timestamp, limit: number): Promise<EntryPage> {
+  keyPage(
+    { start, end }: KeyRange,
+    at: Timestamp,
+    limit: number,
+    skipTransactional: boolean,
+  ): Promise<EntryPage> {
     const request = { start, end, limit, reverse: false, keysOnly: true, sizer: new ReplySizer() };
-    if (this.isRaw) return this.#rawPage(request);
+    if (this.isRaw) return this.#rawPage(request, skipTransactional);
     const snapshot = new Snapshot(this.cluster, new LockResolver(this.cluster), at, {});
     return this.#snapshotPage(snapshot, request);
   }
@@ -201,11 +212,17 @@ export class ClusterData {
     return { entries, next };
   }
 
-  async #rawPage(request: PageRequest): Promise<EntryPage> {
+  async #rawPage(request: PageRequest, skipTransactional = false): Promise<EntryPage> {
     const { cluster } = this;
     const backoff = this.backoff();
     const { keysOnly: keyOnly } = request;
-    const common = { cf: this.cf, pageBytes: TARGET_BYTES, keyOnly, withExpiry: !keyOnly };
+    const common = {
+      cf: this.cf,
+      pageBytes: TARGET_BYTES,
+      keyOnly,
+      withExpiry: !keyOnly,
+      skipTransactional,
+    };
     let entries: readonly Entry[] = [];
     const page = await pageOf(
       cluster,

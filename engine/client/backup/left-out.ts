@@ -1,6 +1,6 @@
 /** Finds the keys in the range of a backup that are of another kind than the backup. */
 import { type Key, prefixEnd } from "../../base/bytes.ts";
-import { decodeMemcomparable, SUFFIX_BYTES } from "../../base/memcomparable.ts";
+import { isEncodedKey } from "../../base/memcomparable.ts";
 import { isEmptyRange, type KeyRange } from "../../base/range.ts";
 import { ClusterData } from "./cluster-data.ts";
 import { quoted } from "./entries.ts";
@@ -18,6 +18,8 @@ interface Found {
   readonly key?: Key;
   readonly unread?: Key;
 }
+
+const isRaw = (key: Key): boolean => !isEncodedKey(key);
 
 /** A description of each kind of keys that `plan` leaves out, or may leave out. */
 export async function keysLeftOut(run: Run, plan: Manifest): Promise<string[]> {
@@ -48,7 +50,6 @@ export async function keysLeftOut(run: Run, plan: Manifest): Promise<string[]> {
     return lines;
   }
   // Both kinds share the column families. Transactions keep their long values in `default`.
-  const isRaw = (key: Key): boolean => !isTransactional(key);
   if (mode !== "raw" || plan.cf !== "default")
     await report(raw, { mode: "raw", cf: "default" }, isRaw);
   if (mode !== "raw") return lines;
@@ -59,14 +60,15 @@ export async function keysLeftOut(run: Run, plan: Manifest): Promise<string[]> {
       isRaw,
       false,
     );
-    if (cf === "write") await report(transactional, { cf }, isTransactional, false);
+    if (cf === "write") await report(transactional, { cf }, isEncodedKey, false);
   }
   return lines;
 }
 
 /**
  * Searches breadth-first by prefix, because applications keep each kind of data under its own:
- * after a page, it seeks past the keys that share a prefix with it, and reads those later.
+ * after a page, it seeks past the keys that share a prefix with it, and reads those later. A region
+ * whose tables are known to have no raw keys takes one page.
  */
 async function search(
   data: ClusterData,
@@ -86,7 +88,7 @@ async function search(
         return { unread: starts.reduce((a, b) => (b < a ? b : a)) };
       }
       const limit = keys > 0 ? pageKeys : Math.min(pageKeys, SEEK_KEYS);
-      const { entries, next } = await data.keyPage(range, now, limit);
+      const { entries, next } = await data.keyPage(range, now, limit, fits === isRaw);
       const found = entries.find(({ key }) => fits(key));
       if (found !== undefined) return { key: found.key };
       keys -= entries.length;
@@ -106,10 +108,4 @@ function nextPrefix({ start, end }: KeyRange): Key | undefined {
     if (border !== "" && !isEmptyRange({ start: border, end })) return border;
   }
   return undefined;
-}
-
-/** Whether a stored key has the form of a lock's key or of a version's. */
-function isTransactional(stored: Key): boolean {
-  const decoded = decodeMemcomparable(stored);
-  return decoded.ok && [0, SUFFIX_BYTES].includes(stored.length - decoded.end);
 }

@@ -4863,6 +4863,8 @@ export interface RawScanRequest {
   readonly withExpiry: boolean;
   /** Not in TiKV; level 6. Asks for a data file of a backup in place of pairs. */
   readonly file: DataFileRequest | undefined;
+  /** Not in TiKV. The store may leave out the keys that have the form of a transaction's. */
+  readonly skipTransactional: boolean;
 }
 
 export const RawScanRequest: MessageCodec<RawScanRequest> = messageCodec(
@@ -4884,6 +4886,7 @@ function makeRawScanRequest(partial: Partial<RawScanRequest> = {}): RawScanReque
     pageBytes: partial.pageBytes ?? 0,
     withExpiry: partial.withExpiry ?? false,
     file: partial.file,
+    skipTransactional: partial.skipTransactional ?? false,
   };
 }
 
@@ -4898,6 +4901,7 @@ export function readRawScanRequest(r: Reader, end: number): RawScanRequest {
   let pageBytes: number = 0;
   let withExpiry: boolean = false;
   let file: DataFileRequest | undefined;
+  let skipTransactional: boolean = false;
   while (r.at < end) {
     const tag = reader.tag(r);
     switch (tag) {
@@ -4931,6 +4935,9 @@ export function readRawScanRequest(r: Reader, end: number): RawScanRequest {
       case 8018:
         file = readDataFileRequest(r, reader.nestedEnd(r));
         break;
+      case 8024:
+        skipTransactional = reader.bool(r);
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -4947,10 +4954,14 @@ export function readRawScanRequest(r: Reader, end: number): RawScanRequest {
     pageBytes,
     withExpiry,
     file,
+    skipTransactional,
   };
 }
 
 export function writeRawScanRequest(w: Writer, m: RawScanRequest): void {
+  if (m.skipTransactional) {
+    writer.boolField(w, 8024, m.skipTransactional);
+  }
   if (m.file !== undefined) {
     const before = w.size;
     writeDataFileRequest(w, m.file);

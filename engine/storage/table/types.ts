@@ -59,6 +59,8 @@ export interface ValueSummary {
   readonly garbageTs: bigint;
   /** No value expires earlier, in Unix milliseconds; 0 if none does. */
   readonly expiresAtMs: number;
+  /** A key does not have the form that transactions store. */
+  readonly hasRawKeys: boolean;
 }
 
 export const NEVER: bigint = 2n ** 64n - 1n;

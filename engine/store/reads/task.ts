@@ -13,6 +13,7 @@ import { ENTRY_WORK, ReadBudget, type TombstoneRuns } from "../../storage/read-b
 import type { ColumnFamily } from "../../storage/types.ts";
 import type { ReadConfig, StoreEffect } from "../types.ts";
 import { inspectedFamily, mvccSlice } from "./mvcc-slices.ts";
+import { forRawKeySearch } from "./raw-key-search.ts";
 import { rawSlice } from "./raw-slices.ts";
 import { isFailure, joinParts, replyBytes, type ReplyParts } from "./replies.ts";
 import type { Position } from "./slice.ts";
@@ -58,7 +59,7 @@ export const isMvcc = (call: ReadTask["call"]): call is MvccRead => isMvccRead(c
 
 /** Does about `sliceWork` of the task. */
 export function runTask(task: ReadTask, tables: TableReader, config: ReadConfig): TaskStep {
-  const { call, snapshot } = task;
+  const { call, snapshot } = forRawKeySearch(task);
   assert(call.method !== "Coprocessor", "coprocessor requests run as jobs");
   let { at, skipped, parts, bytes } = task;
   let work = 0;

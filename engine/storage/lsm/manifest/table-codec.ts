@@ -5,7 +5,7 @@
  * table  [number, family, size, entries, tombstones, [[start, end], …], smallest, largest,
  *         largest is exclusive, crc32, summary?]      family: 0 default, 1 lock, 2 write
  *                                                     crc32: 0 if it was not computed
- * summary  [oldest ts, newest ts, garbage ts, expiry, data size, is compressible]
+ * summary  [oldest ts, newest ts, garbage ts, expiry, data size, is compressible, has raw keys]
  * ```
  */
 import { keyToBytes } from "../../../base/bytes.ts";
@@ -46,6 +46,7 @@ const summaryToTuple = (summary: TableSummary): readonly unknown[] => [
   summary.expiresAtMs,
   summary.dataSize,
   summary.isCompressible,
+  summary.hasRawKeys,
 ];
 
 /** For use within `decodeWith`. The result has no views of the decoded bytes. */
@@ -68,7 +69,7 @@ export function readTable(value: unknown): TableMeta {
 }
 
 function readSummary(value: unknown): TableSummary {
-  const tuple = expectTuple(value, 6, "table summary");
+  const tuple = expectTuple(value, 7, "table summary");
   return {
     oldestTs: expectTimestamp(tuple[0], "oldest timestamp"),
     newestTs: expectTimestamp(tuple[1], "newest timestamp"),
@@ -76,6 +77,7 @@ function readSummary(value: unknown): TableSummary {
     expiresAtMs: expectCount(tuple[3], "expiry"),
     dataSize: expectCount(tuple[4], "data size"),
     isCompressible: expectBoolean(tuple[5], "is compressible"),
+    hasRawKeys: expectBoolean(tuple[6], "has raw keys"),
   };
 }
 
