@@ -136,7 +136,7 @@ function findOlderLocks(
   operations: readonly KvOperation[],
 ): readonly boolean[] | undefined {
   const { data } = turn;
-  const isLarge = data.lockEntries >= (turn.config.manyEntries ?? MANY_ENTRIES);
+  const isLarge = data.lockEntries >= (turn.regionConfig.manyEntries ?? MANY_ENTRIES);
   if (turn.replaying || !isLarge || !operations.some(deletesLock)) return undefined;
   const read = tryRead(turn, "optional", 0, (view) =>
     operations.map((one) => !deletesLock(one) || data.mayBeOlder(view, "lock", one.key)),
@@ -163,7 +163,7 @@ function applyRaw(turn: Turn, replica: Replica, entry: RawEntry, below: Below): 
     perform: (operation) => perform(turn, operation),
   };
   for (const command of entry.commands) {
-    results.push(evaluate(command, target, turn.config.raw, entry.nowSeconds));
+    results.push(evaluate(command, target, turn.regionConfig.raw, entry.nowSeconds));
   }
   return { type: "raw", results };
 }

@@ -14,7 +14,7 @@ const REASON = "the leader was deposed before it applied the write";
 export function expireProposals(turn: Turn, replica: Replica, graceMs: number): Replica {
   if (isLeader(replica.raft) || !replica.pending.some(hasRepeatable)) return replica;
   const now = turn.now.monotonicMs;
-  const limit = now - turn.config.raft.electionMs / 2 - graceMs;
+  const limit = now - turn.regionConfig.raft.electionMs / 2 - graceMs;
   const pending = replica.pending.flatMap((entry): readonly Pending[] => {
     if (!hasRepeatable(entry)) return [entry];
     if (entry.deposedAt === undefined) return [{ ...entry, deposedAt: now }];

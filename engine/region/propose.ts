@@ -72,11 +72,15 @@ export function pack(
       continue;
     }
     const size = sizeOf(write.commands);
-    if (size > turn.config.maxEntryBytes) {
-      fail(turn, write.part, raftEntryTooLarge(replica.region.id, size, turn.config.maxEntryBytes));
+    if (size > turn.regionConfig.maxEntryBytes) {
+      fail(
+        turn,
+        write.part,
+        raftEntryTooLarge(replica.region.id, size, turn.regionConfig.maxEntryBytes),
+      );
       continue;
     }
-    if (bytes + size > turn.config.batchBytes) close();
+    if (bytes + size > turn.regionConfig.batchBytes) close();
     parts.push(write.part);
     for (const command of write.commands) commands.push(command);
     bytes += size;

@@ -7,7 +7,7 @@ import type { Turn } from "./turn.ts";
 /** Every group of every store draws its election timeouts from a seed of its own. */
 export const raftConfig = (turn: Turn, region: RegionId, peer: PeerId): RaftConfig =>
   configOf(
-    turn.config.raft,
+    turn.regionConfig.raft,
     peer,
     (Math.imul(turn.seed, 0x9e3779b1) ^
       Math.imul(region, 0x85ebca6b) ^

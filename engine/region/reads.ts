@@ -97,7 +97,7 @@ export function dropReads(turn: Turn, replica: Replica, ticket: Ticket): Replica
  * take as long again, so the grace is added.
  */
 export function expireReads(turn: Turn, replica: Replica, graceMs: number): Replica {
-  const limit = turn.now.monotonicMs - turn.config.readTimeoutMs - graceMs;
+  const limit = turn.now.monotonicMs - turn.regionConfig.readTimeoutMs - graceMs;
   if (!replica.reads.some((waiting) => waiting.since < limit)) return replica;
   return refuseWhere(turn, replica, "the read index timed out", (waiting) => waiting.since < limit);
 }

@@ -38,7 +38,7 @@ export interface Turn {
   /** Only `store/leases/promises.ts` changes it. */
   readonly promises: Promises;
   readonly store: StoreId;
-  readonly config: RegionConfig;
+  readonly regionConfig: RegionConfig;
   /**
    * At or above every safe point at which local data was collected. Reads below it are rejected.
    * Undefined while unknown, as after a restart. Only `safe-point.ts` changes it.

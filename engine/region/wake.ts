@@ -32,12 +32,12 @@ const awakeEntry = ({ replicas }: Turn, replica: Replica): Awake | undefined =>
 /** True if the replica is awake and has had a request lately. */
 export const isRequested = (turn: Turn, replica: Replica): boolean =>
   turn.now.monotonicMs - (awakeEntry(turn, replica)?.requestedAt ?? NEVER_MS) <
-  REQUEST_TIMEOUTS * turn.config.raft.electionMs;
+  REQUEST_TIMEOUTS * turn.regionConfig.raft.electionMs;
 
 /** True if the replica has left the queue within the last election timeout. */
 export const isJustDequeued = (turn: Turn, replica: Replica): boolean =>
   turn.now.monotonicMs - (awakeEntry(turn, replica)?.dequeuedAt ?? NEVER_MS) <
-  turn.config.raft.electionMs;
+  turn.regionConfig.raft.electionMs;
 
 /** True if this hibernating leader has writes that its followers may not have applied. */
 export const isReplicating = ({ replicas }: Turn, replica: Replica): boolean =>
@@ -161,7 +161,7 @@ export function prepareForRequest(turn: Turn, replica: Replica): Replica {
 /** A request keeps a leader awake, and lets a follower campaign before the others on its store. */
 export function wakeForRequest(turn: Turn, replica: Replica): Replica {
   const now = turn.now.monotonicMs;
-  const { heartbeatMs, electionMs } = turn.config.raft;
+  const { heartbeatMs, electionMs } = turn.regionConfig.raft;
   const { raft } = replica;
   const entry = awakeEntry(turn, replica);
   let current = replica;
@@ -187,7 +187,7 @@ export const raftWithContact = ({ replicas, now }: Turn, replica: Replica): Raft
 
 export const isLeaderSilent = (turn: Turn, replica: Replica, graceMs: number = 0): boolean =>
   turn.now.monotonicMs - graceMs - seenAt(turn, replica, replica.raft.leader) >=
-  turn.config.raft.electionMs;
+  turn.regionConfig.raft.electionMs;
 
 /** When the store of `peer` was last heard. */
 export const seenAt = ({ replicas }: Turn, replica: Replica, peer: PeerId): number =>

@@ -7,7 +7,7 @@ import type { Turn } from "../region/turn.ts";
 import type { StoreConfig, StoreEffect } from "./types.ts";
 
 export interface BaseTurn extends Turn {
-  readonly settings: StoreConfig;
+  readonly storeConfig: StoreConfig;
   readonly effects: StoreEffect[];
   lastTicket: Ticket;
 }

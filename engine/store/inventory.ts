@@ -61,7 +61,7 @@ export function inventoryPage(
   return {
     ...page,
     clusterId: identity.cluster,
-    store: describeStore({ settings: state.config, pd: state.pd, store: identity.store }),
+    store: describeStore({ storeConfig: state.config, pd: state.pd, store: identity.store }),
     featureLevel: state.storage.log.level,
     maxId: Math.max(page.maxId, identity.store),
     latestMs: Math.ceil(Math.max(recordedMs, now.wallMs, oracleMs)),

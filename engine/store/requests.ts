@@ -30,11 +30,11 @@ import { noteMutations } from "./pd/expiry-report.ts";
 import { onRawWrite } from "./scheduler/raw.ts";
 
 export function onRequest(turn: StoreTurn, ticket: Ticket, given: TikvCall): void {
-  const call = turn.config.raw.apiV2 === true ? admitKeys(turn, ticket, given) : given;
+  const call = turn.regionConfig.raw.apiV2 === true ? admitKeys(turn, ticket, given) : given;
   if (call === undefined) return;
   const { method } = call;
   // Transactional values lack the expiry suffix of raw values.
-  if (isRawOnly(turn.config.raw) && (isMvccRead(method) || isMvccWrite(method))) {
+  if (isRawOnly(turn.regionConfig.raw) && (isMvccRead(method) || isMvccWrite(method))) {
     // GC scans all regions for locks, and there are none.
     if (method === "KvScanLock") {
       reply(turn, ticket, { method, response: ScanLockResponse.make() });

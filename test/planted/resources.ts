@@ -76,7 +76,7 @@ export const RESOURCE_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: "engine/store/scheduler/batch.ts",
-        find: " || entry.bytes + bytes > turn.config.batchBytes",
+        find: " || entry.bytes + bytes > turn.regionConfig.batchBytes",
         replace: "",
       },
     ],

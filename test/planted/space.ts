@@ -10,7 +10,7 @@ export const SPACE_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: "engine/store/space/catch-up.ts",
-        find: "<= catchUpBytes(turn.settings))",
+        find: "<= catchUpBytes(turn.storeConfig))",
         replace: "<= Infinity)",
       },
     ],

@@ -38,8 +38,8 @@ export const TIMING_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: "engine/region/wake.ts",
-        find: "replica.raft.leader) >=\n  turn.config.raft.electionMs;",
-        replace: "replica.raft.leader) >= 20 * turn.config.raft.electionMs;",
+        find: "replica.raft.leader) >=\n  turn.regionConfig.raft.electionMs;",
+        replace: "replica.raft.leader) >= 20 * turn.regionConfig.raft.electionMs;",
       },
     ],
     scenarios: ["raft-groups", "swarm"],
@@ -52,8 +52,8 @@ export const TIMING_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: "engine/store/flow/control.ts",
-        find: "  return (turn.throttling ??= decideThrottling(usageOf(turn), turn.settings.throttle));",
-        replace: `  turn.throttling ??= decideThrottling(usageOf(turn), turn.settings.throttle);
+        find: "  return (turn.throttling ??= decideThrottling(usageOf(turn), turn.storeConfig.throttle));",
+        replace: `  turn.throttling ??= decideThrottling(usageOf(turn), turn.storeConfig.throttle);
   const wasSlowed = turn.throttling.type === "open" && turn.flow.bucket.bytes !== 0;
   return wasSlowed ? { type: "slow", bytesPerSecond: 400 } : turn.throttling;`,
       },

@@ -7,7 +7,8 @@ import type { Turn } from "../turn.ts";
 /** As `concurrent-send-snap-limit` and `concurrent-recv-snap-limit` in TiKV. */
 export const DEFAULT_MAX_SNAPSHOTS = 32;
 
-const limitOf = ({ config }: Turn): number => config.maxSnapshots ?? DEFAULT_MAX_SNAPSHOTS;
+const limitOf = ({ regionConfig }: Turn): number =>
+  regionConfig.maxSnapshots ?? DEFAULT_MAX_SNAPSHOTS;
 
 /**
  * Receivers below level 3 take one piece at a time, and need tables that range-delete the region.
@@ -26,7 +27,7 @@ export const freeSendSlots = (turn: Turn): number => limitOf(turn) - turn.replic
 
 /** A transfer does not count once it is complete, or silent for so long that its sender is gone. */
 export function mayReceive(turn: Turn, replica: Replica): boolean {
-  const sinceMs = turn.now.monotonicMs - turn.config.snapshotGiveUpMs;
+  const sinceMs = turn.now.monotonicMs - turn.regionConfig.snapshotGiveUpMs;
   const others = turn.replicas
     .active()
     .filter(

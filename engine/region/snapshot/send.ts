@@ -119,7 +119,7 @@ function sendPieces(
       return cancelled.replica;
     }
     chargeBulk(turn, content.length);
-    const last = sequence === pieceCount(made.tables, turn.config.chunkBytes);
+    const last = sequence === pieceCount(made.tables, turn.regionConfig.chunkBytes);
     const isRange = "file" in content;
     const piece = {
       index,
@@ -142,7 +142,7 @@ function pieceOf(
   sequence: number,
 ): Uint8Array | FileRange | undefined {
   if (sequence === 0) return encodeHead(made, turn.wire);
-  const place = pieceAt(made.tables, sequence, turn.config.chunkBytes);
+  const place = pieceAt(made.tables, sequence, turn.regionConfig.chunkBytes);
   if (place === undefined) return undefined;
   if (source === undefined) return rangeOfPiece(place);
   const { table, offset, length } = place;
@@ -163,7 +163,7 @@ const windowOf = (turn: Turn, { generation }: Replica): number =>
 function waitingPieces(turn: Turn, replica: Replica, sending: Sending): Moved | undefined {
   const made = replica.generation?.made;
   if (made === undefined || !admitsBulk(turn)) return undefined;
-  const last = pieceCount(made.tables, turn.config.chunkBytes);
+  const last = pieceCount(made.tables, turn.regionConfig.chunkBytes);
   const moved = fillWindow(sending, last, windowOf(turn, replica));
   return moved.pieces.length > 0 ? moved : undefined;
 }
@@ -177,7 +177,7 @@ export function onAck(turn: Turn, replica: Replica, ack: SnapshotAck): Sent {
   if (snapshot?.sending === undefined || made === undefined) return { replica, inputs: NOTHING };
   const { sending } = snapshot;
   if (ack.status === "more") {
-    const last = pieceCount(made.tables, turn.config.chunkBytes);
+    const last = pieceCount(made.tables, turn.regionConfig.chunkBytes);
     const size = windowOf(turn, replica);
     const moved = slideWindow(sending, ack.next, last, size, turn.now.monotonicMs);
     if (moved === undefined) return { replica, inputs: NOTHING };
@@ -226,7 +226,7 @@ function withOutgoing(
 
 /** Ends the requests of followers that have become silent, before tables are made for them. */
 export function dropSilentFollowers(turn: Turn, replica: Replica): Sent {
-  const sinceMs = turn.now.monotonicMs - turn.config.raft.electionMs;
+  const sinceMs = turn.now.monotonicMs - turn.regionConfig.raft.electionMs;
   const silent = replica.outgoing.filter(({ to }) =>
     replica.raft.peers.some(({ peer, heardMs }) => peer === to && heardMs <= sinceMs),
   );
@@ -239,7 +239,7 @@ export function dropSilentFollowers(turn: Turn, replica: Replica): Sent {
 /** Sends again what was not answered, gives up what never is, begins what has waited. */
 export function tickSending(turn: Turn, replica: Replica): Sent {
   const now = turn.now.monotonicMs;
-  const { snapshotGiveUpMs, chunkRetryMs } = turn.config;
+  const { snapshotGiveUpMs, chunkRetryMs } = turn.regionConfig;
   const inputs: RaftInput[] = [];
   let current = replica;
   for (const snapshot of replica.outgoing) {

@@ -51,8 +51,8 @@ const DATA_METHODS: ReadonlySet<Method> = new Set<Method>([
 
 const SHOWN_KEY_BYTES = 32;
 
-export const apiVersionOf = ({ config }: AdmissionTurn): APIVersion =>
-  config.raw.apiV2 === true ? APIVersion.V2 : APIVersion.V1;
+export const apiVersionOf = ({ regionConfig }: AdmissionTurn): APIVersion =>
+  regionConfig.raw.apiV2 === true ? APIVersion.V2 : APIVersion.V1;
 
 /**
  * On a version 2 store: returns the call with raw keys in their stored form and with its keyspace

@@ -49,7 +49,7 @@ export function isRawInside(
 ): boolean {
   const stray = strayKey(call, { start: region.startKey, end: region.endKey });
   if (stray === undefined) return true;
-  answerError(turn, ticket, call, keyNotInRegion(wireKey(turn.config.raw, stray), region));
+  answerError(turn, ticket, call, keyNotInRegion(wireKey(turn.regionConfig.raw, stray), region));
   return false;
 }
 
@@ -80,7 +80,7 @@ export function refuseInvalid(
   const problem = levelProblem(turn.level, mutations) ?? expiryProblem(mutations);
   if (problem !== undefined)
     return refuseCall(method, { type: "invalid_request", detail: problem });
-  const { maxKeyBytes } = turn.config;
+  const { maxKeyBytes } = turn.regionConfig;
   const key = footprint.keys.find(({ length }) => length > maxKeyBytes);
   if (key === undefined) return undefined;
   const detail = `max key size exceeded, size: ${key.length}, limit: ${maxKeyBytes} (the encoded key counts: 9 bytes for every 8)`;

@@ -16,13 +16,13 @@ export function onRawCoprocessor(
   call: Extract<TikvCall, { readonly method: "RawCoprocessor" }>,
 ): void {
   const { method, request } = call;
-  if (turn.settings.plugins?.includes(request.coprName) !== true) {
+  if (turn.storeConfig.plugins?.includes(request.coprName) !== true) {
     const error = `coprocessor plugin ${request.coprName} is not found`;
     return reply(turn, ticket, { method, response: RawCoprocessorResponse.make({ error }) });
   }
   const region = admit(turn, ticket, call, request.context, true)?.region;
   if (region === undefined) return;
-  const { raw } = turn.config;
+  const { raw } = turn.regionConfig;
   for (const { startKey, endKey } of request.ranges) {
     const stray = strayRange(storedKey(raw, startKey), storedKey(raw, endKey), {
       start: region.startKey,

@@ -12,7 +12,7 @@ import type { StoreConfig } from "../types.ts";
  */
 export function adoptLevel(turn: DiskTurn, level: FeatureLevel): void {
   if (level <= turn.level) return;
-  const supported = supportedLevel(turn.settings);
+  const supported = supportedLevel(turn.storeConfig);
   if (level > supported) {
     const reason = `the cluster is at feature level ${level} and this store supports only level ${supported}`;
     turn.effects.push({ type: "stop", reason });

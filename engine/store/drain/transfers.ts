@@ -45,7 +45,7 @@ export function tickDrain(turn: DrainTurn): void {
     } else if (attempt < (targets.length === 0 ? 1 : MAX_ATTEMPTS)) {
       busy += 1;
       const mustWait = mayVoidMemoryLocks(turn, replica);
-      if (mustWait && now - stoppingSince < turn.config.raft.electionMs) continue;
+      if (mustWait && now - stoppingSince < turn.regionConfig.raft.electionMs) continue;
       attempts.set(idKey(id), attempt + 1);
       const current = proposeMemoryLocks(turn, replica);
       const to = targets[(busy + attempt) % targets.length];

@@ -75,7 +75,7 @@ function addRows(
   const next = rows.done();
   if (next === subscription) return;
   // Each subscription copies the values, so one write could take many times the quota.
-  if (turn.feeds.bytes > 2 * turn.settings.feed.quotaBytes) endCongested(turn, found);
+  if (turn.feeds.bytes > 2 * turn.storeConfig.feed.quotaBytes) endCongested(turn, found);
   else setSubscription(turn, next);
 }
 

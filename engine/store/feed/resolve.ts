@@ -27,7 +27,7 @@ export function tickRound(turn: FeedTurn): void {
   const { round, count } = turn.feeds;
   const { monotonicMs } = turn.now;
   if (round.next !== undefined) return continueRound(turn, round.next);
-  if (count === 0 || monotonicMs - round.askedAt < turn.settings.feed.resolveMs) return;
+  if (count === 0 || monotonicMs - round.askedAt < turn.storeConfig.feed.resolveMs) return;
   if (turn.pd.registration.type !== "joined") return;
   if (isPdCallPending(turn, { type: "feed_timestamp" })) return;
   setFeeds(turn, { round: { ...round, askedAt: monotonicMs } });
@@ -50,7 +50,7 @@ function continueRound(turn: FeedTurn, from: number): void {
   const hibernating: Replica[] = [];
   let visits = 0;
   const next = idMap.findId(regions, from, ({ region }) => {
-    if (visits++ === turn.settings.limits.maxVisits) return true;
+    if (visits++ === turn.storeConfig.limits.maxVisits) return true;
     if (checkSubscriptions(turn, region) === undefined) return false;
     const replica = turn.replicas.get(region) as Replica;
     if (hasLease(turn, replica)) turn.events.push({ type: "confirmed", region, ts: round.ts });
@@ -102,7 +102,7 @@ export function resolveRegion(turn: FeedTurn, region: RegionId): void {
   }
   for (const { stream } of idMap.values((regionFeedOf(turn, region) as RegionFeed).idle)) {
     const { blockedAt = Infinity, notices } = streamOf(turn, stream);
-    const isStalled = turn.now.monotonicMs - blockedAt >= turn.settings.feed.stallMs;
+    const isStalled = turn.now.monotonicMs - blockedAt >= turn.storeConfig.feed.stallMs;
     if (!isStalled && notices.length < MAX_SUBSCRIPTIONS)
       queueNotice(turn, stream, { regionId: region, requestId: 0n }, { idleResolvedTs: idleTs });
     setFeeds(turn, { isUrgent: true });

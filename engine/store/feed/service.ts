@@ -133,11 +133,11 @@ function refusalOf(
   const [current, request] = [turn.identity?.cluster ?? 0n, header?.clusterId ?? 0n];
   if (checksClusterId && request !== current)
     return FeedError.make({ clusterIdMismatch: { current, request } });
-  if (kvApi !== ChangeDataRequest_KvAPI.TiDB || isRawOnly(turn.config.raw))
+  if (kvApi !== ChangeDataRequest_KvAPI.TiDB || isRawOnly(turn.regionConfig.raw))
     return finalError("the change feed carries only transactional keys (kv_api TiDB)");
   if (subscriptions.subscriptionsNamed(turn, ticket, requestId, regionId).length > 0)
     return FeedError.make({ duplicateRequest: { regionId } });
-  if (turn.feeds.scans >= turn.settings.limits.maxFeedScans)
+  if (turn.feeds.scans >= turn.storeConfig.limits.maxFeedScans)
     return busyError(`${turn.feeds.scans} incremental scans are pending`);
   if (turn.feeds.count >= subscriptions.MAX_SUBSCRIPTIONS)
     return busyError("too many subscriptions");
@@ -158,7 +158,7 @@ export function tickFeeds(turn: FeedTurn): void {
   tickRound(turn);
   for (const stream of idMap.values(turn.feeds.streams)) {
     const { blockedAt = Infinity, ready } = stream;
-    if (ready.length === 0 || turn.now.monotonicMs - blockedAt < turn.settings.feed.stallMs)
+    if (ready.length === 0 || turn.now.monotonicMs - blockedAt < turn.storeConfig.feed.stallMs)
       continue;
     subscriptions.setStream(turn, { ...stream, ready: queueOf() });
     for (const ref of itemsOf(ready)) {

@@ -183,7 +183,7 @@ export function endCongested(turn: FeedTurn, subscription: Subscription): void {
 
 /** Ends the largest subscriptions until all fit into the quota. */
 export function enforceQuota(turn: FeedTurn): void {
-  const { quotaBytes } = turn.settings.feed;
+  const { quotaBytes } = turn.storeConfig.feed;
   if (turn.feeds.bytes <= quotaBytes) return;
   const all = idMap.values(turn.feeds.regions).flatMap(activeOf);
   for (const subscription of all.toSorted((a, b) => b.bytes - a.bytes)) {

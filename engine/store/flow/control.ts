@@ -28,12 +28,12 @@ import { measureFreeSpace } from "../disk/io.ts";
 
 /** The flow control decision for this step. */
 export function throttlingOf(turn: FlowTurn): Throttling {
-  return (turn.throttling ??= decideThrottling(usageOf(turn), turn.settings.throttle));
+  return (turn.throttling ??= decideThrottling(usageOf(turn), turn.storeConfig.throttle));
 }
 
 /** True if writes get `DiskFull`: the reserve is reached, or the log or a compaction lacks room. */
 export const lacksSpace = (turn: FlowTurn): boolean =>
-  decideThrottling(usageOf(turn), turn.settings.throttle).type === "full";
+  decideThrottling(usageOf(turn), turn.storeConfig.throttle).type === "full";
 
 function usageOf(turn: FlowTurn): Usage {
   const { frozenBytes, levelZero, debtBytes, blocked } = pressure(turn.storageBefore);
@@ -58,7 +58,7 @@ export function memoryBytes(turn: FlowTurn): number {
 
 /** True when optional data, such as retained log entries, should be dropped. */
 export const isMemoryLow = (turn: FlowTurn): boolean =>
-  memoryBytes(turn) >= 0.75 * turn.settings.throttle.memoryBytes;
+  memoryBytes(turn) >= 0.75 * turn.storeConfig.throttle.memoryBytes;
 
 /** Samples disk and memory usage once per tick. */
 export function measureUsage(turn: FlowTurn): void {
@@ -163,7 +163,7 @@ function refusalOf(turn: FlowTurn, throttling: Throttling, bytes: number): Regio
     case "open":
       return undefined;
     case "slow": {
-      const { lineBytes } = turn.settings.throttle;
+      const { lineBytes } = turn.storeConfig.throttle;
       // An empty queue accepts a write of any size.
       if (turn.flow.queuedBytes === 0 || turn.flow.queuedBytes + bytes <= lineBytes)
         return undefined;
@@ -182,7 +182,7 @@ function refusalOf(turn: FlowTurn, throttling: Throttling, bytes: number): Regio
 export function admitQueuedWrites(turn: FlowTurn, start: (queued: QueuedWrite) => void): void {
   if (turn.flow.queue.length === 0) return;
   const throttling = throttlingOf(turn);
-  const { throttle } = turn.settings;
+  const { throttle } = turn.storeConfig;
   const now = turn.now.monotonicMs;
   if (throttling.type === "slow")
     turn.flow.bucket = filled(turn.flow.bucket, now, throttling.bytesPerSecond);

@@ -18,7 +18,7 @@ const REPORT_MS = 500;
 const REPORT_VALID_MS = 2000;
 
 export const isDiskFull = (turn: FlowTurn): boolean =>
-  turn.disk.freeBytes < turn.settings.throttle.reserveBytes;
+  turn.disk.freeBytes < turn.storeConfig.throttle.reserveBytes;
 
 export const isStoreFull = (turn: FlowTurn, store: StoreId): boolean =>
   store === turn.store
@@ -26,7 +26,7 @@ export const isStoreFull = (turn: FlowTurn, store: StoreId): boolean =>
     : turn.now.monotonicMs - (turn.flow.fullStores.get(store) ?? -Infinity) < REPORT_VALID_MS;
 
 const exchangesReports = (turn: FlowTurn): boolean =>
-  allows(turn.level, "space_reclamation") && turn.settings.space.checkMs > 0;
+  allows(turn.level, "space_reclamation") && turn.storeConfig.space.checkMs > 0;
 
 /** At every tick: tells the stores that share a region with this one, and forgets old reports. */
 export function reportDiskFull(turn: FlowTurn, isFull: boolean): void {
@@ -81,7 +81,7 @@ export function lacksSpaceFor(
     if (isTooLarge) noteSnapshotFailure(turn, replica, "this store's disk has no room for it");
     return isTooLarge;
   }
-  if (freeBytes >= turn.settings.throttle.reserveBytes / 2) return false;
+  if (freeBytes >= turn.storeConfig.throttle.reserveBytes / 2) return false;
   if (message.type !== "raft" || message.message.type !== "append_request") return false;
   // A region that rejects new data sends only deletes, and may need this follower for them.
   return message.message.entries.length > 0 && acceptsData(turn, from, region);

@@ -25,7 +25,12 @@ export function sweepBatch(
   const work = (4 * limit + TOMBSTONES_PER_BATCH) * ENTRY_WORK;
   const budget = new ReadBudget(work, "write");
   const stack = turn.data.current();
-  const others = candidatesIn(stack, range, { safePoint, keyspaces }, turn.config.manyEntries);
+  const others = candidatesIn(
+    stack,
+    range,
+    { safePoint, keyspaces },
+    turn.regionConfig.manyEntries,
+  );
   const scan = (view: ReadView): Swept => {
     const candidates =
       others.leftOut === 0

@@ -9,7 +9,7 @@ import type { GcTurn } from "./turn.ts";
 
 /** The points to enforce now that PD has reported `latest`, if there are new ones. */
 export function afterGrace(turn: GcTurn, latest: SafePoints): SafePoints | undefined {
-  const { graceMs = 0 } = turn.settings.collection;
+  const { graceMs = 0 } = turn.storeConfig.collection;
   // A store without a safe point does not know how far its data have been collected.
   if (graceMs === 0 || turn.safePoint === undefined) return latest;
   const now = turn.now.monotonicMs;

@@ -74,7 +74,7 @@ function sweepFrom(turn: GcTurn, start: Key): Swept | "pending" | undefined {
   const [replica] = turn.replicas.overlapping(start, keyAfter(start));
   if (replica === undefined || !isInitialized(replica.region) || replica.damaged !== undefined)
     return undefined;
-  const { collection, space } = turn.settings;
+  const { collection, space } = turn.storeConfig;
   const limit = collection.sweepRecords * space.gcSpeedup;
   const read = sweepBatch(turn, { start, end: replica.region.endKey }, turn.gc, limit);
   if (read.type === "pending") return "pending";

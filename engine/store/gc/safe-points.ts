@@ -21,12 +21,12 @@ import type { GcTurn } from "./turn.ts";
 
 /** Polls every `pollMs`, and at every tick until the first response. */
 export function pollSafePoints(turn: GcTurn): void {
-  const pollMs = periodMs(turn, turn.settings.collection.pollMs);
+  const pollMs = periodMs(turn, turn.storeConfig.collection.pollMs);
   const now = turn.now.monotonicMs;
   if (turn.safePoint !== undefined && now - turn.gc.polledAt < pollMs) return;
   if (isPdCallPending(turn, { type: "safe_points" })) return;
   turn.gc = { ...turn.gc, polledAt: now };
-  if (turn.config.raw.apiV2 === true) {
+  if (turn.regionConfig.raw.apiV2 === true) {
     const request = {
       header: header(turn),
       excludeGcBarriers: true,
@@ -78,7 +78,7 @@ function advance(turn: GcTurn, points: SafePoints): void {
   // PD keeps it at or below the transaction safe point; the store checks that again.
   if (gcSafePoint > txnSafePoint) return;
   turn.gc = { ...turn.gc, safePoint: gcSafePoint, keyspaces };
-  if (turn.settings.collection.inCompactions) {
+  if (turn.storeConfig.collection.inCompactions) {
     const filter = { type: "garbage", safePoint: gcSafePoint, keyspaces } as const;
     stepDisk(turn, { type: "filter", cf: "write", filter });
   }

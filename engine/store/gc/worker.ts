@@ -42,7 +42,7 @@ export function tickGc(turn: GcTurn): void {
 
 /** Batches are larger on an idle store, on a full disk, and when the next round is overdue. */
 function batchRecords(turn: GcTurn, round: GcRound): number {
-  const { collection, space } = turn.settings;
+  const { collection, space } = turn.storeConfig;
   const isUrgent = throttlingOf(turn).type === "full" || turn.gc.safePoint > round.safePoint;
   const isIdle = turn.disk.idle.notified && !isBusyWithClients(turn);
   return collection.sweepRecords * (isUrgent || isIdle ? space.gcSpeedup : 1);

@@ -29,7 +29,7 @@ import { withoutGaps } from "../../region/feed-gaps.ts";
 
 /** Sends the heartbeats that are due. `isBusy` tells PD that the store is overloaded. */
 export function report(turn: HeartbeatsTurn, isBusy: boolean): void {
-  const { settings: config } = turn;
+  const { storeConfig: config } = turn;
   const now = turn.now.monotonicMs;
   if (takeDueHeartbeat(turn)) reportStore(turn, isBusy);
   const changed = changedRegions(turn.events);
@@ -77,8 +77,8 @@ function heartbeatIntervalMs({ region }: Replica, usualMs: number): number {
 
 function reportStore(turn: HeartbeatsTurn, isBusy: boolean): void {
   const replicas = turn.replicas.unsettled();
-  const capacity = turn.settings.capacityBytes;
-  const freeShare = Math.floor(turn.disk.freeBytes / (turn.settings.storesOnDisk ?? 1));
+  const capacity = turn.storeConfig.capacityBytes;
+  const freeShare = Math.floor(turn.disk.freeBytes / (turn.storeConfig.storesOnDisk ?? 1));
   const seconds = Math.floor(turn.now.wallMs / 1000);
   callPd(
     turn,
@@ -137,7 +137,7 @@ export function reportRegion(turn: HeartbeatsTurn, replica: Replica): void {
         approximateSize: size === undefined ? 0 : Math.max(size.bytes, 1),
         approximateKeys: size?.keys ?? 0,
         downPeers: others
-          .filter(({ heardMs }) => now - heardMs > turn.config.downAfterMs)
+          .filter(({ heardMs }) => now - heardMs > turn.regionConfig.downAfterMs)
           .flatMap(({ peer, heardMs }) =>
             known(peer).map((found) =>
               PeerStats.make({ peer: found, downSeconds: Math.floor((now - heardMs) / 1000) }),
@@ -158,11 +158,11 @@ export function reportRegion(turn: HeartbeatsTurn, replica: Replica): void {
  * A peer whose next entry is no longer in the log needs a snapshot first, as does one that has lost
  * its data, the leader included.
  */
-function pendingPeersOf({ now, config }: HeartbeatsTurn, replica: Replica): readonly Peer[] {
+function pendingPeersOf({ now, regionConfig }: HeartbeatsTurn, replica: Replica): readonly Peer[] {
   const behind = progress(replica.raft).filter(
     ({ matched, dataLostMs }) =>
       matched + 1 < firstIndex(replica.raft) ||
-      now.monotonicMs - dataLostMs < config.raft.electionMs,
+      now.monotonicMs - dataLostMs < regionConfig.raft.electionMs,
   );
   return [
     ...(replica.damaged === undefined ? [] : [replica.peer]),

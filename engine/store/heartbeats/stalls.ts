@@ -40,7 +40,7 @@ export function checkStalls(turn: HeartbeatsTurn, replicas: readonly Replica[]):
 
 /** Reports the stores that none of this store's leaders hears from. They may still reach PD. */
 function checkSilentStores(turn: HeartbeatsTurn): void {
-  const sinceMs = turn.now.monotonicMs - SILENT_TIMEOUTS * turn.config.raft.electionMs;
+  const sinceMs = turn.now.monotonicMs - SILENT_TIMEOUTS * turn.regionConfig.raft.electionMs;
   const { contacts } = turn.replicas.activity;
   const hasSilentContact = [...contacts.values()].some(({ seenAt }) => seenAt < sinceMs);
   const isHeard = new Map<StoreId, boolean>();
@@ -93,7 +93,7 @@ function checkReplica(turn: HeartbeatsTurn, replica: Replica): void {
 function pendingCause(turn: HeartbeatsTurn, replica: Replica, { peer, heardMs }: Progress): string {
   const store = storeOf(replica, peer);
   if (store !== undefined && isStoreFull(turn, store)) return `store ${store} has a full disk`;
-  if (turn.now.monotonicMs - heardMs > turn.config.downAfterMs)
+  if (turn.now.monotonicMs - heardMs > turn.regionConfig.downAfterMs)
     return `store ${store} does not answer`;
   const isSending = replica.outgoing.some(
     ({ to, sending }) => to === peer && sending !== undefined,

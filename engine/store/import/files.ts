@@ -41,8 +41,8 @@ export function appendFile(
     end,
     commitTs,
     dataBytes: (earlier?.dataBytes ?? 0) + Math.max(dataBytes, content.length),
-    maxKeyBytes: turn.config.maxKeyBytes,
-    maxPairBytes: turn.config.maxEntryBytes - PAIR_OVERHEAD_BYTES,
+    maxKeyBytes: turn.regionConfig.maxKeyBytes,
+    maxPairBytes: turn.regionConfig.maxEntryBytes - PAIR_OVERHEAD_BYTES,
   };
   const upload = { ...job.upload, restore, pairs: pairs + 1, minTs: commitTs, maxTs: commitTs };
   appendBytes(turn, { ...job, upload }, encodeDataFile(content, bytes));

@@ -114,7 +114,7 @@ export function submitBatch(
   const refusal = turn.work.ports.refuseImport?.(request.context);
   if (refusal !== undefined) return reply(turn, ticket, regionErrorReply("KvImport", refusal));
   const given = { method: "KvImport", request } as const;
-  const isV2 = turn.config.raw.apiV2 === true;
+  const isV2 = turn.regionConfig.raw.apiV2 === true;
   if (isV2 && keys.length > 0) {
     const mutations = keys.map((key) => Mutation.make({ key }));
     if (admitKeys(turn, ticket, { ...given, request: { ...request, mutations } }) === undefined)

@@ -27,7 +27,7 @@ export function takeRawUpload(
   if (part === undefined || cf !== "" || isLimitedToLog(turn)) return false;
   const replica = admit(turn, ticket, call, context, true);
   if (replica === undefined || !isRawInside(turn, replica, ticket, call)) return true;
-  const { raw, maxKeyBytes, maxEntryBytes } = turn.config;
+  const { raw, maxKeyBytes, maxEntryBytes } = turn.regionConfig;
   const translated = commandsOf(call, raw, Math.floor(turn.now.wallMs / 1000));
   if (!translated.ok) {
     reply(turn, ticket, translated.reply);

@@ -67,7 +67,7 @@ function begin(turn: ImportTurn, chunk: IngestChunk, sender: IncomingTables["sen
   if (turn.imports.incoming.length >= MAX_INCOMING) return;
   if (staging.some((other) => isSameIngestion(other, chunk))) return;
   const described = decodeTables(chunk.bytes, turn.wire) ?? [];
-  const roomBytes = turn.disk.freeBytes - turn.settings.throttle.reserveBytes;
+  const roomBytes = turn.disk.freeBytes - turn.storeConfig.throttle.reserveBytes;
   if (described.length === 0 || totalBytes(described) > roomBytes) {
     return answer(turn, chunk, sender, REFUSED);
   }
@@ -123,7 +123,7 @@ export function tickReceiving(turn: ImportTurn): void {
   for (const incoming of turn.imports.incoming) {
     if (incoming.receipt === undefined) {
       if (!tree.staging.includes(incoming.staged)) forget(turn, incoming);
-    } else if (now - incoming.activeAt > turn.config.snapshotGiveUpMs) refuse(turn, incoming);
+    } else if (now - incoming.activeAt > turn.regionConfig.snapshotGiveUpMs) refuse(turn, incoming);
   }
   for (const staged of waitingTables(tree)) {
     if (jobOf(turn, staged) !== undefined) continue;
@@ -140,7 +140,8 @@ function isObsolete(
   replica: Replica | undefined,
 ): boolean {
   // After a restart, a split may create the replica again.
-  if (replica === undefined) return turn.now.monotonicMs - activeAt > turn.config.snapshotGiveUpMs;
+  if (replica === undefined)
+    return turn.now.monotonicMs - activeAt > turn.regionConfig.snapshotGiveUpMs;
   // A snapshot counts once it is durable.
   if (replica.raft.restoring !== undefined) return false;
   if (replica.appliedTerm > staged.term || isSettled(turn, replica, staged)) return true;
@@ -149,7 +150,7 @@ function isObsolete(
 
 function remind(turn: ImportTurn, incoming: IncomingTables, replica: Replica): IncomingTables {
   const now = turn.now.monotonicMs;
-  if (now - incoming.activeAt < REMINDER_RETRIES * turn.config.chunkRetryMs) return incoming;
+  if (now - incoming.activeAt < REMINDER_RETRIES * turn.regionConfig.chunkRetryMs) return incoming;
   const peer = term(replica.raft) === incoming.staged.term ? leader(replica.raft) : undefined;
   const store = peer === undefined ? undefined : storeOf(replica, peer);
   if (peer !== undefined && store !== undefined && store !== turn.store) {

@@ -76,7 +76,7 @@ export function onIngestAck(turn: ImportTurn, store: StoreId, ack: IngestAck): v
     if (status === "staged") return { ...follower, status };
     if (follower.status !== "sending") return follower;
     if (status === "refused") return { ...follower, status: "failed" };
-    const last = pieceCount(staged.tables, turn.config.chunkBytes);
+    const last = pieceCount(staged.tables, turn.regionConfig.chunkBytes);
     const moved = slideWindow(follower, ack.next, last, windowOf(turn), turn.now.monotonicMs);
     return moved === undefined ? follower : send(turn, replica, staged, follower, moved);
   });
@@ -85,7 +85,7 @@ export function onIngestAck(turn: ImportTurn, store: StoreId, ack: IngestAck): v
 /** Repeats what is not acknowledged, and stops waiting for followers that are silent. */
 export function tickSending(turn: ImportTurn): void {
   const now = turn.now.monotonicMs;
-  const { chunkRetryMs, snapshotGiveUpMs, raft } = turn.config;
+  const { chunkRetryMs, snapshotGiveUpMs, raft } = turn.regionConfig;
   for (const job of turn.imports.jobs) {
     if (job.type !== "ingest" || job.tables?.phase !== "sending") continue;
     const { staged } = job.tables;
@@ -131,7 +131,7 @@ function send(
   follower: Follower,
   { window, pieces }: Moved,
 ): Follower {
-  const { chunkBytes } = turn.config;
+  const { chunkBytes } = turn.regionConfig;
   const address = { ...ingestion, from: peerIdOf(replica.peer), to: follower.peer };
   for (const sequence of pieces) {
     const place = sequence === 0 ? undefined : pieceAt(tables, sequence, chunkBytes);

@@ -81,7 +81,7 @@ function rejectionOf(
   if (turn.identity === undefined || !turn.disk.opened) {
     return [status.UNAVAILABLE, "the store is starting"];
   }
-  if (isRawOnly(turn.config.raw) && !isProbe) {
+  if (isRawOnly(turn.regionConfig.raw) && !isProbe) {
     return [
       status.FAILED_PRECONDITION,
       "ingestion is not supported when storage.enable-ttl is set",

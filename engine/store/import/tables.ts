@@ -43,10 +43,10 @@ const WAIT_MS = 20;
 export function takesTables(turn: ImportTurn, { uploads, context }: IngestJob): boolean {
   const { bytes, ingested, takesLog, keys, isRaw, restore } = uploads[0]!;
   const least =
-    isRaw || restore !== undefined ? 0 : (turn.settings.ingestBytes ?? DEFAULT_INGEST_BYTES);
+    isRaw || restore !== undefined ? 0 : (turn.storeConfig.ingestBytes ?? DEFAULT_INGEST_BYTES);
   if (isLimitedToLog(turn) || takesLog || ingested > 0 || bytes < least) return false;
   // API version 2 checks only the first and the last key here, and has raw keys between TiDB's.
-  if (turn.config.raw.apiV2 === true && keys?.[0][0] !== keys?.[1][0]) return false;
+  if (turn.regionConfig.raw.apiV2 === true && keys?.[0][0] !== keys?.[1][0]) return false;
   // Flow control rejects the first batch, and the upload is tried again.
   const { type } = throttlingOf(turn);
   const replica = turn.replicas.get(context.regionId as RegionId);
@@ -59,7 +59,7 @@ export function beginTables(turn: ImportTurn, job: IngestJob): void {
     (one) => one.type === "ingest" && one.tables !== undefined,
   );
   const now = turn.now.monotonicMs;
-  if (running.length >= turn.settings.limits.maxIngestions) {
+  if (running.length >= turn.storeConfig.limits.maxIngestions) {
     return setJob(turn, { ...job, retryAt: now + WAIT_MS, activeAt: now });
   }
   const { maxTs: commitVersion, keys, isRaw } = job.uploads[0]!;

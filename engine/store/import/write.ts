@@ -94,7 +94,7 @@ export function appendVersions(
   }
   const upload = { ...job.upload, keys, minTs, maxTs, pairs: job.upload.pairs + versions.length };
   if (!job.stages) return readNext(turn, { ...job, upload });
-  const { batchBytes, maxEntryBytes } = turn.config;
+  const { batchBytes, maxEntryBytes } = turn.regionConfig;
   const frames = encodeFrames(versions, Math.min(batchBytes, maxEntryBytes / 16), upload.bytes);
   appendBytes(turn, { ...job, upload }, [frames]);
 }
@@ -150,7 +150,7 @@ function problemOf(
   upload: Upload,
   versions: readonly UploadedVersion[],
 ): string | undefined {
-  const { maxKeyBytes, maxEntryBytes } = turn.config;
+  const { maxKeyBytes, maxEntryBytes } = turn.regionConfig;
   let previous = upload.keys?.[1];
   for (const { key, value, commitTs } of versions) {
     if (commitTs === 0n || commitTs === MAX_TIMESTAMP) return `commit_ts ${commitTs} is invalid`;

@@ -5,9 +5,9 @@ import { type Replica, storeOf } from "../../region/replica.ts";
 import type { LeasesTurn } from "./turn.ts";
 
 export const graceForStore = (
-  { delays, now, config }: LeasesTurn,
+  { delays, now, regionConfig }: LeasesTurn,
   store: StoreId | undefined,
-): number => graceMs(delays, now.monotonicMs, config.raft.electionMs, store);
+): number => graceMs(delays, now.monotonicMs, regionConfig.raft.electionMs, store);
 
 /** A follower waits for its leader, and the other roles for a quorum. */
 export const graceOf = (turn: LeasesTurn, replica: Replica): number =>
@@ -16,7 +16,7 @@ export const graceOf = (turn: LeasesTurn, replica: Replica): number =>
 /** A keepalive waits in the same queues, sockets and steps as Raft's messages. */
 export function recordRoundTrip(turn: LeasesTurn, sentAt: number): void {
   const now = turn.now.monotonicMs;
-  turn.delays = withDelay(turn.delays, now, now - sentAt, turn.config.raft.electionMs);
+  turn.delays = withDelay(turn.delays, now, now - sentAt, turn.regionConfig.raft.electionMs);
 }
 
 export function recordReachability(turn: LeasesTurn, store: StoreId, isReachable: boolean): void {

@@ -24,7 +24,7 @@ export function recordContact(turn: LeasesTurn, store: StoreId): void {
 /** Sends keepalives, and notices stores that have failed or returned. */
 export function tickLiveness(turn: LeasesTurn, expiryMs: number): void {
   const now = turn.now.monotonicMs;
-  const { heartbeatMs, electionMs } = turn.config.raft;
+  const { heartbeatMs, electionMs } = turn.regionConfig.raft;
   const { keepaliveAt, silent: before } = turn.leases;
   const isDue = now - keepaliveAt >= heartbeatMs;
   const silent: StoreId[] = [];

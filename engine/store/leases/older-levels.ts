@@ -24,7 +24,7 @@ export const olderProtocol = ({ level }: LeasesTurn): OlderProtocol | undefined 
 const OLDER: OlderProtocol = {
   request: ({ type, ts, regions }) => ({ type, ts, regions }),
   staysAwake(turn, leader) {
-    const { hibernation } = turn.settings;
+    const { hibernation } = turn.storeConfig;
     if (hibernation === undefined || !allows(turn.level, "hibernation")) return true;
     const { raft } = leader;
     const { busyAt, lastIndex } = turn.replicas.awakeEntry(regionId(leader))!;

@@ -77,14 +77,14 @@ export function expirePolls(turn: LeasesTurn): void {
   if (polls.size === 0) return;
   const left = idMap.edit(polls);
   for (const [region, { sentAt }] of idMap.entries(polls)) {
-    if (turn.now.monotonicMs - sentAt >= turn.config.raft.electionMs) left.remove(region);
+    if (turn.now.monotonicMs - sentAt >= turn.regionConfig.raft.electionMs) left.remove(region);
   }
   setLeases(turn, { polls: left.done() });
 }
 
 export function onLeaseMessage(turn: LeasesTurn, from: StoreId, message: LeaseMessage): void {
   // A store with `hibernate-regions` off does not respond, which keeps its regions awake.
-  if (turn.settings.hibernation === undefined) return;
+  if (turn.storeConfig.hibernation === undefined) return;
   if (message.regions.length > 0) watchStore(turn, from);
   if (message.type === "hibernate_request") return onRequest(turn, from, message);
   recordContact(turn, from);

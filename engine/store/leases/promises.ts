@@ -10,13 +10,13 @@ import { WATERMARK, amendWatermark } from "../disk/tombstone-records.ts";
 import { setLeases } from "./state.ts";
 import type { LeasesTurn } from "./turn.ts";
 
-const lengthToStore = ({ config }: LeasesTurn): number =>
-  Math.max(config.raft.electionMs, DEFAULT_PROMISE_MS);
+const lengthToStore = ({ regionConfig }: LeasesTurn): number =>
+  Math.max(regionConfig.raft.electionMs, DEFAULT_PROMISE_MS);
 
 export function recoverPromises(turn: LeasesTurn): void {
   const owner: Owns<"promises"> = turn;
   const storedMs = turn.replicas.tombstone(WATERMARK)?.promiseMs;
-  owner.promises = promisesAtStart(turn.config.raft.electionMs, storedMs);
+  owner.promises = promisesAtStart(turn.regionConfig.raft.electionMs, storedMs);
   update(turn);
 }
 
@@ -36,8 +36,8 @@ export function onPromiseDurable(turn: LeasesTurn, ticket: Ticket): void {
 }
 
 function update(turn: LeasesTurn, storedMs?: number): void {
-  const { promises, config, level, now } = turn;
+  const { promises, regionConfig, level, now } = turn;
   const owner: Owns<"promises"> = turn;
-  const { electionMs } = config.raft;
+  const { electionMs } = regionConfig.raft;
   owner.promises = updatePromises(promises, electionMs, level, now.monotonicMs, storedMs);
 }

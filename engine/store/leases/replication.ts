@@ -22,7 +22,7 @@ export function checkReplication(turn: LeasesTurn): void {
   const { replicating } = replicas.activity;
   if (replicating.size === 0) return;
   const now = turn.now.monotonicMs;
-  const dueSince = now - turn.config.raft.heartbeatMs;
+  const dueSince = now - turn.regionConfig.raft.heartbeatMs;
   const stalledSince = dueSince - graceForStore(turn, undefined);
   const next = idMap.edit(replicating);
   const idle: Replica[] = [];

@@ -11,10 +11,10 @@ import type { LeasesTurn } from "./turn.ts";
 /** Call first in a tick. Returns the time since the previous one, which may have been skipped. */
 export function discountStall(turn: LeasesTurn, skipped: number): number {
   const now = turn.now.monotonicMs;
-  const sinceTickMs = now - (turn.leases.tickedAt ?? now) - skipped * turn.settings.tickMs;
+  const sinceTickMs = now - (turn.leases.tickedAt ?? now) - skipped * turn.storeConfig.tickMs;
   setLeases(turn, { tickedAt: now });
-  const stallMs = sinceTickMs - turn.settings.tickMs;
-  const { heartbeatMs, electionMs } = turn.config.raft;
+  const stallMs = sinceTickMs - turn.storeConfig.tickMs;
+  const { heartbeatMs, electionMs } = turn.regionConfig.raft;
   turn.delays = withLateTick(turn.delays, now, stallMs, electionMs);
   if (stallMs < heartbeatMs) return sinceTickMs;
   const { replicas } = turn;

@@ -41,7 +41,7 @@ export function leaseRequest(
   const support = {
     start: turn.seed,
     sentAt,
-    isHeard: regions.length > 0 || sentAt - seenAt < turn.config.raft.electionMs,
+    isHeard: regions.length > 0 || sentAt - seenAt < turn.regionConfig.raft.electionMs,
     ackedStart: received?.start ?? 0,
     ackedNumber: received?.number ?? 0,
   };
@@ -67,7 +67,7 @@ export function withGivenSupport(
     // Applying the entries of another region in this request may have woken it again.
     if (turn.replicas.awakeEntry(region) === undefined) withdrawn = idMap.remove(withdrawn, region);
   }
-  if (withdrawn.size > turn.settings.limits.maxWithdrawals)
+  if (withdrawn.size > turn.storeConfig.limits.maxWithdrawals)
     [epoch, withdrawn] = [number, idMap.empty()];
   const { seenAt, neededAt, received } = contact;
   setContact(turn, to, { seenAt, neededAt, given: { epoch, number, withdrawn }, received });
@@ -102,7 +102,7 @@ export function receiveSupport(
     id: old?.start === start && old.epoch === epoch ? old.id : nextSerial(turn),
     startSeenAt: old?.start === start ? old.startSeenAt : turn.now.monotonicMs,
     echoedMs: sentAt,
-    leaseUntilMs: leaseEnd(turn.config.raft, sentAt, support.promiseMs),
+    leaseUntilMs: leaseEnd(turn.regionConfig.raft, sentAt, support.promiseMs),
   };
   setContact(turn, from, { seenAt, neededAt, given, received });
   for (const { region, term, index } of regions) {
@@ -119,13 +119,13 @@ export function receiveSupport(
 }
 
 function isCurrent(
-  { now, config, seed }: LeasesTurn,
+  { now, regionConfig, seed }: LeasesTurn,
   known: ReceivedSupport | undefined,
   { requesterStart, sentAt, start, number }: SupportResponse,
 ): boolean {
   // A transfer is aborted after an election timeout, so no response from before it counts after it.
   const ageMs = now.monotonicMs - sentAt;
-  if (requesterStart !== seed || ageMs < 0 || ageMs >= config.raft.electionMs) return false;
+  if (requesterStart !== seed || ageMs < 0 || ageMs >= regionConfig.raft.electionMs) return false;
   if (known === undefined) return true;
   // Only a later start can answer a request that was sent after the known one was seen.
   return start === known.start ? number > known.number : sentAt > known.startSeenAt;

@@ -34,11 +34,11 @@ const LATE_CHECK_TIMEOUTS = 5;
 
 export function tickLeases(turn: LeasesTurn): void {
   tickPromises(turn);
-  const { hibernation: config, tickMs } = turn.settings;
+  const { hibernation: config, tickMs } = turn.storeConfig;
   if (config === undefined) return;
   const { size } = turn.replicas.activity.hibernating;
   const expiryMs =
-    MISSED_CHECKS * Math.max(config.checkMs, (size / turn.settings.limits.maxPolls) * tickMs);
+    MISSED_CHECKS * Math.max(config.checkMs, (size / turn.storeConfig.limits.maxPolls) * tickMs);
   tickLiveness(turn, 2 * expiryMs);
   expirePolls(turn);
   if (size === 0) return;
@@ -53,19 +53,19 @@ export function tickLeases(turn: LeasesTurn): void {
  * request to each store then replaces the empty appends that carry the commit indexes.
  */
 export function pollSettledLeaders(turn: LeasesTurn): void {
-  if (turn.settings.hibernation === undefined || turn.pd.stoppingSince !== undefined) return;
+  if (turn.storeConfig.hibernation === undefined || turn.pd.stoppingSince !== undefined) return;
   const settled: Replica[] = [];
   for (const replica of turn.replicas.active()) {
     if (requiredFollowers(turn, replica) === undefined || !canPoll(turn, replica)) continue;
     if (olderProtocol(turn)?.staysAwake(turn, replica) === true) continue;
-    if (settled.push(replica) === turn.settings.limits.maxSettled) break;
+    if (settled.push(replica) === turn.storeConfig.limits.maxSettled) break;
   }
   pollFollowers(turn, settled, ZERO_TIMESTAMP);
 }
 
 /** Queueing a replica is much cheaper than waking it. */
 const maxWakes = (turn: LeasesTurn): number =>
-  isPaced(turn) ? turn.settings.limits.maxVisits : MAX_WAKES;
+  isPaced(turn) ? turn.storeConfig.limits.maxVisits : MAX_WAKES;
 
 function failOver(turn: LeasesTurn): void {
   const { failover: pass, isFailoverDue } = turn.leases;
@@ -82,7 +82,7 @@ function failOver(turn: LeasesTurn): void {
 function checkRegions(turn: LeasesTurn, { checkMs }: LeasesConfig, expiryMs: number): void {
   const now = turn.now.monotonicMs;
   const { check: pass } = turn.leases;
-  const overdueMs = checkMs + LATE_CHECK_TIMEOUTS * turn.config.raft.electionMs;
+  const overdueMs = checkMs + LATE_CHECK_TIMEOUTS * turn.regionConfig.raft.electionMs;
   const leaders: Replica[] = [];
   let woken = 0;
   const check = advance(turn, pass, now - pass.startedAt >= checkMs, (replica) => {
@@ -104,7 +104,7 @@ function checkRegions(turn: LeasesTurn, { checkMs }: LeasesConfig, expiryMs: num
       // A leader sends nothing to a peer that it removes.
       askMembership(turn, regionId(replica));
     }
-    return leaders.length < turn.settings.limits.maxPolls && woken < maxWakes(turn);
+    return leaders.length < turn.storeConfig.limits.maxPolls && woken < maxWakes(turn);
   });
   if (check === pass) return;
   setLeases(turn, { check });
@@ -121,8 +121,8 @@ function resolveChangedLeaders(turn: LeasesTurn): void {
   let visits = 0;
   const next = idMap.findId(turn.replicas.worklists.unresolved, resolveFrom, (region) => {
     if (
-      visits++ === turn.settings.limits.maxVisits ||
-      unleased.length === turn.settings.limits.maxPolls
+      visits++ === turn.storeConfig.limits.maxVisits ||
+      unleased.length === turn.storeConfig.limits.maxPolls
     )
       return true;
     const replica = turn.replicas.get(region);
@@ -144,7 +144,7 @@ function sendHeartbeats(turn: LeasesTurn): void {
   if (turn.pd.calls.byTicket.size >= MAX_PD_CALLS) return;
   const now = turn.now.monotonicMs;
   const { report: pass, fullReportAt } = turn.leases;
-  const periodMs = reportPeriodMs(turn.settings);
+  const periodMs = reportPeriodMs(turn.storeConfig);
   // Changes are reported by themselves, and one pass in each period repeats the rest.
   let sent = reportChanges(turn);
   const staleBefore = Math.max(now - periodMs / 2, fullReportAt);
@@ -152,7 +152,7 @@ function sendHeartbeats(turn: LeasesTurn): void {
   const report = advance(turn, pass, isDue, (replica) => {
     if (!isLeader(replica.raft) || replica.reportedAt >= staleBefore) return true;
     reportRegion(turn, replica);
-    return ++sent < turn.settings.limits.maxHeartbeats;
+    return ++sent < turn.storeConfig.limits.maxHeartbeats;
   });
   if (report !== pass) setLeases(turn, { report });
 }
@@ -162,7 +162,7 @@ function reportChanges(turn: LeasesTurn): number {
   let count = 0;
   for (const [, region] of idMap.entries(turn.replicas.worklists.unreported)) {
     reportRegion(turn, turn.replicas.get(region)!);
-    if (++count === turn.settings.limits.maxHeartbeats) break;
+    if (++count === turn.storeConfig.limits.maxHeartbeats) break;
   }
   return count;
 }
@@ -178,7 +178,7 @@ function advance(
   const startedAt = pass.after === undefined ? turn.now.monotonicMs : pass.startedAt;
   let visits = 0;
   const isLast = (replica: Replica): boolean =>
-    !visit(replica) || ++visits === turn.settings.limits.maxVisits;
+    !visit(replica) || ++visits === turn.storeConfig.limits.maxVisits;
   const { byId } = turn.replicas.done();
   return { startedAt, after: idMap.findId(byId, (pass.after ?? 0) + 1, isLast) };
 }

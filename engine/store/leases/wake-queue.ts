@@ -27,8 +27,8 @@ const STARTS_PER_TICK = 16;
 /** A region that does not hibernate gives up its slot after this many election timeouts. */
 const SLOT_TIMEOUTS = 10;
 
-const limitOf = ({ settings }: LeasesTurn): number =>
-  settings.maxElections ?? DEFAULT_MAX_ELECTIONS;
+const limitOf = ({ storeConfig }: LeasesTurn): number =>
+  storeConfig.maxElections ?? DEFAULT_MAX_ELECTIONS;
 
 /** True if the store has more replicas than slots, or had when those in the queue entered it. */
 export function isPaced(turn: LeasesTurn): boolean {
@@ -82,14 +82,14 @@ export function tickWakeQueue(turn: LeasesTurn, sinceTickMs: number): void {
     if (turn.leases.round.length > 0) setLeases(turn, { round: [], roundAt: 0 });
     return;
   }
-  const { tickMs } = turn.settings;
+  const { tickMs } = turn.storeConfig;
   const starts = isRequestWaiting(turn) ? STARTS_PER_TICK / 4 : STARTS_PER_TICK;
   const share = Math.ceil((starts * tickMs) / Math.max(tickMs, sinceTickMs));
   let free = Math.min(share, limitOf(turn) - turn.leases.slots.size);
   if (free <= 0) return;
   let { round, roundAt } = turn.leases;
   if (roundAt === round.length) [round, roundAt] = [shuffledQueue(turn), 0];
-  const end = Math.min(round.length, roundAt + turn.settings.limits.maxVisits);
+  const end = Math.min(round.length, roundAt + turn.storeConfig.limits.maxVisits);
   for (; roundAt < end && free > 0; roundAt++) {
     if (dequeue(turn, round[roundAt] as RegionId)) free -= 1;
   }
@@ -169,7 +169,8 @@ function isDone(turn: LeasesTurn, { region, since }: Slot): boolean {
   if (hasLeader && isRequested(turn, replica)) return true;
   // While PD is down or snapshots are behind, more such leaders would only stay awake as well.
   if (isLeader(raft) && (outgoing.length > 0 || !isSynced(turn, replica))) return false;
-  const hibernates = turn.settings.hibernation !== undefined && allows(turn.level, "hibernation");
+  const hibernates =
+    turn.storeConfig.hibernation !== undefined && allows(turn.level, "hibernation");
   if (hasLeader && !hibernates) return true;
   return turn.now.monotonicMs - since >= SLOT_TIMEOUTS * raft.config.electionMs;
 }

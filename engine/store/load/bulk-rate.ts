@@ -20,7 +20,7 @@ const WRITTEN_FACTOR = 4;
 
 /** Call at each tick, before the flow is summed. */
 export function adjustBulkRate(turn: LoadTurn, isProcessorBusy: boolean): void {
-  const { load = DEFAULT_LOAD, tickMs } = turn.settings;
+  const { load = DEFAULT_LOAD, tickMs } = turn.storeConfig;
   const most = load.bulkBytesPerSecond;
   const { events, health } = turn.load;
   if (most === 0 || !hasRequest(events)) return;
@@ -36,9 +36,9 @@ export function adjustBulkRate(turn: LoadTurn, isProcessorBusy: boolean): void {
 }
 
 /** Whether clients leave so little that the rate has fallen below half of its maximum. */
-export const isBusyWithClients = (turn: Pick<LoadTurn, "now" | "bulk" | "settings">): boolean =>
+export const isBusyWithClients = (turn: Pick<LoadTurn, "now" | "bulk" | "storeConfig">): boolean =>
   isBulkLimited(turn) &&
-  turn.bulk.bytesPerSecond < (turn.settings.load ?? DEFAULT_LOAD).bulkBytesPerSecond / 2;
+  turn.bulk.bytesPerSecond < (turn.storeConfig.load ?? DEFAULT_LOAD).bulkBytesPerSecond / 2;
 
 function hasRequest(newest: FlowEvent | undefined): boolean {
   for (let event = newest; event !== undefined; event = event.previous)

@@ -15,7 +15,7 @@ export function recordFlow(turn: LoadTurn, inputs: readonly StoreInput[]): void 
   const { window, health } = turn.load;
   const flow = new StepFlow(turn);
   // With API version 2, raw keys are stored encoded like transactional ones.
-  const rawRead = turn.config.raw.apiV2 === true ? "read" : "raw_read";
+  const rawRead = turn.regionConfig.raw.apiV2 === true ? "read" : "raw_read";
   const replies = turn.effects.filter((effect) => effect.type === "reply");
   const unpaired: Reply[] = [];
   let at = 0;
@@ -60,7 +60,7 @@ class StepFlow {
     keys: number,
     bytes: number,
   ): void {
-    const { load, config } = this.turn;
+    const { load, regionConfig } = this.turn;
     let event = this.newest;
     if (event?.type !== type || event.region !== region || (ticket ?? event.ticket) !== undefined) {
       const isSampled = key !== undefined && load.window.candidates.has(region);
@@ -72,7 +72,7 @@ class StepFlow {
     if (type !== "result") event.requests += 1;
     event.keys += keys;
     event.bytes += bytes;
-    if (key !== undefined && key.length <= config.maxKeyBytes) event.firstKeys?.push(key);
+    if (key !== undefined && key.length <= regionConfig.maxKeyBytes) event.firstKeys?.push(key);
   }
 }
 

@@ -68,7 +68,7 @@ export function takeLoadStats(turn: LoadTurn): Partial<StoreStats> {
   const { events, window, health } = turn.load;
   const slowScore = slowScoreOf(health);
   const nowMs = turn.now.monotonicMs;
-  const intervalMs = Math.max(turn.settings.storeHeartbeatMs, 1000);
+  const intervalMs = Math.max(turn.storeConfig.storeHeartbeatMs, 1000);
   const elapsedMs = window.sinceMs === undefined ? intervalMs : nowMs - window.sinceMs;
   if (elapsedMs < intervalMs) return { slowScore };
   const all = idMap.values(window.regions).sort((a, b) => weigh(b) - weigh(a));

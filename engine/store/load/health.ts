@@ -20,7 +20,7 @@ const MAX_SCORE = 100;
 export function inspectDisk(turn: LoadTurn, waiters: Waiters): void {
   const { events, window, health } = turn.load;
   const inspectedAt = turn.now.monotonicMs;
-  const { load = DEFAULT_LOAD, tickMs } = turn.settings;
+  const { load = DEFAULT_LOAD, tickMs } = turn.storeConfig;
   const elapsedMs = inspectedAt - health.inspectedAt;
   if (elapsedMs < load.inspectMs) return;
   // A process that did not run could not see its write complete.

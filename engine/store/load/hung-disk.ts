@@ -18,14 +18,14 @@ export const isDiskHung = ({ read, write }: Health): boolean =>
 
 /** The wait for `oldest`, after `elapsedMs` more in which the process has run. */
 export function continueWait(
-  { config }: LoadTurn,
+  { regionConfig }: LoadTurn,
   wait: Wait | undefined,
   oldest: Ticket | undefined,
   elapsedMs: number,
 ): Wait | undefined {
   if (oldest === undefined) return undefined;
   const ms = wait?.ticket === oldest ? wait.ms + elapsedMs : 0;
-  return { ticket: oldest, ms, isHung: ms >= HUNG_TIMEOUTS * config.raft.electionMs };
+  return { ticket: oldest, ms, isHung: ms >= HUNG_TIMEOUTS * regionConfig.raft.electionMs };
 }
 
 /** Logs a hung disk, and tells PD at once when that begins or ends. */

@@ -48,7 +48,7 @@ export function splitByLoad(
   elapsedMs: number,
 ): Candidates {
   const { splitQps, splitBytesPerSecond, detectMs, splitBalance } =
-    turn.settings.load ?? DEFAULT_LOAD;
+    turn.storeConfig.load ?? DEFAULT_LOAD;
   const nowMs = turn.now.monotonicMs;
   const exceeds = (count: number, rate: number): boolean =>
     rate > 0 && count * 1000 >= rate * elapsedMs;

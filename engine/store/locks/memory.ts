@@ -64,7 +64,7 @@ export function takeInMemory(
   { method }: MvccWrite,
   operations: readonly KvOperation[],
 ): boolean {
-  const { inMemory, regionBytes, storeBytes } = turn.settings.pessimistic;
+  const { inMemory, regionBytes, storeBytes } = turn.storeConfig.pessimistic;
   if (!inMemory || method !== "KvPessimisticLock" || !areLocks(operations)) return false;
   // The next leader would miss a lock that is granted after the handover.
   if (isTransferring(replica.raft) || turn.pd.stoppingSince !== undefined) return false;

@@ -25,7 +25,7 @@ export function currentPolicy(
 }
 
 export function pollAccessPolicy(turn: PdTurn): void {
-  const { permissions } = turn.settings;
+  const { permissions } = turn.storeConfig;
   if (permissions === undefined || !allows(turn.level, "permissions")) return;
   const { access } = turn.pd;
   const now = turn.now.monotonicMs;

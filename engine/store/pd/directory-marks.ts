@@ -60,6 +60,6 @@ export function evidenceOf(turn: PdTurn): StoreEvidence | undefined {
       (a, b) => maxTimestamp(a, b),
       turn.safePoint ?? ZERO_TIMESTAMP,
     ),
-    address: turn.settings.address,
+    address: turn.storeConfig.address,
   };
 }

@@ -2,14 +2,17 @@
 import type { PdTurn } from "./turn.ts";
 
 /** True if it is due now; the interval then starts again. */
-export function takeDueHeartbeat({ pd, now, settings }: PdTurn): boolean {
-  if (now.monotonicMs - pd.heartbeatAt < settings.storeHeartbeatMs) return false;
+export function takeDueHeartbeat({ pd, now, storeConfig }: PdTurn): boolean {
+  if (now.monotonicMs - pd.heartbeatAt < storeConfig.storeHeartbeatMs) return false;
   pd.heartbeatAt = now.monotonicMs;
   return true;
 }
 
-export function heartbeatWithin({ pd, now, settings }: PdTurn, delayMs: number): void {
-  pd.heartbeatAt = Math.min(pd.heartbeatAt, now.monotonicMs + delayMs - settings.storeHeartbeatMs);
+export function heartbeatWithin({ pd, now, storeConfig }: PdTurn, delayMs: number): void {
+  pd.heartbeatAt = Math.min(
+    pd.heartbeatAt,
+    now.monotonicMs + delayMs - storeConfig.storeHeartbeatMs,
+  );
 }
 
 /** The next tick's heartbeat tells PD to send no leaders here. */

@@ -110,10 +110,10 @@ function callOf(turn: PdTurn, stage: Registration): PdCall | undefined {
 }
 
 export function describeStore({
-  settings: config,
+  storeConfig: config,
   pd,
   store,
-}: Pick<Uses<PdTurn>, "settings" | "pd" | "store">): Store {
+}: Pick<Uses<PdTurn>, "storeConfig" | "pd" | "store">): Store {
   const { apiV2, ttlEnabled } = config.region.raw;
   return Store.make({
     id: store,
@@ -176,7 +176,7 @@ function afterAnswer(
         : undefined;
     case "check_bootstrap":
       if (method !== "IsBootstrapped" || !isGood(response.header)) return undefined;
-      if (turn.config.raw.apiV2 === true && !allows(response.featureLevel, "keyspaces")) {
+      if (turn.regionConfig.raw.apiV2 === true && !allows(response.featureLevel, "keyspaces")) {
         return awaitLevel(turn, response.bootstrapped, stage.hasWarned === true);
       }
       return afterCheck(turn, response.bootstrapped);
@@ -240,7 +240,7 @@ function onOtherCluster(
 function identify(turn: PdTurn, cluster: bigint, store: StoreId): Registration {
   const ticket = takeTicket(turn);
   turn.identity = { cluster, store };
-  const salt = turn.settings.seed;
+  const salt = turn.storeConfig.seed;
   stepDisk(turn, { type: "identify", identity: turn.identity, salt, ticket });
   return { type: "identify", ticket };
 }

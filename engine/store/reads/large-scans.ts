@@ -14,7 +14,7 @@ export function askForSplit(
   step: TaskStep | undefined,
 ): RegionError | undefined {
   const limit = step === undefined ? undefined : exceededLimit(turn, task, step);
-  if (limit === undefined || turn.settings.split.checkMs === 0) return undefined;
+  if (limit === undefined || turn.storeConfig.split.checkMs === 0) return undefined;
   const region = idOf(task.region);
   const replica = turn.replicas.get(region);
   if (replica === undefined || !isLeader(replica.raft)) return undefined;

@@ -19,7 +19,7 @@ export function getNow(
   const { work } = turn;
   const budget = new ReadBudget(work.config.sliceWork);
   const stack = turn.data.current();
-  const mode = turn.config.raw;
+  const mode = turn.regionConfig.raw;
   const nowSeconds = Math.floor(turn.now.wallMs / 1000);
   const bounds = { start: region.startKey, end: region.endKey };
   const read = tryRead(turn, "read", ticket, (view) =>

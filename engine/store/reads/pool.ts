@@ -78,7 +78,7 @@ export function startRead(
   if (runsNow && !isGet && !yieldsToClients(turn, task)) task = run(turn, task, "newReads", true);
   if (task === undefined) return;
   const { tasks } = turn.readPool;
-  if (tasks.length + work.suspendedReads.length >= turn.settings.limits.maxReadTasks) {
+  if (tasks.length + work.suspendedReads.length >= turn.storeConfig.limits.maxReadTasks) {
     fail(turn, task, serverIsBusy("the read queue is full", BACKOFF_MS));
   } else {
     // Without memory for its first part, the read starts again later.

@@ -37,7 +37,7 @@ export function takeSnapshot(turn: ReadsTurn, replica: Replica, isMvcc: boolean)
     locks: isMvcc ? locksForRead(turn, replica) : undefined,
     emptyRanges: turn.emptyRanges.ranges,
     bounds: { start: replica.region.startKey, end: replica.region.endKey },
-    mode: turn.config.raw,
+    mode: turn.regionConfig.raw,
     nowSeconds: Math.floor(turn.now.wallMs / 1000),
     oracleMs: oracleTimeMs(turn),
   };

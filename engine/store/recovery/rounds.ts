@@ -127,7 +127,7 @@ function sendPage(
       offset,
       replicas: replicas.slice(offset, end),
       last,
-      electionMs: turn.config.raft.electionMs + turn.promises.extraMs,
+      electionMs: turn.regionConfig.raft.electionMs + turn.promises.extraMs,
     },
   });
   callPd(turn, { type: "recovery" }, { method: "StoreHeartbeat", request });

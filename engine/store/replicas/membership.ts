@@ -16,7 +16,7 @@ import type { ReplicasTurn } from "./turn.ts";
 export function checkMembership(turn: ReplicasTurn, replica: Replica): void {
   const region = regionId(replica);
   const now = turn.now.monotonicMs;
-  const enough = 5 * turn.config.raft.electionMs;
+  const enough = 5 * turn.regionConfig.raft.electionMs;
   const silent = now - Math.max(replica.raft.heardMs, replica.reportedAt) >= enough;
   // Without an epoch there is nothing that the answer could be compared with.
   if (!silent || epochOf(replica.region).confVer === 0) return;

@@ -30,8 +30,8 @@ const PREPARE_TIMEOUTS = 3;
 const MAX_LOG_GAP = 10;
 
 /** For the store's heartbeat: PD must not merge what this store would split again. */
-export function splitThresholds({ settings }: ReplicasTurn): Partial<StoreStats> {
-  const { bytes, keys } = settings.split;
+export function splitThresholds({ storeConfig }: ReplicasTurn): Partial<StoreStats> {
+  const { bytes, keys } = storeConfig.split;
   return { regionMaxSize: Math.floor(bytes.max), regionMaxKeys: Math.floor(keys.max) };
 }
 
@@ -51,13 +51,13 @@ const hasEpochOf = ({ region }: Replica, other: Region): boolean =>
   !isStale(epochOf(region), other) && !isStale(epochOf(other), region);
 
 /** True if every peer, learners included, has its data and nearly all of the log. */
-function arePeersCurrent({ now, config }: ReplicasTurn, { raft }: Replica): boolean {
+function arePeersCurrent({ now, regionConfig }: ReplicasTurn, { raft }: Replica): boolean {
   const needed = Math.max(lastIndex(raft) - MAX_LOG_GAP, firstIndex(raft) - 1);
   return progress(raft).every(
     ({ matched, heardMs, dataLostMs }) =>
       matched >= needed &&
-      now.monotonicMs - heardMs < config.raft.electionMs &&
-      now.monotonicMs - dataLostMs >= config.raft.electionMs,
+      now.monotonicMs - heardMs < regionConfig.raft.electionMs &&
+      now.monotonicMs - dataLostMs >= regionConfig.raft.electionMs,
   );
 }
 
@@ -85,7 +85,7 @@ function tickTarget(turn: ReplicasTurn, target: Replica, { other }: Merging): vo
 
 function tickSource(turn: ReplicasTurn, source: Replica, merge: Merging): void {
   const now = turn.now.monotonicMs;
-  const timeoutMs = PREPARE_TIMEOUTS * turn.config.raft.electionMs;
+  const timeoutMs = PREPARE_TIMEOUTS * turn.regionConfig.raft.electionMs;
   if (now - merge.checkedMs >= timeoutMs) {
     // Replicas that missed the commit can still elect a leader, so silence is no criterion here.
     turn.replicas.put(withReplica(source, { merge: { ...merge, checkedMs: now } }));

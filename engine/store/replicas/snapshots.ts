@@ -43,7 +43,7 @@ export function generateSnapshots(turn: ReplicasTurn): void {
     if (generation === undefined || generation.ticket !== undefined) continue;
     const ticket = takeTicket(turn);
     const { startKey: start, endKey: end } = region;
-    const roomBytes = turn.disk.freeBytes - turn.settings.throttle.reserveBytes;
+    const roomBytes = turn.disk.freeBytes - turn.storeConfig.throttle.reserveBytes;
     const options = { roomBytes, olderRuns: olderRunsOf(turn) };
     stepDisk(turn, { type: "extract", ticket, region: regionId(replica), start, end, ...options });
     turn.replicas.put(withGenerationTicket(replica, ticket));

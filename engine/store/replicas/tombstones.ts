@@ -30,7 +30,7 @@ const CHECKS_PER_FLUSH = 256;
 /** Asks PD about surplus tombstones. Only flushed ones can go: recovery needs the others. */
 export function trimTombstones(turn: ReplicasTurn, flushed: readonly ApplyState[]): void {
   if (!allows(turn.level, "region_merge")) return;
-  const { maxTombstones = MAX_TOMBSTONES } = turn.settings;
+  const { maxTombstones = MAX_TOMBSTONES } = turn.storeConfig;
   const unused = flushed.filter(({ region, applied }) => applied === 0 && isUnused(turn, region));
   if (unused.length <= maxTombstones) return;
   const oldest = unused

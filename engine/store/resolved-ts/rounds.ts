@@ -51,11 +51,11 @@ export function tickResolvedTs(turn: ResolverTurn): void {
     setResolver(turn, { reportAt: Number.POSITIVE_INFINITY });
     reportMinResolvedTs(turn);
   }
-  if (turn.settings.resolveMs === 0 && monotonicMs - resolver.askedAt >= PRUNE_MS) {
+  if (turn.storeConfig.resolveMs === 0 && monotonicMs - resolver.askedAt >= PRUNE_MS) {
     setResolver(turn, { askedAt: monotonicMs });
     prune(turn);
   }
-  if (turn.settings.resolveMs === 0 || !isRoundDue(turn)) return;
+  if (turn.storeConfig.resolveMs === 0 || !isRoundDue(turn)) return;
   if (resolver.scans.length > 0 || turn.pd.registration.type !== "joined") return;
   if (isPdCallPending(turn, { type: "resolved_timestamp" })) return;
   setResolver(turn, { askedAt: monotonicMs });
@@ -64,8 +64,8 @@ export function tickResolvedTs(turn: ResolverTurn): void {
   else endSeries(turn);
 }
 
-const isRoundDue = ({ now, settings, resolver }: ResolverTurn): boolean =>
-  now.monotonicMs - resolver.askedAt >= settings.resolveMs;
+const isRoundDue = ({ now, storeConfig, resolver }: ResolverTurn): boolean =>
+  now.monotonicMs - resolver.askedAt >= storeConfig.resolveMs;
 
 function prune(turn: ResolverTurn): void {
   pruneSharedTs(turn);
@@ -94,7 +94,7 @@ export const hasLease = (turn: ResolverTurn, replica: Replica): boolean =>
  * member would hold its own store's at 0 until the next round, so the last one is repeated.
  */
 export function resolveChangedRegions(turn: ResolverTurn): void {
-  if (turn.settings.resolveMs === 0) return;
+  if (turn.storeConfig.resolveMs === 0) return;
   setResolver(turn, { reportAt: nextReportAt(turn) });
   const leaders: Replica[] = [];
   for (const event of turn.events) {

@@ -93,8 +93,8 @@ export function markUnshared(
 }
 
 /** When a change is reported to PD. The changes of a round share few reports. */
-export function nextReportAt({ now, settings, resolver }: ResolverTurn): number {
-  return Math.min(resolver.reportAt, now.monotonicMs + settings.resolveMs / 10);
+export function nextReportAt({ now, storeConfig, resolver }: ResolverTurn): number {
+  return Math.min(resolver.reportAt, now.monotonicMs + storeConfig.resolveMs / 10);
 }
 
 export function setResolver(turn: ResolverTurn, change: Partial<Resolver>): void {

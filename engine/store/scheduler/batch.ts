@@ -21,7 +21,7 @@ export function addToBatch(
   const batch = turn.staged.batches.get(region);
   const bytes = sizeOf(operations);
   const entry = batch?.entries.at(-1);
-  if (entry === undefined || entry.bytes + bytes > turn.config.batchBytes) {
+  if (entry === undefined || entry.bytes + bytes > turn.regionConfig.batchBytes) {
     const added = { operations: operations.slice(), parts: [part], bytes };
     const { version } = epochOf(replica.region);
     if (batch === undefined) turn.staged.batches.set(region, { version, entries: [added] });

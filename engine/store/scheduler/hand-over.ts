@@ -11,8 +11,8 @@ import { mayVoidMemoryLocks, proposeMemoryLocks } from "../locks/memory.ts";
 import type { SchedulerTurn } from "./turn.ts";
 
 /** The live voters that can take over; those that have caught up, if there are any. */
-export function transferTargets({ now, config }: Turn, { raft }: Replica): readonly PeerId[] {
-  const { electionMs } = config.raft;
+export function transferTargets({ now, regionConfig }: Turn, { raft }: Replica): readonly PeerId[] {
+  const { electionMs } = regionConfig.raft;
   const live = raft.peers.filter(
     (peer) =>
       configuration(raft).voters.includes(peer.peer) &&

@@ -76,7 +76,7 @@ export function park(
 
 /** Milliseconds that the request waits; 0: it does not. */
 function timeoutOf(turn: SchedulerTurn, { waitTimeout }: PessimisticLockRequest): number {
-  const { waitMs } = turn.settings.pessimistic;
+  const { waitMs } = turn.storeConfig.pessimistic;
   if (waitTimeout < 0n) return 0;
   return waitTimeout === 0n || waitTimeout > waitMs ? waitMs : Number(waitTimeout);
 }
@@ -110,7 +110,7 @@ export function wakeWaiters(
   released: readonly ReleasedLock[],
   retry: (running: Running) => void,
 ): void {
-  const { wakeDelayMs } = turn.settings.pessimistic;
+  const { wakeDelayMs } = turn.storeConfig.pessimistic;
   for (const release of released) {
     if (turn.scheduler.waitQueues.size === 0) return;
     const { key, startTs, commitTs, remaining } = release;

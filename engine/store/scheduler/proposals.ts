@@ -37,7 +37,7 @@ export function submitBatches(turn: SchedulerTurn): void {
       return { data: encodeEntry(source, turn.wire), parts: own, source };
     });
     propose(turn, replica, proposals);
-    if (turn.settings.pessimistic.pipelined) answerLocks(turn, parts);
+    if (turn.storeConfig.pessimistic.pipelined) answerLocks(turn, parts);
   }
 }
 

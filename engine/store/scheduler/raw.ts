@@ -13,15 +13,15 @@ import type { SchedulerTurn } from "./turn.ts";
 export function onRawWrite(turn: SchedulerTurn, ticket: Ticket, call: RawWrite): void {
   const replica = admit(turn, ticket, call, call.request.context, true);
   if (replica === undefined || !isRawInside(turn, replica, ticket, call)) return;
-  const translated = commandsOf(call, turn.config.raw, Math.floor(turn.now.wallMs / 1000));
+  const translated = commandsOf(call, turn.regionConfig.raw, Math.floor(turn.now.wallMs / 1000));
   if (!translated.ok) {
     reply(turn, ticket, translated.reply);
     return;
   }
-  const { maxKeyBytes } = turn.config;
+  const { maxKeyBytes } = turn.regionConfig;
   for (const command of translated.commands) {
     if (command.type !== "delete_range" && command.key.length > maxKeyBytes) {
-      const { length } = wireKey(turn.config.raw, command.key);
+      const { length } = wireKey(turn.regionConfig.raw, command.key);
       if (length <= maxKeyBytes) continue;
       const text = `max key size exceeded, size: ${length}, limit: ${maxKeyBytes}`;
       reply(turn, ticket, writeReply(call.method, text));

@@ -295,9 +295,13 @@ function replicate(
   assert(isLeader(replica.raft), "only a leader replicates a write");
   const size = sizeOf(operations);
   // Locks may be from a leader with a higher limit, and must be resolved under this one.
-  const limit = takesNewData(running.call) ? turn.config.maxEntryBytes : MAX_ENTRY_BYTES;
+  const limit = takesNewData(running.call) ? turn.regionConfig.maxEntryBytes : MAX_ENTRY_BYTES;
   if (size > limit) {
-    endWith(turn, running, raftEntryTooLarge(replica.region.id, size, turn.config.maxEntryBytes));
+    endWith(
+      turn,
+      running,
+      raftEntryTooLarge(replica.region.id, size, turn.regionConfig.maxEntryBytes),
+    );
     return;
   }
   showLocks(turn, memoryLocks);

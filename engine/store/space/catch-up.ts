@@ -28,7 +28,7 @@ export function tickCatchUp(turn: SpaceTurn): void {
   if (startedAt === undefined) return;
   if (turn.now.monotonicMs - startedAt >= CATCH_UP_MS)
     turn.space = { ...turn.space, startedAt: undefined, ttl: { ...ttl, fullScanAt: -Infinity } };
-  else if (tableBytesOf(turn.storage.tree.version) <= catchUpBytes(turn.settings))
+  else if (tableBytesOf(turn.storage.tree.version) <= catchUpBytes(turn.storeConfig))
     turn.space = { ...turn.space, startedAt: undefined };
 }
 

@@ -13,7 +13,7 @@ import type { SpaceTurn } from "./turn.ts";
  */
 export function isFreezeDue(turn: SpaceTurn): boolean {
   if (turn.identity === undefined) return false;
-  const { settings: config } = turn;
+  const { storeConfig: config } = turn;
   const { memtable, layers } = stackOf(turn.storage);
   if (memtable.bytes >= config.memtableBytes) return true;
   return (

@@ -27,7 +27,7 @@ export const ENTRY_OBJECT_BYTES = 450;
 
 /** Called after each flush and at each space check. */
 export function limitLog(turn: SpaceTurn): void {
-  const { space } = turn.settings;
+  const { space } = turn.storeConfig;
   if (space.checkMs === 0) return;
   const { segments, groups } = turn.storage.log;
   const isFull = isDiskFull(turn);
@@ -67,10 +67,10 @@ export function limitLog(turn: SpaceTurn): void {
 
 /** The size of a log that takes a quarter of the memory limit. Small entries are mostly objects. */
 function affordableBytes({
-  settings,
+  storeConfig,
   replicas: { logBytes: bytes, logEntries },
 }: SpaceTurn): number {
-  const quarter = settings.throttle.memoryBytes / 4;
+  const quarter = storeConfig.throttle.memoryBytes / 4;
   const memory = bytes + ENTRY_OBJECT_BYTES * logEntries;
   return memory <= quarter ? quarter : (quarter * bytes) / memory;
 }

@@ -47,7 +47,8 @@ export function truncationIndex(
   const { raft, flushed, generation } = replica;
   const isIdle = flushed === applied && replica.applied === applied;
   const isShort = isMemoryLow(turn);
-  const kept = isIdle || isShort ? followerBacklog(turn, replica) : turn.config.retainedEntries;
+  const kept =
+    isIdle || isShort ? followerBacklog(turn, replica) : turn.regionConfig.retainedEntries;
   const tail = Math.min(applied, replica.applied) - kept;
   const offered = isShort ? undefined : generation?.index;
   const index = (offered === undefined ? tail : Math.min(tail, offered)) as LogIndex;
@@ -61,7 +62,8 @@ export function truncationIndex(
 function followerBacklog(turn: SpaceTurn, { raft, applied }: Replica): number {
   let least: number = applied;
   for (const { matched, heardMs } of progress(raft)) {
-    if (turn.now.monotonicMs - heardMs < turn.config.downAfterMs) least = Math.min(least, matched);
+    if (turn.now.monotonicMs - heardMs < turn.regionConfig.downAfterMs)
+      least = Math.min(least, matched);
   }
   return applied - least;
 }

@@ -39,7 +39,7 @@ export function startSampling(turn: SpaceTurn): void {
   const { space } = turn;
   const { version } = turn.storage.tree;
   if (space.pass !== undefined) return;
-  if (space.sampled === version && !turn.config.raw.ttlEnabled) return;
+  if (space.sampled === version && !turn.regionConfig.raw.ttlEnabled) return;
   // Oldest first: a tombstone becomes obsolete when the value below it has been purged.
   const tables = Array.from(allTables(version), ({ table }) => table).reverse();
   const samples = tree.edit(tree.empty<readonly Sample[]>());

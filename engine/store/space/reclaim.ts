@@ -24,7 +24,7 @@ const FULL_CHECK_MS = 1000;
 const MERGE_SHARE = 3 / 4;
 
 export function tickSpace(turn: SpaceTurn): void {
-  const { checkMs } = turn.settings.space;
+  const { checkMs } = turn.storeConfig.space;
   tickCatchUp(turn);
   if (checkMs === 0) return;
   limitMerges(turn);
@@ -38,7 +38,7 @@ export function tickSpace(turn: SpaceTurn): void {
 
 function check(turn: SpaceTurn): void {
   const now = turn.now.monotonicMs;
-  const { checkMs } = turn.settings.space;
+  const { checkMs } = turn.storeConfig.space;
   const isIdle = turn.disk.idle.notified;
   let { flushedAt } = turn.space;
   const { memtable } = turn.storage;

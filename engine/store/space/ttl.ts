@@ -41,13 +41,13 @@ export function mayHaveExpired(turn: SpaceTurn, table: TableMeta): boolean {
 }
 
 /** With API version 2, raw keys start with `r`. */
-export const hasRawValues = ({ config: { raw } }: SpaceTurn, table: TableMeta): boolean =>
+export const hasRawValues = ({ regionConfig: { raw } }: SpaceTurn, table: TableMeta): boolean =>
   raw.ttlEnabled &&
   table.cf === "default" &&
   (raw.apiV2 !== true || meets(table, "r" as Key, "s" as Key));
 
 export const entryExpiry = (turn: SpaceTurn, key: Key, entry: Entry): number =>
-  entry === TOMBSTONE ? 0 : expiryOf(entry, hasExpiry(turn.config.raw, key));
+  entry === TOMBSTONE ? 0 : expiryOf(entry, hasExpiry(turn.regionConfig.raw, key));
 
 export const hasExpired = (turn: SpaceTurn, expiresAt: number): boolean =>
   expiresAt !== 0 && expiresAt * 1000 <= turn.now.wallMs;
@@ -68,7 +68,7 @@ export function queueTtlScan(turn: SpaceTurn, table: TableMeta): void {
 
 /** Does one tick's work of the scan. */
 export function deleteExpired(turn: SpaceTurn): void {
-  if (!turn.config.raw.ttlEnabled || !admitsDeletes(turn)) return;
+  if (!turn.regionConfig.raw.ttlEnabled || !admitsDeletes(turn)) return;
   let { tables, from, fullScanAt } = turn.space.ttl;
   if (tables.length === 0) {
     if (turn.now.monotonicMs - fullScanAt < FULL_SCAN_MS) return;
@@ -130,7 +130,7 @@ function findExpired(
   for (cursor.seek(start > startKey ? start : startKey); cursor.valid; cursor.next()) {
     const { key, entry } = cursor;
     if (endKey !== EMPTY_KEY && key >= endKey) break;
-    if (!reader.hasBudget || keyBytes >= turn.config.batchBytes) break;
+    if (!reader.hasBudget || keyBytes >= turn.regionConfig.batchBytes) break;
     reader.charge(ENTRY_COST + key.length + (entry === TOMBSTONE ? 0 : entry.length));
     if (!hasExpired(turn, entryExpiry(turn, key, entry)) || isUnflushed(turn, key)) continue;
     if (isObsolete(overlaps, lookups, key, false)) continue;

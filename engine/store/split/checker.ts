@@ -34,7 +34,7 @@ export function sizeOf({ sizes }: SplitTurn, replica: Replica): RegionSize | und
 
 /** Continues the round, or starts one when it is due. `skipped` ticks preceded this one. */
 export function measureRegions(turn: SplitTurn, skipped: number): void {
-  const { checkMs } = turn.settings.split;
+  const { checkMs } = turn.storeConfig.split;
   const now = turn.now.monotonicMs;
   if (turn.sizes.done === undefined) {
     if (checkMs === 0) return;
@@ -77,7 +77,7 @@ function nextToMeasure(turn: SplitTurn, done: number): Replica | undefined {
 
 /** Measures a region out of turn, if its size may have changed. */
 export function refreshSize(turn: SplitTurn, replica: Replica): void {
-  if (turn.settings.split.checkMs > 0 && isToMeasure(turn, replica)) measure(turn, replica);
+  if (turn.storeConfig.split.checkMs > 0 && isToMeasure(turn, replica)) measure(turn, replica);
 }
 
 /**
@@ -101,7 +101,7 @@ function isToMeasure(turn: SplitTurn, replica: Replica): boolean {
   const { region, raft, damaged, applied } = replica;
   if (!isLeader(raft) || !isInitialized(region) || damaged !== undefined) return false;
   const size = sizeOf(turn, replica);
-  return size?.applied !== applied || excessOf(turn.settings.split, size) !== undefined;
+  return size?.applied !== applied || excessOf(turn.storeConfig.split, size) !== undefined;
 }
 
 function measure(turn: SplitTurn, replica: Replica): void {
@@ -115,7 +115,7 @@ function measure(turn: SplitTurn, replica: Replica): void {
     edit: turn.storage.tree.manifest?.sequence,
     delays: 0,
   };
-  const excess = excessOf(turn.settings.split, size);
+  const excess = excessOf(turn.storeConfig.split, size);
   const delays = sizeOf(turn, replica)?.delays ?? 0;
   const isDelayed = excess !== undefined && replica.outgoing.length > 0 && delays < MOST_DELAYS;
   keep(turn, replica, isDelayed ? { ...size, delays: delays + 1 } : size);
@@ -164,7 +164,7 @@ export function splitIntoParts(
   if (size === undefined || size.bytes === 0 || replica.damaged !== undefined) return;
   if (replica.region.isInFlashback || isSplitting(turn, replica)) return;
   const part = Math.min(size.bytes * 0.45, partBytes);
-  const split = { ...turn.settings.split, bytes: { part, max: part + 1 }, atOnce };
+  const split = { ...turn.storeConfig.split, bytes: { part, max: part + 1 }, atOnce };
   const boundaries = findSplitKeys(turn, replica, size, "bytes", split);
   // PD repeats its order, and a client its scan.
   if (isWaiting(turn, "split_keys", regionId(replica))) return;
@@ -197,7 +197,7 @@ function findSplitKeys(
   replica: Replica,
   size: RegionSize,
   excess: Excess,
-  split: SplitConfig = turn.settings.split,
+  split: SplitConfig = turn.storeConfig.split,
 ): readonly Key[] {
   const limit = split[excess];
   const parts = Math.min(size[excess] / limit.part, MAX_ESTIMATES / ESTIMATES_PER_PART);

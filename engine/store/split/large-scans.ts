@@ -12,6 +12,6 @@ export function splitForScans(turn: SplitTurn, regions: ReadonlyMap<RegionId, nu
     if (replica === undefined) continue;
     refreshSize(turn, replica);
     // Sizes are estimates, and the parts may grow before the scan reaches them.
-    splitIntoParts(turn, replica, limitBytes / 2, turn.settings.split.atOnce);
+    splitIntoParts(turn, replica, limitBytes / 2, turn.storeConfig.split.atOnce);
   }
 }

@@ -40,7 +40,7 @@ export function onSplitCall(
 ): void {
   const named = request.splitKeys.length > 0 ? request.splitKeys : [request.splitKey];
   const wanted = request.isRawKv
-    ? named.map((key) => storedKey(turn.config.raw, key))
+    ? named.map((key) => storedKey(turn.regionConfig.raw, key))
     : named.map(encodeMemcomparable);
   const stray = wanted.find((key) => !containsKey(replica.region, key));
   if (stray !== undefined) {
@@ -69,7 +69,7 @@ export function askForIds(
 ): void {
   // Clients of API version 2 decode every boundary.
   const valid =
-    turn.config.raw.apiV2 === true
+    turn.regionConfig.raw.apiV2 === true
       ? splitKeys(replica.region, wanted).map(ceilMemcomparable)
       : wanted;
   const keys = isExact ? splitKeys(replica.region, valid) : splitKeysIn(turn, replica, valid);
@@ -100,8 +100,9 @@ function splitKeysIn(turn: SplitTurn, { region }: Replica, wanted: readonly Key[
 }
 
 /** With API version 1, a store with TTL has no transactions. */
-export const keepsRawSplitKeys = ({ settings, config }: SplitTurn): boolean =>
-  config.raw.apiV2 !== true && (settings.split.rawBorders === true || config.raw.ttlEnabled);
+export const keepsRawSplitKeys = ({ storeConfig, regionConfig }: SplitTurn): boolean =>
+  regionConfig.raw.apiV2 !== true &&
+  (storeConfig.split.rawBorders === true || regionConfig.raw.ttlEnabled);
 
 /** `response` is undefined if the call failed. */
 export function onSplitIds(

@@ -42,7 +42,7 @@ const IMPOSSIBLE_TS = (1n << 63n) as Timestamp;
 export function tickOracle(turn: TimestampsTurn): void {
   const { oracle, waiters } = turn.timestamps;
   const isNeeded = oracle.sample === undefined || waiters.length > 0;
-  if (isNeeded || sinceSampleMs(turn) >= turn.settings.maxTs.syncMs) requestSample(turn);
+  if (isNeeded || sinceSampleMs(turn) >= turn.storeConfig.maxTs.syncMs) requestSample(turn);
 }
 
 const sinceSampleMs = ({ timestamps: { oracle }, now }: TimestampsTurn): number =>
@@ -75,7 +75,7 @@ export function recordTso(
   const { sample } = timestamps.oracle;
   if (sample !== undefined && sample.ticket > ticket) return;
   setOracle(turn, { sample: { ms: timestamp.physical, askedAt, ticket } });
-  if (turn.config.raw.ttlEnabled) checkClock(turn, timestamp.physical, askedAt);
+  if (turn.regionConfig.raw.ttlEnabled) checkClock(turn, timestamp.physical, askedAt);
 }
 
 /** Raw values expire by the store's own clock. */
@@ -98,7 +98,7 @@ export function protectRead(turn: TimestampsTurn, ts: Timestamp, footprint: Foot
 
 /** True if a write must not use `ts` before a TSO response has reached it. */
 export const isUnverified = (turn: TimestampsTurn, ts: Timestamp): boolean =>
-  ts > turn.timestamps.concurrency.maxTs && turn.settings.maxTs.action !== "log";
+  ts > turn.timestamps.concurrency.maxTs && turn.storeConfig.maxTs.action !== "log";
 
 /** Lets a write wait for the response to a new TSO request. All waiting writes share one. */
 export function awaitOracle(turn: TimestampsTurn, ticket: Ticket, ts: Timestamp): void {
@@ -137,7 +137,7 @@ export function checkTimestamp(
     if (isNew && sinceSampleMs(turn) >= BUSY_SYNC_MS) requestSample(turn);
     return undefined;
   }
-  const { action, driftMs } = turn.settings.maxTs;
+  const { action, driftMs } = turn.storeConfig.maxTs;
   const limit = limitMs(turn);
   if (ts < IMPOSSIBLE_TS && !isConfirmed(turn, ts)) {
     verifyLater(turn, ts);
