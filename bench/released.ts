@@ -1,8 +1,10 @@
 /** Releases and other commits of Rutile, built, for upgrade tests and comparisons. */
 import { execFileSync, spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { existsSync, mkdirSync, mkdtempSync, readdirSync } from "node:fs";
+import { renameSync, rmSync, writeFileSync } from "node:fs";
+import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
+import { buildSync } from "esbuild";
 
 /** The environment `variable` may name a built checkout. */
 export const RELEASES = {
@@ -17,6 +19,8 @@ export type Release = keyof typeof RELEASES;
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 const CLI = "dist/runtime/cli.js";
+/** What the binary may load. */
+const FOLDERS = ["engine", "runtime", "admin", "cli", "sim", "scenarios", "simhost"];
 
 export const CURRENT_CLI: string = join(ROOT, CLI);
 
@@ -53,16 +57,33 @@ export function builtCli(commit: string): string | undefined {
   const cwd = mkdtempSync(join(cache, "build-"));
   try {
     execFileSync("tar", ["-xf", "-"], { cwd, input: archive.stdout });
-    const tsc = join(ROOT, "node_modules/.bin/tsc");
-    // Before 0.2.0 the binary was part of `runtime`.
-    const project = existsSync(join(cwd, "cli")) ? "cli" : "runtime";
-    execFileSync(tsc, ["-b", project, "--noCheck"], { cwd, stdio: "inherit" });
-    mkdirSync(join(cwd, "package"));
-    for (const kept of ["dist", "package.json"])
-      renameSync(join(cwd, kept), join(cwd, "package", kept));
+    transpile(cwd, join(cwd, "package"));
     if (!existsSync(built)) renameSync(join(cwd, "package"), built);
   } finally {
     rmSync(cwd, { recursive: true });
   }
   return join(built, CLI);
+}
+
+/** Writes the modules that `tsc -b` would, without checking types or writing declarations. */
+function transpile(checkout: string, target: string): void {
+  if (!existsSync(join(checkout, "engine/protocol/gen")))
+    execFileSync(process.execPath, ["tools/protoc/main.mjs"], { cwd: checkout, stdio: "inherit" });
+  for (const folder of FOLDERS.filter((name) => existsSync(join(checkout, name)))) {
+    const outbase = join(checkout, folder);
+    const { outputFiles } = buildSync({
+      entryPoints: readdirSync(outbase, { recursive: true, encoding: "utf8" })
+        .filter((name) => name.endsWith(".ts") && !name.endsWith(".d.ts"))
+        .map((name) => join(outbase, name)),
+      outbase,
+      outdir: join(target, "dist", folder === "cli" ? "runtime" : folder),
+      target: "es2023",
+      write: false,
+    });
+    for (const { path, text } of outputFiles) {
+      mkdirSync(dirname(path), { recursive: true });
+      writeFileSync(path, text.replaceAll(/((?:from |import[ (]\s*)"\.[^"]*)\.ts"/g, '$1.js"'));
+    }
+  }
+  renameSync(join(checkout, "package.json"), join(target, "package.json"));
 }

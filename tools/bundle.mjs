@@ -6,7 +6,6 @@ import { copyFileSync, readdirSync, readFileSync, rmSync, writeFileSync } from "
 import { basename, dirname, join, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
-import { divideCodecs, wireFileOf } from "./bundle-codecs.mjs";
 import { buildName } from "../dist/simhost/campaign/build.js";
 
 const root = fileURLToPath(new URL("../", import.meta.url));
@@ -78,8 +77,16 @@ const slashed = (path) => path.replaceAll("\\", "/");
 
 const SERVICES = sourceOf("engine/protocol/services");
 
+// Each generated protobuf module adds codecs to the messages of its first half. rutile/embedded
+// passes messages as objects, so its modules import that half instead.
+const CODECS = /[/\\]protocol[/\\]gen[/\\]\w+\.ts$/;
+const withoutCodecs = (file) => (CODECS.test(file) ? file.replace(/ts$/, "messages.ts") : file);
+
 const imports = new Map();
-/** The files of the project that a source loads at once, or that a declaration file names. */
+/**
+ * The files of the project that a source loads at once, without codecs, or that a declaration file
+ * names.
+ */
 function importsOf(file) {
   const [pattern, extension] = file.endsWith(".d.ts")
     ? [/(?:from |import[ (])"(\..*?)\.[jt]s"/g, ".d.ts"]
@@ -88,7 +95,7 @@ function importsOf(file) {
     const paths = [...readFileSync(file, "utf8").matchAll(pattern)];
     imports.set(
       file,
-      paths.map(([, path]) => join(dirname(file), path + extension)),
+      paths.map(([, path]) => withoutCodecs(join(dirname(file), path + extension))),
     );
   }
   return imports.get(file);
@@ -116,16 +123,12 @@ function importOfGroups(file) {
   return [...groups].map((group) => importOf(`group:${group}`)).join("");
 }
 
-const codecs = await divideCodecs([...embedded]);
-
-/** Any other module may encode what it imports, also through the table of a service. */
+/** Any other module may encode the messages that it finds in the table of a service. */
 function importOfCodecs(file) {
-  if (embedded.has(file)) return "";
-  const direct = importsOf(file).flatMap((one) => (one === SERVICES ? importsOf(one) : one));
-  return direct
-    .filter((one) => codecs.has(one))
-    .map(wireFileOf)
-    .map(importOf)
+  if (embedded.has(file) || !importsOf(file).includes(SERVICES)) return "";
+  return importsOf(SERVICES)
+    .filter((one) => one.endsWith(".messages.ts"))
+    .map((one) => importOf(one.replace(/messages\.ts$/, "ts")))
     .join("");
 }
 
@@ -157,9 +160,8 @@ function load({ path }) {
   const module = slashed(moduleOf(path));
   if (WITH_LIBRARIES.includes(module))
     return { contents: readFileSync(join(dist, `${module}.js`)), loader: "js" };
-  if (path === REAL_TIMERS) return undefined;
-  if (path.endsWith(".wire.ts")) return { contents: codecs.get(path), loader: "ts" };
-  const text = codecs.get(path) ?? readFileSync(path, "utf8");
+  if (path === REAL_TIMERS || CODECS.test(path)) return undefined;
+  const text = readFileSync(path, "utf8");
   const timers = module.startsWith("runtime/") && withRealTimers.has(path);
   // This module also runs in an application's bundle, which may have no URL.
   const located = module === "runtime/embedded/nodes" ? text : withLocations(module, text);
@@ -172,9 +174,9 @@ function load({ path }) {
 
 function setup(plugin) {
   plugin.onLoad({ filter: /\.ts$/ }, load);
-  plugin.onResolve({ filter: /\.wire\.ts$/ }, ({ path, resolveDir }) => ({
-    path: resolve(resolveDir, path),
-  }));
+  plugin.onResolve({ filter: /\/gen\/\w+\.ts$/ }, ({ path, importer, resolveDir }) =>
+    embedded.has(importer) ? { path: withoutCodecs(resolve(resolveDir, path)) } : undefined,
+  );
   plugin.onResolve({ filter: /^group:/ }, ({ path }) => ({
     path: path.slice(6),
     namespace: "group",
@@ -208,7 +210,7 @@ await build({
   target: "es2023",
   plugins: [{ name: "load", setup }],
   logLevel: "warning",
-  // Such as a codec that `bundle-codecs.mjs` has moved.
+  // Such as a function of a codec that rutile/embedded does not load.
   logOverride: { "import-is-undefined": "error" },
 });
 for (const name of Object.keys(INCLUDED)) {

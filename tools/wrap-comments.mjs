@@ -78,6 +78,7 @@ for (const folder of FOLDERS) {
   for (const name of readdirSync(join(root, folder), { recursive: true, encoding: "utf8" })) {
     if (!name.endsWith(".ts") || name.includes("node_modules")) continue;
     const file = join(root, folder, name);
+    if (file.startsWith(join(root, "engine/protocol/gen/"))) continue;
     const text = readFileSync(file, "utf8");
     const wrapped = wrap(text);
     if (wrapped !== text) writeFileSync(file, wrapped);

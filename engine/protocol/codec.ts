@@ -17,7 +17,7 @@ export interface MessageCodec<T> {
   /** The full protobuf name, as `kvrpcpb.RawPutRequest`. */
   readonly name: string;
   /** A message with the given fields and defaults for the rest. */
-  make(partial?: Partial<T>): T;
+  make(this: void, partial?: Partial<T>): T;
   /** The bytes of `value`, fresh. */
   encode(value: T): Uint8Array;
   /**
@@ -61,6 +61,16 @@ export function messageCodec<T>(
     write,
     read,
   };
+}
+
+/** Completes a message that so far has only its name and `make`. */
+export function addCodec<T>(
+  message: MessageCodec<T>,
+  read: (reader: Reader, end: number) => T,
+  write: (writer: Writer, value: T) => void,
+): void {
+  const { name, make } = message;
+  Object.assign(message, messageCodec(name, make, read, write));
 }
 
 /** The name of `value` in `values`, or its decimal digits: enums are open. */

@@ -1,8 +1,12 @@
 /** The package inside an application's bundle. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import { type Identifier, type ImportSpecifier, parse } from "acorn";
+import { simple } from "acorn-walk";
 import { build } from "esbuild";
 import * as assert from "uvu/assert";
+import type { MessageCodec } from "../../engine/protocol/codec.ts";
 import { runNode } from "../docs/examples.ts";
 import { ROOT } from "../docs/pages.ts";
 import { suite } from "../harness.ts";
@@ -40,14 +44,50 @@ for (const format of ["esm", "cjs"] as const) {
   });
 }
 
+const read = (file: string): string =>
+  readFileSync(join(ROOT, "dist/runtime/bundle", file), "utf8");
+const chunks = [...new Set(read("embedded.js").match(/chunk-\w+\.js/g))];
+
 test("rutile/embedded loads few chunks, and neither the coprocessor nor the codecs of RPCs", () => {
-  const read = (file: string): string =>
-    readFileSync(join(ROOT, "dist/runtime/bundle", file), "utf8");
-  const chunks = [...new Set(read("embedded.js").match(/chunk-\w+\.js/g))];
   assert.ok(chunks.length <= 16, `${chunks.length} chunks`);
   const code = chunks.map(read).join("");
   assert.match(code, /^function readRegion\(/m);
   assert.equal(code.match(/^\/\/ engine\/coprocessor\/.*|^function readPrewriteRequest\(/gm), null);
+});
+
+/** The full names of the messages that a compiled module uses for more than `make`. */
+async function encodedIn(file: string): Promise<string[]> {
+  const code = readFileSync(file, "utf8");
+  if (!code.includes("/gen/")) return [];
+  const program = parse(code, { ecmaVersion: "latest", sourceType: "module" });
+  const messages = new Map<string, string>();
+  for (const node of program.body) {
+    if (node.type !== "ImportDeclaration" || !String(node.source.value).includes("/gen/")) continue;
+    const { href } = new URL(String(node.source.value), pathToFileURL(file));
+    const module = (await import(href)) as Record<string, Partial<MessageCodec<unknown>>>;
+    for (const specifier of node.specifiers) {
+      assert.is(specifier.type, "ImportSpecifier", `${file} must import messages by their names`);
+      const { make, name } = module[((specifier as ImportSpecifier).imported as Identifier).name]!;
+      if (make !== undefined) messages.set(specifier.local.name, name!);
+    }
+  }
+  const encoded: string[] = [];
+  simple(program, {
+    Identifier({ name, end }) {
+      if (messages.has(name) && !code.startsWith(".make", end)) encoded.push(messages.get(name)!);
+    },
+  });
+  return encoded;
+}
+
+test("tools/protoc/stored.mjs lists the messages whose codecs rutile/embedded uses", async () => {
+  const { href } = pathToFileURL(join(ROOT, "tools/protoc/stored.mjs"));
+  const { STORED } = (await import(href)) as { readonly STORED: readonly string[] };
+  const code = ["embedded.js", ...chunks].map(read).join("");
+  const modules = new Set(code.match(/(?<=^\/\/ )(?:engine|runtime)\/[\w/-]+(?=\.ts$)/gm));
+  const files = [...modules].map((module) => join(ROOT, "dist", `${module}.js`));
+  const encoded = new Set((await Promise.all(files.map(encodedIn))).flat());
+  assert.equal([...encoded].sort(), STORED);
 });
 
 test.run();

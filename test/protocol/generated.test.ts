@@ -1,10 +1,13 @@
-import { readFileSync, readdirSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { statSync, utimesSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { suite } from "../harness.ts";
 import { GENERATOR } from "./descriptors.ts";
 
 const { generate, GEN_FOLDER } = (await import(new URL("generate.mjs", GENERATOR).href)) as {
-  readonly generate: () => Promise<ReadonlyMap<string, string>>;
+  readonly generate: (folder: string) => void;
   readonly GEN_FOLDER: string;
 };
 const { camelCase } = (await import(new URL("model.mjs", GENERATOR).href)) as {
@@ -13,12 +16,20 @@ const { camelCase } = (await import(new URL("model.mjs", GENERATOR).href)) as {
 
 const test = suite("protocol/generated");
 
-test("the committed modules are what `npm run protoc` writes", async () => {
-  const modules = await generate();
-  assert.equal(readdirSync(GEN_FOLDER).sort(), [...modules.keys()].sort());
-  for (const [name, text] of modules) {
-    const same = readFileSync(GEN_FOLDER + name, "utf8") === text;
-    assert.ok(same, `${name} is stale: run npm run protoc`);
+test("generating again writes only stale modules, and removes other files", () => {
+  const folder = mkdtempSync(join(tmpdir(), "rutile-protoc-"));
+  const contentOf = (from: string): string[][] =>
+    readdirSync(from).map((name) => [name, readFileSync(join(from, name), "utf8")]);
+  try {
+    generate(folder);
+    for (const name of ["health.ts", "removed.ts"]) writeFileSync(join(folder, name), "stale");
+    for (const name of readdirSync(folder)) utimesSync(join(folder, name), 0, 0);
+    generate(folder);
+    const written = readdirSync(folder).filter((name) => statSync(join(folder, name)).mtimeMs > 0);
+    assert.equal(written, ["health.ts"]);
+    assert.equal(contentOf(folder), contentOf(GEN_FOLDER));
+  } finally {
+    rmSync(folder, { recursive: true });
   }
 });
 

@@ -8,7 +8,7 @@ const test = suite("protocol/message keys");
 test("the keyspace codec knows every key field of the stores' messages", () => {
   for (const file of ["kvrpcpb", "coprocessor", "deadlock"]) {
     const source = readFileSync(
-      new URL(`../../../engine/protocol/gen/${file}.ts`, import.meta.url),
+      new URL(`../../../engine/protocol/gen/${file}.messages.ts`, import.meta.url),
       "utf8",
     );
     const names = Array.from(
