@@ -61,6 +61,26 @@ part() {
   echo "$passed $failed $skipped $((SECONDS - begun)) $*" >>"$work/counts"
 }
 
+# fresh_seeds FIRST SECONDS RUTILE...: simulates seeds from FIRST on, and prints each run and the
+# command that repeats it. Each run counts as a test.
+fresh_seeds() {
+  local seeds=$1..$(($1 + 999)) seconds=$2 status
+  shift 2
+  "$@" sim --seeds "$seeds" --seconds "$seconds" --dir "$work/campaign" >"$work/campaign.log"
+  status=$?
+  [[ $status -eq 0 ]] || cat "$work/campaign.log"
+  echo "# all fresh seeds: npm run sim -- --seeds $seeds --seconds $seconds --dir DIRECTORY"
+  node -e '
+    const lines = require("node:fs").readFileSync(0, "utf8").trim().split("\n");
+    const runs = lines.map((line) => JSON.parse(line)).filter(({ type }) => type === "run");
+    for (const { scenario, seed, failure } of runs)
+      console.log(`${failure ? "FAIL" : "ok"} npm run sim -- ${scenario} --seed ${seed}`);
+    const failed = runs.filter(({ failure }) => failure).length;
+    console.log(`${runs.length - failed} passed, ${failed} failed`);
+    process.exitCode = runs.length === 0 ? 1 : 0;
+  ' <"$work/campaign/runs.jsonl" && return $status
+}
+
 # Prints the skips, the failures and the counts of all parts, and fails if a test has failed.
 conclude() {
   local p f s seconds command passed=0 failed=0 skipped=0

@@ -1,4 +1,4 @@
-/** How `.ci/run` judges its installations and the skips of its parts. */
+/** How `.ci/run` judges its installations, the skips of its parts, and its fresh seeds. */
 import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import * as assert from "uvu/assert";
@@ -37,6 +37,24 @@ test("a skip passes only if its reason is on the list", () => {
 test("a skip without a reason fails, and so does a part without counts", () => {
   assert.equal(verdictOf("2 passed, 0 failed, 1 skipped"), [1, "2 passed, 1 failed, 0 skipped"]);
   assert.equal(verdictOf(TIDB), [1, "0 passed, 1 failed, 0 skipped"]);
+});
+
+test("fresh seeds are printed with their commands, and a failure or a lack of runs fails", () => {
+  const judge = (status: number, ...lines: object[]): ReturnType<typeof bash> =>
+    bash(
+      `journal=$1
+       rutile() { mkdir "\${@: -1}"; echo "$journal" >"\${@: -1}/runs.jsonl"; return ${status}; }
+       part fresh_seeds 7 45 rutile; conclude`,
+      [{ type: "campaign" }, ...lines].map((line) => JSON.stringify(line)).join("\n"),
+    );
+  const run = { type: "run", scenario: "bank", seed: 7 };
+  const passed = judge(0, run);
+  assert.is(passed.status, 0);
+  assert.match(passed.stdout, /--seeds 7\.\.1006 .*\nok npm run sim -- bank --seed 7\n1 passed/);
+  const failed = judge(1, run, { ...run, seed: 8, failure: { check: "leases" } });
+  assert.is(failed.status, 1);
+  assert.match(failed.stdout, "FAIL npm run sim -- bank --seed 8\n1 passed, 1 failed");
+  assert.equal([judge(2, run).status, judge(0).status], [1, 1]);
 });
 
 test("a failed installation is named, also if a later one succeeds", () => {
