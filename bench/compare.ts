@@ -16,7 +16,6 @@ import { median, printTable } from "./measure.ts";
 import { type Declare, listOption, regionsOption } from "./options.ts";
 import { builtCli, CURRENT_CLI, resolveCommit } from "./released.ts";
 import { accountBorders, drawOf } from "./txn/accounts.ts";
-import { READS } from "./txn/bank.ts";
 import { drive } from "./txn/load.ts";
 import { fillRutile, rutileLoads } from "./txn/rutile-loads.ts";
 import { scratchDirectory } from "./txn/scratch.ts";
@@ -132,7 +131,7 @@ async function openSide(
   await spreadRegions(cluster, wantsTxn ? [...accountBorders(draw), ...enclosed] : raw);
   if (loadgen !== undefined) await preload(loadgen, target, space);
   if (wantsTxn) await fillRutile(client, keys);
-  const { transfers, reads } = rutileLoads(client, draw, READS);
+  const { transfers, get } = rutileLoads(client, draw);
   return async (name) => {
     const shape = RAW_LOADS.get(name);
     if (shape !== undefined) {
@@ -141,7 +140,7 @@ async function openSide(
       return { cpuUs: (1e6 * report.cpu["servers"]!) / report.ops, p50Ms: report.p50Us / 1000 };
     }
     const label = TXN_LOADS[name as keyof typeof TXN_LOADS];
-    const load = [...transfers, ...reads].find((one) => one.label === label)!;
+    const load = [...transfers, get].find((one) => one.label === label)!;
     const serverCpu = (): number => servers.reduce((sum, pid) => sum + cpuSeconds(pid), 0);
     const report = await drive(load, { callers: TXN_CALLERS, seconds, serverCpu });
     return { cpuUs: (1e6 * report.serverCpu) / report.operations, p50Ms: report.p50Ms };

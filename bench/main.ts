@@ -8,9 +8,7 @@ import type { Declare } from "./options.ts";
 
 /** Loaded when they are wanted, as one must not weigh on another. */
 const BENCHMARKS: Readonly<Record<string, () => Promise<{ readonly declare: Declare }>>> = {
-  raft: () => import("./raft.ts"),
   counts: () => import("./counts.ts"),
-  catalog: () => import("./catalog.ts"),
   sim: () => import("./sim.ts"),
   storage: () => import("./storage.ts"),
   "last-level": () => import("./last-level.ts"),

@@ -17,8 +17,6 @@ export interface Draw {
   within(): Pair;
   /** Two accounts of different regions. */
   across(): Pair;
-  /** The number of an account's region. */
-  regionOf(account: number): number;
   /** The first account of each region. */
   readonly starts: readonly number[];
 }
@@ -41,7 +39,6 @@ export function drawOf(accounts: number, wantedRegions: number): Draw {
   const ordered = (a: number, b: number): Pair => (a < b ? [a, b] : [b, a]);
   return {
     starts,
-    regionOf,
     one: () => below(accounts),
     within: () => {
       const a = below(accounts);

@@ -10,18 +10,13 @@ import { accountBorders, drawOf, OPENING_BALANCE } from "./accounts.ts";
 import type { Draw } from "./accounts.ts";
 import { drive } from "./load.ts";
 import type { Load } from "./load.ts";
-import type { Options } from "./options.ts";
+import { type Options, PARTS } from "./options.ts";
 import { findPostgres, HOW_TO_INSTALL, startPostgres } from "./postgres.ts";
 import { Connections, fillPostgres, postgresLoads, totalOfPostgres } from "./postgres-loads.ts";
 import { fillRutile, rutileLoads, totalOfRutile } from "./rutile-loads.ts";
 import { scratchDirectory } from "./scratch.ts";
-import { channelStub, grpcJsStub } from "./stub.ts";
-import { Routes, stubLoads } from "./stub-loads.ts";
 import { describe } from "./table.ts";
 import type { Samples } from "./table.ts";
-
-/** Point reads that share a snapshot, and keys of a read of many. */
-export const READS = { turnsPerSnapshot: 100, keysPerTurn: 16 } as const;
 
 /** Of each load before the rounds, for compilers and caches. */
 const WARM_UP_SECONDS = 4;
@@ -31,9 +26,6 @@ interface Bank {
   readonly transfers: readonly Load[];
   /** The same transactions under snapshot isolation and serializable. */
   readonly isolation: readonly Load[];
-  readonly reads: readonly Load[];
-  /** The same calls by the library and without it. */
-  readonly calls: readonly Load[];
   serverCpu(): number;
   total(): Promise<number>;
   close(): Promise<void>;
@@ -70,23 +62,17 @@ export async function measureBanks(options: Options, samples: Samples): Promise<
 }
 
 /** What is wanted of every bank, so that loads that are compared follow each other closely. */
-function schedule(banks: readonly Bank[], { only: parts }: Options): (readonly [Bank, Load])[] {
-  const of = (part: "transfers" | "isolation" | "reads" | "calls"): (readonly [Bank, Load])[] =>
-    banks.flatMap((bank) => bank[part].map((load) => [bank, load] as const));
-  return [
-    ...(parts.includes("transfers") ? of("transfers") : []),
-    ...(parts.includes("isolation") ? of("isolation") : []),
-    ...(parts.includes("reads") ? of("reads") : []),
-    ...(parts.includes("client") ? of("calls") : []),
-  ];
-}
+const schedule = (banks: readonly Bank[], { only }: Options): (readonly [Bank, Load])[] =>
+  PARTS.filter((part) => only.includes(part)).flatMap((part) =>
+    banks.flatMap((bank) => bank[part].map((load) => [bank, load] as const)),
+  );
 
 async function openPostgres(
   { alone, only: parts, clients, keys }: Options,
   directory: string,
   draw: Draw,
 ): Promise<Bank | undefined> {
-  if (alone === true || !(parts.includes("transfers") || parts.includes("reads"))) return undefined;
+  if (alone === true || !parts.includes("transfers")) return undefined;
   const bin = findPostgres();
   if (bin === undefined) {
     console.log(`txn: Rutile is run alone: ${HOW_TO_INSTALL}`);
@@ -107,9 +93,8 @@ async function openPostgres(
   }
   console.log(`txn: ${server.version} is the peer`);
   return {
-    ...postgresLoads(connections, draw, READS),
+    transfers: postgresLoads(connections, draw),
     isolation: [],
-    calls: [],
     serverCpu: () => server.cpuSeconds(),
     total: () => totalOfPostgres(server),
     close,
@@ -120,35 +105,15 @@ async function openRutile({ keys }: Options, directory: string, draw: Draw): Pro
   const cluster = await startCluster({ directory, pds: 1, stores: 3 });
   const nodes = [...cluster.pds, ...cluster.stores];
   const { client, close: disconnect } = connectTxn([cluster.endpoints]);
-  const stubs = [channelStub(), grpcJsStub()];
   const close = async (): Promise<void> => {
     disconnect();
-    for (const stub of stubs) stub.close();
     await cluster.stop();
   };
   try {
     await spreadRegions(cluster, accountBorders(draw));
     await fillRutile(client, keys);
-    const { transfers, isolation, reads } = rutileLoads(client, draw, READS);
-    const bare = await Promise.all(
-      stubs.map(async (stub) => {
-        const routes = new Routes(stub, cluster.endpoints, draw);
-        await routes.find();
-        return stubLoads(stub, routes, draw, READS.turnsPerSnapshot);
-      }),
-    );
-    const library = (load: Load | undefined): Load => ({ ...load!, system: "rutile/client" });
-    const calls = [
-      library(reads[0]),
-      ...bare.map(({ get }) => get),
-      library(transfers[0]),
-      ...bare.map(({ transfer }) => transfer),
-    ];
     return {
-      transfers,
-      isolation,
-      reads,
-      calls,
+      ...rutileLoads(client, draw),
       serverCpu: () => nodes.reduce((sum, node) => sum + cpuSeconds(node.pid() ?? process.pid), 0),
       total: () => totalOfRutile(client),
       close,

@@ -2,7 +2,7 @@
 import { time, whole } from "../../runtime/cli/numbers.ts";
 import { type Declare, listOption, regionsOption } from "../options.ts";
 
-export const PARTS = ["commands", "transfers", "isolation", "reads", "client"] as const;
+export const PARTS = ["transfers", "isolation"] as const;
 export type Part = (typeof PARTS)[number];
 
 export interface Options {
@@ -13,7 +13,7 @@ export interface Options {
   readonly seconds: number;
   /** Operations under way at any time. */
   readonly clients: number;
-  /** Keys of the commands in memory, accounts of the bank. */
+  /** Accounts of the bank. */
   readonly keys: number;
   readonly regions: number;
   readonly directory: string;
@@ -27,7 +27,7 @@ export const declareOptions: Declare = (command) =>
     .option("--rounds <n>", "windows of each load that count, after a warm-up", whole(1), 3)
     .option("--seconds <n>", "length of a window", time(1), 3)
     .option("--clients <n>", "operations under way at any time", whole(1), 64)
-    .option("--keys <n>", "keys in memory, and accounts of the bank", whole(4), 100_000)
+    .option("--keys <n>", "accounts of the bank", whole(4), 100_000)
     .addOption(regionsOption(2))
     .option("--directory <dir>", "where servers keep their data while they run", "rutile-data")
     .option("--alone", "leave out PostgreSQL");

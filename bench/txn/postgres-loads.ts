@@ -1,4 +1,4 @@
-/** The bank on PostgreSQL: a table of accounts, transfers between them, reads of one instant. */
+/** The bank on PostgreSQL: a table of accounts, and transfers between them. */
 import type { Client } from "pg";
 import { OPENING_BALANCE } from "./accounts.ts";
 import type { Draw } from "./accounts.ts";
@@ -72,8 +72,6 @@ const LOCK = {
 };
 const SET = { name: "set", text: "UPDATE account SET balance = $2 WHERE id = $1" };
 const CALL = { name: "call", text: "SELECT transfer($1, $2, $3)" };
-const READ = { name: "read", text: "SELECT balance FROM account WHERE id = $1" };
-const READ_MANY = { name: "read many", text: "SELECT id, balance FROM account WHERE id = ANY($1)" };
 
 /** Reads and then writes what it has computed, a statement at a time, as the Rutile client does. */
 async function transferByStatements(client: Client, draw: Draw): Promise<void> {
@@ -93,71 +91,20 @@ async function transferByFunction(client: Client, draw: Draw): Promise<void> {
   await client.query({ ...CALL, values: [a, b, 1] });
 }
 
-/** Reads of snapshots that are renewed after this many turns. */
-interface ReadPlan {
-  readonly turnsPerSnapshot: number;
-  readonly keysPerTurn: number;
-}
-
-function reader(client: Client, draw: Draw, { turnsPerSnapshot, keysPerTurn }: ReadPlan): Turn {
-  let left = 0;
-  return async () => {
-    if (left === 0) {
-      await client.query("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY");
-      left = turnsPerSnapshot;
-    }
-    const ids = Array.from({ length: keysPerTurn }, () => draw.one());
-    const { rows } =
-      keysPerTurn === 1
-        ? await client.query({ ...READ, values: ids })
-        : await client.query({ ...READ_MANY, values: [ids] });
-    if (rows.length === 0) throw new Error("an account is missing");
-    left -= 1;
-    if (left === 0) await client.query("COMMIT");
-    return keysPerTurn;
-  };
-}
-
-type Turn = () => Promise<number>;
-
-export interface PostgresLoads {
-  readonly transfers: readonly Load[];
-  readonly reads: readonly Load[];
-}
-
-export function postgresLoads(
-  connections: Connections,
-  draw: Draw,
-  { turnsPerSnapshot, keysPerTurn }: ReadPlan,
-): PostgresLoads {
-  const caller = (turnOf: (client: Client) => Turn) => (): Caller => {
-    const client = connections.take();
-    return {
-      turn: turnOf(client),
-      end: async () => {
-        // A snapshot may be open; outside of one this is a warning to nobody.
-        await client.query("ROLLBACK");
-        connections.give(client);
-      },
-    };
-  };
-  const load = (label: string, turnOf: (client: Client) => Turn): Load => ({
+export function postgresLoads(connections: Connections, draw: Draw): readonly Load[] {
+  const load = (label: string, transfer: (client: Client, draw: Draw) => Promise<void>): Load => ({
     system: "PostgreSQL",
     label,
-    caller: caller(turnOf),
+    caller: (): Caller => {
+      const client = connections.take();
+      return {
+        turn: () => transfer(client, draw).then(() => 1),
+        end: () => Promise.resolve(connections.give(client)),
+      };
+    },
   });
-  const transfer =
-    (act: (client: Client, draw: Draw) => Promise<void>) =>
-    (client: Client): Turn =>
-    () =>
-      act(client, draw).then(() => 1);
-  const read = (keys: number) => (client: Client) =>
-    reader(client, draw, { turnsPerSnapshot, keysPerTurn: keys });
-  return {
-    transfers: [
-      load("transfer, statements", transfer(transferByStatements)),
-      load("transfer, function", transfer(transferByFunction)),
-    ],
-    reads: [load("select", read(1)), load(`select of ${keysPerTurn}`, read(keysPerTurn))],
-  };
+  return [
+    load("transfer, statements", transferByStatements),
+    load("transfer, function", transferByFunction),
+  ];
 }

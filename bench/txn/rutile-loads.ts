@@ -1,4 +1,4 @@
-/** The bank on Rutile by its client: its accounts, transfers, and reads of one instant. */
+/** The bank on Rutile by its client: its accounts, transfers and gets. */
 import type {
   Snapshot,
   Transaction,
@@ -12,6 +12,7 @@ import type { Caller, Load } from "./load.ts";
 const ACCOUNTS_A_TRANSACTION = 1000;
 /** Transactions that fill the bank side by side. */
 const FILLERS = 4;
+const GETS_PER_SNAPSHOT = 100;
 
 const balanceOf = (value: Uint8Array): number => Number(new TextDecoder().decode(value));
 
@@ -71,18 +72,14 @@ const CHECKS: Readonly<Record<string, (t: Transaction) => Promise<unknown>>> = {
 /** The labels of the loads that compare isolation levels, without the level. */
 export const ISOLATION_LOADS: readonly string[] = Object.keys(CHECKS);
 
-/** Loads of the client: transfers by kind of commit, and reads. */
+/** Loads of the client: transfers by kind of commit, and by isolation level, and gets. */
 export interface RutileLoads {
   readonly transfers: readonly Load[];
   readonly isolation: readonly Load[];
-  readonly reads: readonly Load[];
+  readonly get: Load;
 }
 
-export function rutileLoads(
-  client: TxnClient,
-  draw: Draw,
-  { turnsPerSnapshot, keysPerTurn }: { turnsPerSnapshot: number; keysPerTurn: number },
-): RutileLoads {
+export function rutileLoads(client: TxnClient, draw: Draw): RutileLoads {
   const load = (label: string, turnOf: () => () => Promise<number>): Load => ({
     system: "Rutile",
     label,
@@ -94,27 +91,18 @@ export function rutileLoads(
       await client.transaction((t) => move(t, accounts), options);
       return 1;
     });
-  const read = (keys: number) => () => {
-    let left = 0;
-    let snapshot: Snapshot | undefined;
-    return async () => {
-      if (left === 0) snapshot = undefined;
-      snapshot ??= await client.snapshot();
-      left = left === 0 ? turnsPerSnapshot - 1 : left - 1;
-      const at = snapshot;
-      if (keys === 1) {
-        const value = await at.get(accountKey(draw.one()));
-        if (value === undefined) throw new Error("an account is missing");
-        return 1;
-      }
-      const wanted = Array.from({ length: keys }, () => accountKey(draw.one()));
-      const pairs = await at.batchGet(wanted);
-      if (pairs.length === 0) throw new Error("an account is missing");
-      return keys;
-    };
-  };
   const within = (): Pair => draw.within();
   return {
+    get: load("get", () => {
+      let count = 0;
+      let snapshot: Snapshot;
+      return async () => {
+        if (count++ % GETS_PER_SNAPSHOT === 0) snapshot = await client.snapshot();
+        const value = await snapshot.get(accountKey(draw.one()));
+        if (value === undefined) throw new Error("an account is missing");
+        return 1;
+      };
+    }),
     transfers: [
       transfer("transfer, one phase", within, {}),
       transfer("transfer, async commit", within, { onePC: false }),
@@ -130,6 +118,5 @@ export function rutileLoads(
         }),
       ),
     ),
-    reads: [load("get", read(1)), load(`batch get of ${keysPerTurn}`, read(keysPerTurn))],
   };
 }

@@ -26,8 +26,8 @@ const nameOf = (system: string, label: string): string => `${system}, ${label}`;
 export interface Comparison {
   readonly ours: string;
   readonly peer: string;
-  /** Operations per CPU-second of the servers, or CPU of the client or both for one operation. */
-  readonly by: "server" | "client" | "both";
+  /** Operations per CPU-second of the servers, or CPU of servers and client for one operation. */
+  readonly by: "server" | "both";
 }
 
 interface Figures {
@@ -96,7 +96,6 @@ function rowOf(samples: Samples, { ours, peer, by }: Comparison): string[][] {
   const [a, b] = [figuresOf(mine), figuresOf(theirs)];
   const ratio = {
     server: b.serverUs / a.serverUs,
-    client: a.clientUs / b.clientUs,
     both: (a.serverUs + a.clientUs) / (b.serverUs + b.clientUs),
   }[by];
   return [[ours, peer, ratio.toFixed(2)]];
