@@ -1,10 +1,9 @@
 import * as assert from "uvu/assert";
 import type { Key } from "../../engine/base/bytes.ts";
 import { Cluster } from "../../engine/client/cluster.ts";
-import { ClientError, type FailureReason } from "../../engine/client/errors.ts";
 import { RawClient } from "../../engine/client/raw-client.ts";
 import { suite } from "../harness.ts";
-import { regionOf, ScriptedCluster } from "./scripted.ts";
+import { reasonOf, regionOf, ScriptedCluster } from "./scripted.ts";
 
 const test = suite("client: raw");
 
@@ -12,16 +11,6 @@ const clientOf = (cluster: ScriptedCluster): RawClient =>
   new RawClient(new Cluster(cluster.ports, ["gone:1", "pd1:1"], "raw"));
 const text = (bytes: Uint8Array | undefined): string | undefined =>
   bytes === undefined ? undefined : new TextDecoder().decode(bytes);
-
-async function reasonOf(operation: Promise<unknown>): Promise<FailureReason | "none"> {
-  try {
-    await operation;
-    return "none";
-  } catch (error) {
-    if (error instanceof ClientError) return error.reason;
-    throw error;
-  }
-}
 
 test("a member that is down is passed over, and each region is looked up once", async () => {
   const cluster = new ScriptedCluster(["m"]);

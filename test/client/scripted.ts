@@ -3,6 +3,7 @@
  * call noted, answers and troubles scripted; a clock that jumps when somebody sleeps.
  */
 import { setImmediate as turn } from "node:timers/promises";
+import { ClientError, type FailureReason } from "../../engine/client/errors.ts";
 import { Ending } from "../../engine/client/signals.ts";
 import type { Answer, Ports, Transport } from "../../engine/client/ports.ts";
 import { EMPTY_KEY, type Key } from "../../engine/base/bytes.ts";
@@ -223,4 +224,14 @@ const holds = ({ startKey, endKey }: Region, key: Key): boolean =>
 function regionError(call: TikvCall, error: Partial<RegionError>): Answer<TikvReply> {
   const response = { regionError: RegionError.make(error), error: "" };
   return { ok: true, reply: { method: call.method, response } as unknown as TikvReply };
+}
+
+export async function reasonOf(operation: Promise<unknown>): Promise<FailureReason | "none"> {
+  try {
+    await operation;
+    return "none";
+  } catch (error) {
+    if (error instanceof ClientError) return error.reason;
+    throw error;
+  }
 }

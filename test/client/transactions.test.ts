@@ -2,7 +2,6 @@ import * as assert from "uvu/assert";
 import type { Key } from "../../engine/base/bytes.ts";
 import { encodeMemcomparable } from "../../engine/base/memcomparable.ts";
 import { Cluster } from "../../engine/client/cluster.ts";
-import { ClientError, type FailureReason } from "../../engine/client/errors.ts";
 import type { Transport } from "../../engine/client/ports.ts";
 import { TxnClient } from "../../engine/client/txn-client.ts";
 import {
@@ -23,7 +22,7 @@ import {
 } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
 import { suite } from "../harness.ts";
-import { ScriptedCluster } from "./scripted.ts";
+import { reasonOf, ScriptedCluster } from "./scripted.ts";
 
 const test = suite("client: transactions");
 
@@ -50,16 +49,6 @@ const clientOf = (cluster: ScriptedCluster): TxnClient =>
 /** The calls so far, without stores and regions. */
 const methodsOf = (cluster: ScriptedCluster): readonly (string | undefined)[] =>
   cluster.calls.map((call) => call.split(" ")[1]);
-
-async function reasonOf(operation: Promise<unknown>): Promise<FailureReason | "none"> {
-  try {
-    await operation;
-    return "none";
-  } catch (error) {
-    if (error instanceof ClientError) return error.reason;
-    throw error;
-  }
-}
 
 const regionOfCall = (call: TikvCall): number | undefined =>
   (call.request as { readonly context: { readonly regionId: number } }).context.regionId;

@@ -1,14 +1,16 @@
-/** The TypeScript programs of these pages compile, run embedded, and print what they say. */
-import { readFileSync, writeFileSync } from "node:fs";
+/** The TypeScript programs of these pages compile, run, and print what they say. */
+import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { suite } from "../harness.ts";
+import { makeCertificates } from "../runtime/certificates.ts";
 import { startSmallCluster } from "../runtime/small-cluster.ts";
 import { blocksOf, makeFolder, promisedBy, runNode } from "./examples.ts";
 import { ROOT } from "./pages.ts";
 
 const test = suite("programs of the documentation");
 
+/** Their programs run embedded. */
 const PAGES = [
   "README.md",
   "docs/start/install.md",
@@ -19,9 +21,19 @@ const PAGES = [
 ];
 const COMPILE = ["--ignoreConfig", "--strict", "--skipLibCheck", "--lib", "es2023"];
 const TARGET = ["--target", "es2023", "--module", "nodenext", "--types", "node"];
+const STRICTER = ["--exactOptionalPropertyTypes", "--noUncheckedIndexedAccess", "--noUnusedLocals"];
+/** Where a cluster of `npm start` is found. */
+const USUAL_PD = "127.0.0.1:2379";
 
-test("each program passes strict TypeScript, and prints what its comments say", async () => {
-  const programs = PAGES.flatMap((page) => {
+interface Program {
+  readonly name: string;
+  readonly text: string;
+  /** Has it as `example.ts` and `example.js`. */
+  readonly folder: string;
+}
+
+async function compile(pages: readonly string[], options: readonly string[]): Promise<Program[]> {
+  const programs = pages.flatMap((page) => {
     const blocks = blocksOf(page, "ts");
     assert.ok(blocks.length > 0, page);
     return blocks.map((text, index) => {
@@ -32,8 +44,41 @@ test("each program passes strict TypeScript, and prints what its comments say", 
   });
   const tsc = join(ROOT, "node_modules/typescript/bin/tsc");
   const files = programs.map(({ folder }) => join(folder, "example.ts"));
-  const compiled = await runNode(ROOT, [tsc, ...COMPILE, ...TARGET, ...files]);
+  const compiled = await runNode(ROOT, [tsc, ...COMPILE, ...TARGET, ...options, ...files]);
   assert.equal(compiled, { status: 0, output: "" });
+  return programs;
+}
+
+test("each program of the client's page prints what it says on a cluster, and ends", async () => {
+  const programs = await compile(["docs/build/client.md"], STRICTER);
+  const certificates = await makeCertificates();
+  const { ca, cert, key, directory } = certificates;
+  const own = { "security.cert-path": cert, "security.key-path": key };
+  const secure = {
+    pd: { ...own, "security.cacert-path": ca },
+    tikv: { ...own, "security.ca-path": ca },
+  };
+  const run = async ({ name, text, folder }: Program, pd: string): Promise<void> => {
+    cpSync(directory, folder, { recursive: true });
+    const file = join(folder, "example.js");
+    writeFileSync(file, readFileSync(file, "utf8").replaceAll(USUAL_PD, pd));
+    const output = promisedBy(text).join("\n");
+    assert.equal(await runNode(folder, [file]), { status: 0, output }, name);
+  };
+  try {
+    for (const usesTls of [false, true]) {
+      const some = programs.filter(({ text }) => text.includes(`https://${USUAL_PD}`) === usesTls);
+      assert.ok(some.length > 0);
+      const cluster = await startSmallCluster(usesTls ? secure : {});
+      await Promise.all(some.map((one) => run(one, cluster.pd))).finally(() => cluster.stop());
+    }
+  } finally {
+    certificates.remove();
+  }
+});
+
+test("each program passes strict TypeScript, and prints what its comments say", async () => {
+  const programs = await compile(PAGES, []);
   for (const { name, text, folder } of programs) {
     if (text.includes('"node:test"')) {
       await passesInAllModes(name, folder);
