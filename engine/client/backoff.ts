@@ -1,12 +1,12 @@
 /**
- * How long to wait before an operation is tried again: exponential by class of trouble, with
- * jitter, within one budget for the whole operation. Classes, bounds and jitter are those of the
- * Go client, so that a cluster meets the load it was built for.
+ * The pauses before retries: exponential for each class of error, with jitter, within one time
+ * budget for the whole operation. Classes, bounds and jitter are those of the Go client, so that a
+ * cluster gets the load it was built for.
  */
 import { causedBy, ClientError } from "./errors.ts";
 import type { Ports, Signal } from "./ports.ts";
 
-/** What an operation may take where its caller gives it no other time. */
+/** The default timeout of an operation. */
 export const TIMEOUT_MS = 20_000;
 
 /** With less time than this, an attempt would probably end with an unknown outcome. */
@@ -17,7 +17,7 @@ export type BackoffClass =
   | "store_rpc"
   /** The placement driver did not answer. */
   | "placement_rpc"
-  /** What is known of a region is out of date. */
+  /** The cached region is out of date. */
   | "region_miss"
   /** The region has no leader at the moment. */
   | "region_scheduling"
@@ -26,11 +26,11 @@ export type BackoffClass =
   | "disk_full"
   | "max_timestamp_not_synced"
   | "not_ready"
-  /** Somebody's lock is in the way of a write. */
+  /** Another transaction's lock blocks a write. */
   | "lock"
-  /** Somebody's lock is in the way of a read. */
+  /** Another transaction's lock blocks a read. */
   | "lock_fast"
-  /** A transaction is met whose first lock has not been written yet. */
+  /** A lock's transaction has not written its primary lock yet. */
   | "transaction_not_found";
 
 interface Class {
@@ -57,15 +57,15 @@ const CLASSES: Readonly<Record<BackoffClass, Class>> = {
 /** The pauses before an operation is divided among regions again. */
 const ROUTING_CLASSES: readonly BackoffClass[] = ["region_miss", "region_scheduling"];
 
-/** What is known of all calls of an operation. */
+/** State that all calls of an operation share. */
 interface Calls {
   uncertain: boolean;
   reached: boolean;
 }
 
-/** Several calls that go on at once, and make sense together only. */
+/** Concurrent calls that must all succeed. */
 export interface Siblings {
-  /** One of them has failed: the others are not worth another attempt. */
+  /** One of them has failed, so the others are not retried. */
   failed: boolean;
 }
 
@@ -98,8 +98,8 @@ export class Backoff {
   }
 
   /**
-   * For one of several calls that go on at once: it has the same time, but pauses of its own, which
-   * do not grow with the troubles of the others.
+   * A backoff for one of several concurrent calls. It has the same deadline, but its own pauses,
+   * which do not grow with the errors of the others.
    */
   fork(siblings: Siblings): Backoff {
     const leftMs = this.#deadlineMs - this.#ports.clock.nowMs();
@@ -122,8 +122,8 @@ export class Backoff {
   }
 
   /**
-   * Whether a call was lost: then nobody knows whether it was carried out, nor whether it still
-   * will be. A later answer does not change that, be it to another call or to the same one.
+   * Whether a call was lost, so that it may have been executed or may still be. A later reply, even
+   * to a retry of the same call, does not change that.
    */
   get uncertain(): boolean {
     return this.#calls.uncertain;
@@ -133,7 +133,7 @@ export class Backoff {
     this.#calls.uncertain = uncertain;
   }
 
-  /** Whether a store was given any call, whatever became of it. */
+  /** Whether any call was sent to a store, whatever its outcome. */
   get reached(): boolean {
     return this.#calls.reached;
   }
@@ -146,13 +146,16 @@ export class Backoff {
     return this.#signal;
   }
 
-  /** Milliseconds left, at most `limitMs`, for one call. Throws where nothing is left. */
+  /** The timeout of one call: the time left, at most `limitMs`. Throws if none is left. */
   timeoutMs(limitMs: number): number {
     this.check();
     return Math.max(1, Math.min(limitMs, this.#deadlineMs - this.#ports.clock.nowMs()));
   }
 
-  /** Throws where the operation is cancelled, out of time or in vain, or the client closed. */
+  /**
+   * Throws if the operation is cancelled or out of time, a sibling has failed, or the client is
+   * closed.
+   */
   check(): void {
     if (this.#siblings?.failed === true)
       throw new ClientError("cancelled", "another batch of the operation failed");
@@ -167,8 +170,8 @@ export class Backoff {
   }
 
   /**
-   * Waits as long as the class asks for, or `atLeastMs`. `because` is a phrase for people.
-   * Throws where the budget does not allow it.
+   * Waits for the class's next pause, or `atLeastMs`. `because` is for error messages. Throws if
+   * the budget does not allow the pause.
    */
   async wait(kind: BackoffClass, because: string, atLeastMs = 0): Promise<void> {
     this.#last = because;

@@ -1,6 +1,4 @@
-/**
- * What a transaction has written and not committed yet, over what its snapshot shows.
- */
+/** A transaction's uncommitted writes, which overlay its snapshot. */
 import type { Key } from "../base/bytes.ts";
 import * as tree from "../base/tree.ts";
 import type { Tree } from "../base/tree.ts";
@@ -12,9 +10,9 @@ export type Write =
   /** A put that fails the transaction where the key exists. */
   | { readonly type: "insert"; readonly value: Uint8Array; readonly expiresAtMs: number }
   | { readonly type: "delete" }
-  /** Inserted and deleted again: nothing stays of it, and the key must not exist all the same. */
+  /** Inserted and then deleted: nothing is written, but the key must still not exist. */
   | { readonly type: "absent" }
-  /** Nothing changes, but nobody else may have changed it. */
+  /** Writes nothing, but conflicts with other transactions' writes. */
   | { readonly type: "lock" };
 
 export class Buffer {
@@ -38,7 +36,7 @@ export class Buffer {
     return this.#edit === undefined ? tree.get(this.#writes, key) : this.#edit.get(key);
   }
 
-  /** The pairs that the writes give, and the `rest` of the keys, which the snapshot decides. */
+  /** The buffered pairs, and the `rest` of the keys, which must be read from the snapshot. */
   lookUp(keys: Iterable<Key>): { readonly pairs: KeyValue[]; readonly rest: readonly Key[] } {
     const pairs: KeyValue[] = [];
     const rest: Key[] = [];
@@ -56,7 +54,7 @@ export class Buffer {
     return tree.entries(this.#current());
   }
 
-  /** The snapshot's pairs of a range as they look through the buffer, in the scan's order. */
+  /** The snapshot's pairs of a range with the buffered writes applied, in the scan's order. */
   over(pairs: readonly Pair[], { start, end, reverse, keysOnly }: PageRequest): readonly Pair[] {
     const merged = new Map(pairs.map((pair) => [pair.key, pair]));
     for (const [key, write] of tree.entries(this.#current(), start, end)) {
@@ -79,8 +77,8 @@ export class Buffer {
 const EMPTY = new Uint8Array(0);
 
 /**
- * What `write` is after `before`. Whoever has inserted a key counts on its not having been there,
- * whatever becomes of it afterwards; whoever has deleted one knows that it is free.
+ * Combines `write` with the earlier write `before`. After an insert, the check that the key did not
+ * exist remains. After a delete, an insert needs no check.
  */
 function after(before: Write, write: Write): Write {
   const isNew = before.type === "insert" || before.type === "absent";
@@ -91,7 +89,8 @@ function after(before: Write, write: Write): Write {
 }
 
 /**
- * What the key holds behind `write`, which is no mere lock. Fresh: users may change what they get.
+ * The key's value after `write`, which must not be a lock. It is a copy, because callers may change
+ * it.
  */
 export const valueOf = (write: Write): Uint8Array | undefined =>
   write.type === "put" || write.type === "insert" ? write.value.slice() : undefined;

@@ -1,6 +1,6 @@
 /**
- * The way from a key to the store that answers for it: region cache, store addresses, and what to
- * do about each region error, as TiKV's clients do it.
+ * Routes a key to the store that serves it: the region cache, store addresses, and the handling of
+ * each region error, as in TiKV's clients.
  */
 import { assert } from "../base/assert.ts";
 import { EMPTY_KEY, inRange, type Key } from "../base/bytes.ts";
@@ -24,7 +24,7 @@ import { KeyFormat } from "./key-format.ts";
 import { Fencing } from "./write-fence.ts";
 
 /**
- * How keys stand in the placement driver's ranges: raw ones as they are, transactional ones
+ * The encoding of keys in PD's region bounds: raw keys are unchanged, transactional ones are
  * memcomparable.
  */
 export type KeySpace = "raw" | "transactional";
@@ -34,10 +34,10 @@ export interface Located extends KeyRange {
   readonly route: Route;
 }
 
-/** What became of a call in one region. */
+/** The outcome of a call to one region. */
 export type Sent<M extends TikvCall["method"]> =
   | { readonly type: "reply"; readonly response: ResponseOf<M> }
-  /** The region is another now; whatever was to be done has to be divided again. */
+  /** The region has changed, so the caller must group its keys by region again. */
   | { readonly type: "moved" };
 
 export type ResponseOf<M extends TikvCall["method"]> = Extract<
@@ -46,14 +46,14 @@ export type ResponseOf<M extends TikvCall["method"]> = Extract<
 >["response"];
 
 export interface SendOptions {
-  /** One call may take this long. */
+  /** The timeout of one call. */
   readonly timeoutMs: number;
   /**
-   * Whether the call may be made again where it is not known if it was carried out. Where it may
-   * not, the operation ends `undetermined`.
+   * Whether the call may be retried when its outcome is unknown. If not, the operation ends as
+   * `undetermined`.
    */
   readonly repeatable: boolean;
-  /** Set for reads that other replicas than the leader may answer. */
+  /** Set for reads that a follower may serve. */
   readonly readFrom?: ReadFrom | undefined;
   /** Set for raw writes, whose lost attempts must not take effect later. */
   readonly isFenced?: boolean;
@@ -65,12 +65,12 @@ const CALL_WITHIN_MS = 20_000;
 /** A call that does no harm when it arrives twice. */
 export const REPEATABLE: SendOptions = { timeoutMs: CALL_WITHIN_MS, repeatable: true };
 
-/** So often a member is asked before another one, as the Go client does. */
+/** Attempts at one peer before the next peer is tried, as in the Go client. */
 const MOST_ATTEMPTS = 10;
 /** Longest wait for a replica that is asked instead of the leader. */
 const ASIDE_WITHIN_MS = 2000;
 
-/** Behind all keys, unless a cluster allows more than the 8 KiB that are usual. */
+/** Greater than all keys, unless a cluster allows keys longer than the default 8 KiB. */
 export const LAST_KEY: Key = "\u00ff".repeat((8 << 10) + 1) as Key;
 
 export class Cluster {
@@ -116,7 +116,7 @@ export class Cluster {
     return this.#located(route);
   }
 
-  /** The region that holds the keys right before `end`; an empty end is behind all keys. */
+  /** The region that holds the keys just before `end`. An empty `end` is unbounded. */
   async locateBefore(backoff: Backoff, end: Key): Promise<Located> {
     if (end === EMPTY_KEY) return this.#locateLast(backoff);
     for (;;) {
@@ -124,7 +124,7 @@ export class Cluster {
       if (located.start < end) return located;
       const { startKey } = located.route.region;
       const found = await this.placement.previousRegion(backoff, startKey);
-      // It may have been merged or split meanwhile: only a region that ends here will do.
+      // It may have been merged or split meanwhile, so check that it ends at `startKey`.
       const route = found?.region.endKey === startKey ? this.regions.put(found) : undefined;
       if (route !== undefined) return this.#located(route);
       this.regions.forget(located.route);
@@ -145,7 +145,7 @@ export class Cluster {
     return address;
   }
 
-  /** `keys` by the region that holds them, in the order of the first of each. */
+  /** Groups `items` by region, in the order of each region's first item. */
   async group<T>(
     backoff: Backoff,
     items: readonly T[],
@@ -165,7 +165,7 @@ export class Cluster {
     return [...groups.values()];
   }
 
-  /** Sends the call for `key` to the region that holds it, as often as need be. */
+  /** Sends the call to the region that holds `key`, and retries until it has a reply. */
   async send<M extends TikvCall["method"]>(
     backoff: Backoff,
     key: Key,
@@ -179,7 +179,7 @@ export class Cluster {
     }
   }
 
-  /** Sends the call to this region, as often as need be, for as long as it is the same region. */
+  /** Sends the call to this region, and retries until it has a reply or the region changes. */
   async sendTo<M extends TikvCall["method"]>(
     backoff: Backoff,
     located: Located,
@@ -221,15 +221,15 @@ export class Cluster {
       const next = this.regions.get(route.region.startKey);
       if (next === undefined || next.region !== route.region) return { type: "moved" };
       attempts = next.peer.id === route.peer.id ? attempts + 1 : 1;
-      // Who cannot serve it may lead nobody any more, and not know it: others are asked meanwhile.
+      // A peer that keeps failing may be a deposed leader that does not know it. Try the others.
       if (attempts % MOST_ATTEMPTS === 0) this.regions.turnTo(next, undefined);
       route = next;
     }
   }
 
   /**
-   * Asks another replica than the leader, or the leader without its usual care; once, for whatever
-   * it cannot answer the leader can.
+   * Tries a replica read or a stale read once. Undefined if the caller should fall back to the
+   * leader.
    */
   async #readAside<M extends TikvCall["method"]>(
     backoff: Backoff,
@@ -293,7 +293,7 @@ export class Cluster {
     return requestSource === undefined ? context : { ...context, requestSource };
   }
 
-  /** The store gave no answer, or a status instead of one. */
+  /** Handles a call that got no reply, or a gRPC error. */
   async #onFailure(
     backoff: Backoff,
     route: Route,
@@ -301,7 +301,7 @@ export class Cluster {
     { repeatable }: SendOptions,
   ): Promise<void> {
     if (reason === "cancelled") {
-      // The store may be carrying it out all the same.
+      // The store may still execute the call.
       backoff.uncertain = true;
       const error = repeatable
         ? new ClientError("cancelled", "cancelled")
@@ -314,7 +314,7 @@ export class Cluster {
     if (reason === "lost" && this.stores.noteLoss(route.peer.storeId, route.region.id)) {
       this.regions.turnFrom(route.peer.storeId);
     }
-    // It may be gone for good, or have come back elsewhere: another member is asked meanwhile.
+    // The store may be down or have a new address, so try another peer.
     this.stores.forgetAddress(route.peer.storeId);
     this.regions.turnTo(route, undefined);
     if (reason === "lost" && !repeatable) {
@@ -327,7 +327,7 @@ export class Cluster {
     await backoff.wait("store_rpc", `store ${route.peer.storeId}: ${message}`);
   }
 
-  /** Learns what the error says and waits. True where the region is not what it was. */
+  /** Updates the caches from the error, and backs off. True if the region has changed. */
   async #moved(
     backoff: Backoff,
     route: Route,
@@ -377,7 +377,7 @@ export class Cluster {
     return true;
   }
 
-  /** The store knows what the range looks like now, or is behind what the client knows. */
+  /** Either the store has newer regions for the range, or its epoch is older than the client's. */
   async #onNewEpoch(
     backoff: Backoff,
     route: Route,
@@ -390,7 +390,7 @@ export class Cluster {
     }
     this.regions.forget(route);
     for (const region of regions) {
-      // Whoever answered leads all of them: they were one region a moment ago.
+      // They were one region until recently, so the replying store probably leads all of them.
       const leader = region.peers.find(({ storeId }) => storeId === route.peer.storeId);
       this.regions.put({ region, leader });
     }

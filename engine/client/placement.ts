@@ -1,6 +1,6 @@
 /**
- * The client's line to the placement driver: it follows the leader among the members, and asks it
- * for regions, stores and timestamps.
+ * The client's connection to PD: it follows the leader, and asks it for regions, stores and
+ * timestamps.
  */
 import type { Key } from "../base/bytes.ts";
 import { allows, type Feature } from "../base/features.ts";
@@ -30,7 +30,7 @@ import type { Ports } from "./ports.ts";
 import { KeyspaceState, KeyspaceStateName } from "../protocol/gen/keyspacepb.ts";
 
 const CALL_WITHIN_MS = 3000;
-/** TiDB keeps versions for ten minutes at least; stores that keep them for less say so. */
+/** TiDB keeps versions for at least ten minutes. Stores that keep them for less refuse the read. */
 const YOUNG_MS = 300_000;
 export type ReplyTo<M extends PdCall["method"]> = Extract<
   PdReply,
@@ -45,17 +45,17 @@ const BEFORE_BOOTSTRAP: ReadonlySet<Method> = new Set<Method>(["Tso", "LoadKeysp
 /** Addresses of members, or the finder of another client on the same ports. */
 export type Endpoints = readonly string[] | LeaderFinder;
 
-/** How far versions are collected. */
+/** The safe points of garbage collection. */
 export interface SafePoints {
-  /** Nobody reads, or begins to write, below it. */
+  /** No read and no new transaction may be below it. */
   readonly transaction: Timestamp;
-  /** At most that: what nobody at or above it sees is garbage. */
+  /** At most `transaction`. Versions that no read at or above it sees are garbage. */
   readonly garbage: Timestamp;
 }
 
 export type Attempt<Response> =
   | { readonly ok: true; readonly response: Response }
-  /** `problem` is a phrase for people, `code` the gRPC status where there was one. */
+  /** `problem` is for error messages. `code` is the gRPC status, if there was one. */
   | {
       readonly ok: false;
       readonly problem: string;
@@ -76,7 +76,7 @@ export class Placement {
   latest: bigint = 0n;
   /** The least one; undefined before the first. */
   earliest: Timestamp | undefined;
-  /** Each is told the timestamps that were requested while it was listed. */
+  /** Each receives the timestamps that were requested while it was listed. */
   readonly listeners: Set<(issued: Timestamp) => void> = new Set();
   readonly clock: OracleClock;
   readonly #ports: Ports;
@@ -167,7 +167,7 @@ export class Placement {
     return allows(featureLevel, feature);
   }
 
-  /** A timestamp greater than every one that was given before it was asked for. */
+  /** A timestamp greater than all that were issued before this call. */
   async timestamp(backoff: Backoff): Promise<Timestamp> {
     const { direct } = this.#ports;
     const askedMs = this.clock.wallMs();
@@ -195,12 +195,12 @@ export class Placement {
     this.#finder.checkTimestamp(call);
   }
 
-  /** Whether `timestamp` is so young that nobody has collected what was there then. */
+  /** Whether `timestamp` is too recent for GC to have removed its versions. */
   isYoung(timestamp: Timestamp): boolean {
     return physicalOf(timestamp) > this.clock.monotonicEstimateMs() - YOUNG_MS;
   }
 
-  /** How far versions are collected in `keyspace`, by default the client's own. */
+  /** The safe points of `keyspace`, by default the client's own. */
   async safePoints(backoff: Backoff, keyspace?: number): Promise<SafePoints> {
     if (this.keyspaceName !== undefined) await this.keyspace(backoff);
     const keyspaceScope = scopeField(keyspace ?? this.#keyspace);
@@ -220,7 +220,7 @@ export class Placement {
     }
   }
 
-  /** Before version 9 PD knows only the point below which there is garbage. */
+  /** Before version 9, PD has only the GC safe point. */
   async #oneSafePoint(backoff: Backoff): Promise<SafePoints> {
     const { safePoint } = await this.call(backoff, "GetGCSafePoint", (header) => ({
       method: "GetGCSafePoint",
@@ -230,8 +230,8 @@ export class Placement {
   }
 
   /**
-   * Moves the transaction safe point to `target`, or as far as barriers let it; returns where it is
-   * then, which is beyond where another has moved it further.
+   * Advances the transaction safe point to `target`, or as far as barriers allow. Returns the new
+   * point, which is higher if another client has advanced it further.
    */
   async advanceTransactions(
     backoff: Backoff,
@@ -255,7 +255,7 @@ export class Placement {
     }
   }
 
-  /** Declares garbage below `target`, which is at most the transaction safe point. */
+  /** Advances the GC safe point to `target`, which is at most the transaction safe point. */
   async advanceGarbage(backoff: Backoff, target: Timestamp, keyspace?: number): Promise<Timestamp> {
     for (;;) {
       const { garbage } = await this.safePoints(backoff, keyspace);
@@ -311,8 +311,7 @@ export class Placement {
       ({ message: problem, code } = answer);
       if (code === PERMISSION_DENIED) throw new ClientError("refused", problem);
     }
-    // Who answers that it does not know the call, and whom nobody waited for, may lead all the
-    // same.
+    // Neither an unimplemented method nor a cancelled call shows that the leader has changed.
     const isTold = code === UNIMPLEMENTED || (!answer.ok && answer.reason === "cancelled");
     if (!isTold) finder.forgetLeader();
     return { ok: false, problem: `${method} to PD at ${leader}: ${problem}`, code, type };

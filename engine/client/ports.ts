@@ -1,7 +1,7 @@
 /**
- * What the client library needs of the world around it. The runtime gives it sockets, a clock and
- * chance; the simulator gives it a world of its own. This room alone of the engine is asynchronous,
- * so that the code of its users reads as it always does.
+ * What the client library needs from its host: a transport, a clock and randomness. The runtime
+ * provides real ones, and the simulator simulated ones. This is the engine's only asynchronous
+ * module, so that applications can use `await`.
  */
 import type { Key } from "../base/bytes.ts";
 import type { Timestamp } from "../base/timestamp.ts";
@@ -18,7 +18,7 @@ export interface Ports {
   /** The application's wall clock, in Unix milliseconds. */
   readonly wallMs?: () => number;
   readonly random: Random;
-  /** Told what the client does; undefined for nobody. */
+  /** Receives the client's events, if set. */
   readonly log: ((event: ClientEvent) => void) | undefined;
   readonly observer?: Observer | undefined;
   /** Sent with each request to a store. */
@@ -28,7 +28,7 @@ export interface Ports {
   /** Reports a harmless mistake of the caller. */
   readonly warn?: (message: string) => void;
   /**
-   * Aborted when the client is closed: whatever goes on then ends soon, as `cancelled` or as
+   * Aborted when the client is closed. Running operations then end soon, as `cancelled` or with
    * `reason` if that is a `ClientError`.
    */
   readonly closed?: Pick<Signal, "aborted"> & { readonly reason?: unknown };
@@ -42,7 +42,7 @@ export interface Ports {
    * first timestamp is then dead, whatever the time to live of its locks.
    */
   readonly isOnlyClient?: boolean;
-  /** Told of each pause before a retry, during which an operation has no call in progress. */
+  /** Called for each pause before a retry, during which an operation has no call in progress. */
   readonly backsOff?: (pause: Promise<void>) => void;
 }
 
@@ -54,16 +54,16 @@ export interface Observer {
     key: BytesLike | undefined,
     run: () => Promise<T>,
   ) => Promise<T>;
-  /** Told of a caller's signal before the library listens to it. */
+  /** Called with a caller's signal before the library listens to it. */
   readonly useSignal: (signal: Signal) => void;
 }
 
 /** From a client's keys to stored ones, in the same order. */
 export interface KeyTranslation {
   readonly add: (key: Key) => Key;
-  /** Empty for a key of others. */
+  /** Empty for a key outside the client's range. */
   readonly strip: (key: Key) => Key;
-  /** The stored key behind all of the client's. */
+  /** The stored key that follows all of the client's. */
   readonly end: Key;
 }
 
@@ -94,8 +94,8 @@ export type Direct<T> = T | undefined | Promise<T | undefined>;
 export interface FeedStream {
   send(request: ChangeDataRequest): void;
   /**
-   * The next message, or why the stream has ended. One call at a time; never rejects. The store has
-   * to wait while nobody calls it.
+   * The next message, or why the stream has ended. One call at a time; never rejects. Flow control
+   * stops the store while no call is pending.
    */
   receive(): Promise<Answer<ChangeDataEvent>>;
   cancel(): void;

@@ -1,7 +1,7 @@
 /**
- * Locks of others that are in the way: what has become of their transactions, and clearing away
- * those that are over. A transaction's status is that of its primary key; one that commits
- * asynchronously is committed as soon as all its keys are locked, so those are asked too.
+ * Resolves other transactions' locks: checks their status, and removes the locks of those that have
+ * ended. A transaction's status is that of its primary key. An async commit is committed as soon as
+ * all its keys are locked, so its secondary keys are checked too.
  */
 import { assert } from "../base/assert.ts";
 import type { Key } from "../base/bytes.ts";
@@ -28,37 +28,40 @@ import { sendAll } from "./batches.ts";
 
 /** Size of the status cache: a transaction with many locks is asked about once. */
 const REMEMBERED = 2048;
-/** A transaction of at least so many keys has its whole region cleared at once. */
+/** From this many keys on, all of a transaction's locks in a region are resolved at once. */
 const LARGE = 16n;
 
-/** What has become of a transaction. */
+/** The status of a transaction. */
 type TxnStatus =
   | { readonly type: "committed"; readonly commitTs: Timestamp }
   | { readonly type: "rolled_back" }
-  /** A pessimistic lock may go. Its transaction may still commit: it wrote nothing there yet. */
+  /**
+   * The pessimistic lock may be removed. Its transaction has not prewritten the key, and may still
+   * commit.
+   */
   | { readonly type: "unwritten" }
-  /** It may still commit; `pushed`: not at or below the timestamp of whoever asked. */
+  /** It may still commit. If `pushed`, only above the caller's timestamp. */
   | { readonly type: "alive"; readonly ttlMs: number; readonly pushed: boolean };
 
 type Over = Exclude<TxnStatus, { readonly type: "alive" }>;
-/** What no later answer contradicts. */
+/** A final status. */
 type Ended = Exclude<Over, { readonly type: "unwritten" }>;
 
-/** Locks of one transaction that are in the way together. */
+/** The blocking locks of one transaction. */
 interface Met {
-  /** The first of them, which speaks for all. */
+  /** The first of them, by which the status is checked. */
   readonly lock: LockInfo;
   readonly keys: Key[];
   readonly status: TxnStatus;
 }
 
-/** What a read may make of the locks in its way. */
+/** How a read treats the locks that block it. */
 export interface Passage {
-  /** One of those that it has to wait for. */
+  /** One of the locks that it must wait for. */
   readonly blocker: LiveLock | undefined;
-  /** Transactions whose locks say nothing of what it sees. */
+  /** Transactions whose locks the read ignores. */
   readonly resolved: readonly bigint[];
-  /** Transactions whose locks hold what it sees. */
+  /** Committed transactions, whose locks hold the values that the read must see. */
   readonly committed: readonly bigint[];
 }
 
@@ -71,7 +74,7 @@ export interface LiveLock {
   readonly pushed: boolean;
 }
 
-/** Nobody waits for this. */
+/** The timeout for resolving locks in the background. */
 const BEHIND_MS = 20_000;
 
 export class LockResolver {
@@ -79,7 +82,7 @@ export class LockResolver {
   readonly #statuses = new Map<bigint, Ended>();
   /** When pessimistic transactions were found expired, by `nameOf` their locks. */
   readonly #expired = new Map<string, Timestamp>();
-  /** Transactions whose locks are being cleared away behind a reader. */
+  /** Transactions whose locks are being resolved in the background. */
   readonly #behind = new Set<bigint>();
 
   constructor(cluster: Cluster) {
@@ -87,8 +90,8 @@ export class LockResolver {
   }
 
   /**
-   * Clears away those of `locks` whose transactions are over. Gives how long the youngest of the
-   * others may live; 0 where none is left. `callerTs` is the asker's own.
+   * Resolves those of `locks` whose transactions have ended. Returns how long the others may still
+   * live, or 0 if none is left. `callerTs` is the caller's timestamp.
    */
   async resolve(
     backoff: Backoff,
@@ -105,8 +108,8 @@ export class LockResolver {
   }
 
   /**
-   * How long a pessimistic lock may live whose holder nothing shows to be dead; 0 for any other.
-   * Its waiters need not ask the primary first, which would slow down the holder's commit.
+   * The remaining life of a pessimistic lock whose holder is presumed alive; 0 for any other lock.
+   * Its waiters need not check the primary first, which would slow down the holder's commit.
    */
   presumedLifeMs(lock: LockInfo, now: Timestamp): number {
     if (lock.lockType !== Op.PessimisticLock || this.#known(lock) !== undefined) return 0;
@@ -129,8 +132,8 @@ export class LockResolver {
   }
 
   /**
-   * Finds out how a read at `readTs` gets past `locks`. Those whose transactions are over are
-   * cleared away behind it: it needs to know only what has become of them.
+   * Decides how a read at `readTs` treats `locks`. It needs only their status, so the locks of
+   * ended transactions are resolved in the background.
    */
   async pass(backoff: Backoff, locks: readonly LockInfo[], readTs: Timestamp): Promise<Passage> {
     let blocker: LiveLock | undefined;
@@ -149,7 +152,7 @@ export class LockResolver {
     return { blocker, resolved, committed };
   }
 
-  /** `locks` by transaction, and what has become of each. */
+  /** Groups `locks` by transaction, and checks the status of each. */
   async #judge(
     backoff: Backoff,
     locks: readonly LockInfo[],
@@ -161,7 +164,7 @@ export class LockResolver {
     );
     for (const lock of holders) {
       const { lockVersion, primaryLock, lockType, lockForUpdateTs } = lock;
-      // A pessimistic lock is given up only as it was met.
+      // A pessimistic lock is rolled back only with the `for_update_ts` that the caller saw.
       const isWritten = lockType !== Op.PessimisticLock;
       const name = `${lockVersion} ${isWritten ? "" : lockForUpdateTs} ${primaryLock}`;
       const known = found.get(name);
@@ -177,7 +180,7 @@ export class LockResolver {
   #known(lock: LockInfo): Over | undefined {
     const known = this.#statuses.get(lock.lockVersion);
     if (known !== undefined || lock.lockType !== Op.PessimisticLock) return known;
-    // A lock that was taken later shows that its transaction has come back.
+    // A lock that was taken later shows that its transaction is alive again.
     const foundAt = this.#expired.get(nameOf(lock)) ?? ZERO_TIMESTAMP;
     return lock.lockForUpdateTs < foundAt ? { type: "unwritten" } : undefined;
   }
@@ -271,7 +274,7 @@ export class LockResolver {
     }
     const missing = found < secondaries.length;
     const status: Ended = missing ? { type: "rolled_back" } : { type: "committed", commitTs };
-    // The primary last would leave others to ask again; first, it settles the matter for them.
+    // Resolve the primary first, so that other readers need not check the secondaries again.
     await this.#settle(backoff, primary, [primary.primaryLock], status);
     return status;
   }
@@ -279,7 +282,7 @@ export class LockResolver {
   async #clearBehind(met: Met, status: Over): Promise<void> {
     const { ports } = this.#cluster;
     const { lockVersion: startTs } = met.lock;
-    // What is left out now the next reader meets.
+    // The next reader resolves any locks that are skipped here.
     if (this.#behind.has(startTs)) return;
     this.#behind.add(startTs);
     try {
@@ -345,20 +348,20 @@ function remember<Name, Value>(cache: Map<Name, Value>, name: Name, value: Value
   if (oldest !== undefined) cache.delete(oldest);
 }
 
-/** A transaction may give up a primary, and go on with another one. */
+/** A transaction may change its primary key. */
 const nameOf = ({ lockVersion, primaryLock }: LockInfo): string => `${lockVersion} ${primaryLock}`;
 
 const PUSHED: Action = Action.MinCommitTSPushed;
 
 /**
- * Whether `action` rolled the transaction back. The others were told to whoever asked about a
- * pessimistic lock: it has run out or the primary's is not there, but the transaction may come back
- * to its keys and commit.
+ * Whether `action` rolled the transaction back. The other actions answer a check for a pessimistic
+ * lock: it has expired or the primary has no lock, but the transaction may lock its keys again and
+ * commit.
  */
 const isFinal = (action: Action): boolean =>
   action !== Action.TTLExpirePessimisticRollback && action !== Action.LockNotExistDoNothing;
 
-/** Milliseconds until the lock may be cleared away. */
+/** Milliseconds until the lock expires. */
 const leftOf = (lock: LockInfo, ttlMs: number, now: Timestamp): number =>
   Math.max(1, physicalOf(lock.lockVersion as Timestamp) + ttlMs - physicalOf(now));
 

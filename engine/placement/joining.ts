@@ -1,23 +1,23 @@
 /**
- * How a member whose directory is empty gets its peer in the group. A disk that was lost looks like
- * one that was never used, and who has forgotten its promises must not make new ones. So an empty
- * member takes no part in Raft before somebody has told it that the group counts on its directory.
+ * How a member with an empty directory gets its peer in the Raft group. A lost disk looks like a
+ * new one, and a member that has forgotten its votes must not vote again. So an empty member takes
+ * no part in Raft until it learns that the group lists its directory.
  *
- * A new cluster is founded by its first member, the one with the lowest id:
+ * The member with the lowest id, the founder, bootstraps a new cluster:
  *
- *   1. Its directory is given a random number, durably, and the others are greeted with it.
- *   2. Each gives its own directory a number and notes the founder's beside it, durably. That is a
- *      promise for the life of the directory: to found the cluster with no other founder.
- *   3. When all have promised, the founder writes down who is in which directory. This is the
- *      snapshot with which the group's log begins. It tells the others, who write the same.
+ *   1. It durably gives its directory a random number, and sends that to the others in a `hello`.
+ *   2. Each of them durably stores its own number and the founder's. That is a promise, for the
+ *      life of the directory, to bootstrap with no other founder.
+ *   3. When all have promised, the founder stores each member's directory number in the snapshot
+ *      that begins the group's log. It sends the list to the others, which store the same.
  *
- * All must have promised: of a majority that is empty, nobody could say whether it was ever more.
- * And as a founder that has lost its disk is another one, no two lists are ever written.
+ * All members must promise, because an empty majority cannot know whether a cluster existed before.
+ * A founder that loses its disk gets a new number, so two different lists are never stored.
  *
- * Afterwards an empty member hears from the others that they know another directory of it. It waits
- * until an operator says that this one is lost (`membership.ts`).
+ * After that, an empty member learns from the others that they list another directory for it. It
+ * waits until an operator declares that directory lost (`membership.ts`).
  *
- * A member started with `--join` never founds a cluster. It numbers its directory and asks the
+ * A member started with `--join` never bootstraps a cluster. It numbers its directory and asks the
  * discovered members until the leader has added it as a learner.
  */
 import { unreachable } from "../base/assert.ts";
@@ -48,10 +48,10 @@ import { otherMembers } from "./discovery.ts";
 
 type Hello = Extract<PlacementMessage, { readonly type: "hello" }>;
 
-/** Where the log of a new group begins, as if an entry before it had founded the cluster. */
+/** The index and term of the snapshot that begins a new group's log. */
 const FOUNDING = { index: LogIndex(1), term: Term(1) } as const;
 
-/** Time has passed for a member without a peer: it asks the others again. */
+/** On a tick, a member without a peer asks the others again. */
 export function seekPeer(turn: Turn): void {
   const { draft, now } = turn;
   const { joining, config } = draft;
@@ -64,7 +64,7 @@ export function seekPeer(turn: Turn): void {
   greetAll(turn);
 }
 
-/** Another member has no peer yet, or has heard that this one has none. */
+/** Handles a `hello`: a request for a peer, or the answer to one. */
 export function onHello(turn: Turn, from: PeerId, hello: Hello): void {
   const { draft } = turn;
   const isAsking = hello.peers.length === 0;
@@ -80,7 +80,7 @@ export function onHello(turn: Turn, from: PeerId, hello: Hello): void {
   }
 }
 
-/** What a member without a peer waited for may be durable now. */
+/** Continues once the pending write of a member without a peer is durable. */
 export function continueJoining(turn: Turn): void {
   const { draft, now } = turn;
   const { joining, config } = draft;
@@ -99,11 +99,11 @@ export function continueJoining(turn: Turn): void {
       draft.checkpoint = FOUNDING.index;
       const from = { ...FOUNDING, configuration: configurationOf(peers) };
       const raftConfig = configOf(config.raft, config.id, config.seed);
-      // It has waited for a leader since it was started: a quick founding delays nothing.
+      // The election timeout counts from the start, so a quick bootstrap adds no delay.
       const sinceMs = Math.max(joining.sinceMs, now.monotonicMs - config.raft.electionMs);
       draft.raft = start(raftConfig, from, sinceMs);
       draft.joining = undefined;
-      // Whoever has not heard it yet need not ask.
+      // Announce the group, so that the other members need not ask.
       return greetAll(turn);
     }
     default:
@@ -111,13 +111,13 @@ export function continueJoining(turn: Turn): void {
   }
 }
 
-/** Who founds a new cluster. */
+/** The founder of a new cluster. */
 const firstOf = ({ config }: Draft): PeerId => config.members[0]!.id;
 
 const isFirst = (draft: Draft): boolean =>
   draft.config.joins !== true && firstOf(draft) === draft.config.id;
 
-/** Whether the directory holds a log: such a one never takes the place of a lost one. */
+/** Whether the directory holds a log. If so, it never replaces a lost directory. */
 const hasLog = ({ raft, applied }: Draft): boolean => raft.log.last > 0 || applied.index > 0;
 
 function greetAll(turn: Turn): void {
@@ -148,7 +148,7 @@ export function greet(turn: Turn, to: PeerId): void {
   turn.effects.push({ type: "send", to, message });
 }
 
-/** Gives an empty directory its number. It is told to nobody before it is durable. */
+/** Gives an empty directory its number, which is not sent before it is durable. */
 function numberDirectory(turn: Turn, founder: number | undefined): void {
   const { draft } = turn;
   const { config, joining } = draft;
@@ -171,7 +171,7 @@ function onPromise(turn: Turn, from: PeerId, { directory, founder }: Hello): voi
   if (joining === undefined || draft.directory === 0 || joining.writing !== undefined) return;
   if (founder === 0) return greet(turn, from);
   if (founder !== draft.directory) {
-    // Nothing has been lost: no member ever got beyond its promise.
+    // No data is lost: the members have stored only their promises.
     const remedy = "start again with empty directories for all members";
     return complain(turn, "cluster bootstrap began with another data directory", { remedy });
   }
@@ -181,7 +181,7 @@ function onPromise(turn: Turn, from: PeerId, { directory, founder }: Hello): voi
   found(turn, firstPeers(config.members, new Map(promises).set(config.id, draft.directory)));
 }
 
-/** Others are in a group. Where this directory is in it too, so is this member from now on. */
+/** The sender is in a group. This member joins it if the group lists its directory. */
 function onGroup(turn: Turn, peers: readonly MemberPeer[]): void {
   const { draft } = turn;
   const { config, directory, joining } = draft;
@@ -206,7 +206,7 @@ function onGroup(turn: Turn, peers: readonly MemberPeer[]): void {
   }
 }
 
-/** Writes down with whom the cluster is founded: everybody writes the same. */
+/** Stores the peers of the new cluster. All members store the same list. */
 function found(turn: Turn, peers: readonly MemberPeer[]): void {
   const { index, term } = FOUNDING;
   const record = {
@@ -233,7 +233,7 @@ function amend(turn: Turn, changes: Partial<Joining>): void {
   if (draft.joining !== undefined) draft.joining = { ...draft.joining, ...changes };
 }
 
-/** Tells the operator, once, for whom a new cluster waits, as far as this member knows. */
+/** Logs once which members the bootstrap waits for, as far as this member knows. */
 function tellMissing(turn: Turn, { complaint, promises }: Joining): void {
   const { draft, effects } = turn;
   const knows = isFirst(draft) || draft.founder === 0;
@@ -246,7 +246,7 @@ function tellMissing(turn: Turn, { complaint, promises }: Joining): void {
   effects.push({ type: "log", level: "info", message, fields: { missing: names } });
 }
 
-/** Tells the operator, once, why this member takes no part, and what there is to do. */
+/** Logs once why this member takes no part, and the remedy. */
 function complain(turn: Turn, reason: string, fields: { readonly remedy?: string }): void {
   const complaint = fields.remedy === undefined ? reason : `${reason}; ${fields.remedy}`;
   if (turn.draft.joining?.complaint === complaint) return;

@@ -1,6 +1,6 @@
 /**
- * A leadership from within: winning and losing it, proposing, answering what is applied, and the
- * duties that keep timestamps, ids and region records coming.
+ * PD's leader: winning and losing leadership, proposing commands, answering applied ones, and
+ * renewing timestamps, ids and region records.
  */
 import { assert, unreachable } from "../base/assert.ts";
 import { idKey } from "../base/big-endian.ts";
@@ -30,7 +30,7 @@ import { refusalOf } from "./schedule/jobs/bulk-jobs.ts";
 import { awaitRemoval } from "./admin/removals.ts";
 import { deliver } from "./deliver.ts";
 
-/** What clients look for to know that they should ask another member. */
+/** Clients ask another member when an error contains this text. */
 export const NOT_LEADER = "not leader";
 
 /** Regions recorded by one command. */
@@ -54,13 +54,13 @@ export function onStatus(turn: Turn, role: Role, term: Term, leader: PeerId | un
   turn.effects.push({ type: "log", level: "info", message: "became PD leader", fields: { term } });
 }
 
-/** The member takes no further part: nobody is left waiting for it. */
+/** The member stops taking part, so all waiting calls are refused. */
 export function abdicate(turn: Turn): void {
   const { leadership } = turn.draft;
   if (leadership !== undefined) lose(turn, leadership);
 }
 
-/** Refuses everyone who waits, and forgets the leadership whole. */
+/** Refuses all waiting calls, and drops the leader's state. */
 function lose(turn: Turn, leadership: Leadership): void {
   turn.draft.leadership = undefined;
   for (const { purpose } of leadership.waiters) {
@@ -81,7 +81,7 @@ function lose(turn: Turn, leadership: Leadership): void {
   }
 }
 
-/** Ends a wait without knowing what came of it. */
+/** Ends a waiting call whose outcome is unknown. */
 function turnAway(turn: Turn, purpose: Purpose, message: string): void {
   if (purpose.type === "call") {
     const { ticket } = purpose;
@@ -91,7 +91,7 @@ function turnAway(turn: Turn, purpose: Purpose, message: string): void {
   }
 }
 
-/** The commands of the last proposal stand from `first` on in the log. */
+/** Raft has appended the last proposal's commands from index `first` on. */
 export function onProposed(turn: Turn, first: LogIndex): void {
   const { leadership } = turn.draft;
   assert(leadership !== undefined, "only a leader proposes");
@@ -113,7 +113,7 @@ const WHY_DROPPED: Readonly<Record<DropReason, string>> = {
   voters_lacking: "the other members have lost their data",
 };
 
-/** The last proposal came to nothing. */
+/** Raft has dropped the last proposal. */
 export function onDropped(turn: Turn, reason: DropReason): void {
   turn.dropped = true;
   for (const { purpose } of turn.proposing) {
@@ -165,7 +165,7 @@ export function onApplied(
   const { catalog, leadership } = turn.draft;
   if (leadership === undefined || leadership.term !== term) return;
   if (!leadership.ready) beginIfReady(turn, term);
-  // The first region comes with the bootstrap, before anyone has reported it.
+  // The bootstrap adds the first region, before any store has reported it.
   else if (size(leadership.registry) === 0) amend(turn, { registry: catalog.regions });
   if (outcome?.type === "raised") turn.draft.leadership = afterRaise(leadership, outcome.windowEnd);
   const [waiter, ...others] = leadership.waiters;
@@ -366,7 +366,7 @@ function recordRegions(turn: Turn): void {
   });
 }
 
-/** Hands all that has been collected to Raft as one proposal. */
+/** Proposes all collected commands to Raft at once. */
 export function propose(turn: Turn): void {
   const proposals: readonly Proposal[] = turn.proposals;
   assert(proposals.length > 0, "a proposal holds a command");

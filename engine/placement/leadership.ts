@@ -1,7 +1,7 @@
 /**
- * What a member holds in memory only while it leads: timestamps, reserved ids, what stores and
- * regions have reported, who waits for an answer. It is one value that is made when leadership is
- * won and dropped whole when it is lost, so that nothing of an old leadership can outlive it.
+ * The state that a member holds in memory only while it leads: timestamps, reserved ids, the
+ * reports of stores and regions, and waiting calls. It is created on winning leadership and dropped
+ * whole on losing it, so nothing carries over to a later term.
  */
 import { assert } from "../base/assert.ts";
 import type { LogIndex, PeerId, Term, Ticket } from "../base/ids.ts";
@@ -22,13 +22,13 @@ import type { Registry, RegionInfo } from "./catalog/registry.ts";
 import type { GroupUsage } from "./token-bucket.ts";
 import { type Origin, originOf } from "./catalog/origin.ts";
 
-/** Ids [next, end) are this leadership's to hand out. */
+/** This leader may allocate the ids in [next, end). */
 export interface ReservedIds {
   readonly next: number;
   readonly end: number;
   /** How many a call is waiting for; 0 for none. */
   readonly wanted: number;
-  /** Whether a reservation is on its way through the log. */
+  /** Whether a reservation has been proposed and not yet applied. */
   readonly asked: boolean;
   /** How many ids the next reservation leaves unused (`catalog/origin.ts`). */
   readonly skip: number;
@@ -67,7 +67,7 @@ export type Purpose =
   | { readonly type: "client_gc" }
   | { readonly type: "lease_expiry" }
   | { readonly type: "pre_alloc" }
-  /** A directory takes the place of a lost one. */
+  /** A directory replaces a lost one. */
   | { readonly type: "membership" }
   | { readonly type: "cluster" }
   | { readonly type: "window"; readonly end: number }
@@ -99,7 +99,8 @@ export interface AccessPoll {
 export interface Leadership {
   readonly term: Term;
   /**
-   * The monotonic clock when it was won: stores that have not been heard of since count from here.
+   * The monotonic time of the election. It counts as the last contact of stores that have not
+   * reported since.
    */
   readonly sinceMs: number;
   /**
@@ -118,15 +119,15 @@ export interface Leadership {
   readonly groupUsage: Tree<GroupUsage>;
   /** By store. */
   readonly lastContact: IdMap<LastContact>;
-  /** By store: the timestamp up to which it has told that its data are settled. */
+  /** By store: its reported minimum resolved ts. */
   readonly resolved: Tree<bigint>;
   /** By store: its last request for the access policy. */
   readonly accessPolls: IdMap<AccessPoll>;
-  /** Whether a cluster id is on its way through the log. */
+  /** Whether a cluster id has been proposed and not yet applied. */
   readonly drawing: boolean;
   /** Regions of which the registry knows more than the catalog. */
   readonly unrecorded: Tree<number>;
-  /** Whether some of them are on their way through the log. */
+  /** Whether some of them have been proposed and not yet applied. */
   readonly recording: boolean;
   /** In ascending order of index. */
   readonly waiters: readonly Waiter[];
@@ -134,7 +135,7 @@ export interface Leadership {
   readonly held: Queue<Held>;
 }
 
-/** A leadership just won: it answers nothing until `ready`. */
+/** The state of a new leader, which answers no call until it is `ready`. */
 export function win(term: Term, catalog: Catalog, now: Now): Leadership {
   return {
     term,
@@ -180,8 +181,8 @@ export function makeReady(
 }
 
 /**
- * With what every request for timestamps changes. Written out in full, as the next one: a spread
- * costs ten times more.
+ * Runs for every timestamp request. Like the next function it lists all fields, because a spread
+ * costs ten times as much.
  */
 export function withHeld(leadership: Leadership, held: Queue<Held>): Leadership {
   return {
@@ -232,7 +233,7 @@ export function withScheduling(leadership: Leadership, scheduling: Scheduling): 
   };
 }
 
-/** With the oracle gone on. */
+/** With a new state of the oracle. */
 export function withOracle(leadership: Leadership, oracle: Oracle): Leadership {
   if (oracle === leadership.oracle) return leadership;
   return {
@@ -273,12 +274,10 @@ export function takeIds(
   return { leadership: { ...leadership, ids: taken }, first: ids.next };
 }
 
-/**
- * The ids [first, first + count) are reserved, and border on what is left of the last reservation.
- */
+/** Adds the reserved ids [first, first + count), which adjoin the rest of the last reservation. */
 export function withIds(leadership: Leadership, first: number, count: number): Leadership {
   const { next, end, skip } = leadership.ids;
-  // Nobody else reserves while this leadership lasts.
+  // No other member reserves ids during this term.
   assert(end === 0 || end === first, "the reservations of one leadership follow each other");
   const ids = {
     next: end === 0 ? first + skip : next,

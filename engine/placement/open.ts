@@ -106,7 +106,7 @@ export function open(reader: DiskReader, config: PlacementConfig, now: Now): Ope
     storage = identified.state;
     take(identified.effects);
   }
-  // An empty directory may be one that was lost, unless there is nobody who could know.
+  // An empty directory may replace a lost one, unless the cluster has no other member.
   const own = identity === undefined && !founds ? undefined : ownPeer(config, numbers, peers);
   const state: PlacementState = {
     config,
@@ -181,8 +181,8 @@ type HeldState =
   { readonly ok: true; readonly catalog: Catalog; readonly applied: Position } | Damage;
 
 /**
- * What the disk holds of the state machine: a snapshot newer than the last apply state, that apply
- * state, or nothing.
+ * The stored state machine: a snapshot newer than the last apply state, that apply state, or
+ * nothing.
  */
 function heldState(
   reader: DiskReader,
@@ -237,8 +237,8 @@ const ownPeer = (
   );
 
 /**
- * Whose directory this is. The cluster's own id is drawn only later, by the group itself. So the
- * numbers of the directory stand in its place or, where it has none, a digest of the members.
+ * The directory's identity. The group chooses the cluster id only later, so the identity has the
+ * directory's numbers instead or, if there are none, a digest of the members.
  */
 export function identityOf(
   config: PlacementConfig,
@@ -285,7 +285,7 @@ function numbersOf(config: PlacementConfig, identity: Identity | undefined): Dir
   return { directory: Number(cluster & 0xffff_ffffn), founder: Number(cluster >> 32n) };
 }
 
-/** Whether the log that the directory holds is that of the group of these members. */
+/** Whether the directory's log belongs to the group of these members. */
 function isOfGroup(
   { members, joins }: PlacementConfig,
   { founder }: DirectoryNumbers,
@@ -293,7 +293,7 @@ function isOfGroup(
 ): boolean {
   // After a join the members are those of the log, whatever the command line says.
   if (hasAddresses(peers) || (founder === 0 && (joins === true || peers.length === 0))) return true;
-  // Who has promised nothing came later, or has no number: then the digest was that of the members.
+  // A member without a founder joined later, or has no number and was identified by the digest.
   if (founder !== 0 && peers.every(({ directory }) => directory === 0)) return false;
   return (
     peers.every(

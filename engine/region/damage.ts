@@ -10,10 +10,9 @@ export const concerned = (turn: Turn, { start, end }: TableDamage): readonly Rep
   turn.replicas.overlapping(start, end).filter(({ damaged }) => damaged === undefined);
 
 /**
- * What of `damage` that a compaction has met somebody may still see. A block, or a whole table,
- * may lie across many regions, and those that have been replaced since see nothing of it. Were they
- * taken out of service with the others, each replacement would let the next compaction begin that
- * takes out all of them again.
+ * The parts of `damage`, found by a compaction, that a replica may still read. A block or table may
+ * span many regions, and replicas that have since been replaced do not read it. If they were
+ * quarantined too, each replacement would start a compaction that quarantines all of them again.
  */
 export const exposed = (turn: Turn, damage: TableDamage): readonly TableDamage[] =>
   concerned(turn, damage).flatMap(({ region: { startKey, endKey } }) => {
@@ -22,8 +21,8 @@ export const exposed = (turn: Turn, damage: TableDamage): readonly TableDamage[]
   });
 
 /**
- * What of `damage` lies between the regions that have a replica here. Nobody sees it, and nobody
- * will ever replace it: it has to be cleared, or no compaction gets past it.
+ * The parts of `damage` outside this store's regions. No replica reads them and no snapshot
+ * replaces them, so they must be cleared before a compaction can pass them.
  */
 export function ownerless(turn: Turn, damage: TableDamage): readonly KeyRange[] {
   const gaps: KeyRange[] = [];

@@ -1,10 +1,10 @@
 /**
- * A region that is being flashed back (`mvcc/command/flashback.ts`) is closed for everybody else:
- * by an entry of its log, so on all replicas at the same place, and until another one opens it.
+ * A region in a flashback (`mvcc/command/flashback.ts`) is closed to all other requests. A log
+ * entry closes it, at the same index on all replicas, and another one opens it.
  *
- * Closing it raises the region's version. Whatever was checked before, and lies in the log behind
- * that entry or waits to be read behind it, is void by that. Opening it does, too: a request that
- * was sent to the closed region, and comes late, would close it again, for nobody to open.
+ * Closing raises the region's version. That invalidates the writes and reads that were checked
+ * earlier but come after the entry. Opening raises it too: otherwise a delayed request could close
+ * the region again, with no client left to open it.
  */
 import type { Timestamp } from "../base/timestamp.ts";
 import { Region, RegionEpoch } from "../protocol/gen/metapb.ts";
@@ -46,8 +46,8 @@ export const isClosedFor = ({ region }: Replica, startTs: Timestamp | bigint): b
   region.isInFlashback && region.flashbackStartTs === startTs;
 
 /**
- * Why a closed region does not serve `call`, if it does not. Reads from before the flashback see
- * nothing of it.
+ * The error for `call` if the region is closed to it. Reads below the flashback's timestamp are
+ * unaffected.
  */
 export function closedFor({ region }: Replica, call: TikvCall): RegionError | undefined {
   if (!region.isInFlashback) return undefined;

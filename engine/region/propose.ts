@@ -1,6 +1,4 @@
-/**
- * Writes on their way into the log, and back out to whoever asked for them.
- */
+/** Proposes writes to the log, and answers their calls. */
 import { assert, unreachable } from "../base/assert.ts";
 import { plusIndex, type LogIndex, type Term, type Ticket } from "../base/ids.ts";
 import { NONE } from "../base/lists.ts";
@@ -28,7 +26,7 @@ import type { Pending, PendingPart, Replica } from "./replica.ts";
 import { withApplied } from "./replica.ts";
 import { reply, type Turn } from "./turn.ts";
 
-/** One log entry to be, and who waits for it. */
+/** The data of a future log entry, and the calls that wait for it. */
 export interface Proposal {
   readonly data: Uint8Array;
   readonly parts: readonly PendingPart[];
@@ -45,8 +43,8 @@ export interface RawProposal {
 }
 
 /**
- * Packs writes into as few entries as `batchBytes` allows; a write is never torn apart. One that is
- * too large for any entry is answered at once.
+ * Packs writes into as few entries as `batchBytes` allows, without dividing a write. A write that
+ * is too large for any entry is refused at once.
  */
 export function pack(
   turn: Turn,
@@ -105,7 +103,7 @@ const rawEntry = (turn: Turn, replica: Replica, commands: readonly RawCommand[])
   commands,
 });
 
-/** About the bytes of a log entry: what users gave, and a little for each command around that. */
+/** Estimates the bytes of a log entry: its keys and values, and an overhead for each command. */
 export function sizeOf(commands: readonly (RawCommand | KvOperation)[]): number {
   let size = 0;
   for (const command of commands) {
@@ -129,7 +127,7 @@ export function sizeOf(commands: readonly (RawCommand | KvOperation)[]): number 
   return size;
 }
 
-/** Raft has given the proposals their places. */
+/** Raft has assigned indexes to the proposals. */
 export function noteProposed(
   replica: Replica,
   proposals: readonly Proposal[],
@@ -149,7 +147,7 @@ export function noteProposed(
 
 type DropReason = Extract<RaftEffect, { type: "proposal_dropped" }>["reason"];
 
-/** Raft did not take the proposals: nothing of them is in any log. */
+/** Raft has dropped the proposals, so they are in no log. */
 export function dropProposal(
   turn: Turn,
   replica: Replica,
@@ -181,7 +179,7 @@ function dropError(replica: Replica, reason: DropReason): RegionError {
   }
 }
 
-/** What became of an entry when it was applied. */
+/** The result of applying an entry. */
 export type Outcome =
   | { readonly type: "raw"; readonly results: readonly RawResult[] }
   | { readonly type: "write" }
@@ -198,8 +196,8 @@ export const mayFollow = (
 ): boolean => proposal.index > applied.index && proposal.term >= applied.term;
 
 /**
- * Answers those who waited for the entry that has just been applied, and those whose own entry can
- * never commit by now: it was overwritten, here or by the next leader.
+ * Answers the calls of the entry that has just been applied, and those whose entry can no longer
+ * commit because it was overwritten, here or by the next leader.
  */
 export function settle(
   turn: Turn,

@@ -1,7 +1,7 @@
 /**
- * Replicas out of service, as their data is damaged. Such a one is remembered durably, serves
- * nobody, gives up leadership and wants a snapshot, which replaces all of its range. What nobody
- * has whole stays named.
+ * Quarantines replicas with corrupt data. The quarantine is durable. Such a replica serves no
+ * requests, gives up leadership and requests a snapshot, which replaces its whole range. If no
+ * replica has an intact copy, it stays quarantined.
  */
 import type { TableDamage } from "../storage/table/types.ts";
 import { abandon } from "./destroy.ts";
@@ -10,7 +10,7 @@ import { cancelGeneration } from "./snapshot/generation.ts";
 import { type Damaged, type Replica, regionId, withReplica } from "./replica.ts";
 import type { Turn } from "./turn.ts";
 
-/** Takes `replica` out of service. Its group must hear `request_snapshot`. */
+/** Quarantines `replica`. The caller must then give its Raft group `request_snapshot`. */
 export function quarantine(
   turn: Turn,
   replica: Replica,

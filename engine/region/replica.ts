@@ -1,6 +1,4 @@
-/**
- * One replica of a region on one store: its Raft group, what it has applied, and who waits for it.
- */
+/** One replica of a region on one store: its Raft group, applied state and waiting calls. */
 import type { LogIndex, PeerId, RegionId, StoreId, Term, Ticket } from "../base/ids.ts";
 import { NONE } from "../base/lists.ts";
 import type { Peer, Region } from "../protocol/gen/metapb.ts";
@@ -28,18 +26,16 @@ export interface Replica {
   /** Last entry whose effects the data holds. */
   readonly applied: LogIndex;
   readonly appliedTerm: Term;
-  /** In force at `applied`; Raft's own may be ahead of it. */
+  /** The configuration as of `applied`. Raft's may be newer. */
   readonly configuration: Configuration;
-  /**
-   * Proposals of this replica whose fate is not known yet, in the order in which they were made.
-   */
+  /** This replica's proposals whose outcome is unknown, oldest first. */
   readonly pending: readonly Pending[];
   readonly reads: readonly WaitingReads[];
-  /** Snapshots on their way to other replicas. */
+  /** Snapshots that are being sent to other replicas. */
   readonly outgoing: readonly OutgoingSnapshot[];
   readonly generation: SnapshotGeneration | undefined;
   readonly incoming: IncomingSnapshot | undefined;
-  /** Set while part of the data cannot be known. */
+  /** Set while part of the data is corrupt. */
   readonly damaged: Damaged | undefined;
   /** The last split or merge that no flush has made durable yet; 0 for none. See `canLeave`. */
   readonly splitAt: LogIndex;
@@ -47,17 +43,20 @@ export interface Replica {
   readonly merge: Merging | undefined;
   /** The last merge that this process has applied; 0 for none. `max_ts` is synced after each. */
   readonly mergedAt: LogIndex;
-  /** What the last flush since the start or since a snapshot holds; 0 before. */
+  /** The applied index of the last flush since the start or a snapshot; 0 before that flush. */
   readonly flushed: LogIndex;
-  /** Peers that wrote to this one, or are to be added, and that the descriptor does not name. */
-  readonly acquaintances: readonly Peer[];
+  /** Peers that the descriptor does not list, but that have sent a message or are being added. */
+  readonly unlistedPeers: readonly Peer[];
   /** Monotonic time of the last report to the placement driver. */
   readonly reportedAt: number;
   /** How many peers that report named as pending. */
   readonly reportedPending: number;
 }
 
-/** Who waits for one proposed entry. The entry at `index` is theirs only if it has this term. */
+/**
+ * The calls that wait for one proposed entry. The entry at `index` is theirs only if it has this
+ * term.
+ */
 export interface Pending {
   readonly index: LogIndex;
   readonly term: Term;
@@ -80,7 +79,7 @@ export interface PendingPart {
 /** Reads that share one read index request. */
 export interface WaitingReads {
   readonly ticket: Ticket;
-  /** Applied state at or above this answers them; undefined while Raft has not said. */
+  /** The read index; undefined until Raft has confirmed it. */
   readonly index: LogIndex | undefined;
   /** Monotonic time at which they began to wait. */
   readonly since: number;
@@ -89,15 +88,16 @@ export interface WaitingReads {
   readonly calls: readonly ReadCall[];
 }
 
-/** A call that must see all that was committed when it came: a read, or a write's evaluation. */
+/**
+ * A call that must see everything committed before its arrival: a read, or a write's evaluation.
+ */
 export interface ReadCall {
   readonly ticket: Ticket;
   readonly call: RawRead | MvccRead | MvccWrite;
 }
 
 /**
- * A snapshot on its way to one follower. Before `sending` it waits for tables at or above
- * `atLeast`.
+ * A snapshot for one follower. Until `sending` is set, it waits for tables at or above `atLeast`.
  */
 export interface OutgoingSnapshot {
   readonly to: PeerId;
@@ -107,12 +107,12 @@ export interface OutgoingSnapshot {
   readonly sending: Sending | undefined;
 }
 
-/** How far a transfer has come. */
+/** The progress of a transfer. */
 export interface Sending extends Window {
   /** Index and term of the snapshot. */
   readonly index: LogIndex;
   readonly term: Term;
-  /** Tells this transfer from earlier ones of the same snapshot. */
+  /** Distinguishes this transfer from earlier ones of the same snapshot. */
   readonly attempt: number;
   /** Pieces of the window wait for the rate limit. */
   readonly isHeld: boolean;
@@ -126,7 +126,7 @@ export interface SnapshotGeneration {
   readonly ticket: Ticket | undefined;
   /** The applied index when the job started. */
   readonly index: LogIndex;
-  /** What they hold, once they are made. */
+  /** Describes the tables, once they are written. */
   readonly made: SnapshotHead | undefined;
   /** Set if they are not on the disk, and are built from this job when they are sent. */
   readonly source?: ExtractJob | undefined;
@@ -144,23 +144,23 @@ export interface IncomingSnapshot extends Receipt {
   readonly head: SnapshotHead;
   /** Monotonic time at which the last piece came. */
   readonly pieceAt: number;
-  /** The write that the last piece waits for, and to which store its answer goes. */
+  /** The disk write of the last piece, and the store that gets its acknowledgement. */
   readonly writing: { readonly ticket: Ticket; readonly to: StoreId } | undefined;
-  /** Everything is here, checked and durable. */
+  /** All pieces are received, verified and durable. */
   readonly complete: boolean;
 }
 
-/** What is known of damage to a replica's data. The replica serves nobody until it is replaced. */
+/** Corruption in a replica's data. The replica serves no requests until it is replaced. */
 export interface Damaged {
   readonly file: FileName;
   readonly offset: number;
-  /** A sentence for people. */
+  /** A description for the operator. */
   readonly detail: string;
   /** Wall clock when it was found, in milliseconds of the Unix epoch. */
   readonly sinceMs: number;
 }
 
-/** A replica that nobody waits for yet. */
+/** A replica without waiting calls. */
 export const newReplica = (
   known: Pick<Replica, "region" | "peer" | "raft" | "applied" | "appliedTerm" | "configuration">,
 ): Replica => ({
@@ -180,17 +180,14 @@ export const newReplica = (
   merge: undefined,
   mergedAt: 0 as LogIndex,
   flushed: 0 as LogIndex,
-  acquaintances: NONE,
+  unlistedPeers: NONE,
   reportedAt: Number.NEGATIVE_INFINITY,
   reportedPending: 0,
 });
 
 export const regionId = (replica: Replica): RegionId => idOf(replica.region);
 
-/**
- * On the hot path of every message: written out in full, as a chain of spreads costs ten times
- * more.
- */
+/** Runs for every message. It lists all fields, because a spread costs ten times as much. */
 export function withRaft(replica: Replica, raft: RaftState): Replica {
   return {
     region: replica.region,
@@ -209,13 +206,13 @@ export function withRaft(replica: Replica, raft: RaftState): Replica {
     merge: replica.merge,
     mergedAt: replica.mergedAt,
     flushed: replica.flushed,
-    acquaintances: replica.acquaintances,
+    unlistedPeers: replica.unlistedPeers,
     reportedAt: replica.reportedAt,
     reportedPending: replica.reportedPending,
   };
 }
 
-/** The replica after an entry, and who still waits. Written out for the same reason. */
+/** The replica after applying an entry. It lists all fields for the same reason. */
 export function withApplied(
   replica: Replica,
   applied: LogIndex,
@@ -239,7 +236,7 @@ export function withApplied(
     merge: replica.merge,
     mergedAt: replica.mergedAt,
     flushed: replica.flushed,
-    acquaintances: replica.acquaintances,
+    unlistedPeers: replica.unlistedPeers,
     reportedAt: replica.reportedAt,
     reportedPending: replica.reportedPending,
   };
@@ -251,19 +248,19 @@ export function withReplica(replica: Replica, change: Partial<Replica>): Replica
   return withRaft(changed, changed.raft);
 }
 
-/** So many peers are remembered that the descriptor does not name. */
-const MOST_ACQUAINTANCES = 8;
+/** The most peers that are remembered although the descriptor does not list them. */
+const MAX_UNLISTED_PEERS = 8;
 
-/** Remembers where `peers` live, which the descriptor does not name (yet). */
-export function acquaint(replica: Replica, peers: readonly Peer[]): Replica {
-  const others = replica.acquaintances.filter(({ id }) => !peers.some((peer) => peer.id === id));
-  const acquaintances = [...others, ...peers].slice(-MOST_ACQUAINTANCES);
-  return withReplica(replica, { acquaintances });
+/** Remembers the stores of `peers`, which the descriptor does not list yet. */
+export function rememberPeers(replica: Replica, peers: readonly Peer[]): Replica {
+  const others = replica.unlistedPeers.filter(({ id }) => !peers.some((peer) => peer.id === id));
+  const unlistedPeers = [...others, ...peers].slice(-MAX_UNLISTED_PEERS);
+  return withReplica(replica, { unlistedPeers });
 }
 
-/** The store of a peer this replica knows, from the descriptor or because it wrote to this one. */
+/** The store of a peer, from the descriptor or from `unlistedPeers`. */
 export function storeOf(replica: Replica, peer: PeerId): StoreId | undefined {
   const known =
-    peerById(replica.region, peer) ?? replica.acquaintances.find((other) => other.id === peer);
+    peerById(replica.region, peer) ?? replica.unlistedPeers.find((other) => other.id === peer);
   return known === undefined ? undefined : storeIdOf(known);
 }

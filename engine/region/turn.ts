@@ -64,7 +64,7 @@ export interface Turn {
   /** Starts a read of what the replica has applied. It may be answered in a later step. */
   readonly startRead: (replica: Replica, ticket: Ticket, call: RawRead | MvccRead) => void;
   /** Gives a new region version the least safe ts of the replicas that held its keys until now. */
-  readonly inheritSafeTs: (heir: Replica, from: readonly Replica[]) => void;
+  readonly inheritSafeTs: (successor: Replica, from: readonly Replica[]) => void;
   readonly tree: TreePort;
   readonly replicas: Registry;
   /** Out: for the subsystems of the store. */

@@ -19,7 +19,13 @@ import { clearRange } from "../region/destroy.ts";
 import { drive } from "../region/drive.ts";
 import { decodeMeta } from "../region/meta.ts";
 import { raftConfig } from "../region/raft-config.ts";
-import { acquaint, newReplica, regionId, type Replica, withReplica } from "../region/replica.ts";
+import {
+  rememberPeers,
+  newReplica,
+  regionId,
+  type Replica,
+  withReplica,
+} from "../region/replica.ts";
 import { noReplicas, type Replicas } from "../region/registry.ts";
 import { ingestSnapshot } from "../region/snapshot/restore.ts";
 import { decodeHead } from "../region/snapshot/head.ts";
@@ -332,7 +338,7 @@ function revive(
     turn.now.monotonicMs,
   );
   const replica = newReplica({ region, peer, raft, applied, appliedTerm, configuration });
-  return acquaint(withReplica(replica, { merge: at.merge }), peersInLog(turn, group, applied));
+  return rememberPeers(withReplica(replica, { merge: at.merge }), peersInLog(turn, group, applied));
 }
 
 /** A region created by a split has the initial term even before its hard state is written. */

@@ -19,7 +19,7 @@ import type { StepPorts } from "./reads/state.ts";
 import { logRecordsWithMark } from "./pd/directory-marks.ts";
 import { generateSnapshots } from "./replicas/snapshots.ts";
 
-/** `replaying`: the store is being opened. */
+/** Begins a step's working copy, its *turn*. `replaying` is set while the store is being opened. */
 export function openTurn(
   state: StoreState,
   now: Now,
@@ -45,7 +45,7 @@ export function openTurn(
     data: new Workspace(stackOf(state.storage), tables),
     tables,
     startRead: (replica, ticket, call) => startRead(turn, replica, ticket, call),
-    inheritSafeTs: (heir, from) => inheritSafeTs(turn, heir, from),
+    inheritSafeTs: (successor, from) => inheritSafeTs(turn, successor, from),
     tree,
     replicas: new Registry(state.replicas),
     events: [],

@@ -50,12 +50,12 @@ export const convergenceGoal: PerRun<ConvergenceGoal> = perRun(() => ({
 export interface Lack {
   /** In words. */
   readonly text: string;
-  /** What it is that lacks it. */
+  /** The part that has not converged. */
   readonly of:
     | { readonly type: "server"; readonly machine: Machine }
     /** A Raft group: 0 is the placement driver, others are regions. */
     | { readonly type: "group"; readonly group: number }
-    /** Where keys are that no leader has. */
+    /** A key range that no leader covers. */
     | { readonly type: "range"; readonly start: Key }
     | { readonly type: "clients" };
 }
@@ -70,7 +70,7 @@ export function missing(world: World): Lack | undefined {
   return undefined;
 }
 
-/** Whom a lack concerns: of a group all its members. */
+/** The nodes that a lack concerns: for a group, all its members. */
 export function aboutLack(world: World, { of }: Lack): Subject {
   if (of.type === "server") return { nodes: [of.machine.name] };
   if (of.type !== "group") return {};
@@ -79,7 +79,7 @@ export function aboutLack(world: World, { of }: Lack): Subject {
   return aboutMembers(group, ...present);
 }
 
-/** All that has not converged, what others follow from first. */
+/** Everything that has not converged, causes before their consequences. */
 export function* lacks(world: World): Generator<Lack, void> {
   for (const machine of world.servers) {
     const { name, status } = machine;
@@ -102,7 +102,10 @@ export function* lacks(world: World): Generator<Lack, void> {
   yield* missingRegions(world, driver?.state);
 }
 
-/** Notes how far groups are that never rest: a later look demands that of all their members. */
+/**
+ * Records the log positions of groups that keep writing. A later check requires all their members
+ * to have reached those.
+ */
 export function noteProgress(world: World): void {
   const driver = leaderOf(world, driversOf(world));
   if (driver !== undefined) convergenceGoal(world).placementCommit = driver.raft.commit;
@@ -128,7 +131,7 @@ const driversOf = (world: World): readonly Driver[] =>
     return state === undefined ? [] : { machine, state, raft: state.raft };
   });
 
-/** The leader of the latest term, among those that work with the core. */
+/** The leader with the highest term among the members that are connected to the core. */
 function leaderOf<Member extends { readonly machine: Machine; readonly raft: RaftState }>(
   world: World,
   members: readonly Member[],
@@ -149,8 +152,8 @@ function* missingDrivers(world: World, leader: RaftState | undefined): Generator
   }
   const behind = lacksLevel(world);
   if (behind !== undefined) yield `${behind.name} has not reached the new feature level`;
-  // A driver is never at rest (it keeps storing windows of timestamps): its members must only have
-  // what was committed a moment ago.
+  // PD keeps storing timestamp windows, so its members need only the entries that were committed at
+  // the last poll.
   const expected = convergenceGoal(world).placementCommit;
   for (const machine of world.members) {
     if (leftOutOf(world).has(machine)) continue;
@@ -205,7 +208,7 @@ function* missingRegions(world: World, driver: PlacementState | undefined): Gene
     const members = living.map(memberOf);
     const leader = leaderOf(world, members)?.replica;
     if (leader === undefined) {
-      // Only on servers that are left out: left over there, or led by others by now.
+      // If only left-out servers have it, it is stale or has a leader elsewhere.
       const mattered = living.some(({ machine }) => !leftOutOf(world).has(machine));
       if (mattered) yield lackOf(region, `region ${region} has no leader`);
       continue;
@@ -227,14 +230,14 @@ function* missingReplicas(
   { region, raft }: Replica,
   placed: readonly Placed[],
 ): Generator<string, void> {
-  // Those that are no more count: their peers stay until others have taken their place.
+  // Lost stores count: their peers remain until they are replaced.
   const stores = world.stores.reduce((sum, { losses }) => sum + 1 + losses.length, 0);
   if (region.peers.length > stores) yield "it has more peers than there are stores";
   if (isJoint(configurationOf(region))) yield "it is still in a joint configuration";
   const expected = expectedOf(world, region.id, raft.log.last);
   for (const peer of region.peers) {
     const host = world.stores.find(({ id }) => id === peer.storeId);
-    // Nobody can take the place of a peer whose store is no more where each store has one already.
+    // A peer on a lost store cannot be replaced if every store already has one.
     if (host === undefined ? !hasRoom(world, region) : leftOutOf(world).has(host)) continue;
     const member = placed.find(({ replica }) => replica.peer.id === peer.id)?.replica;
     const text = missingMember(peer, member, raft, expected);
@@ -266,7 +269,7 @@ function hasRoom(world: World, { peers }: Region): boolean {
   );
 }
 
-/** The last entry that members of a region must have applied, whose leader has `last`. */
+/** The last entry that a region's members must have applied, given that its leader has `last`. */
 const expectedOf = (world: World, region: number, last: number): number =>
   Math.min(last, convergenceGoal(world).regionLogs?.get(region) ?? last);
 
@@ -292,7 +295,7 @@ function missingMember(
   return undefined;
 }
 
-/** What the placement driver has another view of than the region's leader. */
+/** Describes how PD's view of a region differs from its leader's. */
 function misunderstood({ region, peer }: Replica, leadership: Leadership): string | undefined {
   const known = byId(leadership.registry, region.id);
   if (known === undefined) return "the placement driver does not know it";
@@ -330,8 +333,8 @@ function* missingRange(leaders: readonly Replica[]): Generator<Lack, void> {
 }
 
 /**
- * When all has converged: a region's replicas hold the same data. Who was left out may have applied
- * less, and is compared with those only who have applied as much.
+ * After convergence, a region's replicas must hold the same data. A replica that was left out may
+ * have applied less, and is compared only with those at the same index.
  */
 export function compareAll(world: World): void {
   for (const placed of placedReplicas(world).values()) {

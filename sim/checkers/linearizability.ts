@@ -13,30 +13,33 @@ export type Value = number;
 
 /** What one client did to one key. */
 export interface Operation {
-  /** For people: who did it. */
+  /** The client's name, for reports. */
   readonly client: string;
   readonly type: "read" | "write" | "swap";
   /** What a write or swap puts there. A delete writes 0. */
   readonly value: Value;
-  /** What a swap wants to find. */
+  /** The value that a swap expects. */
   readonly expected: Value;
   /** What a read, or a swap that failed, found. */
   readonly seen: Value;
   /** Whether a swap took place. */
   readonly swapped: boolean;
-  /** Places in the world's order of events; `end` is Infinity where the outcome is unknown. */
+  /** Positions in the run's order of events. `end` is Infinity if the outcome is unknown. */
   readonly start: number;
   readonly end: number;
 }
 
 export type Verdict =
   | { readonly type: "linearizable" }
-  /** No order explains `core`, and every operation in it is needed for that as far as was tried. */
+  /** No order explains `core`, and shrinking found no operation that it could remove. */
   | { readonly type: "violated"; readonly core: readonly Operation[] }
   /** The search was given up after its budget of steps. */
   | { readonly type: "undecided"; readonly steps: number };
 
-/** Steps of the search before it gives up: seconds, and far above what histories of ours need. */
+/**
+ * The search gives up after this many steps. They take seconds, and are far more than the
+ * workloads' histories need.
+ */
 export const STEP_BUDGET = 2_000_000;
 
 /** Checks the history of one key that starts out absent. */
@@ -75,9 +78,9 @@ function after(operation: Operation, state: Value): Value | undefined {
 }
 
 /**
- * Leaves out what cannot change the verdict: reads of unknown outcome, and writes of unknown
- * outcome whose value nobody saw (values are unique). In any order that contains such a write, no
- * answer depends on it, for everything up to the next write is a write itself.
+ * Removes operations that cannot change the verdict: reads of unknown outcome, and writes of
+ * unknown outcome whose value was never observed (values are unique). In any valid order such a
+ * write is followed by another write or by nothing, so no answer depends on it.
  */
 function relevant(history: readonly Operation[]): Operation[] {
   let kept = history.filter((one) => one.end !== UNKNOWN || one.type !== "read");
@@ -114,9 +117,9 @@ const search = (history: readonly Operation[], budget: number): Order<Value>["ty
   searchOrder(REGISTER, history, budget).type;
 
 /**
- * Makes a history that fits no order smaller, such that it still fits none because of what the
- * whole history says: it is cut off where it first fails, begins at the last write that everything
- * before it has ended before, and loses whatever the contradiction does not need.
+ * Shrinks a history that is not linearizable, without introducing a new violation. The result ends
+ * at the first failure, begins at the last write that overlaps no earlier operation, and omits the
+ * operations that the violation does not need.
  */
 function smallestCore(history: readonly Operation[], budget: number): readonly Operation[] {
   const share = Math.max(1000, Math.floor(budget / 50));
@@ -126,9 +129,7 @@ function smallestCore(history: readonly Operation[], budget: number): readonly O
   return [...writersBefore(first, core, prefix), ...core];
 }
 
-/**
- * Writes before the beginning whose values the core sees: they say where an old value came from.
- */
+/** The earlier writes whose values the core observes. They show where an old value came from. */
 function writersBefore(
   first: Operation | undefined,
   core: readonly Operation[],
@@ -142,7 +143,7 @@ function writersBefore(
   );
 }
 
-/** What had happened at the earliest moment at which no order explained it any more. */
+/** The shortest prefix of the history that is not linearizable. */
 function shortestPrefix(history: readonly Operation[], share: number): readonly Operation[] {
   const ends = history
     .map(({ end }) => end)
@@ -164,8 +165,8 @@ function shortestPrefix(history: readonly Operation[], share: number): readonly 
 }
 
 /**
- * The history from the latest write on that overlaps nothing, where it fails as well: what was
- * before that write is of no account.
+ * The suffix from the latest write that overlaps no operation, if that suffix fails too. Operations
+ * before such a write do not matter.
  */
 function latestBeginning(
   history: readonly Operation[],
@@ -178,7 +179,7 @@ function latestBeginning(
     )
     .sort((a, b) => b.start - a.start);
   for (const beginning of beginnings) {
-    // A swap that took place is a write, for whoever sees only what follows.
+    // For the operations that follow, a successful swap is a write.
     const first: Operation = { ...beginning, type: "write" };
     const rest = history.filter((one) => one.start > first.end);
     if (search([first, ...rest], share) === "exhausted") return { first, rest };
@@ -187,8 +188,8 @@ function latestBeginning(
 }
 
 /**
- * Takes operations away whose absence cannot itself break anything: those that leave the state
- * alone, and writes nobody has observed.
+ * Removes operations whose absence cannot cause a violation: those that do not change the state,
+ * and writes that were never observed.
  */
 function withoutNeedless(
   first: Operation | undefined,

@@ -1,8 +1,8 @@
 /**
- * Whatever is committed after the safe point has moved lies above it: else a version could appear
- * under those that were collected, and be missed by whoever has read there. Judged for each change
- * in a log when it is first known to be committed, against the point as the placement driver has
- * it by then; a rollback, or a record that is put again for one, changes nothing.
+ * Every commit must be above the safe point of its time. Otherwise a version could appear below
+ * collected ones, and earlier reads there would have missed it. Each log entry is checked when it
+ * is first known to be committed, against PD's safe point at that time. Rollback records, and
+ * records that are rewritten for a rollback, are ignored.
  */
 import type { LogIndex } from "../../engine/base/ids.ts";
 import { decodeKey, keyOfVersion, timestampOfVersion } from "../../engine/mvcc/keys.ts";
@@ -62,7 +62,7 @@ export function noteTransactionSafePoint(
   if (ts > transactionSafePoint(world, keyspace)) transactionSafePoints(world).set(keyspace, ts);
 }
 
-/** The placement driver has moved the point, or not. */
+/** Records PD's current safe point. */
 export function noteSafePoint(world: World, safePoint: bigint): void {
   if (safePoint > allowedGc(world).safePoint) allowedGc(world).safePoint = safePoint;
 }
@@ -81,7 +81,7 @@ export function noteKeyspaceSafePoints(world: World, catalog: Catalog): void {
   );
 }
 
-/** Looks at the entries from `from` on, which nobody had known to be committed before. */
+/** Checks the newly committed entries, from index `from` on. */
 export function checkAboveSafePoint(
   world: World,
   group: Group,
@@ -111,7 +111,7 @@ export function checkAboveSafePoint(
   passed(world, "safe points", Math.max(0, raft.commit - from + 1));
 }
 
-/** Where a change is committed at or below the point. */
+/** Describes a change that is committed at or below the safe point, if there is one. */
 function lateCommit(
   world: World,
   data: Uint8Array,
@@ -130,7 +130,7 @@ function lateCommit(
     if (commitTs === undefined || commitTs > safePoint) continue;
     const decoded = decodeWrite(operation.value);
     if (!decoded.ok || !isChange(decoded.write) || decoded.write.overlappedRollback) continue;
-    // The last batches of an interrupted restore can outlive its barrier. Nobody uses those keys
+    // The last batches of an interrupted restore can outlive its barrier. No client uses those keys
     // yet.
     if (decodeKey(keyOfVersion(operation.key))?.includes(RESTORED_PREFIX) === true) continue;
     return { commitTs, safePoint };

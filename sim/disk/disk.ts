@@ -1,11 +1,10 @@
 /**
- * The simulated disk of one store: performs write effects and slices of jobs, answers reads as a
- * real disk would, and decides what a crash leaves. Within what the disk port promises it is as
- * nasty as it can be; what was synced is lost only through the hooks that say so (`flip`, `spoil`,
- * `misdirect`).
+ * The simulated disk of one store. It performs write effects and slices of jobs, answers reads, and
+ * decides what survives a crash. It behaves as badly as the disk port allows. Synced data is lost
+ * only through `flip`, `spoil` and `misdirect`.
  *
- * The disk draws every choice from the stream it is given, and knows no time: `start` says how long
- * the next work of a track takes, and the world calls `finish` when that has passed.
+ * The disk draws every choice from the stream that it is given, and has no clock: `start` returns
+ * the duration of a track's next work, and the world calls `finish` after that time.
  *
  * Long because all of its operations, faults and crashes work on one private directory.
  */
@@ -36,11 +35,11 @@ export type Crash = "process" | "power";
 export type DiskResult =
   { readonly ok: true } | { readonly ok: false; readonly reason: DiskFailure };
 
-/** Where a write lands that was meant for another place. */
+/** The target of a misdirected write. */
 interface Stray {
   readonly file: FileName;
   readonly offset: number;
-  /** Of files whose names begin so; the next append to one of them strays. */
+  /** The next append to a file whose name has this prefix is misdirected. */
   readonly from: string;
 }
 
@@ -54,7 +53,7 @@ export class SimulatedDisk implements DiskReader {
   #tracks = new Tracks();
   /** Sum of the sizes of all files. */
   #used = 0;
-  /** What reads have cost since somebody asked. */
+  /** The time of reads since the last `takeReadingUs`. */
   #readingUs = 0;
   #reads = 0;
   #syncsToFail = 0;
@@ -70,7 +69,7 @@ export class SimulatedDisk implements DiskReader {
     return this.#model;
   }
 
-  /** From now on the disk behaves like this. Work already started keeps its duration. */
+  /** Changes the disk's model. Work already started keeps its duration. */
   become(model: DiskModel): void {
     this.#model = model;
   }
@@ -148,8 +147,8 @@ export class SimulatedDisk implements DiskReader {
   }
 
   /**
-   * The store goes down. Of the work under way some operations are done, and a write among them
-   * partly. Without power everything unsynced is drawn anew; what waits is forgotten.
+   * The store crashes. A prefix of the running operations is performed, and a write among them may
+   * be torn. A power loss also draws which unsynced data survives. Queued work is dropped.
    */
   crash(kind: Crash, random: Random): void {
     for (const { operations } of this.#tracks.clear())
@@ -166,7 +165,7 @@ export class SimulatedDisk implements DiskReader {
     for (const [, content] of this.#directory.entries()) this.#used += content.size;
   }
 
-  /** It is another disk, with nothing on it. Nobody works on it. */
+  /** Replaces the disk by an empty one. No work may be in progress. */
   erase(): void {
     this.#directory = new Directory();
     this.#tracks = new Tracks();
@@ -174,7 +173,7 @@ export class SimulatedDisk implements DiskReader {
     this.#used = 0;
   }
 
-  /** The files of `copy` take the place of all others. */
+  /** Replaces all files by those of `copy`. */
   restore(copy: SimulatedDisk): void {
     this.erase();
     this.#directory = copy.#directory.clone();
@@ -210,7 +209,7 @@ export class SimulatedDisk implements DiskReader {
     return this.#used;
   }
 
-  /** Whole microseconds that reads have taken since the last call: who reads, waits. */
+  /** Whole microseconds that reads have taken since the last call. The caller waits that long. */
   takeReadingUs(): number {
     const whole = Math.floor(this.#readingUs);
     this.#readingUs -= whole;
@@ -224,7 +223,7 @@ export class SimulatedDisk implements DiskReader {
     return reads;
   }
 
-  /** The same files, read by somebody whose reads cost nothing: a checker. */
+  /** A reader for checkers, whose reads take no time. */
   observer(): DiskReader {
     return readerOf(this, (file, offset, length) => this.peek(file, offset, length));
   }
@@ -247,14 +246,14 @@ export class SimulatedDisk implements DiskReader {
   }
 
   /**
-   * The next append to a file whose name begins with `from` lands at this place instead, over what
-   * stands there, and zeros stand where it belongs.
+   * The next append to a file whose name begins with `from` overwrites this place instead, and
+   * leaves zeros at its own.
    */
   misdirect(file: FileName, offset: number, from: string = ""): void {
     this.#stray = { file, offset, from };
   }
 
-  /** Whether a write is still to go astray; `straighten` sees to it that none does. */
+  /** Whether a misdirected write is pending. `straighten` cancels it. */
   get goesAstray(): boolean {
     return this.#stray !== undefined;
   }
@@ -278,7 +277,7 @@ export class SimulatedDisk implements DiskReader {
     return this.#directory.get(file)?.dirty === false;
   }
 
-  /** A disk with the same future, which shares no state with this one. */
+  /** An independent copy that behaves identically. */
   clone(): SimulatedDisk {
     const disk = new SimulatedDisk(this.#model);
     disk.#directory = this.#directory.clone();
@@ -372,7 +371,7 @@ export class SimulatedDisk implements DiskReader {
     const room = zeros + this.free();
     this.onStored(file, at, bytes.length > room ? bytes.subarray(0, room) : bytes);
     if (bytes.length > room) {
-      // A full disk takes what fits, as write(2) does, and then says no.
+      // Like write(2), a full disk writes what fits, and then fails.
       this.#used += room - zeros;
       if (room > 0) content.write(at, bytes.slice(0, room));
       return { ok: false, reason: "no_space" };

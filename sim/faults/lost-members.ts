@@ -1,7 +1,7 @@
 /**
- * A member of the placement driver loses its disk permanently, and whoever runs it starts it again
- * with an empty one. It must stand aside until the operator has told the others that the old disk
- * is lost, which may be long before it is back or long after. A majority always keeps its disks.
+ * A PD member loses its disk, and is restarted with an empty one. It must not take part until the
+ * operator has declared the old disk lost, which may be long before or after the restart. A
+ * majority always keeps its disks.
  */
 import type { StoreId } from "../../engine/base/ids.ts";
 import { memberOf } from "../../engine/placement/catalog/peers.ts";
@@ -26,7 +26,7 @@ import { AWAITING_CONVERGENCE } from "../cluster/phases.ts";
 export interface MemberWipe {
   readonly type: "wipe_member";
   readonly machine: string;
-  /** When the operator tells the others. */
+  /** When the operator declares the disk lost. */
   readonly toldUs: number;
 }
 
@@ -51,7 +51,7 @@ function drawMemberWipe(world: World, random: Random): MemberWipe | undefined {
   };
 }
 
-/** It is back, empty, after `lastsUs`. */
+/** The member restarts with an empty disk after `lastsUs`. */
 function wipeMember(
   world: World,
   faultEvent: MemberWipe,
@@ -107,7 +107,7 @@ const wipeable = (world: World): readonly PlacementMachine[] =>
     (machine) =>
       isAlive(machine) &&
       machine.losses.at(-1)?.incarnation !== Infinity &&
-      // Nobody can join before the level has risen, which takes all founders.
+      // No member can join before the feature level has risen, which needs all founders.
       (world.knobs.founders === 0 ||
         allows(machine.state?.catalog.level ?? 0, "placement_membership")) &&
       machine.state?.joining === undefined &&
@@ -115,8 +115,8 @@ const wipeable = (world: World): readonly PlacementMachine[] =>
   );
 
 /**
- * Whether the leader knows that the disk of `machine` is lost, if it is. Else the operator tells
- * it, to no avail where the old one was there a moment ago.
+ * Whether the leader knows of any lost disk of `machine`. If not, the operator declares it lost,
+ * which is refused if the old peer was active recently.
  */
 function isReplaced(world: World, machine: PlacementMachine): boolean {
   const leader = leaderOf(world);
@@ -132,10 +132,10 @@ function replaceLostMembers(world: World): void {
   for (const machine of world.members) if (machine.losses.length > 0) isReplaced(world, machine);
 }
 
-/** Whether the peer was on a disk that is no more. */
+/** Whether the peer's disk is lost. */
 function isLost(world: World, machine: PlacementMachine, { id, directory }: MemberPeer): boolean {
   const seen = groupChecker(world).groups.get(0)?.members.has(id) === true;
   if (seen) return !hasPeer(world, machine, id);
-  // It was lost before it could begin, where the member asks with another one now.
+  // If the member asks to join with another directory, the disk was lost before the peer started.
   return machine.state?.joining !== undefined && machine.state.directory !== directory;
 }

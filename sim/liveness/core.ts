@@ -1,8 +1,8 @@
 /**
- * Who has to recover when the faults end. In every other seed that is everybody. In the others it
- * is a *core*: of each group, the placement driver's and every region's, a majority whose data is
- * whole. Whoever is left out stays as the faults have left it, or is left worse, permanently; the
- * core has to do without it, and it is no excuse for anything.
+ * Chooses the servers that must recover when the faults end. In half of the seeds that is all of
+ * them. In the others it is a *core*: an undamaged majority of PD and of every region. The servers
+ * that are left out keep their faults or get permanent ones, and the core must recover without
+ * them.
  */
 import type { Arrangement } from "../../engine/placement/schedule/operators/operator.ts";
 import { isInitialized } from "../../engine/region/descriptor.ts";
@@ -17,7 +17,7 @@ import { pendingChangesOf } from "./pending-changes.ts";
 import { type PermanentFault, type LeftOut, EVERYBODY } from "../cluster/left-out.ts";
 import { placedReplicas, type Placed } from "../cluster/replicas.ts";
 
-/** Of seeds that heal no more than a core, in millionths. */
+/** The share of seeds that heal only a core, in millionths. */
 const CORE_ONLY = 500_000;
 
 const PERMANENT_FAULTS: readonly (readonly [weight: number, permanentFault: PermanentFault])[] = [
@@ -30,7 +30,7 @@ const PERMANENT_FAULTS: readonly (readonly [weight: number, permanentFault: Perm
   [1, "slow disk"],
 ];
 
-/** Whom this seed leaves out, and with what: decisions `liveness/core` and `liveness/MACHINE`. */
+/** The servers left out, and their faults: decisions `liveness/core` and `liveness/MACHINE`. */
 export function drawLeftOut(world: World): LeftOut {
   const { decisions, servers } = world;
   const random = drawsOf(decisions, "liveness/core");
@@ -49,12 +49,12 @@ export function drawLeftOut(world: World): LeftOut {
   return leftOut;
 }
 
-/** Whether every group has a majority of whole members outside `without`. */
+/** Whether every group has a majority of undamaged members outside `without`. */
 export function keepsQuorums(world: World, without: ReadonlySet<Machine>): boolean {
   const members = wholeMembers(world).filter((member) => !without.has(member));
   if (2 * members.length <= world.members.length) return false;
   const regions = placedReplicas(world);
-  // Until the first region is confirmed, nobody can tell which store will have it.
+  // Until the first region is confirmed, any store may become its host.
   const isBegun = [...regions.values()].flat().some(({ replica }) => !isUnconfirmed(replica));
   if (!isBegun) return world.stores.every((store) => !without.has(store));
   const wanted = wantedReplicas(world);
@@ -80,14 +80,14 @@ export function keepsQuorums(world: World, without: ReadonlySet<Machine>): boole
   return true;
 }
 
-/** How many a region is to have, as any member of the placement driver has heard. */
+/** The lowest number of replicas per region that any PD member has as its setting. */
 const wantedReplicas = ({ members, knobs }: World): number =>
   members.reduce((least, { state }) => {
     const count = state?.catalog.maxPeerCount ?? 0;
     return count > 0 ? Math.min(least, count) : least;
   }, knobs.replicas);
 
-/** Who is to go is made a learner first, and may be made a voter again. */
+/** Adds the leaving peers as learners: they are demoted first, and may be promoted again. */
 function onTheWayTo({ voters, learners }: Arrangement, placed: readonly Placed[]): Arrangement {
   const present = latestOf(placed).flatMap(({ region }) => region.peers);
   const leaving = present.map(({ storeId }) => storeId).filter((id) => !voters.includes(id));
@@ -95,9 +95,9 @@ function onTheWayTo({ voters, learners }: Arrangement, placed: readonly Placed[]
 }
 
 /**
- * Whether a majority is kept whatever happens before anybody hears what has become of the others:
- * each of their learners may be made a voter first, and where there are more voters than there
- * should be, those who are kept may be the ones that are removed. No voters are no say.
+ * Whether a majority is kept in the worst case, before PD notices the lost members: every lost
+ * learner is promoted, and the surplus voters that are removed are kept ones. An empty set of
+ * voters needs no majority.
  */
 function isSafe(
   { voters, learners }: Arrangement,

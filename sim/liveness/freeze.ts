@@ -1,15 +1,14 @@
 /**
- * The end of the faults: whoever has to recover is healed, and all links among them; the failures
- * of the others freeze as they are. No frozen failure may keep a core from recovering that has a
- * majority of every group, so some are put right first:
+ * Ends the faults: the servers that must recover, and the links among them, are healed. The faults
+ * of the other servers become permanent. Those must not prevent the recovery of a core that has a
+ * majority of every group, so some are adjusted first:
  *
- * - A link between the core and somebody else is cut with all of the core or with none of it, in
- *   each direction, but for a store that hears nobody, which the placement driver does not hear
- *   either. Raft promises nothing to a member that hears no leader while another one
- *   commits through a bridge.
- * - A disk has room and performs what it is asked for, however slowly. A leader on a full disk
- *   stays the leader, as everywhere else.
- * - Wall clocks go on. A rate that is wrong stays wrong, as leases allow for that.
+ * - In each direction, a server outside the core is cut off from all of the core or from none of
+ *   it. Raft guarantees nothing to a member that hears no leader while another member commits
+ *   through a bridge. As an exception, PD does not hear a store that receives nothing.
+ * - Disks have free space and complete their writes, however slowly. A leader on a full disk would
+ *   stay the leader.
+ * - Wall clocks run. A wrong rate stays wrong, because leases allow for it.
  */
 import { unreachable } from "../../engine/base/assert.ts";
 import { correctWall, setDrift, thawWall } from "../clock/clock.ts";
@@ -35,7 +34,7 @@ const SLOWDOWN = 50;
  */
 const DISK_RECOVERY_US = 3_000_000;
 
-/** Which ways between a server that is left out and the core do not work. */
+/** The directions that are cut between the core and a server that is left out. */
 interface Severed {
   readonly out: boolean;
   readonly into: boolean;
@@ -70,7 +69,7 @@ export function freeze(world: World, leftOut: LeftOut): void {
   schedule(world.queue, world.timeUs, { type: "action", name: "healed", run: () => undefined });
 }
 
-/** A clock keeps its rate's usual small error, and what it shows. */
+/** A clock keeps its time and its usual small drift. */
 function recover(world: World, machine: Machine): void {
   machine.disk.become(HEALTHY_DISK);
   setDrift(machine.clock, world.timeUs, 0);
@@ -84,7 +83,7 @@ function leave(world: World, machine: Machine, permanentFault: PermanentFault): 
   machine.disk.become({ ...HEALTHY_DISK, slowdown: slow, sticking, stuckUs });
   if (permanentFault === "still") pause(machine);
   else if (permanentFault === "down" && isAlive(machine)) crash(world, machine, "process");
-  // Whoever was about to start it again does not.
+  // Cancels a pending restart.
   if (machine.status === "down") machine.incarnation += 1;
   narrate(
     world.trace,
@@ -95,10 +94,10 @@ function leave(world: World, machine: Machine, permanentFault: PermanentFault): 
 }
 
 /**
- * Cut permanently: between whoever is left out behind a cut link and all who work together, and
- * among the others what is cut already. A server that is left out with whole links is one of those
- * who work together, and may lead the placement driver: what the core does not hear, it must not
- * either, or it would send new peers there for ever.
+ * The links that stay cut: those between a cut-off server and all connected servers, and the
+ * existing cuts among the others. A server that is left out with intact links counts as connected,
+ * and may lead PD. So it must not hear a store that the core does not hear, or it would keep
+ * sending new peers there.
  */
 function frozenLinks(world: World, leftOut: LeftOut): readonly Link[] {
   const { servers, network, timeUs } = world;
@@ -150,7 +149,7 @@ function severedBy(permanentFault: PermanentFault, now: Severed): Severed {
   }
 }
 
-/** What is wrong with it, in words. */
+/** Describes the machine's faults. */
 function stateOf(world: World, machine: Machine): string {
   const { status, disk, clock } = machine;
   const { slowdown, sticking } = disk.model;

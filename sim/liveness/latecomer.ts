@@ -1,8 +1,7 @@
 /**
- * Somebody comes back late: in some seeds one of those who are to recover stays cut off for several
- * election timeouts when everything else is healed. The others go on without it or wait for it. It
- * may have stood for election all the while, so a group that never was in trouble meets a member of
- * a later term; neither may leave the other behind.
+ * In some seeds, one server of the core stays cut off for several election timeouts after all other
+ * faults have ended. The others continue without it or wait for it. It may have campaigned
+ * meanwhile, so a healthy group meets a member with a higher term, and both must converge.
  */
 import { drawsOf, isDrawn } from "../base/decisions/decisions.ts";
 import { unloggedFaults } from "../checkers/client/ended-transactions.ts";
@@ -19,13 +18,13 @@ export interface Latecomer {
   readonly lateUs: number;
 }
 
-/** Of seeds in which somebody comes late, in millionths. */
+/** The share of seeds with a late server, in millionths. */
 const LATE = 300_000;
 
-/** By how many election timeouts, at least and at most. */
+/** The least and greatest delay, in election timeouts. */
 const TIMEOUTS = [2, 8] as const;
 
-/** Who comes late in this seed: decision `liveness/late`. */
+/** The late server of this seed: decision `liveness/late`. */
 export function drawLatecomer(world: World, leftOut: LeftOut): Latecomer | undefined {
   const { decisions, servers, knobs } = world;
   const random = drawsOf(decisions, "liveness/late");
@@ -36,7 +35,7 @@ export function drawLatecomer(world: World, leftOut: LeftOut): Latecomer | undef
   return { machine: pick(random, core), lateUs: timeouts * knobs.electionMs * 1000 };
 }
 
-/** Goes on until it is back. */
+/** Runs until the late server is reconnected. */
 export async function wait(world: World, { machine, lateUs }: Latecomer): Promise<void> {
   const others = world.servers.filter((other) => other !== machine && !leftOutOf(world).has(other));
   const links = others.flatMap(({ node }): Link[] => [

@@ -1,7 +1,7 @@
 /**
- * The liveness phase: faults end (`freeze.ts`), and whoever has to recover must converge in bounded
- * virtual time. What has not is a violation, unless it is proved by name that it cannot
- * (`exemptions/exemption.ts`): then that is told, and the rest must have converged.
+ * The liveness phase: faults end (`freeze.ts`), and the core must converge in bounded virtual time.
+ * Anything that does not is a violation, unless an exemption proves that it cannot
+ * (`exemptions/exemption.ts`). The exemption is then reported, and everything else must converge.
  */
 import { aboutLack, type Lack, lacks, missing, noteProgress } from "../checkers/convergence.ts";
 import { passed, violated } from "../checkers/verdict.ts";
@@ -19,10 +19,10 @@ import { emit } from "../kernel/run-state.ts";
 import { AWAITING_CONVERGENCE } from "../cluster/phases.ts";
 import type { Key } from "../../engine/base/bytes.ts";
 
-/** How often convergence is looked for. */
+/** The interval between checks of convergence. */
 const POLL_US = 250_000;
 
-/** Until everything has converged and been audited, or is exempt, or time is up. */
+/** Runs until everything has converged and been audited or is exempt, or until the deadline. */
 export async function recover(
   world: World,
   audit: Audit,
@@ -46,11 +46,11 @@ export async function recover(
   audit.client.start();
   while (!isOver(world) && !audit.done && world.timeUs < deadlineUs) {
     await untilNextLook(world);
-    // The auditor reads what nobody has read since: damage that lay hidden may come to light.
+    // The auditor reads all data, so it may reveal corruption that no read has met yet.
     if (isOver(world) || audit.done) break;
     const known = unavailableOf(world).exemptions.size;
     excused(world, besidesClients(world));
-    // It has waited in vain for each region that is lost.
+    // The auditor has spent time waiting for each lost region.
     if (unavailableOf(world).exemptions.size > known) deadlineUs = world.timeUs + withinMs * 1000;
   }
   if (!isOver(world) && !audit.done) {
@@ -62,8 +62,8 @@ export async function recover(
 }
 
 /**
- * Ends the faults, and goes on until everything has converged, within `withinMs` of the last one's
- * return.
+ * Ends the faults, and runs until everything has converged, at most `withinMs` after the last
+ * server has returned.
  */
 export async function heal(
   world: World,
@@ -76,12 +76,15 @@ export async function heal(
   freeze(world, leftOut);
   if (latecomer !== undefined) await wait(world, latecomer);
   const fromUs = world.timeUs;
-  // A leader may still lead that has just lost its followers permanently.
+  // A leader that has just lost its followers permanently may not have stepped down yet.
   if (leftOut.size > 0) await runUntil(world, world.timeUs + 3000 * world.knobs.electionMs);
   await converge(world, withinMs, "the faults ended", fromUs);
 }
 
-/** Goes on until everything has converged, within `withinMs` of `fromUs`, when `since` happened. */
+/**
+ * Runs until everything has converged, at most `withinMs` after `fromUs`, the time of the event
+ * `since`.
+ */
 export async function converge(
   world: World,
   withinMs: number,
@@ -110,8 +113,8 @@ async function untilNextLook(world: World): Promise<void> {
 }
 
 /**
- * Whether all that has not converged, and there is something, is proved to be lost: permanently, so
- * that there is nothing to wait for. Keeps the proofs.
+ * Whether something has not converged, and all of that is provably lost for ever. Records the
+ * proofs.
  */
 function excused(world: World, left: Iterable<Lack> = lacks(world)): boolean {
   const found = new Map<number, string>();
@@ -136,10 +139,10 @@ const besidesClients = (world: World): readonly Lack[] =>
 const isOver = (world: World): boolean =>
   world.checks.violation !== undefined || world.phase === "over";
 
-/** Tells how far the audit has come. Mutable. */
+/** The progress of the audit. Mutable. */
 export interface Audit {
   readonly client: Client;
-  /** What it does now, for the story of a run that ends before it is done. */
+  /** Its current step, for the log of a run that ends before the audit does. */
   doing: string;
   done: boolean;
   readonly seen: Map<Key, number>;

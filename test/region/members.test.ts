@@ -6,7 +6,7 @@ import type { PeerId } from "../../engine/base/ids.ts";
 import { EMPTY_BYTES } from "../../engine/base/bytes.ts";
 import { configurationOf, peersUnder } from "../../engine/region/descriptor.ts";
 import { canOrder, type MemberOrder } from "../../engine/region/members.ts";
-import { acquaint, type Replica } from "../../engine/region/replica.ts";
+import { rememberPeers, type Replica } from "../../engine/region/replica.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("region/members");
@@ -52,9 +52,9 @@ test("what may be ordered is what the region's peers can say by their roles", ()
 });
 
 test("of peers that the descriptor does not name only the latest are remembered, each once", () => {
-  let replica = { region, acquaintances: [] as readonly Peer[] } as Replica;
-  for (let id = 10; id < 30; id++) replica = acquaint(replica, [voter(id), voter(20)]);
-  const ids = replica.acquaintances.map(({ id }) => id);
+  let replica = { region, unlistedPeers: [] as readonly Peer[] } as Replica;
+  for (let id = 10; id < 30; id++) replica = rememberPeers(replica, [voter(id), voter(20)]);
+  const ids = replica.unlistedPeers.map(({ id }) => id);
   assert.is(ids.length, 8);
   assert.equal(ids.slice(-2), [29, 20]);
   assert.is(new Set(ids).size, ids.length);

@@ -30,7 +30,7 @@ import { NULL_KEYSPACE_ID } from "../../base/keyspace.ts";
 import { isApiV2 } from "../catalog/stores.ts";
 import { keyspaceById, listKeyspaces } from "../keyspaces/keyspaces.ts";
 
-/** "For ever" on the wire. */
+/** The TTL that means "no expiry" in requests and replies. */
 const ENDLESS = 2n ** 63n - 1n;
 
 export const getGcSafePoint = (context: CallContext): Answer =>
@@ -56,8 +56,8 @@ export const getAllGcSafePointV2 = ({ catalog }: CallContext): Answer =>
   });
 
 /**
- * PD refuses a target beyond the transaction safe point; but the `GC` of tagged releases of
- * client-go makes this call alone.
+ * Also advances the transaction safe point. PD refuses a target beyond that point, but `GC` in
+ * tagged releases of client-go makes only this call.
  */
 export const updateGcSafePoint = (
   context: CallContext,
@@ -70,8 +70,8 @@ export const updateGcSafePoint = (
   });
 
 /**
- * The collector's own service moves the transaction safe point; any other sets or, with no time to
- * live, removes a barrier.
+ * The service `gc_worker` advances the transaction safe point. Any other service sets a barrier, or
+ * removes it if the TTL is not positive.
  */
 export function updateServiceGcSafePoint(
   context: CallContext,
@@ -96,7 +96,7 @@ export function updateServiceGcSafePoint(
   return proposeFor(context, request, { type: "set_barrier", barrier, lenient: true });
 }
 
-/** The service that holds the collection back most, once the call has been applied. */
+/** Replies with the lowest service safe point, after the call has been applied. */
 export function serviceSafePointReply(
   context: CallContext,
   request: ScopedRequest,
@@ -207,7 +207,7 @@ function stateOf(context: CallContext, scope: Scope, excludeBarriers: boolean): 
   });
 }
 
-/** Those of all keyspaces look the same. */
+/** Global barriers and those of one scope have the same fields. */
 export const barrierInfo = (barrier: Barrier, now: number): GCBarrierInfo & GlobalGCBarrierInfo =>
   GCBarrierInfo.make({
     barrierId: barrier.id,

@@ -1,10 +1,10 @@
 /**
- * The peers of the driver's own Raft group. A member keeps its id for ever; its peer is what it has
- * in one data directory. Where the directory is lost, the member gets another peer, and to the
- * group that is somebody else: nothing that the old one has promised is expected of the new one.
+ * The peers of PD's own Raft group. A member's id is permanent, but its peer belongs to one data
+ * directory. If that is lost, the member gets a new peer, which the group treats as a different
+ * node: it is not bound by the old peer's votes and acknowledgements.
  *
- * The peers of a member are numbered, and the number is a part of their id, so that everybody can
- * tell whose peer it is, even from a configuration that nobody has applied yet.
+ * A member's peers are numbered, and a peer's id contains the member's id and that number. So a
+ * peer's member is known even from a configuration that has not been applied.
  */
 import { assert, unreachable } from "../../base/assert.ts";
 import { readU32, writeU32 } from "../../base/big-endian.ts";
@@ -97,14 +97,14 @@ export function peerOfMember(peers: readonly MemberPeer[], member: PeerId): Memb
   return found;
 }
 
-/** The members but for those that were removed. */
+/** The members that have not been removed. */
 export const presentMembers = (
   members: readonly Member[],
   peers: readonly MemberPeer[],
 ): readonly Member[] =>
   peers.flatMap((peer) => (peer.role === "removed" ? [] : (describePeer(peer, members) ?? [])));
 
-/** The configuration that these peers are. */
+/** The Raft configuration of these peers. */
 export const configurationOf = (peers: readonly MemberPeer[]): Configuration => ({
   voters: idsOf(peers, "voter"),
   outgoing: [],
@@ -119,7 +119,7 @@ const idsOf = (peers: readonly MemberPeer[], wanted: MemberPeer["role"]): readon
     .map(({ id }) => id)
     .sort((a, b) => a - b);
 
-/** The change by which the directory with this number takes the place of a lost one. */
+/** The change that replaces a lost directory by the one with this number. */
 export function admission({ id }: MemberPeer, directory: number): ConfigurationChange {
   const context = new Uint8Array(4);
   writeU32(directory, context, 0);

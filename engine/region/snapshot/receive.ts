@@ -1,9 +1,8 @@
 /**
- * The receiving side of a snapshot. Pieces are appended to tables of this store's own as they come,
- * and acknowledged when they are written (`transfer.ts`). When all are here,
- * checked and durable, the snapshot is complete, and Raft's own message about it finds it so (see
- * `restore.ts`), or else the next tick. Until a `restore` record names them the tables are
- * nobody's: a crash leaves files that the next start removes.
+ * The receiving side of a snapshot. Pieces are appended to new tables as they arrive, and
+ * acknowledged when they are written (`transfer.ts`). The snapshot is complete when all are
+ * verified and durable. Raft's snapshot message (`restore.ts`) or the next tick then restores it.
+ * Until a `restore` record names the tables, the next start removes them.
  */
 import type { LogIndex, PeerId, StoreId, Ticket } from "../../base/ids.ts";
 import { committed, hasLostData } from "../../raft/query.ts";
@@ -18,7 +17,7 @@ import type { SnapshotAck, SnapshotChunk } from "../types.ts";
 import { isRangeAvailable, overlappedBy } from "./overlap.ts";
 import { noteSnapshotFailure, noteSnapshotSuccess } from "./failure.ts";
 
-/** Takes one piece from store `from`, and says which it wants next. */
+/** Handles one piece from store `from`, and replies with the piece that it needs next. */
 export function onChunk(
   turn: Turn,
   replica: Replica,
@@ -28,7 +27,7 @@ export function onChunk(
   const answer = (status: SnapshotAck["status"], next: number): void =>
     acknowledge(turn, replica, chunk, from, status, next);
   if (!isWanted(replica, chunk.index)) {
-    // Who has taken a snapshot unasked must not be sent another one for ever.
+    // The replica does not need this snapshot. The answer stops the sender from repeating it.
     answer(hasLostData(replica.raft) ? "refused" : "done", 0);
     return replica;
   }
@@ -43,10 +42,10 @@ export function onChunk(
     return withoutIncoming(turn, replica);
   }
   if (incoming?.attempt !== chunk.attempt) {
-    // A piece of a transfer that was given up for a later one.
+    // The piece belongs to a transfer that a later one has replaced.
     if (incoming !== undefined && isLater(incoming.attempt, chunk.attempt)) return replica;
     if (chunk.sequence === 0) return begin(turn, replica, chunk, from);
-    // Its beginning is lost, in a restart perhaps.
+    // The earlier pieces are lost, for example in a restart.
     answer("more", 0);
     return replica;
   }
@@ -78,11 +77,11 @@ function acknowledge(
 const isWanted = ({ raft, applied }: Replica, index: LogIndex): boolean =>
   hasLostData(raft) ? index >= applied : index > committed(raft);
 
-/** Whether all of the snapshot is here already, by whatever transfer. */
+/** Whether this or another transfer has already delivered the whole snapshot. */
 const isComplete = (incoming: IncomingSnapshot, chunk: SnapshotChunk): boolean =>
   incoming.complete && incoming.index === chunk.index && incoming.term === chunk.term;
 
-/** A transfer begins with the head: files for its tables, in the place of an earlier transfer. */
+/** Handles the snapshot's head: creates files for its tables, and replaces any earlier transfer. */
 function begin(turn: Turn, replica: Replica, chunk: SnapshotChunk, from: StoreId): Replica {
   // The sender repeats the head until there is room.
   if (!mayReceive(turn, replica)) return replica;
@@ -117,7 +116,7 @@ function begin(turn: Turn, replica: Replica, chunk: SnapshotChunk, from: StoreId
   });
 }
 
-/** Whether the snapshot is of this replica's region, and its range is no other's on this store. */
+/** Whether the snapshot is of this replica's region, and overlaps no other region on this store. */
 function isFree(
   turn: Turn,
   replica: Replica,
@@ -155,7 +154,7 @@ function writePieces(
   return withReplica(replica, { incoming: { ...incoming, ...taken.receipt, pieceAt, writing } });
 }
 
-/** What was handed to the disk under `ticket` is written: the sender may go on. */
+/** The write with `ticket` has finished, so the sender may continue. */
 export function onFilesWritten(turn: Turn, replica: Replica, ticket: Ticket): Replica {
   const { incoming } = replica;
   if (incoming?.writing?.ticket !== ticket) return replica;
@@ -170,7 +169,7 @@ export function onFilesWritten(turn: Turn, replica: Replica, ticket: Ticket): Re
     : writePieces(turn, replica, written, to);
 }
 
-/** The disk has refused: the transfer ends, and is asked for again later. */
+/** A write has failed. The transfer ends, and is requested again later. */
 export function onFilesFailed(turn: Turn, replica: Replica, ticket: Ticket): Replica {
   const { incoming } = replica;
   if (incoming?.writing?.ticket !== ticket) return replica;
@@ -180,14 +179,14 @@ export function onFilesFailed(turn: Turn, replica: Replica, ticket: Ticket): Rep
   return withoutIncoming(turn, replica);
 }
 
-/** Time has passed: gives up a snapshot that the replica has caught up without. */
+/** On a tick, drops a snapshot that the replica no longer needs. */
 export function tickReceiving(turn: Turn, replica: Replica): Replica {
   const { incoming } = replica;
   if (incoming === undefined || isWanted(replica, incoming.index)) return replica;
   return withoutIncoming(turn, replica);
 }
 
-/** Gives up what is being received, if anything is. */
+/** Drops the incoming snapshot, if there is one. */
 export function withoutIncoming(turn: Turn, replica: Replica): Replica {
   const { incoming } = replica;
   if (incoming === undefined) return replica;

@@ -59,12 +59,12 @@ export function startSending(turn: Turn, replica: Replica, to: PeerId, atLeast: 
   const since = known?.since ?? turn.now.monotonicMs;
   const wanted: OutgoingSnapshot = { to, atLeast, since, sending: undefined };
   const waiting = withOutgoing(replica, known, wanted);
-  // Nobody may learn from data that cannot be known.
+  // Corrupt data must not be sent.
   if (replica.damaged !== undefined) return failAllRequests(waiting, wanted);
   return advanceSending(turn, waiting);
 }
 
-/** Begins what can begin, and asks for tables where some are missing. */
+/** Starts the transfers whose tables are ready, and requests the missing tables. */
 export function advanceSending(turn: Turn, replica: Replica): Sent {
   let current = advanceGeneration(turn, replica);
   const inputs: RaftInput[] = [];
@@ -88,7 +88,7 @@ export function advanceSending(turn: Turn, replica: Replica): Sent {
   return { replica: current, inputs };
 }
 
-/** Where a piece cannot be read, all transfers of these tables end. */
+/** If a piece cannot be read, all transfers of these tables end. */
 function sendPieces(
   turn: Turn,
   replica: Replica,
@@ -168,7 +168,7 @@ function waitingPieces(turn: Turn, replica: Replica, sending: Sending): Moved | 
   return moved.pieces.length > 0 ? moved : undefined;
 }
 
-/** Goes on after the receiver's answer. */
+/** Continues after the receiver's acknowledgement. */
 export function onAck(turn: Turn, replica: Replica, ack: SnapshotAck): Sent {
   const snapshot = replica.outgoing.find(
     ({ to, sending }) => to === ack.from && sending?.attempt === ack.attempt,
@@ -186,7 +186,7 @@ export function onAck(turn: Turn, replica: Replica, ack: SnapshotAck): Sent {
   }
   if (ack.status === "refused") {
     noteSnapshotFailure(turn, replica, `store ${storeOf(replica, snapshot.to)} refuses it`);
-    // For whatever reason: the next transfer gets tables made anew.
+    // Whatever the cause, the next transfer gets new tables.
     const left = failAllRequests(replica, snapshot);
     if (left.replica.outgoing.some((other) => other.sending !== undefined))
       return sending.sequence === 0 ? left : { ...left, replica: asSuspect(left.replica) };
@@ -194,7 +194,7 @@ export function onAck(turn: Turn, replica: Replica, ack: SnapshotAck): Sent {
     return { replica: ended.replica, inputs: [...left.inputs, ...ended.inputs] };
   }
   noteSnapshotSuccess(turn, replica);
-  // Who has lost its leadership meanwhile may not speak in the term of the next leader.
+  // A deposed leader must not send a message in the next leader's term.
   if (isLeader(replica.raft)) {
     const { metadata } = made;
     sendMessage(turn, replica, snapshot.to, {
@@ -236,7 +236,7 @@ export function dropSilentFollowers(turn: Turn, replica: Replica): Sent {
   };
 }
 
-/** Sends again what was not answered, gives up what never is, begins what has waited. */
+/** Resends unacknowledged pieces, abandons stalled transfers, and starts waiting ones. */
 export function tickSending(turn: Turn, replica: Replica): Sent {
   const now = turn.now.monotonicMs;
   const { snapshotGiveUpMs, chunkRetryMs } = turn.regionConfig;
@@ -245,7 +245,7 @@ export function tickSending(turn: Turn, replica: Replica): Sent {
   for (const snapshot of replica.outgoing) {
     const { sending, to } = snapshot;
     if (sending === undefined) {
-      // Whoever leads now is asked by those who need something.
+      // A follower that still needs a snapshot gets it from the new leader.
       if (!isLeader(replica.raft) || isRemoved(replica, to)) {
         current = withOutgoing(current, snapshot, undefined);
       }

@@ -7,7 +7,7 @@ import { isLeader } from "../../raft/query.ts";
 import { epochOf } from "../../region/descriptor.ts";
 import { drive } from "../../region/drive.ts";
 import { canOrder, configurationChange, type MemberOrder } from "../../region/members.ts";
-import { acquaint, type Replica } from "../../region/replica.ts";
+import { rememberPeers, type Replica } from "../../region/replica.ts";
 import { onSplitOrder } from "../split/checker.ts";
 import { mayVoidMemoryLocks, proposeMemoryLocks } from "../locks/memory.ts";
 import { onMergeOrder } from "../replicas/merges.ts";
@@ -50,12 +50,12 @@ export function onRegionOrders(
   const changes = orders.changePeerV2?.changes ?? toList(orders.changePeer);
   const members = changes.flatMap(memberOrder);
   if (members.length === 0 || !canOrder(replica.region, members)) return;
-  const acquainted = acquaint(
+  const withPeers = rememberPeers(
     replica,
     members.map(({ peer }) => peer),
   );
-  const change = configurationChange(turn, acquainted, members);
-  drive(turn, acquainted, { type: "propose_change", change });
+  const change = configurationChange(turn, withPeers, members);
+  drive(turn, withPeers, { type: "propose_change", change });
 }
 
 /** A transfer to a peer that is down or needs a snapshot would only block writes. */

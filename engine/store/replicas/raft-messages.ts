@@ -17,7 +17,7 @@ import { canLeave, destroy } from "../../region/destroy.ts";
 import { drive } from "../../region/drive.ts";
 import { tellRemoved } from "../../region/members.ts";
 import { raftConfig } from "../../region/raft-config.ts";
-import { acquaint, newReplica, type Replica, withReplica } from "../../region/replica.ts";
+import { rememberPeers, newReplica, type Replica, withReplica } from "../../region/replica.ts";
 import { canRestore } from "../../region/snapshot/restore.ts";
 import type { PeerRemoved, RaftEnvelope } from "../../region/types.ts";
 import type { RecoveredGroup } from "../../storage/types.ts";
@@ -45,7 +45,7 @@ export function onEnvelope(
     tellRemoved(turn, replica, from, envelope.from);
     return;
   }
-  const acquainted = withAcquaintance(withMessageEpoch(replica, envelope), envelope.from, from);
+  const acquainted = withSender(withMessageEpoch(replica, envelope), envelope.from, from);
   const { message } = envelope;
   // Raft may take a snapshot only once its data is here; the leader will offer it again.
   if (message.type === "snapshot" && !canRestore(turn, acquainted, message.metadata)) return;
@@ -167,9 +167,9 @@ function withMessageEpoch(replica: Replica, envelope: RaftEnvelope): Replica {
 }
 
 /** Caches the store of a peer that the descriptor does not list yet. */
-function withAcquaintance(replica: Replica, peer: PeerId, store: StoreId): Replica {
+function withSender(replica: Replica, peer: PeerId, store: StoreId): Replica {
   if (peerById(replica.region, peer) !== undefined) return replica;
-  const known = replica.acquaintances.find(({ id }) => id === peer);
+  const known = replica.unlistedPeers.find(({ id }) => id === peer);
   if (known?.storeId === store) return replica;
-  return acquaint(replica, [Peer.make({ id: peer, storeId: store })]);
+  return rememberPeers(replica, [Peer.make({ id: peer, storeId: store })]);
 }

@@ -50,10 +50,18 @@ const isBeingAdded = ({ region, peer, raft }: Replica): boolean =>
   !isInitialized(region) || (peer.role === PeerRole.Learner && !isLeader(raft));
 
 /** See `Turn.inheritSafeTs`. */
-export function inheritSafeTs(turn: ResolverTurn, heir: Replica, from: readonly Replica[]): void {
+export function inheritSafeTs(
+  turn: ResolverTurn,
+  successor: Replica,
+  from: readonly Replica[],
+): void {
   const ts = from.map((replica) => safeTsOf(turn, replica)).reduce((a, b) => (a < b ? a : b));
   if (ts === ZERO_TIMESTAMP) return;
-  learn(turn, heir, { version: epochOf(heir.region).version, index: heir.applied, ts });
+  learn(turn, successor, {
+    version: epochOf(successor.region).version,
+    index: successor.applied,
+    ts,
+  });
 }
 
 /** Records resolved timestamps of a leader, which may be this store. */

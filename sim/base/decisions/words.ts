@@ -1,11 +1,11 @@
-/** What a schedule lays down, in words. */
+/** Describes the decisions of a schedule as text. */
 import { describeLatency } from "../latency.ts";
 import { seconds } from "../trace/trace.ts";
 import { isKey } from "./choices.ts";
 import type { PlannedDelivery, PlannedOperation, Setting } from "./schedule.ts";
 import { operationName } from "../labels.ts";
 
-/** Who does what to which keys, how, and what came of it. */
+/** The operation's client, kind, keys, other choices and outcomes. */
 export function wordsOfOperation(operation: PlannedOperation, scenario = ""): string {
   const { client, number, choices = {}, outcomes = [] } = operation;
   const { kind = "", ...others } = choices;

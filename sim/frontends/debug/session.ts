@@ -1,4 +1,4 @@
-/** A run that somebody goes through: it runs only as far as somebody wanted to look. */
+/** A run in the debugger. It advances only as far as the user has asked to see. */
 import { DEFAULT_OPTIONS } from "../../build.ts";
 import { type Schedule, WHOLE } from "../../base/decisions/schedule.ts";
 import type { Drain, World } from "../../kernel/world.ts";
@@ -10,29 +10,29 @@ import { type EventLog, eventLogOf, takeStock } from "../../runs/event-log.ts";
 /** Mutable. */
 export interface Session {
   readonly eventLog: EventLog;
-  /** As far as it has run; what it holds is of that moment, not of `at`. */
+  /** The state after the last event that has run, which may be later than `at`. */
   readonly world: World;
-  /** After how many events one looks at it. */
+  /** The debugger's position, as a number of events. */
   at: number;
-  /** Set where the run is over. */
+  /** Set once the run has ended. */
   result: RunResult | undefined;
-  /** Runs until so many events are over, or the run is. False where somebody has interrupted it. */
+  /** Runs up to this event, or to the end. False if the user has interrupted it. */
   readonly reach: (event: number) => Promise<boolean>;
 }
 
-/** Whether one looks at the end of the run, from where nothing goes on. */
+/** Whether the debugger's position is the end of the run. */
 export const isAtEnd = ({ at, eventLog, result }: Session): boolean =>
   result !== undefined && at === eventLog.events.length;
 
 export interface SessionOptions {
   readonly schedule?: Schedule;
-  /** Hears the story as it goes on. */
+  /** Receives each line of the run's log. */
   readonly onLine?: ((line: Line) => void) | undefined;
-  /** Whether somebody wants the run to stop wherever it is. */
+  /** Whether the user has asked to stop the run. */
   readonly isInterrupted?: () => boolean;
 }
 
-/** Events between two turns of the host's loop, in which it hears of interrupts: some 40 ms. */
+/** Events between two checks for an interrupt: about 40 ms. */
 const PIECE = 1000;
 
 /** Builds the world of a seed and holds it before its first event. */

@@ -1,8 +1,8 @@
 /**
- * Cuts a failing schedule down to the decisions that make it fail: first whole kinds of them (all
- * clocks, all delays, all settings), then strikes, clients, operations, settings, keys, single
- * series, single messages; at last what is left is made round. Whatever is tried must fail in the
- * same way.
+ * Reduces a failing schedule to the decisions that make it fail. It first removes whole kinds of
+ * decisions (all clocks, all delays, all settings), then fault events, clients, operations,
+ * settings, keys, single series and single messages. Last, it rounds the remaining numbers. Every
+ * candidate must fail in the same way.
  */
 import type { Schedule } from "../../base/decisions/schedule.ts";
 import type { DecisionLog } from "../../base/decisions/decision-log.ts";
@@ -11,17 +11,17 @@ import { familiesOf, moved } from "./keys.ts";
 import { roundings } from "./rounding.ts";
 import type { Trials } from "./trials.ts";
 
-/** Runs a schedule in this process and writes down what it decides. */
+/** Runs a schedule in this process, and records its decisions. */
 export type Take = (schedule: Schedule, wanted: (lane: string) => boolean) => Promise<DecisionLog>;
 
 export interface Shrinker {
   readonly trials: Trials;
   readonly take: Take;
-  /** Told what is being tried and how many decisions are left. */
+  /** Called with each step's name and the schedule so far. */
   readonly onStep: (step: string, schedule: Schedule) => void;
 }
 
-/** Decisions that a person would have to look at. */
+/** The number of decisions that a reader of the schedule has to consider. */
 export const sizeOf = ({
   drawn,
   settings,
@@ -65,7 +65,7 @@ const STEPS: readonly (readonly [name: string, step: Step])[] = [
   ["round numbers", rounder],
 ];
 
-/** The faults end as early as they may. */
+/** Ends the faults as early as possible. */
 async function endEarly({ trials }: Shrinker, schedule: Schedule): Promise<Schedule> {
   const last = Math.max(
     0,
@@ -90,7 +90,7 @@ function fewerOperations({ trials }: Shrinker, schedule: Schedule): Promise<Sche
   return fewer(trials, schedule, operations, (left) => ({ ...schedule, operations: left }));
 }
 
-/** Settings go here if nobody needs any. */
+/** Removes whole kinds of decisions, including the settings if the failure needs none. */
 async function fewerKinds({ trials }: Shrinker, schedule: Schedule): Promise<Schedule> {
   const usual = { ...schedule, settings: {} };
   const best = (await trials.firstFailing([usual])) === 0 ? usual : schedule;
@@ -105,7 +105,7 @@ function fewerSettings({ trials }: Shrinker, schedule: Schedule): Promise<Schedu
   }));
 }
 
-/** Of like keys the first one takes the place of all that nobody needs. */
+/** Replaces the keys that the failure does not need by the first key of their kind. */
 async function fewerKeys({ trials }: Shrinker, schedule: Schedule): Promise<Schedule> {
   let best = schedule;
   for (const [first = "", ...others] of familiesOf(schedule)) {
@@ -135,7 +135,7 @@ async function fewer<T>(
   return left.length === items.length ? schedule : rebuilt(left);
 }
 
-/** What is drawn as a whole is drawn by its parts, as few as will do. */
+/** Replaces a drawn kind of decisions by the fewest of its parts that still fail. */
 async function narrowerDrawn(shrinker: Shrinker, schedule: Schedule): Promise<Schedule> {
   const { series } = await shrinker.take(schedule, () => false);
   let best = schedule;
@@ -153,10 +153,13 @@ async function narrowerDrawn(shrinker: Shrinker, schedule: Schedule): Promise<Sc
   return best;
 }
 
-/** Most messages of a lane that are laid down instead of leaving the lane to the seed. */
+/**
+ * The most messages of a lane that are listed explicitly, instead of drawing the lane from the
+ * seed.
+ */
 const MOST_MESSAGES = 3;
 
-/** Where a few messages of a lane make the difference, they are named. */
+/** If only a few messages of a lane matter, lists them explicitly. */
 async function singleMessages(shrinker: Shrinker, schedule: Schedule): Promise<Schedule> {
   const lanes = schedule.drawn.filter((name) => name.startsWith("net/"));
   if (lanes.length === 0) return schedule;
@@ -183,7 +186,7 @@ async function singleMessages(shrinker: Shrinker, schedule: Schedule): Promise<S
   return best;
 }
 
-/** Times and lengths become round, one after the other. */
+/** Rounds times and durations, one at a time. */
 async function rounder({ trials }: Shrinker, schedule: Schedule): Promise<Schedule> {
   let best = schedule;
   for (let at = 0; ; at++) {

@@ -1,6 +1,6 @@
 /**
- * A user's own code against a simulated cluster: in virtual time, with faults around it that a seed
- * draws, and with every check of the engine on.
+ * Runs a user's code against a simulated cluster: in virtual time, with faults that a seed draws,
+ * and with all checks of the engine on.
  */
 import type { Observer } from "../../../engine/client/ports.ts";
 import { isLeader } from "../../../engine/placement/index.ts";
@@ -30,41 +30,45 @@ import { EVERYBODY } from "../../cluster/left-out.ts";
 import { convergenceGoal } from "../../checkers/convergence.ts";
 import type { Violation } from "../../kernel/violation.ts";
 
-/** How often it is asked whether the code has come to its end. */
+/** The interval between checks whether the code has ended. */
 const STEP_US = 10_000;
 
-/** What sees to it that the code does nothing but simulated things. */
+/** Checks that the code uses only simulated resources. */
 export interface Watch {
-  /** As `Drain`, of the code: `steps` grows with whatever that does to the simulation. */
+  /**
+   * Like `Drain`, for the user's code. `steps` grows with each of its calls into the simulation.
+   */
   drain(steps: () => number): Promise<void>;
-  /** Whether the code was found to do something else, so that its run counts for nothing. */
+  /** Whether the code has used a real resource, which invalidates the run. */
   isSpoilt(): boolean;
-  /** What the code waits for where that is nothing of the simulation's, in a line. */
+  /** One line on what the code waits for outside the simulation. */
   whyIdle(): string;
 }
 
-/** What came of a simulation. */
+/** The result of a simulation. */
 export interface SimulationRun<T> {
   readonly end: End<T>;
-  /** The promise that the engine has broken, before the end of the code or after it. */
+  /** The check that the engine has violated, before or after the code ended. */
   readonly violation: Violation | undefined;
-  /** Of all that happened: equal where two runs did the same. */
+  /** A hash of all events, equal for identical runs. */
   readonly trace: string;
   readonly events: number;
   readonly virtualMs: number;
-  /** The story: faults, leaders, processes. Up to the failure where the code alone has failed. */
+  /**
+   * The log of faults, leaders and processes. If only the code has failed, it ends at that failure.
+   */
   readonly lines: readonly Line[];
   /** When the code has ended. */
   readonly endUs: number;
-  /** A timeline (`timeline/codec.ts`) of what has failed, where somebody wanted one. */
+  /** The timeline (`timeline/codec.ts`) of a failure, if one was requested. */
   readonly picture: Uint8Array | undefined;
 }
 
-/** Who takes down what. */
+/** The recorders of a run. */
 export interface Witnesses {
-  /** What is decided. */
+  /** Records the decisions. */
   readonly decisionLog: DecisionLog;
-  /** What happens, for a picture. */
+  /** Records the events for a timeline. */
   readonly timeline: Recorder | undefined;
   /** Traces the calls of the code. */
   readonly observer: Observer | undefined;
@@ -77,7 +81,7 @@ export type End<T> =
   | { readonly type: "late" }
   /** It waits, but for nothing that the simulation has. */
   | { readonly type: "idle"; readonly why: string }
-  /** The engine has broken a promise meanwhile, or the code is spoilt. */
+  /** The engine has violated a check meanwhile, or the code has used a real resource. */
   | { readonly type: "broken off" };
 
 /** The first process of a user's program, and what it may do to the world around it. */
@@ -111,12 +115,12 @@ export interface StartProcess {
   ): RunningProcess<T | undefined>;
 }
 
-/** How a simulation goes, shared by its code and its loop. Mutable. */
+/** The progress of a simulation, shared by the user's code and the event loop. Mutable. */
 class Course {
   readonly world: World;
   readonly #supervisor: Supervisor;
   #faults: "to come" | "on" | "over" = "to come";
-  /** Who waits for the cluster to recover. */
+  /** Resolves the pending calls of `heal`. */
   #healing: (() => void)[] = [];
 
   constructor(world: World, options: CompleteOptions, observer: Observer | undefined) {
@@ -155,7 +159,7 @@ class Course {
     for (const healed of this.#healing.splice(0)) healed();
   }
 
-  /** Whether the code waits for nothing that will come. */
+  /** Whether the code waits for something that no simulated event can provide. */
   isIdle(): boolean {
     return this.#healing.length === 0 && nextWakeUs(this.world) === Infinity;
   }
@@ -168,9 +172,8 @@ class Course {
 }
 
 /**
- * Starts a cluster, runs `setup` in peace and then `body` among faults; however that ends, the
- * cluster must recover, and what it holds is checked. The options must have been found right
- * (`problemOf`).
+ * Starts a cluster, runs `setup` without faults, and then `body` with them. However that ends, the
+ * cluster must recover, and its data is checked. The caller must have validated the options.
  */
 export async function runSimulation<T>(
   setup: ((simulation: Simulation) => Promise<void>) | undefined,
@@ -236,7 +239,7 @@ export async function runSimulation<T>(
   };
 }
 
-/** What is wrong with the code itself, for the picture. */
+/** Describes the code's own failure, for the timeline. */
 function problemOf(end: End<unknown>): string | undefined {
   if (end.type === "late") return "the code has not returned";
   if (end.type === "idle") return end.why;
@@ -244,7 +247,7 @@ function problemOf(end: End<unknown>): string | undefined {
   return end.error instanceof Error ? end.error.message : String(end.error);
 }
 
-/** Lets the world go on until the program has ended, for `limitUs` at most. */
+/** Runs the world until the program has ended, for at most `limitUs`. */
 async function follow<T>(
   course: Course,
   program: () => Promise<T>,
@@ -274,5 +277,5 @@ async function follow<T>(
   return code.end ?? { type: "broken off" };
 }
 
-/** Log lines, for people. */
+/** Formats log lines. */
 export const storyOf = (lines: readonly Line[]): readonly string[] => lines.map(formatLine);

@@ -1,6 +1,4 @@
-/**
- * The model of lock waiting: who waits for whom, who is woken first, and which wait is a deadlock.
- */
+/** The model of lock waiting: the wait-for graph, the order of wake-ups, and deadlocks. */
 import { keyToBytes } from "../../../../engine/base/bytes.ts";
 import type { Key } from "../../../../engine/base/bytes.ts";
 import { fingerprint64 } from "../../../../engine/base/farmhash.ts";
