@@ -9,6 +9,7 @@ import type { Drain, World } from "./kernel/world.ts";
 import type { Scenario, WorkloadDriver } from "./runs/scenario.ts";
 import type { Line, Recording } from "./base/trace/trace.ts";
 import { build, DEFAULT_OPTIONS } from "./build.ts";
+import { skipsOf } from "./checkers/verdict.ts";
 import { checkHistories } from "./checkers/histories.ts";
 import { drawsOf } from "./base/decisions/decisions.ts";
 import { startDisaster } from "./runs/disasters/disaster.ts";
@@ -68,6 +69,8 @@ export interface RunResult {
   readonly operations: ReadonlyMap<string, { ok: number; refused: number; unknown: number }>;
   /** By check, how often it looked. */
   readonly checks: ReadonlyMap<string, number>;
+  /** By `CHECK: reason`, how often a check could not judge. */
+  readonly skips: ReadonlyMap<string, number>;
   /** How often each coverage point was reached (`coverage-points.ts`). */
   readonly marks: ReadonlyMap<CoveragePoint, number>;
   readonly windows: WindowCounts;
@@ -198,6 +201,7 @@ function resultOf(
     progress,
     operations: historyOf(world).counts,
     checks: world.checks.counts,
+    skips: skipsOf(world),
     marks: coverageOf(world),
     windows: windowCounts(world),
     novelty: noveltyOf(world),

@@ -1,16 +1,18 @@
 /**
- * Each backup, and each restore of one, must hold exactly what the transactions of the run had
- * committed at its timestamp. The history is what clients sent and were told. The final records
- * decide the transactions whose clients were told nothing, unless GC may have removed them.
+ * Each backup, each restore of one and each snapshot of a watch holds exactly what the version
+ * archive has at its timestamp. It may have taken a value from a lock, so it is compared
+ * again at the end, when the outcome of that transaction is known.
  */
-import { equalBytes, escaped, inRange, type Key } from "../../engine/base/bytes.ts";
+import { equalBytes, escaped, type Key } from "../../engine/base/bytes.ts";
 import type { KeyRange } from "../../engine/base/range.ts";
+import { unavailableOf } from "../cluster/unavailable.ts";
+import { type PerRun, perRun } from "../kernel/run-state.ts";
 import type { World } from "../kernel/world.ts";
 import { type Authors, type Intent, transactionAuthors } from "./authors.ts";
+import { describeKey, describeValue } from "./reads.ts";
 import type { KeyRecords } from "./records.ts";
-import { passed, violated } from "./verdict.ts";
-import { replicaChecker } from "./replicas.ts";
-import { type PerRun, perRun } from "../kernel/run-state.ts";
+import { atEnd, passed, skipped, violated } from "./verdict.ts";
+import { archiveOf, type Change, isSame, type OracleTime, valueAt } from "./version-archive.ts";
 
 /** Backups are restored below it. */
 export const RESTORED_PREFIX = "restored/";
@@ -24,37 +26,59 @@ export const COPY_PREFIX_BYTES = 32;
 export const isCopy = (key: Key): boolean =>
   key.startsWith(COPY_PREFIX) && !key.endsWith("\0probe");
 
-export interface BackupContents extends KeyRange {
+/** Keys have the prefix of their keyspace. */
+export interface Copy {
+  readonly check: "backups" | "change feed";
   readonly client: string;
   readonly what: string;
+  /** Encoded. */
+  readonly range: KeyRange;
   readonly timestamp: bigint;
+  /** Imports and range deletions from `timestamp` until then may show in it. */
+  readonly until: OracleTime;
   readonly values: ReadonlyMap<Key, Uint8Array>;
 }
 
-export const recordedBackups: PerRun<BackupContents[]> = perRun(() => []);
+const copiesOf: PerRun<Copy[]> = perRun(() => []);
 
-interface Change {
-  readonly startTs: bigint;
-  /** Undefined if the outcome is unknown. */
-  readonly commitTs: bigint | undefined;
-  readonly value: Uint8Array | undefined;
+export function recordCopy(world: World, copy: Copy): void {
+  copiesOf(world).push(copy);
+  checkCopy(world, copy, (startTs) => startTs <= copy.timestamp);
 }
 
-export function checkBackups(world: World, records: readonly KeyRecords[]): void {
-  const backups = recordedBackups(world);
-  if (backups.length === 0) return;
-  const history = changesByKey(world, records);
-  for (const { client, what, start, end, timestamp, values } of backups) {
-    const written = [...history.keys()].filter((key) => inRange(key, start, end));
-    for (const key of new Set([...written, ...values.keys()])) {
-      const found = values.get(key);
-      const possible = valuesAt(history.get(key) ?? [], timestamp);
-      if (possible.some((one) => (one && found ? equalBytes(one, found) : one === found))) continue;
-      const text = `${what} has ${describe(found)} for key "${escaped(key)}", which held ${possible.map(describe).join(" or ")} at ${timestamp}`;
-      return violated(world, "backups", text, { nodes: [client] });
-    }
-    passed(world, "backups");
-  }
+export function watchCopies(world: World): void {
+  atEnd(world, () => {
+    const { commits } = archiveOf(world);
+    const hasCommitted = (startTs: bigint, ts: bigint): boolean => {
+      const told = transactionAuthors(world).get(startTs)?.told;
+      const commit =
+        told?.type === "committed" ? told : commits.find((one) => one.startTs === startTs);
+      return commit !== undefined && commit.commitTs <= ts;
+    };
+    for (const copy of copiesOf(world))
+      checkCopy(world, copy, (startTs) => hasCommitted(startTs, copy.timestamp));
+  });
+}
+
+/** A lock counts if `isCommitted` says so, unless its transaction has a version of that key. */
+function checkCopy(world: World, copy: Copy, isCommitted: (startTs: bigint) => boolean): void {
+  const { check, client, what, range, timestamp: ts, until, values } = copy;
+  const archive = archiveOf(world);
+  const wrong = [...archive.within(range).map(({ key }) => key), ...values.keys()].find((key) => {
+    const accepts = (change: Change | undefined): boolean =>
+      isSame(values.get(key), valueAt(change, ts));
+    const counts = (startTs: bigint): boolean =>
+      !archive.versionsOf(key).some((one) => one.startTs === startTs) && isCommitted(startTs);
+    return (
+      !archive.allows(key, { ts, from: ts, until }, accepts) &&
+      !archive.prewrites(key, counts).some(accepts)
+    );
+  });
+  if (wrong === undefined) return passed(world, check);
+  if (archive.isUnknown(wrong) || unavailableOf(world).lost.length > 0)
+    return skipped(world, check, "the archive is incomplete");
+  const text = `${what} at ${ts} has ${describeValue(values.get(wrong))} for ${describeKey(world, wrong, ts)}`;
+  violated(world, check, text, { nodes: [client] });
 }
 
 /** Each record that BR has restored, also in part, must copy a write to the original key. */
@@ -73,39 +97,3 @@ export function copyProblem(authors: Authors, records: readonly KeyRecords[]): s
   }
   return undefined;
 }
-
-/** The changes of each key, without those that were certainly rolled back. */
-function changesByKey(world: World, records: readonly KeyRecords[]): Map<Key, Change[]> {
-  const commits = new Map<bigint, bigint>();
-  for (const { commitTs, write } of records.flatMap(({ versions }) => versions)) {
-    if (write.type !== "rollback") commits.set(write.startTs, commitTs);
-  }
-  const history = new Map<Key, Change[]>();
-  for (const { startTs, writes, told } of transactionAuthors(world).values()) {
-    const commitTs = told.type === "committed" ? told.commitTs : commits.get(startTs);
-    const mayBeCollected = told.type === "nothing" && startTs <= replicaChecker(world).safePoint;
-    if (commitTs === undefined && !mayBeCollected) continue;
-    for (const [key, { type, value }] of writes) {
-      if (type === "lock") continue;
-      const changes = history.get(key) ?? [];
-      changes.push({ startTs, commitTs, value: type === "put" ? value : undefined });
-      history.set(key, changes);
-    }
-  }
-  return history;
-}
-
-function valuesAt(changes: readonly Change[], timestamp: bigint): (Uint8Array | undefined)[] {
-  let newest: Change | undefined;
-  const undecided: Change[] = [];
-  for (const change of changes) {
-    const { startTs, commitTs } = change;
-    if (startTs >= timestamp) continue;
-    if (commitTs === undefined) undecided.push(change);
-    else if (commitTs <= timestamp && commitTs > (newest?.commitTs ?? 0n)) newest = change;
-  }
-  return [newest, ...undecided].map((change) => change?.value);
-}
-
-const describe = (value: Uint8Array | undefined): string =>
-  value === undefined ? "nothing" : `"${escaped(value.subarray(0, 24)).trimEnd()}"`;

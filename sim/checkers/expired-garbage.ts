@@ -11,8 +11,8 @@ import { STORE_STEPPED, type StoreTransition } from "../kernel/events.ts";
 import { on } from "../kernel/run-state.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
 import { unlessExpired } from "./expiry.ts";
-import { passed, violated } from "./verdict.ts";
-import type { VersionArchive } from "./version-archive.ts";
+import { passed, skipped, violated } from "./verdict.ts";
+import { archiveOf, type VersionArchive } from "./version-archive.ts";
 
 /** A round is judged by this many values, those that expired last. */
 const SAMPLES = 4;
@@ -25,7 +25,8 @@ interface ExpiredRecord {
   readonly replica: Replica;
 }
 
-export function watchExpiredGarbage(world: World, archive: VersionArchive): void {
+export function watchExpiredGarbage(world: World): void {
+  const archive = archiveOf(world);
   const due = new Map<StoreMachine, readonly ExpiredRecord[]>();
   on(world, STORE_STEPPED, (_, step) => {
     const [ended, begun] = [step.before.gc.round?.safePoint, step.after.gc.round?.safePoint];
@@ -46,7 +47,7 @@ function expiredRecords(
     .sort((a, b) => b.expiresAtMs - a.expiresAtMs)
     .slice(0, SAMPLES)
     .flatMap((version) => {
-      const userKey = version.key as Key;
+      const userKey = version.key;
       const key = versionKey(encodeKey(userKey), Timestamp(version.commitTs));
       const [bytes, replica] = [read(step, key)?.slice(), replicaAt(step, key)];
       return bytes && replica ? [{ userKey, key, bytes, replica }] : [];
@@ -56,10 +57,11 @@ function expiredRecords(
 function checkRemoved(world: World, step: StoreTransition, record: ExpiredRecord): void {
   const { region, applied } = record.replica;
   const now = replicaAt(step, record.key);
+  const skip = (): void => skipped(world, "expired garbage", "the replica has changed meanwhile");
   // A split, a snapshot or damage can leave the record to the next round.
-  if (now === undefined || now.region !== region || now.raft.log.base > applied) return;
+  if (now === undefined || now.region !== region || now.raft.log.base > applied) return skip();
   const scan = tree.get(step.after.gc.scanned, idKey(region.id));
-  if (now.damaged !== undefined || scan === undefined || scan.applied < applied) return;
+  if (now.damaged !== undefined || scan === undefined || scan.applied < applied) return skip();
   const bytes = read(step, record.key);
   if (bytes === undefined || !equalBytes(bytes, record.bytes))
     return passed(world, "expired garbage");

@@ -9,7 +9,8 @@ import { encodeKey } from "../../engine/mvcc/keys.ts";
 import type { ChangeDataEvent, Event_Row } from "../../engine/protocol/gen/cdcpb.ts";
 import { Event_LogType, Event_Row_OpType } from "../../engine/protocol/gen/cdcpb.ts";
 import type { World } from "../kernel/world.ts";
-import { deliver, type Delivery, type FeedChecker, feedViolated } from "./feed.ts";
+import { type PerRun, perRun } from "../kernel/run-state.ts";
+import { Delivery, type FeedProblem as Problem, feedViolated } from "./feed.ts";
 import { unlessExpired } from "./expiry.ts";
 
 const { PREWRITE, COMMIT, ROLLBACK, COMMITTED, INITIALIZED } = Event_LogType;
@@ -21,6 +22,7 @@ interface Subscription {
   /** Rutile's clients ask for it. TiKV's expect a `COMMIT` also at or below the checkpoint. */
   readonly isComplete: boolean;
   readonly knowsExpiry: boolean;
+  readonly hasOldValues: boolean;
   isInitialized: boolean;
   isIdle: boolean;
   /** Events may still arrive, but the store no longer counts it among the idle ones. */
@@ -28,14 +30,15 @@ interface Subscription {
   readonly prewrites: Map<Key, Event_Row>;
 }
 
-type Problem = [rule: number, text: string] | undefined;
+const byClient: PerRun<Map<string, Delivery[]>> = perRun(() => new Map());
 
-export function checkedStream(
-  world: World,
-  checker: Pick<FeedChecker, "deliveries">,
-  client: string,
-  stream: FeedStream,
-): FeedStream {
+/** Those that have ended too. */
+export function subscriptionsOf(world: World, client: string): Delivery[] {
+  if (!byClient(world).has(client)) byClient(world).set(client, []);
+  return byClient(world).get(client)!;
+}
+
+export function checkedStream(world: World, client: string, stream: FeedStream): FeedStream {
   const subscriptions = new Map<string, Subscription>();
   return {
     send(request) {
@@ -45,21 +48,15 @@ export function checkedStream(
           if (name === `${requestId}/${regionId || one.regionId}`) one.isDeregistered = true;
         return stream.send(request);
       }
-      const delivery: Delivery = {
-        client,
-        what: `the subscription of ${client} to region ${regionId} from ${from}`,
-        range: { start, end },
-        from,
-        resolvedTs: from,
-        changes: new Map(),
-        startedUs: undefined,
-      };
-      checker.deliveries.push(delivery);
+      const what = `the subscription of ${client} to region ${regionId} from ${from}`;
+      const delivery = new Delivery(world, client, what, { start, end }, from);
+      subscriptionsOf(world, client).push(delivery);
       const subscription = {
         delivery,
         regionId,
         isComplete: request.complete,
         knowsExpiry: request.knowsExpiry,
+        hasOldValues: !request.omitOldValues,
         isInitialized: false,
         isIdle: false,
         isDeregistered: false,
@@ -83,7 +80,7 @@ function onMessage(all: Map<string, Subscription>, message: ChangeDataEvent): Pr
     if (idleResolvedTs !== 0n) {
       for (const { delivery, ...one } of all.values()) {
         const applies = one.isIdle && !one.isDeregistered && one.regionId === regionId;
-        if (applies && idleResolvedTs > delivery.resolvedTs) delivery.resolvedTs = idleResolvedTs;
+        if (applies) delivery.report(delivery.advance(idleResolvedTs));
       }
       continue;
     }
@@ -109,7 +106,7 @@ function onMessage(all: Map<string, Subscription>, message: ChangeDataEvent): Pr
       return [6, `a resolved ts of region ${region} follows its error`];
     const { delivery, isInitialized } = subscription;
     if (!isInitialized) return [5, `${delivery.what} is resolved before it is initialized`];
-    if (ts > delivery.resolvedTs) delivery.resolvedTs = ts;
+    delivery.report(delivery.advance(ts));
   }
   return undefined;
 }
@@ -137,8 +134,8 @@ function onRow(subscription: Subscription, row: Event_Row): Problem {
   if (type === COMMIT && commitTs <= delivery.from && !subscription.isComplete) return undefined;
   if (commitTs <= delivery.resolvedTs)
     return [1, `commits ${what} at ${commitTs}, after it has resolved ${delivery.resolvedTs}`];
-  deliver(delivery, commitTs, changeOf(source, commitTs));
-  return undefined;
+  const { previous, ...change } = changeOf(source, commitTs);
+  return delivery.deliver(commitTs, subscription.hasOldValues ? { ...change, previous } : change);
 }
 
 function changeOf(row: Event_Row, commitTs: bigint): FeedChange {

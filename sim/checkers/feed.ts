@@ -1,22 +1,33 @@
 /**
- * Checks the change feed against the committed log: what subscriptions and watches have delivered
- * is exactly what was committed, and no watch passes an ingestion or a range deletion. The numbers
- * are those of the rules in docs/design/035-change-feed.md.
+ * Subscriptions, watches and log backups deliver exactly what the version archive holds, and no
+ * watch passes an ingestion or a range deletion. The numbers are those of the rules in
+ * docs/design/035-change-feed.md.
  */
-import { equalBytes, escaped, inRange, type Key } from "../../engine/base/bytes.ts";
+import { escaped, inRange, type Key } from "../../engine/base/bytes.ts";
 import { isEmptyRange, type KeyRange, within } from "../../engine/base/range.ts";
 import type { FeedChange } from "../../engine/client/feed/consumer.ts";
 import { encodeKey } from "../../engine/mvcc/keys.ts";
+import { type PerRun, perRun } from "../kernel/run-state.ts";
 import type { World } from "../kernel/world.ts";
-import { passed, violated } from "./verdict.ts";
-import { type ArchivedVersion, sharedArchive, type VersionArchive } from "./version-archive.ts";
-import { unlessExpired } from "./expiry.ts";
+import { passed, skipped, violated } from "./verdict.ts";
+import { archiveOf, countUpTo, isSame, isSamePut, NEVER, valueAt } from "./version-archive.ts";
 
 /** Of the keys that the change feed's workload writes. */
 export const FEED_PREFIX = "feed";
 
-/** Mutable: what one subscription, or one watch with its resumptions, has delivered. */
-export interface Delivery {
+export type FeedProblem = [rule: number, text: string] | undefined;
+
+/** Timestamps of the oracle, with the time at which a watcher asked for each. */
+export const oracleSamples: PerRun<{ readonly askedUs: number; readonly ts: bigint }[]> = perRun(
+  () => [],
+);
+
+export function feedViolated(world: World, client: string, rule: number, text: string): void {
+  violated(world, "change feed", `rule ${rule}: ${text}`, { nodes: [client] });
+}
+
+/** One subscription, one watch with its resumptions, or one segment of a log backup. */
+export class Delivery {
   readonly client: string;
   readonly what: string;
   /** Encoded keys. */
@@ -24,96 +35,89 @@ export interface Delivery {
   /** It claims to be complete in (from, resolvedTs]. */
   readonly from: bigint;
   resolvedTs: bigint;
-  readonly changes: Map<string, FeedChange & { readonly commitTs: bigint }>;
-  /** Of a watch: when it knew `from`. It must fail at any later gap. */
-  readonly startedUs: number | undefined;
-  /** Of a watch: when its snapshot began to arrive. That reflects the unrecorded gaps so far. */
-  snapshotUs?: number;
-}
+  readonly #world: World;
+  readonly #delivered = new Set<string>();
 
-/** Mutable: one for each run with watchers. */
-export interface FeedChecker {
-  readonly archive: VersionArchive;
-  readonly deliveries: Delivery[];
-  /** Timestamps of the oracle, with the time at which each was asked for. */
-  readonly samples: { readonly askedUs: number; readonly ts: bigint }[];
-}
-
-export const feedChecker = (world: World): FeedChecker => ({
-  archive: sharedArchive(world),
-  deliveries: [],
-  samples: [],
-});
-
-export function feedViolated(world: World, client: string, rule: number, text: string): void {
-  violated(world, "change feed", `rule ${rule}: ${text}`, { nodes: [client] });
-}
-
-export function deliver({ changes }: Delivery, commitTs: bigint, change: FeedChange): void {
-  changes.set(`${commitTs}/${change.key}`, { ...change, commitTs });
-}
-
-/** True if an ingestion or a range deletion may have changed `key`, which is not encoded. */
-export function isInGap({ archive }: FeedChecker, key: Key): boolean {
-  const encoded = encodeKey(key);
-  return archive.gaps.some(({ start, end }) => inRange(encoded, start, end));
-}
-
-/** Call when no more is committed. */
-export function checkDeliveries(world: World, checker: FeedChecker): void {
-  const history = [...checker.archive.versions]
-    .filter(([key]) => !isInGap(checker, key as Key))
-    .map(([key, versions]): [Key, Key, ArchivedVersion[]] => [
-      key as Key,
-      encodeKey(key as Key),
-      [...versions.values()]
-        .filter(({ type }) => type !== "lock")
-        .sort((a, b) => Number(a.commitTs - b.commitTs)),
-    ]);
-  for (const delivery of checker.deliveries) {
-    const problem = problemOf(checker, history, delivery);
-    if (problem !== undefined)
-      return feedViolated(world, delivery.client, problem[0], `${delivery.what} ${problem[1]}`);
-    passed(world, "change feed", delivery.changes.size);
+  constructor(world: World, client: string, what: string, range: KeyRange, from: bigint) {
+    this.#world = world;
+    this.client = client;
+    this.what = what;
+    this.range = range;
+    this.from = this.resolvedTs = from;
   }
-}
 
-function problemOf(
-  checker: FeedChecker,
-  history: readonly [Key, Key, ArchivedVersion[]][],
-  { range, from, resolvedTs, changes, startedUs, snapshotUs = 0 }: Delivery,
-): [rule: number, text: string] | undefined {
-  const unmatched = new Map(changes);
-  for (const [key, encoded, versions] of history) {
-    if (!inRange(encoded, range.start, range.end)) continue;
-    for (const [i, { commitTs, value, expiresAtMs }] of versions.entries()) {
-      const change = changes.get(`${commitTs}/${key}`);
-      unmatched.delete(`${commitTs}/${key}`);
-      const what = `the commit of "${escaped(key)}" at ${commitTs}`;
-      if (change === undefined) {
-        if (commitTs > from && commitTs <= resolvedTs)
-          return [3, `has resolved ${resolvedTs} without ${what}`];
-      } else if (!isSame(change.value, value) || (change.expiresAtMs ?? 0) !== expiresAtMs)
-        return [3, `has the wrong value in ${what}`];
-      else if (!isSame(change.previous, unlessExpired(versions[i - 1], commitTs - 1n)?.value))
-        return [3, `has the wrong old value in ${what}`];
+  /** `previous` is compared if the change has that property. */
+  deliver(
+    commitTs: bigint,
+    change: Omit<FeedChange, "previous"> & Partial<FeedChange>,
+  ): FeedProblem {
+    const [archive, { key }] = [archiveOf(this.#world), change];
+    this.#delivered.add(`${commitTs}/${key}`);
+    const versions = archive.versionsOf(key);
+    const isIt = (at: number): boolean => versions[at]?.commitTs === commitTs;
+    let at = countUpTo(versions, commitTs) - 1;
+    const what = `the commit of "${escaped(key)}" at ${commitTs}`;
+    if (!isIt(at) || versions[at]!.type === "lock")
+      return this.#unlessInGap(key, [4, `has ${what}, which did not happen`]);
+    // An import may have replaced an earlier one.
+    while (isIt(at) && !isSamePut(change, versions[at]!)) at--;
+    if (!isIt(at)) return this.#unlessUnknown(key, [3, `has the wrong value in ${what}`]);
+    const before = { ts: commitTs - 1n, from: 0n, until: NEVER };
+    const hasOldValue =
+      !("previous" in change) ||
+      archive.allows(key, before, (old) => isSame(change.previous, valueAt(old, before.ts)));
+    if (!hasOldValue) return this.#unlessUnknown(key, [3, `has the wrong old value in ${what}`]);
+    passed(this.#world, "change feed");
+    return undefined;
+  }
+
+  /** It claims to be complete up to `ts`, except in the encoded ranges `gaps`. */
+  advance(ts: bigint, gaps: readonly KeyRange[] = []): FeedProblem {
+    const { commitsByTs: commits } = archiveOf(this.#world);
+    const { start, end } = this.range;
+    let at = countUpTo(commits, this.resolvedTs);
+    if (ts > this.resolvedTs) this.resolvedTs = ts;
+    for (; at < commits.length && commits[at]!.commitTs <= ts; at++) {
+      const { key, encoded, commitTs, removedAt } = commits[at]!;
+      if (!inRange(encoded, start, end) || this.#delivered.delete(`${commitTs}/${key}`)) continue;
+      if (removedAt !== NEVER || gaps.some((gap) => inRange(encoded, gap.start, gap.end))) continue;
+      const text = `has resolved ${ts} without the commit of "${escaped(key)}" at ${commitTs}`;
+      return this.#unlessUnknown(key, [3, text]);
     }
+    return undefined;
   }
-  for (const { key, commitTs } of unmatched.values()) {
-    if (!isInGap(checker, key))
-      return [4, `has a change of "${escaped(key)}" at ${commitTs} that was not committed`];
-  }
-  for (const gap of checker.archive.gaps) {
-    if (startedUs === undefined || !gap.isCertain || gap.atUs <= startedUs) continue;
-    if (!gap.isRecorded && gap.atUs <= snapshotUs) continue;
-    const isPassed = checker.samples.some(
-      ({ askedUs, ts }) => askedUs > gap.atUs && ts <= resolvedTs,
-    );
-    if (isPassed && !isEmptyRange(within(gap, range)))
-      return [7, `has passed an ingestion or range deletion at "${escaped(gap.start)}"`];
-  }
-  return undefined;
-}
 
-export const isSame = (a: Uint8Array | undefined, b: Uint8Array | undefined): boolean =>
-  a === undefined || b === undefined ? a === b : equalBytes(a, b);
+  /**
+   * A watch must fail at any gap after `startedUs`, when it knew `from`. Its snapshot began to
+   * arrive at `snapshotUs`, and reflects the unrecorded gaps before that.
+   */
+  passedGap(startedUs: number, snapshotUs: number): FeedProblem {
+    const gap = archiveOf(this.#world).gaps.find(
+      (one) =>
+        one.isCertain &&
+        one.atUs > (one.isRecorded ? startedUs : snapshotUs) &&
+        !isEmptyRange(within(one, this.range)) &&
+        oracleSamples(this.#world).some(
+          ({ askedUs, ts }) => askedUs > one.atUs && ts <= this.resolvedTs,
+        ),
+    );
+    return gap && [7, `has passed an ingestion or range deletion at "${escaped(gap.start)}"`];
+  }
+
+  report(problem: FeedProblem): void {
+    if (problem) feedViolated(this.#world, this.client, problem[0], `${this.what} ${problem[1]}`);
+  }
+
+  /** A range deletion takes the value from a lock, whose prewrite may have been delivered. */
+  #unlessInGap(key: Key, problem: FeedProblem): FeedProblem {
+    const encoded = encodeKey(key);
+    if (!archiveOf(this.#world).gaps.some(({ start, end }) => inRange(encoded, start, end)))
+      return this.#unlessUnknown(key, problem);
+    return skipped(this.#world, "change feed", "the key is in a gap");
+  }
+
+  #unlessUnknown(key: Key, problem: FeedProblem): FeedProblem {
+    if (!archiveOf(this.#world).isUnknown(key)) return problem;
+    return skipped(this.#world, "change feed", "the archive is incomplete");
+  }
+}

@@ -17,10 +17,10 @@ import {
   rawKeysOf,
   knownRawKeys,
 } from "./authors.ts";
-import { checkBackups, copyProblem, isCopy } from "./backups.ts";
+import { copyProblem, isCopy } from "./backups.ts";
 import { isExplained } from "./named-tables.ts";
 import { type KeyRecords, type Record, recordsOf } from "./records.ts";
-import { passed, violated, atEnd } from "./verdict.ts";
+import { passed, skipped, violated, atEnd } from "./verdict.ts";
 import { takesPart } from "../cluster/left-out.ts";
 import { type Placed, placedReplicas, replicasOf } from "../cluster/replicas.ts";
 import { replicaChecker } from "./replicas.ts";
@@ -28,6 +28,8 @@ import { unavailableOf } from "../cluster/unavailable.ts";
 import { on } from "../kernel/run-state.ts";
 import { PLUGIN_CALLED_STORE } from "../kernel/events.ts";
 import { unlessExpired } from "./expiry.ts";
+import { reached } from "../cluster/coverage-points.ts";
+import { archiveOf, missingChange, NEVER } from "./version-archive.ts";
 
 export function watchRecords(world: World): void {
   on(world, PLUGIN_CALLED_STORE, (_, call) => {
@@ -40,8 +42,9 @@ export function watchRecords(world: World): void {
 export function checkRecords(world: World): void {
   const authors = transactionAuthors(world);
   const { lost } = unavailableOf(world);
+  if (authors.size === 0) return;
   // Nothing can be said of a transaction that is lost in part.
-  if (authors.size === 0 || lost.length > 0) return;
+  if (lost.length > 0) return skipped(world, "records", "a region is lost");
   const [keys, copies]: [KeyRecords[], KeyRecords[]] = [[], []];
   for (const machine of world.stores) {
     for (const replica of replicasOf(machine)) {
@@ -57,14 +60,33 @@ export function checkRecords(world: World): void {
     }
   }
   const problem =
-    judgeRecords(authors, keys, replicaChecker(world).safePoint) ?? copyProblem(authors, copies);
-  if (problem === undefined) {
-    passed(world, "records", keys.length);
-    return checkBackups(world, keys);
-  }
+    judgeRecords(authors, keys, replicaChecker(world).safePoint) ??
+    copyProblem(authors, copies) ??
+    lostVersion(world, [...keys, ...copies]);
+  if (problem === undefined) return passed(world, "records", keys.length);
   const named = [...authors.values()].filter(({ startTs }) => problem.includes(String(startTs)));
   const clients = new Set(named.map(({ client }) => client));
   violated(world, "records", problem, { nodes: [...clients] });
+}
+
+/** Of the archived changes, GC may have removed only those that no later read can return. */
+function lostVersion(world: World, records: readonly KeyRecords[]): string | undefined {
+  const [archive, { safePoint }] = [archiveOf(world), replicaChecker(world)];
+  const byKey = new Map(records.map(({ key, versions }) => [key, versions]));
+  for (const { key, versions } of archive.keys.values()) {
+    const changes = byKey.get(key)?.filter(({ write }) => isChange(write));
+    const stored = new Set(changes?.map(({ commitTs }) => commitTs));
+    const missing = missingChange(versions, (commitTs) => stored.has(commitTs), safePoint);
+    if (missing !== undefined && !archive.isUnknown(key))
+      return `key ${text(key)} has lost the version that ${missing.startTs} committed at ${missing.commitTs}`;
+    if (
+      versions.some(
+        (one) => one.type !== "lock" && one.removedAt === NEVER && !stored.has(one.commitTs),
+      )
+    )
+      reached(world, "old version removed");
+  }
+  return undefined;
 }
 
 /**

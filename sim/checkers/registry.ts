@@ -23,6 +23,10 @@ import { watchFormats } from "./feature-level.ts";
 import { watchRequestPath } from "./request-path.ts";
 import { watchRemovedVoters } from "./removed-voters.ts";
 import { watchEndedTransactions } from "./client/ended-transactions.ts";
+import { watchAppliedEntries } from "./archiving.ts";
+import { watchSafeTimestamps } from "./safe-timestamps.ts";
+import { watchPastReads } from "./reads.ts";
+import { watchCopies } from "./backups.ts";
 
 export const CHECKERS: readonly ((world: World) => void)[] = [
   watchFailures,
@@ -38,7 +42,11 @@ export const CHECKERS: readonly ((world: World) => void)[] = [
   watchFinalReplicas,
   watchTables,
   watchReplicaData,
+  watchAppliedEntries,
+  watchSafeTimestamps,
+  watchPastReads,
   watchRecords,
+  watchCopies,
   watchPublishedValues,
   watchOperators,
   watchRemovedVoters,

@@ -15,12 +15,11 @@ import { COLUMN_FAMILIES } from "../../engine/storage/types.ts";
 import { type Garbage, garbageOf, passGarbage } from "./garbage.ts";
 import { isExplained } from "./named-tables.ts";
 import { reached } from "../cluster/coverage-points.ts";
-import { passed, violated } from "./verdict.ts";
+import { passed, skipped, violated } from "./verdict.ts";
 import { type PerRun, perRun, on } from "../kernel/run-state.ts";
 import { STORE_CHANGED, REPLICA_CHANGED, DISK_LOST } from "../kernel/events.ts";
 import { isInitialized } from "../../engine/region/descriptor.ts";
 import { view as viewOf } from "../../engine/store/query.ts";
-import { archiveVersions } from "./version-archive.ts";
 
 /** One region's data at one applied index, on one store. */
 export interface Applied {
@@ -66,7 +65,6 @@ export function watchReplicaData(world: World): void {
     if (replica.applied === before?.applied && before.damaged === undefined) return;
     const { id: region, startKey, endKey } = replica.region;
     const view = viewOf(state!, tables);
-    archiveVersions(world, replica, view);
     replicaApplied(world, {
       region,
       index: replica.applied,
@@ -95,7 +93,8 @@ export function replicaApplied(world: World, applied: Applied): void {
     return;
   }
   if (other.store === applied.store) return;
-  if (replicas.compared > world.events * KEYS_PER_EVENT) return;
+  if (replicas.compared > world.events * KEYS_PER_EVENT)
+    return skipped(world, "equal replicas", "the budget of keys is used up");
   compareReplicas(world, other, applied);
 }
 
@@ -171,7 +170,7 @@ function dataOf({ view, startKey, endKey }: Applied, family: ColumnFamily): KvCu
 function differ(world: World, a: Applied, b: Applied, where: string): void {
   // The engine must find damage by itself; what cannot be read is no difference.
   const unread = unreadable(world, a) + unreadable(world, b);
-  if (unread > 0) return;
+  if (unread > 0) return skipped(world, "equal replicas", "a table is damaged or gone");
   const text = `region ${a.region} at index ${a.index} differs on ${a.store} and ${b.store} ${where}`;
   violated(world, "equal replicas", text, { nodes: [a.store, b.store], group: a.region });
 }

@@ -4,7 +4,7 @@ import { narrate } from "../base/trace/trace.ts";
 import { displayName } from "../base/labels.ts";
 import type { InternalCheck } from "./internal-checks.ts";
 import type { Subject } from "../kernel/violation.ts";
-import { on } from "../kernel/run-state.ts";
+import { on, type PerRun, perRun } from "../kernel/run-state.ts";
 import { RUN_CONVERGED } from "../cluster/phases.ts";
 
 declare const declared: unique symbol;
@@ -83,16 +83,8 @@ export type CheckName =
   | "heartbeats"
   /** No transaction leaves a lock behind that nobody can clear away. */
   | "leftover locks"
-  /** Every acknowledged write is there once, and nothing without an author. */
-  | "versions"
-  | "isolation by data"
-  | "isolation by timestamps"
   /** What is read without isolation was committed, and nobody had seen anything later. */
   | "committed reads"
-  /** Transactions that lock whatever they read are serializable. */
-  | "locked reads"
-  /** What is refused because it exists did exist. */
-  | "inserts"
   /** What all records of all keys say together, and against what clients asked and were told. */
   | "records"
   /** A step of a store stays within its read budget. */
@@ -129,6 +121,17 @@ export function passed(world: World, check: CheckName, times = 1): void {
   if (times === 0) return;
   const { counts } = world.checks;
   counts.set(check, (counts.get(check) ?? 0) + times);
+}
+
+/** By `CHECK: reason`, how often a check has returned without judging. */
+export const skipsOf: PerRun<Map<string, number>> = perRun(() => new Map());
+
+/**
+ * Call where a check applies, but cannot judge because it lacks a fact or the facts have changed.
+ */
+export function skipped(world: World, check: CheckName, reason: string): undefined {
+  const [skips, name] = [skipsOf(world), `${check}: ${reason}`];
+  skips.set(name, (skips.get(name) ?? 0) + 1);
 }
 
 /** Notes a violation. The first one stays; the loop ends after the event that led to it. */

@@ -1,166 +1,215 @@
 /**
- * Keeps every version as it is first applied, so that the isolation checkers have the complete
- * history after GC. The archive replaces only those missing versions that GC may remove.
+ * What was committed, by key and timestamp. It is taken from each Raft entry when the first replica
+ * applies it, and GC removes nothing from it. Reads, safe timestamps, feeds and backups are
+ * compared with it; `record-audit.ts` compares it with the stored records, and those with the
+ * clients' calls.
  */
-import { inRange, type Key, keyAfter } from "../../engine/base/bytes.ts";
-import type { LogIndex } from "../../engine/base/ids.ts";
-import { decodeKey, keyOfVersion, timestampOfVersion, versionKey } from "../../engine/mvcc/keys.ts";
-import { decodeWrite } from "../../engine/mvcc/record/write.ts";
-import { entryAt } from "../../engine/raft/log.ts";
-import { decodeEntry } from "../../engine/region/command.ts";
-import type { Replica } from "../../engine/region/replica.ts";
-import type { KvView } from "../../engine/storage/view.ts";
-import type { World } from "../kernel/world.ts";
-import { numbersIn } from "./cell.ts";
-import type { StoredVersion } from "./versions.ts";
+import { equalBytes, inRange, type Key, keyAfter } from "../../engine/base/bytes.ts";
+import { EMPTY_KEY } from "../../engine/base/bytes.ts";
 import type { KeyRange } from "../../engine/base/range.ts";
-import type { KvOperation } from "../../engine/storage/types.ts";
-import { type PerRun, perRun } from "../kernel/run-state.ts";
+import { encodeKey, versionKey } from "../../engine/mvcc/keys.ts";
+import { decodeLock } from "../../engine/mvcc/record/lock.ts";
+import { type EventType, eventType, type PerRun, perRun } from "../kernel/run-state.ts";
+import { unlessExpired } from "./expiry.ts";
 
-/** Mutable. */
-export interface VersionArchive {
-  /** By region, the last index that was archived. */
-  readonly applied: Map<number, number>;
-  /** Long values, by their key in the default family. */
-  readonly values: Map<Key, Uint8Array>;
-  /** By user key and commit timestamp. */
-  readonly versions: Map<string, Map<bigint, ArchivedVersion>>;
-  /** Those of the versions that expire. */
-  readonly expiring: ArchivedVersion[];
-  /** Ingestions and range deletions. */
-  readonly gaps: ArchivedGap[];
-}
+/** The greatest timestamp that PD had issued when something happened. */
+export type OracleTime = bigint;
 
-export interface ArchivedVersion extends StoredVersion {
+export const NEVER: OracleTime = 1n << 64n;
+
+export interface ArchivedVersion {
+  readonly key: Key;
+  readonly encoded: Key;
+  readonly type: "put" | "delete" | "lock";
+  /** Equal to `commitTs` if it was imported. */
+  readonly startTs: bigint;
+  readonly commitTs: bigint;
   readonly value: Uint8Array | undefined;
   /** 0 for never. */
   readonly expiresAtMs: number;
+  readonly addedAt: OracleTime;
+  /** By a range deletion, or by an import with the same timestamp. */
+  removedAt: OracleTime;
 }
 
-/** Of encoded keys. */
+/** A put or a delete. `commitTs` is 0 for that of a lock. */
+export type Change = Pick<ArchivedVersion, "value" | "expiresAtMs" | "commitTs">;
+
+export interface KeyHistory {
+  readonly key: Key;
+  readonly encoded: Key;
+  /** By ascending commit timestamp. */
+  readonly versions: ArchivedVersion[];
+}
+
+/** An ingestion or a range deletion, of encoded keys. */
 export interface ArchivedGap extends KeyRange {
   readonly atUs: number;
-  /** False if its entry may have been void. */
+  /** False if it may have changed no version. */
   readonly isCertain: boolean;
   /** False below feature level 3, where regions keep no list of gaps. */
   readonly isRecorded: boolean;
 }
 
-const emptyArchive = (): VersionArchive => ({
-  applied: new Map(),
-  values: new Map(),
-  versions: new Map(),
-  expiring: [],
-  gaps: [],
-});
-
-interface Archives {
-  /** Set where GC runs beside recorded transactions. */
-  versionArchive?: VersionArchive;
-  /** Set once any checker needs it. */
-  shared?: VersionArchive;
+/** Mutable. */
+export interface ArchivedRegion {
+  /** The last entry in the archive, and the region's version after it. */
+  applied: number;
+  version: number;
+  /** Its encoded range, by version. */
+  readonly ranges: Map<number, KeyRange>;
+  /** By index, how many `commits` came before that entry. */
+  readonly commitsBefore: Map<number, number>;
 }
 
-export const archivesOf: PerRun<Archives> = perRun(() => ({}));
-
-/** Archiving begins with the first call. */
-export const sharedArchive = (world: World): VersionArchive =>
-  (archivesOf(world).shared ??= emptyArchive());
-
-/** Call when a replica has applied entries. */
-export function archiveVersions(world: World, replica: Replica, view: KvView): void {
-  const { shared } = archivesOf(world);
-  if (shared !== undefined) archiveEntries(shared, world, replica, view);
+/**
+ * A read at `ts`. Imports and range deletions from `from` on and before `until` may show or not.
+ */
+export interface ReadWindow {
+  readonly ts: bigint;
+  readonly from: OracleTime;
+  readonly until: OracleTime;
+  /** The transactions whose commits it may miss in the same way. By default none. */
+  readonly mayMiss?: (startTs: bigint) => boolean;
 }
 
-function archiveEntries(
-  archive: VersionArchive,
-  { wire, timeUs }: World,
-  { region, raft, applied }: Replica,
-  view: KvView,
-): void {
-  for (
-    let index = Math.max(archive.applied.get(region.id) ?? 0, raft.log.base) + 1;
-    index <= applied;
-    index++
-  ) {
-    archive.applied.set(region.id, index);
-    const { type, data } = entryAt(raft.log, index as LogIndex);
-    const entry = type === "normal" && data.length > 0 ? decodeEntry(data, wire) : undefined;
-    if (entry?.type === "ingest")
-      archive.gaps.push({
-        start: entry.start,
-        end: entry.end,
-        atUs: timeUs,
-        isCertain: false,
-        isRecorded: true,
-      });
-    if (entry?.type !== "write") continue;
-    const puts = entry.operations.filter((operation) => operation.type === "put");
-    for (const { cf, key, value } of puts) if (cf === "default") archive.values.set(key, value);
-    // A range deletion writes old records again, without their values.
-    const deleted = entry.operations.filter((operation) => operation.type === "delete_range");
-    for (const { cf, key } of puts) {
-      if (cf === "write" && !deleted.some(({ start, end }) => inRange(key, start, end)))
-        archiveRecord(archive, view, key);
+/** A transaction has changed a key. */
+export const COMMIT_ARCHIVED: EventType<[version: ArchivedVersion, store: string, region: number]> =
+  eventType();
+
+export class VersionArchive {
+  /** By user key. */
+  readonly keys: Map<string, KeyHistory> = new Map();
+  readonly regions: Map<number, ArchivedRegion> = new Map();
+  /** The puts and deletes of transactions, in the order in which they were applied. */
+  readonly commits: ArchivedVersion[] = [];
+  /** The same by ascending commit timestamp. */
+  readonly commitsByTs: ArchivedVersion[] = [];
+  readonly expiring: ArchivedVersion[] = [];
+  readonly gaps: ArchivedGap[] = [];
+  /** Encoded ranges that may have versions which the archive lacks, or has wrongly. */
+  readonly unknown: KeyRange[] = [];
+  /** Every lock record that was written, by encoded key. */
+  readonly locks: Map<Key, Uint8Array[]> = new Map();
+  /** By their key in the default family. */
+  readonly longValues: Map<Key, Uint8Array> = new Map();
+  readonly #sorted: KeyHistory[] = [];
+
+  /** False if it is there already. */
+  add(version: ArchivedVersion): boolean {
+    const { key, encoded, commitTs, startTs, type } = version;
+    let history = this.keys.get(key);
+    if (history === undefined) {
+      this.keys.set(key, (history = { key, encoded, versions: [] }));
+      this.#sorted.splice(this.#keysBefore(encoded), 0, history);
     }
-    const isCertain = entry.version === region.regionEpoch?.version;
-    for (const range of entry.operations.flatMap(gapOf))
-      archive.gaps.push({ ...range, atUs: timeUs, isCertain, isRecorded: entry.hasGaps === true });
+    const at = countUpTo(history.versions, commitTs);
+    const old = history.versions[at - 1];
+    if (old?.commitTs === commitTs && old.removedAt === NEVER) {
+      if (startTs !== commitTs || (old.type === type && isSamePut(old, version))) return false;
+      old.removedAt = version.addedAt;
+    }
+    history.versions.splice(at, 0, version);
+    if (version.expiresAtMs !== 0) this.expiring.push(version);
+    if (type === "lock" || startTs === commitTs) return true;
+    this.commits.push(version);
+    this.commitsByTs.splice(countUpTo(this.commitsByTs, commitTs), 0, version);
+    return true;
+  }
+
+  versionsOf(key: string): readonly ArchivedVersion[] {
+    return this.keys.get(key)?.versions ?? [];
+  }
+
+  /** The keys of an encoded range, in ascending order. */
+  within({ start, end }: KeyRange): readonly KeyHistory[] {
+    const last = end === EMPTY_KEY ? Infinity : this.#keysBefore(end);
+    return this.#sorted.slice(this.#keysBefore(start), last);
+  }
+
+  isUnknown(key: Key): boolean {
+    return this.unknown.some(({ start, end }) => inRange(encodeKey(key), start, end));
+  }
+
+  /** Whether a change that the read may find as the newest one, or none, satisfies `accepts`. */
+  allows(
+    key: Key,
+    { ts, from, until, mayMiss }: ReadWindow,
+    accepts: (change: ArchivedVersion | undefined) => boolean,
+  ): boolean {
+    const versions = this.versionsOf(key);
+    for (let at = countUpTo(versions, ts) - 1; at >= 0; at--) {
+      const version = versions[at]!;
+      const { type, startTs, commitTs, addedAt, removedAt } = version;
+      const dependsOnTime = startTs === commitTs || mayMiss?.(startTs) === true;
+      if (type === "lock" || removedAt < from || (dependsOnTime && addedAt >= until)) continue;
+      if (accepts(version)) return true;
+      if (removedAt >= until && (!dependsOnTime || addedAt < from)) return false;
+    }
+    return accepts(undefined);
+  }
+
+  /** What the locks of a key would write. A reader that knows of their commit may take that. */
+  prewrites(key: Key, isCommitted: (startTs: bigint) => boolean): Change[] {
+    const encoded = encodeKey(key);
+    return (this.locks.get(encoded) ?? []).flatMap((record) => {
+      const decoded = decodeLock(record);
+      if (!decoded.ok || !isCommitted(decoded.lock.startTs)) return [];
+      const { type, shortValue, expiresAtMs, startTs: ts } = decoded.lock;
+      const value =
+        type === "put" ? (shortValue ?? this.longValues.get(versionKey(encoded, ts))) : undefined;
+      return type === "put" || type === "delete" ? { value, expiresAtMs, commitTs: 0n } : [];
+    });
+  }
+
+  #keysBefore(encoded: Key): number {
+    const sorted = this.#sorted;
+    return countWhile(sorted.length, (at) => sorted[at]!.encoded < encoded);
   }
 }
 
-function gapOf(operation: KvOperation): KeyRange[] {
-  if (operation.cf !== "write" || operation.type === "delete") return [];
-  if (operation.type === "delete_range") return [{ start: operation.start, end: operation.end }];
-  const decoded = decodeWrite(operation.value);
-  if (!decoded.ok || decoded.write.type === "rollback") return [];
-  if (decoded.write.startTs !== timestampOfVersion(operation.key)) return [];
-  const start = keyOfVersion(operation.key);
-  return [{ start, end: keyAfter(start) }];
+export const archiveOf: PerRun<VersionArchive> = perRun(() => new VersionArchive());
+
+/** The number of indexes below `length` that pass the test. They must come before the others. */
+export function countWhile(length: number, passes: (at: number) => boolean): number {
+  let [low, high] = [0, length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if (passes(middle)) low = middle + 1;
+    else high = middle;
+  }
+  return low;
 }
 
-/** Reads the record from the store, because an entry with an old epoch is not applied. */
-function archiveRecord(
-  { values, versions, expiring }: VersionArchive,
-  view: KvView,
-  stored: Key,
-): void {
-  const encoded = keyOfVersion(stored);
-  const [key, commitTs, bytes] = [
-    decodeKey(encoded),
-    timestampOfVersion(stored),
-    view.get("write", stored),
-  ];
-  const decoded = bytes === undefined ? undefined : decodeWrite(bytes);
-  if (key === undefined || commitTs === undefined || decoded?.ok !== true) return;
-  const { type, startTs, shortValue, expiresAtMs } = decoded.write;
-  if (type === "rollback") return;
-  const value =
-    type === "put" ? (shortValue?.slice() ?? values.get(versionKey(encoded, startTs))) : undefined;
-  const numbers = type === "put" ? numbersIn(value) : [];
-  const known = versions.get(key) ?? new Map<bigint, ArchivedVersion>();
-  const version = { key, type, startTs, commitTs, numbers, value, expiresAtMs };
-  if (expiresAtMs !== 0) expiring.push(version);
-  versions.set(key, known.set(commitTs, version));
-}
+/** Of versions by ascending commit timestamp, the number at or below `ts`. */
+export const countUpTo = (versions: readonly ArchivedVersion[], ts: bigint): number =>
+  countWhile(versions.length, (at) => versions[at]!.commitTs <= ts);
 
-/** The `archived` versions of one key that are not `stored` and are garbage at `safePoint`. */
-export function collectedVersions(
-  archived: Iterable<StoredVersion>,
-  stored: readonly StoredVersion[],
+export const rangeOfKey = (encoded: Key): KeyRange => ({ start: encoded, end: keyAfter(encoded) });
+
+/** Undefined for a delete, and once it has expired. */
+export const valueAt = (change: Change | undefined, ts: bigint): Uint8Array | undefined =>
+  unlessExpired(change, ts)?.value;
+
+export const isSame = (a: Uint8Array | undefined, b: Uint8Array | undefined): boolean =>
+  a === undefined || b === undefined ? a === b : equalBytes(a, b);
+
+type Put = { readonly value: Uint8Array | undefined; readonly expiresAtMs?: number | undefined };
+
+export const isSamePut = (a: Put, b: Put): boolean =>
+  isSame(a.value, b.value) && (a.expiresAtMs ?? 0) === (b.expiresAtMs ?? 0);
+
+/** A change of one key that no replica may lack when it collects at `safePoint`, if one does. */
+export function missingChange(
+  archived: readonly ArchivedVersion[],
+  isStored: (commitTs: bigint) => boolean,
   safePoint: bigint,
-): readonly StoredVersion[] {
-  const old = [...archived]
-    .filter(({ commitTs }) => commitTs <= safePoint)
-    .sort((a, b) => Number(b.commitTs - a.commitTs));
-  const visible = old.find(({ type }) => type !== "lock");
-  // The newest change may go only if it is a delete, and only with the puts that it hides.
-  const isNeeded = (version: StoredVersion): boolean =>
-    version === visible &&
-    (version.type === "put" ||
-      stored.some(({ type, commitTs }) => type === "put" && commitTs < version.commitTs));
-  return old.filter(
-    (one) => !isNeeded(one) && !stored.some(({ commitTs }) => commitTs === one.commitTs),
-  );
+): ArchivedVersion | undefined {
+  const changes = archived.filter(({ type, removedAt }) => type !== "lock" && removedAt === NEVER);
+  const old = changes.slice(0, countUpTo(changes, safePoint));
+  // The newest of those may go only if it hides the key, and only with the puts that it hides.
+  const isNeeded =
+    valueAt(old.at(-1), safePoint) !== undefined ||
+    old.some(({ commitTs }, at) => isStored(commitTs) && valueAt(old[at], safePoint) !== undefined);
+  return changes.slice(old.length - Number(isNeeded)).find(({ commitTs }) => !isStored(commitTs));
 }

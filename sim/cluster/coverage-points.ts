@@ -82,7 +82,7 @@ export const COVERAGE_POINTS = {
   "commit without a lock": "a commit finds its lock gone",
   "locks held in memory": "pessimistic locks are kept by the leader alone",
   "garbage collected": "a store removes versions below the safe point",
-  "old version removed": "the audit of recorded transactions finds that GC has removed a version",
+  "old version removed": "the audit of records finds that GC has removed a version",
   "caught up by snapshot": "a replica that has data starts to restore a snapshot",
   "direct get served": "a store answers a get between two steps",
   "stale read served": "a store serves a stale read before the faults end",

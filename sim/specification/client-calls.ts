@@ -147,14 +147,39 @@ export async function deleteRange(
   }
 }
 
+export async function begin(
+  caller: Caller,
+  options: Drawn<OptionsOf<TxnClient["begin"]>>,
+): Promise<Open> {
+  const [what, span, claim] = [describe("begin", options), caller.open(), newClaim(caller)];
+  const t = await caller.call(what, options, {}, (given) => caller.client.begin(given));
+  return opened(caller, what, t, options, span, claim);
+}
+
+type CommitOptions = Drawn<OptionsOf<Open["reader"]["commit"]>>;
+
+export function commit(
+  caller: Caller,
+  { reader: t, attempt, name }: Open,
+  options: CommitOptions,
+): Promise<bigint | undefined> {
+  const errors = commitErrors(caller, attempt);
+  attempt.commitStart = caller.history.entries.length;
+  const rule = { errors, defaultMs: 40_000, graceMs: COMMIT_GRACE_MS, readTs: t.startTs };
+  return caller.call(describe(`${name}.commit`, options), options, rule, (given) =>
+    t.commit(given),
+  );
+}
+
 const ENDINGS = ["commit", "commit", "commit", "commit", "settled", "rollback", "dispose"] as const;
 
 async function end(
   caller: Caller,
-  { reader: t, attempt, name }: Open,
+  open: Open,
   ending: (typeof ENDINGS)[number],
-  options: Drawn<OptionsOf<Open["reader"]["commit"]>>,
+  options: CommitOptions,
 ): Promise<void> {
+  const { reader: t, attempt, name } = open;
   const what = describe(`${name}.${ending}`, options);
   if (ending === "rollback" || ending === "dispose") {
     ended(caller, attempt, ending);
@@ -164,13 +189,7 @@ async function end(
         t.rollback(given),
       );
   } else {
-    const rule = {
-      errors: commitErrors(caller, attempt),
-      defaultMs: 40_000,
-      graceMs: COMMIT_GRACE_MS,
-      readTs: t.startTs,
-    };
-    const committing = caller.call(what, options, rule, (given) => t.commit(given));
+    const committing = commit(caller, open, options);
     await recordEnd(
       caller,
       attempt,
@@ -251,9 +270,7 @@ export const CLIENT_CALLS: Record<keyof TxnClient, Generator> = {
       last: optionsOf<Open["reader"]["commit" | "rollback"]>(CALL),
     },
     async (caller, { options, body, ending, last }) => {
-      const [what, span, claim] = [describe("begin", options), caller.open(), newClaim(caller)];
-      const t = await caller.call(what, options, {}, (given) => caller.client.begin(given));
-      const open = opened(caller, what, t, options, span, claim);
+      const open = await begin(caller, options);
       for (const step of body) await step(caller, open).catch(ignore);
       await end(caller, open, ending, last);
     },

@@ -27,7 +27,11 @@ export interface Version extends Pair {
   readonly commitTs: bigint;
 }
 
-export type Selection = (key: string) => boolean;
+/** One that lists its `keys` spares the model a search of all. */
+export type Selection = ((key: string) => boolean) & { readonly keys?: readonly string[] };
+
+export const only = (keys: readonly string[]): Selection =>
+  Object.assign((key: string) => keys.includes(key), { keys });
 
 /** The timestamp of a read if the caller knows it, and the call that took it if it was new. */
 export type Instant =
@@ -85,6 +89,8 @@ export interface Attempt {
   readonly conditions: Map<string, Read>;
   /** The keys of its reads, also of those that have failed. */
   readonly requested: Selection[];
+  /** The number of entries when its commit began, if the caller knows that. */
+  commitStart?: number;
   outcome: "committed" | "failed" | "unknown";
   commitTs: bigint | undefined;
 }

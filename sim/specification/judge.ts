@@ -128,7 +128,7 @@ class Judge {
   #lifeTime(read: Read, ts: bigint): string | undefined {
     const { span } = read.at;
     if (span === undefined || !this.#hasTrueClocks) return undefined;
-    for (const key of this.#model.keys((one) => covers(read, one))) {
+    for (const key of this.#model.keys(read.has).filter((one) => covers(read, one))) {
       const version = this.#model.newest(key, ts);
       const life = this.#history.lives.get(version?.value ?? "");
       if (version === undefined || life === undefined) continue;
@@ -171,6 +171,8 @@ class Judge {
   /** The table in `docs/build/isolation.md`. */
   #isolation(attempt: Attempt, commitTs: bigint): string | undefined {
     const { startTs, options, locks, reads, conditions, writes } = attempt;
+    const floor = this.#floors[attempt.commitStart ?? 0]!;
+    if (commitTs < floor) return `another call had ${floor} before the commit began`;
     if (startTs === undefined) return undefined;
     const model = this.#model;
     const isSerializable = options.isolation === "serializable";

@@ -28,7 +28,8 @@ export class Model {
   }
 
   keys(has: Selection): string[] {
-    return [...this.#versions.keys()].filter(has);
+    if (has.keys === undefined) return [...this.#versions.keys()].filter(has);
+    return [...new Set(has.keys)].filter((key) => this.#versions.has(key)).sort(ascending);
   }
 
   /** Committed above `low`, and at or below `high`. */

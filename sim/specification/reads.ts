@@ -21,7 +21,14 @@ import {
 import type { Caller, Generator, Rule } from "./caller.ts";
 import { describe, generator, textOf, UNSEEN_PARTS } from "./caller.ts";
 import { type Arbitrary, array } from "./fast-check.ts";
-import type { Attempt, Instant, Pair, Read, Selection } from "./history.ts";
+import {
+  type Attempt,
+  type Instant,
+  only,
+  type Pair,
+  type Read,
+  type Selection,
+} from "./history.ts";
 
 export type ReadMethod = "get" | "getWithCommitTs" | "batchGet" | "scan";
 
@@ -77,7 +84,7 @@ export async function get(
   options: Options = {},
 ): Promise<string | undefined> {
   const what = describe(`${view.name}.get`, key, options);
-  const [rule, done] = begin(caller, view, what, options, (one) => one === key);
+  const [rule, done] = begin(caller, view, what, options, only([key]));
   const value = await caller.call(what, options, rule, (given) => view.reader.get(key, given));
   const seen = value ? [{ key, value: textOf(value) }] : [];
   done({ seen });
@@ -91,7 +98,7 @@ export async function getWithCommitTs(
   options: Options = {},
 ): Promise<void> {
   const what = describe(`${view.name}.getWithCommitTs`, key, options);
-  const [rule, done] = begin(caller, view, what, options, (one) => one === key);
+  const [rule, done] = begin(caller, view, what, options, only([key]));
   const found = await caller.call(what, options, rule, (given) =>
     view.reader.getWithCommitTs(key, given),
   );
@@ -106,7 +113,7 @@ export async function batchGet(
   options: Options,
 ): Promise<readonly Pair[]> {
   const what = describe(`${view.name}.batchGet`, keys, options);
-  const [rule, done] = begin(caller, view, what, options, (one) => keys.includes(one));
+  const [rule, done] = begin(caller, view, what, options, only(keys));
   const pairs = await caller.call(what, options, rule, (given) =>
     view.reader.batchGet(keys, given),
   );

@@ -27,7 +27,15 @@ import {
   UNSEEN_PARTS,
 } from "./caller.ts";
 import { type Arbitrary, array, constantFrom } from "./fast-check.ts";
-import type { Attempt, Claim, Instant, Pair, Read, Span } from "./history.ts";
+import {
+  type Attempt,
+  type Claim,
+  type Instant,
+  only,
+  type Pair,
+  type Read,
+  type Span,
+} from "./history.ts";
 import { outcomeOf } from "./outcomes.ts";
 import { READS, type View } from "./reads.ts";
 import { expectRival, hasRival, newClaim } from "./rivals.ts";
@@ -101,7 +109,7 @@ const readOf = (what: string, at: Instant, key: string, seen: readonly Pair[]): 
   type: "read",
   what,
   at,
-  has: (one) => one === key,
+  has: only([key]),
   seen,
 });
 
@@ -202,6 +210,18 @@ export async function getForUpdate(
   return seen[0]?.value;
 }
 
+export function lockKeys(
+  caller: Caller,
+  open: Open,
+  keys: readonly string[],
+  options: PutOptions,
+): Promise<void> {
+  const what = describe(`${open.name}.lockKeys`, keys, options);
+  return locking(caller, open, [what, keys, options], [], (given) =>
+    open.reader.lockKeys(keys, given),
+  );
+}
+
 type Ending = "commit" | "rollback" | "settled" | typeof Symbol.asyncDispose;
 
 const putArgs = {
@@ -221,15 +241,8 @@ const STEPS: Record<Exclude<keyof Transaction, "startTs" | Ending> | "think", Ge
   getForUpdate: generator(3, { key: anyKey, options }, (caller, args, open) =>
     getForUpdate(caller, open, args.key, args.options),
   ),
-  lockKeys: generator(
-    1,
-    { keys: array(anyKey, { maxLength: 3 }), options },
-    (caller, args, open) => {
-      const what = describe(`${open.name}.lockKeys`, args.keys, args.options);
-      return locking(caller, open, [what, args.keys, args.options], [], (given) =>
-        open.reader.lockKeys(args.keys, given),
-      );
-    },
+  lockKeys: generator(1, { keys: array(anyKey, { maxLength: 3 }), options }, (caller, args, open) =>
+    lockKeys(caller, open, args.keys, args.options),
   ),
   // Long enough for values to expire, and for locks to need heartbeats.
   think: generator(1, { ms: constantFrom(2, 10, 10, 40, 40, 400) }, ({ host }, { ms }, { outer }) =>
@@ -328,6 +341,7 @@ export async function transaction(
           lap(Infinity);
         }
         errors.splice(0, Infinity, ...commitErrors(caller, last));
+        last.commitStart = caller.history.entries.length;
         hasReturned = true;
         return runs;
       };

@@ -16,6 +16,7 @@ import {
   knownRawKeys,
 } from "../checkers/authors.ts";
 import { watchIdentity } from "../checkers/cluster-identity.ts";
+import { checkedStream } from "../checkers/feed-streams.ts";
 import { noteAnswered, noteAsked, noteFailedBeat } from "../checkers/heartbeats.ts";
 import { violated } from "../checkers/verdict.ts";
 import { readClock, trueDelay } from "../clock/clock.ts";
@@ -124,7 +125,11 @@ export function asyncClient(
         return call<PdReply>(memberAt(world, endpoint), request, options, identity.heard);
       },
       feed: (address) =>
-        simulatedFeed(world, node, storeAt(world, address), () => sleep(0, undefined)),
+        checkedStream(
+          world,
+          name,
+          simulatedFeed(world, node, storeAt(world, address), () => sleep(0, undefined)),
+        ),
     },
     clock: {
       nowMs: () =>

@@ -5,8 +5,15 @@ import { Ending } from "../../engine/client/signals.ts";
 import { watchExpiredGarbage } from "../checkers/expired-garbage.ts";
 import { countOutcome } from "../checkers/history.ts";
 import { transactionSafePoint } from "../checkers/safe-points.ts";
-import { atEnd, type CheckName, checkName, passed, violated } from "../checkers/verdict.ts";
-import { sharedArchive } from "../checkers/version-archive.ts";
+import {
+  atEnd,
+  type CheckName,
+  checkName,
+  passed,
+  skipped,
+  violated,
+} from "../checkers/verdict.ts";
+import { archiveOf } from "../checkers/version-archive.ts";
 import { EPOCH_MS } from "../clock/clock.ts";
 import { failoverMs, hasTrueClocks, pausedMs } from "../cluster/fault-log.ts";
 import { unavailableOf } from "../cluster/unavailable.ts";
@@ -23,20 +30,20 @@ export const SPECIFIED: CheckName = checkName("specification");
 
 const runHistory = perRun((world) => {
   const history = new History();
-  const archive = sharedArchive(world);
-  watchExpiredGarbage(world, archive);
+  const archive = archiveOf(world);
+  watchExpiredGarbage(world);
   atEnd(world, () => {
     // The locks of a lost region are never resolved.
-    if (unavailableOf(world).lost.length > 0) return;
+    if (unavailableOf(world).lost.length > 0) return skipped(world, SPECIFIED, "a region is lost");
     const roots = [...history.roots];
-    const versions = [...archive.versions]
+    const versions = [...archive.keys]
       .filter(([key]) => history.foreign.has(key) || roots.some((root) => key.startsWith(root)))
-      .flatMap(([key, byCommit]) => (key.endsWith("probe") ? [] : [...byCommit.values()]))
+      .flatMap(([key, one]) => (key.endsWith("probe") ? [] : one.versions))
       .filter(({ type }) => type !== "lock")
       .map((version) => ({ ...version, value: version.value && keyFromBytes(version.value) }));
     const problem = judge(history, versions, hasTrueClocks(world));
-    if (problem === undefined) passed(world, SPECIFIED, history.entries.length);
-    else violated(world, SPECIFIED, problem, { nodes: [] });
+    if (problem === undefined) return passed(world, SPECIFIED, history.entries.length);
+    return violated(world, SPECIFIED, problem, { nodes: [] });
   });
   return history;
 });

@@ -16,9 +16,12 @@ import { ClientError } from "../../engine/client/errors.ts";
 import { type GcWorker, runGcWorker } from "../../engine/client/gc-worker.ts";
 import { Ending } from "../../engine/client/signals.ts";
 import { runsCollector, collectorScopes } from "../../engine/placement/index.ts";
-import type { ClientContext, Counts, WorkloadDefinition } from "./definition.ts";
-import { archivesOf } from "../checkers/version-archive.ts";
-import { coverageOf } from "../cluster/coverage-points.ts";
+import {
+  type ClientContext,
+  type Counts,
+  hasReached,
+  type WorkloadDefinition,
+} from "./definition.ts";
 
 const MAX_ROUNDS_PER_LIFE_TIME = 40;
 
@@ -32,11 +35,7 @@ export const COLLECTORS: WorkloadDefinition<Params> = {
     GC: {
       chance: 500_000,
       enable: { collectors: 1 },
-      // Only the audit of recorded transactions can tell which versions were removed.
-      happened: (world) =>
-        coverageOf(world).has(
-          archivesOf(world).versionArchive ? "old version removed" : "garbage collected",
-        ),
+      happened: hasReached("old version removed"),
     },
   },
 };

@@ -5,10 +5,12 @@
 import { composeTimestamp, type Timestamp } from "../../engine/base/timestamp.ts";
 import type { DirectCalls, Ports } from "../../engine/client/ports.ts";
 import { grantLocally } from "../../engine/placement/local-timestamp.ts";
+import { GetRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { LocalReader } from "../../engine/store/index.ts";
 import { timestampProblem } from "../checkers/published/allocators.ts";
 import { publishedOf } from "../checkers/published/state.ts";
 import { verify } from "../checkers/published/step.ts";
+import { checkRead } from "../checkers/reads.ts";
 import { readClock } from "../clock/clock.ts";
 import { reached } from "../cluster/coverage-points.ts";
 import type { World } from "../kernel/world.ts";
@@ -46,6 +48,9 @@ export function withDirectCalls(world: World, ports: Ports): Ports {
         const response = reader.get(state, monotonicMs, tables, key, version);
         if (response === undefined) continue;
         reached(world, "direct get served");
+        const [method, request] = ["KvGet", GetRequest.make({ key, version })] as const;
+        const by = { store: machine.name, issuedTs: publishedOf(world).issuedTs };
+        checkRead(world, by, { method, request }, { method, response });
         return response;
       }
       return undefined;

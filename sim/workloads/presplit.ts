@@ -8,8 +8,8 @@ import type { Client } from "../kernel/world.ts";
 import { asyncClient } from "./async-client.ts";
 import { attempt, backoffOf, callOf } from "./calls.ts";
 import type { ClientContext, WorkloadDefinition } from "./definition.ts";
-import { recordedState } from "./isolation/client.ts";
-import type { RecordedParams, WorkloadState } from "./isolation/state.ts";
+import { type RecordedParams, recordedState } from "./recorded/client.ts";
+import type { Pools } from "./recorded/pools.ts";
 import { libraryOf } from "./library.ts";
 
 const BATCH = 32;
@@ -68,10 +68,7 @@ async function splitNext(cluster: Cluster, borders: Key[]): Promise<void> {
 }
 
 /** Sorted. Each name of a pool starts a region, and so does each key of the first large writes. */
-function bordersOf(
-  { lists, registers, inserts, sets, skews, many }: WorkloadState,
-  count: number,
-): Key[] {
+function bordersOf({ lists, registers, inserts, sets, skews, many }: Pools, count: number): Key[] {
   const borders: string[] = [];
   for (let n = 1; borders.length < count; n++) {
     for (const { prefix } of [lists, registers, inserts, skews])

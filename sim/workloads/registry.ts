@@ -7,7 +7,7 @@ export { REGISTERS as W01 } from "./registers.ts";
 export { INSERTS as W02 } from "./inserts.ts";
 export { TIMESTAMPS as W03 } from "./timestamps.ts";
 export { BANK as W04 } from "./bank.ts";
-export { RECORDED as W05 } from "./isolation/client.ts";
+export { RECORDED as W05 } from "./recorded/client.ts";
 export { PRESPLIT as W06 } from "./presplit.ts";
 export { SPLITS as W07 } from "./splitter.ts";
 export { COLLECTORS as W08 } from "./collector.ts";

@@ -60,7 +60,7 @@ function specificationClient(context: ClientContext<Params>): Client {
   });
 }
 
-function specificationAudit({ world, node, name }: ClientContext): Audit {
+export function specificationAudit({ world, node, name }: ClientContext): Audit {
   const client = asyncClient(world, node, name, async (ports) => {
     const library = libraryOf(world, ports);
     await clearLocks(world, ports, library.cluster, audit);

@@ -8,7 +8,7 @@ import * as kv from "../../engine/protocol/gen/kvrpcpb.ts";
 import { step } from "../../engine/store/index.ts";
 import { below, pick, type Random } from "../../sim/base/random.ts";
 import { decodeResult, limit, rowsOf, tableScan } from "../../sim/workloads/table/plans.ts";
-import { drawQuery } from "../../sim/workloads/table/queries.ts";
+import { drawQuery } from "./table-queries.ts";
 import { rangesAfter } from "../../sim/workloads/table/run-query.ts";
 import { decodeRow, keyOfRow } from "../../sim/workloads/table/schema.ts";
 import { suite } from "../harness.ts";

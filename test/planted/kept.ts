@@ -16,7 +16,7 @@ export const CANARIES: readonly (readonly [check: string, id: string])[] = [
   ["linearizability", "S16"],
   ["durability", "S01"],
   ["whole transfers", "T21"],
-  ["isolation by timestamps", "T01"],
+  ["specification", "T01"],
   ["convergence", "R07"],
 ];
 

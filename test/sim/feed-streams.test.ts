@@ -20,7 +20,7 @@ async function violationOf(knowsExpiry: boolean, event: Event["event"]): Promise
     receive: () => Promise.resolve({ ok: true, reply }),
     cancel: () => undefined,
   };
-  const stream = checkedStream(world, { deliveries: [] }, "test", given);
+  const stream = checkedStream(world, "test", given);
   stream.send(ChangeDataRequest.make({ ...ids, knowsExpiry }));
   await stream.receive();
   return world.checks.violation?.text ?? "none";

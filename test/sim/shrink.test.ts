@@ -207,7 +207,7 @@ test("whoever stops it gets what was found so far, also where no run ever ends",
 test("failures are the same by their check, and by their words where a check stands for many", () => {
   const one = { check: "durability", text: "key a is gone" };
   assert.is(signatureOf(one), signatureOf({ ...one, text: "key b holds 7" }));
-  assert.is.not(signatureOf(one), signatureOf({ ...one, check: "versions" }));
+  assert.is.not(signatureOf(one), signatureOf({ ...one, check: "records" }));
   const asserted = { check: "assertions", text: "store 1: an assertion failed: term 7 is new" };
   const again = { ...asserted, text: "store 3: an assertion failed: term 12 is new" };
   assert.is(signatureOf(asserted), signatureOf(again));

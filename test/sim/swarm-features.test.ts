@@ -3,8 +3,6 @@ import * as assert from "uvu/assert";
 import { manyRegions } from "../../scenarios/scale.ts";
 import { swarmTransactions } from "../../scenarios/swarm.ts";
 import { DEFAULT_OPTIONS } from "../../sim/build.ts";
-import { collectedVersions } from "../../sim/checkers/version-archive.ts";
-import type { StoredVersion } from "../../sim/checkers/versions.ts";
 import { featuresText } from "../../sim/frontends/batch/features.ts";
 import { createDecisionLog } from "../../sim/base/decisions/decision-log.ts";
 import { decisionsOf } from "../../sim/base/decisions/decisions.ts";
@@ -89,26 +87,6 @@ test("a summary counts the runs in which features happened, alone and in pairs",
   assert.match(text, "2 of 3 pairs of features happened in one run; rarest: GC + merges (0)");
   assert.match(text, /\(0\)\nnever met: GC \+ merges\n\n$/);
   assert.is(featuresText(featureTally({})), "");
-});
-
-test("the version archive replaces only what GC may remove", () => {
-  const types = ["put", "put", "lock", "delete", "put"] as const;
-  const all = types.map((type, i): StoredVersion => ({
-    key: "k",
-    type,
-    startTs: 0n,
-    commitTs: BigInt(i + 1),
-    numbers: [],
-  }));
-  const replaced = (stored: readonly StoredVersion[], safePoint: bigint): string =>
-    collectedVersions(all, stored, safePoint)
-      .map(({ commitTs }) => commitTs)
-      .join();
-  assert.is(replaced([], 0n), "");
-  assert.is(replaced([], 3n), "3,1", "the put that is visible at the safe point must stay");
-  assert.is(replaced([], 4n), "4,3,2,1");
-  assert.is(replaced(all.slice(0, 1), 4n), "3,2", "a delete must stay while it hides a put");
-  assert.is(replaced(all, 5n), "");
 });
 
 test("a workload gets the number of regions that it asks for", async () => {

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
-import type { Access, Transaction } from "../../sim/checkers/transactions/history.ts";
+import type { Access, Transaction } from "../histories/history.ts";
 import { anomaliesOf } from "../cluster/partitions/lists.ts";
 import { suite } from "../harness.ts";
 import {

@@ -5,7 +5,7 @@
 import { createHash } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import type { History } from "../../sim/checkers/transactions/history.ts";
+import type { History } from "../histories/history.ts";
 
 /** Is part of every value. */
 export const MARKER = "PlainSoakValue";

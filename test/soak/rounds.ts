@@ -6,7 +6,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { composeTimestamp, physicalOf, Timestamp } from "../../engine/base/timestamp.ts";
 import type { TxnClient } from "../../runtime/client/index.ts";
-import { describeTransaction } from "../../sim/checkers/transactions/history.ts";
+import { describeTransaction } from "../histories/history.ts";
 import type { Tally } from "../clients/tally.ts";
 import { HOSTS, STORES } from "../cluster/partitions/cluster.ts";
 import { type Batch, batchesOf } from "./batches.ts";

@@ -1,15 +1,13 @@
 /**
- * Checks each segment of a log backup, when it is stored, against what the backup's streams have
- * received, and each move of its GC barrier against what is stored.
+ * Checks each segment of a log backup, when it is stored, against the version archive and what the
+ * backup's streams have resolved, and each move of its GC barrier against what is stored.
  */
-import { escaped, inRange, type Key } from "../../../engine/base/bytes.ts";
+import { escaped, inRange } from "../../../engine/base/bytes.ts";
 import { openChain } from "../../../engine/client/backup/chain.ts";
-import type { Entry } from "../../../engine/client/backup/entries.ts";
 import {
   changesOf,
   commitTsOf,
   readSegment,
-  type Segment,
   timestampKey,
   userKeyOf,
 } from "../../../engine/client/backup/log-segment.ts";
@@ -19,8 +17,8 @@ import { encodeKey } from "../../../engine/mvcc/keys.ts";
 import type { PdCall } from "../../../engine/protocol/services.ts";
 import { type ClientKeyspace, clientKeyspace } from "../../cluster/keyspaces.ts";
 import type { World } from "../../kernel/world.ts";
-import { type Delivery, isSame } from "../feed.ts";
-import { checkedStream } from "../feed-streams.ts";
+import { Delivery } from "../feed.ts";
+import { subscriptionsOf } from "../feed-streams.ts";
 import { barrierScopeProblem, transactionSafePoint } from "../safe-points.ts";
 import { passed, violated } from "../verdict.ts";
 import { unresolvedKey } from "./resolved-ranges.ts";
@@ -32,7 +30,6 @@ export class LogBackupSteps {
   readonly #directory: Directory;
   readonly #digest: Digest;
   readonly #keyspace: ClientKeyspace;
-  readonly #subscriptions: Delivery[] = [];
   /** The end of the last segment. */
   #storedTs: bigint | undefined;
 
@@ -47,13 +44,10 @@ export class LogBackupSteps {
   /** The ports that the backup must use. */
   observe(ports: Ports): Ports {
     const { transport } = ports;
-    const received = { deliveries: this.#subscriptions };
     return {
       ...ports,
       transport: {
         ...transport,
-        feed: (address) =>
-          checkedStream(this.#world, received, this.#name, transport.feed!(address)),
         pd: (endpoint, call, options) => {
           this.#checkBarrier(call);
           return transport.pd(endpoint, call, options);
@@ -89,33 +83,25 @@ export class LogBackupSteps {
     this.#storedTs = to;
     if (from !== previous) return `begins at ${from}, and the log ended at ${previous}`;
     const { prefixed, encodedRange } = this.#keyspace;
-    const stored = new Map<string, Entry>();
-    for await (const chunk of changesOf(backup, segment, timestampKey(to + 1n), this.#digest))
-      for (const entry of chunk)
-        stored.set(`${commitTsOf(entry)}/${prefixed(userKeyOf(entry))}`, entry);
+    const range = encodedRange(backup);
+    const delivery = new Delivery(this.#world, this.#name, "", range, from);
+    for await (const chunk of changesOf(backup, segment, timestampKey(to + 1n), this.#digest)) {
+      for (const entry of chunk) {
+        const key = prefixed(userKeyOf(entry));
+        // The scan that closes a gap is stored as changes.
+        if (gaps.map(encodedRange).some(({ start, end }) => inRange(encodeKey(key), start, end)))
+          continue;
+        const change = { key, value: entry.value, expiresAtMs: entry.expiresAt ?? 0 };
+        const problem = delivery.deliver(commitTsOf(entry), change);
+        if (problem !== undefined) return problem[1];
+      }
+    }
     if (gaps.some(({ start, end }) => start === backup.start && end === backup.end))
       return undefined;
-    const key = unresolvedKey(this.#subscriptions, encodedRange(backup), from, to);
+    const key = unresolvedKey(subscriptionsOf(this.#world, this.#name), range, from, to);
     if (key !== undefined)
       return `ends at ${to}, which no store has resolved for "${escaped(key)}"`;
-    return this.#difference(segment, stored);
-  }
-
-  #difference({ from, to, gaps }: Segment, stored: ReadonlyMap<string, Entry>): string | undefined {
-    const { prefixed, encodedRange } = this.#keyspace;
-    const received = new Map(
-      this.#subscriptions
-        .flatMap(({ changes }) => [...changes])
-        .filter(([, { commitTs }]) => commitTs > from && commitTs <= to),
-    );
-    for (const id of new Set([...received.keys(), ...stored.keys()])) {
-      const [change, entry] = [received.get(id), stored.get(id)];
-      const key = encodeKey(change?.key ?? prefixed(userKeyOf(entry!)));
-      if (gaps.map(encodedRange).some(({ start, end }) => inRange(key, start, end))) continue;
-      if (change === undefined || entry === undefined || !isSame(change.value, entry.value))
-        return `differs from what was received in the change ${escaped(id as Key)}`;
-    }
-    return undefined;
+    return delivery.advance(to, gaps.map(encodedRange))?.[1];
   }
 
   #report(problem: string | undefined): void {

@@ -7,7 +7,8 @@ import { MAX_TIMESTAMP } from "../../../engine/base/timestamp.ts";
 import type { PdCall } from "../../../engine/protocol/services.ts";
 import { watchedKeyspace } from "../../cluster/keyspaces.ts";
 import type { World } from "../../kernel/world.ts";
-import type { Delivery, FeedChecker } from "../feed.ts";
+import type { Delivery } from "../feed.ts";
+import { subscriptionsOf } from "../feed-streams.ts";
 import { passed, violated } from "../verdict.ts";
 import { unresolvedKey } from "./resolved-ranges.ts";
 import { barrierScopeProblem, transactionSafePoint } from "../safe-points.ts";
@@ -21,12 +22,10 @@ interface Hold {
 
 export class WatchSteps {
   readonly #world: World;
-  readonly #checker: FeedChecker;
   readonly #holds = new Map<Delivery, Hold>();
 
-  constructor(world: World, checker: FeedChecker) {
+  constructor(world: World) {
     this.#world = world;
-    this.#checker = checker;
   }
 
   onPdCall({ method, request }: PdCall): void {
@@ -50,10 +49,7 @@ export class WatchSteps {
     if (this.#holds.get(watch)?.isPassed === true)
       return fail(`stood at ${resolvedTs} when its GC barrier was moved past it or removed`);
     this.#holds.set(watch, { position, untilUs: heldUntilUs, isPassed: false });
-    const subscriptions = this.#checker.deliveries.filter(
-      (one) => one.client === client && one.startedUs === undefined,
-    );
-    const key = unresolvedKey(subscriptions, range, resolvedTs, position);
+    const key = unresolvedKey(subscriptionsOf(this.#world, client), range, resolvedTs, position);
     if (key === undefined) passed(this.#world, "watch steps");
     else fail(`advances to ${position}, which no store has resolved for "${escaped(key)}"`);
   }

@@ -8,7 +8,14 @@ import type { Ticket } from "../../../engine/base/ids.ts";
 import type { TikvReply } from "../../../engine/protocol/services.ts";
 import type { Replica } from "../../../engine/region/replica.ts";
 import type { StoreState } from "../../../engine/store/state.ts";
-import { type StoreStep, type Problem, verify, replicaIn } from "./step.ts";
+import {
+  type StoreStep,
+  type Problem,
+  verify,
+  replicaIn,
+  unjudged,
+  SEVERAL_INPUTS,
+} from "./step.ts";
 import type { Wait } from "../../../engine/concurrency/deadlock.ts";
 import type { Waiter } from "../../../engine/concurrency/wait-queues.ts";
 
@@ -16,9 +23,11 @@ export function checkLockWaits(step: StoreStep): void {
   const { before, after } = step;
   if (before.deadlock.detector.graph !== after.deadlock.detector.graph)
     verify(step, "lock manager", cycleProblem(step));
-  if (step.inputs.length > 1 || step.after.disk.failure !== undefined) return;
-  if (before.scheduler.waitQueues !== after.scheduler.waitQueues)
-    verify(step, "lock manager", waitersProblem(step));
+  if (step.after.disk.failure !== undefined) return;
+  const hasChanged = before.scheduler.waitQueues !== after.scheduler.waitQueues;
+  if (step.inputs.length > 1)
+    return void (hasChanged && unjudged(step, "lock manager", SEVERAL_INPUTS));
+  if (hasChanged) verify(step, "lock manager", waitersProblem(step));
   const [input] = step.inputs;
   if (input?.type !== "received" || input.message.type !== "detector" || !step.before.disk.opened)
     return;

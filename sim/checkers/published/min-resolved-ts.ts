@@ -33,7 +33,7 @@ export function checkMinResolvedTs(step: StoreStep, reported: bigint): void {
   if (isTooLow) verify(step, "resolved ts", `reports ${reported}, which is below every safe ts`);
 }
 
-/** Records the greatest minimum that PD has shown, for `checkNewCommits`. */
+/** Records the greatest minimum that PD has shown, for `safe-timestamps.ts`. */
 export function recordMinResolvedTs({ world, before, after }: PlacementStep): void {
   const published = publishedOf(world);
   if (isRecovering(after.catalog)) published.mayHaveLostCommits = true;

@@ -11,7 +11,7 @@ import { checkConfigurationChange } from "./configuration-changes.ts";
 import { recordSyncs, checkDurableIndexes, checkAppliedIndex } from "./durable-indexes.ts";
 import { checkPlacementSafePoints, checkStoreSafePoints } from "./gc-bounds.ts";
 import { checkLeader } from "./leader.ts";
-import { checkLeaseRead } from "./lease-reads.ts";
+import { checkNeedlessReadIndex } from "./lease-reads.ts";
 import { checkLockWaits, checkLockReply } from "./lock-waits.ts";
 import { checkMemoryLocks } from "./memory-locks.ts";
 import { recordRaftMessage, checkRaftMessage } from "./raft-messages.ts";
@@ -19,10 +19,18 @@ import { checkDuplicateDetection, checkPlacementReads } from "./read-floors.ts";
 import { checkRegion, checkStoreMessage, checkRegionHeartbeat } from "./regions.ts";
 import { recordRequests, checkReply, checkAllAnswered, isSingleRequest } from "./requests.ts";
 import { checkMinResolvedTs, recordMinResolvedTs } from "./min-resolved-ts.ts";
-import { checkResolvedTs, checkSharedTs, checkNewCommits } from "./resolved-ts.ts";
+import { checkResolvedTs, checkSharedTs, checkOwnSafeTs } from "./resolved-ts.ts";
 import { checkScheduler } from "./scheduler.ts";
 import { groupRecord, processRecord } from "./state.ts";
-import { type StoreStep, type PlacementStep, type Step, type PeerStep, replicaIn } from "./step.ts";
+import {
+  type StoreStep,
+  type PlacementStep,
+  type Step,
+  type PeerStep,
+  replicaIn,
+  unjudged,
+  CHANGED,
+} from "./step.ts";
 import { checkWithdrawals, recordSupport } from "./support.ts";
 import { checkVotes } from "./votes.ts";
 import { checkAccounting } from "../resources/accounting.ts";
@@ -68,6 +76,7 @@ export function observeStore(
   checkLockWaits(step);
   checkStoreSafePoints(step);
   checkSharedTs(step);
+  checkOwnSafeTs(step, changes);
   checkIdleTick(step);
   for (const effect of effects) checkStoreEffect(step, effect);
   for (const [previous, replica] of changes) {
@@ -80,7 +89,7 @@ export function observeStore(
     checkEntrySizes(step, old, replica);
     checkSnapshotWork(step, old, replica);
     if (isSingleRequest(step) && old.raft.reads !== replica.raft.reads)
-      checkLeaseRead(step, old, false);
+      checkNeedlessReadIndex(step, old);
   }
   if (after.disk.failure !== undefined) return checkAllAnswered(step);
   if (!after.disk.opened || !isAuditDue(step, after.config.region.raft.heartbeatMs)) return;
@@ -124,7 +133,8 @@ function checkMessage(step: StoreStep, envelope: StoreMessage): void {
       replicaIn(step.before, region)?.raft,
       step.machine.seen.get(region)?.raft,
     );
-    if (peer !== undefined) checkRaftMessage(peer, to, message);
+    if (peer === undefined) unjudged(step, "Raft progress", CHANGED);
+    else checkRaftMessage(peer, to, message);
   } else if (envelope.type === "safe_timestamps") {
     for (const resolved of envelope.regions) checkResolvedTs(step, resolved);
   } else checkStoreMessage(step, envelope);
@@ -189,7 +199,5 @@ function checkPeer(peer: PeerStep | undefined): void {
   checkRaftWork(peer);
   checkInputIsHandled(peer);
   checkDurableIndexes(peer);
-  if (peer.after.commit <= peer.group.commit) return;
-  checkNewCommits(peer);
-  peer.group.commit = peer.after.commit;
+  peer.group.commit = Math.max(peer.group.commit, peer.after.commit);
 }

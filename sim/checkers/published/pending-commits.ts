@@ -13,7 +13,7 @@ import type { TikvCall } from "../../../engine/protocol/services.ts";
 import type { Replica } from "../../../engine/region/replica.ts";
 import type { StoreState } from "../../../engine/store/state.ts";
 import type { OpenRequest, TimestampedRead } from "./state.ts";
-import { replicaIn, type StoreStep, verify } from "./step.ts";
+import { replicaIn, type StoreStep, verify, unjudged, CHANGED } from "./step.ts";
 
 export const isTimestamped = (call: TikvCall): call is TimestampedRead =>
   call.method === "KvGet" ||
@@ -35,9 +35,9 @@ export function checkPendingCommits(
   request: OpenRequest,
 ): void {
   const ts = timestampOf(call);
-  if (replica.raft.term !== request.term) return;
+  if (replica.raft.term !== request.term) return void unjudged(step, "pending commits", CHANGED);
   const leader = leaderOf(step, replica);
-  if (leader === undefined) return;
+  if (leader === undefined) return void unjudged(step, "pending commits", "the leader is gone");
   // A read of the latest version raises no `max_ts`, so only earlier writes concern it.
   const isLatest = ts === MAX_TIMESTAMP;
   if (isLatest ? leader !== step.after || !hasArrivedIn(step, call) : ts > request.issuedTs) return;

@@ -11,7 +11,7 @@ import { isMergeSource } from "../../../engine/region/merge/state.ts";
 import type { Replica } from "../../../engine/region/replica.ts";
 import { isSynced } from "../../../engine/store/timestamps/max-ts.ts";
 import type { OpenRequest } from "./state.ts";
-import { replicaIn, type StoreStep, verify } from "./step.ts";
+import { replicaIn, type StoreStep, verify, unjudged, CHANGED } from "./step.ts";
 
 /** These are also rejected by the target of a merge, and after a change of members. */
 const EPOCH_CHANGES: ReadonlySet<TikvCall["method"]> = new Set([
@@ -29,7 +29,7 @@ export function checkRegionError(
   const context = (call.request as { readonly context?: Context }).context;
   if (error === undefined || context === undefined || EPOCH_CHANGES.has(call.method)) return;
   const replica = steadyReplica(step, context.regionId);
-  if (replica === undefined) return;
+  if (replica === undefined) return void unjudged(step, "region errors", CHANGED);
   const isEarly =
     error.readIndexNotReady?.reason.includes("timed out") === true &&
     step.nowMs - arrivedMs < step.after.config.region.readTimeoutMs;

@@ -7,7 +7,16 @@ import type { StoreMessage } from "../../../engine/region/types.ts";
 import { tableFile } from "../../../engine/storage/table/file.ts";
 import { checkIngestAck, checkIngestProposals } from "../staging.ts";
 import { groupRecord, responsesOf } from "./state.ts";
-import { type StoreStep, type Problem, verify, replicaIn, flushedIndex } from "./step.ts";
+import {
+  type StoreStep,
+  type Problem,
+  verify,
+  replicaIn,
+  flushedIndex,
+  unjudged,
+  CHANGED,
+  SEVERAL_INPUTS,
+} from "./step.ts";
 import { membersText, rangeText } from "../../base/trace/region-text.ts";
 
 export function checkRegion(step: StoreStep, before: Replica | undefined, after: Replica): void {
@@ -84,7 +93,7 @@ export function checkStoreMessage(step: StoreStep, message: StoreMessage): void 
     checkIngestAck(step, message);
   } else if ("region" in message && "from" in message) {
     const replica = replicaIn(step.after, message.region);
-    if (replica?.peer.id !== message.from) return;
+    if (replica?.peer.id !== message.from) return void unjudged(step, "store reports", CHANGED);
     verify(step, "store reports", messageProblem(step, replica, message), message.region);
   }
 }
@@ -101,9 +110,10 @@ function messageProblem(step: StoreStep, replica: Replica, message: StoreMessage
       return isLarge ? `sends a snapshot chunk of ${bytes.length} bytes` : undefined;
     }
     case "snapshot_ack":
+      if (message.status !== "done" || raft.commit >= message.index || incoming?.complete === true)
+        return undefined;
       // A later input of the step may have replaced the snapshot.
-      if (message.status !== "done" || step.inputs.length > 1) return undefined;
-      if (raft.commit >= message.index || incoming?.complete === true) return undefined;
+      if (step.inputs.length > 1) return unjudged(step, "store reports", SEVERAL_INPUTS);
       return `acknowledges a snapshot at ${message.index} that it does not have`;
     case "merge_ready":
       if (
@@ -137,7 +147,8 @@ function heartbeatProblem(
 ): Problem {
   const before = replicaIn(step.before, id)?.raft;
   const after = replicaIn(step.after, id)?.raft;
-  if (before?.term !== term || after?.term !== term) return undefined;
+  if (before?.term !== term || after?.term !== term)
+    return unjudged(step, "store reports", CHANGED);
   if (after.vote !== leader?.id) return `reports to PD as leader of term ${term}, which it is not`;
   for (const { peer, heardMs } of before.peers) {
     const isTracked = after.peers.some((other) => other.peer === peer);

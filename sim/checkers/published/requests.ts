@@ -8,15 +8,16 @@ import { isRawOnly } from "../../../engine/raw/keys.ts";
 import { epochOf } from "../../../engine/region/descriptor.ts";
 import type { Replica } from "../../../engine/region/replica.ts";
 import type { StoreState } from "../../../engine/store/state.ts";
-import { checkLeaseRead } from "./lease-reads.ts";
+import { checkLocalRead } from "./lease-reads.ts";
 import { checkPendingCommits, isTimestamped, timestampOf } from "./pending-commits.ts";
 import { checkFloor } from "./read-floors.ts";
 import { checkRegionError } from "./region-errors.ts";
 import { safeTsIn } from "./resolved-ts.ts";
 import { checkMaxTsOfWrite, protectedTs } from "./scheduler.ts";
 import { type OpenRequest, groupRecord, type TimestampedRead, publishedOf } from "./state.ts";
-import { type StoreStep, verify, replicaIn } from "./step.ts";
+import { type StoreStep, verify, replicaIn, unjudged, CHANGED, SEVERAL_INPUTS } from "./step.ts";
 import { checkTouchedKeys } from "./touched-keys.ts";
+import { checkRead } from "../reads.ts";
 import { checkPageSize } from "../resources/sizes.ts";
 
 const RECENT_READS = 32;
@@ -51,20 +52,30 @@ export function checkReply(step: StoreStep, ticket: Ticket, reply: TikvReply | u
     if (ticket >= step.machine.nextTicket) return;
     return verify(step, "accounting", `answers request ${ticket} (${reply?.method}) twice`);
   }
-  const { call, commit } = request;
   if (reply !== undefined) {
     checkRegionError(step, request, reply);
     checkMaxTsOfWrite(step, request, reply);
-    checkTouchedKeys(step, ticket, call, reply);
+    checkTouchedKeys(step, ticket, request.call, reply);
+    if (returnsData(reply)) checkReadBounds(step, request, reply);
+    checkRead(
+      step.world,
+      { store: step.machine.name, issuedTs: request.issuedTs },
+      request.call,
+      reply,
+    );
   }
+}
+
+function checkReadBounds(step: StoreStep, request: OpenRequest, reply: TikvReply): void {
+  const { call, commit } = request;
   const context = contextOf(call);
-  if (context === undefined || reply === undefined || !returnsData(reply)) return;
+  if (context === undefined) return;
   // A store without transactions has no locks, and says so without reading.
   if (call.method === "KvScanLock" && isRawOnly(step.after.config.region.raw)) return;
   checkPageSize(step, call, reply);
   const replica = replicaIn(step.after, context.regionId);
   if (replica === undefined || epochOf(replica.region).version !== context.regionEpoch?.version)
-    return;
+    return void unjudged(step, "read index", CHANGED);
   // Above its safe ts, a leader may serve a stale read by the rules of a normal one.
   const isStale =
     context.staleRead &&
@@ -73,7 +84,7 @@ export function checkReply(step: StoreStep, ticket: Ticket, reply: TikvReply | u
     !(request.isAtLeader && timestampOf(call) > safeTsIn(step.after, replica));
   if (!isStale) {
     checkFloor(step, call.method, replica.applied, commit, context.regionId);
-    if (isSingleRequest(step)) checkLeaseRead(step, replica, true);
+    checkLocalRead(step, call, context, replica);
   }
   if (isTimestamped(call)) checkReadTs(step, replica, call, request, isStale);
 }
@@ -115,6 +126,7 @@ function checkReadTs(
   // A stale read may have been served before its replica lost its safe ts.
   if (context?.staleRead !== true || isSingleRequest(step))
     checkPendingCommits(step, replica, call, request);
+  else unjudged(step, "pending commits", SEVERAL_INPUTS);
   if (ts > issuedTs) return;
   const { readTs, recentReads } = groupRecord(step.world, id);
   const { timestamps } = step.after;

@@ -1,9 +1,7 @@
 /**
  * What the checkers of published values remember (sim/checkers/README.md). All of it is mutable.
  */
-import type { Key } from "../../../engine/base/bytes.ts";
 import type { Ticket } from "../../../engine/base/ids.ts";
-import type { KeyRange } from "../../../engine/base/range.ts";
 import type { PlacementState } from "../../../engine/placement/state.ts";
 import type { TikvCall } from "../../../engine/protocol/services.ts";
 import type { StorageState } from "../../../engine/storage/state.ts";
@@ -29,9 +27,6 @@ export interface Published {
   txnSafePoint: bigint;
   /** The greatest `min-resolved-ts` that PD has shown. */
   minResolvedTs: bigint;
-  /** The latest resolved timestamps and commits of all regions, to compare them across splits. */
-  readonly resolvedRanges: (TimestampAt & KeyRange)[];
-  readonly commits: CommitAt[];
   /** After unsafe recovery, a transaction may commit a key for the second time. */
   mayHaveLostCommits: boolean;
 }
@@ -49,20 +44,8 @@ export interface GroupRecord {
   readonly readTs: Map<number, bigint>;
   /** The latest reads above their store's `max_ts`. These bind only commits of their own keys. */
   readonly recentReads: TimestampedRead[];
-  /** The latest resolved timestamps, and the latest entries with their least commit timestamp. */
-  readonly resolved: TimestampAt[];
-  readonly commits: TimestampAt[];
-}
-
-export interface TimestampAt {
-  readonly version: number;
-  readonly index: number;
-  readonly ts: bigint;
-}
-
-export interface CommitAt extends TimestampAt {
-  /** As it is stored. */
-  readonly key: Key;
+  /** The last resolved timestamp that was checked. */
+  resolved: object | undefined;
 }
 
 /** What a peer has sent in one term: its vote, and the greatest values that it has acknowledged. */
@@ -112,8 +95,6 @@ export const publishedOf: PerRun<Published> = perRun(() => ({
   issuedIds: new Set(),
   txnSafePoint: 0n,
   minResolvedTs: 0n,
-  resolvedRanges: [],
-  commits: [],
   mayHaveLostCommits: false,
 }));
 
@@ -128,8 +109,7 @@ export function groupRecord(world: World, region: number): GroupRecord {
       epochs: new Map(),
       readTs: new Map(),
       recentReads: [],
-      resolved: [],
-      commits: [],
+      resolved: undefined,
     };
     published.groups.set(region, group);
   }

@@ -14,7 +14,7 @@ import type { Replica } from "../../../engine/region/replica.ts";
 import type { StoreState } from "../../../engine/store/state.ts";
 import type { StoreEffect, StoreInput } from "../../../engine/store/types.ts";
 import type { World, StoreMachine, PlacementMachine } from "../../kernel/world.ts";
-import { type CheckName, passed, violated } from "../verdict.ts";
+import { type CheckName, passed, skipped, violated } from "../verdict.ts";
 import type { GroupRecord, ProcessRecord } from "./state.ts";
 
 interface Observed<Server, State, Input, Effect> {
@@ -61,6 +61,17 @@ export function verify(
   const about = { nodes: [machine.name], ...(region === undefined ? {} : { group: region }) };
   violated(world, check, `${machine.name}${where} ${problem}`, about);
 }
+
+/** Why a check of a step cannot judge. */
+export const SEVERAL_INPUTS = "the step has several inputs";
+export const CHANGED = "the replica has changed meanwhile";
+
+/** Counts an exit of a check without a verdict. */
+export const unjudged = (
+  { world }: Pick<Step, "world">,
+  check: CheckName,
+  reason: string,
+): Problem => skipped(world, check, reason);
 
 export const replicaIn = ({ replicas }: StoreState, region: number): Replica | undefined =>
   idMap.get(replicas.byId, region);

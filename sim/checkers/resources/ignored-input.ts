@@ -2,31 +2,57 @@
 import { termAt } from "../../../engine/raft/log.ts";
 import type { Progress } from "../../../engine/raft/progress.ts";
 import type { RaftMessage } from "../../../engine/raft/types.ts";
-import { type Step, type PeerStep, type Problem, verify } from "../published/step.ts";
+import {
+  type Step,
+  type PeerStep,
+  type Problem,
+  verify,
+  unjudged,
+  SEVERAL_INPUTS,
+} from "../published/step.ts";
 
 type Message<Type> = Extract<RaftMessage, { type: Type }>;
 
 export function checkInputIsHandled(peer: PeerStep): void {
   const { step, region, before, after } = peer;
-  if (step.inputs.length > 1 || before.term !== after.term) return;
-  const [input] = step.inputs;
-  if (input?.type === "tick" && after.role === "leader")
+  if (before.term !== after.term) return;
+  const isAlone = step.inputs.length === 1;
+  if (isAlone && step.inputs[0]!.type === "tick" && after.role === "leader")
     return verify(step, "stalled work", handOverProblem(peer), region);
-  if (input?.type !== "received" || input.message.type !== "raft" || !("region" in input.message))
-    return;
-  const { from, to, message } = input.message;
-  if (to !== after.config.id || message.term !== after.term || before.role !== after.role) return;
-  const problem =
-    after.role === "leader"
-      ? leaderProblem(peer, from, message)
-      : followerProblem(peer, from, message);
-  verify(
-    step,
-    "stalled work",
-    problem && `${problem} after a ${message.type} from peer ${from}`,
-    region,
-  );
+  for (const input of step.inputs) {
+    if (input.type !== "received" || input.message.type !== "raft" || !("region" in input.message))
+      continue;
+    const { from, to, message } = input.message;
+    if (to !== after.config.id || message.term !== after.term || before.role !== after.role)
+      continue;
+    if (!isAlone && !(hasLastingEffect(message) && isSteady(peer))) {
+      unjudged(step, "stalled work", SEVERAL_INPUTS);
+      continue;
+    }
+    const judge = after.role === "leader" ? leaderProblem : followerProblem;
+    const problem = judge(peer, from, message);
+    verify(
+      step,
+      "stalled work",
+      problem && `${problem} after a ${message.type} from peer ${from}`,
+      region,
+    );
+  }
 }
+
+/** No other input of the step can undo what these must do. */
+const hasLastingEffect = (message: RaftMessage): boolean =>
+  message.type === "append_response"
+    ? !message.rejected
+    : message.type !== "timeout_now" &&
+      message.type !== "snapshot" &&
+      message.type !== "snapshot_request";
+
+/** Otherwise an earlier input of the step may have made the peer ignore messages. */
+const isSteady = ({ step, before, after }: PeerStep): boolean =>
+  before.restoring === after.restoring &&
+  before.dataLost === after.dataLost &&
+  !("disk" in step.after && step.after.disk.failure !== undefined);
 
 function followerProblem(
   { step, before, after }: PeerStep,
@@ -56,7 +82,9 @@ function followerProblem(
         previousIndex <= before.commit || termAt(before.log, previousIndex) === previousTerm;
       if (matches && termAt(after.log, last.index) !== last.term)
         return "does not append matching entries";
-      return termAt(before.log, last.index) === last.term && after.log !== before.log
+      return step.inputs.length === 1 &&
+        termAt(before.log, last.index) === last.term &&
+        after.log !== before.log
         ? "rewrites matching entries"
         : undefined;
     }
@@ -87,6 +115,9 @@ function leaderProblem(peer: PeerStep, from: number, message: RaftMessage): Prob
   if (progress.heardMs < step.nowMs) return "does not note the contact";
   if (progress.echoedMs < message.sentAt && message.sentAt <= step.nowMs)
     return "does not renew its lease";
+  if (message.type === "append_response" && !message.rejected && progress.matched < message.index)
+    return "does not raise its match index";
+  if (step.inputs.length > 1) return undefined;
   if (message.type === "append_response") return responseProblem(peer, old, progress, message);
   const lags =
     old.state !== "snapshot" && old.matched < before.log.last && old.next > before.log.base;
@@ -110,7 +141,6 @@ function responseProblem(
     const limit = Math.max(old.matched + 1, Math.min(index, hintIndex + 1));
     return progress.next > limit && !after.dataLost ? "does not lower its next index" : undefined;
   }
-  if (progress.matched < index) return "does not raise its match index";
   if (progress.state === "snapshot" && index >= after.log.base) return "still waits for a snapshot";
   const isReady = after.transfer?.to === old.peer && index === before.log.last;
   return isReady && !sends(step, old.peer, "timeout_now")

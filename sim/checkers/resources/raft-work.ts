@@ -7,7 +7,15 @@ import { termAt } from "../../../engine/raft/log.ts";
 import type { Progress } from "../../../engine/raft/progress.ts";
 import type { RaftState } from "../../../engine/raft/state.ts";
 import type { RaftMessage } from "../../../engine/raft/types.ts";
-import { type PeerStep, type Problem, verify, receivedBy, isQuorum } from "../published/step.ts";
+import {
+  type PeerStep,
+  type Problem,
+  verify,
+  receivedBy,
+  isQuorum,
+  unjudged,
+  SEVERAL_INPUTS,
+} from "../published/step.ts";
 import { probeProblem } from "./probes.ts";
 
 export function checkRaftWork(peer: PeerStep): void {
@@ -22,7 +30,7 @@ export function checkRaftWork(peer: PeerStep): void {
 
 export function checkMessageIsNeeded(peer: PeerStep, to: number, message: RaftMessage): void {
   const { step, region, before, after } = peer;
-  if (step.inputs.length > 1) return;
+  if (step.inputs.length > 1) return checkBesideOtherInputs(peer, to, message);
   const problem = probeProblem(peer, to, message);
   if (problem !== undefined) return verify(step, "redundant work", problem, region);
   if (message.type === "vote_response" && !message.granted) {
@@ -31,6 +39,29 @@ export function checkMessageIsNeeded(peer: PeerStep, to: number, message: RaftMe
     verify(step, "redundant work", needlessMessage(peer, to, message), region);
   }
 }
+
+/** A tick may find a heartbeat due that an earlier input has moved, and a response ends a wait. */
+function checkBesideOtherInputs(peer: PeerStep, to: number, message: RaftMessage): void {
+  const { step, region, before, after } = peer;
+  const isSteady =
+    before.role === "leader" && after.role === "leader" && before.term === after.term;
+  const isJudged =
+    message.type === "heartbeat_request"
+      ? !step.inputs.some(({ type }) => type === "tick") && before.transfer === after.transfer
+      : message.type === "append_request" &&
+        pendingSnapshot(before, to) === pendingSnapshot(after, to);
+  if (isSteady && isJudged)
+    verify(step, "redundant work", needlessMessage(peer, to, message), region);
+  else if (
+    message.type.endsWith("_request") ||
+    message.type === "vote_response" ||
+    ("rejected" in message && message.rejected)
+  )
+    unjudged(step, "redundant work", SEVERAL_INPUTS);
+}
+
+const pendingSnapshot = ({ peers }: RaftState, to: number): number | undefined =>
+  peers.find(({ peer }) => peer === to)?.pendingSnapshot;
 
 function needlessMessage(
   { step, before, after }: PeerStep,

@@ -7,7 +7,7 @@ import {
   neverReached,
 } from "../../cluster/coverage-points.ts";
 import type { Summary } from "./summary.ts";
-import { formatNumber } from "./table.ts";
+import { formatNumber, formatTable } from "./table.ts";
 import { displayName } from "../../base/labels.ts";
 
 export function coverageCountsOf(summaries: readonly Summary[]): CoverageCounts {
@@ -42,6 +42,17 @@ export const undecidedText = (histories: number): string =>
   histories === 0
     ? ""
     : `${formatNumber(histories)} key histories exceeded the linearizability search budget\n`;
+
+/** How often checks returned without judging: the `most` frequent reasons. */
+export function skipsText(
+  skips: Iterable<readonly [string, number]>,
+  most: number = Infinity,
+): string {
+  const sum = new Map<string, number>();
+  for (const [reason, times] of skips) sum.set(reason, (sum.get(reason) ?? 0) + times);
+  const rows = [...sum].sort(([, a], [, b]) => b - a).slice(0, most);
+  return rows.length === 0 ? "" : formatTable(["checks that could not judge", "times"], rows);
+}
 
 /** Says how many runs were stalled or extended (`safety-phase.ts`), if any were. */
 export const stalledText = (runs: number, stalled: number, extended: number): string =>

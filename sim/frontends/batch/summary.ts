@@ -68,6 +68,8 @@ export interface Summary extends RunName, Progress {
   readonly undecided: number;
   /** How often each coverage point was reached (`coverage-points.ts`). */
   readonly marks: readonly (readonly [CoveragePoint, number])[];
+  /** By `CHECK: reason`, how often a check could not judge. */
+  readonly skips?: readonly (readonly [string, number])[];
   readonly windows?: WindowCounts;
   /** The first violated check, and what is wrong in words; empty where all passed. */
   readonly check: string;
@@ -93,6 +95,7 @@ export function summaryOf(job: Job, result: RunResult, wallSeconds: number): Sum
     excused: result.exemptions,
     undecided: result.undecided,
     marks: [...result.marks],
+    skips: [...result.skips],
     windows: result.windows,
     ...(job.novelty === true ? { novelty: [...result.novelty] } : {}),
     ...(job.tally === true ? { tally: tallyOf(result) } : {}),

@@ -4,6 +4,7 @@ import type { Job, Summary } from "../batch/summary.ts";
 import {
   coverageJson,
   coverageText,
+  skipsText,
   coverageCountsOf,
   noveltyText,
   stalledText,
@@ -16,6 +17,9 @@ import { replayCommand } from "../batch/summary.ts";
 import { formatTable } from "../batch/table.ts";
 import { featuresText } from "../batch/features.ts";
 import { featureTally } from "../batch/tally.ts";
+
+/** `--verbose` lists all reasons of a run, and `--json` those of a batch. */
+const SHOWN_SKIPS = 5;
 
 /**
  * Runs a batch; gives the exit status: 0 where every run passed, else 1. `report` may print more
@@ -48,6 +52,12 @@ export async function runBatch(
   const wallSeconds = (host.elapsedMs() - startMs) / 1000;
   const ordered = inOrder(summaries, command.scenarios);
   host.write(`\n${summaryTable(ordered, command.scenarios)}\n`);
+  host.write(
+    skipsText(
+      ordered.flatMap(({ skips = [] }) => skips),
+      SHOWN_SKIPS,
+    ),
+  );
   host.write(featuresText(ordered.flatMap(({ features }) => featureTally(features))));
   host.write(stalledRuns(ordered));
   const undecided = ordered.reduce((sum, one) => sum + one.undecided, 0);

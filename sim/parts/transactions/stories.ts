@@ -6,7 +6,6 @@
 import { Mutation } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { Random } from "../../base/random.ts";
 import { violated } from "../../checkers/verdict.ts";
-import { sharedArchive } from "../../checkers/version-archive.ts";
 import { runUntil } from "../../kernel/loop.ts";
 import type { World } from "../../kernel/world.ts";
 import { failureOf } from "../../workloads/library.ts";
@@ -29,7 +28,6 @@ const [MAX_PROBES, MAX_FAULTS] = [60, 4];
 const RARITY: Readonly<Record<Feature, number>> = { watch: 2, log: 8, replay: 3, backups: 8 };
 
 export function transactionStories(world: World): PartRun {
-  sharedArchive(world);
   const cluster = new SteppedCluster(world);
   const faults = faultsOf(cluster.stores);
   let number = 0;

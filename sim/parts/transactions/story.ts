@@ -7,7 +7,7 @@ import { between, pickWeighted, type Random } from "../../base/random.ts";
 import { narrate } from "../../base/trace/trace.ts";
 import { show } from "../../checkers/protocol/match.ts";
 import type { WriteRecord } from "../../checkers/protocol/txn/records.ts";
-import { sharedArchive } from "../../checkers/version-archive.ts";
+import { archiveOf } from "../../checkers/version-archive.ts";
 import type { Connection } from "../../workloads/protocol/connection.ts";
 import { valueAt } from "../../workloads/protocol/txn/features.ts";
 import { TxnRound } from "../../workloads/protocol/txn/txn-round.ts";
@@ -52,12 +52,13 @@ export class Story extends TxnRound {
   /** What the stores have committed so far, newest first. */
   writesOf(key: Key): WriteRecord[] {
     const ops = { put: Op.Put, delete: Op.Del, lock: Op.Lock };
-    return [...(sharedArchive(this.world).versions.get(key)?.values() ?? [])]
+    return archiveOf(this.world)
+      .versionsOf(key)
       .map(({ type, value, startTs, commitTs, expiresAtMs }) => {
         const text = value === undefined ? "" : keyFromBytes(value);
         return { op: ops[type], value: text, startTs, commitTs, expiresAtMs };
       })
-      .sort((a, b) => Number(b.commitTs - a.commitTs));
+      .reverse();
   }
 
   noteRead(what: string, key: Key, ts: bigint, agrees: Agrees): void {

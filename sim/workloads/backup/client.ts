@@ -1,6 +1,6 @@
 /**
  * A client that backs up keys while others change them, and restores them under a new prefix. It
- * resumes what is interrupted. `checkers/backups.ts` compares the results with the history.
+ * resumes what is interrupted. `checkers/backups.ts` compares the results with the version archive.
  */
 import { Key, prefixEnd } from "../../../engine/base/bytes.ts";
 import { composeTimestamp, physicalOf } from "../../../engine/base/timestamp.ts";

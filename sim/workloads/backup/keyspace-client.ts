@@ -1,14 +1,13 @@
 /**
  * A client that backs up a whole keyspace while its tenant writes, and restores it into any
- * keyspace. The files and the copy must equal a snapshot that was read at the time.
+ * keyspace. `checkers/backups.ts` compares the files and the copy with the version archive.
  */
-import { Key, keyFromBytes, prefixEnd } from "../../../engine/base/bytes.ts";
+import { Key, prefixEnd } from "../../../engine/base/bytes.ts";
 import { DEFAULT_KEYSPACE } from "../../../engine/base/keyspace.ts";
 import type { Timestamp } from "../../../engine/base/timestamp.ts";
 import { takeBackup } from "../../../engine/client/backup/backup.ts";
-import { type Chain, openChain, readChain } from "../../../engine/client/backup/chain.ts";
+import { type Chain, openChain } from "../../../engine/client/backup/chain.ts";
 import { ClusterData } from "../../../engine/client/backup/cluster-data.ts";
-import type { Entries } from "../../../engine/client/backup/entries.ts";
 import { followBackup } from "../../../engine/client/backup/follow.ts";
 import { chainAt, logExtent } from "../../../engine/client/backup/point-in-time.ts";
 import type { Directory, Run } from "../../../engine/client/backup/ports.ts";
@@ -21,7 +20,7 @@ import type { Client } from "../../kernel/world.ts";
 import { asyncClient } from "../async-client.ts";
 import type { ClientContext } from "../definition.ts";
 import { KEYSPACES } from "../keyspaces/workload.ts";
-import { crcDigest, Volume } from "./directory.ts";
+import { crcDigest, valuesIn, Volume } from "./directory.ts";
 import { rethrowUnlessExplained, simulatedRun } from "./host.ts";
 import { Operator } from "./operator.ts";
 
@@ -31,8 +30,8 @@ const FOLLOW_MS = 1500;
 /** The tenants' keys. Range deletions and restores change only later ones. */
 const COMPARED = { start: Key(""), end: Key("q") };
 
-/** A backup, and what the keyspace held at its time. Undefined if that time is inexact. */
-type Taken = readonly [chain: Chain, held: string] | undefined;
+/** A backup and its time. Undefined if that time is inexact. */
+type Taken = readonly [chain: Chain, timestamp: Timestamp] | undefined;
 
 export function keyspaceBackupClient(
   { world, node, name }: ClientContext,
@@ -53,15 +52,11 @@ export function keyspaceBackupClient(
       volume.afterWrite = (file) => steps.onFileStored(file);
       const newRun = (): Run =>
         simulatedRun(world, steps.observe(ports), volume, random, TTL_SECONDS, interruption);
-      const compare = (found: string, held: string): void =>
-        operator.expect(
-          found === held,
-          `a backup of keyspace ${source} gives [${found}], not [${held}]`,
-        );
       const take = kind === "backup: full" ? takeSnapshot : takeLog;
-      const [chain, held] = (await take(newRun, source, directory)) ?? [];
-      if (chain === undefined || held === undefined) return "refused";
-      compare(await textOf(readChain(chain, COMPARED, crcDigest), 0), held);
+      const [chain, timestamp] = (await take(newRun, source, directory)) ?? [];
+      if (chain === undefined || timestamp === undefined) return "refused";
+      const [what, contents] = [`a backup of keyspace ${source}`, { ...COMPARED, timestamp }];
+      operator.record(what, contents, await valuesIn(chain, COMPARED), source);
       if (below(random, 2) === 0) return undefined;
       const [restore, addPrefix] = [
         newRun(),
@@ -71,7 +66,10 @@ export function keyspaceBackupClient(
       await restoreBackup(restore, { chain, addPrefix, ...flags });
       const data = dataOf(restore, target);
       const copy = data.scan({ start: addPrefix, end: prefixEnd(addPrefix) }, await data.now());
-      return compare(await textOf(copy, addPrefix.length), held);
+      const values = new Map<Key, Uint8Array>();
+      for await (const chunk of copy)
+        for (const { key, value } of chunk) values.set(key.slice(addPrefix.length) as Key, value!);
+      return operator.record(`the restore of ${what}`, contents, values, source);
     };
     operator.afterFaults("a keyspace's backup", async (random) => {
       while ((await copyKeyspace(random, "final").catch(rethrowUnlessExplained)) === "refused");
@@ -88,19 +86,18 @@ async function takeSnapshot(
   directory: Directory,
 ): Promise<Taken> {
   const run = newRun();
-  const [timestamp, held] = await readNow(run, keyspace);
+  const timestamp = await readNow(run, keyspace);
   const request = { directory, keyspace, timestamp, bases: [], resume: false, verify: false };
-  return [await takeBackup(run, request), held];
+  return [await takeBackup(run, request), timestamp];
 }
 
 async function takeLog(newRun: () => Run, keyspace: string, directory: Directory): Promise<Taken> {
   const run = newRun();
   const { clock } = dataOf(run, keyspace).cluster.ports;
-  // Fails unless the keyspace exists and is served.
   await readNow(run, keyspace);
-  let reading: Promise<readonly [Timestamp, string]> | undefined;
+  let reading: Promise<Timestamp> | undefined;
   let wanted: Timestamp | undefined;
-  const read = async (): Promise<readonly [Timestamp, string]> => {
+  const read = async (): Promise<Timestamp> => {
     void clock.sleep(5 * FOLLOW_MS, run.stop).then(() => run.stop.abort());
     await clock.sleep(FOLLOW_MS, run.stop);
     return readNow(run, keyspace);
@@ -115,7 +112,7 @@ async function takeLog(newRun: () => Run, keyspace: string, directory: Directory
       if (wanted !== undefined && timestamp >= wanted) run.stop.abort();
       reading ??= read();
       void reading.then(
-        ([at]) => (wanted = at),
+        (at) => (wanted = at),
         () => run.stop.abort(),
       );
     },
@@ -123,30 +120,22 @@ async function takeLog(newRun: () => Run, keyspace: string, directory: Directory
     onRetry: () => undefined,
   }).finally(() => run.stop.abort());
   if (reading === undefined) return undefined;
-  const [[timestamp, held], later] = [await reading, newRun()];
+  const [timestamp, later] = [await reading, newRun()];
   const chain = await openChain(directory, [], crcDigest);
   const log = await logExtent(later, chain[0]);
   if (log.to < timestamp) return undefined;
   const scratch = directory.folder("scratch");
   const point = await chainAt(later, { chain, log, timestamp, range: COMPARED, scratch });
-  return point.gaps.length > 0 ? undefined : [point.chain, held];
+  return point.gaps.length > 0 ? undefined : [point.chain, timestamp];
 }
 
 const dataOf = (run: Run, keyspace: string): ClusterData =>
   new ClusterData(run, { ...COMPARED, mode: "transactional", cf: "default", keyspace });
 
-async function readNow(run: Run, keyspace: string): Promise<readonly [Timestamp, string]> {
+/** A new timestamp. Fails unless the keyspace exists and is served. */
+async function readNow(run: Run, keyspace: string): Promise<Timestamp> {
   const data = dataOf(run, keyspace);
   const timestamp = await data.now();
-  return [timestamp, await textOf(data.scan(COMPARED, timestamp), 0)];
-}
-
-async function textOf(entries: Entries, prefixBytes: number): Promise<string> {
-  const pairs: string[] = [];
-  for await (const chunk of entries) {
-    for (const { key, value } of chunk) {
-      pairs.push(`${key.slice(prefixBytes)}=${keyFromBytes(value!).replace(/ +/g, " ")}`);
-    }
-  }
-  return pairs.join();
+  for await (const _ of data.scan(COMPARED, timestamp)) break;
+  return timestamp;
 }

@@ -1,8 +1,7 @@
 /**
  * A client that follows a backup with interruptions, and reads or restores it at times in its log.
- * `checkers/backups.ts` compares the keys of ordinary transactions with the history. Imports and
- * range deletions have no place there, so the client makes them on keys of its own, and notes what
- * these hold at times in between.
+ * `checkers/backups.ts` compares the results with the version archive. It makes imports and range
+ * deletions on keys of its own, and reads those at times in between.
  */
 import { Key, prefixEnd } from "../../../engine/base/bytes.ts";
 import type { Timestamp } from "../../../engine/base/timestamp.ts";
@@ -186,14 +185,7 @@ class FollowedBackup extends Operator {
         ? this.#restore(run, point.chain, id)
         : valuesIn(point.chain, point.chain[0]));
       const what = `${isRestored ? "the restore of " : ""}the log of "${this.#prefix}"`;
-      if (this.#own === undefined) this.record(what, { ...snapshot, timestamp }, values);
-      else {
-        const [found, held] = [[...values.keys()].join(), this.#own.keysAt(timestamp).join()];
-        this.expect(
-          found === held,
-          `${what} has [${found}], and the keys were [${held}] at ${timestamp}`,
-        );
-      }
+      this.record(what, { ...snapshot, timestamp }, values);
     }
   }
 

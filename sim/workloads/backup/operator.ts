@@ -1,13 +1,15 @@
 /** What the clients that back up and restore have in common. */
 import { Key } from "../../../engine/base/bytes.ts";
+import type { KeyRange } from "../../../engine/base/range.ts";
 import { Cluster } from "../../../engine/client/cluster.ts";
 import type { Ports } from "../../../engine/client/ports.ts";
 import type { TxnClient } from "../../../engine/client/txn-client.ts";
 import { seededDraws } from "../../base/decisions/decisions.ts";
 import type { Random } from "../../base/random.ts";
-import { type BackupContents, recordedBackups } from "../../checkers/backups.ts";
+import { recordCopy } from "../../checkers/backups.ts";
 import { countOutcome } from "../../checkers/history.ts";
 import { passed, violated } from "../../checkers/verdict.ts";
+import { clientKeyspace } from "../../cluster/keyspaces.ts";
 import type { World } from "../../kernel/world.ts";
 import { finalTasks } from "../../liveness/final-tasks.ts";
 import { type Caller, valuesOf } from "../calls.ts";
@@ -72,13 +74,17 @@ export class Operator {
     return valuesOf(snapshot.scan({ ...PATIENCE, prefix }), prefix.length);
   }
 
-  /** `checkers/backups.ts` compares them with the history at the end of the run. */
+  /** `checkers/backups.ts` compares them with the version archive. */
   record(
     what: string,
-    { start, end, timestamp }: Pick<BackupContents, "start" | "end" | "timestamp">,
-    values: BackupContents["values"],
+    backup: KeyRange & { readonly timestamp: bigint },
+    found: ReadonlyMap<Key, Uint8Array>,
+    keyspace?: string,
   ): void {
-    recordedBackups(this.world).push({ client: this.name, what, start, end, timestamp, values });
+    const [{ prefixed, encodedRange }, { timestamp }] = [clientKeyspace(keyspace), backup];
+    const values = new Map([...found].map(([key, value]) => [prefixed(key), value]));
+    const copy = { what, range: encodedRange(backup), timestamp, until: timestamp, values };
+    recordCopy(this.world, { check: "backups", client: this.name, ...copy });
   }
 
   expect(holds: boolean, problem: string): void {

@@ -23,11 +23,10 @@ export class OwnKeys {
   readonly #prefix: Key;
   readonly #txn: TxnClient;
   readonly #cluster: Cluster;
-  readonly #keys = new Set<Key>();
   /** Imported with one attempt, so that no late one can bring them back. */
   readonly #deletable: Key[] = [];
-  /** The keys at times when no change was in progress. */
-  readonly #history = new Map<Timestamp, readonly Key[]>();
+  /** Times when no change was in progress. */
+  readonly #times: Timestamp[] = [];
   readonly #mayExpire: boolean;
   #unanswered = 0;
   #written = 0;
@@ -45,11 +44,7 @@ export class OwnKeys {
   }
 
   timesIn(from: Timestamp, to: Timestamp): Timestamp[] {
-    return [...this.#history.keys()].filter((time) => time >= from && time <= to);
-  }
-
-  keysAt(timestamp: Timestamp): readonly Key[] {
-    return this.#history.get(timestamp)!;
+    return this.#times.filter((time) => time >= from && time <= to);
   }
 
   /** Only the first few changes bypass the feed, so that gaps can close. */
@@ -80,23 +75,19 @@ export class OwnKeys {
         (t) => Promise.all(keys.map((one) => t.put(one, one, options))),
         PATIENCE,
       );
-      for (const one of keys) this.#keys.add(one);
     } else if (kind === "import") {
       const mutations = [Mutation.make({ key, value: keyToBytes(key) })];
       const commitVersion = await cluster.placement.timestamp(backoff);
       const before = this.#unanswered;
       const { error } = await send(cluster, key, "KvImport", { mutations, commitVersion }, backoff);
       this.isKnown = error === "";
-      this.#keys.add(key);
       if (this.#unanswered === before) this.#deletable.push(key);
     } else if (kind === "delete" && this.#deletable.length > 0) {
       const startKey = this.#deletable.shift()!;
       const range = { startKey, endKey: keyAfter(startKey) };
       const { error } = await send(cluster, startKey, "KvDeleteRange", range, backoff);
       this.isKnown = error === "";
-      this.#keys.delete(startKey);
     }
-    if (!this.isKnown) return;
-    this.#history.set(await cluster.placement.timestamp(backoff), [...this.#keys]);
+    if (this.isKnown) this.#times.push(await cluster.placement.timestamp(backoff));
   }
 }

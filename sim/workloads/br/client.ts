@@ -1,6 +1,7 @@
 /**
  * A client that does what BR does: full and incremental backups of keys that others change, and
- * their restore under a new prefix. `checkers/backups.ts` compares the results with the history.
+ * their restore under a new prefix. `checkers/backups.ts` compares the results with the version
+ * archive.
  */
 import { concatBytes, Key, prefixEnd } from "../../../engine/base/bytes.ts";
 import { allows } from "../../../engine/base/features.ts";

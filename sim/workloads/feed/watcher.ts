@@ -3,14 +3,16 @@
  * resumes, and begins again with a snapshot when it must. It runs until `stop`, also after the
  * faults.
  */
-import { escaped, Key, keyFromBytes, keyToBytes, prefixEnd } from "../../../engine/base/bytes.ts";
+import { Key, keyFromBytes, keyToBytes, prefixEnd } from "../../../engine/base/bytes.ts";
 import type { KeyRange } from "../../../engine/base/range.ts";
 import type { ClientError } from "../../../engine/client/errors.ts";
-import type { Change, WatchEvent } from "../../../engine/client/feed/watch.ts";
+import type { WatchEvent } from "../../../engine/client/feed/watch.ts";
 import { Ending } from "../../../engine/client/signals.ts";
 import { DENIED } from "../../../engine/protocol/status.ts";
-import { deliver, type Delivery, type FeedChecker } from "../../checkers/feed.ts";
-import { feedViolated, isInGap, isSame } from "../../checkers/feed.ts";
+import { recordCopy } from "../../checkers/backups.ts";
+import { Delivery, feedViolated, oracleSamples } from "../../checkers/feed.ts";
+import { publishedOf } from "../../checkers/published/state.ts";
+import { archiveOf } from "../../checkers/version-archive.ts";
 import { seededDraws } from "../../base/decisions/decisions.ts";
 import type { World } from "../../kernel/world.ts";
 import { between, chance, pick, type Random } from "../../base/random.ts";
@@ -20,7 +22,6 @@ import { DELETED_PREFIX, WRITTEN_PREFIX } from "./writer.ts";
 import { watchedKeyspace } from "../../cluster/keyspaces.ts";
 import { clientState } from "../../cluster/client-state.ts";
 import type { WatchSteps } from "../../checkers/client/watch-steps.ts";
-import { unlessExpired } from "../../checkers/expiry.ts";
 
 const TIMEOUT = { timeoutMs: PATIENCE.timeoutMs };
 const prefixRange = (prefix: string): KeyRange => ({
@@ -55,8 +56,11 @@ export interface WatcherKind {
 /** Mutable: a snapshot and what watches have added to it. */
 interface Copy {
   readonly range: KeyRange;
-  readonly pairs: Map<Key, Change>;
+  readonly snapshot: Map<Key, Uint8Array>;
   readonly delivery: Delivery;
+  readonly startedUs: number;
+  /** When the snapshot began to arrive. */
+  snapshotUs?: number;
   hasSnapshot: boolean;
 }
 
@@ -64,7 +68,6 @@ export class Watcher {
   library: Library | undefined;
   hasStopped = false;
   readonly #world: World;
-  readonly #checker: FeedChecker;
   readonly #steps: WatchSteps;
   readonly name: string;
   readonly #kind: WatcherKind;
@@ -74,15 +77,8 @@ export class Watcher {
   #isStopping = false;
   #bufferBytes: number;
 
-  constructor(
-    world: World,
-    name: string,
-    checker: FeedChecker,
-    steps: WatchSteps,
-    kind: WatcherKind,
-  ) {
+  constructor(world: World, name: string, steps: WatchSteps, kind: WatcherKind) {
     this.#world = world;
-    this.#checker = checker;
     this.#steps = steps;
     this.name = name;
     this.#kind = kind;
@@ -110,7 +106,6 @@ export class Watcher {
       const failure = await failureOf(this.#watch(library));
       if (failure !== undefined) this.#onFailure(failure);
       countOutcome(this.#world, this.name, "watch", failure === undefined ? "ok" : "refused");
-      if (this.#copy?.hasSnapshot === true) await failureOf(this.#compare(library, this.#copy));
       if (!this.#isStopping) await clock.sleep(pick(this.#random, [0, 100, 2000]), undefined);
     }
     this.hasStopped = true;
@@ -165,57 +160,38 @@ export class Watcher {
   async #sample({ txn }: Library): Promise<bigint> {
     const askedUs = this.#world.timeUs;
     const ts = await txn.timestamp(TIMEOUT);
-    this.#checker.samples.push({ askedUs, ts });
+    oracleSamples(this.#world).push({ askedUs, ts });
     return ts;
   }
 
   #newCopy(from: bigint): Copy {
     const range = pick(this.#random, this.#kind.hasGrants ? GRANTED_RANGES : RANGES);
-    const delivery: Delivery = {
-      client: this.name,
-      what: `the watch of ${this.name} from ${from}`,
-      range: watchedKeyspace(this.#world).encodedRange(range),
-      from,
-      resolvedTs: from,
-      changes: new Map(),
-      startedUs: this.#world.timeUs,
-    };
-    this.#checker.deliveries.push(delivery);
-    return (this.#copy = { range, pairs: new Map(), delivery, hasSnapshot: false });
+    const [world, what] = [this.#world, `the watch of ${this.name} from ${from}`];
+    const encoded = watchedKeyspace(world).encodedRange(range);
+    const delivery = new Delivery(world, this.name, what, encoded, from);
+    const startedUs = world.timeUs;
+    return (this.#copy = { range, snapshot: new Map(), delivery, startedUs, hasSnapshot: false });
   }
 
+  /** Rule 7: the snapshot and the changes after it are those of the version archive. */
   #apply(copy: Copy, { commitTs, changes, partial }: WatchEvent): void {
-    const { delivery, pairs, hasSnapshot } = copy;
-    if (hasSnapshot && commitTs <= delivery.resolvedTs) {
-      const text = `${delivery.what} delivers ${commitTs} after ${delivery.resolvedTs}`;
-      feedViolated(this.#world, this.name, 7, text);
+    const [world, { delivery, snapshot: values, hasSnapshot }] = [this.#world, copy];
+    const { client, what, range, resolvedTs } = delivery;
+    if (hasSnapshot && commitTs <= resolvedTs)
+      delivery.report([7, `delivers ${commitTs} after ${resolvedTs}`]);
+    for (const { key, value, previous, expiresAtMs = 0 } of changes) {
+      const change = { key: this.#storedKey(key), value, previous, expiresAtMs };
+      if (hasSnapshot) delivery.report(delivery.deliver(commitTs, change));
+      else values.set(change.key, value!);
     }
-    for (const change of changes) {
-      const key = this.#storedKey(change.key);
-      if (hasSnapshot) deliver(delivery, commitTs, { ...change, key });
-      if (change.value === undefined) pairs.delete(key);
-      else pairs.set(key, change);
-    }
-    delivery.resolvedTs = commitTs;
-    delivery.snapshotUs ??= this.#world.timeUs;
-    copy.hasSnapshot = partial !== true;
-  }
-
-  /** Rule 7: the copy equals a snapshot at its position. */
-  async #compare({ txn }: Library, { range, pairs, delivery }: Copy): Promise<void> {
-    const snapshot = await txn.snapshot(delivery.resolvedTs);
-    const bounds = { start: keyToBytes(range.start), end: keyToBytes(range.end) };
-    const read = new Map<Key, Uint8Array>();
-    for await (const { key, value } of snapshot.scan({ ...bounds, ...TIMEOUT }))
-      read.set(this.#storedKey(key), value);
-    const wrong = [...read.keys(), ...pairs.keys()].find(
-      (key) =>
-        !isSame(read.get(key), unlessExpired(pairs.get(key), snapshot.timestamp)?.value) &&
-        !isInGap(this.#checker, key),
+    copy.snapshotUs ??= world.timeUs;
+    delivery.report(
+      delivery.advance(commitTs) ?? delivery.passedGap(copy.startedUs, copy.snapshotUs),
     );
-    if (wrong === undefined) return;
-    const text = `${delivery.what} differs at "${escaped(wrong)}" from the snapshot ${snapshot.timestamp}`;
-    feedViolated(this.#world, this.name, 7, text);
+    copy.hasSnapshot = partial !== true;
+    if (hasSnapshot || !copy.hasSnapshot) return;
+    const times = { timestamp: commitTs, until: publishedOf(world).issuedTs + 1n };
+    recordCopy(world, { check: "change feed", client, what, range, ...times, values });
   }
 
   #storedKey(key: Uint8Array): Key {
@@ -225,7 +201,7 @@ export class Watcher {
   #onFailure({ reason, message }: ClientError): void {
     // A flashback refuses the first snapshot, as it does any read.
     if (this.#copy?.hasSnapshot === false && message.includes("in flashback progress")) return;
-    if (reason === "expired" || (reason === "gap" && this.#checker.archive.gaps.length > 0))
+    if (reason === "expired" || (reason === "gap" && archiveOf(this.#world).gaps.length > 0))
       this.#copy = undefined;
     else if (message.includes("raise bufferBytes")) this.#bufferBytes *= 2;
     else if (reason !== "timeout" && reason !== "cancelled")

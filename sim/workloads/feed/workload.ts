@@ -1,13 +1,7 @@
 /** The change feed's workload: its clients, and what must hold once the faults have ended. */
 import { allows } from "../../../engine/base/features.ts";
 import type { Ports, Transport } from "../../../engine/client/ports.ts";
-import { checkedStream } from "../../checkers/feed-streams.ts";
-import {
-  checkDeliveries,
-  type FeedChecker,
-  feedChecker,
-  feedViolated,
-} from "../../checkers/feed.ts";
+import { feedViolated } from "../../checkers/feed.ts";
 import { seededDraws } from "../../base/decisions/decisions.ts";
 import { converge } from "../../liveness/phase.ts";
 import type { Client, World } from "../../kernel/world.ts";
@@ -30,22 +24,19 @@ const POLL_US = 100_000;
 
 class FeedWorkload {
   readonly #world: World;
-  readonly #checker: FeedChecker;
   readonly #watchers: Watcher[] = [];
 
   constructor(world: World) {
     this.#world = world;
-    this.#checker = feedChecker(world);
   }
 
   /** It has two watchers, which share its streams and its GC barrier. */
   watchingClient(node: number, name: string, release: Release, smallBufferBytes: number): Client {
-    const [world, checker] = [this.#world, this.#checker];
+    const world = this.#world;
     const hasGrants = chance(seededDraws(world.decisions, `client/${name}/grants`), 400_000);
-    const steps = new WatchSteps(world, checker);
+    const steps = new WatchSteps(world);
     const own = [false, true].map(
-      (isQuiet) =>
-        new Watcher(world, name, checker, steps, { hasGrants, isQuiet, smallBufferBytes }),
+      (isQuiet) => new Watcher(world, name, steps, { hasGrants, isQuiet, smallBufferBytes }),
     );
     this.#watchers.push(...own);
     const live = async (ports: Ports): Promise<void> => {
@@ -55,7 +46,6 @@ class FeedWorkload {
           steps.onPdCall(call);
           return ports.transport.pd(endpoint, call, options);
         },
-        feed: (address) => checkedStream(world, checker, name, ports.transport.feed!(address)),
       };
       const keyspace = watchedKeyspace(world);
       const transport = hasGrants ? withGrants(checked, GRANTED_PREFIXES, keyspace.id) : checked;
@@ -70,7 +60,7 @@ class FeedWorkload {
     return Object.assign(asyncClient(world, node, name, live), { isIdle: () => true });
   }
 
-  /** Rule 8: every watch reaches the present. Then all that was delivered is checked. */
+  /** Rule 8: every watch reaches the present. */
   async finish(withinMs: number): Promise<void> {
     const world = this.#world;
     const watchers = this.#watchers;
@@ -87,7 +77,6 @@ class FeedWorkload {
     }
     for (const watcher of watchers) watcher.stop();
     await this.#wait(withinMs, () => watchers.every(({ hasStopped }) => hasStopped));
-    checkDeliveries(world, this.#checker);
     // Watches resolve locks.
     if (world.checks.violation === undefined) await converge(world, withinMs, "the watches ended");
   }

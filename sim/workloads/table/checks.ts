@@ -5,12 +5,9 @@
 import { inRange } from "../../../engine/base/bytes.ts";
 import type { KeyRange } from "../../../engine/base/range.ts";
 import type { World } from "../../kernel/world.ts";
-import type { Row } from "./schema.ts";
 import type { StoredPair } from "../typed-table/schema.ts";
 import { passed, violated } from "../../checkers/verdict.ts";
 import type { ClientOperation } from "../../kernel/violation.ts";
-
-type Rows = readonly (readonly number[])[];
 
 export interface ScanRequest {
   /** What it asks for, in words. */
@@ -37,27 +34,6 @@ export interface PagedQuery extends ScanRequest {
     data: Uint8Array,
     pairs: readonly StoredPair[],
   ) => Readonly<Record<"found" | "expected", readonly string[]>>;
-}
-
-/** A query whose rows have `width` integers, and are checked as a whole. */
-export interface TableQuery extends Omit<ScanRequest, "type"> {
-  readonly width: number;
-  /** Combines the rows of all regions and pages, as TiDB would. */
-  readonly merge: (rows: Rows) => Rows;
-  readonly model: (table: readonly Row[]) => Rows;
-}
-
-export function checkQuery(
-  world: World,
-  operation: ClientOperation,
-  query: TableQuery,
-  returned: Rows,
-  table: readonly Row[],
-): void {
-  const [found, expected] = [query.merge(returned).join(" "), query.model(table).join(" ")];
-  if (found === expected) return passed(world, "queries");
-  const text = `a query for ${query.kind} returns [${found}]; a scan at its timestamp gives [${expected}]`;
-  violated(world, "queries", text, { nodes: [operation.client], operations: [operation] });
 }
 
 export function checkPages(

@@ -8,12 +8,10 @@ import { type Cluster, REPEATABLE, type SendOptions } from "../../../engine/clie
 import { keyFailure } from "../../../engine/client/key-errors.ts";
 import { readFromOf, type ReplicaOptions } from "../../../engine/client/reading.ts";
 import { LockResolver } from "../../../engine/client/resolver.ts";
-import { RequestType } from "../../../engine/coprocessor/handler.ts";
 import { Request } from "../../../engine/protocol/gen/coprocessor.ts";
 import { KeyError } from "../../../engine/protocol/gen/kvrpcpb.ts";
-import type { Page, ScanRequest, TableQuery } from "./checks.ts";
+import type { Page, ScanRequest } from "./checks.ts";
 import { PATIENCE } from "../library.ts";
-import { decodeResult, rowsOf } from "./plans.ts";
 
 const clipped = (ranges: readonly KeyRange[], bounds: KeyRange): readonly KeyRange[] =>
   ranges.map((range) => within(range, bounds)).filter((range) => !isEmptyRange(range));
@@ -29,16 +27,6 @@ export function rangesAfter(
     ranges,
     descending ? { start: EMPTY_KEY, end: done.start } : { start: done.end, end: EMPTY_KEY },
   );
-}
-
-export async function runQuery(
-  cluster: Cluster,
-  query: TableQuery,
-  startTs: Timestamp,
-  from: ReplicaOptions,
-): Promise<number[][]> {
-  const pages = await fetchPages(cluster, { ...query, type: RequestType.Query }, startTs, from);
-  return pages.flatMap(({ data }) => rowsOf(decodeResult(data), query.width));
 }
 
 export async function fetchPages(

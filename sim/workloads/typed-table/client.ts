@@ -1,5 +1,6 @@
 /** Changes the typed table in transactions, and checks each page of its coprocessor requests. */
 import { type Key, keyFromBytes, keyToBytes } from "../../../engine/base/bytes.ts";
+import type { Timestamp } from "../../../engine/base/timestamp.ts";
 import type { Transaction } from "../../../engine/client/transaction.ts";
 import { checkPages } from "../table/checks.ts";
 import { seededDraws } from "../../base/decisions/decisions.ts";
@@ -13,7 +14,6 @@ import { drawTypedQuery } from "./queries.ts";
 import { IDS, type StoredPair, TypedTable } from "./schema.ts";
 import type { ClientContext, Counts, WorkloadDefinition } from "../definition.ts";
 import { perRun } from "../../kernel/run-state.ts";
-import { tableBorder, tableClient } from "../table/client.ts";
 import { transactionalSplitter } from "../transactional-splitter.ts";
 
 /** They share one timestamp and one scan. */
@@ -27,18 +27,15 @@ export function typedTableBorder(table: TypedTable, random: Random): Key {
 
 const tableOf = perRun((world) => new TypedTable(seededDraws(world.decisions, "typed table")));
 
-/** Every second client uses the typed table. One more splits the regions of both tables. */
+/** One more client splits the table's regions. */
 export const TABLES: WorkloadDefinition<Counts<"tableUsers" | "splits">> = {
   count: ({ tableUsers }) => (tableUsers === undefined ? 0 : tableUsers + 1),
   client(context) {
-    const { world, node, name, index, thinkUs, workload } = context;
+    const { world, node, name, index, workload } = context;
     const table = tableOf(world);
-    if (index !== workload.tableUsers)
-      return index % 2 === 0
-        ? tableClient(world, node, name, thinkUs)
-        : typedTableClient(context, table);
+    if (index !== workload.tableUsers) return typedTableClient(context, table);
     return transactionalSplitter(world, node, name, workload.splits ?? 0, (random) =>
-      chance(random, 500_000) ? tableBorder(random) : typedTableBorder(table, random),
+      typedTableBorder(table, random),
     );
   },
   features: { coprocessor: { enable: { tableUsers: 2 }, happened: "queries" } },
@@ -51,6 +48,7 @@ function typedTableClient(
   return asyncClient(world, node, name, async (ports, operate) => {
     const { cluster, txn } = libraryOf(world, ports);
     const mix = mixOf(seededDraws(world.decisions, `client/${name}/commits`));
+    const past: Timestamp[] = [];
     const rows = { start: keyToBytes(table.keyOf(0)), end: keyToBytes(table.keyOf(IDS)) };
 
     const write = (random: Random, count: number): Promise<void> =>
@@ -63,7 +61,8 @@ function typedTableClient(
     const read = async (random: Random): Promise<void> => {
       const [from, beginUs] = [readerOf(random), world.timeUs];
       const queries = Array.from({ length: QUERIES_PER_READ }, () => drawTypedQuery(random, table));
-      const timestamp = await txn.timestamp(PATIENCE);
+      past.push(await txn.timestamp(PATIENCE));
+      const timestamp = from.staleRead === true ? pick(random, past) : past.at(-1)!;
       const pages = [];
       for (const query of queries) pages.push(await fetchPages(cluster, query, timestamp, from));
       const operation = { client: name, beginUs, endUs: world.timeUs };

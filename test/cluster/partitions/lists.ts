@@ -1,9 +1,9 @@
 /** List-append transactions in every commit mode, judged by the simulator's isolation checkers. */
 import type { TxnClient } from "../../../runtime/client/index.ts";
-import type { Access, History, Transaction } from "../../../sim/checkers/transactions/history.ts";
-import { checkIsolation } from "../../../sim/checkers/transactions/isolation.ts";
+import type { Access, History, Transaction } from "../../histories/history.ts";
+import { checkIsolation } from "../../histories/isolation.ts";
 import { checkSerializable, checkValidatedReads } from "./serializable.ts";
-import { checkSnapshots } from "../../../sim/checkers/transactions/snapshots.ts";
+import { checkSnapshots } from "../../histories/snapshots.ts";
 import { type Draw, FINAL_TIMEOUT, nowUs, outcomeOf, textOf, TIMEOUT } from "./workload.ts";
 
 export const LIST_PREFIXES: readonly string[] = ["t0/", "t1/", "t2/"];

@@ -6,24 +6,14 @@
  * The audited versions give each key's version order, and `snapshots.ts` has shown which version
  * each read saw. So a read that found nothing has an edge too: to the insert that it missed.
  */
-import { forbiddenCycles } from "../../../sim/checkers/transactions/cycles.ts";
-import { type Edge, graphOf } from "../../../sim/checkers/transactions/graph.ts";
-import type {
-  Anomaly,
-  History,
-  Level,
-  Transaction,
-} from "../../../sim/checkers/transactions/history.ts";
-import { addOrder } from "../../../sim/checkers/transactions/isolation.ts";
-import { ownView } from "../../../sim/checkers/transactions/own-view.ts";
-import type { Part } from "../../../sim/checkers/transactions/parts.ts";
-import { tellCycle } from "../../../sim/checkers/transactions/stories.ts";
-import {
-  countUntil,
-  type Timeline,
-  timelinesOf,
-  type Version,
-} from "../../../sim/checkers/transactions/timelines.ts";
+import { forbiddenCycles } from "../../histories/cycles.ts";
+import { type Edge, graphOf } from "../../histories/graph.ts";
+import type { Anomaly, History, Level, Transaction } from "../../histories/history.ts";
+import { addOrder } from "../../histories/isolation.ts";
+import { ownView } from "../../histories/own-view.ts";
+import type { Part } from "../../histories/parts.ts";
+import { tellCycle } from "../../histories/stories.ts";
+import { countUntil, type Timeline, timelinesOf, type Version } from "../../histories/timelines.ts";
 
 const STRICT: Level = { isolation: "serializable", order: "real time" };
 const NO_WRITES: Part["writes"] = new Map();

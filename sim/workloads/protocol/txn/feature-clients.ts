@@ -16,7 +16,6 @@ import { TxnClient } from "../../../../engine/client/txn-client.ts";
 import { BackupRequest } from "../../../../engine/protocol/gen/brpb.ts";
 import { UNAVAILABLE } from "../../../../engine/protocol/status.ts";
 import { LogBackupSteps } from "../../../checkers/client/log-backup-steps.ts";
-import { checkedStream } from "../../../checkers/feed-streams.ts";
 import { endpointsOf } from "../../../kernel/endpoints.ts";
 import { crcDigest, valuesIn, Volume } from "../../backup/directory.ts";
 import { simulatedRun } from "../../backup/host.ts";
@@ -50,7 +49,7 @@ export class FeatureClients {
   readonly #tasks: (readonly [Run["stop"], Promise<void>])[] = [];
 
   constructor(round: TxnRound) {
-    const { world, name, ports, keyspace } = round.connection;
+    const { world, ports, keyspace } = round.connection;
     const refusal = { ok: false, reason: "refused", code: UNAVAILABLE, message: "busy" } as const;
     const transport: Transport = {
       ...ports.transport,
@@ -58,8 +57,6 @@ export class FeatureClients {
         call.method === "KvCheckTxnStatus" && !this.mayResolveLocks
           ? Promise.resolve(refusal)
           : ports.transport.tikv(address, call, options),
-      feed: (address) =>
-        checkedStream(world, { deliveries: [] }, name, ports.transport.feed!(address)),
     };
     this.#round = round;
     this.#ports = { ...ports, transport };

@@ -1,12 +1,12 @@
 import fc from "fast-check";
 import * as assert from "uvu/assert";
-import { checkIsolation } from "../../../sim/checkers/transactions/isolation.ts";
-import { checkSnapshots } from "../../../sim/checkers/transactions/snapshots.ts";
-import { suite } from "../../harness.ts";
+import { checkIsolation } from "./isolation.ts";
+import { checkSnapshots } from "./snapshots.ts";
+import { suite } from "../harness.ts";
 import { type Bug, modelHistory, type Shape } from "./model.ts";
 import { STRONG } from "./words.ts";
 
-const test = suite("sim/checkers/transactions/agreement");
+const test = suite("histories/agreement");
 
 const BUGS: readonly Bug[] = [
   "blind commit",

@@ -1,7 +1,7 @@
 /** Random queries, each with a model that computes its result from the rows of the table. */
-import { ScalarFuncSig } from "../../../engine/protocol/gen/tipb.ts";
-import type { TableQuery } from "./checks.ts";
-import { below, between, chance, pick, type Random } from "../../base/random.ts";
+import { ScalarFuncSig } from "../../engine/protocol/gen/tipb.ts";
+import type { ScanRequest } from "../../sim/workloads/table/checks.ts";
+import { below, between, chance, pick, type Random } from "../../sim/base/random.ts";
 import {
   call,
   column,
@@ -13,12 +13,20 @@ import {
   tableScan,
   topN,
   where,
-} from "./plans.ts";
-import { keyOfCategory, keyOfRow, type Row } from "./schema.ts";
+} from "../../sim/workloads/table/plans.ts";
+import { keyOfCategory, keyOfRow, type Row } from "../../sim/workloads/table/schema.ts";
 
-export const CATEGORIES = 5;
+const CATEGORIES = 5;
 
 type Rows = readonly (readonly number[])[];
+
+/** A query whose rows have `width` integers, and are checked as a whole. */
+interface TableQuery extends Omit<ScanRequest, "type"> {
+  readonly width: number;
+  /** Combines the rows of all regions and pages, as TiDB would. */
+  readonly merge: (rows: Rows) => Rows;
+  readonly model: (table: readonly Row[]) => Rows;
+}
 
 /** Over a table whose ids are below `ids`. */
 export function drawQuery(random: Random, ids: number): TableQuery {

@@ -1,8 +1,8 @@
 /** The checker of serializable transactions, on histories with timestamps. */
 import * as assert from "uvu/assert";
-import type { Access, Transaction } from "../../../sim/checkers/transactions/history.ts";
-import { checkSerializable, checkValidatedReads } from "../../cluster/partitions/serializable.ts";
-import { suite } from "../../harness.ts";
+import type { Access, Transaction } from "./history.ts";
+import { checkSerializable, checkValidatedReads } from "../cluster/partitions/serializable.ts";
+import { suite } from "../harness.ts";
 import { locked, read, remove, txn, write } from "./words.ts";
 
 const test = suite("sim/checkers/serializable");

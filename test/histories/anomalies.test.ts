@@ -1,6 +1,6 @@
 import * as assert from "uvu/assert";
-import { checkIsolation } from "../../../sim/checkers/transactions/isolation.ts";
-import { suite } from "../../harness.ts";
+import { checkIsolation } from "./isolation.ts";
+import { suite } from "../harness.ts";
 import {
   append,
   locked,
@@ -15,7 +15,7 @@ import {
   write,
 } from "./words.ts";
 
-const test = suite("sim/checkers/transactions/anomalies");
+const test = suite("histories/anomalies");
 
 test("G0: two transactions write two keys in opposite orders", () => {
   const history = [

@@ -1,5 +1,5 @@
 /** What a cycle of dependencies is called, and how it is told: who was before whom, and why. */
-import { seconds } from "../../base/trace/trace.ts";
+import { seconds } from "../../sim/base/trace/trace.ts";
 import type { Edge } from "./graph.ts";
 import { type Anomaly, type AnomalyName, type CycleName, describeTransaction } from "./history.ts";
 import type { Part } from "./parts.ts";

@@ -1,10 +1,10 @@
 import * as assert from "uvu/assert";
-import type { Transaction } from "../../../sim/checkers/transactions/history.ts";
-import { checkSnapshots } from "../../../sim/checkers/transactions/snapshots.ts";
-import { suite } from "../../harness.ts";
+import type { Transaction } from "./history.ts";
+import { checkSnapshots } from "./snapshots.ts";
+import { suite } from "../harness.ts";
 import { append, locked, namesByTimestamps as names, read, remove, txn, write } from "./words.ts";
 
-const test = suite("sim/checkers/transactions/snapshots");
+const test = suite("histories/snapshots");
 
 const ts = (start: number, commit: number | undefined, one: Transaction): Transaction => ({
   ...one,

@@ -1,14 +1,7 @@
 /** Histories in short words, for tests. */
-import { checkIsolation } from "../../../sim/checkers/transactions/isolation.ts";
-import { checkSnapshots } from "../../../sim/checkers/transactions/snapshots.ts";
-import type {
-  Access,
-  AnomalyName,
-  History,
-  Level,
-  Transaction,
-  Value,
-} from "../../../sim/checkers/transactions/history.ts";
+import { checkIsolation } from "./isolation.ts";
+import { checkSnapshots } from "./snapshots.ts";
+import type { Access, AnomalyName, History, Level, Transaction, Value } from "./history.ts";
 
 export const append = (key: string, value: Value): Access => ({ type: "append", key, value });
 export const write = (key: string, value: Value): Access => ({ type: "write", key, value });

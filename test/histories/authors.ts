@@ -1,5 +1,5 @@
 /** Who wrote what, and whose writes happened. Of everything that both checkers look at first. */
-import { assert } from "../../../engine/base/assert.ts";
+import { assert } from "../../engine/base/assert.ts";
 import type { Access, History, Transaction, Value } from "./history.ts";
 
 export interface Author {

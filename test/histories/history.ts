@@ -3,7 +3,7 @@
  * it. Keys hold lists, to which numbers are appended, or registers, which are written; no number is
  * written twice to a key. A list tells its whole past, so histories of lists prove most.
  */
-import { seconds } from "../../base/trace/trace.ts";
+import { seconds } from "../../sim/base/trace/trace.ts";
 
 /** A number that one access alone put under its key. Above 0. */
 export type Value = number;

@@ -2,12 +2,7 @@
  * A naive multi-version store and its clients: what snapshot isolation with locks means, in a
  * hundred lines. `bug` makes it break one promise; what it writes down stays what clients saw.
  */
-import type {
-  Access,
-  History,
-  Transaction,
-  Value,
-} from "../../../sim/checkers/transactions/history.ts";
+import type { Access, History, Transaction, Value } from "./history.ts";
 
 export type Bug =
   /** Commits without looking for newer versions. */

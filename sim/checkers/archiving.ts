@@ -1,0 +1,172 @@
+/**
+ * Fills the version archive from the entries that replicas apply. A store's data is read only for
+ * ingested tables, and for an entry that a change of the region in the same step may have voided.
+ */
+import { inRange, type Key } from "../../engine/base/bytes.ts";
+import type { LogIndex } from "../../engine/base/ids.ts";
+import { EVERYWHERE, type KeyRange } from "../../engine/base/range.ts";
+import type { Timestamp } from "../../engine/base/timestamp.ts";
+import { decodeKey, keyOfVersion, timestampOfVersion, versionKey } from "../../engine/mvcc/keys.ts";
+import { decodeWrite, isChange } from "../../engine/mvcc/record/write.ts";
+import { entryAt } from "../../engine/raft/log.ts";
+import { decodeEntry, type WriteEntry } from "../../engine/region/command.ts";
+import { epochOf, isInitialized } from "../../engine/region/descriptor.ts";
+import { isMergeSource } from "../../engine/region/merge/state.ts";
+import type { Replica } from "../../engine/region/replica.ts";
+import type { KvView } from "../../engine/storage/view.ts";
+import { view as viewOf } from "../../engine/store/query.ts";
+import { REPLICA_CHANGED, REPLICA_DETACHED } from "../kernel/events.ts";
+import { emit, on } from "../kernel/run-state.ts";
+import type { StoreMachine, World } from "../kernel/world.ts";
+import { publishedOf } from "./published/state.ts";
+import { archiveOf, COMMIT_ARCHIVED, NEVER, rangeOfKey } from "./version-archive.ts";
+
+/** The first byte of an entry with raw writes. */
+const RAW_ENTRY = 1;
+
+/** A replica after a step. */
+interface Applier {
+  readonly world: World;
+  readonly machine: StoreMachine;
+  readonly replica: Replica;
+}
+
+export function watchAppliedEntries(world: World): void {
+  on(world, REPLICA_CHANGED, (_, machine, before, replica) => {
+    // A damaged replica may count an entry as applied whose data it lacks.
+    if (replica.damaged !== undefined || !isInitialized(replica.region)) return;
+    if (replica.applied !== before?.applied || before.damaged !== undefined)
+      archiveEntries({ world, machine, replica });
+  });
+  // Unsafe recovery loses some commits, and applies entries that were never committed.
+  on(world, REPLICA_DETACHED, () => void archiveOf(world).unknown.splice(0, Infinity, EVERYWHERE));
+}
+
+function archiveEntries(applier: Applier): void {
+  const { world, replica } = applier;
+  const { region, raft, applied } = replica;
+  const { regions, commits, unknown } = archiveOf(world);
+  const { version } = epochOf(region);
+  const range = { start: region.startKey, end: region.endKey };
+  let known = regions.get(region.id);
+  if (known === undefined) {
+    known = { applied: raft.log.base, version: -1, ranges: new Map(), commitsBefore: new Map() };
+    regions.set(region.id, known);
+  }
+  if (!known.ranges.has(version)) known.ranges.set(version, range);
+  if (applied < known.applied) return;
+  if (known.applied < raft.log.base) unknown.push(range);
+  /** The region's version at the entry, unless an entry before it may have changed that. */
+  let current = known.version;
+  for (let index = Math.max(known.applied, raft.log.base) + 1; index <= applied; index++) {
+    known.commitsBefore.set(index, commits.length);
+    const { type, data } = entryAt(raft.log, index as LogIndex);
+    if (type !== "normal" || data.length === 0 || data[0] === RAW_ENTRY) continue;
+    const entry = decodeEntry(data, world.wire);
+    if (entry.type === "gap_timestamp" || entry.version < known.version) continue;
+    const isCertain =
+      entry.version === current || (entry.version === version && !isMergeSource(replica));
+    if (entry.type === "write") archiveWrite(applier, entry, isCertain);
+    else if (entry.type === "ingest") archiveTables(applier, entry);
+    else current = -1;
+  }
+  [known.applied, known.version] = [applied, version];
+}
+
+function archiveWrite(applier: Applier, entry: WriteEntry, isCertain: boolean): void {
+  const { world } = applier;
+  const addGap = ({ start, end }: KeyRange): void => {
+    const isRecorded = entry.hasGaps === true;
+    archiveOf(world).gaps.push({ start, end, atUs: world.timeUs, isCertain, isRecorded });
+  };
+  const deleted: KeyRange[] = [];
+  const { longValues, locks } = archiveOf(world);
+  for (const operation of entry.operations) {
+    if (operation.type !== "put") continue;
+    const { cf, key, value } = operation;
+    if (cf === "default") longValues.set(key, value);
+    else if (cf === "lock" && locks.get(key)?.push(value) === undefined) locks.set(key, [value]);
+  }
+  for (const operation of entry.operations) {
+    if (operation.cf !== "write" || operation.type === "delete") continue;
+    if (operation.type === "delete_range") {
+      deleted.push(operation);
+      archiveDeletion(applier, operation, isCertain);
+      addGap(operation);
+      continue;
+    }
+    const { key, value } = operation;
+    // A range deletion writes old records again, without their values.
+    if (deleted.some(({ start, end }) => inRange(key, start, end))) continue;
+    const record = isCertain ? value : storeView(applier).get("write", key);
+    if (record && archiveRecord(applier, key, record)) addGap(rangeOfKey(keyOfVersion(key)));
+  }
+}
+
+function archiveDeletion(applier: Applier, range: KeyRange, isCertain: boolean): void {
+  const { world } = applier;
+  const view = isCertain ? undefined : storeView(applier);
+  for (const { encoded, versions } of archiveOf(world).within(range)) {
+    for (const version of versions) {
+      const bytes = view?.get("write", versionKey(encoded, version.commitTs as Timestamp));
+      const stored = bytes && decodeWrite(bytes);
+      if (version.removedAt === NEVER && !(stored?.ok === true && isChange(stored.write)))
+        version.removedAt = publishedOf(world).issuedTs;
+    }
+  }
+  if (!isCertain) noteDamage(applier, range);
+}
+
+function archiveTables(applier: Applier, { start, end }: KeyRange): void {
+  const { world } = applier;
+  const view = storeView(applier);
+  const cursor = view.cursor("write", { lower: start, upper: end });
+  const archive = archiveOf(world);
+  let isCertain = false;
+  for (cursor.seek(start); cursor.valid; cursor.next()) {
+    const { key, value } = cursor;
+    const [decoded, commitTs] = [decodeWrite(value), timestampOfVersion(key)];
+    if (!decoded.ok || decoded.write.startTs !== commitTs) continue;
+    // This replica may not have collected an earlier version yet.
+    const known = archive.versionsOf(decodeKey(keyOfVersion(key)) ?? "");
+    if (known.some((one) => one.commitTs === commitTs && one.removedAt === NEVER)) continue;
+    const long = decoded.write.shortValue === undefined ? view.get("default", key) : undefined;
+    if (long !== undefined) archiveOf(world).longValues.set(key, long.slice());
+    isCertain = archiveRecord(applier, key, value) || isCertain;
+  }
+  noteDamage(applier, { start, end });
+  archive.gaps.push({ start, end, atUs: world.timeUs, isCertain, isRecorded: true });
+}
+
+/** True for an imported version. */
+function archiveRecord(
+  { world, machine, replica }: Applier,
+  stored: Key,
+  record: Uint8Array,
+): boolean {
+  const decoded = decodeWrite(record);
+  if (!decoded.ok) return false;
+  const { type, startTs, shortValue, expiresAtMs } = decoded.write;
+  if (type === "rollback") return false;
+  const encoded = keyOfVersion(stored);
+  const [key, commitTs] = [decodeKey(encoded), timestampOfVersion(stored)];
+  if (key === undefined || commitTs === undefined) return false;
+  const value =
+    type === "put"
+      ? (shortValue?.slice() ?? archiveOf(world).longValues.get(versionKey(encoded, startTs)))
+      : undefined;
+  const [addedAt, removedAt] = [publishedOf(world).issuedTs, NEVER];
+  const version = { key, encoded, type, startTs, commitTs, value, expiresAtMs, addedAt, removedAt };
+  if (archiveOf(world).add(version) && type !== "lock" && startTs !== commitTs)
+    emit(world, COMMIT_ARCHIVED, version, machine.name, replica.region.id);
+  return startTs === commitTs;
+}
+
+function storeView({ machine }: Applier): KvView {
+  machine.watched.takeDamage();
+  return viewOf(machine.state!, machine.watched);
+}
+
+function noteDamage({ world, machine }: Applier, range: KeyRange): void {
+  if (machine.watched.takeDamage().length > 0) archiveOf(world).unknown.push(range);
+}
