@@ -145,4 +145,12 @@ test("an administrator can move a voter within its node, but not beside another"
   assert.equal(votersOf(model), [[2, 3, 4]]);
 });
 
+test("a region moves although the stores of all its voters are removed at once", () => {
+  const model = modelOf(3, 6, 3, [1, 2, 3]);
+  for (const store of [1, 2, 3])
+    model.member.order({ type: "set_store_state", store, state: "offline" });
+  model.settle(10_000, 180_000);
+  assert.equal(model.loads().peers, [0, 0, 0, 3, 3, 3]);
+});
+
 test.run();

@@ -128,6 +128,40 @@ test("stores on one host do not share a region where another host is available",
   assert.equal(model.loads().peers, [4, 4, 8, 8]);
 });
 
+test("a repair avoids a full store, and isolation improves once that store has space", () => {
+  const model = modelOf(6, 1);
+  const settleWith = (available: number): number[] => {
+    model.stores[5]!.stats = () => ({ capacity: 100, available });
+    settle(model);
+    return model.loads().peers;
+  };
+  model.member.change(
+    { type: "set_settings", settings: { "location-labels": ["zone"] } },
+    { type: "set_scheduler", name: "balance-region-scheduler", enabled: false },
+  );
+  settleWith(0);
+  model.member.order({ type: "set_store_state", store: 3, state: "offline" });
+  assert.equal(settleWith(0), [1, 1, 0, 1, 0, 0]);
+  assert.equal(settleWith(10), [1, 1, 0, 1, 0, 0]);
+  assert.is(settleWith(50)[5], 1);
+});
+
+test("an empty store that takes no leaders does not stop the balancing of single replicas", () => {
+  const model = new Model({ maxReplicas: 1 });
+  for (let i = 0; i < 4; i++) model.addStore();
+  model.member.change(
+    { type: "evict_leader", store: 2, evict: true },
+    { type: "evict_leader", store: 3, evict: true },
+  );
+  model.createRegions(
+    12,
+    () => 1,
+    (i) => [i === 0 ? 4 : 1],
+  );
+  settle(model);
+  assert.equal(model.loads().peers, [6, 0, 0, 6]);
+});
+
 test("an evicted store and a slow one lose their leaders, and get them back", () => {
   const model = modelOf(3, 9);
   model.member.change({ type: "evict_leader", store: 1, evict: true });

@@ -79,8 +79,12 @@ export function leaderRejection(context: FilterContext, store: StoreInfo): Rejec
   const rejection = stateRejection(context, store);
   if (rejection !== undefined) return rejection;
   if (store.policy.evictLeader) return "has its leaders evicted";
+  return isFull(context, store) ? "has a full disk" : undefined;
+}
+
+function isFull(context: FilterContext, store: StoreInfo): boolean {
   const stats = statsOf(context, store);
-  return stats?.available === 0 && stats.capacity > 0 ? "has a full disk" : undefined;
+  return stats?.available === 0 && stats.capacity > 0;
 }
 
 /** Why a scheduler may not move a peer to the store, its limit aside. */
@@ -130,11 +134,13 @@ export function isDenied({ catalog, now }: FilterContext, info: RegionInfo, key:
 const INDEX_PENALTY = 2 ** 38;
 const LIMITED_PENALTY = 2 ** 46;
 const UNFIT_PENALTY = 2 ** 47;
+/** More than any isolation. */
+const FULL_PENALTY = 2 ** 50;
 
 /**
  * The store for a new peer of `rule` beside `others`: the best isolated, then one of their index,
- * then the emptiest. Full and slow stores come last but are not excluded, because a missing replica
- * is worse.
+ * then the emptiest. Slow stores and those low on space come last among equally isolated ones, and
+ * full ones last of all. They are not excluded, because a missing replica is worse.
  */
 export function selectStore(
   context: FilterContext,
@@ -146,8 +152,10 @@ export function selectStore(
   const pool = poolOf(viewOf(context), rule);
   let best: { store: StoreInfo; isolation: number; score: number } | undefined;
   for (const store of candidatesOf(pool, info.region.id + context.now.monotonicMs)) {
-    const isolation = isolationOf(pool, store.id, others);
-    if (isolation < (best?.isolation ?? 0) || peerOn(info, store.id) !== undefined) continue;
+    const isolation =
+      isolationOf(pool, store.id, others) - (isFull(context, store) ? FULL_PENALTY : 0);
+    if (isolation < (best?.isolation ?? -Infinity) || peerOn(info, store.id) !== undefined)
+      continue;
     if (ruleRejection(pool, rule, store, others, rivals) !== undefined) continue;
     const toBeat = isolation === best?.isolation ? best.score : Infinity;
     let score =
@@ -160,7 +168,7 @@ export function selectStore(
   return best?.store;
 }
 
-/** A peer of `rule` and a store that is further from the rule's other peers, if there is one. */
+/** A peer of `rule`, and a store with space that is further from the rule's other peers. */
 export function betterLocation(
   context: FilterContext,
   info: RegionInfo,
@@ -180,7 +188,8 @@ export function betterLocation(
     const to = pool.representatives.some(isBetter)
       ? selectStore(context, info, rule, others, info.region.peers)
       : undefined;
-    if (to !== undefined && isBetter(to)) return { from, to };
+    if (to !== undefined && isBetter(to) && spaceLevel(context, to) !== LOW_SPACE)
+      return { from, to };
   }
   return undefined;
 }

@@ -9,7 +9,7 @@ import type { ChangePeer } from "../../../protocol/gen/pdpb.ts";
 import { areMergeable } from "../../../region/merge/state.ts";
 import { isJoint, isVoter } from "../../catalog/peer.ts";
 import { confVerOf, type RegionInfo, versionOf } from "../../catalog/registry.ts";
-import { isDown, isPending } from "../cluster/health.ts";
+import { isDown, isPending, type StoreHealth } from "../cluster/health.ts";
 import { type Nodes, sharedNodeOf, shareNode } from "../cluster/nodes.ts";
 import { viewOf } from "../cluster/view.ts";
 import { finishOperator, putOperator, runningOperator } from "./controller.ts";
@@ -95,6 +95,8 @@ function isStale({ plan, current, order, confVer, version }: Operator, info: Reg
   // Preparing a merge raises the version once; rolling it back raises it again.
   if (order?.type === "merge") return versions > 1 || !areMergeable(info.region, order.target);
   if (order !== undefined) return true;
+  // An eviction may replace an operator whose last order is still being applied, again and again.
+  if (plan.kind === "leader" && plan.priority === "high") return false;
   const step = plan.steps[current]!;
   return (
     plan.unchecked !== true && step.type !== "scatter" && !(step.type === "merge" && step.passive)
@@ -129,21 +131,24 @@ function blocksRepair(
   );
 }
 
-/** An election has made a leader of the peer that `step` demotes or removes. */
+/** The peer that `step` demotes or removes is the leader. */
 function transferAway(
   context: OperatorContext,
   info: RegionInfo,
   step: OperatorStep,
 ): Order | undefined {
   const { stores } = viewOf(context);
-  const staying = info.region.peers.filter(
+  const others = info.region.peers.filter(
     (peer) =>
       isVoter(peer) &&
       peer.id !== info.leader?.id &&
-      stores.get(peer.storeId)?.health === "up" &&
       !isDown(info, peer) &&
       (step.type !== "change_roles" || step.voters.includes(peer.storeId)),
   );
+  const on = (health: StoreHealth): readonly Peer[] =>
+    others.filter(({ storeId }) => stores.get(storeId)?.health === health);
+  // If the stores of all voters are being removed, one of them must lead meanwhile.
+  const staying = on("up").length > 0 ? on("up") : on("offline");
   const peer = staying.find((one) => !isPending(info, one)) ?? staying[0];
   return peer && { type: "transfer_leader", peer };
 }
@@ -153,16 +158,15 @@ type Obstacle = "wait" | "cancel" | "move_leader" | undefined;
 /** Why a step is not safe now. */
 function obstacle(context: OperatorContext, info: RegionInfo, step: OperatorStep): Obstacle {
   const { stores } = viewOf(context);
-  const isLost = (store: number): boolean => {
-    const peer = peerOn(info, store);
-    return stores.get(store)?.health !== "up" || (peer !== undefined && isDown(info, peer));
-  };
+  const isSilent = (store: number): boolean =>
+    info.downPeers.some(({ peer }) => peer?.storeId === store);
+  const isLost = (store: number): boolean => stores.get(store)?.health !== "up" || isSilent(store);
   const lags = (store: number): boolean =>
     info.pendingPeers.some(({ storeId }) => storeId === store);
   const checkQuorum = (voters: readonly number[]): Obstacle => {
     if (!voters.includes(info.leader?.storeId ?? 0)) return "move_leader";
     const live = voters.filter(
-      (store) => !isLost(store) || stores.get(store)?.health === "offline",
+      (store) => !isLost(store) || (stores.get(store)?.health === "offline" && !isSilent(store)),
     );
     if (live.length * 2 <= voters.length) return "cancel";
     return live.filter((store) => !lags(store)).length * 2 > voters.length ? undefined : "wait";

@@ -42,6 +42,7 @@ export function balanceRegions(context: SchedulerContext): boolean {
   if (
     moveSome(
       context,
+      "across-mean",
       ranked.filter(({ score }) => score > mean),
       weighted.filter(({ score }) => score < mean),
     )
@@ -49,12 +50,16 @@ export function balanceRegions(context: SchedulerContext): boolean {
     setTimer(context, "across-mean", ACROSS_MEAN_MS);
     return true;
   }
-  return !isDue(context, "across-mean") || moveSome(context, ranked, weighted);
+  return !isDue(context, "across-mean") || moveSome(context, "region", ranked, weighted);
 }
 
-/** At most one move from each source and to each target. Both lists are highest score first. */
+/**
+ * At most one move from each source and to each target. Both lists are highest score first. Two
+ * callers that shared a `scan` could each see the same half of a store's regions in every round.
+ */
 function moveSome(
   context: SchedulerContext,
+  scan: string,
   sources: readonly Ranked[],
   targets: readonly Ranked[],
 ): boolean {
@@ -69,7 +74,7 @@ function moveSome(
   for (const source of shortlist(context, sources, STORES)) {
     if (open.size === 0 || !hasRoom(context, "region")) break;
     if (!canRemovePeer(context, source.store.id)) continue;
-    const added = moveFrom(context, source, [...open]);
+    const added = moveFrom(context, scan, source, [...open]);
     for (const target of open) if (added.includes(target.store.id)) open.delete(target);
   }
   return open.size < count;
@@ -126,6 +131,7 @@ function addedMismatches(nodes: Nodes, { region }: RegionInfo, from: number, to:
 /** Returns the stores that get a peer. */
 function moveFrom(
   context: SchedulerContext,
+  scan: string,
   { store: from, score }: Ranked,
   open: readonly Ranked[],
 ): readonly number[] {
@@ -141,7 +147,7 @@ function moveFrom(
     addedMismatches(nodes, info, from.id, to.store.id);
   const regions = nextRegions(
     context,
-    "region",
+    scan,
     from.id,
     nodes.size === 0 ? REGIONS_PER_STORE : INDEX_SCAN,
   )
@@ -157,9 +163,11 @@ function moveFrom(
     const isAllowed = (source: StoreInfo, to: StoreInfo): boolean =>
       isWorthwhile(context, source, to, sizeOf(info)) &&
       (isForced(context, source, to) || !movesHotSpot(context, info, source, to));
+    const canBeLed = (to: StoreInfo): boolean =>
+      planMove(context, info, withPeerMoved(info, from.id, to.id)) !== undefined;
     const target = targets
       .toSorted((a, b) => cost(info, a) - cost(info, b))
-      .find(({ store: to }) => canMove(fit, from.id, to.id) && isAllowed(from, to));
+      .find(({ store: to }) => canMove(fit, from.id, to.id) && isAllowed(from, to) && canBeLed(to));
     if (target === undefined) continue;
     const goal = withIndexFollowed(context, info, fit, [from.id, target.store.id], isAllowed);
     if (start(context, info, "balance-region", goal))
