@@ -23,7 +23,7 @@ import { type Script, leaderCatalog, orderLeader, waitForCluster, waitMs } from 
 import { groupChecker } from "../../checkers/group.ts";
 import { publishedOf } from "../../checkers/published/state.ts";
 import { replicaChecker } from "../../checkers/replicas.ts";
-import { peersAdded } from "../../checkers/scheduling.ts";
+import { storeLimitDebts } from "../../checkers/scheduling.ts";
 import type { FeatureLevel } from "../../../engine/base/features.ts";
 import {
   type Consent,
@@ -120,7 +120,7 @@ export function forgetPlacementGroup(world: World): void {
   groupChecker(world).groups.delete(0);
   publishedOf(world).groups.delete(0);
   // Its terms are used again.
-  peersAdded(world).clear();
+  storeLimitDebts(world).clear();
   const { events } = world.queue;
   for (const [i, event] of events.entries()) {
     if (event.type === "message" && world.servers[event.to]?.kind === "placement")
