@@ -9,7 +9,7 @@
 import type { Now } from "../engine/base/time.ts";
 import { WriteGroup } from "../engine/service/write-group.ts";
 import { readClocks } from "./clock.ts";
-import { TickTimer } from "./tick-timer.ts";
+import { TickTimer } from "../engine/service/tick-timer.ts";
 import { TIMERS } from "./timers.ts";
 
 export interface Machine<State, Input, Effect> {

@@ -1,8 +1,8 @@
 /**
  * The ticks that a driver may skip: those of a store without work, before its next timer is due.
  * Waking the process for a tick costs an idle store more than the tick does. Periodic work that is
- * added to `tick.ts` must be listed here. The simulator skips no tick, and checks that those which
- * could be skipped do nothing (`sim/checkers/resources/idle-ticks.ts`).
+ * added to `tick.ts` must be listed here. The simulator skips them in half of its seeds. In the
+ * others it checks that they do nothing (`sim/checkers/resources/idle-ticks.ts`).
  */
 import { isIdle } from "../concurrency/detector.ts";
 import { awaitsRetry } from "../storage/lsm/pressure.ts";

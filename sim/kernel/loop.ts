@@ -52,7 +52,9 @@ export function nextEventUs({ queue, due, breakpoint }: World): number {
 }
 
 const isCancelled = (event: WorldEvent | undefined): boolean =>
-  event?.type === "deadline" ? event.call.over : event?.type === "wake" && "isCancelled" in event;
+  event?.type === "deadline"
+    ? event.call.over
+    : (event?.type === "wake" || event?.type === "tick") && "isCancelled" in event;
 
 /** Runs the continuations of settled promises. */
 async function settle(world: World): Promise<void> {

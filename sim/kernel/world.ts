@@ -3,6 +3,7 @@
  * changes it in place; the engine's states inside are immutable. Other modules keep their state
  * with `perRun` (`run-state.ts`).
  */
+import type { TickTimer } from "../../engine/service/tick-timer.ts";
 import type { PeerId, StoreId, Ticket } from "../../engine/base/ids.ts";
 import type { Wire } from "../../engine/base/wire.ts";
 import type { Replica } from "../../engine/region/replica.ts";
@@ -128,6 +129,8 @@ export interface Process {
   status: "up" | "paused" | "down" | "broken";
   /** Milliseconds of its own clock between two ticks. */
   readonly tickMs: number;
+  /** Of a process that skips idle ticks. */
+  ticks?: TickTimer | undefined;
   /** Its permanent losses of data. */
   readonly losses: Loss[];
   /** Counts starts and stops. Events of an earlier incarnation are ignored. */

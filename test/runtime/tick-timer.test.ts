@@ -1,5 +1,5 @@
 import * as assert from "uvu/assert";
-import { TickTimer } from "../../runtime/tick-timer.ts";
+import { TickTimer } from "../../engine/service/tick-timer.ts";
 import { suite } from "../harness.ts";
 import { ManualTimers } from "../service/fakes.ts";
 

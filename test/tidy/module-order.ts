@@ -25,7 +25,6 @@ const MODULE_ORDERS: readonly ModuleOrder[] = [
       "timers.ts",
       "log-file.ts",
       "log.ts",
-      "tick-timer.ts",
       "driver.ts",
       "network/",
       "http/",

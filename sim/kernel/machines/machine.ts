@@ -3,11 +3,15 @@
  * between the two kinds, and `process.ts` what they share.
  */
 import type { Ticket } from "../../../engine/base/ids.ts";
-import type { Call, Machine, Payload, World } from "../world.ts";
-import { trueDelay } from "../../clock/clock.ts";
+import type { Call, Machine, Payload, StoreMachine, World } from "../world.ts";
+import { readClock, trueDelay } from "../../clock/clock.ts";
+import { TickTimer } from "../../../engine/service/tick-timer.ts";
+import { skippableTicks } from "../../../engine/store/index.ts";
+import { seededDraws, settle } from "../../base/decisions/decisions.ts";
+import { chance } from "../../base/random.ts";
 import type { Track } from "../../disk/tracks.ts";
 import { schedule } from "../event-queue.ts";
-import { buggify } from "../buggify.ts";
+import { buggify, liveSites } from "../buggify.ts";
 import { sendAnswer } from "../transport.ts";
 import { isAlive, wake } from "../inbox.ts";
 import { finishSlice } from "./jobs.ts";
@@ -43,7 +47,26 @@ export function start(world: World, machine: Machine): void {
   });
   machine.busyUntilUs +=
     machine.disk.takeReadingUs() + machine.disk.takeReadCount() * world.timing.readUs;
-  if (machine.status === "up") scheduleTick(world, machine);
+  if (machine.status !== "up") return;
+  machine.ticks = machine.kind === "store" ? tickTimer(world, machine) : undefined;
+  scheduleTick(world, machine, machine.tickMs);
+}
+
+/** The timer of production, which skips idle ticks. Early ticks would break its count. */
+function tickTimer(world: World, machine: StoreMachine): TickTimer | undefined {
+  const drawn = chance(seededDraws(world.decisions, "knob/skipsTicks"), 500_000);
+  const skips = settle<boolean>(world.decisions, "skipsTicks", drawn, false);
+  if (!skips || liveSites(world).has("early_tick")) return undefined;
+  return new TickTimer({
+    timers: {
+      nowMs: () => readClock(machine.clock, world.timeUs).monotonicMs,
+      set: (ms) => scheduleTick(world, machine, ms),
+      clear: (event: object) => Object.assign(event, { isCancelled: true }),
+    },
+    tickMs: machine.tickMs,
+    skippable: () => skippableTicks(machine.state!),
+    tick: (skipped) => machine.inbox.push({ type: "tick", skipped, isBusy: isBusy(world) }),
+  });
 }
 
 /** One turn of the process: everything in its inbox goes into one step. */
@@ -60,6 +83,13 @@ export function turn(world: World, machine: Machine): void {
     if (machine.kind === "store") store.turn(world, machine);
     else placement.turn(world, machine);
   });
+  // A step may have left its tick in the inbox.
+  if (
+    machine.ticks &&
+    machine.status === "up" &&
+    machine.inbox.every(({ type }) => type !== "tick")
+  )
+    machine.ticks.stepped(readClock(machine.clock, world.timeUs).monotonicMs);
   machine.busyUntilUs += machine.disk.takeReadingUs();
 }
 
@@ -71,22 +101,26 @@ export function diskDone(world: World, machine: Machine, track: Track): void {
 }
 
 /** Periods in which stores are told that their processor is busy alternate with others. */
-const BUSY_US = 3_000_000;
+const isBusy = ({ timeUs }: World): boolean => Math.floor(timeUs / 3_000_000) % 2 === 1;
 
 /** A process that is paused or busy piles up no ticks. */
 export function tick(world: World, machine: Machine): void {
+  if (machine.ticks !== undefined) {
+    machine.ticks.fire();
+    return wake(world, machine);
+  }
   const waiting = isTimed(world)
     ? machine.inbox.some(({ type }) => type === "tick")
     : machine.status === "paused" && machine.inbox.at(-1)?.type === "tick";
-  const isBusy = Math.floor(world.timeUs / BUSY_US) % 2 === 1;
-  if (!waiting) machine.inbox.push({ type: "tick", ...(isBusy && { isBusy }) });
+  if (!waiting) machine.inbox.push({ type: "tick", ...(isBusy(world) && { isBusy: true }) });
   wake(world, machine);
-  scheduleTick(world, machine);
+  scheduleTick(world, machine, machine.tickMs);
 }
 
-function scheduleTick(world: World, machine: Machine): void {
-  const time = world.timeUs + trueDelay(machine.clock, machine.tickMs * 1000);
-  schedule(world.queue, time, { type: "tick", machine, incarnation: machine.incarnation });
+function scheduleTick(world: World, machine: Machine, afterMs: number): object {
+  const event = { type: "tick", machine, incarnation: machine.incarnation } as const;
+  schedule(world.queue, world.timeUs + trueDelay(machine.clock, afterMs * 1000), event);
+  return event;
 }
 
 /** A message from another server. One for a process that is down is lost. */

@@ -3,7 +3,7 @@
  * others come when they would have come without that. A store's rule is in
  * `engine/store/idle-ticks.ts`.
  */
-import type { Timers } from "../engine/service/ports.ts";
+import type { Timers } from "./ports.ts";
 
 export interface TickTimerPorts {
   readonly timers: Timers;
