@@ -42,7 +42,7 @@ import { splits } from "./splits.ts";
 import { struckSnapshots } from "./struck-snapshots.ts";
 import { swarm, swarmTransactions, withForeignFaults } from "./swarm.ts";
 import { swarmKeyspaces } from "./swarm-keyspaces.ts";
-import { merges, mergesTransactions, missedMerges } from "./merges.ts";
+import { merges, mergesTransactions, missedMerges, overlaps } from "./merges.ts";
 import { emptiedQueue } from "./emptied-queue.ts";
 import { hibernation } from "./hibernation.ts";
 import { leaseSupport } from "./lease-support.ts";
@@ -115,6 +115,7 @@ export const SCENARIOS: readonly Scenario[] = [
   merges,
   mergesTransactions,
   missedMerges,
+  overlaps,
   bank,
   withForeignFaults(coprocessor),
   flashbacks,

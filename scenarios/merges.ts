@@ -1,4 +1,5 @@
 /** Regions are split and merged all the time, and stores fail in each phase of a merge. */
+import { CERTAIN } from "../sim/base/random.ts";
 import type { Scenario } from "../sim/runs/scenario.ts";
 import { ANY_CLUSTER, WORKLOAD, CHANCE } from "./common.ts";
 import { isolation } from "./isolation.ts";
@@ -74,6 +75,21 @@ export const mergesTransactions: Scenario = {
     { type: "hold_transactions", chance: 400_000, every: [500, 4000], lasts: [500, 4000] },
   ],
   extreme: ["resolveMs"],
+};
+
+export const overlaps: Scenario = {
+  ...mergesTransactions,
+  name: "overlaps",
+  summary: "a merge, a snapshot and the resolution of locks are open at once, and end in any order",
+  cluster: { stores: [4, 5], members: [1], replicas: [3] },
+  workload: { ...mergesTransactions.workload, recorded: 3, splits: 40 },
+  faults: [
+    { type: "overlap", chance: CERTAIN, every: [2000, 4000], lasts: [1500, 3500] },
+    { type: "hold_window", chance: 500_000, every: [500, 2000], lasts: [1000, 2000] },
+    ...FAULTS.filter(({ type }) => ["ambush", "transfer_leader", "crash"].includes(type)),
+  ],
+  network: "calm",
+  safetyMs: 12_000,
 };
 
 /** A store misses the commit, and needs a snapshot of the target by the time it is back. */

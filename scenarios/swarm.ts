@@ -109,6 +109,7 @@ const EVERYTHING: readonly Fault[] = [
   retry("membership change", chance / 2),
   retry("snapshot", chance / 2),
   { type: "hold_window", chance, every: [500, 4000], lasts: [1000, 4000] },
+  { type: "overlap", chance: chance / 2, every: [1000, 6000], lasts: [500, 4000] },
 ];
 
 const FOREIGN: readonly Fault["type"][] = [

@@ -34,6 +34,7 @@ export const COVERAGE_POINTS = {
   "placement driver led anew": "another leadership of the placement driver begins",
   "region split": "a region gives a part of its range to another",
   "regions merged": "a region takes over the range of its neighbour",
+  "operations overlap": "a lock is being resolved while a merge and a snapshot are open",
   "merge rolled back": "a prepared source serves again",
   "merge by snapshot": "a snapshot of the target replaces both regions on a store",
   "stale source removed": "a replica of a merged region is removed without the commit entry",

@@ -20,6 +20,7 @@ export { SLOW_CPU } from "./processors.ts";
 export { RACK } from "./racks.ts";
 export { REARRANGE_REGION } from "./rearrangements.ts";
 export { RECONFIGURE } from "./reconfigure.ts";
+export { OVERLAP } from "./overlaps.ts";
 export { RETRY } from "./retries.ts";
 export { DAMAGE } from "./rot.ts";
 export { SPLIT_REGION } from "./splits.ts";

@@ -95,7 +95,10 @@ function drawRetry(world: World, operation: RetriedOperation, random: Random): R
 }
 
 /** Replaces one voter, which takes a snapshot and a joint configuration. */
-function drawMove(world: World, random: Random): Pick<Retry, "region" | "voters"> | undefined {
+export function drawMove(
+  world: World,
+  random: Random,
+): Pick<Retry, "region" | "voters"> | undefined {
   const replicas = replicasOf(pick(random, world.stores));
   if (replicas.length === 0) return undefined;
   const { region } = pick(random, replicas);

@@ -1,5 +1,7 @@
 import { setImmediate as drain } from "node:timers/promises";
 import * as assert from "uvu/assert";
+import { hibernation } from "../../scenarios/hibernation.ts";
+import { overlaps } from "../../scenarios/merges.ts";
 import { swarm } from "../../scenarios/swarm.ts";
 import { transitions } from "../../scenarios/transitions.ts";
 import { build, DEFAULT_OPTIONS } from "../../sim/build.ts";
@@ -35,6 +37,36 @@ test("a short run repeats its transition, and every kind of read meets a held wi
   const { list } = missedWindows([windows]);
   assert.match(list, /^flashback: Coprocessor, /m);
   assert.not.match(list, /^uncommitted term: Coprocessor/m);
+});
+
+test("locks are resolved while a merge and a snapshot are open", async () => {
+  let count = 0;
+  for (let seed = 1; seed <= 8 && count === 0; seed++) {
+    const { violation, marks } = await runSeed(overlaps, String(seed), drain, {
+      ...DEFAULT_OPTIONS,
+      untilUs: 9_000_000,
+    });
+    assert.is(violation?.text, undefined);
+    count = marks.get("operations overlap") ?? 0;
+  }
+  assert.ok(count > 0);
+});
+
+test("idle stores skip ticks with the setting, and keep their leaders", async () => {
+  const [all, fewer] = await Promise.all(
+    [false, true].map(async (skipsTicks) => {
+      const schedule: Schedule = { ...WHOLE, drawn: [], settings: { skipsTicks } };
+      const { violation, events, marks } = await runSeed(hibernation, "1", drain, {
+        ...DEFAULT_OPTIONS,
+        schedule,
+        untilUs: 20_000_000,
+      });
+      assert.is(violation?.text, undefined);
+      return { events, elections: marks.get("election won") };
+    }),
+  );
+  assert.ok(fewer!.events < 0.95 * all!.events, `${fewer!.events} of ${all!.events}`);
+  assert.is(fewer!.elections, all!.elections);
 });
 
 test("seeds of the swarm have disasters and small limits, and a schedule that names neither has none", () => {

@@ -1,6 +1,8 @@
 /** Counts the requests of each method that arrive in each window. */
 import * as idMap from "../../../engine/base/id-map.ts";
 import type { Context } from "../../../engine/protocol/gen/kvrpcpb.ts";
+import { reached } from "../../cluster/coverage-points.ts";
+import { replicasOf } from "../../cluster/replicas.ts";
 import { IS_OPEN, type Window, WINDOWS } from "../../cluster/windows.ts";
 import { STORE_STEPPED } from "../../kernel/events.ts";
 import { on, type PerRun, perRun } from "../../kernel/run-state.ts";
@@ -11,6 +13,15 @@ export type WindowCounts = Readonly<Record<string, readonly number[]>>;
 
 /** They ignore the region of their context. */
 const STORE_METHODS: readonly string[] = ["BroadcastTxnStatus", "GetHealthFeedback"];
+
+const RESOLVING: readonly string[] = ["KvCheckTxnStatus", "KvResolveLock"];
+
+function mergesDuringSnapshot({ stores }: World): boolean {
+  const all = stores.flatMap((store) => replicasOf(store));
+  return (
+    all.some(({ merge }) => merge !== undefined) && all.some(({ outgoing }) => outgoing.length > 0)
+  );
+}
 
 /** Raw and transactional data do not share a region. */
 const canMeet = (window: Window, method: string): boolean =>
@@ -26,6 +37,8 @@ export function watchWindows(world: World): void {
       const { context } = input.call.request as { readonly context?: Context };
       const replica = context && idMap.get(before.replicas.byId, context.regionId);
       if (replica === undefined || STORE_METHODS.includes(input.call.method)) continue;
+      if (RESOLVING.includes(input.call.method) && mergesDuringSnapshot(world))
+        reached(world, "operations overlap");
       const counts = (byMethod[input.call.method] ??= WINDOWS.map(() => 0));
       WINDOWS.forEach((window, i) => {
         if (IS_OPEN[window](replica, before)) counts[i]! += 1;
