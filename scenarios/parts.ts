@@ -1,10 +1,12 @@
 /** Parts of the engine that are simulated alone. */
 import type { Part } from "../sim/parts/part.ts";
 import { raftGroups } from "../sim/parts/raft/groups.ts";
+import { schedulerPart } from "../sim/parts/scheduler/scheduler.ts";
 import { servicePart } from "../sim/parts/service/service.ts";
 import { storageLife } from "../sim/parts/storage/life.ts";
 import { transactionStories } from "../sim/parts/transactions/stories.ts";
 import type { Scenario } from "../sim/runs/scenario.ts";
+import { SCHEDULER_EVENTS } from "./scheduler.ts";
 
 export const partScenario = (name: string, summary: string, part: Part): Scenario => ({
   name,
@@ -57,4 +59,12 @@ export const PART_SCENARIOS: readonly Scenario[] = [
     "MVCC and raw keys on the storage engine, with GC, snapshots, encryption and power loss",
     storageLife,
   ),
+  {
+    ...partScenario(
+      "scheduler",
+      "PD's checkers, schedulers and operators, with hundreds of regions on models of stores",
+      (world) => schedulerPart(world, SCHEDULER_EVENTS),
+    ),
+    cluster: { stores: [0], members: [1], replicas: [3] },
+  },
 ];

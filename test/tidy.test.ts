@@ -16,7 +16,7 @@ const root = fileURLToPath(new URL("../../", import.meta.url));
 const LINE_BUDGETS: Readonly<Record<string, number>> = {
   engine: 108_000,
   sim: Infinity,
-  scenarios: 4000,
+  scenarios: 4200,
   runtime: 27_000,
   admin: 8500,
   simhost: 3300,

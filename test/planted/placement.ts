@@ -132,6 +132,34 @@ export const PLACEMENT_BUGS: readonly PlantedBug[] = [
     scenarios: ["joining-members"],
   },
   {
+    id: "P30",
+    name: "balancing moves a replica into the zone of another",
+    source: "PD's location safeguard",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/placement/schedule/cluster/store-pool.ts",
+        find: "isolationOf(pool, to, others) >= isolationOf(pool, from, others)",
+        replace: "2 * isolationOf(pool, to, others) >= isolationOf(pool, from, others)",
+      },
+    ],
+    scenarios: ["scheduler"],
+  },
+  {
+    id: "P31",
+    name: "an operator counts voters that wait for a snapshot towards the next quorum",
+    source: "design note 022",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/placement/schedule/operators/progress.ts",
+        find: "live.filter((store) => !lags(store)).length * 2",
+        replace: "live.length * 2",
+      },
+    ],
+    scenarios: ["scheduler"],
+  },
+  {
     id: "H01",
     name: "a learner is promoted before the voter on its node is demoted",
     source: "the guarantees of nodes with several stores",

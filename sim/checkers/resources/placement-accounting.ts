@@ -26,6 +26,12 @@ export function checkPlacementAccounting(step: PlacementStep): void {
   const { after, record } = step;
   const last = record.auditedPlacement;
   record.auditedPlacement = after;
+  const problem =
+    placementProblem(after, last) ?? (last && storeLimitProblem(last, after, step.nowMs));
+  verify(step, "accounting", problem);
+}
+
+export function placementProblem(after: PlacementState, last: PlacementState | undefined): Problem {
   const audit = <Part>(
     partOf: (state: PlacementState) => Part | undefined,
     problemOf: (part: Part) => Problem,
@@ -33,7 +39,7 @@ export function checkPlacementAccounting(step: PlacementStep): void {
     const part = partOf(after);
     return part === undefined || part === (last && partOf(last)) ? undefined : problemOf(part);
   };
-  const problem =
+  return (
     audit(({ catalog }) => catalog.regions, registryProblem) ??
     audit(({ leadership }) => leadership?.registry, registryProblem) ??
     audit(({ leadership }) => leadership?.scheduling, operatorProblem) ??
@@ -41,9 +47,8 @@ export function checkPlacementAccounting(step: PlacementStep): void {
     audit(({ catalog }) => catalog.keyspaces, keyspaceProblem) ??
     audit(({ catalog }) => catalog.etcd, etcdStoreProblem) ??
     audit(({ watching }) => watching, watchingProblem) ??
-    (after.leadership && recordingProblem(after, after.leadership)) ??
-    (last && storeLimitProblem(last, after, step.nowMs));
-  verify(step, "accounting", problem);
+    (after.leadership && recordingProblem(after, after.leadership))
+  );
 }
 
 function registryProblem({ byStart, ids, loads, byStore }: Registry): Problem {

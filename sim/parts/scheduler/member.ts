@@ -1,0 +1,89 @@
+/** The only member of PD, on a simulated disk. Each step takes one input, and is checked. */
+import { assert } from "../../../engine/base/assert.ts";
+import { Ticket } from "../../../engine/base/ids.ts";
+import type { Now } from "../../../engine/base/time.ts";
+import * as pd from "../../../engine/placement/index.ts";
+import { RequestHeader } from "../../../engine/protocol/gen/pdpb.ts";
+import { MEDIAN } from "../../base/random.ts";
+import { checkOperators, storeLimitDebts } from "../../checkers/scheduling.ts";
+import { readClock } from "../../clock/clock.ts";
+import { SimulatedDisk } from "../../disk/disk.ts";
+import type { PlacementMachine, World } from "../../kernel/world.ts";
+import { checkPlans } from "./safety.ts";
+
+type Of<Union, Method> = Extract<Union, { method: Method }>;
+
+export class Member {
+  state!: pd.PlacementState;
+  readonly world: World;
+  readonly machine: PlacementMachine;
+  /** The tickets of the administrator's orders that have no answer yet. */
+  readonly unanswered: Set<Ticket> = new Set();
+  readonly #disk = new SimulatedDisk();
+  #reply: pd.PlacementReply | undefined;
+  #ticket = 0;
+
+  constructor(world: World, changes: Partial<pd.PlacementConfig>) {
+    [this.world, this.machine] = [world, world.members[0]!];
+    const { id, members } = this.machine.config;
+    this.restart({ ...pd.DEFAULT_CONFIG, id, members, seed: 1, clusterIdSeed: 1n, ...changes });
+  }
+
+  get now(): Now {
+    return readClock(this.machine.clock, this.world.timeUs);
+  }
+
+  /** The next leader has the catalog, and no operators or statistics. */
+  restart(config: pd.PlacementConfig = this.state.config): void {
+    this.#disk.crash("process", MEDIAN);
+    const opened = pd.open(this.#disk, config, this.now);
+    assert(opened.ok, "the member opens its directory");
+    this.unanswered.clear();
+    storeLimitDebts(this.world).clear();
+    this.#take(opened);
+  }
+
+  call<Method extends pd.PlacementCall["method"]>(
+    method: Method,
+    fields: Partial<Of<pd.PlacementCall, Method>["request"]>,
+  ): Of<pd.PlacementReply, Method>["response"] {
+    const header = RequestHeader.make({ clusterId: this.state.catalog.clusterId ?? 0n });
+    const call = { method, request: { ...fields, header } } as pd.PlacementCall;
+    this.step({ type: "request", ticket: Ticket(++this.#ticket), call });
+    if (this.#reply === undefined) this.sync();
+    const reply = this.#reply;
+    this.#reply = undefined;
+    assert(reply !== undefined, () => `PD answers ${method}`);
+    return reply.response as never;
+  }
+
+  order(order: pd.AdminOrder): string {
+    this.unanswered.add(Ticket(++this.#ticket));
+    this.step({ type: "admin", ticket: Ticket(this.#ticket), order });
+    return JSON.stringify(order);
+  }
+
+  /** Completes all writes. */
+  sync(): void {
+    for (let track; (track = this.#disk.tracks.waiting[0]) !== undefined;) {
+      this.#disk.start(MEDIAN, track);
+      this.step(this.#disk.finish(MEDIAN, track));
+    }
+  }
+
+  step(input: pd.PlacementInput): void {
+    const { state: before, now, world, machine } = this;
+    this.#take(pd.step(before, now, [input]));
+    checkOperators(world, { machine, before, after: this.state });
+    checkPlans(this, before);
+  }
+
+  #take({ state, effects }: pd.Step): void {
+    this.state = state;
+    for (const effect of effects) {
+      if (effect.type === "write") this.#disk.submit(effect);
+      else if (effect.type === "reply") this.#reply = effect.reply;
+      else if (effect.type === "admin_done") this.unanswered.delete(effect.ticket);
+    }
+  }
+}

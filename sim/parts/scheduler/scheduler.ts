@@ -1,0 +1,102 @@
+/** PD's scheduler, with hundreds of regions on models of stores (design note 019). */
+import { isServing, type PlacementConfig } from "../../../engine/placement/index.ts";
+import { seededDraws } from "../../base/decisions/decisions.ts";
+import { below, pick, pickWeighted, type Random, sample } from "../../base/random.ts";
+import { verify } from "../../checkers/published/step.ts";
+import { placementProblem } from "../../checkers/resources/placement-accounting.ts";
+import { passed, violated } from "../../checkers/verdict.ts";
+import { later } from "../../cluster/later.ts";
+import { runUntil } from "../../kernel/loop.ts";
+import type { World } from "../../kernel/world.ts";
+import { type PartRun, partSetting, type Step } from "../part.ts";
+import { Member } from "./member.ts";
+import { restProblem } from "./rest.ts";
+import { keyAt, KEYS, ROUND_MS, Stores } from "./stores.ts";
+
+/** What a scenario does to the cluster. */
+export interface SchedulerEvents {
+  readonly config: (random: Random) => Partial<PlacementConfig>;
+  /** By kind: a weight, and what returns the text of the step. */
+  readonly actions: Readonly<Record<string, readonly [number, Action]>>;
+  /** Ends the faults under which the goals of scheduling cannot be met. */
+  readonly heal: Action;
+}
+
+export type Action = (random: Random, stores: Stores, member: Member) => string;
+
+export const ZONES: readonly string[] = ["a", "b", "c"];
+/** Longer than any pause of a scheduler. */
+const QUIET_US = 15_000_000;
+const WITHIN_US = 600_000_000;
+
+export function schedulerPart(world: World, { config, actions, heal }: SchedulerEvents): PartRun {
+  const first = seededDraws(world.decisions, "scheduler");
+  const member = new Member(world, config(first));
+  const stores = new Stores(member);
+  const count = partSetting(world, "regions", 100, [10, 30, 250]);
+  const round = (): void => {
+    // A tick runs one scheduler, and PD expects five in a round.
+    for (const _ of [1, 2]) member.step({ type: "tick" });
+    member.sync();
+    if (isServing(member.state) && stores.all.length === 0) create(stores, count, first);
+    if (isServing(member.state)) stores.round();
+    member.sync();
+    later(world, ROUND_MS * 1000, "round", round);
+  };
+  round();
+  const weighted = Object.entries(actions).map(
+    ([kind, [weight, act]]) =>
+      [weight * partSetting(world, kind, 1, [0, 4]), { kind, act }] as const,
+  );
+  const wait = { kind: "wait", act: (): string => "" };
+  const step = (random: Random): Step => {
+    stores.random.reseed(random.int32(), 0);
+    const { kind, act } = isServing(member.state)
+      ? pickWeighted(random, [[1, wait], ...weighted])
+      : wait;
+    if (below(random, 4) === 0)
+      verify(member, "accounting", placementProblem(member.state, undefined));
+    return [kind, `${act(random, stores, member)} (${stores.regions.size} regions)`];
+  };
+  const finish = async (): Promise<void> => {
+    const deadlineUs = world.timeUs + WITHIN_US;
+    await runUntil(world, world.timeUs + 5_000_000);
+    if (world.checks.violation === undefined) heal(first, stores, member);
+    while (world.checks.violation === undefined) {
+      const sinceMs = member.now.monotonicMs;
+      await runUntil(world, world.timeUs + QUIET_US);
+      const problem = restProblem(member, stores, sinceMs);
+      if (problem === undefined) return passed(world, "balance");
+      if (world.timeUs > deadlineUs)
+        violated(world, "balance", `after ${WITHIN_US / 1e6} s, ${problem}`, {});
+    }
+  };
+  return { steps: 40, meanGapUs: 1_000_000, step, finish };
+}
+
+/** Regions start with a replica in each zone. */
+function create(stores: Stores, count: number, random: Random): void {
+  for (const zone of [...ZONES, ...sample(random, ZONES, below(random, 4))])
+    stores.addHost(zone, 2 ** 40);
+  for (let i = 0; i < count; i++) {
+    const [startKey, endKey] = [i, i + 1].map((n) => keyAt(Math.floor((n * KEYS) / count)));
+    const spread = ZONES.map((zone) =>
+      pick(
+        random,
+        stores.all.filter((one) => one.zone === zone),
+      ),
+    );
+    const peers = spread.map(({ id }) => ({ storeId: id }));
+    const fields = {
+      startKey: startKey!,
+      endKey: endKey!,
+      regionEpoch: { version: 2, confVer: 1 },
+    };
+    stores.addRegion(
+      fields,
+      peers,
+      pick(random, spread).id,
+      pick(random, [1, 15, 40, 60, 90, 130]),
+    );
+  }
+}
