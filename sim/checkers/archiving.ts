@@ -19,7 +19,13 @@ import { REPLICA_CHANGED, REPLICA_DETACHED } from "../kernel/events.ts";
 import { emit, on } from "../kernel/run-state.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
 import { publishedOf } from "./published/state.ts";
-import { archiveOf, COMMIT_ARCHIVED, NEVER, rangeOfKey } from "./version-archive.ts";
+import {
+  archiveOf,
+  COMMIT_ARCHIVED,
+  IMPORT_ARCHIVED,
+  NEVER,
+  rangeOfKey,
+} from "./version-archive.ts";
 
 /** The first byte of an entry with raw writes. */
 const RAW_ENTRY = 1;
@@ -157,8 +163,14 @@ function archiveRecord(
       : undefined;
   const [addedAt, removedAt] = [publishedOf(world).issuedTs, NEVER];
   const version = { key, encoded, type, startTs, commitTs, value, expiresAtMs, addedAt, removedAt };
-  if (archiveOf(world).add(version) && type !== "lock" && startTs !== commitTs)
-    emit(world, COMMIT_ARCHIVED, version, machine.name, replica.region.id);
+  if (archiveOf(world).add(version) && type !== "lock")
+    emit(
+      world,
+      startTs === commitTs ? IMPORT_ARCHIVED : COMMIT_ARCHIVED,
+      version,
+      machine.name,
+      replica.region.id,
+    );
   return startTs === commitTs;
 }
 

@@ -5,6 +5,7 @@
  */
 import { equalBytes, escaped, type Key } from "../../engine/base/bytes.ts";
 import type { KeyRange } from "../../engine/base/range.ts";
+import { clientKeyspace } from "../cluster/keyspaces.ts";
 import { unavailableOf } from "../cluster/unavailable.ts";
 import { type PerRun, perRun } from "../kernel/run-state.ts";
 import type { World } from "../kernel/world.ts";
@@ -39,6 +40,27 @@ export interface Copy {
   readonly values: ReadonlyMap<Key, Uint8Array>;
 }
 
+/** `found` and the backup's range lack the prefix of `keyspace`. */
+export function copyOf(
+  client: string,
+  what: string,
+  backup: KeyRange & { readonly timestamp: bigint },
+  found: Copy["values"],
+  keyspace?: string,
+): Copy {
+  const [{ prefixed, encodedRange }, { timestamp }] = [clientKeyspace(keyspace), backup];
+  const values = new Map([...found].map(([key, value]) => [prefixed(key), value]));
+  return {
+    check: "backups",
+    client,
+    what,
+    range: encodedRange(backup),
+    timestamp,
+    until: timestamp,
+    values,
+  };
+}
+
 const copiesOf: PerRun<Copy[]> = perRun(() => []);
 
 export function recordCopy(world: World, copy: Copy): void {
@@ -61,7 +83,11 @@ export function watchCopies(world: World): void {
 }
 
 /** A lock counts if `isCommitted` says so, unless its transaction has a version of that key. */
-function checkCopy(world: World, copy: Copy, isCommitted: (startTs: bigint) => boolean): void {
+export function checkCopy(
+  world: World,
+  copy: Copy,
+  isCommitted: (startTs: bigint) => boolean = () => false,
+): void {
   const { check, client, what, range, timestamp: ts, until, values } = copy;
   const archive = archiveOf(world);
   const wrong = [...archive.within(range).map(({ key }) => key), ...values.keys()].find((key) => {

@@ -15,7 +15,7 @@ import type { RaftState } from "../../engine/raft/state.ts";
 import type { Machine, PlacementMachine, World } from "../kernel/world.ts";
 import { EMPTY_KEY, escaped, type Key } from "../../engine/base/bytes.ts";
 import { inForce, isJoint, isVoter } from "../../engine/raft/configuration.ts";
-import { configurationOf, isInitialized } from "../../engine/region/descriptor.ts";
+import { configurationOf, containsKey, isInitialized } from "../../engine/region/descriptor.ts";
 import { view as viewOf, isJoined } from "../../engine/store/query.ts";
 import { readClock } from "../clock/clock.ts";
 import { hostOf } from "../cluster/configs.ts";
@@ -68,6 +68,25 @@ export function watchFinalReplicas(world: World): void {
 export function missing(world: World): Lack | undefined {
   for (const lack of lacks(world)) return lack;
   return undefined;
+}
+
+/** Why PD or some key has no leader, which clients wait for; undefined if all have one. */
+export function missingLeader(world: World): Lack | undefined {
+  if (leaderOf(world, driversOf(world)) === undefined)
+    return lackOf(0, "the placement driver has no leader");
+  const regions = [...placedReplicas(world).values()].flatMap(
+    (placed) =>
+      leaderOf(world, placed.filter(({ machine }) => machine.state).map(memberOf))?.replica
+        .region ?? [],
+  );
+  const start = [EMPTY_KEY, ...regions.map(({ endKey }) => endKey)].find(
+    (key) => !regions.some((region) => containsKey(region, key)),
+  );
+  if (start === undefined) return undefined;
+  return {
+    text: `no region with a leader holds the key "${escaped(start)}"`,
+    of: { type: "range", start },
+  };
 }
 
 /** The nodes that a lack concerns: for a group, all its members. */

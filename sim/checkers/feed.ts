@@ -3,12 +3,16 @@
  * watch passes an ingestion or a range deletion. The numbers are those of the rules in
  * docs/design/035-change-feed.md.
  */
-import { escaped, inRange, type Key } from "../../engine/base/bytes.ts";
+import { escaped, inRange, type Key, keyFromBytes } from "../../engine/base/bytes.ts";
 import { isEmptyRange, type KeyRange, within } from "../../engine/base/range.ts";
 import type { FeedChange } from "../../engine/client/feed/consumer.ts";
 import { encodeKey } from "../../engine/mvcc/keys.ts";
+import type { WatchEvent } from "../../engine/client/feed/watch.ts";
+import type { ClientKeyspace } from "../cluster/keyspaces.ts";
 import { type PerRun, perRun } from "../kernel/run-state.ts";
 import type { World } from "../kernel/world.ts";
+import { recordCopy } from "./backups.ts";
+import { publishedOf } from "./published/state.ts";
 import { passed, skipped, violated } from "./verdict.ts";
 import { archiveOf, countUpTo, isSame, isSamePut, NEVER, valueAt } from "./version-archive.ts";
 
@@ -35,11 +39,11 @@ export class Delivery {
   /** It claims to be complete in (from, resolvedTs]. */
   readonly from: bigint;
   resolvedTs: bigint;
-  readonly #world: World;
+  protected readonly world: World;
   readonly #delivered = new Set<string>();
 
   constructor(world: World, client: string, what: string, range: KeyRange, from: bigint) {
-    this.#world = world;
+    this.world = world;
     this.client = client;
     this.what = what;
     this.range = range;
@@ -51,7 +55,7 @@ export class Delivery {
     commitTs: bigint,
     change: Omit<FeedChange, "previous"> & Partial<FeedChange>,
   ): FeedProblem {
-    const [archive, { key }] = [archiveOf(this.#world), change];
+    const [archive, { key }] = [archiveOf(this.world), change];
     this.#delivered.add(`${commitTs}/${key}`);
     const versions = archive.versionsOf(key);
     const isIt = (at: number): boolean => versions[at]?.commitTs === commitTs;
@@ -67,13 +71,13 @@ export class Delivery {
       !("previous" in change) ||
       archive.allows(key, before, (old) => isSame(change.previous, valueAt(old, before.ts)));
     if (!hasOldValue) return this.#unlessUnknown(key, [3, `has the wrong old value in ${what}`]);
-    passed(this.#world, "change feed");
+    passed(this.world, "change feed");
     return undefined;
   }
 
   /** It claims to be complete up to `ts`, except in the encoded ranges `gaps`. */
   advance(ts: bigint, gaps: readonly KeyRange[] = []): FeedProblem {
-    const { commitsByTs: commits } = archiveOf(this.#world);
+    const { commitsByTs: commits } = archiveOf(this.world);
     const { start, end } = this.range;
     let at = countUpTo(commits, this.resolvedTs);
     if (ts > this.resolvedTs) this.resolvedTs = ts;
@@ -87,37 +91,83 @@ export class Delivery {
     return undefined;
   }
 
-  /**
-   * A watch must fail at any gap after `startedUs`, when it knew `from`. Its snapshot began to
-   * arrive at `snapshotUs`, and reflects the unrecorded gaps before that.
-   */
-  passedGap(startedUs: number, snapshotUs: number): FeedProblem {
-    const gap = archiveOf(this.#world).gaps.find(
-      (one) =>
-        one.isCertain &&
-        one.atUs > (one.isRecorded ? startedUs : snapshotUs) &&
-        !isEmptyRange(within(one, this.range)) &&
-        oracleSamples(this.#world).some(
-          ({ askedUs, ts }) => askedUs > one.atUs && ts <= this.resolvedTs,
-        ),
-    );
-    return gap && [7, `has passed an ingestion or range deletion at "${escaped(gap.start)}"`];
-  }
-
   report(problem: FeedProblem): void {
-    if (problem) feedViolated(this.#world, this.client, problem[0], `${this.what} ${problem[1]}`);
+    if (problem) feedViolated(this.world, this.client, problem[0], `${this.what} ${problem[1]}`);
   }
 
   /** A range deletion takes the value from a lock, whose prewrite may have been delivered. */
   #unlessInGap(key: Key, problem: FeedProblem): FeedProblem {
     const encoded = encodeKey(key);
-    if (!archiveOf(this.#world).gaps.some(({ start, end }) => inRange(encoded, start, end)))
+    if (!archiveOf(this.world).gaps.some(({ start, end }) => inRange(encoded, start, end)))
       return this.#unlessUnknown(key, problem);
-    return skipped(this.#world, "change feed", "the key is in a gap");
+    return skipped(this.world, "change feed", "the key is in a gap");
   }
 
   #unlessUnknown(key: Key, problem: FeedProblem): FeedProblem {
-    if (!archiveOf(this.#world).isUnknown(key)) return problem;
-    return skipped(this.#world, "change feed", "the archive is incomplete");
+    if (!archiveOf(this.world).isUnknown(key)) return problem;
+    return skipped(this.world, "change feed", "the archive is incomplete");
+  }
+}
+
+/** Rule 7: the events of `client.watch`, across its resumptions. */
+export class CheckedWatch extends Delivery {
+  /** False until its snapshot is complete. Set it for a watch without one. */
+  hasSnapshot = false;
+  compareSnapshot: typeof recordCopy = recordCopy;
+  readonly #keyspace: ClientKeyspace;
+  readonly #snapshot = new Map<Key, Uint8Array>();
+  readonly #startedUs: number;
+  /** When the snapshot began to arrive. It reflects the unrecorded gaps before that. */
+  #snapshotUs: number | undefined;
+
+  constructor(
+    world: World,
+    client: string,
+    keyspace: ClientKeyspace,
+    range: KeyRange,
+    from: bigint,
+  ) {
+    super(world, client, `the watch of ${client} from ${from}`, keyspace.encodedRange(range), from);
+    this.#keyspace = keyspace;
+    this.#startedUs = world.timeUs;
+  }
+
+  onEvent({ commitTs, changes, partial }: WatchEvent): void {
+    const { world, client, what, range, resolvedTs, hasSnapshot } = this;
+    if (hasSnapshot ? commitTs <= resolvedTs : commitTs !== this.from)
+      this.report([7, `delivers ${commitTs} at position ${resolvedTs}`]);
+    const seen = hasSnapshot ? new Map<Key, Uint8Array>() : this.#snapshot;
+    for (const { key: bytes, value, previous, expiresAtMs = 0 } of changes) {
+      const key = this.#keyspace.prefixed(keyFromBytes(bytes));
+      if (seen.has(key) || !inRange(encodeKey(key), range.start, range.end))
+        this.report([7, `delivers "${escaped(key)}" twice, or outside its range`]);
+      seen.set(key, value!);
+      if (hasSnapshot) this.report(this.deliver(commitTs, { key, value, previous, expiresAtMs }));
+    }
+    this.report(this.advance(commitTs) ?? this.#passedGap((this.#snapshotUs ??= world.timeUs)));
+    this.hasSnapshot = partial !== true;
+    if (hasSnapshot || partial === true) return;
+    const times = { timestamp: commitTs, until: publishedOf(world).issuedTs + 1n };
+    this.compareSnapshot(world, {
+      check: "change feed",
+      client,
+      what,
+      range,
+      ...times,
+      values: seen,
+    });
+  }
+
+  #passedGap(snapshotUs: number): FeedProblem {
+    const gap = archiveOf(this.world).gaps.find(
+      (one) =>
+        one.isCertain &&
+        one.atUs > (one.isRecorded ? this.#startedUs : snapshotUs) &&
+        !isEmptyRange(within(one, this.range)) &&
+        oracleSamples(this.world).some(
+          ({ askedUs, ts }) => askedUs > one.atUs && ts <= this.resolvedTs,
+        ),
+    );
+    return gap && [7, `has passed an ingestion or range deletion at "${escaped(gap.start)}"`];
   }
 }

@@ -29,7 +29,6 @@ import {
   checkMonotone,
   checkOwnTerm,
 } from "./raft-safety.ts";
-import { checkAboveSafePoint } from "./safe-points.ts";
 
 export function watchRaftGroups(world: World): void {
   on(world, RAFT_MESSAGE_PRODUCED, recordSentMessage);
@@ -74,10 +73,7 @@ export function checkRaftPeer(
   checkMonotone(change);
   checkElection(change);
   checkLog(change);
-  const { committed } = group;
-  const unknown = committed.first + committed.terms.length;
   checkCommitted(change);
-  if (raft.commit >= unknown) checkAboveSafePoint(world, group, member, raft, unknown);
   checkOwnTerm(change);
   checkConfiguration(change);
   checkChange(change);

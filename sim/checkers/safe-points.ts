@@ -1,19 +1,13 @@
 /**
  * Every commit must be above the safe point of its time. Otherwise a version could appear below
- * collected ones, and earlier reads there would have missed it. Each log entry is checked when it
- * is first known to be committed, against PD's safe point at that time. Rollback records, and
- * records that are rewritten for a rollback, are ignored.
+ * collected ones, and earlier reads there would have missed it. Each put and delete is checked when
+ * it enters the version archive, against PD's safe point at that time.
  */
-import type { LogIndex } from "../../engine/base/ids.ts";
-import { decodeKey, keyOfVersion, timestampOfVersion } from "../../engine/mvcc/keys.ts";
-import { decodeWrite, isChange } from "../../engine/mvcc/record/write.ts";
+import { escaped } from "../../engine/base/bytes.ts";
 import type { KeyspaceScope } from "../../engine/protocol/gen/pdpb.ts";
-import { entryAt, termAt } from "../../engine/raft/log.ts";
-import type { RaftState } from "../../engine/raft/state.ts";
-import { decodeEntry } from "../../engine/region/command.ts";
 import type { World } from "../kernel/world.ts";
 import { RESTORED_PREFIX } from "./backups.ts";
-import { type Group, type Member, nameOf } from "./group.ts";
+import { type ArchivedVersion, COMMIT_ARCHIVED, IMPORT_ARCHIVED } from "./version-archive.ts";
 import { passed, violated } from "./verdict.ts";
 import { mergeSafePoints, safePointOf } from "../../engine/base/keyspace.ts";
 import { Timestamp } from "../../engine/base/timestamp.ts";
@@ -47,6 +41,8 @@ export function barrierScopeProblem(
 }
 
 export function watchSafePoints(world: World): void {
+  on(world, COMMIT_ARCHIVED, checkAboveSafePoint);
+  on(world, IMPORT_ARCHIVED, checkAboveSafePoint);
   on(world, PLACEMENT_CHANGED, (_world, _machine, { catalog }) => {
     noteSafePoint(world, catalog.safePoints.gc);
     noteTransactionSafePoint(world, undefined, catalog.safePoints.transaction);
@@ -81,59 +77,20 @@ export function noteKeyspaceSafePoints(world: World, catalog: Catalog): void {
   );
 }
 
-/** Checks the newly committed entries, from index `from` on. */
-export function checkAboveSafePoint(
+function checkAboveSafePoint(
   world: World,
-  group: Group,
-  member: Member,
-  raft: RaftState,
-  from: number,
+  { key, encoded, commitTs }: ArchivedVersion,
+  store: string,
+  group: number,
 ): void {
-  const { safePoint, keyspaceSafePoints } = allowedGc(world);
-  if ((safePoint === 0n && keyspaceSafePoints.size === 0) || group.region === 0) return;
-  for (let index = from; index <= raft.commit; index++) {
-    if (index <= raft.log.base || termAt(raft.log, index as LogIndex) === undefined) continue;
-    const { type, data } = entryAt(raft.log, index as LogIndex);
-    if (type !== "normal" || data.length === 0) continue;
-    const late = lateCommit(world, data, safePoint);
-    if (late === undefined) continue;
-    const tellers = world.members.filter(({ state }) => state?.catalog.safePoints.gc === safePoint);
-    const names = [member.machine, ...tellers].map(({ name }) => name);
-    violated(
-      world,
-      "safe points",
-      `${nameOf(group, member)} commits at ${late.commitTs} by entry ${index}, when the safe point ` +
-        `is ${late.safePoint} already`,
-      { nodes: names, group: group.region },
-    );
-    return;
-  }
-  passed(world, "safe points", Math.max(0, raft.commit - from + 1));
-}
-
-/** Describes a change that is committed at or below the safe point, if there is one. */
-function lateCommit(
-  world: World,
-  data: Uint8Array,
-  unified: bigint,
-): { readonly commitTs: bigint; readonly safePoint: bigint } | undefined {
-  const entry = decodeEntry(data, world.wire);
-  if (entry.type !== "write") return undefined;
-  for (const operation of entry.operations) {
-    if (operation.type !== "put" || operation.cf !== "write") continue;
-    const commitTs = timestampOfVersion(operation.key);
-    const safePoint = safePointOf(
-      operation.key,
-      Timestamp(unified),
-      allowedGc(world).keyspaceSafePoints,
-    );
-    if (commitTs === undefined || commitTs > safePoint) continue;
-    const decoded = decodeWrite(operation.value);
-    if (!decoded.ok || !isChange(decoded.write) || decoded.write.overlappedRollback) continue;
-    // The last batches of an interrupted restore can outlive its barrier. No client uses those keys
-    // yet.
-    if (decodeKey(keyOfVersion(operation.key))?.includes(RESTORED_PREFIX) === true) continue;
-    return { commitTs, safePoint };
-  }
-  return undefined;
+  const allowed = allowedGc(world);
+  const safePoint = safePointOf(encoded, Timestamp(allowed.safePoint), allowed.keyspaceSafePoints);
+  if (safePoint === 0n) return;
+  // The last batches of an interrupted restore can outlive its barrier. Nobody uses those keys yet.
+  if (commitTs > safePoint || key.includes(RESTORED_PREFIX)) return passed(world, "safe points");
+  const text = `${store} in region ${group} commits "${escaped(key)}" at ${commitTs}, when the safe point is ${safePoint} already`;
+  violated(world, "safe points", text, {
+    nodes: [store, ...world.members.map(({ name }) => name)],
+    group,
+  });
 }

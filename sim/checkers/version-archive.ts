@@ -73,9 +73,11 @@ export interface ReadWindow {
   readonly mayMiss?: (startTs: bigint) => boolean;
 }
 
-/** A transaction has changed a key. */
-export const COMMIT_ARCHIVED: EventType<[version: ArchivedVersion, store: string, region: number]> =
-  eventType();
+type VersionEvent = EventType<[version: ArchivedVersion, store: string, region: number]>;
+
+/** A transaction has put or deleted a key. */
+export const COMMIT_ARCHIVED: VersionEvent = eventType();
+export const IMPORT_ARCHIVED: VersionEvent = eventType();
 
 export class VersionArchive {
   /** By user key. */

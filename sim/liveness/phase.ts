@@ -3,7 +3,14 @@
  * Anything that does not is a violation, unless an exemption proves that it cannot
  * (`exemptions/exemption.ts`). The exemption is then reported, and everything else must converge.
  */
-import { aboutLack, type Lack, lacks, missing, noteProgress } from "../checkers/convergence.ts";
+import {
+  aboutLack,
+  type Lack,
+  lacks,
+  missing,
+  missingLeader,
+  noteProgress,
+} from "../checkers/convergence.ts";
 import { passed, violated } from "../checkers/verdict.ts";
 import { exemptionOf } from "./exemptions/exemption.ts";
 import { lostRanges } from "./exemptions/lost-ranges.ts";
@@ -15,12 +22,19 @@ import { freeze } from "./freeze.ts";
 import { type Latecomer, wait } from "./latecomer.ts";
 import type { LeftOut } from "../cluster/left-out.ts";
 import { unavailableOf } from "../cluster/unavailable.ts";
+import { faultLimits } from "../cluster/fault-limits.ts";
 import { emit } from "../kernel/run-state.ts";
 import { AWAITING_CONVERGENCE } from "../cluster/phases.ts";
 import type { Key } from "../../engine/base/bytes.ts";
 
 /** The interval between checks of convergence. */
 const POLL_US = 250_000;
+
+/**
+ * The manual's longest failover, with the default election timeout (docs/operate/operations.md).
+ * Only repairs, which copy data, may take the scenario's whole time limit.
+ */
+const FAILOVER = { ms: 15_000, electionMs: 1000 };
 
 /** Runs until everything has converged and been audited or is exempt, or until the deadline. */
 export async function recover(
@@ -78,7 +92,28 @@ export async function heal(
   const fromUs = world.timeUs;
   // A leader that has just lost its followers permanently may not have stepped down yet.
   if (leftOut.size > 0) await runUntil(world, world.timeUs + 3000 * world.knobs.electionMs);
-  await converge(world, withinMs, "the faults ended", fromUs);
+  await converge(world, withinMs, "the faults ended", fromUs, leaderCheck(world, fromUs));
+}
+
+/** Returns what to call at each poll. PD and all keys must have had leaders within the bound. */
+function leaderCheck(world: World, fromUs: number): () => void {
+  const timeouts = [
+    ...world.stores.map(({ config }) => config.region.raft.electionMs),
+    ...world.members.map(({ config }) => config.raft.electionMs),
+  ];
+  const boundMs = FAILOVER.ms * Math.max(1, ...timeouts.map((ms) => ms / FAILOVER.electionMs));
+  // A group that has lost its quorum gets no leader.
+  let isDone = faultLimits(world).losesGroups;
+  return () => {
+    if (isDone) return;
+    const lack = missingLeader(world);
+    isDone = lack === undefined;
+    if (lack === undefined) passed(world, "convergence");
+    else if (world.timeUs > fromUs + boundMs * 1000) {
+      const text = `${boundMs / 1000} s after the faults ended ${lack.text}`;
+      violated(world, "convergence", text, aboutLack(world, lack));
+    }
+  };
 }
 
 /**
@@ -90,11 +125,13 @@ export async function converge(
   withinMs: number,
   since: string,
   fromUs: number = world.timeUs,
+  onPoll?: () => void,
 ): Promise<void> {
   const deadlineUs = fromUs + withinMs * 1000;
   let lack = missing(world);
   while (!isOver(world) && lack !== undefined && world.timeUs < deadlineUs) {
     if (excused(world)) return;
+    onPoll?.();
     emit(world, AWAITING_CONVERGENCE);
     await untilNextLook(world);
     lack = missing(world);

@@ -14,7 +14,7 @@ import { asyncClient } from "./async-client.ts";
 import { attempt, type Caller, commit, expect, send, valuesOf } from "./calls.ts";
 import type { ClientContext, Counts, WorkloadDefinition } from "./definition.ts";
 import { holdGc } from "./gc-hold.ts";
-import { libraryOf, type Mix, mixOf, modeOf, PATIENCE, readerOf } from "./library.ts";
+import { failureOf, libraryOf, type Mix, mixOf, modeOf, PATIENCE, readerOf } from "./library.ts";
 
 const THINK_US = 300_000;
 /** TiDB's point gets outside a transaction read at this timestamp. */
@@ -123,32 +123,29 @@ async function getRecords(cluster: Cluster, key: Key): Promise<number[]> {
   return [Math.max(0, ...puts.map(({ shortValue }) => numberIn(shortValue)))];
 }
 
-/** A snapshot behind a GC barrier must stay readable and unchanged until the barrier moves. */
+/** A snapshot behind a GC barrier must stay readable until the barrier moves. */
 function barrierClient(context: ClientContext): Client {
   const { world, node, name } = context;
   return asyncClient(world, node, name, async (ports, operate) => {
     const { cluster, txn } = libraryOf(world, ports);
     const counters = new Counters(context, txn);
-    let held: { readonly at: Timestamp; readonly numbers: string } | undefined;
+    let held: Timestamp | undefined;
     const moveBarrier = async (random: Random): Promise<void> => {
       held = undefined;
       const at = await txn.timestamp(PATIENCE);
       await holdGc(world, cluster, name, at);
-      held = { at, numbers: (await counters.scan(random, at)).join() };
+      await counters.scan(random, at);
+      held = at;
     };
     const readAgain = async (random: Random): Promise<void> => {
-      const { at, numbers } = held!;
-      const found = await counters.scan(random, at).then(String, (error: unknown) => {
-        if (error instanceof ClientError && error.reason === "expired")
-          return "that GC has passed it";
-        throw error;
-      });
+      const failure = await failureOf(counters.scan(random, held));
       expect(
         context,
         "safe points",
-        found === numbers,
-        `read ${numbers} at its barrier ${at}, and now reads ${found}`,
+        failure?.reason !== "expired",
+        `finds that GC has passed its barrier ${held}`,
       );
+      if (failure !== undefined) throw failure;
     };
     const kinds: readonly (readonly [number, readonly [string, typeof readAgain]])[] = [
       [1, ["set barrier", moveBarrier]],

@@ -13,6 +13,7 @@ import type { StoreEffect, StoreInput } from "../../engine/store/types.ts";
 import { createOffload } from "../../runtime/coprocessor/offload.ts";
 import { platformPorts } from "../../runtime/coprocessor/ports.ts";
 import * as plans from "../../sim/workloads/table/plans.ts";
+import { sumBy } from "./table.ts";
 import { suite } from "../harness.ts";
 import { call, evaluate, INT, TEXT } from "./expression/expressions.ts";
 import { putRow, responseOf, TableCluster } from "./table-cluster.ts";
@@ -164,8 +165,8 @@ const plansWith = (zero: tipb.Expr): tipb.Executor[] => {
     plans.topN(plus(2), 5),
     plans.limit(1, { partitionBy: [{ expr: plus(1), desc: false }] }),
     plans.limit(1, { truncateKeyExpr: [zero] }),
-    plans.sumBy(plus(2), plans.column(1)),
-    plans.sumBy(plans.column(2), plus(1)),
+    sumBy(plus(2), plans.column(1)),
+    sumBy(plans.column(2), plus(1)),
   ];
 };
 

@@ -17,12 +17,12 @@ import {
   indexScan,
   limit,
   rowsOf,
-  sumBy,
   tableScan,
   topN,
   where,
 } from "../../sim/workloads/table/plans.ts";
-import { keyOfCategory, keyOfEntry, keyOfRow, type Row } from "../../sim/workloads/table/schema.ts";
+import { sumBy, keyOfCategory, keyOfEntry, keyOfRow } from "./table.ts";
+import type { Row } from "../../sim/workloads/table/schema.ts";
 import { suite } from "../harness.ts";
 import { bytes, LATE, prewriteCall } from "../store/calls.ts";
 import { mutation, putRow, TableCluster } from "./table-cluster.ts";

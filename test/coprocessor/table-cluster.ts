@@ -7,7 +7,8 @@ import { CommitRequest, Mutation, Op } from "../../engine/protocol/gen/kvrpcpb.t
 import type { Executor } from "../../engine/protocol/gen/tipb.ts";
 import type { TikvCall, TikvReply } from "../../engine/protocol/services.ts";
 import { decodeResult, encodePlan, rowsOf, tableScan } from "../../sim/workloads/table/plans.ts";
-import { encodeRow, keyOfRow, type Row } from "../../sim/workloads/table/schema.ts";
+import { encodeRow, type Row } from "../../sim/workloads/table/schema.ts";
+import { keyOfRow } from "./table.ts";
 import { LATE, prewriteCall, said } from "../store/calls.ts";
 import { RunningCluster } from "../store/clients.ts";
 

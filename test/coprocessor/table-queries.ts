@@ -9,12 +9,12 @@ import {
   encodePlan,
   indexScan,
   limit,
-  sumBy,
   tableScan,
   topN,
   where,
 } from "../../sim/workloads/table/plans.ts";
-import { keyOfCategory, keyOfRow, type Row } from "../../sim/workloads/table/schema.ts";
+import { sumBy, keyOfCategory, keyOfRow } from "./table.ts";
+import type { Row } from "../../sim/workloads/table/schema.ts";
 
 const CATEGORIES = 5;
 

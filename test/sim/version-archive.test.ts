@@ -12,6 +12,7 @@ import { build, DEFAULT_OPTIONS } from "../../sim/build.ts";
 import { recordCopy } from "../../sim/checkers/backups.ts";
 import { Delivery } from "../../sim/checkers/feed.ts";
 import { checkRead } from "../../sim/checkers/reads.ts";
+import { noteSafePoint } from "../../sim/checkers/safe-points.ts";
 import { checkSafeTs } from "../../sim/checkers/safe-timestamps.ts";
 import {
   type ArchivedVersion,
@@ -141,6 +142,17 @@ test("no later entry commits at or below a safe timestamp", () => {
   assert.is(result(7, 19n, 40n), "none");
   assert.match(result(7, 20n, 40n), 'but later transaction 19 commits "a" at 20');
   assert.match(result(9, 40n, 40n), "store 2 had 40 as its safe ts");
+});
+
+test("nothing commits at or below the GC safe point", () => {
+  const result = (commitTs: bigint, value?: string): string =>
+    judged((world) => {
+      for (const safePoint of [100n, 50n]) noteSafePoint(world, safePoint);
+      commit(world, "c", commitTs, value);
+    });
+  for (const value of ["4", undefined])
+    assert.match(result(100n, value), 'commits "c" at 100, when the safe point is 100 already');
+  assert.is(result(101n), "none");
 });
 
 test("a feed has each commit up to its resolved timestamp, with its old value", () => {

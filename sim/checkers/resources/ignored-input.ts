@@ -7,6 +7,7 @@ import {
   type PeerStep,
   type Problem,
   verify,
+  replicaIn,
   unjudged,
   SEVERAL_INPUTS,
 } from "../published/step.ts";
@@ -25,7 +26,7 @@ export function checkInputIsHandled(peer: PeerStep): void {
     const { from, to, message } = input.message;
     if (to !== after.config.id || message.term !== after.term || before.role !== after.role)
       continue;
-    if (!isAlone && !(hasLastingEffect(message) && isSteady(peer))) {
+    if (!isAlone && !(hasLastingEffect(message) && hasReachedRaft(peer, from))) {
       unjudged(step, "stalled work", SEVERAL_INPUTS);
       continue;
     }
@@ -48,11 +49,17 @@ const hasLastingEffect = (message: RaftMessage): boolean =>
       message.type !== "snapshot" &&
       message.type !== "snapshot_request";
 
-/** Otherwise an earlier input of the step may have made the peer ignore messages. */
-const isSteady = ({ step, before, after }: PeerStep): boolean =>
-  before.restoring === after.restoring &&
-  before.dataLost === after.dataLost &&
-  !("disk" in step.after && step.after.disk.failure !== undefined);
+/** A store drops messages if its disk is full or has failed, and those of a removed peer. */
+function hasReachedRaft({ step, region, before, after }: PeerStep, from: number): boolean {
+  if (before.restoring !== after.restoring || before.dataLost !== after.dataLost) return false;
+  return [step.before, step.after].every(
+    (state) =>
+      "replicas" in state &&
+      state.disk.failure === undefined &&
+      state.disk.freeBytes >= state.config.throttle.reserveBytes &&
+      replicaIn(state, region)?.region.peers.some(({ id }) => id === from) === true,
+  );
+}
 
 function followerProblem(
   { step, before, after }: PeerStep,
@@ -96,7 +103,9 @@ function followerProblem(
         : undefined;
     }
     case "read_index_response":
-      return after.reads.forwarded.some(({ number }) => number === message.ticket)
+      return [before, after].every(({ reads }) =>
+        reads.forwarded.some(({ number }) => number === message.ticket),
+      )
         ? "keeps a read waiting"
         : undefined;
     default:

@@ -17,9 +17,8 @@ import { show } from "../../checkers/protocol/match.ts";
 import { changesData } from "../../checkers/protocol/txn/records.ts";
 import { failureOf, PATIENCE, readerOf } from "../../workloads/library.ts";
 import { joinAll } from "../../workloads/protocol/round.ts";
-import { valueAt } from "../../workloads/protocol/txn/features.ts";
 import { FaultyClient } from "./client.ts";
-import type { Story } from "./story.ts";
+import { type Story, valueAt } from "./story.ts";
 
 /** Mutable: one run of a transaction's body. */
 export interface Run {

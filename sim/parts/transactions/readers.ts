@@ -1,5 +1,5 @@
 /** Reads that reach a store between two of its steps, through each path that reads versions. */
-import { inRange, type Key, keyAfter, keyFromBytes } from "../../../engine/base/bytes.ts";
+import { inRange, type Key, keyAfter } from "../../../engine/base/bytes.ts";
 import { keyToBytes, prefixEnd } from "../../../engine/base/bytes.ts";
 import { orderedInt } from "../../../engine/coprocessor/codec/table-keys.ts";
 import { RequestType } from "../../../engine/coprocessor/handler.ts";
@@ -76,18 +76,12 @@ export function probe(story: Story, reader: Reader): void {
     const response = (outcome.type === "reply" ? outcome.reply.response : {}) as Partial<
       kv.GetResponse & kv.ScanResponse & Response
     >;
-    const { regionError, error, locked, otherError, pairs, data } = response;
+    const { regionError, error, locked, otherError, data } = response;
     const fails = outcome.type !== "reply" || (regionError ?? error ?? locked) || otherError;
     countOutcome(world, "part", reader, fails ? "refused" : "ok");
-    if (fails) return;
-    if (data !== undefined)
-      return noteRows(story, what, ts, data, reader === "index lookup" ? [] : keys);
-    const found = pairs ?? (response.notFound ? [] : [{ key, value: response.value!, error }]);
-    if (found.some((pair) => pair.error !== undefined)) return;
-    for (const one of keys) {
-      const pair = found.find((each) => each.key === one);
-      story.noteRead(what, one, ts, (value) => value === (pair && keyFromBytes(pair.value)));
-    }
+    // The version archive is compared with the replies of the other readers.
+    if (!fails && data !== undefined)
+      noteRows(story, what, ts, data, reader === "index lookup" ? [] : keys);
   };
   const request = requestOf(story, reader, keys, ts, route);
   const owner = { type: "callback", answered, isLocal: true } as const;

@@ -6,10 +6,10 @@ import { Op } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { between, pickWeighted, type Random } from "../../base/random.ts";
 import { narrate } from "../../base/trace/trace.ts";
 import { show } from "../../checkers/protocol/match.ts";
-import type { WriteRecord } from "../../checkers/protocol/txn/records.ts";
+import { unlessExpired } from "../../checkers/expiry.ts";
+import { changesData, type WriteRecord } from "../../checkers/protocol/txn/records.ts";
 import { archiveOf } from "../../checkers/version-archive.ts";
 import type { Connection } from "../../workloads/protocol/connection.ts";
-import { valueAt } from "../../workloads/protocol/txn/features.ts";
 import { TxnRound } from "../../workloads/protocol/txn/txn-round.ts";
 import { encodeRow } from "../../workloads/table/schema.ts";
 import type { Action } from "../raft/faults.ts";
@@ -20,6 +20,11 @@ import type { SteppedCluster } from "./cluster.ts";
 
 /** Whether a reader's result agrees with the value of one key. */
 type Agrees = (value: string | undefined) => boolean;
+
+export function valueAt(writes: readonly WriteRecord[], ts: bigint): string | undefined {
+  const last = writes.find((write) => write.commitTs <= ts && changesData(write));
+  return last?.op === Op.Put ? unlessExpired(last, ts)?.value : undefined;
+}
 
 export class Story extends TxnRound {
   readonly cluster: SteppedCluster;

@@ -26,7 +26,7 @@ import { Operator } from "./operator.ts";
 
 const THINK_US = 1_000_000;
 const TTL_SECONDS = 4;
-const FOLLOW_MS = 1500;
+const FOLLOW_MS = 3000;
 /** The tenants' keys. Range deletions and restores change only later ones. */
 const COMPARED = { start: Key(""), end: Key("q") };
 
@@ -95,36 +95,23 @@ async function takeLog(newRun: () => Run, keyspace: string, directory: Directory
   const run = newRun();
   const { clock } = dataOf(run, keyspace).cluster.ports;
   await readNow(run, keyspace);
-  let reading: Promise<Timestamp> | undefined;
-  let wanted: Timestamp | undefined;
-  const read = async (): Promise<Timestamp> => {
-    void clock.sleep(5 * FOLLOW_MS, run.stop).then(() => run.stop.abort());
-    await clock.sleep(FOLLOW_MS, run.stop);
-    return readNow(run, keyspace);
-  };
+  void clock.sleep(FOLLOW_MS, run.stop).then(() => run.stop.abort());
+  let hasBegun = false;
   await followBackup(run, {
     directory,
     keyspace,
     bases: [],
     verify: false,
     flushIntervalMs: 500,
-    onStatus({ timestamp }) {
-      if (wanted !== undefined && timestamp >= wanted) run.stop.abort();
-      reading ??= read();
-      void reading.then(
-        (at) => (wanted = at),
-        () => run.stop.abort(),
-      );
-    },
+    onStatus: () => void (hasBegun = true),
     onGap: () => undefined,
     onRetry: () => undefined,
   }).finally(() => run.stop.abort());
-  if (reading === undefined) return undefined;
-  const [timestamp, later] = [await reading, newRun()];
+  if (!hasBegun) return undefined;
+  const later = newRun();
   const chain = await openChain(directory, [], crcDigest);
   const log = await logExtent(later, chain[0]);
-  if (log.to < timestamp) return undefined;
-  const scratch = directory.folder("scratch");
+  const [scratch, timestamp] = [directory.folder("scratch"), log.to];
   const point = await chainAt(later, { chain, log, timestamp, range: COMPARED, scratch });
   return point.gaps.length > 0 ? undefined : [point.chain, timestamp];
 }

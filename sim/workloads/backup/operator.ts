@@ -6,10 +6,9 @@ import type { Ports } from "../../../engine/client/ports.ts";
 import type { TxnClient } from "../../../engine/client/txn-client.ts";
 import { seededDraws } from "../../base/decisions/decisions.ts";
 import type { Random } from "../../base/random.ts";
-import { recordCopy } from "../../checkers/backups.ts";
+import { copyOf, recordCopy } from "../../checkers/backups.ts";
 import { countOutcome } from "../../checkers/history.ts";
 import { passed, violated } from "../../checkers/verdict.ts";
-import { clientKeyspace } from "../../cluster/keyspaces.ts";
 import type { World } from "../../kernel/world.ts";
 import { finalTasks } from "../../liveness/final-tasks.ts";
 import { type Caller, valuesOf } from "../calls.ts";
@@ -81,10 +80,7 @@ export class Operator {
     found: ReadonlyMap<Key, Uint8Array>,
     keyspace?: string,
   ): void {
-    const [{ prefixed, encodedRange }, { timestamp }] = [clientKeyspace(keyspace), backup];
-    const values = new Map([...found].map(([key, value]) => [prefixed(key), value]));
-    const copy = { what, range: encodedRange(backup), timestamp, until: timestamp, values };
-    recordCopy(this.world, { check: "backups", client: this.name, ...copy });
+    recordCopy(this.world, copyOf(this.name, what, backup, found, keyspace));
   }
 
   expect(holds: boolean, problem: string): void {

@@ -3,15 +3,12 @@
  * resumes, and begins again with a snapshot when it must. It runs until `stop`, also after the
  * faults.
  */
-import { Key, keyFromBytes, keyToBytes, prefixEnd } from "../../../engine/base/bytes.ts";
+import { Key, keyToBytes, prefixEnd } from "../../../engine/base/bytes.ts";
 import type { KeyRange } from "../../../engine/base/range.ts";
 import type { ClientError } from "../../../engine/client/errors.ts";
-import type { WatchEvent } from "../../../engine/client/feed/watch.ts";
 import { Ending } from "../../../engine/client/signals.ts";
 import { DENIED } from "../../../engine/protocol/status.ts";
-import { recordCopy } from "../../checkers/backups.ts";
-import { Delivery, feedViolated, oracleSamples } from "../../checkers/feed.ts";
-import { publishedOf } from "../../checkers/published/state.ts";
+import { CheckedWatch, feedViolated, oracleSamples } from "../../checkers/feed.ts";
 import { archiveOf } from "../../checkers/version-archive.ts";
 import { seededDraws } from "../../base/decisions/decisions.ts";
 import type { World } from "../../kernel/world.ts";
@@ -53,15 +50,10 @@ export interface WatcherKind {
   readonly smallBufferBytes: number;
 }
 
-/** Mutable: a snapshot and what watches have added to it. */
+/** A snapshot and what watches have added to it. */
 interface Copy {
   readonly range: KeyRange;
-  readonly snapshot: Map<Key, Uint8Array>;
-  readonly delivery: Delivery;
-  readonly startedUs: number;
-  /** When the snapshot began to arrive. */
-  snapshotUs?: number;
-  hasSnapshot: boolean;
+  readonly delivery: CheckedWatch;
 }
 
 export class Watcher {
@@ -90,7 +82,7 @@ export class Watcher {
   }
 
   get position(): bigint {
-    return this.#copy?.hasSnapshot === true ? this.#copy.delivery.resolvedTs : 0n;
+    return this.#copy?.delivery.hasSnapshot === true ? this.#copy.delivery.resolvedTs : 0n;
   }
 
   stop(): void {
@@ -116,7 +108,7 @@ export class Watcher {
     const { clock } = library.cluster.ports;
     const session = (this.#session = new Ending());
     const sampled = await this.#sample(library);
-    const copy = this.#copy?.hasSnapshot === true ? this.#copy : this.#newCopy(sampled);
+    const copy = this.#copy?.delivery.hasSnapshot === true ? this.#copy : this.#newCopy(sampled);
     const untilUs = world.timeUs + pick(random, [1e6, 4e6, Infinity]);
     const isQuiet = this.#kind.isQuiet && clientState(world).clientsActive;
     if (isQuiet) void clock.sleep(pick(random, [3000, 8000]), session).then(() => session.abort());
@@ -129,7 +121,7 @@ export class Watcher {
       start: keyToBytes(copy.range.start),
       end: keyToBytes(copy.range.end),
       from: copy.delivery.resolvedTs,
-      snapshot: !copy.hasSnapshot,
+      snapshot: !copy.delivery.hasSnapshot,
       progress: !isQuiet,
       holdMs,
       bufferBytes: this.#bufferBytes,
@@ -139,7 +131,7 @@ export class Watcher {
       // A quiet watch also advances without events.
       this.#steps.onEvent(copy.delivery, event.commitTs, isQuiet ? 0 : movedUs + holdMs * 1000);
       movedUs = world.timeUs;
-      this.#apply(copy, event);
+      copy.delivery.onEvent(event);
       if (!clientState(world).clientsActive || event.partial === true) continue;
       if (world.timeUs >= untilUs) return;
       if (event.changes.length === 0) await this.#sample(library);
@@ -166,41 +158,15 @@ export class Watcher {
 
   #newCopy(from: bigint): Copy {
     const range = pick(this.#random, this.#kind.hasGrants ? GRANTED_RANGES : RANGES);
-    const [world, what] = [this.#world, `the watch of ${this.name} from ${from}`];
-    const encoded = watchedKeyspace(world).encodedRange(range);
-    const delivery = new Delivery(world, this.name, what, encoded, from);
-    const startedUs = world.timeUs;
-    return (this.#copy = { range, snapshot: new Map(), delivery, startedUs, hasSnapshot: false });
-  }
-
-  /** Rule 7: the snapshot and the changes after it are those of the version archive. */
-  #apply(copy: Copy, { commitTs, changes, partial }: WatchEvent): void {
-    const [world, { delivery, snapshot: values, hasSnapshot }] = [this.#world, copy];
-    const { client, what, range, resolvedTs } = delivery;
-    if (hasSnapshot && commitTs <= resolvedTs)
-      delivery.report([7, `delivers ${commitTs} after ${resolvedTs}`]);
-    for (const { key, value, previous, expiresAtMs = 0 } of changes) {
-      const change = { key: this.#storedKey(key), value, previous, expiresAtMs };
-      if (hasSnapshot) delivery.report(delivery.deliver(commitTs, change));
-      else values.set(change.key, value!);
-    }
-    copy.snapshotUs ??= world.timeUs;
-    delivery.report(
-      delivery.advance(commitTs) ?? delivery.passedGap(copy.startedUs, copy.snapshotUs),
-    );
-    copy.hasSnapshot = partial !== true;
-    if (hasSnapshot || !copy.hasSnapshot) return;
-    const times = { timestamp: commitTs, until: publishedOf(world).issuedTs + 1n };
-    recordCopy(world, { check: "change feed", client, what, range, ...times, values });
-  }
-
-  #storedKey(key: Uint8Array): Key {
-    return watchedKeyspace(this.#world).prefixed(keyFromBytes(key));
+    const world = this.#world;
+    const delivery = new CheckedWatch(world, this.name, watchedKeyspace(world), range, from);
+    return (this.#copy = { range, delivery });
   }
 
   #onFailure({ reason, message }: ClientError): void {
     // A flashback refuses the first snapshot, as it does any read.
-    if (this.#copy?.hasSnapshot === false && message.includes("in flashback progress")) return;
+    if (this.#copy?.delivery.hasSnapshot === false && message.includes("in flashback progress"))
+      return;
     if (reason === "expired" || (reason === "gap" && archiveOf(this.#world).gaps.length > 0))
       this.#copy = undefined;
     else if (message.includes("raise bufferBytes")) this.#bufferBytes *= 2;

@@ -8,7 +8,7 @@ import * as tipb from "../../../engine/protocol/gen/tipb.ts";
 import { ExecType, Executor, Expr, ExprType } from "../../../engine/protocol/gen/tipb.ts";
 import { TABLE_ID } from "./schema.ts";
 
-const fieldType = tipb.FieldType.make({ tp: MysqlType.LongLong });
+export const fieldType: tipb.FieldType = tipb.FieldType.make({ tp: MysqlType.LongLong });
 
 const columnsOf = (...ids: number[]): tipb.ColumnInfo[] =>
   ids.map((columnId) =>
@@ -50,17 +50,6 @@ export const topN = (expr: Expr, count: number, more: Partial<tipb.TopN> = {}): 
     tp: ExecType.TypeTopN,
     topN: tipb.TopN.make({ orderBy: [{ expr, desc: false }], limit: BigInt(count), ...more }),
   });
-
-/** Produces count, sum and group. */
-export function sumBy(value: Expr, group: Expr): Executor {
-  const aggFunc = [ExprType.Count, ExprType.SumInt].map((tp) =>
-    Expr.make({ tp, children: [value], fieldType }),
-  );
-  return Executor.make({
-    tp: ExecType.TypeAggregation,
-    aggregation: { aggFunc, groupBy: [group] },
-  });
-}
 
 export function encodePlan(
   executors: readonly Executor[],

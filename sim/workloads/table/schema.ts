@@ -1,20 +1,12 @@
 /** A table as TiDB stores it: `(id primary key, category, amount, filler, key(category))`. */
 import { type Key, keyToBytes } from "../../../engine/base/bytes.ts";
 import { readOrderedInt } from "../../../engine/coprocessor/codec/numbers.ts";
-import { HANDLE_AT, orderedInt, rowKey } from "../../../engine/coprocessor/codec/table-keys.ts";
+import { HANDLE_AT } from "../../../engine/coprocessor/codec/table-keys.ts";
 
 export const TABLE_ID = 100;
 
 /** Categories and amounts are from 0 to 63. */
 export type Row = readonly [id: number, category: number, amount: number];
-
-export const keyOfRow = (id: number): Key => rowKey(TABLE_ID, orderedInt(id));
-
-export const keyOfCategory = (category: number): Key =>
-  `t${orderedInt(TABLE_ID)}_i${orderedInt(1)}\x03${orderedInt(category)}` as Key;
-
-export const keyOfEntry = ([id, category]: Row): Key =>
-  `${keyOfCategory(category)}\x03${orderedInt(id)}` as Key;
 
 /** Of format 1 if it has no filler, else of format 2. */
 export function encodeRow([, category, amount]: Row, fillerBytes: number): Uint8Array {

@@ -1,5 +1,5 @@
 /** Runs the watches and backups of one round. Their requests are not part of its history. */
-import { type Key, keyFromBytes, keyToBytes } from "../../../../engine/base/bytes.ts";
+import { type Key, keyToBytes } from "../../../../engine/base/bytes.ts";
 import type { KeyRange } from "../../../../engine/base/range.ts";
 import type { Timestamp } from "../../../../engine/base/timestamp.ts";
 import { DEFAULT_BR } from "../../../../engine/br/ports.ts";
@@ -15,6 +15,9 @@ import { Ending } from "../../../../engine/client/signals.ts";
 import { TxnClient } from "../../../../engine/client/txn-client.ts";
 import { BackupRequest } from "../../../../engine/protocol/gen/brpb.ts";
 import { UNAVAILABLE } from "../../../../engine/protocol/status.ts";
+import { checkCopy } from "../../../checkers/backups.ts";
+import { CheckedWatch } from "../../../checkers/feed.ts";
+import { clientKeyspace } from "../../../cluster/keyspaces.ts";
 import { LogBackupSteps } from "../../../checkers/client/log-backup-steps.ts";
 import { endpointsOf } from "../../../kernel/endpoints.ts";
 import { crcDigest, valuesIn, Volume } from "../../backup/directory.ts";
@@ -24,9 +27,6 @@ import { storageAt } from "../../br/restore.ts";
 import { StoreServices } from "../../br/services.ts";
 import { failureOf } from "../../library.ts";
 import type { TxnRound } from "./txn-round.ts";
-
-/** A value is `none`, or follows `=`. */
-export type Change = readonly [commitTs: bigint, key: Key, value: string, previous: string];
 
 type Values = ReadonlyMap<Key, Uint8Array>;
 /** Each call takes a backup on top of the last one. */
@@ -70,20 +70,18 @@ export class FeatureClients {
     from: bigint,
     snapshot: boolean,
     delayMs = 0,
-  ): (to: bigint) => Promise<Change[]> {
+  ): (to: bigint) => Promise<void> {
     const [start, end, signal] = [keyToBytes(range.start), keyToBytes(range.end), new Ending()];
     const events = this.#txn.watch({ start, end, from, snapshot, signal, progress: true });
-    const all: Change[] = [];
-    let position = 0n;
+    const { world, name, keyspace } = this.#round.connection;
+    const checked = new CheckedWatch(world, name, clientKeyspace(keyspace), range, from);
+    // A round takes a snapshot only when no lock is left.
+    [checked.hasSnapshot, checked.compareSnapshot] = [!snapshot, checkCopy];
     this.#start(signal, async () => {
       if (delayMs > 0) await this.#round.sleep(delayMs);
-      for await (const { commitTs, changes } of events) {
-        for (const { key, value, previous } of changes)
-          all.push([commitTs, keyFromBytes(key), textOf(value), textOf(previous)]);
-        position = commitTs;
-      }
+      for await (const event of events) checked.onEvent(event);
     });
-    return (to) => this.#round.until("a watch", WAIT_MS, () => position >= to).then(() => all);
+    return (to) => this.#round.until("a watch", WAIT_MS, () => checked.resolvedTs >= to);
   }
 
   /** Starts a log backup. The result waits for it to reach a timestamp, and stops it. */
@@ -180,6 +178,3 @@ export class FeatureClients {
     return this.#round.oneIn(2) ? run : { ...run, sizes: DEFAULT_SIZES };
   }
 }
-
-const textOf = (value: Uint8Array | undefined): string =>
-  value === undefined ? "none" : `=${keyFromBytes(value)}`;

@@ -1,17 +1,15 @@
 /**
  * A contention round under a watch and a log backup. Those, and later watches and backups with
- * bounds at its keys and timestamps, must show what the model has committed.
+ * bounds at its keys and timestamps, must show what the version archive holds.
  */
-import { inRange, type Key, keyFromBytes, prefixEnd } from "../../../../engine/base/bytes.ts";
+import { type Key, prefixEnd } from "../../../../engine/base/bytes.ts";
 import type { KeyRange } from "../../../../engine/base/range.ts";
 import { Timestamp } from "../../../../engine/base/timestamp.ts";
-import { Op } from "../../../../engine/protocol/gen/kvrpcpb.ts";
-import { unlessExpired } from "../../../checkers/expiry.ts";
+import { checkCopy, copyOf } from "../../../checkers/backups.ts";
 import { countOutcome } from "../../../checkers/history.ts";
-import { changesData, type WriteRecord } from "../../../checkers/protocol/txn/records.ts";
 import { joinAll } from "../round.ts";
 import { contend } from "./contention.ts";
-import { type Change, FeatureClients } from "./feature-clients.ts";
+import { FeatureClients } from "./feature-clients.ts";
 import { checkSettled, flashBack, isUndisturbed, runMaintenance } from "./maintenance.ts";
 import type { TxnRound } from "./txn-round.ts";
 
@@ -49,10 +47,7 @@ export async function withFeatures(
     if (!(await write())) return;
     clients.mayResolveLocks = true;
     const to = await round.timestamp();
-    const checkWatch = async (): Promise<void> => {
-      if (watch)
-        compare(round, "a watch", { from }, await watch(to), changesIn(round, whole, from));
-    };
+    const watches = watch ? [watch(to).then(() => count(round, "a watch"))] : [];
     const checkLog = async (): Promise<void> => {
       const valuesAt = await log?.(to);
       for (let i = 0; i < 4; i++) {
@@ -62,7 +57,7 @@ export async function withFeatures(
       }
     };
     const replays = has("replay") ? [checkReplay(round, clients, to)] : [];
-    await joinAll([checkWatch(), checkLog(), ...replays]);
+    await joinAll([...watches, checkLog(), ...replays]);
     if (has("backups")) await checkBackups(round, clients);
   } finally {
     await clients.close();
@@ -71,13 +66,8 @@ export async function withFeatures(
 
 async function checkReplay(round: TxnRound, clients: FeatureClients, to: bigint): Promise<void> {
   const [range, from, hasSnapshot] = [someRange(round), someTimestamp(round), round.oneIn(2)];
-  const first = hasSnapshot ? pairsAt(round, range, from) : [];
-  const expected = [
-    ...first.map(([key, value]): Change => [from, key, `=${value}`, "none"]),
-    ...changesIn(round, range, from),
-  ];
-  const changes = await clients.watch(range, from, hasSnapshot)(to);
-  compare(round, "a later watch", { ...range, from }, changes, expected);
+  await clients.watch(range, from, hasSnapshot)(to);
+  count(round, "a later watch");
 }
 
 /** A full backup and incremental ones, in Rutile's format and in BR's. */
@@ -102,52 +92,17 @@ function someTimestamp(round: TxnRound): Timestamp {
   return Timestamp(round.oneOf([round.timestamps[0]!, ...times]) - round.oneOf([0n, 1n]));
 }
 
-/** By timestamp and key. */
-function changesIn({ rows }: TxnRound, { start, end }: KeyRange, from: bigint): Change[] {
-  const changes: Change[] = [];
-  for (const [key, { writes }] of rows!) {
-    for (const { op, commitTs, value } of writes.toReversed()) {
-      if ((op !== Op.Put && op !== Op.Del) || commitTs <= from || !inRange(key, start, end))
-        continue;
-      const previous = valueAt(writes, commitTs - 1n);
-      const next = op === Op.Put ? `=${value}` : "none";
-      changes.push([commitTs, key, next, previous === undefined ? "none" : `=${previous}`]);
-    }
-  }
-  return changes.sort(([a], [b]) => Number(a - b));
-}
-
-function pairsAt({ rows }: TxnRound, { start, end }: KeyRange, ts: bigint): [Key, string][] {
-  return [...rows!].flatMap(([key, { writes }]): [Key, string][] => {
-    const value = valueAt(writes, ts);
-    return value !== undefined && inRange(key, start, end) ? [[key, value]] : [];
-  });
-}
-
-export function valueAt(writes: readonly WriteRecord[], ts: bigint): string | undefined {
-  const last = writes.find((write) => write.commitTs <= ts && changesData(write));
-  return last?.op === Op.Put ? unlessExpired(last, ts)?.value : undefined;
-}
-
 function expectValues(
   round: TxnRound,
   what: string,
   values: ReadonlyMap<Key, Uint8Array>,
   range: KeyRange,
-  ts: bigint,
+  timestamp: bigint,
 ): void {
-  const keys = [...values.keys()].sort((a, b) => (a < b ? -1 : 1));
-  const pairs = keys.map((key) => [key, keyFromBytes(values.get(key)!)]);
-  compare(round, what, { ...range, ts }, pairs, pairsAt(round, range, ts));
+  const { world, name, keyspace } = round.connection;
+  checkCopy(world, copyOf(name, what, { ...range, timestamp }, values, keyspace));
+  count(round, what);
 }
 
-function compare(
-  round: TxnRound,
-  what: string,
-  bounds: object,
-  actual: unknown,
-  expected: unknown,
-): void {
-  countOutcome(round.world, round.connection.name, `read ${what}`, "ok");
-  round.expect({ what, ...bounds }, actual, expected);
-}
+const count = ({ world, connection }: TxnRound, what: string): void =>
+  countOutcome(world, connection.name, `read ${what}`, "ok");
