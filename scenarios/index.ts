@@ -176,14 +176,17 @@ const FEATURES = [
   "administration",
 ];
 
-/** What `rutile sim` runs when it is given no scenario. A time limit adds those of `yields.ts`. */
+/**
+ * What `rutile sim` runs when it is given no scenario. A time limit adds those of `yields.ts`.
+ * Short runs come first, so that a gross fault is reported early.
+ */
 export const DEFAULT_BATCH: readonly Scenario[] = [
-  specification,
-  outages,
-  hotKeys,
   swarm,
+  ...PART_SCENARIOS,
+  hotKeys,
+  ...SCENARIOS.filter(({ name }) => FEATURES.includes(name)),
+  outages,
+  specification,
   swarmTransactions,
   swarmKeyspaces,
-  ...PART_SCENARIOS,
-  ...SCENARIOS.filter(({ name }) => FEATURES.includes(name)),
 ];

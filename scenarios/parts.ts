@@ -48,7 +48,6 @@ const transactionStoriesScenario: Scenario = {
 
 export const PART_SCENARIOS: readonly Scenario[] = [
   raftGroupsScenario,
-  transactionStoriesScenario,
   partScenario(
     "service",
     "the request path alone, with full batches, changing grants, cancellation and exhausted limits",
@@ -67,4 +66,5 @@ export const PART_SCENARIOS: readonly Scenario[] = [
     ),
     cluster: { stores: [0], members: [1], replicas: [3] },
   },
+  transactionStoriesScenario,
 ];

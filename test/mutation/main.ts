@@ -42,7 +42,7 @@ async function runSurvey(sample: readonly Site[], options: Options): Promise<Sur
     const runner = idle.pop()!;
     return runner.run(task, limitSeconds).finally(() => idle.push(runner));
   };
-  const survey: Survey = new Survey(sample.length, seconds, measure, (mutant) =>
+  const survey: Survey = new Survey(sample.length, measure, (mutant) =>
     console.log(resultLines(sample[mutant]!, survey.results[mutant]!)),
   );
   await runCommand({ seconds, firstSeed, scenarios, jobs }, survey).finally(stop);
@@ -72,20 +72,24 @@ async function mutate(places: readonly string[], options: Options): Promise<void
       console.log(`${place}  ${name}${name in HARMLESS ? `  (harmless: ${HARMLESS[name]})` : ""}`);
     return;
   }
-  const { seed, count, budget, journal } = options;
+  const { seed, count, journal } = options;
   const unmarked = sites.filter(({ name }) => !(name in HARMLESS));
   const sample = sampleOf(unmarked, seed, count);
   if (sample.length === 0) program.error("error: all of these mutants are marked harmless");
   append(journal, "");
   const marked = `${sites.length - unmarked.length} more are marked harmless`;
   console.log(`${sample.length} of ${unmarked.length} mutants (${marked}), seed ${seed}\n`);
-  const { results, falseAlarms, seeds, spentSeconds } = await runSurvey(sample, options);
+  const { results, falseAlarms, seeds, spentSeconds, totalSeconds } = await runSurvey(
+    sample,
+    options,
+  );
   for (const which of ["unnoticed", "never decided"]) {
     for (const [i, site] of sample.entries())
       if (results[i]!.class === which) console.log(resultLines(site, results[i]!));
   }
   console.log(`\n${summaryOf(sample, results)}`);
-  console.log(`${seeds} seeds, ${spentSeconds.toFixed(0)} of ${budget} CPU-seconds`);
+  const total = `${totalSeconds.toFixed(0)} with the search for causes`;
+  console.log(`${seeds} seeds in ${spentSeconds.toFixed(0)} CPU-seconds; ${total}`);
   const mutants = sample.map(({ name, place }, i) => ({ name, place, ...results[i] }));
   append(journal, `${JSON.stringify({ build: buildName(), places, ...options, mutants })}\n`);
   for (const alarm of falseAlarms) {
@@ -99,7 +103,7 @@ const program = commandLine("npm run mutate --")
   .argument("[places...]", "sample only these folders, files, or FILE:LINE[:COLUMN]")
   .option("--seed <text>", "selects the sample", "1")
   .option("--count <n>", "size of the sample", whole(1), 200)
-  .option("--budget <n>", "CPU-seconds for the whole sample", whole(1), 600)
+  .option("--budget <n>", "CPU-seconds of runs, without the search for causes", whole(1), 600)
   .option("--first-seed <n>", "of each scenario", whole(0), 1)
   .option("--jobs <n>", "processes at a time", whole(1, 256), 1)
   .option("--journal <file>", "append the results, as a line of JSON")

@@ -113,7 +113,7 @@ const measureOf =
     let failure;
     for (const i of on.toSorted((a, b) => a - b)) {
       const kind = kinds[i]!;
-      assert.is.not(kind, "is not reached");
+      if (kind === "is not reached") continue;
       const isSecond = kind === "fails with another" && changed.some((j) => kinds[j] === kind);
       changed.push(i);
       const isOfSimulator = kind === "breaks the simulator";
@@ -132,7 +132,7 @@ test("one seed classes all mutants, and catches only those that fail a check alo
     size: "medium",
   });
   const property = fc.asyncProperty(anyKinds, async (kinds) => {
-    const survey = new Survey(kinds.length, Infinity, measureOf(kinds), () => undefined);
+    const survey = new Survey(kinds.length, measureOf(kinds), () => undefined);
     await survey.visit(RUN);
     assert.equal(
       survey.results.map((result) => result.class),
@@ -142,16 +142,16 @@ test("one seed classes all mutants, and catches only those that fail a check alo
   await fc.assert(property, { includeErrorInReport: true });
 });
 
-test("a hundred survivors cost two runs a seed, and the command ends with the budget", async () => {
+test("a hundred survivors cost one run a seed, and the command ends with the budget", async () => {
   const kinds = Array<Kind>(100).fill("changes the run");
-  const survey = new Survey(kinds.length, 20, measureOf(kinds), () => undefined);
+  const survey = new Survey(kinds.length, measureOf(kinds), () => undefined);
   await runCommand({ seconds: 20, firstSeed: 1, scenarios: [], jobs: 1 }, survey);
-  assert.equal([survey.seeds, survey.spentSeconds], [10, 20]);
+  assert.equal([survey.seeds, survey.spentSeconds, survey.totalSeconds], [20, 20, 20]);
 });
 
 test("a seed that fails without a mutant catches none", async () => {
   const always: Measure = (task, limit) => measureOf(["fails"])({ ...task, on: [0] }, limit);
-  const survey = new Survey(1, 9, always, () => undefined);
+  const survey = new Survey(1, always, () => undefined);
   await survey.visit(RUN);
   assert.equal([survey.results[0]!.class, survey.falseAlarms.length], ["never decided", 1]);
 });

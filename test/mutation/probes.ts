@@ -6,6 +6,8 @@ export const PROBES = "rutileMutationProbes";
 /** A loop is endless if its mutant acts this much more often than it would have without it. */
 const ENDLESS_FACTOR = 100;
 const ENDLESS_HITS = 1_000_000;
+/** Assumed while the run without mutants has not been made. */
+const USUAL_HITS = 100_000;
 
 /** Mutants and planted bugs are known by their index. */
 export class Probes {
@@ -25,7 +27,7 @@ export class Probes {
     this.hits = new Float64Array(count);
     this.#limits = new Float64Array(count);
     this.#isPending = new Uint8Array(count);
-    for (const i of on) this.#limits[i] = ENDLESS_HITS + ENDLESS_FACTOR * (usual[i] ?? Infinity);
+    for (const i of on) this.#limits[i] = ENDLESS_HITS + ENDLESS_FACTOR * (usual[i] ?? USUAL_HITS);
   }
 
   isOn(index: number): boolean {

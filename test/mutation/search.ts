@@ -2,10 +2,11 @@
 import type { Failure, Measurement } from "./worker.ts";
 
 export interface Search {
-  /** Undefined if no time is left. */
-  run(on: readonly number[]): Promise<Measurement | undefined>;
+  run(on: readonly number[]): Promise<Measurement>;
   /** Only this bug has changed the run. */
   failed(bug: number, failure: Failure): void;
+  /** Whether the bug has changed a run that passed. */
+  hasPassed(bug: number): boolean;
 }
 
 /** The run must pass with none on. `first` is the run with all, if it has been made. */
@@ -20,9 +21,18 @@ export async function search(
   const { changed, failure } = measured;
   if (changed.length === 0)
     throw new Error(`a run fails although no bug has changed it: ${failure.text}`);
-  const later = changed.slice(changed.length >> 1);
+  const suspects = suspectsOf(changed, failure, host);
   if (changed.length === 1) host.failed(changed[0]!, failure);
-  else await search(later, host);
-  const others = bugs.filter((bug) => !later.includes(bug));
+  else await search(suspects, host);
+  const others = bugs.filter((bug) => !suspects.includes(bug));
   await search(others, host);
+}
+
+/** The most likely causes: at most half of `changed`, rounded up. */
+function suspectsOf(changed: readonly number[], failure: Failure, host: Search): readonly number[] {
+  const untried = changed.filter((bug) => !host.hasPassed(bug));
+  const likely = untried.length > 0 ? untried : changed;
+  // An exception usually follows the first act of its cause at once.
+  if (failure.check === "assertions" && likely.at(-1) === changed.at(-1)) return likely.slice(-1);
+  return likely.slice(-Math.ceil(changed.length / 2));
 }
