@@ -23,9 +23,6 @@ const RUN_SECONDS = 120;
 /** A run hangs if it takes this many times as long as without mutants, and these seconds. */
 const HANG_FACTOR = 10;
 const HANG_SECONDS = 10;
-/** A run with several mutants is given up earlier, since that only divides them. */
-const GROUP_FACTOR = 3;
-const GROUP_SECONDS = 3;
 
 export class Survey implements Hunter {
   /** By index in the sample. */
@@ -69,10 +66,9 @@ export class Survey implements Hunter {
 
   #searchIn(run: Run, usual: Measurement): Search {
     const { results } = this;
-    const alone = Math.max(HANG_SECONDS, HANG_FACTOR * usual.cpuSeconds);
-    const together = Math.max(GROUP_SECONDS, GROUP_FACTOR * usual.cpuSeconds);
+    const limitSeconds = Math.max(HANG_SECONDS, HANG_FACTOR * usual.cpuSeconds);
     return {
-      run: (on) => this.#run({ ...run, on, usual: usual.hits }, on.length > 1 ? together : alone),
+      run: (on) => this.#run({ ...run, on, usual: usual.hits }, limitSeconds),
       hasPassed: (mutant) => this.#passed.has(mutant),
       failed: (mutant, failure) => {
         if (results[mutant]!.class === "caught") return;

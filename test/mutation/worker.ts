@@ -51,17 +51,25 @@ async function serve({ sources, count }: Setup): Promise<void> {
   const { byName } = await import("../../sim/runs/scenario.ts");
   const { runSeed } = await import("../../sim/run.ts");
 
+  // It would end a user's process. Starting another worker costs more than a run.
+  let rejected: Failure | undefined;
+  process.on("unhandledRejection", (error) => {
+    const text = String(error);
+    rejected ??= { check: "crash", text, isOfSimulator: text.startsWith("SimulatorError") };
+  });
   const measure = async ({ scenario, seed, on, usual }: Task): Promise<Measurement> => {
     probes = new Probes(count, on, usual);
     Reflect.set(globalThis, PROBES, probes);
+    rejected = undefined;
     const before = process.cpuUsage();
     let failure = await runSeed(byName(SCENARIOS, scenario), seed, drain).then(
       ({ violation: found }) =>
         found && { check: found.check, text: found.text, isOfSimulator: false },
       (error: unknown) => ({ check: "simulator", text: String(error), isOfSimulator: true }),
     );
-    // An unhandled rejection must end the process during its own run.
+    // An unhandled rejection must be reported during its own run.
     await drain();
+    failure = rejected ?? failure;
     const { user, system } = process.cpuUsage(before);
     const { hits, changed, decided, endless } = probes;
     if (endless !== undefined)
