@@ -27,6 +27,8 @@ import { watchAppliedEntries } from "./archiving.ts";
 import { watchSafeTimestamps } from "./safe-timestamps.ts";
 import { watchPastReads } from "./reads.ts";
 import { watchCopies } from "./backups.ts";
+import { watchMessageVariants } from "./variants/messages.ts";
+import { watchStepVariants } from "./variants/steps.ts";
 
 export const CHECKERS: readonly ((world: World) => void)[] = [
   watchFailures,
@@ -53,4 +55,6 @@ export const CHECKERS: readonly ((world: World) => void)[] = [
   watchFormats,
   watchRequestPath,
   watchEndedTransactions,
+  watchMessageVariants,
+  watchStepVariants,
 ];

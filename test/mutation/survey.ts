@@ -23,6 +23,8 @@ const RUN_SECONDS = 120;
 /** A run hangs if it takes this many times as long as without mutants, and these seconds. */
 const HANG_FACTOR = 10;
 const HANG_SECONDS = 10;
+/** A run that several mutants have changed is given up earlier, since that only divides them. */
+const GROUP_FACTOR = 3;
 
 export class Survey implements Hunter {
   /** By index in the sample. */
@@ -67,8 +69,9 @@ export class Survey implements Hunter {
   #searchIn(run: Run, usual: Measurement): Search {
     const { results } = this;
     const limitSeconds = Math.max(HANG_SECONDS, HANG_FACTOR * usual.cpuSeconds);
+    const groupSeconds = 1 + GROUP_FACTOR * usual.cpuSeconds;
     return {
-      run: (on) => this.#run({ ...run, on, usual: usual.hits }, limitSeconds),
+      run: (on) => this.#run({ ...run, on, usual: usual.hits, groupSeconds }, limitSeconds),
       hasPassed: (mutant) => this.#passed.has(mutant),
       failed: (mutant, failure) => {
         if (results[mutant]!.class === "caught") return;

@@ -24,6 +24,8 @@ export interface Task extends Run {
   readonly on: readonly number[];
   /** The hits of this run with no bug on, if they are known. */
   readonly usual?: ArrayLike<number>;
+  /** After this CPU time the run fails if several bugs have changed it. */
+  readonly groupSeconds?: number;
 }
 
 export interface Failure {
@@ -57,12 +59,22 @@ async function serve({ sources, count }: Setup): Promise<void> {
     const text = String(error);
     rejected ??= { check: "crash", text, isOfSimulator: text.startsWith("SimulatorError") };
   });
-  const measure = async ({ scenario, seed, on, usual }: Task): Promise<Measurement> => {
+  const measure = async ({ scenario, seed, on, usual, groupSeconds = Infinity }: Task): Promise<Measurement> => {
     probes = new Probes(count, on, usual);
     Reflect.set(globalThis, PROBES, probes);
     rejected = undefined;
     const before = process.cpuUsage();
-    let failure = await runSeed(byName(SCENARIOS, scenario), seed, drain).then(
+    const spentSeconds = (): number => {
+      const { user, system } = process.cpuUsage(before);
+      return (user + system) / 1e6;
+    };
+    let drains = 0;
+    const drainOrEnd = (): Promise<void> => {
+      const isChecked = (drains += 1) % 100 === 0 && probes.changed.length > 1;
+      if (isChecked && spentSeconds() > groupSeconds) throw new Error("the run is given up");
+      return drain();
+    };
+    let failure = await runSeed(byName(SCENARIOS, scenario), seed, drainOrEnd).then(
       ({ violation: found }) =>
         found && { check: found.check, text: found.text, isOfSimulator: false },
       (error: unknown) => ({ check: "simulator", text: String(error), isOfSimulator: true }),
@@ -70,11 +82,10 @@ async function serve({ sources, count }: Setup): Promise<void> {
     // An unhandled rejection must be reported during its own run.
     await drain();
     failure = rejected ?? failure;
-    const { user, system } = process.cpuUsage(before);
     const { hits, changed, decided, endless } = probes;
     if (endless !== undefined)
       failure = { check: "timeout", text: "an endless loop", isOfSimulator: false };
-    return { cpuSeconds: (user + system) / 1e6, failure, hits, changed, decided: [...decided] };
+    return { cpuSeconds: spentSeconds(), failure, hits, changed, decided: [...decided] };
   };
   process.on("message", (task: Task) => void measure(task).then((done) => process.send?.(done)));
   process.send?.("ready");

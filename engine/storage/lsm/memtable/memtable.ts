@@ -35,7 +35,7 @@ const ENTRY_BYTES = 40;
 const HEAP_FACTOR = 2;
 
 /** The `generation` of a memtable for which the index of newest versions is not valid. */
-const NO_GENERATION = -1;
+export const NO_GENERATION = -1;
 
 /** What an entry takes on the heap. */
 const heapBytes = (key: Key): number => HEAP_FACTOR * (ENTRY_BYTES + key.length);

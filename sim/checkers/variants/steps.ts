@@ -1,0 +1,124 @@
+/**
+ * Repeats a few steps of each kind on a copy of the server, where something rare has happened. The
+ * engine must not throw. A request then has one field changed, as a wrong client might send it. Any
+ * other input of a store comes just after its replicas were deposed or removed.
+ */
+import type { LogIndex, PeerId, StoreId, Term } from "../../../engine/base/ids.ts";
+import { coprocessorOf } from "../../../engine/coprocessor/job.ts";
+import * as placement from "../../../engine/placement/index.ts";
+import { epochOf } from "../../../engine/region/descriptor.ts";
+import { regionId } from "../../../engine/region/replica.ts";
+import { NO_GENERATION } from "../../../engine/storage/lsm/memtable/memtable.ts";
+import * as store from "../../../engine/store/index.ts";
+import { seededLater } from "../../base/decisions/decisions.ts";
+import { shuffled } from "../../base/random.ts";
+import { readClock } from "../../clock/clock.ts";
+import { PLACEMENT_STEPPED, STORE_STEPPED } from "../../kernel/events.ts";
+import { SIMULATED_PORTS } from "../../kernel/machines/eval-ports.ts";
+import { on } from "../../kernel/run-state.ts";
+import type { Machine, World } from "../../kernel/world.ts";
+import { checkName, passed, violated } from "../verdict.ts";
+import { variantsOf } from "./values.ts";
+
+const CHECK = checkName("variants of steps");
+const PORTS = { coprocessor: coprocessorOf(SIMULATED_PORTS) };
+const VARIANTS = 8;
+/** Bounds the work for a copy. */
+const MOST_REPLICAS = 12;
+const MAX_U32 = 2 ** 32 - 1;
+
+/** Values that a field of this type can have on the wire. */
+function otherValues(part: unknown, key: string | number): readonly unknown[] {
+  if (key === "case") return [];
+  if (Array.isArray(part)) return part.length === 0 ? [] : [[], [...(part as unknown[]), part[0]]];
+  if (part instanceof Uint8Array) return part.length === 0 ? [] : [part.subarray(0, 0), part.subarray(1)];
+  if (typeof part === "boolean") return [!part];
+  if (typeof part === "number") return part === 0 ? [MAX_U32 >>> 1] : [0, MAX_U32 >>> 1];
+  if (typeof part === "bigint") return part === 0n ? [] : [0n, 2n ** 63n - 1n];
+  if (typeof part === "string") return part === "" ? [] : ["", "~"];
+  const isMessage = typeof key === "string" && key !== "value" && !(part instanceof Map);
+  return isMessage && part !== undefined ? [undefined] : [];
+}
+
+/** For each replica with other peers: a message of a later term, or the news of its removal. */
+function upsets(state: store.StoreState, removes: boolean): store.StoreInput[] {
+  return [...store.replicas(state)].slice(0, MOST_REPLICAS).flatMap((replica) => {
+    const { region, peer, raft } = replica;
+    const other = region.peers.find(({ id }) => id !== peer.id);
+    if (other === undefined) return [];
+    const { confVer, version } = epochOf(region);
+    const [from, to, term] = [other.id as PeerId, raft.config.id, (raft.term + 1) as Term];
+    const route = { region: regionId(replica), from, to, confVer, version };
+    const heartbeat = { term, commit: 0 as LogIndex, sentAt: 0, round: 0 };
+    const message: store.StoreMessage = removes
+      ? { ...route, type: "peer_removed", confVer: confVer + 1 }
+      : { ...region, ...route, type: "raft", message: { type: "heartbeat_request", ...heartbeat } };
+    return { type: "received", from: other.storeId as StoreId, message };
+  });
+}
+
+function kindOf(input: store.StoreInput): string {
+  if ("call" in input) return input.call.method;
+  if (input.type === "placement_answer" && input.answer.ok) return input.answer.reply.method;
+  return input.type === "received" ? input.message.type : input.type;
+}
+
+export function watchStepVariants(world: World): void {
+  const random = seededLater(world.decisions, "variants");
+  const counts = new Map<string, number>();
+  /** About five of a thousand inputs of one kind, and one of the first two. */
+  const isDue = (kind: string): boolean => {
+    const count = (counts.get(kind) ?? 0) + 1;
+    counts.set(kind, count);
+    return random() * count < 0.7;
+  };
+  const attempt = (machine: Machine, what: string, run: () => unknown): void => {
+    try {
+      run();
+      passed(world, CHECK);
+    } catch (error) {
+      const { message, stack } = error as Error;
+      const text = `${machine.name} would throw after ${what}: ${message}`;
+      violated(world, CHECK, text, { nodes: [machine.name] }, stack);
+    }
+  };
+  const changeFields = <Input extends { readonly call: { method: string; request: unknown } }>(
+    machine: Machine,
+    input: Input,
+    run: (input: Input) => unknown,
+  ): void => {
+    const { call } = input;
+    const variants = shuffled(random, variantsOf(call.request, otherValues));
+    for (const [path, request] of variants.slice(0, VARIANTS)) {
+      const changed = { ...input, call: { ...call, request } };
+      attempt(machine, `${call.method} with another request${path}`, () => run(changed));
+    }
+  };
+  on(world, PLACEMENT_STEPPED, (_, { machine, before, inputs }) => {
+    for (const input of inputs) {
+      if (!("call" in input) || !isDue(`PD ${input.call.method}`)) continue;
+      const now = readClock(machine.clock, world.timeUs);
+      changeFields(machine, input, (changed) => placement.step(before, now, [changed]));
+    }
+  });
+  on(world, STORE_STEPPED, (_, { machine, before, inputs }) => {
+    const [input] = inputs;
+    // A suspended coprocessor job is mutable.
+    if (input === undefined || before.readPool.tasks.some(({ running }) => running)) return;
+    const kind = kindOf(input);
+    if (input.type === "read_done" || !isDue(kind)) return;
+    const now = readClock(machine.clock, world.timeUs);
+    // The first edit would take the memtable's index from the real store.
+    const memtable = { ...before.storage.memtable, generation: NO_GENERATION };
+    const copy = { ...before, storage: { ...before.storage, memtable } };
+    const run = (...steps: (readonly store.StoreInput[])[]): store.StoreState =>
+      steps.reduce((state, some) => store.step(state, now, machine.watched, some, PORTS).state, copy);
+    if ("call" in input) changeFields(machine, input, (changed) => run([changed]));
+    for (const removes of [false, true]) {
+      const what = `${kind} to replicas that were just ${removes ? "removed" : "deposed"}`;
+      const upset = upsets(before, removes);
+      const steps = "call" in input ? [[input, ...upset]] : [upset, [input]];
+      attempt(machine, what, () => run(...steps, [{ type: "tick" }]));
+    }
+  });
+}
