@@ -24,7 +24,9 @@ export function summaryOf(sample: readonly Site[], results: readonly Result[]): 
   const share = Math.floor((100 * caught) / sample.length);
   // Many guards and terms narrow a type, so that the compiler would refuse their mutants.
   const thrown = results.filter(
-    (result) => result.class === "caught" && result.failure!.text.includes("TypeError"),
+    (result) =>
+      result.class === "caught" &&
+      /TypeError|Cannot (read|destructure) propert/.test(result.failure!.text),
   ).length;
   return [
     `| mutants | ${CLASSES.join(" | ")} |`,

@@ -59,7 +59,13 @@ async function serve({ sources, count }: Setup): Promise<void> {
     const text = String(error);
     rejected ??= { check: "crash", text, isOfSimulator: text.startsWith("SimulatorError") };
   });
-  const measure = async ({ scenario, seed, on, usual, groupSeconds = Infinity }: Task): Promise<Measurement> => {
+  const measure = async ({
+    scenario,
+    seed,
+    on,
+    usual,
+    groupSeconds = Infinity,
+  }: Task): Promise<Measurement> => {
     probes = new Probes(count, on, usual);
     Reflect.set(globalThis, PROBES, probes);
     rejected = undefined;

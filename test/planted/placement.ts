@@ -160,6 +160,20 @@ export const PLACEMENT_BUGS: readonly PlantedBug[] = [
     scenarios: ["scheduler"],
   },
   {
+    id: "P32",
+    name: "a request to bootstrap may lack its region",
+    source: "a guard that no seed had needed",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/placement/calls/cluster.ts",
+        find: "if (store === undefined || region === undefined) {",
+        replace: "if (store === undefined || region!.id < 0 || region === undefined) {",
+      },
+    ],
+    scenarios: ["calm"],
+  },
+  {
     id: "H01",
     name: "a learner is promoted before the voter on its node is demoted",
     source: "the guarantees of nodes with several stores",

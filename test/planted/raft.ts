@@ -204,4 +204,19 @@ export const RAFT_BUGS: readonly PlantedBug[] = [
     ],
     scenarios: ["raft-groups", "deposed-leaders"],
   },
+  {
+    id: "R26",
+    name: "any value is taken for the flag of a rejected append",
+    source: "a guard that no seed had needed",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/raft/codec.ts",
+        find: "const [, , index, rejected, hintIndex, hintTerm, sentAt] = tuple;",
+        replace:
+          "const [, , index, flag, hintIndex, hintTerm, sentAt] = tuple;\n  const rejected = flag !== false;",
+      },
+    ],
+    scenarios: ["raft-groups"],
+  },
 ];

@@ -107,13 +107,17 @@ for (const [scenario, names] of REQUEST_PATH) {
 const CALLERS =
   /^(protocol-.*|coprocessor|plugins|flashbacks|ingestion|keyspaces|backups|br|permissions|etcd-watches|old-copies|unsafe-recovery|isolation)$/;
 
-/** Under faults, few seeds of `backups` reach a restore that uploads. */
+/**
+ * Under faults, few seeds of `backups` reach a restore that uploads. Only runs on the request path
+ * search for the raw keys that a backup leaves out.
+ */
 const RESTORES: typeof backups = {
   ...backups,
   cluster: { stores: [1], members: [1], replicas: [1] },
   faults: [],
   network: "calm",
   settings: "usual",
+  requestPath: 1_000_000,
 };
 
 test("every served RPC, and every request field that a server reads, is in a workload", async () => {

@@ -1,11 +1,16 @@
 /**
- * Decoders refuse malformed messages and log entries, which the network never delivers. The first of
- * each kind in a run is decoded again with each of its items replaced by a map, which no format has.
+ * Decoders refuse malformed messages and log entries, which the network never delivers. The first
+ * of each kind in a run is decoded again with each of its items replaced by a map, which no format
+ * has.
  */
 import type { Wire } from "../../../engine/base/wire.ts";
 import { decodeCommand } from "../../../engine/placement/catalog/command-codec.ts";
 import { decodeMessage, encodeMessage } from "../../../engine/placement/codec.ts";
-import { decodeConfigurationEntry, messageFromTuple, messageToTuple } from "../../../engine/raft/codec.ts";
+import {
+  decodeConfigurationEntry,
+  messageFromTuple,
+  messageToTuple,
+} from "../../../engine/raft/codec.ts";
 import { decodeStoreMessage, encodeStoreMessage } from "../../../engine/region/codec.ts";
 import { readEntry } from "../../../engine/region/command.ts";
 import { PLACEMENT_STEPPED, RAFT_MESSAGE_PRODUCED, STORE_STEPPED } from "../../kernel/events.ts";
@@ -57,7 +62,11 @@ export function watchMessageVariants(world: World): void {
       const tuple = messageToTuple(message);
       const others = [[...tuple, {}], ...variantsOf(tuple, () => [{}]).map(([, other]) => other)];
       const isAccepted = others.some((other) => messageFromTuple(other) !== undefined);
-      verify({ world, machine }, CHECK, isAccepted ? `accepts a malformed ${message.type}` : undefined);
+      verify(
+        { world, machine },
+        CHECK,
+        isAccepted ? `accepts a malformed ${message.type}` : undefined,
+      );
     }
     if (message.type !== "append_request") return;
     for (const { type, data } of message.entries) {

@@ -22,7 +22,8 @@ import { variantsOf } from "./values.ts";
 
 const CHECK = checkName("variants of steps");
 const PORTS = { coprocessor: coprocessorOf(SIMULATED_PORTS) };
-const VARIANTS = 8;
+/** For one request: so many with an absent message, and with another value. */
+const VARIANTS = 6;
 /** Bounds the work for a copy. */
 const MOST_REPLICAS = 12;
 const MAX_U32 = 2 ** 32 - 1;
@@ -31,13 +32,19 @@ const MAX_U32 = 2 ** 32 - 1;
 function otherValues(part: unknown, key: string | number): readonly unknown[] {
   if (key === "case") return [];
   if (Array.isArray(part)) return part.length === 0 ? [] : [[], [...(part as unknown[]), part[0]]];
-  if (part instanceof Uint8Array) return part.length === 0 ? [] : [part.subarray(0, 0), part.subarray(1)];
+  if (part instanceof Uint8Array)
+    return part.length === 0 ? [] : [part.subarray(0, 0), part.subarray(1)];
   if (typeof part === "boolean") return [!part];
   if (typeof part === "number") return part === 0 ? [MAX_U32 >>> 1] : [0, MAX_U32 >>> 1];
   if (typeof part === "bigint") return part === 0n ? [] : [0n, 2n ** 63n - 1n];
   if (typeof part === "string") return part === "" ? [] : ["", "~"];
-  const isMessage = typeof key === "string" && key !== "value" && !(part instanceof Map);
-  return isMessage && part !== undefined ? [undefined] : [];
+  return [];
+}
+
+/** Any message within a request can be absent, except the value of a `oneof`. */
+function absence(part: unknown, key: string | number): readonly unknown[] {
+  const isMessage = typeof part === "object" && Object.getPrototypeOf(part) === Object.prototype;
+  return isMessage && typeof key === "string" && key !== "value" ? [undefined] : [];
 }
 
 /** For each replica with other peers: a message of a later term, or the news of its removal. */
@@ -66,11 +73,11 @@ function kindOf(input: store.StoreInput): string {
 export function watchStepVariants(world: World): void {
   const random = seededLater(world.decisions, "variants");
   const counts = new Map<string, number>();
-  /** About five of a thousand inputs of one kind, and one of the first two. */
+  /** The first input of a kind, and about three of the next thousand. */
   const isDue = (kind: string): boolean => {
     const count = (counts.get(kind) ?? 0) + 1;
     counts.set(kind, count);
-    return random() * count < 0.7;
+    return count === 1 || random() * count < 0.5;
   };
   const attempt = (machine: Machine, what: string, run: () => unknown): void => {
     try {
@@ -88,8 +95,10 @@ export function watchStepVariants(world: World): void {
     run: (input: Input) => unknown,
   ): void => {
     const { call } = input;
-    const variants = shuffled(random, variantsOf(call.request, otherValues));
-    for (const [path, request] of variants.slice(0, VARIANTS)) {
+    const variants = [absence, otherValues].flatMap((values) =>
+      shuffled(random, variantsOf(call.request, values)).slice(0, VARIANTS),
+    );
+    for (const [path, request] of variants) {
       const changed = { ...input, call: { ...call, request } };
       attempt(machine, `${call.method} with another request${path}`, () => run(changed));
     }
@@ -112,7 +121,10 @@ export function watchStepVariants(world: World): void {
     const memtable = { ...before.storage.memtable, generation: NO_GENERATION };
     const copy = { ...before, storage: { ...before.storage, memtable } };
     const run = (...steps: (readonly store.StoreInput[])[]): store.StoreState =>
-      steps.reduce((state, some) => store.step(state, now, machine.watched, some, PORTS).state, copy);
+      steps.reduce(
+        (state, some) => store.step(state, now, machine.watched, some, PORTS).state,
+        copy,
+      );
     if ("call" in input) changeFields(machine, input, (changed) => run([changed]));
     for (const removes of [false, true]) {
       const what = `${kind} to replicas that were just ${removes ? "removed" : "deposed"}`;

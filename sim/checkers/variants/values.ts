@@ -5,7 +5,9 @@ export type Variant = readonly [path: string, value: unknown];
 /** Of a list, only so many items are changed. Tuples are shorter. */
 const MOST_ITEMS = 16;
 
-/** `replacements` gives the other values for one part. `key` is its index or the name of its field. */
+/**
+ * `replacements` gives the other values for one part. `key` is its index or the name of its field.
+ */
 export function variantsOf(
   value: unknown,
   replacements: (part: unknown, key: string | number) => readonly unknown[],
