@@ -11,6 +11,7 @@ import type { TikvCall } from "../../../engine/protocol/services.ts";
 import { view as viewOf } from "../../../engine/store/query.ts";
 import { seconds } from "../../base/trace/trace.ts";
 import { faultLog } from "../../cluster/fault-log.ts";
+import { leftOutOf } from "../../cluster/left-out.ts";
 import { liveSites } from "../../kernel/buggify.ts";
 import { type PerRun, perRun } from "../../kernel/run-state.ts";
 import type { World } from "../../kernel/world.ts";
@@ -34,7 +35,7 @@ const endedOf: PerRun<Map<bigint, Ended>> = perRun(() => new Map());
 export const unloggedFaults: PerRun<{ count: number }> = perRun(() => ({ count: 0 }));
 
 export const isFaultFree = (world: World): boolean =>
-  faultLog(world).length + unloggedFaults(world).count === 0 &&
+  faultLog(world).length + unloggedFaults(world).count + leftOutOf(world).size === 0 &&
   world.servers.every(({ status, starts }) => starts === 0 || (starts === 1 && status === "up")) &&
   liveSites(world).size === 0 &&
   world.network.profile.ordered &&
