@@ -1,9 +1,10 @@
 /**
- * By scenario, how many bugs of the engine it has caught, of the 200 with a schedule in
- * `regressions/`. A campaign divides its time by these. `test/planted/yields.ts` counts them.
+ * By scenario, how many bugs of the engine it has caught, of the 204 with a schedule
+ * in `regressions/`. A campaign divides its time by these. `test/planted/yields.ts` counts
+ * them.
  */
 export const YIELDS: Readonly<Record<string, number>> = {
-  "raft-groups": 29,
+  "raft-groups": 30,
   "mvcc-storage": 24,
   "change-feed": 13,
   outages: 9,
@@ -34,6 +35,7 @@ export const YIELDS: Readonly<Record<string, number>> = {
   "power-loss": 2,
   "protocol-features": 2,
   "protocol-transactions": 2,
+  scheduler: 2,
   splits: 2,
   "swarm-keyspaces": 2,
   "swarm-transactions": 2,
@@ -41,6 +43,7 @@ export const YIELDS: Readonly<Record<string, number>> = {
   backups: 1,
   br: 1,
   "brief-stays": 1,
+  calm: 1,
   "churn-transactions": 1,
   "clock-trouble": 1,
   "deposed-leaders": 1,

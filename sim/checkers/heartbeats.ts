@@ -5,6 +5,7 @@
  * transaction goes on: it has counted on its locks until then. Taken from the calls and the log of
  * the client library.
  */
+import type { PessimisticLockRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall, TikvReply } from "../../engine/protocol/services.ts";
 import type { Client, Outcome, World } from "../kernel/world.ts";
 import { seconds } from "../base/trace/trace.ts";
@@ -34,10 +35,14 @@ export function noteAsked(world: World, client: string, call: TikvCall): void {
   if (call.method === "KvTxnHeartBeat") {
     const heart = hearts.get(call.request.startVersion);
     if (heart?.client === client) heart.lastUs = world.timeUs;
-  } else if (call.method === "KvPessimisticLock" || call.method === "KvPrewrite") {
+  } else if (call.method === "KvPrewrite" || (call.method === "KvPessimisticLock" && !isWait(call.request))) {
     checkHeart(world, client, call.request.startVersion);
   }
 }
+
+/** A read waits in a lock's queue by such a request, also after its transaction has rolled back. */
+const isWait = ({ lockOnlyIfExists, lockTtl }: PessimisticLockRequest): boolean =>
+  lockOnlyIfExists && lockTtl === 0;
 
 function checkHeart(world: World, client: string, startTs: bigint): void {
   const heart = heartbeatChecker(world).get(startTs);

@@ -112,4 +112,14 @@ test("only a dropped reply to the first lock excuses heartbeats, and only until 
   assert.is(later.asks(60_000, prewrite), "heartbeats");
 });
 
+test("a read may wait in a lock's queue without heartbeats, but a further lock needs them", () => {
+  const story = new Story();
+  const lockWith = (lockTtl: number): TikvCall => ({
+    method: "KvPessimisticLock",
+    request: PessimisticLockRequest.make({ startVersion: START, lockOnlyIfExists: true, lockTtl }),
+  });
+  assert.is(story.asks(60_000, lockWith(0)), "none");
+  assert.is(story.asks(60_000, lockWith(TTL_MS)), "heartbeats");
+});
+
 test.run();
