@@ -35,7 +35,10 @@ export function noteAsked(world: World, client: string, call: TikvCall): void {
   if (call.method === "KvTxnHeartBeat") {
     const heart = hearts.get(call.request.startVersion);
     if (heart?.client === client) heart.lastUs = world.timeUs;
-  } else if (call.method === "KvPrewrite" || (call.method === "KvPessimisticLock" && !isWait(call.request))) {
+  } else if (
+    call.method === "KvPrewrite" ||
+    (call.method === "KvPessimisticLock" && !isWait(call.request))
+  ) {
     checkHeart(world, client, call.request.startVersion);
   }
 }

@@ -75,25 +75,29 @@ test("the log passes a flashback, also one that closes a range which it has to r
     assert.is(restored.filter((pair) => pair.endsWith("=old")).length, 20);
   }));
 
+// Its client commits at an old timestamp, which the checker of feeds forbids.
 test("a commit below the end of the log becomes a gap", () =>
-  withFollowed(async (followed) => {
-    const { cluster, backoff, txn } = followed;
-    await followed.follow(async () => {
-      const [key, startVersion] = [Key("late"), await txn.timestamp()];
-      const commitVersion = await txn.timestamp();
-      while ((await followed.verify()).to <= commitVersion) await followed.sleep(100);
-      const mutations = [kv.Mutation.make({ key, value: keyToBytes(key) })];
-      await cluster.send(backoff, key, REPEATABLE, (context) => ({
-        method: "KvPrewrite",
-        request: kv.PrewriteRequest.make({ context, mutations, primaryLock: key, startVersion }),
-      }));
-      await cluster.send(backoff, key, REPEATABLE, (context) => ({
-        method: "KvCommit",
-        request: kv.CommitRequest.make({ context, keys: [key], startVersion, commitVersion }),
-      }));
-    });
-    const expected = ["late=late"];
-    assert.equal(await followed.compare((await followed.verify()).to), [expected, expected]);
-  }));
+  withFollowed(
+    async (followed) => {
+      const { cluster, backoff, txn } = followed;
+      await followed.follow(async () => {
+        const [key, startVersion] = [Key("late"), await txn.timestamp()];
+        const commitVersion = await txn.timestamp();
+        while ((await followed.verify()).to <= commitVersion) await followed.sleep(100);
+        const mutations = [kv.Mutation.make({ key, value: keyToBytes(key) })];
+        await cluster.send(backoff, key, REPEATABLE, (context) => ({
+          method: "KvPrewrite",
+          request: kv.PrewriteRequest.make({ context, mutations, primaryLock: key, startVersion }),
+        }));
+        await cluster.send(backoff, key, REPEATABLE, (context) => ({
+          method: "KvCommit",
+          request: kv.CommitRequest.make({ context, keys: [key], startVersion, commitVersion }),
+        }));
+      });
+      const expected = ["late=late"];
+      assert.equal(await followed.compare((await followed.verify()).to), [expected, expected]);
+    },
+    ["change feed"],
+  ));
 
 test.run();

@@ -13,14 +13,20 @@ import type { Ports } from "../../engine/client/ports.ts";
 import { Ending } from "../../engine/client/signals.ts";
 import type { TxnClient } from "../../engine/client/txn-client.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
+import type { CheckName } from "../../sim/checkers/verdict.ts";
 import { Volume } from "../../sim/workloads/backup/directory.ts";
 import { SimulatedCluster } from "../client/simulated.ts";
 import { pairsOf } from "./fixtures.ts";
 
 export const FILE_BYTES = 100;
 
-export const withFollowed = (body: (followed: Followed) => Promise<void>): Promise<void> =>
-  new SimulatedCluster("followed", 1).run((txn, ports) => body(new Followed(txn, ports)));
+export const withFollowed = (
+  body: (followed: Followed) => Promise<void>,
+  ignoredChecks: readonly CheckName[] = [],
+): Promise<void> =>
+  new SimulatedCluster("followed", 1, {}, ignoredChecks).run((txn, ports) =>
+    body(new Followed(txn, ports)),
+  );
 
 export class Followed {
   readonly volume: Volume = new Volume();

@@ -8,6 +8,7 @@ import type { TxnClient } from "../../engine/client/txn-client.ts";
 import { SplitRegionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { calm } from "../../scenarios/calm.ts";
 import { build } from "../../sim/build.ts";
+import type { CheckName } from "../../sim/checkers/verdict.ts";
 import { startLater } from "../../sim/kernel/machines/process.ts";
 import type { World } from "../../sim/kernel/world.ts";
 import type { Scenario } from "../../sim/runs/scenario.ts";
@@ -30,9 +31,14 @@ const PATIENCE_US = 60_000_000;
 export class SimulatedCluster {
   readonly world: World;
 
-  constructor(seed: string, stores: 1 | 3 = 3, knobs: Scenario["knobs"] = {}) {
+  constructor(
+    seed: string,
+    stores: 1 | 3 = 3,
+    knobs: Scenario["knobs"] = {},
+    ignoredChecks: readonly CheckName[] = [],
+  ) {
     const cluster = { stores: [stores], members: [1], replicas: [stores] };
-    const { world } = build({ ...EMPTY, cluster, knobs }, seed, drain, QUICK);
+    const { world } = build({ ...EMPTY, cluster, knobs }, seed, drain, { ...QUICK, ignoredChecks });
     for (const machine of world.servers) startLater(world, machine, 1000);
     this.world = world;
   }

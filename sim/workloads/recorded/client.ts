@@ -13,8 +13,8 @@ import type { Mix, ReadParams } from "../library.ts";
 import { boundedCommits, boundOf, libraryOf, mixOf, modeOf, readersOf } from "../library.ts";
 import { specificationAudit } from "../specification.ts";
 import { KINDS } from "./kinds.ts";
-import { borderIn, poolsOf } from "./pools.ts";
-import { type SharedKeys, Writer } from "./writer.ts";
+import { borderIn, poolsOf, type SharedKeys } from "./pools.ts";
+import { Writer } from "./writer.ts";
 
 const DENSE = { speedup: 20, keys: 3, silenceMs: 200 } as const;
 /** An appender pauses once for all transactions that it begins together. */

@@ -1,4 +1,6 @@
 /** The contended keys of recorded transactions. A name is retired after some writes. */
+import type { World } from "../../kernel/world.ts";
+import type { Readers } from "../library.ts";
 import type { Key } from "../../../engine/base/bytes.ts";
 import { decide } from "../../base/decisions/choices.ts";
 import { below, pick, type Random } from "../../base/random.ts";
@@ -90,4 +92,17 @@ export function borderIn(
   const pools = [lists, registers, sets, skews, inserts, ...(logs.count > 0 ? [logs, logs] : [])];
   const { prefix, count } = pick(random, pools);
   return numbered(prefix, 1 + below(random, count + 2)) as Key;
+}
+
+/** Mutable: what the clients of a run share. */
+export interface SharedKeys extends Pools {
+  readonly world: World;
+  readonly readers: Readers;
+  /** What pauses and the TTLs of locks are divided by. */
+  readonly speedup: number;
+  /** Issued timestamps, for reads of the past. */
+  readonly instants: bigint[];
+  /** Every key that anybody has tried to write. */
+  readonly written: Set<string>;
+  nextValue: number;
 }

@@ -1,7 +1,6 @@
 /** The calls of recorded transactions. The specification (`specification/`) judges each of them. */
 import { chance, pick, type Random } from "../../base/random.ts";
 import { countOutcome } from "../../checkers/history.ts";
-import type { World } from "../../kernel/world.ts";
 import { type Caller, ignore, reasonOf } from "../../specification/caller.ts";
 import { begin, commit } from "../../specification/client-calls.ts";
 import { get } from "../../specification/reads.ts";
@@ -13,26 +12,13 @@ import {
   type Open,
   write,
 } from "../../specification/transactions.ts";
-import { failureOf, type Mode, PATIENCE, type Readers } from "../library.ts";
-import type { Pools } from "./pools.ts";
+import { failureOf, type Mode, PATIENCE } from "../library.ts";
+import type { SharedKeys } from "./pools.ts";
 
 /** Longer values are stored outside the write record. */
 const LONG_VALUE = 300;
 /** Some lock waits are shorter than a message delay. */
 const SHORT_WAITS_MS: readonly number[] = [1, 1, 2, 20];
-
-/** Mutable: what the clients of a run share. */
-export interface SharedKeys extends Pools {
-  readonly world: World;
-  readonly readers: Readers;
-  /** What pauses and the TTLs of locks are divided by. */
-  readonly speedup: number;
-  /** Issued timestamps, for reads of the past. */
-  readonly instants: bigint[];
-  /** Every key that anybody has tried to write. */
-  readonly written: Set<string>;
-  nextValue: number;
-}
 
 /** One operation of a client. */
 export class Writer {

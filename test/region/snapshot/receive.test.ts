@@ -150,7 +150,7 @@ class Receiver {
       wire,
       effects,
       tree,
-      config: { snapshotGiveUpMs: 10_000 },
+      regionConfig: { snapshotGiveUpMs: 10_000 },
       replicas: { overlapping: () => others, active: () => [] },
     } as unknown as Turn;
   }

@@ -59,7 +59,7 @@ class Sender {
     this.replica = { ...found, generation: undefined, outgoing: [] };
     this.turn = {
       now: { ...cluster.now },
-      config: { ...testConfig(1).region, chunkBytes: CHUNK },
+      regionConfig: { ...testConfig(1).region, chunkBytes: CHUNK },
       wire: createWire(),
       promises: promisesAtStart(1000),
       effects: this.effects,
