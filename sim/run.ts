@@ -11,6 +11,7 @@ import type { Line, Recording } from "./base/trace/trace.ts";
 import { build, DEFAULT_OPTIONS } from "./build.ts";
 import { skipsOf } from "./checkers/verdict.ts";
 import { checkHistories } from "./checkers/histories.ts";
+import { watchWarnings } from "./checkers/warnings.ts";
 import { drawsOf } from "./base/decisions/decisions.ts";
 import { startDisaster } from "./runs/disasters/disaster.ts";
 import { failStores } from "./runs/disasters/failed-stores.ts";
@@ -117,6 +118,8 @@ async function runPhases(
     return resultOf(built, seed, options, [], { succeeded, extended: false, stalled: false }, 0);
   }
   watchWindows(world);
+  // A user's program suspends idle servers, which the log of faults does not show.
+  if (driver === undefined) watchWarnings(world);
   startServers(world);
   if (driver !== undefined) await driver.start(world);
   const faults = drawsRestore(world, scenario)

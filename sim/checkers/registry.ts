@@ -29,11 +29,9 @@ import { watchPastReads } from "./reads.ts";
 import { watchCopies } from "./backups.ts";
 import { watchMessageVariants } from "./variants/messages.ts";
 import { watchStepVariants } from "./variants/steps.ts";
-import { watchWarnings } from "./warnings.ts";
 
 export const CHECKERS: readonly ((world: World) => void)[] = [
   watchFailures,
-  watchWarnings,
   watchReadWork,
   watchBulkRate,
   watchLogSize,
