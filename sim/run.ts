@@ -118,8 +118,9 @@ async function runPhases(
     return resultOf(built, seed, options, [], { succeeded, extended: false, stalled: false }, 0);
   }
   watchWindows(world);
-  // A user's program suspends idle servers, which the log of faults does not show.
-  if (driver === undefined) watchWarnings(world);
+  // The log of faults lacks disasters, and the suspensions of idle servers under a user's program.
+  if (scenario.faults.length === 0 && (driver ?? scenario.disaster) === undefined)
+    watchWarnings(world);
   startServers(world);
   if (driver !== undefined) await driver.start(world);
   const faults = drawsRestore(world, scenario)

@@ -1,4 +1,4 @@
-/** A server reports a faulty disk, clock or file only in a run that has had a fault. */
+/** In a scenario without faults, no server reports a faulty disk, clock or file. */
 import { WARNING_LOGGED } from "../kernel/events.ts";
 import { on } from "../kernel/run-state.ts";
 import type { World } from "../kernel/world.ts";

@@ -3,6 +3,7 @@ import { statSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { issue } from "../../admin/cert/authority.ts";
+import { waitFor } from "../../bench/cluster/processes.ts";
 import { ClientError, connectRaw, connectTxn } from "../../runtime/client/index.ts";
 import type { RawClient, Transaction, TxnClient } from "../../runtime/client/index.ts";
 import { afterRun, suite } from "../harness.ts";
@@ -159,10 +160,13 @@ test("a restore adds users and roles on request, but no user for a role that dif
 });
 
 test("ctl lists the policy, and explains what it refuses", async () => {
-  const listed = await playground.admin("ctl user list", "ctl role list", "ctl permissions");
+  const listed = await playground.admin("ctl user list", "ctl role list");
   assert.match(listed, /^alice +shop-owner$/m);
   assert.match(listed, /^carol-role +read +both +shop$/m);
-  assert.match(listed, / enforce +current$/m);
+  // The store polls for the policy that the restore has changed.
+  await waitFor("the store enforces the current policy", 60_000, async () =>
+    / enforce +current$/m.test(await playground.admin("ctl permissions")),
+  );
   const cases = [
     ["alice", "ctl user grant alice admin", 4, 'user "alice" lacks the role admin'],
     ["admin", "ctl role grant shop-owner read", 2, "--keyspace, --prefix or both, or pass --all"],
