@@ -94,12 +94,13 @@ const runFiles = (some: readonly string[]): Promise<void> =>
 
 /** Of a shard, which may find every file taken. */
 let isIdle = claims !== undefined;
+let running = "the tests";
 
 /** Measures each file. A shard runs those that no other has taken. */
 async function runInTurn(): Promise<void> {
   for (const name of claims === undefined ? selected : longestFirst(selected, times)) {
     if (claims !== undefined && !claim(claims, name)) continue;
-    isIdle = false;
+    [isIdle, running] = [false, name];
     // uvu would run the suites of the earlier files again.
     Object.assign(globalThis, { UVU_QUEUE: [] });
     const before = cpuSeconds();
@@ -128,6 +129,7 @@ process.on("exit", () => {
   const broken = forgottenSuites() + (lacksSuites || !done ? 1 : 0);
   if (forgottenSuites() > 0) console.error(`${forgottenSuites()} suite(s) never called run()`);
   if (lacksSuites) console.error("the selected files contain no suite");
+  if (!done) console.log(`\nFAIL: the process ended during ${running}`);
   if (counts.failed + broken > 0) process.exitCode = 1;
   console.log(
     `${counts.passed} passed, ${counts.failed + broken} failed, ${counts.skipped} skipped`,

@@ -6,7 +6,6 @@ import type { Transaction } from "../../engine/client/transaction.ts";
 import type { TxnClient } from "../../engine/client/txn-client.ts";
 import { suite } from "../harness.ts";
 import { SimulatedCluster } from "./simulated.ts";
-import { fails } from "./table.ts";
 
 const test = suite("client: hot keys");
 const cluster = new SimulatedCluster("hot keys", 1);
@@ -124,27 +123,26 @@ test("a body that outlasts its lock commits if nobody has written the key", () =
 
 test("a signal ends a call in the queue, and a failed body frees the key for the next", () =>
   cluster.run(async (client, { clock }) => {
-    const signal = new Ending();
-    const call = (second: () => Promise<void>, options = {}): Promise<void> => {
+    const signals = [new Ending(), new Ending()];
+    const holders: number[] = [];
+    // Both calls conflict in their first run. Either can reach the queue first.
+    const calls = signals.map((signal, i) => {
       let runs = 0;
-      return client.transaction(async (t) => {
+      const body = async (t: Transaction): Promise<void> => {
         await increment(t, "queued");
-        await (++runs === 1 ? client.put("queued", "0") : second());
-      }, options);
-    };
-    const holder = call(async () => {
-      await clock.sleep(800, undefined);
-      throw new Error("the body fails");
+        if (++runs === 1) return client.put("queued", "0");
+        holders.push(i);
+        await clock.sleep(800, undefined);
+        throw new Error("the body fails");
+      };
+      return client.transaction(body, { signal }).catch((error: unknown) => error);
     });
-    const failure = holder.catch((error: unknown) => String(error));
-    const waiter = fails(
-      call(() => Promise.resolve(), { signal }),
-      "cancelled",
-    );
     await clock.sleep(300, undefined);
-    signal.abort();
-    await waiter;
-    assert.match((await failure) ?? "", "the body fails");
+    assert.is(holders.length, 1);
+    const [holder, waiter] = [holders[0]!, 1 - holders[0]!];
+    signals[waiter]!.abort();
+    assert.is(((await calls[waiter]) as ClientError).reason, "cancelled");
+    assert.match(String(await calls[holder]), "the body fails");
     const beforeMs = clock.nowMs();
     await client.put("queued", "1");
     assert.ok(clock.nowMs() - beforeMs < 100);
