@@ -30,6 +30,9 @@ const ENTRY: Readonly<Record<Machine["kind"], Accepts>> = {
 };
 const CONFIGURATION: Accepts = (bytes, wire) => decodeConfigurationEntry(bytes, wire) !== undefined;
 
+/** Raft's tuples also have no room for another item. */
+const withMap = (part: unknown): unknown[] => (Array.isArray(part) ? [{}, part.concat({})] : [{}]);
+
 export function watchMessageVariants(world: World): void {
   const { wire } = world;
   const seen = new Set<string>();
@@ -38,7 +41,8 @@ export function watchMessageVariants(world: World): void {
     const decoded = wire.decode(bytes);
     // Writes have a format of their own.
     if (!decoded.ok) return;
-    const wrong = variantsOf([decoded.value], () => [{}]).find(([, value]) =>
+    const others = accepts === CONFIGURATION ? withMap : () => [{}];
+    const wrong = variantsOf([decoded.value], others).find(([, value]) =>
       accepts(wire.encode((value as unknown[])[0]), wire),
     );
     verify({ world, machine }, CHECK, wrong && `accepts a ${kind} with a map at ${wrong[0]}`);
@@ -59,14 +63,10 @@ export function watchMessageVariants(world: World): void {
   });
   on(world, RAFT_MESSAGE_PRODUCED, (_, machine, _region, _from, _to, message) => {
     if (isNew(message.type)) {
-      const tuple = messageToTuple(message);
-      const others = [[...tuple, {}], ...variantsOf(tuple, () => [{}]).map(([, other]) => other)];
-      const isAccepted = others.some((other) => messageFromTuple(other) !== undefined);
-      verify(
-        { world, machine },
-        CHECK,
-        isAccepted ? `accepts a malformed ${message.type}` : undefined,
+      const wrong = variantsOf([messageToTuple(message)], withMap).find(([, other]) =>
+        messageFromTuple((other as unknown[])[0]),
       );
+      verify({ world, machine }, CHECK, wrong && `accepts a malformed ${message.type}`);
     }
     if (message.type !== "append_request") return;
     for (const { type, data } of message.entries) {

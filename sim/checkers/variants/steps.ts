@@ -1,8 +1,9 @@
 /**
  * Repeats a few steps of each kind on a copy of the server, where something rare has happened. The
- * engine must not throw. A request then has one field changed, as a wrong client might send it. Any
- * other input of a store comes just after its replicas were deposed or removed.
+ * engine must not throw. The input has one field changed, is repeated, or comes just after the
+ * store's replicas were deposed or removed. A store that is not ready must refuse a call.
  */
+import { assert } from "../../../engine/base/assert.ts";
 import type { LogIndex, PeerId, StoreId, Term } from "../../../engine/base/ids.ts";
 import { coprocessorOf } from "../../../engine/coprocessor/job.ts";
 import * as placement from "../../../engine/placement/index.ts";
@@ -11,7 +12,7 @@ import { regionId } from "../../../engine/region/replica.ts";
 import { NO_GENERATION } from "../../../engine/storage/lsm/memtable/memtable.ts";
 import * as store from "../../../engine/store/index.ts";
 import { seededLater } from "../../base/decisions/decisions.ts";
-import { shuffled } from "../../base/random.ts";
+import { pick, shuffled } from "../../base/random.ts";
 import { readClock } from "../../clock/clock.ts";
 import { PLACEMENT_STEPPED, STORE_STEPPED } from "../../kernel/events.ts";
 import { SIMULATED_PORTS } from "../../kernel/machines/eval-ports.ts";
@@ -27,10 +28,14 @@ const VARIANTS = 6;
 /** Bounds the work for a copy. */
 const MOST_REPLICAS = 12;
 const MAX_U32 = 2 ** 32 - 1;
+/** Indexes of entries are not on the wire, and PD's logical time is trusted. */
+const FIELD = /^.(call.request|answer.reply.response|message)\.(?!.*(logical|entries(.*index)?)$)/;
+const NO_ANSWER = { ok: false, reason: "unavailable" } as const;
+const UNREADY = [{ opened: false }, { failure: { reason: "no_space", file: "log" } }] as const;
 
 /** Values that a field of this type can have on the wire. */
 function otherValues(part: unknown, key: string | number): readonly unknown[] {
-  if (key === "case") return [];
+  if (key === "case" || key === "type") return [];
   if (Array.isArray(part)) return part.length === 0 ? [] : [[], [...(part as unknown[]), part[0]]];
   if (part instanceof Uint8Array)
     return part.length === 0 ? [] : [part.subarray(0, 0), part.subarray(1)];
@@ -64,10 +69,21 @@ function upsets(state: store.StoreState, removes: boolean): store.StoreInput[] {
   });
 }
 
+const isDataCall = (input: store.StoreInput): boolean =>
+  (input.type === "request" || (input.type === "stream" && input.event === "opened")) &&
+  !/Health|Broadcast|LockWaitInfo|SafeTS|CheckLeader|RawCoprocessor/.test(input.call.method);
+
+function isRefusal(effect: store.StoreEffect): boolean {
+  if (effect.type !== "reply") return "code" in effect && effect.code !== 0;
+  const { regionError, error } = effect.reply.response as { regionError?: object; error?: unknown };
+  return Boolean(regionError ?? error);
+}
+
 function kindOf(input: store.StoreInput): string {
   if ("call" in input) return input.call.method;
   if (input.type === "placement_answer" && input.answer.ok) return input.answer.reply.method;
-  return input.type === "received" ? input.message.type : input.type;
+  if (input.type !== "received") return input.type;
+  return (input.message.type === "raft" ? input.message.message : input.message).type;
 }
 
 export function watchStepVariants(world: World): void {
@@ -89,18 +105,11 @@ export function watchStepVariants(world: World): void {
       violated(world, CHECK, text, { nodes: [machine.name] }, stack);
     }
   };
-  const changeFields = <Input extends { readonly call: { method: string; request: unknown } }>(
-    machine: Machine,
-    input: Input,
-    run: (input: Input) => unknown,
-  ): void => {
-    const { call } = input;
-    const variants = [absence, otherValues].flatMap((values) =>
-      shuffled(random, variantsOf(call.request, values)).slice(0, VARIANTS),
-    );
-    for (const [path, request] of variants) {
-      const changed = { ...input, call: { ...call, request } };
-      attempt(machine, `${call.method} with another request${path}`, () => run(changed));
+  const changeFields = <T extends object>(machine: Machine, input: T, run: (one: T) => unknown) => {
+    for (const values of "message" in input ? [otherValues] : [absence, otherValues]) {
+      const all = variantsOf(input, values).filter(([path]) => FIELD.test(path));
+      for (const [path, other] of shuffled(random, all).slice(0, "call" in input ? VARIANTS : 2))
+        attempt(machine, `${kindOf(input as never)} with another ${path}`, () => run(other as T));
     }
   };
   on(world, PLACEMENT_STEPPED, (_, { machine, before, inputs }) => {
@@ -120,12 +129,18 @@ export function watchStepVariants(world: World): void {
     // The first edit would take the memtable's index from the real store.
     const memtable = { ...before.storage.memtable, generation: NO_GENERATION };
     const copy = { ...before, storage: { ...before.storage, memtable } };
-    const run = (...steps: (readonly store.StoreInput[])[]): store.StoreState =>
-      steps.reduce(
-        (state, some) => store.step(state, now, machine.watched, some, PORTS).state,
-        copy,
-      );
-    if ("call" in input) changeFields(machine, input, (changed) => run([changed]));
+    const step = (state: store.StoreState, some: readonly store.StoreInput[]): store.StoreStep =>
+      store.step(state, now, machine.watched, some, PORTS);
+    const run = (...steps: store.StoreInput[][]) => steps.reduce((a, b) => step(a, b).state, copy);
+    changeFields(machine, input, (changed) => run([changed]));
+    if (input.type === "received") attempt(machine, `${kind} twice`, () => run([input, input]));
+    if ("answer" in input)
+      attempt(machine, `a failure of ${kind}`, () => run([{ ...input, answer: NO_ANSWER }]));
+    if (isDataCall(input) && !before.config.region.raw.ttlEnabled)
+      attempt(machine, `${kind} to a store that starts or has a failed disk`, () => {
+        const unready = { ...copy, disk: { ...copy.disk, ...pick(random, UNREADY) } };
+        assert(step(unready, [input]).effects.some(isRefusal), "the call is refused at once");
+      });
     for (const removes of [false, true]) {
       const what = `${kind} to replicas that were just ${removes ? "removed" : "deposed"}`;
       const upset = upsets(before, removes);
