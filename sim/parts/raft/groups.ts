@@ -1,6 +1,6 @@
 /**
  * The part `raft-groups`: a few stores with a few regions. Each step is a request, an operator or a
- * fault, and is followed by the probes of `probes.ts`.
+ * fault, and is followed by the probes of `probes.ts`. A run ends with a few uploads.
  */
 import type { Key } from "../../../engine/base/bytes.ts";
 import { type FeatureLevel, LATEST_LEVEL } from "../../../engine/base/features.ts";
@@ -8,6 +8,7 @@ import { ZERO_TIMESTAMP } from "../../../engine/base/timestamp.ts";
 import type { Peer } from "../../../engine/protocol/gen/metapb.ts";
 import { seededDraws } from "../../base/decisions/decisions.ts";
 import { below, between, pick, pickWeighted, type Random, sample } from "../../base/random.ts";
+import { inventoryOf } from "../../checkers/resources/inventory.ts";
 import { schedule } from "../../kernel/event-queue.ts";
 import type { World } from "../../kernel/world.ts";
 import { type PartRun, partSetting, type Step } from "../part.ts";
@@ -15,11 +16,13 @@ import { type Action, drawSettings, faultsOf } from "./faults.ts";
 import * as placement from "./placement.ts";
 import { probeIsolation, probeLeases, probeProgress, probeReads } from "./probes.ts";
 import { Register } from "./registers.ts";
-import { type Node, replicasOf, Stores, TICK_US } from "./stores.ts";
+import { type Node, replicasOf, type Rule, Stores, TICK_US } from "./stores.ts";
+import { upload } from "./uploads.ts";
 
 const OPERATOR_US = 3_000_000;
 /** A removed follower that hibernates asks PD after 35 election timeouts. */
 const CONVERGENCE_US = 120_000_000;
+const OF_UPLOADS = /^(import|incoming tables|staged|the closed|the orphan)/;
 
 export function raftGroups(world: World): PartRun {
   const registers = Array.from("abcd", (key) => new Register(key as Key));
@@ -62,7 +65,27 @@ export function raftGroups(world: World): PartRun {
     return [kind, text];
   };
   const meanGapUs = partSetting(world, "gapUs", 200_000, [50_000, 500_000]);
-  return { steps: 100, meanGapUs, step, finish: () => converge(stores) };
+  const fault = (node: Node): void => {
+    const { random, timeUs, nodes } = stores;
+    pick(random, actions)[1][2](pick(random, [node, pick(random, nodes)]), random);
+    // Tables then travel slowly, so that an operator can run meanwhile.
+    const delaysUs: Rule["delaysUs"] = (_from, _to, kind) =>
+      kind.startsWith("ingest") ? pick(random, [[], [0], [0, 1], [900_000]]) : undefined;
+    stores.rules.push({ untilUs: timeUs + OPERATOR_US, delaysUs });
+  };
+  const finish = (): void => {
+    converge(stores);
+    for (const { key } of registers) {
+      if (world.checks.violation !== undefined) return;
+      const checkReplicas = upload(stores, key, fault);
+      converge(stores);
+      checkReplicas();
+    }
+    awaitAll(stores, "keeps the remains of an upload", ({ machine }) =>
+      [...inventoryOf(world, machine)].every((item) => !OF_UPLOADS.test(item)),
+    );
+  };
+  return { steps: 100, meanGapUs, step, finish };
 }
 
 function requestsOf(stores: Stores, registers: readonly Register[]): readonly Action[] {
@@ -142,7 +165,10 @@ function converge(stores: Stores): void {
     const wanted = leaders.flatMap(({ region, raft }) =>
       region.peers.filter(isOwn).map(({ id }) => `${id} ${raft.log.last} undefined`),
     );
-    const held = replicasOf(node).map((one) => `${one.peer.id} ${one.applied} ${one.merge?.phase}`);
+    const held = replicasOf(node).map(
+      ({ peer, applied, merge, damaged }) =>
+        `${peer.id} ${applied} ${merge?.phase ?? damaged?.detail}`,
+    );
     const isLed = pd.regions.every(({ id }) => leaders.some(({ region }) => region.id === id));
     return isLed && held.length === wanted.length && held.every((one) => wanted.includes(one));
   });

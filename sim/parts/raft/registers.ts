@@ -14,7 +14,7 @@ const CHECK = checkName("possible reads");
 
 export type Request = readonly [call: TikvCall, onReply: (reply: TikvReply) => void];
 
-const contextOf = ({ region, peer }: Replica, more?: Partial<kv.Context>): kv.Context =>
+export const contextOf = ({ region, peer }: Replica, more?: Partial<kv.Context>): kv.Context =>
   kv.Context.make({ regionId: region.id, regionEpoch: region.regionEpoch, peer, ...more });
 
 /** A value is its start timestamp, so values grow in the order of their commits. */
