@@ -15,9 +15,6 @@ export const SECTOR_BYTES = 512;
 /** A stream of numbers in [0, 1), drawn one at a time. */
 export type Random = () => number;
 
-/** Most files of a simulated store are small, and a page is cleared when it is made. */
-const PAGE_BYTES = 1 << 12;
-
 type Change =
   | { readonly type: "write"; readonly offset: number; readonly bytes: Uint8Array }
   | { readonly type: "resize"; readonly size: number };
@@ -30,11 +27,11 @@ interface Covered {
   readonly bytes: Uint8Array;
 }
 
-/** Owned by one disk. `clone` is cheap: pages are shared until either side writes to them. */
+/** Owned by one disk. `clone` is cheap: the bytes are shared until either side writes. */
 export class Content {
-  #pages: Uint8Array[] = [];
-  /** Whether the page of the same place may be written in place. */
-  #owned: boolean[] = [];
+  /** Zeros behind `#size`. */
+  #bytes = new Uint8Array(0);
+  #isShared = false;
   #size = 0;
   #durableSize = 0;
   #covered: Covered | undefined;
@@ -57,11 +54,6 @@ export class Content {
   /** Whether a loss of power could change anything. */
   get dirty(): boolean {
     return this.#changes.length > 0 || this.#stale.size > 0;
-  }
-
-  /** Writes behind the end. Borrows `bytes`. */
-  append(bytes: Uint8Array): void {
-    this.write(this.#size, bytes);
   }
 
   /** Writes at `offset`, which may lie behind the end: the gap reads as zeros. Borrows `given`. */
@@ -121,16 +113,7 @@ export class Content {
 
   /** Up to `length` bytes from `offset`, fresh. */
   read(offset: number, length: number): Uint8Array {
-    const end = Math.min(this.#size, offset + length);
-    const bytes = new Uint8Array(Math.max(0, end - offset));
-    for (let at = offset; at < end;) {
-      const page = Math.floor(at / PAGE_BYTES);
-      const start = at - page * PAGE_BYTES;
-      const count = Math.min(PAGE_BYTES - start, end - at);
-      bytes.set(this.#pages[page]!.subarray(start, start + count), at - offset);
-      at += count;
-    }
-    return bytes;
+    return this.#bytes.slice(offset, Math.min(this.#size, offset + length));
   }
 
   /**
@@ -201,9 +184,8 @@ export class Content {
 
   clone(): Content {
     const copy = new Content();
-    this.#owned.fill(false);
-    copy.#pages = [...this.#pages];
-    copy.#owned = [...this.#owned];
+    copy.#bytes = this.#bytes;
+    copy.#isShared = this.#isShared = true;
     copy.#size = this.#size;
     copy.#durableSize = this.#durableSize;
     copy.#covered = this.#covered;
@@ -292,15 +274,7 @@ export class Content {
   }
 
   #cut(size: number): void {
-    const pages = Math.ceil(size / PAGE_BYTES);
-    if (size < this.#size) {
-      this.#pages.length = Math.min(this.#pages.length, pages);
-      this.#owned.length = this.#pages.length;
-      const rest = size % PAGE_BYTES;
-      if (rest > 0) this.#page(pages - 1).fill(0, rest);
-    } else {
-      this.#grow(pages);
-    }
+    this.#writable(size).fill(0, size, this.#size);
     this.#size = size;
   }
 
@@ -309,33 +283,17 @@ export class Content {
     if (this.#bad.size > 0) {
       for (let at = sectorOf(offset); at * SECTOR_BYTES < end; at++) this.#bad.delete(at);
     }
-    this.#grow(Math.ceil(end / PAGE_BYTES));
-    for (let at = offset; at < end;) {
-      const page = Math.floor(at / PAGE_BYTES);
-      const start = at - page * PAGE_BYTES;
-      const count = Math.min(PAGE_BYTES - start, end - at);
-      this.#page(page).set(
-        count === bytes.length ? bytes : bytes.subarray(at - offset, at - offset + count),
-        start,
-      );
-      at += count;
-    }
+    this.#writable(end).set(bytes, offset);
   }
 
-  #grow(pages: number): void {
-    while (this.#pages.length < pages) {
-      this.#pages.push(new Uint8Array(PAGE_BYTES));
-      this.#owned.push(true);
-    }
-  }
-
-  /** The page at this place, made writable. */
-  #page(index: number): Uint8Array {
-    if (this.#owned[index] !== true) {
-      this.#pages[index] = this.#pages[index]!.slice();
-      this.#owned[index] = true;
-    }
-    return this.#pages[index]!;
+  /** The file's own bytes, with room up to `end`. */
+  #writable(end: number): Uint8Array {
+    const old = this.#bytes;
+    if (!this.#isShared && end <= old.length) return old;
+    this.#bytes = new Uint8Array(end <= old.length ? old.length : Math.max(end, 2 * old.length));
+    this.#bytes.set(old);
+    this.#isShared = false;
+    return this.#bytes;
   }
 }
 

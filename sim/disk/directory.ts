@@ -2,21 +2,16 @@
  * The names of a simulated disk: which file each stands for, now and after a loss of power. A
  * change of the directory that was not synced survives or does not, each by itself.
  */
-import { unreachable } from "../../engine/base/assert.ts";
 import type { FileName } from "../../engine/storage/disk.ts";
+import { ensure } from "../base/collections.ts";
 import { Content } from "./content.ts";
 import type { Random } from "./content.ts";
 
-/** A change that no sync of the directory has made durable. */
-export type Link =
-  | { readonly type: "link"; readonly file: FileName; readonly content: Content }
-  | { readonly type: "unlink"; readonly file: FileName }
-  | {
-      readonly type: "move";
-      readonly file: FileName;
-      readonly to: FileName;
-      readonly content: Content;
-    };
+/** A change that no sync of the directory has made durable. A rename has both parts. */
+export interface Link {
+  readonly removed?: FileName;
+  readonly added?: readonly [file: FileName, content: Content];
+}
 
 export class Directory {
   #files = new Map<FileName, Content>();
@@ -54,35 +49,19 @@ export class Directory {
   /** A directory with the same future, which shares no state with this one. */
   clone(): Directory {
     const copies = new Map<Content, Content>();
-    const copy = (content: Content): Content => {
-      const known = copies.get(content) ?? content.clone();
-      copies.set(content, known);
-      return known;
-    };
+    const copy = (content: Content): Content => ensure(copies, content, () => content.clone());
     const directory = new Directory();
     for (const [file, content] of this.#files) directory.#files.set(file, copy(content));
     for (const [file, content] of this.#durable) directory.#durable.set(file, copy(content));
     directory.#links = this.#links.map((link) =>
-      link.type === "unlink" ? link : { ...link, content: copy(link.content) },
+      link.added ? { ...link, added: [link.added[0], copy(link.added[1])] } : link,
     );
     return directory;
   }
 }
 
 /** It holds files, not names: a rename survives without the creation before it. */
-function apply(files: Map<FileName, Content>, link: Link): void {
-  switch (link.type) {
-    case "link":
-      files.set(link.file, link.content);
-      break;
-    case "unlink":
-      files.delete(link.file);
-      break;
-    case "move":
-      files.delete(link.file);
-      files.set(link.to, link.content);
-      break;
-    default:
-      unreachable(link);
-  }
+function apply(files: Map<FileName, Content>, { removed, added }: Link): void {
+  if (removed !== undefined) files.delete(removed);
+  if (added !== undefined) files.set(...added);
 }

@@ -134,13 +134,7 @@ export class SimulatedDisk implements DiskReader {
       return { ok: false, reason: "io_error" };
     }
     if (!syncs && model.spaceFailure > 0 && random() < model.spaceFailure) {
-      if (operation.type === "append") {
-        this.#append(
-          operation.file,
-          operation.bytes.slice(0, pick(random, operation.bytes.length + 1)),
-          operation.at,
-        );
-      }
+      if (operation.type === "append") this.#appendPart(operation, random);
       return { ok: false, reason: "no_space" };
     }
     return this.#perform(operation);
@@ -323,17 +317,12 @@ export class SimulatedDisk implements DiskReader {
         return this.#with(operation.file, (content) => {
           this.#used -= this.#directory.get(operation.to)?.size ?? 0;
           if (this.#harmed.has(operation.file)) this.#harmed.add(operation.to);
-          this.#directory.change({
-            type: "move",
-            file: operation.file,
-            to: operation.to,
-            content,
-          });
+          this.#directory.change({ removed: operation.file, added: [operation.to, content] });
         });
       case "remove":
         return this.#with(operation.file, (content) => {
           this.#used -= content.size;
-          this.#directory.change({ type: "unlink", file: operation.file });
+          this.#directory.change({ removed: operation.file });
         });
       case "sync_directory":
         this.#directory.sync();
@@ -354,7 +343,7 @@ export class SimulatedDisk implements DiskReader {
     const content = this.#directory.get(file);
     if (content === undefined) {
       if (this.free() === 0) return { ok: false, reason: "no_space" };
-      this.#directory.change({ type: "link", file, content: new Content() });
+      this.#directory.change({ added: [file, new Content()] });
     } else {
       this.#used -= content.size;
       content.resize(0);
@@ -408,9 +397,10 @@ export class SimulatedDisk implements DiskReader {
       if (!this.#perform(operation).ok) return;
     }
     const next = operations[count];
-    if (next?.type === "append") {
-      const length = pick(random, next.bytes.length + 1);
-      this.#append(next.file, next.bytes.slice(0, length), next.at);
-    }
+    if (next?.type === "append") this.#appendPart(next, random);
+  }
+
+  #appendPart({ file, bytes, at }: DiskOperation & { type: "append" }, random: Random): void {
+    this.#append(file, bytes.slice(0, pick(random, bytes.length + 1)), at);
   }
 }

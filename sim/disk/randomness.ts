@@ -2,18 +2,17 @@
  * Random streams of one disk. `disk/MACHINE/LANE/N` decides latency and failures of a lane's N-th
  * write. Jobs share the lane `job`.
  */
+import { ensure } from "../base/collections.ts";
 import type { Decisions } from "../base/decisions/decisions.ts";
 import { baseOf, isDrawn } from "../base/decisions/decisions.ts";
 import { MEDIAN, type QuickRandom, quickRandom, type Random } from "../base/random.ts";
 import type { Track } from "./tracks.ts";
 
-/** Mutable: counts what was begun and what has ended. */
+/** Mutable: counts the writes that have begun, or that have ended. */
 interface Series {
-  readonly beginnings: number;
-  readonly endings: number;
+  readonly base: number;
   readonly drawn: boolean;
-  begun: number;
-  ended: number;
+  count: number;
 }
 
 export interface DiskRandomness {
@@ -31,34 +30,23 @@ export const diskRandomnessOf = (decisions: Decisions, name: string): DiskRandom
 });
 
 /** The generator for the next write to start; valid until the next call. */
-export function onBeginning(randomness: DiskRandomness, track: Track): Random {
-  const series = seriesOf(randomness, track);
-  const number = series.begun;
-  series.begun = number + 1;
-  return series.drawn ? randomness.random.reseed(series.beginnings, number) : MEDIAN;
-}
+export const onBeginning = (randomness: DiskRandomness, track: Track): Random =>
+  next(randomness, track, "");
 
 /** The generator for the next write to finish; valid until the next call. */
-export function onEnding(randomness: DiskRandomness, track: Track): Random {
-  const series = seriesOf(randomness, track);
-  const number = series.ended;
-  series.ended = number + 1;
-  return series.drawn ? randomness.random.reseed(series.endings, number) : MEDIAN;
-}
+export const onEnding = (randomness: DiskRandomness, track: Track): Random =>
+  next(randomness, track, "/end");
 
-function seriesOf({ decisions, name, series }: DiskRandomness, track: Track): Series {
+function next(
+  { decisions, name, series, random }: DiskRandomness,
+  track: Track,
+  part: string,
+): Random {
   const lane = typeof track === "string" ? track : "job";
-  const known = series.get(lane);
-  if (known !== undefined) return known;
-  const id = `${name}/${lane}`;
-  decisions.decisionLog?.series.add(id);
-  const made = {
-    beginnings: baseOf(decisions, id),
-    endings: baseOf(decisions, `${id}/end`),
-    drawn: isDrawn(decisions, id),
-    begun: 0,
-    ended: 0,
-  };
-  series.set(lane, made);
-  return made;
+  const own = ensure(series, lane + part, () => {
+    const id = `${name}/${lane}`;
+    decisions.decisionLog?.series.add(id);
+    return { base: baseOf(decisions, id + part), drawn: isDrawn(decisions, id), count: 0 };
+  });
+  return own.drawn ? random.reseed(own.base, own.count++) : MEDIAN;
 }
