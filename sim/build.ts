@@ -11,6 +11,7 @@ import type {
   Drain,
   Machine,
   PlacementMachine,
+  Process,
   StoreMachine,
   World,
 } from "./kernel/world.ts";
@@ -156,10 +157,7 @@ export function build(written: Scenario, seed: string, drain: Drain, options: Op
   installModules(world, scenario, options);
   for (let i = 0; i < knobs.stores; i++) stores.push(storeMachine(world, i, scenario));
   for (const store of stores) installPlugins(store, scenario.plugins ?? new Map());
-  const all = Array.from({ length: knobs.members }, (_, i) => memberOf(i));
-  for (let i = 0; i < knobs.members; i++) {
-    members.push(placementMachine(world, knobs.stores + i, all, i, scenario));
-  }
+  for (let i = 0; i < knobs.members; i++) members.push(placementMachine(world, i, scenario));
   (world.servers as Machine[]).push(...stores, ...members);
   return { world, features, scenario, inserts: insertsOf(world), ...addClients(world, scenario) };
 }
@@ -206,77 +204,55 @@ function diskFor(world: World, name: string, { encrypted }: Scenario): Simulated
   return disk;
 }
 
-/** Here and below field by field: machines of one kind then have one shape in every run. */
+/** What stores and placement members have in common at time 0. */
+const processOf = (world: World, node: number, name: string, scenario: Scenario): Process => ({
+  node,
+  name,
+  clock: clockFor(world, name),
+  disk: diskFor(world, name, scenario),
+  diskRandomness: diskRandomnessOf(world.decisions, name),
+  status: "down",
+  losses: [],
+  tickMs: world.knobs.tickMs,
+  incarnation: 0,
+  starts: 0,
+  turnDue: false,
+  busyUntilUs: 0,
+  outputAtUs: 0,
+  cpuSlowdown: 1,
+  logStalls: undefined,
+  nextTicket: 1,
+  serving: new Map(),
+  streams: new Map(),
+});
+
 function storeMachine(world: World, i: number, scenario: Scenario): StoreMachine {
-  const name = `store ${i + 1}`;
-  const disk = diskFor(world, name, scenario);
+  const common = processOf(world, i, `store ${i + 1}`, scenario);
+  const { name, disk } = common;
   const knobs = ownKnobs(world.decisions, world.knobs, name);
   return {
     kind: "store",
-    node: i,
-    name,
-    clock: clockFor(world, name),
-    disk,
-    diskRandomness: diskRandomnessOf(world.decisions, name),
-    status: "down",
-    losses: [],
-    tickMs: world.knobs.tickMs,
-    incarnation: 0,
-    starts: 0,
-    turnDue: false,
-    busyUntilUs: 0,
-    outputAtUs: 0,
-    cpuSlowdown: 1,
-    logStalls: undefined,
-    nextTicket: 1,
-    serving: new Map(),
-    streams: new Map(),
+    ...common,
     tables: new TableCache(disk, 0),
     watched: new TableCache(disk.observer(), 0),
     regionScale: 1,
     jobs: new Map(),
     id: 0 as StoreId,
-    config: {
-      ...storeConfig(knobs, i, seedOf(world, name)),
-      maxLevel: world.knobs.firstLevel,
-    },
+    config: { ...storeConfig(knobs, i, seedOf(world, name)), maxLevel: world.knobs.firstLevel },
     state: undefined,
     inbox: [],
-    leader: i,
     seen: new Map(),
     seenReplicas: undefined,
   };
 }
 
-function placementMachine(
-  world: World,
-  node: number,
-  members: readonly Member[],
-  i: number,
-  scenario: Scenario,
-): PlacementMachine {
+function placementMachine(world: World, i: number, scenario: Scenario): PlacementMachine {
   const name = `pd ${i + 1}`;
   const knobs = ownKnobs(world.decisions, world.knobs, name);
+  const members = Array.from({ length: knobs.members }, (_, at) => memberOf(at));
   return {
     kind: "placement",
-    node,
-    name,
-    clock: clockFor(world, name),
-    disk: diskFor(world, name, scenario),
-    diskRandomness: diskRandomnessOf(world.decisions, name),
-    status: "down",
-    losses: [],
-    tickMs: world.knobs.tickMs,
-    incarnation: 0,
-    starts: 0,
-    turnDue: false,
-    busyUntilUs: 0,
-    outputAtUs: 0,
-    cpuSlowdown: 1,
-    logStalls: undefined,
-    nextTicket: 1,
-    serving: new Map(),
-    streams: new Map(),
+    ...processOf(world, knobs.stores + i, name, scenario),
     id: (i + 1) as PeerId,
     config: deployMember(knobs, placementConfig(knobs, members, i, seedOf(world, name))),
     state: undefined,

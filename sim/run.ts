@@ -4,6 +4,7 @@
  * clients saw.
  */
 import type { Built, Options } from "./build.ts";
+import { isOver } from "./kernel/loop.ts";
 import { runPart } from "./parts/part.ts";
 import type { Drain, World } from "./kernel/world.ts";
 import type { Scenario, WorkloadDriver } from "./runs/scenario.ts";
@@ -90,32 +91,24 @@ export async function runSeed(
   options: Options = DEFAULT_OPTIONS,
 ): Promise<RunResult> {
   const driver = scenario.driver?.();
-  if (driver === undefined) return runPhases(scenario, seed, drain, options);
+  if (driver === undefined) return runPhases(build(scenario, seed, drain, options), options);
   try {
-    return await runPhases(
-      scenario,
-      seed,
-      () => driver.drain(),
-      { ...options, guests: driver.nodes },
-      driver,
-    );
+    const built = build(scenario, seed, () => driver.drain(), { ...options, guests: driver.nodes });
+    return await runPhases(built, options, driver);
   } finally {
     driver.close();
   }
 }
 
 async function runPhases(
-  written: Scenario,
-  seed: string,
-  drain: Drain,
+  built: Built,
   options: Options,
   driver?: WorkloadDriver,
 ): Promise<RunResult> {
-  const built = build(written, seed, drain, options);
   const { world, scenario } = built;
   if (scenario.part !== undefined) {
     const succeeded = await runPart(world, scenario.part, options.untilUs);
-    return resultOf(built, seed, options, [], { succeeded, extended: false, stalled: false }, 0);
+    return resultOf(built, options, [], { succeeded, extended: false, stalled: false }, 0);
   }
   watchWindows(world);
   // The log of faults lacks disasters, and the suspensions of idle servers under a user's program.
@@ -141,12 +134,12 @@ async function runPhases(
         : (disaster === "placement" ? losePlacement : restoreOldCopies)(world, random),
     );
   const progress = await runSafetyPhase(world, scenario, options.untilUs);
-  if (!over(world) && finishRecovery !== undefined) await finishRecovery(scenario.livenessMs);
-  if (!over(world) && driver !== undefined) {
+  if (!isOver(world) && finishRecovery !== undefined) await finishRecovery(scenario.livenessMs);
+  if (!isOver(world) && driver !== undefined) {
     await driver.finish(scenario.livenessMs);
     world.phase = "over";
   }
-  if (!over(world)) {
+  if (!isOver(world)) {
     // A scripted scenario gets only the faults that it lists.
     const isScripted = scenario.faultRules !== undefined || disaster !== undefined;
     const leftOut = isScripted ? EVERYBODY : drawLeftOut(world);
@@ -156,27 +149,26 @@ async function runPhases(
   await built.finish("afterRecovery");
   const balances = world.knobs.balances && allows(world.knobs.featureLevel, "scheduling");
   // Waiting for the schedulers to rest would cost more than a short run itself.
-  if (!over(world) && balances && scenario.length !== "short") {
+  if (!isOver(world) && balances && scenario.length !== "short") {
     await awaitBalance(world, scenario.livenessMs);
-    if (!over(world)) admin?.finish();
+    if (!isOver(world)) admin?.finish();
   }
   await built.finish("afterBalance");
   options.onChecks?.();
   let undecided = 0;
-  if (!over(world)) checkInserts(world, built.audit, built.inserts);
-  if (!over(world)) emit(world, RUN_CONVERGED);
+  if (!isOver(world)) checkInserts(world, built.audit, built.inserts);
+  if (!isOver(world)) emit(world, RUN_CONVERGED);
   await built.finish("afterChecks");
-  if (!over(world)) undecided = checkHistories(world).undecided;
-  if (!over(world)) await awaitRelease(world);
-  if (!over(world)) await awaitSpaceBound(world);
-  if (!over(world)) await testRecoveryTime(world, scenario);
-  return resultOf(built, seed, options, faults, progress, undecided);
+  if (!isOver(world)) undecided = checkHistories(world).undecided;
+  if (!isOver(world)) await awaitRelease(world);
+  if (!isOver(world)) await awaitSpaceBound(world);
+  if (!isOver(world)) await testRecoveryTime(world, scenario);
+  return resultOf(built, options, faults, progress, undecided);
 }
 
 /** Ends the run. */
 function resultOf(
   built: Built,
-  seed: string,
   options: Options,
   faults: readonly string[],
   progress: Progress,
@@ -191,7 +183,7 @@ function resultOf(
   options.inspect?.(world);
   return {
     scenario: scenario.name,
-    seed,
+    seed: world.seed,
     violation,
     exemptions,
     trace: traceText(world.trace),
@@ -213,9 +205,6 @@ function resultOf(
     recording: world.trace.recording,
   };
 }
-
-const over = (world: World): boolean =>
-  world.checks.violation !== undefined || world.phase === "over";
 
 /** Starts them one after another, within a fifth of a second. */
 export function startServers(world: World, servers: World["servers"] = world.servers): void {

@@ -98,21 +98,14 @@ export function shuffled<T>(random: Random, list: readonly T[]): T[] {
   const result = list.slice();
   for (let i = result.length - 1; i > 0; i--) {
     const j = below(random, i + 1);
-    const swap = result[i] as T;
-    result[i] = result[j] as T;
-    result[j] = swap;
+    [result[i], result[j]] = [result[j] as T, result[i] as T];
   }
   return result;
 }
 
 /** A random subset of exactly `count` elements, in the order of the list. */
 export function sample<T>(random: Random, list: readonly T[], count: number): T[] {
-  const chosen = new Set(
-    shuffled(
-      random,
-      list.map((_, i) => i),
-    ).slice(0, count),
-  );
+  const chosen = new Set(shuffled(random, [...list.keys()]).slice(0, count));
   return list.filter((_, i) => chosen.has(i));
 }
 

@@ -14,6 +14,7 @@ import {
 import type { TikvCall } from "../../engine/protocol/services.ts";
 import { Pair_OP, type WriteBatch } from "../../engine/protocol/gen/import_sstpb.ts";
 import { encodeMemcomparable } from "../../engine/base/memcomparable.ts";
+import { ensure } from "../base/collections.ts";
 import { type PerRun, perRun } from "../kernel/run-state.ts";
 
 /** What a transaction does to a key. */
@@ -88,16 +89,9 @@ export function rawKeysOf(call: TikvCall): readonly Key[] {
   return isEncoded ? keys.map(encodeMemcomparable) : keys;
 }
 
-function writtenRawKeys(call: TikvCall): readonly Key[] {
-  switch (call.method) {
-    case "RawPut":
-    case "RawCompareAndSwap":
-      return [call.request.key];
-    case "RawBatchPut":
-      return call.request.pairs.map(({ key }) => key);
-    default:
-      return [];
-  }
+function writtenRawKeys({ method, request }: TikvCall): readonly Key[] {
+  if (method === "RawPut" || method === "RawCompareAndSwap") return [request.key];
+  return method === "RawBatchPut" ? request.pairs.map(({ key }) => key) : [];
 }
 
 function noteDeletion(authors: Authors, { startKey, endKey }: DeleteRangeRequest): void {
@@ -168,11 +162,10 @@ export function noteEvent(
   }
 }
 
-function authorOf(authors: Authors, client: string, startTs: bigint): Author {
-  let author = authors.get(startTs);
-  if (author === undefined) {
-    author = { startTs, client, writes: new Map(), told: { type: "nothing" } };
-    authors.set(startTs, author);
-  }
-  return author;
-}
+const authorOf = (authors: Authors, client: string, startTs: bigint): Author =>
+  ensure(authors, startTs, () => ({
+    startTs,
+    client,
+    writes: new Map(),
+    told: { type: "nothing" },
+  }));

@@ -16,13 +16,13 @@ import type { Machine, PlacementMachine, World } from "../kernel/world.ts";
 import { EMPTY_KEY, escaped, type Key } from "../../engine/base/bytes.ts";
 import { inForce, isJoint, isVoter } from "../../engine/raft/configuration.ts";
 import { configurationOf, containsKey, isInitialized } from "../../engine/region/descriptor.ts";
-import { view as viewOf, isJoined } from "../../engine/store/query.ts";
+import { isJoined } from "../../engine/store/query.ts";
 import { readClock } from "../clock/clock.ts";
 import { hostOf } from "../cluster/configs.ts";
 import { aboutMembers, groupOf, groupChecker } from "./group.ts";
 import { misplaced } from "./placement.ts";
 import { epochText, membersText, rangeText } from "../base/trace/region-text.ts";
-import { type Applied, compareReplicas } from "./replicas.ts";
+import { type Applied, appliedOf, compareReplicas } from "./replicas.ts";
 import { lacksLevel } from "./feature-level.ts";
 import { takesPart, leftOutOf } from "../cluster/left-out.ts";
 import { type Placed, placedReplicas } from "../cluster/replicas.ts";
@@ -65,10 +65,7 @@ export function watchFinalReplicas(world: World): void {
 }
 
 /** The first thing that has not converged, or undefined. */
-export function missing(world: World): Lack | undefined {
-  for (const lack of lacks(world)) return lack;
-  return undefined;
-}
+export const missing = (world: World): Lack | undefined => lacks(world).next().value ?? undefined;
 
 /** Why PD or some key has no leader, which clients wait for; undefined if all have one. */
 export function missingLeader(world: World): Lack | undefined {
@@ -105,12 +102,8 @@ export function* lacks(world: World): Generator<Lack, void> {
     if (leftOutOf(world).has(machine) || status === "up") continue;
     yield { text: `${name} is ${status}`, of: { type: "server", machine } };
   }
-  if (clientState(world).operationsInFlight > 0) {
-    yield {
-      text: `${clientState(world).operationsInFlight} operations have no answer`,
-      of: { type: "clients" },
-    };
-  }
+  const { operationsInFlight: open } = clientState(world);
+  if (open > 0) yield { text: `${open} operations have no answer`, of: { type: "clients" } };
   const driver = leaderOf(world, driversOf(world));
   for (const text of missingDrivers(world, driver?.state.raft)) yield lackOf(0, text);
   for (const machine of world.stores) {
@@ -214,11 +207,7 @@ interface Member extends Placed {
   readonly raft: RaftState;
 }
 
-const memberOf = ({ machine, replica }: Placed): Member => ({
-  machine,
-  replica,
-  raft: replica.raft,
-});
+const memberOf = (placed: Placed): Member => ({ ...placed, raft: placed.replica.raft });
 
 function* missingRegions(world: World, driver: PlacementState | undefined): Generator<Lack, void> {
   const leaders: Replica[] = [];
@@ -366,14 +355,4 @@ export function compareAll(world: World): void {
       else compareReplicas(world, other, applied);
     }
   }
-}
-
-function appliedOf({ machine, replica }: Placed): Applied | undefined {
-  if (machine.state === undefined || replica.damaged !== undefined) return undefined;
-  if (!isInitialized(replica.region)) return undefined;
-  const { startKey, endKey } = replica.region;
-  const view = viewOf(machine.state, machine.watched);
-  const region = replica.region.id;
-  const tables = machine.watched;
-  return { region, index: replica.applied, startKey, endKey, view, tables, store: machine.name };
 }

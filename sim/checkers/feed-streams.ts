@@ -8,6 +8,7 @@ import type { FeedStream } from "../../engine/client/ports.ts";
 import { encodeKey } from "../../engine/mvcc/keys.ts";
 import type { ChangeDataEvent, Event_Row } from "../../engine/protocol/gen/cdcpb.ts";
 import { Event_LogType, Event_Row_OpType } from "../../engine/protocol/gen/cdcpb.ts";
+import { ensure } from "../base/collections.ts";
 import type { World } from "../kernel/world.ts";
 import { type PerRun, perRun } from "../kernel/run-state.ts";
 import { Delivery, type FeedProblem as Problem, feedViolated } from "./feed.ts";
@@ -33,10 +34,8 @@ interface Subscription {
 const byClient: PerRun<Map<string, Delivery[]>> = perRun(() => new Map());
 
 /** Those that have ended too. */
-export function subscriptionsOf(world: World, client: string): Delivery[] {
-  if (!byClient(world).has(client)) byClient(world).set(client, []);
-  return byClient(world).get(client)!;
-}
+export const subscriptionsOf = (world: World, client: string): Delivery[] =>
+  ensure(byClient(world), client, () => []);
 
 export function checkedStream(world: World, client: string, stream: FeedStream): FeedStream {
   const subscriptions = new Map<string, Subscription>();

@@ -5,6 +5,7 @@
 import type { Key } from "../../engine/base/bytes.ts";
 import type { PeerId } from "../../engine/base/ids.ts";
 import type { RaftState } from "../../engine/raft/state.ts";
+import { ensure } from "../base/collections.ts";
 import { eventType, type EventType, type PerRun, perRun } from "../kernel/run-state.ts";
 import type { Subject } from "../kernel/violation.ts";
 import type { Machine, World } from "../kernel/world.ts";
@@ -75,46 +76,34 @@ export const groupChecker: PerRun<GroupChecker> = perRun(() => ({ groups: new Ma
 /** Two integers below 2^32 and 2^21 as one number. */
 export const entryKey = (index: number, term: number): number => term * 0x100000000 + index;
 
-export function groupOf(checker: GroupChecker, region: number): Group {
-  let group = checker.groups.get(region);
-  if (group === undefined) {
-    group = {
-      region,
-      leaders: new Map(),
-      entries: new Map(),
-      committed: { first: 0, terms: [], seenIn: [] },
-      configurations: new Map(),
-      settled: [],
-      members: new Map(),
-      range: undefined,
-    };
-    checker.groups.set(region, group);
-  }
-  return group;
-}
+export const groupOf = (checker: GroupChecker, region: number): Group =>
+  ensure(checker.groups, region, () => ({
+    region,
+    leaders: new Map(),
+    entries: new Map(),
+    committed: { first: 0, terms: [], seenIn: [] },
+    configurations: new Map(),
+    settled: [],
+    members: new Map(),
+    range: undefined,
+  }));
 
-export function memberOf(group: Group, peer: PeerId, machine: Machine): Member {
-  let member = group.members.get(peer);
-  if (member === undefined) {
-    member = {
-      peer,
-      machine,
-      raft: undefined,
-      incarnation: -1,
-      logIndex: 0,
-      logTerm: 0,
-      committedIndex: 0,
-      votes: new Map(),
-      ackIndex: 0,
-      ackTerm: 0,
-      ackEntryTerm: 0,
-      ackChecked: 0,
-      term: 0,
-    };
-    group.members.set(peer, member);
-  }
-  return member;
-}
+export const memberOf = (group: Group, peer: PeerId, machine: Machine): Member =>
+  ensure(group.members, peer, () => ({
+    peer,
+    machine,
+    raft: undefined,
+    incarnation: -1,
+    logIndex: 0,
+    logTerm: 0,
+    committedIndex: 0,
+    votes: new Map(),
+    ackIndex: 0,
+    ackTerm: 0,
+    ackEntryTerm: 0,
+    ackChecked: 0,
+    term: 0,
+  }));
 
 /** What a violation is about where it shows in these members. */
 export const aboutMembers = (group: Group, ...members: readonly Member[]): Subject => ({

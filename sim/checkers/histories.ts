@@ -46,17 +46,9 @@ function describe(one: Operation): string {
 }
 
 function what(one: Operation): string {
-  switch (one.type) {
-    case "write":
-      return one.value === 0 ? "deletes it" : `puts value ${one.value}`;
-    case "read":
-      return one.seen === 0 ? "reads: no such key" : `reads value ${one.seen}`;
-    case "swap": {
-      const change = `swaps ${one.expected === 0 ? "nothing" : one.expected} for ${one.value}`;
-      if (one.end === Infinity || one.swapped) return change;
-      return `${change}: refused, finds ${one.seen === 0 ? "nothing" : one.seen}`;
-    }
-    default:
-      return "";
-  }
+  if (one.type === "write") return one.value === 0 ? "deletes it" : `puts value ${one.value}`;
+  if (one.type === "read") return one.seen === 0 ? "reads: no such key" : `reads value ${one.seen}`;
+  const change = `swaps ${one.expected === 0 ? "nothing" : one.expected} for ${one.value}`;
+  if (one.end === Infinity || one.swapped) return change;
+  return `${change}: refused, finds ${one.seen === 0 ? "nothing" : one.seen}`;
 }

@@ -2,6 +2,7 @@
  * What the clients of a run did and saw, key by key, in the order of their invocations. A record
  * stays open (its end is Infinity) until its answer comes, and for ever where none comes.
  */
+import { ensure } from "../base/collections.ts";
 import type { Operation } from "./linearizability.ts";
 import type { Key } from "../../engine/base/bytes.ts";
 import type { World } from "../kernel/world.ts";
@@ -51,30 +52,21 @@ export function invoke(
     Partial<Pick<Record, "value" | "expected">>,
 ): Record {
   const record: Record = {
-    client: operation.client,
-    type: operation.type,
-    value: operation.value ?? 0,
-    expected: operation.expected ?? 0,
+    value: 0,
+    expected: 0,
+    ...operation,
     seen: 0,
     swapped: false,
-    start: operation.start,
     end: Infinity,
     refused: false,
-    startUs: operation.startUs,
     endUs: Infinity,
   };
-  const records = history.keys.get(key);
-  if (records === undefined) history.keys.set(key, [record]);
-  else records.push(record);
+  ensure(history.keys, key, () => []).push(record);
   return record;
 }
 
 /** A value number that has not been given out in this run. */
-export function freshValue(history: History): number {
-  const value = history.nextValue;
-  history.nextValue = value + 1;
-  return value;
-}
+export const freshValue = (history: History): number => history.nextValue++;
 
 /** Operations that can succeed although no data is read or written. */
 const WITHOUT_DATA: ReadonlySet<string> = new Set([
@@ -103,12 +95,6 @@ export function countOutcome(
     history.succeeded += 1;
     history.succeededUs = timeUs;
   }
-  const { counts } = history;
-  let count = counts.get(kind);
-  if (count === undefined) {
-    count = { ok: 0, refused: 0, unknown: 0 };
-    counts.set(kind, count);
-  }
-  count[outcome] += 1;
+  ensure(history.counts, kind, () => ({ ok: 0, refused: 0, unknown: 0 }))[outcome] += 1;
   noteOutcome(decisions, client, kind, outcome);
 }

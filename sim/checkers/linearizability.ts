@@ -5,7 +5,7 @@
  *
  * An operation of unknown outcome may take effect at any time after its start, or never.
  */
-import { unreachable } from "../../engine/base/assert.ts";
+import { firstOf } from "../base/collections.ts";
 import { type Order, type SearchModel, searchOrder } from "./order-search.ts";
 
 /** A value of the register: a number for each distinct value, 0 for "no such key". */
@@ -45,36 +45,21 @@ export const STEP_BUDGET = 2_000_000;
 /** Checks the history of one key that starts out absent. */
 export function checkKey(history: readonly Operation[], budget: number = STEP_BUDGET): Verdict {
   const outcome = search(relevant(history), budget);
-  switch (outcome) {
-    case "found":
-      return { type: "linearizable" };
-    case "exhausted":
-      return { type: "violated", core: smallestCore(history, budget) };
-    case "gave_up":
-      return { type: "undecided", steps: budget };
-    default:
-      return unreachable(outcome);
-  }
+  if (outcome === "found") return { type: "linearizable" };
+  if (outcome === "gave_up") return { type: "undecided", steps: budget };
+  return { type: "violated", core: smallestCore(history, budget) };
 }
 
 const UNKNOWN = Infinity;
 
 /** The state after `operation` in `state`, or undefined if it cannot have happened there. */
 function after(operation: Operation, state: Value): Value | undefined {
-  switch (operation.type) {
-    case "write":
-      return operation.value;
-    case "read":
-      return state === operation.seen ? state : undefined;
-    case "swap":
-      if (operation.end === UNKNOWN) {
-        return state === operation.expected ? operation.value : state;
-      }
-      if (operation.swapped) return state === operation.expected ? operation.value : undefined;
-      return state === operation.seen && state !== operation.expected ? state : undefined;
-    default:
-      return unreachable(operation.type);
-  }
+  const { type, value, expected, seen } = operation;
+  if (type === "write") return value;
+  if (type === "read") return state === seen ? state : undefined;
+  if (operation.end === UNKNOWN) return state === expected ? value : state;
+  if (operation.swapped) return state === expected ? value : undefined;
+  return state === seen && state !== expected ? state : undefined;
 }
 
 /**
@@ -153,15 +138,8 @@ function shortestPrefix(history: readonly Operation[], share: number): readonly 
     history
       .filter(({ start }) => start < time)
       .map((one) => (one.end > time ? { ...one, end: UNKNOWN } : one));
-  let low = 0;
-  let high = ends.length - 1;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    const fails = search(relevant(until(ends[middle] as number)), share) === "exhausted";
-    if (fails) high = middle;
-    else low = middle + 1;
-  }
-  return relevant(until(ends[low] as number));
+  const fails = (at: number): boolean => search(relevant(until(ends[at]!)), share) === "exhausted";
+  return relevant(until(ends[firstOf(ends.length - 1, fails)]!));
 }
 
 /**

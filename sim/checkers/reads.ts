@@ -9,6 +9,7 @@ import { encodeBound, encodeKey } from "../../engine/mvcc/keys.ts";
 import type * as kv from "../../engine/protocol/gen/kvrpcpb.ts";
 import { IsolationLevel } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall, TikvReply } from "../../engine/protocol/services.ts";
+import { firstOf } from "../base/collections.ts";
 import { on, type PerRun, perRun } from "../kernel/run-state.ts";
 import type { World } from "../kernel/world.ts";
 import { replicaChecker } from "./replicas.ts";
@@ -17,7 +18,6 @@ import {
   archiveOf,
   type Change,
   COMMIT_ARCHIVED,
-  countWhile,
   isSame,
   NEVER,
   type OracleTime,
@@ -169,7 +169,7 @@ function checkAnswer(world: World, { store, issuedTs }: Reader, answer: Answer):
   if (!isRepeatable) return;
   const known = [...resolvedLocks, ...committedLocks, ...locked.map((lock) => lock.lockVersion)];
   const reads = pastReads(world);
-  const at = countWhile(reads.length, (i) => reads[i]!.ts <= ts);
+  const at = firstOf(reads.length, (i) => reads[i]!.ts > ts);
   reads.splice(at, 0, { store, method, ts, covers, known });
   if (reads.length > KEPT_READS) reads.splice(0, KEPT_READS / 2);
 }

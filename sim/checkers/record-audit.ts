@@ -8,6 +8,7 @@
 import { equalBytes, escaped, type Key } from "../../engine/base/bytes.ts";
 import { isChange, type Write } from "../../engine/mvcc/record/write.ts";
 import { view as viewOf } from "../../engine/store/query.ts";
+import { ensure } from "../base/collections.ts";
 import type { World } from "../kernel/world.ts";
 import {
   type Author,
@@ -186,19 +187,10 @@ function judgeKey(
 }
 
 function note({ committed, rolledBack }: TxnStatuses, key: Key, { commitTs, write }: Record): void {
-  if (write.type === "rollback") addTo(rolledBack, commitTs, key);
-  else {
-    const keys = committed.get(write.startTs);
-    if (keys === undefined) committed.set(write.startTs, new Map([[key, commitTs]]));
-    else keys.set(key, commitTs);
-  }
-  if (write.overlappedRollback) addTo(rolledBack, commitTs, key);
-}
-
-function addTo(sets: Map<bigint, Set<Key>>, startTs: bigint, key: Key): void {
-  const keys = sets.get(startTs);
-  if (keys === undefined) sets.set(startTs, new Set([key]));
-  else keys.add(key);
+  if (write.type !== "rollback")
+    ensure(committed, write.startTs, () => new Map()).set(key, commitTs);
+  if (write.type === "rollback" || write.overlappedRollback)
+    ensure(rolledBack, commitTs, () => new Set()).add(key);
 }
 
 function judgeVersion(

@@ -6,6 +6,7 @@ import { decodeLock, type Lock } from "../../engine/mvcc/record/lock.ts";
 import { decodeWrite, type Write } from "../../engine/mvcc/record/write.ts";
 import type { ColumnFamily } from "../../engine/storage/types.ts";
 import type { KvView } from "../../engine/storage/view.ts";
+import { ensure } from "../base/collections.ts";
 
 /** One write record, with the value it gives its key. */
 export interface Record {
@@ -40,14 +41,8 @@ export function recordsOf(
   rawKeys: ReadonlySet<Key>,
 ): readonly KeyRecords[] | string {
   const found = new Map<Key, Found>();
-  const of = (encoded: Key): Found => {
-    let one = found.get(encoded);
-    if (one === undefined) {
-      one = { writes: [], lock: undefined, values: new Map() };
-      found.set(encoded, one);
-    }
-    return one;
-  };
+  const of = (encoded: Key): Found =>
+    ensure(found, encoded, () => ({ writes: [], lock: undefined, values: new Map() }));
   for (const [stored, bytes] of entries(view, "lock", range)) {
     const decoded = decodeLock(bytes);
     if (!decoded.ok) return `a lock is ${decoded.reason} at byte ${decoded.offset}`;
@@ -99,7 +94,7 @@ function keyRecords(key: Key, { writes, lock, values }: Found): KeyRecords {
   };
 }
 
-function* entries(
+export function* entries(
   view: KvView,
   family: ColumnFamily,
   { startKey, endKey }: Range,

@@ -8,6 +8,8 @@ import type { Key } from "../../engine/base/bytes.ts";
 import type { KvCursor, KvView } from "../../engine/storage/view.ts";
 import type { ColumnFamily } from "../../engine/storage/types.ts";
 import type { TableCache } from "../../engine/storage/table/cache.ts";
+import { ensure } from "../base/collections.ts";
+import type { Placed } from "../cluster/replicas.ts";
 import type { World } from "../kernel/world.ts";
 import { equalBytes, escaped } from "../../engine/base/bytes.ts";
 import { maxTimestamp, type Timestamp, ZERO_TIMESTAMP } from "../../engine/base/timestamp.ts";
@@ -59,21 +61,10 @@ export function watchReplicaData(world: World): void {
     collectedAt(world, gc.safePoint);
     if (gc.keyspaces.size > 0) for (const point of gc.keyspaces.values()) collectedAt(world, point);
   });
-  on(world, REPLICA_CHANGED, (_, { name: store, state, watched: tables }, before, replica) => {
-    // A damaged replica is out of service, and its data are not an applied state.
-    if (replica.damaged !== undefined || !isInitialized(replica.region)) return;
+  on(world, REPLICA_CHANGED, (_, machine, before, replica) => {
     if (replica.applied === before?.applied && before.damaged === undefined) return;
-    const { id: region, startKey, endKey } = replica.region;
-    const view = viewOf(state!, tables);
-    replicaApplied(world, {
-      region,
-      index: replica.applied,
-      startKey,
-      endKey,
-      view,
-      tables,
-      store,
-    });
+    const applied = appliedOf({ machine, replica });
+    if (applied !== undefined) replicaApplied(world, applied);
   });
   on(world, DISK_LOST, (_, { name }) => forgetStates(world, name));
 }
@@ -81,11 +72,7 @@ export function watchReplicaData(world: World): void {
 /** A replica has reached an applied index. */
 export function replicaApplied(world: World, applied: Applied): void {
   const replicas = replicaChecker(world);
-  let states = replicas.states.get(applied.region);
-  if (states === undefined) {
-    states = [];
-    replicas.states.set(applied.region, states);
-  }
+  const states = ensure(replicas.states, applied.region, () => []);
   const other = states.find((one) => one.index === applied.index);
   if (other === undefined) {
     states.push(applied);
@@ -112,10 +99,8 @@ export function forgetStates(world: World, store: string): void {
 /** Compares two replicas of one region at one applied index, key by key. */
 export function compareReplicas(world: World, a: Applied, b: Applied): void {
   passed(world, "equal replicas");
-  if (a.startKey !== b.startKey || a.endKey !== b.endKey) {
-    differ(world, a, b, "in the range of the region");
-    return;
-  }
+  if (a.startKey !== b.startKey || a.endKey !== b.endKey)
+    return differ(world, a, b, "in the range of the region");
   a.tables.takeDamage();
   b.tables.takeDamage();
   const { safePoint } = replicaChecker(world);
@@ -128,21 +113,11 @@ export function compareReplicas(world: World, a: Applied, b: Applied): void {
     for (;;) {
       passGarbage(left, leftGarbage[family]);
       passGarbage(right, rightGarbage[family]);
-      const more = left.valid;
-      if (more !== right.valid) {
-        const cursor = more ? left : right;
-        return differ(
-          world,
-          a,
-          b,
-          `in key "${escaped(cursor.key)}" of ${family}: one replica lacks it`,
-        );
-      }
-      if (!more) break;
-      replicaChecker(world).compared += 1;
-      if (left.key !== right.key) {
-        const first = left.key < right.key ? left.key : right.key;
-        return differ(world, a, b, `in key "${escaped(first)}" of ${family}: one replica lacks it`);
+      if (!left.valid && !right.valid) break;
+      if (left.valid && right.valid) replicaChecker(world).compared += 1;
+      if (!left.valid || !right.valid || left.key !== right.key) {
+        const { key } = !right.valid || (left.valid && left.key < right.key) ? left : right;
+        return differ(world, a, b, `in key "${escaped(key)}" of ${family}: one replica lacks it`);
       }
       if (left.value !== right.value && !equalBytes(left.value, right.value)) {
         return differ(world, a, b, `in the value of key "${escaped(left.key)}" of ${family}`);
@@ -187,4 +162,15 @@ function unreadable(world: World, { tables, store, region }: Applied): number {
     violated(world, "tables", text, { nodes: [store], group: region });
   }
   return found.length;
+}
+
+/** Undefined for a damaged replica, which is out of service: its data are not an applied state. */
+export function appliedOf({ machine, replica }: Placed): Applied | undefined {
+  if (machine.state === undefined || replica.damaged !== undefined) return undefined;
+  if (!isInitialized(replica.region)) return undefined;
+  const { startKey, endKey } = replica.region;
+  const view = viewOf(machine.state, machine.watched);
+  const region = replica.region.id;
+  const tables = machine.watched;
+  return { region, index: replica.applied, startKey, endKey, view, tables, store: machine.name };
 }

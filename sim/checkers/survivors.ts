@@ -12,6 +12,7 @@ import { groupOf, groupChecker } from "./group.ts";
 import { type PerRun, perRun, on } from "../kernel/run-state.ts";
 import type { Key } from "../../engine/base/bytes.ts";
 import { REPLICA_DETACHED } from "../kernel/events.ts";
+import { entries } from "./records.ts";
 
 export const survivingKeysOf: PerRun<Set<Key>> = perRun(() => new Set());
 
@@ -31,11 +32,8 @@ export function noteDetached(
   const member = members.get(raft.config.id);
   if (member !== undefined) member.raft = undefined;
   if (before === undefined || isDetached(before) || damaged !== undefined) return;
-  const cursor = view(machine.state!, machine.watched).cursor("default", {
-    lower: region.startKey,
-    upper: region.endKey,
-  });
-  for (cursor.seek(region.startKey); cursor.valid; cursor.next()) survivingKeys.add(cursor.key);
+  for (const [key] of entries(view(machine.state!, machine.watched), "default", region))
+    survivingKeys.add(key);
   for (const { index, type, data } of slice(raft.log, nextIndex(applied), raft.log.last)) {
     if (committed.terms[index - committed.first] !== termAt(raft.log, index)) return;
     if (type !== "normal" || data.length === 0) continue;

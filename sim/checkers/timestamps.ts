@@ -26,8 +26,6 @@ export interface Grant {
 
 /** Mutable: one for each run. */
 export interface TimestampChecker {
-  /** The greatest timestamp of any answer so far. */
-  greatest: Grant | undefined;
   /** All grants, in ascending order. */
   readonly grants: Grant[];
   /** When PD stored its first window. */
@@ -35,7 +33,6 @@ export interface TimestampChecker {
 }
 
 export const timestampChecker: PerRun<TimestampChecker> = perRun(() => ({
-  greatest: undefined,
   grants: [],
   firstUs: Infinity,
 }));
@@ -49,43 +46,30 @@ export function watchFirstWindow(world: World): void {
 }
 
 /** What a request made now must exceed. */
-export const timestampsRequested = (checker: TimestampChecker): Grant | undefined =>
-  checker.greatest;
+export const timestampsRequested = (world: World): Grant | undefined =>
+  timestampChecker(world).grants.at(-1);
 
 /** Checks an answer to a request that was made when `floor` was the greatest known. */
 export function timestampsGranted(world: World, floor: Grant | undefined, grant: Grant): void {
-  const timestamps = timestampChecker(world);
-  const { client } = grant;
-  passed(world, "timestamps");
-  const first = grant.logical - grant.count + 1;
-  if (grant.count < 1 || first < 0) {
-    const problem = `${client} got ${text(grant)}: the logical part is out of range`;
-    violated(world, "timestamps", problem, about(grant));
-    return;
-  }
-  if (floor !== undefined && !before(floor, grant)) {
+  const { grants } = timestampChecker(world);
+  const fail = (problem: string, ...others: readonly Grant[]): void =>
     violated(
       world,
       "timestamps",
-      `${client} got ${text(grant)}, but ${text(floor)} had been answered before it asked`,
-      about(grant, floor),
+      `${grant.client} got ${text(grant)}${problem}`,
+      about(grant, ...others),
     );
-    return;
-  }
-  const { grants } = timestamps;
-  let at = grants.length;
-  while (at > 0 && isLess(grant, grants[at - 1] as Grant)) at -= 1;
-  const neighbours = [grants[at - 1], grants[at]];
-  for (const other of neighbours) {
-    if (other === undefined || before(other, grant) || before(grant, other)) continue;
-    const problem = `${client} got ${text(grant)}, which overlaps ${text(other)}`;
-    violated(world, "timestamps", problem, about(grant, other));
-    return;
-  }
+  passed(world, "timestamps");
+  if (grant.count < 1 || grant.logical - grant.count + 1 < 0)
+    return fail(": the logical part is out of range");
+  if (floor !== undefined && !before(floor, grant))
+    return fail(`, but ${text(floor)} had been answered before it asked`, floor);
+  const at = grants.findLastIndex((other) => !isLess(grant, other)) + 1;
+  const other = [grants[at - 1], grants[at]].find(
+    (one) => one && !before(one, grant) && !before(grant, one),
+  );
+  if (other !== undefined) return fail(`, which overlaps ${text(other)}`, other);
   grants.splice(at, 0, grant);
-  if (timestamps.greatest === undefined || isLess(timestamps.greatest, grant)) {
-    timestamps.greatest = grant;
-  }
 }
 
 /**

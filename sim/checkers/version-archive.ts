@@ -9,6 +9,7 @@ import { EMPTY_KEY } from "../../engine/base/bytes.ts";
 import type { KeyRange } from "../../engine/base/range.ts";
 import { encodeKey, versionKey } from "../../engine/mvcc/keys.ts";
 import { decodeLock } from "../../engine/mvcc/record/lock.ts";
+import { firstOf } from "../base/collections.ts";
 import { type EventType, eventType, type PerRun, perRun } from "../kernel/run-state.ts";
 import { unlessExpired } from "./expiry.ts";
 
@@ -166,26 +167,15 @@ export class VersionArchive {
 
   #keysBefore(encoded: Key): number {
     const sorted = this.#sorted;
-    return countWhile(sorted.length, (at) => sorted[at]!.encoded < encoded);
+    return firstOf(sorted.length, (at) => sorted[at]!.encoded >= encoded);
   }
 }
 
 export const archiveOf: PerRun<VersionArchive> = perRun(() => new VersionArchive());
 
-/** The number of indexes below `length` that pass the test. They must come before the others. */
-export function countWhile(length: number, passes: (at: number) => boolean): number {
-  let [low, high] = [0, length];
-  while (low < high) {
-    const middle = (low + high) >> 1;
-    if (passes(middle)) low = middle + 1;
-    else high = middle;
-  }
-  return low;
-}
-
 /** Of versions by ascending commit timestamp, the number at or below `ts`. */
 export const countUpTo = (versions: readonly ArchivedVersion[], ts: bigint): number =>
-  countWhile(versions.length, (at) => versions[at]!.commitTs <= ts);
+  firstOf(versions.length, (at) => versions[at]!.commitTs > ts);
 
 export const rangeOfKey = (encoded: Key): KeyRange => ({ start: encoded, end: keyAfter(encoded) });
 

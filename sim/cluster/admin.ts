@@ -11,7 +11,9 @@ export function leaderOf(world: World): PlacementMachine | undefined {
 }
 
 export function order(world: World, member: PlacementMachine, what: AdminOrder): void {
-  const ticket = member.nextTicket as Ticket;
-  member.nextTicket += 1;
-  givePlacement(world, member, { type: "admin", ticket, order: what });
+  givePlacement(world, member, {
+    type: "admin",
+    ticket: member.nextTicket++ as Ticket,
+    order: what,
+  });
 }

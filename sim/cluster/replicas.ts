@@ -1,5 +1,8 @@
 /** Finds the replicas on the simulated stores. */
+import { Context } from "../../engine/protocol/gen/kvrpcpb.ts";
+import { Peer, Region } from "../../engine/protocol/gen/metapb.ts";
 import type { Replica } from "../../engine/region/replica.ts";
+import { ensure } from "../base/collections.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
 import * as idMap from "../../engine/base/id-map.ts";
 
@@ -21,11 +24,15 @@ export function placedReplicas(world: World): ReadonlyMap<number, readonly Place
   const regions = new Map<number, Placed[]>();
   for (const machine of world.stores) {
     const replicas = machine.state === undefined ? machine.seen.values() : replicasOf(machine);
-    for (const replica of replicas) {
-      const placed = regions.get(replica.region.id);
-      if (placed === undefined) regions.set(replica.region.id, [{ machine, replica }]);
-      else placed.push({ machine, replica });
-    }
+    for (const replica of replicas)
+      ensure(regions, replica.region.id, () => []).push({ machine, replica });
   }
   return regions;
 }
+
+/** Of a request to `peer`. */
+export const contextOf = (
+  { id, regionEpoch }: Region,
+  peer: Peer,
+  more: Partial<Context> = {},
+): Context => Context.make({ regionId: id, regionEpoch, peer, ...more });

@@ -1,12 +1,12 @@
 /** Splits that the simulator itself requests, at a moment of its choice. */
 import { inRange, type Key } from "../../engine/base/bytes.ts";
 import type { Ticket } from "../../engine/base/ids.ts";
-import { Context, SplitRegionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
+import { SplitRegionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { Replica } from "../../engine/region/replica.ts";
 import { giveStore } from "../kernel/inbox.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
 import { encodeKey } from "../../engine/mvcc/keys.ts";
-import { replicasOf } from "./replicas.ts";
+import { contextOf, replicasOf } from "./replicas.ts";
 import { clientState } from "./client-state.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
 
@@ -25,16 +25,14 @@ export function requestSplit(
   splitKeys: readonly Key[],
   isRawKv: boolean,
 ): void {
-  const context = Context.make({ regionId: region.id, regionEpoch: region.regionEpoch, peer });
+  const context = contextOf(region, peer);
   const request = SplitRegionRequest.make({ context, splitKeys, isRawKv });
   requestDirectly(world, store, { method: "SplitRegion", request });
 }
 
 /** The request bypasses the network, and its reply is dropped. */
 export function requestDirectly(world: World, store: StoreMachine, call: TikvCall): void {
-  const ticket = store.nextTicket as Ticket;
-  store.nextTicket += 1;
-  giveStore(world, store, { type: "request", ticket, call });
+  giveStore(world, store, { type: "request", ticket: store.nextTicket++ as Ticket, call });
 }
 
 export const storedKey = (world: World, key: Key): Key =>

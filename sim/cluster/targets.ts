@@ -1,5 +1,4 @@
 /** Selects the targets of faults, and finds nodes by name. */
-import { unreachable } from "../../engine/base/assert.ts";
 import type { Clock } from "../clock/clock.ts";
 import type { Client, Machine, StoreMachine, World } from "../kernel/world.ts";
 import { nameOf } from "../kernel/names.ts";
@@ -8,19 +7,8 @@ import type { Link } from "../network/topology.ts";
 /** A directed link by the names of its ends. */
 export type NamedLink = readonly [from: string, to: string];
 
-export function machinesOf(world: World, among: Among): readonly Machine[] {
-  switch (among) {
-    case "stores":
-      return world.stores;
-    case "members":
-      return world.members;
-    case "servers":
-    case "everyone":
-      return world.servers;
-    default:
-      return unreachable(among);
-  }
-}
+export const machinesOf = (world: World, among: Among): readonly Machine[] =>
+  among === "stores" || among === "members" ? world[among] : world.servers;
 
 /** The nodes that a fault is about, by their numbers in the network. */
 export function nodesOf(world: World, among: Among): readonly number[] {

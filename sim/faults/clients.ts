@@ -1,7 +1,7 @@
 /** A client pauses or crashes in the middle of its operations. */
 import { exemptHeartbeats } from "../checkers/heartbeats.ts";
 import type { World } from "../kernel/world.ts";
-import { pick, type Random } from "../base/random.ts";
+import { pick } from "../base/random.ts";
 import { clientState } from "../cluster/client-state.ts";
 import { later } from "../cluster/later.ts";
 import { clientCalled, isGone } from "../cluster/targets.ts";
@@ -23,7 +23,11 @@ export interface CrashedClient {
 export const PAUSE_CLIENT: TimedFault<{ readonly type: "pause_client" }, PausedClient> = {
   types: ["pause_client"],
   events: { pause_client: { client: "text" } },
-  draw: drawPausedClient,
+  draw(world, random) {
+    const candidates = world.clients.filter((client) => !isGone(world, client));
+    if (candidates.length === 0) return undefined;
+    return { type: "pause_client", client: pick(random, candidates).name };
+  },
   inject: pauseClient,
   describe: (event, lastsUs) => `${event.client} is paused ${lasting(lastsUs)}`,
 };
@@ -32,17 +36,26 @@ export const PAUSE_CLIENT: TimedFault<{ readonly type: "pause_client" }, PausedC
 export const CRASH_CLIENT: TimedFault<{ readonly type: "crash_client" }, CrashedClient> = {
   types: ["crash_client"],
   events: { crash_client: { client: "text", restarts: "flag" } },
-  draw: drawCrashedClient,
-  inject: crashClient,
+  draw(world, random) {
+    const { kills } = clientState(world);
+    const candidates = world.clients.filter(({ name, guest }) => guest?.crash ?? kills.has(name));
+    if (candidates.length === 0) return undefined;
+    const { name, guest } = pick(random, candidates);
+    return {
+      type: "crash_client",
+      client: name,
+      restarts: guest?.restarts ?? true,
+    };
+  },
+  inject(world, { client: name }, lastsUs) {
+    const crash = clientCalled(world, name)?.guest?.crash ?? clientState(world).kills.get(name);
+    if (crash === undefined) return undefined;
+    crash(lastsUs);
+    return { end: undefined };
+  },
   describe: (event, lastsUs) =>
     `${event.client} crashes ${event.restarts ? lasting(lastsUs) : "permanently"}`,
 };
-
-function drawPausedClient(world: World, random: Random): PausedClient | undefined {
-  const candidates = world.clients.filter((client) => !isGone(world, client));
-  if (candidates.length === 0) return undefined;
-  return { type: "pause_client", client: pick(random, candidates).name };
-}
 
 function pauseClient(
   world: World,
@@ -58,28 +71,5 @@ function pauseClient(
   const until = world.timeUs + Math.min(lastsUs, PAUSE_PART_US);
   world.pausedClients.set(client, Math.max(until, world.pausedClients.get(client) ?? 0));
   exemptHeartbeats(world, client, until);
-  return { end: undefined };
-}
-
-function drawCrashedClient(world: World, random: Random): CrashedClient | undefined {
-  const { kills } = clientState(world);
-  const candidates = world.clients.filter(({ name, guest }) => guest?.crash ?? kills.has(name));
-  if (candidates.length === 0) return undefined;
-  const { name, guest } = pick(random, candidates);
-  return {
-    type: "crash_client",
-    client: name,
-    restarts: guest?.restarts ?? true,
-  };
-}
-
-function crashClient(
-  world: World,
-  { client: name }: CrashedClient,
-  lastsUs: number,
-): InjectedFault | undefined {
-  const crash = clientCalled(world, name)?.guest?.crash ?? clientState(world).kills.get(name);
-  if (crash === undefined) return undefined;
-  crash(lastsUs);
   return { end: undefined };
 }

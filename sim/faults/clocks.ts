@@ -1,11 +1,9 @@
 /** Faults of clocks: a wrong rate, steps of the wall clock, a wall clock that stands still. */
-import type { World } from "../kernel/world.ts";
-import type { Random } from "../base/random.ts";
 import { unreachable } from "../../engine/base/assert.ts";
 import { freezeWall, setDrift, stepWall, thawWall, MAX_DRIFT } from "../clock/clock.ts";
 import { between, chance, pick } from "../base/random.ts";
 import { clocksOf } from "../cluster/targets.ts";
-import { type InjectedFault, type TimedFault, lasting } from "./definition.ts";
+import { type TimedFault, lasting } from "./definition.ts";
 import { seconds } from "../base/trace/trace.ts";
 
 export type ClockFaultEvent =
@@ -24,8 +22,39 @@ export const CLOCK: TimedFault<
     clock_step: { machine: "text", us: "number" },
     clock_freeze: { machine: "text", caughtUp: "flag" },
   },
-  draw: (world, random, spec) => drawClock(world, spec.type, random),
-  inject: disturbClock,
+  draw(world, random, { type }) {
+    const machine = pick(random, clocksOf(world)).name;
+    switch (type) {
+      case "clock_drift":
+        return { type, machine, millionths: between(random, -MAX_DRIFT, MAX_DRIFT) };
+      case "clock_step": {
+        // Mostly seconds, as a wrong time server makes them; now and then hours.
+        const farUs = chance(random, 200_000) ? 2_000_000_000 : 10_000_000;
+        return { type, machine, us: between(random, -farUs, farUs) };
+      }
+      case "clock_freeze":
+        return { type, machine, caughtUp: chance(random, 500_000) };
+      default:
+        return unreachable(type);
+    }
+  },
+  inject(world, faultEvent) {
+    const clock = clocksOf(world).find(({ name }) => name === faultEvent.machine)?.clock;
+    if (clock === undefined) return undefined;
+    switch (faultEvent.type) {
+      case "clock_drift":
+        setDrift(clock, world.timeUs, faultEvent.millionths);
+        return { end: undefined };
+      case "clock_step":
+        stepWall(clock, faultEvent.us);
+        return { end: undefined };
+      case "clock_freeze":
+        freezeWall(clock, world.timeUs);
+        return { end: () => thawWall(clock, world.timeUs, faultEvent.caughtUp) };
+      default:
+        return unreachable(faultEvent);
+    }
+  },
   describe(event, lastsUs) {
     switch (event.type) {
       case "clock_drift": {
@@ -43,38 +72,3 @@ export const CLOCK: TimedFault<
   },
   isMild: ({ type }) => type === "clock_drift",
 };
-
-function drawClock(world: World, type: ClockFaultEvent["type"], random: Random): ClockFaultEvent {
-  const machine = pick(random, clocksOf(world)).name;
-  switch (type) {
-    case "clock_drift":
-      return { type, machine, millionths: between(random, -MAX_DRIFT, MAX_DRIFT) };
-    case "clock_step": {
-      // Mostly seconds, as a wrong time server makes them; now and then hours.
-      const farUs = chance(random, 200_000) ? 2_000_000_000 : 10_000_000;
-      return { type, machine, us: between(random, -farUs, farUs) };
-    }
-    case "clock_freeze":
-      return { type, machine, caughtUp: chance(random, 500_000) };
-    default:
-      return unreachable(type);
-  }
-}
-
-function disturbClock(world: World, faultEvent: ClockFaultEvent): InjectedFault | undefined {
-  const clock = clocksOf(world).find(({ name }) => name === faultEvent.machine)?.clock;
-  if (clock === undefined) return undefined;
-  switch (faultEvent.type) {
-    case "clock_drift":
-      setDrift(clock, world.timeUs, faultEvent.millionths);
-      return { end: undefined };
-    case "clock_step":
-      stepWall(clock, faultEvent.us);
-      return { end: undefined };
-    case "clock_freeze":
-      freezeWall(clock, world.timeUs);
-      return { end: () => thawWall(clock, world.timeUs, faultEvent.caughtUp) };
-    default:
-      return unreachable(faultEvent);
-  }
-}

@@ -5,8 +5,7 @@
  * repaired, or stops again.
  */
 import type { DiskModel } from "../disk/model.ts";
-import type { Machine, World } from "../kernel/world.ts";
-import type { Random } from "../base/random.ts";
+import type { Machine } from "../kernel/world.ts";
 import { unreachable } from "../../engine/base/assert.ts";
 import { HEALTHY_DISK } from "../disk/model.ts";
 import { between, chance, pick } from "../base/random.ts";
@@ -47,8 +46,66 @@ export const DISK: TimedFault<DiskSpec, DiskFaultEvent> = {
     refusing_disk: { machine: "text", percent: "number" },
     full_disk: { machine: "text", roomBytes: "number" },
   },
-  draw: (world, random, spec) => drawDisk(world, spec, random),
-  inject: disturbDisk,
+  draw(world, random, fault) {
+    const machine = (fault.of === "one" ? world.stores[0] : pick(random, world.servers))?.name;
+    if (machine === undefined) return undefined;
+    switch (fault.type) {
+      case "slow_disk":
+        return { type: "slow_disk", machine, times: pick(random, fault.times) };
+      case "sticking_disk": {
+        const stuckUs = between(random, 20, 3000) * 1000;
+        return { type: "sticking_disk", machine, stuckUs, percent: pick(random, [0.1, 1, 10]) };
+      }
+      case "hung_disk": {
+        const hangs = pick(random, ["reads", "writes", "reads and writes"] as const);
+        return { type: "hung_disk", machine, hangs };
+      }
+      case "failing_disk":
+        if (chance(random, 250_000)) return { type: "failing_sync", machine };
+        return { type: "failing_disk", machine, percent: pick(random, [1, 10, 100]) };
+      case "full_disk": {
+        if (chance(random, 250_000)) {
+          return { type: "refusing_disk", machine, percent: pick(random, [1, 20]) };
+        }
+        const rooms = [0, between(random, 0, 20_000), between(random, 0, 200_000)];
+        return { type: "full_disk", machine, roomBytes: pick(random, rooms) };
+      }
+      default:
+        return unreachable(fault);
+    }
+  },
+  inject(world, faultEvent, lastsUs) {
+    const machine = machineCalled(world, faultEvent.machine);
+    if (machine === undefined) return undefined;
+    const { disk } = machine;
+    switch (faultEvent.type) {
+      case "slow_disk":
+        return changeDisk(machine, { slowdown: faultEvent.times });
+      case "sticking_disk":
+        return changeDisk(machine, {
+          sticking: faultEvent.percent / 100,
+          stuckUs: faultEvent.stuckUs,
+        });
+      case "hung_disk":
+        return changeDisk(machine, {
+          ...(faultEvent.hangs !== "writes" && { readsHangUntilUs: world.timeUs + lastsUs }),
+          ...(faultEvent.hangs !== "reads" && { writesHangUntilUs: world.timeUs + lastsUs }),
+        });
+      case "failing_sync":
+        disk.failSyncs(1);
+        return { end: undefined };
+      case "failing_disk": {
+        const { percent } = faultEvent;
+        return changeDisk(machine, { syncFailure: percent / 100, writeFailure: percent / 1000 });
+      }
+      case "refusing_disk":
+        return changeDisk(machine, { spaceFailure: faultEvent.percent / 100 });
+      case "full_disk":
+        return changeDisk(machine, { capacityBytes: disk.usedBytes + faultEvent.roomBytes });
+      default:
+        return unreachable(faultEvent);
+    }
+  },
   describe(event, lastsUs) {
     switch (event.type) {
       case "slow_disk":
@@ -72,72 +129,6 @@ export const DISK: TimedFault<DiskSpec, DiskFaultEvent> = {
     }
   },
 };
-
-function drawDisk(world: World, fault: DiskSpec, random: Random): DiskFaultEvent | undefined {
-  const machine = (fault.of === "one" ? world.stores[0] : pick(random, world.servers))?.name;
-  if (machine === undefined) return undefined;
-  switch (fault.type) {
-    case "slow_disk":
-      return { type: "slow_disk", machine, times: pick(random, fault.times) };
-    case "sticking_disk": {
-      const stuckUs = between(random, 20, 3000) * 1000;
-      return { type: "sticking_disk", machine, stuckUs, percent: pick(random, [0.1, 1, 10]) };
-    }
-    case "hung_disk": {
-      const hangs = pick(random, ["reads", "writes", "reads and writes"] as const);
-      return { type: "hung_disk", machine, hangs };
-    }
-    case "failing_disk":
-      if (chance(random, 250_000)) return { type: "failing_sync", machine };
-      return { type: "failing_disk", machine, percent: pick(random, [1, 10, 100]) };
-    case "full_disk": {
-      if (chance(random, 250_000)) {
-        return { type: "refusing_disk", machine, percent: pick(random, [1, 20]) };
-      }
-      const rooms = [0, between(random, 0, 20_000), between(random, 0, 200_000)];
-      return { type: "full_disk", machine, roomBytes: pick(random, rooms) };
-    }
-    default:
-      return unreachable(fault);
-  }
-}
-
-function disturbDisk(
-  world: World,
-  faultEvent: DiskFaultEvent,
-  lastsUs: number,
-): InjectedFault | undefined {
-  const machine = machineCalled(world, faultEvent.machine);
-  if (machine === undefined) return undefined;
-  const { disk } = machine;
-  switch (faultEvent.type) {
-    case "slow_disk":
-      return changeDisk(machine, { slowdown: faultEvent.times });
-    case "sticking_disk":
-      return changeDisk(machine, {
-        sticking: faultEvent.percent / 100,
-        stuckUs: faultEvent.stuckUs,
-      });
-    case "hung_disk":
-      return changeDisk(machine, {
-        ...(faultEvent.hangs !== "writes" && { readsHangUntilUs: world.timeUs + lastsUs }),
-        ...(faultEvent.hangs !== "reads" && { writesHangUntilUs: world.timeUs + lastsUs }),
-      });
-    case "failing_sync":
-      disk.failSyncs(1);
-      return { end: undefined };
-    case "failing_disk": {
-      const { percent } = faultEvent;
-      return changeDisk(machine, { syncFailure: percent / 100, writeFailure: percent / 1000 });
-    }
-    case "refusing_disk":
-      return changeDisk(machine, { spaceFailure: faultEvent.percent / 100 });
-    case "full_disk":
-      return changeDisk(machine, { capacityBytes: disk.usedBytes + faultEvent.roomBytes });
-    default:
-      return unreachable(faultEvent);
-  }
-}
 
 /** The disk is like this until the fault ends. Other faults of the same disk stay as they are. */
 function changeDisk({ disk }: Machine, change: Partial<DiskModel>): InjectedFault {

@@ -1,7 +1,7 @@
 /** An administrator drains a store, then cancels that or replaces the tombstone. */
 import { StoreState } from "../../engine/protocol/gen/metapb.ts";
 import type { World } from "../kernel/world.ts";
-import { type Random, pick } from "../base/random.ts";
+import { pick } from "../base/random.ts";
 import { loseDisk, startLater } from "../kernel/machines/process.ts";
 import { narrate } from "../base/trace/trace.ts";
 import { storeCalled } from "../cluster/targets.ts";
@@ -23,16 +23,12 @@ const drainedStores: PerRun<Set<number>> = perRun(() => new Set());
 export const DRAIN_STORE: TimedFault<{ readonly type: "drain_store" }, StoreDrain> = {
   types: ["drain_store"],
   events: { drain_store: { store: "text" } },
-  draw: drawDrain,
+  draw: (world, random) => ({ type: "drain_store", store: pick(random, world.stores).name }),
   inject: drain,
   describe: (event, lastsUs) => `the operator drains ${event.store} ${lasting(lastsUs)}`,
   isMild: () => true,
   install: (world) => on(world, AWAITING_CONVERGENCE, endDrains),
 };
-
-function drawDrain(world: World, random: Random): StoreDrain {
-  return { type: "drain_store", store: pick(random, world.stores).name };
-}
 
 export function drain(world: World, faultEvent: StoreDrain): InjectedFault | undefined {
   const leader = leaderOf(world);

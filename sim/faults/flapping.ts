@@ -1,7 +1,7 @@
 /** Links that come and go: cut and whole in turn, or stalled and freed in another order. */
 import type { World } from "../kernel/world.ts";
 import { nameOf } from "../kernel/names.ts";
-import { clog, cut, mend } from "../network/network.ts";
+import { cut, mend } from "../network/network.ts";
 import { drawCut, type Shape } from "../network/topology.ts";
 import { below, between, pick, type Random, sample, shuffled } from "../base/random.ts";
 import { later } from "../cluster/later.ts";
@@ -13,8 +13,9 @@ import {
   type Among,
   listed,
 } from "../cluster/targets.ts";
-import { type InjectedFault, type TimedFault, lasting } from "./definition.ts";
+import { type TimedFault, lasting } from "./definition.ts";
 import { seconds } from "../base/trace/trace.ts";
+import { clogFrom, linksFrom } from "./partitions.ts";
 
 /** The links are cut for `cutUs`, whole for `wholeUs`, and so on. */
 export interface Flapping {
@@ -47,7 +48,21 @@ export const FLAP: TimedFault<FlapSpec, Flapping> = {
   types: ["flap"],
   events: { flap: { nodes: "list", links: "list", cutUs: "number", wholeUs: "number" } },
   draw: (world, random, spec) => drawFlapping(world, spec.among, random),
-  inject: flap,
+  inject(world, faultEvent, lastsUs) {
+    const { cutUs, wholeUs } = faultEvent;
+    const links = linksCalled(world, faultEvent.links);
+    if (links.length === 0 || cutUs < 1 || wholeUs < 1) return undefined;
+    const endUs = world.timeUs + lastsUs;
+    const open = (): void => {
+      cut(world.network, links);
+      later(world, cutUs, "flap", () => {
+        mend(world.network, links);
+        if (world.timeUs + wholeUs < endUs) later(world, wholeUs, "flap", open);
+      });
+    };
+    open();
+    return { end: undefined };
+  },
   describe(event, lastsUs) {
     const pacing = `${seconds(event.cutUs)} cut, ${seconds(event.wholeUs)} connected`;
     return `links of ${listed(event.nodes)} flap ${lasting(lastsUs)}: ${pacing}`;
@@ -63,7 +78,15 @@ export const SWIZZLE: TimedFault<SwizzleSpec, Swizzle> = {
   types: ["swizzle"],
   events: { swizzle: { nodes: "list", links: "list" } },
   draw: (world, random, spec, lastsUs) => drawSwizzle(world, spec.among, lastsUs, random),
-  inject: swizzle,
+  inject(world, { nodes, links }) {
+    const { timeUs } = world;
+    for (const { name, fromUs, untilUs } of nodes) {
+      const stall = (): void => clogFrom(world, links, name, timeUs + untilUs);
+      if (fromUs === 0) stall();
+      else later(world, fromUs, "swizzle", stall);
+    }
+    return { end: undefined };
+  },
   describe: (event, lastsUs) =>
     `the links from ${listed(event.nodes.map(({ name }) => name))} stall in turn ${lasting(lastsUs)}`,
 };
@@ -84,22 +107,6 @@ export function drawFlapping(world: World, among: Among, random: Random): Flappi
   };
 }
 
-function flap(world: World, faultEvent: Flapping, lastsUs: number): InjectedFault | undefined {
-  const { cutUs, wholeUs } = faultEvent;
-  const links = linksCalled(world, faultEvent.links);
-  if (links.length === 0 || cutUs < 1 || wholeUs < 1) return undefined;
-  const endUs = world.timeUs + lastsUs;
-  const open = (): void => {
-    cut(world.network, links);
-    later(world, cutUs, "flap", () => {
-      mend(world.network, links);
-      if (world.timeUs + wholeUs < endUs) later(world, wholeUs, "flap", open);
-    });
-  };
-  open();
-  return { end: undefined };
-}
-
 export function drawSwizzle(
   world: World,
   among: Among,
@@ -117,25 +124,6 @@ export function drawSwizzle(
       fromUs: Math.floor((half * i) / chosen.length),
       untilUs: half + between(random, 0, half),
     })),
-    links: namedLinks(
-      world,
-      chosen.flatMap((node) =>
-        nodes.filter((other) => other !== node).map((other) => [node, other] as const),
-      ),
-    ),
+    links: linksFrom(world, chosen, nodes),
   };
-}
-
-function swizzle(world: World, { nodes, links }: Swizzle): InjectedFault {
-  const { timeUs } = world;
-  for (const { name, fromUs, untilUs } of nodes) {
-    const own = linksCalled(
-      world,
-      links.filter(([from]) => from === name),
-    );
-    const stall = (): void => clog(world.network, own, timeUs + untilUs);
-    if (fromUs === 0) stall();
-    else later(world, fromUs, "swizzle", stall);
-  }
-  return { end: undefined };
 }

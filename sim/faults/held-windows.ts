@@ -18,7 +18,7 @@ import { chance, pick, sample } from "../base/random.ts";
 import { narrate } from "../base/trace/trace.ts";
 import { readsOf } from "../workloads/aimed-reads.ts";
 import { writesOf } from "../workloads/aimed-writes.ts";
-import { type InjectedFault, lasting, type TimedFault } from "./definition.ts";
+import { lasting, type TimedFault } from "./definition.ts";
 
 export interface HeldWindow {
   readonly type: "hold_window";
@@ -47,33 +47,31 @@ export const HOLD_WINDOW: TimedFault<HoldSpec, HeldWindow> = {
     windows: windows === undefined ? sample(random, WINDOWS, 3) : [pick(random, windows)],
     holdUs: pick(random, HOLDS) * knobs.electionMs,
   }),
-  inject: awaitWindow,
+  inject(world, { windows, holdUs }) {
+    const known = WINDOWS.filter((window) => windows.includes(window));
+    const end = on(world, STORE_STEPPED, (_, { machine, before, after, changes }) => {
+      if (world.phase !== "safety") return end();
+      for (const [old, replica] of changes) {
+        const window = known.find(
+          (one) => IS_OPEN[one](replica, after) && !(old && IS_OPEN[one](old, before)),
+        );
+        if (window === undefined) continue;
+        narrate(
+          world.trace,
+          world.timeUs,
+          "fault",
+          `${machine.name} is held at the ${window} of region ${replica.region.id}`,
+        );
+        hold(world, machine, replica, holdUs);
+        return end();
+      }
+    });
+    return { end };
+  },
   describe: ({ windows, holdUs }) =>
     `the next ${windows.join(" or ")} will be held ${lasting(holdUs)}`,
   needsTiming: true,
 };
-
-function awaitWindow(world: World, { windows, holdUs }: HeldWindow): InjectedFault {
-  const known = WINDOWS.filter((window) => windows.includes(window));
-  const end = on(world, STORE_STEPPED, (_, { machine, before, after, changes }) => {
-    if (world.phase !== "safety") return end();
-    for (const [old, replica] of changes) {
-      const window = known.find(
-        (one) => IS_OPEN[one](replica, after) && !(old && IS_OPEN[one](old, before)),
-      );
-      if (window === undefined) continue;
-      narrate(
-        world.trace,
-        world.timeUs,
-        "fault",
-        `${machine.name} is held at the ${window} of region ${replica.region.id}`,
-      );
-      hold(world, machine, replica, holdUs);
-      return end();
-    }
-  });
-  return { end };
-}
 
 function hold(world: World, machine: StoreMachine, held: Replica, holdUs: number): void {
   const others = world.servers.filter((other) => other !== machine);

@@ -8,7 +8,8 @@ import type { World } from "../kernel/world.ts";
 import type { Random } from "../base/random.ts";
 import { chance, pick } from "../base/random.ts";
 import { machineCalled } from "../cluster/targets.ts";
-import { type InjectedFault, type TimedFault, lasting } from "./definition.ts";
+import { addHold } from "../network/network.ts";
+import { type TimedFault, lasting } from "./definition.ts";
 import { describeLatency } from "../base/latency.ts";
 import type { Hold } from "../network/state.ts";
 
@@ -104,15 +105,23 @@ export const HOLD: TimedFault<HoldSpec, HoldFaultEvent> = {
     },
   },
   draw: (world, random, spec) =>
-    spec.type === "hold" ? drawHold(world, spec, random) : drawTransactionalHold(spec, random),
-  inject: hold,
-  describe: (event, lastsUs) => `${heldMessages(event)} ${lasting(lastsUs)}`,
+    spec.type === "hold"
+      ? drawHold(world, random, spec.types)
+      : drawTransactionalHold(random, spec.kinds),
+  inject(world, { sender, ...hold }) {
+    const from = sender === undefined ? undefined : machineCalled(world, sender)?.node;
+    if (sender !== undefined && from === undefined) return undefined;
+    return { end: addHold(world.network, { ...hold, from, to: undefined }) };
+  },
+  describe({ messageType, sender, millionths, delay, maxCopies }, lastsUs) {
+    const from = sender === undefined ? "" : ` from ${sender}`;
+    const part = millionths === 1_000_000 ? "" : `${millionths / 10_000} % of `;
+    const copies = maxCopies === 1 ? "" : `, up to ${maxCopies} times`;
+    return `${part}messages "${messageType.trim()}"${from} are held (${describeLatency(delay)})${copies} ${lasting(lastsUs)}`;
+  },
 };
 
-function drawTransactionalHold(
-  { kinds = TRANSACTIONAL }: Extract<HoldSpec, { type: "hold_transactions" }>,
-  random: Random,
-): HoldFaultEvent {
+function drawTransactionalHold(random: Random, kinds = TRANSACTIONAL): HoldFaultEvent {
   return {
     type: "hold",
     messageType: pick(random, kinds),
@@ -131,11 +140,7 @@ const DELAYS = [
 /** For messages that are held on purpose: until elections, and changes of members, are over. */
 const LONG_DELAYS = [...DELAYS, { type: "uniform", lowUs: 1_000_000, highUs: 6_000_000 }] as const;
 
-function drawHold(
-  world: World,
-  { types = TYPES }: Extract<HoldSpec, { type: "hold" }>,
-  random: Random,
-): HoldFaultEvent {
+function drawHold(world: World, random: Random, types = TYPES): HoldFaultEvent {
   const messageType = pick(random, types);
   const oneSender = messageType !== RAW_CALLS && chance(random, 500_000);
   return {
@@ -147,38 +152,4 @@ function drawHold(
     maxCopies: pick(random, [1, 1, 2, 3]),
     repeatsCalls: false,
   };
-}
-
-function hold(world: World, faultEvent: HoldFaultEvent): InjectedFault | undefined {
-  const { sender, messageType, millionths, delay, maxCopies, repeatsCalls } = faultEvent;
-  const from = sender === undefined ? undefined : machineCalled(world, sender)?.node;
-  if (sender !== undefined && from === undefined) return undefined;
-  const { network } = world;
-  const held: Hold = {
-    messageType,
-    from,
-    to: undefined,
-    millionths,
-    delay,
-    maxCopies,
-    repeatsCalls,
-  };
-  network.holds = [...network.holds, held];
-  const end = (): void => {
-    network.holds = network.holds.filter((other) => other !== held);
-  };
-  return { end };
-}
-
-function heldMessages({
-  messageType,
-  sender,
-  millionths,
-  delay,
-  maxCopies,
-}: HoldFaultEvent): string {
-  const from = sender === undefined ? "" : ` from ${sender}`;
-  const part = millionths === 1_000_000 ? "" : `${millionths / 10_000} % of `;
-  const copies = maxCopies === 1 ? "" : `, up to ${maxCopies} times`;
-  return `${part}messages "${messageType.trim()}"${from} are held (${describeLatency(delay)})${copies}`;
 }

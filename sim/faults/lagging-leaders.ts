@@ -5,10 +5,10 @@
  */
 import type { Key } from "../../engine/base/bytes.ts";
 import type { StoreMachine, World, LogStalls } from "../kernel/world.ts";
-import { between, chance, pick, type Random } from "../base/random.ts";
+import { between, chance, pick } from "../base/random.ts";
 import { ledBy, requestSplit, storedKey } from "../cluster/splits.ts";
 import { machineCalled } from "../cluster/targets.ts";
-import type { InjectedFault, TimedFault } from "./definition.ts";
+import type { TimedFault } from "./definition.ts";
 import { leaderOf } from "../cluster/admin.ts";
 import { clientState } from "../cluster/client-state.ts";
 import { seconds } from "../base/trace/trace.ts";
@@ -27,10 +27,42 @@ export interface LaggingLeader {
 export const LAGGING_LEADER: TimedFault<{ readonly type: "lagging_leader" }, LaggingLeader> = {
   types: ["lagging_leader"],
   events: { lagging_leader: { machine: "text", stallsUs: "list", splitKey: "text" } },
-  draw: drawLaggingLeader,
-  inject: lagLeader,
-  describe(event) {
-    const { machine, stallsUs, splitKey } = event;
+  draw(world, random) {
+    const { electionMs } = world.knobs;
+    // A leader keeps its lease through a stall that is shorter than the election timeout.
+    const slow = (): number => between(random, 50, 950) * electionMs;
+    const hanging = (): number => between(random, 1000, 4000) * electionMs;
+    const stallsUs = pick(random, [[slow], [slow, slow, slow], [hanging], [slow, hanging]]).map(
+      (draw) => draw(),
+    );
+    const { stores } = world;
+    const { splitKeys } = clientState(world);
+    const isPlacement = chance(random, 300_000);
+    const splitKey = !isPlacement && chance(random, 500_000) ? splitKeys?.draw(random) : undefined;
+    const leaders = stores.filter(
+      (store) => ledBy(store, splitKey && storedKey(world, splitKey)) !== undefined,
+    );
+    const machine = isPlacement || leaders.length === 0 ? leaderOf(world) : pick(random, leaders);
+    if (machine === undefined) return undefined;
+    const key = machine.kind === "store" ? (splitKey ?? "") : "";
+    return { type: "lagging_leader", machine: machine.name, stallsUs, splitKey: key };
+  },
+  inject(world, fault) {
+    const machine = machineCalled(world, fault.machine);
+    if (machine === undefined) return undefined;
+    const splits = machine.kind === "store" && fault.splitKey !== "";
+    const stalls: LogStalls = {
+      stallsUs: [...fault.stallsUs],
+      onFirst: splits ? () => split(world, machine, fault.splitKey as Key) : undefined,
+    };
+    machine.logStalls = stalls;
+    return {
+      end() {
+        if (machine.logStalls === stalls) machine.logStalls = undefined;
+      },
+    };
+  },
+  describe({ machine, stallsUs, splitKey }) {
     const split = splitKey === "" ? "" : `, during a split at ${splitKey}`;
     return `the next log writes of ${machine} stall for ${stallsUs.map(seconds).join(", ")}${split}`;
   },
@@ -40,43 +72,6 @@ export const LAGGING_LEADER: TimedFault<{ readonly type: "lagging_leader" }, Lag
       for (const machine of world.servers) machine.logStalls = undefined;
     }),
 };
-
-function drawLaggingLeader(world: World, random: Random): LaggingLeader | undefined {
-  const { electionMs } = world.knobs;
-  // A leader keeps its lease through a stall that is shorter than the election timeout.
-  const slow = (): number => between(random, 50, 950) * electionMs;
-  const hanging = (): number => between(random, 1000, 4000) * electionMs;
-  const stallsUs = pick(random, [[slow], [slow, slow, slow], [hanging], [slow, hanging]]).map(
-    (draw) => draw(),
-  );
-  const { stores } = world;
-  const { splitKeys } = clientState(world);
-  const isPlacement = chance(random, 300_000);
-  const splitKey = !isPlacement && chance(random, 500_000) ? splitKeys?.draw(random) : undefined;
-  const leaders = stores.filter(
-    (store) => ledBy(store, splitKey && storedKey(world, splitKey)) !== undefined,
-  );
-  const machine = isPlacement || leaders.length === 0 ? leaderOf(world) : pick(random, leaders);
-  if (machine === undefined) return undefined;
-  const key = machine.kind === "store" ? (splitKey ?? "") : "";
-  return { type: "lagging_leader", machine: machine.name, stallsUs, splitKey: key };
-}
-
-function lagLeader(world: World, fault: LaggingLeader): InjectedFault | undefined {
-  const machine = machineCalled(world, fault.machine);
-  if (machine === undefined) return undefined;
-  const splits = machine.kind === "store" && fault.splitKey !== "";
-  const stalls: LogStalls = {
-    stallsUs: [...fault.stallsUs],
-    onFirst: splits ? () => split(world, machine, fault.splitKey as Key) : undefined,
-  };
-  machine.logStalls = stalls;
-  return {
-    end() {
-      if (machine.logStalls === stalls) machine.logStalls = undefined;
-    },
-  };
-}
 
 function split(world: World, store: StoreMachine, key: Key): void {
   const replica = ledBy(store, storedKey(world, key));

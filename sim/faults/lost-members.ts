@@ -11,13 +11,13 @@ import { hasPeer } from "../liveness/members.ts";
 import { isAlive } from "../kernel/inbox.ts";
 import { crash, startLater } from "../kernel/machines/process.ts";
 import type { PlacementMachine, World } from "../kernel/world.ts";
-import { between, pick, type Random } from "../base/random.ts";
+import { between, pick } from "../base/random.ts";
 import { later } from "../cluster/later.ts";
 import { schedule } from "../kernel/event-queue.ts";
 import { withJoin } from "../kernel/machines/first-start.ts";
 import { allows } from "../../engine/base/features.ts";
 import { leaderOf, order } from "../cluster/admin.ts";
-import type { InjectedFault, TimedFault } from "./definition.ts";
+import type { TimedFault } from "./definition.ts";
 import { groupChecker } from "../checkers/group.ts";
 import { seconds } from "../base/trace/trace.ts";
 import { on } from "../kernel/run-state.ts";
@@ -33,52 +33,44 @@ export interface MemberWipe {
 export const WIPE_MEMBER: TimedFault<{ readonly type: "wipe_member" }, MemberWipe> = {
   types: ["wipe_member"],
   events: { wipe_member: { machine: "text", toldUs: "number" } },
-  draw: drawMemberWipe,
-  inject: wipeMember,
+  draw(world, random) {
+    const candidates = wipeable(world);
+    if (candidates.length === 0) return undefined;
+    return {
+      type: "wipe_member",
+      machine: pick(random, candidates).name,
+      toldUs: between(random, 0, 10_000_000),
+    };
+  },
+  /** The member restarts with an empty disk after `lastsUs`. */
+  inject(world, faultEvent, lastsUs) {
+    const machine = wipeable(world).find(({ name }) => name === faultEvent.machine);
+    if (machine === undefined) return undefined;
+    const leader = leaderOf(world);
+    if (world.knobs.founders === 0 || leader === undefined) {
+      erase(world, machine, faultEvent, lastsUs);
+      return { end: undefined };
+    }
+    // The operator removes the member while it runs. From now on no quorum may count on it.
+    order(world, leader, { type: "remove_member", member: machine.id, running: true });
+    machine.losses.push({
+      timeUs: world.timeUs,
+      store: 0 as StoreId,
+      incarnation: Infinity,
+      why: "it was removed",
+    });
+    const run = (): void => {
+      machine.losses.pop();
+      erase(world, machine, faultEvent, lastsUs);
+    };
+    schedule(world.queue, world.timeUs + lastsUs, { type: "action", name: "operator", run });
+    return { end: undefined };
+  },
   describe: (event, lastsUs) =>
     `${event.machine} loses its disk and is started with an empty one in ${seconds(lastsUs)}; ` +
     `the operator removes the old one in ${seconds(event.toldUs)}`,
   install: (world) => on(world, AWAITING_CONVERGENCE, replaceLostMembers),
 };
-
-function drawMemberWipe(world: World, random: Random): MemberWipe | undefined {
-  const candidates = wipeable(world);
-  if (candidates.length === 0) return undefined;
-  return {
-    type: "wipe_member",
-    machine: pick(random, candidates).name,
-    toldUs: between(random, 0, 10_000_000),
-  };
-}
-
-/** The member restarts with an empty disk after `lastsUs`. */
-function wipeMember(
-  world: World,
-  faultEvent: MemberWipe,
-  lastsUs: number,
-): InjectedFault | undefined {
-  const machine = wipeable(world).find(({ name }) => name === faultEvent.machine);
-  if (machine === undefined) return undefined;
-  const leader = leaderOf(world);
-  if (world.knobs.founders === 0 || leader === undefined) {
-    erase(world, machine, faultEvent, lastsUs);
-    return { end: undefined };
-  }
-  // The operator removes the member while it runs. From now on no quorum may count on it.
-  order(world, leader, { type: "remove_member", member: machine.id, running: true });
-  machine.losses.push({
-    timeUs: world.timeUs,
-    store: 0 as StoreId,
-    incarnation: Infinity,
-    why: "it was removed",
-  });
-  const run = (): void => {
-    machine.losses.pop();
-    erase(world, machine, faultEvent, lastsUs);
-  };
-  schedule(world.queue, world.timeUs + lastsUs, { type: "action", name: "operator", run });
-  return { end: undefined };
-}
 
 function erase(
   world: World,

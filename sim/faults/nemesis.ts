@@ -30,9 +30,7 @@ export function startFaults(
   scenario: { readonly faults: readonly Fault[]; readonly faultRules?: readonly FaultRule[] },
 ): readonly string[] {
   const { strikes: faultEvents } = world.decisions.schedule;
-  const chosen: string[] = [
-    ...new Set(faultEvents.map(({ strike: faultEvent }) => faultEvent.type)),
-  ];
+  const chosen: string[] = [...new Set(faultEvents.map(({ strike }) => strike.type))];
   const seen = new Map<string, number>();
   for (const { name, atUs, lastsUs, strike: faultEvent } of faultEvents) {
     // A program's setup may have taken longer than when the fault event was noted.

@@ -6,12 +6,11 @@ import { drawsOf } from "../base/decisions/decisions.ts";
 import { between, pick, type Random } from "../base/random.ts";
 import { later } from "../cluster/later.ts";
 import { nodesWithRole } from "../cluster/roles.ts";
-import type { NamedLink } from "../cluster/targets.ts";
 import type { World } from "../kernel/world.ts";
 import type { ClockFaultEvent } from "./clocks.ts";
 import type { TriggeredFault } from "./definition.ts";
 import type { DiskFaultEvent } from "./disks.ts";
-import type { CutFaultEvent } from "./partitions.ts";
+import { type CutFaultEvent, isolationOf } from "./partitions.ts";
 import type { Crash, Pause } from "./processes.ts";
 
 type FaultEvent = ClockFaultEvent | Crash | CutFaultEvent | DiskFaultEvent | Pause;
@@ -36,14 +35,8 @@ export const OUTAGE: TriggeredFault<{
 };
 
 function failuresOf(world: World, machine: string, random: Random): (readonly FaultEvent[])[] {
-  const cutFrom = (others: readonly { readonly name: string }[]): FaultEvent => {
-    const names = others.map(({ name }) => name).filter((name) => name !== machine);
-    const links = names.flatMap((name): NamedLink[] => [
-      [machine, name],
-      [name, machine],
-    ]);
-    return { type: "cut", shape: "isolate", nodes: [machine, ...names], links };
-  };
+  const cutFrom = (others: readonly { readonly name: string }[]): FaultEvent =>
+    isolationOf([machine], others);
   const isStore = world.stores.some(({ name }) => name === machine);
   const peers = (isStore ? world.stores : world.members).filter(({ name }) => name !== machine);
   const pause: FaultEvent = { type: "pause", machine };

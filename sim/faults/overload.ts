@@ -22,8 +22,7 @@ export const OVERLOAD: TimedFault<{ readonly type: "overload" }, Overload> = {
   events: { overload: { kind: "text", users: "number", times: "number" } },
   draw: (_, random) => drawOverload(random),
   inject: overload,
-  describe(event, lastsUs) {
-    const { users, kind, times } = event;
+  describe({ users, kind, times }, lastsUs) {
     const slow = times === 1 ? "" : `, on processors that are ${times} times slower`;
     return `${users} users overload the cluster with ${kind} ${lasting(lastsUs)}${slow}`;
   },

@@ -2,8 +2,8 @@
 import type { World } from "../kernel/world.ts";
 import { nameOf } from "../kernel/names.ts";
 import { clog, cut, mend } from "../network/network.ts";
-import { drawCut, drawLinks, type Shape } from "../network/topology.ts";
-import { below, between, pick, type Random, sample } from "../base/random.ts";
+import { bothWays, drawCut, drawLinks, type Shape } from "../network/topology.ts";
+import { below, between, pick, sample } from "../base/random.ts";
 import {
   linksCalled,
   type NamedLink,
@@ -12,7 +12,7 @@ import {
   type Among,
   listed,
 } from "../cluster/targets.ts";
-import { type InjectedFault, type TimedFault, lasting } from "./definition.ts";
+import { type TimedFault, lasting } from "./definition.ts";
 import { unreachable } from "../../engine/base/assert.ts";
 
 export interface CutFaultEvent {
@@ -38,8 +38,23 @@ type PartitionSpec =
 export const PARTITION: TimedFault<PartitionSpec, CutFaultEvent> = {
   types: ["partition", "links"],
   events: { cut: { shape: "text", nodes: "list", links: "list" } },
-  draw: (world, random, spec) => drawPartition(world, spec, random),
-  inject: cutLinks,
+  draw(world, random, fault) {
+    const nodes = nodesOf(world, fault.among);
+    if (nodes.length < 2) return undefined;
+    if (fault.type === "links") {
+      const links = drawLinks(nodes, between(random, 1, 6) * 100_000, random);
+      return { type: "cut", shape: "links", nodes: [], links: namedLinks(world, links) };
+    }
+    const { links, shape, nodes: order } = drawCut(pick(random, fault.shapes), nodes, random);
+    const names = order.map((node) => nameOf(world, node));
+    return { type: "cut", shape, nodes: names, links: namedLinks(world, links) };
+  },
+  inject(world, { links: named }) {
+    const links = linksCalled(world, named);
+    if (links.length === 0) return undefined;
+    cut(world.network, links);
+    return { end: () => mend(world.network, links) };
+  },
   describe: describeCut,
 };
 
@@ -51,65 +66,43 @@ interface ClogSpec {
 export const CLOG: TimedFault<ClogSpec, ClogFaultEvent> = {
   types: ["clog"],
   events: { clog: { nodes: "list", links: "list" } },
-  draw: (world, random, spec, lastsUs) => drawClog(world, spec.among, lastsUs, random),
-  inject: clogLinks,
+  draw(world, random, { among }, lastsUs) {
+    const nodes = nodesOf(world, among);
+    if (nodes.length < 2) return undefined;
+    const chosen = sample(random, nodes, 1 + below(random, nodes.length - 1));
+    const stalls = chosen.map((node) => ({
+      name: nameOf(world, node),
+      us: between(random, 1, lastsUs),
+    }));
+    return { type: "clog", nodes: stalls, links: linksFrom(world, chosen, nodes) };
+  },
+  inject(world, { nodes, links }) {
+    for (const { name, us } of nodes) clogFrom(world, links, name, world.timeUs + us);
+    return { end: undefined };
+  },
   describe: (event) => `the links from ${listed(event.nodes.map(({ name }) => name))} stall`,
 };
 
-function drawPartition(
+/** The links from each of the `chosen` nodes to all other `nodes`. */
+export const linksFrom = (
   world: World,
-  fault: PartitionSpec,
-  random: Random,
-): CutFaultEvent | undefined {
-  const nodes = nodesOf(world, fault.among);
-  if (nodes.length < 2) return undefined;
-  if (fault.type === "links") {
-    const links = drawLinks(nodes, between(random, 1, 6) * 100_000, random);
-    return { type: "cut", shape: "links", nodes: [], links: namedLinks(world, links) };
-  }
-  const { links, shape, nodes: order } = drawCut(pick(random, fault.shapes), nodes, random);
-  const names = order.map((node) => nameOf(world, node));
-  return { type: "cut", shape, nodes: names, links: namedLinks(world, links) };
-}
-
-function cutLinks(world: World, { links: named }: CutFaultEvent): InjectedFault | undefined {
-  const links = linksCalled(world, named);
-  if (links.length === 0) return undefined;
-  cut(world.network, links);
-  return { end: () => mend(world.network, links) };
-}
-
-function drawClog(
-  world: World,
-  among: Among,
-  lastsUs: number,
-  random: Random,
-): ClogFaultEvent | undefined {
-  const nodes = nodesOf(world, among);
-  if (nodes.length < 2) return undefined;
-  const chosen = sample(random, nodes, 1 + below(random, nodes.length - 1));
-  const links = chosen.flatMap((node) =>
-    nodes.filter((other) => other !== node).map((other) => [node, other] as const),
+  chosen: readonly number[],
+  nodes: readonly number[],
+): NamedLink[] =>
+  namedLinks(
+    world,
+    chosen.flatMap((from) => nodes.flatMap((to) => (to === from ? [] : [[from, to] as const]))),
   );
-  return {
-    type: "clog",
-    nodes: chosen.map((node) => ({
-      name: nameOf(world, node),
-      us: between(random, 1, lastsUs),
-    })),
-    links: namedLinks(world, links),
-  };
-}
 
-function clogLinks(world: World, { nodes, links }: ClogFaultEvent): InjectedFault {
-  for (const { name, us } of nodes) {
-    const own = linksCalled(
-      world,
-      links.filter(([from]) => from === name),
-    );
-    clog(world.network, own, world.timeUs + us);
-  }
-  return { end: undefined };
+/** Stalls those of the links that start at the node `name`. */
+export function clogFrom(
+  world: World,
+  links: readonly NamedLink[],
+  name: string,
+  untilUs: number,
+): void {
+  const own = links.filter(([from]) => from === name);
+  clog(world.network, linksCalled(world, own), untilUs);
 }
 
 /** Describes which nodes are cut off from which. */
@@ -155,4 +148,14 @@ function kindOf(nodes: readonly string[]): string {
   const kinds = new Set(nodes.map((name) => /^(store|pd) /.exec(name)?.[1] ?? "node"));
   if (kinds.has("node")) return "node";
   return kinds.size > 1 ? "server" : kinds.has("pd") ? "placement member" : "store";
+}
+
+/** Cuts all links between the nodes `inside` and the `others`, in both directions. */
+export function isolationOf(
+  inside: readonly string[],
+  others: readonly { readonly name: string }[],
+): CutFaultEvent {
+  const outside = others.map(({ name }) => name).filter((name) => !inside.includes(name));
+  const shape = inside.length === 1 ? "isolate" : "halves";
+  return { type: "cut", shape, nodes: [...inside, ...outside], links: bothWays(inside, outside) };
 }

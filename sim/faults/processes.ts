@@ -1,8 +1,8 @@
 /** Faults of processes: crashes, crash loops, losses of power, pauses. */
 import { isAlive } from "../kernel/inbox.ts";
-import { crash, pause, resume, startLater } from "../kernel/machines/process.ts";
+import { pause, restart, resume } from "../kernel/machines/process.ts";
 import type { World } from "../kernel/world.ts";
-import { between, chance, pick, type Random } from "../base/random.ts";
+import { between, chance, pick } from "../base/random.ts";
 import { later } from "../cluster/later.ts";
 import { machineCalled, machinesOf, type Among } from "../cluster/targets.ts";
 import { seconds } from "../base/trace/trace.ts";
@@ -35,7 +35,12 @@ interface CrashSpec {
 export const CRASH: TimedFault<CrashSpec, Crash> = {
   types: ["crash"],
   events: { crash: { machine: "text", power: "flag" } },
-  draw: (world, random, spec) => drawCrash(world, spec, random),
+  draw(world, random, { of, power }) {
+    const lossy = power === "always" || (power === "sometimes" && chance(random, 500_000));
+    const candidates = machinesOf(world, of).filter(isAlive);
+    if (candidates.length === 0) return undefined;
+    return { type: "crash", machine: pick(random, candidates).name, power: lossy };
+  },
   inject: crashOne,
   describe: (event, lastsUs) =>
     `${event.machine} ${event.power ? "loses power" : "crashes"} ${lasting(lastsUs)}`,
@@ -44,8 +49,20 @@ export const CRASH: TimedFault<CrashSpec, Crash> = {
 export const BLACKOUT: TimedFault<{ readonly type: "blackout" }, Blackout> = {
   types: ["blackout"],
   events: { blackout: { starts: "list" } },
-  draw: (world, random, _, lastsUs) => drawBlackout(world, lastsUs, random),
-  inject: blackOut,
+  draw: (world, random, _, lastsUs) => ({
+    type: "blackout",
+    starts: world.servers.map(({ name }) => ({
+      machine: name,
+      afterUs: lastsUs + between(random, 0, 500_000),
+    })),
+  }),
+  inject(world, { starts }) {
+    for (const { machine: name, afterUs } of starts) {
+      const machine = machineCalled(world, name);
+      if (machine !== undefined) restart(world, machine, "power", afterUs);
+    }
+    return { end: undefined };
+  },
   describe: (_, lastsUs) => `all servers lose power ${lasting(lastsUs)}`,
 };
 
@@ -84,17 +101,23 @@ interface PauseSpec {
 export const PAUSE: TimedFault<PauseSpec, Pause> = {
   types: ["pause"],
   events: { pause: { machine: "text" } },
-  draw: (world, random, spec) => drawPause(world, spec.of, random),
-  inject: pauseOne,
+  draw(world, random, { of }) {
+    const candidates = machinesOf(world, of).filter(({ status }) => status === "up");
+    if (candidates.length === 0) return undefined;
+    return { type: "pause", machine: pick(random, candidates).name };
+  },
+  inject(world, faultEvent) {
+    const machine = machineCalled(world, faultEvent.machine);
+    if (machine?.status !== "up") return undefined;
+    pause(machine);
+    const { incarnation } = machine;
+    const end = (): void => {
+      if (machine.incarnation === incarnation) resume(world, machine);
+    };
+    return { end };
+  },
   describe: (event, lastsUs) => `${event.machine} is paused ${lasting(lastsUs)}`,
 };
-
-function drawCrash(world: World, { of, power }: CrashSpec, random: Random): Crash | undefined {
-  const lossy = power === "always" || (power === "sometimes" && chance(random, 500_000));
-  const candidates = machinesOf(world, of).filter(isAlive);
-  if (candidates.length === 0) return undefined;
-  return { type: "crash", machine: pick(random, candidates).name, power: lossy };
-}
 
 function crashOne(
   world: World,
@@ -103,42 +126,6 @@ function crashOne(
 ): InjectedFault | undefined {
   const machine = machineCalled(world, name);
   if (machine === undefined || !isAlive(machine)) return undefined;
-  crash(world, machine, power ? "power" : "process");
-  startLater(world, machine, lastsUs);
+  restart(world, machine, power ? "power" : "process", lastsUs);
   return { end: undefined };
-}
-
-export const drawBlackout = (world: World, lastsUs: number, random: Random): Blackout => ({
-  type: "blackout",
-  starts: world.servers.map(({ name }) => ({
-    machine: name,
-    afterUs: lastsUs + between(random, 0, 500_000),
-  })),
-});
-
-function blackOut(world: World, { starts }: Blackout): InjectedFault {
-  for (const { machine: name, afterUs } of starts) {
-    const machine = machineCalled(world, name);
-    if (machine === undefined) continue;
-    if (isAlive(machine)) crash(world, machine, "power");
-    startLater(world, machine, afterUs);
-  }
-  return { end: undefined };
-}
-
-function drawPause(world: World, of: Among, random: Random): Pause | undefined {
-  const candidates = machinesOf(world, of).filter(({ status }) => status === "up");
-  if (candidates.length === 0) return undefined;
-  return { type: "pause", machine: pick(random, candidates).name };
-}
-
-function pauseOne(world: World, faultEvent: Pause): InjectedFault | undefined {
-  const machine = machineCalled(world, faultEvent.machine);
-  if (machine?.status !== "up") return undefined;
-  pause(machine);
-  const { incarnation } = machine;
-  const end = (): void => {
-    if (machine.incarnation === incarnation) resume(world, machine);
-  };
-  return { end };
 }

@@ -3,11 +3,11 @@
  * they may also lose power together, and then recover under that load.
  */
 import { isAlive } from "../kernel/inbox.ts";
-import { crash, startLater } from "../kernel/machines/process.ts";
+import { restart } from "../kernel/machines/process.ts";
 import type { Machine, World } from "../kernel/world.ts";
-import { chance, pick, type Random } from "../base/random.ts";
+import { chance, pick } from "../base/random.ts";
 import { machineCalled, listed } from "../cluster/targets.ts";
-import { type InjectedFault, type TimedFault, lasting } from "./definition.ts";
+import { type TimedFault, lasting } from "./definition.ts";
 import { on } from "../kernel/run-state.ts";
 import { FAULTS_ENDED } from "../cluster/phases.ts";
 
@@ -24,35 +24,27 @@ const DOWN_US = 100_000;
 export const SLOW_CPU: TimedFault<{ readonly type: "slow_cpu" }, SlowCpu> = {
   types: ["slow_cpu"],
   events: { slow_cpu: { machines: "list", times: "number", restarts: "flag" } },
-  draw: drawSlowCpu,
-  inject: slowCpus,
-  describe(event, lastsUs) {
-    const { machines, times, restarts } = event;
-    const restart = restarts ? ", after a loss of power" : "";
-    return `the processors of ${listed(machines)} are ${times} times slower ${lasting(lastsUs)}${restart}`;
+  draw({ servers }, random) {
+    const isAll = chance(random, 500_000);
+    return {
+      type: "slow_cpu",
+      machines: (isAll ? servers : [pick(random, servers)]).map(({ name }) => name),
+      times: pick(random, SLOWDOWNS),
+      restarts: isAll && chance(random, 500_000),
+    };
+  },
+  inject(world, { machines, times, restarts }) {
+    const slowed = machines.flatMap((name) => machineCalled(world, name) ?? []);
+    if (restarts) restartAll(world, slowed.filter(isAlive));
+    return { end: slowDown(slowed, times) };
+  },
+  describe({ machines, times, restarts }, lastsUs) {
+    const cause = restarts ? ", after a loss of power" : "";
+    return `the processors of ${listed(machines)} are ${times} times slower ${lasting(lastsUs)}${cause}`;
   },
   needsTiming: true,
-  install: (world) =>
-    on(world, FAULTS_ENDED, () => {
-      for (const machine of world.servers) machine.cpuSlowdown = 1;
-    }),
+  install: (world) => on(world, FAULTS_ENDED, () => slowDown(world.servers, 1)),
 };
-
-function drawSlowCpu({ servers }: World, random: Random): SlowCpu {
-  const isAll = chance(random, 500_000);
-  return {
-    type: "slow_cpu",
-    machines: (isAll ? servers : [pick(random, servers)]).map(({ name }) => name),
-    times: pick(random, SLOWDOWNS),
-    restarts: isAll && chance(random, 500_000),
-  };
-}
-
-function slowCpus(world: World, { machines, times, restarts }: SlowCpu): InjectedFault {
-  const slowed = machines.flatMap((name) => machineCalled(world, name) ?? []);
-  if (restarts) restartAll(world, slowed.filter(isAlive));
-  return { end: slowDown(slowed, times) };
-}
 
 /** Returns what ends the slowdown. */
 export function slowDown(machines: readonly Machine[], times: number): () => void {
@@ -63,8 +55,5 @@ export function slowDown(machines: readonly Machine[], times: number): () => voi
 }
 
 export function restartAll(world: World, machines: readonly Machine[]): void {
-  for (const machine of machines) {
-    crash(world, machine, "power");
-    startLater(world, machine, DOWN_US);
-  }
+  for (const machine of machines) restart(world, machine, "power", DOWN_US);
 }

@@ -2,7 +2,6 @@
 import { runningOperators } from "../../engine/placement/admin/queries.ts";
 import { PeerRole } from "../../engine/protocol/gen/metapb.ts";
 import type { World } from "../kernel/world.ts";
-import type { Random } from "../base/random.ts";
 import { chance, pick } from "../base/random.ts";
 import { leaderOf, order } from "../cluster/admin.ts";
 import { replicasOf } from "../cluster/replicas.ts";
@@ -22,40 +21,37 @@ const VOTES = 700_000;
 export const REARRANGE_REGION: TimedFault<{ readonly type: "rearrange_region" }, Rearrangement> = {
   types: ["rearrange_region"],
   events: { rearrange_region: { region: "number", voters: "list", learners: "list" } },
-  draw: drawRearrangement,
+  /**
+   * Any arrangement that has a voter; most have something in common with the one before it, and
+   * differ in more than one voter.
+   */
+  draw(world, random) {
+    const replicas = replicasOf(pick(random, world.stores));
+    if (replicas.length === 0) return undefined;
+    const { region } = pick(random, replicas);
+    const voters: string[] = [];
+    const learners: string[] = [];
+    for (const store of world.stores) {
+      const peer = region.peers.find(({ storeId }) => storeId === store.id);
+      if (peer === undefined) {
+        if (chance(random, COMES)) (chance(random, VOTES) ? voters : learners).push(store.name);
+        continue;
+      }
+      const isLearner = peer.role === PeerRole.Learner;
+      if (chance(random, STAYS)) (isLearner ? learners : voters).push(store.name);
+      else if (!chance(random, GOES)) (isLearner ? voters : learners).push(store.name);
+    }
+    if (voters.length === 0) return undefined;
+    return { type: "rearrange_region", region: region.id, voters, learners };
+  },
   inject: (world, event) => (rearrange(world, event) ? { end: undefined } : undefined),
-  describe(event) {
-    const { region, voters, learners } = event;
+  describe({ region, voters, learners }) {
     const others = learners.length === 0 ? "" : `, learners on ${learners.join(", ")}`;
     return `the operator wants region ${region} to have voters on ${voters.join(", ")}${others}`;
   },
   isMild: () => true,
   install: (world) => on(world, AWAITING_CONVERGENCE, cancelStalledRearrangements),
 };
-
-/**
- * Any arrangement that has a voter; most have something in common with the one before it, and
- * differ in more than one voter.
- */
-function drawRearrangement(world: World, random: Random): Rearrangement | undefined {
-  const replicas = replicasOf(pick(random, world.stores));
-  if (replicas.length === 0) return undefined;
-  const { region } = pick(random, replicas);
-  const voters: string[] = [];
-  const learners: string[] = [];
-  for (const store of world.stores) {
-    const peer = region.peers.find(({ storeId }) => storeId === store.id);
-    if (peer === undefined) {
-      if (chance(random, COMES)) (chance(random, VOTES) ? voters : learners).push(store.name);
-      continue;
-    }
-    const isLearner = peer.role === PeerRole.Learner;
-    if (chance(random, STAYS)) (isLearner ? learners : voters).push(store.name);
-    else if (!chance(random, GOES)) (isLearner ? voters : learners).push(store.name);
-  }
-  if (voters.length === 0) return undefined;
-  return { type: "rearrange_region", region: region.id, voters, learners };
-}
 
 /**
  * A rearrangement waits for its new voters to catch up, whatever their health. With production's

@@ -2,11 +2,11 @@
 import { placementConfig, storeConfig } from "../cluster/configs.ts";
 import { isAlive } from "../kernel/inbox.ts";
 import { crash, startLater } from "../kernel/machines/process.ts";
-import type { Machine, World } from "../kernel/world.ts";
-import { pick, type Random } from "../base/random.ts";
+import type { Machine } from "../kernel/world.ts";
+import { pick } from "../base/random.ts";
 import { machineCalled, machinesOf, type Among } from "../cluster/targets.ts";
 import type { Knobs } from "../kernel/knobs.ts";
-import type { InjectedFault, TimedFault } from "./definition.ts";
+import type { TimedFault } from "./definition.ts";
 import { seconds } from "../base/trace/trace.ts";
 import { drawSettings, withSettings } from "../cluster/changeable-settings.ts";
 
@@ -24,33 +24,25 @@ interface ReconfigureSpec {
 export const RECONFIGURE: TimedFault<ReconfigureSpec, Reconfiguration> = {
   types: ["reconfigure"],
   events: { reconfigure: { machine: "text", settings: "any" } },
-  draw: (world, random, spec) => drawReconfiguration(world, spec.of, random),
-  inject: reconfigure,
+  draw(world, random, { of }) {
+    const candidates = machinesOf(world, of).filter(isAlive);
+    if (candidates.length === 0) return undefined;
+    const settings = drawSettings(world.knobs, random);
+    return { type: "reconfigure", machine: pick(random, candidates).name, settings };
+  },
+  inject(world, { machine: name, settings }, lastsUs) {
+    const machine = machineCalled(world, name);
+    if (machine === undefined || !isAlive(machine)) return undefined;
+    crash(world, machine, "process");
+    change(machine, withSettings(world.knobs, settings));
+    startLater(world, machine, lastsUs);
+    return { end: undefined };
+  },
   describe(event, lastsUs) {
     const settings = Object.entries(event.settings).map(([name, value]) => `${name} ${value}`);
     return `${event.machine} is restarted in ${seconds(lastsUs)} with ${settings.join(", ")}`;
   },
 };
-
-function drawReconfiguration(world: World, of: Among, random: Random): Reconfiguration | undefined {
-  const candidates = machinesOf(world, of).filter(isAlive);
-  if (candidates.length === 0) return undefined;
-  const settings = drawSettings(world.knobs, random);
-  return { type: "reconfigure", machine: pick(random, candidates).name, settings };
-}
-
-function reconfigure(
-  world: World,
-  { machine: name, settings }: Reconfiguration,
-  lastsUs: number,
-): InjectedFault | undefined {
-  const machine = machineCalled(world, name);
-  if (machine === undefined || !isAlive(machine)) return undefined;
-  crash(world, machine, "process");
-  change(machine, withSettings(world.knobs, settings));
-  startLater(world, machine, lastsUs);
-  return { end: undefined };
-}
 
 /** It stays who it is, where it is. */
 function change(machine: Machine, knobs: Knobs): void {

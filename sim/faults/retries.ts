@@ -9,22 +9,22 @@ import type { Key } from "../../engine/base/bytes.ts";
 import { epochOf } from "../../engine/region/descriptor.ts";
 import type { Replica } from "../../engine/region/replica.ts";
 import { replicaIn } from "../checkers/published/step.ts";
+import { nodesOf } from "../cluster/targets.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
-import { cut, mend } from "../network/network.ts";
-import type { Link } from "../network/topology.ts";
+import { addHold, cut, mend } from "../network/network.ts";
 import { below, pick, type Random } from "../base/random.ts";
 import { narrate } from "../base/trace/trace.ts";
 import { later } from "../cluster/later.ts";
+import { bothWays } from "../network/topology.ts";
 import { drawMerge, orderMerge } from "./merges.ts";
 import { ledBy, requestSplit, storedKey } from "../cluster/splits.ts";
 import { replicasOf } from "../cluster/replicas.ts";
-import { type InjectedFault, type TimedFault, lasting } from "./definition.ts";
+import { type TimedFault, lasting } from "./definition.ts";
 import { leaderOf, order } from "../cluster/admin.ts";
 import { clientState } from "../cluster/client-state.ts";
 import { rearrange, transfer } from "../workloads/operators.ts";
 import { on } from "../kernel/run-state.ts";
 import { STORE_STEPPED } from "../kernel/events.ts";
-import type { Hold } from "../network/state.ts";
 
 export type RetriedOperation =
   "merge" | "split" | "membership change" | "snapshot" | "flashback" | "ingestion";
@@ -70,29 +70,48 @@ export const RETRY: TimedFault<RetrySpec, Retry> = {
       voters: "list",
     },
   },
-  draw: (world, random, spec) => drawRetry(world, spec.operation, random),
-  inject: startRetry,
+  draw(world, random, { operation }) {
+    const none = { region: 0, target: 0, splitKey: "", voters: [] };
+    const retry: Retry = { type: "retry", operation, ...none };
+    if (operation === "merge") {
+      const merge = drawMerge(world, random);
+      return merge && { ...retry, region: merge.source, target: merge.target };
+    }
+    if (operation === "split") {
+      const splitKey = clientState(world).splitKeys?.draw(random);
+      return splitKey === undefined ? undefined : { ...retry, splitKey };
+    }
+    if (operation === "flashback" || operation === "ingestion") return retry;
+    const move = drawMove(world, random);
+    // Snapshots also come without a move.
+    return move !== undefined || operation === "snapshot" ? { ...retry, ...move } : undefined;
+  },
+  inject(world, retry) {
+    const run: Run = { world, retry, undos: new Set() };
+    const steps = OPERATIONS[retry.operation](run);
+    let awaited: (() => boolean) | undefined;
+    const advance = (): void => void (awaited = steps.next().value ?? undefined);
+    const watch = (): void => {
+      if (world.phase !== "safety") unsubscribe();
+      else if (awaited?.() === true) {
+        awaited = undefined;
+        later(world, 0, "retry", advance);
+      }
+    };
+    const unsubscribe = on(world, STORE_STEPPED, watch);
+    advance();
+    return {
+      end() {
+        steps.return();
+        unsubscribe();
+        for (const undo of run.undos) undo();
+      },
+    };
+  },
   describe: (event, lastsUs) =>
     `the next ${event.operation} is aborted and repeated, with a replica held back ${lasting(lastsUs)}`,
   needsTiming: true,
 };
-
-function drawRetry(world: World, operation: RetriedOperation, random: Random): Retry | undefined {
-  const none = { region: 0, target: 0, splitKey: "", voters: [] };
-  const retry: Retry = { type: "retry", operation, ...none };
-  if (operation === "merge") {
-    const merge = drawMerge(world, random);
-    return merge && { ...retry, region: merge.source, target: merge.target };
-  }
-  if (operation === "split") {
-    const splitKey = clientState(world).splitKeys?.draw(random);
-    return splitKey === undefined ? undefined : { ...retry, splitKey };
-  }
-  if (operation === "flashback" || operation === "ingestion") return retry;
-  const move = drawMove(world, random);
-  // Snapshots also come without a move.
-  return move !== undefined || operation === "snapshot" ? { ...retry, ...move } : undefined;
-}
 
 /** Replaces one voter, which takes a snapshot and a joint configuration. */
 export function drawMove(
@@ -108,29 +127,6 @@ export function drawMove(
   if (used.length < 3 || free.length === 0) return undefined;
   const stores = used.with(below(random, used.length), pick(random, free));
   return { region: region.id, voters: stores.map(({ name }) => name) };
-}
-
-function startRetry(world: World, retry: Retry): InjectedFault {
-  const run: Run = { world, retry, undos: new Set() };
-  const steps = OPERATIONS[retry.operation](run);
-  let awaited: (() => boolean) | undefined;
-  const advance = (): void => void (awaited = steps.next().value ?? undefined);
-  const watch = (): void => {
-    if (world.phase !== "safety") unsubscribe();
-    else if (awaited?.() === true) {
-      awaited = undefined;
-      later(world, 0, "retry", advance);
-    }
-  };
-  const unsubscribe = on(world, STORE_STEPPED, watch);
-  advance();
-  return {
-    end() {
-      steps.return();
-      unsubscribe();
-      for (const undo of run.undos) undo();
-    },
-  };
 }
 
 /**
@@ -286,7 +282,7 @@ function hold(
   from: StoreMachine | undefined,
   to: StoreMachine | undefined,
 ): () => void {
-  const held: Hold = {
+  const undo = addHold(network, {
     messageType,
     from: from?.node,
     to: to?.node,
@@ -294,21 +290,15 @@ function hold(
     delay: { type: "uniform", lowUs: 4_000_000, highUs: 8_000_000 },
     maxCopies: 1,
     repeatsCalls: false,
-  };
-  network.holds = [...network.holds, held];
-  const undo = (): void => void (network.holds = network.holds.filter((one) => one !== held));
+  });
   undos.add(undo);
   return undo;
 }
 
 /** From the other stores. PD and the clients still reach it. */
 function isolate({ world, undos }: Run, store: StoreMachine): void {
-  const links = world.stores
-    .filter((other) => other !== store)
-    .flatMap(({ node }): Link[] => [
-      [store.node, node],
-      [node, store.node],
-    ]);
+  const others = nodesOf(world, "stores").filter((node) => node !== store.node);
+  const links = bothWays([store.node], others);
   cut(world.network, links);
   undos.add(() => mend(world.network, links));
 }

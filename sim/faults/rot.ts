@@ -4,7 +4,6 @@
  */
 import type { StoreMachine, World } from "../kernel/world.ts";
 import type { Random } from "../base/random.ts";
-import { unreachable } from "../../engine/base/assert.ts";
 import type { FileName } from "../../engine/storage/disk.ts";
 import { tableFile } from "../../engine/storage/table/file.ts";
 import { below, chance, pick } from "../base/random.ts";
@@ -44,18 +43,12 @@ export const DAMAGE: TimedFault<DamageSpec, DamageFaultEvent> = {
   events: { rot: FIELDS, bad_sector: FIELDS, stray_write: FIELDS },
   draw: (world, random, spec) => drawDamage(world, spec.kinds, spec.regardless ?? false, random),
   inject: damage,
-  describe(event) {
-    switch (event.type) {
-      case "rot":
-        return `${event.machine}: a bit of ${event.file} flips at ${event.offset}`;
-      case "bad_sector":
-        return `${event.machine}: the sector of ${event.file} at ${event.offset} cannot be read any more`;
-      case "stray_write":
-        return `${event.machine}: the next write to a table lands in ${event.file} at ${event.offset}`;
-      default:
-        return unreachable(event.type);
-    }
-  },
+  describe: ({ type, machine, file, offset }) =>
+    ({
+      rot: `${machine}: a bit of ${file} flips at ${offset}`,
+      bad_sector: `${machine}: the sector of ${file} at ${offset} cannot be read any more`,
+      stray_write: `${machine}: the next write to a table lands in ${file} at ${offset}`,
+    })[type],
   isMild: () => true,
 };
 
@@ -94,19 +87,9 @@ export function damage(world: World, faultEvent: DamageFaultEvent): InjectedFaul
   const { file } = whole;
   const { type, offset, bit } = faultEvent;
   const { disk } = machine;
-  switch (type) {
-    case "rot":
-      disk.flip(file, offset, 1 << bit);
-      break;
-    case "bad_sector":
-      disk.spoil(file, offset);
-      break;
-    case "stray_write":
-      disk.misdirect(file, offset, "table-");
-      break;
-    default:
-      unreachable(type);
-  }
+  if (type === "rot") disk.flip(file, offset, 1 << bit);
+  else if (type === "bad_sector") disk.spoil(file, offset);
+  else disk.misdirect(file, offset, "table-");
   return { end: undefined };
 }
 

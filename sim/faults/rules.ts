@@ -9,8 +9,8 @@ import { between, chance, pick, type Random, type Span } from "../base/random.ts
 import { narrate } from "../base/trace/trace.ts";
 import { injectFault, type FaultEvent } from "./fault-event.ts";
 import { later } from "../cluster/later.ts";
-import type { NamedLink } from "../cluster/targets.ts";
 import { isClient, nodesWithRole } from "../cluster/roles.ts";
+import { isolationOf } from "./partitions.ts";
 
 export const RULE_TYPES = [
   "crash",
@@ -109,7 +109,7 @@ function eventsOf(
   { type, amount = 0 }: FaultRule,
   nodes: readonly string[],
 ): readonly FaultEvent[] {
-  if (type === "partition") return [partitionOf(world, nodes)];
+  if (type === "partition") return [isolationOf(nodes, [...world.servers, ...world.clients])];
   return nodes.map((machine): FaultEvent => {
     switch (type) {
       case "crash":
@@ -129,23 +129,4 @@ function eventsOf(
         return unreachable(type);
     }
   });
-}
-
-/** Cuts all links between `inside` and the other nodes, in both directions. */
-function partitionOf(world: World, inside: readonly string[]): FaultEvent {
-  const outside = [...world.servers, ...world.clients]
-    .map(({ name }) => name)
-    .filter((name) => !inside.includes(name));
-  const links = inside.flatMap((a) =>
-    outside.flatMap((b): NamedLink[] => [
-      [a, b],
-      [b, a],
-    ]),
-  );
-  return {
-    type: "cut",
-    shape: inside.length === 1 ? "isolate" : "halves",
-    nodes: [...inside, ...outside],
-    links,
-  };
 }

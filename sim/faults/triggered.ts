@@ -2,16 +2,15 @@
  * Faults triggered by elections, membership changes and snapshots. Most Raft bugs need a fault at
  * these moments, which timed faults rarely hit.
  */
+import type { NamedLink } from "../cluster/targets.ts";
 import type { Machine, World } from "../kernel/world.ts";
-import type { Link } from "../network/topology.ts";
 import { drawsOf } from "../base/decisions/decisions.ts";
 import { isAlive } from "../kernel/inbox.ts";
 import { below, between, chance, pick } from "../base/random.ts";
 import { later } from "../cluster/later.ts";
-import { namedLinks } from "../cluster/targets.ts";
 import type { Crash, Pause } from "./processes.ts";
 import { type Moment, emitMoments, MOMENT_REACHED } from "./moments.ts";
-import type { TriggeredFault, FaultTiming, Injector } from "./definition.ts";
+import type { TriggeredFault } from "./definition.ts";
 import { on } from "../kernel/run-state.ts";
 import type { CutFaultEvent } from "./partitions.ts";
 
@@ -30,57 +29,42 @@ interface TriggeredSpec {
 /** `every` bounds the delay between the transition and the fault. */
 export const TRIGGERED: TriggeredFault<TriggeredSpec> = {
   types: ["ambush"],
-  start,
+  start(world, fault, { name, isSuspended, inject }) {
+    const drawn = pick(drawsOf(world.decisions, `${name}/patience`), SKIP_RATES);
+    // If every leader were hit, the cluster would make no progress.
+    const skipRate = fault.steady === true ? 500_000 : drawn;
+    /** By machine, how many such moments it has had. */
+    const met = new Map<Machine, number>();
+    on(world, MOMENT_REACHED, (_, machine, moment) => {
+      if (moment !== fault.at) return;
+      const nth = (met.get(machine) ?? 0) + 1;
+      met.set(machine, nth);
+      const decision = `${name}/${machine.name}/${nth}`;
+      const random = drawsOf(world.decisions, decision);
+      if (world.phase !== "safety" || chance(random, skipRate)) return;
+      // Log-uniform, to cover both message latencies and heartbeat intervals.
+      const delayUs = (between(random, fault.every[0], fault.every[1]) * 1000) >> below(random, 12);
+      later(world, delayUs, "ambush", () => {
+        if (!isAlive(machine) || isSuspended()) return;
+        const lastsUs = between(random, fault.lasts[0], fault.lasts[1]) * 1000;
+        inject(decision, faultEventOf(world, machine, pick(random, fault.triggerEffects)), lastsUs);
+      });
+    });
+  },
   isMild: ({ at }) => at !== "elections" && at !== "changes",
   install: emitMoments,
 };
 
-function start(
-  world: World,
-  fault: TriggeredSpec & FaultTiming,
-  { name, isSuspended, inject }: Injector,
-): void {
-  const drawn = pick(drawsOf(world.decisions, `${name}/patience`), SKIP_RATES);
-  // If every leader were hit, the cluster would make no progress.
-  const skipRate = fault.steady === true ? 500_000 : drawn;
-  /** By machine, how many such moments it has had. */
-  const met = new Map<Machine, number>();
-  on(world, MOMENT_REACHED, (_, machine, moment) => {
-    if (moment !== fault.at) return;
-    const nth = (met.get(machine) ?? 0) + 1;
-    met.set(machine, nth);
-    const decision = `${name}/${machine.name}/${nth}`;
-    const random = drawsOf(world.decisions, decision);
-    if (world.phase !== "safety" || chance(random, skipRate)) return;
-    // Log-uniform, to cover both message latencies and heartbeat intervals.
-    const delayUs = (between(random, fault.every[0], fault.every[1]) * 1000) >> below(random, 12);
-    later(world, delayUs, "ambush", () => {
-      if (!isAlive(machine) || isSuspended()) return;
-      const lastsUs = between(random, fault.lasts[0], fault.lasts[1]) * 1000;
-      inject(decision, faultEventOf(world, machine, pick(random, fault.triggerEffects)), lastsUs);
-    });
-  });
-}
-
 function faultEventOf(
   world: World,
   machine: Machine,
-  triggerEffect: TriggerEffect,
+  effect: TriggerEffect,
 ): Crash | Pause | CutFaultEvent {
-  switch (triggerEffect) {
-    case "crash":
-    case "power":
-      return { type: "crash", machine: machine.name, power: triggerEffect === "power" };
-    case "pause":
-      return { type: "pause", machine: machine.name };
-    default: {
-      const others = world.servers.filter((other) => other !== machine);
-      const out = others.map(({ node }): Link => [machine.node, node]);
-      const into = others.map(({ node }): Link => [node, machine.node]);
-      const links =
-        triggerEffect === "mute" ? out : triggerEffect === "deaf" ? into : [...out, ...into];
-      const nodes = [machine, ...others].map(({ name }) => name);
-      return { type: "cut", shape: triggerEffect, nodes, links: namedLinks(world, links) };
-    }
-  }
+  if (effect === "pause") return { type: "pause", machine: machine.name };
+  if (effect === "crash" || effect === "power")
+    return { type: "crash", machine: machine.name, power: effect === "power" };
+  const others = world.servers.filter((other) => other !== machine).map(({ name }) => name);
+  const out = effect === "deaf" ? [] : others.map((name): NamedLink => [machine.name, name]);
+  const into = effect === "mute" ? [] : others.map((name): NamedLink => [name, machine.name]);
+  return { type: "cut", shape: effect, nodes: [machine.name, ...others], links: [...out, ...into] };
 }

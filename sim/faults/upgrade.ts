@@ -9,11 +9,11 @@ import { isSurvivor } from "../../engine/placement/catalog/recovery-state.ts";
 import { isOldBuild, isUpgrading } from "../checkers/feature-level.ts";
 import { seededDraws } from "../base/decisions/decisions.ts";
 import { isAlive } from "../kernel/inbox.ts";
-import { crash, startLater } from "../kernel/machines/process.ts";
+import { crash, restart, startLater } from "../kernel/machines/process.ts";
 import type { Machine, World } from "../kernel/world.ts";
-import { chance, pick, type Random } from "../base/random.ts";
+import { chance, pick } from "../base/random.ts";
 import { narrate, seconds } from "../base/trace/trace.ts";
-import type { InjectedFault, TimedFault } from "./definition.ts";
+import type { TimedFault } from "./definition.ts";
 import { leaderOf } from "../cluster/admin.ts";
 import { leftOutOf } from "../cluster/left-out.ts";
 import { on } from "../kernel/run-state.ts";
@@ -29,36 +29,28 @@ export interface Upgrade {
 export const UPGRADE: TimedFault<{ readonly type: "upgrade" }, Upgrade> = {
   types: ["upgrade"],
   events: { upgrade: { machine: "text", rollback: "flag" } },
-  draw: drawUpgrade,
-  inject: upgrade,
+  draw(world, random) {
+    const rollback = chance(random, 200_000);
+    const machines = candidates(world, rollback);
+    return machines.length === 0
+      ? undefined
+      : { type: "upgrade", machine: pick(random, machines).name, rollback };
+  },
+  inject(world, { machine: name, rollback }, downUs) {
+    const machine = candidates(world, rollback).find((one) => one.name === name);
+    if (machine === undefined) return undefined;
+    crash(world, machine, "process");
+    const { firstLevel, featureLevel } = world.knobs;
+    machine.config = { ...machine.config, maxLevel: rollback ? firstLevel : featureLevel };
+    startLater(world, machine, downUs);
+    return { end: undefined };
+  },
   describe: (event, lastsUs) =>
     `${event.machine} is ${event.rollback ? "rolled back" : "upgraded"} and starts in ${seconds(lastsUs)}`,
   isMild: () => true,
   install: (world) =>
     on(world, PLACEMENT_STEPPED, (_, { after }) => finishUpgradeAfterRemoval(world, after.catalog)),
 };
-
-function drawUpgrade(world: World, random: Random): Upgrade | undefined {
-  const rollback = chance(random, 200_000);
-  const machines = candidates(world, rollback);
-  return machines.length === 0
-    ? undefined
-    : { type: "upgrade", machine: pick(random, machines).name, rollback };
-}
-
-function upgrade(
-  world: World,
-  { machine: name, rollback }: Upgrade,
-  downUs: number,
-): InjectedFault | undefined {
-  const machine = candidates(world, rollback).find((one) => one.name === name);
-  if (machine === undefined) return undefined;
-  crash(world, machine, "process");
-  const { firstLevel, featureLevel } = world.knobs;
-  machine.config = { ...machine.config, maxLevel: rollback ? firstLevel : featureLevel };
-  startLater(world, machine, downUs);
-  return { end: undefined };
-}
 
 const RESTART_US = 200_000;
 
@@ -76,9 +68,8 @@ function finishUpgradeAfterRemoval(world: World, catalog: Catalog): void {
     const text = `the last old store is removed, and ${machine.name} gets the new build`;
     narrate(world.trace, world.timeUs, "cluster", text);
     machine.config = { ...machine.config, maxLevel: featureLevel };
-    if (!isAlive(machine) || leftOutOf(world).has(machine)) continue;
-    crash(world, machine, "process");
-    startLater(world, machine, RESTART_US);
+    if (isAlive(machine) && !leftOutOf(world).has(machine))
+      restart(world, machine, "process", RESTART_US);
   }
 }
 

@@ -8,7 +8,7 @@ import { keepsQuorums } from "../liveness/core.ts";
 import { isAlive } from "../kernel/inbox.ts";
 import { loseDisk, startLater } from "../kernel/machines/process.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
-import { pick, type Random } from "../base/random.ts";
+import { pick } from "../base/random.ts";
 import { storeCalled } from "../cluster/targets.ts";
 import type { InjectedFault, TimedFault } from "./definition.ts";
 import { seconds } from "../base/trace/trace.ts";
@@ -28,18 +28,16 @@ interface WipeSpec {
 export const WIPE: TimedFault<WipeSpec, Wipe> = {
   types: ["wipe"],
   events: { wipe: { machine: "text", regardless: "flag" } },
-  draw: (world, random, spec) => drawWipe(world, spec.regardless, random),
+  draw(world, random, { regardless }) {
+    const candidates = wipeable(world, regardless);
+    if (candidates.length === 0) return undefined;
+    return { type: "wipe", machine: pick(random, candidates).name, regardless };
+  },
   inject: wipe,
   describe: (event, lastsUs) =>
     `${event.machine} loses its disk and comes back empty in ${seconds(lastsUs)}`,
   isMild: () => true,
 };
-
-function drawWipe(world: World, regardless: boolean, random: Random): Wipe | undefined {
-  const candidates = wipeable(world, regardless);
-  if (candidates.length === 0) return undefined;
-  return { type: "wipe", machine: pick(random, candidates).name, regardless };
-}
 
 /** It is back, empty, after `lastsUs`. */
 export function wipe(world: World, faultEvent: Wipe, lastsUs: number): InjectedFault | undefined {

@@ -1,11 +1,10 @@
 /**
  * The event loop: takes the earliest event and gives it to the machine, client or call it is for.
  */
-import type { Ask, AskOrigin, Call, Client, Outcome, Owner, World, WorldEvent } from "./world.ts";
+import type { Call, Client, Outcome, Owner, World, WorldEvent } from "./world.ts";
 import { unreachable } from "../../engine/base/assert.ts";
 import { nextTime, schedule, takeNext } from "./event-queue.ts";
 import { diskDone, cancel, receive, serve, start, tick, turn } from "./machines/machine.ts";
-import { placementAnswered } from "./machines/store.ts";
 import { mix, mixNumber, mixText, mixValue } from "../base/trace/hash.ts";
 import { labelOf } from "./event-label.ts";
 import { attempt, sendCancel, settleAttempt } from "./transport.ts";
@@ -40,6 +39,22 @@ export async function runUntil(
   }
   if (checks.error !== undefined) throw checks.error;
   if (checks.violation === undefined) world.timeUs = Math.max(world.timeUs, untilUs);
+}
+
+/** Whether the run has failed or ended. */
+export const isOver = (world: World): boolean =>
+  world.checks.violation !== undefined || world.phase === "over";
+
+/** Runs in steps of `pollUs` until `isDone` or the run is over, for at most `withinUs`. */
+export async function pollUntil(
+  world: World,
+  isDone: () => boolean,
+  pollUs: number,
+  withinUs: number = Infinity,
+): Promise<void> {
+  const deadlineUs = world.timeUs + withinUs;
+  while (!isDone() && !isOver(world) && world.timeUs < deadlineUs)
+    await runUntil(world, world.timeUs + pollUs);
 }
 
 /** When the next event is due. Drops the cancelled timers before it. */
@@ -123,7 +138,7 @@ function dispatch(world: World, event: WorldEvent): void {
     case "retry":
       mix(hash, 10);
       mixText(hash, event.ask.request.method);
-      if (!isPostponed(world, event, clientOf(event.ask.origin))) retry(world, event.ask);
+      if (!isPostponed(world, event, event.ask.client)) attempt(world, event.ask);
       break;
     case "wake":
       mix(hash, (event.client.node << 4) | 11);
@@ -154,34 +169,17 @@ function isPostponed(world: World, event: WorldEvent, client: Client | undefined
 }
 
 /** The client that waits for a call's outcome. */
-function clientOf(owner: Owner | AskOrigin): Client | undefined {
-  const from = owner.type === "ask" ? owner.ask.origin : owner;
-  return from.type === "client" ? from.client : undefined;
-}
+const clientOf = (owner: Owner): Client | undefined =>
+  owner.type === "callback" ? undefined : (owner.type === "ask" ? owner.ask : owner).client;
 
 /** The outcome of a call reaches its owner, unless the owner has stopped waiting. */
 function answered(world: World, call: Call, outcome: Outcome): void {
   if (call.over) return;
   call.over = true;
   emit(world, CALL_ENDED, call, outcome);
-  if (call.owner.type === "callback") return call.owner.answered(outcome);
-  if (call.owner.type === "client") {
-    call.owner.client.answered(call.owner.tag, outcome);
-    return;
-  }
-  const { ask } = call.owner;
-  if (settleAttempt(world, ask, outcome)) askAnswered(world, ask, outcome);
-}
-
-function askAnswered(world: World, ask: Ask, outcome: Outcome): void {
-  const { origin } = ask;
-  if (origin.type === "client") origin.client.answered(origin.tag, outcome);
-  else placementAnswered(world, origin, outcome);
-}
-
-/** Tries the next member, unless the calling store has crashed. */
-function retry(world: World, ask: Ask): void {
-  const { origin } = ask;
-  if (origin.type === "store" && origin.machine.incarnation !== origin.incarnation) return;
-  attempt(world, ask);
+  const { owner } = call;
+  if (owner.type === "callback") owner.answered(outcome);
+  else if (owner.type === "client") owner.client.answered(owner.tag, outcome);
+  else if (settleAttempt(world, owner.ask, outcome))
+    owner.ask.client.answered(owner.ask.tag, outcome);
 }

@@ -62,8 +62,7 @@ class Stream<Call, Reply> implements ClientStream<Call>, ServedStream {
     this.machine = machine;
     this.#channel = new Channel(world, from, machine, "stream");
     this.#listener = listener;
-    this.#ticket = machine.nextTicket as Ticket;
-    machine.nextTicket += 1;
+    this.#ticket = machine.nextTicket++ as Ticket;
     machine.streams.set(this.#ticket, (effect) => this.#perform(effect as StreamEffect<Reply>));
     this.#request({ type: "stream", ticket: this.#ticket, event: "opened", call });
     this.#channel.keepAlive(

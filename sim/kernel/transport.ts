@@ -3,21 +3,9 @@
  * which reach a server at most once and are answered at most once.
  */
 import type { PlacementMessage } from "../../engine/placement/types.ts";
-import type { PdCall } from "../../engine/protocol/services.ts";
 import { UNAVAILABLE } from "../../engine/protocol/status.ts";
 import type { StoreMessage } from "../../engine/store/types.ts";
-import type {
-  Ask,
-  AskOrigin,
-  Call,
-  Client,
-  Machine,
-  Outcome,
-  Owner,
-  Payload,
-  World,
-  WorldEvent,
-} from "./world.ts";
+import type { Ask, Call, Machine, Outcome, Owner, Payload, World, WorldEvent } from "./world.ts";
 import { schedule } from "./event-queue.ts";
 import { departureUs } from "./timing.ts";
 import { messageType } from "../network/lanes.ts";
@@ -67,8 +55,7 @@ export function beginCall(
   owner: Owner,
 ): Call {
   emit(world, REQUEST_SENT, request);
-  const id = world.nextCall;
-  world.nextCall = id + 1;
+  const id = world.nextCall++;
   const call: Call = { id, request, from, to, owner, over: false, ticket: undefined };
   const { path } = serviceOf(world);
   if (path === undefined) sendRequest(world, call);
@@ -114,31 +101,15 @@ function transmitPart(
   schedule(world.queue, time, event);
   if (event.type !== "request") return;
   for (let i = 1; i < copies.length; i++) {
-    const call = duplicateOf(world, event.call);
+    // The response to a duplicate is ignored.
+    const call = { ...event.call, id: world.nextCall++, over: true, ticket: undefined };
     schedule(world.queue, copies[i] as number, { type: "request", call });
   }
 }
 
-/** A duplicate of the request, whose response is ignored. */
-function duplicateOf(world: World, call: Call): Call {
-  const id = world.nextCall;
-  world.nextCall = id + 1;
-  return { ...call, id, over: true, ticket: undefined };
-}
-
-/** Sends a request to PD's leader. */
-export function askPlacement(
-  world: World,
-  origin: AskOrigin,
-  request: PdCall,
-  timeoutUs: number,
-): void {
-  attempt(world, { origin, request, expiresUs: world.timeUs + timeoutUs, asked: 0 });
-}
-
-/** Calls the presumed leader. */
+/** Calls the presumed leader of PD. */
 export function attempt(world: World, ask: Ask): void {
-  const caller = callerOf(ask.origin);
+  const caller = ask.client;
   const member = world.members[caller.leader % world.members.length];
   if (member === undefined) return;
   ask.asked = caller.leader;
@@ -152,11 +123,7 @@ export function settleAttempt(world: World, ask: Ask, outcome: Outcome): boolean
     outcome.type === "lost" || (outcome.type === "refused" && outcome.code === UNAVAILABLE);
   if (!elsewhere || world.timeUs + RETRY_US >= ask.expiresUs) return true;
   // If several requests to one member fail, only the first advances to the next member.
-  const asker = callerOf(ask.origin);
-  if (asker.leader === ask.asked) asker.leader += 1;
+  if (ask.client.leader === ask.asked) ask.client.leader += 1;
   schedule(world.queue, world.timeUs + RETRY_US, { type: "retry", ask });
   return false;
 }
-
-const callerOf = (origin: AskOrigin): Client | (Machine & { kind: "store" }) =>
-  origin.type === "client" ? origin.client : origin.machine;

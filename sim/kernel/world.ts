@@ -94,15 +94,8 @@ export type WorldEvent =
       /** What the transport tells the receiver about the sender. */
       readonly levels?: PeerLevels;
     }
-  | { readonly type: "tick"; readonly machine: Machine; readonly incarnation: number }
-  | { readonly type: "turn"; readonly machine: Machine; readonly incarnation: number }
-  | {
-      readonly type: "disk";
-      readonly machine: Machine;
-      readonly incarnation: number;
-      readonly track: Track;
-    }
-  | { readonly type: "start"; readonly machine: Machine; readonly incarnation: number }
+  | ({ readonly type: "tick" | "turn" | "start" } & OfProcess)
+  | ({ readonly type: "disk"; readonly track: Track } & OfProcess)
   | { readonly type: "request"; readonly call: Call }
   | { readonly type: "answer"; readonly call: Call; readonly outcome: Outcome }
   | { readonly type: "deadline"; readonly call: Call }
@@ -111,6 +104,8 @@ export type WorldEvent =
   | { readonly type: "wake"; readonly client: Client; readonly tag: number; isCancelled?: true }
   /** A scheduled action of the fault injector or of the run itself. */
   | { readonly type: "action"; readonly name: string; readonly run: () => void };
+
+type OfProcess = { readonly machine: Machine; readonly incarnation: number };
 
 /** Encoded, or (faster) the message itself. */
 export type Payload = Uint8Array | StoreMessage | PlacementMessage;
@@ -177,8 +172,6 @@ export interface StoreMachine extends Process {
   };
   /** Undefined before the first start. */
   pdClient?: LeaderClient | undefined;
-  /** The member that last answered as leader. */
-  leader: number;
   /** The replicas after the last step, kept while the store is down. */
   readonly seen: Map<number, Replica>;
   seenReplicas: unknown;
@@ -247,23 +240,15 @@ export type Owner =
   | { readonly type: "client"; readonly client: Client; readonly tag: number }
   | { readonly type: "ask"; readonly ask: Ask };
 
-/** A request to PD, which tries one member after another until one answers. */
+/** A client's request to PD, which tries one member after another until one answers. */
 export interface Ask {
-  readonly origin: AskOrigin;
+  readonly client: Client;
+  readonly tag: number;
   readonly request: PdCall;
   readonly expiresUs: number;
   /** The caller's `leader` at the last attempt. */
   asked: number;
 }
-
-export type AskOrigin =
-  | { readonly type: "client"; readonly client: Client; readonly tag: number }
-  | {
-      readonly type: "store";
-      readonly machine: StoreMachine;
-      readonly incarnation: number;
-      readonly ticket: Ticket;
-    };
 
 /** A permanent loss of a server's data. */
 export interface Loss {

@@ -4,7 +4,7 @@ import { storePolicy } from "../../engine/placement/policy/policy.ts";
 import { passed, violated } from "../checkers/verdict.ts";
 import { hostOf } from "../cluster/configs.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
-import { runUntil } from "../kernel/loop.ts";
+import { isOver, runUntil } from "../kernel/loop.ts";
 import { converge } from "./phase.ts";
 import { hasLostOldStore, isUpgrading } from "../checkers/feature-level.ts";
 import { replicasOf } from "../cluster/replicas.ts";
@@ -24,7 +24,7 @@ export async function awaitBalance(world: World, livenessMs: number): Promise<vo
   let totals: unknown;
   for (let quietSinceUs = world.timeUs; world.timeUs - quietSinceUs < QUIET_US;) {
     await runUntil(world, world.timeUs + 1_000_000);
-    if (world.checks.violation !== undefined || world.phase === "over") return;
+    if (isOver(world)) return;
     const scheduling = leaderOf(world)?.state?.leadership?.scheduling;
     if (scheduling?.running.size !== 0 || scheduling.totals !== totals) quietSinceUs = world.timeUs;
     if (hasBusyStore(world)) quietSinceUs = world.timeUs;

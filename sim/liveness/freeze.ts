@@ -10,7 +10,6 @@
  *   stay the leader.
  * - Wall clocks run. A wrong rate stays wrong, because leases allow for it.
  */
-import { unreachable } from "../../engine/base/assert.ts";
 import { correctWall, setDrift, thawWall } from "../clock/clock.ts";
 import { HEALTHY_DISK } from "../disk/model.ts";
 import { expedite, schedule } from "../kernel/event-queue.ts";
@@ -106,10 +105,10 @@ function frozenLinks(world: World, leftOut: LeftOut): readonly Link[] {
   const core = servers.filter((machine) => !leftOut.has(machine));
   const severed = new Map<Machine, Severed>();
   for (const [machine, permanentFault] of leftOut) {
-    const out = core.some((other) => stops(machine, other));
-    const into = core.some((other) => stops(other, machine));
-    const ways = severedBy(permanentFault, { out, into });
-    if (ways.out || ways.into) severed.set(machine, ways);
+    const isCutOff = permanentFault === "cut off";
+    const out = isCutOff || permanentFault === "mute" || core.some((one) => stops(machine, one));
+    const into = isCutOff || permanentFault === "deaf" || core.some((one) => stops(one, machine));
+    if (out || into) severed.set(machine, { out, into });
   }
   const connected = servers.filter((machine) => !severed.has(machine));
   const links: Link[] = [];
@@ -129,24 +128,6 @@ function frozenLinks(world: World, leftOut: LeftOut): readonly Link[] {
     }
   }
   return links;
-}
-
-function severedBy(permanentFault: PermanentFault, now: Severed): Severed {
-  switch (permanentFault) {
-    case "cut off":
-      return { out: true, into: true };
-    case "mute":
-      return { ...now, out: true };
-    case "deaf":
-      return { ...now, into: true };
-    case "as it is":
-    case "down":
-    case "still":
-    case "slow disk":
-      return now;
-    default:
-      return unreachable(permanentFault);
-  }
 }
 
 /** Describes the machine's faults. */

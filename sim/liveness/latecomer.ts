@@ -7,11 +7,11 @@ import { drawsOf, isDrawn } from "../base/decisions/decisions.ts";
 import { unloggedFaults } from "../checkers/client/ended-transactions.ts";
 import type { Machine, World } from "../kernel/world.ts";
 import { cut, mend } from "../network/network.ts";
-import type { Link } from "../network/topology.ts";
 import { between, chance, pick } from "../base/random.ts";
 import { narrate, seconds } from "../base/trace/trace.ts";
 import { runUntil } from "../kernel/loop.ts";
 import { type LeftOut, leftOutOf } from "../cluster/left-out.ts";
+import { bothWays } from "../network/topology.ts";
 
 export interface Latecomer {
   readonly machine: Machine;
@@ -37,11 +37,10 @@ export function drawLatecomer(world: World, leftOut: LeftOut): Latecomer | undef
 
 /** Runs until the late server is reconnected. */
 export async function wait(world: World, { machine, lateUs }: Latecomer): Promise<void> {
-  const others = world.servers.filter((other) => other !== machine && !leftOutOf(world).has(other));
-  const links = others.flatMap(({ node }): Link[] => [
-    [node, machine.node],
-    [machine.node, node],
-  ]);
+  const others = world.servers
+    .filter((other) => other !== machine && !leftOutOf(world).has(other))
+    .map(({ node }) => node);
+  const links = bothWays([machine.node], others);
   const text = `${machine.name} stays cut off for another ${seconds(lateUs)}`;
   narrate(world.trace, world.timeUs, "phase", text);
   unloggedFaults(world).count += 1;

@@ -2,7 +2,7 @@
  * The last phase of every run: an idle cluster releases what it holds, and frees its disk space.
  */
 import type { World, Machine, StoreMachine } from "../kernel/world.ts";
-import { runUntil } from "../kernel/loop.ts";
+import { isOver, runUntil } from "../kernel/loop.ts";
 import { passed, violated } from "../checkers/verdict.ts";
 import { inventoryOf } from "../checkers/resources/inventory.ts";
 import { excessSpace, LOOSE } from "../checkers/space.ts";
@@ -26,7 +26,7 @@ export async function awaitRelease(world: World): Promise<void> {
     machine,
     items: [...inventoryOf(world, machine)],
   }));
-  while (isRunning(world)) {
+  while (!isOver(world)) {
     const leak = held.find(({ items }) => items.length > 0);
     if (leak === undefined) return passed(world, "leaks", held.length);
     if (world.timeUs >= deadlineUs) {
@@ -47,7 +47,7 @@ export async function awaitSpaceBound(world: World): Promise<void> {
   const uploading = stores.filter(({ state }) => (state?.imports.uploads.length ?? 0) > 0);
   const limitOf = (store: StoreMachine): number =>
     RECLAIM_S + (uploading.includes(store) ? UPLOAD_S : 0);
-  for (let idleS = 0; isRunning(world); idleS += RECLAIM_POLL_S) {
+  for (let idleS = 0; !isOver(world); idleS += RECLAIM_POLL_S) {
     // The live data in a corrupt table cannot be measured.
     const measured = stores.filter(
       ({ state, disk }) => state !== undefined && disk.damaged().length === 0,
@@ -81,6 +81,3 @@ const healed = <Server extends Machine>(
   unavailableOf(world).exemptions.size > 0
     ? []
     : servers.filter((server) => !leftOutOf(world).has(server));
-
-const isRunning = ({ checks, phase }: World): boolean =>
-  checks.violation === undefined && phase !== "over";

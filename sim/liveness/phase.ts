@@ -16,7 +16,7 @@ import { exemptionOf } from "./exemptions/exemption.ts";
 import { lostRanges } from "./exemptions/lost-ranges.ts";
 import type { World, Client } from "../kernel/world.ts";
 import { narrate } from "../base/trace/trace.ts";
-import { runUntil } from "../kernel/loop.ts";
+import { isOver, runUntil } from "../kernel/loop.ts";
 import { runFinalTasks } from "./final-tasks.ts";
 import { freeze } from "./freeze.ts";
 import { type Latecomer, wait } from "./latecomer.ts";
@@ -172,9 +172,6 @@ function excused(world: World, left: Iterable<Lack> = lacks(world)): boolean {
 /** Convergence failures, ignoring clients. */
 const besidesClients = (world: World): readonly Lack[] =>
   [...lacks(world)].filter(({ of }) => of.type !== "clients");
-
-const isOver = (world: World): boolean =>
-  world.checks.violation !== undefined || world.phase === "over";
 
 /** The progress of the audit. Mutable. */
 export interface Audit {

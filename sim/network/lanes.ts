@@ -4,7 +4,6 @@
  * more or less of another type or on another link changes nothing here.
  */
 import type { Decisions } from "../base/decisions/decisions.ts";
-import type { PlannedDelivery } from "../base/decisions/schedule.ts";
 import { baseOf, isDrawn } from "../base/decisions/decisions.ts";
 import { MEDIAN, quickRandom } from "../base/random.ts";
 import { clear, drawDelivery } from "./delivery.ts";
@@ -15,7 +14,6 @@ export const lanesOf = (decisions: Decisions, nameOf: (node: number) => string):
   nameOf,
   types: { message: new Map(), call: new Map(), answer: new Map() },
   random: quickRandom(),
-  planned: byLane(decisions.schedule.fates),
 });
 
 /** The type called `name`. Names are those of the protocol: looking one up makes no new text. */
@@ -57,24 +55,16 @@ export function nextDelivery(
   return delivery;
 }
 
-function byLane(deliveries: readonly PlannedDelivery[]): Map<string, Map<number, PlannedDelivery>> {
-  const lanes = new Map<string, Map<number, PlannedDelivery>>();
-  for (const delivery of deliveries) {
-    const lane = lanes.get(delivery.lane) ?? new Map<number, PlannedDelivery>();
-    lanes.set(delivery.lane, lane.set(delivery.number, delivery));
-  }
-  return lanes;
-}
-
 function laneOf(lanes: Lanes, from: number, to: number, type: MessageType): Lane {
   const { decisions, nameOf } = lanes;
   const name = `net/${nameOf(from)}>${nameOf(to)}/${type.name}`;
   decisions.decisionLog?.series.add(name);
+  const planned = decisions.schedule.fates.filter(({ lane }) => lane === name);
   return {
     name,
     base: baseOf(decisions, name),
     drawn: isDrawn(decisions, name),
-    planned: lanes.planned.get(name),
+    planned: planned.length === 0 ? undefined : new Map(planned.map((one) => [one.number, one])),
     taken: decisions.decisionLog?.wanted(name) === true,
     sent: 0,
   };

@@ -8,7 +8,7 @@ import { assert } from "../../engine/base/assert.ts";
 import { clear, freshDelivery } from "./delivery.ts";
 import { nextDelivery } from "./lanes.ts";
 import type { NetworkProfile } from "../base/decisions/schedule.ts";
-import type { Packet, Network, Lanes } from "./state.ts";
+import type { Hold, Lanes, Network, Packet } from "./state.ts";
 
 /** Calm enough for every promise about progress: what the network is in the liveness phase. */
 export const CALM: NetworkProfile = {
@@ -32,8 +32,6 @@ export const networkOf = (size: number, profile: NetworkProfile, lanes: Lanes): 
   heldUntilUs: 0,
   delivery: freshDelivery(),
   copies: [],
-  lost: 0,
-  duplicated: 0,
 });
 
 /**
@@ -46,8 +44,6 @@ export function transmit(network: Network, timeUs: number, packet: Packet): read
   const link = packet.from * network.size + packet.to;
   const delivery = nextDelivery(network, timeUs, packet, network.delivery);
   if ((network.cuts[link] as number) > 0) clear(delivery.delays);
-  if (delivery.delays.length === 0) network.lost += 1;
-  if (delivery.delays.length > 1 && !delivery.held) network.duplicated += 1;
   for (const delayUs of delivery.delays) {
     // What is held back goes by no rule of the link.
     if (delivery.held) {
@@ -107,6 +103,12 @@ export function clog(network: Network, links: readonly Link[], untilUs: number):
     const link = from * network.size + to;
     network.clogs[link] = Math.max(network.clogs[link] as number, untilUs);
   }
+}
+
+/** Returns the function that ends the hold. */
+export function addHold(network: Network, hold: Hold): () => void {
+  network.holds = [...network.holds, hold];
+  return () => void (network.holds = network.holds.filter((other) => other !== hold));
 }
 
 /** Ends every fault: no cut, clog, hold, loss or duplication is left, only `profile`. */

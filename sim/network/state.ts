@@ -35,8 +35,6 @@ export interface Network {
   /** Scratch: what becomes of the last packet, and the times at which its copies arrive. */
   readonly delivery: Delivery;
   readonly copies: number[];
-  lost: number;
-  duplicated: number;
 }
 
 /** A type of message, made once for a run. */
@@ -65,7 +63,6 @@ export interface Lanes {
   readonly nameOf: (node: number) => string;
   readonly types: Readonly<Record<Family, Map<string, MessageType>>>;
   readonly random: QuickRandom;
-  readonly planned: ReadonlyMap<string, ReadonlyMap<number, PlannedDelivery>>;
 }
 
 export interface Hold {

@@ -8,10 +8,9 @@ import { below, chance, pick, shuffled } from "../base/random.ts";
 
 export type Link = readonly [from: number, to: number];
 
-export type Shape =
-  "isolate" | "halves" | "bridge" | "ring" | "chain" | "star" | "one_way" | "deaf" | "mute";
+export type Shape = (typeof SHAPES)[number];
 
-export const SHAPES: readonly Shape[] = [
+export const SHAPES = [
   "isolate",
   "halves",
   "bridge",
@@ -21,7 +20,7 @@ export const SHAPES: readonly Shape[] = [
   "one_way",
   "deaf",
   "mute",
-];
+] as const;
 
 /** A cut, and the words for it. */
 export interface Cut {
@@ -43,15 +42,15 @@ function linksOf(shape: Shape, order: readonly number[], random: Random): Link[]
   const others = order.slice(1);
   switch (shape) {
     case "isolate":
-      return both(between([first], others));
+      return bothWays([first], others);
     case "halves": {
       const size = 1 + below(random, order.length - 1);
-      return both(between(order.slice(0, size), order.slice(size)));
+      return bothWays(order.slice(0, size), order.slice(size));
     }
     case "bridge": {
       // Two groups that see each other only through the first node.
       const size = 1 + below(random, Math.max(1, others.length - 1));
-      return both(between(others.slice(0, size), others.slice(size)));
+      return bothWays(others.slice(0, size), others.slice(size));
     }
     case "ring":
       return except(order, (i, j) => j === (i + 1) % order.length || i === (j + 1) % order.length);
@@ -82,11 +81,9 @@ export function drawLinks(nodes: readonly number[], millionths: number, random: 
 const between = (from: readonly number[], to: readonly number[]): Link[] =>
   from.flatMap((a) => to.map((b): Link => [a, b]));
 
-const both = (links: readonly Link[]): Link[] =>
-  links.flatMap(([a, b]): Link[] => [
-    [a, b],
-    [b, a],
-  ]);
+/** The links between two sets of nodes, by number or by name, in both directions. */
+export const bothWays = <T>(some: readonly T[], others: readonly T[]): (readonly [T, T])[] =>
+  some.flatMap((a) => others.flatMap((b) => [[a, b] as const, [b, a] as const]));
 
 /** All links between different places in `order` but those that stay. */
 function except(order: readonly number[], stays: (i: number, j: number) => boolean): Link[] {

@@ -3,6 +3,7 @@
  * immutable and kept by reference; other data is copied. The log can also suspend the run at an
  * event. It never affects the simulation.
  */
+import { firstOf } from "../base/collections.ts";
 import type { Clock } from "../clock/clock.ts";
 import type { DiskModel } from "../disk/model.ts";
 import type { Machine, World, WorldEvent, Breakpoint } from "../kernel/world.ts";
@@ -93,25 +94,9 @@ export const timeAt = ({ timesUs }: EventLog, event: number): number => timesUs[
 /** The server as it was after so many events; undefined before it was first looked at. */
 export function momentAt(eventLog: EventLog, node: number, event: number): Moment | undefined {
   const moments = eventLog.moments[node] ?? [];
-  let low = 0;
-  let high = moments.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((moments[middle] as Moment).event <= event) low = middle + 1;
-    else high = middle;
-  }
-  return moments[low - 1];
+  return moments[firstOf(moments.length, (at) => moments[at]!.event > event) - 1];
 }
 
 /** How many events were over at a virtual time, those of that instant included. */
-export function eventsUntil(eventLog: EventLog, timeUs: number): number {
-  const { timesUs } = eventLog;
-  let low = 0;
-  let high = timesUs.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((timesUs[middle] as number) <= timeUs) low = middle + 1;
-    else high = middle;
-  }
-  return low;
-}
+export const eventsUntil = ({ timesUs }: EventLog, timeUs: number): number =>
+  firstOf(timesUs.length, (at) => timesUs[at]! > timeUs);

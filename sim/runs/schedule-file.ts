@@ -3,16 +3,20 @@
  * Later versions replay it by the names of decisions, and omit those that no longer exist.
  */
 import { Decoder, Encoder } from "@msgpack/msgpack";
-import { type FaultEvent, eventFields } from "../faults/fault-event.ts";
 import {
-  drawnNames,
-  type PlannedDelivery,
-  type PlannedOperation,
-  type PlannedFaultEvent,
-  type Schedule,
-} from "../base/decisions/schedule.ts";
+  type Check,
+  having,
+  isCount,
+  isFlag,
+  isNumber,
+  isRecord,
+  isText,
+  listOf,
+  optional,
+} from "../base/plain-data.ts";
+import { type FaultEvent, eventFields } from "../faults/fault-event.ts";
+import { drawnNames, type Schedule } from "../base/decisions/schedule.ts";
 import { BASE_LEVEL, LATEST_LEVEL } from "../../engine/base/features.ts";
-import type { Choice } from "../base/random.ts";
 import type { FieldKind } from "../faults/definition.ts";
 
 export const SCHEDULE_VERSION = 1;
@@ -66,15 +70,9 @@ export function decodeSchedule(bytes: Uint8Array): DecodedSchedule {
   }
   const problem = problemOf(value);
   if (problem !== undefined) return { ok: false, reason: problem };
-  const {
-    scenario,
-    seed,
-    check,
-    text,
-    failedUs,
-    schedule: saved,
-  } = value as unknown as ScheduleFile;
-  const { strategy, ...schedule } = saved as Schedule & { readonly strategy?: unknown };
+  const saved = value as unknown as ScheduleFile;
+  const { scenario, seed, check, text, failedUs } = saved;
+  const { strategy, ...schedule } = saved.schedule as Schedule & { readonly strategy?: unknown };
   const faultEvents = schedule.strikes.flatMap((planned) => {
     const faultEvent = knownFaultEvent({ ...planned.strike });
     return faultEvent === undefined ? [] : [{ ...planned, strike: faultEvent }];
@@ -85,7 +83,7 @@ export function decodeSchedule(bytes: Uint8Array): DecodedSchedule {
     seed,
     check,
     text,
-    ...(isTime(failedUs) && { failedUs: Number(failedUs) }),
+    ...(isCount(failedUs) && { failedUs: Number(failedUs) }),
     schedule: { ...(isOlder ? withCurrentSettings(schedule) : schedule), strikes: faultEvents },
   };
   const leftOut = schedule.strikes.length - faultEvents.length;
@@ -102,101 +100,55 @@ function withCurrentSettings(schedule: Schedule): Schedule {
   return { ...schedule, settings: isDrawn ? settings : { productionTimers: false, ...settings } };
 }
 
+const isChoice: Check = (value) => isText(value) || isNumber(value) || isFlag(value);
+const areChoices: Check = (value) => isRecord(value) && Object.values(value).every(isChoice);
+/** A network profile is not validated further. */
+const areSettings: Check = (value) =>
+  isRecord(value) && Object.values(value).every((one) => isChoice(one) || isRecord(one));
+const isPlannedFault = having({ name: isText, atUs: isCount, lastsUs: isCount, strike: isRecord });
+const isOperation = having({
+  client: isText,
+  number: isCount,
+  atUs: isCount,
+  choices: (value) => areChoices(value ?? {}),
+  outcomes: (value) => listOf(isText)(value ?? []),
+});
+const isDelivery = having({ lane: isText, number: isCount, held: isFlag, delays: listOf(isCount) });
+
+const FIELDS: readonly (readonly [field: keyof Schedule, check: Check, problem: string])[] = [
+  ["drawn", listOf(isText), "field drawn is not a list of strings"],
+  ["settings", optional(areSettings), "field settings is malformed"],
+  ["strikes", listOf(isPlannedFault), "a fault event in field strikes is malformed"],
+  ["operations", listOf(isOperation), "an entry of field operations is malformed"],
+  ["fates", listOf(isDelivery), "a message delivery in field fates is malformed"],
+  ["safetyUs", optional(isCount), "field safetyUs is not a non-negative integer"],
+  ["byReference", optional((value) => value === true), "field byReference must be true or absent"],
+];
+
 function problemOf(value: Readonly<Record<string, unknown>>): string | undefined {
-  for (const field of ["scenario", "seed", "check", "text"]) {
-    if (typeof value[field] !== "string") return `field ${field} is not a string`;
-  }
+  const field = ["scenario", "seed", "check", "text"].find((name) => !isText(value[name]));
+  if (field !== undefined) return `field ${field} is not a string`;
   const { schedule } = value;
   if (!isRecord(schedule)) return "field schedule is missing";
-  const {
-    drawn,
-    settings,
-    strikes: faultEvents,
-    operations,
-    fates: deliveries,
-    safetyUs,
-    byReference,
-  } = schedule;
-  if (!isListOf(drawn, (name) => typeof name === "string"))
-    return "field drawn is not a list of strings";
-  if (settings !== undefined && !isRecordOf(settings, isSetting))
-    return "field settings is malformed";
-  if (!isListOf(faultEvents, isPlannedFaultEvent))
-    return "a fault event in field strikes is malformed";
-  if (!isListOf(operations, isOperation)) return "an entry of field operations is malformed";
-  if (!isListOf(deliveries, isDelivery)) return "a message delivery in field fates is malformed";
-  if (safetyUs !== undefined && !isTime(safetyUs))
-    return "field safetyUs is not a non-negative integer";
-  if (byReference !== undefined && byReference !== true)
-    return "field byReference must be true or absent";
-  return undefined;
+  return FIELDS.find(([name, check]) => !check(schedule[name]))?.[2];
 }
 
-const isPlannedFaultEvent = (value: unknown): value is PlannedFaultEvent =>
-  isRecord(value) &&
-  typeof value["name"] === "string" &&
-  isTime(value["atUs"]) &&
-  isTime(value["lastsUs"]) &&
-  isRecord(value["strike"]);
+const KINDS: Readonly<Record<FieldKind, Check>> = {
+  text: isText,
+  number: isNumber,
+  flag: isFlag,
+  list: Array.isArray,
+  any: (value) => value !== undefined,
+};
 
 /** Undefined for an unknown or malformed event. Missing flags are false. */
 function knownFaultEvent(faultEvent: Readonly<Record<string, unknown>>): FaultEvent | undefined {
   const known = eventFields(String(faultEvent["type"]));
   if (known === undefined) return undefined;
   const fields = Object.entries(known);
-  const unset = fields.filter(([, kind]) => kind === "flag").map(([field]) => [field, false]);
-  const whole = {
-    ...(Object.fromEntries(unset) as Readonly<Record<string, unknown>>),
-    ...faultEvent,
-  };
-  return fields.every(([field, kind]) => isOfKind(whole[field], kind))
-    ? (whole as unknown as FaultEvent)
-    : undefined;
+  const whole: Record<string, unknown> = {};
+  for (const [field, kind] of fields) if (kind === "flag") whole[field] = false;
+  Object.assign(whole, faultEvent);
+  const isValid = fields.every(([field, kind]) => KINDS[kind](whole[field]));
+  return isValid ? (whole as unknown as FaultEvent) : undefined;
 }
-
-function isOfKind(value: unknown, kind: FieldKind): boolean {
-  switch (kind) {
-    case "text":
-      return typeof value === "string";
-    case "number":
-      return typeof value === "number";
-    case "flag":
-      return typeof value === "boolean";
-    case "list":
-      return Array.isArray(value);
-    default:
-      return value !== undefined;
-  }
-}
-
-const isOperation = (value: unknown): value is PlannedOperation =>
-  isRecord(value) &&
-  typeof value["client"] === "string" &&
-  isTime(value["number"]) &&
-  isTime(value["atUs"]) &&
-  isRecordOf(value["choices"] ?? {}, isChoice) &&
-  isListOf(value["outcomes"] ?? [], (one) => typeof one === "string");
-
-const isChoice = (value: unknown): value is Choice =>
-  ["string", "number", "boolean"].includes(typeof value);
-
-/** A network profile is not validated further. */
-const isSetting = (value: unknown): boolean => isChoice(value) || isRecord(value);
-
-const isDelivery = (value: unknown): value is PlannedDelivery =>
-  isRecord(value) &&
-  typeof value["lane"] === "string" &&
-  isTime(value["number"]) &&
-  typeof value["held"] === "boolean" &&
-  isListOf(value["delays"], isTime);
-
-const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
-  typeof value === "object" && value !== null && !Array.isArray(value);
-
-const isRecordOf = (value: unknown, isOne: (one: unknown) => boolean): boolean =>
-  isRecord(value) && Object.values(value).every(isOne);
-
-const isListOf = (value: unknown, isOne: (one: unknown) => boolean): boolean =>
-  Array.isArray(value) && value.every(isOne);
-
-const isTime = (value: unknown): boolean => Number.isSafeInteger(value) && (value as number) >= 0;

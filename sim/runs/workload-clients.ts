@@ -1,5 +1,6 @@
 /** Creates the clients of a scenario's workloads, and runs their last steps. */
 import { seededDraws } from "../base/decisions/decisions.ts";
+import { isOver } from "../kernel/loop.ts";
 import { AUDITOR } from "../kernel/names.ts";
 import type { World } from "../kernel/world.ts";
 import type { Audit } from "../liveness/phase.ts";
@@ -19,7 +20,7 @@ export const clientCount = ({ workload }: Scenario): number =>
   WORKLOADS.reduce((sum, one) => sum + one.count(workload), 1);
 
 export function addClients(world: World, scenario: Scenario): Workloads {
-  const { clients, servers, checks } = world;
+  const { clients, servers } = world;
   const { workload } = scenario;
   const thinkUs = workload.thinkMs * 1000;
   const contextOf = (node: number, name: string, index: number): ClientContext<Workload> => ({
@@ -45,7 +46,7 @@ export function addClients(world: World, scenario: Scenario): Workloads {
     audit,
     async finish(stage) {
       for (const one of active) {
-        if (checks.violation !== undefined || world.phase === "over") return;
+        if (isOver(world)) return;
         await one[stage]?.(last, audit.client);
       }
     },

@@ -10,6 +10,7 @@ import type { TikvCall } from "../../engine/protocol/services.ts";
 import type { Replica } from "../../engine/region/replica.ts";
 import { publishedOf } from "../checkers/published/state.ts";
 import { clientState } from "../cluster/client-state.ts";
+import { contextOf } from "../cluster/replicas.ts";
 import type { World } from "../kernel/world.ts";
 import { callOf } from "./calls.ts";
 
@@ -19,13 +20,7 @@ export function readsOf(
   { region, peer, raft }: Replica,
   storedKey: Key,
 ): readonly TikvCall[] {
-  const { id: regionId, regionEpoch } = region;
-  const context = kv.Context.make({
-    regionId,
-    regionEpoch,
-    peer,
-    replicaRead: raft.role !== "leader",
-  });
+  const context = contextOf(region, peer, { replicaRead: raft.role !== "leader" });
   const key = userKeyOf(world, storedKey);
   if (key === undefined) return [];
   return clientState(world).isTransactional

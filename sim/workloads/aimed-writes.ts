@@ -10,6 +10,7 @@ import type { Replica } from "../../engine/region/replica.ts";
 import { isCopy } from "../checkers/backups.ts";
 import { publishedOf } from "../checkers/published/state.ts";
 import { clientState } from "../cluster/client-state.ts";
+import { contextOf } from "../cluster/replicas.ts";
 import type { World } from "../kernel/world.ts";
 import { userKeyOf } from "./aimed-reads.ts";
 import { callOf } from "./calls.ts";
@@ -22,7 +23,7 @@ export function writesOf(
   { region, peer }: Replica,
   storedKey: Key,
 ): readonly TikvCall[] {
-  const context = kv.Context.make({ regionId: region.id, regionEpoch: region.regionEpoch, peer });
+  const context = contextOf(region, peer);
   const beside = userKeyOf(world, storedKey);
   if (beside === undefined || isCopy(beside)) return [];
   const key = Key(`${beside}\0aimed`);

@@ -24,6 +24,8 @@ import { seededDraws } from "../base/decisions/decisions.ts";
 import { schedule } from "../kernel/event-queue.ts";
 import type { Client, Machine, Outcome, World, WorldEvent } from "../kernel/world.ts";
 import { failSimulator, isFromChecker } from "../kernel/simulator-error.ts";
+import type { Audit } from "../liveness/phase.ts";
+import type { ClientContext } from "./definition.ts";
 import { nextOperation } from "./operations.ts";
 import type { Random } from "../base/random.ts";
 import { beginCall } from "../kernel/transport.ts";
@@ -191,6 +193,28 @@ export function asyncClient(
     resolve(value);
   };
   return client;
+}
+
+/** The `client` of a workload that needs no preparation before the run starts. */
+export function asynchronous<Params>(
+  live: (context: ClientContext<Params>, ports: Ports, operate: Operate) => Promise<void>,
+): (context: ClientContext<Params>) => Client {
+  return (context) =>
+    asyncClient(context.world, context.node, context.name, (...given) => live(context, ...given));
+}
+
+/** It is done when `live` has returned. `doing` is its first step. */
+export function asyncAudit(
+  { world, node, name }: Pick<ClientContext, "world" | "node" | "name">,
+  doing: string,
+  live: (ports: Ports, audit: Audit) => Promise<void>,
+): Audit {
+  const client = asyncClient(world, node, name, async (ports) => {
+    await live(ports, audit);
+    audit.done = true;
+  });
+  const audit: Audit = { client, doing, done: false, seen: new Map() };
+  return audit;
 }
 
 /**

@@ -15,7 +15,7 @@ import type { Caller, Step } from "../specification/caller.ts";
 import { snapshot } from "../specification/client-calls.ts";
 import { batchGet, get, scan } from "../specification/reads.ts";
 import { getForUpdate, type Open, transaction, write } from "../specification/transactions.ts";
-import { asyncClient } from "./async-client.ts";
+import { asyncAudit, asyncClient } from "./async-client.ts";
 import { callerOf, counted, historyBelow } from "./callers.ts";
 import type { ClientContext, Counts, WorkloadDefinition } from "./definition.ts";
 import { clearLocks, untilItSucceeds } from "./leftovers.ts";
@@ -165,8 +165,8 @@ async function look(
 
 /** Clears the locks that are left, locks and reads every account, and commits in every region. */
 function bankAudit(context: ClientContext): Audit {
-  const { world, node, name } = context;
-  const client = asyncClient(world, node, name, async (ports) => {
+  const { world } = context;
+  return asyncAudit(context, "starts", async (ports, audit) => {
     const library = libraryOf(world, ports);
     const caller = callerOf(context, library, bankOf(world).history);
     audit.doing = "opens the bank";
@@ -182,8 +182,5 @@ function bankAudit(context: ClientContext): Audit {
     await probeRegions(world, ports, library, audit);
     await clearLocks(world, ports, library.cluster, audit);
     passed(world, "leftover locks");
-    audit.done = true;
   });
-  const audit: Audit = { client, doing: "starts", done: false, seen: new Map() };
-  return audit;
 }

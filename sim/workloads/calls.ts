@@ -5,10 +5,11 @@ import { type KeyRange, within } from "../../engine/base/range.ts";
 import { Backoff } from "../../engine/client/backoff.ts";
 import type { KeyValue } from "../../engine/client/bytes.ts";
 import { Cluster, REPEATABLE, type ResponseOf } from "../../engine/client/cluster.ts";
+import { ClientError } from "../../engine/client/errors.ts";
 import type { Ports } from "../../engine/client/ports.ts";
 import type { TxnClient } from "../../engine/client/txn-client.ts";
 import type { Context } from "../../engine/protocol/gen/kvrpcpb.ts";
-import { TIKV_SERVICE, type TikvCall } from "../../engine/protocol/services.ts";
+import { type PdCall, TIKV_SERVICE, type TikvCall } from "../../engine/protocol/services.ts";
 import { countOutcome } from "../checkers/history.ts";
 import { type CheckName, passed, violated } from "../checkers/verdict.ts";
 import { endpointsOf } from "../kernel/endpoints.ts";
@@ -48,6 +49,16 @@ export const send = <M extends Method>(
   backoff: Backoff = backoffOf(cluster),
 ): Promise<ResponseOf<M>> =>
   cluster.send<M>(backoff, key, REPEATABLE, (context) => callOf(method, context, fields));
+
+/** To the leader of PD. */
+export function askPd<M extends PdCall["method"]>(
+  cluster: Cluster,
+  method: M,
+  fields: Omit<Extract<PdCall, { readonly method: M }>["request"], "header">,
+): ReturnType<typeof cluster.placement.call<M>> {
+  const make = (header: unknown): PdCall => ({ method, request: { header, ...fields } }) as PdCall;
+  return cluster.placement.call(backoffOf(cluster), method, make);
+}
 
 /** To each region of `range` in turn. `fields` gets the region's part of the range. */
 export async function* sendToEach<M extends Method>(
@@ -100,13 +111,12 @@ export async function valuesOf(
   return values;
 }
 
-export const splitAt = (cluster: Cluster, key: Key, isRawKv: boolean = false): Promise<unknown> =>
-  send(cluster, key, "SplitRegion", { splitKeys: [key], isRawKv });
-
-export const withTikv = (ports: Ports, tikv: Ports["transport"]["tikv"]): Ports => ({
-  ...ports,
-  transport: { ...ports.transport, tikv },
-});
+export const splitAt = (
+  cluster: Cluster,
+  key: string,
+  isRawKv: boolean = false,
+): Promise<unknown> =>
+  send(cluster, key as Key, "SplitRegion", { splitKeys: [key as Key], isRawKv });
 
 /** Calls `onLost` for each attempt without an answer. It may still arrive after later calls. */
 export const notingLosses = (ports: Ports, onLost: () => void): Ports =>
@@ -124,11 +134,13 @@ export async function attempt(
   failed?: "refused" | "unknown",
 ): Promise<"ok" | "refused" | "unknown"> {
   const failure = await failureOf(operation);
-  const byReason = failure?.reason === "undetermined" ? "unknown" : "refused";
-  const outcome = failure === undefined ? "ok" : (failed ?? byReason);
+  const outcome = (failure && failed) ?? outcomeOf(failure);
   countOutcome(world, name, kind, outcome);
   return outcome;
 }
+
+export const outcomeOf = (failure: ClientError | undefined): "ok" | "refused" | "unknown" =>
+  failure === undefined ? "ok" : failure.reason === "undetermined" ? "unknown" : "refused";
 
 /** `problem` is the predicate of a sentence about the client. */
 export function expect(
@@ -140,3 +152,8 @@ export function expect(
   if (holds) passed(world, check);
   else violated(world, check, `${name} ${problem}`, { nodes: [name] });
 }
+
+export const withTikv = (ports: Ports, tikv: Ports["transport"]["tikv"]): Ports => ({
+  ...ports,
+  transport: { ...ports.transport, tikv },
+});

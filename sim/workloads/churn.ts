@@ -6,10 +6,10 @@ import { RawClient } from "../../engine/client/raw-client.ts";
 import type { TxnClient } from "../../engine/client/txn-client.ts";
 import { between, chance, pick, type Random } from "../base/random.ts";
 import { compareAll } from "../checkers/convergence.ts";
-import type { Client } from "../kernel/world.ts";
-import { asyncClient } from "./async-client.ts";
+import { isOver } from "../kernel/loop.ts";
+import { asynchronous } from "./async-client.ts";
 import { attempt, commit, expect, rawClusterOf } from "./calls.ts";
-import type { ClientContext, WorkloadDefinition } from "./definition.ts";
+import type { WorkloadDefinition } from "./definition.ts";
 import { libraryOf, PATIENCE } from "./library.ts";
 import { awaitReclamation } from "./reclamation.ts";
 import { valueBytes } from "./value.ts";
@@ -29,17 +29,9 @@ const TIMEOUT = { timeoutMs: PATIENCE.timeoutMs };
 
 export const CHURN: WorkloadDefinition<Params> = {
   count: ({ churn }) => Number(churn !== undefined),
-  client: churnClient,
-  async afterChecks({ world }, auditor) {
-    await awaitReclamation(world, auditor);
-    if (world.checks.violation === undefined && world.phase !== "over") compareAll(world);
-  },
-};
-
-/** Mostly writes in the first half of the faults, and only removes and reads afterwards. */
-function churnClient({ world, node, name, workload, safetyMs }: ClientContext<Params>): Client {
-  const [kind, growUntilUs] = [workload.churn, (safetyMs / 2) * 1000];
-  return asyncClient(world, node, name, async (ports, operate) => {
+  /** Mostly writes in the first half of the faults, and only removes and reads afterwards. */
+  client: asynchronous(async ({ world, name, workload, safetyMs }, ports, operate) => {
+    const [kind, growUntilUs] = [workload.churn, (safetyMs / 2) * 1000];
     const api =
       kind === "raw"
         ? rawApi(new RawClient(rawClusterOf(world, ports)))
@@ -68,15 +60,16 @@ function churnClient({ world, node, name, workload, safetyMs }: ClientContext<Pa
         await succeeds("get kept key", read(pick(random, kept)));
       }
     });
-  });
-}
+  }),
+  async afterChecks({ world }, auditor) {
+    await awaitReclamation(world, auditor);
+    if (!isOver(world)) compareAll(world);
+  },
+};
 
 export function rawApi(raw: RawClient): BatchApi {
   const put = (keys: readonly string[], value: Uint8Array, ttlSeconds = 0): Promise<void> =>
-    raw.batchPut(
-      keys.map((key) => [key, value] as const),
-      { ...TIMEOUT, ttlSeconds },
-    );
+    raw.batchPut(withValue(keys, value), { ...TIMEOUT, ttlSeconds });
   return {
     put,
     get: (key) => raw.get(key, TIMEOUT),
@@ -91,15 +84,10 @@ export function rawApi(raw: RawClient): BatchApi {
 }
 
 export const transactionalApi = (txn: TxnClient): BatchApi => ({
-  put: (keys, value) =>
-    commit(
-      txn,
-      keys.map((key) => [key, value]),
-    ),
-  remove: (keys) =>
-    commit(
-      txn,
-      keys.map((key) => [key, undefined]),
-    ),
+  put: (keys, value) => commit(txn, withValue(keys, value)),
+  remove: (keys) => commit(txn, withValue(keys, undefined)),
   get: async (key) => (await txn.snapshot(undefined, TIMEOUT)).get(key, TIMEOUT),
 });
+
+const withValue = <V>(keys: readonly string[], value: V): (readonly [string, V])[] =>
+  keys.map((key) => [key, value]);

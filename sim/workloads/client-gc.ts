@@ -9,9 +9,8 @@ import { collectorScopes, isServing } from "../../engine/placement/index.ts";
 import { pick } from "../base/random.ts";
 import { checkName } from "../checkers/verdict.ts";
 import { readClock } from "../clock/clock.ts";
-import type { Client } from "../kernel/world.ts";
-import { asyncClient } from "./async-client.ts";
-import { attempt, backoffOf, expect } from "./calls.ts";
+import { asynchronous } from "./async-client.ts";
+import { askPd, attempt, backoffOf, expect } from "./calls.ts";
 import type { ClientContext, Counts, WorkloadDefinition } from "./definition.ts";
 import { libraryOf } from "./library.ts";
 
@@ -25,22 +24,18 @@ type Params = Counts<"gcClients" | "collectors"> & { readonly lifeTimesMs?: read
 
 export const GC_CLIENTS: WorkloadDefinition<Params> = {
   count: ({ gcClients = 0 }) => gcClients,
-  client: gcClient,
-  features: {
-    "client GC": { enable: { gcClients: 1, collectors: 1 }, happened: CLIENT_GC },
-  },
-};
-
-function gcClient(context: ClientContext<Params>): Client {
-  const { world, node, name, workload } = context;
-  return asyncClient(world, node, name, async (ports, operate) => {
+  client: asynchronous(async (context, ports, operate) => {
+    const { world, workload } = context;
     const { cluster } = libraryOf(world, ports);
     await operate(3_000_000, async (random) => {
       const lifeTimeMs = Math.max(MIN_LIFE_TIME_MS, pick(random, workload.lifeTimesMs ?? []));
       await attempt(context, "collect as a client", collect(context, cluster, lifeTimeMs));
     });
-  });
-}
+  }),
+  features: {
+    "client GC": { enable: { gcClients: 1, collectors: 1 }, happened: CLIENT_GC },
+  },
+};
 
 async function collect(context: ClientContext, cluster: Cluster, lifeMs: number): Promise<void> {
   const { world } = context;
@@ -51,10 +46,7 @@ async function collect(context: ClientContext, cluster: Cluster, lifeMs: number)
   const wallsMs = (): number[] =>
     world.members.map(({ clock }) => readClock(clock, world.timeUs).wallMs);
   const seenMs = wallsMs();
-  await cluster.placement.call(backoffOf(cluster), "UpdateGCSafePoint", (header) => ({
-    method: "UpdateGCSafePoint",
-    request: { header, safePoint },
-  }));
+  await askPd(cluster, "UpdateGCSafePoint", { safePoint });
   // A leader of an earlier term may not know of the call, and can move no safe point either.
   const term = Math.max(...world.members.map(({ state }) => state?.raft.term ?? 0));
   if (term === 0) return;

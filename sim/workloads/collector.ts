@@ -3,12 +3,12 @@
  * or meet each other, and far more often: old versions go while others read the past.
  */
 import { collect, type CollectionPlan } from "../../engine/client/collector.ts";
-import type { Client, World } from "../kernel/world.ts";
+import type { World } from "../kernel/world.ts";
 import { seededDraws } from "../base/decisions/decisions.ts";
 import { pick } from "../base/random.ts";
 import { readClock } from "../clock/clock.ts";
-import { asyncClient } from "./async-client.ts";
 import { countOutcome } from "../checkers/history.ts";
+import { asynchronous } from "./async-client.ts";
 import { failureOf, restartingLibrary } from "./library.ts";
 import { withRefusals } from "./refused-calls.ts";
 import type { Cluster } from "../../engine/client/cluster.ts";
@@ -16,12 +16,7 @@ import { ClientError } from "../../engine/client/errors.ts";
 import { type GcWorker, runGcWorker } from "../../engine/client/gc-worker.ts";
 import { Ending } from "../../engine/client/signals.ts";
 import { runsCollector, collectorScopes } from "../../engine/placement/index.ts";
-import {
-  type ClientContext,
-  type Counts,
-  hasReached,
-  type WorkloadDefinition,
-} from "./definition.ts";
+import { type Counts, hasReached, type WorkloadDefinition } from "./definition.ts";
 
 const MAX_ROUNDS_PER_LIFE_TIME = 40;
 
@@ -30,7 +25,22 @@ type Params = Counts<"collectors"> & { readonly lifeTimesMs?: readonly number[] 
 
 export const COLLECTORS: WorkloadDefinition<Params> = {
   count: ({ collectors = 0 }) => collectors,
-  client: collectorClient,
+  client: asynchronous(async ({ world, name, workload }, ports, operate) => {
+    const random = seededDraws(world.decisions, `client/${name}`);
+    const lifeTimeMs = pick(random, workload.lifeTimesMs ?? []);
+    const plan: CollectionPlan = {
+      lifeTimeMs,
+      intervalMs: Math.max(lifeTimeMs / MAX_ROUNDS_PER_LIFE_TIME, pick(random, [100, 500, 2000])),
+      longestMs: pick(random, [1000, 60_000]),
+    };
+    const library = restartingLibrary(world, name, withRefusals(world, ports, "GC"));
+    await operate(plan.intervalMs * 1000, async (_, number) => {
+      const { cluster } = library();
+      if (number % 4 === 3) return runWorkers(world, name, cluster, plan);
+      const failure = await failureOf(collect(cluster, plan, undefined));
+      countOutcome(world, name, "collect", failure === undefined ? "ok" : "refused");
+    });
+  }),
   features: {
     GC: {
       chance: 500_000,
@@ -39,25 +49,6 @@ export const COLLECTORS: WorkloadDefinition<Params> = {
     },
   },
 };
-
-function collectorClient({ world, node, name, workload }: ClientContext<Params>): Client {
-  const random = seededDraws(world.decisions, `client/${name}`);
-  const lifeTimeMs = pick(random, workload.lifeTimesMs ?? []);
-  const plan: CollectionPlan = {
-    lifeTimeMs,
-    intervalMs: Math.max(lifeTimeMs / MAX_ROUNDS_PER_LIFE_TIME, pick(random, [100, 500, 2000])),
-    longestMs: pick(random, [1000, 60_000]),
-  };
-  return asyncClient(world, node, name, async (ports, operate) => {
-    const library = restartingLibrary(world, name, withRefusals(world, ports, "GC"));
-    await operate(plan.intervalMs * 1000, async (_, number) => {
-      const { cluster } = library();
-      if (number % 4 === 3) return runWorkers(world, name, cluster, plan);
-      const failure = await failureOf(collect(cluster, plan, undefined));
-      countOutcome(world, name, "collect", failure === undefined ? "ok" : "refused");
-    });
-  });
-}
 
 const WORKERS_MS = 2000;
 

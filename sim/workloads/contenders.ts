@@ -5,7 +5,6 @@
  * nor in a cycle of waits.
  */
 import type { Key } from "../../engine/base/bytes.ts";
-import type { ClientError } from "../../engine/client/errors.ts";
 import type { Ports } from "../../engine/client/ports.ts";
 import { Ending } from "../../engine/client/signals.ts";
 import type { Transaction } from "../../engine/client/transaction.ts";
@@ -20,8 +19,8 @@ import { clientState } from "../cluster/client-state.ts";
 import { tidbPrefix } from "../cluster/keyspaces.ts";
 import type { Client } from "../kernel/world.ts";
 import type { Audit } from "../liveness/phase.ts";
-import { asyncClient } from "./async-client.ts";
-import { expect, splitAt } from "./calls.ts";
+import { asyncAudit, asyncClient } from "./async-client.ts";
+import { expect, outcomeOf, splitAt } from "./calls.ts";
 import type { ClientContext, Counts, WorkloadDefinition } from "./definition.ts";
 import { clearLocks } from "./leftovers.ts";
 import { failureOf, libraryOf } from "./library.ts";
@@ -83,21 +82,16 @@ function contender(context: ClientContext): Client {
 }
 
 /** Waits for the clean-ups first, so that a lock which it meets was left behind. */
-export function lockAudit({ world, node, name }: ClientContext): Audit {
-  const client = asyncClient(world, node, name, async (ports) => {
+export function lockAudit(context: ClientContext): Audit {
+  const { world } = context;
+  return asyncAudit(context, "waits for clean-ups", async (ports, audit) => {
     await ports.clock.sleep(GRACE_US / 1000, undefined);
     const library = libraryOf(world, ports);
     await clearLocks(world, ports, library.cluster, audit);
     await probeRegions(world, ports, library, audit);
     await clearLocks(world, ports, library.cluster, audit);
-    audit.done = true;
   });
-  const audit: Audit = { client, doing: "waits for clean-ups", done: false, seen: new Map() };
-  return audit;
 }
-
-const outcomeOf = (failure: ClientError | undefined): "ok" | "refused" | "unknown" =>
-  failure === undefined ? "ok" : failure.reason === "undetermined" ? "unknown" : "refused";
 
 function stepOf(random: Random, { clock }: Ports, key: Key): (t: Transaction) => Promise<unknown> {
   const [step, pauseMs] = [pick(random, STEPS), below(random, 30)];

@@ -1,15 +1,12 @@
 /** Backs up and restores the specification's keys. A backup enters the history as a read. */
 import { Key, keyFromBytes, prefixEnd } from "../../engine/base/bytes.ts";
 import type { KeyRange } from "../../engine/base/range.ts";
-import { Backoff } from "../../engine/client/backoff.ts";
 import { takeBackup } from "../../engine/client/backup/backup.ts";
 import { type Chain, openChain, readChain } from "../../engine/client/backup/chain.ts";
 import { followBackup } from "../../engine/client/backup/follow.ts";
 import { chainAt, logExtent } from "../../engine/client/backup/point-in-time.ts";
 import type { Run } from "../../engine/client/backup/ports.ts";
 import { restoreBackup } from "../../engine/client/backup/restore.ts";
-import { type Cluster, REPEATABLE } from "../../engine/client/cluster.ts";
-import { SplitRegionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { pick, type Random } from "../base/random.ts";
 import { RESTORED_PREFIX } from "../checkers/backups.ts";
 import type { World } from "../kernel/world.ts";
@@ -37,14 +34,6 @@ const RANGE: KeyRange = { start: Key(`${ROOT}a/`), end: prefixEnd(Key(`${ROOT}c/
 
 export const runOf = ({ world, cluster }: User, volume: Volume, random: Random): Run =>
   simulatedRun(world, cluster.ports, volume, random, GC_TTL_SECONDS, "none");
-
-export function splitAt(cluster: Cluster, key: string, isRawKv: boolean = false): Promise<unknown> {
-  const backoff = new Backoff(cluster.ports, PATIENCE.timeoutMs, undefined);
-  return cluster.send(backoff, Key(key), REPEATABLE, (context) => ({
-    method: "SplitRegion",
-    request: SplitRegionRequest.make({ context, splitKeys: [Key(key)], isRawKv }),
-  }));
-}
 
 const put = ({ caller }: User, random: Random): Promise<void> =>
   writeAlone(caller, pick(random, KEYS), pick(random, [1, 300]), {

@@ -9,10 +9,9 @@ import { Op } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { seededDraws } from "../base/decisions/decisions.ts";
 import { chance, pick, pickWeighted, type Random } from "../base/random.ts";
 import { tidbPrefix } from "../cluster/keyspaces.ts";
-import type { Client } from "../kernel/world.ts";
-import { asyncClient } from "./async-client.ts";
+import { asynchronous } from "./async-client.ts";
 import { attempt, type Caller, commit, expect, send, valuesOf } from "./calls.ts";
-import type { ClientContext, Counts, WorkloadDefinition } from "./definition.ts";
+import type { Counts, WorkloadDefinition } from "./definition.ts";
 import { holdGc } from "./gc-hold.ts";
 import { failureOf, libraryOf, type Mix, mixOf, modeOf, PATIENCE, readerOf } from "./library.ts";
 
@@ -22,7 +21,37 @@ const MAX_TS = 2n ** 64n - 1n;
 
 export const RARE_READS: WorkloadDefinition<Counts<"rareReaders">> = {
   count: ({ rareReaders = 0 }) => rareReaders,
-  client: rareReadClient,
+  /**
+   * Reads its own writes by requests that other workloads seldom send. Each must show the last
+   * acknowledged transaction or a later one.
+   */
+  client: asynchronous(async (context, ports, operate) => {
+    const { world } = context;
+    const { cluster, txn } = libraryOf(world, ports);
+    const counters = new Counters(context, txn);
+    const reads = [
+      ["latest get", (random: Random) => getLatest(cluster, pick(random, counters.keys))],
+      ["MVCC get", (random: Random) => getRecords(cluster, pick(random, counters.keys))],
+      ["paged scan", (random: Random) => counters.scan(random)],
+    ] as const;
+    await operate(THINK_US, async (random) => {
+      await attempt(context, "overwrite", counters.write(random), "unknown");
+      const [what, read] = pick(random, reads);
+      const judge = (found: readonly number[]): void => {
+        const { acknowledged, attempted } = counters;
+        const holds = found.every(
+          (one) => one === found[0] && one >= acknowledged && one <= attempted,
+        );
+        expect(
+          context,
+          "committed reads",
+          holds,
+          `finds ${found.join()} by a ${what}, after ${acknowledged} was acknowledged`,
+        );
+      };
+      await attempt(context, `rare read: ${what}`, read(random).then(judge), "refused");
+    });
+  }),
   features: {
     "rare reads": { enable: { rareReaders: 1 }, happened: /^rare read: (latest|MVCC) get$/ },
   },
@@ -30,7 +59,39 @@ export const RARE_READS: WorkloadDefinition<Counts<"rareReaders">> = {
 
 export const GC_BARRIERS: WorkloadDefinition<Counts<"barrierHolders" | "collectors">> = {
   count: ({ barrierHolders = 0 }) => barrierHolders,
-  client: barrierClient,
+  /** A snapshot behind a GC barrier must stay readable until the barrier moves. */
+  client: asynchronous(async (context, ports, operate) => {
+    const { world, name } = context;
+    const { cluster, txn } = libraryOf(world, ports);
+    const counters = new Counters(context, txn);
+    let held: Timestamp | undefined;
+    const moveBarrier = async (random: Random): Promise<void> => {
+      held = undefined;
+      const at = await txn.timestamp(PATIENCE);
+      await holdGc(world, cluster, name, at);
+      await counters.scan(random, at);
+      held = at;
+    };
+    const readAgain = async (random: Random): Promise<void> => {
+      const failure = await failureOf(counters.scan(random, held));
+      expect(
+        context,
+        "safe points",
+        failure?.reason !== "expired",
+        `finds that GC has passed its barrier ${held}`,
+      );
+      if (failure !== undefined) throw failure;
+    };
+    const kinds: readonly (readonly [number, readonly [string, typeof readAgain]])[] = [
+      [1, ["set barrier", moveBarrier]],
+      [4, ["overwrite", (random) => counters.write(random)]],
+      [4, ["read at a barrier", readAgain]],
+    ];
+    await operate(THINK_US, async (random) => {
+      const [kind, run] = held === undefined ? kinds[0]![1] : pickWeighted(random, kinds);
+      await attempt(context, kind, run(random), "unknown");
+    });
+  }),
   features: {
     "GC barriers": {
       enable: { barrierHolders: 1, collectors: 1 },
@@ -73,40 +134,6 @@ class Counters {
 
 const numberIn = (value: Uint8Array): number => Number(keyFromBytes(value));
 
-/**
- * Reads its own writes by requests that other workloads seldom send. Each must show the last
- * acknowledged transaction or a later one.
- */
-function rareReadClient(context: ClientContext): Client {
-  const { world, node, name } = context;
-  return asyncClient(world, node, name, async (ports, operate) => {
-    const { cluster, txn } = libraryOf(world, ports);
-    const counters = new Counters(context, txn);
-    const reads = [
-      ["latest get", (random: Random) => getLatest(cluster, pick(random, counters.keys))],
-      ["MVCC get", (random: Random) => getRecords(cluster, pick(random, counters.keys))],
-      ["paged scan", (random: Random) => counters.scan(random)],
-    ] as const;
-    await operate(THINK_US, async (random) => {
-      await attempt(context, "overwrite", counters.write(random), "unknown");
-      const [what, read] = pick(random, reads);
-      const judge = (found: readonly number[]): void => {
-        const { acknowledged, attempted } = counters;
-        const holds = found.every(
-          (one) => one === found[0] && one >= acknowledged && one <= attempted,
-        );
-        expect(
-          context,
-          "committed reads",
-          holds,
-          `finds ${found.join()} by a ${what}, after ${acknowledged} was acknowledged`,
-        );
-      };
-      await attempt(context, `rare read: ${what}`, read(random).then(judge), "refused");
-    });
-  });
-}
-
 async function getLatest(cluster: Cluster, key: Key): Promise<number[]> {
   const { error, value } = await send(cluster, key, "KvGet", { key, version: MAX_TS });
   if (error !== undefined) throw keyFailure(error);
@@ -121,40 +148,4 @@ async function getRecords(cluster: Cluster, key: Key): Promise<number[]> {
   // The value of a protected rollback is a marker.
   const puts = records.filter(({ type }) => type === Op.Put);
   return [Math.max(0, ...puts.map(({ shortValue }) => numberIn(shortValue)))];
-}
-
-/** A snapshot behind a GC barrier must stay readable until the barrier moves. */
-function barrierClient(context: ClientContext): Client {
-  const { world, node, name } = context;
-  return asyncClient(world, node, name, async (ports, operate) => {
-    const { cluster, txn } = libraryOf(world, ports);
-    const counters = new Counters(context, txn);
-    let held: Timestamp | undefined;
-    const moveBarrier = async (random: Random): Promise<void> => {
-      held = undefined;
-      const at = await txn.timestamp(PATIENCE);
-      await holdGc(world, cluster, name, at);
-      await counters.scan(random, at);
-      held = at;
-    };
-    const readAgain = async (random: Random): Promise<void> => {
-      const failure = await failureOf(counters.scan(random, held));
-      expect(
-        context,
-        "safe points",
-        failure?.reason !== "expired",
-        `finds that GC has passed its barrier ${held}`,
-      );
-      if (failure !== undefined) throw failure;
-    };
-    const kinds: readonly (readonly [number, readonly [string, typeof readAgain]])[] = [
-      [1, ["set barrier", moveBarrier]],
-      [4, ["overwrite", (random) => counters.write(random)]],
-      [4, ["read at a barrier", readAgain]],
-    ];
-    await operate(THINK_US, async (random) => {
-      const [kind, run] = held === undefined ? kinds[0]![1] : pickWeighted(random, kinds);
-      await attempt(context, kind, run(random), "unknown");
-    });
-  });
 }

@@ -2,17 +2,13 @@
 import type { Key } from "../../engine/base/bytes.ts";
 import { encodeMemcomparable } from "../../engine/base/memcomparable.ts";
 import { within } from "../../engine/base/range.ts";
-import { Backoff } from "../../engine/client/backoff.ts";
-import type { Cluster } from "../../engine/client/cluster.ts";
 import { clearLocks } from "../../engine/client/collector.ts";
 import { ClientError } from "../../engine/client/errors.ts";
 import type { Ports } from "../../engine/client/ports.ts";
-import {
-  FlashbackToVersionRequest,
-  PrepareFlashbackToVersionRequest,
-} from "../../engine/protocol/gen/kvrpcpb.ts";
+import { FlashbackToVersionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { tidbPrefix } from "../cluster/keyspaces.ts";
 import type { World } from "../kernel/world.ts";
+import { backoffOf, callOf } from "./calls.ts";
 import { failureOf, type Library, PATIENCE } from "./library.ts";
 
 const REPEATABLE = { timeoutMs: PATIENCE.timeoutMs, repeatable: true } as const;
@@ -44,11 +40,10 @@ async function untilDone({ ports }: Caller, attempt: () => Promise<void>): Promi
  * As in TiKV, a flashback also rolls back the leftover locks of committed transactions, so resolve
  * them first. Reads may have bypassed them.
  */
-export async function commitRest({ world, name, ports, cluster, txn }: Caller): Promise<void> {
-  const step = (): Backoff => new Backoff(ports, PATIENCE.timeoutMs, undefined);
+export async function commitRest({ world, name, cluster, txn }: Caller): Promise<void> {
   const { start, end } = flashbackRange(world, name);
   const places = { start: encodeMemcomparable(start), end: encodeMemcomparable(end) };
-  await clearLocks(cluster, await txn.timestamp(PATIENCE), step, places);
+  await clearLocks(cluster, await txn.timestamp(PATIENCE), () => backoffOf(cluster), places);
 }
 
 /**
@@ -57,8 +52,14 @@ export async function commitRest({ world, name, ports, cluster, txn }: Caller): 
  */
 async function flashBack(caller: Caller, version: bigint): Promise<void> {
   const startTs = await insist(caller, () => caller.txn.timestamp(PATIENCE));
-  await insist(caller, () => prepare(caller, startTs, version));
-  await insist(caller, () => finish(caller, startTs, version));
+  await insist(caller, () =>
+    everywhere(caller, "KvPrepareFlashbackToVersion", { startTs, version }),
+  );
+  await insist(caller, async () => {
+    // A new timestamp per attempt, since a calculated commit_ts may have intervened.
+    const commitTs = await caller.txn.timestamp(PATIENCE);
+    await everywhere(caller, "KvFlashbackToVersion", { startTs, commitTs, version });
+  });
 }
 
 /** Retries until success or rejection. */
@@ -73,56 +74,22 @@ async function insist<T>({ ports }: Caller, attempt: () => Promise<T>): Promise<
   }
 }
 
-function prepare(caller: Caller, startTs: bigint, version: bigint): Promise<void> {
-  return everywhere(caller, async (backoff, located, startKey, endKey) => {
-    const sent = await caller.cluster.sendTo(backoff, located, REPEATABLE, (context) => ({
-      method: "KvPrepareFlashbackToVersion",
-      request: PrepareFlashbackToVersionRequest.make({
-        context,
-        startKey,
-        endKey,
-        startTs,
-        version,
-      }),
-    }));
-    return sent.type === "moved" ? undefined : sent.response.error;
-  });
-}
-
-/** Uses a new timestamp per attempt, since a calculated commit_ts may have intervened. */
-async function finish(caller: Caller, startTs: bigint, version: bigint): Promise<void> {
-  const commitTs = await caller.txn.timestamp(PATIENCE);
-  await everywhere(caller, async (backoff, located, startKey, endKey) => {
-    const sent = await caller.cluster.sendTo(backoff, located, REPEATABLE, (context) => ({
-      method: "KvFlashbackToVersion",
-      request: FlashbackToVersionRequest.make({
-        context,
-        startKey,
-        endKey,
-        startTs,
-        commitTs,
-        version,
-      }),
-    }));
-    return sent.type === "moved" ? undefined : sent.response.error;
-  });
-}
-
-type Located = Parameters<Cluster["sendTo"]>[1];
-
-/** Runs in each region of the range. Undefined means reload the region; a string is a rejection. */
+/** Sends one phase to each region of the range. */
 async function everywhere(
-  { world, name, ports, cluster }: Caller,
-  act: (backoff: Backoff, at: Located, start: Key, end: Key) => Promise<string | undefined>,
+  { world, name, cluster }: Caller,
+  method: "KvPrepareFlashbackToVersion" | "KvFlashbackToVersion",
+  fields: Partial<FlashbackToVersionRequest>,
 ): Promise<void> {
   const { start, end } = flashbackRange(world, name);
-  const backoff = new Backoff(ports, PATIENCE.timeoutMs, undefined);
+  const backoff = backoffOf(cluster);
   for (let from = start; from < end;) {
     const located = await cluster.locate(backoff, from);
     const part = within({ start: from, end }, located);
-    const problem = await act(backoff, located, part.start, part.end);
-    if (problem === undefined) continue;
-    if (problem !== "") throw new ClientError("refused", problem);
+    const sent = await cluster.sendTo<typeof method>(backoff, located, REPEATABLE, (context) =>
+      callOf(method, context, { ...fields, startKey: part.start, endKey: part.end }),
+    );
+    if (sent.type === "moved") continue;
+    if (sent.response.error !== "") throw new ClientError("refused", sent.response.error);
     from = part.end;
   }
 }

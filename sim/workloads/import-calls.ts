@@ -6,10 +6,11 @@ import {
   type KvPair,
   SSTMeta,
   type WriteBatch,
+  type WriteRequest,
 } from "../../engine/protocol/gen/import_sstpb.ts";
-import { Context } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { Peer } from "../../engine/protocol/gen/metapb.ts";
 import type { ImportCall, ImportReply } from "../../engine/protocol/services.ts";
+import { contextOf } from "../cluster/replicas.ts";
 import { schedule } from "../kernel/event-queue.ts";
 import type { World } from "../kernel/world.ts";
 import { openStream } from "../kernel/streams.ts";
@@ -35,13 +36,12 @@ export class ImportCalls {
   ): Promise<readonly SSTMeta[]> {
     const uuid = Key(`${this.#node}/${(this.#uploads += 1)}`.padEnd(16));
     const meta = SSTMeta.make({ uuid, regionId: region.id, regionEpoch: region.regionEpoch });
-    const first: ImportCall = {
+    const write = (chunk: WriteRequest["chunk"]): ImportCall => ({
       method: "Write",
-      request: { chunk: { case: "meta", value: meta } },
-    };
-    const rest = batches.map((value): ImportCall => {
-      return { method: "Write", request: { chunk: { case: "batch", value } } };
+      request: { chunk },
     });
+    const first = write({ case: "meta", value: meta });
+    const rest = batches.map((value) => write({ case: "batch", value }));
     for (const other of region.peers) if (other.id !== peer.id) void this.#call(other, first, rest);
     const reply = (await this.#call(peer, first, rest))?.[0];
     return reply?.method === "Write" ? reply.response.metas : [];
@@ -49,7 +49,7 @@ export class ImportCalls {
 
   /** True if the store has acknowledged the ingestion. */
   async ingest(target: Target, ssts: readonly SSTMeta[]): Promise<boolean> {
-    const request = { context: contextOf(target), ssts };
+    const request = { context: contextOf(target.region, target.peer), ssts };
     const reply = (await this.#call(target.peer, { method: "MultiIngest", request }))?.[0];
     return reply?.method === "MultiIngest" && reply.response.error === undefined;
   }
@@ -59,7 +59,10 @@ export class ImportCalls {
     target: Target,
     fields: Partial<DuplicateDetectRequest>,
   ): Promise<readonly KvPair[] | undefined> {
-    const request = DuplicateDetectRequest.make({ ...fields, context: contextOf(target) });
+    const request = DuplicateDetectRequest.make({
+      ...fields,
+      context: contextOf(target.region, target.peer),
+    });
     const replies = await this.#call(target.peer, { method: "DuplicateDetect", request });
     const responses = replies?.flatMap((one) =>
       one.method === "DuplicateDetect" ? one.response : [],
@@ -103,6 +106,3 @@ export class ImportCalls {
     });
   }
 }
-
-const contextOf = ({ region, peer }: Target): Context =>
-  Context.make({ regionId: region.id, regionEpoch: region.regionEpoch, peer });

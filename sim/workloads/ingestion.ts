@@ -11,10 +11,10 @@ import { noteIngestion, transactionAuthors } from "../checkers/authors.ts";
 import { countOutcome } from "../checkers/history.ts";
 import { passed, violated } from "../checkers/verdict.ts";
 import { tidbPrefix } from "../cluster/keyspaces.ts";
-import type { Client, World } from "../kernel/world.ts";
-import { asyncClient } from "./async-client.ts";
+import type { World } from "../kernel/world.ts";
+import { asynchronous } from "./async-client.ts";
 import { backoffOf, splitAt } from "./calls.ts";
-import type { ClientContext, Counts, WorkloadDefinition } from "./definition.ts";
+import type { Counts, WorkloadDefinition } from "./definition.ts";
 import { holdGc } from "./gc-hold.ts";
 import { ImportCalls, type Target } from "./import-calls.ts";
 import { failureOf, type Library, libraryOf, PATIENCE } from "./library.ts";
@@ -41,7 +41,18 @@ const MIN_THINK_US = 150_000;
 
 export const INGESTION: WorkloadDefinition<Counts<"importers" | "collectors">> = {
   count: ({ importers = 0 }) => importers,
-  client: ingestionClient,
+  client: asynchronous(async (context, ports, operate) => {
+    const { world, node, name, thinkUs, workload } = context;
+    const hasGc = Boolean(workload.collectors);
+    const importer = new Importer(world, node, name, libraryOf(world, ports), hasGc);
+    await operate(Math.max(thinkUs, MIN_THINK_US), async (random) => {
+      const drawn = pickNamed<(typeof KINDS)[number][1]>(random, "kind", KINDS, (kind) => kind);
+      const kind = importer.pending === undefined ? drawn : "ingest";
+      const failure = await failureOf(importer[kind](random));
+      const isDone = failure === undefined && importer.pending === undefined;
+      countOutcome(world, name, `ingestion: ${kind}`, isDone ? "ok" : "unknown");
+    });
+  }),
   features: {
     ingestion: {
       chance: 500_000,
@@ -54,21 +65,6 @@ export const INGESTION: WorkloadDefinition<Counts<"importers" | "collectors">> =
     },
   },
 };
-
-function ingestionClient(context: ClientContext<Counts<"collectors">>): Client {
-  const { world, node, name, thinkUs, workload } = context;
-  const hasGc = Boolean(workload.collectors);
-  return asyncClient(world, node, name, async (ports, operate) => {
-    const importer = new Importer(world, node, name, libraryOf(world, ports), hasGc);
-    await operate(Math.max(thinkUs, MIN_THINK_US), async (random) => {
-      const drawn = pickNamed<(typeof KINDS)[number][1]>(random, "kind", KINDS, (kind) => kind);
-      const kind = importer.pending === undefined ? drawn : "ingest";
-      const failure = await failureOf(importer[kind](random));
-      const isDone = failure === undefined && importer.pending === undefined;
-      countOutcome(world, name, `ingestion: ${kind}`, isDone ? "ok" : "unknown");
-    });
-  });
-}
 
 class Importer {
   /** The pairs of the current ingestion that are not acknowledged. */

@@ -5,10 +5,9 @@
 import type { Key } from "../../engine/base/bytes.ts";
 import { composeTimestamp, physicalOf } from "../../engine/base/timestamp.ts";
 import { RawClient } from "../../engine/client/raw-client.ts";
-import type { Client } from "../kernel/world.ts";
-import { asyncClient } from "./async-client.ts";
+import { asynchronous } from "./async-client.ts";
 import { attempt, backoffOf, rawClusterOf, send } from "./calls.ts";
-import type { ClientContext, WorkloadDefinition } from "./definition.ts";
+import type { WorkloadDefinition } from "./definition.ts";
 import { PATIENCE } from "./library.ts";
 import { valueBytes } from "./value.ts";
 
@@ -20,12 +19,8 @@ const THINK_US = 500_000;
 
 export const LIMITS: WorkloadDefinition<{ readonly limits?: boolean }> = {
   count: ({ limits = false }) => Number(limits),
-  client: limitsClient,
-};
-
-function limitsClient(context: ClientContext): Client {
-  const { world, node, name } = context;
-  return asyncClient(world, node, name, async (ports, operate) => {
+  client: asynchronous(async (context, ports, operate) => {
+    const { world } = context;
     const cluster = rawClusterOf(world, ports);
     const value = valueBytes(1, VALUE_BYTES);
     const pairs = Array.from({ length: VALUES }, (_, i) => [`large/${i}`, value] as const);
@@ -47,5 +42,5 @@ function limitsClient(context: ClientContext): Client {
       );
       await attempt(context, "set a future safe point", advance(), "refused");
     });
-  });
-}
+  }),
+};

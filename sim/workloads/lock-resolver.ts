@@ -9,10 +9,9 @@ import { keyFailure } from "../../engine/client/key-errors.ts";
 import { Action, type LockInfo, TxnInfo } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { seededDraws } from "../base/decisions/decisions.ts";
 import { pick } from "../base/random.ts";
-import type { Client } from "../kernel/world.ts";
-import { asyncClient } from "./async-client.ts";
+import { asynchronous } from "./async-client.ts";
 import { ALL_KEYS, attempt, backoffOf, send, sendToEach } from "./calls.ts";
-import type { ClientContext, Counts, WorkloadDefinition } from "./definition.ts";
+import type { Counts, WorkloadDefinition } from "./definition.ts";
 import { locksOf } from "./leftovers.ts";
 import { libraryOf } from "./library.ts";
 
@@ -21,23 +20,15 @@ const EVERY_MS = [300, 2000, 10_000];
 
 export const LOCK_RESOLVERS: WorkloadDefinition<Counts<"lockResolvers">> = {
   count: ({ lockResolvers = 0 }) => lockResolvers,
-  client: lockResolverClient,
-};
-
-function lockResolverClient({ world, node, name }: ClientContext): Client {
-  const everyMs = pick(seededDraws(world.decisions, `client/${name}`), EVERY_MS);
-  return asyncClient(world, node, name, async (ports, operate) => {
+  client: asynchronous(async ({ world, name }, ports, operate) => {
+    const everyMs = pick(seededDraws(world.decisions, `client/${name}`), EVERY_MS);
     const { cluster } = libraryOf(world, ports);
     await operate(everyMs * 1000, async () => {
-      await attempt(
-        { world, name },
-        "sweep locks",
-        sweepLocks(cluster, backoffOf(cluster)),
-        "refused",
-      );
+      const sweeping = sweepLocks(cluster, backoffOf(cluster));
+      await attempt({ world, name }, "sweep locks", sweeping, "refused");
     });
-  });
-}
+  }),
+};
 
 async function sweepLocks(cluster: Cluster, backoff: Backoff): Promise<void> {
   const locks = await locksOf(cluster, backoff);

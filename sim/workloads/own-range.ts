@@ -1,14 +1,12 @@
 /** A range that one caller changes, reads, flashes back, imports into and backs up. */
 import { Key, keyToBytes } from "../../engine/base/bytes.ts";
 import type { KeyRange } from "../../engine/base/range.ts";
-import { Backoff } from "../../engine/client/backoff.ts";
 import { takeBackup } from "../../engine/client/backup/backup.ts";
 import { openChain } from "../../engine/client/backup/chain.ts";
 import { GcBarrier } from "../../engine/client/backup/pd-calls.ts";
 import type { Directory } from "../../engine/client/backup/ports.ts";
-import { REPEATABLE } from "../../engine/client/cluster.ts";
 import { ClientError } from "../../engine/client/errors.ts";
-import { ImportRequest, Mutation } from "../../engine/protocol/gen/kvrpcpb.ts";
+import { Mutation } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { decide, pickKey } from "../base/decisions/choices.ts";
 import { chance, pick, type Random } from "../base/random.ts";
 import { selectionOf } from "../specification/arguments.ts";
@@ -18,7 +16,8 @@ import { scan } from "../specification/reads.ts";
 import { newClaim } from "../specification/rivals.ts";
 import { attemptOf, ended, type Open, transaction, write } from "../specification/transactions.ts";
 import { crcDigest, Volume } from "./backup/directory.ts";
-import { readBackup, runOf, splitAt, type User } from "./copies.ts";
+import { send, splitAt } from "./calls.ts";
+import { readBackup, runOf, type User } from "./copies.ts";
 import type { Counts } from "./definition.ts";
 import { commitRest, flashbackRange, flashBackTo } from "./flashback.ts";
 import { holdGc } from "./gc-hold.ts";
@@ -102,13 +101,9 @@ export class OwnRange {
     attempt.writes.set(key, { value, expires: false, isOptional: false });
     const commitVersion = (attempt.commitTs = await timestamp(caller, PATIENCE));
     const mutations = [Mutation.make({ key, value: keyToBytes(value) })];
-    const backoff = new Backoff(ports, PATIENCE.timeoutMs, undefined);
     let failure: ClientError | undefined = new ClientError("undetermined", "an import has failed");
     try {
-      const { error } = await cluster.send(backoff, key, REPEATABLE, (context) => ({
-        method: "KvImport",
-        request: ImportRequest.make({ mutations, commitVersion, context }),
-      }));
+      const { error } = await send(cluster, key, "KvImport", { mutations, commitVersion });
       if (error !== "") throw failure;
       failure = undefined;
     } finally {

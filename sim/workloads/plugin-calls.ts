@@ -6,7 +6,6 @@ import { inRange, Key, keyFromBytes } from "../../engine/base/bytes.ts";
 import { Cluster } from "../../engine/client/cluster.ts";
 import { RawClient } from "../../engine/client/raw-client.ts";
 import type { LoadedPlugin, PluginCall } from "../../engine/plugin/types.ts";
-import { passed, violated } from "../checkers/verdict.ts";
 import { pickNamed } from "../base/decisions/choices.ts";
 import type { Client } from "../kernel/world.ts";
 import { between, pick, type Random, sample } from "../base/random.ts";
@@ -15,9 +14,9 @@ import { describe, UNSEEN_PARTS } from "../specification/caller.ts";
 import { constant } from "../specification/fast-check.ts";
 import { History } from "../specification/history.ts";
 import { callerOf } from "./callers.ts";
-import { splitAt } from "./copies.ts";
 import { asyncClient } from "./async-client.ts";
 import { countOutcome } from "../checkers/history.ts";
+import { expect, splitAt } from "./calls.ts";
 import { failureOf, libraryOf, PATIENCE } from "./library.ts";
 import { valueBytes, valueId } from "./value.ts";
 import { installPlugins } from "../kernel/machines/plugins.ts";
@@ -99,12 +98,13 @@ function pluginClient(context: ClientContext): Client {
     const counters = new Map<string, number>();
     let generation = 0;
 
-    const expect = (what: string, found: string, expected: string): void => {
-      if (found === expected) return passed(world, "plugins");
-      violated(world, "plugins", `${name}: ${what} "${found}", not "${expected}"`, {
-        nodes: [name],
-      });
-    };
+    const compare = (what: string, found: string, expected: string): void =>
+      expect(
+        context,
+        "plugins",
+        found === expected,
+        `finds that ${what} "${found}", not "${expected}"`,
+      );
 
     const call = async (kind: Kind, keys: readonly string[], random: Random): Promise<string> => {
       const drawn = generate(OPTIONS, () => random.int32());
@@ -115,12 +115,12 @@ function pluginClient(context: ClientContext): Client {
       let [covered, text] = [RANGE.start, ""];
       await caller.call(describe("raw.coprocessor", options), options, rule, async (given) => {
         for await (const { start, end, data } of raw.coprocessor("counters", given)) {
-          expect("a result starts at", keyFromBytes(start), covered);
+          compare("a result starts at", keyFromBytes(start), covered);
           covered = keyFromBytes(end);
           text += keyFromBytes(data);
         }
       });
-      expect("the results end at", covered, RANGE.end);
+      compare("the results end at", covered, RANGE.end);
       return text;
     };
 
@@ -130,11 +130,11 @@ function pluginClient(context: ClientContext): Client {
         await splitAt(cluster, pick(random, SLOTS), true);
       } else if (kind === "throw") {
         const failure = await failureOf(call(kind, [], random));
-        expect("a call that throws", failure === undefined ? "succeeds" : "fails", "fails");
+        compare("a call that throws", failure === undefined ? "succeeds" : "fails", "fails");
       } else if (kind === "list") {
         const live = keys.filter((key) => counters.has(key));
         const expected = live.map((key) => `${key}=${counters.get(key)} `).join("");
-        expect("the plugin lists", await call(kind, keys, random), expected);
+        compare("the plugin lists", await call(kind, keys, random), expected);
       } else {
         const some = sample(random, keys, between(random, 1, keys.length));
         await call(kind, some, random).catch((error: unknown) => {

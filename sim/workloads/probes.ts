@@ -7,13 +7,13 @@ import { encodeMemcomparable } from "../../engine/base/memcomparable.ts";
 import type { Timestamp } from "../../engine/base/timestamp.ts";
 import type { Cluster } from "../../engine/client/cluster.ts";
 import type { Ports } from "../../engine/client/ports.ts";
-import { Context, GetRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { Peer, Region } from "../../engine/protocol/gen/metapb.ts";
 import { passed } from "../checkers/verdict.ts";
 import { leftOutOf } from "../cluster/left-out.ts";
+import { contextOf } from "../cluster/replicas.ts";
 import type { World } from "../kernel/world.ts";
 import type { Audit } from "../liveness/phase.ts";
-import { backoffOf, commit } from "./calls.ts";
+import { backoffOf, callOf, commit } from "./calls.ts";
 import { untilItSucceeds, untilItWorks } from "./leftovers.ts";
 import { type Library, PATIENCE } from "./library.ts";
 
@@ -77,7 +77,7 @@ async function readEverywhere(
     if (route === undefined) return false;
     for (const peer of route.region.peers) {
       if (!isThere(peer)) continue;
-      const problem = await readStale(ports, cluster, route.region, peer, probe);
+      const problem = await readStale(cluster, route.region, peer, probe);
       if (problem === undefined) continue;
       audit.doing = `waits for peer ${peer.id} of region ${route.region.id}: ${problem}`;
       return false;
@@ -88,23 +88,18 @@ async function readEverywhere(
 
 /** Asks one replica; gives what was in the way, in words. */
 async function readStale(
-  ports: Ports,
   cluster: Cluster,
-  { id: regionId, regionEpoch }: Region,
+  region: Region,
   peer: Peer,
   { key, version }: Probe,
 ): Promise<string | undefined> {
   const [{ placement }, backoff] = [cluster, backoffOf(cluster)];
   const clusterId = await placement.clusterId(backoff);
   const store = await placement.store(backoff, peer.storeId);
-  const context = Context.make({ regionId, regionEpoch, peer, clusterId, staleRead: true });
-  const request = GetRequest.make({ context, key, version });
-  const { timeoutMs } = PATIENCE;
-  const call = { method: "KvGet", request } as const;
-  const answer = await ports.transport.tikv(store?.address ?? "", call, {
-    timeoutMs,
-    signal: undefined,
-  });
+  const context = contextOf(region, peer, { clusterId, staleRead: true });
+  const call = callOf("KvGet", context, { key, version });
+  const options = { timeoutMs: PATIENCE.timeoutMs, signal: undefined };
+  const answer = await cluster.ports.transport.tikv(store?.address ?? "", call, options);
   if (!answer.ok) return answer.message;
   if (answer.reply.method !== "KvGet") return "it answers something else";
   const { regionError, error } = answer.reply.response;

@@ -4,10 +4,9 @@
  */
 import { RawClient } from "../../engine/client/raw-client.ts";
 import { chance } from "../base/random.ts";
-import type { Client } from "../kernel/world.ts";
-import { asyncClient } from "./async-client.ts";
+import { asynchronous } from "./async-client.ts";
 import { attempt, expect, rawClusterOf, valuesOf } from "./calls.ts";
-import type { ClientContext, WorkloadDefinition } from "./definition.ts";
+import type { WorkloadDefinition } from "./definition.ts";
 import { PATIENCE } from "./library.ts";
 import { valueBytes } from "./value.ts";
 
@@ -19,12 +18,8 @@ const TIMEOUT = { timeoutMs: PATIENCE.timeoutMs };
 
 export const QUEUE: WorkloadDefinition<{ readonly queue?: boolean }> = {
   count: ({ queue = false }) => Number(queue),
-  client: queueClient,
-};
-
-function queueClient(context: ClientContext): Client {
-  const { world, node, name } = context;
-  return asyncClient(world, node, name, async (ports, operate) => {
+  client: asynchronous(async (context, ports, operate) => {
+    const { world } = context;
     const raw = new RawClient(rawClusterOf(world, ports));
     const jobs = Array.from({ length: JOBS }, (_, i) => `q${String(i).padStart(4, "0")}`);
     const kept = jobs.slice(-KEPT_JOBS);
@@ -55,5 +50,5 @@ function queueClient(context: ClientContext): Client {
       )
         pollsLeft -= 1;
     });
-  });
-}
+  }),
+};

@@ -14,10 +14,9 @@ import { sample } from "../specification/arguments.ts";
 import { History } from "../specification/history.ts";
 import { RAW_OPERATIONS, rawScan } from "../specification/raw-calls.ts";
 import { type RawHost, RawKeys } from "../specification/raw-model.ts";
-import { asyncClient } from "./async-client.ts";
+import { asyncAudit, asyncClient } from "./async-client.ts";
 import { callerOf, counted, SPECIFIED } from "./callers.ts";
-import { notingLosses } from "./calls.ts";
-import { splitAt } from "./copies.ts";
+import { notingLosses, splitAt } from "./calls.ts";
 import type { ClientContext, Counts, WorkloadDefinition } from "./definition.ts";
 import { DelayedWrites } from "./delayed-writes.ts";
 import { untilItSucceeds } from "./leftovers.ts";
@@ -85,13 +84,10 @@ function rawClient(context: ClientContext, isAlone: boolean): Client {
 
 /** Reads all keys once more, each by the client that wrote it. */
 function rawAudit(context: ClientContext): Audit {
-  const { world, node, name } = context;
-  const client = asyncClient(world, node, name, async (ports) => {
+  const { world } = context;
+  return asyncAudit(context, "reads all keys", async (ports) => {
     const caller = callerOf(context, libraryOf(world, ports), new History());
     for (const keys of allRanges(world))
       await untilItSucceeds(ports, () => rawScan(caller, keys, {}));
-    audit.done = true;
   });
-  const audit: Audit = { client, doing: "reads all keys", done: false, seen: new Map() };
-  return audit;
 }

@@ -6,7 +6,7 @@ import type { Client, World } from "../kernel/world.ts";
 import { narrate } from "../base/trace/trace.ts";
 import { asyncClient } from "./async-client.ts";
 import { failureOf, libraryOf } from "./library.ts";
-import { reclaimInShortRuns } from "./short-runs.ts";
+import { COLLECT_ALL, reclaimInShortRuns } from "./short-runs.ts";
 import { runUntil } from "../kernel/loop.ts";
 import { leftOutOf } from "../cluster/left-out.ts";
 import { unavailableOf } from "../cluster/unavailable.ts";
@@ -22,8 +22,7 @@ export async function awaitReclamation(world: World, auditor: Client): Promise<v
   narrate(world.trace, world.timeUs, "phase", "idle; disk space must be reclaimed");
   asyncClient(world, auditor.node, auditor.name, async (ports) => {
     const { cluster } = libraryOf(world, ports);
-    const plan = { lifeTimeMs: 1, intervalMs: 1, longestMs: 60_000 };
-    while ((await failureOf(collect(cluster, plan, undefined))) !== undefined) {
+    while ((await failureOf(collect(cluster, COLLECT_ALL, undefined))) !== undefined) {
       await ports.clock.sleep(1000, undefined);
     }
   }).start();

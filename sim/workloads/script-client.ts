@@ -6,7 +6,7 @@ import { GetMembersRequest, RequestHeader } from "../../engine/protocol/gen/pdpb
 import type { PdCall, PdReply } from "../../engine/protocol/services.ts";
 import { clientState } from "../cluster/client-state.ts";
 import { schedule } from "../kernel/event-queue.ts";
-import { askPlacement, beginCall } from "../kernel/transport.ts";
+import { attempt, beginCall } from "../kernel/transport.ts";
 import type { Call, Client, Machine, Outcome, World } from "../kernel/world.ts";
 import type { Operation } from "./operations.ts";
 import type { ClientContext } from "./definition.ts";
@@ -75,8 +75,11 @@ export class ScriptClient implements Client {
   *askPd(call: (header: RequestHeader) => PdCall, timeoutUs: number): Script<PdReply | undefined> {
     const asked = call(RequestHeader.make({ clusterId: this.clusterId }));
     const first = { method: "GetMembers", request: GetMembersRequest.make() } as const;
-    const origin = { type: "client", client: this, tag: ++this.#tag } as const;
-    askPlacement(this.world, origin, this.clusterId === 0n ? first : asked, timeoutUs);
+    const [request, expiresUs] = [
+      this.clusterId === 0n ? first : asked,
+      this.world.timeUs + timeoutUs,
+    ];
+    attempt(this.world, { client: this, tag: ++this.#tag, request, expiresUs, asked: 0 });
     const outcome = yield;
     const reply = outcome.type === "reply" ? (outcome.reply as PdReply) : undefined;
     if (reply?.method === "GetMembers") this.clusterId = reply.response.header?.clusterId ?? 0n;

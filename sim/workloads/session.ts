@@ -14,6 +14,7 @@ import type { TikvCall, TikvReply } from "../../engine/protocol/services.ts";
 import { overlaps } from "../../engine/region/descriptor.ts";
 import { below, pick, type Random } from "../base/random.ts";
 import { clientState } from "../cluster/client-state.ts";
+import { contextOf } from "../cluster/replicas.ts";
 import type { Client } from "../kernel/world.ts";
 import type { Operation } from "./operations.ts";
 import type { ClientContext } from "./definition.ts";
@@ -77,11 +78,7 @@ export class Session {
       const { region } = located;
       const replicaRead = anyReplica && attempts < REPLICA_ATTEMPTS;
       const peer = (replicaRead ? undefined : located.leader) ?? pick(random, region.peers);
-      const { id: regionId, regionEpoch } = region;
-      const call = request.prepare(
-        Context.make({ regionId, regionEpoch, peer, replicaRead }),
-        region,
-      );
+      const call = request.prepare(contextOf(region, peer, { replicaRead }), region);
       if (call === undefined) break;
       attempts += 1;
       const store = world.stores.find(({ id }) => id === peer.storeId);

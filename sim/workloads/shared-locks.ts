@@ -11,10 +11,10 @@ import type { TikvCall } from "../../engine/protocol/services.ts";
 import { seededDraws } from "../base/decisions/decisions.ts";
 import { below, between, pick, type Random, sample } from "../base/random.ts";
 import { tidbPrefix } from "../cluster/keyspaces.ts";
-import type { Client, World } from "../kernel/world.ts";
-import { asyncClient } from "./async-client.ts";
+import type { World } from "../kernel/world.ts";
+import { asynchronous } from "./async-client.ts";
 import { attempt, commit, expect, withTikv } from "./calls.ts";
-import type { ClientContext, Counts, WorkloadDefinition } from "./definition.ts";
+import type { Counts, WorkloadDefinition } from "./definition.ts";
 import { libraryOf, mixOf, modeOf, PATIENCE } from "./library.ts";
 
 /** They sort before the bank's keys and the children behind them, so splits separate the two. */
@@ -24,13 +24,8 @@ const isParent = (key: string): boolean => PARENTS.some((parent) => key.endsWith
 
 export const SHARED_LOCKS: WorkloadDefinition<Counts<"sharedLockers">> = {
   count: ({ sharedLockers = 0 }) => sharedLockers,
-  client: sharedLockClient,
-  features: { "shared locks": { enable: { sharedLockers: 2 }, happened: "shared locks" } },
-};
-
-function sharedLockClient({ world, node, name, thinkUs }: ClientContext): Client {
-  const mix = mixOf(seededDraws(world.decisions, `client/${name}`));
-  return asyncClient(world, node, name, async (ports, operate) => {
+  client: asynchronous(async ({ world, name, thinkUs }, ports, operate) => {
+    const mix = mixOf(seededDraws(world.decisions, `client/${name}`));
     const sharing = libraryOf(world, withSharedLocks(ports, isParent)).txn;
     const { txn } = libraryOf(world, ports);
     await operate(thinkUs, async (random, number) => {
@@ -45,8 +40,9 @@ function sharedLockClient({ world, node, name, thinkUs }: ClientContext): Client
           insertChild(world, name, ports, sharing, random),
         );
     });
-  });
-}
+  }),
+  features: { "shared locks": { enable: { sharedLockers: 2 }, happened: "shared locks" } },
+};
 
 async function insertChild(
   world: World,

@@ -1,17 +1,18 @@
 /** Stores must give their disk space back also if each of them runs for only a second at a time. */
 import type { Timestamp } from "../../engine/base/timestamp.ts";
-import { collect } from "../../engine/client/collector.ts";
+import { collect, type CollectionPlan } from "../../engine/client/collector.ts";
 import type { Ports } from "../../engine/client/ports.ts";
 import { excessTables } from "../checkers/space.ts";
 import { passed, violated } from "../checkers/verdict.ts";
-import { runUntil } from "../kernel/loop.ts";
-import { crash, startLater } from "../kernel/machines/process.ts";
+import { isOver, pollUntil, runUntil } from "../kernel/loop.ts";
+import { restart } from "../kernel/machines/process.ts";
 import type { Client, StoreMachine, World } from "../kernel/world.ts";
 import { converge } from "../liveness/phase.ts";
 import { narrate } from "../base/trace/trace.ts";
 import { asyncClient } from "./async-client.ts";
 import { failureOf, libraryOf } from "./library.ts";
 
+export const COLLECT_ALL: CollectionPlan = { lifeTimeMs: 1, intervalMs: 1, longestMs: 60_000 };
 const RUN_US = 1_000_000;
 const RUNS = 40;
 const PATIENCE_US = 60_000_000;
@@ -27,7 +28,6 @@ export async function reclaimInShortRuns(
   auditor: Client,
   stores: readonly StoreMachine[],
 ): Promise<void> {
-  const isRunning = (): boolean => world.checks.violation === undefined && world.phase !== "over";
   const slackBytes = SLACK_MEMTABLES * world.knobs.memtableBytes;
   if (slackBytes > (KEYS * VERSIONS * VALUE.length) / 2) return;
   narrate(world.trace, world.timeUs, "phase", "stores restart every second; GC must go on");
@@ -35,16 +35,11 @@ export async function reclaimInShortRuns(
   asyncClient(world, auditor.node, auditor.name, async (ports) => {
     await failureOf(makeGarbage(world, ports).then((point) => Object.assign(made, point)));
   }).start();
-  const untilUs = world.timeUs + PATIENCE_US;
-  while (isRunning() && made.safePoint === undefined && world.timeUs < untilUs)
-    await runUntil(world, world.timeUs + POLL_US);
+  await pollUntil(world, () => made.safePoint !== undefined, POLL_US, PATIENCE_US);
   const { safePoint } = made;
   if (safePoint === undefined) return;
-  for (let run = 1; isRunning(); run++) {
-    for (const store of stores) {
-      crash(world, store, "process");
-      startLater(world, store, 1000);
-    }
+  for (let run = 1; !isOver(world); run++) {
+    for (const store of stores) restart(world, store, "process", 1000);
     await runUntil(world, world.timeUs + RUN_US);
     const excess = stores.flatMap(
       (store) => excessTables(world, store, 1, { slackBytes, safePoint }) ?? [],
@@ -68,10 +63,6 @@ async function makeGarbage(world: World, ports: Ports): Promise<{ safePoint?: Ti
     });
   }
   await ports.clock.sleep(200, undefined);
-  const round = await collect(
-    cluster,
-    { lifeTimeMs: 1, intervalMs: 1, longestMs: 60_000 },
-    undefined,
-  );
+  const round = await collect(cluster, COLLECT_ALL, undefined);
   return round === undefined ? {} : { safePoint: round.points.garbage };
 }

@@ -9,7 +9,7 @@ import type { Audit } from "../liveness/phase.ts";
 import { ROOT, sample } from "../specification/arguments.ts";
 import type { Role } from "../specification/history.ts";
 import { OPERATIONS, SPLIT_KEYS } from "../specification/operations.ts";
-import { asyncClient } from "./async-client.ts";
+import { asyncAudit, asyncClient } from "./async-client.ts";
 import { callerOf, counted, historyBelow } from "./callers.ts";
 import type { BoundParams, ClientContext, WorkloadDefinition } from "./definition.ts";
 import { clearLocks } from "./leftovers.ts";
@@ -60,14 +60,12 @@ function specificationClient(context: ClientContext<Params>): Client {
   });
 }
 
-export function specificationAudit({ world, node, name }: ClientContext): Audit {
-  const client = asyncClient(world, node, name, async (ports) => {
+export function specificationAudit(context: ClientContext): Audit {
+  const { world } = context;
+  return asyncAudit(context, "starts", async (ports, audit) => {
     const library = libraryOf(world, ports);
     await clearLocks(world, ports, library.cluster, audit);
     await probeRegions(world, ports, library, audit);
     passed(world, "leftover locks");
-    audit.done = true;
   });
-  const audit: Audit = { client, doing: "starts", done: false, seen: new Map() };
-  return audit;
 }

@@ -8,7 +8,6 @@ import { below, between } from "../base/random.ts";
 import { countOutcome } from "../checkers/history.ts";
 import {
   checkTime,
-  timestampChecker,
   timestampsGranted,
   timestampsRequested,
   watchFirstWindow,
@@ -30,7 +29,7 @@ function timestampClient(context: ClientContext): Client {
   watchFirstWindow(world);
   return new ScriptClient(context, (client) =>
     client.operate(thinkUs, function* ({ random }) {
-      const [floor, askedUs] = [timestampsRequested(timestampChecker(world)), world.timeUs];
+      const [floor, askedUs] = [timestampsRequested(world), world.timeUs];
       const drawn = below(random, 4) === 0 ? between(random, 2, 500) : 1;
       const count = decide(random, "count", drawn, (said) => said > 0);
       const reply = yield* client.askPd(

@@ -3,8 +3,7 @@ import * as assert from "uvu/assert";
 import type { Key } from "../../engine/base/bytes.ts";
 import type { UserAction } from "../../sim/frontends/live/user-action.ts";
 import { readClock } from "../../sim/clock/clock.ts";
-import { cutOut } from "../../sim/runs/timeline/cut.ts";
-import { develop } from "../../sim/runs/timeline/assemble.ts";
+import { cutOut, develop } from "../../sim/runs/timeline/assemble.ts";
 import { FIRST_PLAN, type Play, playUntil } from "../../sim/frontends/live/play.ts";
 import {
   act,

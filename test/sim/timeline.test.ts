@@ -9,7 +9,7 @@ import { type Arrival, coneOf } from "../../sim/runs/timeline/cone.ts";
 import { develop, namedIn } from "../../sim/runs/timeline/assemble.ts";
 import { CALL_ENDS, type Timeline, ROLES, STATUSES } from "../../sim/runs/timeline/timeline.ts";
 import { recorderOf } from "../../sim/runs/timeline/recorder.ts";
-import { addRow, named, tableOf } from "../../sim/runs/timeline/table.ts";
+import { addRow, tableOf } from "../../sim/runs/timeline/table.ts";
 import { runSeed, type RunResult } from "../../sim/run.ts";
 import { byName, type Scenario } from "../../sim/runs/scenario.ts";
 import { suite } from "../harness.ts";
@@ -171,9 +171,9 @@ test("a name is not found within a longer one", () => {
 });
 
 test("a table keeps the newest rows, and their numbers", () => {
-  const table = tableOf(1);
+  const table = tableOf("value");
   for (let i = 0; i < 1000; i++) assert.is(addRow(table, 40, [i]), i);
-  const { value } = named(table, ["value"]);
+  const { value } = table.columns;
   assert.ok(value.length >= 40 && value.length <= 51);
   assert.is(value[0], table.dropped);
   assert.is(value.at(-1), 999);

@@ -5,7 +5,6 @@ import { SCENARIOS } from "../../scenarios/index.ts";
 import { DEFAULT_OPTIONS, type Options } from "../../sim/build.ts";
 import { type RunResult, runSeed } from "../../sim/run.ts";
 import { recorderOf } from "../../sim/runs/timeline/recorder.ts";
-import { named } from "../../sim/runs/timeline/table.ts";
 import { STATUSES } from "../../sim/runs/timeline/timeline.ts";
 import { compileScenario } from "../../simhost/scenarios/compile.ts";
 import { loadScenario } from "../../simhost/scenarios/load.ts";
@@ -131,7 +130,7 @@ test("a client's lane shows its pause, its crash and its restart", async () => {
     { timeline },
   );
   assert.is(violation, undefined);
-  const { node, status } = named(timeline.statuses, ["timeUs", "node", "status"]);
+  const { node, status } = timeline.statuses.columns;
   // Nodes 0 to 2 are the store, the PD member and the checker.
   assert.equal(
     status.filter((_, row) => node[row] === 3).map((one) => STATUSES[one]),

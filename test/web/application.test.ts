@@ -93,7 +93,7 @@ test("the picture marks an undetermined commit, and no other line", () => {
     `${nodes[3]?.name}: commit of a, b is undetermined: no answer`,
     `${nodes[3]?.name}: no answer from store 1 to KvCommit of a`,
     "store 1: commit of a has succeeded",
-  ].map((text) => ({ timeUs: 5, topic: "client", text }));
+  ].map((text) => ({ timeUs: 5, topic: "client" as const, text }));
   assert.equal(commitsOf({ ...timeline, nodes, lines }), [
     { node: 3, timeUs: 5, outcome: "undetermined", keys: "a, b", isRelated: true },
   ]);

@@ -1,9 +1,8 @@
 /** The branch that the worker runs: its cluster, speed and visible window. */
-import { cutOut, violationIn } from "../../sim/runs/timeline/cut.ts";
-import { MESSAGE_NAMES, type Window } from "../../sim/runs/timeline/assemble.ts";
+import { cutOut, violationIn } from "../../sim/runs/timeline/assemble.ts";
+import type { Window } from "../../sim/runs/timeline/cut.ts";
 import type { TimelineViolation } from "../../sim/runs/timeline/timeline.ts";
 import { overviewOf } from "../../sim/runs/timeline/overview.ts";
-import { named } from "../../sim/runs/timeline/table.ts";
 import type { UserAction } from "../../sim/frontends/live/user-action.ts";
 import type { Play } from "../../sim/frontends/live/play.ts";
 import {
@@ -137,7 +136,7 @@ export class Course {
     return {
       timeline: cutOut(world, timeline, "live", window, this.#violation),
       window,
-      overview: overviewOf(named(timeline.messages, MESSAGE_NAMES), world.timeUs),
+      overview: overviewOf(timeline.messages.columns, world.timeUs),
     };
   }
 }

@@ -2,7 +2,7 @@
 import { activeFaultsAt } from "../../sim/frontends/live/active-faults.ts";
 import type { UserAction } from "../../sim/frontends/live/user-action.ts";
 import { FIRST_PLAN, type Play, playUntil } from "../../sim/frontends/live/play.ts";
-import type { Window } from "../../sim/runs/timeline/assemble.ts";
+import type { Window } from "../../sim/runs/timeline/cut.ts";
 import type { Live, Now, Kept } from "./live.ts";
 import type { News, Picture, WorkerRequest } from "./messages.ts";
 

@@ -1,5 +1,5 @@
 /** Messages between the page and the simulation worker. Plain data only. */
-import type { Window } from "../../sim/runs/timeline/assemble.ts";
+import type { Window } from "../../sim/runs/timeline/cut.ts";
 import type { Timeline } from "../../sim/runs/timeline/timeline.ts";
 import type { Overview } from "../../sim/runs/timeline/overview.ts";
 import type { Told } from "../../sim/frontends/live/console.ts";

@@ -1,5 +1,5 @@
 /** An application's commits: a mark on the lane of its process, and the keys above it. */
-import { firstOf } from "../../sim/runs/timeline/table.ts";
+import { firstOf } from "../../sim/base/collections.ts";
 import type { Timeline } from "../../sim/runs/timeline/timeline.ts";
 import { LabelRows } from "./labels.ts";
 import { lineY, timeX } from "./lanes.ts";

@@ -1,5 +1,5 @@
 /** The side panel: verdict, selection, log, filters and legend. */
-import type { Window } from "../../sim/runs/timeline/assemble.ts";
+import type { Window } from "../../sim/runs/timeline/cut.ts";
 import { nameOf } from "./paint.ts";
 import { detailsOf } from "./details.ts";
 import { button, element, facts } from "./element.ts";

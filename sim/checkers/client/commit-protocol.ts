@@ -8,6 +8,7 @@ import type { ClientEvent } from "../../../engine/client/events.ts";
 import type { Answer, Direct, Ports } from "../../../engine/client/ports.ts";
 import * as kv from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { PdReply, TikvCall, TikvReply } from "../../../engine/protocol/services.ts";
+import { ensure } from "../../base/collections.ts";
 import type { World } from "../../kernel/world.ts";
 import { passed, violated } from "../verdict.ts";
 
@@ -224,9 +225,7 @@ class CommitChecker {
   }
 
   #of(startTs: bigint): Knowledge {
-    let known = this.#transactions.get(startTs);
-    if (known === undefined) this.#transactions.set(startTs, (known = new Knowledge()));
-    return known;
+    return ensure(this.#transactions, startTs, () => new Knowledge());
   }
 }
 

@@ -5,6 +5,7 @@ import type { Ticket } from "../../../engine/base/ids.ts";
 import type { PlacementState } from "../../../engine/placement/state.ts";
 import type { TikvCall } from "../../../engine/protocol/services.ts";
 import type { StorageState } from "../../../engine/storage/state.ts";
+import { ensure } from "../../base/collections.ts";
 import type { World, Machine } from "../../kernel/world.ts";
 import { type PerRun, perRun } from "../../kernel/run-state.ts";
 
@@ -98,23 +99,16 @@ export const publishedOf: PerRun<Published> = perRun(() => ({
   mayHaveLostCommits: false,
 }));
 
-export function groupRecord(world: World, region: number): GroupRecord {
-  const published = publishedOf(world);
-  let group = published.groups.get(region);
-  if (group === undefined) {
-    group = {
-      commit: 0,
-      responses: new Map(),
-      readFloors: new Map(),
-      epochs: new Map(),
-      readTs: new Map(),
-      recentReads: [],
-      resolved: undefined,
-    };
-    published.groups.set(region, group);
-  }
-  return group;
-}
+export const groupRecord = (world: World, region: number): GroupRecord =>
+  ensure(publishedOf(world).groups, region, () => ({
+    commit: 0,
+    responses: new Map(),
+    readFloors: new Map(),
+    epochs: new Map(),
+    readTs: new Map(),
+    recentReads: [],
+    resolved: undefined,
+  }));
 
 export function responsesOf({ responses }: GroupRecord, peer: number, term: number): Responses {
   const known = responses.get(peer)?.get(term);

@@ -16,6 +16,7 @@ import { ruleSetOf } from "../../../engine/placement/policy/rules.ts";
 import { settingsOf } from "../../../engine/placement/schedule/cluster/view.ts";
 import type { Scheduling } from "../../../engine/placement/schedule/state.ts";
 import type { PlacementState } from "../../../engine/placement/state.ts";
+import { ensure } from "../../base/collections.ts";
 import { type PlacementStep, type Problem, verify } from "../published/step.ts";
 import { etcdStoreProblem, watchingProblem } from "./etcd-accounting.ts";
 
@@ -72,8 +73,8 @@ function registryProblem({ byStart, ids, loads, byStore }: Registry): Problem {
         return `does not list region ${region.id} under store ${storeId}`;
     }
   }
-  for (const store of idsOf(byStore)) {
-    for (const id of idMap.values(idMap.get(byStore, store)!)) {
+  for (const [store, regions] of idMap.entries(byStore)) {
+    for (const id of idMap.values(regions)) {
       if (idMap.get(ids, id)?.region.peers.some(({ storeId }) => storeId === store) !== true)
         return `lists region ${id} under store ${store}, which has no peer of it`;
     }
@@ -110,13 +111,13 @@ function storeLimitProblem(last: PlacementState, state: PlacementState, nowMs: n
   if (old === undefined || current === undefined || old === current) return undefined;
   if (last.catalog.policy !== policy) return undefined;
   const settings = settingsOf(state);
-  for (const store of idsOf(current)) {
+  for (const [store, activity] of idMap.entries(current)) {
     const { addPeerLimit, removePeerLimit } = storePolicy(policy, store);
     for (const [bucket, limit] of [
       ["addAtMs", addPeerLimit || settings["default-add-peer-limit"]],
       ["removeAtMs", removePeerLimit || settings["default-remove-peer-limit"]],
     ] as const) {
-      const atMs = idMap.get(current, store)![bucket];
+      const atMs = activity[bucket];
       if (atMs !== idMap.get(old, store)?.[bucket] && atMs > nowMs + 60_000 / limit + 1)
         return `owes more than one token of the limit of store ${store} (${bucket})`;
     }
@@ -174,9 +175,8 @@ function keyspaceProblem({ byId, idByName, revision }: Keyspaces): Problem {
 }
 
 function add(sums: Sums, store: number, parts: Readonly<Record<string, number>>): void {
-  const sum = sums.get(store) ?? {};
+  const sum = ensure(sums, store, () => ({}));
   for (const [name, part] of Object.entries(parts)) sum[name] = (sum[name] ?? 0) + part;
-  sums.set(store, sum);
 }
 
 function sumsProblem<Name extends string>(
@@ -184,21 +184,12 @@ function sumsProblem<Name extends string>(
   sums: Sums,
   names: readonly Name[],
 ): Problem {
-  for (const store of new Set([...idsOf(counters), ...sums.keys()])) {
+  const byStore = new Map(idMap.entries(counters));
+  for (const store of new Set([...byStore.keys(), ...sums.keys()])) {
     for (const name of names) {
-      const [counted, sum] = [
-        idMap.get(counters, store)?.[name] ?? 0,
-        sums.get(store)?.[name] ?? 0,
-      ];
+      const [counted, sum] = [byStore.get(store)?.[name] ?? 0, sums.get(store)?.[name] ?? 0];
       if (counted !== sum) return `counts ${name} = ${counted} for store ${store} and has ${sum}`;
     }
   }
   return undefined;
-}
-
-function idsOf<V>(map: idMap.IdMap<V>): number[] {
-  const ids: number[] = [];
-  const from = (id: number): number | undefined => idMap.findId(map, id, () => true);
-  for (let id = from(0); id !== undefined; id = from(id + 1)) ids.push(id);
-  return ids;
 }

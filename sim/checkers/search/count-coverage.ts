@@ -1,17 +1,18 @@
 /** Counts coverage points from the events of a run. */
+import { reached } from "../../cluster/coverage-points.ts";
 import type { World, Machine } from "../../kernel/world.ts";
 import { on } from "../../kernel/run-state.ts";
 import {
-  SERVER_OPENED,
-  STORE_STEPPED,
+  EFFECT_STARTING,
   PLACEMENT_STEPPED,
+  type PlacementTransition,
   RAFT_MESSAGE_PRODUCED,
   REPLICA_CHANGED,
-  EFFECT_STARTING,
+  SERVER_OPENED,
   type ServerEffect,
+  STORE_STEPPED,
 } from "../../kernel/events.ts";
 import { coverStart, coverStore, coverReplica, coverLine, coverJob } from "./store-coverage.ts";
-import { coverPlacement, coverRefusal } from "./placement-coverage.ts";
 import { coverMessage, coverMember } from "./raft-coverage.ts";
 import { PEER_CHANGED } from "../group.ts";
 import { coverReply } from "./reply-coverage.ts";
@@ -22,7 +23,7 @@ export function countCoverage(world: World): void {
   on(world, STORE_STEPPED, (_, { before, after, effects }) =>
     coverStore(world, before, after, effects),
   );
-  on(world, PLACEMENT_STEPPED, (_, { before, after }) => coverPlacement(world, before, after));
+  on(world, PLACEMENT_STEPPED, coverPlacement);
   on(world, RAFT_MESSAGE_PRODUCED, (_world, _machine, _region, _from, _to, message) =>
     coverMessage(world, message),
   );
@@ -40,6 +41,13 @@ function coverEffect(world: World, { kind, serving }: Machine, effect: ServerEff
   else if (effect.type === "job") coverJob(world, effect.job);
   else if (effect.type === "reply" && kind === "store")
     coverReply(world, serving.get(effect.ticket)?.request, effect.reply as TikvReply);
-  else if (effect.type === "refuse" && kind === "placement")
-    coverRefusal(world, serving.get(effect.ticket)?.request.method);
+  else if (effect.type === "refuse" && serving.get(effect.ticket)?.request.method === "Tso")
+    reached(world, "oracle refused");
+}
+
+function coverPlacement(world: World, { before, after }: PlacementTransition): void {
+  const [old, now] = [before.leadership, after.leadership];
+  if (old === undefined || now === undefined) return;
+  if (now.oracle.limit > old.oracle.limit) reached(world, "window extended");
+  if (now.scheduling.running.size > old.scheduling.running.size) reached(world, "operator begun");
 }

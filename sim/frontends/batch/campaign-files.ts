@@ -13,13 +13,11 @@ export interface CampaignFiles {
   close(): void;
 }
 
-export type CampaignOpened =
-  | { readonly ok: true; readonly files: CampaignFiles }
-  | { readonly ok: false; readonly problem: string };
+/** What something gives where it works, or else the problem in words. */
+export type Attempted<Fields> =
+  ({ readonly ok: true } & Readonly<Fields>) | { readonly ok: false; readonly problem: string };
 
-export type JournalRead =
-  | { readonly ok: true; readonly lines: Iterable<string> }
-  | { readonly ok: false; readonly problem: string };
+export type CampaignOpened = Attempted<{ files: CampaignFiles }>;
 
 export interface CampaignHost {
   /** A hash of the running code: sixteen hexadecimal digits. */
@@ -29,7 +27,7 @@ export interface CampaignHost {
   /** Creates and locks a directory. Fails if it holds anything but a campaign. */
   open(directory: string): CampaignOpened;
   /** Reads the journal of another campaign, which may be running. */
-  read(directory: string): JournalRead;
+  read(directory: string): Attempted<{ lines: Iterable<string> }>;
   /** A directory for reports alone, made where there is none. */
   openReports(directory: string): CampaignOpened;
   /** A self-contained page; `body` is HTML. */

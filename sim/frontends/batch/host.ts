@@ -2,16 +2,11 @@
  * What the command needs of the machine it runs on. The command itself is as pure as the rest of
  * the simulator; `simhost/cli/sim.ts` gives it Node.
  */
-import type { CampaignHost } from "./campaign-files.ts";
+import type { Attempted, CampaignHost } from "./campaign-files.ts";
 import type { Drain } from "../../kernel/world.ts";
 import type { Workers } from "./workers.ts";
 
-export type PictureWritten =
-  { readonly ok: true; readonly bytes: number } | { readonly ok: false; readonly problem: string };
-
-export type FileRead =
-  | { readonly ok: true; readonly bytes: Uint8Array }
-  | { readonly ok: false; readonly problem: string };
+export type PictureWritten = Attempted<{ bytes: number }>;
 
 export interface Host {
   write(text: string): void;
@@ -35,7 +30,7 @@ export interface Host {
   ): Promise<void>;
   /** Worker processes, at most so many at once. A worker that dies fails its job. */
   startWorkers(count: number): Workers;
-  readFile(path: string): FileRead;
+  readFile(path: string): Attempted<{ bytes: Uint8Array }>;
   /** What is wrong, where the file cannot be written. */
   writeFile(path: string, content: string | Uint8Array): string | undefined;
   /** Writes a page that shows a timeline (`timeline/codec.ts`); gives its size in bytes. */
@@ -49,4 +44,10 @@ export interface Host {
   serveWeb(port: number, onReady: (address: string) => void): Promise<string | undefined>;
   /** Campaign directories, timers and the stop signal. */
   readonly campaigns: CampaignHost;
+}
+
+/** Tells the user what is wrong, and gives the exit status. */
+export function refuse(host: Host, problem: string, status: number): number {
+  host.writeError(`sim: ${problem}\n`);
+  return status;
 }

@@ -1,14 +1,22 @@
 /** Shows progress: an updating line or bar on a terminal, and occasional lines elsewhere. */
 import type { Host } from "./host.ts";
-import type { Summary } from "./summary.ts";
+import type { RunName, Summary } from "./summary.ts";
 import { replayCommand } from "./summary.ts";
 import { formatLine, type Line } from "../../base/trace/trace.ts";
 import { formatNumber } from "./table.ts";
 import { displayName } from "../../base/labels.ts";
 
-/** Clears the terminal's current line. */
-export const clearLine = (host: Host): void =>
-  host.write(`\r${" ".repeat(Math.max(1, host.columns - 1))}\r`);
+/** Clears the current line, on a terminal. */
+export function clearLine(host: Host): void {
+  if (host.isTerminal) host.write(`\r${" ".repeat(Math.max(1, host.columns - 1))}\r`);
+}
+
+export const failureText = (
+  run: RunName,
+  { check, text }: Pick<Summary, "check" | "text">,
+): string =>
+  `FAIL ${run.scenario} seed=${run.seed}: ${displayName(check)}: ${text.split("\n")[0]}\n` +
+  `     ${replayCommand(run)}\n`;
 
 /** Shows the latest log line of a run. Undefined without a terminal. */
 export function passingLine(host: Host): ((line: Line) => void) | undefined {
@@ -17,12 +25,6 @@ export function passingLine(host: Host): ((line: Line) => void) | undefined {
     const width = Math.max(1, host.columns - 1);
     host.write(`\r${formatLine(line).slice(0, width).padEnd(width)}`);
   };
-}
-
-export interface Progress {
-  add(summary: Summary): void;
-  /** Takes the bar away. */
-  end(): void;
 }
 
 /** Progress lines of a batch without a terminal. */
@@ -43,7 +45,8 @@ export function drawBar(host: Host, done: number, total: number, text: string): 
   host.write(`\r${bar.slice(0, room).padEnd(room)}`);
 }
 
-export function progressOf(host: Host, total: number): Progress {
+/** Returns what to call for each finished run of a batch. */
+export function progressOf(host: Host, total: number): (summary: Summary) => void {
   let done = 0;
   let failed = 0;
   let drawnMs = -REDRAW_MS;
@@ -52,29 +55,20 @@ export function progressOf(host: Host, total: number): Progress {
     const seconds = Math.max(0.001, (host.elapsedMs() - startMs) / 1000);
     return `${(done / seconds).toFixed(1)} runs/s`;
   };
-  return {
-    add(summary) {
-      done += 1;
-      if (!summary.passed) failed += 1;
-      if (!summary.passed) {
-        if (host.isTerminal) clearLine(host);
-        const [first] = summary.text.split("\n");
-        host.write(
-          `FAIL ${summary.scenario} seed=${summary.seed}: ${displayName(summary.check)}: ${first}\n` +
-            `     ${replayCommand(summary)}\n`,
-        );
-      }
-      if (host.isTerminal) {
-        const nowMs = host.elapsedMs();
-        if (done < total && nowMs - drawnMs < REDRAW_MS) return;
-        drawnMs = nowMs;
-        drawBar(host, done, total, `${done}/${total}, ${failed} failed, ${rate()}`);
-      } else if (isLineDue(done, total)) {
-        host.write(`${formatNumber(done)} of ${formatNumber(total)} runs, ${failed} failed\n`);
-      }
-    },
-    end() {
-      if (host.isTerminal) clearLine(host);
-    },
+  return (summary) => {
+    done += 1;
+    if (!summary.passed) {
+      failed += 1;
+      clearLine(host);
+      host.write(failureText(summary, summary));
+    }
+    if (host.isTerminal) {
+      const nowMs = host.elapsedMs();
+      if (done < total && nowMs - drawnMs < REDRAW_MS) return;
+      drawnMs = nowMs;
+      drawBar(host, done, total, `${done}/${total}, ${failed} failed, ${rate()}`);
+    } else if (isLineDue(done, total)) {
+      host.write(`${formatNumber(done)} of ${formatNumber(total)} runs, ${failed} failed\n`);
+    }
   };
 }

@@ -1,5 +1,5 @@
 /** A journal and what it adds up to: read from the beginning, then written on. */
-import type { CampaignFiles } from "../batch/campaign-files.ts";
+import type { Attempted, CampaignFiles } from "../batch/campaign-files.ts";
 import {
   type Again,
   type Header,
@@ -56,9 +56,6 @@ export function mismatch(wanted: Header, found: Header): string | undefined {
     : `it was started with ${difference}; use another --dir`;
 }
 
-export type BookOpened =
-  { readonly ok: true; readonly book: Book } | { readonly ok: false; readonly problem: string };
-
 /** Mutable: a ledger, and a journal that says the same. */
 export class Book {
   readonly ledger: Ledger;
@@ -73,7 +70,7 @@ export class Book {
   }
 
   /** Goes on with what is there, or begins. */
-  static open(header: Header, files: CampaignFiles): BookOpened {
+  static open(header: Header, files: CampaignFiles): Attempted<{ book: Book }> {
     const book = new Book(header, files);
     let begun = false;
     const problem =
@@ -88,14 +85,13 @@ export class Book {
   /** Writes a run down and counts it. Says what is wrong where it cannot be written. */
   addRun(run: Omit<Run, "type" | "counts">, tally: Tally): string | undefined {
     const lines: Line[] = [];
+    const { numbers } = this.ledger;
     const counts = tally.flatMap(([name, times]) => {
-      const { number, isNew } = this.ledger.numberOf(name);
-      if (isNew) {
-        const line = { type: "name", name } as const;
-        lines.push(line);
-        this.ledger.add(line);
+      if (!numbers.has(name)) {
+        lines.push({ type: "name", name });
+        this.ledger.add({ type: "name", name });
       }
-      return [number, times];
+      return [numbers.get(name)!, times];
     });
     const { scenario, seed, ...rest } = run;
     return this.#write([...lines, { type: "run", scenario, seed, ...rest, counts }]);

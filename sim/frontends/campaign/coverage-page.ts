@@ -1,25 +1,23 @@
 /** What the runs have met between them, as a section of the page. */
 import { formatNumber } from "../batch/table.ts";
 import { type CoveragePoint, COVERAGE_POINTS } from "../../cluster/coverage-points.ts";
-import { barOf, type Column, escaped, tableOf } from "./markup.ts";
+import {
+  barOf,
+  type Column,
+  escaped,
+  number,
+  percent,
+  sectionOf,
+  tableOf,
+  words,
+} from "./markup.ts";
 import type { Coverage } from "./report.ts";
 import { displayName, operationName } from "../../base/labels.ts";
 
-const number = (title: string): Column => ({ title, isNumber: true });
-const words = (title: string): Column => ({ title, isNumber: false });
-
 /** `runs` is how many there were. */
 export function coverageSection(coverage: Coverage, runs: number, scenario: string): string {
-  return (
-    '<section id="coverage" aria-labelledby="h-coverage"><h2 id="h-coverage">Coverage</h2>\n' +
-    [
-      marks(coverage),
-      faults(coverage, runs),
-      operations(coverage, scenario),
-      checks(coverage),
-    ].join("\n") +
-    "</section>"
-  );
+  const parts = [marks(coverage), faults(coverage, runs), operations(coverage, scenario)];
+  return sectionOf("coverage", "Coverage", [...parts, checks(coverage)].join("\n"));
 }
 
 function marks({ marks: { reached, never } }: Coverage): string {
@@ -64,13 +62,8 @@ function operations({ operations }: Coverage, scenario: string): string {
       withFigure((times[0] ?? 0) / Math.max(1, sum)),
     ];
   });
-  const columns = [
-    words("Operation"),
-    number("Done"),
-    number("Refused"),
-    number("Unknown"),
-    words("Success rate"),
-  ];
+  const outcomes = ["Done", "Refused", "Unknown"].map(number);
+  const columns = [words("Operation"), ...outcomes, words("Success rate")];
   return `<h3>Operations</h3>${folded(`${rows.length} kinds`, columns, rows)}`;
 }
 
@@ -90,4 +83,4 @@ const folded = (
 ): string =>
   `<details><summary>${escaped(title)}</summary>${tableOf(title, columns, rows)}</details>`;
 
-const withFigure = (share: number): string => `${barOf(share)} ${(share * 100).toFixed(1)} %`;
+const withFigure = (share: number): string => `${barOf(share)} ${percent(share)}`;

@@ -10,6 +10,16 @@
  * {"type":"again","scenario":…,"seed":…,…}             it was run twice more, in another process
  * ```
  */
+import {
+  type Check,
+  having,
+  isCount,
+  isFlag,
+  isNumber,
+  isText,
+  listOf,
+  optional,
+} from "../../base/plain-data.ts";
 import type { Plan } from "./plan.ts";
 import type { Origin } from "../batch/campaign-files.ts";
 
@@ -65,76 +75,40 @@ export const lineText = (line: Line): string => `${JSON.stringify(line)}\n`;
 
 /** A line of a journal; undefined where it is none. */
 export function readLine(text: string): Line | undefined {
-  const value = parsed(text);
-  if (value === undefined) return undefined;
-  switch (value["type"]) {
-    case "campaign":
-      return isHeader(value) ? (value as unknown as Header) : undefined;
-    case "name":
-      return typeof value["name"] === "string" ? (value as unknown as NameLine) : undefined;
-    case "run":
-      return isRun(value) ? (value as unknown as Run) : undefined;
-    case "again":
-      return isPlaced(value) && typeof value["difference"] === "string"
-        ? (value as unknown as Again)
-        : undefined;
-    default:
-      return undefined;
-  }
-}
-
-type Fields = Readonly<Record<string, unknown>>;
-
-function parsed(text: string): Fields | undefined {
   try {
-    const value: unknown = JSON.parse(text);
-    return typeof value === "object" && value !== null ? (value as Fields) : undefined;
+    const line = JSON.parse(text) as Line;
+    return Object.hasOwn(SHAPES, line.type) && SHAPES[line.type](line) ? line : undefined;
   } catch {
     return undefined;
   }
 }
 
-function isHeader(value: Fields): boolean {
-  const plan = value["plan"] as Fields | null | undefined;
-  const shard = plan?.["shard"] as Fields | null | undefined;
-  return (
-    isCount(value["version"]) &&
-    typeof value["build"] === "string" &&
-    isListOf(plan?.["scenarios"], (name) => typeof name === "string") &&
-    [plan?.["first"], plan?.["last"], shard?.["index"], shard?.["count"]].every(isCount) &&
-    typeof plan?.["strategy"] === "string" &&
-    typeof plan["byReference"] === "boolean" &&
-    (value["origin"] === undefined || isOrigin(value["origin"]))
-  );
-}
-
-const isOrigin = (value: unknown): boolean =>
-  typeof value === "object" &&
-  ["begun", "release", "commit", "node"].every(
-    (name) => typeof (value as Fields | null)?.[name] === "string",
-  );
-
-function isRun(value: Fields): boolean {
-  const failure = value["failure"] as Fields | null | undefined;
-  const times = [value["wallSeconds"], value["virtualSeconds"]];
-  return (
-    isPlaced(value) &&
-    typeof value["trace"] === "string" &&
-    times.every((time) => typeof time === "number") &&
-    [value["events"], value["operations"]].every(isCount) &&
-    typeof value["excused"] === "boolean" &&
-    isListOf(value["counts"], isCount) &&
-    (failure === undefined ||
-      (typeof failure?.["check"] === "string" && typeof failure["text"] === "string"))
-  );
-}
-
-const isPlaced = (value: Fields): boolean =>
-  typeof value["scenario"] === "string" &&
-  isCount(value["seed"]) &&
-  typeof value["at"] === "number";
-
-const isCount = (value: unknown): boolean => Number.isSafeInteger(value) && Number(value) >= 0;
-
-const isListOf = (value: unknown, isOne: (item: unknown) => boolean): boolean =>
-  Array.isArray(value) && value.every(isOne);
+const PLACED = { scenario: isText, seed: isCount, at: isNumber };
+const SHAPES: Readonly<Record<Line["type"], Check>> = {
+  campaign: having({
+    version: isCount,
+    build: isText,
+    plan: having({
+      scenarios: listOf(isText),
+      first: isCount,
+      last: isCount,
+      shard: having({ index: isCount, count: isCount }),
+      strategy: isText,
+      byReference: isFlag,
+    }),
+    origin: optional(having({ begun: isText, release: isText, commit: isText, node: isText })),
+  }),
+  name: having({ name: isText }),
+  run: having({
+    ...PLACED,
+    trace: isText,
+    wallSeconds: isNumber,
+    virtualSeconds: isNumber,
+    events: isCount,
+    operations: isCount,
+    excused: isFlag,
+    counts: listOf(isCount),
+    failure: optional(having({ check: isText, text: isText })),
+  }),
+  again: having({ ...PLACED, difference: isText }),
+};

@@ -34,18 +34,11 @@ export class Ledger {
   /** When the last line was written: the time that the campaign has had. */
   spentSeconds = 0;
   readonly #names: string[] = [];
-  readonly #numbers: Map<string, number> = new Map();
+  /** The number of each name that the journal has. */
+  readonly numbers: Map<string, number> = new Map();
 
   constructor(scenarios: readonly string[]) {
     this.scenarios = new Map(scenarios.map((name) => [name, emptyTotals()]));
-  }
-
-  /** The number of a name, and whether it is new: then its line must be written first. */
-  numberOf(name: string): { readonly number: number; readonly isNew: boolean } {
-    const number = this.#numbers.get(name);
-    return number === undefined
-      ? { number: this.#names.length, isNew: true }
-      : { number, isNew: false };
   }
 
   /**
@@ -54,14 +47,14 @@ export class Ledger {
    */
   beginJournal(): void {
     this.#names.length = 0;
-    this.#numbers.clear();
+    this.numbers.clear();
   }
 
   /** Counts a line; says what is wrong with it where it cannot follow those before it. */
   add(line: Line): string | undefined {
     switch (line.type) {
       case "name":
-        this.#numbers.set(line.name, this.#names.length);
+        this.numbers.set(line.name, this.#names.length);
         this.#names.push(line.name);
         return undefined;
       case "run":

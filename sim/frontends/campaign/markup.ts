@@ -44,3 +44,10 @@ export const barOf = (share: number): string =>
 /** A command to be pasted. The page's script puts a button beside it. */
 export const commandOf = (title: string, command: string): string =>
   `<p class="paste"><span>${title}</span> <code class="command">${escaped(command)}</code></p>`;
+
+export const sectionOf = (id: string, title: string, content: string): string =>
+  `<section id="${id}" aria-labelledby="h-${id}"><h2 id="h-${id}">${title}</h2>\n${content}</section>`;
+
+export const number = (title: string): Column => ({ title, isNumber: true });
+export const words = (title: string): Column => ({ title, isNumber: false });
+export const percent = (share: number): string => `${(share * 100).toFixed(1)} %`;

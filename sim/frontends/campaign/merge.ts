@@ -1,7 +1,7 @@
 /**
  * Several campaigns of one build as one report. None of them is changed, and any may be under way.
  */
-import type { Host } from "../batch/host.ts";
+import { type Host, refuse } from "../batch/host.ts";
 import { readJournal } from "./book.ts";
 import type { Header } from "./journal.ts";
 import { Ledger } from "./ledger.ts";
@@ -18,15 +18,11 @@ export interface Merge {
 
 /** Gives the exit status, as a campaign does. */
 export function runMerge({ directories, out }: Merge, host: Host): number {
-  const refuse = (problem: string): number => {
-    host.writeError(`sim: ${problem}\n`);
-    return 2;
-  };
   const headers: Header[] = [];
   let ledger: Ledger | undefined;
   for (const [at, directory] of directories.entries()) {
     const read = host.campaigns.read(directory);
-    if (!read.ok) return refuse(read.problem);
+    if (!read.ok) return refuse(host, read.problem, 2);
     const problem = readJournal(read.lines, (header) => {
       const different = strangeness(headers[0] ?? header, header);
       if (different !== undefined) return different;
@@ -35,17 +31,17 @@ export function runMerge({ directories, out }: Merge, host: Host): number {
       ledger.beginJournal();
       return ledger;
     });
-    if (problem !== undefined) return refuse(`${directory}: ${problem}`);
-    if (headers.length === at) return refuse(`${directory}: the journal is empty`);
+    if (problem !== undefined) return refuse(host, `${directory}: ${problem}`, 2);
+    if (headers.length === at) return refuse(host, `${directory}: the journal is empty`, 2);
   }
   const [first, ...others] = headers;
-  if (first === undefined || ledger === undefined) return refuse("nothing to merge");
+  if (first === undefined || ledger === undefined) return refuse(host, "nothing to merge", 2);
   const opened = host.campaigns.openReports(out);
-  if (!opened.ok) return refuse(opened.problem);
+  if (!opened.ok) return refuse(host, opened.problem, 2);
   const report = reportOf([first, ...others], ledger);
   const problem = writeReport(report, opened.files, host.campaigns);
   opened.files.close();
-  if (problem !== undefined) return refuse(`cannot write in ${out}: ${problem}`);
+  if (problem !== undefined) return refuse(host, `cannot write in ${out}: ${problem}`, 2);
   host.write(tellLedger(ledger, first.plan));
   host.write(reportsIn(out));
   host.write(`${verdictOf(ledger)} campaigns=${headers.length}\n`);

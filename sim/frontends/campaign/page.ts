@@ -2,7 +2,7 @@
 import { formatNumber } from "../batch/table.ts";
 import { coverageSection } from "./coverage-page.ts";
 import { durationText, kindsText, runsText } from "./duration.ts";
-import { barOf, type Column, commandOf, escaped, tableOf } from "./markup.ts";
+import { barOf, commandOf, escaped, number, percent, sectionOf, tableOf, words } from "./markup.ts";
 import type { FailureReport, Report, ScenarioReport, SeedReport } from "./report.ts";
 import { NO_LAST } from "./plan.ts";
 import { displayName } from "../../base/labels.ts";
@@ -69,10 +69,7 @@ function tiles(report: Report): string {
 function failureSection({ failures }: Report): string {
   const none = "<p>No check was violated, and every repeated run was identical.</p>";
   const all = failures.map((failure, at) => failureArticle(failure, at === 0));
-  return (
-    `<section id="failures" aria-labelledby="h-failures"><h2 id="h-failures">Failures</h2>\n` +
-    `${all.length === 0 ? none : all.join("\n")}</section>`
-  );
+  return sectionOf("failures", "Failures", all.length === 0 ? none : all.join("\n"));
 }
 
 /** Scenarios that are named beside a failure. */
@@ -106,14 +103,8 @@ const TITLES: readonly (readonly [command: string, title: string])[] = [
   ["debug", "Debug"],
 ];
 
-function shortestRun({
-  scenario,
-  seed,
-  events,
-  virtualSeconds,
-  text,
-  commands,
-}: SeedReport): string {
+function shortestRun(run: SeedReport): string {
+  const { scenario, seed, events, virtualSeconds, text, commands } = run;
   const pastes = TITLES.flatMap(([name, title]) => {
     const command = commands[name];
     return command === undefined ? [] : [commandOf(title, command)];
@@ -130,9 +121,6 @@ function otherRun({ scenario, seed, events, commands }: SeedReport): string {
   return commandOf(title, Object.values(commands)[0] ?? "");
 }
 
-const number = (title: string): Column => ({ title, isNumber: true });
-const words = (title: string): Column => ({ title, isNumber: false });
-
 function scenarioSection({ scenarios, workerSeconds }: Report): string {
   const columns = [
     words("Scenario"),
@@ -143,10 +131,7 @@ function scenarioSection({ scenarios, workerSeconds }: Report): string {
   ];
   const longest = Math.max(...scenarios.map((one) => one.workerSeconds));
   const rows = scenarios.map((one) => scenarioRow(one, workerSeconds, longest));
-  return (
-    `<section id="scenarios" aria-labelledby="h-scenarios"><h2 id="h-scenarios">Scenarios</h2>\n` +
-    `${tableOf("scenarios", columns, rows)}</section>`
-  );
+  return sectionOf("scenarios", "Scenarios", tableOf("scenarios", columns, rows));
 }
 
 function scenarioRow(one: ScenarioReport, allSeconds: number, longest: number): string[] {
@@ -176,20 +161,11 @@ function repetitionSection({ reproducibility }: Report): string {
           ? "every event was the same."
           : `<strong class="bad">${formatNumber(differing)} diverged.</strong>`);
   const rest = waiting > 0 ? ` ${formatNumber(waiting)} more are queued.` : "";
-  return (
-    '<section id="repetition" aria-labelledby="h-repetition"><h2 id="h-repetition">Repetition</h2>' +
-    `<p>${done}${rest}</p></section>`
-  );
+  return sectionOf("repetition", "Repetition", `<p>${done}${rest}</p>`);
 }
 
-function originSection({
-  build,
-  strategy,
-  byReference,
-  shards,
-  seconds,
-  workerSeconds,
-}: Report): string {
+function originSection(report: Report): string {
+  const { build, strategy, byReference, shards, seconds, workerSeconds } = report;
   const columns = ["Shard", "Seeds", "Begun", "Commit", "Release", "Node"].map(words);
   const rows = shards.map(
     ({ shard, first, last, begun = "", commit = "", release = "", node = "" }) =>
@@ -202,12 +178,9 @@ function originSection({
         node,
       ].map(escaped),
   );
-  return (
-    '<section id="origin" aria-labelledby="h-origin"><h2 id="h-origin">Build</h2>' +
+  const facts =
     `<p>Build <code>${escaped(build)}</code>, strategy ${escaped(strategy)}` +
     `${byReference ? ", messages by reference" : ""}, ${durationText(seconds)} of wall time, ` +
-    `${durationText(workerSeconds)} of worker time.</p>${tableOf("shards", columns, rows)}</section>`
-  );
+    `${durationText(workerSeconds)} of worker time.</p>`;
+  return sectionOf("origin", "Build", facts + tableOf("shards", columns, rows));
 }
-
-const percent = (share: number): string => `${(share * 100).toFixed(1)} %`;

@@ -3,8 +3,7 @@
  * elsewhere. A failure is told when its signature is met for the first time.
  */
 import type { Host } from "../batch/host.ts";
-import { clearLine } from "../batch/progress.ts";
-import { replayCommand } from "../batch/summary.ts";
+import { clearLine, failureText } from "../batch/progress.ts";
 import { formatNumber } from "../batch/table.ts";
 import { signatureOf } from "../shrink/signature.ts";
 import { durationText, kindsText } from "./duration.ts";
@@ -12,7 +11,6 @@ import type { Run } from "./journal.ts";
 import type { Ledger } from "./ledger.ts";
 import { runNameIn, type Plan } from "./plan.ts";
 import type { Yields } from "./turns.ts";
-import { displayName } from "../../base/labels.ts";
 
 export interface Progress {
   /** Time goes by. */
@@ -21,8 +19,6 @@ export interface Progress {
   ran(run: Pick<Run, "scenario" | "seed" | "failure">): void;
   /** A run went otherwise when it was repeated. */
   differed(text: string): void;
-  /** Takes the line away. */
-  end(): void;
 }
 
 /** Between two lines where nothing can be written over. */
@@ -35,7 +31,7 @@ export function progressOf(host: Host, command: Campaign, ledger: Ledger): Progr
   const known = new Set(ledger.failures.keys());
   let toldMs = startMs;
   const tell = (text: string): void => {
-    if (host.isTerminal) clearLine(host);
+    clearLine(host);
     host.write(text);
   };
   const state = (): string => {
@@ -62,16 +58,9 @@ export function progressOf(host: Host, command: Campaign, ledger: Ledger): Progr
       const signature = failure === undefined ? undefined : signatureOf(failure);
       if (failure === undefined || signature === undefined || known.has(signature)) return;
       known.add(signature);
-      const [first] = failure.text.split("\n");
-      tell(
-        `FAIL ${scenario} seed=${seed}: ${displayName(failure.check)}: ${first}\n` +
-          `     ${replayCommand(runNameIn(plan, { scenario, seed }))}\n`,
-      );
+      tell(failureText(runNameIn(plan, { scenario, seed }), failure));
     },
     differed: tell,
-    end() {
-      if (host.isTerminal) clearLine(host);
-    },
   };
 }
 

@@ -12,13 +12,27 @@ import {
 import { type Example, inOrder } from "./failures.ts";
 import type { Header } from "./journal.ts";
 import type { Ledger } from "./ledger.ts";
-import { type Plan, runNameIn, shardText } from "./plan.ts";
+import { runNameIn, shardText } from "./plan.ts";
 import { MEASURED, partOf, UNDECIDED } from "../batch/tally.ts";
 import type { Origin } from "../batch/campaign-files.ts";
 
 export const REPORT_VERSION = 1;
 
-export interface Report {
+/** Of a scenario, or of all. */
+interface Totals {
+  readonly runs: number;
+  /** Runs with a violation. A whole report adds those that went otherwise when repeated. */
+  readonly failed: number;
+  readonly excused: number;
+  readonly stalled?: number;
+  readonly events: number;
+  readonly operations: number;
+  readonly virtualSeconds: number;
+  /** What the runs took, added up over all workers. */
+  readonly workerSeconds: number;
+}
+
+export interface Report extends Totals {
   readonly version: number;
   readonly build: string;
   readonly scenarios: readonly ScenarioReport[];
@@ -28,16 +42,6 @@ export interface Report {
   readonly shards: readonly ShardReport[];
   /** Of the wall clock; of several campaigns the longest. */
   readonly seconds: number;
-  readonly runs: number;
-  /** Runs with a violation, and runs that went otherwise when they were repeated. */
-  readonly failed: number;
-  readonly excused: number;
-  readonly stalled?: number;
-  readonly events: number;
-  readonly operations: number;
-  readonly virtualSeconds: number;
-  /** What the runs took, added up over all workers. */
-  readonly workerSeconds: number;
   readonly reproducibility: {
     /** Runs that were done twice more in another process. */
     readonly repeated: number;
@@ -56,16 +60,8 @@ export interface ShardReport extends Partial<Origin> {
   readonly last: number;
 }
 
-export interface ScenarioReport {
+export interface ScenarioReport extends Totals {
   readonly name: string;
-  readonly runs: number;
-  readonly failed: number;
-  readonly excused: number;
-  readonly stalled?: number;
-  readonly events: number;
-  readonly operations: number;
-  readonly virtualSeconds: number;
-  readonly workerSeconds: number;
 }
 
 export interface FailureReport {
@@ -77,13 +73,7 @@ export interface FailureReport {
   readonly seeds: readonly SeedReport[];
 }
 
-export interface SeedReport {
-  readonly scenario: string;
-  readonly seed: number;
-  readonly events: number;
-  readonly virtualSeconds: number;
-  /** What is wrong in words. */
-  readonly text: string;
+export interface SeedReport extends Example {
   /** What to type, by what it does (`commandsOf`). */
   readonly commands: Readonly<Record<string, string>>;
 }
@@ -108,7 +98,16 @@ export interface Coverage {
 export function reportOf(headers: readonly [Header, ...Header[]], ledger: Ledger): Report {
   const [{ build, plan }] = headers;
   const { repeated, differing, toRepeat } = ledger;
-  const isMeasured = ledger.sum.has(MEASURED);
+  const totalsOf = (sum: Ledger["total"]): Totals => ({
+    runs: sum(({ runs }) => runs),
+    failed: sum(({ failed }) => failed),
+    excused: sum(({ excused }) => excused),
+    ...(ledger.sum.has(MEASURED) && { stalled: sum(({ stalled }) => stalled) }),
+    events: sum(({ events }) => events),
+    operations: sum(({ operations }) => operations),
+    virtualSeconds: rounded(sum(({ virtualSeconds }) => virtualSeconds)),
+    workerSeconds: rounded(sum(({ wallSeconds }) => wallSeconds)),
+  });
   return {
     version: REPORT_VERSION,
     build,
@@ -121,44 +120,28 @@ export function reportOf(headers: readonly [Header, ...Header[]], ledger: Ledger
       ...origin,
     })),
     seconds: ledger.spentSeconds,
-    runs: ledger.runs,
+    ...totalsOf((part) => ledger.total(part)),
     failed: ledger.failed,
-    excused: ledger.total(({ excused }) => excused),
-    ...(isMeasured && { stalled: ledger.total(({ stalled }) => stalled) }),
-    events: ledger.total(({ events }) => events),
-    operations: ledger.total(({ operations }) => operations),
-    virtualSeconds: rounded(ledger.total(({ virtualSeconds }) => virtualSeconds)),
-    workerSeconds: rounded(ledger.total(({ wallSeconds }) => wallSeconds)),
     reproducibility: { repeated, differing, waiting: toRepeat.size },
     scenarios: [...ledger.scenarios].map(([name, totals]) => ({
       name,
-      runs: totals.runs,
-      failed: totals.failed,
-      excused: totals.excused,
-      ...(isMeasured && { stalled: totals.stalled }),
-      events: totals.events,
-      operations: totals.operations,
-      virtualSeconds: rounded(totals.virtualSeconds),
-      workerSeconds: rounded(totals.wallSeconds),
+      ...totalsOf((part) => part(totals)),
     })),
     failures: inOrder(ledger.failures.values()).map((group) => ({
       signature: group.signature,
       check: group.check,
       runs: group.runs,
       scenarios: Object.fromEntries([...group.scenarios].sort(byName)),
-      seeds: group.examples.map((one) => seedReport(one, group.check, plan)),
+      seeds: group.examples.map((one) => ({
+        ...one,
+        commands: commandsOf(runNameIn(plan, one), group.check),
+      })),
     })),
     coverage: coverageOf(ledger),
   };
 }
 
 export const reportText = (report: Report): string => `${JSON.stringify(report, undefined, 1)}\n`;
-
-function seedReport(one: Example, check: string, plan: Plan): SeedReport {
-  const { scenario, seed, events, virtualSeconds, text } = one;
-  const commands = commandsOf(runNameIn(plan, one), check);
-  return { scenario, seed, events, virtualSeconds, text, commands };
-}
 
 function coverageOf({ sum }: Ledger): Coverage {
   const marks = partOf(sum, "mark");

@@ -3,8 +3,9 @@
  * seeds are. Every run is written down before it counts. Whoever interrupts loses only what is
  * under way, and the same command goes on.
  */
-import type { Host } from "../batch/host.ts";
+import { type Host, refuse } from "../batch/host.ts";
 import { differenceOf, isSame, run, tellDifference } from "../batch/determinism.ts";
+import { clearLine } from "../batch/progress.ts";
 import type { Job, Summary } from "../batch/summary.ts";
 import type { Workers } from "../batch/workers.ts";
 import { wholeRun } from "../../base/decisions/schedule.ts";
@@ -35,20 +36,14 @@ const TEXT_LENGTH = 4000;
 export async function runCampaign(command: Campaign, host: Host): Promise<number> {
   const { directory, plan } = command;
   const opened = host.campaigns.open(directory);
-  if (!opened.ok) {
-    host.writeError(`sim: ${opened.problem}\n`);
-    return 2;
-  }
+  if (!opened.ok) return refuse(host, opened.problem, 2);
   const { files } = opened;
   const [build, origin] = [host.campaigns.build(), host.campaigns.origin()];
   const header: Header = { type: "campaign", version: JOURNAL_VERSION, build, plan, origin };
   const begun = Book.open(header, files);
-  if (!begun.ok) {
-    host.writeError(`sim: ${directory}: ${begun.problem}\n`);
-    files.close();
-    return 2;
-  }
-  const status = await new Session(command, begun.book, files, host).run();
+  const status = begun.ok
+    ? await new Session(command, begun.book, files, host).run()
+    : refuse(host, `${directory}: ${begun.problem}`, 2);
   files.close();
   return status;
 }
@@ -118,7 +113,7 @@ class Session {
     this.#stopped = true;
     endTicks();
     for (const pool of this.#pools) pool.stop();
-    this.#progress.end();
+    clearLine(this.#host);
     if (interrupted) this.#host.write("\ninterrupted; run the same command to resume\n");
     return this.#finish();
   }
@@ -127,11 +122,8 @@ class Session {
     const { directory } = this.#command;
     this.#check(this.#report());
     this.#host.write(tellLedger(this.#book.ledger, this.#book.header.plan));
-    if (this.#problem !== undefined) {
-      // No verdict: runs are missing that were to be written down.
-      this.#host.writeError(`sim: ${this.#problem}\n`);
-      return 2;
-    }
+    // No verdict: runs are missing that were to be written down.
+    if (this.#problem !== undefined) return refuse(this.#host, this.#problem, 2);
     this.#host.write(reportsIn(directory));
     const { ledger } = this.#book;
     this.#host.write(`${verdictOf(ledger)} wall=${this.#seconds().toFixed(1)}s\n`);

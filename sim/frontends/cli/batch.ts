@@ -1,5 +1,6 @@
 /** Many runs on worker processes: progress, a summary table, and a file for machines. */
-import type { Host } from "../batch/host.ts";
+import { wholeRun } from "../../base/decisions/schedule.ts";
+import { type Host, refuse } from "../batch/host.ts";
 import type { Job, Summary } from "../batch/summary.ts";
 import {
   coverageJson,
@@ -10,13 +11,35 @@ import {
   stalledText,
   undecidedText,
 } from "../batch/coverage.ts";
-import { repeat } from "../batch/determinism.ts";
-import { type Batch, jobsOf } from "./batch-jobs.ts";
-import { progressOf } from "../batch/progress.ts";
+import { repeat, run } from "../batch/determinism.ts";
+import { clearLine, progressOf } from "../batch/progress.ts";
 import { replayCommand } from "../batch/summary.ts";
 import { formatTable } from "../batch/table.ts";
 import { featuresText } from "../batch/features.ts";
 import { featureTally } from "../batch/tally.ts";
+import type { Seeds } from "../campaign/plan.ts";
+
+/** Every scenario on every seed. */
+export interface Batch extends Seeds {
+  readonly scenarios: readonly string[];
+  readonly jobs: number;
+  /** Where all results go. */
+  readonly json: string | undefined;
+  readonly byReference: boolean;
+  /** Abstract states are counted. */
+  readonly novelty: boolean;
+}
+
+/** Seed by seed over all scenarios, so that an interrupted batch has run some of each. */
+function jobsOf({ first, last, scenarios, byReference, novelty }: Batch): readonly Job[] {
+  const schedule = wholeRun(byReference);
+  const jobs: Job[] = [];
+  for (let seed = first; seed <= last; seed++) {
+    for (const scenario of scenarios)
+      jobs.push({ scenario, seed: String(seed), schedule, novelty });
+  }
+  return jobs;
+}
 
 /** `--verbose` lists all reasons of a run, and `--json` those of a batch. */
 const SHOWN_SKIPS = 5;
@@ -30,34 +53,25 @@ export async function runBatch(
   host: Host,
   report?: (summaries: readonly Summary[]) => boolean,
 ): Promise<number> {
-  const summaries: Summary[] = [];
-  const progress = progressOf(host, runsOf(command));
-  const startMs = host.elapsedMs();
-  const onSummary = (summary: Summary): void => {
-    summaries.push(summary);
-    progress.add(summary);
-  };
-  const workers = host.startWorkers(command.jobs);
-  const run = (job: Job): Promise<Summary> =>
-    new Promise((done) =>
-      workers.run(job, (summary) => {
-        onSummary(summary);
-        done(summary);
-      }),
-    );
   const jobs = jobsOf(command);
-  await Promise.all(jobs.map(run));
-  workers.end();
-  progress.end();
-  const wallSeconds = (host.elapsedMs() - startMs) / 1000;
-  const ordered = inOrder(summaries, command.scenarios);
-  host.write(`\n${summaryTable(ordered, command.scenarios)}\n`);
-  host.write(
-    skipsText(
-      ordered.flatMap(({ skips = [] }) => skips),
-      SHOWN_SKIPS,
-    ),
+  const progress = progressOf(host, jobs.length);
+  const startMs = host.elapsedMs();
+  const workers = host.startWorkers(command.jobs);
+  const summaries = await Promise.all(
+    jobs.map(async (job) => {
+      const summary = await run(workers, job);
+      progress(summary);
+      return summary;
+    }),
   );
+  workers.end();
+  clearLine(host);
+  const wallSeconds = (host.elapsedMs() - startMs) / 1000;
+  const placeOf = ({ scenario }: Summary): number => command.scenarios.indexOf(scenario);
+  const ordered = summaries.sort((a, b) => placeOf(a) - placeOf(b));
+  host.write(`\n${summaryTable(ordered, command.scenarios)}\n`);
+  const skips = ordered.flatMap((one) => one.skips ?? []);
+  host.write(skipsText(skips, SHOWN_SKIPS));
   host.write(featuresText(ordered.flatMap(({ features }) => featureTally(features))));
   host.write(stalledRuns(ordered));
   const undecided = ordered.reduce((sum, one) => sum + one.undecided, 0);
@@ -71,10 +85,7 @@ export async function runBatch(
   let status = ordered.every(({ passed }) => passed) && differing === 0 ? 0 : 1;
   if (command.json !== undefined) {
     const problem = host.writeFile(command.json, jsonText(command, ordered, wallSeconds));
-    if (problem !== undefined) {
-      host.writeError(`sim: cannot write ${command.json}: ${problem}\n`);
-      status = 1;
-    }
+    if (problem !== undefined) status = refuse(host, `cannot write ${command.json}: ${problem}`, 1);
   }
   if (report?.(ordered) === false) status = 1;
   host.write(lastLine(ordered, differing, wallSeconds));
@@ -95,18 +106,6 @@ const repeatedText = (repeated: number): string =>
   repeated === 1
     ? "one run was done twice more in another process:"
     : `${repeated} runs were done twice more in other processes and another order:`;
-
-const runsOf = ({ first, last, scenarios }: Batch): number => (last - first + 1) * scenarios.length;
-
-const inOrder = (summaries: readonly Summary[], scenarios: readonly string[]): Summary[] =>
-  summaries
-    .slice()
-    .sort(
-      (a, b) =>
-        scenarios.indexOf(a.scenario) - scenarios.indexOf(b.scenario) ||
-        Number(a.seed) - Number(b.seed) ||
-        (a.strategy < b.strategy ? -1 : 1),
-    );
 
 function summaryTable(summaries: readonly Summary[], scenarios: readonly string[]): string {
   const rows = scenarios.map((scenario) => row(scenario, summaries));

@@ -30,7 +30,7 @@ export async function runDebug(
       if (/^\s*(q|quit)\s*$/.test(line)) return false;
       interrupted = false;
       const told = await answer(debug, line, host.isTerminal ? host.columns : Infinity);
-      if (host.isTerminal) clearLine(host);
+      clearLine(host);
       host.write(told);
       return true;
     },

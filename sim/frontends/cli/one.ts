@@ -80,7 +80,7 @@ export async function tellRun(
   };
   const how = { ...options, decisionLog, timeline, inspect, onLine: passingLine(host) };
   const result = await runSeed(scenario, seed, host.drain, how);
-  if (host.isTerminal) clearLine(host);
+  clearLine(host);
   const wallSeconds = (host.elapsedMs() - startMs) / 1000;
   const told =
     recorded === undefined ? result : withOperations(result, decisionLog?.operations ?? []);

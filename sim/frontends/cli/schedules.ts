@@ -98,20 +98,9 @@ export async function replay(
 
 /** What a schedule says, in the order of time. */
 export function tellSchedule({ scenario, seed, check, text, schedule }: ScheduleFile): string {
-  const {
-    drawn,
-    settings = {},
-    strikes: faultEvents,
-    operations,
-    fates: deliveries,
-    safetyUs,
-    byReference,
-  } = schedule;
+  const { drawn, settings = {}, strikes, operations, fates, safetyUs, byReference } = schedule;
   const timed = [
-    ...faultEvents.map(
-      ({ atUs, lastsUs, strike: faultEvent }) =>
-        [atUs, describeFault(faultEvent, lastsUs)] as const,
-    ),
+    ...strikes.map(({ atUs, lastsUs, strike }) => [atUs, describeFault(strike, lastsUs)] as const),
     ...operations.map((one) => [one.atUs, wordsOfOperation(one, scenario)] as const),
   ].sort(([a], [b]) => a - b);
   const lines = [
@@ -121,7 +110,7 @@ export function tellSchedule({ scenario, seed, check, text, schedule }: Schedule
     `${counted(sizeOf(schedule), "decision")}:`,
     ...Object.entries(settings).map(([name, one]) => `            ${wordsOfSetting(name, one)}`),
     ...timed.map(([atUs, what]) => `${seconds(atUs).padStart(10)}  ${what}`),
-    ...deliveries.map((delivery) => `            ${wordsOfDelivery(delivery)}`),
+    ...fates.map((delivery) => `            ${wordsOfDelivery(delivery)}`),
     ...drawn.map((name) => {
       const words = wordsOfKind(name);
       return `            drawn by the seed: ${name}${words === undefined ? "" : ` (${words})`}`;

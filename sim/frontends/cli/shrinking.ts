@@ -10,7 +10,7 @@ import { shrink, sizeOf } from "../shrink/shrink.ts";
 import { type Failure, signatureOf } from "../shrink/signature.ts";
 import { Trials } from "../shrink/trials.ts";
 import { shellWord } from "./shell.ts";
-import type { Host } from "../batch/host.ts";
+import { type Host, refuse } from "../batch/host.ts";
 import { clearLine, drawBar, isLineDue } from "../batch/progress.ts";
 import { runOf, type Subject, tellSchedule } from "./schedules.ts";
 import { formatNumber } from "../batch/table.ts";
@@ -51,10 +51,7 @@ export async function runShrink(
   const write = (schedule: Schedule, failure: Failure): string | undefined =>
     host.writeFile(out, encodeSchedule(fileOf(failed, schedule, failure)));
   const problem = write(whole, violation);
-  if (problem !== undefined) {
-    host.writeError(`sim: cannot write ${out}: ${problem}\n`);
-    return 1;
-  }
+  if (problem !== undefined) return refuse(host, `cannot write ${out}: ${problem}`, 1);
   host.write(`${out} keeps the smallest schedule so far; Ctrl-C ends the search\n`);
   const startMs = host.elapsedMs();
   const { best, trials } = await search(failed, command, host, (schedule) => {
@@ -149,7 +146,7 @@ async function search(
   const start = await startingPoint(trials, failed);
   const best = await shrink({ trials, take, onStep: bar.step }, start);
   workers.stop();
-  bar.end();
+  clearLine(host);
   return { best, trials };
 }
 
@@ -168,7 +165,6 @@ async function startingPoint(trials: Trials, { laid, whole }: Failed): Promise<S
 interface Bar {
   readonly step: (name: string, schedule: Schedule) => void;
   readonly runs: (runs: number) => void;
-  readonly end: () => void;
 }
 
 /** Shows how many of the runs that it may take are made, and what they are for. */
@@ -192,9 +188,6 @@ function barOf(host: Host, total: number): Bar {
     runs(runs) {
       made = runs;
       draw(isLineDue(made, total));
-    },
-    end() {
-      if (host.isTerminal) clearLine(host);
     },
   };
 }

@@ -1,6 +1,6 @@
 /** `sim web`: the live page, served or written. */
 import { formatNumber } from "../batch/table.ts";
-import type { Host } from "../batch/host.ts";
+import { type Host, refuse } from "../batch/host.ts";
 
 /** Where the page goes: to a port, 0 for any, or to a file. */
 export interface Web {
@@ -12,13 +12,12 @@ export interface Web {
 export async function runWeb({ port, out }: Web, host: Host): Promise<number> {
   if (out !== undefined) {
     const written = host.writeWeb(out);
-    if (written.ok) host.write(`live page: ${out}, ${formatNumber(written.bytes)} bytes\n`);
-    else host.writeError(`sim: cannot write ${out}: ${written.problem}\n`);
-    return written.ok ? 0 : 1;
+    if (!written.ok) return refuse(host, `cannot write ${out}: ${written.problem}`, 1);
+    host.write(`live page: ${out}, ${formatNumber(written.bytes)} bytes\n`);
+    return 0;
   }
   const problem = await host.serveWeb(port, (address) => {
     host.write(`live page: ${address} (Ctrl-C stops it)\n`);
   });
-  if (problem !== undefined) host.writeError(`sim: cannot serve the live page: ${problem}\n`);
-  return problem === undefined ? 0 : 1;
+  return problem === undefined ? 0 : refuse(host, `cannot serve the live page: ${problem}`, 1);
 }

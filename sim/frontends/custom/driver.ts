@@ -7,6 +7,7 @@ import { ClientError } from "../../../engine/client/errors.ts";
 import { passed, violated } from "../../checkers/verdict.ts";
 import { clockOf } from "../../clock/clock.ts";
 import { pickNamed } from "../../base/decisions/choices.ts";
+import { isOver, pollUntil } from "../../kernel/loop.ts";
 import { nextOperation } from "../../workloads/operations.ts";
 import { later } from "../../cluster/later.ts";
 import { clientCalled } from "../../cluster/targets.ts";
@@ -22,7 +23,6 @@ import type { Watch } from "../simulation/simulation.ts";
 import { activeRecorder } from "../../runs/timeline/recorder.ts";
 import { narrate } from "../../base/trace/trace.ts";
 import { countOutcome } from "../../checkers/history.ts";
-import { runUntil } from "../../kernel/loop.ts";
 import type { ScenarioFunction } from "./definition.ts";
 import { EVERYBODY } from "../../cluster/left-out.ts";
 import { clientState } from "../../cluster/client-state.ts";
@@ -93,7 +93,7 @@ export class ProgramDriver implements WorkloadDriver {
     world.network.profile = CALM;
     await converge(world, RECOVERY_MS, "the cluster was started");
     await this.#complete("setup", () => this.#setUp(checker));
-    if (hasFailed(world)) return;
+    if (isOver(world)) return;
     world.network.profile = profile;
     narrate(world.trace, world.timeUs, "phase", "setup is complete; clients and faults start");
     for (let place = 1; place <= this.#program.clients; place++) void this.#runClient(place, 1, 0);
@@ -108,10 +108,7 @@ export class ProgramDriver implements WorkloadDriver {
     // Lets the cluster converge while background work of the clients still writes.
     convergenceGoal(world).regionLogs = new Map();
     await heal(world, withinMs, EVERYBODY);
-    const deadlineUs = world.timeUs + withinMs * 1000;
-    while (this.#active.size > 0 && !hasFailed(world) && world.timeUs < deadlineUs) {
-      await runUntil(world, world.timeUs + POLL_US);
-    }
+    await pollUntil(world, () => this.#active.size === 0, POLL_US, withinMs * 1000);
     for (const { span } of this.#active) {
       const text = `${span.text} has not returned ${withinMs / 1000} s after the cluster recovered`;
       violated(world, "workload", text, { nodes: [span.client] });
@@ -121,7 +118,7 @@ export class ProgramDriver implements WorkloadDriver {
         this.#check(checker, invariant, true),
       );
     }
-    if (!hasFailed(world)) await conclude(world);
+    if (!isOver(world)) await conclude(world);
   }
 
   async drain(): Promise<void> {
@@ -152,14 +149,11 @@ export class ProgramDriver implements WorkloadDriver {
   /** Runs the event loop until `body` has returned. */
   async #complete(what: string, body: () => Promise<void>): Promise<void> {
     const world = this.#world;
-    if (hasFailed(world)) return;
-    const deadlineUs = world.timeUs + PHASE_LIMIT_US;
+    if (isOver(world)) return;
     const progress = { done: false };
     void body().then(() => (progress.done = true));
     world.needsDrain = true;
-    while (!progress.done && !hasFailed(world) && world.timeUs < deadlineUs) {
-      await runUntil(world, world.timeUs + POLL_US);
-    }
+    await pollUntil(world, () => progress.done, POLL_US, PHASE_LIMIT_US);
     if (progress.done) return;
     violated(world, "workload", `${what} has not returned after ${PHASE_LIMIT_US / 1e6} s`, {
       nodes: [CHECKER],
@@ -182,12 +176,8 @@ export class ProgramDriver implements WorkloadDriver {
         this.#end(call, "unknown");
         countOutcome(world, name, call.span.text, "unknown");
       }
-      later(
-        world,
-        downUs,
-        "client restart",
-        () => void this.#runClient(place, incarnation + 1, next),
-      );
+      const again = (): void => void this.#runClient(place, incarnation + 1, next);
+      later(world, downUs, "client restart", again);
     };
     while (guest.crash !== undefined) {
       const operation = nextOperation(world, name, next, this.#program.intervalMs * 1000);
@@ -269,20 +259,13 @@ export class ProgramDriver implements WorkloadDriver {
     const frames = stack
       .split("\n")
       .filter((line) => /^\s+at /.test(line) && !OWN_FRAME.test(line));
-    violated(
-      this.#world,
-      check,
-      `${what}: ${message.trim()}`,
-      { nodes: [node] },
-      frames.join("\n") || undefined,
-    );
+    const detail = frames.join("\n") || undefined;
+    violated(this.#world, check, `${what}: ${message.trim()}`, { nodes: [node] }, detail);
   }
 }
 
 /** Stack frames of Node and of the simulator, which say nothing about the user's bug. */
 const OWN_FRAME = /\bnode:|\/dist\/(sim|simhost|runtime\/bundle)\//;
-
-const hasFailed = (world: World): boolean => world.checks.violation !== undefined;
 
 /** Faults make requests fail. Misuse of the client is a bug in the workload. */
 const isExpected = (error: unknown): boolean =>

@@ -1,9 +1,9 @@
 /** A run in the terms of the application: its processes, the keys of their calls, their commits. */
+import { firstOf } from "../../base/collections.ts";
 import { type Line, seconds } from "../../base/trace/trace.ts";
 import { wordsOfEvent } from "../../kernel/event-label.ts";
 import type { Client, World, WorldEvent } from "../../kernel/world.ts";
 import { eventsUntil, timeAt } from "../../runs/event-log.ts";
-import { firstOf } from "../../runs/timeline/table.ts";
 import { keysText } from "../simulation/story.ts";
 import { openCallsOf } from "./pending.ts";
 import type { Session } from "./session.ts";

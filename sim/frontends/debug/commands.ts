@@ -1,5 +1,4 @@
 /** The commands of a debugger: a line in, text out. */
-import { unreachable } from "../../../engine/base/assert.ts";
 import { seconds, formatLine } from "../../base/trace/trace.ts";
 import { describeUserAction } from "../live/user-action.ts";
 import { eventText } from "./application.ts";
@@ -136,22 +135,13 @@ async function change(debug: Debugger, words: string): Promise<string> {
   const userAction = readOrder(words, namesOf(servers), namesOf(clients));
   if (typeof userAction === "string") return `do: ${userAction}\n${ORDERS}`;
   const turnout = await branchOff(debug, userAction);
-  switch (turnout) {
-    case "over":
-      return 'do: the run is over here; go back first, as in "back 1s"\n';
-    case "pointless":
-      return `do: nothing to change here: ${describeUserAction(userAction)}\n`;
-    case "interrupted":
-      return "interrupted: nothing is changed\n";
-    case "made":
-    case "diverged": {
-      const isSame = turnout === "made";
-      const warning = isSame ? "" : "the run has not repeated itself: it is not deterministic\n";
-      return `${warning}timeline ${debug.branches.length}: ${describeUserAction(userAction)}\n`;
-    }
-    default:
-      return unreachable(turnout);
-  }
+  if (turnout === "over") return 'do: the run is over here; go back first, as in "back 1s"\n';
+  if (turnout === "interrupted") return "interrupted: nothing is changed\n";
+  const what = describeUserAction(userAction);
+  if (turnout === "pointless") return `do: nothing to change here: ${what}\n`;
+  const warning =
+    turnout === "made" ? "" : "the run has not repeated itself: it is not deterministic\n";
+  return `${warning}timeline ${debug.branches.length}: ${what}\n`;
 }
 
 function turnTo(debug: Debugger, number: number | undefined): string {

@@ -1,4 +1,5 @@
 /** Reads what is to be done to a run: `crash store 1`, `cut store 1 > store 2`. */
+import { bothWays } from "../../network/topology.ts";
 import type { UserAction, Operation } from "../live/user-action.ts";
 import { readUserAction } from "../live/read-user-action.ts";
 
@@ -73,10 +74,5 @@ function valueOf(verb: string, rest: string): unknown {
 function linksOf(text: string): readonly (readonly [string, string])[] {
   const [, from = "", sign = "", to = ""] = /^(.+?)\s*(<>|>)\s*(.+)$/.exec(text) ?? [];
   if (sign === "") return [["", ""]];
-  return sign === "<>"
-    ? [
-        [from, to],
-        [to, from],
-      ]
-    : [[from, to]];
+  return sign === "<>" ? bothWays([from], [to]) : [[from, to]];
 }

@@ -18,13 +18,8 @@ export function pendingAt(eventLog: EventLog, world: World, at: number): readonl
     if (sequence < below) pending.push({ timeUs, sequence, event });
   };
   // What has been taken since, and what the run as far as it has gone still waits for.
-  for (let i = at; i < eventLog.events.length; i++) {
-    add(
-      eventLog.timesUs[i] as number,
-      eventLog.sequences[i] as number,
-      eventLog.events[i] as WorldEvent,
-    );
-  }
+  for (let i = at; i < eventLog.events.length; i++)
+    add(eventLog.timesUs[i]!, eventLog.sequences[i]!, eventLog.events[i]!);
   for (const { time, sequence, event } of eventLog.dropped)
     if (time > timeAt(eventLog, at)) add(time, sequence, event);
   const { times, sequences, events } = world.queue;

@@ -7,6 +7,7 @@ import { type BytesLike, keyOf } from "../../../engine/client/bytes.ts";
 import { Cluster } from "../../../engine/client/cluster.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
 import { RawClient } from "../../../engine/client/raw-client.ts";
+import type { Transaction } from "../../../engine/client/transaction.ts";
 import { TxnClient } from "../../../engine/client/txn-client.ts";
 import { readUtf8 } from "../../../engine/protocol/utf8.ts";
 import { keyToBytes } from "../../../engine/base/bytes.ts";
@@ -51,27 +52,14 @@ export function consoleOf(world: World): Console {
 
 /** Begins an operation; what comes of it is noted where it is known. */
 export function begin(world: World, console: Console, operation: Operation): void {
-  const told: Told = {
-    operation,
-    beginUs: world.timeUs,
-    endUs: undefined,
-    end: "open",
-    text: "",
-  };
+  const told: Told = { operation, beginUs: world.timeUs, endUs: undefined, end: "open", text: "" };
   console.told.push(told);
   const settled = (end: Told["end"], text: string): void => {
-    told.endUs = world.timeUs;
-    told.end = end;
-    told.text = text;
-    const { timeUs } = world;
+    const endUs = world.timeUs;
+    Object.assign(told, { endUs, end, text });
     const whole = `${describeUserAction(operation)}${text === "" ? "" : `: ${text}`}`;
-    activeRecorder(world)?.operations.push({
-      client: CONSOLE_NAME,
-      beginUs: told.beginUs,
-      endUs: timeUs,
-      text: whole,
-      end,
-    });
+    const noted = { client: CONSOLE_NAME, beginUs: told.beginUs, endUs, text: whole, end };
+    activeRecorder(world)?.operations.push(noted);
   };
   world.needsDrain = true;
   void carriedOut(console, operation).then(
@@ -89,37 +77,24 @@ export function begin(world: World, console: Console, operation: Operation): voi
 
 const isWrite = ({ type }: Operation): boolean => type === "put" || type === "delete";
 
-async function carriedOut({ raw, transactional }: Console, operation: Operation): Promise<string> {
-  const key = stored(operation.mode, operation.key);
-  if (operation.mode === "raw") return rawly(raw, operation, key);
-  return transactional.transaction(async (transaction) => {
-    switch (operation.type) {
-      case "put":
-        await transaction.put(key, operation.value);
-        return "written";
-      case "delete":
-        await transaction.delete(key);
-        return "deleted";
-      case "get":
-        return valueText(await transaction.get(key));
-      default:
-        return pairsText(operation.mode, transaction.scan(range(key)));
-    }
-  });
+function carriedOut({ raw, transactional }: Console, operation: Operation): Promise<string> {
+  if (operation.mode === "raw") return operateOn(raw, operation);
+  return transactional.transaction((transaction) => operateOn(transaction, operation));
 }
 
-async function rawly(raw: RawClient, operation: Operation, key: string): Promise<string> {
+async function operateOn(keys: RawClient | Transaction, operation: Operation): Promise<string> {
+  const key = stored(operation.mode, operation.key);
   switch (operation.type) {
     case "put":
-      await raw.put(key, operation.value);
+      await keys.put(key, operation.value);
       return "written";
     case "delete":
-      await raw.delete(key);
+      await keys.delete(key);
       return "deleted";
     case "get":
-      return valueText(await raw.get(key));
+      return valueText(await keys.get(key));
     default:
-      return pairsText(operation.mode, raw.scan(range(key)));
+      return pairsText(operation.mode, keys.scan(range(key)));
   }
 }
 

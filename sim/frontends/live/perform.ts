@@ -31,42 +31,51 @@ export function perform(world: World, userAction: Exclude<UserAction, Operation>
       return true;
     default: {
       const machine = machineCalled(world, userAction.machine);
-      if (machine === undefined || !makesSense(machine, userAction)) return false;
-      performOn(world, machine, userAction);
-      return true;
+      const act = machine && actionOn(world, machine, userAction);
+      if (act) act();
+      return Boolean(act);
     }
   }
 }
 
-type UserActionOnOne = Extract<UserAction, { readonly machine: string }>;
-
-function makesSense(machine: Machine, userAction: UserActionOnOne): boolean {
-  const { status, clock, disk } = machine;
-  switch (userAction.type) {
+/** What carries the action out; false where it makes no sense. */
+function actionOn(
+  world: World,
+  machine: Machine,
+  action: Extract<UserAction, { readonly machine: string }>,
+): (() => void) | false {
+  const [{ status, clock, disk }, { timeUs }] = [machine, world];
+  switch (action.type) {
     case "crash":
-      return isAlive(machine);
+      return isAlive(machine) && (() => crash(world, machine, action.power ? "power" : "process"));
     case "start":
-      return status === "down";
+      return status === "down" && (() => startLater(world, machine, 0));
     case "pause":
-      return status === "up";
+      return status === "up" && (() => pause(machine));
     case "resume":
-      return status === "paused";
-    case "clock_drift":
-      return clock.driftMillionths !== userAction.millionths;
+      return status === "paused" && (() => resume(world, machine));
+    case "clock_drift": {
+      const { millionths } = action;
+      return clock.driftMillionths !== millionths && (() => setDrift(clock, timeUs, millionths));
+    }
     case "clock_step":
-      return userAction.us !== 0;
+      return action.us !== 0 && (() => stepWall(clock, action.us));
     case "clock_freeze":
-      return clock.frozenWallUs === undefined;
+      return clock.frozenWallUs === undefined && (() => freezeWall(clock, timeUs));
     case "clock_thaw":
-      return clock.frozenWallUs !== undefined;
-    case "slow_disk":
-      return disk.model.slowdown !== userAction.times;
+      return clock.frozenWallUs !== undefined && (() => thawWall(clock, timeUs, false));
+    case "slow_disk": {
+      const slowdown = action.times;
+      return disk.model.slowdown !== slowdown && (() => disk.become({ ...disk.model, slowdown }));
+    }
     case "failing_sync":
+      return () => disk.failSyncs(1);
     case "full_disk":
+      return () => disk.become({ ...disk.model, capacityBytes: disk.usedBytes });
     case "mend_disk":
-      return true;
+      return () => mendDisk(machine);
     default:
-      return unreachable(userAction);
+      return unreachable(action);
   }
 }
 
@@ -77,50 +86,6 @@ const linksThat = (
   cutNow: boolean,
 ): Link[] =>
   linksCalled(world, links).filter(([from, to]) => isCut(world.network, from, to) === cutNow);
-
-function performOn(world: World, machine: Machine, userAction: UserActionOnOne): void {
-  const { clock, disk } = machine;
-  switch (userAction.type) {
-    case "crash":
-      crash(world, machine, userAction.power ? "power" : "process");
-      return;
-    case "start":
-      startLater(world, machine, 0);
-      return;
-    case "pause":
-      pause(machine);
-      return;
-    case "resume":
-      resume(world, machine);
-      return;
-    case "clock_drift":
-      setDrift(clock, world.timeUs, userAction.millionths);
-      return;
-    case "clock_step":
-      stepWall(clock, userAction.us);
-      return;
-    case "clock_freeze":
-      freezeWall(clock, world.timeUs);
-      return;
-    case "clock_thaw":
-      thawWall(clock, world.timeUs, false);
-      return;
-    case "slow_disk":
-      disk.become({ ...disk.model, slowdown: userAction.times });
-      return;
-    case "failing_sync":
-      disk.failSyncs(1);
-      return;
-    case "full_disk":
-      disk.become({ ...disk.model, capacityBytes: disk.usedBytes });
-      return;
-    case "mend_disk":
-      mendDisk(machine);
-      return;
-    default:
-      unreachable(userAction);
-  }
-}
 
 function mendDisk({ disk }: Machine): void {
   disk.become(HEALTHY_DISK);

@@ -2,9 +2,10 @@
  * A play: a cluster and what somebody does to it, as plain data. The same play is the same course
  * of events, wherever it is played: so it is what people share, and what going back is made of.
  */
+import { isRecord, isWhole } from "../../base/plain-data.ts";
 import { NETWORKS } from "../../runs/knobs.ts";
 import type { UserAction } from "./user-action.ts";
-import { isRecord, isWhole, readUserAction } from "./read-user-action.ts";
+import { readUserAction } from "./read-user-action.ts";
 
 /** Raised where old plays would go another way or say something else. */
 export const PLAY_VERSION = 1;

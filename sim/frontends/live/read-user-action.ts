@@ -1,11 +1,9 @@
 /** Validates a user action from a file, a URL or another thread. */
+import { type Check, isFlag, isRecord, isWhole } from "../../base/plain-data.ts";
 import type { UserAction } from "./user-action.ts";
-
-type Check = (value: unknown) => boolean;
 
 const text: Check = (value) => typeof value === "string" && value.length <= 2000;
 const name: Check = (value) => text(value) && value !== "";
-const flag: Check = (value) => typeof value === "boolean";
 const mode: Check = (value) => value === "raw" || value === "transactional";
 const within =
   (least: number, most: number): Check =>
@@ -21,7 +19,7 @@ export const DRIFT_LIMITS: readonly [number, number] = [-900_000, 15_000_000];
 const HOUR_US = 3_600_000_000;
 
 const FIELDS: Readonly<Record<UserAction["type"], Readonly<Record<string, Check>>>> = {
-  crash: { machine: name, power: flag },
+  crash: { machine: name, power: isFlag },
   start: { machine: name },
   pause: { machine: name },
   resume: { machine: name },
@@ -55,9 +53,3 @@ export function readUserAction(value: unknown): UserAction | string {
   const own = fields.map(([field]) => [field, value[field]]);
   return { type, ...(Object.fromEntries(own) as object) } as UserAction;
 }
-
-export const isWhole = (value: unknown): value is number =>
-  typeof value === "number" && Number.isSafeInteger(value);
-
-export const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
-  typeof value === "object" && value !== null && !Array.isArray(value);

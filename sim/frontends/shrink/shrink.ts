@@ -22,18 +22,8 @@ export interface Shrinker {
 }
 
 /** The number of decisions that a reader of the schedule has to consider. */
-export const sizeOf = ({
-  drawn,
-  settings,
-  strikes: faultEvents,
-  operations,
-  fates: deliveries,
-}: Schedule): number =>
-  drawn.length +
-  Object.keys(settings ?? {}).length +
-  faultEvents.length +
-  operations.length +
-  deliveries.length;
+export const sizeOf = ({ drawn, settings = {}, strikes, operations, fates }: Schedule): number =>
+  drawn.length + Object.keys(settings).length + strikes.length + operations.length + fates.length;
 
 /** The smallest schedule found. `schedule` itself fails. */
 export async function shrink(shrinker: Shrinker, schedule: Schedule): Promise<Schedule> {
@@ -55,9 +45,9 @@ type Step = (shrinker: Shrinker, schedule: Schedule) => Promise<Schedule>;
 const STEPS: readonly (readonly [name: string, step: Step])[] = [
   ["an earlier end", endEarly],
   ["fewer kinds of decisions", fewerKinds],
-  ["fewer faults", fewerFaultEvents],
+  ["fewer faults", fewerOf("strikes")],
   ["fewer clients", fewerClients],
-  ["fewer operations", fewerOperations],
+  ["fewer operations", fewerOf("operations")],
   ["fewer settings", fewerSettings],
   ["fewer keys", fewerKeys],
   ["single links, disks and clocks", narrowerDrawn],
@@ -80,14 +70,9 @@ async function endEarly({ trials }: Shrinker, schedule: Schedule): Promise<Sched
   return candidates[await trials.firstFailing(candidates)] ?? schedule;
 }
 
-function fewerFaultEvents({ trials }: Shrinker, schedule: Schedule): Promise<Schedule> {
-  const { strikes: faultEvents } = schedule;
-  return fewer(trials, schedule, faultEvents, (left) => ({ ...schedule, strikes: left }));
-}
-
-function fewerOperations({ trials }: Shrinker, schedule: Schedule): Promise<Schedule> {
-  const { operations } = schedule;
-  return fewer(trials, schedule, operations, (left) => ({ ...schedule, operations: left }));
+function fewerOf(list: "strikes" | "operations"): Step {
+  return ({ trials }, schedule) =>
+    fewer<object>(trials, schedule, schedule[list], (left) => ({ ...schedule, [list]: left }));
 }
 
 /** Removes whole kinds of decisions, including the settings if the failure needs none. */

@@ -3,13 +3,13 @@
  * its stores hold is held against what the program was told.
  */
 import { passed, violated } from "../../checkers/verdict.ts";
-import { converge, heal, type Audit } from "../../liveness/phase.ts";
+import { isOver, pollUntil } from "../../kernel/loop.ts";
+import { converge, heal } from "../../liveness/phase.ts";
 import type { World } from "../../kernel/world.ts";
 import { AUDITOR } from "../../kernel/names.ts";
-import { asyncClient } from "../../workloads/async-client.ts";
+import { asyncAudit } from "../../workloads/async-client.ts";
 import { clearPresentLocks } from "../../workloads/leftovers.ts";
 import { libraryOf } from "../../workloads/library.ts";
-import { runUntil } from "../../kernel/loop.ts";
 import { RECOVERY_MS } from "./options.ts";
 import { EVERYBODY } from "../../cluster/left-out.ts";
 import { convergenceGoal } from "../../checkers/convergence.ts";
@@ -41,21 +41,15 @@ export async function conclude(world: World): Promise<Violation | undefined> {
  */
 async function clearLocks(world: World): Promise<void> {
   if (isOver(world) || transactionAuthors(world).size === 0) return;
-  const client = asyncClient(world, world.network.size - 1, AUDITOR, async (ports) => {
-    await clearPresentLocks(ports, libraryOf(world, ports).cluster, audit);
-    audit.done = true;
-  });
-  const audit: Audit = { client, doing: "starts", done: false, seen: new Map() };
-  client.start();
-  const deadlineUs = world.timeUs + LOCKS_MS * 1000;
-  while (!isOver(world) && !audit.done && world.timeUs < deadlineUs) {
-    await runUntil(world, world.timeUs + POLL_US);
-  }
+  const auditor = { world, node: world.network.size - 1, name: AUDITOR };
+  const audit = asyncAudit(auditor, "starts", (ports, own) =>
+    clearPresentLocks(ports, libraryOf(world, ports).cluster, own),
+  );
+  audit.client.start();
+  await pollUntil(world, () => audit.done, POLL_US, LOCKS_MS * 1000);
   if (audit.done) passed(world, "leftover locks");
   else {
     const text = `an hour after the program the auditor still ${audit.doing}`;
     violated(world, "leftover locks", text, { nodes: [AUDITOR] });
   }
 }
-
-const isOver = ({ checks }: World): boolean => checks.violation !== undefined;

@@ -3,9 +3,8 @@
  * configuration does: does an order of all operations, in which each happens at once between its
  * beginning and its end, explain every answer? (`checkers/linearizability.ts`)
  */
-import { unreachable } from "../../../engine/base/assert.ts";
 import { Key } from "../../../engine/base/bytes.ts";
-import { checkKey, type Operation } from "../../checkers/linearizability.ts";
+import { checkKey } from "../../checkers/linearizability.ts";
 import type { World } from "../../kernel/world.ts";
 import { seconds } from "../../base/trace/trace.ts";
 import { emptyHistory, invoke, type Record } from "../../checkers/history.ts";
@@ -95,22 +94,11 @@ export function historyOf<V extends Held>(world: World): History<V> {
 
 function describe(one: Record, values: readonly unknown[]): string {
   const end = one.endUs === Infinity ? "and never got an answer" : `until ${seconds(one.endUs)}`;
-  return `${one.client} ${userActionOf(one, values)}, from ${seconds(one.startUs)} ${end}`;
-}
-
-function userActionOf(
-  { type, value, expected, seen }: Operation,
-  values: readonly unknown[],
-): string {
   const text = (number: number): string => (number === 0 ? "nothing" : String(values[number]));
-  switch (type) {
-    case "read":
-      return `reads ${text(seen)}`;
-    case "write":
-      return `writes ${text(value)}`;
-    case "swap":
-      return `swaps ${text(expected)} for ${text(value)}`;
-    default:
-      return unreachable(type);
-  }
+  const what = {
+    read: `reads ${text(one.seen)}`,
+    write: `writes ${text(one.value)}`,
+    swap: `swaps ${text(one.expected)} for ${text(one.value)}`,
+  };
+  return `${one.client} ${what[one.type]}, from ${seconds(one.startUs)} ${end}`;
 }

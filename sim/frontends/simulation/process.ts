@@ -8,13 +8,13 @@ import { Cluster } from "../../../engine/client/cluster.ts";
 import type { Answer, Observer, Ports } from "../../../engine/client/ports.ts";
 import { RawClient } from "../../../engine/client/raw-client.ts";
 import { TxnClient } from "../../../engine/client/txn-client.ts";
-import { SplitRegionRequest } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { PdCall, TikvCall } from "../../../engine/protocol/services.ts";
 import { readClock } from "../../clock/clock.ts";
 import { seededDraws } from "../../base/decisions/decisions.ts";
 import { isGone } from "../../cluster/targets.ts";
 import type { Client, Guest, Machine, World } from "../../kernel/world.ts";
 import { join, storeAt } from "../../workloads/async-client.ts";
+import { callOf } from "../../workloads/calls.ts";
 import { namingStores } from "./store-names.ts";
 import { tellEvent, tellLost } from "./story.ts";
 import { firstKeyspace } from "../../cluster/keyspaces.ts";
@@ -112,10 +112,9 @@ export function processOf(
       const border = keyOf(key);
       const backoff = new Backoff(ports, SPLIT_WITHIN_MS, undefined);
       const options = { timeoutMs: SPLIT_WITHIN_MS, repeatable: true } as const;
-      await cluster.send(backoff, border, options, (context) => ({
-        method: "SplitRegion",
-        request: SplitRegionRequest.make({ context, splitKeys: [border] }),
-      }));
+      await cluster.send(backoff, border, options, (context) =>
+        callOf("SplitRegion", context, { splitKeys: [border] }),
+      );
     },
   };
 }

@@ -14,7 +14,7 @@ import { CALM } from "../../network/network.ts";
 import { startServers } from "../../run.ts";
 import type { Scenario } from "../../runs/scenario.ts";
 import { formatLine, type Line, narrate, traceText } from "../../base/trace/trace.ts";
-import { runUntil } from "../../kernel/loop.ts";
+import { pollUntil, runUntil } from "../../kernel/loop.ts";
 import { limitBursts } from "./bursts.ts";
 import { conclude } from "./ending.ts";
 import { type Held, type History, historyOf } from "./history.ts";
@@ -134,7 +134,7 @@ class Course {
     return {
       ...this.#supervisor.first,
       process: (body, how) => this.#supervisor.start(body, how),
-      heal: () => this.#heal(),
+      heal: () => new Promise((resolve) => void this.#healing.push(resolve)),
       history: () => historyOf(world),
       note: (text) => narrate(world.trace, world.timeUs, "client", text),
     };
@@ -162,12 +162,6 @@ class Course {
   /** Whether the code waits for something that no simulated event can provide. */
   isIdle(): boolean {
     return this.#healing.length === 0 && nextWakeUs(this.world) === Infinity;
-  }
-
-  #heal(): Promise<void> {
-    return new Promise((resolve) => {
-      this.#healing.push(resolve);
-    });
   }
 }
 
@@ -202,8 +196,7 @@ export async function runSimulation<T>(
   // Without a leader of PD the stores would only ask for one.
   startServers(world, world.members);
   const hasLeader = (): boolean => world.members.some(({ state }) => state && isLeader(state));
-  while (!hasLeader() && world.timeUs < RECOVERY_MS * 1000 && world.checks.violation === undefined)
-    await runUntil(world, world.timeUs + STEP_US);
+  await pollUntil(world, hasLeader, STEP_US, RECOVERY_MS * 1000);
   startServers(world, world.stores);
   await converge(world, RECOVERY_MS, "the cluster was started");
   const course = new Course(world, options, observer);
@@ -258,12 +251,8 @@ async function follow<T>(
   const deadlineUs = world.timeUs + limitUs;
   const code: { end: End<T> | undefined } = { end: undefined };
   program().then(
-    (value) => {
-      code.end = { type: "returned", value };
-    },
-    (error: unknown) => {
-      code.end = { type: "threw", error: nameStoresIn(world, error) };
-    },
+    (value) => void (code.end = { type: "returned", value }),
+    (error: unknown) => void (code.end = { type: "threw", error: nameStoresIn(world, error) }),
   );
   world.needsDrain = true;
   while (code.end === undefined && world.checks.violation === undefined && !watch.isSpoilt()) {

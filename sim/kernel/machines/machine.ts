@@ -138,23 +138,14 @@ export function receive(
 
 /** A call arrives. A process that is down refuses the connection. */
 export function serve(world: World, machine: Machine, call: Call): void {
-  if (!isAlive(machine)) {
-    sendAnswer(world, call, { type: "lost" });
-    return;
-  }
+  if (!isAlive(machine)) return sendAnswer(world, call, { type: "lost" });
   const { path } = serviceOf(world);
   if (path !== undefined) return path.serve(call);
   const request = world.authorize?.(machine, call) ?? call.request;
-  if ("type" in request) {
-    sendAnswer(world, call, request);
-    return;
-  }
-  const ticket = machine.nextTicket as Ticket;
-  machine.nextTicket += 1;
-  call.ticket = ticket;
+  if ("type" in request) return sendAnswer(world, call, request);
+  const ticket = (call.ticket = machine.nextTicket++ as Ticket);
   machine.serving.set(ticket, call);
-  if (machine.kind === "store") store.request(machine, ticket, request);
-  else placement.request(machine, ticket, request);
+  (machine.inbox as unknown[]).push({ type: "request", ticket, call: request });
   wake(world, machine);
 }
 

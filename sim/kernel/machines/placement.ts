@@ -2,13 +2,9 @@
  * A member of the placement driver as a machine of the world: the engine's `open` and `step` around
  * one simulated disk and clock.
  */
-import type { PeerId, Ticket } from "../../../engine/base/ids.ts";
-import type {
-  PlacementCall,
-  PlacementEffect,
-  PlacementMessage,
-} from "../../../engine/placement/types.ts";
-import type { Call, Payload, PlacementMachine, World } from "../world.ts";
+import type { PeerId } from "../../../engine/base/ids.ts";
+import type { PlacementEffect, PlacementMessage } from "../../../engine/placement/types.ts";
+import type { Payload, PlacementMachine, World } from "../world.ts";
 import { unreachable } from "../../../engine/base/assert.ts";
 import * as codec from "../../../engine/placement/codec.ts";
 import * as engine from "../../../engine/placement/index.ts";
@@ -17,17 +13,14 @@ import { buggify } from "../buggify.ts";
 import { sendMessage } from "../transport.ts";
 import { chargeStep } from "../timing.ts";
 import { givePlacement, takeInputs } from "../inbox.ts";
-import { answer, logged, refuseToStart, stopped, write, lastEffect } from "./process.ts";
+import { answer, performEffects, refuseToStart } from "./process.ts";
 import type { PeerLevels } from "../../../engine/base/features.ts";
-import { performStream } from "../streams.ts";
 import { emit } from "../run-state.ts";
 import {
   PLACEMENT_CHANGED,
   SERVER_OPENED,
   RAFT_MESSAGE_PRODUCED,
   PLACEMENT_STEPPED,
-  EFFECT_STARTING,
-  EFFECT_PERFORMED,
   MESSAGE_SENT,
 } from "../events.ts";
 import { peerOf } from "../../../engine/placement/catalog/peers.ts";
@@ -36,10 +29,7 @@ export function open(world: World, machine: PlacementMachine): void {
   const now = readClock(machine.clock, world.timeUs);
   const config = { ...machine.config, seed: machine.config.seed + machine.starts };
   const opened = engine.open(machine.disk, config, now);
-  if (!opened.ok) {
-    refuseToStart(world, machine, opened);
-    return;
-  }
+  if (!opened.ok) return refuseToStart(world, machine, opened);
   machine.state = opened.state;
   emit(world, PLACEMENT_CHANGED, machine, opened.state);
   emit(world, SERVER_OPENED, machine, opened.effects);
@@ -90,52 +80,18 @@ export function receive(
   givePlacement(world, machine, { type: "received", from: sender.id, message, levels });
 }
 
-export function request(machine: PlacementMachine, ticket: Ticket, call: Call["request"]): void {
-  machine.inbox.push({ type: "request", ticket, call: call as PlacementCall });
-}
-
 function perform(
   world: World,
   machine: PlacementMachine,
   effects: readonly PlacementEffect[],
 ): void {
-  const { incarnation } = machine;
-  const last = lastEffect(effects);
-  for (const effect of effects) {
-    emit(world, EFFECT_STARTING, machine, effect);
-    switch (effect.type) {
-      case "send":
-        send(world, machine, effect.to, effect.message);
-        break;
-      case "write":
-        write(world, machine, effect);
-        break;
-      case "reply":
-        answer(world, machine, effect.ticket, { type: "reply", reply: effect.reply });
-        break;
-      case "refuse": {
-        const { code, message } = effect;
-        answer(world, machine, effect.ticket, { type: "refused", code, message });
-        break;
-      }
-      case "stream":
-        performStream(machine, effect);
-        break;
-      case "admin_done":
-        // Listeners read the results of admin commands from the step.
-        break;
-      case "log":
-        logged(world, machine, effect);
-        break;
-      case "stop":
-        stopped(world, machine, effect.reason);
-        return;
-      default:
-        unreachable(effect);
-    }
-    emit(world, EFFECT_PERFORMED, machine, effect, effect === last);
-    if (machine.incarnation !== incarnation) return;
-  }
+  // Listeners read the results of admin commands from the step.
+  performEffects(world, machine, effects, (effect) => {
+    if (effect.type === "send") send(world, machine, effect.to, effect.message);
+    else if (effect.type === "reply")
+      answer(world, machine, effect.ticket, { type: "reply", reply: effect.reply });
+    else if (effect.type !== "admin_done") unreachable(effect);
+  });
 }
 
 function send(

@@ -2,7 +2,8 @@
 import type { StoreId, Ticket } from "../../../engine/base/ids.ts";
 import type { LogEffect } from "../../../engine/base/log.ts";
 import { REFUSED_VOTE, REJECTED_MESSAGE } from "../../../engine/raft/rejections.ts";
-import type { DiskInput, Lane, WriteEffect } from "../../../engine/storage/disk.ts";
+import type { DiskInput, Lane } from "../../../engine/storage/disk.ts";
+import { performStream } from "../streams.ts";
 import type { Machine, Outcome, StoreMachine, World } from "../world.ts";
 import type { Crash } from "../../disk/disk.ts";
 import { drawsOf } from "../../base/decisions/decisions.ts";
@@ -15,7 +16,47 @@ import { sendAnswer } from "../transport.ts";
 import { givePlacement, giveStore, wake } from "../inbox.ts";
 import { departureUs } from "../timing.ts";
 import { emit } from "../run-state.ts";
-import { DISK_LOST, WARNING_LOGGED, OPEN_FAILED } from "../events.ts";
+import {
+  DISK_LOST,
+  EFFECT_PERFORMED,
+  EFFECT_STARTING,
+  OPEN_FAILED,
+  type ServerEffect,
+  WARNING_LOGGED,
+} from "../events.ts";
+
+/** The effects that stores and placement members do not share. */
+export type OwnEffect<Effect> = Exclude<
+  Effect,
+  { type: "write" | "refuse" | "stream" | "log" | "stop" }
+>;
+
+/** Performs the effects of a start or a step, until the process ends. */
+export function performEffects<Effect extends ServerEffect>(
+  world: World,
+  machine: Machine,
+  effects: readonly Effect[],
+  performOwn: (effect: OwnEffect<Effect>) => void,
+): void {
+  const { incarnation } = machine;
+  // Raft's explanations do not count, so that a schedule does not depend on them.
+  const last = effects.findLast((one: ServerEffect) => one.type !== "log" || !isRaftLine(one));
+  for (const effect of effects as readonly ServerEffect[]) {
+    emit(world, EFFECT_STARTING, machine, effect);
+    if (effect.type === "stop") return stopped(world, machine, effect.reason);
+    if (effect.type === "write") {
+      machine.disk.submit(effect);
+      startWrite(world, machine, effect.lane);
+    } else if (effect.type === "refuse") {
+      const { code, message } = effect;
+      answer(world, machine, effect.ticket, { type: "refused", code, message });
+    } else if (effect.type === "stream") performStream(machine, effect);
+    else if (effect.type === "log") logged(world, machine, effect);
+    else performOwn(effect as OwnEffect<Effect>);
+    emit(world, EFFECT_PERFORMED, machine, effect, effect === last);
+    if (machine.incarnation !== incarnation) return;
+  }
+}
 
 /** Answers the call of this ticket, unless it was cancelled. */
 export function answer(world: World, machine: Machine, ticket: Ticket, outcome: Outcome): void {
@@ -23,12 +64,6 @@ export function answer(world: World, machine: Machine, ticket: Ticket, outcome: 
   if (call === undefined) return;
   machine.serving.delete(ticket);
   sendAnswer(world, call, outcome);
-}
-
-/** Hands a write to the disk. */
-export function write(world: World, machine: Machine, effect: WriteEffect): void {
-  machine.disk.submit(effect);
-  startWrite(world, machine, effect.lane);
 }
 
 function startWrite(world: World, machine: Machine, track: Lane): void {
@@ -137,6 +172,12 @@ export function startLater(world: World, machine: Machine, delayUs: number): voi
   });
 }
 
+/** Kills the process, and starts it again after `downUs`. */
+export function restart(world: World, machine: Machine, kind: Crash, downUs: number): void {
+  crash(world, machine, kind);
+  startLater(world, machine, downUs);
+}
+
 /** Pauses the process. Its inputs accumulate. */
 export function pause(machine: Machine): void {
   if (machine.status === "up") machine.status = "paused";
@@ -174,10 +215,6 @@ export function logged(world: World, machine: Machine, effect: LogEffect): void 
 
 const isRaftLine = ({ message }: LogEffect): boolean =>
   message === REFUSED_VOTE || message === REJECTED_MESSAGE;
-
-/** Raft's explanations do not count, so that a schedule does not depend on them. */
-export const lastEffect = (effects: readonly { readonly type: string }[]): object | undefined =>
-  effects.findLast((effect) => effect.type !== "log" || !isRaftLine(effect as LogEffect));
 
 /** Nodes log the id that PD gave a store. The run's log numbers stores by their machines. */
 function storeField({ stores }: World, id: unknown): string {

@@ -3,9 +3,9 @@
  * clock, and the effects that only stores have.
  */
 import type { StoreId, Ticket } from "../../../engine/base/ids.ts";
-import type { PdReply, TikvCall } from "../../../engine/protocol/services.ts";
+import type { PdCall } from "../../../engine/protocol/services.ts";
 import type { StoreEffect, StoreMessage } from "../../../engine/store/types.ts";
-import type { AskOrigin, Call, Outcome, Payload, StoreMachine, World } from "../world.ts";
+import type { Payload, StoreMachine, World } from "../world.ts";
 import { unreachable } from "../../../engine/base/assert.ts";
 import { crc32 } from "../../../engine/base/checksum.ts";
 import { TableCache } from "../../../engine/storage/table/cache.ts";
@@ -23,23 +23,15 @@ import { sendMessage } from "../transport.ts";
 import { giveStore, takeInputs } from "../inbox.ts";
 import { chargeStep } from "../timing.ts";
 import { beginJob } from "./jobs.ts";
-import { answer, logged, refuseToStart, stopped, write, lastEffect } from "./process.ts";
+import { answer, performEffects, refuseToStart, stopped } from "./process.ts";
 import type { PeerLevels } from "../../../engine/base/features.ts";
 import { pdClientOf } from "./pd-client.ts";
 import { beginRead, openTables, takeBlockedUs } from "./reads.ts";
-import { performStream } from "../streams.ts";
 import { startPlugin } from "./plugins.ts";
 import { SIMULATED_PORTS } from "./eval-ports.ts";
 import { emitChanges } from "./replica-changes.ts";
 import { emit } from "../run-state.ts";
-import {
-  SERVER_OPENED,
-  RAFT_MESSAGE_PRODUCED,
-  STORE_STEPPED,
-  EFFECT_STARTING,
-  EFFECT_PERFORMED,
-  MESSAGE_SENT,
-} from "../events.ts";
+import { SERVER_OPENED, RAFT_MESSAGE_PRODUCED, STORE_STEPPED, MESSAGE_SENT } from "../events.ts";
 import { serviceOf } from "../request-path.ts";
 import { coprocessorOf } from "../../../engine/coprocessor/job.ts";
 import type { StepPorts } from "../../../engine/store/reads/state.ts";
@@ -53,10 +45,7 @@ export function open(world: World, machine: StoreMachine): void {
   openTables(world, machine);
   machine.watched = new TableCache(machine.disk.observer(), WATCHED_BYTES);
   const opened = engine.open(machine.tables, config, now);
-  if (!opened.ok) {
-    refuseToStart(world, machine, opened);
-    return;
-  }
+  if (!opened.ok) return refuseToStart(world, machine, opened);
   machine.state = opened.state;
   machine.reader = undefined;
   // Recovery may block.
@@ -175,80 +164,40 @@ export function receive(
   giveStore(world, machine, { type: "received", from: sender.id, message, levels });
 }
 
-export function request(machine: StoreMachine, ticket: Ticket, call: Call["request"]): void {
-  machine.inbox.push({ type: "request", ticket, call: call as TikvCall });
-}
-
-/** Delivers the outcome of a request to PD. */
-export function placementAnswered(
-  world: World,
-  origin: AskOrigin & { type: "store" },
-  outcome: Outcome,
-): void {
-  const { machine, incarnation, ticket } = origin;
-  if (machine.incarnation !== incarnation) return;
-  const answer =
-    outcome.type === "reply" && !buggify(world, machine, "lost_answer")
-      ? ({ ok: true, reply: outcome.reply as PdReply } as const)
-      : ({ ok: false, reason: "unavailable" } as const);
-  giveStore(world, machine, { type: "placement_answer", ticket, answer });
-}
-
 function perform(world: World, machine: StoreMachine, effects: readonly StoreEffect[]): void {
-  const { incarnation } = machine;
-  const last = lastEffect(effects);
-  for (const effect of effects) {
-    emit(world, EFFECT_STARTING, machine, effect);
+  performEffects(world, machine, effects, (effect) => {
     switch (effect.type) {
       case "send":
-        send(world, machine, effect.to, engine.sentMessage(effect, machine.disk.observer()));
-        break;
-      case "write":
-        write(world, machine, effect);
-        break;
+        return send(world, machine, effect.to, engine.sentMessage(effect, machine.disk.observer()));
       case "read":
-        beginRead(world, machine, effect);
-        break;
+        return beginRead(world, machine, effect);
       case "job":
-        beginJob(world, machine, effect.ticket, effect.job);
-        break;
+        return beginJob(world, machine, effect.ticket, effect.job);
       case "run_plugin":
-        startPlugin(world, machine, effect.ticket, effect.request);
-        break;
+        return startPlugin(world, machine, effect.ticket, effect.request);
       case "reply":
         machine.plugins?.waiting.get(effect.ticket)?.(effect.reply);
-        answer(world, machine, effect.ticket, { type: "reply", reply: effect.reply });
-        break;
-      case "refuse": {
-        const { code, message } = effect;
-        answer(world, machine, effect.ticket, { type: "refused", code, message });
-        break;
-      }
-      case "ask_placement": {
-        const origin = { type: "store", machine, incarnation, ticket: effect.ticket } as const;
-        machine.pdClient?.call(effect.call, (reply) =>
-          placementAnswered(world, origin, reply ? { type: "reply", reply } : { type: "lost" }),
-        );
-        break;
-      }
-      case "stream":
-        performStream(machine, effect);
-        break;
+        return answer(world, machine, effect.ticket, { type: "reply", reply: effect.reply });
+      case "ask_placement":
+        return askPlacement(world, machine, effect.ticket, effect.call);
       case "yield":
-        giveStore(world, machine, { type: "resume" });
-        break;
-      case "log":
-        logged(world, machine, effect);
-        break;
-      case "stop":
-        stopped(world, machine, effect.reason);
-        return;
+        return giveStore(world, machine, { type: "resume" });
       default:
-        unreachable(effect);
+        return unreachable(effect);
     }
-    emit(world, EFFECT_PERFORMED, machine, effect, effect === last);
+  });
+}
+
+function askPlacement(world: World, machine: StoreMachine, ticket: Ticket, call: PdCall): void {
+  const { incarnation } = machine;
+  machine.pdClient?.call(call, (reply) => {
     if (machine.incarnation !== incarnation) return;
-  }
+    const answer =
+      reply && !buggify(world, machine, "lost_answer")
+        ? ({ ok: true, reply } as const)
+        : ({ ok: false, reason: "unavailable" } as const);
+    giveStore(world, machine, { type: "placement_answer", ticket, answer });
+  });
 }
 
 function send(world: World, machine: StoreMachine, to: StoreId, message: StoreMessage): void {

@@ -3,7 +3,6 @@
  * names the lost quorum, the lost committed entry or the damaged files. A peer that is merely down,
  * partitioned, unhealed or missing for an unknown reason does not count as lost.
  */
-import { unreachable } from "../../../engine/base/assert.ts";
 import { EMPTY_KEY } from "../../../engine/base/bytes.ts";
 import type { Key } from "../../../engine/base/bytes.ts";
 import { byKey } from "../../../engine/placement/catalog/registry.ts";
@@ -22,20 +21,11 @@ export interface Exemption {
 
 /** The exemption, or undefined where there is none. */
 export function exemptionOf(world: World, { of }: Lack): Exemption | undefined {
-  switch (of.type) {
-    case "group":
-      return exemptionOfGroup(world, of.group);
-    case "range": {
-      const region = regionAt(world, of.start) ?? unreportedAt(world, of.start);
-      return region === undefined ? undefined : exemptionOfGroup(world, region);
-    }
-    case "server":
-    case "clients":
-      // A lost disk is replaced, and clients time out, so neither is exempt.
-      return undefined;
-    default:
-      return unreachable(of);
-  }
+  if (of.type === "group") return exemptionOfGroup(world, of.group);
+  // A lost disk is replaced, and clients time out, so neither is exempt.
+  if (of.type !== "range") return undefined;
+  const region = regionAt(world, of.start) ?? unreportedAt(world, of.start);
+  return region === undefined ? undefined : exemptionOfGroup(world, region);
 }
 
 function exemptionOfGroup(world: World, region: number): Exemption | undefined {

@@ -3,11 +3,11 @@ import type { Catalog } from "../../../engine/placement/catalog/catalog.ts";
 import type { AdminOrder } from "../../../engine/placement/types.ts";
 import { violated } from "../../checkers/verdict.ts";
 import { seededDraws } from "../../base/decisions/decisions.ts";
+import { pollUntil } from "../../kernel/loop.ts";
 import { freeze } from "../../liveness/freeze.ts";
 import { schedule } from "../../kernel/event-queue.ts";
-import type { World } from "../../kernel/world.ts";
+import type { Machine, World } from "../../kernel/world.ts";
 import type { Random } from "../../base/random.ts";
-import { runUntil } from "../../kernel/loop.ts";
 import { EVERYBODY } from "../../cluster/left-out.ts";
 import { order, leaderOf } from "../../cluster/admin.ts";
 
@@ -32,16 +32,10 @@ export function startDisaster(
   run();
   return async (withinMs) => {
     freeze(world, EVERYBODY);
-    const deadlineUs = world.timeUs + withinMs * 1000;
-    const isWaiting = (): boolean => awaited !== undefined && world.checks.violation === undefined;
-    while (isWaiting() && world.timeUs < deadlineUs) await runUntil(world, world.timeUs + STEP_US);
-    if (isWaiting())
-      violated(
-        world,
-        "disaster recovery",
-        `${withinMs / 1000} s after the faults ended the operator still waits for ${awaited}`,
-        {},
-      );
+    await pollUntil(world, () => awaited === undefined, STEP_US, withinMs * 1000);
+    if (awaited === undefined) return;
+    const text = `${withinMs / 1000} s after the faults ended the operator still waits for ${awaited}`;
+    violated(world, "disaster recovery", text, {});
   };
 }
 
@@ -67,3 +61,7 @@ export function orderLeader(world: World, what: AdminOrder): void {
   const leader = leaderOf(world);
   if (leader !== undefined) order(world, leader, what);
 }
+
+/** Reports what a store should not have done. */
+export const wronglyAdmitted = (world: World, { name }: Machine, what: string): void =>
+  violated(world, "disaster recovery", `${name} ${what}`, { nodes: [name] });

@@ -8,17 +8,24 @@ import { all } from "../../../engine/placement/catalog/registry.ts";
 import { StoreState } from "../../../engine/protocol/gen/metapb.ts";
 import { storeById } from "../../../engine/placement/catalog/stores.ts";
 import type { KeyRange } from "../../../engine/base/range.ts";
-import { Context, SplitRegionRequest } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { Replica } from "../../../engine/region/replica.ts";
-import { passed, violated } from "../../checkers/verdict.ts";
+import { passed } from "../../checkers/verdict.ts";
 import { crash, loseDisk, startLater } from "../../kernel/machines/process.ts";
 import type { StoreMachine, World } from "../../kernel/world.ts";
 import { below, between, chance, sample, type Random } from "../../base/random.ts";
 import { narrate } from "../../base/trace/trace.ts";
 import { beginCall } from "../../kernel/transport.ts";
+import { callOf } from "../../workloads/calls.ts";
 import type { Inserts } from "../../workloads/inserts.ts";
-import { type Script, leaderCatalog, orderLeader, waitForCluster, waitMs } from "./disaster.ts";
-import { replicasOf } from "../../cluster/replicas.ts";
+import {
+  leaderCatalog,
+  orderLeader,
+  type Script,
+  waitForCluster,
+  waitMs,
+  wronglyAdmitted,
+} from "./disaster.ts";
+import { contextOf, replicasOf } from "../../cluster/replicas.ts";
 import { survivingKeysOf } from "../../checkers/survivors.ts";
 
 export function* failStores(world: World, random: Random, inserts: Inserts): Script {
@@ -55,9 +62,7 @@ export function* failStores(world: World, random: Random, inserts: Inserts): Scr
   if (allows(world.knobs.featureLevel, "removed_stores")) yield* returnUnlisted(world, failed);
   for (const machine of failed) {
     if (machine.state?.pd.registration.type === "joined")
-      violated(world, "disaster recovery", `${machine.name} has joined again after its removal`, {
-        nodes: [machine.name],
-      });
+      wronglyAdmitted(world, machine, "has joined again after its removal");
     loseDisk(world, machine);
     startLater(world, machine, 100_000);
   }
@@ -106,10 +111,7 @@ function* returnUnlisted(world: World, failed: readonly StoreMachine[]): Script 
     startLater(world, machine, 1);
   }
   yield* waitMs(1000);
-  for (const { name } of listed() ?? [])
-    violated(world, "disaster recovery", `${name} has registered after its removal`, {
-      nodes: [name],
-    });
+  for (const one of listed() ?? []) wronglyAdmitted(world, one, "has registered after its removal");
 }
 
 /** Asks the stores, because PD splits only at encoded keys. */
@@ -118,16 +120,9 @@ function splitAt(world: World, keys: readonly Key[]): void {
     for (const { region, peer, raft } of replicasOf(machine)) {
       const splitKeys = keys.filter((key) => inRange(key, region.startKey, region.endKey));
       if (raft.role !== "leader" || splitKeys.length === 0) continue;
-      const context = Context.make({ regionId: region.id, regionEpoch: region.regionEpoch, peer });
-      const request = SplitRegionRequest.make({ context, splitKeys, isRawKv: true });
-      beginCall(
-        world,
-        world.clients[0]!.node,
-        machine,
-        { method: "SplitRegion", request },
-        1_000_000,
-        { type: "callback", answered: () => undefined },
-      );
+      const call = callOf("SplitRegion", contextOf(region, peer), { splitKeys, isRawKv: true });
+      const owner = { type: "callback", answered: () => undefined } as const;
+      beginCall(world, world.clients[0]!.node, machine, call, 1_000_000, owner);
     }
   }
 }

@@ -15,7 +15,7 @@ import { view } from "../../../engine/store/query.ts";
 import { RECORDS_START, REPLICAS_START, inventoryPage } from "../../../engine/store/inventory.ts";
 import { passed, violated } from "../../checkers/verdict.ts";
 import { readClock, stepWall } from "../../clock/clock.ts";
-import { crash, startLater } from "../../kernel/machines/process.ts";
+import { crash, restart, startLater } from "../../kernel/machines/process.ts";
 import type { StoreMachine, World } from "../../kernel/world.ts";
 import { below, between, chance, type Random } from "../../base/random.ts";
 import { narrate } from "../../base/trace/trace.ts";
@@ -43,10 +43,8 @@ export function* losePlacement(world: World, random: Random): Script {
   eraseMembers(world, random);
   if (setsClocksBack) for (const { clock } of world.servers) stepWall(clock, -HOUR_US);
   const restarts = below(random, 3) * 500_000;
-  for (const machine of world.stores.filter(() => chance(random, restarts))) {
-    crash(world, machine, "process");
-    startLater(world, machine, between(random, 1, 2_000_000));
-  }
+  for (const machine of world.stores.filter(() => chance(random, restarts)))
+    restart(world, machine, "process", between(random, 1, 2_000_000));
   yield* waitMs(between(random, 500, 3000));
   const named = world.stores.slice(world.stores.length === 3 && chance(random, 300_000) ? 1 : 0);
   let inventories = yield* readStores(world, named, REPLICAS_START);

@@ -7,14 +7,21 @@ import { allows } from "../../../engine/base/features.ts";
 import { storeById } from "../../../engine/placement/catalog/stores.ts";
 import { isJoined } from "../../../engine/store/query.ts";
 import { forgetStates, replicaChecker } from "../../checkers/replicas.ts";
-import { passed, violated } from "../../checkers/verdict.ts";
+import { passed } from "../../checkers/verdict.ts";
 import type { SimulatedDisk } from "../../disk/disk.ts";
 import { keepsQuorums } from "../../liveness/core.ts";
-import { crash, loseDisk, startLater } from "../../kernel/machines/process.ts";
+import { crash, loseDisk, restart, startLater } from "../../kernel/machines/process.ts";
 import type { Machine, World } from "../../kernel/world.ts";
 import { between, pick, type Random } from "../../base/random.ts";
 import { narrate } from "../../base/trace/trace.ts";
-import { type Script, leaderCatalog, orderLeader, waitForCluster, waitMs } from "./disaster.ts";
+import {
+  leaderCatalog,
+  orderLeader,
+  type Script,
+  waitForCluster,
+  waitMs,
+  wronglyAdmitted,
+} from "./disaster.ts";
 import { forgetPlacementGroup } from "./lost-placement.ts";
 import { Ticket } from "../../../engine/base/ids.ts";
 import { AllocIDRequest, RequestHeader } from "../../../engine/protocol/gen/pdpb.ts";
@@ -45,10 +52,8 @@ function* restorePlacement(world: World, random: Random): Script {
 
 /** A new leader reserves ids that earlier copies know nothing of. */
 export function restartMembers(world: World, random: Random): void {
-  for (const machine of world.members) {
-    crash(world, machine, "process");
-    startLater(world, machine, between(random, 1, 200_000));
-  }
+  for (const machine of world.members)
+    restart(world, machine, "process", between(random, 1, 200_000));
 }
 
 export function restoreMembers(
@@ -101,12 +106,7 @@ function* restoreStore(world: World, random: Random): Script {
   const { starts } = machine;
   while (machine.starts < starts + 2) {
     if (machine.state !== undefined && isJoined(machine.state))
-      violated(
-        world,
-        "disaster recovery",
-        `${machine.name} has registered with an older copy of its directory`,
-        { nodes: [machine.name] },
-      );
+      wronglyAdmitted(world, machine, "has registered with an older copy of its directory");
     yield `PD to refuse ${machine.name}`;
   }
   passed(world, "disaster recovery");

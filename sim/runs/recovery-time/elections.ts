@@ -10,7 +10,7 @@ import { crash } from "../../kernel/machines/process.ts";
 import type { Machine, World } from "../../kernel/world.ts";
 import { chance, pick, type Random } from "../../base/random.ts";
 import { narrate, seconds } from "../../base/trace/trace.ts";
-import { runUntil } from "../../kernel/loop.ts";
+import { isOver, pollUntil, runUntil } from "../../kernel/loop.ts";
 import { placedReplicas, replicasOf } from "../../cluster/replicas.ts";
 import { leaderOf } from "../../cluster/admin.ts";
 
@@ -49,8 +49,7 @@ export const testRestart = (world: World): Promise<void> =>
 export async function restartAndAwaitLeaders(world: World, timeouts: number): Promise<void> {
   narrate(world.trace, world.timeUs, "phase", "recovery test: all servers restart");
   restartAll(world, world.servers);
-  while (world.checks.violation === undefined && world.servers.some(({ state }) => !state))
-    await runUntil(world, world.timeUs + POLL_US);
+  await pollUntil(world, () => world.servers.every(isRunning), POLL_US);
   await awaitLeaders(world, "restart time", "all servers restarted", timeouts);
 }
 
@@ -69,7 +68,7 @@ async function awaitLeaders(
   timeouts: number,
 ): Promise<void> {
   const fromUs = world.timeUs;
-  while (world.checks.violation === undefined && world.phase !== "over") {
+  while (!isOver(world)) {
     const [group] = leaderlessGroups(world);
     const tookUs = world.timeUs - fromUs;
     if (group === undefined) {

@@ -11,7 +11,7 @@ import { settingsOf } from "../../../engine/placement/schedule/cluster/view.ts";
 import { GetMembersRequest } from "../../../engine/protocol/gen/pdpb.ts";
 import type { TikvReply } from "../../../engine/protocol/services.ts";
 import { schedule } from "../../kernel/event-queue.ts";
-import { runUntil } from "../../kernel/loop.ts";
+import { isOver, runUntil } from "../../kernel/loop.ts";
 import { beginCall } from "../../kernel/transport.ts";
 import type { Call, Machine, Outcome, PlacementMachine, World } from "../../kernel/world.ts";
 import { electionUs } from "./elections.ts";
@@ -121,8 +121,7 @@ export function probesOf(world: World, leader: PlacementMachine): Probes {
 export async function settled<T>(world: World, work: Promise<T>): Promise<T | undefined> {
   let isDone = false;
   const result = work.finally(() => (isDone = true));
-  const goesOn = (): boolean =>
-    !isDone && world.checks.violation === undefined && world.phase !== "over";
+  const goesOn = (): boolean => !isDone && !isOver(world);
   while (goesOn()) {
     world.needsDrain = true;
     await runUntil(world, world.timeUs + POLL_US);

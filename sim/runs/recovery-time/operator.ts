@@ -9,18 +9,18 @@ import { rulesInForce } from "../../../engine/placement/admin/redundancy/rules.t
 import type { Change, Layout } from "../../../engine/placement/admin/redundancy/types.ts";
 import { membersOf, type PlacementState } from "../../../engine/placement/index.ts";
 import { settingsOf } from "../../../engine/placement/schedule/cluster/view.ts";
-import { Context, RawDeleteRequest } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { StoreState } from "../../../engine/protocol/gen/metapb.ts";
 import { between, chance, pick, type Random, sample } from "../../base/random.ts";
 import { narrate, seconds } from "../../base/trace/trace.ts";
 import { checkName, passed, violated } from "../../checkers/verdict.ts";
 import { order } from "../../cluster/admin.ts";
-import { placedReplicas } from "../../cluster/replicas.ts";
+import { contextOf, placedReplicas } from "../../cluster/replicas.ts";
 import { isAlive } from "../../kernel/inbox.ts";
-import { runUntil } from "../../kernel/loop.ts";
+import { isOver, runUntil } from "../../kernel/loop.ts";
 import { crash, pause } from "../../kernel/machines/process.ts";
 import type { Machine, PlacementMachine, World } from "../../kernel/world.ts";
 import { cut } from "../../network/network.ts";
+import { callOf } from "../../workloads/calls.ts";
 import { electionUs } from "./elections.ts";
 import { ask, layoutOf, newestLeader, probesOf, settled } from "./operator-probes.ts";
 
@@ -154,7 +154,7 @@ async function awaitWrites(
   await runUntil(world, fromUs + electionUs(world));
   let left = keys;
   while (left.length > 0 && world.timeUs - fromUs < WRITE_TIMEOUTS * electionUs(world)) {
-    if (world.checks.violation !== undefined || world.phase === "over") return;
+    if (isOver(world)) return;
     left = await unwritable(world, left);
   }
   if (left.length === 0) return passed(world, CHECK);
@@ -186,9 +186,8 @@ async function unwritable(
   const write = async (key: Key): Promise<boolean> => {
     // Each replica is asked, because a request wakes a hibernating follower.
     const outcomes = replicasAt(world, key).map(({ machine, replica: { region, peer } }) => {
-      const context = Context.make({ regionId: region.id, regionEpoch: region.regionEpoch, peer });
-      const request = RawDeleteRequest.make({ context, key: `${key}\0` as Key });
-      return ask(world, undefined, machine, { method: "RawDelete", request });
+      const call = callOf("RawDelete", contextOf(region, peer), { key: `${key}\0` as Key });
+      return ask(world, undefined, machine, call);
     });
     return (await Promise.all(outcomes)).some(
       (reply) => reply?.method === "RawDelete" && reply.response.regionError === undefined,

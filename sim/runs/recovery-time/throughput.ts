@@ -8,7 +8,7 @@ import type { World } from "../../kernel/world.ts";
 import type { Random } from "../../base/random.ts";
 import { narrate, seconds } from "../../base/trace/trace.ts";
 import { startLoad } from "../../workloads/load.ts";
-import { runUntil } from "../../kernel/loop.ts";
+import { isOver, pollUntil, runUntil } from "../../kernel/loop.ts";
 import { clientState } from "../../cluster/client-state.ts";
 import { describeFault } from "../../faults/fault-event.ts";
 
@@ -32,10 +32,15 @@ export async function testThroughput(world: World, random: Random): Promise<void
   );
   const beforeUs = await timeLoad(world);
   const { end } = overload(world, fault);
-  await awaitOperations(world, world.timeUs + OVERLOAD_US);
+  await pollUntil(
+    world,
+    () => clientState(world).operationsInFlight <= 0,
+    10 * POLL_US,
+    OVERLOAD_US,
+  );
   end?.();
   const endedUs = world.timeUs;
-  while (isRunning(world)) {
+  while (!isOver(world)) {
     const afterUs = await timeLoad(world);
     if (afterUs <= SLACK * beforeUs && afterUs < Infinity) {
       const text = `throughput has returned after ${seconds(world.timeUs - endedUs)}`;
@@ -58,14 +63,6 @@ export async function testThroughput(world: World, random: Random): Promise<void
 async function timeLoad(world: World): Promise<number> {
   const fromUs = world.timeUs;
   const load = startLoad(world, "writes", USERS, OPERATIONS);
-  while (isRunning(world) && load.active > 0) await runUntil(world, world.timeUs + POLL_US);
+  await pollUntil(world, () => load.active === 0, POLL_US);
   return load.succeeded === USERS * OPERATIONS ? world.timeUs - fromUs : Infinity;
 }
-
-async function awaitOperations(world: World, untilUs: number): Promise<void> {
-  while (isRunning(world) && clientState(world).operationsInFlight > 0 && world.timeUs < untilUs)
-    await runUntil(world, world.timeUs + 10 * POLL_US);
-}
-
-const isRunning = ({ checks, phase }: World): boolean =>
-  checks.violation === undefined && phase !== "over";

@@ -1,10 +1,12 @@
-/** Assembles the timeline of a finished run from its recorder. */
+/** Assembles the timeline of a run, or of a stretch of it, from its recorder. */
 import type { Key } from "../../../engine/base/bytes.ts";
+import { ensure, firstOf } from "../../base/collections.ts";
 import type { World } from "../../kernel/world.ts";
 import { AUDITOR } from "../../kernel/names.ts";
 import { type Record, historyOf } from "../../checkers/history.ts";
 import { traceText } from "../../base/trace/trace.ts";
 import { type Arrival, coneOf } from "./cone.ts";
+import { messagesIn, REACH_US, rowsIn, type Window } from "./cut.ts";
 import {
   type Timeline,
   TIMELINE_VERSION,
@@ -16,78 +18,56 @@ import {
   STATUSES,
 } from "./timeline.ts";
 import { type Recorder, wordOf } from "./recorder.ts";
-import { firstOf, named } from "./table.ts";
 import { transactionsOf, type NotedOperation } from "./transactions.ts";
 import { displayName } from "../../base/labels.ts";
-import type { Violation } from "../../kernel/violation.ts";
 
 /** Instantaneous faults, whose duration is ignored. */
 const MOMENTARY = ["clock_drift", "clock_step", "transfer_leader", "damage"];
 
-// In the order in which the recorder writes them.
-export const MESSAGE_NAMES = [
-  "sentUs",
-  "from",
-  "to",
-  "type",
-  "group",
-  "term",
-  "call",
-  "delayUs",
-] as const;
-export const CALL_NAMES = [
-  "id",
-  "beginUs",
-  "lastsUs",
-  "from",
-  "to",
-  "method",
-  "group",
-  "end",
-  "note",
-] as const;
-export const STATE_NAMES = [
-  "timeUs",
-  "node",
-  "group",
-  "role",
-  "term",
-  "leader",
-  "commit",
-  "applied",
-  "lease",
-] as const;
-
+/** Of a finished run. */
 export function develop(world: World, timeline: Recorder, scenario: string): Timeline {
-  const nodes = nodesOf(world);
-  nodes.push({ name: AUDITOR, kind: "client" });
+  const nodes: TimelineNode[] = [...nodesOf(world), { name: AUDITOR, kind: "client" }];
   const names = nodes.map(({ name }) => name);
-  const word = (text: string): number => wordOf(timeline, text);
-  const operations = operationsOf(world, notedIn(world, timeline), names, ALWAYS, word);
-  const messages = messagesOf(timeline);
-  const { violation } = world.checks;
-  const endUs = world.timeUs;
-  const statuses = named(timeline.statuses, ["timeUs", "node", "status"]);
+  const [{ healedUs }, violation] = [timeline, violationIn(world, timeline, nodes)];
+  return {
+    ...cutOut(world, timeline, scenario, ALWAYS, violation, nodes, notedIn(world, timeline)),
+    healedUs,
+    faults: timeline.faults.map((fault) => faultOf(fault, names, healedUs ?? world.timeUs)),
+  };
+}
+
+/** Of a stretch of a run that goes on. `scenario` is the title. */
+export function cutOut(
+  world: World,
+  timeline: Recorder,
+  scenario: string,
+  window: Window,
+  violation: TimelineViolation | undefined,
+  nodes: readonly TimelineNode[] = nodesOf(world),
+  noted: readonly NotedOperation[] = timeline.operations,
+): Timeline {
+  const names = nodes.map(({ name }) => name);
+  const words = new Map(timeline.words);
+  const operations = operationsOf(world, noted, names, window, (text) => wordOf({ words }, text));
   return {
     version: TIMELINE_VERSION,
     scenario,
     seed: world.seed,
     trace: traceText(world.trace),
     events: world.events,
-    endUs,
-    healedUs: timeline.healedUs,
+    endUs: world.timeUs,
+    healedUs: undefined,
     nodes,
-    words: [...timeline.words.keys()],
-    messages,
-    calls: named(timeline.calls, CALL_NAMES),
+    words: [...words.keys()],
+    ...rowsIn(world, timeline, window),
     operations,
-    statuses,
-    states: named(timeline.states, STATE_NAMES),
-    clocks: named(timeline.clocks, ["timeUs", "node", "offsetUs"]),
-    faults: timeline.faults.map((fault) => faultOf(fault, names, timeline.healedUs ?? endUs)),
-    lines: world.trace.lines,
-    violation:
-      violation === undefined ? undefined : violationOf(violation, names, messages, statuses),
+    statuses: timeline.statuses.columns,
+    faults: timeline.faults.map((fault) => ({
+      ...fault,
+      endUs: Math.min(fault.endUs, world.timeUs),
+      nodes: namedIn(fault.text, names),
+    })),
+    violation,
     leftOut: {
       messages: timeline.messages.dropped,
       calls: timeline.calls.dropped,
@@ -102,17 +82,6 @@ export const nodesOf = (world: World): TimelineNode[] =>
     if ("kind" in one) return { name, kind: one.kind };
     return { name, kind: "client", ...(one.guest && { isApplication: true }) };
   });
-
-function messagesOf(timeline: Recorder): Timeline["messages"] {
-  const { dropped } = timeline.messages;
-  const { row, delayUs } = named(timeline.copies, ["row", "delayUs"]);
-  const kept = row.flatMap((number, i) => (number < dropped ? [] : i));
-  return {
-    ...named(timeline.messages, MESSAGE_NAMES),
-    copyOf: kept.map((i) => (row[i] as number) - dropped),
-    copyDelayUs: kept.map((i) => delayUs[i] as number),
-  };
-}
 
 function faultOf(
   fault: Omit<TimelineFault, "nodes">,
@@ -134,12 +103,6 @@ export function namedIn(text: string, names: readonly string[]): number[] {
   });
 }
 
-/** A stretch of time. */
-export interface Window {
-  readonly beginUs: number;
-  readonly endUs: number;
-}
-
 /** Operations that clients recorded; for other clients, transactions inferred from their calls. */
 function notedIn(world: World, { operations, transactions }: Recorder): readonly NotedOperation[] {
   const told = new Set(operations.map(({ client }) => client));
@@ -148,9 +111,6 @@ function notedIn(world: World, { operations, transactions }: Recorder): readonly
 }
 
 const ALWAYS: Window = { beginUs: 0, endUs: Infinity };
-
-/** How far before a window to search. Clients time out sooner (`workloads/session.ts`). */
-export const REACH_US = 10_000_000;
 
 /**
  * Operations within `window` by start time, from `noted` and the raw key histories. `word` interns
@@ -195,29 +155,31 @@ const rawOperation = (key: Key, record: Record): NotedOperation => ({
 
 function describe(key: Key, one: Record): string {
   const value = (number: number): string => (number === 0 ? "nothing" : `value ${number}`);
-  switch (one.type) {
-    case "write":
-      return one.value === 0 ? `delete ${key}` : `put ${value(one.value)} at ${key}`;
-    case "read":
-      return one.refused || one.endUs === Infinity
-        ? `read ${key}`
-        : `read ${key}: ${value(one.seen)}`;
-    default: {
-      const text = `swap ${value(one.expected)} for ${value(one.value)} at ${key}`;
-      return one.refused || one.endUs === Infinity || one.swapped
-        ? text
-        : `${text}: finds ${value(one.seen)}`;
-    }
-  }
+  const isAnswered = !one.refused && one.endUs !== Infinity;
+  if (one.type === "write")
+    return one.value === 0 ? `delete ${key}` : `put ${value(one.value)} at ${key}`;
+  if (one.type === "read") return isAnswered ? `read ${key}: ${value(one.seen)}` : `read ${key}`;
+  const text = `swap ${value(one.expected)} for ${value(one.value)} at ${key}`;
+  return isAnswered && !one.swapped ? `${text}: finds ${value(one.seen)}` : text;
 }
 
-/** `names` are those of the timeline's nodes. */
-export function violationOf(
-  { check, text, detail, about, timeUs: foundUs, happenedUs: timeUs }: Violation,
-  names: readonly string[],
-  messages: Timeline["messages"],
-  statuses: Timeline["statuses"],
-): TimelineViolation {
+/** The violation with its causal past, by all that is kept; undefined where nothing is violated. */
+export function violationIn(
+  world: World,
+  timeline: Recorder,
+  lanes: readonly TimelineNode[] = nodesOf(world),
+): TimelineViolation | undefined {
+  if (world.checks.violation === undefined) return undefined;
+  const {
+    check,
+    text,
+    detail,
+    about,
+    timeUs: foundUs,
+    happenedUs: timeUs,
+  } = world.checks.violation;
+  const names = lanes.map(({ name }) => name);
+  const [messages, statuses] = [messagesIn(timeline, ALWAYS), timeline.statuses.columns];
   const { operations = [], group = -1 } = about;
   const last = operations.filter(({ endUs }) => endUs === timeUs).map(({ client }) => client);
   const nodes = [...new Set([...(about.nodes ?? []), ...last])].map((name) => names.indexOf(name));
@@ -268,8 +230,7 @@ function downtimes(statuses: Timeline["statuses"]): Map<number, [number, number]
   const all = new Map<number, [number, number][]>();
   statuses.timeUs.forEach((timeUs, i) => {
     const node = statuses.node[i] as number;
-    const own = all.get(node) ?? [];
-    all.set(node, own);
+    const own = ensure(all, node, () => []);
     const last = own.at(-1);
     if (last !== undefined && last[1] === Infinity) last[1] = timeUs;
     if (isDown(STATUSES[statuses.status[i] as number])) own.push([timeUs, Infinity]);

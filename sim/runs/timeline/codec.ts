@@ -50,14 +50,8 @@ function withTimes(timeline: Timeline, rewrite: (column: readonly number[]) => n
   };
 }
 
-function differences(column: readonly number[]): number[] {
-  let last = 0;
-  return column.map((value) => {
-    const difference = value - last;
-    last = value;
-    return difference;
-  });
-}
+const differences = (column: readonly number[]): number[] =>
+  column.map((value, i) => value - (column[i - 1] ?? 0));
 
 function sums(column: readonly number[]): number[] {
   let sum = 0;

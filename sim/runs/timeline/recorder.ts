@@ -7,24 +7,18 @@ import { leaseValid } from "../../../engine/raft/lease.ts";
 import type { StoreMessage } from "../../../engine/store/types.ts";
 import type { PlacementMessage } from "../../../engine/placement/types.ts";
 import * as idMap from "../../../engine/base/id-map.ts";
+import { ensure } from "../../base/collections.ts";
 import { EPOCH_MS, readClock } from "../../clock/clock.ts";
-import type {
-  Call,
-  Client,
-  Machine,
-  Outcome,
-  StoreMachine,
-  World,
-  WorldEvent,
-} from "../../kernel/world.ts";
+import type { Call, Client, Machine, Outcome, World, WorldEvent } from "../../kernel/world.ts";
 import {
   CALL_ENDS,
   type CallEnd,
-  type TimelineFault,
   type MemberRole,
   ROLES,
   type Status,
   STATUSES,
+  type Timeline,
+  type TimelineFault,
 } from "./timeline.ts";
 import { type Table, addRow, tableOf } from "./table.ts";
 import {
@@ -48,15 +42,15 @@ const CLOCK_STEP_US = 5000;
 /** Mutable: one for each run that is recorded. */
 export interface Recorder {
   readonly words: Map<string, number>;
-  readonly messages: Table;
+  readonly messages: Table<Exclude<keyof Timeline["messages"], "copyOf" | "copyDelayUs">>;
   /** Further copies of messages, by the number of the message. */
-  readonly copies: Table;
-  readonly calls: Table;
+  readonly copies: Table<"row" | "delayUs">;
+  readonly calls: Table<keyof Timeline["calls"]>;
   /** Of calls under way: their number in the table. */
   readonly open: Map<number, number>;
-  readonly statuses: Table;
-  readonly states: Table;
-  readonly clocks: Table;
+  readonly statuses: Table<keyof Timeline["statuses"]>;
+  readonly states: Table<keyof Timeline["states"]>;
+  readonly clocks: Table<keyof Timeline["clocks"]>;
   readonly faults: Omit<TimelineFault, "nodes">[];
   /** Operations that no history of the checkers knows, as they end. */
   readonly operations: NotedOperation[];
@@ -81,13 +75,23 @@ interface Member {
 
 export const recorderOf = (): Recorder => ({
   words: new Map([["", 0]]),
-  messages: tableOf(8),
-  copies: tableOf(2),
-  calls: tableOf(9),
+  messages: tableOf("sentUs", "from", "to", "type", "group", "term", "call", "delayUs"),
+  copies: tableOf("row", "delayUs"),
+  calls: tableOf("id", "beginUs", "lastsUs", "from", "to", "method", "group", "end", "note"),
   open: new Map(),
-  statuses: tableOf(3),
-  states: tableOf(9),
-  clocks: tableOf(3),
+  statuses: tableOf("timeUs", "node", "status"),
+  states: tableOf(
+    "timeUs",
+    "node",
+    "group",
+    "role",
+    "term",
+    "leader",
+    "commit",
+    "applied",
+    "lease",
+  ),
+  clocks: tableOf("timeUs", "node", "offsetUs"),
   faults: [],
   operations: [],
   transactions: transactionNotes(),
@@ -128,16 +132,8 @@ function notePacket(
   }
   const [first] = copies;
   const delay = first === undefined ? -1 : first - timeUs;
-  const row = addRow(timeline.messages, MOST_ROWS, [
-    timeUs,
-    from,
-    to,
-    wordOf(timeline, type),
-    group,
-    term,
-    id,
-    delay,
-  ]);
+  const values = [timeUs, from, to, wordOf(timeline, type), group, term, id, delay];
+  const row = addRow(timeline.messages, MOST_ROWS, values);
   for (let i = 1; i < counted; i++) {
     addRow(timeline.copies, MOST_ROWS, [row, (copies[i] as number) - timeUs]);
   }
@@ -174,18 +170,13 @@ function endCall(timeline: Recorder, timeUs: number, id: number, end: CallEnd, n
   const { columns, dropped } = timeline.calls;
   const at = row - dropped;
   if (at < 0) return;
-  set(columns, 2, at, timeUs - ((columns[1] as number[])[at] as number));
-  set(columns, 7, at, CALL_ENDS.indexOf(end));
-  set(columns, 8, at, wordOf(timeline, note));
-}
-
-function set(columns: readonly number[][], column: number, at: number, value: number): void {
-  (columns[column] as number[])[at] = value;
+  columns.lastsUs[at] = timeUs - columns.beginUs[at]!;
+  columns.end[at] = CALL_ENDS.indexOf(end);
+  columns.note[at] = wordOf(timeline, note);
 }
 
 /** Looks at the world after an event. */
 export function noteEvent(timeline: Recorder, world: World, event: WorldEvent): void {
-  const node = nodeOf(event);
   if (world.phase !== "safety") timeline.healedUs ??= world.timeUs;
   for (const machine of world.servers) {
     if (timeline.lastStatus[machine.node] !== machine.status)
@@ -198,7 +189,7 @@ export function noteEvent(timeline: Recorder, world: World, event: WorldEvent): 
     if ((timeline.lastStatus[client.node] ?? "up") !== status)
       noteStatus(timeline, world.timeUs, { node: client.node, status });
   }
-  const machine = node === undefined ? undefined : world.servers[node];
+  const machine = serverOf(world, event);
   if (machine !== undefined) noteMembers(timeline, world, machine);
   if (world.timeUs < timeline.nextClockUs) return;
   timeline.nextClockUs = world.timeUs + CLOCK_EVERY_US;
@@ -231,25 +222,14 @@ function noteClock(timeline: Recorder, timeUs: number, { node, clock }: Machine)
 }
 
 function noteMembers(timeline: Recorder, world: World, machine: Machine): void {
-  const { state, node } = machine;
-  if (state === undefined) return;
-  const members = (timeline.lastMembers[node] ??= new Map());
+  if (machine.state === undefined) return;
+  const members = (timeline.lastMembers[machine.node] ??= new Map<number, Member>());
   if (machine.kind === "placement") {
-    const { raft } = machine.state as { readonly raft: RaftState };
-    noteMember(timeline, world, machine, members, 0, raft, raft.applied);
-    return;
+    const { raft } = machine.state;
+    return noteMember(timeline, world, machine, members, 0, raft, raft.applied);
   }
-  noteReplicas(timeline, world, machine, members);
-}
-
-function noteReplicas(
-  timeline: Recorder,
-  world: World,
-  machine: StoreMachine,
-  members: Map<number, Member>,
-): void {
-  const replicas = machine.state?.replicas.byId;
-  if (replicas === undefined || timeline.lastReplicas[machine.node] === replicas) return;
+  const replicas = machine.state.replicas.byId;
+  if (timeline.lastReplicas[machine.node] === replicas) return;
   timeline.lastReplicas[machine.node] = replicas;
   let count = 0;
   for (const replica of idMap.values(replicas)) {
@@ -292,27 +272,14 @@ function noteMember(
   if (last === undefined || last.row[3] !== at || last.row[4] !== term) timeline.turns.push(number);
 }
 
-/** At which node an event happens. */
-function nodeOf(event: WorldEvent): number | undefined {
-  switch (event.type) {
-    case "message":
-      return event.to;
-    case "tick":
-    case "turn":
-    case "disk":
-    case "start":
-      return event.machine.node;
-    case "request":
-    case "cancel":
-      return event.call.to.node;
-    case "answer":
-    case "deadline":
-      return event.call.from;
-    case "wake":
-      return event.client.node;
-    default:
-      return undefined;
-  }
+/** At which server an event happens, if any. */
+function serverOf({ servers }: World, event: WorldEvent): Machine | undefined {
+  if ("machine" in event) return event.machine;
+  if (event.type === "message") return servers[event.to];
+  if (!("call" in event)) return undefined;
+  return event.type === "request" || event.type === "cancel"
+    ? event.call.to
+    : servers[event.call.from];
 }
 
 function groupOf({ request: { request } }: Call): number {
@@ -340,13 +307,8 @@ function partOf(error: object): string {
 }
 
 /** Interns a string and returns its index. */
-export function wordOf(timeline: Pick<Recorder, "words">, text: string): number {
-  const known = timeline.words.get(text);
-  if (known !== undefined) return known;
-  const number = timeline.words.size;
-  timeline.words.set(text, number);
-  return number;
-}
+export const wordOf = ({ words }: Pick<Recorder, "words">, text: string): number =>
+  ensure(words, text, () => words.size);
 
 const recording = perRun<{ recorder?: Recorder }>(() => ({}));
 

@@ -2,6 +2,7 @@
  * The data behind the HTML view of a run. Lists are stored as columns. Times are virtual
  * microseconds since the start.
  */
+import type { Line } from "../../base/trace/trace.ts";
 
 /** Raised where the shape changes; a page shows timelines of its own version only. */
 export const TIMELINE_VERSION = 2;
@@ -26,7 +27,7 @@ export interface Timeline {
   readonly states: StateColumns;
   readonly clocks: ClockColumns;
   readonly faults: readonly TimelineFault[];
-  readonly lines: readonly TimelineLine[];
+  readonly lines: readonly Line[];
   readonly violation: TimelineViolation | undefined;
   /** Oldest rows that were given up because there were too many, by kind. */
   readonly leftOut: { readonly messages: number; readonly calls: number; readonly states: number };
@@ -60,16 +61,9 @@ export interface MessageColumns {
 }
 
 /** How a call ended, as its caller knows it. */
-export type CallEnd = "open" | "answered" | "error" | "refused" | "lost" | "cancelled";
+export type CallEnd = (typeof CALL_ENDS)[number];
 
-export const CALL_ENDS: readonly CallEnd[] = [
-  "open",
-  "answered",
-  "error",
-  "refused",
-  "lost",
-  "cancelled",
-];
+export const CALL_ENDS = ["open", "answered", "error", "refused", "lost", "cancelled"] as const;
 
 /** In order of beginning. */
 export interface CallColumns {
@@ -101,9 +95,9 @@ export interface OperationColumns {
   readonly end: readonly number[];
 }
 
-export type Status = "up" | "paused" | "down" | "broken";
+export type Status = (typeof STATUSES)[number];
 
-export const STATUSES: readonly Status[] = ["up", "paused", "down", "broken"];
+export const STATUSES = ["up", "paused", "down", "broken"] as const;
 
 /** Whether there is no process. */
 export const isDown = (status: Status | undefined): boolean =>
@@ -117,15 +111,9 @@ export interface StatusColumns {
   readonly status: readonly number[];
 }
 
-export type MemberRole = "follower" | "pre_candidate" | "candidate" | "leader" | "gone";
+export type MemberRole = (typeof ROLES)[number];
 
-export const ROLES: readonly MemberRole[] = [
-  "follower",
-  "pre_candidate",
-  "candidate",
-  "leader",
-  "gone",
-];
+export const ROLES = ["follower", "pre_candidate", "candidate", "leader", "gone"] as const;
 
 /** A member of a Raft group, each time that something about it changes. */
 export interface StateColumns {
@@ -159,12 +147,6 @@ export interface TimelineFault {
   readonly text: string;
   /** Those it names. */
   readonly nodes: readonly number[];
-}
-
-export interface TimelineLine {
-  readonly timeUs: number;
-  readonly topic: string;
-  readonly text: string;
 }
 
 export interface TimelineViolation {

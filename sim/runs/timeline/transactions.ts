@@ -4,6 +4,7 @@
  */
 import type { Key } from "../../../engine/base/bytes.ts";
 import { composeTimestamp } from "../../../engine/base/timestamp.ts";
+import { ensure } from "../../base/collections.ts";
 import { type Author, type Intent, transactionAuthors } from "../../checkers/authors.ts";
 import type { Call, Outcome, World } from "../../kernel/world.ts";
 import { nameOf } from "../../kernel/names.ts";
@@ -25,8 +26,6 @@ interface Noted {
 
 /** Mutable: one for each run that is recorded. */
 export interface TransactionNotes {
-  /** In order of their first calls. */
-  readonly all: Noted[];
   /** By client and start timestamp. A process may run several at once. */
   readonly byStart: Map<string, Noted>;
   /** Each client's latest timestamp requests. A blind write makes two. */
@@ -41,7 +40,6 @@ interface Question {
 }
 
 export const transactionNotes = (): TransactionNotes => ({
-  all: [],
   byStart: new Map(),
   asked: new Map(),
 });
@@ -52,49 +50,32 @@ export function noteAsked(notes: TransactionNotes, timeUs: number, call: Call): 
   if (request.method === "Tso") {
     notes.asked.set(from, [...asked.slice(-1), { call: id, atUs: timeUs, startTs: 0n }]);
   }
-  const startTs = startOf(call);
+  const startTs = startOf(call.request);
   if (startTs === undefined) return;
-  let noted = notes.byStart.get(`${from} ${startTs}`);
-  if (noted === undefined) {
-    noted = {
-      client: from,
-      startTs,
-      beginUs: asked.find((question) => question.startTs === startTs)?.atUs ?? timeUs,
-      endUs: Infinity,
-      read: new Set(),
-      locked: new Set(),
-      scanned: undefined,
-      commits: false,
-    };
-    notes.all.push(noted);
-    notes.byStart.set(`${from} ${startTs}`, noted);
-  }
-  noteKeys(noted, call);
+  const noted = ensure(notes.byStart, `${from} ${startTs}`, () => ({
+    client: from,
+    startTs,
+    beginUs: asked.find((question) => question.startTs === startTs)?.atUs ?? timeUs,
+    endUs: Infinity,
+    read: new Set<Key>(),
+    locked: new Set<Key>(),
+    scanned: undefined,
+    commits: false,
+  }));
+  noteKeys(noted, request);
 }
 
-function noteKeys(noted: Noted, { request: call }: Call): void {
-  switch (call.method) {
-    case "KvGet":
-      noted.read.add(call.request.key);
-      break;
-    case "KvBatchGet":
-      for (const key of call.request.keys) noted.read.add(key);
-      break;
-    case "KvScan": {
-      for (const key of [call.request.startKey, call.request.endKey]) {
-        const [least, greatest] = noted.scanned ?? [key, key];
-        if (key !== "")
-          noted.scanned = [key < least ? key : least, key > greatest ? key : greatest];
-      }
-      break;
+function noteKeys(noted: Noted, { method, request }: Call["request"]): void {
+  if (method === "KvGet") noted.read.add(request.key);
+  else if (method === "KvBatchGet") for (const key of request.keys) noted.read.add(key);
+  else if (method === "KvPrewrite") noted.commits = true;
+  else if (method === "KvPessimisticLock")
+    for (const { key } of request.mutations) noted.locked.add(key);
+  else if (method === "KvScan") {
+    for (const key of [request.startKey, request.endKey].filter((one) => one !== "")) {
+      const [least, greatest] = noted.scanned ?? [key, key];
+      noted.scanned = [key < least ? key : least, key > greatest ? key : greatest];
     }
-    case "KvPessimisticLock":
-      for (const { key } of call.request.mutations) noted.locked.add(key);
-      break;
-    case "KvPrewrite":
-      noted.commits = true;
-      break;
-    default:
   }
 }
 
@@ -104,7 +85,7 @@ export function noteAnswered(
   call: Call,
   outcome: Outcome,
 ): void {
-  const noted = notes.byStart.get(`${call.from} ${startOf(call)}`);
+  const noted = notes.byStart.get(`${call.from} ${startOf(call.request)}`);
   if (noted !== undefined) noted.endUs = timeUs;
   const asked = notes.asked.get(call.from)?.find((question) => question.call === call.id);
   if (asked === undefined || outcome.type !== "reply" || outcome.reply.method !== "Tso") return;
@@ -115,23 +96,16 @@ export function noteAnswered(
 }
 
 /** The timestamp at which a call reads, or at which the transaction began that it is part of. */
-function startOf({ request: call }: Call): bigint | undefined {
-  switch (call.method) {
-    case "KvGet":
-    case "KvBatchGet":
-    case "KvScan":
-      return call.request.version;
-    case "KvPessimisticLock":
-    case "KvPrewrite":
-      return call.request.startVersion;
-    default:
-      return undefined;
-  }
+function startOf({ method, request }: Call["request"]): bigint | undefined {
+  if (method === "KvGet" || method === "KvBatchGet" || method === "KvScan") return request.version;
+  return method === "KvPessimisticLock" || method === "KvPrewrite"
+    ? request.startVersion
+    : undefined;
 }
 
 /** Describes each transaction with its keys and outcome. */
-export const transactionsOf = (world: World, { all }: TransactionNotes): NotedOperation[] =>
-  all.map((noted) => {
+export const transactionsOf = (world: World, { byStart }: TransactionNotes): NotedOperation[] =>
+  [...byStart.values()].map((noted) => {
     const author = transactionAuthors(world).get(noted.startTs);
     const { end, endUs, words } = txnStatusOf(noted, author);
     const acts = actsOf(noted, noted.commits ? author : undefined);

@@ -9,10 +9,9 @@ import { restoreBackup } from "../../../engine/client/backup/restore.ts";
 import type { TxnClient } from "../../../engine/client/txn-client.ts";
 import { below, type Random } from "../../base/random.ts";
 import { RESTORED_PREFIX } from "../../checkers/backups.ts";
-import type { Client } from "../../kernel/world.ts";
-import { asyncClient } from "../async-client.ts";
+import { asynchronous } from "../async-client.ts";
 import { commit, valuesOf } from "../calls.ts";
-import type { ClientContext, Counts, WorkloadDefinition } from "../definition.ts";
+import type { Counts, WorkloadDefinition } from "../definition.ts";
 import { PATIENCE } from "../library.ts";
 import { Volume } from "./directory.ts";
 import { rethrowUnlessExplained, simulatedRun } from "./host.ts";
@@ -24,12 +23,7 @@ const KEYS = 12;
 
 export const RESTORES_IN_PLACE: WorkloadDefinition<Counts<"replacers">> = {
   count: ({ replacers = 0 }) => replacers,
-  client: replaceClient,
-  features: { "restore in place": { enable: { replacers: 1 }, happened: /^restore in place/ } },
-};
-
-function replaceClient({ world, node, name }: ClientContext): Client {
-  return asyncClient(world, node, name, async (ports, operate) => {
+  client: asynchronous(async ({ world, name }, ports, operate) => {
     const operator = new Operator({ world, name }, ports);
     const { txn } = operator;
     const volume = new Volume();
@@ -67,8 +61,9 @@ function replaceClient({ world, node, name }: ClientContext): Client {
       if ((await operator.count("restore in place", proceed(random, number))) !== "unknown")
         pending = undefined;
     });
-  });
-}
+  }),
+  features: { "restore in place": { enable: { replacers: 1 }, happened: /^restore in place/ } },
+};
 
 /** Puts about half of the keys, and deletes a quarter. */
 function change(txn: TxnClient, random: Random, prefix: Key, value: string): Promise<void> {

@@ -22,10 +22,10 @@ import { below, MEDIAN, pick, type Random } from "../../base/random.ts";
 import { COPY_PREFIX, COPY_PREFIX_BYTES } from "../../checkers/backups.ts";
 import { countOutcome } from "../../checkers/history.ts";
 import { clientState } from "../../cluster/client-state.ts";
-import type { Client, World } from "../../kernel/world.ts";
-import { asyncClient } from "../async-client.ts";
+import type { World } from "../../kernel/world.ts";
+import { asynchronous } from "../async-client.ts";
 import { Operator } from "../backup/operator.ts";
-import type { ClientContext, Counts, WorkloadDefinition } from "../definition.ts";
+import type { Counts, WorkloadDefinition } from "../definition.ts";
 import { holdGc } from "../gc-hold.ts";
 import { PATIENCE, type ReadParams } from "../library.ts";
 import { applyFiles, backUp } from "./backup.ts";
@@ -56,12 +56,7 @@ type Params = Counts<"brUsers" | "bank" | "deleters" | "collectors"> & ReadParam
 
 export const BR: WorkloadDefinition<Params> = {
   count: ({ brUsers = 0 }) => brUsers,
-  client: brClient,
-  features: { BR: { enable: { brUsers: 1 }, happened: /^BR: (full|incremental)/ } },
-};
-
-function brClient({ world, node, name, workload }: ClientContext<Params>): Client {
-  return asyncClient(world, node, name, async (ports, operate) => {
+  client: asynchronous(async ({ world, node, name, workload }, ports, operate) => {
     const operator = new BrOperator(world, node, name, ports, workload);
     operator.afterFaults("a restore of BR", (random) => operator.finish(random));
     await operate(THINK_US, async (random, number) => {
@@ -72,8 +67,9 @@ function brClient({ world, node, name, workload }: ClientContext<Params>): Clien
       const isDone = await work.catch((error: unknown) => operator.judge(error));
       countOutcome(world, name, `BR: ${kind}`, isDone ? "ok" : "unknown");
     });
-  });
-}
+  }),
+  features: { BR: { enable: { brUsers: 1 }, happened: /^BR: (full|incremental)/ } },
+};
 
 class BrOperator extends Operator {
   readonly services: StoreServices;
@@ -93,13 +89,9 @@ class BrOperator extends Operator {
     const parts =
       config !== DEFAULT_BR &&
       below(seededDraws(world.decisions, `client/${name}/br parts`), 2) === 0;
-    this.services = new StoreServices(
-      world,
-      node,
-      ports,
-      parts ? { ...config, partBytes: PART_BYTES } : config,
-    );
-    this.#restorer = new Restorer(world, node, this.cluster, this.services);
+    const drawn = parts ? { ...config, partBytes: PART_BYTES } : config;
+    this.services = new StoreServices(world, node, ports, drawn);
+    this.#restorer = new Restorer(this.cluster, this.services);
     this.#workload = workload;
   }
 
@@ -126,7 +118,7 @@ class BrOperator extends Operator {
   }
 
   async backUp(random: Random, kind: "full" | "incremental"): Promise<boolean> {
-    const { cluster, txn } = this;
+    const { world, cluster, txn } = this;
     const base = kind === "full" ? this.#emptyChain(random) : this.#chain!;
     const { prefix, cipherInfo } = base;
     const timestamp = await txn.timestamp(PATIENCE);
@@ -143,13 +135,7 @@ class BrOperator extends Operator {
       storageBackend: storageAt("/backups"),
       cipherInfo,
     });
-    const { ranges, errors } = await backUp(
-      this.world,
-      cluster,
-      this.services,
-      request,
-      this.#isFinal,
-    );
+    const { ranges, errors } = await backUp(world, cluster, this.services, request, this.#isFinal);
     const unexpected = errors.find((text) => !/^(the storage failed|GC life time)/.test(text));
     if (unexpected !== undefined) this.fail(`a backup failed: ${unexpected}`);
     if (errors.some((text) => text.startsWith("GC life time"))) this.#chain = undefined;

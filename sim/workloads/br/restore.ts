@@ -10,12 +10,11 @@ import {
   RewriteRule,
   SSTMeta,
 } from "../../../engine/protocol/gen/import_sstpb.ts";
-import { Context } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { Region } from "../../../engine/protocol/gen/metapb.ts";
 import { below, shuffled } from "../../base/random.ts";
+import { contextOf } from "../../cluster/replicas.ts";
 import { REQUEST_SENT } from "../../kernel/events.ts";
 import { emit } from "../../kernel/run-state.ts";
-import type { World } from "../../kernel/world.ts";
 import { backoffOf } from "../calls.ts";
 import type { StoreServices } from "./services.ts";
 
@@ -37,15 +36,11 @@ export interface Restore {
 }
 
 export class Restorer {
-  readonly #world: World;
   readonly #cluster: Cluster;
   readonly #services: StoreServices;
-  readonly #node: number;
   #downloads = 0;
 
-  constructor(world: World, node: number, cluster: Cluster, services: StoreServices) {
-    this.#node = node;
-    this.#world = world;
+  constructor(cluster: Cluster, services: StoreServices) {
     this.#cluster = cluster;
     this.#services = services;
   }
@@ -67,12 +62,7 @@ export class Restorer {
       for (const group of restore.isTxnStyle ? ssts.map((sst) => [sst]) : [ssts]) {
         let isIngested = false;
         for (const peer of [...peers, leader]) {
-          const context = Context.make({
-            regionId: region.id,
-            regionEpoch: region.regionEpoch,
-            peer,
-          });
-          const request = { context, ssts: group };
+          const request = { context: contextOf(region, peer), ssts: group };
           isIngested ||= await this.#services.call(peer.storeId, async ({ restores }, signal) => {
             return restores.serves(request) && !(await restores.ingest(request, signal)).error;
           });
@@ -90,7 +80,7 @@ export class Restorer {
     const bounds = userRangeOf(region, isTxnStyle);
     const openEnd = Key(newKeyPrefix + "\xff".repeat(10));
     const sst = SSTMeta.make({
-      uuid: Key(`br ${this.#node}/${(this.#downloads += 1)}`.padEnd(16)),
+      uuid: Key(`br ${this.#services.node}/${(this.#downloads += 1)}`.padEnd(16)),
       range: {
         start: bounds.start > newKeyPrefix ? bounds.start : newKeyPrefix,
         end: bounds.end !== EMPTY_KEY && bounds.end < openEnd ? bounds.end : openEnd,
@@ -111,11 +101,11 @@ export class Restorer {
       requestType: isTxnStyle ? DownloadRequestType.Legacy : DownloadRequestType.Keyspace,
     });
     const limit = { speedLimit: 1_000_000n, ttlSeconds: 1n };
-    emit(this.#world, REQUEST_SENT, { method: "SetDownloadSpeedLimit", request: limit });
-    emit(this.#world, REQUEST_SENT, { method: "Download", request });
+    emit(this.#services.world, REQUEST_SENT, { method: "SetDownloadSpeedLimit", request: limit });
+    emit(this.#services.world, REQUEST_SENT, { method: "Download", request });
     // Unlike BR, it goes on without the replicas that are down.
     const isUp = (storeId: number): boolean =>
-      this.#world.stores.some(({ id, state }) => id === storeId && state !== undefined);
+      this.#services.world.stores.some(({ id, state }) => id === storeId && state !== undefined);
     for (const { storeId } of region.peers) {
       if (!isUp(storeId)) continue;
       await this.#services.call(storeId, ({ restores: { downloads } }) => {

@@ -38,22 +38,22 @@ export class StoreServices {
   random: Random = MEDIAN;
   /** The files of which a read has returned a damaged copy. */
   readonly damaged: Set<string> = new Set();
-  readonly #world: World;
-  readonly #node: number;
+  readonly world: World;
+  readonly node: number;
   readonly #ports: Ports;
   readonly #config: BrConfig;
   readonly #running = new Map<StoreMachine, Services & { readonly incarnation: number }>();
 
   constructor(world: World, node: number, ports: Ports, config: BrConfig) {
-    this.#world = world;
-    this.#node = node;
+    this.world = world;
+    this.node = node;
     this.#ports = ports;
     this.#config = config;
   }
 
   /** One call of BR, which it cancels after a while. */
   async call<T>(storeId: number, work: (to: Services, signal: Signal) => Promise<T>): Promise<T> {
-    const machine = this.#world.stores.find(({ id }) => id === storeId);
+    const machine = this.world.stores.find(({ id }) => id === storeId);
     if (machine?.state === undefined) throw new BrError(UNAVAILABLE, "the store is down");
     const ending = new Ending();
     void this.#ports.clock.sleep(CALL_MS, ending).then(() => ending.abort());
@@ -90,7 +90,7 @@ export class StoreServices {
       store: this.#storeOf(machine),
       storage,
       // Names must differ although the same key may be saved twice in a millisecond.
-      clock: { ...clock, wallMs: () => this.#world.timeUs },
+      clock: { ...clock, wallMs: () => this.world.timeUs },
       crypto: {
         sha256: (bytes) => Promise.resolve(crcDigest(bytes)),
         aesCtr: (_, iv, bytes) => Promise.resolve(withKeyStream(iv, bytes)),
@@ -116,7 +116,7 @@ export class StoreServices {
   }
 
   #storeOf(machine: StoreMachine): LocalStore {
-    const [world, { incarnation, config }] = [this.#world, machine];
+    const [world, { incarnation, config }] = [this.world, machine];
     return {
       state() {
         if (machine.state !== undefined && machine.incarnation === incarnation)
@@ -133,7 +133,7 @@ export class StoreServices {
         return answer.reply.response;
       },
       stream: (first, perform) => {
-        const stream = openStream<ImportCall, ImportReply>(world, this.#node, machine, first, {
+        const stream = openStream<ImportCall, ImportReply>(world, this.node, machine, first, {
           message: (reply) => perform(sendStream(STREAM, reply)),
           ended(code, message) {
             world.needsDrain = true;

@@ -2,17 +2,15 @@
  * Writes what the change feed finds hard: long and empty values, rewritten and abandoned locks,
  * rollbacks whose record would lie in a commit, and range deletions.
  */
-import { Key, keyToBytes } from "../../../engine/base/bytes.ts";
-import { Backoff } from "../../../engine/client/backoff.ts";
-import { REPEATABLE } from "../../../engine/client/cluster.ts";
+import { Key, keyAfter, keyToBytes } from "../../../engine/base/bytes.ts";
 import * as kv from "../../../engine/protocol/gen/kvrpcpb.ts";
-import type { TikvCall } from "../../../engine/protocol/services.ts";
 import { watchedKeyspace } from "../../cluster/keyspaces.ts";
 import type { Client, World } from "../../kernel/world.ts";
 import { below, chance, pick, type Random } from "../../base/random.ts";
 import { asyncClient } from "../async-client.ts";
 import { FEED_PREFIX } from "../../checkers/feed.ts";
 import { countOutcome } from "../../checkers/history.ts";
+import { send } from "../calls.ts";
 import { failureOf, type Library, libraryOf, mixOf, modeOf, PATIENCE } from "../library.ts";
 
 export const WRITTEN_PREFIX: string = `${FEED_PREFIX}/`;
@@ -61,16 +59,9 @@ const write: Operation = async ({ txn }, random, tag) => {
   }
 };
 
-const send = (
-  { cluster }: Library,
-  key: Key,
-  make: (context: kv.Context) => TikvCall,
-): Promise<unknown> =>
-  cluster.send(new Backoff(cluster.ports, TIMEOUT.timeoutMs, undefined), key, REPEATABLE, make);
-
 /** False if the key is not locked. */
 async function prewrite(
-  library: Library,
+  { cluster }: Library,
   key: Key,
   primaryLock: Key,
   startVersion: bigint,
@@ -78,11 +69,7 @@ async function prewrite(
 ): Promise<boolean> {
   const mutations = [kv.Mutation.make({ op: kv.Op.Put, key, value: longValue(tag) })];
   const fields = { mutations, primaryLock, startVersion, lockTtl: LOCK_TTL_MS };
-  const response = await send(library, key, (context) => ({
-    method: "KvPrewrite",
-    request: kv.PrewriteRequest.make({ context, ...fields }),
-  }));
-  return (response as kv.PrewriteResponse).errors.length === 0;
+  return (await send(cluster, key, "KvPrewrite", fields)).errors.length === 0;
 }
 
 /** The heartbeat writes the lock again, without its long value. */
@@ -90,21 +77,10 @@ const rewriteLock: Operation = async (library, random, tag) => {
   const key = keyOf(random);
   const startVersion = await library.txn.timestamp(TIMEOUT);
   if (!(await prewrite(library, key, key, startVersion, tag))) return;
-  const adviseLockTtl = 2 * LOCK_TTL_MS;
-  await send(library, key, (context) => ({
-    method: "KvTxnHeartBeat",
-    request: kv.TxnHeartBeatRequest.make({
-      context,
-      primaryLock: key,
-      startVersion,
-      adviseLockTtl,
-    }),
-  }));
+  const beat = { primaryLock: key, startVersion, adviseLockTtl: 2 * LOCK_TTL_MS };
+  await send(library.cluster, key, "KvTxnHeartBeat", beat);
   const commitVersion = await library.txn.timestamp(TIMEOUT);
-  await send(library, key, (context) => ({
-    method: "KvCommit",
-    request: kv.CommitRequest.make({ context, keys: [key], startVersion, commitVersion }),
-  }));
+  await send(library.cluster, key, "KvCommit", { keys: [key], startVersion, commitVersion });
 };
 
 /**
@@ -119,10 +95,7 @@ const overlapRollback: Operation = async (library, random, tag) => {
   const primary = chance(random, 500_000) ? key : Key(`${key}/primary`);
   if (startVersion === undefined || !(await prewrite(library, key, primary, startVersion, tag)))
     return;
-  await send(library, key, (context) => ({
-    method: "KvBatchRollback",
-    request: kv.BatchRollbackRequest.make({ context, keys: [key], startVersion }),
-  }));
+  await send(library.cluster, key, "KvBatchRollback", { keys: [key], startVersion });
 };
 
 export async function abandonLock(library: Library, prefix: string, tag: string): Promise<void> {
@@ -133,10 +106,7 @@ export async function abandonLock(library: Library, prefix: string, tag: string)
 const deleteRange: Operation = async (library, _, tag) => {
   await abandonLock(library, DELETED_PREFIX, tag);
   const startKey = Key(`${DELETED_PREFIX}abandoned/${tag}`);
-  await send(library, startKey, (context) => ({
-    method: "KvDeleteRange",
-    request: kv.DeleteRangeRequest.make({ context, startKey, endKey: Key(`${startKey}\0`) }),
-  }));
+  await send(library.cluster, startKey, "KvDeleteRange", { startKey, endKey: keyAfter(startKey) });
 };
 
 const USUAL: readonly (readonly [string, Operation])[] = [

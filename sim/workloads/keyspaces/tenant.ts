@@ -12,7 +12,7 @@ import { GetGCStateRequest } from "../../../engine/protocol/gen/pdpb.ts";
 import { chance, pick, type Random } from "../../base/random.ts";
 import { type KeyspaceChecker, VERSIONED_KEYS } from "../../checkers/keyspaces.ts";
 import type { World } from "../../kernel/world.ts";
-import { backoffOf, rawClusterOf, send, splitAt } from "../calls.ts";
+import { askPd, backoffOf, rawClusterOf, send, splitAt } from "../calls.ts";
 import { failureOf, libraryOf, PATIENCE, readerOf } from "../library.ts";
 import { putAndList } from "./plugin.ts";
 
@@ -140,10 +140,7 @@ export class Tenant {
     }));
     for (const { barrierId } of gcState?.gcBarriers ?? []) {
       if (whose === "own" && !/^\d+$/.test(barrierId)) continue;
-      await placement.call(this.backoff(), "DeleteGCBarrier", (header) => ({
-        method: "DeleteGCBarrier",
-        request: { header, keyspaceScope, barrierId },
-      }));
+      await askPd(this.cluster, "DeleteGCBarrier", { keyspaceScope, barrierId });
     }
   }
 

@@ -22,13 +22,12 @@ import { leaderOf, order } from "../../cluster/admin.ts";
 import { clientState } from "../../cluster/client-state.ts";
 import { CREATED_KEYSPACES, keyspaceId, useKeyspaces } from "../../cluster/keyspaces.ts";
 import { installPlugins } from "../../kernel/machines/plugins.ts";
-import { AUDITOR } from "../../kernel/names.ts";
 import { perRun } from "../../kernel/run-state.ts";
 import { openStream } from "../../kernel/streams.ts";
 import type { Client, World } from "../../kernel/world.ts";
 import type { Audit } from "../../liveness/phase.ts";
-import { asyncClient } from "../async-client.ts";
-import { attempt, send } from "../calls.ts";
+import { asyncAudit, asyncClient } from "../async-client.ts";
+import { askPd, attempt, send } from "../calls.ts";
 import type { ClientContext, WorkloadDefinition } from "../definition.ts";
 import { clearLocks, untilItSucceeds, untilItWorks } from "../leftovers.ts";
 import { libraryOf } from "../library.ts";
@@ -118,10 +117,11 @@ const WATCH_MS = 500;
  * The last client of the keyspace workload. It reads every keyspace, then keeps a barrier in one
  * and waits until the old versions of all others are gone. At last it disables a keyspace.
  */
-function keyspaceAudit({ world, node }: ClientContext): Audit {
+function keyspaceAudit(context: ClientContext): Audit {
+  const { world, node } = context;
   const checkers = checkersOf(world);
   const random = seededDraws(world.decisions, "auditor");
-  const client = asyncClient(world, node, AUDITOR, async (ports) => {
+  return asyncAudit(context, "starts", async (ports, audit) => {
     const { cluster } = libraryOf(world, ports);
     const tenants = KEYSPACES.map((name, i) => new Tenant(world, ports, name, checkers[i]!));
     const held = pick(random, tenants);
@@ -152,10 +152,7 @@ function keyspaceAudit({ world, node }: ClientContext): Audit {
       known.every(({ region }) => isDecodable(region.startKey)),
       "a region border is not an encoded key",
     );
-    audit.done = true;
   });
-  const audit: Audit = { client, doing: "starts", done: false, seen: new Map() };
-  return audit;
 }
 
 async function versionCount(tenant: Tenant): Promise<number> {
@@ -187,31 +184,19 @@ async function checkVersion1(cluster: Cluster, tenant: Tenant): Promise<void> {
 }
 
 /** Disables keyspace 1, and reads its state back. */
-async function disable(tenant: Tenant): Promise<void> {
-  const { placement } = tenant.cluster;
+async function disable({ cluster, checker }: Tenant): Promise<void> {
   const keyspace = { case: "id", value: 1 } as const;
   const state = KeyspaceState.DISABLED;
-  await placement.call(tenant.backoff(), "UpdateKeyspaceState", (header) => ({
-    method: "UpdateKeyspaceState",
-    request: { header, keyspace, state },
-  }));
-  const one = await placement.call(tenant.backoff(), "LoadKeyspaceByID", (header) => ({
-    method: "LoadKeyspaceByID",
-    request: { header, keyspace },
-  }));
-  const all = await placement.call(tenant.backoff(), "GetAllKeyspaces", (header) => ({
-    method: "GetAllKeyspaces",
-    request: { header, startKeyspace: undefined, limit: 0 },
-  }));
-  const page = await placement.call(tenant.backoff(), "GetAllKeyspaces", (header) => ({
-    method: "GetAllKeyspaces",
-    request: { header, startKeyspace: { case: "startId", value: 1 }, limit: 1 },
-  }));
+  await askPd(cluster, "UpdateKeyspaceState", { keyspace, state });
+  const one = await askPd(cluster, "LoadKeyspaceByID", { keyspace });
+  const all = await askPd(cluster, "GetAllKeyspaces", { startKeyspace: undefined, limit: 0 });
+  const startKeyspace = { case: "startId", value: 1 } as const;
+  const page = await askPd(cluster, "GetAllKeyspaces", { startKeyspace, limit: 1 });
   const paged = page.keyspaces.map(({ name }) => name).join();
-  tenant.checker.expect(paged === KEYSPACES[1], `the page after DEFAULT has ${paged}`);
+  checker.expect(paged === KEYSPACES[1], `the page after DEFAULT has ${paged}`);
   const names = all.keyspaces.map(({ name }) => name).join();
-  tenant.checker.expect(names === KEYSPACES.join(), `PD lists the keyspaces ${names}`);
-  tenant.checker.expect(one.keyspace?.state === state, "a change of state is lost");
+  checker.expect(names === KEYSPACES.join(), `PD lists the keyspaces ${names}`);
+  checker.expect(one.keyspace?.state === state, "a change of state is lost");
 }
 
 /**

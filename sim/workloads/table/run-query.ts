@@ -8,8 +8,8 @@ import { type Cluster, REPEATABLE, type SendOptions } from "../../../engine/clie
 import { keyFailure } from "../../../engine/client/key-errors.ts";
 import { readFromOf, type ReplicaOptions } from "../../../engine/client/reading.ts";
 import { LockResolver } from "../../../engine/client/resolver.ts";
-import { Request } from "../../../engine/protocol/gen/coprocessor.ts";
 import { KeyError } from "../../../engine/protocol/gen/kvrpcpb.ts";
+import { callOf } from "../calls.ts";
 import type { Page, ScanRequest } from "./checks.ts";
 import { PATIENCE } from "../library.ts";
 
@@ -56,14 +56,10 @@ export async function fetchPages(
     const located = query.descending
       ? await cluster.locateBefore(backoff, left.at(-1)!.end)
       : await cluster.locate(backoff, left[0]!.start);
-    const sent = await cluster.sendTo(backoff, located, options, (context) => ({
-      method: "Coprocessor",
-      request: Request.make({
-        ...fields,
-        context: { ...context, ...known },
-        ranges: clipped(left, located),
-      }),
-    }));
+    const ranges = clipped(left, located);
+    const sent = await cluster.sendTo<"Coprocessor">(backoff, located, options, (context) =>
+      callOf("Coprocessor", { ...context, ...known }, { ...fields, ranges }),
+    );
     if (sent.type === "moved") continue;
     const { locked, otherError, data, range } = sent.response;
     if (otherError !== "") {
