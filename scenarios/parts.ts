@@ -1,4 +1,6 @@
 /** Parts of the engine that are simulated alone. */
+import { EXAMPLES } from "../sim/parts/functions/examples.ts";
+import { functionsPart } from "../sim/parts/functions/functions.ts";
 import type { Part } from "../sim/parts/part.ts";
 import { raftGroups } from "../sim/parts/raft/groups.ts";
 import { schedulerPart } from "../sim/parts/scheduler/scheduler.ts";
@@ -67,4 +69,9 @@ export const PART_SCENARIOS: readonly Scenario[] = [
     cluster: { stores: [0], members: [1], replicas: [3] },
   },
   transactionStoriesScenario,
+  partScenario(
+    "sql-functions",
+    "the coprocessor's scalar functions, against definitions and examples of MySQL's rules",
+    (world) => functionsPart(world, EXAMPLES),
+  ),
 ];

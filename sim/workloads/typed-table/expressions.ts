@@ -72,7 +72,7 @@ function drawArgument(random: Random, wanted: string, mayBeLiteral: boolean, nes
   return literal(pick(random, [null, ...values]), type);
 }
 
-function literal(value: Value, type: FieldType): Expr {
+export function literal(value: Value, type: FieldType): Expr {
   const of = (tp: ExprType, val: string | Uint8Array): Expr =>
     typed(type, { tp, val: typeof val === "string" ? keyToBytes(val as Key) : val });
   if (value === null) return of(ExprType.Null, "");

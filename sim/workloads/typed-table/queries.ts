@@ -17,7 +17,7 @@ import { analyzeIndex, analyzeTable, checksum } from "./statistics.ts";
 
 const TYPES = COLUMNS.map(({ type }) => type);
 const ID_TYPE = TYPES[Column.Id]!;
-const WARNS =
+export const WARNS: number =
   EvalFlag.TruncateAsWarning | EvalFlag.IgnoreZeroInDate | EvalFlag.DivisionByZeroAsWarning;
 const SQL_ERROR = ["an SQL error"];
 

@@ -83,3 +83,7 @@ export const SIGNATURES: readonly FunctionSignature[] = Object.values(ScalarFunc
     return { name, sig, result: kind, args, isVolatile };
   },
 );
+
+const BY_NAME = new Map(SIGNATURES.map((one) => [one.name, one]));
+/** Words after a full stop are ignored. */
+export const signatureOf = (text: string): FunctionSignature => BY_NAME.get(text.split(".")[0]!)!;
