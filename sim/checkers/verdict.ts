@@ -20,7 +20,7 @@ export type CheckName =
   | "assertions"
   /** A node whose disk kept its promises can open it again. */
   | "recovery"
-  /** A store whose log or manifest is damaged does not serve, and says where. */
+  /** A damaged file or record is refused or reported, and never taken for data. */
   | "refused damage"
   /** Clients get answers to what they asked, with values that were written. */
   | "answers"

@@ -7,8 +7,9 @@
  * has torn, which is no promise broken.
  */
 import { readExactly } from "../../engine/storage/damage.ts";
-import type { FileName } from "../../engine/storage/disk.ts";
+import type { DiskReader, FileName } from "../../engine/storage/disk.ts";
 import { type FileKind, fileNumber } from "../../engine/storage/files.ts";
+import type { FileHeader, FrameResult } from "../../engine/storage/frame.ts";
 import { decodeHeader, HEADER_BYTES, readFrame } from "../../engine/storage/frame.ts";
 import { TableCache } from "../../engine/storage/table/cache.ts";
 import * as engine from "../../engine/store/index.ts";
@@ -89,36 +90,31 @@ function checkRefusal(world: World, machine: StoreMachine, { file, offset }: Log
   }
 }
 
-interface Place {
+interface FramedFile {
   readonly file: FileName;
-  /** Where the last frame begins. */
-  readonly end: number;
+  readonly bytes: Uint8Array;
+  readonly header: FileHeader;
+  readonly frames: readonly Extract<FrameResult, { type: "frame" }>[];
 }
+
+/** Each file, and where its last frame begins. */
+const placesOf = ({ disk }: StoreMachine): { file: FileName; end: number }[] =>
+  framedFiles(disk.observer()).map(({ file, frames }) => ({ file, end: frames.at(-2)!.end }));
 
 const isPlace = (machine: StoreMachine, { file, offset }: LogRot): boolean =>
   placesOf(machine).some((place) => place.file === file && offset < place.end);
 
-/** What a start reads besides tables: all segments of the log, and the last manifest. */
-function placesOf({ disk }: StoreMachine): readonly Place[] {
-  const files = disk.list();
-  const segments = files.filter((file) => fileNumber("log", file) !== undefined);
-  const manifests = files.filter((file) => fileNumber("manifest", file) !== undefined);
-  return [
-    ...segments.flatMap((file) => placeIn(disk, "log", file)),
-    ...manifests.slice(-1).flatMap((file) => placeIn(disk, "manifest", file)),
-  ];
-}
-
-function placeIn(disk: StoreMachine["disk"], kind: FileKind, file: FileName): Place[] {
-  const read = readExactly(disk.observer(), file, 0, disk.size(file) ?? 0);
-  const head = read.ok ? decodeHeader(kind, read.bytes) : undefined;
-  if (!read.ok || !head?.ok) return [];
-  let end = 0;
-  for (let at = HEADER_BYTES; ;) {
-    const frame = readFrame(head.seed, read.bytes, at);
-    if (frame.type !== "frame") break;
-    end = at;
-    at = frame.end;
-  }
-  return end > HEADER_BYTES ? [{ file, end }] : [];
+/** The log's segments and the last manifest, which a start reads, if they have several frames. */
+export function framedFiles(disk: DiskReader): FramedFile[] {
+  const named = (kind: FileKind): FileName[] => disk.list().filter((one) => fileNumber(kind, one));
+  return [...named("log"), ...named("manifest").slice(-1)].flatMap((file) => {
+    const read = readExactly(disk, file, 0, disk.size(file) ?? 0);
+    const head = read.ok && decodeHeader(file.startsWith("log") ? "log" : "manifest", read.bytes);
+    if (!head || !head.ok) return [];
+    const frames = [];
+    let frame = readFrame(head.seed, read.bytes, HEADER_BYTES);
+    for (; frame.type === "frame"; frame = readFrame(head.seed, read.bytes, frame.end))
+      frames.push(frame);
+    return frames.length < 2 ? [] : { file, bytes: read.bytes, header: head.header, frames };
+  });
 }

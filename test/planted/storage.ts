@@ -72,5 +72,47 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
     ],
     scenarios: ["mvcc-storage", "bank", "isolation", "swarm-transactions"],
   },
+  {
+    id: "S43",
+    name: "recovery accepts a manifest that lacks an edit",
+    source: "a guard that no seed had needed",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/storage/lsm/manifest/manifest.ts",
+        find: "frame.sequence !== sequence + 1",
+        replace: "frame.sequence <= sequence",
+      },
+    ],
+    scenarios: ["mvcc-storage"],
+  },
+  {
+    id: "S44",
+    name: "a table that is longer than the manifest says passes verification",
+    source: "a guard that no seed had needed",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/storage/table/verify.ts",
+        find: "size > meta.size) {",
+        replace: "size > 2 * meta.size) {",
+      },
+    ],
+    scenarios: ["mvcc-storage"],
+  },
+  {
+    id: "S45",
+    name: "a write record with a field of a later release is read without it",
+    source: "a guard that no seed had needed",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/mvcc/record/write.ts",
+        find: 'if (field < 0) return { ok: false, reason: "unknown_field", offset };',
+        replace: "if (field < 0) break;",
+      },
+    ],
+    scenarios: ["mvcc-storage"],
+  },
   ...SPACE_BUGS,
 ];

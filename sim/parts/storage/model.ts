@@ -20,6 +20,7 @@ import { execute } from "../../checkers/protocol/txn/model.ts";
 import { EMPTY_ROW, type Rows, Table } from "../../checkers/protocol/txn/records.ts";
 import { type CheckName, passed, violated } from "../../checkers/verdict.ts";
 import type { World } from "../../kernel/world.ts";
+import { partSetting } from "../part.ts";
 
 /** An entry's data only stands for its operations, and is about as long. */
 interface Entry {
@@ -41,12 +42,10 @@ export interface Region {
   raw: RawState;
   safePoint: bigint;
   leader: number;
-  /** Set in a copy for a replica that must have no garbage. */
+  /** Set in a copy for a replica that must have no garbage, or that has a damaged record. */
   readonly isSwept?: true;
+  readonly isDamaged?: true;
 }
-
-/** Some keys are prefixes of others, and some end near the end of a memcomparable group. */
-const SUFFIXES = ["", "\0", "long key", "\xff"];
 
 export class Model {
   readonly world: World;
@@ -55,14 +54,19 @@ export class Model {
   random: Random = MEDIAN;
   /** The last timestamp that was issued. */
   now: bigint = 1_000_000n << 18n;
+  /** Bytes that are added to some keys. A hundred times as many are added to a few values. */
+  readonly padding: number;
 
   constructor(world: World, keyCount: number) {
     this.world = world;
+    this.padding = partSetting(world, "padding", 0, [0, 0, 170]);
+    // Some keys are prefixes of others, and some end near the end of a memcomparable group.
+    const suffixes = ["", "\0", `long key${"-".repeat(this.padding)}`, "\xff"];
     this.regions = [1, 2, 3].map((number): Region => {
       const [id, isRaw] = [RegionId(number), number === 1];
       const { start, end } = keyspaceRange(isRaw ? "raw" : "transactional", id);
       const keys = Array.from({ length: keyCount }, (_, i) =>
-        Key(`${start}k${10 + (i >> 1)}${SUFFIXES[i % 4]}`),
+        Key(`${start}k${10 + (i >> 1)}${suffixes[i % 4]}`),
       );
       const range = { startKey: start, endKey: end };
       const state = { rows: new Map(keys.map((key) => [key, EMPTY_ROW])), raw: new Map() };
@@ -129,7 +133,8 @@ export class Model {
     }
     const text = (): string =>
       `${who} answers ${call.method} ${show(call.request)} with ${show(response)}, not ${show(expected)}`;
-    this.check("protocol", matches(expected, actual), text);
+    const namesDamage = region.isDamaged === true && show(response).includes("damaged record");
+    this.check("protocol", namesDamage || matches(expected, actual), text);
   }
 
   check(name: CheckName, holds: boolean, text: () => string): void {

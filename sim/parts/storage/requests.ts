@@ -28,7 +28,8 @@ export function someRange(model: Model, region: Region): Region["range"] {
 
 /** Values above 255 bytes are stored apart from their record. */
 function someValue(model: Model): Uint8Array {
-  const length = model.oneOf(0, 5, 5, 5, 30, 30, 255, 256);
+  const extra = model.padding > 0 && model.oneIn(10) ? 100 * model.padding : 0;
+  const length = model.oneOf(0, 5, 5, 5, 30, 30, 255, 256 + extra);
   return keyToBytes(Key(`${below(model.random, 1e5)} `.padEnd(length, "-").slice(0, length)));
 }
 

@@ -86,22 +86,14 @@ export function read(
 /** Compares every record of a replica that has applied all entries. */
 export function verify(node: Node, region: Region): void {
   const { keys, range } = region;
-  if (region.isRaw) {
-    for (const cf of ["default", "write"])
-      read(
-        node,
-        region,
-        storeCall("RawScan", { ...range, cf, limit: keys.length, withExpiry: true }),
-      );
-    return;
-  }
-  for (const key of keys) read(node, region, storeCall("MvccGetByKey", { key }));
-  for (const version of [region.safePoint, node.model.now])
-    read(
-      node,
-      region,
-      storeCall("KvBatchGet", { keys, version }, { isolationLevel: IsolationLevel.RC }),
-    );
+  const scan = { ...range, limit: keys.length, withExpiry: true };
+  const context = { isolationLevel: IsolationLevel.RC };
+  const get = (version: bigint): TikvCall => storeCall("KvBatchGet", { keys, version }, context);
+  const records = keys.map((key) => storeCall("MvccGetByKey", { key }));
+  const calls = region.isRaw
+    ? ["default", "write"].map((cf) => storeCall("RawScan", { ...scan, cf }))
+    : [...records, get(region.safePoint), get(node.model.now)];
+  for (const call of calls) read(node, region, call);
 }
 
 export function sendSnapshot(from: Node, to: Node, region: Region): void {

@@ -1,4 +1,5 @@
 /** A node's background work, and the checks of its recovery and of its space. */
+import { Key } from "../../../engine/base/bytes.ts";
 import { Timestamp } from "../../../engine/base/timestamp.ts";
 import { sweep, type Swept } from "../../../engine/mvcc/sweep.ts";
 import { stackView } from "../../../engine/storage/lsm/reading/view.ts";
@@ -8,9 +9,11 @@ import { ENTRY_WORK, ReadBudget } from "../../../engine/storage/read-budget.ts";
 import { stackOf } from "../../../engine/storage/state.ts";
 import { candidatesIn } from "../../../engine/store/gc/candidates.ts";
 import { HEALTHY_DISK } from "../../disk/model.ts";
+import { damageFrames, damageRecord, damageTable } from "./damage.ts";
 import type { Region } from "./model.ts";
 import { Node } from "./node.ts";
-import { verify } from "./serving.ts";
+import { txnRead } from "./requests.ts";
+import { read, verify } from "./serving.ts";
 
 /** A node that has more work than this, without new input, will never rest. */
 const MAX_WORK = 20_000;
@@ -25,7 +28,7 @@ export function lead(node: Node, region: Region): Node {
   return node;
 }
 
-/** A copy of the disk loses power. Its recovery may meet a failed sync, and lose power again. */
+/** A copy of the disk loses power, perhaps again after a failed sync, and is then damaged. */
 export function probe(
   { model, disk, name, replicas }: Node,
   region: Region,
@@ -42,7 +45,23 @@ export function probe(
   }
   copy.restart("power");
   if (isLeader) lead(copy, region);
-  if (copy.catchUp(region)) verify(copy, region);
+  if (!copy.catchUp(region)) return;
+  verify(copy, region);
+  const tables = [...allTables(copy.state.tree.version)].filter(({ table }) => table.size < 2000);
+  for (let i = 0; i < 3 && tables.length > 0; i++) damageTable(copy, model.oneOf(...tables).table);
+  damageFrames(copy);
+  const operations = region.log.slice(-10).flatMap((entry) => entry.operations);
+  const puts = operations.filter((one) => one.type === "put");
+  if (region.isRaw || puts.length === 0) return;
+  for (const { key, value } of puts) damageRecord(model, key, value);
+  // With a record malformed, misplaced or missing, a read is right or names the damage.
+  const put = model.oneOf(...puts);
+  const misplaced = Key(`${put.key.slice(0, 8)}\0${put.key.slice(9)}`);
+  const other = model.oneOf<object>({ value: Uint8Array.of(0) }, { key: misplaced });
+  copy.perform([put.cf === "default" ? { ...put, type: "delete" } : { ...put, ...other }]);
+  collect(copy, region, 100, model.oneOf(0, 1));
+  for (const call of Array.from({ length: 4 }, () => txnRead(model, region)))
+    if (!call.method.startsWith("Mvcc")) read(copy, { ...region, isDamaged: true }, call);
 }
 
 /** Sets the compaction filter, and sweeps up to `batches` batches. A replica that lags does too. */

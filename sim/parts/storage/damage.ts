@@ -1,0 +1,100 @@
+/** Damage that the simulated disk never causes, tried on copies of files and records. */
+import { readU32 } from "../../../engine/base/big-endian.ts";
+import { concatBytes, Key, keyFromBytes, keyToBytes } from "../../../engine/base/bytes.ts";
+import { isEncodedKey, isEncodedKeyAt } from "../../../engine/base/memcomparable.ts";
+import { decodeLock, encodeLock } from "../../../engine/mvcc/record/lock.ts";
+import { decodeWrite, encodeWrite, isPlainPut } from "../../../engine/mvcc/record/write.ts";
+import type { DiskReader } from "../../../engine/storage/disk.ts";
+import { encodeFrame, encodeHeader, seedOf } from "../../../engine/storage/frame.ts";
+import { open } from "../../../engine/storage/open.ts";
+import { TableCache } from "../../../engine/storage/table/cache.ts";
+import { tableFile } from "../../../engine/storage/table/file.ts";
+import type { Entry, TableMeta } from "../../../engine/storage/table/types.ts";
+import { verifyTable } from "../../../engine/storage/table/verify.ts";
+import { below } from "../../base/random.ts";
+import { readerOf } from "../../disk/reader.ts";
+import { framedFiles } from "../../faults/log-rot.ts";
+import type { Host } from "./host.ts";
+import type { Model } from "./model.ts";
+
+/** Changes a byte, often near an end. Without a limit `end`, it may cut or extend instead. */
+function damaged(model: Model, bytes: Uint8Array, end: number = bytes.length): Uint8Array {
+  const [near, anywhere] = [below(model.random, Math.min(end, 60)), below(model.random, end)];
+  const at = model.oneOf(near, end - 1 - near, anywhere, anywhere);
+  if (end === bytes.length && model.oneIn(4))
+    return model.oneOf(bytes.slice(0, at), concatBytes([bytes, bytes.subarray(at)]));
+  const others = [0, 0x80, 0xff, bytes[at]! + 1, bytes[at]! - 1, bytes[near]!];
+  return bytes.with(at, model.oneOf(...others.filter((byte) => (byte & 0xff) !== bytes[at])));
+}
+
+function withFile(disk: DiskReader, file: string, bytes: Uint8Array): DiskReader {
+  const read: DiskReader["read"] = (one, at, length) =>
+    one === file ? { ok: true, bytes: bytes.slice(at, at + length) } : disk.read(one, at, length);
+  return { ...readerOf(disk, read), size: (one) => (one === file ? bytes.length : disk.size(one)) };
+}
+
+/** A decoder accepts only what encodes to the same bytes, unless they spell out a default. */
+export function damageRecord(model: Model, key: Key, record: Uint8Array): void {
+  const bytes = damaged(model, record);
+  const [text, lock, write] = [keyFromBytes(bytes), decodeLock(bytes), decodeWrite(bytes)];
+  const again = [lock.ok && encodeLock(lock.lock), write.ok && encodeWrite(write.write)];
+  const isSame = again.every((one) => !one || keyFromBytes(one) === text);
+  const hasDefault = /[ftcgEl]\0{8}|[rsS]\0/.test(text);
+  const holds = isPlainPut(bytes, 0, bytes.length) ? write.ok : isSame || hasDefault;
+  model.check("refused damage", holds, () => `a decoder accepts the record ${bytes.join(" ")}`);
+  const other = damaged(model, keyToBytes(key));
+  const isKey = isEncodedKeyAt(other, 0, other.length) === isEncodedKey(keyFromBytes(other));
+  model.check("refused damage", isKey, () => `decoders disagree on the key ${other.join(" ")}`);
+}
+
+/** Reads all entries in one way. Undefined if that reports damage. */
+function readAll(disk: DiskReader, table: TableMeta, way: string, all: Pair[]): Pair[] | undefined {
+  const [cache, pairs] = [new TableCache(disk, 1 << 20), [] as Pair[]];
+  const add = (key: Key, entry?: Entry): number => pairs.push([key, entry && keyFromBytes(entry)]);
+  const cursor = cache.cursor(table);
+  if (way === "get") for (const [key] of all) add(key, cache.get(table, key));
+  else if (way === "ceiling") for (const [key] of all) add(key, cache.ceiling(table, key)?.[1]);
+  else cursor[way === "next" ? "seek" : "seekBefore"](Key(""));
+  for (; cursor.valid; cursor[way as "next" | "previous"]()) add(cursor.key, cursor.entry);
+  if (cache.takeDamage().length > 0) return undefined;
+  return way === "previous" ? pairs.reverse() : pairs;
+}
+type Pair = readonly [Key, unknown];
+
+/** A read is right or reports the damage. If the checksums fit, reads agree with verification. */
+export function damageTable({ model, disk }: Host, table: TableMeta): void {
+  const [file, isSealed] = [tableFile(table.number), !model.oneIn(4)];
+  const read = disk.read(file, 0, table.size);
+  if (!read.ok) return model.fail("tables", `${file} is ${read.reason}`);
+  const copy = withFile(disk, file, damaged(model, read.bytes));
+  const reader: DiskReader = isSealed ? { ...copy, xxh32: (all, _, at) => readU32(all, at) } : copy;
+  const isReported = verifyTable(reader, { ...table, crc32: 0 }).length > 0;
+  model.check("refused damage", isSealed || isReported, () => "a changed table is verified");
+  const right = readAll(isSealed && !isReported ? reader : disk, table, "next", []) ?? [];
+  for (const way of ["next", "previous", "get", "ceiling"]) {
+    const pairs = readAll(reader, table, way, right);
+    const isRight = pairs?.length === table.entries && pairs.join() === right.join();
+    const ascends = pairs?.every(([key], i) => i === 0 || key > pairs[i - 1]![0]);
+    const holds = isRight || (isReported && (!pairs || (isSealed && ascends!)));
+    model.check("refused damage", holds, () => `"${way}" misreads a changed ${file}`);
+  }
+}
+
+/** Recovery refuses a changed byte, field or frame that a later frame shows to be no torn write. */
+export function damageFrames({ model, disk, state }: Host): void {
+  const files = framedFiles(disk);
+  if (state.tree.manifest === undefined || files.length === 0) return;
+  const { file, bytes, header, frames } = model.oneOf(...files.slice(-2), model.oneOf(...files));
+  const [at, { identity }] = [below(model.random, frames.length - 1), header];
+  const fields: object[] = [{ number: 0 }, { sequence: header.sequence + 1 }, { level: 99 }];
+  fields.push({ identity: { ...identity, cluster: 2n } }, { identity: { ...identity, store: 2 } });
+  if (header.kind === "log" && file !== files[0]!.file) fields.push({ chain: ~header.chain >>> 0 });
+  const [frame, part] = [frames[at]!, model.oneOf("byte", "field", "frame")];
+  const other = model.oneOf([], [frame, frame], [{ ...frame, payload: bytes }]);
+  let wrong = encodeHeader({ ...header, ...(part === "field" && model.oneOf(...fields)) });
+  for (const { sequence, payload } of part === "frame" ? frames.toSpliced(at, 1, ...other) : frames)
+    wrong = concatBytes([wrong, encodeFrame(seedOf(wrong), sequence, wrong.length, payload)]);
+  if (part === "byte") wrong = damaged(model, bytes, frame.end);
+  const isRefused = !open(withFile(disk, file, wrong), state.config, state.wire).ok;
+  model.check("refused damage", isRefused, () => `recovery accepts ${file} with a changed ${part}`);
+}
