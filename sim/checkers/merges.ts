@@ -16,7 +16,7 @@ import { epochOf, isInitialized, overlaps } from "../../engine/region/descriptor
 import type { Replica } from "../../engine/region/replica.ts";
 import type { Outcome, StoreMachine, World } from "../kernel/world.ts";
 import { reached } from "../cluster/coverage-points.ts";
-import { narrate } from "../base/trace/trace.ts";
+import { narrateNow } from "../base/trace/trace.ts";
 import { passed, violated } from "./verdict.ts";
 import { MAX_TIMESTAMP } from "../../engine/base/timestamp.ts";
 import { maxTsOf } from "../../engine/mvcc/calls.ts";
@@ -99,12 +99,7 @@ export function checkRemoval(world: World, machine: StoreMachine, replica: Repli
   const { mergedInto: target, version } = tombstone;
   merged.set(region.id, { target, version });
   reached(world, "regions merged");
-  narrate(
-    world.trace,
-    world.timeUs,
-    "cluster",
-    `region ${region.id} is merged into region ${target}`,
-  );
+  narrateNow(world, "cluster", `region ${region.id} is merged into region ${target}`);
   checkNotRolledBack(world, machine, region.id);
   const survivor = machine.seen.get(target);
   if (survivor !== undefined && isLeader(survivor.raft)) checkMaxTs(world, machine, survivor);

@@ -7,7 +7,7 @@ import { inForce, isVoter } from "../../engine/raft/configuration.ts";
 import { entryAt, termAt } from "../../engine/raft/log.ts";
 import type { RaftState } from "../../engine/raft/state.ts";
 import type { Entry } from "../../engine/raft/types.ts";
-import { narrate } from "../base/trace/trace.ts";
+import { narrateNow } from "../base/trace/trace.ts";
 import { inWords } from "./configurations.ts";
 import { entryKey, judge, type Member, nameOf, type PeerChange, staysLeader } from "./group.ts";
 import { passed } from "./verdict.ts";
@@ -71,12 +71,7 @@ export function checkElection(change: PeerChange): void {
   passed(world, "election safety");
   group.leaders.set(raft.term, member.peer);
   const what = group.region === 0 ? "the placement driver" : `region ${group.region}`;
-  narrate(
-    world.trace,
-    world.timeUs,
-    "leader",
-    `${member.machine.name} leads ${what} in term ${raft.term}`,
-  );
+  narrateNow(world, "leader", `${member.machine.name} leads ${what} in term ${raft.term}`);
 
   const { committed } = group;
   const at = committed.seenIn.findLastIndex((term) => term < raft.term);

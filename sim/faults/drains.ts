@@ -3,7 +3,7 @@ import { StoreState } from "../../engine/protocol/gen/metapb.ts";
 import type { World } from "../kernel/world.ts";
 import { pick } from "../base/random.ts";
 import { loseDisk, startLater } from "../kernel/machines/process.ts";
-import { narrate } from "../base/trace/trace.ts";
+import { narrateNow } from "../base/trace/trace.ts";
 import { storeCalled } from "../cluster/targets.ts";
 import { leaderOf, order } from "../cluster/admin.ts";
 import { type InjectedFault, type TimedFault, lasting } from "./definition.ts";
@@ -75,7 +75,7 @@ function endDrain(world: World, store: number): void {
 function replaceStore(world: World, store: number): void {
   const machine = world.stores.find(({ id }) => id === store);
   if (machine === undefined || leftOutOf(world).has(machine)) return;
-  narrate(world.trace, world.timeUs, "cluster", `${machine.name} is a tombstone, and is replaced`);
+  narrateNow(world, "cluster", `${machine.name} is a tombstone, and is replaced`);
   loseDisk(world, machine, "it was drained and replaced");
   startLater(world, machine, REPLACEMENT_US);
 }

@@ -15,7 +15,7 @@ import type { StoreMachine, World } from "../kernel/world.ts";
 import { clog } from "../network/network.ts";
 import type { Link } from "../network/topology.ts";
 import { chance, pick, sample } from "../base/random.ts";
-import { narrate } from "../base/trace/trace.ts";
+import { narrateNow } from "../base/trace/trace.ts";
 import { readsOf } from "../workloads/aimed-reads.ts";
 import { writesOf } from "../workloads/aimed-writes.ts";
 import { lasting, type TimedFault } from "./definition.ts";
@@ -56,12 +56,8 @@ export const HOLD_WINDOW: TimedFault<HoldSpec, HeldWindow> = {
           (one) => IS_OPEN[one](replica, after) && !(old && IS_OPEN[one](old, before)),
         );
         if (window === undefined) continue;
-        narrate(
-          world.trace,
-          world.timeUs,
-          "fault",
-          `${machine.name} is held at the ${window} of region ${replica.region.id}`,
-        );
+        const text = `${machine.name} is held at the ${window} of region ${replica.region.id}`;
+        narrateNow(world, "fault", text);
         hold(world, machine, replica, holdUs);
         return end();
       }

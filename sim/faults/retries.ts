@@ -13,7 +13,7 @@ import { nodesOf } from "../cluster/targets.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
 import { addHold, cut, mend } from "../network/network.ts";
 import { below, pick, type Random } from "../base/random.ts";
-import { narrate } from "../base/trace/trace.ts";
+import { narrateNow } from "../base/trace/trace.ts";
 import { later } from "../cluster/later.ts";
 import { bothWays } from "../network/topology.ts";
 import { drawMerge, orderMerge } from "./merges.ts";
@@ -305,5 +305,5 @@ function isolate({ world, undos }: Run, store: StoreMachine): void {
 
 function report({ world, retry }: Run, { name }: StoreMachine): void {
   const text = `the ${retry.operation} is repeated while ${name} is at the first attempt`;
-  narrate(world.trace, world.timeUs, "fault", text);
+  narrateNow(world, "fault", text);
 }

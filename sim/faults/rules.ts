@@ -6,7 +6,7 @@ import { unreachable } from "../../engine/base/assert.ts";
 import { drawsOf, isDrawn } from "../base/decisions/decisions.ts";
 import type { World } from "../kernel/world.ts";
 import { between, chance, pick, type Random, type Span } from "../base/random.ts";
-import { narrate } from "../base/trace/trace.ts";
+import { narrateNow } from "../base/trace/trace.ts";
 import { injectFault, type FaultEvent } from "./fault-event.ts";
 import { later } from "../cluster/later.ts";
 import { isClient, nodesWithRole } from "../cluster/roles.ts";
@@ -64,12 +64,7 @@ function scheduleOccurrence(world: World, rule: FaultRule, name: string, nth: nu
   const random = drawsOf(world.decisions, decision);
   const lastsUs = between(random, ...rule.lasts) * 1000;
   const log = (text: string): void =>
-    narrate(
-      world.trace,
-      world.timeUs,
-      "fault",
-      `${rule.type} of ${rule.targets.join(", ")} ${text}`,
-    );
+    narrateNow(world, "fault", `${rule.type} of ${rule.targets.join(", ")} ${text}`);
   const inject = (isRetry: boolean): void => {
     const nodes = selectNodes(world, rule.targets, random);
     if (nodes !== undefined) {

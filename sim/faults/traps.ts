@@ -8,7 +8,7 @@ import type { Machine, World } from "../kernel/world.ts";
 import { below, chance, pick } from "../base/random.ts";
 import { machineCalled, machinesOf, type Among } from "../cluster/targets.ts";
 import type { TimedFault } from "./definition.ts";
-import { narrate, seconds } from "../base/trace/trace.ts";
+import { narrateNow, seconds } from "../base/trace/trace.ts";
 import { on, type PerRun, perRun } from "../kernel/run-state.ts";
 import { FAULTS_ENDED } from "../cluster/phases.ts";
 import { EFFECT_PERFORMED } from "../kernel/events.ts";
@@ -86,6 +86,6 @@ export const trapsOf: PerRun<Map<Machine, TrapFaultEvent>> = perRun(() => new Ma
 function crashInStep(world: World, machine: Machine, trap: TrapFaultEvent): void {
   const { after, power, downUs } = trap;
   const text = `${machine.name} ${power ? "loses power" : "crashes"} during a step, after a ${after}`;
-  narrate(world.trace, world.timeUs, "fault", `${text} for ${seconds(downUs)}`);
+  narrateNow(world, "fault", `${text} for ${seconds(downUs)}`);
   restart(world, machine, power ? "power" : "process", downUs);
 }

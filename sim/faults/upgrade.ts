@@ -12,7 +12,7 @@ import { isAlive } from "../kernel/inbox.ts";
 import { crash, restart, startLater } from "../kernel/machines/process.ts";
 import type { Machine, World } from "../kernel/world.ts";
 import { chance, pick } from "../base/random.ts";
-import { narrate, seconds } from "../base/trace/trace.ts";
+import { narrateNow, seconds } from "../base/trace/trace.ts";
 import type { TimedFault } from "./definition.ts";
 import { leaderOf } from "../cluster/admin.ts";
 import { leftOutOf } from "../cluster/left-out.ts";
@@ -66,7 +66,7 @@ function finishUpgradeAfterRemoval(world: World, catalog: Catalog): void {
   if (old.length === 0 || old.some(isSurvivor)) return;
   for (const machine of world.stores.filter((store) => isOldBuild(world, store))) {
     const text = `the last old store is removed, and ${machine.name} gets the new build`;
-    narrate(world.trace, world.timeUs, "cluster", text);
+    narrateNow(world, "cluster", text);
     machine.config = { ...machine.config, maxLevel: featureLevel };
     if (isAlive(machine) && !leftOutOf(world).has(machine))
       restart(world, machine, "process", RESTART_US);

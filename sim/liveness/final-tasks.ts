@@ -3,7 +3,7 @@ import { type CheckName, passed, violated } from "../checkers/verdict.ts";
 import { runUntil } from "../kernel/loop.ts";
 import { type PerRun, perRun } from "../kernel/run-state.ts";
 import type { World } from "../kernel/world.ts";
-import { narrate } from "../base/trace/trace.ts";
+import { narrateNow } from "../base/trace/trace.ts";
 
 export interface FinalTask {
   readonly client: string;
@@ -29,7 +29,7 @@ export async function runFinalTasks(
     violated(world, check, `${client}: after the faults, ${what} ${problem}`, { nodes: [client] });
   };
   for (const task of running) {
-    narrate(world.trace, world.timeUs, "phase", `${task.what} of ${task.client} must succeed`);
+    narrateNow(world, "phase", `${task.what} of ${task.client} must succeed`);
     void task
       .run()
       .then(

@@ -18,7 +18,7 @@ import { crash, pause, resume, startLater } from "../kernel/machines/process.ts"
 import type { Machine, World } from "../kernel/world.ts";
 import { CALM, cut, healNetwork, isStopped } from "../network/network.ts";
 import type { Link } from "../network/topology.ts";
-import { narrate } from "../base/trace/trace.ts";
+import { narrateNow } from "../base/trace/trace.ts";
 import { linksOf, type LeftOut, type PermanentFault, setLeftOut } from "../cluster/left-out.ts";
 import { clientState } from "../cluster/client-state.ts";
 import { emit } from "../kernel/run-state.ts";
@@ -84,12 +84,7 @@ function leave(world: World, machine: Machine, permanentFault: PermanentFault): 
   else if (permanentFault === "down" && isAlive(machine)) crash(world, machine, "process");
   // Cancels a pending restart.
   if (machine.status === "down") machine.incarnation += 1;
-  narrate(
-    world.trace,
-    world.timeUs,
-    "phase",
-    `${machine.name} is not healed: ${stateOf(world, machine)}`,
-  );
+  narrateNow(world, "phase", `${machine.name} is not healed: ${stateOf(world, machine)}`);
 }
 
 /**

@@ -8,7 +8,7 @@ import { unloggedFaults } from "../checkers/client/ended-transactions.ts";
 import type { Machine, World } from "../kernel/world.ts";
 import { cut, mend } from "../network/network.ts";
 import { between, chance, pick } from "../base/random.ts";
-import { narrate, seconds } from "../base/trace/trace.ts";
+import { narrateNow, seconds } from "../base/trace/trace.ts";
 import { runUntil } from "../kernel/loop.ts";
 import { type LeftOut, leftOutOf } from "../cluster/left-out.ts";
 import { bothWays } from "../network/topology.ts";
@@ -42,7 +42,7 @@ export async function wait(world: World, { machine, lateUs }: Latecomer): Promis
     .map(({ node }) => node);
   const links = bothWays([machine.node], others);
   const text = `${machine.name} stays cut off for another ${seconds(lateUs)}`;
-  narrate(world.trace, world.timeUs, "phase", text);
+  narrateNow(world, "phase", text);
   unloggedFaults(world).count += 1;
   cut(world.network, links);
   await runUntil(world, world.timeUs + lateUs);

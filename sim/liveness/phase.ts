@@ -15,7 +15,7 @@ import { passed, violated } from "../checkers/verdict.ts";
 import { exemptionOf } from "./exemptions/exemption.ts";
 import { lostRanges } from "./exemptions/lost-ranges.ts";
 import type { World, Client } from "../kernel/world.ts";
-import { narrate } from "../base/trace/trace.ts";
+import { narrateNow } from "../base/trace/trace.ts";
 import { isOver, runUntil } from "../kernel/loop.ts";
 import { runFinalTasks } from "./final-tasks.ts";
 import { freeze } from "./freeze.ts";
@@ -56,7 +56,7 @@ export async function recover(
   deadlineUs += world.timeUs - healedUs;
   if (isOver(world)) return;
   const all = unavailableOf(world).lost.length > 0 ? "what is not lost" : "everything";
-  narrate(world.trace, world.timeUs, "phase", `converged; the auditor reads ${all}`);
+  narrateNow(world, "phase", `converged; the auditor reads ${all}`);
   audit.client.start();
   while (!isOver(world) && !audit.done && world.timeUs < deadlineUs) {
     await untilNextLook(world);
@@ -86,7 +86,7 @@ export async function heal(
   latecomer?: Latecomer,
 ): Promise<void> {
   const who = leftOut.size === 0 ? "everything" : "the remaining nodes";
-  narrate(world.trace, world.timeUs, "phase", `faults end; ${who} must converge`);
+  narrateNow(world, "phase", `faults end; ${who} must converge`);
   freeze(world, leftOut);
   if (latecomer !== undefined) await wait(world, latecomer);
   const fromUs = world.timeUs;
@@ -162,7 +162,7 @@ function excused(world: World, left: Iterable<Lack> = lacks(world)): boolean {
   }
   const news = [...found].filter(([group]) => !unavailableOf(world).exemptions.has(group));
   for (const [group, text] of news) {
-    narrate(world.trace, world.timeUs, "check", `expected unavailability: ${text}`);
+    narrateNow(world, "check", `expected unavailability: ${text}`);
     unavailableOf(world).exemptions.set(group, text);
   }
   if (news.length > 0) unavailableOf(world).lost = lostRanges(world);

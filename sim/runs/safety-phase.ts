@@ -7,7 +7,7 @@ import { isDrawn, seededDraws, settle } from "../base/decisions/decisions.ts";
 import type { World } from "../kernel/world.ts";
 import { chance, pick } from "../base/random.ts";
 import type { Scenario } from "./scenario.ts";
-import { narrate } from "../base/trace/trace.ts";
+import { narrateNow } from "../base/trace/trace.ts";
 import { runUntil } from "../kernel/loop.ts";
 import { faultLimits } from "../cluster/fault-limits.ts";
 import { historyOf } from "../checkers/history.ts";
@@ -94,13 +94,13 @@ async function runAdaptively(
   for (let suspends = bursts === undefined || chance(random, 700_000); goesOn();) {
     if (suspends) {
       const goal = history.succeeded + perBurst;
-      narrate(world.trace, world.timeUs, "phase", "faults are suspended until operations succeed");
+      narrateNow(world, "phase", "faults are suspended until operations succeed");
       faultLimits(world).allowedFaults = "mild";
       await run(bursts?.lengthsMs === undefined ? MILD_FAULTS_US : burstUs, goal);
       faultLimits(world).allowedFaults = "none";
       await run(Infinity, goal);
       faultLimits(world).allowedFaults = "all";
-      if (goesOn()) narrate(world.trace, world.timeUs, "phase", "faults resume");
+      if (goesOn()) narrateNow(world, "phase", "faults resume");
     }
     const before = history.succeeded;
     await run(world.timeUs < endUs ? burstUs : SECOND_US);

@@ -16,7 +16,7 @@ import { later } from "../cluster/later.ts";
 import { crash } from "../kernel/machines/process.ts";
 import type { World } from "../kernel/world.ts";
 import { below } from "../base/random.ts";
-import { narrate } from "../base/trace/trace.ts";
+import { narrateNow } from "../base/trace/trace.ts";
 import { placedReplicas } from "../cluster/replicas.ts";
 import { leaderOf, order } from "../cluster/admin.ts";
 import { historyOf } from "../checkers/history.ts";
@@ -65,7 +65,7 @@ function postRules(world: World): void {
 
 function loseCentre(world: World): void {
   const lost = below(seededDraws(world.decisions, "data-centre"), RACKS);
-  narrate(world.trace, world.timeUs, "phase", `data centre ${lost + 1} loses power`);
+  narrateNow(world, "phase", `data centre ${lost + 1} loses power`);
   for (const machine of world.servers)
     if (centreOf(world, machine.node) === lost) crash(world, machine, "power");
   later(world, FAILOVER_US, "failover deadline", () => {

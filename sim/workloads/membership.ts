@@ -5,7 +5,7 @@
 import { Cluster } from "../../engine/protocol/gen/metapb.ts";
 import { decide } from "../base/decisions/choices.ts";
 import { pick } from "../base/random.ts";
-import { narrate } from "../base/trace/trace.ts";
+import { narrateNow } from "../base/trace/trace.ts";
 import { countOutcome } from "../checkers/history.ts";
 import { faultLimits } from "../cluster/fault-limits.ts";
 import type { Client } from "../kernel/world.ts";
@@ -40,8 +40,7 @@ function membershipClient({ world, node, name, workload }: ClientContext<Params>
       const good =
         reply?.method === "PutClusterConfig" && reply.response.header?.error === undefined;
       countOutcome(world, name, "replica_count", good ? "ok" : "unknown");
-      if (good)
-        narrate(world.trace, world.timeUs, "cluster", `regions are to have ${wanted} replicas`);
+      if (good) narrateNow(world, "cluster", `regions are to have ${wanted} replicas`);
     }),
   );
 }

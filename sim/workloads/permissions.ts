@@ -120,12 +120,8 @@ function userClient(users: Users, node: number, name: string, user: string): Cli
       const isDenied = failure?.message.startsWith(DENIED) === true;
       if (isDenied)
         checker.expect(failure.reason === "refused", name, `takes a denial for ${failure.reason}`);
-      countOutcome(
-        world,
-        name,
-        what,
-        failure === undefined ? "ok" : isDenied ? "refused" : "unknown",
-      );
+      const outcome = failure === undefined ? "ok" : isDenied ? "refused" : "unknown";
+      countOutcome(world, name, what, outcome);
     });
   });
 }

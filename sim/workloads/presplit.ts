@@ -2,7 +2,7 @@
 import { inRange, type Key } from "../../engine/base/bytes.ts";
 import { type Cluster, REPEATABLE } from "../../engine/client/cluster.ts";
 import { isLearner } from "../../engine/placement/catalog/peer.ts";
-import { narrate } from "../base/trace/trace.ts";
+import { narrateNow } from "../base/trace/trace.ts";
 import { replicasOf } from "../cluster/replicas.ts";
 import type { Client } from "../kernel/world.ts";
 import { asyncClient } from "./async-client.ts";
@@ -41,7 +41,7 @@ function presplitClient(context: ClientContext<Params>): Client {
       if (borders.length === 0 || !isReplicated()) return;
       await attempt(context, "split", splitNext(cluster, borders), "unknown");
       if (borders.length === 0)
-        narrate(world.trace, world.timeUs, "cluster", `the keys are split into ${regions} regions`);
+        narrateNow(world, "cluster", `the keys are split into ${regions} regions`);
     });
   });
 }

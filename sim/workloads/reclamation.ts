@@ -3,7 +3,7 @@ import { collect } from "../../engine/client/collector.ts";
 import { excessSpace } from "../checkers/space.ts";
 import { passed, violated } from "../checkers/verdict.ts";
 import type { Client, World } from "../kernel/world.ts";
-import { narrate } from "../base/trace/trace.ts";
+import { narrateNow } from "../base/trace/trace.ts";
 import { asyncClient } from "./async-client.ts";
 import { failureOf, libraryOf } from "./library.ts";
 import { COLLECT_ALL, reclaimInShortRuns } from "./short-runs.ts";
@@ -19,7 +19,7 @@ const POLL_S = 4;
 /** `auditor` has finished; its network node advances the safe point once more. */
 export async function awaitReclamation(world: World, auditor: Client): Promise<void> {
   if (unavailableOf(world).exemptions.size > 0) return;
-  narrate(world.trace, world.timeUs, "phase", "idle; disk space must be reclaimed");
+  narrateNow(world, "phase", "idle; disk space must be reclaimed");
   asyncClient(world, auditor.node, auditor.name, async (ports) => {
     const { cluster } = libraryOf(world, ports);
     while ((await failureOf(collect(cluster, COLLECT_ALL, undefined))) !== undefined) {

@@ -8,7 +8,7 @@ import { isOver, pollUntil, runUntil } from "../kernel/loop.ts";
 import { restart } from "../kernel/machines/process.ts";
 import type { Client, StoreMachine, World } from "../kernel/world.ts";
 import { converge } from "../liveness/phase.ts";
-import { narrate } from "../base/trace/trace.ts";
+import { narrateNow } from "../base/trace/trace.ts";
 import { asyncClient } from "./async-client.ts";
 import { failureOf, libraryOf } from "./library.ts";
 
@@ -30,7 +30,7 @@ export async function reclaimInShortRuns(
 ): Promise<void> {
   const slackBytes = SLACK_MEMTABLES * world.knobs.memtableBytes;
   if (slackBytes > (KEYS * VERSIONS * VALUE.length) / 2) return;
-  narrate(world.trace, world.timeUs, "phase", "stores restart every second; GC must go on");
+  narrateNow(world, "phase", "stores restart every second; GC must go on");
   const made: { safePoint?: Timestamp } = {};
   asyncClient(world, auditor.node, auditor.name, async (ports) => {
     await failureOf(makeGarbage(world, ports).then((point) => Object.assign(made, point)));

@@ -5,7 +5,7 @@
 import type { Key } from "../../engine/base/bytes.ts";
 import { decide } from "../base/decisions/choices.ts";
 import { below, type Random } from "../base/random.ts";
-import { narrate } from "../base/trace/trace.ts";
+import { narrateNow } from "../base/trace/trace.ts";
 import { countOutcome } from "../checkers/history.ts";
 import { clientState } from "../cluster/client-state.ts";
 import type { Client } from "../kernel/world.ts";
@@ -59,7 +59,7 @@ function rawSplitter(context: ClientContext, most: number): Client {
     });
     countOutcome(world, name, "split", type);
     if (type !== "ok") return true;
-    narrate(world.trace, world.timeUs, "cluster", `a region is split at ${key}`);
+    narrateNow(world, "cluster", `a region is split at ${key}`);
     return (done += 1) < most;
   });
 }

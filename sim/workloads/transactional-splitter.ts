@@ -2,7 +2,7 @@
 import type { Key } from "../../engine/base/bytes.ts";
 import { decide } from "../base/decisions/choices.ts";
 import type { Random } from "../base/random.ts";
-import { narrate } from "../base/trace/trace.ts";
+import { narrateNow } from "../base/trace/trace.ts";
 import type { Client, World } from "../kernel/world.ts";
 import { asyncClient } from "./async-client.ts";
 import { attempt, splitAt } from "./calls.ts";
@@ -28,7 +28,7 @@ export function transactionalSplitter(
       if ((await attempt({ world, name }, "split", splitAt(cluster, key), "unknown")) !== "ok")
         return;
       done += 1;
-      narrate(world.trace, world.timeUs, "cluster", `a region is split at ${key}`);
+      narrateNow(world, "cluster", `a region is split at ${key}`);
     });
   });
 }

@@ -1,10 +1,10 @@
 /** Validates a scenario definition and turns it into a scenario that the simulator runs. */
 import { WORKLOAD } from "../../scenarios/common.ts";
+import { isRecord } from "../../sim/base/plain-data.ts";
 import type { BuiltInWorkload, ScenarioDefinition } from "../../sim/frontends/custom/definition.ts";
 import { type Program, ProgramDriver } from "../../sim/frontends/custom/driver.ts";
 import {
   type Fields,
-  isObject,
   readChoice,
   readDuration,
   readFunction,
@@ -140,7 +140,7 @@ function readOperations(value: unknown): Program["operations"] {
     throw new TypeError("workload needs a type, or at least one function in workload.operations");
   return entries.map(([name, one]) => {
     const path = `workload.operations.${name}`;
-    if (!isObject(one)) return [1, { name, run: readFunction(path, one) }];
+    if (!isRecord(one)) return [1, { name, run: readFunction(path, one) }];
     const { weight, run } = readObject(path, one, ["weight", "run"]);
     return [
       readInteger(`${path}.weight`, weight, 1, 1_000_000),
@@ -152,7 +152,7 @@ function readOperations(value: unknown): Program["operations"] {
 const readInvariants = (value: unknown): Program["invariants"] =>
   Object.entries(readObject("invariants", value)).map(([name, one]) => {
     const path = `invariants.${name}`;
-    if (!isObject(one)) return { name, run: readFunction(path, one), everyMs: undefined };
+    if (!isRecord(one)) return { name, run: readFunction(path, one), everyMs: undefined };
     const { every, check } = readObject(path, one, ["every", "check"]);
     return {
       name,

@@ -46,6 +46,13 @@ export function narrate(trace: Trace, timeUs: number, topic: Topic, text: string
   trace.onLine?.(line);
 }
 
+/** At the time of `world`. */
+export const narrateNow = (
+  world: { readonly trace: Trace; readonly timeUs: number },
+  topic: Topic,
+  text: string,
+): void => narrate(world.trace, world.timeUs, topic, text);
+
 /** Ends the trace with what the run was judged to be: runs that only differ in that differ. */
 export function close(trace: Trace, verdict: readonly unknown[], label: string): void {
   mixValue(trace.hash, verdict);

@@ -154,6 +154,7 @@ export const isSingleRequest = ({ inputs }: StoreStep): boolean =>
   inputs.length === 1 && inputs[0]?.type === "request";
 
 function contextOf(call: TikvCall): Context | undefined {
+  if (isTimestamped(call)) return call.request.context;
   switch (call.method) {
     case "RawGet":
     case "RawBatchGet":
@@ -161,12 +162,7 @@ function contextOf(call: TikvCall): Context | undefined {
     case "RawBatchScan":
     case "RawGetKeyTTL":
     case "RawChecksum":
-    case "KvGet":
-    case "KvBatchGet":
     case "KvBufferBatchGet":
-    case "KvScan":
-    case "KvScanLock":
-    case "Coprocessor":
     case "MvccGetByKey":
     case "MvccGetByStartTs":
       return call.request.context;

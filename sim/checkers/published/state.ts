@@ -111,17 +111,9 @@ export const groupRecord = (world: World, region: number): GroupRecord =>
   }));
 
 export function responsesOf({ responses }: GroupRecord, peer: number, term: number): Responses {
-  const known = responses.get(peer)?.get(term);
-  if (known !== undefined) return known;
-  const none = {
-    vote: 0,
-    preVotes: new Set<number>(),
-    index: 0,
-    round: 0,
-    sentAt: Number.MIN_SAFE_INTEGER,
-  };
-  responses.set(peer, (responses.get(peer) ?? new Map<number, Responses>()).set(term, none));
-  return none;
+  const byTerm = ensure(responses, peer, () => new Map());
+  const sentAt = Number.MIN_SAFE_INTEGER;
+  return ensure(byTerm, term, () => ({ vote: 0, preVotes: new Set(), index: 0, round: 0, sentAt }));
 }
 
 export function processRecord(world: World, machine: Machine): ProcessRecord {

@@ -6,36 +6,24 @@ import * as idMap from "../../../engine/base/id-map.ts";
 import * as tree from "../../../engine/base/tree.ts";
 import { idKey } from "../../../engine/base/big-endian.ts";
 import type { PeerId } from "../../../engine/base/ids.ts";
-import type { PlacementState } from "../../../engine/placement/state.ts";
-import type { PlacementEffect, PlacementInput } from "../../../engine/placement/types.ts";
 import type { RaftState } from "../../../engine/raft/state.ts";
 import type { Configuration, RaftMessage } from "../../../engine/raft/types.ts";
 import type { Replica } from "../../../engine/region/replica.ts";
 import type { StoreState } from "../../../engine/store/state.ts";
-import type { StoreEffect, StoreInput } from "../../../engine/store/types.ts";
-import type { World, StoreMachine, PlacementMachine } from "../../kernel/world.ts";
+import type { PlacementTransition, StoreTransition } from "../../kernel/events.ts";
+import type { World } from "../../kernel/world.ts";
 import { type CheckName, passed, skipped, violated } from "../verdict.ts";
 import type { GroupRecord, ProcessRecord } from "./state.ts";
 
-interface Observed<Server, State, Input, Effect> {
+interface Observed {
   readonly world: World;
-  readonly machine: Server;
   readonly record: ProcessRecord;
   /** The machine's monotonic clock. */
   readonly nowMs: number;
-  readonly before: State;
-  readonly after: State;
-  readonly inputs: readonly Input[];
-  readonly effects: readonly Effect[];
 }
 
-export type StoreStep = Observed<StoreMachine, StoreState, StoreInput, StoreEffect>;
-export type PlacementStep = Observed<
-  PlacementMachine,
-  PlacementState,
-  PlacementInput,
-  PlacementEffect
->;
+export type StoreStep = Observed & Omit<StoreTransition, "readWork" | "changes">;
+export type PlacementStep = Observed & PlacementTransition;
 export type Step = StoreStep | PlacementStep;
 
 /** The part of a step that concerns one peer, which existed before and after it. */

@@ -9,6 +9,7 @@ import { itemsOf } from "../../../engine/base/queue.ts";
 import { isInitialized } from "../../../engine/region/descriptor.ts";
 import type { StoreState } from "../../../engine/store/state.ts";
 import { type StoreStep, type Problem, verify } from "../published/step.ts";
+import { mismatch } from "./etcd-accounting.ts";
 
 export function checkAccounting(step: StoreStep): void {
   const { after } = step;
@@ -54,14 +55,12 @@ function registryProblem({ replicas }: StoreState): Problem {
     if ((raft.history[1]?.index ?? Infinity) <= raft.log.base)
       return `keeps truncated configurations of region ${region.id}`;
   }
-  if (logBytes !== replicas.logBytes)
-    return `counts ${replicas.logBytes} bytes of Raft log and has ${logBytes}`;
-  if (logEntries !== replicas.logEntries)
-    return `counts ${replicas.logEntries} log entries and has ${logEntries}`;
-  if (pendingWrites !== replicas.pendingWrites)
-    return `counts ${replicas.pendingWrites} pending writes and has ${pendingWrites}`;
-  if (sending !== replicas.sendingCount)
-    return `counts ${replicas.sendingCount} outgoing snapshots and has ${sending}`;
+  const miscounted =
+    mismatch("bytes of Raft log", replicas.logBytes, logBytes) ??
+    mismatch("log entries", replicas.logEntries, logEntries) ??
+    mismatch("pending writes", replicas.pendingWrites, pendingWrites) ??
+    mismatch("outgoing snapshots", replicas.sendingCount, sending);
+  if (miscounted !== undefined) return miscounted;
   if (activity.awake.size + activity.hibernating.size + leaderless !== byId.size)
     return "schedules a removed replica";
   if (byStart.size !== initialized)

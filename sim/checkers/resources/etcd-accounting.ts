@@ -12,7 +12,7 @@ const sizeOfPair = (pair: KeyValue | undefined): number =>
 
 const sizeOfEvent = ({ kv, prevKv }: KeyEvent): number => sizeOfPair(kv) + sizeOfPair(prevKv);
 
-const mismatch = (what: string, counted: number, actual: number): Problem =>
+export const mismatch = (what: string, counted: number, actual: number): Problem =>
   counted === actual ? undefined : `counts ${counted} ${what} and has ${actual}`;
 
 export function etcdStoreProblem(store: EtcdStore): Problem {

@@ -21,7 +21,7 @@ import { RECOVERY_MS } from "../simulation/options.ts";
 import { processOf, type SimulatedProcess } from "../simulation/process.ts";
 import type { Watch } from "../simulation/simulation.ts";
 import { activeRecorder } from "../../runs/timeline/recorder.ts";
-import { narrate } from "../../base/trace/trace.ts";
+import { narrateNow } from "../../base/trace/trace.ts";
 import { countOutcome } from "../../checkers/history.ts";
 import type { ScenarioFunction } from "./definition.ts";
 import { EVERYBODY } from "../../cluster/left-out.ts";
@@ -95,7 +95,7 @@ export class ProgramDriver implements WorkloadDriver {
     await this.#complete("setup", () => this.#setUp(checker));
     if (isOver(world)) return;
     world.network.profile = profile;
-    narrate(world.trace, world.timeUs, "phase", "setup is complete; clients and faults start");
+    narrateNow(world, "phase", "setup is complete; clients and faults start");
     for (let place = 1; place <= this.#program.clients; place++) void this.#runClient(place, 1, 0);
     for (const invariant of this.#program.invariants) {
       if (invariant.everyMs !== undefined) void this.#poll(checker, invariant, invariant.everyMs);
@@ -234,8 +234,7 @@ export class ProgramDriver implements WorkloadDriver {
     };
     this.#active.add(call);
     activeRecorder(world)?.operations.push(call.span);
-    const note = (line: string): void =>
-      narrate(world.trace, world.timeUs, "client", `${client}: ${line}`);
+    const note = (line: string): void => narrateNow(world, "client", `${client}: ${line}`);
     try {
       const value = await this.#guard.within(process, () =>
         run({ ...process, state: this.#state, note }),

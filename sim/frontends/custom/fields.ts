@@ -1,6 +1,7 @@
 /**
  * Readers for the fields of a scenario definition. Each throws a TypeError that names the field.
  */
+import { isRecord } from "../../base/plain-data.ts";
 import type { Span } from "../../base/random.ts";
 
 export type Fields = Readonly<Record<string, unknown>>;
@@ -14,15 +15,12 @@ function describe(value: unknown): string {
   if (typeof value === "string") return JSON.stringify(value.slice(0, 80));
   if (typeof value === "function") return "a function";
   if (Array.isArray(value)) return `a list of ${value.length}`;
-  return isObject(value) ? "an object" : String(value);
+  return isRecord(value) ? "an object" : String(value);
 }
-
-export const isObject = (value: unknown): value is Fields =>
-  typeof value === "object" && value !== null && !Array.isArray(value);
 
 /** With `known`, any other key is an error. The path of the top level is empty. */
 export function readObject(path: string, value: unknown, known?: readonly string[]): Fields {
-  if (!isObject(value)) return invalid(path || "the scenario", "an object", value);
+  if (!isRecord(value)) return invalid(path || "the scenario", "an object", value);
   if (known === undefined) return value;
   const unknown = Object.keys(value).find((key) => !known.includes(key));
   if (unknown === undefined) return value;

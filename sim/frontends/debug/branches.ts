@@ -5,7 +5,7 @@
  */
 import { type UserAction, describeUserAction, type Operation } from "../live/user-action.ts";
 import { perform } from "../live/perform.ts";
-import { narrate } from "../../base/trace/trace.ts";
+import { narrateNow } from "../../base/trace/trace.ts";
 import { type EventLog, takeStock } from "../../runs/event-log.ts";
 import { isAtEnd, type Session } from "./session.ts";
 
@@ -65,7 +65,7 @@ export async function branchOff(debug: Debugger, userAction: Change["deed"]): Pr
 /** False where that changes nothing. */
 function carryOut({ world, eventLog }: Session, userAction: Change["deed"]): boolean {
   if (!perform(world, userAction)) return false;
-  narrate(world.trace, world.timeUs, "fault", describeUserAction(userAction));
+  narrateNow(world, "fault", describeUserAction(userAction));
   takeStock(eventLog, world);
   return true;
 }

@@ -10,7 +10,7 @@ import type { Scenario } from "../../runs/scenario.ts";
 import { type Recorder, recorderOf, noteEvent } from "../../runs/timeline/recorder.ts";
 import { startServers } from "../../run.ts";
 import { mix, mixNumber } from "../../base/trace/hash.ts";
-import { narrate } from "../../base/trace/trace.ts";
+import { narrateNow } from "../../base/trace/trace.ts";
 import { nextEventUs, runUntil } from "../../kernel/loop.ts";
 import { begin, type Console, consoleOf } from "./console.ts";
 import { type UserAction, describeUserAction, isOperation } from "./user-action.ts";
@@ -57,7 +57,7 @@ export async function act(live: LiveCluster, userAction: UserAction): Promise<vo
     begin(world, console, userAction);
   } else {
     perform(world, userAction);
-    narrate(world.trace, world.timeUs, "fault", describeUserAction(userAction));
+    narrateNow(world, "fault", describeUserAction(userAction));
   }
   timeline.faults.splice(0, timeline.faults.length, ...faultsAfter(actions));
   noteEvent(timeline, world, { type: "action", name: "deed", run: () => undefined });

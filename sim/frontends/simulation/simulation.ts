@@ -13,7 +13,7 @@ import type { World } from "../../kernel/world.ts";
 import { CALM } from "../../network/network.ts";
 import { startServers } from "../../run.ts";
 import type { Scenario } from "../../runs/scenario.ts";
-import { formatLine, type Line, narrate, traceText } from "../../base/trace/trace.ts";
+import { formatLine, type Line, narrateNow, traceText } from "../../base/trace/trace.ts";
 import { pollUntil, runUntil } from "../../kernel/loop.ts";
 import { limitBursts } from "./bursts.ts";
 import { conclude } from "./ending.ts";
@@ -136,7 +136,7 @@ class Course {
       process: (body, how) => this.#supervisor.start(body, how),
       heal: () => new Promise((resolve) => void this.#healing.push(resolve)),
       history: () => historyOf(world),
-      note: (text) => narrate(world.trace, world.timeUs, "client", text),
+      note: (text) => narrateNow(world, "client", text),
     };
   }
 

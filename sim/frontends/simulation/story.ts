@@ -5,7 +5,7 @@ import type { PdCall, TikvCall } from "../../../engine/protocol/services.ts";
 import type { World } from "../../kernel/world.ts";
 import { clientKeyText } from "../../base/trace/key-text.ts";
 import { namesStores, withStoreNames } from "./store-names.ts";
-import { narrate } from "../../base/trace/trace.ts";
+import { narrateNow } from "../../base/trace/trace.ts";
 import { transactionAuthors } from "../../checkers/authors.ts";
 
 /** Keys that a line names. */
@@ -24,8 +24,7 @@ export function tellEvent(world: World, name: string, event: ClientEvent): void 
   if (event.message !== "committed" && event.message !== "not committed") return;
   const keys = listed([...(transactionAuthors(world).get(event.startTs)?.writes.keys() ?? [])]);
   const what = `${name}: commit${keys === "" ? "" : ` of ${keys}`}`;
-  const tell = (text: string): void =>
-    narrate(world.trace, world.timeUs, "client", `${what} ${text}`);
+  const tell = (text: string): void => narrateNow(world, "client", `${what} ${text}`);
   if (event.message === "committed") return tell(SUCCEEDED);
   const { reason, because } = event;
   const outcome = reason === "undetermined" ? UNDETERMINED : `has failed (${reason})`;
@@ -97,7 +96,7 @@ function shortened(
 export function tellLost(world: World, name: string, to: string, call: TikvCall | PdCall): void {
   const keys = keysText(call);
   const what = keys === "" ? call.method : `${call.method} of ${keys}`;
-  narrate(world.trace, world.timeUs, "client", `${name}: no answer from ${to} to ${what}`);
+  narrateNow(world, "client", `${name}: no answer from ${to} to ${what}`);
 }
 
 /** The keys that a call names one by one, or an empty string. */

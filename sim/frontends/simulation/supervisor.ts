@@ -4,7 +4,7 @@
  */
 import { clockOf } from "../../clock/clock.ts";
 import type { Client, Guest, World } from "../../kernel/world.ts";
-import { narrate } from "../../base/trace/trace.ts";
+import { narrateNow } from "../../base/trace/trace.ts";
 import { processOf, type Seat, type SimulatedProcess } from "./process.ts";
 import type { Observer } from "../../../engine/client/ports.ts";
 
@@ -60,7 +60,7 @@ export class Supervisor {
     const kill = (): void => {
       const crash = world.clients[place]?.guest?.crash;
       if (crash === undefined) return;
-      narrate(world.trace, world.timeUs, "client", `${seat.name} is killed`);
+      narrateNow(world, "client", `${seat.name} is killed`);
       crash(KILLED_US);
     };
     return Object.assign(this.#supervise(seat, body, restart), { kill });
@@ -74,7 +74,7 @@ export class Supervisor {
       if (end.type === "returned") return end.value;
       if (!restarts) return undefined;
       await this.first.sleep(end.downUs / 1000);
-      narrate(world.trace, world.timeUs, "client", `${seat.name} starts again`);
+      narrateNow(world, "client", `${seat.name} starts again`);
     }
   }
 

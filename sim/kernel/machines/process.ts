@@ -11,7 +11,7 @@ import { onBeginning, onEnding } from "../../disk/randomness.ts";
 import { schedule } from "../event-queue.ts";
 import { nameOf } from "../names.ts";
 import { below, chance } from "../../base/random.ts";
-import { narrate } from "../../base/trace/trace.ts";
+import { narrateNow } from "../../base/trace/trace.ts";
 import { sendAnswer } from "../transport.ts";
 import { givePlacement, giveStore, wake } from "../inbox.ts";
 import { departureUs } from "../timing.ts";
@@ -192,7 +192,7 @@ export function resume(world: World, machine: Machine): void {
 
 /** The engine asks for the process to end; an operator starts it again a little later. */
 export function stopped(world: World, machine: Machine, reason: string): void {
-  narrate(world.trace, world.timeUs, "node", `${machine.name} stops: ${reason}`);
+  narrateNow(world, "node", `${machine.name} stops: ${reason}`);
   crash(world, machine, "process");
   const random = drawsOf(world.decisions, `operator/${machine.name}/${machine.starts}`);
   startLater(world, machine, 500_000 + below(random, 1_500_000));
@@ -209,7 +209,7 @@ export function logged(world: World, machine: Machine, effect: LogEffect): void 
     world.trace.raftLines.push({ timeUs: world.timeUs, topic: "raft", text });
     return;
   }
-  narrate(world.trace, world.timeUs, "node", text);
+  narrateNow(world, "node", text);
   emit(world, WARNING_LOGGED, machine, effect, text);
 }
 

@@ -17,7 +17,7 @@ import { readClock } from "../../clock/clock.ts";
 import { drawsOf } from "../../base/decisions/decisions.ts";
 import { schedule } from "../event-queue.ts";
 import { below } from "../../base/random.ts";
-import { narrate } from "../../base/trace/trace.ts";
+import { narrateNow } from "../../base/trace/trace.ts";
 import { buggify } from "../buggify.ts";
 import { sendMessage } from "../transport.ts";
 import { giveStore, takeInputs } from "../inbox.ts";
@@ -131,12 +131,7 @@ function restartAfterDiskFailure(
   if (machine.state === undefined || engine.diskFailure(before) !== undefined) return;
   const trouble = engine.diskFailure(machine.state);
   if (trouble === undefined) return;
-  narrate(
-    world.trace,
-    world.timeUs,
-    "node",
-    `${machine.name} has a disk failure: ${trouble.reason}`,
-  );
+  narrateNow(world, "node", `${machine.name} has a disk failure: ${trouble.reason}`);
   const { incarnation } = machine;
   const random = drawsOf(world.decisions, `operator/${machine.name}/${machine.starts}/trouble`);
   const delayUs = 200_000 + below(random, 2_000_000);

@@ -13,7 +13,7 @@ import { passed } from "../../checkers/verdict.ts";
 import { crash, loseDisk, startLater } from "../../kernel/machines/process.ts";
 import type { StoreMachine, World } from "../../kernel/world.ts";
 import { below, between, chance, sample, type Random } from "../../base/random.ts";
-import { narrate } from "../../base/trace/trace.ts";
+import { narrateNow } from "../../base/trace/trace.ts";
 import { beginCall } from "../../kernel/transport.ts";
 import { callOf } from "../../workloads/calls.ts";
 import type { Inserts } from "../../workloads/inserts.ts";
@@ -49,7 +49,7 @@ export function* failStores(world: World, random: Random, inserts: Inserts): Scr
   const failed = sample(random, world.stores, between(random, 2, world.stores.length - 1));
   for (const machine of failed) {
     yield* waitMs(chance(random, 500_000) ? 0 : below(random, 200));
-    narrate(world.trace, world.timeUs, "fault", `${machine.name} fails`);
+    narrateNow(world, "fault", `${machine.name} fails`);
     crash(world, machine, "power");
     machine.status = "broken";
   }

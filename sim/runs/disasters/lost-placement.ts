@@ -18,7 +18,7 @@ import { readClock, stepWall } from "../../clock/clock.ts";
 import { crash, restart, startLater } from "../../kernel/machines/process.ts";
 import type { StoreMachine, World } from "../../kernel/world.ts";
 import { below, between, chance, type Random } from "../../base/random.ts";
-import { narrate } from "../../base/trace/trace.ts";
+import { narrateNow } from "../../base/trace/trace.ts";
 import { type Script, leaderCatalog, orderLeader, waitForCluster, waitMs } from "./disaster.ts";
 import { groupChecker } from "../../checkers/group.ts";
 import { publishedOf } from "../../checkers/published/state.ts";
@@ -57,7 +57,7 @@ export function* losePlacement(world: World, random: Random): Script {
     inventories = inventories.map((inventory, i) => joinPages(inventory, records[i]!));
   }
   const encoded = RebuiltCatalog.encode(rebuildCatalog(inventories, survey, { id: 0, ms: 0 }));
-  narrate(world.trace, world.timeUs, "cluster", "the operator runs recover-pd");
+  narrateNow(world, "cluster", "the operator runs recover-pd");
   let rebuilt: Catalog | undefined;
   while ((rebuilt = leaderCatalog(world)) === undefined || !rebuilt.bootstrapped) {
     orderLeader(world, { type: "rebuild_catalog", encoded });
@@ -103,7 +103,7 @@ function regression(
 }
 
 function eraseMembers(world: World, random: Random): void {
-  narrate(world.trace, world.timeUs, "fault", "all placement members lose their disks");
+  narrateNow(world, "fault", "all placement members lose their disks");
   for (const machine of world.members) {
     crash(world, machine, "power");
     machine.disk.erase();

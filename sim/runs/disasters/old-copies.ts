@@ -13,7 +13,7 @@ import { keepsQuorums } from "../../liveness/core.ts";
 import { crash, loseDisk, restart, startLater } from "../../kernel/machines/process.ts";
 import type { Machine, World } from "../../kernel/world.ts";
 import { between, pick, type Random } from "../../base/random.ts";
-import { narrate } from "../../base/trace/trace.ts";
+import { narrateNow } from "../../base/trace/trace.ts";
 import {
   leaderCatalog,
   orderLeader,
@@ -131,7 +131,7 @@ export function copyOf({ disk }: Machine): SimulatedDisk {
 }
 
 function restore(world: World, machine: Machine, copy: SimulatedDisk, random: Random): void {
-  narrate(world.trace, world.timeUs, "fault", `${machine.name} is restored from an older copy`);
+  narrateNow(world, "fault", `${machine.name} is restored from an older copy`);
   expectedFailures(world).hasOldCopy = true;
   crash(world, machine, "process");
   machine.disk.restore(copy);

@@ -9,7 +9,7 @@ import { restartAll } from "../../faults/processors.ts";
 import { crash } from "../../kernel/machines/process.ts";
 import type { Machine, World } from "../../kernel/world.ts";
 import { chance, pick, type Random } from "../../base/random.ts";
-import { narrate, seconds } from "../../base/trace/trace.ts";
+import { narrateNow, seconds } from "../../base/trace/trace.ts";
 import { isOver, pollUntil, runUntil } from "../../kernel/loop.ts";
 import { placedReplicas, replicasOf } from "../../cluster/replicas.ts";
 import { leaderOf } from "../../cluster/admin.ts";
@@ -38,7 +38,7 @@ export async function testFailover(world: World, random: Random): Promise<void> 
   const failed =
     chance(random, 750_000) && stores.length > 0 ? pick(random, stores) : leaderOf(world);
   if (failed === undefined) return;
-  narrate(world.trace, world.timeUs, "phase", `recovery test: ${failed.name} loses power`);
+  narrateNow(world, "phase", `recovery test: ${failed.name} loses power`);
   crash(world, failed, "power");
   await awaitLeaders(world, "failover time", `${failed.name} failed`, allowedTimeouts(world));
 }
@@ -47,7 +47,7 @@ export const testRestart = (world: World): Promise<void> =>
   restartAndAwaitLeaders(world, allowedTimeouts(world));
 
 export async function restartAndAwaitLeaders(world: World, timeouts: number): Promise<void> {
-  narrate(world.trace, world.timeUs, "phase", "recovery test: all servers restart");
+  narrateNow(world, "phase", "recovery test: all servers restart");
   restartAll(world, world.servers);
   await pollUntil(world, () => world.servers.every(isRunning), POLL_US);
   await awaitLeaders(world, "restart time", "all servers restarted", timeouts);
@@ -72,12 +72,7 @@ async function awaitLeaders(
     const [group] = leaderlessGroups(world);
     const tookUs = world.timeUs - fromUs;
     if (group === undefined) {
-      narrate(
-        world.trace,
-        world.timeUs,
-        "phase",
-        `all groups have leaders after ${seconds(tookUs)}`,
-      );
+      narrateNow(world, "phase", `all groups have leaders after ${seconds(tookUs)}`);
       return passed(world, check);
     }
     if (tookUs >= timeouts * electionUs(world)) {

@@ -15,7 +15,7 @@ import { levelsOf } from "../../../engine/store/index.ts";
 import type { StoreConfig } from "../../../engine/store/types.ts";
 import { ledBy, requestSplit } from "../../cluster/splits.ts";
 import type { World } from "../../kernel/world.ts";
-import { narrate } from "../../base/trace/trace.ts";
+import { narrateNow } from "../../base/trace/trace.ts";
 import { runUntil } from "../../kernel/loop.ts";
 import { restartAndAwaitLeaders } from "./elections.ts";
 import { placedReplicas } from "../../cluster/replicas.ts";
@@ -38,7 +38,7 @@ export async function testLargeRestart(world: World): Promise<void> {
   );
   // An upgrade may be unfinished. No store can keep so many regions awake.
   if (!levels.every((level) => allows(level, "hibernation"))) return;
-  narrate(world.trace, world.timeUs, "phase", `recovery test: a split into ${REGIONS} regions`);
+  narrateNow(world, "phase", `recovery test: a split into ${REGIONS} regions`);
   // After all keys of the workloads.
   const keys = Array.from({ length: REGIONS }, (_, i) => `~${100 + i}` as Key);
   const wanted = placedReplicas(world).size + REGIONS;

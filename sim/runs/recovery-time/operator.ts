@@ -11,7 +11,7 @@ import { membersOf, type PlacementState } from "../../../engine/placement/index.
 import { settingsOf } from "../../../engine/placement/schedule/cluster/view.ts";
 import { StoreState } from "../../../engine/protocol/gen/metapb.ts";
 import { between, chance, pick, type Random, sample } from "../../base/random.ts";
-import { narrate, seconds } from "../../base/trace/trace.ts";
+import { narrateNow, seconds } from "../../base/trace/trace.ts";
 import { checkName, passed, violated } from "../../checkers/verdict.ts";
 import { order } from "../../cluster/admin.ts";
 import { contextOf, placedReplicas } from "../../cluster/replicas.ts";
@@ -42,7 +42,7 @@ export async function testOperator(world: World, random: Random): Promise<void> 
   // Its writes are raw, and it has no certificate.
   if (world.authorize !== undefined || world.stores.some(({ config }) => config.region.raw.apiV2))
     return;
-  const tell = (text: string): void => narrate(world.trace, world.timeUs, "phase", text);
+  const tell = (text: string): void => narrateNow(world, "phase", text);
   injectFaults(world, random, tell);
   await runUntil(world, world.timeUs + between(random, 0, 3 * electionUs(world)));
   for (let i = 0; i < REQUESTS && world.checks.violation === undefined; i++) {

@@ -6,7 +6,7 @@ import { passed, violated } from "../../checkers/verdict.ts";
 import { drawOverload, overload } from "../../faults/overload.ts";
 import type { World } from "../../kernel/world.ts";
 import type { Random } from "../../base/random.ts";
-import { narrate, seconds } from "../../base/trace/trace.ts";
+import { narrateNow, seconds } from "../../base/trace/trace.ts";
 import { startLoad } from "../../workloads/load.ts";
 import { isOver, pollUntil, runUntil } from "../../kernel/loop.ts";
 import { clientState } from "../../cluster/client-state.ts";
@@ -24,12 +24,7 @@ const PAUSE_US = 500_000;
 
 export async function testThroughput(world: World, random: Random): Promise<void> {
   const fault = drawOverload(random);
-  narrate(
-    world.trace,
-    world.timeUs,
-    "phase",
-    `recovery test: ${describeFault(fault, OVERLOAD_US)}`,
-  );
+  narrateNow(world, "phase", `recovery test: ${describeFault(fault, OVERLOAD_US)}`);
   const beforeUs = await timeLoad(world);
   const { end } = overload(world, fault);
   await pollUntil(
@@ -44,7 +39,7 @@ export async function testThroughput(world: World, random: Random): Promise<void
     const afterUs = await timeLoad(world);
     if (afterUs <= SLACK * beforeUs && afterUs < Infinity) {
       const text = `throughput has returned after ${seconds(world.timeUs - endedUs)}`;
-      narrate(world.trace, world.timeUs, "phase", text);
+      narrateNow(world, "phase", text);
       return passed(world, "throughput");
     }
     if (world.timeUs - endedUs >= WITHIN_US) {

@@ -20,7 +20,7 @@ import { later } from "../../cluster/later.ts";
 import type { PlacementMachine, World } from "../../kernel/world.ts";
 import { below, between, chance, pick, type Random, sample } from "../../base/random.ts";
 import { membersText } from "../../base/trace/region-text.ts";
-import { narrate } from "../../base/trace/trace.ts";
+import { narrateNow } from "../../base/trace/trace.ts";
 import { problemsAtRest } from "./at-rest.ts";
 import { drawBorder, drawRequest, isCarriedOut } from "./operators.ts";
 import { drawChanges, INVALID_CHANGES, type PolicyValues, readPolicy } from "./policy.ts";
@@ -169,19 +169,11 @@ export class AdminWorkload {
       if (state === StoreState.Tombstone) this.#tombstones.add(String(id));
     const pending = this.#isWaiting() ? this.#pending : undefined;
     for (const effect of effects) {
-      if (
-        effect.type !== "admin_done" ||
-        pending?.member !== member ||
-        effect.ticket !== pending.ticket
-      )
-        continue;
+      if (effect.type !== "admin_done" || pending?.member !== member) continue;
+      if (effect.ticket !== pending.ticket) continue;
       this.#pending = undefined;
-      narrate(
-        this.#world.trace,
-        this.#world.timeUs,
-        "client",
-        `administrator: ${describeOrder(pending.order)}: ${effect.ok ? "ok" : effect.message}`,
-      );
+      const text = `${describeOrder(pending.order)}: ${effect.ok ? "ok" : effect.message}`;
+      narrateNow(this.#world, "client", `administrator: ${text}`);
       if (effect.ok && context !== undefined) pending.accepted(context);
     }
     if (context === undefined) return;
