@@ -1,6 +1,7 @@
 /** What happens to the stores of the part `scheduler`, and what its administrator does. */
 import { Key } from "../engine/base/bytes.ts";
 import type { OperatorRequest } from "../engine/placement/admin-types.ts";
+import { isLearner } from "../engine/placement/catalog/peer.ts";
 import type { PlacementConfig } from "../engine/placement/config.ts";
 import { DEFAULT_SCHEDULERS, type PolicyChange } from "../engine/placement/policy/policy.ts";
 import {
@@ -336,9 +337,17 @@ const actions: SchedulerEvents["actions"] = {
   ],
 };
 
+/** Whether the store needs snapshots, and all of them for learners. */
+function awaitsOnlyLearners({ regions: all }: Stores, store: number): boolean {
+  const pending = [...all.values()].flatMap(({ meta, snapshots }) =>
+    meta.peers.filter(({ storeId }) => storeId === store && snapshots.has(store)),
+  );
+  return pending.length > 0 && pending.every(isLearner);
+}
+
 /**
  * Rules, labels, weights, evictions, removals and load stay. So may one lost store, one slow one,
- * and little free space. Each zone gets two hosts that serve.
+ * one that is full, and little free space. Each zone gets two hosts that serve.
  */
 const heal: Action = (random, stores, member) => {
   const { now, state } = member;
@@ -358,6 +367,8 @@ const heal: Action = (random, stores, member) => {
     const slowScore = store === slow ? 100 : 1;
     store.stats = { ...store.stats, isBusy: false, isStopping: false, available, slowScore };
   }
+  const full = stores.all.find(({ id }) => id !== lost?.id && awaitsOnlyLearners(stores, id));
+  if (full !== undefined) full.stats = { ...full.stats, available: 0 };
   for (const region of stores.regions.values()) {
     if (region.meta.isInFlashback) region.reportMs = 0;
     region.meta = { ...region.meta, isInFlashback: false };
@@ -366,7 +377,10 @@ const heal: Action = (random, stores, member) => {
     const hosts = state.catalog.stores
       .filter(
         ({ id, state: own }) =>
-          own === StoreState.Up && id !== lost?.id && stores.all[id - 1]!.zone === zone,
+          own === StoreState.Up &&
+          id !== lost?.id &&
+          id !== full?.id &&
+          stores.all[id - 1]!.zone === zone,
       )
       .map(({ address }) => address.split(":")[0]);
     for (let count = new Set(hosts).size; count < 2; count++) stores.addHost(zone, CAPACITY);

@@ -136,4 +136,9 @@ export const FOUND_BUGS: readonly PlantedBug[] = [
       replace: ";",
     },
   ),
+  found("full-learner", "a learner on a full store blocks its region's repair", "scheduler", {
+    file: "engine/placement/schedule/checkers/check-region.ts",
+    find: "return target !== undefined && !isFull(context, target);",
+    replace: "return target !== undefined && target.id < 0;",
+  }),
 ];

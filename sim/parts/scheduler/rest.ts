@@ -55,6 +55,9 @@ export function restProblem(member: Member, { regions }: Stores, sinceMs: number
 
 function leaderProblem(known: Knowledge, info: RegionInfo, busy: readonly ModelRegion[]): Problem {
   const [from, able] = [info.leader!.storeId, known.leaders(info)];
+  // A full store is given no leaders, but hands its own over only when they are written.
+  const { free, evictLeader } = known.store(from);
+  if (free === 0 && !evictLeader && from !== known.slowStore) return undefined;
   if (able.length > 0 && !able.includes(from)) return `is led by store ${from}, which may not lead`;
   const sum = (some: readonly ModelRegion[]): number =>
     some.reduce((total, { load }) => total + load.get + load.put, 0);

@@ -1,18 +1,18 @@
 /** Runs the checkers on one region, for its heartbeat or for the patrol. */
 import { type Peer, PeerRole } from "../../../protocol/gen/metapb.ts";
-import { isJoint, isVoter } from "../../catalog/peer.ts";
+import { isJoint, isLearner, isVoter } from "../../catalog/peer.ts";
 import type { RegionInfo } from "../../catalog/registry.ts";
 import { nextStep, type StoreView } from "./replica-checker.ts";
 import { checkRules, repairPlan, replacementCause } from "./rule-checker.ts";
 import { checkBoundaries } from "./split-checker.ts";
 import type { CheckerContext } from "./state.ts";
 import { noteUnrepaired } from "./unrepaired.ts";
-import { fitRegion, isSatisfied, type RegionFit } from "../cluster/fit.ts";
-import { stays } from "../cluster/health.ts";
+import { fitRegion, isSatisfied, type RegionFit, rivalsOf, ruleFitOn } from "../cluster/fit.ts";
+import { isPending, stays } from "../cluster/health.ts";
 import { surplusOf } from "../cluster/nodes.ts";
 import { poolOf } from "../cluster/store-pool.ts";
 import { type ClusterView, rulesAt, viewOf } from "../cluster/view.ts";
-import { betterLocation, selectStore } from "../filters/filters.ts";
+import { betterLocation, isFull, selectStore } from "../filters/filters.ts";
 import { checkerScore } from "../filters/scores.ts";
 import { addOperator, hasRoom, runningOperator, startOperator } from "../operators/controller.ts";
 import type { OperatorPlan } from "../operators/operator.ts";
@@ -37,13 +37,13 @@ export function checkRegion(context: CheckerContext, info: RegionInfo, isFresh: 
   const fit = fitRegion(view, info);
   if (fit.rules.length > 1) {
     if (!isIdle || !hasRoom(context, "replica")) return false;
-    const plan = checkRules(context, info, fit);
+    const plan = removeBlockedLearner(context, info, fit) ?? checkRules(context, info, fit);
     if (plan === undefined) noteUnrepaired(context, info, fit);
     return plan !== undefined && addOperator(context, info, plan) === undefined;
   }
   // An operator that waits for its learner gives its place to the next step.
   if (isIdle && !hasRoom(context, "replica")) return false;
-  const plan = checkReplicas(context, info, fit);
+  const plan = removeBlockedLearner(context, info, fit) ?? checkReplicas(context, info, fit);
   if (plan === undefined && isIdle) noteUnrepaired(context, info, fit);
   if (plan === undefined || !takeTokens(context, info, plan.steps)) return false;
   startOperator(context, info, { ...plan, unchecked: isFresh });
@@ -67,6 +67,32 @@ export function isWellPlaced(view: ClusterView, info: RegionInfo): boolean {
     taken |= 1 << zone;
   }
   return surplusOf(view.nodes, peers).length === 0 && checkBoundaries(view, info) === undefined;
+}
+
+/**
+ * A full store takes no snapshot, and the checkers would wait for its learner for ever. The learner
+ * stays only while a rule needs it and no store with space can take its place.
+ */
+function removeBlockedLearner(
+  context: CheckerContext,
+  info: RegionInfo,
+  fit: RegionFit,
+): OperatorPlan | undefined {
+  const view = viewOf(context);
+  const blocked = info.region.peers.find((peer) => {
+    const store = view.stores.get(peer.storeId);
+    if (!isLearner(peer) || !isPending(info, peer) || !store || !isFull(context, store))
+      return false;
+    const place = ruleFitOn(fit, store.id);
+    if (place === undefined) return true;
+    const isOther = (other: Peer): boolean => other !== peer;
+    const rivals = rivalsOf(fit.rules, place.rule).filter(isOther);
+    const target = selectStore(context, info, place.rule, place.peers.filter(isOther), rivals);
+    return target !== undefined && !isFull(context, target);
+  });
+  return (
+    blocked && repairPlan(view, "remove-orphan-peer", [{ type: "remove", store: blocked.storeId }])
+  );
 }
 
 /**

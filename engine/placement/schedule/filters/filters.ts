@@ -82,7 +82,7 @@ export function leaderRejection(context: FilterContext, store: StoreInfo): Rejec
   return isFull(context, store) ? "has a full disk" : undefined;
 }
 
-function isFull(context: FilterContext, store: StoreInfo): boolean {
+export function isFull(context: FilterContext, store: StoreInfo): boolean {
   const stats = statsOf(context, store);
   return stats?.available === 0 && stats.capacity > 0;
 }
