@@ -219,4 +219,18 @@ export const RAFT_BUGS: readonly PlantedBug[] = [
     ],
     scenarios: ["raft-groups"],
   },
+  {
+    id: "R27",
+    name: "a store serves requests before its recovered state is durable",
+    source: "a guard that no seed had needed",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/store/admission/checks.ts",
+        find: "if (identity === undefined || !turn.disk.opened) {",
+        replace: "if (identity === undefined) {",
+      },
+    ],
+    scenarios: ["raft-groups"],
+  },
 ];

@@ -3,10 +3,12 @@ import * as assert from "uvu/assert";
 import { Key } from "../../engine/base/bytes.ts";
 import { Backoff } from "../../engine/client/backoff.ts";
 import { Cluster, REPEATABLE } from "../../engine/client/cluster.ts";
-import { KvPair, RawBatchPutRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
+import { Assertion, KvPair, RawBatchPutRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
+import { matches } from "../../sim/checkers/protocol/match.ts";
 import { excessSpace, LOOSE } from "../../sim/checkers/space.ts";
 import { endpointsOf } from "../../sim/kernel/endpoints.ts";
 import { awaitSpaceBound } from "../../sim/liveness/leaks.ts";
+import { withoutGarbage } from "../../sim/parts/storage/model.ts";
 import { flashbackRange, flashBackTo } from "../../sim/workloads/flashback.ts";
 import { SimulatedCluster } from "../client/simulated.ts";
 import { suite } from "../harness.ts";
@@ -62,6 +64,19 @@ test("the check of disk space waits until an abandoned upload has expired", asyn
   await awaitSpaceBound(world);
   assert.is(violation(world), "none");
   assert.is(excessSpace(world, store, LOOSE), undefined);
+});
+
+test("only the version that a missing value is reported with may depend on garbage", () => {
+  const agrees = (assertion: Assertion, actualTs: bigint, expectedTs: bigint): boolean => {
+    const reply = (ts: bigint) => ({
+      errors: [{ assertionFailed: { assertion, existingStartTs: ts, existingCommitTs: ts } }],
+    });
+    const expected = reply(expectedTs);
+    return matches(expected, withoutGarbage(reply(actualTs), expected, { safePoint: 10n }));
+  };
+  assert.ok(agrees(Assertion.Exist, 0n, 5n) && agrees(Assertion.Exist, 5n, 0n));
+  assert.not(agrees(Assertion.Exist, 0n, 11n) || agrees(Assertion.Exist, 11n, 0n));
+  assert.not(agrees(Assertion.NotExist, 0n, 5n) || agrees(Assertion.NotExist, 5n, 0n));
 });
 
 test.run();

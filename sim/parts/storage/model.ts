@@ -7,7 +7,11 @@ import { RegionId } from "../../../engine/base/ids.ts";
 import { keyspaceRange } from "../../../engine/base/keyspace.ts";
 import { EVERYWHERE, type KeyRange } from "../../../engine/base/range.ts";
 import { rangeOf } from "../../../engine/mvcc/keys.ts";
-import type { MvccInfo, PrewriteResponse } from "../../../engine/protocol/gen/kvrpcpb.ts";
+import {
+  Assertion,
+  type MvccInfo,
+  type PrewriteResponse,
+} from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../../engine/protocol/services.ts";
 import type { StagedTables } from "../../../engine/storage/lsm/types.ts";
 import type { KvOperation } from "../../../engine/storage/types.ts";
@@ -17,7 +21,7 @@ import { rawModel, type RawState } from "../../checkers/protocol/raw-model.ts";
 import { coveredKeys, type StoreAttempt } from "../../checkers/protocol/store-attempt.ts";
 import { withoutGarbage as collected } from "../../checkers/protocol/txn/maintenance.ts";
 import { execute } from "../../checkers/protocol/txn/model.ts";
-import { EMPTY_ROW, type Rows, Table } from "../../checkers/protocol/txn/records.ts";
+import { EMPTY_ROW, greatest, type Rows, Table } from "../../checkers/protocol/txn/records.ts";
 import { type CheckName, passed, violated } from "../../checkers/verdict.ts";
 import type { World } from "../../kernel/world.ts";
 import { partSetting } from "../part.ts";
@@ -149,18 +153,19 @@ export class Model {
 }
 
 /** Takes from a response what shows garbage, and what only garbage could have changed. */
-function withoutGarbage(
+export function withoutGarbage(
   response: object,
   expected: unknown,
-  { safePoint, isSwept }: Region,
+  { safePoint, isSwept }: Pick<Region, "safePoint" | "isSwept">,
 ): object {
   const { errors, info } = response as Partial<PrewriteResponse & { info: MvccInfo }>;
   const failed = errors?.[0]?.assertionFailed;
   const shown = (expected as Partial<PrewriteResponse>).errors?.[0]?.assertionFailed;
-  if (failed && !shown?.existingCommitTs && failed.existingCommitTs <= safePoint)
-    return {
-      errors: [{ assertionFailed: { ...failed, existingStartTs: 0n, existingCommitTs: 0n } }],
-    };
+  // A missing value is reported with the key's newest record, unless that is a lock or rollback.
+  const { existingStartTs = 0n, existingCommitTs = 0n } = shown ?? {};
+  const isOld = failed && greatest(failed.existingCommitTs, existingCommitTs) <= safePoint;
+  if (isOld && failed.assertion === Assertion.Exist)
+    return { errors: [{ assertionFailed: { ...failed, existingStartTs, existingCommitTs } }] };
   if (info === undefined) return response;
   const model = (expected as { info: Partial<MvccInfo> }).info;
   const inModel = (ts: bigint): MvccInfo["writes"][number] | undefined =>
