@@ -1,5 +1,5 @@
 /** For `node --import`: replaces the code of the built files that standard input lists as JSON. */
-import { type LoadHook, register } from "node:module";
+import nodeModule, { type LoadHook } from "node:module";
 import { json } from "node:stream/consumers";
 import { pathToFileURL } from "node:url";
 import { isMainThread } from "node:worker_threads";
@@ -19,4 +19,11 @@ export const load: LoadHook = (url, context, next) => {
     : { format: "module", source, shortCircuit: true };
 };
 
-if (isMainThread) register(import.meta.url, { data: await json(process.stdin) });
+if (isMainThread) {
+  const data = (await json(process.stdin)) as Edits;
+  // Node 20 has only hooks in another thread, which double the time that modules take to load.
+  const { registerHooks } = nodeModule as { registerHooks?: (hooks: { load: LoadHook }) => void };
+  initialize(data);
+  if (registerHooks === undefined) nodeModule.register(import.meta.url, { data });
+  else registerHooks({ load });
+}
