@@ -48,9 +48,13 @@ export async function theatre(executablePath: string): Promise<Theatre> {
   // Root has no sandbox, and containers have little shared memory.
   const args = ["--no-sandbox", "--disable-dev-shm-usage"];
   const browser: Browser = await chromium.launch({ executablePath, args });
+  // A window takes two CPU-seconds to open, so all pages are tabs beside an empty one.
+  const context = await browser.newContext({ viewport: { width: 1280, height: 800 } });
+  const empty = await context.newPage();
   let count = 0;
   const visit: Theatre["visit"] = async (url, colorScheme = "light", ready = DRAWN) => {
-    const page = await browser.newPage({ viewport: { width: 1280, height: 800 }, colorScheme });
+    const page = await context.newPage();
+    await page.emulateMedia({ colorScheme });
     const complaints: string[] = [];
     const requests: string[] = [];
     page.on("console", (message) => complaints.push(message.text()));
@@ -83,7 +87,7 @@ export async function theatre(executablePath: string): Promise<Theatre> {
       return visit(`${pathToFileURL(path).href}${address}`, scheme);
     },
     async clear() {
-      for (const context of browser.contexts()) await context.close();
+      for (const page of context.pages()) if (page !== empty) await page.close();
     },
     async close() {
       await browser.close();
