@@ -68,7 +68,9 @@ test("every feature happens when it is on", async () => {
     const settings = Object.fromEntries(
       DRAWN.map((name) => [`feature/${name}`, missing.includes(name)]),
     );
-    const { violation, features } = await runSeed(scenario, String(seed), drain, {
+    // The run with all features is the most expensive by far, and nearly all of them happen early.
+    const timed = seed === 1 ? { ...scenario, safetyMs: 8000 } : scenario;
+    const { violation, features } = await runSeed(timed, String(seed), drain, {
       ...DEFAULT_OPTIONS,
       schedule: { ...WHOLE, settings },
     });
