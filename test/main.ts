@@ -42,7 +42,7 @@ const SLOW_GROUPS: Readonly<Record<string, readonly string[]>> = {
   ],
 };
 /** Any other file that takes more CPU seconds is in the group `slow`, or `seeds`. */
-const FAST_SECONDS = 3;
+const FAST_SECONDS = 2.5;
 /** The canaries and a run of the specification, which `npm test` has whatever they take. */
 const ALWAYS_FAST: readonly string[] = ["planted/planted", "specification/embedded"];
 /** Folders whose slow files run in virtual time, and so belong to `seeds`. */

@@ -44,7 +44,10 @@ in-memory = false
 pipelined = false
 `;
 
-/** The tests wait for servers, not for the clients: compiling them well would cost more. */
+/**
+ * The tests wait for servers, not for the clients: compiling them well would cost more. `.ci/run`
+ * builds h2spec with the same flags, so that Go compiles its standard library once.
+ */
 const QUICK_GO_BUILD = ["-gcflags=all=-N -l -dwarf=false", "-ldflags=-s -w"];
 const QUICK_JVM = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"];
 

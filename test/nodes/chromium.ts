@@ -6,7 +6,7 @@ import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { chromium } from "playwright-core";
 import type { Proving, Reply } from "../../web/live/messages.ts";
-import { type Smoke, SMOKES } from "../sim/smoke.ts";
+import type { Smoke } from "../sim/smoke.ts";
 import { chromiumPath } from "../web/browser.ts";
 import { nameOf, type Place } from "./place.ts";
 
@@ -43,7 +43,7 @@ const PROVE = `async ({ text, requests, count }) => {
 }`;
 
 /** Undefined where the machine has no Chromium. */
-export async function inChromium(): Promise<Place | undefined> {
+export async function inChromium(smokes: readonly Smoke[]): Promise<Place | undefined> {
   const executablePath = chromiumPath();
   if (executablePath === undefined) return undefined;
   // Root has no sandbox, and containers have little shared memory.
@@ -58,8 +58,8 @@ export async function inChromium(): Promise<Place | undefined> {
   return {
     name: `in Chromium ${browser.version()}`,
     async traces() {
-      const proved = await prove(SMOKES.map((smoke) => requestOf(smoke, false)));
-      return new Map(SMOKES.map((smoke, i) => [nameOf(smoke), proved[i]?.trace ?? "none"]));
+      const proved = await prove(smokes.map((smoke) => requestOf(smoke, false)));
+      return new Map(smokes.map((smoke, i) => [nameOf(smoke), proved[i]?.trace ?? "none"]));
     },
     async recording(smoke) {
       const [proved] = await prove([requestOf(smoke, true)]);

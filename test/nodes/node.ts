@@ -1,16 +1,17 @@
-/** The smoke seeds under a version of Node, each time in a fresh process. */
+/** Smoke seeds, last one first, under a version of Node, each time in a fresh process. */
 import { execFileSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import type { Recording } from "../../sim/base/trace/trace.ts";
 import { testFlags } from "../flags.ts";
-import type { Place } from "./place.ts";
+import type { Smoke } from "../sim/smoke.ts";
+import { nameOf, type Place } from "./place.ts";
 
 const SCRIPT = fileURLToPath(new URL("../sim/smoke-fresh.js", import.meta.url));
 /** A recording has a line for each of a hundred thousand events. */
 const MOST_BYTES = 1 << 28;
 
 /** `binary` is that version's program. */
-export function underNode(version: string, binary: string): Place {
+export function underNode(version: string, binary: string, smokes: readonly Smoke[]): Place {
   const run = (args: readonly string[]): string =>
     execFileSync(binary, [...testFlags(version), SCRIPT, ...args], {
       encoding: "utf8",
@@ -21,7 +22,7 @@ export function underNode(version: string, binary: string): Place {
     name: `under ${version}`,
     async traces() {
       traces ??= new Map(
-        run([])
+        run(["traces", ...smokes.map(nameOf).toReversed()])
           .trim()
           .split("\n")
           .map((line) => {
@@ -31,8 +32,8 @@ export function underNode(version: string, binary: string): Place {
       );
       return Promise.resolve(traces);
     },
-    recording: ({ scenario, seed }) =>
-      Promise.resolve(JSON.parse(run([scenario.name, seed])) as Recording),
+    recording: (smoke) =>
+      Promise.resolve(JSON.parse(run(["recordings", nameOf(smoke)])) as Recording),
     leave: () => Promise.resolve(),
   };
 }

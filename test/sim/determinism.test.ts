@@ -24,7 +24,7 @@ const SAMPLE = SMOKES.filter(({ scenario }) => NAMES.includes(scenario.name));
 
 test("a second run does the same, event by event, in this process and in a fresh one", async () => {
   assert.is(SAMPLE.length, NAMES.length);
-  const fresh = underNode(process.version, process.execPath);
+  const fresh = underNode(process.version, process.execPath, SAMPLE);
   for (const smoke of SAMPLE) {
     const a = (await withoutAmbience(() => runSmoke(smoke))).recording?.hashes ?? [];
     assert.ok(a.length > 100);

@@ -12,6 +12,8 @@ const test = suite("sim/never-run");
 
 const CLI = fileURLToPath(new URL("../../runtime/cli.js", import.meta.url));
 const PROBE = new URL("../../simhost/coverage/probe.js", import.meta.url).href;
+/** Code from Node's compile cache has no counters for its blocks. */
+const env = { ...process.env, NODE_DISABLE_COMPILE_CACHE: "1" };
 
 function inFolder(files: Readonly<Record<string, string>>, body: (root: string) => void): void {
   const root = realpathSync(mkdtempSync(join(tmpdir(), "rutile-never-run-")));
@@ -136,7 +138,7 @@ test("a batch lists the functions that it never ran at their source lines", () =
   inFolder({}, (root) => {
     const path = join(root, "list.txt");
     const args = [CLI, "sim", "moving-oracle", "--duration", "1s", "--seeds", "1", "--never-run"];
-    const output = execFileSync(process.execPath, [...args, path], { encoding: "utf8" });
+    const output = execFileSync(process.execPath, [...args, path], { env, encoding: "utf8" });
     assert.match(output, /engine functions never run: .*\nlist: .*\nPASS runs=1 /);
     const list = readFileSync(path, "utf8");
     const source = readFileSync(new URL("../../../engine/base/assert.ts", import.meta.url), "utf8");

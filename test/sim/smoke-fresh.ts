@@ -1,16 +1,14 @@
 /**
- * Runs the smoke seeds in a process of their own, last one first, and prints one trace a line; told
- * a scenario and a seed, the recording of that run as JSON.
+ * `traces|recordings NAME...` runs these smoke seeds in a process of their own. It prints a line
+ * for each: its name and trace, or its recording as JSON.
  */
+import { nameOf } from "../nodes/place.ts";
 import { runSmoke, SMOKES } from "./smoke.ts";
 
-const [scenario, seed] = process.argv.slice(2);
-if (scenario === undefined) {
-  for (const smoke of SMOKES.toReversed()) {
-    console.log(`${smoke.scenario.name} ${smoke.seed} ${(await runSmoke(smoke, false)).trace}`);
-  }
-} else {
-  const smoke = SMOKES.find((one) => one.scenario.name === scenario && one.seed === seed);
-  if (smoke === undefined) throw new Error(`${scenario} ${seed} is no smoke seed`);
-  console.log(JSON.stringify((await runSmoke(smoke)).recording));
+const [wanted, ...names] = process.argv.slice(2);
+for (const name of names) {
+  const smoke = SMOKES.find((one) => nameOf(one) === name);
+  if (smoke === undefined) throw new Error(`${name} is no smoke seed`);
+  const { trace, recording } = await runSmoke(smoke, wanted === "recordings");
+  console.log(wanted === "recordings" ? JSON.stringify(recording) : `${name} ${trace}`);
 }
