@@ -1,6 +1,7 @@
 /** Parts of the engine that are simulated alone. */
 import { EXAMPLES } from "../sim/parts/functions/examples.ts";
 import { functionsPart } from "../sim/parts/functions/functions.ts";
+import { clientErrors } from "../sim/parts/client/operations.ts";
 import type { Part } from "../sim/parts/part.ts";
 import { raftGroups } from "../sim/parts/raft/groups.ts";
 import { schedulerPart } from "../sim/parts/scheduler/scheduler.ts";
@@ -74,4 +75,13 @@ export const PART_SCENARIOS: readonly Scenario[] = [
     "the coprocessor's scalar functions, against definitions and examples of MySQL's rules",
     (world) => functionsPart(world, EXAMPLES),
   ),
+  {
+    ...partScenario(
+      "client-errors",
+      "operations of the client and the backup tool, with errors at any of their calls",
+      clientErrors,
+    ),
+    cluster: { stores: [1], members: [1], replicas: [1] },
+    knobs: { ...transactionStoriesScenario.knobs },
+  },
 ];

@@ -175,12 +175,13 @@ export async function clearLocks(
   let oldest: Timestamp | undefined;
   let cleared = 0;
   let place = start;
-  for (;;) {
-    const backoff = step();
+  // All attempts at one region share a time limit.
+  for (let backoff = step(); ;) {
     const located = await cluster.locatePlace(backoff, place);
     const region = await clearRegion(cluster, scope, target, located, backoff, selects);
     if (region === undefined) continue;
     if (region === "stop") return { oldest, cleared };
+    backoff = step();
     cleared += region.cleared;
     oldest = older(oldest, region.oldest);
     place = located.route.region.endKey;

@@ -145,4 +145,32 @@ export const REQUEST_PATH_BUGS: readonly PlantedBug[] = [
     ],
     scenarios: ["specification"],
   },
+  {
+    id: "Y11",
+    name: "a round of GC never gives up a region that keeps failing",
+    source: "docs/build/client.md",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/client/collector.ts",
+        find: "if (region === undefined) continue;",
+        replace: "backoff = step(); if (region === undefined) continue;",
+      },
+    ],
+    scenarios: ["client-errors"],
+  },
+  {
+    id: "Y12",
+    name: "a closed client goes on with its operations",
+    source: "a guard that no seed had needed",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/client/backoff.ts",
+        find: "if (this.#ports.closed?.aborted === true) {",
+        replace: "if (this.#ports.closed?.aborted === true && this.#startMs < 0) {",
+      },
+    ],
+    scenarios: ["client-errors"],
+  },
 ];

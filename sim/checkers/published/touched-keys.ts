@@ -45,10 +45,13 @@ export function checkTouchedKeys(
   const key = keys[(ticket / SAMPLE) % keys.length];
   if (key === undefined || key === EMPTY_KEY) return;
   const access = writes && !RESOLVES.test(call.method) ? "write" : "read";
-  const problem = mayTouch(rightsWithout(call, access, key), call, key)
-    ? `would let ${call.method} touch "${escaped(key)}" without ${access} access to it`
-    : undefined;
-  verify(step, "touched keys", problem);
+  const problem = `would let ${call.method} touch "${escaped(key)}" without ${access} access to it`;
+  const rights = rightsWithout(call, access, key);
+  try {
+    verify(step, "touched keys", mayTouch(rights, call, key) ? problem : undefined);
+  } catch (error) {
+    verify(step, "touched keys", `would throw at the rights for ${call.method}: ${String(error)}`);
+  }
 }
 
 function keyOf(operation: KvOperation): Key | undefined {

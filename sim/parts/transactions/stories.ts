@@ -27,7 +27,8 @@ const [MAX_PROBES, MAX_FAULTS] = [60, 4];
 /** One story in so many has the feature. */
 const RARITY: Readonly<Record<Feature, number>> = { watch: 2, log: 8, replay: 3, backups: 8 };
 
-export function transactionStories(world: World): PartRun {
+/** With `other`, each story is told by that function. */
+export function transactionStories(world: World, other?: (story: Story) => Promise<void>): PartRun {
   const cluster = new SteppedCluster(world);
   const faults = faultsOf(cluster.stores);
   let number = 0;
@@ -40,10 +41,12 @@ export function transactionStories(world: World): PartRun {
     connection.story = story;
     const kind = story.oneOf(["protocol", "library"]);
     let isOver = false;
-    const telling = failureOf(tell(story, kind, faults)).finally(() => (isOver = true));
+    const telling = failureOf(other?.(story) ?? tell(story, kind, faults)).finally(
+      () => (isOver = true),
+    );
     telling.catch(() => undefined);
     world.needsDrain = true;
-    const untilUs = world.timeUs + STORY_US;
+    const untilUs = world.timeUs + STORY_US * (other ? 10 : 1);
     const goesOn = (): boolean => !isOver && world.checks.violation === undefined;
     while (goesOn() && world.timeUs < untilUs) await runUntil(world, world.timeUs + 10_000);
     const problem = isOver ? (await telling)?.message : "it does not end";
@@ -54,7 +57,7 @@ export function transactionStories(world: World): PartRun {
         `story ${number} fails although all servers are well: ${problem}`,
         {},
       );
-    return [`${kind} story`, `${number} with ${story.faults} faults`];
+    return [other ? "story" : `${kind} story`, `${number} with ${story.faults} faults`];
   };
   return { steps: 10, meanGapUs: 1000, step };
 }
