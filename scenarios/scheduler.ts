@@ -1,7 +1,6 @@
 /** What happens to the stores of the part `scheduler`, and what its administrator does. */
 import { Key } from "../engine/base/bytes.ts";
 import type { OperatorRequest } from "../engine/placement/admin-types.ts";
-import { isLearner } from "../engine/placement/catalog/peer.ts";
 import type { PlacementConfig } from "../engine/placement/config.ts";
 import { DEFAULT_SCHEDULERS, type PolicyChange } from "../engine/placement/policy/policy.ts";
 import {
@@ -337,14 +336,6 @@ const actions: SchedulerEvents["actions"] = {
   ],
 };
 
-/** Whether the store needs snapshots, and all of them for learners. */
-function awaitsOnlyLearners({ regions: all }: Stores, store: number): boolean {
-  const pending = [...all.values()].flatMap(({ meta, snapshots }) =>
-    meta.peers.filter(({ storeId }) => storeId === store && snapshots.has(store)),
-  );
-  return pending.length > 0 && pending.every(isLearner);
-}
-
 /**
  * Rules, labels, weights, evictions, removals and load stay. So may one lost store, one slow one,
  * one that is full, and little free space. Each zone gets two hosts that serve.
@@ -367,7 +358,8 @@ const heal: Action = (random, stores, member) => {
     const slowScore = store === slow ? 100 : 1;
     store.stats = { ...store.stats, isBusy: false, isStopping: false, available, slowScore };
   }
-  const full = stores.all.find(({ id }) => id !== lost?.id && awaitsOnlyLearners(stores, id));
+  const awaiting = [...stores.regions.values()].flatMap(({ snapshots }) => [...snapshots.keys()]);
+  const full = stores.all.find(({ id }) => id !== lost?.id && awaiting.includes(id));
   if (full !== undefined) full.stats = { ...full.stats, available: 0 };
   for (const region of stores.regions.values()) {
     if (region.meta.isInFlashback) region.reportMs = 0;

@@ -138,7 +138,12 @@ export const FOUND_BUGS: readonly PlantedBug[] = [
   ),
   found("full-learner", "a learner on a full store blocks its region's repair", "scheduler", {
     file: "engine/placement/schedule/checkers/check-region.ts",
-    find: "return target !== undefined && !isFull(context, target);",
-    replace: "return target !== undefined && target.id < 0;",
+    find: "if (!isLearner(peer) || !isBlocked(context, info, peer)) return false;",
+    replace: "if (isLearner(peer) || !isJoint(peer)) return false;",
+  }),
+  found("full-voter", "a pending voter on a full store is never replaced", "scheduler", {
+    file: "engine/placement/schedule/checkers/check-region.ts",
+    find: "if (blocked.length === 0) return",
+    replace: "if (blocked.length >= 0) return",
   }),
 ];

@@ -3,7 +3,7 @@ import { idKey } from "../../../engine/base/big-endian.ts";
 import * as idMap from "../../../engine/base/id-map.ts";
 import type { Now } from "../../../engine/base/time.ts";
 import * as tree from "../../../engine/base/tree.ts";
-import { isJoint } from "../../../engine/placement/catalog/peer.ts";
+import { isJoint, isVoter } from "../../../engine/placement/catalog/peer.ts";
 import { NODE_LABEL } from "../../../engine/base/node-labels.ts";
 import { loadOf, type RegionInfo } from "../../../engine/placement/catalog/registry.ts";
 import type { Leadership } from "../../../engine/placement/leadership.ts";
@@ -103,6 +103,14 @@ export class Knowledge {
     return rules.matchesConstraints(this.store(id).meta.labels, constraints);
   }
 
+  /** Whether the peer on that store can last. A voter that is pending on a full store cannot. */
+  keeps({ pendingPeers }: RegionInfo, id: number): boolean {
+    const { stays, free } = this.store(id);
+    return (
+      stays && (free > 0 || !pendingPeers.some((peer) => peer.storeId === id && isVoter(peer)))
+    );
+  }
+
   /** Of the best assignment to the rules: filled places, and then the distances between them. */
   score(info: RegionInfo, { voters, learners }: Arrangement = arrangementOf(info)): number {
     const places = this.rulesOf(info).map((rule) => ({ rule, taken: [] as KnownStore[] }));
@@ -113,7 +121,7 @@ export class Knowledge {
       const fitting = places.filter(({ rule }) => (rule.role !== "learner") === votes);
       let best = search(i + 1);
       if (
-        !store.stays ||
+        !this.keeps(info, stores[i]!) ||
         fitting.some(({ taken }) => taken.some(({ node }) => node === store.node))
       )
         return best;
@@ -143,8 +151,8 @@ export class Knowledge {
   /** Whether a new peer on `store` would be in the zone of another that stays, against the rule. */
   breaksIsolationLevel(info: RegionInfo, store: number, { voters }: Arrangement): boolean {
     const [rule, another] = this.rulesOf(info);
-    const others = voters.filter((id) => id !== store).map((id) => this.store(id));
-    const isShared = others.some(({ zone, stays }) => stays && zone === this.store(store).zone);
+    const others = voters.filter((id) => id !== store && this.keeps(info, id));
+    const isShared = others.some((id) => this.store(id).zone === this.store(store).zone);
     return another === undefined && rule!.isolationLevel === "zone" && isShared;
   }
 

@@ -34,7 +34,7 @@ export function checkRegion(context: CheckerContext, info: RegionInfo, isFresh: 
   const isIdle = runningOperator(context, info.region.id) === undefined;
   const split = isIdle ? checkBoundaries(view, info) : undefined;
   if (split !== undefined) return addOperator(context, info, split) === undefined;
-  const fit = fitRegion(view, info);
+  const [fit, blocked] = fitWithoutBlockedVoters(context, info);
   if (fit.rules.length > 1) {
     if (!isIdle || !hasRoom(context, "replica")) return false;
     const plan = removeBlockedLearner(context, info, fit) ?? checkRules(context, info, fit);
@@ -43,7 +43,8 @@ export function checkRegion(context: CheckerContext, info: RegionInfo, isFresh: 
   }
   // An operator that waits for its learner gives its place to the next step.
   if (isIdle && !hasRoom(context, "replica")) return false;
-  const plan = removeBlockedLearner(context, info, fit) ?? checkReplicas(context, info, fit);
+  const plan =
+    removeBlockedLearner(context, info, fit) ?? checkReplicas(context, info, fit, blocked);
   if (plan === undefined && isIdle) noteUnrepaired(context, info, fit);
   if (plan === undefined || !takeTokens(context, info, plan.steps)) return false;
   startOperator(context, info, { ...plan, unchecked: isFresh });
@@ -51,13 +52,14 @@ export function checkRegion(context: CheckerContext, info: RegionInfo, isFresh: 
 }
 
 /**
- * A quick test that most regions pass: one rule, no boundary inside, and all voters in different
- * outermost locations. The checkers would find nothing to do.
+ * A quick test that most regions pass: one rule, no boundary inside, no pending peer, and all
+ * voters in different outermost locations. The checkers would find nothing to do.
  */
 export function isWellPlaced(view: ClusterView, info: RegionInfo): boolean {
   const { peers, startKey } = info.region;
   const rules = rulesAt(view, startKey);
   if (rules.length !== 1 || peers.length !== rules[0]!.count) return false;
+  if (info.pendingPeers.length > 0) return false;
   const { zones } = poolOf(view, rules[0]!);
   // Zones that share a bit only send the region to the checkers.
   let taken = 0;
@@ -69,9 +71,39 @@ export function isWellPlaced(view: ClusterView, info: RegionInfo): boolean {
   return surplusOf(view.nodes, peers).length === 0 && checkBoundaries(view, info) === undefined;
 }
 
+/** A full store takes no snapshot, and the checkers would wait for its pending peer for ever. */
+function isBlocked(context: CheckerContext, info: RegionInfo, peer: Peer): boolean {
+  if (!isPending(info, peer) || peer.id === info.leader?.id) return false;
+  const store = viewOf(context).stores.get(peer.storeId);
+  return store !== undefined && isFull(context, store);
+}
+
 /**
- * A full store takes no snapshot, and the checkers would wait for its learner for ever. The learner
- * stays only while a rule needs it and no store with space can take its place.
+ * Makes orphans of blocked voters if stores with space have their places, or can take them. Like
+ * the voters of a store that is being removed, they then leave after their replacements have
+ * joined.
+ */
+function fitWithoutBlockedVoters(
+  context: CheckerContext,
+  info: RegionInfo,
+): readonly [fit: RegionFit, blocked: readonly Peer[]] {
+  const [view, { region }] = [viewOf(context), info];
+  const blocked = region.peers.filter((peer) => isVoter(peer) && isBlocked(context, info, peer));
+  if (blocked.length === 0) return [fitRegion(view, info), []];
+  const others = region.peers.filter((peer) => !blocked.includes(peer));
+  const { rules, orphans } = fitRegion(view, { ...info, region: { ...region, peers: others } });
+  const canReplace = rules.every(({ rule, peers }) => {
+    if (rule.role === "learner" || peers.length === rule.count) return true;
+    const target = selectStore(context, info, rule, peers, rivalsOf(rules, rule));
+    return target !== undefined && !isFull(context, target);
+  });
+  return canReplace
+    ? [{ rules, orphans: [...orphans, ...blocked] }, blocked]
+    : [fitRegion(view, info), []];
+}
+
+/**
+ * A blocked learner stays only while a rule needs it and no store with space can take its place.
  */
 function removeBlockedLearner(
   context: CheckerContext,
@@ -80,10 +112,8 @@ function removeBlockedLearner(
 ): OperatorPlan | undefined {
   const view = viewOf(context);
   const blocked = info.region.peers.find((peer) => {
-    const store = view.stores.get(peer.storeId);
-    if (!isLearner(peer) || !isPending(info, peer) || !store || !isFull(context, store))
-      return false;
-    const place = ruleFitOn(fit, store.id);
+    if (!isLearner(peer) || !isBlocked(context, info, peer)) return false;
+    const place = ruleFitOn(fit, peer.storeId);
     if (place === undefined) return true;
     const isOther = (other: Peer): boolean => other !== peer;
     const rivals = rivalsOf(fit.rules, place.rule).filter(isOther);
@@ -102,6 +132,7 @@ function checkReplicas(
   context: CheckerContext,
   info: RegionInfo,
   fit: RegionFit,
+  blocked: readonly Peer[],
 ): OperatorPlan | undefined {
   const view = viewOf(context);
   const { rule, pool } = fit.rules[0]!;
@@ -114,10 +145,9 @@ function checkReplicas(
   );
   // Of the peers on one node, the leader stays, or else a voter.
   const rank = (peer: Peer): number => (peer.id === info.leader?.id ? 0 : isVoter(peer) ? 1 : 2);
-  const surplus = surplusOf(
-    view.nodes,
-    allowed.toSorted((a, b) => rank(a) - rank(b)),
-  );
+  const usable = allowed.filter((peer) => !blocked.includes(peer));
+  usable.sort((a, b) => rank(a) - rank(b));
+  const surplus = [...blocked, ...surplusOf(view.nodes, usable)];
   const staying = allowed.filter((peer) => !surplus.includes(peer));
   if (staying.length < rule.count && peers.every(isVoter))
     target = selectStore(context, info, rule, staying, staying);
