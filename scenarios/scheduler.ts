@@ -22,6 +22,7 @@ import {
   type ModelStore,
   type Stores,
 } from "../sim/parts/scheduler/stores.ts";
+import { SAMPLES } from "./scheduler-samples.ts";
 
 const CAPACITY = 2 ** 40;
 const MAX_STORES = 16;
@@ -386,4 +387,4 @@ const heal: Action = (random, stores, member) => {
   return change(member, { type: "set_settings", settings: SWITCHES }, ...enabling, ...limits);
 };
 
-export const SCHEDULER_EVENTS: SchedulerEvents = { config, actions, heal };
+export const SCHEDULER_EVENTS: SchedulerEvents = { config, actions, heal, samples: SAMPLES };

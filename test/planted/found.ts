@@ -146,4 +146,9 @@ export const FOUND_BUGS: readonly PlantedBug[] = [
     find: "if (blocked.length === 0) return",
     replace: "if (blocked.length >= 0) return",
   }),
+  found("unlimited-replicas", "PutClusterConfig accepts any number of replicas", "scheduler", {
+    file: "engine/placement/calls/cluster.ts",
+    find: "if (count > MAX_REPLICAS)",
+    replace: "if (count < -MAX_REPLICAS)",
+  }),
 ];

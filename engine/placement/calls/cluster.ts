@@ -41,6 +41,7 @@ import { presentMembers } from "../catalog/peers.ts";
 import { isRemoved, removalMessage } from "../catalog/removed-stores.ts";
 import type { PlacementConfig } from "../config.ts";
 import { takeIds } from "../leadership.ts";
+import { MAX_REPLICAS } from "../policy/settings.ts";
 import { checkLevel, checkStore, checkTtl, storeById } from "../catalog/stores.ts";
 import type { Member } from "../types.ts";
 import { onStoreHeartbeat } from "../schedule/dispatch.ts";
@@ -277,6 +278,8 @@ export function getClusterConfig(context: CallContext): Answer {
 
 export function putClusterConfig(request: PutClusterConfigRequest): Answer {
   const count = request.cluster?.maxPeerCount ?? 0;
+  if (count > MAX_REPLICAS)
+    return refuse(INVALID_ARGUMENT, `max_peer_count must be at most ${MAX_REPLICAS}, not ${count}`);
   return propose({ type: "set_max_peers", count });
 }
 

@@ -4,14 +4,17 @@ import { Ticket } from "../../../engine/base/ids.ts";
 import type { Now } from "../../../engine/base/time.ts";
 import * as pd from "../../../engine/placement/index.ts";
 import { RequestHeader } from "../../../engine/protocol/gen/pdpb.ts";
-import { MEDIAN } from "../../base/random.ts";
+import { seededLater } from "../../base/decisions/decisions.ts";
+import { MEDIAN, type Random } from "../../base/random.ts";
 import { checkOperators, storeLimitDebts } from "../../checkers/scheduling.ts";
 import { readClock } from "../../clock/clock.ts";
 import { SimulatedDisk } from "../../disk/disk.ts";
 import type { PlacementMachine, World } from "../../kernel/world.ts";
 import { checkPlans } from "./safety.ts";
+import { tryVariants } from "./variants.ts";
 
 type Of<Union, Method> = Extract<Union, { method: Method }>;
+export type Sample = pd.AdminOrder | { method: pd.PlacementCall["method"]; request: object };
 
 export class Member {
   state!: pd.PlacementState;
@@ -20,11 +23,15 @@ export class Member {
   /** The tickets of the administrator's orders that have no answer yet. */
   readonly unanswered: Set<Ticket> = new Set();
   readonly #disk = new SimulatedDisk();
+  readonly #random: Random;
+  /** The kinds of inputs whose variants have been tried. */
+  readonly #varied = new Set<string>();
   #reply: pd.PlacementReply | undefined;
   #ticket = 0;
 
   constructor(world: World, changes: Partial<pd.PlacementConfig>) {
     [this.world, this.machine] = [world, world.members[0]!];
+    this.#random = seededLater(world.decisions, "request variants");
     const { id, members } = this.machine.config;
     this.restart({ ...pd.DEFAULT_CONFIG, id, members, seed: 1, clusterIdSeed: 1n, ...changes });
   }
@@ -47,9 +54,7 @@ export class Member {
     method: Method,
     fields: Partial<Of<pd.PlacementCall, Method>["request"]>,
   ): Of<pd.PlacementReply, Method>["response"] {
-    const header = RequestHeader.make({ clusterId: this.state.catalog.clusterId ?? 0n });
-    const call = { method, request: { ...fields, header } } as pd.PlacementCall;
-    this.step({ type: "request", ticket: Ticket(++this.#ticket), call });
+    this.#submit(method, { method, request: fields });
     if (this.#reply === undefined) this.sync();
     const reply = this.#reply;
     this.#reply = undefined;
@@ -58,9 +63,14 @@ export class Member {
   }
 
   order(order: pd.AdminOrder): string {
-    this.unanswered.add(Ticket(++this.#ticket));
-    this.step({ type: "admin", ticket: Ticket(this.#ticket), order });
+    this.#submit("changes" in order ? order.changes[0]!.type : order.type, order);
     return JSON.stringify(order);
+  }
+
+  /** Applies `samples` in order to a copy, and tries the variants of each. */
+  trySamples(samples: readonly Sample[]): void {
+    let { state } = this;
+    for (const one of samples) state = tryVariants(this, this.#random, state, this.#inputOf(one));
   }
 
   /** Completes all writes. */
@@ -76,6 +86,22 @@ export class Member {
     this.#take(pd.step(before, now, [input]));
     checkOperators(world, { machine, before, after: this.state });
     checkPlans(this, before);
+  }
+
+  #inputOf(one: Sample): pd.PlacementInput & { ticket: Ticket } {
+    const ticket = Ticket(++this.#ticket);
+    if ("type" in one) return { type: "admin", ticket, order: one };
+    const header = RequestHeader.make({ clusterId: this.state.catalog.clusterId ?? 0n });
+    const call = { ...one, request: { ...one.request, header } } as pd.PlacementCall;
+    return { type: "request", ticket, call };
+  }
+
+  #submit(kind: string, one: Sample): void {
+    const input = this.#inputOf(one);
+    if (input.type === "admin") this.unanswered.add(input.ticket);
+    if (!this.#varied.has(kind) && this.#disk.tracks.waiting.length === 0 && this.#varied.add(kind))
+      tryVariants(this, this.#random, this.state, input);
+    this.step(input);
   }
 
   #take({ state, effects }: pd.Step): void {

@@ -9,7 +9,7 @@ import { later } from "../../cluster/later.ts";
 import { runUntil } from "../../kernel/loop.ts";
 import type { World } from "../../kernel/world.ts";
 import { type PartRun, partSetting, type Step } from "../part.ts";
-import { Member } from "./member.ts";
+import { Member, type Sample } from "./member.ts";
 import { restProblem } from "./rest.ts";
 import { keyAt, KEYS, ROUND_MS, Stores } from "./stores.ts";
 
@@ -20,6 +20,8 @@ export interface SchedulerEvents {
   readonly actions: Readonly<Record<string, readonly [number, Action]>>;
   /** Ends the faults under which the goals of scheduling cannot be met. */
   readonly heal: Action;
+  /** Valid requests and orders that no action sends. They are only tried on a copy. */
+  readonly samples: readonly Sample[];
 }
 
 export type Action = (random: Random, stores: Stores, member: Member) => string;
@@ -29,7 +31,8 @@ export const ZONES: readonly string[] = ["a", "b", "c"];
 const QUIET_US = 15_000_000;
 const WITHIN_US = 600_000_000;
 
-export function schedulerPart(world: World, { config, actions, heal }: SchedulerEvents): PartRun {
+export function schedulerPart(world: World, events: SchedulerEvents): PartRun {
+  const { config, actions, heal, samples } = events;
   const first = seededDraws(world.decisions, "scheduler");
   const member = new Member(world, config(first));
   const stores = new Stores(member);
@@ -38,7 +41,10 @@ export function schedulerPart(world: World, { config, actions, heal }: Scheduler
     // A tick runs one scheduler, and PD expects five in a round.
     for (const _ of [1, 2]) member.step({ type: "tick" });
     member.sync();
-    if (isServing(member.state) && stores.all.length === 0) create(stores, count, first);
+    if (isServing(member.state) && stores.all.length === 0) {
+      create(stores, count, first);
+      member.trySamples(samples);
+    }
     if (isServing(member.state)) stores.round();
     member.sync();
     later(world, ROUND_MS * 1000, "round", round);
