@@ -9,24 +9,24 @@ import { decodeKey, keyOfVersion, timestampOfVersion, versionKey } from "../../e
 import { hasLongValue } from "../../engine/mvcc/record/fields.ts";
 import { decodeWrite } from "../../engine/mvcc/record/write.ts";
 import type { KvCursor, KvView } from "../../engine/storage/view.ts";
+import { entries } from "./records.ts";
 
 /** Which entries of [start, end) nobody who reads at `safePoint` or later misses. */
 export function garbageOf(view: KvView, start: Key, end: Key, safePoint: Timestamp): Garbage {
   const write = new Set<Key>();
   const values = new Set<Key>();
   if (safePoint === 0n) return { write, default: values, lock: NOTHING };
-  const cursor = view.cursor("write", { lower: start, upper: end });
+
   let key: Key = EMPTY_KEY;
   let filter: GcFilter | undefined;
-  for (cursor.seek(start); cursor.valid; cursor.next()) {
-    const stored = cursor.key;
+  for (const [stored, record] of entries(view, "write", { startKey: start, endKey: end })) {
     const commitTs = timestampOfVersion(stored);
     const here = keyOfVersion(stored);
     if (here !== key) {
       key = here;
       filter = decodeKey(key) === undefined ? undefined : new GcFilter(safePoint);
     }
-    const decoded = decodeWrite(cursor.value);
+    const decoded = decodeWrite(record);
     if (commitTs === undefined || filter === undefined || !decoded.ok) continue;
     if (filter.decide(commitTs, decoded.write) === "keep") continue;
     write.add(stored);

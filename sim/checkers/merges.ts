@@ -14,6 +14,7 @@ import * as tree from "../../engine/base/tree.ts";
 import { DENIED } from "../../engine/protocol/status.ts";
 import { epochOf, isInitialized, overlaps } from "../../engine/region/descriptor.ts";
 import type { Replica } from "../../engine/region/replica.ts";
+import { ensure } from "../base/collections.ts";
 import type { Outcome, StoreMachine, World } from "../kernel/world.ts";
 import { reached } from "../cluster/coverage-points.ts";
 import { narrateNow } from "../base/trace/trace.ts";
@@ -25,27 +26,19 @@ import { isSynced } from "../../engine/store/timestamps/max-ts.ts";
 import { isLeader } from "../../engine/raft/query.ts";
 import { isMergeFlushed, isMergeSource } from "../../engine/region/merge/state.ts";
 import { groupChecker } from "./group.ts";
-import { type PerRun, perRun, on } from "../kernel/run-state.ts";
+import { on, perRun } from "../kernel/run-state.ts";
 import { REPLICA_CHANGED, REPLICA_REMOVED } from "../kernel/events.ts";
 import { isDetached } from "../../engine/region/detached.ts";
 
-/** Mutable: one for each run. */
-export interface MergeChecker {
+const mergeChecker = perRun(() => ({
   /** By source. */
-  readonly merged: Map<number, { readonly target: number; readonly version: number }>;
+  merged: new Map<number, { readonly target: number; readonly version: number }>(),
   /** By peer: the incarnation of the store that destroyed it. A crash may undo that. */
-  readonly destroyed: Map<number, number>;
+  destroyed: new Map<number, number>(),
   /** By region: the latest timestamp of a read that its leader has answered. */
-  readonly reads: Map<number, bigint>;
+  reads: new Map<number, bigint>(),
   /** By `region/version` of a prepared source: the peers that have flushed it. */
-  readonly prepared: Map<string, Set<number>>;
-}
-
-export const mergeChecker: PerRun<MergeChecker> = perRun(() => ({
-  merged: new Map(),
-  destroyed: new Map(),
-  reads: new Map(),
-  prepared: new Map(),
+  prepared: new Map<string, Set<number>>(),
 }));
 
 export function watchMerges(world: World): void {
@@ -137,8 +130,7 @@ function checkSource(world: World, replica: Replica): void {
   const { region, peer, merge } = replica;
   const { prepared } = mergeChecker(world);
   const attempt = `${region.id}/${epochOf(region).version}`;
-  const flushed = prepared.get(attempt) ?? new Set<number>();
-  prepared.set(attempt, flushed);
+  const flushed = ensure(prepared, attempt, () => new Set());
   if (isMergeFlushed(replica)) flushed.add(peer.id);
   if (merge?.phase !== "sealed") return;
   for (const { id, storeId } of region.peers) {

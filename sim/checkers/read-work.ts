@@ -1,10 +1,9 @@
 /** No step of a store reads much more than its budget, or waits for a slow disk. */
 import { MAX_HELD_BYTES } from "../../engine/storage/table/disk-reads.ts";
-import type { StoreEffect } from "../../engine/store/types.ts";
-import type { StoreMachine, World } from "../kernel/world.ts";
+import type { World } from "../kernel/world.ts";
 import { passed, violated } from "./verdict.ts";
 import { type PerRun, perRun, on } from "../kernel/run-state.ts";
-import { STORE_STEPPED } from "../kernel/events.ts";
+import { STORE_STEPPED, type StoreTransition } from "../kernel/events.ts";
 
 /** New and suspended reads and writes each have a budget, which their last slice may overrun. */
 const BUDGETS = 4;
@@ -19,13 +18,12 @@ export const readWorkChecker: PerRun<{ bulkWriteKeys: number }> = perRun(() => (
 }));
 
 export function watchReadWork(world: World): void {
-  on(world, STORE_STEPPED, (_, { machine, readWork, effects }) => {
-    checkReadWork(world, machine, readWork);
-    checkBlockingReads(world, machine, effects);
-  });
+  on(world, STORE_STEPPED, checkReadWork);
+  on(world, STORE_STEPPED, checkBlockingReads);
 }
 
-export function checkReadWork(world: World, { name, config }: StoreMachine, work: number): void {
+function checkReadWork(world: World, { machine, readWork: work }: StoreTransition): void {
+  const { name, config } = machine;
   if (work === 0 || config.reads === undefined) return;
   const { stepWork, sliceWork } = config.reads;
   const indivisible = Math.max(
@@ -38,11 +36,8 @@ export function checkReadWork(world: World, { name, config }: StoreMachine, work
   violated(world, "work per step", text, { nodes: [name] });
 }
 
-export function checkBlockingReads(
-  world: World,
-  { name, state, timedReads }: StoreMachine,
-  effects: readonly StoreEffect[],
-): void {
+function checkBlockingReads(world: World, { machine, effects }: StoreTransition): void {
+  const { name, state, timedReads } = machine;
   if (timedReads === undefined) return;
   const [file] = timedReads.needless.splice(0);
   if (file === undefined || (state?.waiters.bytes ?? 0) >= MAX_HELD_BYTES) {

@@ -4,7 +4,9 @@
  * it enters the version archive, against PD's safe point at that time.
  */
 import { escaped } from "../../engine/base/bytes.ts";
+import type { Ports } from "../../engine/client/ports.ts";
 import type { KeyspaceScope } from "../../engine/protocol/gen/pdpb.ts";
+import type { PdCall } from "../../engine/protocol/services.ts";
 import type { World } from "../kernel/world.ts";
 import { RESTORED_PREFIX } from "./backups.ts";
 import { type ArchivedVersion, COMMIT_ARCHIVED, IMPORT_ARCHIVED } from "./version-archive.ts";
@@ -93,4 +95,13 @@ function checkAboveSafePoint(
     nodes: [store, ...world.members.map(({ name }) => name)],
     group,
   });
+}
+
+/** Shows `onCall` each call to PD before it is sent, for the checks of GC barriers. */
+export function withPdListener(ports: Ports, onCall: (call: PdCall) => void): Ports {
+  const pd: Ports["transport"]["pd"] = (endpoint, call, options) => {
+    onCall(call);
+    return ports.transport.pd(endpoint, call, options);
+  };
+  return { ...ports, transport: { ...ports.transport, pd } };
 }

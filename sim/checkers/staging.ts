@@ -16,19 +16,13 @@ import { tableFile } from "../../engine/storage/table/file.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
 import { type StoreStep, verify } from "./published/step.ts";
 import { passed, violated } from "./verdict.ts";
-import { type PerRun, perRun } from "../kernel/run-state.ts";
+import { perRun } from "../kernel/run-state.ts";
 
-/** Mutable: one for each run. */
-export interface StagingChecker {
+const stagingChecker = perRun(() => ({
   /** The tables that peers have reported as staged. */
-  readonly promises: Set<string>;
+  promises: new Set<string>(),
   /** The stores on which a replica has applied an ingest entry without its tables. */
-  readonly lacking: Set<string>;
-}
-
-export const stagingChecker: PerRun<StagingChecker> = perRun(() => ({
-  promises: new Set(),
-  lacking: new Set(),
+  lacking: new Set<string>(),
 }));
 
 const promiseOf = ({ region, term, id }: IngestionId, peer: number): string =>

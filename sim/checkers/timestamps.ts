@@ -9,7 +9,7 @@ import type { World } from "../kernel/world.ts";
 import { passed, violated } from "./verdict.ts";
 import type { Subject } from "../kernel/violation.ts";
 import { PLACEMENT_CHANGED } from "../kernel/events.ts";
-import { on, type PerRun, perRun } from "../kernel/run-state.ts";
+import { on, perRun } from "../kernel/run-state.ts";
 
 const MAX_LAG_MS = 1000;
 /** A second, and the errors with which the clocks of a run begin. */
@@ -24,16 +24,10 @@ export interface Grant {
   readonly count: number;
 }
 
-/** Mutable: one for each run. */
-export interface TimestampChecker {
+const timestampChecker = perRun(() => ({
   /** All grants, in ascending order. */
-  readonly grants: Grant[];
+  grants: [] as Grant[],
   /** When PD stored its first window. */
-  firstUs: number;
-}
-
-export const timestampChecker: PerRun<TimestampChecker> = perRun(() => ({
-  grants: [],
   firstUs: Infinity,
 }));
 

@@ -17,3 +17,9 @@ export function order(world: World, member: PlacementMachine, what: AdminOrder):
     order: what,
   });
 }
+
+/** Does nothing while PD has no leader. */
+export function orderLeader(world: World, what: AdminOrder): void {
+  const leader = leaderOf(world);
+  if (leader !== undefined) order(world, leader, what);
+}

@@ -37,3 +37,11 @@ export function requestDirectly(world: World, store: StoreMachine, call: TikvCal
 
 export const storedKey = (world: World, key: Key): Key =>
   clientState(world).splitKeys?.isRaw === true ? key : encodeKey(key);
+
+/** False unless the store leads the region of `key`, which is one of the workload's. */
+export function splitIfLeader(world: World, store: StoreMachine, key: Key): boolean {
+  const replica = ledBy(store, storedKey(world, key));
+  if (replica)
+    requestSplit(world, store, replica, [key], clientState(world).splitKeys?.isRaw === true);
+  return replica !== undefined;
+}

@@ -16,8 +16,7 @@ import { clog } from "../network/network.ts";
 import type { Link } from "../network/topology.ts";
 import { chance, pick, sample } from "../base/random.ts";
 import { narrateNow } from "../base/trace/trace.ts";
-import { readsOf } from "../workloads/aimed-reads.ts";
-import { writesOf } from "../workloads/aimed-writes.ts";
+import { readsOf, writesOf } from "../workloads/aimed-calls.ts";
 import { lasting, type TimedFault } from "./definition.ts";
 
 export interface HeldWindow {

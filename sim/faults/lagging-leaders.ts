@@ -4,9 +4,9 @@
  * the last to learn that it has lost a part of its range.
  */
 import type { Key } from "../../engine/base/bytes.ts";
-import type { StoreMachine, World, LogStalls } from "../kernel/world.ts";
+import type { LogStalls } from "../kernel/world.ts";
 import { between, chance, pick } from "../base/random.ts";
-import { ledBy, requestSplit, storedKey } from "../cluster/splits.ts";
+import { ledBy, splitIfLeader, storedKey } from "../cluster/splits.ts";
 import { machineCalled } from "../cluster/targets.ts";
 import type { TimedFault } from "./definition.ts";
 import { leaderOf } from "../cluster/admin.ts";
@@ -50,10 +50,11 @@ export const LAGGING_LEADER: TimedFault<{ readonly type: "lagging_leader" }, Lag
   inject(world, fault) {
     const machine = machineCalled(world, fault.machine);
     if (machine === undefined) return undefined;
-    const splits = machine.kind === "store" && fault.splitKey !== "";
+    const splits =
+      machine.kind === "store" && fault.splitKey !== "" && clientState(world).splitKeys;
     const stalls: LogStalls = {
       stallsUs: [...fault.stallsUs],
-      onFirst: splits ? () => split(world, machine, fault.splitKey as Key) : undefined,
+      onFirst: splits ? () => splitIfLeader(world, machine, fault.splitKey as Key) : undefined,
     };
     machine.logStalls = stalls;
     return {
@@ -72,10 +73,3 @@ export const LAGGING_LEADER: TimedFault<{ readonly type: "lagging_leader" }, Lag
       for (const machine of world.servers) machine.logStalls = undefined;
     }),
 };
-
-function split(world: World, store: StoreMachine, key: Key): void {
-  const replica = ledBy(store, storedKey(world, key));
-  const { splitKeys } = clientState(world);
-  if (replica === undefined || splitKeys === undefined) return;
-  requestSplit(world, store, replica, [key], splitKeys.isRaw);
-}

@@ -17,10 +17,10 @@ import { narrateNow } from "../base/trace/trace.ts";
 import { later } from "../cluster/later.ts";
 import { bothWays } from "../network/topology.ts";
 import { drawMerge, orderMerge } from "./merges.ts";
-import { ledBy, requestSplit, storedKey } from "../cluster/splits.ts";
+import { ledBy, splitIfLeader, storedKey } from "../cluster/splits.ts";
 import { replicasOf } from "../cluster/replicas.ts";
 import { type TimedFault, lasting } from "./definition.ts";
-import { leaderOf, order } from "../cluster/admin.ts";
+import { orderLeader } from "../cluster/admin.ts";
 import { clientState } from "../cluster/client-state.ts";
 import { rearrange, transfer } from "../workloads/operators.ts";
 import { on } from "../kernel/run-state.ts";
@@ -163,15 +163,12 @@ function* retrySplit(run: Run): Steps {
   const { world, retry } = run;
   const key = retry.splitKey as Key;
   const led = (store: StoreMachine): Replica | undefined => ledBy(store, storedKey(world, key));
-  const split = (store: StoreMachine): void => {
-    const replica = led(store);
-    if (replica)
-      requestSplit(world, store, replica, [key], clientState(world).splitKeys?.isRaw === true);
-  };
+
   const old = yield* untilStore(world, (store) => led(store) !== undefined);
   isolate(run, old);
-  split(old);
-  split(yield* untilStore(world, (store) => store !== old && led(store) !== undefined));
+  splitIfLeader(world, old, key);
+  const next = yield* untilStore(world, (store) => store !== old && led(store) !== undefined);
+  splitIfLeader(world, next, key);
   report(run, old);
 }
 
@@ -190,8 +187,7 @@ function* retryMembershipChange(run: Run): Steps {
   hold(run, "append_request", undefined, lagging);
   for (const next of [voters, retry.voters]) {
     yield* untilStore(world, (store) => configurationOn(store, true) === 0);
-    const leader = leaderOf(world);
-    if (leader !== undefined) order(world, leader, { type: "cancel_operator", region });
+    orderLeader(world, { type: "cancel_operator", region });
     const start = (): void => move(world, region, next);
     yield* untilStore(world, (store) => !!configurationOn(store, true), start);
     report(run, lagging);
@@ -216,8 +212,7 @@ function* retrySnapshot(run: Run): Steps {
   );
   if (next === undefined) return;
   // PD's operator waits for the snapshot, and would not give way to a transfer.
-  const leader = leaderOf(world);
-  if (leader !== undefined) order(world, leader, { type: "cancel_operator", region: region.id });
+  orderLeader(world, { type: "cancel_operator", region: region.id });
   transfer(world, { type: "transfer_region", region: region.id, store: next.name });
   yield () => (replicaOn(receiver, region.id)?.incoming?.attempt ?? 0) > incoming!.attempt;
   report(run, receiver);

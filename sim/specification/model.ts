@@ -1,4 +1,5 @@
 /** What the database holds at each timestamp, and what a read returns there. */
+import { ensure, firstOf } from "../base/collections.ts";
 import {
   type Pair,
   type Read,
@@ -21,10 +22,7 @@ export class Model {
     const sorted = versions.toSorted(
       (a, b) => ascending(a.key, b.key) || ascending(a.commitTs, b.commitTs),
     );
-    for (const version of sorted) {
-      if (!this.#versions.has(version.key)) this.#versions.set(version.key, []);
-      this.#versions.get(version.key)!.push(version);
-    }
+    for (const version of sorted) ensure(this.#versions, version.key, () => []).push(version);
   }
 
   keys(has: Selection): string[] {
@@ -81,13 +79,7 @@ export class Model {
   /** The number of versions of the key at or below `ts`. */
   #count(key: string, ts: bigint): number {
     const versions = this.#versions.get(key) ?? [];
-    let [low, high] = [0, versions.length];
-    while (low < high) {
-      const middle = (low + high) >> 1;
-      if (versions[middle]!.commitTs <= ts) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return firstOf(versions.length, (at) => versions[at]!.commitTs > ts);
   }
 }
 

@@ -9,6 +9,7 @@ import { ClientError } from "../../engine/client/errors.ts";
 import type { Ports } from "../../engine/client/ports.ts";
 import type { TxnClient } from "../../engine/client/txn-client.ts";
 import type { Context } from "../../engine/protocol/gen/kvrpcpb.ts";
+import { RequestHeader, SetGCBarrierRequest } from "../../engine/protocol/gen/pdpb.ts";
 import { type PdCall, TIKV_SERVICE, type TikvCall } from "../../engine/protocol/services.ts";
 import { countOutcome } from "../checkers/history.ts";
 import { type CheckName, passed, violated } from "../checkers/verdict.ts";
@@ -157,3 +158,28 @@ export const withTikv = (ports: Ports, tikv: Ports["transport"]["tikv"]): Ports 
   ...ports,
   transport: { ...ports.transport, tikv },
 });
+
+const NO_EXPIRY = 2n ** 63n - 1n;
+
+/**
+ * Sets or moves a GC barrier, as TiDB does for an import. Throws a `ClientError` if no member
+ * confirms it.
+ */
+export async function holdGc(
+  world: World,
+  cluster: Cluster,
+  barrierId: string,
+  barrierTs: bigint,
+): Promise<void> {
+  const options = { timeoutMs: PATIENCE.timeoutMs, signal: undefined };
+  const clusterId = await cluster.placement.clusterId(backoffOf(cluster));
+  const header = RequestHeader.make({ clusterId });
+  const request = SetGCBarrierRequest.make({ header, barrierId, barrierTs, ttlSeconds: NO_EXPIRY });
+  const call = { method: "SetGCBarrier", request } as const;
+  for (const endpoint of endpointsOf(world)) {
+    const answer = await cluster.ports.transport.pd(endpoint, call, options);
+    const reply = answer.ok ? answer.reply : undefined;
+    if (reply?.method === "SetGCBarrier" && reply.response.newBarrierInfo !== undefined) return;
+  }
+  throw new ClientError("refused", "no member confirmed the GC barrier");
+}

@@ -10,7 +10,7 @@ import { isOver } from "../kernel/loop.ts";
 import { asynchronous } from "./async-client.ts";
 import { attempt, commit, expect, rawClusterOf } from "./calls.ts";
 import type { WorkloadDefinition } from "./definition.ts";
-import { libraryOf, PATIENCE } from "./library.ts";
+import { libraryOf, TIMEOUT } from "./library.ts";
 import { awaitReclamation } from "./reclamation.ts";
 import { valueBytes } from "./value.ts";
 
@@ -25,7 +25,6 @@ export interface BatchApi {
 const KEYS_PER_BATCH = 8;
 const VALUE_BYTES: readonly number[] = [20, 1000, 3000];
 const THINK_US = 100_000;
-const TIMEOUT = { timeoutMs: PATIENCE.timeoutMs };
 
 export const CHURN: WorkloadDefinition<Params> = {
   count: ({ churn }) => Number(churn !== undefined),

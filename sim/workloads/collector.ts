@@ -9,7 +9,8 @@ import { pick } from "../base/random.ts";
 import { readClock } from "../clock/clock.ts";
 import { countOutcome } from "../checkers/history.ts";
 import { asynchronous } from "./async-client.ts";
-import { failureOf, restartingLibrary } from "./library.ts";
+import { attempt } from "./calls.ts";
+import { restartingLibrary } from "./library.ts";
 import { withRefusals } from "./refused-calls.ts";
 import type { Cluster } from "../../engine/client/cluster.ts";
 import { ClientError } from "../../engine/client/errors.ts";
@@ -37,8 +38,7 @@ export const COLLECTORS: WorkloadDefinition<Params> = {
     await operate(plan.intervalMs * 1000, async (_, number) => {
       const { cluster } = library();
       if (number % 4 === 3) return runWorkers(world, name, cluster, plan);
-      const failure = await failureOf(collect(cluster, plan, undefined));
-      countOutcome(world, name, "collect", failure === undefined ? "ok" : "refused");
+      await attempt({ world, name }, "collect", collect(cluster, plan, undefined), "refused");
     });
   }),
   features: {

@@ -10,9 +10,8 @@ import { seededDraws } from "../base/decisions/decisions.ts";
 import { chance, pick, pickWeighted, type Random } from "../base/random.ts";
 import { tidbPrefix } from "../cluster/keyspaces.ts";
 import { asynchronous } from "./async-client.ts";
-import { attempt, type Caller, commit, expect, send, valuesOf } from "./calls.ts";
+import { attempt, type Caller, commit, expect, holdGc, send, valuesOf } from "./calls.ts";
 import type { Counts, WorkloadDefinition } from "./definition.ts";
-import { holdGc } from "./gc-hold.ts";
 import { failureOf, libraryOf, type Mix, mixOf, modeOf, PATIENCE, readerOf } from "./library.ts";
 
 const THINK_US = 300_000;

@@ -9,6 +9,7 @@ import {
   type Rule,
   type RuleRole,
 } from "../../engine/placement/policy/rules.ts";
+import { centreOf, GEO_GROUP, isLedFrom, LEARNER_START } from "../checkers/placement.ts";
 import { passed, violated } from "../checkers/verdict.ts";
 import { RACK, RACKS } from "../cluster/configs.ts";
 import { seededDraws } from "../base/decisions/decisions.ts";
@@ -18,9 +19,8 @@ import type { World } from "../kernel/world.ts";
 import { below } from "../base/random.ts";
 import { narrateNow } from "../base/trace/trace.ts";
 import { placedReplicas } from "../cluster/replicas.ts";
-import { leaderOf, order } from "../cluster/admin.ts";
+import { leaderOf, orderLeader } from "../cluster/admin.ts";
 import { historyOf } from "../checkers/history.ts";
-import { GEO_GROUP, LEARNER_START, centreOf, isLedFrom } from "../checkers/placement-rules.ts";
 
 /** One way, by the sum of the two centres' numbers: the first two are close, the third is far. */
 const LATENCY_US = [0, 5000, 30_000, 35_000];
@@ -55,11 +55,9 @@ export function startDataCentres(world: World): void {
 }
 
 function postRules(world: World): void {
-  const leader = leaderOf(world);
-  if (leader?.state?.catalog.policy.rules.groups.has(GEO_GROUP) === true) return;
+  if (leaderOf(world)?.state?.catalog.policy.rules.groups.has(GEO_GROUP) === true) return;
   const edits = bundleEdits({ id: GEO_GROUP, index: 1, override: true, rules: RULES });
-  if (leader !== undefined)
-    order(world, leader, { type: "change_policy", changes: [{ type: "edit_rules", edits }] });
+  orderLeader(world, { type: "change_policy", changes: [{ type: "edit_rules", edits }] });
   later(world, SECOND_US / 2, "placement rules", () => postRules(world));
 }
 

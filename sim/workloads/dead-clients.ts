@@ -14,7 +14,7 @@ import { clientState } from "../cluster/client-state.ts";
 import { tidbPrefix } from "../cluster/keyspaces.ts";
 import type { Client } from "../kernel/world.ts";
 import { asyncClient } from "./async-client.ts";
-import { attempt, backoffOf, expect, send, splitAt, withTikv } from "./calls.ts";
+import { attempt, expect, send, splitAt, withTikv } from "./calls.ts";
 import { lockAudit } from "./contenders.ts";
 import type { ClientContext, Counts, WorkloadDefinition } from "./definition.ts";
 import { type Library, libraryOf, PATIENCE } from "./library.ts";
@@ -107,7 +107,7 @@ async function deleteRange({ context, ports, survivor, random, keys }: Round): P
   const { cluster, txn } = survivor;
   const startKey = pick(random, keys);
   const range = { startKey, endKey: keyAfter(startKey) };
-  const { error } = await send(cluster, startKey, "KvDeleteRange", range, backoffOf(cluster));
+  const { error } = await send(cluster, startKey, "KvDeleteRange", range);
   expect(context, RANGE_DELETION, error === "", `cannot delete ${startKey}: ${error}`);
   for (const key of sample(random, keys, keys.length)) {
     const isThere = (await txn.get(key, PATIENCE)) !== undefined;

@@ -13,10 +13,9 @@ import { LockResolver } from "../../engine/client/resolver.ts";
 import { Snapshot } from "../../engine/client/snapshot.ts";
 import { pick } from "../base/random.ts";
 import { clientState } from "../cluster/client-state.ts";
-import type { Client } from "../kernel/world.ts";
-import { asyncClient } from "./async-client.ts";
+import { asynchronous } from "./async-client.ts";
 import { attempt } from "./calls.ts";
-import type { ClientContext, Counts, WorkloadDefinition } from "./definition.ts";
+import type { Counts, WorkloadDefinition } from "./definition.ts";
 import { libraryOf, PATIENCE, readerOf } from "./library.ts";
 
 const MINUTE_MS = 60_000;
@@ -30,13 +29,9 @@ const THINK_US = 700_000;
 
 export const FUTURE_READS: WorkloadDefinition<Counts<"futureReaders">> = {
   count: ({ futureReaders = 0 }) => futureReaders,
-  client: strayClient,
-};
-
-function strayClient({ world, node, name }: ClientContext): Client {
-  const draw = clientState(world).transactionalKeys;
-  assert(draw !== undefined, "future reads need the bank or recorded transactions");
-  return asyncClient(world, node, name, async (ports, operate) => {
+  client: asynchronous(async ({ world, name }, ports, operate) => {
+    const draw = clientState(world).transactionalKeys;
+    assert(draw !== undefined, "future reads need the bank or recorded transactions");
     const { txn, cluster } = libraryOf(world, ports);
     const resolver = new LockResolver(cluster);
     await operate(THINK_US, async (random) => {
@@ -51,5 +46,5 @@ function strayClient({ world, node, name }: ClientContext): Client {
       };
       await attempt({ world, name }, "stray", read(), "refused");
     });
-  });
-}
+  }),
+};

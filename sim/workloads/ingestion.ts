@@ -5,6 +5,7 @@
 import { inRange, Key, keyFromBytes, keyToBytes, prefixEnd } from "../../engine/base/bytes.ts";
 import { encodeKey } from "../../engine/mvcc/keys.ts";
 import { Pair, Pair_OP, type WriteBatch } from "../../engine/protocol/gen/import_sstpb.ts";
+import { ensure } from "../base/collections.ts";
 import { pickNamed } from "../base/decisions/choices.ts";
 import { below, between, pick, type Random } from "../base/random.ts";
 import { noteIngestion, transactionAuthors } from "../checkers/authors.ts";
@@ -13,9 +14,8 @@ import { passed, violated } from "../checkers/verdict.ts";
 import { tidbPrefix } from "../cluster/keyspaces.ts";
 import type { World } from "../kernel/world.ts";
 import { asynchronous } from "./async-client.ts";
-import { backoffOf, splitAt } from "./calls.ts";
-import type { Counts, WorkloadDefinition } from "./definition.ts";
-import { holdGc } from "./gc-hold.ts";
+import { backoffOf, holdGc, splitAt } from "./calls.ts";
+import type { ClientContext, Counts, WorkloadDefinition } from "./definition.ts";
 import { ImportCalls, type Target } from "./import-calls.ts";
 import { failureOf, type Library, libraryOf, PATIENCE } from "./library.ts";
 
@@ -42,9 +42,8 @@ const MIN_THINK_US = 150_000;
 export const INGESTION: WorkloadDefinition<Counts<"importers" | "collectors">> = {
   count: ({ importers = 0 }) => importers,
   client: asynchronous(async (context, ports, operate) => {
-    const { world, node, name, thinkUs, workload } = context;
-    const hasGc = Boolean(workload.collectors);
-    const importer = new Importer(world, node, name, libraryOf(world, ports), hasGc);
+    const { world, name, thinkUs } = context;
+    const importer = new Importer(context, libraryOf(world, ports));
     await operate(Math.max(thinkUs, MIN_THINK_US), async (random) => {
       const drawn = pickNamed<(typeof KINDS)[number][1]>(random, "kind", KINDS, (kind) => kind);
       const kind = importer.pending === undefined ? drawn : "ingest";
@@ -76,15 +75,18 @@ class Importer {
   readonly #prefix: Key;
   readonly #keys: readonly Key[];
   /** Newest first. */
-  readonly #versions = new Map<Key, readonly Version[]>();
+  readonly #versions = new Map<Key, Version[]>();
   /** A timestamp that was put aside for a later ingestion. */
   #oldTs: bigint | undefined;
   readonly #hasGc: boolean;
   /** The highest GC barrier that was requested. Versions up to it may be collected. */
   #barrierTs = 0n;
 
-  constructor(world: World, node: number, name: string, library: Library, hasGc: boolean) {
-    this.#hasGc = hasGc;
+  constructor(
+    { world, node, name, workload }: ClientContext<Counts<"collectors">>,
+    library: Library,
+  ) {
+    this.#hasGc = Boolean(workload.collectors);
     this.#world = world;
     this.#name = name;
     this.#library = library;
@@ -197,11 +199,9 @@ class Importer {
 
   #record(commitTs: bigint, { key, op, value }: Pair): void {
     const version = { commitTs, value: op === Pair_OP.Delete ? undefined : textOf(value) };
-    const all = [...(this.#versions.get(key) ?? []), version];
-    this.#versions.set(
-      key,
-      all.sort((a, b) => Number(b.commitTs - a.commitTs)),
-    );
+    const all = ensure(this.#versions, key, () => []);
+    all.push(version);
+    all.sort((a, b) => Number(b.commitTs - a.commitTs));
   }
 
   #compare(what: string, seen: readonly string[], expected: readonly string[]): void {

@@ -2,7 +2,7 @@
 import { later } from "../cluster/later.ts";
 import type { World } from "../kernel/world.ts";
 import { leaderOf, order } from "../cluster/admin.ts";
-import { LEARNER_RULE, hasLearnerRule } from "../checkers/placement-rules.ts";
+import { LEARNER_RULE, hasLearnerRule } from "../checkers/placement.ts";
 
 const RETRY_US = 300_000;
 

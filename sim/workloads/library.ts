@@ -32,6 +32,9 @@ export const PATIENCE: { readonly timeoutMs: number; readonly attempts: number }
   attempts: 5,
 };
 
+/** For calls that take no `attempts`. */
+export const TIMEOUT: { readonly timeoutMs: number } = { timeoutMs: PATIENCE.timeoutMs };
+
 /** From less than a message takes on a bad network to the library's own. */
 const LOCK_TTLS_MS: readonly number[] = [300, 1000, 3000, 20_000];
 
@@ -104,20 +107,13 @@ export const boundOf = (random: Random): number | undefined => pick(random, BOUN
  */
 export function boundedCommits(ports: Ports, boundMs: number | undefined): Ports {
   if (boundMs === undefined) return ports;
-  const { transport } = ports;
   const bounded = (call: TikvCall): TikvCall => {
     if (call.method !== "KvPrewrite") return call;
     const { request } = call;
     const maxCommitTs = request.minCommitTs + (BigInt(boundMs) << 18n);
     return { method: "KvPrewrite", request: { ...request, maxCommitTs } };
   };
-  return {
-    ...ports,
-    transport: {
-      ...transport,
-      tikv: (address, call, options) => transport.tikv(address, bounded(call), options),
-    },
-  };
+  return withCalls(ports, bounded);
 }
 
 /** A client library on its own, as each process of a user has one. */
@@ -162,4 +158,11 @@ export async function failureOf(operation: Promise<unknown>): Promise<ClientErro
     if (error instanceof ClientError) return error;
     throw error;
   }
+}
+
+/** `ports` for a client whose calls to stores are rewritten before they are sent. */
+export function withCalls(ports: Ports, rewrite: (call: TikvCall) => TikvCall): Ports {
+  const tikv: Ports["transport"]["tikv"] = (address, call, options) =>
+    ports.transport.tikv(address, rewrite(call), options);
+  return { ...ports, transport: { ...ports.transport, tikv } };
 }

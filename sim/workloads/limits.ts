@@ -8,7 +8,7 @@ import { RawClient } from "../../engine/client/raw-client.ts";
 import { asynchronous } from "./async-client.ts";
 import { attempt, backoffOf, rawClusterOf, send } from "./calls.ts";
 import type { WorkloadDefinition } from "./definition.ts";
-import { PATIENCE } from "./library.ts";
+import { TIMEOUT } from "./library.ts";
 import { valueBytes } from "./value.ts";
 
 const VALUES = 12;
@@ -24,8 +24,7 @@ export const LIMITS: WorkloadDefinition<{ readonly limits?: boolean }> = {
     const cluster = rawClusterOf(world, ports);
     const value = valueBytes(1, VALUE_BYTES);
     const pairs = Array.from({ length: VALUES }, (_, i) => [`large/${i}`, value] as const);
-    const put = (): Promise<void> =>
-      new RawClient(cluster).batchPut(pairs, { timeoutMs: PATIENCE.timeoutMs });
+    const put = (): Promise<void> => new RawClient(cluster).batchPut(pairs, TIMEOUT);
     const advance = async (): Promise<unknown> => {
       const backoff = backoffOf(cluster);
       const aheadMs = physicalOf(await cluster.placement.timestamp(backoff)) + CLOCK_ERROR_MS;

@@ -16,11 +16,10 @@ import { scan } from "../specification/reads.ts";
 import { newClaim } from "../specification/rivals.ts";
 import { attemptOf, ended, type Open, transaction, write } from "../specification/transactions.ts";
 import { crcDigest, Volume } from "./backup/directory.ts";
-import { send, splitAt } from "./calls.ts";
+import { holdGc, send, splitAt } from "./calls.ts";
 import { readBackup, runOf, type User } from "./copies.ts";
 import type { Counts } from "./definition.ts";
 import { commitRest, flashbackRange, flashBackTo } from "./flashback.ts";
-import { holdGc } from "./gc-hold.ts";
 import { untilItSucceeds } from "./leftovers.ts";
 import { mixOf, modeOf, PATIENCE } from "./library.ts";
 

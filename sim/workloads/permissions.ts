@@ -2,29 +2,30 @@
  * Two users whose grants on shared prefixes come and go. Each also has a prefix of its own, whose
  * locks the other one tries to commit.
  */
-import { type Key, keyToBytes } from "../../engine/base/bytes.ts";
+import * as kv from "../../engine/protocol/gen/kvrpcpb.ts";
+import { type Key, keyAfter, keyToBytes, prefixEnd } from "../../engine/base/bytes.ts";
 import { Backoff } from "../../engine/client/backoff.ts";
 import { REPEATABLE } from "../../engine/client/cluster.ts";
 import { keyFailure } from "../../engine/client/key-errors.ts";
 import { Ending } from "../../engine/client/signals.ts";
 import { AccessAction, AccessChange, Grant } from "../../engine/protocol/gen/accesspb.ts";
 import * as rpc from "../../engine/protocol/gen/kvrpcpb.ts";
+import type { TikvCall } from "../../engine/protocol/services.ts";
 import { DENIED } from "../../engine/protocol/status.ts";
 import { pickNamed } from "../base/decisions/choices.ts";
 import { seededDraws, settle } from "../base/decisions/decisions.ts";
-import { below, chance, pick, type Random, sample } from "../base/random.ts";
+import { below, between, chance, pick, type Random, sample, shuffled } from "../base/random.ts";
 import { countOutcome } from "../checkers/history.ts";
 import type { PermissionChecker } from "../checkers/permissions.ts";
-import { leaderOf, order } from "../cluster/admin.ts";
+import { leaderOf, orderLeader } from "../cluster/admin.ts";
 import { tidbPrefix } from "../cluster/keyspaces.ts";
 import { usersOf } from "../cluster/service/users.ts";
 import { serviceOf } from "../kernel/request-path.ts";
 import { perRun } from "../kernel/run-state.ts";
 import type { Client, World } from "../kernel/world.ts";
 import { asyncClient } from "./async-client.ts";
-import { send } from "./calls.ts";
+import { callOf, send } from "./calls.ts";
 import type { WorkloadDefinition } from "./definition.ts";
-import { boundaryCall } from "./grant-boundaries.ts";
 import { failureOf, type Library, libraryOf, mixOf, modeOf, PATIENCE } from "./library.ts";
 import { checkedUser, usePermissions } from "./permission-gate.ts";
 
@@ -127,9 +128,7 @@ function userClient(users: Users, node: number, name: string, user: string): Cli
 }
 
 function submit(world: World, change: Partial<AccessChange>): void {
-  const leader = leaderOf(world);
-  if (leader !== undefined)
-    order(world, leader, { type: "access", change: AccessChange.make(change) });
+  orderLeader(world, { type: "access", change: AccessChange.make(change) });
 }
 
 /** Orders what is missing of the user, of its role of the same name, and of its own grant. */
@@ -196,4 +195,45 @@ async function keepLock({ world, checker, libraries }: Users, user: string): Pro
   const status = await send(cluster, key, "KvCleanup", { key, startVersion }, backoff());
   if (status.error !== undefined) throw keyFailure(status.error);
   checker.expect(status.commitVersion === 0n, other, `has committed ${key}, a lock of ${user}`);
+}
+
+/**
+ * A request that changes nothing, with keys at and beside the boundaries of a grant. `version` is a
+ * timestamp that no transaction has.
+ */
+function boundaryCall(random: Random, prefix: Key, version: bigint, context: kv.Context): TikvCall {
+  const end = prefixEnd(prefix);
+  const ascending = [
+    prefix.slice(0, -1),
+    prefix,
+    keyAfter(prefix),
+    `${prefix}\xff`,
+    end,
+    keyAfter(end),
+  ] as Key[];
+  const first = below(random, ascending.length - 1);
+  const [startKey, endKey] = [
+    ascending[first]!,
+    ascending[between(random, first + 1, ascending.length - 1)]!,
+  ];
+  const keys = shuffled(random, [startKey, endKey]);
+  const key = keys[0]!;
+  const range = { startKey, endKey, limit: 1 };
+  return pick<TikvCall>(random, [
+    callOf("KvGet", context, { key, version }),
+    callOf("KvBatchGet", context, { keys, version }),
+    callOf("KvBufferBatchGet", context, { keys, version }),
+    callOf("MvccGetByKey", context, { key }),
+    callOf("KvScan", context, { ...range, version }),
+    callOf("KvScan", context, {
+      limit: 1,
+      startKey: endKey,
+      endKey: startKey,
+      reverse: true,
+      version,
+    }),
+    callOf("KvScanLock", context, { ...range, maxVersion: version }),
+    callOf("KvTxnHeartBeat", context, { startVersion: version, primaryLock: key }),
+    callOf("KVPessimisticRollback", context, { startVersion: version, keys, forUpdateTs: version }),
+  ]);
 }

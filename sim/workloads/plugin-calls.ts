@@ -3,7 +3,6 @@
  * acknowledged one counts exactly once. After a failed write the client moves on to new keys.
  */
 import { inRange, Key, keyFromBytes } from "../../engine/base/bytes.ts";
-import { Cluster } from "../../engine/client/cluster.ts";
 import { RawClient } from "../../engine/client/raw-client.ts";
 import type { LoadedPlugin, PluginCall } from "../../engine/plugin/types.ts";
 import { pickNamed } from "../base/decisions/choices.ts";
@@ -15,12 +14,10 @@ import { constant } from "../specification/fast-check.ts";
 import { History } from "../specification/history.ts";
 import { callerOf } from "./callers.ts";
 import { asyncClient } from "./async-client.ts";
-import { countOutcome } from "../checkers/history.ts";
-import { expect, splitAt } from "./calls.ts";
+import { attempt, expect, rawClusterOf, splitAt } from "./calls.ts";
 import { failureOf, libraryOf, PATIENCE } from "./library.ts";
 import { valueBytes, valueId } from "./value.ts";
 import { installPlugins } from "../kernel/machines/plugins.ts";
-import { endpointsOf } from "../kernel/endpoints.ts";
 import type { ClientContext, Counts, WorkloadDefinition } from "./definition.ts";
 
 const KINDS = [
@@ -92,7 +89,7 @@ function pluginClient(context: ClientContext): Client {
   const { world, node, name, thinkUs } = context;
   for (const store of world.stores) installPlugins(store, new Map([["counters", COUNTERS_PLUGIN]]));
   return asyncClient(world, node, name, async (ports, operate) => {
-    const cluster = new Cluster(ports, endpointsOf(world), "raw");
+    const cluster = rawClusterOf(world, ports);
     const raw = new RawClient(cluster);
     const caller = callerOf(context, libraryOf(world, ports), new History());
     const counters = new Map<string, number>();
@@ -150,8 +147,7 @@ function pluginClient(context: ClientContext): Client {
 
     await operate(thinkUs, async (random) => {
       const kind = pickNamed<Kind>(random, "kind", KINDS, (one) => one);
-      const failure = await failureOf(perform(kind, random));
-      countOutcome(world, name, `plugin: ${kind}`, failure === undefined ? "ok" : "unknown");
+      await attempt(context, `plugin: ${kind}`, perform(kind, random), "unknown");
     });
   });
 }

@@ -7,14 +7,13 @@ import { chance } from "../base/random.ts";
 import { asynchronous } from "./async-client.ts";
 import { attempt, expect, rawClusterOf, valuesOf } from "./calls.ts";
 import type { WorkloadDefinition } from "./definition.ts";
-import { PATIENCE } from "./library.ts";
+import { TIMEOUT } from "./library.ts";
 import { valueBytes } from "./value.ts";
 
 const JOBS = 2500;
 const KEPT_JOBS = 3;
 const POLLS_PER_FILL = 20;
 const THINK_US = 100_000;
-const TIMEOUT = { timeoutMs: PATIENCE.timeoutMs };
 
 export const QUEUE: WorkloadDefinition<{ readonly queue?: boolean }> = {
   count: ({ queue = false }) => Number(queue),

@@ -1,12 +1,10 @@
 /** Makes the specification's raw calls, each client on keys of its own. */
-import { Cluster } from "../../engine/client/cluster.ts";
 import { RawClient } from "../../engine/client/raw-client.ts";
 import { pickNamed } from "../base/decisions/choices.ts";
 import { below, pick } from "../base/random.ts";
 import { passed } from "../checkers/verdict.ts";
 import { wallErrorUs } from "../clock/clock.ts";
 import { faultLog } from "../cluster/fault-log.ts";
-import { endpointsOf } from "../kernel/endpoints.ts";
 import { perRun } from "../kernel/run-state.ts";
 import type { Audit } from "../liveness/phase.ts";
 import type { Client } from "../kernel/world.ts";
@@ -16,7 +14,7 @@ import { RAW_OPERATIONS, rawScan } from "../specification/raw-calls.ts";
 import { type RawHost, RawKeys } from "../specification/raw-model.ts";
 import { asyncAudit, asyncClient } from "./async-client.ts";
 import { callerOf, counted, SPECIFIED } from "./callers.ts";
-import { notingLosses, splitAt } from "./calls.ts";
+import { notingLosses, rawClusterOf, splitAt } from "./calls.ts";
 import type { ClientContext, Counts, WorkloadDefinition } from "./definition.ts";
 import { DelayedWrites } from "./delayed-writes.ts";
 import { untilItSucceeds } from "./leftovers.ts";
@@ -49,7 +47,7 @@ function rawClient(context: ClientContext, isAlone: boolean): Client {
     let unanswered = 0;
     const delayed = new DelayedWrites(ports);
     const counting = notingLosses(delayed.ports, () => (unanswered += 1));
-    const cluster = new Cluster(counting, endpointsOf(world), "raw");
+    const cluster = rawClusterOf(world, counting);
     const host: RawHost = {
       client: new RawClient(cluster),
       hasFamilies: isAlone,

@@ -13,9 +13,9 @@ import { below, between, pick, type Random, sample } from "../base/random.ts";
 import { tidbPrefix } from "../cluster/keyspaces.ts";
 import type { World } from "../kernel/world.ts";
 import { asynchronous } from "./async-client.ts";
-import { attempt, commit, expect, withTikv } from "./calls.ts";
+import { attempt, commit, expect } from "./calls.ts";
 import type { Counts, WorkloadDefinition } from "./definition.ts";
-import { libraryOf, mixOf, modeOf, PATIENCE } from "./library.ts";
+import { libraryOf, mixOf, modeOf, PATIENCE, withCalls } from "./library.ts";
 
 /** They sort before the bank's keys and the children behind them, so splits separate the two. */
 const PARENTS: readonly string[] = ["0/parent/a", "0/parent/b", "0/parent/c"];
@@ -89,9 +89,7 @@ export function withSharedLocks(ports: Ports, isShared: (key: string) => boolean
     );
     return { method: call.method, request: { ...call.request, mutations } } as TikvCall;
   };
-  return withTikv(ports, (address, call, options) =>
-    ports.transport.tikv(address, rewritten(call), options),
-  );
+  return withCalls(ports, rewritten);
 }
 
 const someParents = (world: World, random: Random): readonly string[] =>

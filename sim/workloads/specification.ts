@@ -15,7 +15,7 @@ import type { BoundParams, ClientContext, WorkloadDefinition } from "./definitio
 import { clearLocks } from "./leftovers.ts";
 import { libraryOf } from "./library.ts";
 import { probeRegions } from "./probes.ts";
-import { transactionalSplitter } from "./transactional-splitter.ts";
+import { transactionalSplitter } from "./splitter.ts";
 
 const SPLITS = 4;
 
@@ -46,7 +46,7 @@ function specificationClient(context: ClientContext<Params>): Client {
   clients.isTransactional = true;
   clients.transactionalKeys = splitKey;
   const role = workload.callers![index]!;
-  if (role === "splits") return transactionalSplitter(world, node, name, SPLITS, splitKey);
+  if (role === "splits") return transactionalSplitter(context, SPLITS, splitKey);
   // The simulated transport must not give up on a silent server before the library does.
   if (workload.hasBounds === true) clients.silenceMs = Infinity;
   return asyncClient(world, node, name, (ports, operate) => {

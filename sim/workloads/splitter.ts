@@ -9,11 +9,12 @@ import { narrateNow } from "../base/trace/trace.ts";
 import { countOutcome } from "../checkers/history.ts";
 import { clientState } from "../cluster/client-state.ts";
 import type { Client } from "../kernel/world.ts";
-import { callOf } from "./calls.ts";
+import { asyncClient } from "./async-client.ts";
+import { attempt, callOf, splitAt } from "./calls.ts";
 import type { ClientContext, WorkloadDefinition } from "./definition.ts";
+import { libraryOf } from "./library.ts";
 import type { ProtocolParams } from "./protocol/connection.ts";
 import { sessionClient } from "./session.ts";
-import { THINK_US, transactionalSplitter } from "./transactional-splitter.ts";
 
 function rawSplitKey(random: Random, slots: number): Key {
   const slot = String(below(random, slots)).padStart(3, "0");
@@ -26,7 +27,7 @@ export const SPLITS: WorkloadDefinition<ProtocolParams> = {
   count: ({ splits = 0, protocol }) =>
     Number(splits > 0 && protocol !== "scheduler" && protocol !== "features"),
   client(context) {
-    const { world, node, name } = context;
+    const { world } = context;
     const { splits = 0 } = context.workload;
     const clients = clientState(world);
     const { transactionalKeys } = clients;
@@ -34,7 +35,7 @@ export const SPLITS: WorkloadDefinition<ProtocolParams> = {
     clients.splitKeys = { draw, isRaw: transactionalKeys === undefined };
     return clients.splitKeys.isRaw
       ? rawSplitter({ ...context, thinkUs: THINK_US }, splits)
-      : transactionalSplitter(world, node, name, splits, draw);
+      : transactionalSplitter(context, splits, draw);
   },
   // More likely, because merges, balancing and two-phase commit need several regions.
   features: { splits: { chance: 800_000, disable: { splits: 0 }, happened: /^split$/ } },
@@ -61,5 +62,28 @@ function rawSplitter(context: ClientContext, most: number): Client {
     if (type !== "ok") return true;
     narrateNow(world, "cluster", `a region is split at ${key}`);
     return (done += 1) < most;
+  });
+}
+
+/** Between two splits, on average. */
+const THINK_US = 1_500_000;
+
+/** Splits at most `most` times, at keys that `draw` gives. */
+export function transactionalSplitter(
+  { world, node, name }: ClientContext,
+  most: number,
+  draw: (random: Random) => Key,
+): Client {
+  let done = 0;
+  return asyncClient(world, node, name, async (ports, operate) => {
+    const { cluster } = libraryOf(world, ports);
+    await operate(THINK_US, async (random) => {
+      if (done >= most) return;
+      const key = decide(random, "key", draw(random), (said) => said !== "");
+      if ((await attempt({ world, name }, "split", splitAt(cluster, key), "unknown")) !== "ok")
+        return;
+      done += 1;
+      narrateNow(world, "cluster", `a region is split at ${key}`);
+    });
   });
 }

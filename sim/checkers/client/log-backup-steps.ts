@@ -19,7 +19,7 @@ import { type ClientKeyspace, clientKeyspace } from "../../cluster/keyspaces.ts"
 import type { World } from "../../kernel/world.ts";
 import { Delivery } from "../feed.ts";
 import { subscriptionsOf } from "../feed-streams.ts";
-import { barrierScopeProblem, transactionSafePoint } from "../safe-points.ts";
+import { barrierScopeProblem, transactionSafePoint, withPdListener } from "../safe-points.ts";
 import { passed, violated } from "../verdict.ts";
 import { unresolvedKey } from "./resolved-ranges.ts";
 
@@ -43,17 +43,7 @@ export class LogBackupSteps {
 
   /** The ports that the backup must use. */
   observe(ports: Ports): Ports {
-    const { transport } = ports;
-    return {
-      ...ports,
-      transport: {
-        ...transport,
-        pd: (endpoint, call, options) => {
-          this.#checkBarrier(call);
-          return transport.pd(endpoint, call, options);
-        },
-      },
-    };
+    return withPdListener(ports, (call) => this.#checkBarrier(call));
   }
 
   /** Reading the segment fails if a part that it lists is not stored yet. */

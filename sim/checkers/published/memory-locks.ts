@@ -10,7 +10,7 @@ import { entryAt } from "../../../engine/raft/log.ts";
 import { decodeEntry } from "../../../engine/region/command.ts";
 import type { Replica } from "../../../engine/region/replica.ts";
 import type { StoreState } from "../../../engine/store/state.ts";
-import { type StoreStep, type Problem, verify } from "./step.ts";
+import { type Problem, replicaIn, type StoreStep, verify } from "./step.ts";
 
 export function checkMemoryLocks(step: StoreStep): void {
   const [before, after] = [step.before.locks.held.tables, step.after.locks.held.tables];
@@ -18,10 +18,7 @@ export function checkMemoryLocks(step: StoreStep): void {
   for (const id of new Set(
     [...idMap.entries(before), ...idMap.entries(after)].map(([region]) => region),
   )) {
-    const [old, replica] = [
-      idMap.get(step.before.replicas.byId, id),
-      idMap.get(step.after.replicas.byId, id),
-    ];
+    const [old, replica] = [replicaIn(step.before, id), replicaIn(step.after, id)];
     if (
       old?.raft.role !== "leader" ||
       replica?.raft.role !== "leader" ||

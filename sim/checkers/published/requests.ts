@@ -21,6 +21,7 @@ import { checkRead } from "../reads.ts";
 import { checkPageSize } from "../resources/sizes.ts";
 
 const RECENT_READS = 32;
+const UNTIMED_READ = /^(Raw.*(Get|Scan|Checksum)|KvBufferBatchGet|MvccGet)/;
 
 /** Call before the step's commit indexes are recorded. */
 export function recordRequests({ world, record, nowMs, before, after, inputs }: StoreStep): void {
@@ -154,21 +155,8 @@ export const isSingleRequest = ({ inputs }: StoreStep): boolean =>
   inputs.length === 1 && inputs[0]?.type === "request";
 
 function contextOf(call: TikvCall): Context | undefined {
-  if (isTimestamped(call)) return call.request.context;
-  switch (call.method) {
-    case "RawGet":
-    case "RawBatchGet":
-    case "RawScan":
-    case "RawBatchScan":
-    case "RawGetKeyTTL":
-    case "RawChecksum":
-    case "KvBufferBatchGet":
-    case "MvccGetByKey":
-    case "MvccGetByStartTs":
-      return call.request.context;
-    default:
-      return undefined;
-  }
+  const isRead = isTimestamped(call) || UNTIMED_READ.test(call.method);
+  return isRead ? (call.request as { readonly context?: Context }).context : undefined;
 }
 
 function returnsData({ method, response }: TikvReply): boolean {

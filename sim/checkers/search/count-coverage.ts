@@ -20,9 +20,7 @@ import type { TikvReply } from "../../../engine/protocol/services.ts";
 
 export function countCoverage(world: World): void {
   on(world, SERVER_OPENED, (_world, _machine, effects) => coverStart(world, effects));
-  on(world, STORE_STEPPED, (_, { before, after, effects }) =>
-    coverStore(world, before, after, effects),
-  );
+  on(world, STORE_STEPPED, coverStore);
   on(world, PLACEMENT_STEPPED, coverPlacement);
   on(world, RAFT_MESSAGE_PRODUCED, (_world, _machine, _region, _from, _to, message) =>
     coverMessage(world, message),

@@ -7,17 +7,14 @@ import type { Job } from "../../../engine/storage/lsm/types.ts";
 import type { LogEffect } from "../../../engine/base/log.ts";
 import { runningOf } from "../../../engine/store/scheduler/state.ts";
 import { waiters } from "../../../engine/concurrency/wait-queues.ts";
+import type { StoreTransition } from "../../kernel/events.ts";
 import type { World } from "../../kernel/world.ts";
 import { liesWithin } from "../../../engine/storage/lsm/version.ts";
 import { type CoveragePoint, reached } from "../../cluster/coverage-points.ts";
 
 /** Looks at a store that was `before` a step of the same life. */
-export function coverStore(
-  world: World,
-  before: StoreState,
-  state: StoreState,
-  effects: readonly StoreEffect[],
-): void {
+export function coverStore(world: World, step: StoreTransition): void {
+  const { before, after: state } = step;
   if (state.storage !== before.storage) coverTree(world, before, state);
   if (state.flow.queue.length > 0 && before.flow.queue.length === 0)
     reached(world, "writes slowed down");
@@ -28,7 +25,7 @@ export function coverStore(
   if (state.replicas.activity.hibernating.size > before.replicas.activity.hibernating.size) {
     reached(world, "region hibernated");
   }
-  coverWaiting(world, before, state, effects);
+  coverWaiting(world, step);
 }
 
 function coverTree(world: World, before: StoreState, state: StoreState): void {
@@ -40,12 +37,7 @@ function coverTree(world: World, before: StoreState, state: StoreState): void {
 }
 
 /** Who waited for a lock and waits no longer has been told of it, or has tried again. */
-function coverWaiting(
-  world: World,
-  before: StoreState,
-  state: StoreState,
-  effects: readonly StoreEffect[],
-): void {
+function coverWaiting(world: World, { before, after: state, effects }: StoreTransition): void {
   const old = before.scheduler;
   const { waitQueues } = state.scheduler;
   const { held } = state.locks;

@@ -1,6 +1,5 @@
 /** Runs a disaster and the operator's recovery from it, beside the scenario's other faults. */
 import type { Catalog } from "../../../engine/placement/catalog/catalog.ts";
-import type { AdminOrder } from "../../../engine/placement/types.ts";
 import { violated } from "../../checkers/verdict.ts";
 import { seededDraws } from "../../base/decisions/decisions.ts";
 import { pollUntil } from "../../kernel/loop.ts";
@@ -9,7 +8,7 @@ import { schedule } from "../../kernel/event-queue.ts";
 import type { Machine, World } from "../../kernel/world.ts";
 import type { Random } from "../../base/random.ts";
 import { EVERYBODY } from "../../cluster/left-out.ts";
-import { order, leaderOf } from "../../cluster/admin.ts";
+import { leaderOf } from "../../cluster/admin.ts";
 
 /** Each value says what the script waits for. It is resumed `STEP_US` later. */
 export type Script = Generator<string, void>;
@@ -55,11 +54,6 @@ export function* waitForCluster(world: World): Script {
 export function leaderCatalog(world: World): Catalog | undefined {
   const state = leaderOf(world)?.state;
   return state?.leadership?.ready === true ? state.catalog : undefined;
-}
-
-export function orderLeader(world: World, what: AdminOrder): void {
-  const leader = leaderOf(world);
-  if (leader !== undefined) order(world, leader, what);
 }
 
 /** Reports what a store should not have done. */

@@ -10,6 +10,7 @@ import { storeById } from "../../../engine/placement/catalog/stores.ts";
 import type { KeyRange } from "../../../engine/base/range.ts";
 import type { Replica } from "../../../engine/region/replica.ts";
 import { passed } from "../../checkers/verdict.ts";
+import { orderLeader } from "../../cluster/admin.ts";
 import { crash, loseDisk, startLater } from "../../kernel/machines/process.ts";
 import type { StoreMachine, World } from "../../kernel/world.ts";
 import { below, between, chance, sample, type Random } from "../../base/random.ts";
@@ -17,14 +18,7 @@ import { narrateNow } from "../../base/trace/trace.ts";
 import { beginCall } from "../../kernel/transport.ts";
 import { callOf } from "../../workloads/calls.ts";
 import type { Inserts } from "../../workloads/inserts.ts";
-import {
-  leaderCatalog,
-  orderLeader,
-  type Script,
-  waitForCluster,
-  waitMs,
-  wronglyAdmitted,
-} from "./disaster.ts";
+import { leaderCatalog, type Script, waitForCluster, waitMs, wronglyAdmitted } from "./disaster.ts";
 import { contextOf, replicasOf } from "../../cluster/replicas.ts";
 import { survivingKeysOf } from "../../checkers/survivors.ts";
 

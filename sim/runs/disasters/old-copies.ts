@@ -14,19 +14,12 @@ import { crash, loseDisk, restart, startLater } from "../../kernel/machines/proc
 import type { Machine, World } from "../../kernel/world.ts";
 import { between, pick, type Random } from "../../base/random.ts";
 import { narrateNow } from "../../base/trace/trace.ts";
-import {
-  leaderCatalog,
-  orderLeader,
-  type Script,
-  waitForCluster,
-  waitMs,
-  wronglyAdmitted,
-} from "./disaster.ts";
+import { leaderCatalog, type Script, waitForCluster, waitMs, wronglyAdmitted } from "./disaster.ts";
 import { forgetPlacementGroup } from "./lost-placement.ts";
 import { Ticket } from "../../../engine/base/ids.ts";
 import { AllocIDRequest, RequestHeader } from "../../../engine/protocol/gen/pdpb.ts";
 import { givePlacement } from "../../kernel/inbox.ts";
-import { leaderOf } from "../../cluster/admin.ts";
+import { leaderOf, orderLeader } from "../../cluster/admin.ts";
 import { expectedFailures } from "../../checkers/failures.ts";
 import { groupChecker } from "../../checkers/group.ts";
 

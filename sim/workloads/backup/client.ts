@@ -2,24 +2,25 @@
  * A client that backs up keys while others change them, and restores them under a new prefix. It
  * resumes what is interrupted. `checkers/backups.ts` compares the results with the version archive.
  */
-import { Key, prefixEnd } from "../../../engine/base/bytes.ts";
+import { Key, keyFromBytes, prefixEnd } from "../../../engine/base/bytes.ts";
 import { composeTimestamp, physicalOf } from "../../../engine/base/timestamp.ts";
 import { takeBackup } from "../../../engine/client/backup/backup.ts";
 import { type Chain, openChain } from "../../../engine/client/backup/chain.ts";
 import { DATA_FILE } from "../../../engine/client/backup/data-file.ts";
+import { keysLeftOut } from "../../../engine/client/backup/left-out.ts";
 import { MANIFEST, PLAN } from "../../../engine/client/backup/manifest.ts";
 import { timestampAbove } from "../../../engine/client/backup/pd-calls.ts";
-import { BackupError, type Run } from "../../../engine/client/backup/ports.ts";
+import { BackupError, type Directory, type Run } from "../../../engine/client/backup/ports.ts";
 import { restoreBackup } from "../../../engine/client/backup/restore.ts";
 import type { Ports } from "../../../engine/client/ports.ts";
+import { RawClient } from "../../../engine/client/raw-client.ts";
 import { pickNamed } from "../../base/decisions/choices.ts";
 import { below, pick, type Random } from "../../base/random.ts";
 import { RESTORED_PREFIX } from "../../checkers/backups.ts";
 import { serviceOf } from "../../kernel/request-path.ts";
-import type { Client } from "../../kernel/world.ts";
-import { asyncClient } from "../async-client.ts";
+import { asynchronous } from "../async-client.ts";
 import type { Counts, WorkloadDefinition } from "../definition.ts";
-import { PATIENCE } from "../library.ts";
+import { PATIENCE, TIMEOUT } from "../library.ts";
 import { crcDigest, valuesIn, Volume } from "./directory.ts";
 import { type Interruption, rethrowUnlessExplained, simulatedRun } from "./host.ts";
 import { keyspaceBackupClient } from "./keyspace-client.ts";
@@ -32,8 +33,7 @@ import {
   SHORT_TTL_SECONDS,
   transactionalPrefixes,
 } from "./operator.ts";
-import { rawRoundTrip } from "./raw.ts";
-import { SHARED_LOCATION, withStoreWrites } from "./store-writes.ts";
+import { SHARED_LOCATION, withStoreWrites } from "./store-files.ts";
 
 const THINK_US = 400_000;
 const KINDS = [
@@ -61,21 +61,18 @@ export const BACKUPS: WorkloadDefinition<Counts<"backups"> & BackupParams> = {
   },
 };
 
-function backupClient(scenario: BackupContext): Client {
-  const { world, node, name } = scenario;
-  return asyncClient(world, node, name, async (ports, operate) => {
-    const operator = new BackupOperator(scenario, ports);
-    let pending: { readonly kind: Kind; readonly task: Task } | undefined;
-    operator.afterFaults("a backup or restore", (random) => operator.finish(random, pending?.task));
-    await operate(THINK_US, async (random, number) => {
-      const resume = pending !== undefined;
-      pending ??= operator.begin(pickNamed<Kind>(random, "kind", KINDS), number, random);
-      const kind = `backup: ${pending.kind}${resume ? ", resumed" : ""}`;
-      if ((await operator.count(kind, pending.task(random, resume))) !== "unknown")
-        pending = undefined;
-    });
+const backupClient = asynchronous<BackupParams>(async (scenario, ports, operate) => {
+  const operator = new BackupOperator(scenario, ports);
+  let pending: { readonly kind: Kind; readonly task: Task } | undefined;
+  operator.afterFaults("a backup or restore", (random) => operator.finish(random, pending?.task));
+  await operate(THINK_US, async (random, number) => {
+    const resume = pending !== undefined;
+    pending ??= operator.begin(pickNamed<Kind>(random, "kind", KINDS), number, random);
+    const kind = `backup: ${pending.kind}${resume ? ", resumed" : ""}`;
+    if ((await operator.count(kind, pending.task(random, resume))) !== "unknown")
+      pending = undefined;
   });
-}
+});
 
 class BackupOperator extends Operator {
   readonly #volume = new Volume();
@@ -179,4 +176,45 @@ function truncateOne(files: Map<string, Uint8Array>, random: Random): void {
   if (candidates.length === 0) return;
   const [name, bytes] = pick(random, candidates);
   files.set(name, bytes.subarray(0, below(random, bytes.length + 1)));
+}
+
+const KEYS = 12;
+const COPY = Key("raw-restored/");
+
+/**
+ * Writes raw keys once, backs them up and restores them. Each call of the returned function
+ * continues the last one, and gives the difference between the copy and the original, if any.
+ */
+function rawRoundTrip(
+  directory: Directory,
+  checksLeftOut: boolean,
+): (run: Run) => Promise<string | undefined> {
+  const start = Key(`raw-backup/${directory.path}/`);
+  const range = { start, end: prefixEnd(start) };
+  const pairs = Array.from(
+    { length: KEYS },
+    (_, i) => [start + (10 + i), "v".repeat(20 * i)] as const,
+  );
+  let chain: Chain | undefined;
+  return async (run) => {
+    const client = new RawClient(run.connect("raw", undefined));
+
+    const flags = { resume: true, verify: false };
+    if (chain === undefined) await client.batchPut(pairs, TIMEOUT);
+    chain ??= await takeBackup(run, { directory, mode: "raw", range, bases: [], ...flags });
+    if (checksLeftOut) {
+      const leftOut = await keysLeftOut(run, { ...chain[0], mode: "transactional" });
+      if (!leftOut.some((text) => text.startsWith("raw keys")))
+        return `a transactional backup of ${start} would not mention its raw keys`;
+    }
+    await restoreBackup(run, { chain, addPrefix: COPY, ...flags });
+    const found: string[] = [];
+    for await (const { key, value } of client.scan({ prefix: COPY + start, ...TIMEOUT })) {
+      found.push(keyFromBytes(key.subarray(COPY.length)), keyFromBytes(value));
+    }
+    const isEqual = found.join() === pairs.flat().join();
+    return isEqual
+      ? undefined
+      : `the restore of raw backup ${directory.path} holds ${found.join()}`;
+  };
 }

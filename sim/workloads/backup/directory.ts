@@ -6,6 +6,7 @@ import { writeU32 } from "../../../engine/base/big-endian.ts";
 import { crc32 } from "../../../engine/base/checksum.ts";
 import { type Digest, DIGEST_BYTES, type Directory } from "../../../engine/client/backup/ports.ts";
 import { joined } from "../../../engine/storage/backup-file/format.ts";
+import { ensure } from "../../base/collections.ts";
 import { unlessExpired } from "../../checkers/expiry.ts";
 
 /** Stands in for SHA-256, which needs the host. */
@@ -23,9 +24,7 @@ export class Volume {
   readonly #directories = new Map<string, Map<string, Uint8Array>>();
 
   files(path: string): Map<string, Uint8Array> {
-    const files = this.#directories.get(path) ?? new Map<string, Uint8Array>();
-    this.#directories.set(path, files);
-    return files;
+    return ensure(this.#directories, path, () => new Map());
   }
 
   directory(path: string): Directory {

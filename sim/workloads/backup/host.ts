@@ -11,9 +11,9 @@ import { PATIENCE } from "../library.ts";
 import { asRelease, oldestRelease } from "../old-releases.ts";
 import { withRefusals } from "../refused-calls.ts";
 import { crcDigest, type Volume } from "./directory.ts";
-import { locate, noteDataFile, withStoreReads } from "./store-reads.ts";
 import { endpointsOf } from "../../kernel/endpoints.ts";
 import { clientState } from "../../cluster/client-state.ts";
+import { locate, noteDataFile, withStoreReads } from "./store-files.ts";
 
 const INTERRUPTIONS = ["none", "none", "none", "signal", "kill", "full disk"] as const;
 

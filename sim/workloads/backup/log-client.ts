@@ -19,8 +19,7 @@ import { RESTORED_PREFIX } from "../../checkers/backups.ts";
 import { LogBackupSteps } from "../../checkers/client/log-backup-steps.ts";
 import { countOutcome } from "../../checkers/history.ts";
 import { clientState } from "../../cluster/client-state.ts";
-import type { Client } from "../../kernel/world.ts";
-import { asyncClient } from "../async-client.ts";
+import { asynchronous } from "../async-client.ts";
 import type { Counts, WorkloadDefinition } from "../definition.ts";
 import { crcDigest, valuesIn, Volume } from "./directory.ts";
 import { type Interruption, rethrowUnlessExplained, simulatedRun } from "./host.ts";
@@ -50,22 +49,19 @@ export const LOG_BACKUPS: WorkloadDefinition<Counts<"logBackups"> & BackupParams
   features: { "log backup": { enable: { logBackups: 1 }, happened: /^log backup: point/ } },
 };
 
-function logBackupClient(scenario: BackupContext): Client {
-  const { world, node, name } = scenario;
-  return asyncClient(world, node, name, async (ports, operate) => {
-    let backup: FollowedBackup | undefined;
-    new Operator(scenario, ports).afterFaults("the log backup", async (random) => {
-      await backup?.catchUp(random).catch(rethrowUnlessExplained);
-      if (backup?.hasOwnKeys === true) return;
-      const fresh = new FollowedBackup(scenario, ports, "final", random);
-      await fresh.catchUp(random).catch(rethrowUnlessExplained);
-    });
-    await operate(THINK_US, async (random, number) => {
-      backup ??= new FollowedBackup(scenario, ports, number, random);
-      if (!(await backup.followAndCheck(random, number))) backup = undefined;
-    });
+const logBackupClient = asynchronous<BackupParams>(async (scenario, ports, operate) => {
+  let backup: FollowedBackup | undefined;
+  new Operator(scenario, ports).afterFaults("the log backup", async (random) => {
+    await backup?.catchUp(random).catch(rethrowUnlessExplained);
+    if (backup?.hasOwnKeys === true) return;
+    const fresh = new FollowedBackup(scenario, ports, "final", random);
+    await fresh.catchUp(random).catch(rethrowUnlessExplained);
   });
-}
+  await operate(THINK_US, async (random, number) => {
+    backup ??= new FollowedBackup(scenario, ports, number, random);
+    if (!(await backup.followAndCheck(random, number))) backup = undefined;
+  });
+});
 
 class FollowedBackup extends Operator {
   readonly #observed: Ports;

@@ -22,11 +22,10 @@ import { below, MEDIAN, pick, type Random } from "../../base/random.ts";
 import { COPY_PREFIX, COPY_PREFIX_BYTES } from "../../checkers/backups.ts";
 import { countOutcome } from "../../checkers/history.ts";
 import { clientState } from "../../cluster/client-state.ts";
-import type { World } from "../../kernel/world.ts";
 import { asynchronous } from "../async-client.ts";
 import { Operator } from "../backup/operator.ts";
-import type { Counts, WorkloadDefinition } from "../definition.ts";
-import { holdGc } from "../gc-hold.ts";
+import { holdGc } from "../calls.ts";
+import type { ClientContext, Counts, WorkloadDefinition } from "../definition.ts";
 import { PATIENCE, type ReadParams } from "../library.ts";
 import { applyFiles, backUp } from "./backup.ts";
 import { type Restore, Restorer, storageAt } from "./restore.ts";
@@ -56,8 +55,9 @@ type Params = Counts<"brUsers" | "bank" | "deleters" | "collectors"> & ReadParam
 
 export const BR: WorkloadDefinition<Params> = {
   count: ({ brUsers = 0 }) => brUsers,
-  client: asynchronous(async ({ world, node, name, workload }, ports, operate) => {
-    const operator = new BrOperator(world, node, name, ports, workload);
+  client: asynchronous(async (context, ports, operate) => {
+    const { world, name } = context;
+    const operator = new BrOperator(context, ports);
     operator.afterFaults("a restore of BR", (random) => operator.finish(random));
     await operate(THINK_US, async (random, number) => {
       const kind = operator.choose(pickNamed<(typeof KINDS)[number][1]>(random, "kind", KINDS));
@@ -81,7 +81,7 @@ class BrOperator extends Operator {
   #target = Key("");
   #isFinal = false;
 
-  constructor(world: World, node: number, name: string, ports: Ports, workload: Params) {
+  constructor({ world, node, name, workload }: ClientContext<Params>, ports: Ports) {
     super({ world, name }, ports);
     const random = seededDraws(world.decisions, `client/${name}/br`);
     const sizes = { fileBytes: pick(random, [300, 3000]), pageBytes: pick(random, [200, 4000]) };

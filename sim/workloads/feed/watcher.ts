@@ -14,13 +14,12 @@ import { seededDraws } from "../../base/decisions/decisions.ts";
 import type { World } from "../../kernel/world.ts";
 import { between, chance, pick, type Random } from "../../base/random.ts";
 import { countOutcome } from "../../checkers/history.ts";
-import { failureOf, type Library, PATIENCE } from "../library.ts";
+import { failureOf, type Library, TIMEOUT } from "../library.ts";
 import { DELETED_PREFIX, WRITTEN_PREFIX } from "./writer.ts";
 import { watchedKeyspace } from "../../cluster/keyspaces.ts";
 import { clientState } from "../../cluster/client-state.ts";
 import type { WatchSteps } from "../../checkers/client/watch-steps.ts";
 
-const TIMEOUT = { timeoutMs: PATIENCE.timeoutMs };
 const prefixRange = (prefix: string): KeyRange => ({
   start: Key(prefix),
   end: prefixEnd(Key(prefix)),

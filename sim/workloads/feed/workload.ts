@@ -1,8 +1,9 @@
 /** The change feed's workload: its clients, and what must hold once the faults have ended. */
 import { allows } from "../../../engine/base/features.ts";
-import type { Ports, Transport } from "../../../engine/client/ports.ts";
+import type { Ports } from "../../../engine/client/ports.ts";
 import { feedViolated } from "../../checkers/feed.ts";
 import { seededDraws } from "../../base/decisions/decisions.ts";
+import { withPdListener } from "../../checkers/safe-points.ts";
 import { pollUntil } from "../../kernel/loop.ts";
 import { converge } from "../../liveness/phase.ts";
 import type { Client, World } from "../../kernel/world.ts";
@@ -38,13 +39,7 @@ function watchingClient({ world, node, name, index, workload }: ClientContext<Pa
   );
   watchersOf(world).push(...own);
   const live = async (ports: Ports): Promise<void> => {
-    const checked: Transport = {
-      ...ports.transport,
-      pd(endpoint, call, options) {
-        steps.onPdCall(call);
-        return ports.transport.pd(endpoint, call, options);
-      },
-    };
+    const checked = withPdListener(ports, (call) => steps.onPdCall(call)).transport;
     const keyspace = watchedKeyspace(world);
     const transport = hasGrants ? withGrants(checked, GRANTED_PREFIXES, keyspace.id) : checked;
     const library = libraryOf(
@@ -97,10 +92,7 @@ function canAdvance(world: World): boolean {
 /** One more client writes for the watchers. */
 export const CHANGE_FEED: WorkloadDefinition<Params> = {
   count: ({ watchers }) => (watchers === undefined ? 0 : watchers + 1),
-  client: (context) =>
-    context.index === 0
-      ? feedWriter(context.world, context.node, context.name)
-      : watchingClient(context),
+  client: (context) => (context.index === 0 ? feedWriter(context) : watchingClient(context)),
   afterRecovery: finish,
   features: { "change feed": { enable: { watchers: 2 }, happened: "change feed" } },
 };

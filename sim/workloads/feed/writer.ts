@@ -5,13 +5,13 @@
 import { Key, keyAfter, keyToBytes } from "../../../engine/base/bytes.ts";
 import * as kv from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { watchedKeyspace } from "../../cluster/keyspaces.ts";
-import type { Client, World } from "../../kernel/world.ts";
+import type { Client } from "../../kernel/world.ts";
 import { below, chance, pick, type Random } from "../../base/random.ts";
-import { asyncClient } from "../async-client.ts";
+import { asynchronous } from "../async-client.ts";
 import { FEED_PREFIX } from "../../checkers/feed.ts";
-import { countOutcome } from "../../checkers/history.ts";
-import { send } from "../calls.ts";
-import { failureOf, type Library, libraryOf, mixOf, modeOf, PATIENCE } from "../library.ts";
+import { attempt, send } from "../calls.ts";
+import type { ClientContext } from "../definition.ts";
+import { type Library, libraryOf, mixOf, modeOf, TIMEOUT } from "../library.ts";
 
 export const WRITTEN_PREFIX: string = `${FEED_PREFIX}/`;
 /** Only abandoned locks lie here, so that a range deletion removes no acknowledged write. */
@@ -25,21 +25,19 @@ const THINK_US = 120_000;
  */
 const ONE_STORE_THINK_US = 2_000_000;
 const LOCK_TTL_MS = 500;
-const TIMEOUT = { timeoutMs: PATIENCE.timeoutMs };
 
 type Operation = (library: Library, random: Random, tag: string) => Promise<void>;
 
-export function feedWriter(world: World, node: number, name: string): Client {
-  return asyncClient(world, node, name, async (ports, operate) => {
+export const feedWriter: (context: ClientContext) => Client = asynchronous(
+  async ({ world, name }, ports, operate) => {
     const library = libraryOf(world, ports, watchedKeyspace(world).name);
     const thinkUs = world.stores.length === 1 ? ONE_STORE_THINK_US : THINK_US;
     await operate(thinkUs, async (random, number) => {
       const [kind, run] = pick(random, number % 8 === 7 ? RARE : USUAL);
-      const failure = await failureOf(run(library, random, `${number}`));
-      countOutcome(world, name, `feed: ${kind}`, failure === undefined ? "ok" : "unknown");
+      await attempt({ world, name }, `feed: ${kind}`, run(library, random, `${number}`), "unknown");
     });
-  });
-}
+  },
+);
 
 const keyOf = (random: Random): Key => Key(`${WRITTEN_PREFIX}${below(random, KEYS)}`);
 const longValue = (tag: string): Uint8Array => keyToBytes(Key(tag.padEnd(300, ".")));

@@ -1,5 +1,5 @@
 /** The operations of the only client of a keyspace. Each may reject with a `ClientError`. */
-import type { Key } from "../../../engine/base/bytes.ts";
+import { inRange, Key, keyFromBytes, keyToBytes } from "../../../engine/base/bytes.ts";
 import type { Timestamp } from "../../../engine/base/timestamp.ts";
 import { Backoff } from "../../../engine/client/backoff.ts";
 import type { KeyValue } from "../../../engine/client/bytes.ts";
@@ -8,15 +8,15 @@ import { ClientError } from "../../../engine/client/errors.ts";
 import type { Ports } from "../../../engine/client/ports.ts";
 import { RawClient } from "../../../engine/client/raw-client.ts";
 import { TxnClient } from "../../../engine/client/txn-client.ts";
+import type { PluginCall } from "../../../engine/plugin/types.ts";
 import { GetGCStateRequest } from "../../../engine/protocol/gen/pdpb.ts";
 import { chance, pick, type Random } from "../../base/random.ts";
 import { type KeyspaceChecker, VERSIONED_KEYS } from "../../checkers/keyspaces.ts";
+import type { Plugins } from "../../kernel/machines/plugins.ts";
 import type { World } from "../../kernel/world.ts";
 import { askPd, backoffOf, rawClusterOf, send, splitAt } from "../calls.ts";
-import { failureOf, libraryOf, PATIENCE, readerOf } from "../library.ts";
-import { putAndList } from "./plugin.ts";
+import { failureOf, libraryOf, PATIENCE, readerOf, TIMEOUT } from "../library.ts";
 
-const TIMEOUT = { timeoutMs: PATIENCE.timeoutMs };
 const HALF = 500_000;
 const BARRIER_TTL_SECONDS = 86_400n;
 
@@ -166,4 +166,34 @@ async function scanAll(
   for await (const pair of source.scan({ ...TIMEOUT, reverse, pageSize: pick(random, [3, 256]) }))
     pairs.push(pair);
   return reverse ? pairs.reverse() : pairs;
+}
+
+type Pair = readonly [key: Key, value: Key];
+
+/** A coprocessor plugin that writes one pair and then lists all that it can see. */
+export const TENANT_PLUGINS: Plugins = new Map([
+  ["put-and-list", { version: "1.0.0", satisfies: () => true, run }],
+]);
+
+async function run({ ranges, data, storage }: PluginCall): Promise<string> {
+  const [key, value] = JSON.parse(keyFromBytes(data)) as Pair;
+  if (inRange(key, keyFromBytes(ranges[0]!.start), keyFromBytes(ranges[0]!.end)))
+    await storage.put(key, keyToBytes(value));
+  const pairs: Pair[] = [];
+  for await (const pair of storage.scan())
+    pairs.push([keyFromBytes(pair.key), keyFromBytes(pair.value)]);
+  return JSON.stringify(pairs);
+}
+
+/** Calls the plugin on the whole keyspace of `raw`. */
+async function putAndList(raw: RawClient, key: string, value: Uint8Array): Promise<KeyValue[]> {
+  const request: Pair = [Key(key), keyFromBytes(value)];
+  const options = { data: JSON.stringify(request), timeoutMs: PATIENCE.timeoutMs };
+  const pairs: Pair[] = [];
+  for await (const { data } of raw.coprocessor("put-and-list", options))
+    pairs.push(...(JSON.parse(keyFromBytes(data)) as Pair[]));
+  return pairs.map((pair) => ({
+    key: keyToBytes(pair[0]).slice(),
+    value: keyToBytes(pair[1]).slice(),
+  }));
 }

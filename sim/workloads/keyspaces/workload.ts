@@ -31,8 +31,7 @@ import { askPd, attempt, send } from "../calls.ts";
 import type { ClientContext, WorkloadDefinition } from "../definition.ts";
 import { clearLocks, untilItSucceeds, untilItWorks } from "../leftovers.ts";
 import { libraryOf } from "../library.ts";
-import { TENANT_PLUGINS } from "./plugin.ts";
-import { Tenant } from "./tenant.ts";
+import { Tenant, TENANT_PLUGINS } from "./tenant.ts";
 
 const PRE_ALLOCATED = "three";
 export const KEYSPACES: readonly string[] = [DEFAULT_KEYSPACE, ...CREATED_KEYSPACES, PRE_ALLOCATED];

@@ -9,7 +9,7 @@ import { linearize } from "../../checkers/protocol/search.ts";
 import { readClock } from "../../clock/clock.ts";
 import { below, pickWeighted, shuffled } from "../../base/random.ts";
 import { joinAll } from "./round.ts";
-import type { StoreRound } from "./store-round.ts";
+import type { Bounds, Fields, StoreMethod, StoreRound } from "./store-round.ts";
 
 const REQUESTS_PER_CALLER = 25;
 
@@ -33,7 +33,7 @@ export async function rawRound(round: StoreRound): Promise<void> {
 }
 
 /** A range within the region, as clients cut it. */
-function rangeIn(round: StoreRound, region: KeyRange, key: Key): { startKey: Key; endKey: Key } {
+function rangeIn(round: StoreRound, region: KeyRange, key: Key): Bounds {
   const { startKey, endKey } = round.range();
   const cut = within({ start: startKey, end: endKey }, region);
   return isEmptyRange(cut)
@@ -95,13 +95,7 @@ function readRaw(round: StoreRound, cf: string): Promise<unknown> {
   const options = { ...REPEATABLE, readFrom };
   const limit = round.oneOf([0, 1, 2, 4, 100]);
   const scan = { cf, limit, eachLimit: limit, reverse: round.oneIn(2), keyOnly: round.oneIn(4) };
-  const directed = ({
-    startKey,
-    endKey,
-  }: {
-    startKey: Key;
-    endKey: Key;
-  }): { startKey: Key; endKey: Key } =>
+  const directed = ({ startKey, endKey }: Bounds): Bounds =>
     scan.reverse ? { startKey: endKey, endKey: startKey } : { startKey, endKey };
   const first = directed(round.range());
   const ranges = [
@@ -109,24 +103,21 @@ function readRaw(round: StoreRound, cf: string): Promise<unknown> {
     directed(round.range()),
   ];
   const page = { pageBytes: round.oneOf([0, 0, 1]), withExpiry: round.oneIn(2) };
+  const read = <M extends StoreMethod>(
+    method: M,
+    fieldsOf: (region: KeyRange) => Fields<M>,
+  ): Promise<unknown> =>
+    round.sendByRegion([key], method, (_, region) => fieldsOf(region), options);
   return round.oneOf<() => Promise<unknown>>([
-    () => round.sendByRegion([key], "RawGet", () => ({ cf, key }), options),
-    () => round.sendByRegion([key], "RawGetKeyTTL", () => ({ cf, key }), options),
+    () => read("RawGet", () => ({ cf, key })),
+    () => read("RawGetKeyTTL", () => ({ cf, key })),
+    () => {
+      const some = shuffled(round.random, round.someOf(round.keys));
+      return round.sendByRegion(some, "RawBatchGet", (keys) => ({ cf, keys }), options);
+    },
     () =>
-      round.sendByRegion(
-        shuffled(round.random, round.someOf(round.keys)),
-        "RawBatchGet",
-        (keys) => ({ cf, keys }),
-        options,
-      ),
-    () =>
-      round.sendByRegion(
-        [key],
-        "RawScan",
-        (_, region) => ({ ...scan, ...page, ...directed(rangeIn(round, region, key)) }),
-        options,
-      ),
-    () => round.sendByRegion([key], "RawBatchScan", () => ({ ...scan, ranges }), options),
+      read("RawScan", (region) => ({ ...scan, ...page, ...directed(rangeIn(round, region, key)) })),
+    () => read("RawBatchScan", () => ({ ...scan, ranges })),
     () => round.send(key, "RawChecksum", { ranges: [round.range(), round.range()] }),
   ])();
 }

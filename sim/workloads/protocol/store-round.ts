@@ -19,6 +19,8 @@ export type StoreMethod = TikvCall["method"];
 
 type StoreResponse<M extends StoreMethod> = TikvUnaryMethods[M]["response"];
 
+export type Bounds = Readonly<Record<"startKey" | "endKey", Key>>;
+
 /** Some fields of a request and of its context. */
 export type Fields<M extends StoreMethod> = Partial<
   Omit<TikvUnaryMethods[M]["request"], "context">
@@ -56,7 +58,7 @@ export class StoreRound extends Round {
   }
 
   /** Its bounds are mostly keys of the round. */
-  range(): { startKey: Key; endKey: Key } {
+  range(): Bounds {
     const bounds = [this.prefix, ...this.keys, prefixEnd(this.prefix)];
     const [startKey, endKey] = this.oneIn(3)
       ? [bounds[0], bounds.at(-1)]

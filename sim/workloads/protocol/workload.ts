@@ -6,9 +6,8 @@ import { violated } from "../../checkers/verdict.ts";
 import { pickNamed } from "../../base/decisions/choices.ts";
 import { seededDraws } from "../../base/decisions/decisions.ts";
 import type { Client } from "../../kernel/world.ts";
-import { AUDITOR } from "../../kernel/names.ts";
 import type { Random } from "../../base/random.ts";
-import { asyncClient } from "../async-client.ts";
+import { asyncAudit, asyncClient } from "../async-client.ts";
 import { countOutcome } from "../../checkers/history.ts";
 import { clearLocks, untilItSucceeds } from "../leftovers.ts";
 import { failureOf } from "../library.ts";
@@ -25,14 +24,13 @@ import { manyKeysRound, manyVersionsRound } from "./txn/bulk.ts";
 import { contentionRound } from "./txn/contention.ts";
 import { featureRound } from "./txn/features.ts";
 import { importServiceRound } from "./txn/import-service.ts";
-import { handoverRound } from "./txn/leaders.ts";
+import { cleanStopRound, handoverRound } from "./txn/leaders.ts";
 import { deadlineRound, limitsRound, memoryLockRound } from "./txn/limits.ts";
 import { deadlockRound, lockWaitRound } from "./txn/lock-waits.ts";
 import { destroyedRangeRound } from "./txn/maintenance.ts";
 import { malformedRecordRound, rejectionRound } from "./txn/rejections.ts";
 import { safeTsRound } from "./txn/safe-ts.ts";
 import { TxnRound } from "./txn/txn-round.ts";
-import { cleanStopRound } from "./txn/clean-stop.ts";
 import type { Audit } from "../../liveness/phase.ts";
 import { useKeyspaces } from "../../cluster/keyspaces.ts";
 import type { ClientContext, WorkloadDefinition } from "../definition.ts";
@@ -121,21 +119,17 @@ function protocolClient(scenario: ClientContext<ProtocolParams>): Client {
       if (failure === undefined) return;
       connection.hasLeftovers = true;
       if (!connection.isCalm || connection.throttled > throttled) return;
-      violated(
-        world,
-        "protocol",
-        `a round of ${drawn.name} failed without faults: ${failure.message}`,
-        { nodes: [name] },
-      );
+      const text = `a round of ${drawn.name} failed without faults: ${failure.message}`;
+      violated(world, "protocol", text, { nodes: [name] });
     });
   });
 }
 
 /** After the faults a whole round must succeed, and all locks must be resolvable. */
 function protocolAudit(scenario: ClientContext<ProtocolParams>): Audit {
-  const { world, node } = scenario;
-  const client = asyncClient(world, node, AUDITOR, async (ports) => {
-    const connection = new Connection(world, scenario, { node, name: AUDITOR }, ports);
+  const { world } = scenario;
+  return asyncAudit(scenario, "starts", async (ports, audit) => {
+    const connection = new Connection(world, scenario, scenario, ports);
     const random = seededDraws(world.decisions, "auditor");
     const [, first] = ROUNDS[scenario.workload.protocol!][0]!;
     let number = AUDIT_ROUND;
@@ -144,8 +138,5 @@ function protocolAudit(scenario: ClientContext<ProtocolParams>): Audit {
     await untilItSucceeds(ports, () => first.run(connection, random, number++));
     if (first === CONTENTION || first === FEATURES)
       await clearLocks(world, ports, connection.cluster, audit);
-    audit.done = true;
   });
-  const audit: Audit = { client, doing: "starts", done: false, seen: new Map() };
-  return audit;
 }

@@ -2,19 +2,19 @@
 import { type Key, keyFromBytes, keyToBytes } from "../../../engine/base/bytes.ts";
 import type { Timestamp } from "../../../engine/base/timestamp.ts";
 import type { Transaction } from "../../../engine/client/transaction.ts";
+import { attempt } from "../calls.ts";
+import { transactionalSplitter } from "../splitter.ts";
 import { checkPages } from "../table/checks.ts";
 import { seededDraws } from "../../base/decisions/decisions.ts";
 import type { Client } from "../../kernel/world.ts";
 import { below, between, chance, pick, type Random, sample } from "../../base/random.ts";
 import { asyncClient } from "../async-client.ts";
-import { countOutcome } from "../../checkers/history.ts";
-import { failureOf, libraryOf, mixOf, modeOf, PATIENCE, readerOf } from "../library.ts";
+import { libraryOf, mixOf, modeOf, PATIENCE, readerOf } from "../library.ts";
 import { fetchPages } from "../table/run-query.ts";
 import { drawTypedQuery } from "./queries.ts";
 import { IDS, type StoredPair, TypedTable } from "./schema.ts";
 import type { ClientContext, Counts, WorkloadDefinition } from "../definition.ts";
 import { perRun } from "../../kernel/run-state.ts";
-import { transactionalSplitter } from "../transactional-splitter.ts";
 
 /** They share one timestamp and one scan. */
 const QUERIES_PER_READ = 4;
@@ -31,10 +31,10 @@ const tableOf = perRun((world) => new TypedTable(seededDraws(world.decisions, "t
 export const TABLES: WorkloadDefinition<Counts<"tableUsers" | "splits">> = {
   count: ({ tableUsers }) => (tableUsers === undefined ? 0 : tableUsers + 1),
   client(context) {
-    const { world, node, name, index, workload } = context;
+    const { world, index, workload } = context;
     const table = tableOf(world);
     if (index !== workload.tableUsers) return typedTableClient(context, table);
-    return transactionalSplitter(world, node, name, workload.splits ?? 0, (random) =>
+    return transactionalSplitter(context, workload.splits ?? 0, (random) =>
       typedTableBorder(table, random),
     );
   },
@@ -78,10 +78,9 @@ function typedTableClient(
     await operate(thinkUs, async (random) => {
       const writes = chance(random, 400_000) || !hasWritten;
       const count = hasWritten ? between(random, 1, 3) : IDS / 2;
-      const failure = await failureOf(writes ? write(random, count) : read(random));
-      hasWritten ||= failure === undefined;
       const kind = writes ? "change typed rows" : "typed queries";
-      countOutcome(world, name, kind, failure === undefined ? "ok" : "unknown");
+      const work = writes ? write(random, count) : read(random);
+      if ((await attempt({ world, name }, kind, work, "unknown")) === "ok") hasWritten = true;
     });
   });
 }

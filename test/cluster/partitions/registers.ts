@@ -4,9 +4,14 @@
  */
 import type { Key } from "../../../engine/base/bytes.ts";
 import type { RawClient } from "../../../runtime/client/index.ts";
-import { explain } from "../../../sim/checkers/histories.ts";
 import { checkKey } from "../../../sim/checkers/linearizability.ts";
-import { emptyHistory, freshValue, invoke, type Record } from "../../../sim/checkers/history.ts";
+import {
+  emptyHistory,
+  explain,
+  freshValue,
+  invoke,
+  type Record,
+} from "../../../sim/checkers/history.ts";
 import { FINAL_TIMEOUT, nowUs, outcomeOf, textOf, TIMEOUT } from "./workload.ts";
 
 export const REGISTER_PREFIXES: readonly string[] = ["r0/", "r1/"];

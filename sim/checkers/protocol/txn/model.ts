@@ -9,7 +9,6 @@ import type {
   GetRequest,
   PrewriteResponse,
   ResolveLockResponse,
-  ScanResponse,
 } from "../../../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../../../engine/protocol/services.ts";
 import { linearize } from "../search.ts";
@@ -152,60 +151,47 @@ export function execute(
 ): unknown {
   if (keys.some((key) => !inRange(key, bounds.start, bounds.end)))
     return { regionError: { keyNotInRegion: {} } };
-  const { method, request } = call;
-  switch (method) {
-    case "KvGet":
-      return modelGet(table, request);
-    case "KvBatchGet":
-      return modelBatchGet(table, request);
-    case "KvScan":
-      return modelScan(table, request, keys, response as ScanResponse);
-    case "KvBufferBatchGet":
-      return modelBufferGet(table, request);
-    case "KvScanLock":
-      return modelScanLock(table, request, keys);
-    case "MvccGetByKey":
-      return { info: expectedRecords(table.row(request.key)) };
-    case "MvccGetByStartTs": {
-      const key = keys.find((one) =>
-        table.row(one).writes.some(({ startTs }) => startTs === request.startTs),
-      );
-      return key === undefined ? { info: {} } : { key, info: expectedRecords(table.row(key)) };
-    }
-    case "KvPrewrite":
-      return modelPrewrite(table, request, maxTs);
-    case "KvFlush":
-      return modelFlush(table, request);
-    case "KvPessimisticLock":
-      return modelLock(table, request);
-    case "KVPessimisticRollback":
-      return modelUnlock(table, request, keys);
-    case "KvCommit":
-      return modelCommit(table, request);
-    case "KvBatchRollback":
-      return modelRollback(table, request);
-    case "KvResolveLock":
-      return modelResolve(table, request, keys);
-    case "KvCleanup":
-      return modelCleanup(table, request);
-    case "KvCheckTxnStatus":
-      return modelStatus(table, request);
-    case "KvCheckSecondaryLocks":
-      return modelSecondaries(table, request);
-    case "KvTxnHeartBeat":
-      return modelHeartbeat(table, request);
-    case "KvPrepareFlashbackToVersion":
-      return modelPrepareFlashback(table, request, keys);
-    case "KvFlashbackToVersion":
-      return modelFlashback(table, request, keys);
-    case "KvImport":
-      return modelIngest(table, request);
-    case "KvDeleteRange":
-      return request.notifyOnly ? {} : modelDeleteRange(table, keys);
-    case "UnsafeDestroyRange":
-      for (const key of keys) table.update(key, EMPTY_ROW);
-      return {};
-    default:
-      return fail(`the transactional model has no ${method}`);
-  }
+  if (call.method === "KvPrewrite") return modelPrewrite(table, call.request, maxTs);
+  const model = MODELS[call.method] ?? fail(`the transactional model has no ${call.method}`);
+  return model(table, call.request as never, keys, response as never);
 }
+
+type ModelOf<Request> = (
+  table: Table,
+  request: Request,
+  keys: readonly Key[],
+  response: never,
+) => unknown;
+
+const MODELS: { readonly [Call in TikvCall as Call["method"]]?: ModelOf<Call["request"]> } = {
+  KvGet: modelGet,
+  KvBatchGet: modelBatchGet,
+  KvScan: modelScan,
+  KvBufferBatchGet: modelBufferGet,
+  KvScanLock: modelScanLock,
+  MvccGetByKey: (table, { key }) => ({ info: expectedRecords(table.row(key)) }),
+  MvccGetByStartTs(table, { startTs }, keys) {
+    const key = keys.find((one) =>
+      table.row(one).writes.some((write) => write.startTs === startTs),
+    );
+    return key === undefined ? { info: {} } : { key, info: expectedRecords(table.row(key)) };
+  },
+  KvFlush: modelFlush,
+  KvPessimisticLock: (table, request) => modelLock(table, request),
+  KVPessimisticRollback: modelUnlock,
+  KvCommit: modelCommit,
+  KvBatchRollback: modelRollback,
+  KvResolveLock: modelResolve,
+  KvCleanup: modelCleanup,
+  KvCheckTxnStatus: modelStatus,
+  KvCheckSecondaryLocks: modelSecondaries,
+  KvTxnHeartBeat: modelHeartbeat,
+  KvPrepareFlashbackToVersion: modelPrepareFlashback,
+  KvFlashbackToVersion: modelFlashback,
+  KvImport: modelIngest,
+  KvDeleteRange: (table, { notifyOnly }, keys) => (notifyOnly ? {} : modelDeleteRange(table, keys)),
+  UnsafeDestroyRange(table, _, keys) {
+    for (const key of keys) table.update(key, EMPTY_ROW);
+    return {};
+  },
+};

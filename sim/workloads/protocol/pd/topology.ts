@@ -7,12 +7,11 @@ import { composeTimestamp } from "../../../../engine/base/timestamp.ts";
 import type { Region } from "../../../../engine/protocol/gen/metapb.ts";
 import { RequestHeader, ServiceMode } from "../../../../engine/protocol/gen/pdpb.ts";
 import { FAILED_PRECONDITION } from "../../../../engine/protocol/status.ts";
-import { matches } from "../../../checkers/protocol/match.ts";
+import { ANY, type Expected, matches } from "../../../checkers/protocol/match.ts";
 import { BAD_ARGUMENT, PD_OK, pdError } from "../../../checkers/protocol/pd/gc-model.ts";
 import { below, sample } from "../../../base/random.ts";
-import type { PdRound } from "../pd-round.ts";
+import type { PdMethod, PdRound } from "../pd-round.ts";
 import type { Round } from "../round.ts";
-import { ANY } from "../../../checkers/protocol/match.ts";
 
 const BORDERS: readonly Key[] = ["b", "d", "f", "h"].map((key) => encodeMemcomparable(Key(key)));
 const PROBES: readonly Key[] = [EMPTY_KEY, ...BORDERS.flatMap((key) => [key, keyAfter(key)])];
@@ -95,22 +94,13 @@ async function lookUp(
     limit,
     containAllKeyRange: round.oneIn(2),
   });
+  const holder = await round.ask("GetRegion", { regionKey });
+  const previous = await round.ask("GetPrevRegion", { regionKey });
+  const byId = await round.ask("GetRegionByID", { regionId });
   return [
-    [
-      { GetRegion: regionKey },
-      idOf((await round.ask("GetRegion", { regionKey })).region),
-      regionId,
-    ],
-    [
-      { GetPrevRegion: regionKey },
-      idOf((await round.ask("GetPrevRegion", { regionKey })).region),
-      previousId,
-    ],
-    [
-      { GetRegionByID: regionId },
-      (await round.ask("GetRegionByID", { regionId })).region?.startKey,
-      regions[at]!.startKey,
-    ],
+    [{ GetRegion: regionKey }, idOf(holder.region), regionId],
+    [{ GetPrevRegion: regionKey }, idOf(previous.region), previousId],
+    [{ GetRegionByID: regionId }, byId.region?.startKey, regions[at]!.startKey],
     [
       { QueryRegion: regionKey },
       [query.keyIdMap, query.prevKeyIdMap, query.regionsById.size],
@@ -156,22 +146,16 @@ async function reportAsStore(round: PdRound, regions: readonly Region[]): Promis
 export async function clusterInfoRound(round: PdRound): Promise<void> {
   const { world } = round;
   const { placement } = round.connection.cluster;
-  await round.expectAnswer(
-    "GetClusterInfo",
-    {},
-    { ...PD_OK, serviceModes: [ServiceMode.PD_SVC_MODE] },
-  );
-  await round.expectAnswer(
-    "IsBootstrapped",
-    {},
-    { ...PD_OK, bootstrapped: true, featureLevel: ANY },
-  );
-  await round.expectAnswer("IsSnapshotRecovering", {}, PD_OK);
+  const expectFact = (method: PdMethod, fact: Expected): Promise<void> =>
+    round.expectAnswer(method, {}, { ...PD_OK, ...fact });
+  await expectFact("GetClusterInfo", { serviceModes: [ServiceMode.PD_SVC_MODE] });
+  await expectFact("IsBootstrapped", { bootstrapped: true, featureLevel: ANY });
+  await expectFact("IsSnapshotRecovering", {});
   const cluster = {
     id: await placement.clusterId(round.backoff()),
     maxPeerCount: world.knobs.replicas,
   };
-  await round.expectAnswer("GetClusterConfig", {}, { ...PD_OK, cluster });
+  await expectFact("GetClusterConfig", { cluster });
   await round.expectAnswer("PutClusterConfig", { cluster }, PD_OK);
   await round.expectAnswer(
     "GetStore",

@@ -16,10 +16,8 @@ export async function manyKeysRound(round: TxnRound): Promise<void> {
   const keys = Array.from({ length: count }, (_, i) => Key(`${round.prefix}${100 + i}`));
   const edges = [keys[0]!, round.oneOf(keys), keys.at(-1)!];
   round.keys = keys;
-  readWorkChecker(round.world).bulkWriteKeys = Math.max(
-    readWorkChecker(round.world).bulkWriteKeys,
-    count,
-  );
+  const work = readWorkChecker(round.world);
+  work.bulkWriteKeys = Math.max(work.bulkWriteKeys, count);
   // One version at an end of the range must defeat the shortcut for empty ranges.
   await endPlain(round, await prewritePlain(round, [round.oneOf(edges)], () => Op.Put), true);
   await endPlain(

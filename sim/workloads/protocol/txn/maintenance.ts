@@ -12,7 +12,7 @@ import { pickWeighted, shuffled } from "../../../base/random.ts";
 import { untilItSucceeds } from "../../leftovers.ts";
 import { storeCall } from "../store-round.ts";
 import { moveLeader, peersOf, useZones } from "./leaders.ts";
-import { endPlain, lockPlain, prewritePlain } from "./plain.ts";
+import { endPlain, heartbeatPlain, lockPlain, prewritePlain } from "./plain.ts";
 import { readSnapshot } from "./readers.ts";
 import { settleAll } from "./resolver.ts";
 import type { TxnRound } from "./txn-round.ts";
@@ -70,7 +70,7 @@ async function leaveLocks(round: TxnRound): Promise<void> {
   const txn = await round.begin(key);
   await lockPlain(round, txn, [key]);
   // It waits for the latch, and so for a pipelined lock to be applied.
-  await round.send(key, "KvTxnHeartBeat", { primaryLock: key, startVersion: txn.startTs });
+  await heartbeatPlain(round, txn, key);
 }
 
 async function deleteSomeRange(round: TxnRound): Promise<void> {

@@ -45,3 +45,7 @@ export async function endPlain(round: TxnRound, txn: Txn, commits: boolean): Pro
   txn.statuses.add(status);
   await resolveKeys(round, txn, status, [...txn.written]);
 }
+
+/** Its reply shows whether `key` is still locked. */
+export const heartbeatPlain = (round: TxnRound, txn: Txn, key: Key): Promise<unknown> =>
+  round.send(key, "KvTxnHeartBeat", { primaryLock: key, startVersion: txn.startTs });

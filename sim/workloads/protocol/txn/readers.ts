@@ -1,5 +1,5 @@
 /** Reads with every option, at timestamps next to those of the round's transactions. */
-import { EMPTY_KEY } from "../../../../engine/base/bytes.ts";
+import { EMPTY_KEY, type Key } from "../../../../engine/base/bytes.ts";
 import { MAX_TIMESTAMP } from "../../../../engine/base/timestamp.ts";
 import { REPEATABLE } from "../../../../engine/client/cluster.ts";
 import { IsolationLevel } from "../../../../engine/protocol/gen/kvrpcpb.ts";
@@ -23,29 +23,15 @@ export async function readSnapshot(round: TxnRound, at?: bigint): Promise<void> 
   const options = { ...REPEATABLE, readFrom };
   const point = { version, context, needCommitTs: round.oneIn(3) };
   const key = round.oneOf(round.keys);
+  const batchGet = (some: readonly Key[]): Promise<readonly Partial<ScanResponse>[]> =>
+    round.sendByRegion(some, "KvBatchGet", (keys) => ({ ...point, keys }), options);
+  const scan = (keys: readonly Key[]): Promise<ScanResponse[]> =>
+    round.sendByRegion(keys, "KvScan", () => ({ ...scanFields(round), version, context }), options);
   const responses: readonly Partial<ScanResponse>[] = await round.oneOf([
     () => round.sendByRegion([key], "KvGet", () => ({ ...point, key }), options),
-    () =>
-      round.sendByRegion(
-        shuffled(round.random, round.someOf(round.keys)),
-        "KvBatchGet",
-        (keys) => ({ ...point, keys }),
-        options,
-      ),
-    () =>
-      round.sendByRegion(
-        [key],
-        "KvScan",
-        () => ({ ...scanFields(round), version, context }),
-        options,
-      ),
-    () =>
-      round.sendByRegion(
-        round.keys,
-        "KvScan",
-        () => ({ ...scanFields(round), version, context }),
-        options,
-      ),
+    () => batchGet(shuffled(round.random, round.someOf(round.keys))),
+    () => scan([key]),
+    () => scan(round.keys),
   ])();
   const errors = responses.flatMap(({ error, pairs = [] }) => [
     error,

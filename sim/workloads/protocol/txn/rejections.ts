@@ -69,19 +69,15 @@ export async function rejectionRound(round: TxnRound): Promise<void> {
   const [outside, key] = round.keys as [Key, Key];
   const [{ machine, replica, route }, follower] = peersOf(round, key);
   const { peer, region, raft } = replica;
+  const call = (method: StoreMethod, change: Expected, store = machine): Promise<unknown> =>
+    round.callStore(store, method, { ...validFields(method, key, round.latest), ...change }, route);
   const check = async (
     method: StoreMethod,
     change: Expected,
     expected: unknown,
     store = machine,
-  ): Promise<void> => {
-    const fields = { ...validFields(method, key, round.latest), ...change };
-    round.expectIfCalm(
-      { method, change },
-      await round.callStore(store, method, fields, route),
-      expected,
-    );
-  };
+  ): Promise<void> =>
+    round.expectIfCalm({ method, change }, await call(method, change, store), expected);
   const contexts: [Partial<Context>, Expected][] = [
     [{ clusterId: 1n }, { code: INVALID_ARGUMENT }],
     [{ regionId: 1e9 }, regionError("regionNotFound")],
@@ -106,12 +102,7 @@ export async function rejectionRound(round: TxnRound): Promise<void> {
     const future = { [name]: (await round.timestamp()) + (120_000n << 18n) };
     await check(method, future, regionError("readIndexNotReady"));
     await round.sleep(10);
-    await round.callStore(
-      machine,
-      method,
-      { ...validFields(method, key, round.latest), ...future },
-      route,
-    );
+    await call(method, future);
     await round.sleep(5);
     await check(method, future, invalid);
     if (method.startsWith("KvScan") || region.startKey === EMPTY_KEY) continue;
