@@ -14,6 +14,7 @@ import { LEVEL_3_FORMATS } from "./level-3-formats.ts";
 import { LEVEL_4_FORMATS } from "./level-4-formats.ts";
 import { LEVEL_5_FORMATS } from "./level-5-formats.ts";
 import type { LevelFormats, Shape } from "./shapes.ts";
+import { runCodec } from "./failures.ts";
 import { passed, violated } from "./verdict.ts";
 import { isSurvivor } from "../../engine/placement/catalog/recovery-state.ts";
 import { leftOutOf } from "../cluster/left-out.ts";
@@ -54,8 +55,10 @@ export function watchFormats(world: World): void {
 /** `encode` is called only if the formats are limited. */
 export function checkMessage(world: World, machine: Machine, encode: () => Uint8Array): void {
   const formats = frozenFormats(world);
-  if (formats !== undefined)
-    checkShape(world, machine, "message", formats[machine.kind].message, encode());
+  if (formats === undefined) return;
+  const bytes = runCodec(world, machine, encode);
+  if (bytes !== undefined)
+    checkShape(world, machine, "message", formats[machine.kind].message, bytes);
 }
 
 export function checkWrite(world: World, machine: Machine, { operations }: WriteEffect): void {

@@ -4,7 +4,7 @@ import { assert as ensure } from "../../engine/base/assert.ts";
 import { calm } from "../../scenarios/calm.ts";
 import { noteCall } from "../../sim/checkers/authors.ts";
 import { violated } from "../../sim/checkers/verdict.ts";
-import { STORE_STEPPED } from "../../sim/kernel/events.ts";
+import { MESSAGE_SENT, STORE_STEPPED } from "../../sim/kernel/events.ts";
 import { guarded } from "../../sim/kernel/machines/machine.ts";
 import { emit, eventType, on } from "../../sim/kernel/run-state.ts";
 import type { World } from "../../sim/kernel/world.ts";
@@ -61,6 +61,14 @@ test("an exception of the engine or the client library is still a violation", as
     /^assertions: store 1: an assertion failed/,
   );
   assert.match(await reportOf((world) => startClient(world, fail)), /^assertions: client threw/);
+});
+
+test("an exception of an encoder that a checker runs is a violation", async () => {
+  const report = await reportOf((world) => {
+    Object.assign(world.knobs, { featureLevel: 5 });
+    emit(world, MESSAGE_SENT, world.stores[0]!, fail as () => never);
+  });
+  assert.match(report, /^assertions: store 1: an assertion failed/);
 });
 
 test("a violation stays the verdict if a listener then throws", async () => {

@@ -16,6 +16,7 @@ import { readEntry } from "../../../engine/region/command.ts";
 import { PLACEMENT_STEPPED, RAFT_MESSAGE_PRODUCED, STORE_STEPPED } from "../../kernel/events.ts";
 import { on } from "../../kernel/run-state.ts";
 import type { Machine, World } from "../../kernel/world.ts";
+import { runCodec } from "../failures.ts";
 import { verify } from "../published/step.ts";
 import { checkName } from "../verdict.ts";
 import { variantsOf } from "./values.ts";
@@ -43,28 +44,31 @@ export function watchMessageVariants(world: World): void {
     if (!decoded.ok) return;
     const others = accepts === CONFIGURATION ? withMap : () => [{}];
     const wrong = variantsOf([decoded.value], others).find(([, value]) =>
-      accepts(wire.encode((value as unknown[])[0]), wire),
+      runCodec(world, machine, () => accepts(wire.encode((value as unknown[])[0]), wire)),
     );
     verify({ world, machine }, CHECK, wrong && `accepts a ${kind} with a map at ${wrong[0]}`);
   };
   on(world, STORE_STEPPED, (_, { machine, inputs }) => {
     for (const input of inputs) {
       if (input.type !== "received" || !isNew(input.message.type)) continue;
-      const bytes = encodeStoreMessage(input.message, wire);
+      const bytes = runCodec(world, machine, () => encodeStoreMessage(input.message, wire));
+      if (bytes === undefined) return;
       check(machine, input.message.type, bytes, (one) => decodeStoreMessage(one, wire).ok);
     }
   });
   on(world, PLACEMENT_STEPPED, (_, { machine, inputs }) => {
     for (const input of inputs) {
       if (input.type !== "received" || !isNew(`PD ${input.message.type}`)) continue;
-      const bytes = encodeMessage(input.message, wire);
+      const bytes = runCodec(world, machine, () => encodeMessage(input.message, wire));
+      if (bytes === undefined) return;
       check(machine, input.message.type, bytes, (one) => decodeMessage(one, wire).ok);
     }
   });
   on(world, RAFT_MESSAGE_PRODUCED, (_, machine, _region, _from, _to, message) => {
     if (isNew(message.type)) {
-      const wrong = variantsOf([messageToTuple(message)], withMap).find(([, other]) =>
-        messageFromTuple((other as unknown[])[0]),
+      const tuple = runCodec(world, machine, () => messageToTuple(message));
+      const wrong = variantsOf([tuple], withMap).find(([, other]) =>
+        runCodec(world, machine, () => messageFromTuple((other as unknown[])[0])),
       );
       verify({ world, machine }, CHECK, wrong && `accepts a malformed ${message.type}`);
     }

@@ -132,8 +132,10 @@ export function receive(
   levels: PeerLevels = BASE_LEVELS,
 ): void {
   if (!isAlive(machine)) return;
-  if (machine.kind === "store") store.receive(world, from, machine, payload, levels);
-  else placement.receive(world, from, machine, payload, levels);
+  guarded(world, machine, () => {
+    if (machine.kind === "store") store.receive(world, from, machine, payload, levels);
+    else placement.receive(world, from, machine, payload, levels);
+  });
 }
 
 /** A call arrives. A process that is down refuses the connection. */
