@@ -28,6 +28,9 @@ export function raftGroups(world: World): PartRun {
   const registers = Array.from("abcd", (key) => new Register(key as Key));
   const level = partSetting(world, "level", LATEST_LEVEL, [LATEST_LEVEL, 5, 3, 4]);
   const starts = registers.slice(0, partSetting(world, "regions", 2, [1, 3, 4]));
+  const chunkBytes = partSetting(world, "pieceBytes", world.knobs.chunkBytes, [100, 300]);
+  for (const machine of world.stores)
+    machine.config = { ...machine.config, region: { ...machine.config.region, chunkBytes } };
   const stores = startStores(
     world,
     level,

@@ -69,8 +69,10 @@ export function probeLeases(stores: Stores, node: Node): void {
     for (const { peer, leaseUntilMs, supportEpoch } of peers) {
       const where = `peer ${peer} of region ${leader.region.id}`;
       const again = replicaIn(repeated, leader.region.id)?.raft.peers.find((p) => p.peer === peer);
+      // A later keepalive may carry a shorter promise than the peer's own response.
+      const ownMs = leader.raft.peers.find((p) => p.peer === peer)!.leaseUntilMs;
       const isSame =
-        (again?.leaseUntilMs ?? 0) <= Math.max(leaseUntilMs, nowMs) &&
+        (again?.leaseUntilMs ?? 0) <= Math.max(leaseUntilMs, ownMs, nowMs) &&
         [0, supportEpoch].includes(again?.supportEpoch ?? 0);
       stores.verify(node, LEASES, isSame, `would count on ${where} after a repeated response`);
       if (leaseUntilMs <= nowMs + 1) continue;
