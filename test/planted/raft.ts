@@ -233,4 +233,18 @@ export const RAFT_BUGS: readonly PlantedBug[] = [
     ],
     scenarios: ["raft-groups"],
   },
+  {
+    id: "R28",
+    name: "a leader executes an operator that is meant for a later version of its region",
+    source: "a guard that no seed had needed",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/store/heartbeats/operators.ts",
+        find: "meant.confVer !== confVer || meant.version !== version",
+        replace: "meant.confVer !== confVer || meant.version < version",
+      },
+    ],
+    scenarios: ["raft-groups"],
+  },
 ];

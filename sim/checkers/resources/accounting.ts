@@ -12,14 +12,12 @@ import { type StoreStep, type Problem, verify } from "../published/step.ts";
 import { mismatch } from "./etcd-accounting.ts";
 
 export function checkAccounting(step: StoreStep): void {
-  const { after } = step;
-  verify(
-    step,
-    "accounting",
-    registryProblem(after) ?? ownerProblem(after) ?? heldLocksProblem(after),
-  );
-  verify(step, "memory bounds", bufferProblem(after));
+  verify(step, "accounting", accountingProblem(step.after));
+  verify(step, "memory bounds", bufferProblem(step.after));
 }
+
+export const accountingProblem = (state: StoreState): Problem =>
+  registryProblem(state) ?? ownerProblem(state) ?? heldLocksProblem(state);
 
 function registryProblem({ replicas }: StoreState): Problem {
   const { byId, byStart, activity } = replicas;

@@ -1,14 +1,14 @@
 /**
  * Repeats a few steps of each kind on a copy of the server, where something rare has happened. The
  * engine must not throw. The input has one field changed, is repeated, or comes just after the
- * store's replicas were deposed or removed. A store that is not ready must refuse a call.
+ * store's replicas were deposed or removed. A store that is not ready must refuse a call. Each
+ * step leaves consistent accounts.
  */
 import { assert } from "../../../engine/base/assert.ts";
-import type { LogIndex, PeerId, StoreId, Term } from "../../../engine/base/ids.ts";
 import { coprocessorOf } from "../../../engine/coprocessor/job.ts";
+import type { GetRequest } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import * as placement from "../../../engine/placement/index.ts";
 import { epochOf } from "../../../engine/region/descriptor.ts";
-import { regionId } from "../../../engine/region/replica.ts";
 import { NO_GENERATION } from "../../../engine/storage/lsm/memtable/memtable.ts";
 import * as store from "../../../engine/store/index.ts";
 import { seededLater } from "../../base/decisions/decisions.ts";
@@ -18,7 +18,10 @@ import { PLACEMENT_STEPPED, STORE_STEPPED } from "../../kernel/events.ts";
 import { SIMULATED_PORTS } from "../../kernel/machines/eval-ports.ts";
 import { on } from "../../kernel/run-state.ts";
 import type { Machine, World } from "../../kernel/world.ts";
+import { type Problem, replicaIn } from "../published/step.ts";
+import { accountingProblem } from "../resources/accounting.ts";
 import { checkName, passed, violated } from "../verdict.ts";
+import * as refusals from "./refusals.ts";
 import { variantsOf } from "./values.ts";
 
 const CHECK = checkName("variants of steps");
@@ -31,7 +34,6 @@ const MAX_U32 = 2 ** 32 - 1;
 /** Indexes of entries are not on the wire, and PD's logical time is trusted. */
 const FIELD = /^.(call.request|answer.reply.response|message)\.(?!.*(logical|entries(.*index)?)$)/;
 const NO_ANSWER = { ok: false, reason: "unavailable" } as const;
-const UNREADY = [{ opened: false }, { failure: { reason: "no_space", file: "log" } }] as const;
 
 /** Values that a field of this type can have on the wire. */
 function otherValues(part: unknown, key: string | number): readonly unknown[] {
@@ -55,17 +57,11 @@ function absence(part: unknown, key: string | number): readonly unknown[] {
 /** For each replica with other peers: a message of a later term, or the news of its removal. */
 function upsets(state: store.StoreState, removes: boolean): store.StoreInput[] {
   return [...store.replicas(state)].slice(0, MOST_REPLICAS).flatMap((replica) => {
-    const { region, peer, raft } = replica;
-    const other = region.peers.find(({ id }) => id !== peer.id);
-    if (other === undefined) return [];
-    const { confVer, version } = epochOf(region);
-    const [from, to, term] = [other.id as PeerId, raft.config.id, (raft.term + 1) as Term];
-    const route = { region: regionId(replica), from, to, confVer, version };
-    const heartbeat = { term, commit: 0 as LogIndex, sentAt: 0, round: 0 };
-    const message: store.StoreMessage = removes
-      ? { ...route, type: "peer_removed", confVer: confVer + 1 }
-      : { ...region, ...route, type: "raft", message: { type: "heartbeat_request", ...heartbeat } };
-    return { type: "received", from: other.storeId as StoreId, message };
+    const heartbeat = { term: replica.raft.term + 1, commit: 0, sentAt: 0, round: 0 };
+    const fields = removes
+      ? { type: "peer_removed", confVer: epochOf(replica.region).confVer + 1 }
+      : { type: "raft", message: { type: "heartbeat_request", ...heartbeat } };
+    return refusals.messageTo(replica, fields) ?? [];
   });
 }
 
@@ -83,7 +79,16 @@ function kindOf(input: store.StoreInput): string {
   if ("call" in input) return input.call.method;
   if (input.type === "placement_answer" && input.answer.ok) return input.answer.reply.method;
   if (input.type !== "received") return input.type;
+  if (input.message.type === "snapshot_chunk")
+    return input.message.last ? "last piece" : `piece ${Math.min(input.message.sequence, 2)}`;
   return (input.message.type === "raft" ? input.message.message : input.message).type;
+}
+
+/** The region of a message or of the response to a region heartbeat, or 0. */
+function regionOf(input: store.StoreInput): number {
+  if (input.type === "received") return "region" in input.message ? input.message.region : 0;
+  const reply = input.type === "placement_answer" && input.answer.ok && input.answer.reply;
+  return reply && reply.method === "RegionHeartbeat" ? reply.response.regionId : 0;
 }
 
 export function watchStepVariants(world: World): void {
@@ -95,16 +100,22 @@ export function watchStepVariants(world: World): void {
     counts.set(kind, count);
     return count === 1 || random() * count < 0.5;
   };
-  const attempt = (machine: Machine, what: string, run: () => unknown): void => {
+  const judge = (machine: Machine, what: string, run: () => Problem): void => {
     try {
-      run();
-      passed(world, CHECK);
+      const problem = run();
+      if (problem === undefined) return passed(world, CHECK);
+      violated(world, CHECK, `after ${what}, ${machine.name} would ${problem}`, {
+        nodes: [machine.name],
+      });
     } catch (error) {
       const { message, stack } = error as Error;
       const text = `${machine.name} would throw after ${what}: ${message}`;
       violated(world, CHECK, text, { nodes: [machine.name] }, stack);
     }
   };
+  const attempt = (machine: Machine, what: string, run: () => unknown): void =>
+    judge(machine, what, () => void run());
+  let lastGet: GetRequest | undefined;
   const changeFields = <T extends object>(machine: Machine, input: T, run: (one: T) => unknown) => {
     for (const values of "message" in input ? [otherValues] : [absence, otherValues]) {
       const all = variantsOf(input, values).filter(([path]) => FIELD.test(path));
@@ -124,13 +135,18 @@ export function watchStepVariants(world: World): void {
     // A suspended coprocessor job is mutable.
     if (input === undefined || before.readPool.tasks.some(({ running }) => running)) return;
     const kind = kindOf(input);
+    if (input.type === "request" && input.call.method === "KvGet") lastGet = input.call.request;
     if (input.type === "read_done" || !isDue(kind)) return;
     const now = readClock(machine.clock, world.timeUs);
     // The first edit would take the memtable's index from the real store.
     const memtable = { ...before.storage.memtable, generation: NO_GENERATION };
     const copy = { ...before, storage: { ...before.storage, memtable } };
-    const step = (state: store.StoreState, some: readonly store.StoreInput[]): store.StoreStep =>
-      store.step(state, now, machine.watched, some, PORTS);
+    const step = (state: store.StoreState, some: readonly store.StoreInput[]): store.StoreStep => {
+      const result = store.step(state, now, machine.watched, some, PORTS);
+      const problem = accountingProblem(result.state);
+      assert(problem === undefined, `its accounts are wrong: it ${problem}`);
+      return result;
+    };
     const run = (...steps: store.StoreInput[][]) => steps.reduce((a, b) => step(a, b).state, copy);
     changeFields(machine, input, (changed) => run([changed]));
     if (input.type === "received") attempt(machine, `${kind} twice`, () => run([input, input]));
@@ -138,7 +154,7 @@ export function watchStepVariants(world: World): void {
       attempt(machine, `a failure of ${kind}`, () => run([{ ...input, answer: NO_ANSWER }]));
     if (isDataCall(input) && !before.config.region.raw.ttlEnabled)
       attempt(machine, `${kind} to a store that starts or has a failed disk`, () => {
-        const unready = { ...copy, disk: { ...copy.disk, ...pick(random, UNREADY) } };
+        const unready = { ...copy, disk: { ...copy.disk, ...pick(random, refusals.UNREADY) } };
         assert(step(unready, [input]).effects.some(isRefusal), "the call is refused at once");
       });
     for (const removes of [false, true]) {
@@ -147,5 +163,12 @@ export function watchStepVariants(world: World): void {
       const steps = "call" in input ? [[input, ...upset]] : [upset, [input]];
       attempt(machine, what, () => run(...steps, [{ type: "tick" }]));
     }
+    const trial = { copy, step, now, tables: machine.watched, judge: judge.bind(null, machine) };
+    if (lastGet !== undefined) refusals.tryLocalReads(trial, lastGet);
+    const replica = replicaIn(copy, regionOf(input));
+    if (replica === undefined) return;
+    if (input.type !== "received") refusals.tryWrongOperators(trial, input, replica);
+    else if (input.message.type === "raft") refusals.tryWrongMessages(trial, replica);
+    else refusals.tryWrongPieces(trial, input, replica);
   });
 }
