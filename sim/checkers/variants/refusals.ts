@@ -24,8 +24,8 @@ interface Trial {
   readonly copy: State;
   readonly now: Now;
   readonly tables: TableCache;
-  step(state: State, inputs: readonly store.StoreInput[]): store.StoreStep;
-  judge(what: string, run: () => Problem): void;
+  readonly step: (state: State, inputs: readonly store.StoreInput[]) => store.StoreStep;
+  readonly judge: (what: string, run: () => Problem) => void;
 }
 
 export const UNREADY = [
