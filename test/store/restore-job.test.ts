@@ -6,7 +6,7 @@ import { EVERYWHERE, isEmptyRange } from "../../engine/base/range.ts";
 import { composeTimestamp } from "../../engine/base/timestamp.ts";
 import { type Entry, withPrefix } from "../../engine/client/backup/entries.ts";
 import { DataFileWriter } from "../../engine/storage/backup-file/writer.ts";
-import { encodeDataFile } from "../../engine/storage/lsm/jobs/staging-file.ts";
+import { encodeDataFile, encodeSections } from "../../engine/storage/lsm/jobs/staging-file.ts";
 import type { RestoreRules } from "../../engine/storage/lsm/restore-rules.ts";
 import type { BuildJob, JobOutcome } from "../../engine/storage/lsm/types.ts";
 import { TableCache } from "../../engine/storage/table/cache.ts";
@@ -30,7 +30,11 @@ const RULES: RestoreRules = {
 };
 
 /** The outcome of a job, and the records of its tables. */
-function built(staged: Uint8Array, restore?: RestoreRules): [JobOutcome, string[]] {
+function built(
+  staged: Uint8Array,
+  restore?: RestoreRules,
+  onSlice?: () => void,
+): [JobOutcome, string[]] {
   const disk = new MemoryDisk();
   disk.files.set(tableFile(1), staged);
   const sizes = { firstNumber: 2, numbers: 8, tableBytes: 600, sliceBytes: 300, bytesPerSecond: 0 };
@@ -39,6 +43,7 @@ function built(staged: Uint8Array, restore?: RestoreRules): [JobOutcome, string[
   const slices = runStoreJob(job, disk);
   let next = slices.next();
   for (; next.done !== true; next = slices.next()) {
+    onSlice?.();
     for (const step of next.value) {
       if (step.type === "create") disk.files.set(step.file, new Uint8Array(0));
       if (step.type === "append")
@@ -64,6 +69,18 @@ function stagedFiles(files: readonly (readonly Entry[])[]): Uint8Array {
   }
   return staged;
 }
+
+test("a build fails if a header that is corrupted while it runs hides a section", () => {
+  const [first, second] = ["a", "b"].map((key) => ({
+    cf: "write" as const,
+    records: [{ key: Key(key), value: new Uint8Array(400) }],
+  }));
+  const staged = encodeSections([first!, second!], 0);
+  assert.is(built(staged)[1].length, 2);
+  // The second section now claims to be of the family whose pass is over.
+  const [outcome] = built(staged, undefined, () => (staged[staged.length / 2] = 0));
+  assert.is(outcome.ok || outcome.failure.reason, "corrupt");
+});
 
 test("data files become the records that their rows become", () => {
   const text = fc.string({ unit: fc.constantFrom("\0", "a", "\xff"), maxLength: 18, size: "max" });

@@ -171,6 +171,7 @@ export function* buildTables(
   output: JobOutput,
 ): Generator<readonly DiskOperation[], JobOutcome, void> {
   const entry = new EntryBytes();
+  let verified = 0;
   for (const [i, cf] of COLUMN_FAMILIES.entries()) {
     output.begin(cf, [], COLUMN_FAMILIES.length - 1 - i);
     let work = 0;
@@ -178,7 +179,9 @@ export function* buildTables(
       const section = readSection(disk, job, offset, cf);
       if (section === undefined) return failedBuild(job, offset, "the staging file is corrupt");
       for (const { key, value } of section.records) output.add(entry.set(key, value));
-      if (section.cf === cf) work += section.end - offset;
+      const bytes = section.cf === cf ? section.end - offset : 0;
+      work += bytes;
+      verified += bytes;
       offset = section.end;
       if (work < job.sliceBytes) continue;
       work = 0;
@@ -186,6 +189,8 @@ export function* buildTables(
     }
     output.end();
   }
+  // A header that is corrupted between two passes can make every pass skip its section.
+  if (verified !== job.bytes) return failedBuild(job, 0, "the staging file is corrupt");
   yield [...output.slice(), { type: "sync_directory" }];
   const { tables, writtenBytes } = output;
   return { ok: true, result: { tables, writtenBytes, readBytes: job.bytes } };
