@@ -114,5 +114,47 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
     ],
     scenarios: ["mvcc-storage"],
   },
+  {
+    id: "S47",
+    name: "a backup's data file lacks the expiry of its values",
+    source: "design note 019",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/store/backup/entries.ts",
+        find: "value.length, write.expiresAtMs);",
+        replace: "value.length, 0);",
+      },
+    ],
+    scenarios: ["mvcc-storage"],
+  },
+  {
+    id: "S48",
+    name: "a merge that meets corruption ends as if its input had ended",
+    source: "design note 019",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/storage/lsm/jobs/job.ts",
+        find: "if (runs.damage !== undefined) return runs.damage;",
+        replace: "",
+      },
+    ],
+    scenarios: ["mvcc-storage"],
+  },
+  {
+    id: "S49",
+    name: "a summary omits the expiry of versions, so GC skips their table",
+    source: "design note 019",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/mvcc/summary.ts",
+        find: "earlierExpiry(this.expiresAtMs, expiresAtMs);",
+        replace: "earlierExpiry(this.expiresAtMs, 0 * expiresAtMs);",
+      },
+    ],
+    scenarios: ["mvcc-storage"],
+  },
   ...SPACE_BUGS,
 ];

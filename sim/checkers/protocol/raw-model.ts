@@ -92,7 +92,11 @@ class Execution {
           : { notFound: true };
       }
       case "RawBatchGet":
-        return { pairs: this.#scan({}).filter(({ key }) => request.keys.includes(key)) };
+        return {
+          pairs: this.#scan({}).flatMap((pair) =>
+            request.keys.filter((key) => key === pair.key).map(() => pair),
+          ),
+        };
       case "RawScan": {
         const { kvs, hasMore } = this.#attempt.response as RawScanResponse;
         const isPage = hasMore && request.pageBytes > 0 && kvs.length > 0;
@@ -117,6 +121,7 @@ class Execution {
       case "RawCompareAndSwap":
         return this.#swap(request);
       default:
+        if (method === "RawBatchDelete" && request.keys.length === 0) return {};
         for (const key of coveredKeys(this.#attempt, this.#keys)) this.#set(key, undefined);
         return {};
     }

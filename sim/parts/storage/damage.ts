@@ -2,16 +2,20 @@
 import { readU32 } from "../../../engine/base/big-endian.ts";
 import { concatBytes, Key, keyFromBytes, keyToBytes } from "../../../engine/base/bytes.ts";
 import { isEncodedKey, isEncodedKeyAt } from "../../../engine/base/memcomparable.ts";
+import { timestampOfVersion } from "../../../engine/mvcc/keys.ts";
 import { decodeLock, encodeLock } from "../../../engine/mvcc/record/lock.ts";
 import { decodeWrite, encodeWrite, isPlainPut } from "../../../engine/mvcc/record/write.ts";
 import type { DiskReader } from "../../../engine/storage/disk.ts";
 import { encodeFrame, encodeHeader, seedOf } from "../../../engine/storage/frame.ts";
+import type { Job } from "../../../engine/storage/lsm/types.ts";
 import { open } from "../../../engine/storage/open.ts";
 import { TableCache } from "../../../engine/storage/table/cache.ts";
 import { tableFile } from "../../../engine/storage/table/file.ts";
 import type { Entry, TableMeta } from "../../../engine/storage/table/types.ts";
 import { verifyTable } from "../../../engine/storage/table/verify.ts";
+import { runStoreJob } from "../../../engine/store/disk/jobs.ts";
 import { below } from "../../base/random.ts";
+import { show } from "../../checkers/protocol/match.ts";
 import { readerOf } from "../../disk/reader.ts";
 import { framedFiles } from "../../faults/log-rot.ts";
 import type { Host } from "./host.ts";
@@ -97,4 +101,44 @@ export function damageFrames({ model, disk, state }: Host): void {
   if (part === "byte") wrong = damaged(model, bytes, frame.end);
   const isRefused = !open(withFile(disk, file, wrong), state.config, state.wire).ok;
   model.check("refused damage", isRefused, () => `recovery accepts ${file} with a changed ${part}`);
+  if (part !== "frame") return;
+  const failing: DiskReader["read"] = (one, ...rest) =>
+    one === file ? { ok: false, reason: "io_error" } : disk.read(one, ...rest);
+  const { ok } = open(readerOf(disk, failing), state.config, state.wire);
+  model.check("refused damage", !ok, () => `recovery accepts that ${file} is unreadable`);
+}
+
+/** If a read fails or has a changed byte, a job fails or writes the same. A purge may keep more. */
+export function damageJob({ model, disk }: Host, job: Job): void {
+  if (job.type === "flush" || (job.type === "compaction" && job.purge)) return;
+  let [reads, bad] = [0, -1];
+  const reader = readerOf(disk, (file, at, length) => {
+    const read = disk.read(file, at, length);
+    if (reads++ !== bad || !read.ok) return read;
+    if (length === 0 || model.oneIn(2)) return { ok: false, reason: "io_error" };
+    return { ok: true, bytes: damaged(model, read.bytes).slice(0, length) };
+  });
+  const run = (): string | undefined => {
+    for (let slices = runStoreJob(job, reader), written = ""; ;) {
+      const { done, value } = slices.next();
+      if (done) return value.ok ? written + value.result.tables.map(show).join() : undefined;
+      for (const one of value) if ("bytes" in one) written += keyFromBytes(one.bytes);
+    }
+  };
+  const right = run();
+  bad = reads + below(model.random, reads || 1);
+  model.check("refused damage", (run() ?? right) === right, () => `a ${job.type} uses a bad read`);
+}
+
+/** GC, sweeps and incremental backups skip a table by its summary, which must cover its records. */
+export function checkSummary({ model, disk }: Host, table: TableMeta): void {
+  if (table.cf !== "write" || table.summary === undefined) return;
+  const { oldestTs, newestTs, garbageTs, expiresAtMs } = table.summary;
+  for (const [key, entry] of readAll(disk, table, "next", [])!) {
+    const [record, ts] = [decodeWrite(keyToBytes(Key(String(entry)))), timestampOfVersion(key)!];
+    if (!record.ok) continue;
+    const expires = (expiresAtMs || Infinity) <= (record.write.expiresAtMs || Infinity);
+    const isIn = ts >= (record.write.type === "put" ? oldestTs : garbageTs) && ts <= newestTs;
+    model.check("tables", expires && isIn, () => `${show(table)} does not cover ${show(key)}`);
+  }
 }

@@ -40,6 +40,8 @@ export abstract class Host {
   state!: StorageState;
   tables!: TableCache;
   work: Work[] = [];
+  /** The jobs that have not begun. */
+  readonly jobs: Set<Job> = new Set();
   #events: StorageEffect[] = [];
   #ticket = 0;
 
@@ -80,6 +82,7 @@ export abstract class Host {
       this.disk.start(this.model.random, Ticket(i + 1));
     }
     this.#events = [];
+    this.jobs.clear();
     this.disk.crash(kind, this.model.random);
     this.disk.become(HEALTHY_DISK);
   }
@@ -134,6 +137,7 @@ export abstract class Host {
   #run(ticket: Ticket, job: Job): void {
     const slices = runStoreJob(job, this.disk);
     const next = (result: DiskInput): void => {
+      this.jobs.delete(job);
       if (result.type === "write_failed") {
         const failure = { ...result, offset: 0, detail: "", damage: undefined };
         return this.input({ type: "job_failed", ticket, failure });
@@ -143,6 +147,7 @@ export abstract class Host {
       else if (value.ok) this.input({ type: "job_done", ticket, result: value.result });
       else this.model.fail("tables", `${this.name}: ${job.type}: ${value.failure.detail}`);
     };
+    this.jobs.add(job);
     this.later(next);
   }
 }

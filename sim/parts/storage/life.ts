@@ -10,6 +10,8 @@ import { HEALTHY_DISK } from "../../disk/model.ts";
 import type { World } from "../../kernel/world.ts";
 import { storeCall } from "../../workloads/protocol/store-round.ts";
 import { type PartRun, partSetting } from "../part.ts";
+import { backUp } from "./backups.ts";
+import { damageJob } from "./damage.ts";
 import { Model, type Region } from "./model.ts";
 import { Node } from "./node.ts";
 import { importRequest, rawRead, rawWrite, someRange, someTimestamp, txnRead } from "./requests.ts";
@@ -61,7 +63,10 @@ export function storageLife(world: World): PartRun {
   const snapshot = (region: Region): void =>
     sendSnapshot(leaderOf(region), followerOf(region), region);
   let told: string[] = [];
+  /** The writes of each region since its safe point was set. */
+  const sent = regions.map((): TikvCall[] => []);
   const send = (region: Region, call: TikvCall): void => {
+    sent[region.id - 1]!.push(call);
     told.push(call.method, show(call.request), show(write(leaderOf(region), region, call)));
   };
   const clients = regions.map((region) => new Transactions(model, region, send));
@@ -76,6 +81,7 @@ export function storageLife(world: World): PartRun {
       const reader = node.of(region).applied === region.log.length ? node : leaderOf(region);
       told.push(call.method, show(call.request));
       read(reader, region, call, model.oneOf(Infinity, 2000, 15_000));
+      if (!region.isRaw && model.oneIn(5)) backUp(reader, region);
     },
     "raw write": () => send(regions[0]!, rawWrite(model, regions[0]!)),
     import() {
@@ -102,6 +108,7 @@ export function storageLife(world: World): PartRun {
     "safe point"() {
       const ts = model.oneOf(model.now, someTimestamp(model, txn, model.oneOf(...txn.keys)));
       if (ts <= model.now) clients[txn.id - 1]!.advanceSafePoint(ts);
+      sent[txn.id - 1] = [];
       collect(node, txn, 1, 0);
     },
     gc: () => collect(node, txn, model.oneOf(1, 5, 100), model.oneOf(0, 0, 0, 1, 3, Infinity)),
@@ -117,7 +124,8 @@ export function storageLife(world: World): PartRun {
     destroy: () => model.oneIn(3) && followerOf(region).destroy(region),
     "power loss on a copy"() {
       node.advance(model.oneOf(1, 2, 8));
-      probe(node, region, nodes[region.leader] === node);
+      probe(node, region, nodes[region.leader] === node, sent[region.id - 1]!);
+      for (const job of node.jobs) damageJob(node, job);
     },
     "disk errors"() {
       const failure = model.oneOf("spaceFailure", "writeFailure", "syncFailure");

@@ -10,6 +10,7 @@ import {
 } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../../engine/protocol/services.ts";
 import { below, between, sample } from "../../base/random.ts";
+import { variantsOf } from "../../checkers/variants/values.ts";
 import { storeCall } from "../../workloads/protocol/store-round.ts";
 import type { Model, Region } from "./model.ts";
 
@@ -145,4 +146,20 @@ export function rawWrite(model: Model, region: Region): TikvCall {
     ...fields,
     ...swap,
   });
+}
+
+/** `call` with another value in one field, which may make it invalid. */
+export function changed(model: Model, region: Region, call: TikvCall): TikvCall {
+  const variants = variantsOf(call.request, (part, name) => {
+    if (name === "cf") return ["lock", "other"];
+    if (name === "op") return [...Array(10).keys()];
+    if (typeof part === "boolean") return [!part];
+    if (typeof part === "number") return [0, 1, 2];
+    if (name === "changedAfter") return [];
+    if (typeof part === "bigint") return part < model.now ? [part + 1n, model.now] : [part];
+    if (name === "startKey" || name === "endKey") return ["", model.oneOf(...region.keys)];
+    if (typeof part === "string") return [model.oneOf(...region.keys)];
+    return Array.isArray(part) ? [part.slice(1), [...part, ...part], part.toReversed()] : [];
+  });
+  return { ...call, request: model.oneOf(...variants)[1] } as TikvCall;
 }

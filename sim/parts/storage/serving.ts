@@ -3,6 +3,7 @@ import { Term } from "../../../engine/base/ids.ts";
 import { Timestamp } from "../../../engine/base/timestamp.ts";
 import { evaluateWrite, type MvccWrite, partOf } from "../../../engine/mvcc/calls.ts";
 import { type ImportRequest, IsolationLevel, Op } from "../../../engine/protocol/gen/kvrpcpb.ts";
+import { Region as Descriptor } from "../../../engine/protocol/gen/metapb.ts";
 import type { TikvCall, TikvReply } from "../../../engine/protocol/services.ts";
 import { evaluate } from "../../../engine/raw/command.ts";
 import { commandsOf, type RawWrite, writeReply } from "../../../engine/raw/request.ts";
@@ -24,11 +25,13 @@ import type { Node } from "./node.ts";
 const MODE = { ttlEnabled: true };
 const READS = defaultReads(0);
 
-/** `node` is the leader. */
-export function write(node: Node, region: Region, call: TikvCall): object {
+/** `node` is the leader, or a copy that applies the write without a log. */
+export function write(node: Node, region: Region, call: TikvCall, isCopy: boolean = false): object {
   const { model } = node;
   const { bounds } = region;
-  const maxTs = Timestamp(call.method === "KvPrewrite" ? model.timestamp() : model.now);
+  const commit = (operations: readonly KvOperation[]): void =>
+    isCopy ? node.perform(operations) : model.commit(region, operations);
+  const maxTs = Timestamp(call.method === "KvPrewrite" && !isCopy ? model.timestamp() : model.now);
   let reply: TikvReply | undefined;
   for (let from = bounds.start; reply === undefined; node.catchUp(region)) {
     const view = stackView(stackOf(node.state), node.tables);
@@ -41,17 +44,23 @@ export function write(node: Node, region: Region, call: TikvCall): object {
         ? made.commands.map((one) => evaluate(one, target, MODE, seconds))
         : [];
       reply = made.ok ? writeReply(raw.method, "", results) : made.reply;
-      model.commit(region, operations);
+      commit(operations);
     } else {
       const part = partOf(view, call as MvccWrite, bounds, from, Timestamp(region.safePoint));
       const evaluated = evaluateWrite(view, call as MvccWrite, part, { bounds, maxTs });
-      if (evaluated.operations.length > 0) model.commit(region, evaluated.operations);
+      if (evaluated.operations.length > 0) commit(evaluated.operations);
       if (part.next === undefined || evaluated.isRefused) reply = evaluated.response;
       else from = part.next;
     }
   }
   model.judge(node.name, region, call, reply.response);
   return reply.response;
+}
+
+export function taskOf({ model, state }: Node, { bounds }: Region, call: TikvCall): ReadTask {
+  const clocks = { nowSeconds: Math.floor(model.nowMs / 1000), oracleMs: model.nowMs };
+  const snapshot = { stack: stackOf(state), locks: undefined, bounds, mode: MODE, ...clocks };
+  return { call, snapshot, region: Descriptor.make(), at: START, bytes: 0 } as ReadTask;
 }
 
 /** With a small `sliceWork` the read is suspended, and pins its tables while the tree changes. */
@@ -62,11 +71,9 @@ export function read(
   sliceWork: number = Infinity,
 ): void {
   const { model } = node;
-  const [before, now, stack] = [{ ...region }, model.now, stackOf(node.state)];
-  const clocks = { nowSeconds: Math.floor(model.nowMs / 1000), oracleMs: model.nowMs };
-  const snapshot = { stack, locks: undefined, bounds: region.bounds, mode: MODE, ...clocks };
-  let task = { call, snapshot, at: START, bytes: 0 } as ReadTask;
-  const pin = new Pin(stack);
+  const [before, now] = [{ ...region }, model.now];
+  let task = taskOf(node, region, call);
+  const pin = new Pin(task.snapshot.stack);
   const slice = (): void => {
     const step = runTask(task, node.tables, { ...READS, sliceWork });
     const [damage] = node.tables.takeDamage();
@@ -168,7 +175,7 @@ export function ingest(
   });
 }
 
-function writeFiles(
+export function writeFiles(
   node: Node,
   files: readonly Uint8Array[],
   then: (numbers: number[]) => void,

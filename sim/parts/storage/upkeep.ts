@@ -2,6 +2,7 @@
 import { Key } from "../../../engine/base/bytes.ts";
 import { Timestamp } from "../../../engine/base/timestamp.ts";
 import { sweep, type Swept } from "../../../engine/mvcc/sweep.ts";
+import type { TikvCall } from "../../../engine/protocol/services.ts";
 import { stackView } from "../../../engine/storage/lsm/reading/view.ts";
 import { isSameIngestion, waitingTables } from "../../../engine/storage/lsm/staged.ts";
 import { allTables } from "../../../engine/storage/lsm/version.ts";
@@ -9,11 +10,12 @@ import { ENTRY_WORK, ReadBudget } from "../../../engine/storage/read-budget.ts";
 import { stackOf } from "../../../engine/storage/state.ts";
 import { candidatesIn } from "../../../engine/store/gc/candidates.ts";
 import { HEALTHY_DISK } from "../../disk/model.ts";
-import { damageFrames, damageRecord, damageTable } from "./damage.ts";
+import { storeCall } from "../../workloads/protocol/store-round.ts";
+import { checkSummary, damageFrames, damageRecord, damageTable } from "./damage.ts";
 import type { Region } from "./model.ts";
 import { Node } from "./node.ts";
-import { txnRead } from "./requests.ts";
-import { read, verify } from "./serving.ts";
+import { changed, rawRead, txnRead } from "./requests.ts";
+import { read, verify, write } from "./serving.ts";
 
 /** A node that has more work than this, without new input, will never rest. */
 const MAX_WORK = 20_000;
@@ -33,6 +35,7 @@ export function probe(
   { model, disk, name, replicas }: Node,
   region: Region,
   isLeader: boolean,
+  sent: readonly TikvCall[],
 ): void {
   const copy = new Node(model, disk.clone(), `${name}, after a power loss,`);
   for (const replica of replicas) copy.of(replica.region).durable = replica.durable;
@@ -50,6 +53,8 @@ export function probe(
   const tables = [...allTables(copy.state.tree.version)].filter(({ table }) => table.size < 2000);
   for (let i = 0; i < 3 && tables.length > 0; i++) damageTable(copy, model.oneOf(...tables).table);
   damageFrames(copy);
+  for (const { table } of tables.slice(-3)) checkSummary(copy, table);
+  if (model.oneIn(2)) return sendChanged(copy, { ...region }, sent);
   const operations = region.log.slice(-10).flatMap((entry) => entry.operations);
   const puts = operations.filter((one) => one.type === "put");
   if (region.isRaw || puts.length === 0) return;
@@ -62,6 +67,18 @@ export function probe(
   collect(copy, region, 100, model.oneOf(0, 1));
   for (const call of Array.from({ length: 4 }, () => txnRead(model, region)))
     if (!call.method.startsWith("Mvcc")) read(copy, { ...region, isDamaged: true }, call);
+  const all = { ...region.range, limit: region.keys.length, version: model.now };
+  read(copy, { ...region, isDamaged: true }, storeCall("KvScan", all, { isolationLevel: 1 }));
+}
+
+/** Repeats writes, and reads, with one field changed. `region` is a copy, too. */
+function sendChanged(copy: Node, region: Region, sent: readonly TikvCall[]): void {
+  const { model } = copy;
+  for (const call of sent.slice(-5).filter(({ method }) => !method.includes("Flashback"))) {
+    write(copy, region, changed(model, region, call), true);
+    read(copy, region, changed(model, region, (region.isRaw ? rawRead : txnRead)(model, region)));
+  }
+  verify(copy, region);
 }
 
 /** Sets the compaction filter, and sweeps up to `batches` batches. A replica that lags does too. */
@@ -81,6 +98,8 @@ export function collect(node: Node, { bounds }: Region, limit: number, batches: 
     const candidates = stackView(others, node.tables, new ReadBudget(budget.limit, "write"));
     const options = { keyspaces, budget, within: swept.within, candidates };
     const batch = sweep(view, range, safePoint, limit, options);
+    const { length } = batch.operations.filter(({ cf }) => cf === "write");
+    node.model.check("convergence", length <= limit + 1, () => `a batch deletes ${length} keys`);
     node.perform(batch.operations);
     swept = batch;
   }

@@ -18,6 +18,7 @@ import {
   expectedHolders,
   expectedLock,
   greatest,
+  INVALID,
   isLivePut,
   visiblePut,
   writeConflict,
@@ -40,7 +41,8 @@ type KeyRead =
   | (Expected & { readonly error?: undefined });
 
 function readRow(table: Table, key: Key, read: ReadFields): KeyRead | undefined {
-  const { context, version: startTs, withTimestamps = false, changedAfter = 0n } = read;
+  const { context, version: startTs, withTimestamps = false } = read;
+  const changedAfter = withTimestamps ? (read.changedAfter ?? 0n) : 0n;
   const needCommitTs = read.needCommitTs ?? withTimestamps;
   const [row, now] = [table.row(key), startTs === MAX_TIMESTAMP ? table.now : startTs];
   const found = ({ value, expiresAtMs }: LockRecord | WriteRecord): KeyRead => ({
@@ -106,6 +108,8 @@ export function modelScan(
   keys: readonly Key[],
   response: ScanResponse,
 ): Expected {
+  if (request.withTimestamps && request.reverse)
+    return { error: INVALID, pairs: [{ error: INVALID }] };
   // The store chooses where a page ends, but may not return an empty one.
   const hasMore = request.pageBytes > 0 && response.hasMore && response.pairs.length > 0;
   const limit = hasMore ? Math.min(request.limit, response.pairs.length) : request.limit;
