@@ -16,7 +16,7 @@ import type {
   World,
 } from "./kernel/world.ts";
 import type { Scenario } from "./runs/scenario.ts";
-import type { Line } from "./base/trace/trace.ts";
+import { type Line, traceOf } from "./base/trace/trace.ts";
 import { type Inserts, insertsOf } from "./workloads/inserts.ts";
 import { type Clock, clockOf } from "./clock/clock.ts";
 import { ownKnobs } from "./cluster/changeable-settings.ts";
@@ -36,7 +36,6 @@ import { nameOf } from "./kernel/names.ts";
 import { lanesOf } from "./network/lanes.ts";
 import { below, between } from "./base/random.ts";
 import { withDrawnLength } from "./runs/run-length.ts";
-import { traceOf } from "./base/trace/trace.ts";
 import { deployMember } from "./kernel/machines/first-start.ts";
 import { addClients, clientCount, type Workloads } from "./runs/workload-clients.ts";
 import { drawTiming } from "./kernel/timing.ts";

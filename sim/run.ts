@@ -3,13 +3,12 @@
  * to recover must converge in bounded virtual time and is audited, then the checks of what the
  * clients saw.
  */
-import type { Built, Options } from "./build.ts";
+import { build, type Built, DEFAULT_OPTIONS, type Options } from "./build.ts";
 import { isOver } from "./kernel/loop.ts";
 import { runPart } from "./parts/part.ts";
 import type { Drain, World } from "./kernel/world.ts";
 import type { Scenario, WorkloadDriver } from "./runs/scenario.ts";
-import type { Line, Recording } from "./base/trace/trace.ts";
-import { build, DEFAULT_OPTIONS } from "./build.ts";
+import { close, type Line, type Recording, traceText } from "./base/trace/trace.ts";
 import { skipsOf } from "./checkers/verdict.ts";
 import { watchWarnings } from "./checkers/warnings.ts";
 import { drawsOf } from "./base/decisions/decisions.ts";
@@ -25,7 +24,6 @@ import { startLater } from "./kernel/machines/process.ts";
 import { between } from "./base/random.ts";
 import { type CoveragePoint, coverageOf } from "./cluster/coverage-points.ts";
 import { type Novelty, noveltyOf } from "./checkers/search/novelty.ts";
-import { close, traceText } from "./base/trace/trace.ts";
 import { checkInserts } from "./workloads/audit.ts";
 import { type Progress, runSafetyPhase } from "./runs/safety-phase.ts";
 import { featureUses, type FeatureUses } from "./runs/swarm-features.ts";

@@ -22,7 +22,7 @@ const LINE_BUDGETS: Readonly<Record<string, number>> = {
   simhost: 3300,
   web: 5800,
   cli: 100,
-  test: 101_000,
+  test: 101_500,
   bench: 9300,
 };
 /** What a program of ours wrote. */

@@ -3,9 +3,8 @@
  * and interpolate: exact integer arithmetic, where `Math.log` may differ between JavaScript
  * engines.
  */
-import type { Random } from "./random.ts";
+import { between, type Random } from "./random.ts";
 import { unreachable } from "../../engine/base/assert.ts";
-import { between } from "./random.ts";
 
 export type Latency =
   | { readonly type: "constant"; readonly us: number }

@@ -4,16 +4,14 @@
  * others get there; how often is limited by a budget of compared keys, so that it costs a fixed
  * part of a run. What is garbage at the latest safe point is no part of it.
  */
-import type { Key } from "../../engine/base/bytes.ts";
+import { equalBytes, escaped, type Key } from "../../engine/base/bytes.ts";
 import type { KvCursor, KvView } from "../../engine/storage/view.ts";
-import type { ColumnFamily } from "../../engine/storage/types.ts";
+import { COLUMN_FAMILIES, type ColumnFamily } from "../../engine/storage/types.ts";
 import type { TableCache } from "../../engine/storage/table/cache.ts";
 import { ensure } from "../base/collections.ts";
 import type { Placed } from "../cluster/replicas.ts";
 import type { World } from "../kernel/world.ts";
-import { equalBytes, escaped } from "../../engine/base/bytes.ts";
 import { maxTimestamp, type Timestamp, ZERO_TIMESTAMP } from "../../engine/base/timestamp.ts";
-import { COLUMN_FAMILIES } from "../../engine/storage/types.ts";
 import { type Garbage, garbageOf, passGarbage } from "./garbage.ts";
 import { isExplained } from "./named-tables.ts";
 import { reached } from "../cluster/coverage-points.ts";

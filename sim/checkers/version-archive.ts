@@ -4,8 +4,7 @@
  * compared with it; `record-audit.ts` compares it with the stored records, and those with the
  * clients' calls.
  */
-import { equalBytes, inRange, type Key, keyAfter } from "../../engine/base/bytes.ts";
-import { EMPTY_KEY } from "../../engine/base/bytes.ts";
+import { EMPTY_KEY, equalBytes, inRange, type Key, keyAfter } from "../../engine/base/bytes.ts";
 import type { KeyRange } from "../../engine/base/range.ts";
 import { encodeKey, versionKey } from "../../engine/mvcc/keys.ts";
 import { decodeLock } from "../../engine/mvcc/record/lock.ts";

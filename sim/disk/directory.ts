@@ -4,8 +4,7 @@
  */
 import type { FileName } from "../../engine/storage/disk.ts";
 import { ensure } from "../base/collections.ts";
-import { Content } from "./content.ts";
-import type { Random } from "./content.ts";
+import { Content, type Random } from "./content.ts";
 
 /** A change that no sync of the directory has made durable. A rename has both parts. */
 export interface Link {

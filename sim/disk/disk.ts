@@ -20,14 +20,11 @@ import type {
   FileName,
   WriteEffect,
 } from "../../engine/storage/disk.ts";
-import { Content, pick } from "./content.ts";
-import type { Random } from "./content.ts";
+import { Content, pick, type Random } from "./content.ts";
 import { Directory } from "./directory.ts";
-import { HEALTHY_DISK, durationUs, readingUs } from "./model.ts";
-import type { DiskModel } from "./model.ts";
+import { type DiskModel, durationUs, HEALTHY_DISK, readingUs } from "./model.ts";
 import { filled, readerOf } from "./reader.ts";
-import { Tracks } from "./tracks.ts";
-import type { Track } from "./tracks.ts";
+import { type Track, Tracks } from "./tracks.ts";
 
 /** How a store goes down: its process alone (the page cache survives), or the machine's power. */
 export type Crash = "process" | "power";

@@ -3,8 +3,7 @@
  * write. Jobs share the lane `job`.
  */
 import { ensure } from "../base/collections.ts";
-import type { Decisions } from "../base/decisions/decisions.ts";
-import { baseOf, isDrawn } from "../base/decisions/decisions.ts";
+import { baseOf, type Decisions, isDrawn } from "../base/decisions/decisions.ts";
 import { MEDIAN, type QuickRandom, quickRandom, type Random } from "../base/random.ts";
 import type { Track } from "./tracks.ts";
 

@@ -4,10 +4,9 @@
  * left. A store whose log could not be written stops; whoever starts it again finds the disk
  * repaired, or stops again.
  */
-import type { DiskModel } from "../disk/model.ts";
+import { type DiskModel, HEALTHY_DISK } from "../disk/model.ts";
 import type { Machine } from "../kernel/world.ts";
 import { unreachable } from "../../engine/base/assert.ts";
-import { HEALTHY_DISK } from "../disk/model.ts";
 import { between, chance, pick } from "../base/random.ts";
 import { machineCalled } from "../cluster/targets.ts";
 import { type InjectedFault, type TimedFault, lasting } from "./definition.ts";

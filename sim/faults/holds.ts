@@ -5,8 +5,7 @@
 import type { RaftMessage } from "../../engine/raft/types.ts";
 import type { StoreMessage } from "../../engine/region/types.ts";
 import type { World } from "../kernel/world.ts";
-import type { Random } from "../base/random.ts";
-import { chance, pick } from "../base/random.ts";
+import { chance, pick, type Random } from "../base/random.ts";
 import { machineCalled } from "../cluster/targets.ts";
 import { addHold } from "../network/network.ts";
 import { type TimedFault, lasting } from "./definition.ts";

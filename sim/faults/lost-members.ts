@@ -4,8 +4,7 @@
  * majority always keeps its disks.
  */
 import type { StoreId } from "../../engine/base/ids.ts";
-import { memberOf } from "../../engine/placement/catalog/peers.ts";
-import type { MemberPeer } from "../../engine/placement/catalog/peers.ts";
+import { memberOf, type MemberPeer } from "../../engine/placement/catalog/peers.ts";
 import { keepsQuorums } from "../liveness/core.ts";
 import { hasPeer } from "../liveness/members.ts";
 import { isAlive } from "../kernel/inbox.ts";

@@ -3,9 +3,8 @@
  * them much more frequent than the scenario says.
  */
 import type { World } from "../kernel/world.ts";
-import type { Random, Span } from "../base/random.ts";
+import { below, between, chance, pickWeighted, type Random, type Span } from "../base/random.ts";
 import { drawsOf, isDrawn } from "../base/decisions/decisions.ts";
-import { below, between, chance, pickWeighted } from "../base/random.ts";
 import { isTimed } from "../kernel/timing.ts";
 import { startFaultRules, type FaultRule } from "./rules.ts";
 import { later } from "../cluster/later.ts";

@@ -3,10 +3,9 @@
  * table than its own. Which store may be hit is for the damage budget to say.
  */
 import type { StoreMachine, World } from "../kernel/world.ts";
-import type { Random } from "../base/random.ts";
+import { below, chance, pick, type Random } from "../base/random.ts";
 import type { FileName } from "../../engine/storage/disk.ts";
 import { tableFile } from "../../engine/storage/table/file.ts";
-import { below, chance, pick } from "../base/random.ts";
 import { tablesOf } from "../checkers/named-tables.ts";
 import { expendable } from "../liveness/damage-budget.ts";
 import type { InjectedFault, TimedFault } from "./definition.ts";

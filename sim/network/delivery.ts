@@ -1,6 +1,5 @@
 /** The delivery of one message: dropped, delayed or duplicated. */
-import type { Random } from "../base/random.ts";
-import { chance } from "../base/random.ts";
+import { chance, type Random } from "../base/random.ts";
 import { applyHold, matches } from "./hold.ts";
 import { draw } from "../base/latency.ts";
 import type { Delivery, Network, Packet } from "./state.ts";

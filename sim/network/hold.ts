@@ -2,8 +2,7 @@
  * Holding back one type of message for longer than the protocol's timeouts, then delivering it zero
  * to three times. Random delays seldom keep one message behind a thousand others; these do.
  */
-import type { Random } from "../base/random.ts";
-import { below, chance } from "../base/random.ts";
+import { below, chance, type Random } from "../base/random.ts";
 import { draw } from "../base/latency.ts";
 import type { Hold, Packet } from "./state.ts";
 

@@ -3,8 +3,7 @@
  * between two nodes. A *lane* is all messages of one type on one link; it counts them, so a message
  * more or less of another type or on another link changes nothing here.
  */
-import type { Decisions } from "../base/decisions/decisions.ts";
-import { baseOf, isDrawn } from "../base/decisions/decisions.ts";
+import { baseOf, type Decisions, isDrawn } from "../base/decisions/decisions.ts";
 import { MEDIAN, quickRandom } from "../base/random.ts";
 import { clear, drawDelivery } from "./delivery.ts";
 import type { MessageType, Lane, Lanes, Delivery, Network, Packet, Family } from "./state.ts";

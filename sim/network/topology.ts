@@ -2,9 +2,8 @@
  * Shapes of broken networks: each function gives the directed links (from, to) that are cut. Nodes
  * are indices; only links among the given nodes are cut.
  */
-import type { Random } from "../base/random.ts";
+import { below, chance, pick, type Random, shuffled } from "../base/random.ts";
 import { unreachable } from "../../engine/base/assert.ts";
-import { below, chance, pick, shuffled } from "../base/random.ts";
 
 export type Link = readonly [from: number, to: number];
 

@@ -4,9 +4,8 @@
  * others each setting is, with an even chance, pushed to an extreme. Independently of that, some
  * seeds keep all timers as they are in production.
  */
-import { type Decisions, settle } from "../base/decisions/decisions.ts";
+import { type Decisions, seededDraws, settle } from "../base/decisions/decisions.ts";
 import type { Scenario } from "./scenario.ts";
-import { seededDraws } from "../base/decisions/decisions.ts";
 import { CALM } from "../network/network.ts";
 import { chance, MEDIAN, pick, type Choice } from "../base/random.ts";
 import { allows, BASE_LEVEL, LATEST_LEVEL } from "../../engine/base/features.ts";

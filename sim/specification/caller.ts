@@ -4,8 +4,7 @@ import type { ClientError, FailureReason } from "../../engine/client/errors.ts";
 import type { Signal } from "../../engine/client/ports.ts";
 import type { TxnClient } from "../../engine/client/txn-client.ts";
 import type { Drawn } from "./arguments.ts";
-import type { Arbitrary } from "./fast-check.ts";
-import { oneof, record } from "./fast-check.ts";
+import { type Arbitrary, oneof, record } from "./fast-check.ts";
 import type { History, Span } from "./history.ts";
 
 /** What the specification needs of the place where it runs, and what is true there. */

@@ -8,9 +8,8 @@ import { clientState } from "../cluster/client-state.ts";
 import { schedule } from "../kernel/event-queue.ts";
 import { attempt, beginCall } from "../kernel/transport.ts";
 import type { Call, Client, Machine, Outcome, World } from "../kernel/world.ts";
-import type { Operation } from "./operations.ts";
+import { firstGuess, nextOperation, type Operation } from "./operations.ts";
 import type { ClientContext } from "./definition.ts";
-import { firstGuess, nextOperation } from "./operations.ts";
 
 /** Each `yield` waits for one timer or answer. */
 export type Script<T = void> = Generator<void, T, Outcome>;

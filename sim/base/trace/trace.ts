@@ -2,8 +2,7 @@
  * What a run leaves behind: the rolling hash over all that it did, and the story of what happened
  * in lines for people. Only rare events (faults, leaders, phases) become lines.
  */
-import type { Hash } from "./hash.ts";
-import { freshHash, hashText, mixValue } from "./hash.ts";
+import { freshHash, type Hash, hashText, mixValue } from "./hash.ts";
 
 export type Topic = "phase" | "fault" | "leader" | "cluster" | "node" | "raft" | "client" | "check";
 

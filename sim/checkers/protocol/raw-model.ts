@@ -1,6 +1,5 @@
 /** The model of the raw API: a map from column family and key to a value with an expiry time. */
-import { EMPTY_KEY, inRange, keyFromBytes } from "../../../engine/base/bytes.ts";
-import type { Key } from "../../../engine/base/bytes.ts";
+import { EMPTY_KEY, inRange, type Key, keyFromBytes } from "../../../engine/base/bytes.ts";
 import type {
   RawBatchScanRequest,
   RawCASRequest,
@@ -10,8 +9,7 @@ import type {
 } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { Expected } from "./match.ts";
 import type { Model } from "./search.ts";
-import { coveredKeys, namedKeys } from "./store-attempt.ts";
-import type { StoreAttempt } from "./store-attempt.ts";
+import { coveredKeys, namedKeys, type StoreAttempt } from "./store-attempt.ts";
 
 interface RawEntry {
   readonly value: string;

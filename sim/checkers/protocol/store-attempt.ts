@@ -1,6 +1,5 @@
 /** A recorded request to a store. */
-import { EMPTY_KEY, inRange } from "../../../engine/base/bytes.ts";
-import type { Key } from "../../../engine/base/bytes.ts";
+import { EMPTY_KEY, inRange, type Key } from "../../../engine/base/bytes.ts";
 import type { KeyRange } from "../../../engine/base/range.ts";
 import type { ScanRequest } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../../engine/protocol/services.ts";

@@ -1,7 +1,6 @@
 /** Shows progress: an updating line or bar on a terminal, and occasional lines elsewhere. */
 import type { Host } from "./host.ts";
-import type { RunName, Summary } from "./summary.ts";
-import { replayCommand } from "./summary.ts";
+import { replayCommand, type RunName, type Summary } from "./summary.ts";
 import { formatLine, type Line } from "../../base/trace/trace.ts";
 import { formatNumber } from "./table.ts";
 import { displayName } from "../../base/labels.ts";

@@ -1,7 +1,7 @@
 /** Many runs on worker processes: progress, a summary table, and a file for machines. */
 import { wholeRun } from "../../base/decisions/schedule.ts";
 import { type Host, refuse } from "../batch/host.ts";
-import type { Job, Summary } from "../batch/summary.ts";
+import { type Job, replayCommand, type Summary } from "../batch/summary.ts";
 import {
   coverageJson,
   coverageText,
@@ -13,7 +13,6 @@ import {
 } from "../batch/coverage.ts";
 import { repeat, run } from "../batch/determinism.ts";
 import { clearLine, progressOf } from "../batch/progress.ts";
-import { replayCommand } from "../batch/summary.ts";
 import { formatTable } from "../batch/table.ts";
 import { featuresText } from "../batch/features.ts";
 import { featureTally } from "../batch/tally.ts";

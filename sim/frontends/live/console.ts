@@ -2,7 +2,7 @@
  * The console: a client whose operations somebody types. It is a node of the network like any
  * other, with the client library as users have it, so links to it can be cut too.
  */
-import { prefixEnd } from "../../../engine/base/bytes.ts";
+import { keyToBytes, prefixEnd } from "../../../engine/base/bytes.ts";
 import { type BytesLike, keyOf } from "../../../engine/client/bytes.ts";
 import { Cluster } from "../../../engine/client/cluster.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
@@ -10,7 +10,6 @@ import { RawClient } from "../../../engine/client/raw-client.ts";
 import type { Transaction } from "../../../engine/client/transaction.ts";
 import { TxnClient } from "../../../engine/client/txn-client.ts";
 import { readUtf8 } from "../../../engine/protocol/utf8.ts";
-import { keyToBytes } from "../../../engine/base/bytes.ts";
 import type { World } from "../../kernel/world.ts";
 import { join } from "../../workloads/async-client.ts";
 import { describeUserAction, type Mode, type Operation } from "./user-action.ts";

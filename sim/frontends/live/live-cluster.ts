@@ -4,7 +4,7 @@
  */
 import { build, DEFAULT_OPTIONS } from "../../build.ts";
 import { CALM } from "../../network/network.ts";
-import { NETWORKS } from "../../runs/knobs.ts";
+import { NETWORKS, USER_KNOBS } from "../../runs/knobs.ts";
 import type { Drain, World } from "../../kernel/world.ts";
 import type { Scenario } from "../../runs/scenario.ts";
 import { type Recorder, recorderOf, noteEvent } from "../../runs/timeline/recorder.ts";
@@ -17,7 +17,6 @@ import { type UserAction, describeUserAction, isOperation } from "./user-action.
 import { faultsAfter } from "./active-faults.ts";
 import { perform } from "./perform.ts";
 import type { Action, ClusterPlan, Play } from "./play.ts";
-import { USER_KNOBS } from "../../runs/knobs.ts";
 import { NO_WORKLOAD } from "../../workloads/spec.ts";
 
 /** Mutable. */

@@ -3,8 +3,7 @@
  * names the lost quorum, the lost committed entry or the damaged files. A peer that is merely down,
  * partitioned, unhealed or missing for an unknown reason does not count as lost.
  */
-import { EMPTY_KEY } from "../../../engine/base/bytes.ts";
-import type { Key } from "../../../engine/base/bytes.ts";
+import { EMPTY_KEY, type Key } from "../../../engine/base/bytes.ts";
 import { byKey } from "../../../engine/placement/catalog/registry.ts";
 import type { Lack } from "../../checkers/convergence.ts";
 import { type Group, groupChecker } from "../../checkers/group.ts";

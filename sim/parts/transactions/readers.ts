@@ -1,6 +1,5 @@
 /** Reads that reach a store between two of its steps, through each path that reads versions. */
-import { inRange, type Key, keyAfter } from "../../../engine/base/bytes.ts";
-import { keyToBytes, prefixEnd } from "../../../engine/base/bytes.ts";
+import { inRange, type Key, keyAfter, keyToBytes, prefixEnd } from "../../../engine/base/bytes.ts";
 import { orderedInt } from "../../../engine/coprocessor/codec/table-keys.ts";
 import { RequestType } from "../../../engine/coprocessor/handler.ts";
 import { encodeKey } from "../../../engine/mvcc/keys.ts";

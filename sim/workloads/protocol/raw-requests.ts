@@ -1,7 +1,6 @@
 /** Concurrent raw requests with every option. Writes are repeated after a lost reply, and late. */
 import { EMPTY_BYTES, EMPTY_KEY, Key, keyAfter } from "../../../engine/base/bytes.ts";
-import { isEmptyRange, within } from "../../../engine/base/range.ts";
-import type { KeyRange } from "../../../engine/base/range.ts";
+import { isEmptyRange, type KeyRange, within } from "../../../engine/base/range.ts";
 import { REPEATABLE } from "../../../engine/client/cluster.ts";
 import { KvPair } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { rawModel } from "../../checkers/protocol/raw-model.ts";

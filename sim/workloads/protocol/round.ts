@@ -1,17 +1,13 @@
 /** A round is a short history that is checked on its own. This is what all kinds of round share. */
-import { keyToBytes } from "../../../engine/base/bytes.ts";
-import type { Key } from "../../../engine/base/bytes.ts";
+import { type Key, keyToBytes } from "../../../engine/base/bytes.ts";
 import { Backoff } from "../../../engine/client/backoff.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
 import { matches, show } from "../../checkers/protocol/match.ts";
-import { mismatch } from "../../checkers/protocol/search.ts";
-import type { Attempt, SearchResult } from "../../checkers/protocol/search.ts";
+import { type Attempt, mismatch, type SearchResult } from "../../checkers/protocol/search.ts";
 import { passed, violated } from "../../checkers/verdict.ts";
 import type { Machine, World } from "../../kernel/world.ts";
-import { below, between, pick, sample } from "../../base/random.ts";
-import type { Random } from "../../base/random.ts";
-import { openStream } from "../../kernel/streams.ts";
-import type { ClientStream } from "../../kernel/streams.ts";
+import { below, between, pick, type Random, sample } from "../../base/random.ts";
+import { type ClientStream, openStream } from "../../kernel/streams.ts";
 import { countOutcome } from "../../checkers/history.ts";
 import type { Connection } from "./connection.ts";
 

@@ -2,14 +2,12 @@
 import { EMPTY_BYTES, Key, prefixEnd } from "../../../engine/base/bytes.ts";
 import type { KeyRange } from "../../../engine/base/range.ts";
 import type { Backoff } from "../../../engine/client/backoff.ts";
-import { REPEATABLE } from "../../../engine/client/cluster.ts";
-import type { Located, SendOptions } from "../../../engine/client/cluster.ts";
+import { type Located, REPEATABLE, type SendOptions } from "../../../engine/client/cluster.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
 import { CommandPri, Context, DiskFullOpt } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { TIKV_SERVICE } from "../../../engine/protocol/gen/tikvpb.ts";
 import type { TikvCall, TikvUnaryMethods } from "../../../engine/protocol/services.ts";
-import { namedKeys } from "../../checkers/protocol/store-attempt.ts";
-import type { StoreAttempt } from "../../checkers/protocol/store-attempt.ts";
+import { namedKeys, type StoreAttempt } from "../../checkers/protocol/store-attempt.ts";
 import type { StoreMachine } from "../../kernel/world.ts";
 import { sample } from "../../base/random.ts";
 import { contextOf } from "./connection.ts";

@@ -2,15 +2,13 @@
 import { EMPTY_KEY, inRange, Key, keyAfter, keyFromBytes } from "../../../../engine/base/bytes.ts";
 import type { PlacementCall } from "../../../../engine/placement/types.ts";
 import {
+  type Compare,
+  type DeleteRangeRequest,
   PutRequest,
   RangeRequest,
   RangeRequest_SortOrder,
-} from "../../../../engine/protocol/gen/etcdserverpb.ts";
-import type {
-  Compare,
-  DeleteRangeRequest,
-  ResponseHeader,
-  TxnRequest,
+  type ResponseHeader,
+  type TxnRequest,
 } from "../../../../engine/protocol/gen/etcdserverpb.ts";
 import {
   FAILED_PRECONDITION,

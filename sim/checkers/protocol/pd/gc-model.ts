@@ -3,8 +3,7 @@ import { keyFromBytes } from "../../../../engine/base/bytes.ts";
 import type { ScopedRequest } from "../../../../engine/placement/calls/gc-scope.ts";
 import type { PlacementCall } from "../../../../engine/placement/types.ts";
 import { INVALID_ARGUMENT } from "../../../../engine/protocol/status.ts";
-import { ANY } from "../match.ts";
-import type { Expected } from "../match.ts";
+import { ANY, type Expected } from "../match.ts";
 import type { Attempt, Model } from "../search.ts";
 
 /** One GC scope, with the external timestamp and the global barriers that all scopes share. */

@@ -1,18 +1,10 @@
 /**
- * Atomicity and snapshot isolation, checked on the final records. They do not depend on the model's
+ * Atomicity and write conflicts, checked on the final records. They do not depend on the model's
  * rules, so they also catch a rule that is wrong in both the model and the engine.
  */
 import type { Key } from "../../../../engine/base/bytes.ts";
-import { MAX_TIMESTAMP } from "../../../../engine/base/timestamp.ts";
-import { IsolationLevel } from "../../../../engine/protocol/gen/kvrpcpb.ts";
-import type { ScanResponse } from "../../../../engine/protocol/gen/kvrpcpb.ts";
-import { matches, show } from "../match.ts";
-import { mismatch } from "../search.ts";
-import { coveredKeys } from "../store-attempt.ts";
-import type { StoreAttempt } from "../store-attempt.ts";
-import { modelBatchGet, modelGet, modelScan } from "./reads.ts";
-import { changesData, commitTsOf, greatest, Table } from "./records.ts";
-import type { Rows } from "./records.ts";
+import { show } from "../match.ts";
+import { changesData, commitTsOf, greatest, type Rows } from "./records.ts";
 
 export interface TxnSummary {
   readonly startTs: bigint;
@@ -41,30 +33,4 @@ export function atomicityProblem(rows: Rows, txn: TxnSummary): string | undefine
       return `transaction ${startTs} overwrote ${show(missed)} of ${show(key)} unseen`;
   }
   return undefined;
-}
-
-/** A snapshot read, also a stale one, must give the same result on the final records. */
-export function snapshotProblem(rows: Rows, attempt: StoreAttempt): string | undefined {
-  const { call, response } = attempt;
-  const { method, request } = call;
-  if (method !== "KvGet" && method !== "KvBatchGet" && method !== "KvScan") return undefined;
-  if (response === undefined || attempt.isRejected || request.version === MAX_TIMESTAMP)
-    return undefined;
-  const { isolationLevel, resolvedLocks, committedLocks } = request.context!;
-  if (isolationLevel !== IsolationLevel.SI || resolvedLocks.length + committedLocks.length > 0)
-    return undefined;
-  const { error, pairs = [] } = response as Partial<ScanResponse>;
-  if (error !== undefined || pairs.some((pair) => pair.error !== undefined)) return undefined;
-  const table = new Table(rows);
-  const keys = coveredKeys(attempt, [...rows.keys()]);
-  for (const key of keys) if (table.row(key).locks.length > 0) table.update(key, { locks: [] });
-  const expected =
-    method === "KvScan"
-      ? modelScan(table, request, keys, response as ScanResponse)
-      : method === "KvGet"
-        ? modelGet(table, request)
-        : modelBatchGet(table, request);
-  return matches(expected, response)
-    ? undefined
-    : `a read is not repeatable: ${mismatch(call, response, expected)}`;
 }

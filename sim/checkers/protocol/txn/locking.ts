@@ -3,18 +3,15 @@ import type { Key } from "../../../../engine/base/bytes.ts";
 import { MAX_TIMESTAMP } from "../../../../engine/base/timestamp.ts";
 import {
   Assertion,
+  type Deadlock,
+  type Mutation,
   Op,
   PessimisticLockKeyResultType,
+  type PessimisticLockRequest,
   PessimisticLockWakeUpMode,
+  type PessimisticRollbackRequest,
 } from "../../../../engine/protocol/gen/kvrpcpb.ts";
-import type {
-  Deadlock,
-  Mutation,
-  PessimisticLockRequest,
-  PessimisticRollbackRequest,
-} from "../../../../engine/protocol/gen/kvrpcpb.ts";
-import { ANY, matches } from "../match.ts";
-import type { Expected } from "../match.ts";
+import { ANY, type Expected, matches } from "../match.ts";
 import {
   expectedHolders,
   greatest,

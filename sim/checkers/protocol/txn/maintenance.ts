@@ -1,6 +1,5 @@
 /** The model of flashback, ingestion, range deletion and garbage collection. */
-import { keyFromBytes } from "../../../../engine/base/bytes.ts";
-import type { Key } from "../../../../engine/base/bytes.ts";
+import { type Key, keyFromBytes } from "../../../../engine/base/bytes.ts";
 import { Op } from "../../../../engine/protocol/gen/kvrpcpb.ts";
 import type {
   FlashbackToVersionRequest,

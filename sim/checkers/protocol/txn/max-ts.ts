@@ -11,8 +11,7 @@ import type {
 } from "../../../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../../../engine/protocol/services.ts";
 import type { Expected } from "../match.ts";
-import { coveredKeys, namedKeys, overlap } from "../store-attempt.ts";
-import type { StoreAttempt } from "../store-attempt.ts";
+import { coveredKeys, namedKeys, overlap, type StoreAttempt } from "../store-attempt.ts";
 import { greatest, isReserved } from "./records.ts";
 
 export interface TxnAttempt extends StoreAttempt {

@@ -3,18 +3,15 @@
  * protocol's messages and the helpers for bytes.
  */
 import { fail } from "../../../../engine/base/assert.ts";
-import { inRange } from "../../../../engine/base/bytes.ts";
-import type { Key } from "../../../../engine/base/bytes.ts";
+import { inRange, type Key } from "../../../../engine/base/bytes.ts";
 import type {
   GetRequest,
   PrewriteResponse,
   ResolveLockResponse,
 } from "../../../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../../../engine/protocol/services.ts";
-import { linearize } from "../search.ts";
-import type { Attempt, SearchResult, Transition } from "../search.ts";
-import { coveredKeys, namedKeys, overlap } from "../store-attempt.ts";
-import type { StoreAttempt } from "../store-attempt.ts";
+import { type Attempt, linearize, type SearchResult, type Transition } from "../search.ts";
+import { coveredKeys, namedKeys, overlap, type StoreAttempt } from "../store-attempt.ts";
 import { modelCommit, modelResolve, modelRollback } from "./endings.ts";
 import { isSharedLock, modelLock, modelUnlock } from "./locking.ts";
 import {
@@ -23,8 +20,7 @@ import {
   modelIngest,
   modelPrepareFlashback,
 } from "./maintenance.ts";
-import { metMemoryLock, possibleMaxTs, type MaxTsValues } from "./max-ts.ts";
-import type { TxnAttempt } from "./max-ts.ts";
+import { type MaxTsValues, metMemoryLock, possibleMaxTs, type TxnAttempt } from "./max-ts.ts";
 import { modelFlush, modelPrewrite } from "./prewrite.ts";
 import {
   expectedRecords,
@@ -34,8 +30,7 @@ import {
   modelScan,
   modelScanLock,
 } from "./reads.ts";
-import { EMPTY_ROW, Table } from "./records.ts";
-import type { Rows } from "./records.ts";
+import { EMPTY_ROW, type Rows, Table } from "./records.ts";
 import { modelCleanup, modelHeartbeat, modelSecondaries, modelStatus } from "./status.ts";
 
 export interface TxnHistory {

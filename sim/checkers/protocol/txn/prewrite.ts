@@ -1,6 +1,5 @@
 /** The model of `KvPrewrite` and `KvFlush`. */
-import { keyFromBytes } from "../../../../engine/base/bytes.ts";
-import type { Key } from "../../../../engine/base/bytes.ts";
+import { type Key, keyFromBytes } from "../../../../engine/base/bytes.ts";
 import { MAX_TIMESTAMP } from "../../../../engine/base/timestamp.ts";
 import {
   Assertion,

@@ -1,8 +1,7 @@
 /**
  * The state of the transactional model: the locks and write records of each key, as plain lists.
  */
-import { hex } from "../../../../engine/base/bytes.ts";
-import type { Key } from "../../../../engine/base/bytes.ts";
+import { hex, type Key } from "../../../../engine/base/bytes.ts";
 import { MAX_TIMESTAMP } from "../../../../engine/base/timestamp.ts";
 import { Op, WriteConflict_Reason } from "../../../../engine/protocol/gen/kvrpcpb.ts";
 import type { Expected } from "../match.ts";

@@ -1,6 +1,5 @@
 /** The model of lock waiting: the wait-for graph, the order of wake-ups, and deadlocks. */
-import { keyToBytes } from "../../../../engine/base/bytes.ts";
-import type { Key } from "../../../../engine/base/bytes.ts";
+import { type Key, keyToBytes } from "../../../../engine/base/bytes.ts";
 import { fingerprint64 } from "../../../../engine/base/farmhash.ts";
 import type { Expected } from "../match.ts";
 import { writeConflict } from "./records.ts";

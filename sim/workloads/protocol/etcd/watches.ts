@@ -1,11 +1,9 @@
 /** Watches a checked history from the past, through each of the three watch RPCs. */
-import { EMPTY_KEY, prefixEnd } from "../../../../engine/base/bytes.ts";
-import type { Key } from "../../../../engine/base/bytes.ts";
+import { EMPTY_KEY, type Key, prefixEnd } from "../../../../engine/base/bytes.ts";
 import type { PlacementCall, WatchReply } from "../../../../engine/placement/types.ts";
 import { WatchCreateRequest } from "../../../../engine/protocol/gen/etcdserverpb.ts";
 import { EventType } from "../../../../engine/protocol/gen/pdpb.ts";
-import { pairsAt } from "../../../checkers/protocol/etcd/model.ts";
-import type { EtcdState } from "../../../checkers/protocol/etcd/model.ts";
+import { type EtcdState, pairsAt } from "../../../checkers/protocol/etcd/model.ts";
 import { ANY, matches } from "../../../checkers/protocol/match.ts";
 import { below } from "../../../base/random.ts";
 import type { PdRound } from "../pd-round.ts";

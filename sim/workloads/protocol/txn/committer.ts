@@ -1,17 +1,14 @@
 /** The commit protocols of client-go: two phases, async commit, one phase and pipelined flushes. */
-import { EMPTY_BYTES } from "../../../../engine/base/bytes.ts";
-import type { Key } from "../../../../engine/base/bytes.ts";
+import { EMPTY_BYTES, type Key } from "../../../../engine/base/bytes.ts";
 import {
   Assertion,
   AssertionLevel,
   CommitRole,
+  type KeyError,
+  type Mutation,
   Op,
-} from "../../../../engine/protocol/gen/kvrpcpb.ts";
-import type {
-  KeyError,
-  Mutation,
-  PrewriteRequest_PessimisticAction,
-  PrewriteResponse,
+  type PrewriteRequest_PessimisticAction,
+  type PrewriteResponse,
 } from "../../../../engine/protocol/gen/kvrpcpb.ts";
 import { greatest } from "../../../checkers/protocol/txn/records.ts";
 import { below, shuffled } from "../../../base/random.ts";

@@ -13,8 +13,7 @@ import type { WriteRequest, WriteResponse } from "../../../../engine/protocol/ge
 import { Context } from "../../../../engine/protocol/gen/kvrpcpb.ts";
 import type { ImportCall, ImportReply } from "../../../../engine/protocol/services.ts";
 import { INVALID_ARGUMENT } from "../../../../engine/protocol/status.ts";
-import { ANY } from "../../../checkers/protocol/match.ts";
-import type { Expected } from "../../../checkers/protocol/match.ts";
+import { ANY, type Expected } from "../../../checkers/protocol/match.ts";
 import { bytesOf } from "../round.ts";
 import { peersOf, useZones } from "./leaders.ts";
 import type { TxnRound } from "./txn-round.ts";

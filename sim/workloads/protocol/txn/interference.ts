@@ -4,14 +4,12 @@
  */
 import { MAX_TIMESTAMP } from "../../../../engine/base/timestamp.ts";
 import {
+  type CheckTxnStatusRequest,
+  type CommitRequest,
+  type FlushRequest,
   Mutation,
   Op,
   PessimisticLockWakeUpMode,
-} from "../../../../engine/protocol/gen/kvrpcpb.ts";
-import type {
-  CheckTxnStatusRequest,
-  CommitRequest,
-  FlushRequest,
 } from "../../../../engine/protocol/gen/kvrpcpb.ts";
 import { pickWeighted } from "../../../base/random.ts";
 import type { Fields, StoreMethod } from "../store-round.ts";

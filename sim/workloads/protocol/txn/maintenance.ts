@@ -1,6 +1,5 @@
 /** Ends a round, and then may delete, flash back, overwrite or collect what it has written. */
-import { inRange, keyAfter } from "../../../../engine/base/bytes.ts";
-import type { Key } from "../../../../engine/base/bytes.ts";
+import { inRange, type Key, keyAfter } from "../../../../engine/base/bytes.ts";
 import { allows } from "../../../../engine/base/features.ts";
 import { EVERYWHERE, within } from "../../../../engine/base/range.ts";
 import { Timestamp } from "../../../../engine/base/timestamp.ts";

@@ -2,8 +2,7 @@
 import { EMPTY_KEY, type Key } from "../../../../engine/base/bytes.ts";
 import { MAX_TIMESTAMP } from "../../../../engine/base/timestamp.ts";
 import { REPEATABLE } from "../../../../engine/client/cluster.ts";
-import { IsolationLevel } from "../../../../engine/protocol/gen/kvrpcpb.ts";
-import type { ScanResponse } from "../../../../engine/protocol/gen/kvrpcpb.ts";
+import { IsolationLevel, type ScanResponse } from "../../../../engine/protocol/gen/kvrpcpb.ts";
 import { shuffled } from "../../../base/random.ts";
 import type { Fields } from "../store-round.ts";
 import { resolveErrors } from "./resolver.ts";

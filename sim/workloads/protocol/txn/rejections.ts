@@ -1,11 +1,9 @@
 /** Requests that a store must reject before it executes them, and records that it cannot read. */
 import { EMPTY_KEY, Key, keyAfter } from "../../../../engine/base/bytes.ts";
 import { descendingSuffix, encodeMemcomparable } from "../../../../engine/base/memcomparable.ts";
-import { Mutation, Op, TxnStatus } from "../../../../engine/protocol/gen/kvrpcpb.ts";
-import type { Context } from "../../../../engine/protocol/gen/kvrpcpb.ts";
+import { type Context, Mutation, Op, TxnStatus } from "../../../../engine/protocol/gen/kvrpcpb.ts";
 import { INVALID_ARGUMENT } from "../../../../engine/protocol/status.ts";
-import { ANY, show } from "../../../checkers/protocol/match.ts";
-import type { Expected } from "../../../checkers/protocol/match.ts";
+import { ANY, type Expected, show } from "../../../checkers/protocol/match.ts";
 import { untilItSucceeds } from "../../leftovers.ts";
 import { bytesOf } from "../round.ts";
 import type { StoreMethod } from "../store-round.ts";

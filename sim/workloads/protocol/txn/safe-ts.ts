@@ -1,12 +1,10 @@
 /**
  * The safe timestamp stops exactly below a lock, on every replica, and moves on after its commit.
  */
-import { keyAfter } from "../../../../engine/base/bytes.ts";
-import type { Key } from "../../../../engine/base/bytes.ts";
+import { type Key, keyAfter } from "../../../../engine/base/bytes.ts";
 import { encodeMemcomparable } from "../../../../engine/base/memcomparable.ts";
 import { REPEATABLE } from "../../../../engine/client/cluster.ts";
-import { LeaderInfo, Op } from "../../../../engine/protocol/gen/kvrpcpb.ts";
-import type { GetResponse } from "../../../../engine/protocol/gen/kvrpcpb.ts";
+import { type GetResponse, LeaderInfo, Op } from "../../../../engine/protocol/gen/kvrpcpb.ts";
 import { ANY } from "../../../checkers/protocol/match.ts";
 import type { StoreMachine } from "../../../kernel/world.ts";
 import { endPlain, lockPlain, prewritePlain } from "./plain.ts";

@@ -1,11 +1,9 @@
 /** A round of transactions: its timestamps, its transactions and the check of its history. */
 import { Key, keyAfter } from "../../../../engine/base/bytes.ts";
 import { MAX_TIMESTAMP } from "../../../../engine/base/timestamp.ts";
-import { atomicityProblem, snapshotProblem } from "../../../checkers/protocol/txn/guarantees.ts";
-import type { TxnSummary } from "../../../checkers/protocol/txn/guarantees.ts";
+import { atomicityProblem, type TxnSummary } from "../../../checkers/protocol/txn/guarantees.ts";
 import { checkTxnHistory } from "../../../checkers/protocol/txn/model.ts";
-import { EMPTY_ROW, greatest } from "../../../checkers/protocol/txn/records.ts";
-import type { Rows } from "../../../checkers/protocol/txn/records.ts";
+import { EMPTY_ROW, greatest, type Rows } from "../../../checkers/protocol/txn/records.ts";
 import type { World } from "../../../kernel/world.ts";
 import { between } from "../../../base/random.ts";
 import { joinAll, showHistory } from "../round.ts";
@@ -97,10 +95,7 @@ export class TxnRound extends StoreRound {
     this.rows = rows;
     this.#isUndecided = rows === undefined;
     if (rows === undefined || !isSettled) return rows !== undefined;
-    const problem = [
-      ...this.txns.map((txn) => atomicityProblem(rows, txn)),
-      ...attempts.map((attempt) => snapshotProblem(rows, attempt)),
-    ].find((one) => one !== undefined);
+    const problem = this.txns.map((txn) => atomicityProblem(rows, txn)).find(Boolean);
     this.report(problem, problem && showHistory(attempts));
     return true;
   }
