@@ -5,16 +5,15 @@
  */
 import { commandsOf } from "../batch/summary.ts";
 import {
-  type CoveragePoint,
   COVERAGE_POINTS,
+  type CoveragePoint,
   neverReached,
 } from "../../cluster/coverage-points.ts";
-import { type Example, inOrder } from "./failures.ts";
+import { type Example, inOrder, type Ledger } from "./ledger.ts";
 import type { Header } from "./journal.ts";
-import type { Ledger } from "./ledger.ts";
 import { runNameIn, shardText } from "./plan.ts";
 import { MEASURED, partOf, UNDECIDED } from "../batch/tally.ts";
-import type { Origin } from "../batch/campaign-files.ts";
+import type { Origin } from "../batch/host.ts";
 
 export const REPORT_VERSION = 1;
 

@@ -10,12 +10,12 @@ import type { ApplyState, StagedTables } from "../../../engine/storage/lsm/types
 import { Workspace } from "../../../engine/storage/lsm/workspace.ts";
 import { stackOf, withMemtable } from "../../../engine/storage/state.ts";
 import type { TableMeta } from "../../../engine/storage/table/types.ts";
-import { COLUMN_FAMILIES } from "../../../engine/storage/types.ts";
-import type {
-  KvOperation,
-  LogRecord,
-  RecoveredGroup,
-  StorageEffect,
+import {
+  COLUMN_FAMILIES,
+  type KvOperation,
+  type LogRecord,
+  type RecoveredGroup,
+  type StorageEffect,
 } from "../../../engine/storage/types.ts";
 import type { Crash } from "../../disk/disk.ts";
 import { Host } from "./host.ts";
@@ -194,12 +194,8 @@ export class Node extends Host {
     staged?: StagedTables,
   ): void {
     this.freeze();
-    this.input({
-      type: "ingest",
-      tables,
-      applyState: applyStateOf({ ...replica, applied }),
-      staged,
-    });
+    const applyState = applyStateOf({ ...replica, applied });
+    this.input({ type: "ingest", tables, applyState, staged });
   }
 
   #clear(replica: Replica): void {

@@ -21,7 +21,7 @@ import type { Client, World } from "../../kernel/world.ts";
 import { asyncClient } from "../../workloads/async-client.ts";
 import { startStores } from "../raft/groups.ts";
 import { answer, header, type Operator, regionAt } from "../raft/placement.ts";
-import { type Node, replicasOf, type Stores, TICK_US } from "../raft/stores.ts";
+import { type Node, replicasOf, type Stores } from "../raft/stores.ts";
 
 const OPERATOR_US = 1_500_000;
 
@@ -39,12 +39,7 @@ export class SteppedCluster {
     stores.heartbeats = [];
     // The kernel then leaves their steps to this class.
     for (const { machine } of stores.nodes) machine.turnDue = true;
-    const tick = (): void => {
-      this.#answerHeartbeats();
-      stores.tick(world.timeUs);
-      schedule(world.queue, world.timeUs + TICK_US, { type: "action", name: "tick", run: tick });
-    };
-    tick();
+    stores.keepTicking();
     on(world, EVENT_HANDLED, () => this.#afterEvent());
   }
 
@@ -69,17 +64,13 @@ export class SteppedCluster {
   operate(key: Key, next: Operator): void {
     const { pd, world } = this.stores;
     pd.operators = [...pd.operators, { key, untilUs: world.timeUs + OPERATOR_US, next }];
-    this.#answerHeartbeats();
+    this.stores.answerHeartbeats();
   }
 
   leaderOf(id: number | undefined): Node | undefined {
     return this.stores.nodes.find((node) =>
       replicasOf(node).some(({ region, raft }) => region.id === id && isLeader(raft)),
     );
-  }
-
-  #answerHeartbeats(): void {
-    for (const respond of this.stores.heartbeats!.splice(0)) respond();
   }
 
   #afterEvent(): void {
@@ -135,10 +126,8 @@ export class SteppedCluster {
         this.barriers.delete(request.barrierId);
         return { header };
       case "AdvanceTxnSafePoint": {
-        const allowed = [...this.barriers.values()].reduce(
-          (a, b) => (a < b ? a : b),
-          request.target,
-        );
+        const barriers = [...this.barriers.values()];
+        const allowed = barriers.reduce((a, b) => (a < b ? a : b), request.target);
         const txnSafePoint = allowed > gcState.txnSafePoint ? allowed : gcState.txnSafePoint;
         pd.gcState = { ...gcState, txnSafePoint };
         noteTransactionSafePoint(world, undefined, txnSafePoint);
