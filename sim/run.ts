@@ -15,18 +15,14 @@ import { drawsOf } from "./base/decisions/decisions.ts";
 import { startDisaster } from "./runs/disasters/disaster.ts";
 import { failStores } from "./runs/disasters/failed-stores.ts";
 import { losePlacement } from "./runs/disasters/lost-placement.ts";
-import {
-  drawsRestore,
-  restoreOldCopies,
-  startFaultsWithRestore,
-} from "./runs/disasters/old-copies.ts";
+import { drawsRestore, startFaultsWithRestore } from "./runs/disasters/swarm-restore.ts";
 import { startFaults } from "./faults/nemesis.ts";
 import { drawLeftOut } from "./liveness/core.ts";
 import { drawLatecomer } from "./liveness/latecomer.ts";
 import { recover } from "./liveness/phase.ts";
 import { startLater } from "./kernel/machines/process.ts";
 import { between } from "./base/random.ts";
-import { coverageOf, type CoveragePoint } from "./cluster/coverage-points.ts";
+import { type CoveragePoint, coverageOf } from "./cluster/coverage-points.ts";
 import { type Novelty, noveltyOf } from "./checkers/search/novelty.ts";
 import { checkInserts } from "./workloads/audit.ts";
 import { type Progress, runSafetyPhase } from "./runs/safety-phase.ts";
@@ -39,6 +35,7 @@ import { setLearnerRule } from "./workloads/learner-rule.ts";
 import { awaitRelease, awaitSpaceBound } from "./liveness/leaks.ts";
 import { testRecoveryTime } from "./runs/recovery-time/tests.ts";
 import { AdminWorkload } from "./workloads/admin/workload.ts";
+import { restoreOldCopies } from "./runs/disasters/old-copies.ts";
 import type { Knobs } from "./kernel/knobs.ts";
 import { EVERYBODY } from "./cluster/left-out.ts";
 import { checkHistories, historyOf } from "./checkers/history.ts";

@@ -9,19 +9,17 @@ import type { WriteEffect } from "../../engine/storage/disk.ts";
 import { FRAME_BYTES, HEADER_BYTES } from "../../engine/storage/frame.ts";
 import type { Machine, World } from "../kernel/world.ts";
 import { BASE_FORMATS } from "./base-formats.ts";
-import {
-  LEVEL_2_FORMATS,
-  LEVEL_3_FORMATS,
-  LEVEL_4_FORMATS,
-  LEVEL_5_FORMATS,
-} from "./level-formats.ts";
+import { LEVEL_2_FORMATS } from "./level-2-formats.ts";
+import { LEVEL_3_FORMATS } from "./level-3-formats.ts";
+import { LEVEL_4_FORMATS } from "./level-4-formats.ts";
+import { LEVEL_5_FORMATS } from "./level-5-formats.ts";
 import type { LevelFormats, Shape } from "./shapes.ts";
 import { runCodec } from "./failures.ts";
 import { passed, violated } from "./verdict.ts";
 import { isSurvivor } from "../../engine/placement/catalog/recovery-state.ts";
 import { leftOutOf } from "../cluster/left-out.ts";
 import { on } from "../kernel/run-state.ts";
-import { EFFECT_STARTING, MESSAGE_SENT } from "../kernel/events.ts";
+import { MESSAGE_SENT, EFFECT_STARTING } from "../kernel/events.ts";
 
 const RELEASED: ReadonlyMap<FeatureLevel, LevelFormats> = new Map([
   [1, BASE_FORMATS],

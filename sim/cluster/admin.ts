@@ -2,7 +2,7 @@
 import type { Ticket } from "../../engine/base/ids.ts";
 import type { AdminOrder } from "../../engine/placement/types.ts";
 import type { PlacementMachine, World } from "../kernel/world.ts";
-import { giveInput } from "../kernel/inbox.ts";
+import { givePlacement } from "../kernel/inbox.ts";
 
 export function leaderOf(world: World): PlacementMachine | undefined {
   return world.members.find(
@@ -11,7 +11,11 @@ export function leaderOf(world: World): PlacementMachine | undefined {
 }
 
 export function order(world: World, member: PlacementMachine, what: AdminOrder): void {
-  giveInput(world, member, { type: "admin", ticket: member.nextTicket++ as Ticket, order: what });
+  givePlacement(world, member, {
+    type: "admin",
+    ticket: member.nextTicket++ as Ticket,
+    order: what,
+  });
 }
 
 /** Does nothing while PD has no leader. */

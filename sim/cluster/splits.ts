@@ -3,7 +3,7 @@ import { inRange, type Key } from "../../engine/base/bytes.ts";
 import type { Ticket } from "../../engine/base/ids.ts";
 import { SplitRegionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { Replica } from "../../engine/region/replica.ts";
-import { giveInput } from "../kernel/inbox.ts";
+import { giveStore } from "../kernel/inbox.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
 import { encodeKey } from "../../engine/mvcc/keys.ts";
 import { contextOf, replicasOf } from "./replicas.ts";
@@ -32,7 +32,7 @@ export function requestSplit(
 
 /** The request bypasses the network, and its reply is dropped. */
 export function requestDirectly(world: World, store: StoreMachine, call: TikvCall): void {
-  giveInput(world, store, { type: "request", ticket: store.nextTicket++ as Ticket, call });
+  giveStore(world, store, { type: "request", ticket: store.nextTicket++ as Ticket, call });
 }
 
 export const storedKey = (world: World, key: Key): Key =>

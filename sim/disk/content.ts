@@ -170,9 +170,15 @@ export class Content {
     this.#damaged = true;
   }
 
-  /** A misdirected write lands here, or leaves zeros here: what stood at `offset` is lost. */
+  /** A write that was meant for another place lands here: what stood at `offset` is lost. */
   stray(offset: number, bytes: Uint8Array): void {
     this.write(offset, bytes);
+    this.#damaged = true;
+  }
+
+  /** A write that was meant for `offset` has gone elsewhere: zeros stand in its place. */
+  miss(offset: number, length: number): void {
+    this.write(offset, new Uint8Array(length));
     this.#damaged = true;
   }
 

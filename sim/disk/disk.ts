@@ -12,9 +12,9 @@ import { assert, unreachable } from "../../engine/base/assert.ts";
 import type { Ticket } from "../../engine/base/ids.ts";
 import type {
   DiskFailure,
-  DiskFill,
   DiskInput,
   DiskOperation,
+  DiskFill,
   DiskRead,
   DiskReader,
   FileName,
@@ -371,7 +371,7 @@ export class SimulatedDisk implements DiskReader {
 
   #goAstray(from: FileName, at: number, bytes: Uint8Array, { file, offset }: Stray): void {
     this.#stray = undefined;
-    this.#content(from).stray(at, new Uint8Array(bytes.length));
+    this.#content(from).miss(at, bytes.length);
     this.#harmed.add(from);
     const victim = this.#directory.get(file);
     if (victim === undefined) return;

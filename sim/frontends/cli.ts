@@ -9,18 +9,20 @@ import { WHOLE } from "../base/decisions/schedule.ts";
 import { runSeed } from "../run.ts";
 import { byName, type Scenario } from "../runs/scenario.ts";
 
-export type { CampaignFiles, CampaignHost, CampaignOpened } from "./batch/host.ts";
-export type { Host, Origin, Workers } from "./batch/host.ts";
+export type { CampaignFiles, CampaignHost, CampaignOpened } from "./batch/campaign-files.ts";
+export type { Origin } from "./batch/campaign-files.ts";
 export { runMerge } from "./campaign/merge.ts";
 export type { Campaign } from "./campaign/progress.ts";
 export { runCampaign } from "./campaign/session.ts";
 export { type Batch, runBatch } from "./cli/batch.ts";
 export { runDebug } from "./cli/debug.ts";
+export type { Host } from "./batch/host.ts";
 export { type One, runOne } from "./cli/one.ts";
 export { replay, showSchedule, type Subject } from "./cli/schedules.ts";
 export { runShrink } from "./cli/shrinking.ts";
 export { type Job, lostJob, type Summary } from "./batch/summary.ts";
 export { runWeb } from "./cli/web.ts";
+export type { Workers } from "./batch/workers.ts";
 
 /** What a worker process does with one job. */
 export async function runJob(

@@ -2,18 +2,26 @@
  * What waits for a machine's next turn. Like a real process, a machine takes everything that has
  * arrived since its last turn at once.
  */
-import type { Machine, World } from "./world.ts";
+import type { PlacementInput } from "../../engine/placement/types.ts";
+import type { StoreInput } from "../../engine/store/types.ts";
+import type { Machine, PlacementMachine, StoreMachine, World } from "./world.ts";
 import { schedule } from "./event-queue.ts";
 import { buggify } from "./buggify.ts";
 
-/** Gives a server an input; one for a process that is down is lost. */
-export function giveInput<M extends Machine>(
+/** Gives a store an input; one for a process that is down is lost. */
+export function giveStore(world: World, machine: StoreMachine, input: StoreInput): void {
+  if (!isAlive(machine)) return;
+  machine.inbox.push(input);
+  wake(world, machine);
+}
+
+export function givePlacement(
   world: World,
-  machine: M,
-  input: M["inbox"][number],
+  machine: PlacementMachine,
+  input: PlacementInput,
 ): void {
   if (!isAlive(machine)) return;
-  (machine.inbox as unknown[]).push(input);
+  machine.inbox.push(input);
   wake(world, machine);
 }
 

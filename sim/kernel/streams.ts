@@ -3,7 +3,7 @@ import { assert } from "../../engine/base/assert.ts";
 import type { Ticket } from "../../engine/base/ids.ts";
 import { UNAVAILABLE } from "../../engine/protocol/status.ts";
 import type { StreamEffect, StreamInput } from "../../engine/protocol/stream.ts";
-import { giveInput } from "./inbox.ts";
+import { wake } from "./inbox.ts";
 import type { Machine, World } from "./world.ts";
 import { REQUEST_SENT } from "./events.ts";
 import { emit } from "./run-state.ts";
@@ -143,7 +143,9 @@ class Stream<Call, Reply> implements ClientStream<Call>, ServedStream {
   }
 
   #give(input: StreamInput<Call>): void {
-    if (this.isOpen()) giveInput(this.#world, this.machine, input as Machine["inbox"][number]);
+    if (!this.isOpen()) return;
+    (this.machine.inbox as unknown[]).push(input);
+    wake(this.#world, this.machine);
   }
 
   #cancelAtMachine(): void {

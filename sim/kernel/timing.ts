@@ -10,7 +10,6 @@ import { type Decisions, seededDraws, settle } from "../base/decisions/decisions
 import type { Machine, World } from "./world.ts";
 import { pick } from "../base/random.ts";
 import type { Timing } from "./knobs.ts";
-import type { DiskOperation } from "../../engine/storage/disk.ts";
 
 /** Microseconds, of the order of a real node's. A step itself costs `turnUs`. */
 const INPUT_US = 5;
@@ -27,11 +26,15 @@ export function drawTiming(decisions: Decisions, isUsual: boolean): Timing {
     const choices = isUsual ? [usual] : [usual, usual, usual, ...others];
     return settle(decisions, name, pick(seededDraws(decisions, `knob/${name}`), choices), 0);
   };
-  const cached = pick(seededDraws(decisions, "knob/pageCachePercent"), PAGE_CACHE_PERCENTS);
   return {
     cpuFactor: setting("cpuFactor", 1, [5]),
     readUs: setting("readUs", SSD_READ_US, [5 * SSD_READ_US]),
-    pageCachePercent: settle(decisions, "pageCachePercent", cached, -1),
+    pageCachePercent: settle(
+      decisions,
+      "pageCachePercent",
+      pick(seededDraws(decisions, "knob/pageCachePercent"), PAGE_CACHE_PERCENTS),
+      -1,
+    ),
   };
 }
 
@@ -64,12 +67,12 @@ export function chargeStep(world: World, machine: Machine, work: StepWork): void
   machine.outputAtUs = machine.busyUntilUs;
 }
 
-export const appendedBytes = (operations: readonly DiskOperation[]): number =>
-  operations.reduce((sum, one) => sum + (one.type === "append" ? one.bytes.length : 0), 0);
-
 function effectUs(effect: StoreEffect | PlacementEffect, regionScale: number): number {
-  if (effect.type === "write")
-    return SEND_US + appendedBytes(effect.operations) / WRITTEN_BYTES_PER_US;
+  if (effect.type === "write") {
+    let bytes = 0;
+    for (const one of effect.operations) if (one.type === "append") bytes += one.bytes.length;
+    return SEND_US + bytes / WRITTEN_BYTES_PER_US;
+  }
   if (effect.type === "read") return INPUT_US;
   if (effect.type === "log" || effect.type === "yield") return 0;
   if (effect.type !== "send" || effect.message.type !== "raft") return SEND_US;

@@ -4,9 +4,9 @@
  * more or less of another type or on another link changes nothing here.
  */
 import { baseOf, type Decisions, isDrawn } from "../base/decisions/decisions.ts";
-import { below, chance, MEDIAN, quickRandom, type Random } from "../base/random.ts";
-import type { Delivery, Family, Hold, Lane, Lanes, MessageType, Network, Packet } from "./state.ts";
-import { draw } from "../base/latency.ts";
+import { MEDIAN, quickRandom } from "../base/random.ts";
+import { clear, drawDelivery } from "./delivery.ts";
+import type { MessageType, Lane, Lanes, Delivery, Network, Packet, Family } from "./state.ts";
 
 export const lanesOf = (decisions: Decisions, nameOf: (node: number) => string): Lanes => ({
   decisions,
@@ -67,53 +67,4 @@ function laneOf(lanes: Lanes, from: number, to: number, type: MessageType): Lane
     taken: decisions.decisionLog?.wanted(name) === true,
     sent: 0,
   };
-}
-
-export const freshDelivery = (): Delivery => ({ held: false, delays: [] });
-
-/** Empties a list that has an element or two: to set its length would cost more. */
-export function clear(list: number[]): void {
-  while (list.length > 0) list.pop();
-}
-
-/** Draws it from the network's profile and its holds. */
-function drawDelivery(network: Network, packet: Packet, random: Random, delivery: Delivery): void {
-  const { profile } = network;
-  const { delays } = delivery;
-  clear(delays);
-  delivery.held = false;
-  if (profile.loss > 0 && chance(random, profile.loss)) return;
-  for (const hold of network.holds) {
-    if (matches(hold, packet) && applyHold(hold, random, packet.once, delays)) {
-      delivery.held = true;
-      return;
-    }
-  }
-  delays.push(draw(profile.latency, random));
-  if (!packet.once && profile.duplication > 0 && chance(random, profile.duplication)) {
-    delays.push(draw(profile.latency, random));
-  }
-}
-
-// Holding back one type of message for longer than the protocol's timeouts, then delivering it zero
-// to three times. Random delays seldom keep one message behind a thousand others; these do.
-
-/**
- * No message is held for longer: whoever waits at the end of a run for the last of them would wait
- * for minutes, as one in some thousand draws of a heavy tail is that long.
- */
-const MOST_US = 20_000_000;
-
-const matches = (hold: Hold, packet: Packet): boolean =>
-  packet.type.name.startsWith(hold.messageType) &&
-  (hold.from === undefined || hold.from === packet.from) &&
-  (hold.to === undefined || hold.to === packet.to);
-
-/** Draws whether this message is held; if so appends how late its copies come. */
-function applyHold(hold: Hold, random: Random, once: boolean, delays: number[]): boolean {
-  if (!chance(random, hold.millionths)) return false;
-  const most = once && !hold.repeatsCalls ? Math.min(1, hold.maxCopies) : hold.maxCopies;
-  const count = below(random, most + 1);
-  for (let i = 0; i < count; i++) delays.push(Math.min(MOST_US, draw(hold.delay, random)));
-  return true;
 }

@@ -5,7 +5,8 @@
  */
 import type { Link } from "./topology.ts";
 import { assert } from "../../engine/base/assert.ts";
-import { clear, freshDelivery, nextDelivery } from "./lanes.ts";
+import { clear, freshDelivery } from "./delivery.ts";
+import { nextDelivery } from "./lanes.ts";
 import type { NetworkProfile } from "../base/decisions/schedule.ts";
 import type { Hold, Lanes, Network, Packet } from "./state.ts";
 

@@ -7,7 +7,7 @@
 import { type Decisions, seededDraws, settle } from "../base/decisions/decisions.ts";
 import type { Scenario } from "./scenario.ts";
 import { CALM } from "../network/network.ts";
-import { chance, type Choice, MEDIAN, pick } from "../base/random.ts";
+import { chance, MEDIAN, pick, type Choice } from "../base/random.ts";
 import { allows, BASE_LEVEL, LATEST_LEVEL } from "../../engine/base/features.ts";
 import { DEFAULT_CONFIG } from "../../engine/placement/config.ts";
 import { DEFAULT_SETTINGS } from "../../engine/placement/policy/settings.ts";
@@ -164,7 +164,13 @@ export function drawProfile(decisions: Decisions, scenario: Scenario): NetworkPr
 
 /** The networks a seed may draw, beside the calm one. */
 export const NETWORKS: readonly NetworkProfile[] = [
-  { ...CALM, latency: { type: "exponential", minUs: 200, meanUs: 800 } },
+  {
+    latency: { type: "exponential", minUs: 200, meanUs: 800 },
+    loss: 0,
+    duplication: 0,
+    ordered: true,
+    bytesPerMs: 0,
+  },
   {
     latency: { type: "heavy_tail", minUs: 200, scaleUs: 300 },
     loss: 2000,
@@ -186,5 +192,11 @@ export const NETWORKS: readonly NetworkProfile[] = [
     ordered: false,
     bytesPerMs: 0,
   },
-  { ...CALM, latency: { type: "uniform", lowUs: 300, highUs: 900 }, bytesPerMs: 300 },
+  {
+    latency: { type: "uniform", lowUs: 300, highUs: 900 },
+    loss: 0,
+    duplication: 0,
+    ordered: true,
+    bytesPerMs: 300,
+  },
 ];

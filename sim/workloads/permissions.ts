@@ -8,42 +8,26 @@ import { Backoff } from "../../engine/client/backoff.ts";
 import { REPEATABLE } from "../../engine/client/cluster.ts";
 import { keyFailure } from "../../engine/client/key-errors.ts";
 import { Ending } from "../../engine/client/signals.ts";
-import {
-  AccessAction,
-  AccessChange,
-  type AccessPolicy,
-  Grant,
-} from "../../engine/protocol/gen/accesspb.ts";
+import { AccessAction, AccessChange, Grant } from "../../engine/protocol/gen/accesspb.ts";
 import * as rpc from "../../engine/protocol/gen/kvrpcpb.ts";
-import {
-  PD_METHODS,
-  type PdCall,
-  TIKV_SERVICE,
-  type TikvCall,
-} from "../../engine/protocol/services.ts";
+import type { TikvCall } from "../../engine/protocol/services.ts";
 import { DENIED } from "../../engine/protocol/status.ts";
 import { pickNamed } from "../base/decisions/choices.ts";
 import { seededDraws, settle } from "../base/decisions/decisions.ts";
 import { below, between, chance, pick, type Random, sample, shuffled } from "../base/random.ts";
 import { countOutcome } from "../checkers/history.ts";
-import { PermissionChecker } from "../checkers/permissions.ts";
+import type { PermissionChecker } from "../checkers/permissions.ts";
 import { leaderOf, orderLeader } from "../cluster/admin.ts";
 import { tidbPrefix } from "../cluster/keyspaces.ts";
-import { type User, usersOf } from "../cluster/service/users.ts";
+import { usersOf } from "../cluster/service/users.ts";
 import { serviceOf } from "../kernel/request-path.ts";
 import { perRun } from "../kernel/run-state.ts";
-import type { Client, Machine, World } from "../kernel/world.ts";
+import type { Client, World } from "../kernel/world.ts";
 import { asyncClient } from "./async-client.ts";
 import { callOf, send } from "./calls.ts";
 import type { WorkloadDefinition } from "./definition.ts";
 import { failureOf, type Library, libraryOf, mixOf, modeOf, PATIENCE } from "./library.ts";
-import { authorize } from "../../engine/access/authorize.ts";
-import { rightsOf } from "../../engine/access/rights.ts";
-import { refusalReply, statusOf } from "../../engine/access/verdict.ts";
-import { accessPolicyOf } from "../../engine/placement/index.ts";
-import { DEFAULT_PERMISSIONS } from "../../engine/store/defaults.ts";
-import { currentPolicy } from "../../engine/store/index.ts";
-import { readClock } from "../clock/clock.ts";
+import { checkedUser, usePermissions } from "./permission-gate.ts";
 
 const USERS: readonly string[] = ["alice", "bob"];
 
@@ -228,8 +212,10 @@ function boundaryCall(random: Random, prefix: Key, version: bigint, context: kv.
     keyAfter(end),
   ] as Key[];
   const first = below(random, ascending.length - 1);
-  const startKey = ascending[first]!;
-  const endKey = ascending[between(random, first + 1, ascending.length - 1)]!;
+  const [startKey, endKey] = [
+    ascending[first]!,
+    ascending[between(random, first + 1, ascending.length - 1)]!,
+  ];
   const keys = shuffled(random, [startKey, endKey]);
   const key = keys[0]!;
   const range = { startKey, endKey, limit: 1 };
@@ -250,58 +236,4 @@ function boundaryCall(random: Random, prefix: Key, version: bigint, context: kv.
     callOf("KvTxnHeartBeat", context, { startVersion: version, primaryLock: key }),
     callOf("KVPessimisticRollback", context, { startVersion: version, keys, forUpdateTs: version }),
   ]);
-}
-
-// The permission check in front of simulated servers, as `runtime/access/` makes it.
-
-const NO_NAMES = { nodes: [], admins: [] };
-/** The default outlasts a run, so most seeds have a policy that can expire. */
-const SHORT = { ...DEFAULT_PERMISSIONS, pollMs: 300, maxAgeMs: 1000 };
-
-/** Call before the servers start. The request path, if the run has it, makes its own check. */
-function usePermissions(world: World): PermissionChecker {
-  const random = seededDraws(world.decisions, "permissions");
-  const permissions = pick(random, [DEFAULT_PERMISSIONS, SHORT, SHORT]);
-  for (const store of world.stores) store.config = { ...store.config, permissions };
-  const checker = new PermissionChecker(world);
-  const seen = new WeakSet<object>();
-  world.authorize = (machine, { from, request: call }) => {
-    const user = usersOf(world).get(from);
-    if (user === undefined || machine.state === undefined) return call;
-    // A fault repeats calls. A denial is final only because gRPC does not.
-    if (seen.has(call)) return { type: "lost" };
-    seen.add(call);
-    const { path } =
-      machine.kind === "store"
-        ? TIKV_SERVICE.methods[(call as TikvCall).method]
-        : PD_METHODS[(call as PdCall).method];
-    const verdict = user.decide(machine, user.rightsAt(machine), path, call.request);
-    if (verdict.type === "allowed") return { ...call, request: verdict.request } as typeof call;
-    const reply =
-      machine.kind === "store" ? refusalReply((call as TikvCall).method, verdict) : undefined;
-    return reply === undefined
-      ? { type: "refused", ...statusOf(verdict) }
-      : { type: "reply", reply };
-  };
-  return checker;
-}
-
-function checkedUser(world: World, checker: PermissionChecker, name: string): User {
-  const policyOf = ({ kind, state, clock }: Machine): AccessPolicy | undefined =>
-    kind === "store"
-      ? state && currentPolicy(state, readClock(clock, world.timeUs).monotonicMs)
-      : state && accessPolicyOf(state);
-  return {
-    rightsAt: (machine) => rightsOf(NO_NAMES, policyOf(machine), name),
-    decide(machine, rights, path, request) {
-      const verdict = authorize(rights, path, request);
-      const policy = policyOf(machine);
-      if (machine.kind === "store" && policy !== undefined) {
-        const call = { method: path.slice(path.lastIndexOf("/") + 1), request } as TikvCall;
-        checker.checkAge(machine, policy);
-        checker.checkVerdict(machine, policy, name, call, verdict);
-      }
-      return verdict;
-    },
-  };
 }

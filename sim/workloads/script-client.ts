@@ -74,8 +74,10 @@ export class ScriptClient implements Client {
   *askPd(call: (header: RequestHeader) => PdCall, timeoutUs: number): Script<PdReply | undefined> {
     const asked = call(RequestHeader.make({ clusterId: this.clusterId }));
     const first = { method: "GetMembers", request: GetMembersRequest.make() } as const;
-    const request = this.clusterId === 0n ? first : asked;
-    const expiresUs = this.world.timeUs + timeoutUs;
+    const [request, expiresUs] = [
+      this.clusterId === 0n ? first : asked,
+      this.world.timeUs + timeoutUs,
+    ];
     attempt(this.world, { client: this, tag: ++this.#tag, request, expiresUs, asked: 0 });
     const outcome = yield;
     const reply = outcome.type === "reply" ? (outcome.reply as PdReply) : undefined;

@@ -2,7 +2,7 @@
 import { setImmediate as drain } from "node:timers/promises";
 import { SCENARIOS } from "../../scenarios/index.ts";
 import { lostJob, summaryOf } from "../../sim/frontends/batch/summary.ts";
-import type { Workers } from "../../sim/frontends/batch/host.ts";
+import type { Workers } from "../../sim/frontends/batch/workers.ts";
 import { DEFAULT_OPTIONS, type Options } from "../../sim/build.ts";
 import { INTERNAL_CHECKS } from "../../sim/checkers/internal-checks.ts";
 import { createDecisionLog, type DecisionLog } from "../../sim/base/decisions/decision-log.ts";

@@ -3,7 +3,7 @@ import * as assert from "uvu/assert";
 import { calm } from "../../scenarios/calm.ts";
 import { SCENARIOS } from "../../scenarios/index.ts";
 import { type Host, type Job, lostJob, runJob, type Summary } from "../../sim/frontends/cli.ts";
-import { tellViolation } from "../../sim/frontends/cli/one.ts";
+import { tellViolation } from "../../sim/frontends/cli/story.ts";
 import { formatTable } from "../../sim/frontends/batch/table.ts";
 import { wholeRun } from "../../sim/base/decisions/schedule.ts";
 import { suite } from "../harness.ts";

@@ -6,12 +6,10 @@ import { withLevel } from "../../engine/storage/state.ts";
 import { rollingUpgrade } from "../../scenarios/rolling-upgrade.ts";
 import { BASE_FORMATS } from "../../sim/checkers/base-formats.ts";
 import { isUpgrading } from "../../sim/checkers/feature-level.ts";
-import {
-  LEVEL_2_FORMATS,
-  LEVEL_3_FORMATS,
-  LEVEL_4_FORMATS,
-  LEVEL_5_FORMATS,
-} from "../../sim/checkers/level-formats.ts";
+import { LEVEL_2_FORMATS } from "../../sim/checkers/level-2-formats.ts";
+import { LEVEL_3_FORMATS } from "../../sim/checkers/level-3-formats.ts";
+import { LEVEL_4_FORMATS } from "../../sim/checkers/level-4-formats.ts";
+import { LEVEL_5_FORMATS } from "../../sim/checkers/level-5-formats.ts";
 import { crash, startLater } from "../../sim/kernel/machines/process.ts";
 import { runUntil } from "../../sim/kernel/loop.ts";
 import { suite } from "../harness.ts";

@@ -17,13 +17,13 @@ import { freeze } from "../../sim/liveness/freeze.ts";
 import { calmPutUs, PROBE_PUTS, slowness } from "../../sim/liveness/pace.ts";
 import { drawLatecomer } from "../../sim/liveness/latecomer.ts";
 import { heal } from "../../sim/liveness/phase.ts";
-import { giveInput } from "../../sim/kernel/inbox.ts";
+import { giveStore } from "../../sim/kernel/inbox.ts";
 import { crash, startLater } from "../../sim/kernel/machines/process.ts";
 import type { Machine, StoreMachine, World } from "../../sim/kernel/world.ts";
 import { isCut } from "../../sim/network/network.ts";
 import { runUntil } from "../../sim/kernel/loop.ts";
 import { suite } from "../harness.ts";
-import { called, QUICK, running, THREE, violation, without } from "./running.ts";
+import { THREE, QUICK, running, called, without, violation } from "./running.ts";
 import { placedReplicas, replicasOf } from "../../sim/cluster/replicas.ts";
 import { EVERYBODY, type LeftOut, type PermanentFault } from "../../sim/cluster/left-out.ts";
 import { unavailableOf } from "../../sim/cluster/unavailable.ts";
@@ -273,7 +273,7 @@ test("a store that does not know yet which it is takes no part in any region", a
   const [store] = world.stores as [StoreMachine];
   startLater(world, store, 0);
   await runUntil(world, 500_000);
-  giveInput(world, store, {
+  giveStore(world, store, {
     type: "received",
     from: 2 as StoreId,
     message: {

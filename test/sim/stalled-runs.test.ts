@@ -7,7 +7,7 @@ import type { Plan } from "../../sim/frontends/campaign/plan.ts";
 import { reportOf } from "../../sim/frontends/campaign/report.ts";
 import { tallyOf } from "../../sim/frontends/batch/tally.ts";
 import { tellLedger } from "../../sim/frontends/campaign/tell.ts";
-import { tellStory } from "../../sim/frontends/cli/one.ts";
+import { tellStory } from "../../sim/frontends/cli/story.ts";
 import { summaryOf } from "../../sim/frontends/batch/summary.ts";
 import { createDecisionLog } from "../../sim/base/decisions/decision-log.ts";
 import { laidDown } from "../../sim/base/decisions/laid-down.ts";

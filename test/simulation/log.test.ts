@@ -4,7 +4,7 @@ import { codecs, simulate, subspace } from "rutile/sim";
 import { type Key, keyFromBytes } from "../../engine/base/bytes.ts";
 import { descendingSuffix, encodeMemcomparable } from "../../engine/base/memcomparable.ts";
 import { Region } from "../../engine/protocol/gen/metapb.ts";
-import { shortened } from "../../sim/frontends/cli/one.ts";
+import { shortened } from "../../sim/frontends/cli/story.ts";
 import { textOf } from "../../sim/frontends/debug/value.ts";
 import { withShortSeries } from "../../sim/frontends/simulation/story.ts";
 import { formatLine } from "../../sim/base/trace/trace.ts";

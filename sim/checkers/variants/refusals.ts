@@ -173,8 +173,10 @@ export function tryLocalReads({ copy, now, tables, step, judge }: Trial, get: Ge
   const replica = replicas.at(encodeKey(key));
   // The embedded mode has no keyspaces.
   if (replica === undefined || version === MAX_TIMESTAMP || copy.config.region.raw.apiV2) return;
-  const { id: regionId, regionEpoch } = replica.region;
-  const context = Context.make({ regionId, regionEpoch });
+  const context = Context.make({
+    regionId: replica.region.id,
+    regionEpoch: replica.region.regionEpoch!,
+  });
   const call = { method: "KvGet", request: GetRequest.make({ context, key, version }) } as const;
   const reader = new store.LocalReader();
   reader.noteIssued(version);

@@ -100,15 +100,17 @@ export function watchStepVariants(world: World): void {
     counts.set(kind, count);
     return count === 1 || random() * count < 0.5;
   };
-  const judge = ({ name }: Machine, what: string, run: () => Problem): void => {
+  const judge = (machine: Machine, what: string, run: () => Problem): void => {
     try {
       const problem = run();
       if (problem === undefined) return passed(world, CHECK);
-      violated(world, CHECK, `after ${what}, ${name} would ${problem}`, { nodes: [name] });
+      violated(world, CHECK, `after ${what}, ${machine.name} would ${problem}`, {
+        nodes: [machine.name],
+      });
     } catch (error) {
       const { message, stack } = error as Error;
-      const text = `${name} would throw after ${what}: ${message}`;
-      violated(world, CHECK, text, { nodes: [name] }, stack);
+      const text = `${machine.name} would throw after ${what}: ${message}`;
+      violated(world, CHECK, text, { nodes: [machine.name] }, stack);
     }
   };
   const attempt = (machine: Machine, what: string, run: () => unknown): void =>

@@ -12,7 +12,6 @@ import { perRun } from "../../kernel/run-state.ts";
 import type { InternalJob } from "../../kernel/request-path.ts";
 import type { StoreMachine, World } from "../../kernel/world.ts";
 import { chance, pick, pickWeighted, type Random } from "../../base/random.ts";
-import { ensure } from "../../base/collections.ts";
 
 const CAUSE = "injected by the simulator";
 /** In millionths; one for each store and kind of job. */
@@ -45,10 +44,11 @@ export function drawRefusal(
   const region = state && idMap.get(state.replicas.byId, context?.regionId ?? 0)?.region;
   if (region === undefined || world.phase !== "safety") return undefined;
   const stream = `refusals/${job}/${name}`;
-  const draws = ensure(drawsOf(world), stream, () => {
+  let draws = drawsOf(world).get(stream);
+  if (draws === undefined) {
     const random = seededDraws(world.decisions, stream);
-    return { random, rate: pick(random, RATES) };
-  });
+    drawsOf(world).set(stream, (draws = { random, rate: pick(random, RATES) }));
+  }
   if (!chance(draws.random, draws.rate)) return undefined;
   reached(world, `${job} request refused`);
   return pickWeighted(draws.random, REFUSALS)(region, id);

@@ -7,7 +7,6 @@ import {
   CHANGE_DATA_SERVICE,
   PD_METHODS,
   TIKV_SERVICE,
-  type TikvCall,
   type TikvReply,
 } from "../../../engine/protocol/services.ts";
 import { OK, type Status } from "../../../engine/protocol/status.ts";
@@ -20,21 +19,15 @@ import { SERVER_OPENED, STORE_STEPPED } from "../../kernel/events.ts";
 import { guarded } from "../../kernel/machines/machine.ts";
 import { type RequestPath, type ServedStream, serviceOf } from "../../kernel/request-path.ts";
 import { emit, on } from "../../kernel/run-state.ts";
-import { sendAnswer, sendRequest } from "../../kernel/transport.ts";
-import type { Call, Machine, Outcome, StoreMachine, World } from "../../kernel/world.ts";
-import { below, chance, pick } from "../../base/random.ts";
+import { sendAnswer } from "../../kernel/transport.ts";
+import type { Call, Outcome, StoreMachine, World } from "../../kernel/world.ts";
+import { chance } from "../../base/random.ts";
+import { Batching } from "./batching.ts";
 import type { SimulatedCall } from "./call.ts";
 import { STORE_READY } from "./events.ts";
 import { drawRefusal } from "./refusals.ts";
-import { LEADER_METHODS, openCall, serverOf } from "./server.ts";
+import { LEADER_METHODS, serverOf } from "./server.ts";
 import { usersOf } from "./users.ts";
-import { commandOf } from "../../../engine/client/batch-commands.ts";
-import { CommandStream } from "../../../engine/client/command-stream.ts";
-import type { CallOptions } from "../../../engine/client/ports.ts";
-import type { StreamEvents } from "../../../engine/service/rpc.ts";
-import { schedule } from "../../kernel/event-queue.ts";
-import { nameOf } from "../../kernel/names.ts";
-import { timersOf } from "./timers.ts";
 
 /** Most stores catch up within a heartbeat, so the first probes come early. */
 const [FIRST_PROBE_MS, MAX_PROBE_MS] = [5, 200];
@@ -148,64 +141,4 @@ function probeReadiness(world: World, machine: StoreMachine): void {
     });
   };
   timers.set(0, () => probe(FIRST_PROBE_MS));
-}
-
-type Stream = CommandStream<CallOptions & { readonly origin: Call }>;
-
-const BATCH = { name: "BatchCommands", method: TIKV_SERVICE.methods.BatchCommands };
-
-/** Half of the links from clients to stores carry batches, as the client library sends them. */
-class Batching {
-  readonly #world: World;
-  /** By link; undefined where calls go alone. */
-  readonly #streams = new Map<number, Stream | undefined>();
-
-  constructor(world: World) {
-    this.#world = world;
-  }
-
-  /** When the faults end, the streams are closed: one may lead through a store that stays down. */
-  send(origin: Call, timeoutUs: number): void {
-    const world = this.#world;
-    const { from, to } = origin;
-    if (world.phase !== "safety") {
-      for (const stream of this.#streams.values()) stream?.close();
-      this.#streams.clear();
-    }
-    const mayBatch =
-      world.phase === "safety" && to.kind === "store" && from >= world.servers.length;
-    const link = from * world.servers.length + to.node;
-    if (mayBatch && !this.#streams.has(link)) this.#streams.set(link, this.#draw(from, to));
-    const stream = this.#streams.get(link);
-    if (stream === undefined) return sendRequest(world, origin);
-    const options = { timeoutMs: timeoutUs / 1000, signal: undefined, origin };
-    stream.call(origin.request as TikvCall, options, (answer) => {
-      let outcome: Outcome = { type: "lost" };
-      if (answer.ok) outcome = { type: "reply", reply: answer.reply };
-      else if (answer.reason === "refused")
-        outcome = { type: "refused", code: answer.code, message: answer.message };
-      schedule(world.queue, world.timeUs, { type: "answer", call: origin, outcome });
-    });
-  }
-
-  #draw(from: number, to: Machine): Stream | undefined {
-    const world = this.#world;
-    const random = seededDraws(world.decisions, `batching/${nameOf(world, from)}/${to.name}`);
-    if (below(random, 2) === 0) return undefined;
-    const timers = timersOf(world);
-    return new CommandStream({
-      timers,
-      afterTurn: (run) => timers.set(0, run),
-      open(events) {
-        const first = below(random, 3) === 0 ? pick(random, world.stores) : to;
-        const header = { ...BATCH, caller: from, forwardTo: first === to ? undefined : to.name };
-        return openCall(world, from, first, header, events as StreamEvents<unknown>);
-      },
-      // The kernel then gives the outcome to the caller.
-      sendAlone(call, { origin }) {
-        if (commandOf(call) !== undefined) reached(world, "command sent again");
-        sendRequest(world, origin);
-      },
-    });
-  }
 }

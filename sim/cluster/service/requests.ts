@@ -1,13 +1,15 @@
 /** Passes admitted requests to a process, a store's writes through its group commit. */
 import { Ticket } from "../../../engine/base/ids.ts";
+import type { TikvCall } from "../../../engine/protocol/services.ts";
 import { UNAVAILABLE } from "../../../engine/protocol/status.ts";
 import type { Server, Timers, Waiter } from "../../../engine/service/ports.ts";
 import { WriteGroup } from "../../../engine/service/write-group.ts";
 import { holdsWrites, isGroupedWrite, MAX_HOLD_MS } from "../../../engine/store/index.ts";
+import type { PlacementCall } from "../../../engine/placement/types.ts";
 import type { StoreInput } from "../../../engine/store/types.ts";
 import { reached } from "../coverage-points.ts";
 import { CONNECTION_LOST } from "../../kernel/channel.ts";
-import { giveInput } from "../../kernel/inbox.ts";
+import { givePlacement, giveStore } from "../../kernel/inbox.ts";
 import { cancel } from "../../kernel/machines/machine.ts";
 import type { Call, Machine, Outcome, World } from "../../kernel/world.ts";
 import { SimulatedCall } from "./call.ts";
@@ -26,7 +28,7 @@ export class Requests implements Server {
       timers,
       maxMs: MAX_HOLD_MS,
       holds: (count) => machine.state !== undefined && holdsWrites(machine.state, count),
-      push: (input) => giveInput(world, machine, input),
+      push: (input) => giveStore(world, machine, input),
     });
   }
 
@@ -51,9 +53,16 @@ export class Requests implements Server {
     };
     this.#running.set(call, waiter);
     machine.serving.set(ticket, call);
-    const input = { type: "request", ticket, call: call.request } as Machine["inbox"][number];
-    if (machine.kind === "store" && isGroupedWrite(method)) this.#group?.add(input as StoreInput);
-    else giveInput(world, machine, input);
+    if (machine.kind === "store") {
+      const input = { type: "request", ticket, call: call.request as TikvCall } as const;
+      if (isGroupedWrite(method)) this.#group?.add(input);
+      else giveStore(world, machine, input);
+    } else
+      givePlacement(world, machine, {
+        type: "request",
+        ticket,
+        call: call.request as PlacementCall,
+      });
     return ticket;
   }
 

@@ -5,12 +5,7 @@
 import { isLeader, leaderOf } from "../../../engine/placement/index.ts";
 import { methodOfPath } from "../../../engine/placement/methods.ts";
 import { ETCD_KV_SERVICE, ETCD_LEASE_SERVICE } from "../../../engine/protocol/services.ts";
-import {
-  INTERNAL,
-  RESOURCE_EXHAUSTED,
-  type Status,
-  UNAVAILABLE,
-} from "../../../engine/protocol/status.ts";
+import { INTERNAL, RESOURCE_EXHAUSTED } from "../../../engine/protocol/status.ts";
 import { AdmissionQueue, MAX_WAITING } from "../../../engine/service/admission.ts";
 import { batchHandler } from "../../../engine/service/batch-commands.ts";
 import { CallChecks } from "../../../engine/service/call-checks.ts";
@@ -38,10 +33,10 @@ import {
   SimulatedCall,
   unaryHandler,
 } from "./call.ts";
+import { dial } from "./dial.ts";
 import { Requests } from "./requests.ts";
 import { timersOf } from "./timers.ts";
 import { usersOf } from "./users.ts";
-import { Channel, CONNECTION_LOST } from "../../kernel/channel.ts";
 
 type CallHandler = Handler<SimulatedCall>;
 
@@ -70,6 +65,22 @@ export function serverOf(world: World, machine: Machine): GrpcServer {
   }
   return server;
 }
+
+export const openCall = (
+  world: World,
+  from: number,
+  to: Machine,
+  header: CallHeader,
+  events: StreamEvents<unknown>,
+): ClientStream<unknown> =>
+  dial(
+    world,
+    from,
+    to,
+    header.name,
+    (output) => serverOf(world, to).accept(from, header, output),
+    events,
+  );
 
 export class GrpcServer {
   readonly incarnation: number;
@@ -179,8 +190,13 @@ export class GrpcServer {
       },
       dial: ({ header }, target, events) => {
         reached(world, this.#machine.kind === "store" ? "stream forwarded" : "etcd call forwarded");
-        const direct = { ...header, forwardTo: undefined };
-        return openCall(world, this.#machine.node, members.get(target)!, direct, events);
+        return openCall(
+          world,
+          this.#machine.node,
+          members.get(target)!,
+          { ...header, forwardTo: undefined },
+          events,
+        );
       },
     };
   }
@@ -200,52 +216,4 @@ export class GrpcServer {
       },
     };
   }
-}
-
-const LOST: Status = { code: UNAVAILABLE, message: CONNECTION_LOST };
-
-/** The client's side of a batch stream or of a forwarded call, over an ordered channel. */
-export function openCall(
-  world: World,
-  from: number,
-  to: Machine,
-  header: CallHeader,
-  events: StreamEvents<unknown>,
-): ClientStream<unknown> {
-  const channel = new Channel(world, from, to, header.name);
-  const accept = (): SimulatedCall => serverOf(world, to).accept(from, header, output);
-  const incarnation = world.servers[from]?.incarnation;
-  let call: SimulatedCall | undefined;
-  let hasEnded = false;
-  let isHalfClosed = false;
-  const isOpen = (): boolean => !hasEnded && world.servers[from]?.incarnation === incarnation;
-  const end = (status: Status): void => {
-    if (!isOpen()) return;
-    hasEnded = true;
-    events.ended(status);
-  };
-  const output: CallOutput = {
-    message: (message) =>
-      channel.transmit("answer", message, () => isOpen() && events.message(message)),
-    ended: (status) => channel.transmit("answer", status, () => end(status)),
-  };
-  const toServer = (content: unknown, run: () => void): void =>
-    channel.transmit("call", content, () => (channel.hasCrashed() ? output.ended(LOST) : run()));
-  channel.keepAlive(isOpen, () => {
-    if (!channel.hasCrashed()) call?.receiveClose();
-    end(LOST);
-  });
-  return {
-    send(message) {
-      if (!isHalfClosed) toServer(message, () => (call ??= accept()).receive(message));
-    },
-    halfClose() {
-      isHalfClosed = true;
-      toServer("half close", () => call?.method.clientStreaming === true && call.receiveEnd());
-    },
-    cancel() {
-      hasEnded = true;
-      toServer("cancel", () => call?.receiveClose());
-    },
-  };
 }

@@ -5,15 +5,10 @@
 import { firstDivergence } from "../../base/trace/divergence.ts";
 import { textHash } from "../../base/trace/hash.ts";
 import type { Recording } from "../../base/trace/trace.ts";
-import type { Host, Workers } from "./host.ts";
-import {
-  commandsOf,
-  type Job,
-  NOT_DETERMINISTIC,
-  type RunName,
-  runNameOf,
-  type Summary,
-} from "./summary.ts";
+import type { Host } from "./host.ts";
+import type { Job, Summary } from "./summary.ts";
+import { commandsOf, NOT_DETERMINISTIC, type RunName, runNameOf } from "./summary.ts";
+import type { Workers } from "./workers.ts";
 
 /** One run in so many is done again; of each batch one at least. */
 const ONE_IN = 20;

@@ -1,5 +1,5 @@
 /** A journal and what it adds up to: read from the beginning, then written on. */
-import type { Attempted, CampaignFiles } from "../batch/host.ts";
+import type { Attempted, CampaignFiles } from "../batch/campaign-files.ts";
 import {
   type Again,
   type Header,
@@ -7,8 +7,8 @@ import {
   type Line,
   lineText,
   readLine,
-  type Run,
 } from "./journal.ts";
+import type { Run } from "./journal.ts";
 import { Ledger } from "./ledger.ts";
 import { differenceOf } from "./plan.ts";
 import type { Tally } from "../batch/tally.ts";

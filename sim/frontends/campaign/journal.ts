@@ -21,7 +21,7 @@ import {
   optional,
 } from "../../base/plain-data.ts";
 import type { Plan } from "./plan.ts";
-import type { Origin } from "../batch/host.ts";
+import type { Origin } from "../batch/campaign-files.ts";
 
 export const JOURNAL_VERSION = 1;
 

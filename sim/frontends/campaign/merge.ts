@@ -7,7 +7,7 @@ import type { Header } from "./journal.ts";
 import { Ledger } from "./ledger.ts";
 import { differenceOf } from "./plan.ts";
 import { reportOf } from "./report.ts";
-import { reportsIn, writeReport } from "./page.ts";
+import { reportsIn, writeReport } from "./report-files.ts";
 import { tellLedger, verdictOf } from "./tell.ts";
 
 export interface Merge {

@@ -1,20 +1,13 @@
-/** A report's page, which is complete without a script, and the report's two files. */
+/** The body of a report's page: everything is in it, and reads without a script. */
 import { formatNumber } from "../batch/table.ts";
+import { coverageSection } from "./coverage-page.ts";
 import { durationText, kindsText, runsText } from "./duration.ts";
-import {
-  type Coverage,
-  type FailureReport,
-  type Report,
-  reportText,
-  type ScenarioReport,
-  type SeedReport,
-} from "./report.ts";
+import { barOf, commandOf, escaped, number, percent, sectionOf, tableOf, words } from "./markup.ts";
+import type { FailureReport, Report, ScenarioReport, SeedReport } from "./report.ts";
 import { NO_LAST } from "./plan.ts";
-import { displayName, operationName } from "../../base/labels.ts";
-import { COVERAGE_POINTS, type CoveragePoint } from "../../cluster/coverage-points.ts";
-import type { CampaignFiles, CampaignHost } from "../batch/host.ts";
+import { displayName } from "../../base/labels.ts";
 
-function pageBody(report: Report): string {
+export function pageBody(report: Report): string {
   return [
     header(report),
     "<main>",
@@ -29,7 +22,7 @@ function pageBody(report: Report): string {
 }
 
 /** For the window's title. */
-const pageTitle = ({ runs, failed }: Report): string =>
+export const pageTitle = ({ runs, failed }: Report): string =>
   `${failed === 0 ? "PASS" : "FAIL"}: campaign of ${runsText(runs)}`;
 
 function header({ failed, failures, runs, seconds, scenarios }: Report): string {
@@ -191,141 +184,3 @@ function originSection(report: Report): string {
     `${durationText(workerSeconds)} of worker time.</p>`;
   return sectionOf("origin", "Build", facts + tableOf("shards", columns, rows));
 }
-
-/** `runs` is how many there were. */
-function coverageSection(coverage: Coverage, runs: number, scenario: string): string {
-  const parts = [marks(coverage), faults(coverage, runs), operations(coverage, scenario)];
-  return sectionOf("coverage", "Coverage", [...parts, checks(coverage)].join("\n"));
-}
-
-function marks({ marks: { reached, never } }: Coverage): string {
-  const met = Object.entries(reached);
-  const meaning = (name: string): string => escaped(COVERAGE_POINTS[name as CoveragePoint] ?? "");
-  const all = met.length + never.length;
-  const missing = never.map(
-    (name) => `<li><strong>${escaped(displayName(name))}</strong>: ${meaning(name)}</li>`,
-  );
-  const list =
-    missing.length === 0 ? "" : `<p>Never reached:</p><ul class="never">${missing.join("\n")}</ul>`;
-  const rows = met
-    .sort(([, a], [, b]) => a - b)
-    .map(([name, times]) => [escaped(displayName(name)), formatNumber(times), meaning(name)]);
-  return (
-    `<h3>${met.length} of ${all} coverage points ${barOf(all === 0 ? 0 : met.length / all)}</h3>${list}` +
-    folded(
-      "Coverage points reached, rarest first",
-      [words("Coverage point"), number("Times"), words("When")],
-      rows,
-    )
-  );
-}
-
-function faults({ faults }: Coverage, runs: number): string {
-  const rows = Object.entries(faults).map(([name, times]) => [
-    escaped(displayName(name)),
-    formatNumber(times),
-    withFigure(runs > 0 ? times / runs : 0),
-  ]);
-  const columns = [words("Fault"), number("Runs that had it"), words("Share of runs")];
-  return `<h3>Faults</h3>${folded(`${rows.length} kinds`, columns, rows)}`;
-}
-
-function operations({ operations }: Coverage, scenario: string): string {
-  const rows = Object.entries(operations).map(([kind, outcomes]) => {
-    const times = ["ok", "refused", "unknown"].map((outcome) => outcomes[outcome] ?? 0);
-    const sum = times.reduce((a, b) => a + b, 0);
-    return [
-      escaped(operationName(kind, scenario)),
-      ...times.map(formatNumber),
-      withFigure((times[0] ?? 0) / Math.max(1, sum)),
-    ];
-  });
-  const outcomes = ["Done", "Refused", "Unknown"].map(number);
-  const columns = [words("Operation"), ...outcomes, words("Success rate")];
-  return `<h3>Operations</h3>${folded(`${rows.length} kinds`, columns, rows)}`;
-}
-
-function checks({ checks }: Coverage): string {
-  const rows = Object.entries(checks).map(([name, looks]) => [
-    escaped(displayName(name)),
-    formatNumber(looks),
-  ]);
-  const columns = [words("Check"), number("Evaluations")];
-  return `<h3>Checks</h3>${folded(`${rows.length} checks`, columns, rows)}`;
-}
-
-const folded = (
-  title: string,
-  columns: readonly Column[],
-  rows: readonly (readonly string[])[],
-): string =>
-  `<details><summary>${escaped(title)}</summary>${tableOf(title, columns, rows)}</details>`;
-
-const withFigure = (share: number): string => `${barOf(share)} ${percent(share)}`;
-
-/** Writes the JSON file and the page. Returns the problem, if that fails. */
-export const writeReport = (
-  report: Report,
-  files: CampaignFiles,
-  host: CampaignHost,
-): string | undefined =>
-  files.write("report.json", reportText(report)) ??
-  files.write("report.html", host.page(pageTitle(report), pageBody(report)));
-
-/** The line that names both files. */
-export const reportsIn = (directory: string): string =>
-  `report: ${directory}/report.html, ${directory}/report.json\n`;
-
-// Pieces of HTML as texts. What comes from elsewhere goes through `escaped`.
-
-/** A text as it stands in elements and in attributes with double quotes. */
-const escaped = (text: string): string =>
-  text
-    .replaceAll("&", "&amp;")
-    .replaceAll("<", "&lt;")
-    .replaceAll(">", "&gt;")
-    .replaceAll('"', "&quot;");
-
-export interface Column {
-  readonly title: string;
-  /** Numbers stand to the right. */
-  readonly isNumber: boolean;
-}
-
-/**
- * A table that scrolls by itself, also by keyboard. The cells are HTML; the first names its row.
- */
-function tableOf(
-  label: string,
-  columns: readonly Column[],
-  rows: readonly (readonly string[])[],
-): string {
-  const classOf = (at: number): string => (columns[at]?.isNumber === true ? ' class="number"' : "");
-  const head = columns.map(({ title }, at) => `<th scope="col"${classOf(at)}>${title}</th>`);
-  const lines = rows.map((row) => {
-    const cells = row.map((cell, at) =>
-      at === 0 ? `<th scope="row"${classOf(at)}>${cell}</th>` : `<td${classOf(at)}>${cell}</td>`,
-    );
-    return `<tr>${cells.join("")}</tr>`;
-  });
-  return (
-    `<div class="scroll" role="region" tabindex="0" aria-label="${escaped(label)}"><table>` +
-    `<thead><tr>${head.join("")}</tr></thead>\n<tbody>\n${lines.join("\n")}\n</tbody></table></div>`
-  );
-}
-
-/** A share of something, from 0 to 1, as a bar. Its figure stands beside it. */
-const barOf = (share: number): string =>
-  '<svg class="bar" viewBox="0 0 100 8" preserveAspectRatio="none" aria-hidden="true">' +
-  `<rect width="${(share * 100).toFixed(2)}" height="8"/></svg>`;
-
-/** A command to be pasted. The page's script puts a button beside it. */
-const commandOf = (title: string, command: string): string =>
-  `<p class="paste"><span>${title}</span> <code class="command">${escaped(command)}</code></p>`;
-
-const sectionOf = (id: string, title: string, content: string): string =>
-  `<section id="${id}" aria-labelledby="h-${id}"><h2 id="h-${id}">${title}</h2>\n${content}</section>`;
-
-const number = (title: string): Column => ({ title, isNumber: true });
-const words = (title: string): Column => ({ title, isNumber: false });
-const percent = (share: number): string => `${(share * 100).toFixed(1)} %`;

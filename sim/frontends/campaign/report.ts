@@ -5,15 +5,16 @@
  */
 import { commandsOf } from "../batch/summary.ts";
 import {
-  COVERAGE_POINTS,
   type CoveragePoint,
+  COVERAGE_POINTS,
   neverReached,
 } from "../../cluster/coverage-points.ts";
-import { type Example, inOrder, type Ledger } from "./ledger.ts";
+import { type Example, inOrder } from "./failures.ts";
 import type { Header } from "./journal.ts";
+import type { Ledger } from "./ledger.ts";
 import { runNameIn, shardText } from "./plan.ts";
 import { MEASURED, partOf, UNDECIDED } from "../batch/tally.ts";
-import type { Origin } from "../batch/host.ts";
+import type { Origin } from "../batch/campaign-files.ts";
 
 export const REPORT_VERSION = 1;
 

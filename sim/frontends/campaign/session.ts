@@ -3,19 +3,21 @@
  * seeds are. Every run is written down before it counts. Whoever interrupts loses only what is
  * under way, and the same command goes on.
  */
-import { type CampaignFiles, type Host, refuse, type Workers } from "../batch/host.ts";
+import { type Host, refuse } from "../batch/host.ts";
 import { differenceOf, isSame, run, tellDifference } from "../batch/determinism.ts";
 import { clearLine } from "../batch/progress.ts";
 import type { Job, Summary } from "../batch/summary.ts";
+import type { Workers } from "../batch/workers.ts";
 import { wholeRun } from "../../base/decisions/schedule.ts";
 import { Book } from "./book.ts";
 import { durationText, runsText } from "./duration.ts";
+import type { CampaignFiles } from "../batch/campaign-files.ts";
 import { type Header, JOURNAL_VERSION, type Run } from "./journal.ts";
 import { nameOf } from "./ledger.ts";
 import { NO_LAST, runNameIn } from "./plan.ts";
-import { type Campaign, type Progress, progressOf } from "./progress.ts";
+import { progressOf, type Progress, type Campaign } from "./progress.ts";
 import { reportOf } from "./report.ts";
-import { reportsIn, writeReport } from "./page.ts";
+import { reportsIn, writeReport } from "./report-files.ts";
 import { tellLedger, verdictOf } from "./tell.ts";
 import { type Turn, Turns } from "./turns.ts";
 

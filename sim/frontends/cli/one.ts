@@ -1,11 +1,11 @@
-/** Runs one seed and prints its settings, log, operations, checks and verdict. */
+/** One run, told to people. */
 import type { Host } from "../batch/host.ts";
 import { DEFAULT_OPTIONS } from "../../build.ts";
 import type { CheckName } from "../../checkers/verdict.ts";
 import { laidDown } from "../../base/decisions/laid-down.ts";
 import { encodeSchedule } from "../../runs/schedule-file.ts";
-import { type PlannedOperation, type Schedule, wholeRun } from "../../base/decisions/schedule.ts";
-import { createDecisionLog, type DecisionLog } from "../../base/decisions/decision-log.ts";
+import { type Schedule, wholeRun } from "../../base/decisions/schedule.ts";
+import { createDecisionLog } from "../../base/decisions/decision-log.ts";
 import { encodeTimeline } from "../../runs/timeline/codec.ts";
 import { develop } from "../../runs/timeline/assemble.ts";
 import { recorderOf } from "../../runs/timeline/recorder.ts";
@@ -13,17 +13,20 @@ import type { World } from "../../kernel/world.ts";
 import { type RunResult, runSeed } from "../../run.ts";
 import { byName, type Scenario } from "../../runs/scenario.ts";
 import { RANDOM } from "../../checkers/search/strategy.ts";
-import { type Failure, signatureOf } from "../shrink/signature.ts";
+import type { Failure } from "../shrink/signature.ts";
 import { divergenceText } from "../batch/determinism.ts";
 import { clearLine, passingLine } from "../batch/progress.ts";
+import {
+  type Next,
+  describeExemptions,
+  tellRepeated,
+  tellStory,
+  tellViolation,
+  verdictLine,
+  withOperations,
+} from "./story.ts";
 import { commandsOf } from "../batch/summary.ts";
-import { formatNumber, formatTable } from "../batch/table.ts";
-import { wordsOfOperation } from "../../base/decisions/words.ts";
-import { lastUndetermined, withShortSeries } from "../simulation/story.ts";
-import { formatLine, type Line } from "../../base/trace/trace.ts";
-import { skipsText, undecidedText } from "../batch/coverage.ts";
-import { counted, displayName, operationName } from "../../base/labels.ts";
-import { featuresLine } from "../batch/features.ts";
+import { formatNumber } from "../batch/table.ts";
 
 /** What is run beside the scenario and seed, and what to type where it fails. */
 export interface Source {
@@ -131,135 +134,4 @@ function save(
   if (problem === undefined) host.write(`\nschedule: ${path}\n`);
   else host.writeError(`sim: cannot write ${path}: ${problem}\n`);
   return problem === undefined;
-}
-
-/** Commands that lead on from a run, by what they do. */
-export type Next = Readonly<Record<string, string>>;
-
-/** Log lines that are printed unless all are asked for. */
-const MOST_LINES = 200;
-const MOST_OPERATIONS = 50;
-
-export function tellStory(scenario: Scenario, result: RunResult, verbose: boolean): string {
-  const { knobs, progress } = result;
-  const parts = [
-    `${scenario.name}: ${scenario.summary}\n`,
-    `${counted(knobs.stores, "store")}${knobs.hosts === 0 ? "" : ` on ${counted(knobs.hosts, "host")}`}, ` +
-      `${counted(knobs.members, "placement member")}, ` +
-      `${counted(knobs.replicas, "replica")}; ` +
-      `faults of this seed: ${[...new Set(result.faults.map(displayName))].join(", ") || "none"}\n`,
-    featuresLine(result.features),
-    "\n",
-    tellEvents(result, verbose),
-    "\n",
-    tellOperations(result),
-    progress.stalled
-      ? `stalled: ${counted(progress.succeeded, "operation")} on data succeeded before the faults ended\n`
-      : "",
-    "\n",
-    tellChecks(result, verbose),
-  ];
-  return parts.join("");
-}
-
-/** With each operation among what happened, where they are few enough not to hide the rest. */
-function withOperations(result: RunResult, operations: readonly PlannedOperation[]): RunResult {
-  if (operations.length > MOST_OPERATIONS) return result;
-  const begun = operations.filter(({ atUs }) => atUs <= result.virtualUs);
-  const told = begun.map((one): Line => {
-    return { timeUs: one.atUs, topic: "client", text: wordsOfOperation(one, result.scenario) };
-  });
-  return { ...result, lines: [...result.lines, ...told].sort((a, b) => a.timeUs - b.timeUs) };
-}
-
-function tellEvents(result: RunResult, verbose: boolean): string {
-  const { lines, raftLines } = result;
-  const shown = verbose
-    ? [...lines, ...raftLines].sort((a, b) => a.timeUs - b.timeUs)
-    : shortened(withShortSeries(lines.map(formatLine)));
-  return shown.map((line) => `${typeof line === "string" ? line : formatLine(line)}\n`).join("");
-}
-
-/** The beginning and the end of a long story, and undetermined commits between them. */
-export function shortened(lines: readonly string[]): readonly string[] {
-  if (lines.length <= MOST_LINES) return lines;
-  const half = MOST_LINES / 2;
-  const undetermined = lastUndetermined(lines.slice(half, -half));
-  const left = lines.length - 2 * half - undetermined.length;
-  return [
-    ...lines.slice(0, half),
-    ...undetermined,
-    `            … ${left} more lines (--verbose shows them)`,
-    ...lines.slice(-half),
-  ];
-}
-
-function tellOperations(result: RunResult): string {
-  const rows = [...result.operations].map(
-    ([kind, count]) =>
-      [operationName(kind, result.scenario), count.ok, count.refused, count.unknown] as const,
-  );
-  return formatTable(["operations", "answered", "refused", "unknown"], rows);
-}
-
-function tellChecks(result: RunResult, verbose: boolean): string {
-  const rows = [...result.checks].map(([check, count]) => [displayName(check), count] as const);
-  const checks = verbose
-    ? formatTable(["checks", "times"], rows) + skipsText(result.skips)
-    : `${counted(rows.length, "check")} ran (--verbose lists them)\n`;
-  return checks + undecidedText(result.undecided);
-}
-
-/** What could not converge, and the proof that it could not. */
-const describeExemptions = ({ exemptions }: RunResult): string =>
-  exemptions.map((exemption) => `\nexpected unavailability: ${exemption}\n`).join("");
-
-/** What went wrong and what to type next, or nothing. */
-export function tellViolation({ violation }: Pick<RunResult, "violation">, next: Next): string {
-  if (violation === undefined) return "";
-  const detail = violation.detail === undefined ? "" : `\n${violation.detail}\n`;
-  const commands = Object.entries(next).map(
-    ([name, command]) => `${`${name}:`.padEnd(8)}${command}\n`,
-  );
-  return (
-    `\n${displayName(violation.check)} is violated at ${(violation.timeUs / 1_000_000).toFixed(6)}s of virtual time:\n` +
-    `${violation.text}\n${detail}\n${commands.join("")}`
-  );
-}
-
-/** Whether a schedule from a file still does what it did, and how much of it has happened. */
-function tellRepeated(
-  recorded: Failure,
-  { violation, virtualUs }: RunResult,
-  { strikes: faultEvents, operations }: Schedule,
-  decisionLog: DecisionLog,
-): string {
-  const told = (check: string | undefined): string =>
-    `${displayName(check || "nothing")} is violated`;
-  const again = violation !== undefined && signatureOf(violation) === signatureOf(recorded);
-  const now = again ? "the same" : told(violation?.check);
-  const struck = faultEvents.filter(({ name, atUs }) =>
-    decisionLog.strikes.some((one) => one.name === name && one.atUs === atUs),
-  );
-  const done = operations.filter(({ client, number }) =>
-    decisionLog.operations.some(
-      (one) => one.client === client && one.number === number && one.atUs <= virtualUs,
-    ),
-  );
-  const happened = `${struck.length + done.length} of ${faultEvents.length + operations.length}`;
-  return (
-    `\nrecorded: ${told(recorded.check)}; now: ${now}; ` +
-    `${happened} faults and operations have happened\n`
-  );
-}
-
-/** The last line of a run. */
-function verdictLine(result: RunResult, wallSeconds: number): string {
-  const verdict = result.violation === undefined ? "PASS" : "FAIL";
-  const virtual = (result.virtualUs / 1_000_000).toFixed(1);
-  const excused = result.exemptions.length > 0 ? ` excused=${result.exemptions.length}` : "";
-  return (
-    `${verdict}${excused} seed=${result.seed} trace=${result.trace} events=${result.events} ` +
-    `virtual=${virtual}s wall=${wallSeconds.toFixed(2)}s\n`
-  );
 }

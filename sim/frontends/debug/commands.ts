@@ -1,5 +1,5 @@
 /** The commands of a debugger: a line in, text out. */
-import { formatLine, seconds } from "../../base/trace/trace.ts";
+import { seconds, formatLine } from "../../base/trace/trace.ts";
 import { describeUserAction } from "../live/user-action.ts";
 import { eventText } from "./application.ts";
 import { branchOf, branchOff, type Debugger, tellBranches } from "./branches.ts";
@@ -8,7 +8,7 @@ import { diff, node, nodes } from "./nodes.ts";
 import { ORDERS, readOrder } from "./orders.ts";
 import { pendingAt } from "./pending.ts";
 import type { Session } from "./session.ts";
-import { linesText, listText } from "./look.ts";
+import { linesText, listText } from "./show.ts";
 import { goTo, readCount, seek, stride, toViolation, where } from "./travel.ts";
 
 export const HELP = `step [N|TIME]    forward by N events or a time (s)

@@ -4,18 +4,10 @@ import { callWords } from "../../kernel/event-label.ts";
 import { seconds } from "../../base/trace/trace.ts";
 import { type Moment, momentAt, timeAt } from "../../runs/event-log.ts";
 import { processesOf, processText } from "./application.ts";
-import {
-  differenceLines,
-  differences,
-  linesText,
-  listText,
-  type Look,
-  lookAt,
-  monotonicAt,
-  tableOf,
-} from "./look.ts";
+import { type Look, lookAt, monotonicAt } from "./look.ts";
 import { openCallsOf } from "./pending.ts";
 import type { Session } from "./session.ts";
+import { differenceLines, differences, linesText, listText, tableOf } from "./show.ts";
 import { eventCalled } from "./travel.ts";
 import { changesOf, follow, partsOf, textOf } from "./value.ts";
 

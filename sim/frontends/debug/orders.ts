@@ -1,6 +1,7 @@
 /** Reads what is to be done to a run: `crash store 1`, `cut store 1 > store 2`. */
 import { bothWays } from "../../network/topology.ts";
-import { type Operation, readUserAction, type UserAction } from "../live/user-action.ts";
+import type { UserAction, Operation } from "../live/user-action.ts";
+import { readUserAction } from "../live/read-user-action.ts";
 
 export const ORDERS = `crash|power|start NAME     a process ends, loses power, starts
 pause|resume NAME          pauses or resumes a process

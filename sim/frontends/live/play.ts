@@ -4,7 +4,8 @@
  */
 import { isRecord, isWhole } from "../../base/plain-data.ts";
 import { NETWORKS } from "../../runs/knobs.ts";
-import { readUserAction, type UserAction } from "./user-action.ts";
+import type { UserAction } from "./user-action.ts";
+import { readUserAction } from "./read-user-action.ts";
 
 /** Raised where old plays would go another way or say something else. */
 export const PLAY_VERSION = 1;

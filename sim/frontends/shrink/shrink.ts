@@ -7,9 +7,9 @@
 import type { Schedule } from "../../base/decisions/schedule.ts";
 import type { DecisionLog } from "../../base/decisions/decision-log.ts";
 import { needed } from "./ddmin.ts";
+import { familiesOf, moved } from "./keys.ts";
+import { roundings } from "./rounding.ts";
 import type { Trials } from "./trials.ts";
-import { isKey } from "../../base/decisions/choices.ts";
-import type { Choice } from "../../base/random.ts";
 
 /** Runs a schedule in this process, and records its decisions. */
 export type Take = (schedule: Schedule, wanted: (lane: string) => boolean) => Promise<DecisionLog>;
@@ -180,69 +180,3 @@ async function rounder({ trials }: Shrinker, schedule: Schedule): Promise<Schedu
     best = candidates[await trials.firstFailing(candidates)] ?? best;
   }
 }
-
-/** Keys that differ by a number at their end only, in order, where there are several. */
-function familiesOf({ operations }: Schedule): readonly (readonly string[])[] {
-  const families = new Map<string, Set<string>>();
-  for (const { choices = {} } of operations) {
-    for (const [name, value] of Object.entries(choices)) {
-      if (!isKey(name) || typeof value !== "string") continue;
-      const family = value.replace(/\d+$/, "");
-      families.set(family, (families.get(family) ?? new Set()).add(value));
-    }
-  }
-  return [...families.values()].filter(({ size }) => size > 1).map((keys) => [...keys].sort());
-}
-
-/** The same operations, but those at one of the keys `gone` do at `instead` what they do. */
-function moved(schedule: Schedule, gone: ReadonlySet<string>, instead: string): Schedule {
-  const place = ([name, value]: readonly [string, Choice]): readonly [string, Choice] => [
-    name,
-    isKey(name) && gone.has(String(value)) ? instead : value,
-  ];
-  const operations = schedule.operations.map((one) =>
-    one.choices === undefined
-      ? one
-      : { ...one, choices: Object.fromEntries(Object.entries(one.choices).map(place)) },
-  );
-  return { ...schedule, operations };
-}
-
-/** From coarse to fine, in microseconds. */
-const GRAINS: readonly number[] = [1_000_000, 100_000, 10_000, 1000];
-
-const NUMBERS = [
-  ["strikes", "atUs"],
-  ["strikes", "lastsUs"],
-  ["operations", "atUs"],
-  ["fates", "delays"],
-] as const;
-
-/**
- * Schedules whose number at place `at` is rounder, the roundest first; undefined behind the last
- * place. Places are counted through `NUMBERS`.
- */
-function roundings(schedule: Schedule, at: number): readonly Schedule[] | undefined {
-  let place = at;
-  for (const [list, field] of NUMBERS) {
-    const items: readonly object[] = schedule[list];
-    const item = items[place];
-    if (item !== undefined) {
-      const numbers = Reflect.get(item, field) as number | readonly number[];
-      return rounded([numbers].flat()).map((all) => {
-        const changed = { ...item, [field]: Array.isArray(numbers) ? all : all[0] };
-        return { ...schedule, [list]: items.with(place, changed) };
-      });
-    }
-    place -= items.length;
-  }
-  return undefined;
-}
-
-/** These numbers at each grain that makes some of them rounder, the roundest first. */
-const rounded = (all: readonly number[]): readonly number[][] =>
-  GRAINS.filter(
-    (grain) => all.some((us) => us % grain !== 0) && all.every((us) => us >= grain / 2),
-  ).map((grain) => all.map((us) => round(us, grain)));
-
-const round = (us: number, grain: number): number => Math.max(1, Math.round(us / grain) * grain);

@@ -1,5 +1,5 @@
 /** Runs candidates on several workers, and says which is the first that still fails. */
-import type { Workers } from "../batch/host.ts";
+import type { Workers } from "../batch/workers.ts";
 import type { Schedule } from "../../base/decisions/schedule.ts";
 import { signatureOf } from "./signature.ts";
 

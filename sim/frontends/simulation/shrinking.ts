@@ -1,8 +1,8 @@
 /** Cuts what has made a user's program fail down to the few decisions that it takes. */
-import type { Workers } from "../batch/host.ts";
+import type { Workers } from "../batch/workers.ts";
 import { lostJob } from "../batch/summary.ts";
 import { type Schedule, WHOLE } from "../../base/decisions/schedule.ts";
-import { createDecisionLog, type DecisionLog } from "../../base/decisions/decision-log.ts";
+import { type DecisionLog, createDecisionLog } from "../../base/decisions/decision-log.ts";
 import { shrink } from "../shrink/shrink.ts";
 import { type Failure, signatureOf } from "../shrink/signature.ts";
 import { Trials } from "../shrink/trials.ts";

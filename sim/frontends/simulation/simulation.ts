@@ -19,6 +19,7 @@ import { limitBursts } from "./bursts.ts";
 import { conclude } from "./ending.ts";
 import { type Held, type History, historyOf } from "./history.ts";
 import { nextWakeUs, skipIdleTime } from "./idle-time.ts";
+import { pictureOf } from "./picture.ts";
 import { type CompleteOptions, RECOVERY_MS, scenarioOf } from "./options.ts";
 import type { SimulatedProcess } from "./process.ts";
 import { nameStoresIn } from "./store-names.ts";
@@ -28,9 +29,6 @@ import { useKeyspaces } from "../../cluster/keyspaces.ts";
 import { EVERYBODY } from "../../cluster/left-out.ts";
 import { convergenceGoal } from "../../checkers/convergence.ts";
 import type { Violation } from "../../kernel/violation.ts";
-import { violated } from "../../checkers/verdict.ts";
-import { encodeTimeline } from "../../runs/timeline/codec.ts";
-import { develop } from "../../runs/timeline/assemble.ts";
 
 /** The interval between checks whether the code has ended. */
 const STEP_US = 10_000;
@@ -270,16 +268,3 @@ async function follow<T>(
 
 /** Formats log lines. */
 export const storyOf = (lines: readonly Line[]): readonly string[] => lines.map(formatLine);
-
-/** The timeline up to now, with the program's `problem` marked. Violations are marked anyway. */
-function pictureOf(world: World, timeline: Recorder, problem: string): Uint8Array {
-  const { trace, checks } = world;
-  // For the engine nothing is violated, and the run goes on.
-  const marked = {
-    ...world,
-    trace: { ...trace, lines: trace.lines.slice(), onLine: undefined },
-    checks: { ...checks },
-  };
-  violated(marked, "a check of the program", problem, {});
-  return encodeTimeline(develop(marked, timeline, "simulation"));
-}

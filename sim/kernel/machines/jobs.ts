@@ -11,10 +11,10 @@ import { runStoreJob } from "../../../engine/store/disk/jobs.ts";
 import type { Job, JobOutcome } from "../../../engine/storage/lsm/types.ts";
 import { onBeginning, onEnding } from "../../disk/randomness.ts";
 import { readerOf } from "../../disk/reader.ts";
-import type { Slices, StoreMachine, World } from "../world.ts";
+import type { StoreMachine, World, Slices } from "../world.ts";
 import { schedule } from "../event-queue.ts";
-import { giveInput } from "../inbox.ts";
-import { appendedBytes, isTimed } from "../timing.ts";
+import { giveStore } from "../inbox.ts";
+import { isTimed } from "../timing.ts";
 
 /** Merging counts only on a slow processor; otherwise it overlaps with the writes. */
 const MERGED_BYTES_PER_US = 10;
@@ -57,9 +57,8 @@ function nextSlice(world: World, machine: StoreMachine, ticket: Ticket): void {
   const readingUs = job.reads.count * world.timing.readUs;
   job.reads.count = 0;
   const { incarnation, cpuSlowdown } = machine;
-  const bytes = appendedBytes(slice);
-  const computingUs = Math.floor((bytes / MERGED_BYTES_PER_US) * (cpuSlowdown - 1));
-  const paceUs = job.bytesPerSecond === 0 ? 0 : (bytes * 1e6) / job.bytesPerSecond;
+  const computingUs = Math.floor((bytesOf(slice) / MERGED_BYTES_PER_US) * (cpuSlowdown - 1));
+  const paceUs = job.bytesPerSecond === 0 ? 0 : (bytesOf(slice) * 1e6) / job.bytesPerSecond;
   const time = world.timeUs + Math.max(readingUs + computingUs + durationUs, Math.floor(paceUs));
   schedule(world.queue, time, { type: "disk", machine, incarnation, track: ticket });
 }
@@ -67,7 +66,10 @@ function nextSlice(world: World, machine: StoreMachine, ticket: Ticket): void {
 /** The disk has performed a slice, or refused it, which ends the job. */
 export function finishSlice(world: World, machine: StoreMachine, ticket: Ticket): void {
   const answer = machine.disk.finish(onEnding(machine.diskRandomness, ticket), ticket);
-  if (answer.type === "written") return nextSlice(world, machine, ticket);
+  if (answer.type === "written") {
+    nextSlice(world, machine, ticket);
+    return;
+  }
   const { reason, file } = answer;
   const detail = `the disk answers ${reason}`;
   const failure = { reason, file, offset: 0, detail, damage: undefined };
@@ -76,6 +78,19 @@ export function finishSlice(world: World, machine: StoreMachine, ticket: Ticket)
 
 function end(world: World, machine: StoreMachine, ticket: Ticket, outcome: JobOutcome): void {
   machine.jobs.delete(ticket);
-  if (outcome.ok) giveInput(world, machine, { type: "job_done", ticket, result: outcome.result });
-  else giveInput(world, machine, { type: "job_failed", ticket, failure: outcome.failure });
+  giveStore(
+    world,
+    machine,
+    outcome.ok
+      ? { type: "job_done", ticket, result: outcome.result }
+      : { type: "job_failed", ticket, failure: outcome.failure },
+  );
+}
+
+function bytesOf(operations: readonly DiskOperation[]): number {
+  let bytes = 0;
+  for (const operation of operations) {
+    if (operation.type === "append") bytes += operation.bytes.length;
+  }
+  return bytes;
 }

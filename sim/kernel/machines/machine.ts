@@ -84,8 +84,12 @@ export function turn(world: World, machine: Machine): void {
     else placement.turn(world, machine);
   });
   // A step may have left its tick in the inbox.
-  if (machine.status === "up" && machine.inbox.every(({ type }) => type !== "tick"))
-    machine.ticks?.stepped(readClock(machine.clock, world.timeUs).monotonicMs);
+  if (
+    machine.ticks &&
+    machine.status === "up" &&
+    machine.inbox.every(({ type }) => type !== "tick")
+  )
+    machine.ticks.stepped(readClock(machine.clock, world.timeUs).monotonicMs);
   machine.busyUntilUs += machine.disk.takeReadingUs();
 }
 

@@ -12,16 +12,16 @@ import { readClock } from "../../clock/clock.ts";
 import { buggify } from "../buggify.ts";
 import { sendMessage } from "../transport.ts";
 import { chargeStep } from "../timing.ts";
-import { giveInput, takeInputs } from "../inbox.ts";
+import { givePlacement, takeInputs } from "../inbox.ts";
 import { answer, performEffects, refuseToStart } from "./process.ts";
 import type { PeerLevels } from "../../../engine/base/features.ts";
 import { emit } from "../run-state.ts";
 import {
-  MESSAGE_SENT,
   PLACEMENT_CHANGED,
-  PLACEMENT_STEPPED,
-  RAFT_MESSAGE_PRODUCED,
   SERVER_OPENED,
+  RAFT_MESSAGE_PRODUCED,
+  PLACEMENT_STEPPED,
+  MESSAGE_SENT,
 } from "../events.ts";
 import { peerOf } from "../../../engine/placement/catalog/peers.ts";
 
@@ -77,7 +77,7 @@ export function receive(
   const sender = world.members.find((member) => member.node === from);
   if (sender === undefined) return;
   const message = decoded(world, payload);
-  giveInput(world, machine, { type: "received", from: sender.id, message, levels });
+  givePlacement(world, machine, { type: "received", from: sender.id, message, levels });
 }
 
 function perform(
@@ -109,7 +109,7 @@ function send(
   const levels = machine.state && engine.levelsOf(machine.state);
   sendMessage(world, machine.node, target.node, typeOf(message), payload, message, levels);
   if (buggify(world, machine, "false_unreachable")) {
-    giveInput(world, machine, { type: "unreachable", member: to });
+    givePlacement(world, machine, { type: "unreachable", member: to });
   }
 }
 

@@ -17,7 +17,7 @@ import type {
 import { type MethodRow, TIKV_SERVICE, type TikvReply } from "../../../engine/protocol/services.ts";
 import { schedule } from "../event-queue.ts";
 import type { StoreMachine, World } from "../world.ts";
-import { giveInput } from "../inbox.ts";
+import { giveStore } from "../inbox.ts";
 import { answer } from "./process.ts";
 import { emit } from "../run-state.ts";
 import { PLUGIN_CALLED_STORE } from "../events.ts";
@@ -69,7 +69,7 @@ export function startPlugin(
         emit(world, PLUGIN_CALLED_STORE, call);
         const refusal = serviceOf(world).path?.refusal(machine, "plugin", request.context);
         if (refusal !== undefined) waiting.get(own)!(regionErrorReply(call.method, refusal));
-        else giveInput(world, machine, { type: "request", ticket: own, call });
+        else giveStore(world, machine, { type: "request", ticket: own, call });
       });
     });
   const late = pluginFailure(request, timeLimitExceeded(DEFAULT_TIME_LIMIT_MS));

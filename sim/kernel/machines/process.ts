@@ -13,7 +13,7 @@ import { nameOf } from "../names.ts";
 import { below, chance } from "../../base/random.ts";
 import { narrateNow } from "../../base/trace/trace.ts";
 import { sendAnswer } from "../transport.ts";
-import { giveInput, wake } from "../inbox.ts";
+import { givePlacement, giveStore, wake } from "../inbox.ts";
 import { departureUs } from "../timing.ts";
 import { emit } from "../run-state.ts";
 import {
@@ -150,12 +150,17 @@ export function loseDisk(
 
 /** Some of the others notice at once that their connection to a crashed process is gone. */
 function notifyPeers(world: World, crashed: Machine, isNotified: (peer: Machine) => boolean): void {
-  if (crashed.kind === "store" && crashed.id === 0) return;
-  const isStore = crashed.kind === "store";
-  const who = isStore ? { store: crashed.id } : { member: crashed.id };
-  for (const peer of isStore ? world.stores : world.members)
-    if (peer !== crashed && isNotified(peer))
-      giveInput(world, peer, { type: "unreachable", ...who });
+  if (crashed.kind === "store") {
+    for (const peer of world.stores) {
+      if (peer === crashed || crashed.id === 0 || !isNotified(peer)) continue;
+      giveStore(world, peer, { type: "unreachable", store: crashed.id });
+    }
+    return;
+  }
+  for (const peer of world.members) {
+    if (peer === crashed || !isNotified(peer)) continue;
+    givePlacement(world, peer, { type: "unreachable", member: crashed.id });
+  }
 }
 
 /** Starts the process after `delayUs`, unless something else has started it by then. */

@@ -9,9 +9,9 @@ import { seededLater } from "../../base/decisions/decisions.ts";
 import { readingUs } from "../../disk/model.ts";
 import { readerOf } from "../../disk/reader.ts";
 import { schedule } from "../event-queue.ts";
-import type { StoreMachine, TimedReads, World } from "../world.ts";
+import type { StoreMachine, World, TimedReads } from "../world.ts";
 import { below } from "../../base/random.ts";
-import { giveInput } from "../inbox.ts";
+import { giveStore } from "../inbox.ts";
 import { departureUs } from "../timing.ts";
 
 /** Gives a starting store its block cache. */
@@ -58,7 +58,7 @@ export function beginRead(world: World, machine: StoreMachine, effect: ReadEffec
   const run = (): void => {
     if (machine.incarnation !== incarnation) return;
     const result: DiskRead = disk.observer().read(file, offset, length);
-    giveInput(world, machine, { type: "read_done", ticket, result, waitedUs });
+    giveStore(world, machine, { type: "read_done", ticket, result, waitedUs });
   };
   const time = departureUs(world, machine.node) + waitedUs;
   schedule(world.queue, time, { type: "action", name: "disk read", run });

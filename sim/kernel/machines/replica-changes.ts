@@ -1,17 +1,14 @@
 /** Finds the replicas that a step has changed. An unchanged replica is the same object. */
 import * as idMap from "../../../engine/base/id-map.ts";
 import type { StoreState } from "../../../engine/store/state.ts";
-import type { StoreMachine, World } from "../world.ts";
+import type { World, StoreMachine } from "../world.ts";
 import {
-  RAFT_MESSAGE_PRODUCED,
-  REPLICA_CHANGED,
-  REPLICA_DETACHED,
-  REPLICA_REMOVED,
   type ReplicaChange,
-  REPLICAS_CHANGED,
   STORE_CHANGED,
-  STORE_STEPPED,
-  type StoreTransition,
+  REPLICAS_CHANGED,
+  REPLICA_DETACHED,
+  REPLICA_CHANGED,
+  REPLICA_REMOVED,
 } from "../events.ts";
 import { emit } from "../run-state.ts";
 import { isDetached } from "../../../engine/region/detached.ts";
@@ -45,20 +42,5 @@ export function emitChanges(
     emit(world, REPLICA_REMOVED, machine, replica);
     seen.delete(region);
   }
-  return changes;
-}
-
-/** Emits the events of a store's step, and returns its changes. */
-export function emitStep(
-  world: World,
-  step: Omit<StoreTransition, "changes">,
-): readonly ReplicaChange[] {
-  for (const effect of step.effects) {
-    if (effect.type !== "send" || effect.message.type !== "raft") continue;
-    const { region, from, to, message } = effect.message;
-    emit(world, RAFT_MESSAGE_PRODUCED, step.machine, region, from, to, message);
-  }
-  const changes = emitChanges(world, step.machine, step.after);
-  emit(world, STORE_STEPPED, { ...step, changes });
   return changes;
 }

@@ -20,7 +20,7 @@ import { below } from "../../base/random.ts";
 import { narrateNow } from "../../base/trace/trace.ts";
 import { buggify } from "../buggify.ts";
 import { sendMessage } from "../transport.ts";
-import { giveInput, takeInputs } from "../inbox.ts";
+import { giveStore, takeInputs } from "../inbox.ts";
 import { chargeStep } from "../timing.ts";
 import { beginJob } from "./jobs.ts";
 import { answer, performEffects, refuseToStart, stopped } from "./process.ts";
@@ -28,9 +28,9 @@ import { pdClientOf } from "./pd-client.ts";
 import { beginRead, openTables, takeBlockedUs } from "./reads.ts";
 import { startPlugin } from "./plugins.ts";
 import { SIMULATED_PORTS } from "./eval-ports.ts";
-import { emitChanges, emitStep } from "./replica-changes.ts";
+import { emitChanges } from "./replica-changes.ts";
 import { emit } from "../run-state.ts";
-import { MESSAGE_SENT, SERVER_OPENED } from "../events.ts";
+import { SERVER_OPENED, RAFT_MESSAGE_PRODUCED, STORE_STEPPED, MESSAGE_SENT } from "../events.ts";
 import { serviceOf } from "../request-path.ts";
 import { coprocessorOf } from "../../../engine/coprocessor/job.ts";
 import type { StepPorts } from "../../../engine/store/reads/state.ts";
@@ -73,13 +73,20 @@ export function turn(world: World, machine: StoreMachine): void {
   machine.state = result.state;
   noteIdentity(machine);
   const { state: after, effects, readWork } = result;
-  const changes = emitStep(world, {
+  for (const effect of effects) {
+    if (effect.type !== "send" || effect.message.type !== "raft") continue;
+    const { region, from, to, message } = effect.message;
+    emit(world, RAFT_MESSAGE_PRODUCED, machine, region, from, to, message);
+  }
+  const changes = emitChanges(world, machine, after);
+  emit(world, STORE_STEPPED, {
     machine,
     before: state,
     after,
     inputs: inbox,
     effects,
     readWork,
+    changes,
   });
   const blockedUs = takeBlockedUs(machine);
   chargeStep(world, machine, {
@@ -110,7 +117,7 @@ function stopCleanly(world: World, machine: StoreMachine, before: engine.StoreSt
   if (pd === undefined) return;
   if (machine.state?.drain?.isDone === true) stopped(world, machine, "clean stop");
   else if (pd.heartbeatAt > before.pd.heartbeatAt && buggify(world, machine, "clean_stop")) {
-    giveInput(world, machine, { type: "drain" });
+    giveStore(world, machine, { type: "drain" });
   }
 }
 
@@ -148,7 +155,7 @@ export function receive(
   const sender = world.stores.find((store) => store.node === from);
   if (sender === undefined) return;
   const message = engine.receivedMessage(decoded(world, payload), crc32);
-  giveInput(world, machine, { type: "received", from: sender.id, message, levels });
+  giveStore(world, machine, { type: "received", from: sender.id, message, levels });
 }
 
 function perform(world: World, machine: StoreMachine, effects: readonly StoreEffect[]): void {
@@ -168,7 +175,7 @@ function perform(world: World, machine: StoreMachine, effects: readonly StoreEff
       case "ask_placement":
         return askPlacement(world, machine, effect.ticket, effect.call);
       case "yield":
-        return giveInput(world, machine, { type: "resume" });
+        return giveStore(world, machine, { type: "resume" });
       default:
         return unreachable(effect);
     }
@@ -183,7 +190,7 @@ function askPlacement(world: World, machine: StoreMachine, ticket: Ticket, call:
       reply && !buggify(world, machine, "lost_answer")
         ? ({ ok: true, reply } as const)
         : ({ ok: false, reason: "unavailable" } as const);
-    giveInput(world, machine, { type: "placement_answer", ticket, answer });
+    giveStore(world, machine, { type: "placement_answer", ticket, answer });
   });
 }
 
@@ -201,7 +208,7 @@ function send(world: World, machine: StoreMachine, to: StoreId, message: StoreMe
   emit(world, MESSAGE_SENT, machine, encode);
   sendMessage(world, machine.node, target.node, typeOf(message), payload, message, levels);
   if (buggify(world, machine, "false_unreachable")) {
-    giveInput(world, machine, { type: "unreachable", store: to });
+    giveStore(world, machine, { type: "unreachable", store: to });
   }
 }
 

@@ -77,27 +77,15 @@ const refusal = (name: string, code: number, rule: Rule): InjectedError => ({
   answer: () => failed("refused", code, name),
 });
 
-/** The answer of a store's access control. */
-const verdict = (
-  name: string,
-  given: Parameters<typeof refusalReply>[1],
-  rule: Rule,
-): InjectedError => ({
-  name,
-  methods: STORE,
-  ...rule,
-  answer: ({ method }) => ({ ok: true, reply: refusalReply(method as TikvCall["method"], given) }),
-});
-
-const pdError = (message: string): object => ({
-  header: { clusterId: 1n, error: { type: ErrorType.UNKNOWN, message } },
-});
-
 const pdReply = (name: string, fields: object, rule: Rule): InjectedError => ({
   name,
   methods: PD,
   ...rule,
-  answer: (call) => reply(call, PD_METHODS[(call as PdCall).method].response.make(fields)),
+  answer: (call) =>
+    reply(
+      call,
+      (PD_METHODS[(call as PdCall).method].response.make as (fields: object) => object)(fields),
+    ),
 });
 
 /** Errors that leave open whether the call was executed. Only `compareAndSwap` is not repeated. */
@@ -203,15 +191,34 @@ export const ERRORS: readonly InjectedError[] = [
   refusal("an overload", status.RESOURCE_EXHAUSTED, { backoff: "store_rpc" }),
   refusal("UNIMPLEMENTED", status.UNIMPLEMENTED, final(STORE, "refused")),
   refusal("cannot encode the request", status.INTERNAL, final(/^Raw/, "misuse")),
-  verdict("a denial", DENIAL, final(/^(?!KvImport)(Kv|KV|Raw|Split)/, "refused")),
-  verdict("no current policy", { type: "undecided" }, {}),
+  {
+    name: "a denial",
+    ...final(/^(?!KvImport)(Kv|KV|Raw|Split)/, "refused"),
+    answer: ({ method }) => ({
+      ok: true,
+      reply: refusalReply(method as TikvCall["method"], DENIAL),
+    }),
+  },
+  {
+    name: "no current policy",
+    methods: STORE,
+    answer: ({ method }) => ({
+      ok: true,
+      reply: refusalReply(method as TikvCall["method"], { type: "undecided" }),
+    }),
+  },
   {
     name: "a damaged raw value",
     ...final(/^Raw(Scan|BatchGet)$/, "refused"),
     answer(call) {
       const pairs = [kv.KvPair.make({ error: kv.KeyError.make({ abort: "damaged record" }) })];
-      const { response } = TIKV_SERVICE.methods[call.method as "RawScan"];
-      return reply(call, response.make({ pairs, kvs: pairs } as object));
+      return reply(
+        call,
+        TIKV_SERVICE.methods[call.method as "RawScan"].response.make({
+          pairs,
+          kvs: pairs,
+        } as object),
+      );
     },
   },
   keyError("one conflict", { conflict }, { methods: LOCKING, reasons: ["conflict"] }),
@@ -250,7 +257,11 @@ export const ERRORS: readonly InjectedError[] = [
     final(/^GetMembers$/, "refused", "timeout"),
   ),
   refusal("an older PD", status.UNIMPLEMENTED, { methods: /^GetMembers$/ }),
-  pdReply("an error of PD", pdError("an error of PD"), {}),
+  pdReply(
+    "an error of PD",
+    { header: { clusterId: 1n, error: { type: ErrorType.UNKNOWN, message: "an error of PD" } } },
+    {},
+  ),
   pdReply("a PD of another cluster", { header: { clusterId: 2n } }, { methods: NEEDED }),
   pdReply("an empty answer", {}, { methods: /^Get(Members|Region|PrevRegion|Store)$/ }),
   pdReply(
@@ -261,7 +272,12 @@ export const ERRORS: readonly InjectedError[] = [
   pdReply("no timestamp or GC state", {}, final(/^(Tso|GetGCState)$/, "refused")),
   pdReply(
     "a barrier below the safe point",
-    pdError("ErrGCBarrierTSBehindTxnSafePoint"),
+    {
+      header: {
+        clusterId: 1n,
+        error: { type: ErrorType.UNKNOWN, message: "ErrGCBarrierTSBehindTxnSafePoint" },
+      },
+    },
     final(/^SetGCBarrier$/, "expired"),
   ),
 ];

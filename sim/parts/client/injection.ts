@@ -6,7 +6,7 @@ import type { ClientError } from "../../../engine/client/errors.ts";
 import type { CallOptions, Ports } from "../../../engine/client/ports.ts";
 import { Ending } from "../../../engine/client/signals.ts";
 import type { PdCall, TikvCall } from "../../../engine/protocol/services.ts";
-import { narrateNow } from "../../base/trace/trace.ts";
+import { narrate } from "../../base/trace/trace.ts";
 import { unloggedFaults } from "../../checkers/client/ended-transactions.ts";
 import { exemptHeartbeats } from "../../checkers/heartbeats.ts";
 import type { Story } from "../transactions/story.ts";
@@ -97,7 +97,7 @@ async function runOnce(story: Story, operation: Operation, plan: Plan): Promise<
   const [transport, closed] = [{ ...given.transport, tikv, pd }, new Ending()];
   const ports = { ...given, transport, log, closed } as Ports;
   const caller = { story, ports, closed, signal: new Ending() };
-  narrateNow(world, "fault", operation.name + errors.join(""));
+  narrate(world.trace, world.timeUs, "fault", operation.name + errors.join(""));
   unloggedFaults(world).count += 1;
   await operation.run(caller, (failure) => {
     const reasons = [...struck].flatMap((error) => error.reasons ?? []);

@@ -2,7 +2,7 @@
 import { LEASE_PERCENT } from "../../../engine/raft/promise.ts";
 import type { StoreConfig } from "../../../engine/store/types.ts";
 import { below, between, pick, type Random, sample } from "../../base/random.ts";
-import { narrateNow } from "../../base/trace/trace.ts";
+import { narrate } from "../../base/trace/trace.ts";
 import { setDrift } from "../../clock/clock.ts";
 import { partSetting } from "../part.ts";
 import { type Node, PD, type Rule, type Stores } from "./stores.ts";
@@ -14,10 +14,14 @@ export type Action = readonly [string, number, (node: Node, random: Random) => s
 type Fault = (node: Node, random: Random, lastsUs: number) => string;
 
 /** Patterns of message types, by the protocol that they belong to. */
-const KINDS = `^vote vote vote_response timeout_now ^append append|heartbeat response snapshot|merge
-  hibernate ^(?!hibernate) hibernate_response shared_ts|safe_time read_index|heartbeat`.split(
-  /\s+/,
-);
+const KINDS = [
+  ..."^vote vote vote_response timeout_now ^append append|heartbeat response snapshot|merge".split(
+    " ",
+  ),
+  ..."hibernate ^(?!hibernate) hibernate_response shared_ts|safe_time read_index|heartbeat".split(
+    " ",
+  ),
+];
 
 /** In millionths: the fastest clock is less than a quarter faster than the slowest. */
 const MAX_DRIFT = 100_000;
@@ -76,8 +80,10 @@ export function faultsOf(stores: Stores): readonly Action[] {
     return delaysUs.length === 0 ? "until its calls fail" : `by ${delaysUs[0]} us`;
   };
   const crash: Fault = (node, random, lastsUs) => {
-    const kind = pick(random, ["power", "process"] as const);
-    const downUs = pick(random, [0, lastsUs]);
+    const [kind, downUs] = [
+      pick(random, ["power", "process"] as const),
+      pick(random, [0, lastsUs]),
+    ];
     stores.crash(node, kind, downUs);
     node.machine.config = drawSettings(node.machine.config, random);
     // A monotonic clock has another origin after each boot.
@@ -113,7 +119,7 @@ export function faultsOf(stores: Stores): readonly Action[] {
       addRule(3_000_000, (from, to, type) => {
         if (to === PD || skipped < 0 || !kinds.test(type) || skipped-- > 0) return undefined;
         const text = inject(nodes[end === "sender" ? from : to]!, random);
-        narrateNow(world, "fault", `${kind} ${text}`);
+        narrate(world.trace, world.timeUs, "fault", `${kind} ${text}`);
         return undefined;
       });
       return `at the ${end} of a later ${kinds}`;

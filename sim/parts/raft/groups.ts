@@ -9,6 +9,7 @@ import type { Peer } from "../../../engine/protocol/gen/metapb.ts";
 import { seededDraws } from "../../base/decisions/decisions.ts";
 import { below, between, pick, pickWeighted, type Random, sample } from "../../base/random.ts";
 import { inventoryOf } from "../../checkers/resources/inventory.ts";
+import { schedule } from "../../kernel/event-queue.ts";
 import type { World } from "../../kernel/world.ts";
 import { type PartRun, partSetting, type Step } from "../part.ts";
 import { type Action, drawSettings, faultsOf } from "./faults.ts";
@@ -30,9 +31,16 @@ export function raftGroups(world: World): PartRun {
   const chunkBytes = partSetting(world, "pieceBytes", world.knobs.chunkBytes, [100, 300]);
   for (const machine of world.stores)
     machine.config = { ...machine.config, region: { ...machine.config.region, chunkBytes } };
-  const startKeys = starts.map(({ stored }) => stored);
-  const stores = startStores(world, level, startKeys);
-  stores.keepTicking();
+  const stores = startStores(
+    world,
+    level,
+    starts.map(({ stored }) => stored),
+  );
+  const tick = (): void => {
+    stores.tick(world.timeUs);
+    schedule(world.queue, world.timeUs + TICK_US, { type: "action", name: "tick", run: tick });
+  };
+  tick();
   // Each seed leaves some kinds of steps out, and has many of others.
   const actions = [...requestsOf(stores, registers), ...faultsOf(stores)].map(
     (action) => [action[1] * partSetting(world, action[0], 1, [0, 0, 4]), action] as const,

@@ -78,8 +78,12 @@ export function probeLeases(stores: Stores, node: Node): void {
       if (leaseUntilMs <= nowMs + 1) continue;
       const endUs = timeUs + trueDelay(clock, (leaseUntilMs - nowMs - 1) * 1000);
       const votes = stores.nodes.some((other) => wouldVote(other, endUs, id, leader, peer));
-      const problem = `has a lease from ${where}, which would vote before its end`;
-      stores.verify(node, LEASES, !votes, problem);
+      stores.verify(
+        node,
+        LEASES,
+        !votes,
+        `has a lease from ${where}, which would vote before its end`,
+      );
     }
   }
 }

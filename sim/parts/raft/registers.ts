@@ -9,16 +9,13 @@ import { noteRead } from "../../checkers/merges.ts";
 import { checkName } from "../../checkers/verdict.ts";
 import { issueTimestamp } from "./placement.ts";
 import { type Node, replicasOf, type Stores } from "./stores.ts";
-import { callOf } from "../../workloads/calls.ts";
-import { contextOf } from "../../cluster/replicas.ts";
 
 const CHECK = checkName("possible reads");
 
 export type Request = readonly [call: TikvCall, onReply: (reply: TikvReply) => void];
 
-/** The store's replica that holds a key, which is encoded as in the boundaries of regions. */
-export const replicaAt = (node: Node, stored: Key): Replica | undefined =>
-  replicasOf(node).find(({ region }) => isInitialized(region) && containsKey(region, stored));
+export const contextOf = ({ region, peer }: Replica, more?: Partial<kv.Context>): kv.Context =>
+  kv.Context.make({ regionId: region.id, regionEpoch: region.regionEpoch, peer, ...more });
 
 /** A value is its start timestamp, so values grow in the order of their commits. */
 export class Register {
@@ -35,7 +32,9 @@ export class Register {
   }
 
   replicaOn(node: Node): Replica | undefined {
-    return replicaAt(node, this.stored);
+    return replicasOf(node).find(
+      ({ region }) => isInitialized(region) && containsKey(region, this.stored),
+    );
   }
 
   /** The store that leads the key in the latest version and term. */
@@ -56,12 +55,7 @@ export class Register {
     const startVersion = issueTimestamp(stores.pd, stores.timeUs);
     const value = new Uint8Array(BigUint64Array.of(startVersion).buffer);
     const mutations = [kv.Mutation.make({ op: kv.Op.Put, key, value })];
-    const fields = {
-      context: contextOf(replica.region, replica.peer),
-      mutations,
-      primaryLock: key,
-      startVersion,
-    };
+    const fields = { context: contextOf(replica), mutations, primaryLock: key, startVersion };
     const request = kv.PrewriteRequest.make({ ...fields, tryOnePc: true });
     stores.request(node, { method: "KvPrewrite", request }, ({ response }) => {
       const commitTs = (response as kv.PrewriteResponse).onePcCommitTs;
@@ -83,9 +77,11 @@ export class Register {
     onValue?: () => void,
   ): Request {
     const { key } = this;
-    const { region, peer } = this.replicaOn(node)!;
-    const context = contextOf(region, peer, how);
-    const call = callOf("KvGet", context, { key, version: ts });
+    const context = contextOf(this.replicaOn(node)!, how);
+    const call = {
+      method: "KvGet",
+      request: kv.GetRequest.make({ context, key, version: ts }),
+    } as const;
     const visible = this.#acknowledged.filter(({ commitTs }) => commitTs <= ts);
     const onReply = (reply: TikvReply): void => {
       const { regionError, error, notFound, value: bytes } = reply.response as kv.GetResponse;

@@ -21,12 +21,13 @@ import { verify } from "../../checkers/published/step.ts";
 import type { CheckName } from "../../checkers/verdict.ts";
 import { readClock } from "../../clock/clock.ts";
 import type { Crash } from "../../disk/disk.ts";
+import { RAFT_MESSAGE_PRODUCED, STORE_STEPPED } from "../../kernel/events.ts";
 import { answer as answerCall, logged } from "../../kernel/machines/process.ts";
-import { emitChanges, emitStep } from "../../kernel/machines/replica-changes.ts";
+import { emitChanges } from "../../kernel/machines/replica-changes.ts";
+import { emit } from "../../kernel/run-state.ts";
 import { performStream } from "../../kernel/streams.ts";
 import type { StoreMachine, World } from "../../kernel/world.ts";
 import { answer, type Placement } from "./placement.ts";
-import { schedule } from "../../kernel/event-queue.ts";
 
 export const TICK_US = 200_000;
 /** The node number of PD in rules. */
@@ -99,22 +100,6 @@ export class Stores {
       else if (work.length > 0) us = Math.min(us, Math.max(stoppedUntilUs, stalledUntilUs));
     }
     return us;
-  }
-
-  /** Ticks now, and then by the world's queue. */
-  keepTicking(): void {
-    const { queue, timeUs } = this.world;
-    this.answerHeartbeats();
-    this.tick(timeUs);
-    schedule(queue, timeUs + TICK_US, {
-      type: "action",
-      name: "tick",
-      run: () => this.keepTicking(),
-    });
-  }
-
-  answerHeartbeats(): void {
-    for (const respond of this.heartbeats?.splice(0) ?? []) respond();
   }
 
   /** Ticks the stores at `timeUs`, and starts those whose time has come. */
@@ -210,8 +195,14 @@ export class Stores {
       node.responses = [...inputs.filter(isResponse).reverse(), ...node.responses].slice(0, 24);
       mix(world.trace.hash, (effects.length << 4) | machine.node);
       publishedOf(world).issuedTs = this.pd.lastTs;
-      for (const effect of effects) if (effect.type === "log") logged(world, machine, effect);
-      emitStep(world, { machine, before, after, inputs, effects, readWork });
+      for (const effect of effects) {
+        if (effect.type === "log") logged(world, machine, effect);
+        if (effect.type !== "send" || effect.message.type !== "raft") continue;
+        const { region, from, to, message } = effect.message;
+        emit(world, RAFT_MESSAGE_PRODUCED, machine, region, from, to, message);
+      }
+      const changes = emitChanges(world, machine, after);
+      emit(world, STORE_STEPPED, { machine, before, after, inputs, effects, readWork, changes });
     }
     this.#perform(node, effects);
   }

@@ -9,9 +9,8 @@ import type { TikvCall } from "../../../engine/protocol/services.ts";
 import { view } from "../../../engine/store/index.ts";
 import { below, pick } from "../../base/random.ts";
 import { issueTimestamp } from "./placement.ts";
-import { Register } from "./registers.ts";
+import { contextOf, Register } from "./registers.ts";
 import { type Node, type Stores, TICK_US } from "./stores.ts";
-import { contextOf } from "../../cluster/replicas.ts";
 
 /** `ends` has the last character of each key. `offset` is that of the second part. */
 const SOUND = { uuid: "0123456789abcdef", ends: "012345", length: 0, bytes: 304, offset: 3 };
@@ -42,11 +41,7 @@ export function upload(stores: Stores, prefix: Key, fault: (node: Node) => void)
   stores.settle();
   const isAcknowledged = [keys.slice(0, 3), keys.slice(3)].every((some, at) => {
     const part = kv.UploadPart.make({ uuid, offset: at * plan.offset, last: at === 1 });
-    const fields = {
-      context: contextOf(replica.region, replica.peer),
-      upload: part,
-      commitVersion,
-    };
+    const fields = { context: contextOf(replica), upload: part, commitVersion };
     const pairs = some.map((key) => kv.KvPair.make({ key, value }));
     const mutations = some.map((key) => kv.Mutation.make({ op, key, value }));
     const call: TikvCall = isRaw

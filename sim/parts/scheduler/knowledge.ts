@@ -120,8 +120,11 @@ export class Knowledge {
       const [store, votes] = [this.store(stores[i]!), i < voters.length];
       const fitting = places.filter(({ rule }) => (rule.role !== "learner") === votes);
       let best = search(i + 1);
-      const sharesNode = fitting.some(({ taken }) => taken.some(({ node }) => node === store.node));
-      if (sharesNode || !this.keeps(info, stores[i]!)) return best;
+      if (
+        !this.keeps(info, stores[i]!) ||
+        fitting.some(({ taken }) => taken.some(({ node }) => node === store.node))
+      )
+        return best;
       for (const { rule, taken } of fitting) {
         if (taken.length === rule.count || !this.matches(stores[i]!, rule)) continue;
         let gain = votes ? 10 * PLACED : PLACED;
@@ -172,8 +175,10 @@ export class Knowledge {
 
   spansBorder(span: KeySpan): boolean {
     const { rules: set, labels } = this.state.catalog.policy;
-    const ofRules = boundariesWithin(set.index, span, 1);
-    return ofRules.length > 0 || boundariesWithin(labels.index, span, 1).length > 0;
+    return (
+      boundariesWithin(set.index, span, 1).length + boundariesWithin(labels.index, span, 1).length >
+      0
+    );
   }
 
   isHot({ region }: RegionInfo): boolean {

@@ -34,8 +34,12 @@ export function restProblem(member: Member, { regions }: Stores, sinceMs: number
     const { meta, leader } = regions.get(info.region.id) ?? {};
     const isKnown =
       meta?.regionEpoch === info.region.regionEpoch && leader === info.leader?.storeId;
-    const isWell = isKnown && known.isMovable(info) && known.isComplete(info);
-    if (!isWell || known.spansBorder(info.region))
+    if (
+      !isKnown ||
+      !known.isMovable(info) ||
+      !known.isComplete(info) ||
+      known.spansBorder(info.region)
+    )
       return `region ${info.region.id} is unknown, unhealthy or against its rules`;
     const targets = [infos[i - 1] ?? [], infos[i + 1] ?? []]
       .flat()
@@ -94,12 +98,17 @@ function peerProblem(known: Knowledge, info: RegionInfo): Problem {
         .every((rule) => rule.role !== "leader" || known.matches(to, rule));
       if (leads && (!mayLead || known.refusal(to, "leader") !== undefined)) continue;
       const { size, peers } = loadOf(known.leadership.registry, from);
-      const margin = Math.max(info.approximateSize, size / peers) + 1;
-      const { free, regionWeight } = known.store(from);
+      const [margin, { free, regionWeight }] = [
+        Math.max(info.approximateSize, size / peers) + 1,
+        known.store(from),
+      ];
       const isUneven =
         score(from, -margin) > score(to, margin) && TOLERANCE * score(from, 0) > score(to, 0);
-      const needsRoom = free < 0.2 && target.free > 0.3;
-      if (regionWeight === 0 || needsRoom || (isUneven && target.free >= free))
+      if (
+        regionWeight === 0 ||
+        (free < 0.2 && target.free > 0.3) ||
+        (isUneven && target.free >= free)
+      )
         return `has a peer on store ${from}, and store ${to} has more room`;
     }
   }

@@ -90,8 +90,11 @@ function planProblem(known: Knowledge, info: RegionInfo, plan: OperatorPlan): Pr
     if (what === "peer" && known.breaksIsolationLevel(info, step.store, goal))
       return "which breaks the isolation level";
     const second = known.isComplete(info) ? [] : known.leaders(info, "voter");
-    const mayLead = [...known.leaders(info), ...second].includes(step.store);
-    if (steps.length === 1 && kind !== "replica" && !mayLead)
+    if (
+      steps.length === 1 &&
+      kind !== "replica" &&
+      ![...known.leaders(info), ...second].includes(step.store)
+    )
       return `although the peer on store ${step.store} may not lead`;
   }
   if (kind === "replica") return repairProblem(known, info, plan, goal);
@@ -128,8 +131,13 @@ function repairProblem(
     return known.store(step.store).free < 0.2 ? "to a store that is low on space" : undefined;
   const isFull = known.store(step.store).free === 0;
   for (const [id, { isUp, free }] of isSingle ? known.stores : []) {
-    if (!isUp || free === 0 || goal.voters.includes(id)) continue;
-    if (known.breaksIsolationLevel(info, id, goal)) continue;
+    if (
+      !isUp ||
+      free === 0 ||
+      goal.voters.includes(id) ||
+      known.breaksIsolationLevel(info, id, goal)
+    )
+      continue;
     const gain = scoreWith(id) - score;
     const isFitter = refusal !== undefined && known.refusal(id, "peer") === undefined;
     if (gain > 0 || (gain === 0 && isFitter) || (isFull && gain > -PLACED))
@@ -172,8 +180,12 @@ export function checkOrder(
   orders: RegionHeartbeatResponse,
 ): void {
   const known = new Knowledge(member);
-  const info = byId(known.leadership.registry, region)!;
-  verify(member, CHECK, orderProblem(known, info, orders), region);
+  verify(
+    member,
+    CHECK,
+    orderProblem(known, byId(known.leadership.registry, region)!, orders),
+    region,
+  );
 }
 
 function orderProblem(
@@ -186,28 +198,36 @@ function orderProblem(
   if (target !== undefined && !areMergeable({ ...region, isInFlashback: false }, target))
     return `orders a merge into region ${target.id}, which is not adjacent or has other peers`;
   const peers = peersAfter(region, orders);
-  const old = arrangementOf(info).voters;
-  const { voters } = arrangementOf({ ...info, region: { ...region, peers } });
+  const [old, { voters }] = [
+    arrangementOf(info).voters,
+    arrangementOf({ ...info, region: { ...region, peers } }),
+  ];
   if (new Set(peers.map(({ storeId }) => storeId)).size < peers.length)
     return "orders a second peer on one store";
   const next = orders.transferLeader?.peer?.storeId;
   if (!voters.includes(next ?? leader!.storeId) && old.length > 1)
     return "orders a leader that is not a voter";
   for (const { storeId: id } of peers) {
-    const isNew = region.peers.every(({ storeId }) => storeId !== id);
-    const isPromoted = voters.includes(id) && !old.includes(id);
+    const [isNew, isPromoted] = [
+      region.peers.every(({ storeId }) => storeId !== id),
+      voters.includes(id) && !old.includes(id),
+    ];
     // A store that is being removed leads only if no other can.
-    const couldLead = (other: number): boolean =>
-      other !== leader!.storeId && known.store(other).isUp && !lags(info, other);
-    const isChoice = id === next && voters.some(couldLead);
+    const isChoice =
+      id === next &&
+      voters.some(
+        (other) => other !== leader!.storeId && known.store(other).isUp && !lags(info, other),
+      );
     if ((isNew || isPromoted || isChoice) && !known.store(id).isUp)
       return `orders work for store ${id}, which is not up`;
     if (id === next && info.downPeers.some(({ peer }) => peer?.storeId === id))
       return "orders a leader that is down";
     if (isPromoted && (isNew || lags(info, id)))
       return `promotes the peer on store ${id} without its data`;
-    const { node } = known.store(id);
-    if (isPromoted && voters.some((other) => other !== id && known.store(other).node === node))
+    if (
+      isPromoted &&
+      voters.some((other) => other !== id && known.store(other).node === known.store(id).node)
+    )
       return `orders a second voter on the node of store ${id}`;
   }
   const hasQuorum = 2 * voters.filter((id) => !lags(info, id)).length > voters.length;

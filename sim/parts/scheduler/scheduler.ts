@@ -86,12 +86,23 @@ function create(stores: Stores, count: number, random: Random): void {
     stores.addHost(zone, 2 ** 40);
   for (let i = 0; i < count; i++) {
     const [startKey, endKey] = [i, i + 1].map((n) => keyAt(Math.floor((n * KEYS) / count)));
-    const inZone = (zone: string) => stores.all.filter((one) => one.zone === zone);
-    const spread = ZONES.map((zone) => pick(random, inZone(zone)));
+    const spread = ZONES.map((zone) =>
+      pick(
+        random,
+        stores.all.filter((one) => one.zone === zone),
+      ),
+    );
     const peers = spread.map(({ id }) => ({ storeId: id }));
-    const range = { startKey: startKey!, endKey: endKey! };
-    const leader = pick(random, spread).id;
-    const mib = pick(random, [1, 15, 40, 60, 90, 130]);
-    stores.addRegion({ ...range, regionEpoch: { version: 2, confVer: 1 } }, peers, leader, mib);
+    const fields = {
+      startKey: startKey!,
+      endKey: endKey!,
+      regionEpoch: { version: 2, confVer: 1 },
+    };
+    stores.addRegion(
+      fields,
+      peers,
+      pick(random, spread).id,
+      pick(random, [1, 15, 40, 60, 90, 130]),
+    );
   }
 }

@@ -73,9 +73,11 @@ export class Stores {
   addHost(zone: string, capacity: number): void {
     const host = `host${this.all.length + 1}`;
     for (const index of this.#hosts === "single" ? [0] : [0, 1]) {
-      const id = this.all.length + 1;
-      const address = `${host}:${index}`;
-      const gitHash = buildTag(LATEST_LEVEL);
+      const [id, address, gitHash] = [
+        this.all.length + 1,
+        `${host}:${index}`,
+        buildTag(LATEST_LEVEL),
+      ];
       const node = this.#hosts === "nodes" ? nodeLabels(`${host}:0`, index) : [];
       const labels = [{ key: "zone", value: zone }, ...node];
       const store = Store.make({ id, address, version: "8.5.0", gitHash, labels });

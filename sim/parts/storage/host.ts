@@ -67,8 +67,12 @@ export abstract class Host {
     this.#take(opened.effects);
     if (opened.recovered.identity !== undefined) return opened.recovered;
     const identity = { cluster: 1n, store: StoreId(1) };
-    const salt = model.random.int32() >>> 0;
-    this.input({ type: "identify", identity, salt, ticket: this.ticket() });
+    this.input({
+      type: "identify",
+      identity,
+      salt: model.random.int32() >>> 0,
+      ticket: this.ticket(),
+    });
     return opened.recovered;
   }
 

@@ -10,29 +10,14 @@ import { HEALTHY_DISK } from "../../disk/model.ts";
 import type { World } from "../../kernel/world.ts";
 import { storeCall } from "../../workloads/protocol/store-round.ts";
 import { type PartRun, partSetting } from "../part.ts";
-import { backUp, ingest, read, sendSnapshot, verify, write } from "./serving.ts";
-import { checkSummary, damageFrames, damageJob, damageRecord, damageTable } from "./damage.ts";
+import { backUp } from "./backups.ts";
+import { damageJob } from "./damage.ts";
 import { Model, type Region } from "./model.ts";
 import { Node } from "./node.ts";
-import {
-  changed,
-  importRequest,
-  rawRead,
-  rawWrite,
-  someRange,
-  someTimestamp,
-  txnRead,
-} from "./requests.ts";
+import { importRequest, rawRead, rawWrite, someRange, someTimestamp, txnRead } from "./requests.ts";
+import { ingest, read, sendSnapshot, write } from "./serving.ts";
 import { Transactions } from "./transactions.ts";
-import { Key } from "../../../engine/base/bytes.ts";
-import { Timestamp } from "../../../engine/base/timestamp.ts";
-import { sweep, type Swept } from "../../../engine/mvcc/sweep.ts";
-import { stackView } from "../../../engine/storage/lsm/reading/view.ts";
-import { isSameIngestion, waitingTables } from "../../../engine/storage/lsm/staged.ts";
-import { allTables } from "../../../engine/storage/lsm/version.ts";
-import { ENTRY_WORK, ReadBudget } from "../../../engine/storage/read-budget.ts";
-import { stackOf } from "../../../engine/storage/state.ts";
-import { candidatesIn } from "../../../engine/store/gc/candidates.ts";
+import { checkLeaks, collect, lead, maintain, probe, rest } from "./upkeep.ts";
 
 /** Each seed multiplies them by factors of its own. */
 const WEIGHTS = {
@@ -114,8 +99,10 @@ export function storageLife(world: World): PartRun {
       if (version === 0n || version > model.now) return;
       const fields = { ...range, version, startTs: model.unusedTimestamp() };
       send(txn, storeCall("KvPrepareFlashbackToVersion", fields));
-      const commitTs = model.unusedTimestamp();
-      send(txn, storeCall("KvFlashbackToVersion", { ...fields, commitTs }));
+      send(
+        txn,
+        storeCall("KvFlashbackToVersion", { ...fields, commitTs: model.unusedTimestamp() }),
+      );
     },
     "delete range": () => send(txn, storeCall("KvDeleteRange", someRange(model, txn))),
     "safe point"() {
@@ -172,132 +159,4 @@ export function storageLife(world: World): PartRun {
       nodes.forEach(checkLeaks);
     },
   };
-}
-
-// A node's background work, and the checks of its recovery and of its space.
-
-/** A node that has more work than this, without new input, will never rest. */
-const MAX_WORK = 20_000;
-
-/** A leader has all that it needs to apply the region's whole log, whatever it has lost. */
-function lead(node: Node, region: Region): Node {
-  const text = (): string => `${node.name} needs a snapshot of its own region ${region.id}`;
-  node.model.check("durability", node.catchUp(region), text);
-  return node;
-}
-
-/** A copy of the disk loses power, perhaps again after a failed sync, and is then damaged. */
-function probe(
-  { model, disk, name, replicas }: Node,
-  region: Region,
-  isLeader: boolean,
-  sent: readonly TikvCall[],
-): void {
-  const copy = new Node(model, disk.clone(), `${name}, after a power loss,`);
-  for (const replica of replicas) copy.of(replica.region).durable = replica.durable;
-  while (model.oneIn(3)) {
-    copy.restart(model.oneOf("power", "process"));
-    for (const one of model.regions) copy.catchUp(one);
-    copy.advance(model.oneOf(1, 3));
-    copy.disk.failSyncs(model.oneOf(0, 1));
-    copy.advance(model.oneOf(1, 3, 10));
-  }
-  copy.restart("power");
-  if (isLeader) lead(copy, region);
-  if (!copy.catchUp(region)) return;
-  verify(copy, region);
-  const tables = [...allTables(copy.state.tree.version)].filter(({ table }) => table.size < 2000);
-  for (let i = 0; i < 3 && tables.length > 0; i++) damageTable(copy, model.oneOf(...tables).table);
-  damageFrames(copy);
-  for (const { table } of tables.slice(-3)) checkSummary(copy, table);
-  if (model.oneIn(2)) return sendChanged(copy, { ...region }, sent);
-  const operations = region.log.slice(-10).flatMap((entry) => entry.operations);
-  const puts = operations.filter((one) => one.type === "put");
-  if (region.isRaw || puts.length === 0) return;
-  for (const { key, value } of puts) damageRecord(model, key, value);
-  // With a record malformed, misplaced or missing, a read is right or names the damage.
-  const put = model.oneOf(...puts);
-  const misplaced = Key(`${put.key.slice(0, 8)}\0${put.key.slice(9)}`);
-  const other = model.oneOf<object>({ value: Uint8Array.of(0) }, { key: misplaced });
-  copy.perform([put.cf === "default" ? { ...put, type: "delete" } : { ...put, ...other }]);
-  collect(copy, region, 100, model.oneOf(0, 1));
-  for (const call of Array.from({ length: 4 }, () => txnRead(model, region)))
-    if (!call.method.startsWith("Mvcc")) read(copy, { ...region, isDamaged: true }, call);
-  const all = { ...region.range, limit: region.keys.length, version: model.now };
-  read(copy, { ...region, isDamaged: true }, storeCall("KvScan", all, { isolationLevel: 1 }));
-}
-
-/** Repeats writes, and reads, with one field changed. `region` is a copy, too. */
-function sendChanged(copy: Node, region: Region, sent: readonly TikvCall[]): void {
-  const { model } = copy;
-  for (const call of sent.slice(-5).filter(({ method }) => !method.includes("Flashback"))) {
-    write(copy, region, changed(model, region, call), true);
-    read(copy, region, changed(model, region, (region.isRaw ? rawRead : txnRead)(model, region)));
-  }
-  verify(copy, region);
-}
-
-/** Sets the compaction filter, and sweeps up to `batches` batches. A replica that lags does too. */
-function collect(node: Node, { bounds }: Region, limit: number, batches: number): void {
-  const points = node.model.regions.map(({ id, safePoint }) => [id, Timestamp(safePoint)] as const);
-  const [keyspaces, safePoint] = [new Map(points), Timestamp(node.model.now)];
-  node.input({ type: "filter", cf: "write", filter: { type: "garbage", safePoint, keyspaces } });
-  let swept: Pick<Swept, "next" | "within"> = { next: bounds.start };
-  for (let i = 0; i < batches && swept.next !== undefined; i++) {
-    const budget = new ReadBudget(
-      batches === Infinity ? Infinity : 8 * limit * ENTRY_WORK,
-      "write",
-    );
-    const view = stackView(stackOf(node.state), node.tables, budget);
-    const range = { ...bounds, start: swept.next };
-    const others = candidatesIn(stackOf(node.state), range, { safePoint, keyspaces }).stack;
-    const candidates = stackView(others, node.tables, new ReadBudget(budget.limit, "write"));
-    const options = { keyspaces, budget, within: swept.within, candidates };
-    const batch = sweep(view, range, safePoint, limit, options);
-    const { length } = batch.operations.filter(({ cf }) => cf === "write");
-    node.model.check("convergence", length <= limit + 1, () => `a batch deletes ${length} keys`);
-    node.perform(batch.operations);
-    swept = batch;
-  }
-}
-
-/** What a store does on its ticks. */
-function maintain(node: Node): void {
-  const { model } = node;
-  if (model.oneIn(2)) node.disk.become(HEALTHY_DISK);
-  for (const staged of waitingTables(node.state.tree)) {
-    const { region, flushed } = node.replicas[staged.region - 1]!;
-    const at = region.log.findIndex(
-      ({ ingestion }) => ingestion && isSameIngestion(ingestion, staged),
-    );
-    if (at < flushed) node.input({ type: "unstage", staged });
-  }
-  for (const { table } of allTables(node.state.tree.version))
-    if (model.oneIn(12)) node.input({ type: "purge", table });
-  node.input({ type: "limit_merges", bytes: model.oneIn(4) ? 2000 : Infinity });
-  node.input({ type: model.oneOf("rest", "retry") });
-}
-
-function rest(node: Node): void {
-  maintain(node);
-  node.input({ type: "retry" });
-  node.freeze();
-  node.advance(MAX_WORK);
-  node.model.check("convergence", node.work.length === 0, () => `${node.name} never rests`);
-}
-
-/** After a whole sweep there is no garbage, and a node at rest has only the files that it needs. */
-function checkLeaks(node: Node): void {
-  const { model } = node;
-  for (const region of model.regions) {
-    lead(node, region);
-    if (!region.isRaw) collect(node, region, 100, Infinity);
-    verify(node, { ...region, isSwept: true });
-  }
-  rest(node);
-  const { tree, log } = node.state;
-  const files = node.disk.list();
-  const needed = [...allTables(tree.version)].length + Math.min(log.segments.length, 3) + 1;
-  const text = (): string => `${node.name} needs ${needed} files, and has ${files.join(" ")}`;
-  model.check("disk space", files.length === needed, text);
 }

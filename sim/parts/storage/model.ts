@@ -114,8 +114,13 @@ export class Model {
     now: bigint = this.now,
   ): void {
     const ms = Number(now >> 18n);
-    const times = { sentMs: ms, answeredMs: ms };
-    const attempt = { call, response, bounds: EVERYWHERE, ...times } as StoreAttempt;
+    const attempt = {
+      call,
+      response,
+      bounds: EVERYWHERE,
+      sentMs: ms,
+      answeredMs: ms,
+    } as StoreAttempt;
     let [expected, actual]: unknown[] = [undefined, response];
     if (region.isRaw) {
       const [transition] = rawModel(region.keys, true).transitions(region.raw, attempt);
@@ -168,11 +173,14 @@ export function withoutGarbage(
   const garbage = info.writes.filter(
     ({ commitTs }) => !isSwept && commitTs <= safePoint && !inModel(commitTs),
   );
-  const hinted = <T extends Hinted>(own: T, other: Hinted | undefined): T => {
-    const { lastChangeTs, versionsToLastChange } = other ?? own;
-    const isBelow = own.lastChangeTs <= safePoint && lastChangeTs <= safePoint;
-    return isBelow ? { ...own, lastChangeTs, versionsToLastChange } : own;
-  };
+  const hinted = <T extends Hinted>(own: T, other: Hinted | undefined): T =>
+    other === undefined || own.lastChangeTs > safePoint || other.lastChangeTs > safePoint
+      ? own
+      : {
+          ...own,
+          lastChangeTs: other.lastChangeTs,
+          versionsToLastChange: other.versionsToLastChange,
+        };
   const writes = info.writes.flatMap((write) =>
     garbage.includes(write) ? [] : hinted(write, inModel(write.commitTs)),
   );

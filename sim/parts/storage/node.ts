@@ -10,12 +10,12 @@ import type { ApplyState, StagedTables } from "../../../engine/storage/lsm/types
 import { Workspace } from "../../../engine/storage/lsm/workspace.ts";
 import { stackOf, withMemtable } from "../../../engine/storage/state.ts";
 import type { TableMeta } from "../../../engine/storage/table/types.ts";
-import {
-  COLUMN_FAMILIES,
-  type KvOperation,
-  type LogRecord,
-  type RecoveredGroup,
-  type StorageEffect,
+import { COLUMN_FAMILIES } from "../../../engine/storage/types.ts";
+import type {
+  KvOperation,
+  LogRecord,
+  RecoveredGroup,
+  StorageEffect,
 } from "../../../engine/storage/types.ts";
 import type { Crash } from "../../disk/disk.ts";
 import { Host } from "./host.ts";
@@ -194,8 +194,12 @@ export class Node extends Host {
     staged?: StagedTables,
   ): void {
     this.freeze();
-    const applyState = applyStateOf({ ...replica, applied });
-    this.input({ type: "ingest", tables, applyState, staged });
+    this.input({
+      type: "ingest",
+      tables,
+      applyState: applyStateOf({ ...replica, applied }),
+      staged,
+    });
   }
 
   #clear(replica: Replica): void {

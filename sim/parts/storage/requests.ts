@@ -98,33 +98,42 @@ export function txnRead(model: Model, region: Region): TikvCall {
   )();
 }
 
-/** Each request takes the fields that it has. */
-const rawFields = (model: Model, keys: readonly Key[]) => ({
-  cf: model.oneOf("", "", "write"),
-  key: keys[0]!,
-  keys,
-});
-
 export function rawRead(model: Model, region: Region): TikvCall {
   const keys = someKeys(model, region);
   const [range, other] = [someRange(model, region), someRange(model, region)];
   const [reverse, limit] = [model.oneIn(2), model.oneOf(1, 3, 1000)];
   const directed = (one: Region["range"]): Region["range"] =>
     reverse ? { startKey: one.endKey, endKey: one.startKey } : one;
-  const fields = { ...rawFields(model, keys), reverse, keyOnly: model.oneIn(4) };
-  const ranges = [range, other].map(directed);
+  const fields = {
+    cf: model.oneOf("", "", "write"),
+    key: keys[0]!,
+    keys,
+    reverse,
+    keyOnly: model.oneIn(4),
+  };
   const page = { limit, withExpiry: model.oneIn(2), pageBytes: model.oneOf(0, 200) };
   return model.oneOf<() => TikvCall>(
     () => storeCall(model.oneOf("RawGet", "RawGetKeyTTL", "RawBatchGet"), fields),
     () => storeCall("RawScan", { ...fields, ...page, ...directed(range) }),
-    () => storeCall("RawBatchScan", { ...fields, eachLimit: limit, ranges }),
+    () =>
+      storeCall("RawBatchScan", {
+        ...fields,
+        eachLimit: limit,
+        ranges: [range, other].map(directed),
+      }),
   )();
 }
 
 export function rawWrite(model: Model, region: Region): TikvCall {
   const keys = someKeys(model, region, 6);
   const ttl = model.oneOf(0n, 0n, 1n, 60n, 3600n);
-  const fields = { ...rawFields(model, keys), value: someValue(model), ttl };
+  const fields = {
+    cf: model.oneOf("", "", "write"),
+    key: keys[0]!,
+    keys,
+    value: someValue(model),
+    ttl,
+  };
   const pairs = keys.map((key) => KvPair.make({ key, value: someValue(model) }));
   const previousValue = keyToBytes(
     Key(region.raw.get(`${fields.cf || "default"} ${fields.key}`)?.value ?? ""),

@@ -1,14 +1,8 @@
 /** Serves requests with the engine's code, moves tables between nodes, and lets the model judge. */
-import { LogIndex, Term } from "../../../engine/base/ids.ts";
+import { Term } from "../../../engine/base/ids.ts";
 import { Timestamp } from "../../../engine/base/timestamp.ts";
 import { evaluateWrite, type MvccWrite, partOf } from "../../../engine/mvcc/calls.ts";
-import {
-  DataFileRequest,
-  type ImportRequest,
-  IsolationLevel,
-  Op,
-  type ScanResponse,
-} from "../../../engine/protocol/gen/kvrpcpb.ts";
+import { type ImportRequest, IsolationLevel, Op } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { Region as Descriptor } from "../../../engine/protocol/gen/metapb.ts";
 import type { TikvCall, TikvReply } from "../../../engine/protocol/services.ts";
 import { evaluate } from "../../../engine/raw/command.ts";
@@ -23,20 +17,10 @@ import type { KvOperation, StorageEffect } from "../../../engine/storage/types.t
 import { defaultReads } from "../../../engine/store/defaults.ts";
 import { encodeFrames } from "../../../engine/store/import/frames.ts";
 import { START } from "../../../engine/store/reads/slice.ts";
-import { type ReadTask, runTask, type TaskStep } from "../../../engine/store/reads/task.ts";
+import { type ReadTask, runTask } from "../../../engine/store/reads/task.ts";
 import { storeCall } from "../../workloads/protocol/store-round.ts";
 import type { Region } from "./model.ts";
-import { Node } from "./node.ts";
-import { concatBytes, Key, keyFromBytes, keyToBytes } from "../../../engine/base/bytes.ts";
-import { LATEST_LEVEL as level } from "../../../engine/base/features.ts";
-import { DataFileCursor } from "../../../engine/storage/backup-file/reader.ts";
-import { joinedFile } from "../../../engine/storage/backup-file/writer.ts";
-import { encodeDataFile } from "../../../engine/storage/lsm/jobs/staging-file.ts";
-import { runDataFile } from "../../../engine/store/reads/data-file.ts";
-import { matches, show } from "../../checkers/protocol/match.ts";
-import { EMPTY_ROW, type Row, visiblePut } from "../../checkers/protocol/txn/records.ts";
-import { SimulatedDisk } from "../../disk/disk.ts";
-import { someRange, someTimestamp } from "./requests.ts";
+import type { Node } from "./node.ts";
 
 const MODE = { ttlEnabled: true };
 const READS = defaultReads(0);
@@ -73,7 +57,7 @@ export function write(node: Node, region: Region, call: TikvCall, isCopy: boolea
   return reply.response;
 }
 
-function taskOf({ model, state }: Node, { bounds }: Region, call: TikvCall): ReadTask {
+export function taskOf({ model, state }: Node, { bounds }: Region, call: TikvCall): ReadTask {
   const clocks = { nowSeconds: Math.floor(model.nowMs / 1000), oracleMs: model.nowMs };
   const snapshot = { stack: stackOf(state), locks: undefined, bounds, mode: MODE, ...clocks };
   return { call, snapshot, region: Descriptor.make(), at: START, bytes: 0 } as ReadTask;
@@ -140,8 +124,11 @@ export function sendSnapshot(from: Node, to: Node, region: Region): void {
       const { applied, floor } = to.of(region);
       if (applyState.applied <= Math.max(applied, floor))
         return to.input({ type: "discard", numbers });
-      const renumbered = tables.map((table, i) => ({ ...table, number: numbers[i]! }));
-      to.restore(region, applyState.applied, renumbered);
+      to.restore(
+        region,
+        applyState.applied,
+        tables.map((table, i) => ({ ...table, number: numbers[i]! })),
+      );
       if (to.catchUp(region)) verify(to, region);
     });
   };
@@ -188,7 +175,7 @@ export function ingest(
   });
 }
 
-function writeFiles(
+export function writeFiles(
   node: Node,
   files: readonly Uint8Array[],
   then: (numbers: number[]) => void,
@@ -209,59 +196,4 @@ function writeFiles(
     type === "files_written" ? then(numbers) : node.input({ type: "discard", numbers }),
   );
   node.input({ type: "files", ticket, operations: [...operations, { type: "sync_directory" }] });
-}
-
-/**
- * Makes the data files of a backup as a store does, and restores them on a new node. Each file has
- * exactly the changes of its range since the base. Locks are ignored.
- */
-export function backUp(node: Node, region: Region): void {
-  const { model } = node;
-  const [{ safePoint, keys, rows }, { startKey, endKey }] = [region, someRange(model, region)];
-  const [a, b] = [0, 1].map(() => someTimestamp(model, region, model.oneOf(...keys)));
-  const [version, baseVersion] = [a!, b! < a! ? b! : 0n];
-  const [maxBytes, sliceWork] = [model.oneOf(1, 300, 1e6), model.oneOf(100, 1000, 1e6)];
-  const turn = { level, work: { config: { sliceWork } }, safePoint, keyspaceSafePoints: [] };
-  const changeOf = (key: Key): unknown[] => {
-    const [put, old] = [version, baseVersion].map((ts) => visiblePut(rows.get(key)!, ts));
-    return put === old ? [] : [[key, put !== undefined, put?.value, put?.expiresAtMs]];
-  };
-  let staged: Uint8Array = new Uint8Array();
-  for (let start = startKey, end = start; start < endKey; start = end) {
-    const file = { first: keyToBytes(start), limit: keyToBytes(endKey), baseVersion, maxBytes };
-    const scan = { startKey: start, endKey, version, file: DataFileRequest.make(file) };
-    const call = storeCall("KvScan", scan, { isolationLevel: 1 });
-    let step = { type: "suspended", task: taskOf(node, region, call) } as TaskStep;
-    while (step.type !== "done") step = runDataFile(turn as never, node.tables, step.task)!;
-    const { limit, parts, puts, deletes } = (step.reply.response as ScanResponse).file!;
-    end = keyFromBytes(limit);
-    const [bytes, entries] = [joinedFile("id", { start, end }, parts), [] as unknown[]];
-    for (const at = new DataFileCursor(bytes); at.next();)
-      entries.push([at.key, at.isPut, at.bytes.slice(at.valueStart, at.valueEnd), at.expiresAt]);
-    const changes = keys.filter((key) => key >= start && key < end).flatMap(changeOf);
-    const fits = end > start && puts + deletes === entries.length && entries.length <= maxBytes;
-    const text = (): string => `${show(scan)} saves ${show(entries)}, not ${show(changes)}`;
-    model.check("backups", fits && matches(changes, entries), text);
-    staged = concatBytes([staged, ...encodeDataFile(bytes, staged.length)]);
-  }
-  if (baseVersion > 0n || !model.oneIn(3)) return;
-
-  const [fresh, commitTs] = [new Node(model, new SimulatedDisk(), "a restored node"), model.now];
-  const { startKey: start, endKey: end } = someRange(model, region);
-  const restored = keys.map((key): [Key, Row] => {
-    const isCovered = key >= start && key >= startKey && key < end && key < endKey;
-    const { value, expiresAtMs = 0 } = (isCovered && visiblePut(rows.get(key)!, version)) || {};
-    const put = { op: 0, startTs: commitTs, commitTs, expiresAtMs } as const;
-    return [key, { ...EMPTY_ROW, writes: value === undefined ? [] : [{ ...put, value }] }];
-  });
-  const limits = { dataBytes: staged.length, maxKeyBytes: Infinity, maxPairBytes: Infinity };
-  const restore = { prefix: Key(""), start, end, commitTs, ...limits };
-  fresh.restart("power");
-  const ticket = fresh.expect((event) => {
-    if (event.type === "built" && event.tables[0]) fresh.restore(region, LogIndex(1), event.tables);
-  });
-  const build = { type: "build", ticket, bytes: staged.length, restore } as const;
-  writeFiles(fresh, [staged], ([file]) => fresh.input({ ...build, file: file! }));
-  fresh.advance(Infinity);
-  verify(fresh, { ...region, rows: new Map(restored), isSwept: true });
 }

@@ -22,7 +22,7 @@ interface Txn {
   readonly startVersion: bigint;
   readonly keys: readonly Key[];
   readonly mutations: readonly Mutation[];
-  readonly style: (typeof STYLES)[number];
+  readonly style: "two-phase" | "async" | "one-phase" | "pipelined";
   readonly isPessimistic: boolean;
   forUpdateTs: bigint;
   /** 0 after the decision to roll back. */
@@ -38,7 +38,6 @@ const MIXES = [
   [Put, Put, Del, Insert, CheckNotExists, Lock, SharedLock],
   [Lock, SharedLock],
 ];
-const STYLES = ["two-phase", "two-phase", "async", "async", "one-phase", "pipelined"] as const;
 const MAX_OPEN = 4;
 const MAX_REPEATABLE = 40;
 
@@ -87,16 +86,18 @@ export class Transactions {
   /** Resolves the locks up to `safePoint`, as the GC worker does, and drops the model's garbage. */
   advanceSafePoint(safePoint: bigint): void {
     const region = this.#region;
-    const blocks = (txn: Txn): boolean =>
-      txn.startVersion <= safePoint && this.#locks(txn).length > 0;
     for (const commits of [true, false]) {
-      const txnInfos = this.#all.filter(blocks).map((txn) => {
+      const locked = this.#all.filter(
+        (txn) => txn.startVersion <= safePoint && this.#locks(txn).length > 0,
+      );
+      const txnInfos = locked.map((txn) => {
         txn.commitTs = this.#outcome(txn) ?? 0n;
         return { txn: txn.startVersion, status: commits ? txn.commitTs : 0n, isTxnFile: false };
       });
       if (txnInfos.length > 0) this.#write(storeCall("KvResolveLock", { txnInfos }));
     }
-    if (this.#all.some(blocks)) return;
+    if (this.#all.some((txn) => txn.startVersion <= safePoint && this.#locks(txn).length > 0))
+      return;
     this.#all = this.#all.filter(({ startVersion }) => startVersion > safePoint);
     region.safePoint = safePoint;
     region.rows = new Map(
@@ -106,7 +107,14 @@ export class Transactions {
 
   #begin(): Txn {
     const model = this.#model;
-    const style = model.oneOf(...STYLES);
+    const style = model.oneOf<Txn["style"]>(
+      "two-phase",
+      "two-phase",
+      "async",
+      "async",
+      "one-phase",
+      "pipelined",
+    );
     const isPessimistic = style !== "pipelined" && model.oneIn(3);
     const [keys, mix] = [someKeys(model, this.#region), model.oneOf(...MIXES)];
     const mutations = keys.map((key, i) => {
@@ -120,8 +128,14 @@ export class Transactions {
         assertion: model.oneIn(6) ? below(model.random, 3) : 0,
       };
     });
-    const startVersion = model.timestamp();
-    const txn = { startVersion, keys, mutations, style, isPessimistic, forUpdateTs: 0n };
+    const txn = {
+      startVersion: model.timestamp(),
+      keys,
+      mutations,
+      style,
+      isPessimistic,
+      forUpdateTs: 0n,
+    };
     this.#all.push(txn);
     return txn;
   }
@@ -256,8 +270,11 @@ export class Transactions {
     if (startVersion + startTs + lockTs > safePoint) return this.#write(call);
     const isRefused =
       !("mutations" in call.request) || (oldestOf(call as MvccCall) ?? Infinity) <= safePoint;
-    const text = (): string => `${call.method} is admitted below the safe point`;
-    this.#model.check("safe points", isRefused, text);
+    this.#model.check(
+      "safe points",
+      isRefused,
+      () => `${call.method} is admitted below the safe point`,
+    );
   }
 
   #send<M extends StoreMethod>(method: M, fields: Fields<M>): void {

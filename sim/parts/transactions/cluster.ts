@@ -21,7 +21,7 @@ import type { Client, World } from "../../kernel/world.ts";
 import { asyncClient } from "../../workloads/async-client.ts";
 import { startStores } from "../raft/groups.ts";
 import { answer, header, type Operator, regionAt } from "../raft/placement.ts";
-import { type Node, replicasOf, type Stores } from "../raft/stores.ts";
+import { type Node, replicasOf, type Stores, TICK_US } from "../raft/stores.ts";
 
 const OPERATOR_US = 1_500_000;
 
@@ -39,7 +39,12 @@ export class SteppedCluster {
     stores.heartbeats = [];
     // The kernel then leaves their steps to this class.
     for (const { machine } of stores.nodes) machine.turnDue = true;
-    stores.keepTicking();
+    const tick = (): void => {
+      this.#answerHeartbeats();
+      stores.tick(world.timeUs);
+      schedule(world.queue, world.timeUs + TICK_US, { type: "action", name: "tick", run: tick });
+    };
+    tick();
     on(world, EVENT_HANDLED, () => this.#afterEvent());
   }
 
@@ -64,13 +69,17 @@ export class SteppedCluster {
   operate(key: Key, next: Operator): void {
     const { pd, world } = this.stores;
     pd.operators = [...pd.operators, { key, untilUs: world.timeUs + OPERATOR_US, next }];
-    this.stores.answerHeartbeats();
+    this.#answerHeartbeats();
   }
 
   leaderOf(id: number | undefined): Node | undefined {
     return this.stores.nodes.find((node) =>
       replicasOf(node).some(({ region, raft }) => region.id === id && isLeader(raft)),
     );
+  }
+
+  #answerHeartbeats(): void {
+    for (const respond of this.stores.heartbeats!.splice(0)) respond();
   }
 
   #afterEvent(): void {
@@ -126,8 +135,10 @@ export class SteppedCluster {
         this.barriers.delete(request.barrierId);
         return { header };
       case "AdvanceTxnSafePoint": {
-        const barriers = [...this.barriers.values()];
-        const allowed = barriers.reduce((a, b) => (a < b ? a : b), request.target);
+        const allowed = [...this.barriers.values()].reduce(
+          (a, b) => (a < b ? a : b),
+          request.target,
+        );
         const txnSafePoint = allowed > gcState.txnSafePoint ? allowed : gcState.txnSafePoint;
         pd.gcState = { ...gcState, txnSafePoint };
         noteTransactionSafePoint(world, undefined, txnSafePoint);

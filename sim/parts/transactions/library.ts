@@ -4,41 +4,21 @@
  */
 import { type Key, keyFromBytes, keyToBytes } from "../../../engine/base/bytes.ts";
 import { EVERYWHERE } from "../../../engine/base/range.ts";
-import { physicalOf, Timestamp } from "../../../engine/base/timestamp.ts";
+import { Timestamp } from "../../../engine/base/timestamp.ts";
 import { clearLocks, collect } from "../../../engine/client/collector.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
 import type { RetryOptions } from "../../../engine/client/retries.ts";
 import type { Transaction } from "../../../engine/client/transaction.ts";
-import {
-  Assertion,
-  GetResponse,
-  KeyError,
-  LockInfo,
-  Op,
-} from "../../../engine/protocol/gen/kvrpcpb.ts";
+import { Op } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { below, between, shuffled } from "../../base/random.ts";
-import { narrateNow } from "../../base/trace/trace.ts";
+import { narrate } from "../../base/trace/trace.ts";
 import { countOutcome } from "../../checkers/history.ts";
 import { show } from "../../checkers/protocol/match.ts";
 import { changesData } from "../../checkers/protocol/txn/records.ts";
-import {
-  boundedCommits,
-  boundOf,
-  failureOf,
-  libraryOf,
-  PATIENCE,
-  readerOf,
-} from "../../workloads/library.ts";
+import { failureOf, PATIENCE, readerOf } from "../../workloads/library.ts";
 import { joinAll } from "../../workloads/protocol/round.ts";
+import { FaultyClient } from "./client.ts";
 import { type Story, valueAt } from "./story.ts";
-import type { Transport } from "../../../engine/client/ports.ts";
-import { Ending } from "../../../engine/client/signals.ts";
-import type { TxnClient } from "../../../engine/client/txn-client.ts";
-import type { TikvCall } from "../../../engine/protocol/services.ts";
-import { exemptHeartbeats, noteDropped } from "../../checkers/heartbeats.ts";
-import { answerOf } from "../../kernel/endpoints.ts";
-import { storeAt } from "../../workloads/async-client.ts";
-import { unloggedFaults } from "../../checkers/client/ended-transactions.ts";
 
 /** Mutable: one run of a transaction's body. */
 export interface Run {
@@ -54,8 +34,6 @@ export interface Run {
   floorTs: bigint;
   outcome: bigint | "failed" | "undetermined";
 }
-
-type Pair = { key: Uint8Array; value: Uint8Array };
 
 const textOf = (value: Uint8Array | undefined): string | undefined => value && keyFromBytes(value);
 
@@ -106,7 +84,7 @@ export async function runLibraries(story: Story, collects: boolean): Promise<voi
       if (failure?.reason === "undetermined") run.outcome = "undetermined";
       else if (failure === undefined) run.outcome = (await committing).commitTs ?? "failed";
       const text = `transaction ${run.startTs} ${show(options)}: ${failure?.message ?? run.outcome}`;
-      narrateNow(story.world, "client", text);
+      narrate(story.world.trace, story.world.timeUs, "client", text);
     }
   };
   const { cluster } = story.connection;
@@ -137,8 +115,10 @@ export async function runLibraries(story: Story, collects: boolean): Promise<voi
   );
   for (const run of runs) {
     const problem = problemOf(story, run);
-    if (problem === undefined) story.report(undefined);
-    else story.report(`transaction ${run.startTs} ${problem}`, show([...story.rows]));
+    story.report(
+      problem && `transaction ${run.startTs} ${problem}`,
+      problem && show([...story.rows]),
+    );
   }
 }
 
@@ -163,7 +143,10 @@ async function runBody(
   expires: boolean,
 ): Promise<void> {
   const seen = new Set<Key>();
-  const note = (keys: readonly Key[], pairs: readonly Pair[]): void => {
+  const note = (
+    keys: readonly Key[],
+    pairs: readonly { key: Uint8Array; value: Uint8Array }[],
+  ): void => {
     for (const key of keys) {
       const found = textOf(pairs.find((pair) => keyFromBytes(pair.key) === key)?.value);
       if (writes.has(key))
@@ -179,8 +162,10 @@ async function runBody(
     if (read === "get") note([key], value ? [{ key: bytes, value }] : []);
     if (read === "batch") note(some, await transaction.batchGet(some.map(keyToBytes)));
     if (read === "scan") {
-      const pairs: Pair[] = [];
-      const prefix = keyToBytes(story.prefix);
+      const [pairs, prefix] = [[], keyToBytes(story.prefix)] as [
+        { key: Uint8Array; value: Uint8Array }[],
+        Uint8Array,
+      ];
       const how = { prefix, reverse: story.oneIn(2), pageSize: story.oneOf([1, 2, 100]) };
       for await (const pair of transaction.scan(how)) pairs.push(pair);
       note(story.keys, pairs);
@@ -234,89 +219,4 @@ export function problemOf({ rows }: Pick<Story, "rows">, run: Run): string | und
       return `commits at ${commitTs}, and has relied on an older value of ${show(key)}`;
   }
   return undefined;
-}
-
-const FAULTS = ["stall", "stall", "stall", "die", "late", "repeat", "lose"] as const;
-
-/** A client of the library that stalls, dies, or loses, delays or repeats one call in `rarity`. */
-class FaultyClient {
-  readonly txn: TxnClient;
-  readonly closed: Ending = new Ending();
-  readonly #story: Story;
-  /** The primary keys of the transactions whose status it has asked for. */
-  readonly #asked = new Map<bigint, Key>();
-  #hasFaults = true;
-  /** The lock that the next get meets, and the transactions that the last get took as committed. */
-  #locked: LockInfo | undefined;
-  #committed: readonly bigint[] = [];
-
-  /** Adds to `late` the calls that may outlive their transaction. */
-  constructor(story: Story, ttlMs: number, rarity: number, late: Promise<unknown>[]) {
-    const { world, random } = (this.#story = story);
-    const [ports, client] = story.cluster.connect(`client ${story.id}/${below(random, 1000)}`);
-    const lost = answerOf<never>({ type: "lost" });
-    const tikv: Transport["tikv"] = async (address, call, options) => {
-      const { method, request } = call;
-      if (rarity > 1000) story.report(lockTtlProblem(call, story.cluster.stores.pd.lastTs, ttlMs));
-      if (method === "KvCheckTxnStatus") this.#asked.set(request.lockTs, request.primaryKey);
-      if (method === "KvGet") this.#committed = request.context?.committedLocks ?? [];
-      if (method === "KvGet" && this.#locked !== undefined) {
-        const response = GetResponse.make({ error: KeyError.make({ locked: this.#locked }) });
-        this.#locked = undefined;
-        return { ok: true, reply: { method, response } };
-      }
-      const fault = this.#hasFaults && story.oneIn(rarity) && story.oneOf(FAULTS);
-      const delayMs = below(random, story.oneOf([10, 4 * ttlMs]));
-      const text = `${client.name}: ${fault} ${method} (${delayMs} ms)`;
-      if (fault) narrateNow(world, "fault", text);
-      if (fault) unloggedFaults(world).count += 1;
-      if (fault === "die") this.closed.abort();
-      if (fault === "stall") {
-        world.pausedClients.set(client, world.timeUs + 1000 * delayMs);
-        exemptHeartbeats(world, client, world.timeUs + 1000 * delayMs);
-        await ports.clock.sleep(0, undefined);
-      }
-      const deliver = (): Promise<unknown> => story.connection.call(storeAt(world, address)!, call);
-      if (fault === "late" || fault === "repeat") late.push(story.sleep(delayMs).then(deliver));
-      if (this.closed.aborted || fault === "late") return lost;
-      const answering = ports.transport.tikv(address, call, options);
-      late.push(answering);
-      if (fault !== "lose") return answering;
-      await answering;
-      noteDropped(world, call);
-      return lost;
-    };
-    const own = { ...ports, closed: this.closed, transport: { ...ports.transport, tikv } };
-    this.txn = libraryOf(world, boundedCommits(own, boundOf(random))).txn;
-  }
-
-  /**
-   * Shows it another lock of each transaction that it has asked about. The checker of the commit
-   * protocol then sees whether it has cached a status that was not final.
-   */
-  async meetAgain(committed: readonly bigint[]): Promise<void> {
-    this.#hasFaults = false;
-    for (const [lockVersion, key] of this.closed.aborted ? [] : this.#asked) {
-      const snapshot = await this.txn.snapshot();
-      this.#locked = LockInfo.make({ key, primaryLock: key, lockVersion });
-      await snapshot.get(keyToBytes(key));
-      const isWrong = committed.includes(lockVersion) && !this.#committed.includes(lockVersion);
-      this.#story.report(isWrong ? `a client reads past the commit of ${lockVersion}` : undefined);
-    }
-  }
-}
-
-/** Why the lock that a call asks for would expire too soon after `nowTs`, if it would. */
-export function lockTtlProblem(
-  { method, request }: TikvCall,
-  nowTs: Timestamp,
-  ttlMs: number,
-): string | undefined {
-  if (method !== "KvPrewrite" && method !== "KvPessimisticLock") return undefined;
-  // A request for a key that must both exist and not exist only waits in the store's queue.
-  const mustExist = method === "KvPessimisticLock" && request.lockOnlyIfExists;
-  if (mustExist && request.mutations.every(({ assertion }) => assertion === Assertion.NotExist))
-    return undefined;
-  const leftMs = physicalOf(Timestamp(request.startVersion)) + request.lockTtl - physicalOf(nowTs);
-  return leftMs > ttlMs / 2 ? undefined : `a client asks for a lock that lives ${leftMs} ms`;
 }

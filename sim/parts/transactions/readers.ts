@@ -8,7 +8,7 @@ import type * as kv from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { ExecType, Executor } from "../../../engine/protocol/gen/tipb.ts";
 import type { TikvCall } from "../../../engine/protocol/services.ts";
 import { isLeader } from "../../../engine/raft/query.ts";
-import { containsKey } from "../../../engine/region/descriptor.ts";
+import { containsKey, isInitialized } from "../../../engine/region/descriptor.ts";
 import { countOutcome } from "../../checkers/history.ts";
 import { safeTsIn } from "../../checkers/published/resolved-ts.ts";
 import { serve } from "../../kernel/machines/machine.ts";
@@ -23,8 +23,8 @@ import {
 } from "../../workloads/table/plans.ts";
 import { decodeRow } from "../../workloads/table/schema.ts";
 import { issueTimestamp, regionAt } from "../raft/placement.ts";
+import { replicasOf } from "../raft/stores.ts";
 import type { Story } from "./story.ts";
-import { replicaAt } from "../raft/registers.ts";
 
 export const READERS = ["get", "batch get", "scan", "reverse scan"] as const;
 export const QUERIES = ["table scan", "reverse table scan", "point query", "index lookup"] as const;
@@ -43,7 +43,9 @@ export function probe(story: Story, reader: Reader): void {
   const node =
     (!story.oneIn(3) && cluster.leaderOf(regionAt(pd, stored)?.id)) || story.oneOf(nodes);
   const { machine } = node;
-  const replica = replicaAt(node, stored);
+  const replica = replicasOf(node).find(
+    ({ region }) => isInitialized(region) && containsKey(region, stored),
+  );
   if (replica === undefined) return;
   const { region, peer } = replica;
   const writes = all.flatMap((one) => story.writesOf(one));

@@ -50,8 +50,13 @@ export function transactionStories(world: World, other?: (story: Story) => Promi
     const goesOn = (): boolean => !isOver && world.checks.violation === undefined;
     while (goesOn() && world.timeUs < untilUs) await runUntil(world, world.timeUs + 10_000);
     const problem = isOver ? (await telling)?.message : "it does not end";
-    const text = `story ${number} fails although all servers are well: ${problem}`;
-    if (problem !== undefined) violated(world, "protocol", text, {});
+    if (problem !== undefined)
+      violated(
+        world,
+        "protocol",
+        `story ${number} fails although all servers are well: ${problem}`,
+        {},
+      );
     return [other ? "story" : `${kind} story`, `${number} with ${story.faults} faults`];
   };
   return { steps: 10, meanGapUs: 1000, step };

@@ -4,7 +4,7 @@ import { orderedInt, rowKey } from "../../../engine/coprocessor/codec/table-keys
 import { encodeKey } from "../../../engine/mvcc/keys.ts";
 import { Op } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { between, pickWeighted, type Random } from "../../base/random.ts";
-import { narrateNow } from "../../base/trace/trace.ts";
+import { narrate } from "../../base/trace/trace.ts";
 import { show } from "../../checkers/protocol/match.ts";
 import { unlessExpired } from "../../checkers/expiry.ts";
 import { changesData, type WriteRecord } from "../../checkers/protocol/txn/records.ts";
@@ -122,7 +122,12 @@ export class Story extends TxnRound {
     unloggedFaults(world).count += 1;
     const text = inject();
     const where = `region ${region.id} on ${leader.machine.name}`;
-    narrateNow(world, "fault", kind === "fault" ? String(text) : `${kind}: ${where}`);
+    narrate(
+      world.trace,
+      world.timeUs,
+      "fault",
+      kind === "fault" ? String(text) : `${kind}: ${where}`,
+    );
   }
 
   endFaults(): void {

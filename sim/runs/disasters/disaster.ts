@@ -43,9 +43,12 @@ export function* waitMs(ms: number): Script {
 }
 
 export function* waitForCluster(world: World): Script {
-  const isRegistered = ({ id }: Machine): boolean =>
-    leaderCatalog(world)?.stores.some((store) => store.id === id) === true;
-  while (!world.stores.every(isRegistered)) yield "all stores to register";
+  while (
+    !world.stores.every(
+      ({ id }) => leaderCatalog(world)?.stores.some((store) => store.id === id) === true,
+    )
+  )
+    yield "all stores to register";
 }
 
 export function leaderCatalog(world: World): Catalog | undefined {

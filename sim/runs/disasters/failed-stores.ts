@@ -2,7 +2,7 @@
  * Most stores fail, and the operator runs unsafe recovery. Acknowledged inserts are excused only in
  * the ranges that PD reports, and only if no survivor had them. The audit demands all others.
  */
-import { inRange, type Key } from "../../../engine/base/bytes.ts";
+import { type Key, inRange } from "../../../engine/base/bytes.ts";
 import { allows } from "../../../engine/base/features.ts";
 import { all } from "../../../engine/placement/catalog/registry.ts";
 import { StoreState } from "../../../engine/protocol/gen/metapb.ts";
@@ -13,7 +13,7 @@ import { passed } from "../../checkers/verdict.ts";
 import { orderLeader } from "../../cluster/admin.ts";
 import { crash, loseDisk, startLater } from "../../kernel/machines/process.ts";
 import type { StoreMachine, World } from "../../kernel/world.ts";
-import { below, between, chance, type Random, sample } from "../../base/random.ts";
+import { below, between, chance, sample, type Random } from "../../base/random.ts";
 import { narrateNow } from "../../base/trace/trace.ts";
 import { beginCall } from "../../kernel/transport.ts";
 import { callOf } from "../../workloads/calls.ts";
@@ -34,8 +34,11 @@ export function* failStores(world: World, random: Random, inserts: Inserts): Scr
   }
   const isChanging = ({ merge, configuration }: Replica): boolean =>
     merge !== undefined || configuration.outgoing.length > 0;
-  const anyChanges = (): boolean => world.stores.flatMap(replicasOf).some(isChanging);
-  for (let left = below(random, 20); left > 0 && !anyChanges(); left--)
+  for (
+    let left = below(random, 20);
+    left > 0 && !world.stores.flatMap(replicasOf).some(isChanging);
+    left--
+  )
     yield "a merge or a membership change";
   const failed = sample(random, world.stores, between(random, 2, world.stores.length - 1));
   for (const machine of failed) {

@@ -12,29 +12,16 @@ import type { SimulatedDisk } from "../../disk/disk.ts";
 import { keepsQuorums } from "../../liveness/core.ts";
 import { crash, loseDisk, restart, startLater } from "../../kernel/machines/process.ts";
 import type { Machine, World } from "../../kernel/world.ts";
-import { between, chance, pick, type Random } from "../../base/random.ts";
+import { between, pick, type Random } from "../../base/random.ts";
 import { narrateNow } from "../../base/trace/trace.ts";
-import {
-  leaderCatalog,
-  type Script,
-  startDisaster,
-  waitForCluster,
-  waitMs,
-  wronglyAdmitted,
-} from "./disaster.ts";
+import { leaderCatalog, type Script, waitForCluster, waitMs, wronglyAdmitted } from "./disaster.ts";
 import { forgetPlacementGroup } from "./lost-placement.ts";
 import { Ticket } from "../../../engine/base/ids.ts";
 import { AllocIDRequest, RequestHeader } from "../../../engine/protocol/gen/pdpb.ts";
-import { giveInput } from "../../kernel/inbox.ts";
+import { givePlacement } from "../../kernel/inbox.ts";
 import { leaderOf, orderLeader } from "../../cluster/admin.ts";
 import { expectedFailures } from "../../checkers/failures.ts";
 import { groupChecker } from "../../checkers/group.ts";
-import type { Catalog } from "../../../engine/placement/catalog/catalog.ts";
-import { readClock, stepWall } from "../../clock/clock.ts";
-import { seededDraws, settle } from "../../base/decisions/decisions.ts";
-import { startFaults } from "../../faults/nemesis.ts";
-import type { Scenario } from "../scenario.ts";
-import type { Fault } from "../../faults/fault-event.ts";
 
 export function* restoreOldCopies(world: World, random: Random): Script {
   yield* waitForCluster(world);
@@ -57,18 +44,22 @@ function* restorePlacement(world: World, random: Random): Script {
 }
 
 /** A new leader reserves ids that earlier copies know nothing of. */
-function restartMembers(world: World, random: Random): void {
+export function restartMembers(world: World, random: Random): void {
   for (const machine of world.members)
     restart(world, machine, "process", between(random, 1, 200_000));
 }
 
-function restoreMembers(world: World, copies: readonly SimulatedDisk[], random: Random): void {
+export function restoreMembers(
+  world: World,
+  copies: readonly SimulatedDisk[],
+  random: Random,
+): void {
   for (const [i, machine] of world.members.entries()) restore(world, machine, copies[i]!, random);
   forgetPlacementGroup(world);
 }
 
 /** Asks for an id at every step, so also before the first store has reported to a new leader. */
-function* allocateIds(world: World, ms: number): Script {
+export function* allocateIds(world: World, ms: number): Script {
   for (const awaited of waitMs(ms)) {
     if (world.phase !== "safety") return;
     const leader = leaderOf(world);
@@ -76,7 +67,11 @@ function* allocateIds(world: World, ms: number): Script {
     if (leader !== undefined && clusterId !== undefined) {
       const request = AllocIDRequest.make({ header: RequestHeader.make({ clusterId }), count: 1 });
       const ticket = Ticket(leader.nextTicket++);
-      giveInput(world, leader, { type: "request", ticket, call: { method: "AllocID", request } });
+      givePlacement(world, leader, {
+        type: "request",
+        ticket,
+        call: { method: "AllocID", request },
+      });
     }
     yield awaited;
   }
@@ -122,7 +117,7 @@ function* restoreStore(world: World, random: Random): Script {
 const PROGRESS_CHECKS = ["Raft progress", "redundant work", "stalled work"] as const;
 
 /** What a volume snapshot holds. */
-function copyOf({ disk }: Machine): SimulatedDisk {
+export function copyOf({ disk }: Machine): SimulatedDisk {
   const copy = disk.clone();
   copy.crash("process", () => 0.5);
   return copy;
@@ -142,98 +137,4 @@ function forgetPromises(world: World, machine: Machine): void {
   for (const { members } of groupChecker(world).groups.values()) {
     for (const [peer, member] of members) if (member.machine === machine) members.delete(peer);
   }
-}
-
-// Restores all placement members from older copies beside a swarm's other faults. No check is
-// relaxed, so the restore happens only where PD promises to lose nothing that matters: the copies
-// lack only ids, timestamps and region records, and the clocks have passed what was issued.
-
-const SETTING = "restoresPlacement";
-/** Of a run that is not short, in millionths. */
-const CHANCE = 400_000;
-/** The rate of ids up to which `docs/operate/recovery.md` promises that none is repeated. */
-const PROMISED_IDS_PER_MS = 10;
-
-/** They set clocks back, or destroy data on the assumption that other members have it. */
-const EXCLUDED: ReadonlySet<Fault["type"]> = new Set([
-  "clock_step",
-  "clock_freeze",
-  "wipe",
-  "log_rot",
-]);
-
-export function drawsRestore({ decisions, knobs }: World, scenario: Scenario): boolean {
-  if (scenario.restoresPlacement !== true || scenario.length === "short") return false;
-  if (!allows(knobs.featureLevel, "directory_marks")) return false;
-  // A test or a user's file may have added clients that depend on what a restore forgets.
-  const { workload, driver } = scenario;
-  if (driver !== undefined || workload.collectors || workload.recorded || workload.bank)
-    return false;
-  const drawn = chance(seededDraws(decisions, `knob/${SETTING}`), CHANCE);
-  return settle(decisions, SETTING, drawn, false);
-}
-
-/** Returns the names of the seed's faults. */
-export function startFaultsWithRestore(world: World, scenario: Scenario): readonly string[] {
-  const faults = scenario.faults.filter(({ type }) => !EXCLUDED.has(type));
-  const names = startFaults(world, { ...scenario, faults });
-  const random = seededDraws(world.decisions, "restore placement");
-  startDisaster(world, () => untilFaultsEnd(world, restoreOnce(world, random)));
-  return [...names, "restore_placement"];
-}
-
-function* untilFaultsEnd(world: World, script: Script): Script {
-  for (const awaited of script) {
-    yield awaited;
-    if (world.phase !== "safety") return;
-  }
-}
-
-function* restoreOnce(world: World, random: Random): Script {
-  yield* waitForCluster(world);
-  for (;;) {
-    yield* waitMs(between(random, 50, 1500));
-    const copied = yield* newestCatalog(world);
-    if (!allows(copied.level, "directory_marks")) continue;
-    const copies = world.members.map(copyOf);
-    restartMembers(world, random);
-    yield* newestCatalog(world);
-    yield* allocateIds(world, between(random, 200, 2000));
-    const lost = yield* newestCatalog(world);
-    if (unrecoverablePart(lost) !== unrecoverablePart(copied)) continue;
-    advanceClocks(world, copied, lost);
-    restoreMembers(world, copies, random);
-    return yield* allocateIds(world, 5000);
-  }
-}
-
-/** Waits for a catalog that includes everything that any member has applied. */
-function* newestCatalog(world: World): Generator<string, Catalog> {
-  for (;;) {
-    const catalog = leaderCatalog(world);
-    const term = leaderOf(world)?.state?.raft.term ?? 0;
-    const isNewest = world.members.every(({ state }) => (state?.raft.term ?? Infinity) <= term);
-    if (catalog !== undefined && isNewest) return catalog;
-    yield "a PD leader, and all members to run";
-  }
-}
-
-/** What only the operator could repeat after a restore, in a form that can be compared. */
-function unrecoverablePart(catalog: Catalog): string {
-  const stores = catalog.stores.map((store) => ({ ...store, directoryMark: 0, startTimestamp: 0 }));
-  return JSON.stringify(
-    { ...catalog, nextId: 0, windowEnd: 0, regions: 0, stores },
-    (_, value: unknown) => {
-      if (typeof value === "bigint") return String(value);
-      return value instanceof Map || value instanceof Set ? [...value] : value;
-    },
-  );
-}
-
-/** A real restore takes longer than the seconds by which leader changes put the oracle ahead. */
-function advanceClocks(world: World, copied: Catalog, lost: Catalog): void {
-  const idsMs = Math.ceil((lost.nextId - copied.nextId) / PROMISED_IDS_PER_MS);
-  const untilMs = Math.max(lost.windowEnd, copied.windowEnd + idsMs);
-  for (const { clock } of world.members)
-    stepWall(clock, Math.max(0, untilMs - readClock(clock, world.timeUs).wallMs) * 1000);
 }

@@ -27,8 +27,12 @@ export async function testThroughput(world: World, random: Random): Promise<void
   narrateNow(world, "phase", `recovery test: ${describeFault(fault, OVERLOAD_US)}`);
   const beforeUs = await timeLoad(world);
   const { end } = overload(world, fault);
-  const isDrained = (): boolean => clientState(world).operationsInFlight <= 0;
-  await pollUntil(world, isDrained, 10 * POLL_US, OVERLOAD_US);
+  await pollUntil(
+    world,
+    () => clientState(world).operationsInFlight <= 0,
+    10 * POLL_US,
+    OVERLOAD_US,
+  );
   end?.();
   const endedUs = world.timeUs;
   while (!isOver(world)) {

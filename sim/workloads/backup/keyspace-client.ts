@@ -58,8 +58,10 @@ export function keyspaceBackupClient(
       const [what, contents] = [`a backup of keyspace ${source}`, { ...COMPARED, timestamp }];
       operator.record(what, contents, await valuesIn(chain, COMPARED), source);
       if (below(random, 2) === 0) return undefined;
-      const restore = newRun();
-      const addPrefix = Key(`${RESTORED_PREFIX}${target}/${name}/${number}/`);
+      const [restore, addPrefix] = [
+        newRun(),
+        Key(`${RESTORED_PREFIX}${target}/${name}/${number}/`),
+      ];
       const flags = { range: COMPARED, keyspace: target, resume: false, verify: false };
       await restoreBackup(restore, { chain, addPrefix, ...flags });
       const data = dataOf(restore, target);

@@ -27,8 +27,10 @@ export async function resourceGroupRound(round: PdRound): Promise<void> {
       runawaySettings: bytesOf("runaway"),
       backgroundSettings: bytesOf("background"),
     });
-  const success = { body: "Success!" };
-  const missing = { code: UNKNOWN, message: /ErrGroupNotExists/ };
+  const [success, missing] = [
+    { body: "Success!" },
+    { code: UNKNOWN, message: /ErrGroupNotExists/ },
+  ];
   const group = groupOf(round.oneOf([-1n, 0n, BigInt(FILL_RATE)]));
   await round.expectAnswer("ModifyResourceGroup", { group }, missing);
   await round.expectAnswer("AddResourceGroup", { group: { ...group, priority: 17 } }, BAD_ARGUMENT);

@@ -4,14 +4,14 @@ import { encodeMemcomparable } from "../../../../engine/base/memcomparable.ts";
 import { ClientError } from "../../../../engine/client/errors.ts";
 import type { Context } from "../../../../engine/protocol/gen/kvrpcpb.ts";
 import { isDrained, isJoined } from "../../../../engine/store/query.ts";
-import { giveInput } from "../../../kernel/inbox.ts";
+import { giveStore } from "../../../kernel/inbox.ts";
 import { crash, startLater } from "../../../kernel/machines/process.ts";
 import type { Round } from "../round.ts";
 import { heartbeatPlain, lockPlain } from "./plain.ts";
 import { settleAll } from "./resolver.ts";
 import type { TxnRound } from "./txn-round.ts";
 
-import { type Placed, replicasOf } from "../../../cluster/replicas.ts";
+import { replicasOf, type Placed } from "../../../cluster/replicas.ts";
 import { rearrange, transfer as transferLeader } from "../../operators.ts";
 
 const ZONES: readonly string[] = ["a", "b", "c"];
@@ -111,7 +111,7 @@ export async function cleanStopRound(round: TxnRound): Promise<void> {
   const [{ machine, replica }] = peersOf(round, key);
   const hasSuccessor = replica.configuration.voters.length === 3;
   if (!round.connection.isCalm) return settleAll(round);
-  giveInput(world, machine, { type: "drain" });
+  giveStore(world, machine, { type: "drain" });
   await round.until(
     "the store to drain",
     WITHIN_MS,

@@ -1,7 +1,7 @@
 /**
- * Everything that releases 0.2.0 to 0.5.0 write and send: the formats of the level before, and what
- * each adds. They are independent of the engine's codecs, so a new tag, setting, catalog section or
- * tuple item that is not gated on a later level fails here. Never extend a level.
+ * Everything that release 0.2.0 writes and sends: the formats of level 1, and what level 2 adds. It
+ * is independent of the engine's codecs, so a new tag, setting, catalog section or tuple item that
+ * is not gated on a later level fails here. Never extend it.
  */
 import {
   addressed,
@@ -25,7 +25,6 @@ import {
 import {
   atom,
   atoms,
-  bytes,
   either,
   encoded,
   endingWith,
@@ -36,25 +35,21 @@ import {
   type Shape,
   tuple,
 } from "./shapes.ts";
-import type { Wire } from "../../engine/base/wire.ts";
-import * as read from "../../engine/protocol/reader.ts";
 
-// Level 2: release 0.2.0.
-
-const REGION_COMMAND_2: Shape = either(
+export const REGION_COMMAND_2: Shape = either(
   REGION_COMMAND,
   encoded(tuple(is(5), is(0, 1, 2, 3, 4, 5), ...atoms(3))),
 );
 const REGION_ENTRY = entryOf(REGION_COMMAND_2, REGION_CONTEXT);
 const MERGE_STATE = tuple(is(0, 1, 2), atom);
-const REPLICA_META: Shape = either(
+export const REPLICA_META: Shape = either(
   REPLICA,
   encoded(either(tuple(is(0), ...atoms(2), MERGE_STATE), tuple(is(1), ...atoms(5)))),
 );
-const SNAPSHOT_HEAD: Shape = encoded(
+export const SNAPSHOT_HEAD: Shape = encoded(
   endingWith([atom, METADATA, list(TABLE), either(atom, tuple(atom, list(flat(2))))], MERGE_STATE),
 );
-const STORE_MESSAGE: Shape = either(
+export const STORE_MESSAGE: Shape = either(
   storeMessageOf(REGION_ENTRY, SNAPSHOT_HEAD),
   tuple(is(6), atom, list(flat(3))),
   tuple(is(7), atom, list(flat(3)), IDS),
@@ -72,9 +67,9 @@ const SETTING_NAMES = `
   enable-make-up-replica enable-remove-down-replica enable-replace-offline-replica
   enable-remove-extra-replica enable-location-replacement halt-scheduling default-add-peer-limit
   default-remove-peer-limit`;
-const SETTING_NAME: Shape = is(...SETTING_NAMES.trim().split(/\s+/));
-const SETTING_VALUE: Shape = either(atom, list(atom));
-const SETTINGS: Shape = list(tuple(SETTING_NAME, SETTING_VALUE));
+export const SETTING_NAME: Shape = is(...SETTING_NAMES.trim().split(/\s+/));
+export const SETTING_VALUE: Shape = either(atom, list(atom));
+export const SETTINGS: Shape = list(tuple(SETTING_NAME, SETTING_VALUE));
 const SCHEDULER = is(
   "balance-leader-scheduler",
   "balance-region-scheduler",
@@ -99,7 +94,7 @@ const RULE_EDIT = either(
   tuple(is(3)),
 );
 const LABEL_RULES = list(tuple(atom, atom, list(flat(4)), PAIRS));
-const POLICY_CHANGE: Shape = either(
+export const POLICY_CHANGE: Shape = either(
   tuple(is(0), SETTINGS),
   tuple(is(1), ...atoms(3)),
   tuple(is(2), atom, is("add-peer", "remove-peer"), atom),
@@ -119,7 +114,7 @@ const POLICY = tuple(
   LABEL_RULES,
 );
 
-const COMMAND: Shape = either(
+export const COMMAND: Shape = either(
   CATALOG_COMMAND,
   tuple(is(17), is(2)),
   tuple(is(18), either(tuple(is(0), ...atoms(2)), tuple(is(1), atom), tuple(is(2), list(atom)))),
@@ -138,7 +133,7 @@ const COMMAND: Shape = either(
 const ADDRESS = tuple(atom, list(atom), list(atom), atom);
 const PEERS = list(endingWith([atom, atom, is(0, 1, 2)], ADDRESS));
 
-const PAGE: Shape = either(
+export const PAGE: Shape = either(
   tuple(is("policy"), POLICY),
   tuple(is("regions", "etcd_keys", "etcd_history"), list(atom)),
   tuple(is("etcd"), flat(3)),
@@ -148,7 +143,7 @@ const PAGE: Shape = either(
 );
 
 /** The formats of placement members with these commands, catalog pages and catalog levels. */
-function placementFormats(
+export function placementFormats(
   command: Shape,
   page: Shape,
   level: Shape,
@@ -184,139 +179,4 @@ export const LEVEL_2_FORMATS: LevelFormats = {
   ...placementFormats(COMMAND, PAGE, is(2)),
   fileName: /^((log|table|catalog)-\d{16}|manifest-\d{16}(\.tmp)?)$/,
   magic: { ...BASE_FORMATS.magic, log: ["RUTILEL\x02", "RUTILEL\x03"] },
-};
-
-// Level 3: release 0.3.0.
-
-const REGION_ENTRY_3: Shape = entryOf(
-  either(
-    bytes((data) => data[0] === 8),
-    REGION_COMMAND_2,
-    encoded(either(tuple(is(6), ...atoms(4)), tuple(is(9), ...atoms(2)))),
-  ),
-  REGION_CONTEXT,
-);
-const STORE_MESSAGE_3: Shape = either(
-  storeMessageOf(REGION_ENTRY_3, SNAPSHOT_HEAD),
-  STORE_MESSAGE,
-  tuple(is(20), ...atoms(3), list(flat(2))),
-  tuple(is(21), ...atoms(4)),
-  tuple(is(30), ...atoms(8)),
-  tuple(is(31), ...atoms(6), is(0, 1, 2)),
-  tuple(is(32), ...atoms(6)),
-);
-const STAGED_TABLES = list(tuple(...atoms(3), list(TABLE)));
-
-const COMMAND_3: Shape = either(
-  COMMAND,
-  tuple(is(17), is(3)),
-  tuple(is(18), either(tuple(is(3), atom), tuple(is(4), list(flat(2))))),
-  tuple(is(20), list(either(POLICY_CHANGE, tuple(is(11), SETTINGS, atom), tuple(is(12), atom)))),
-  tuple(is(36), atom),
-);
-const PAGE_3: Shape = either(
-  PAGE,
-  tuple(is("access"), atom),
-  tuple(is("temporary_settings"), list(tuple(SETTING_NAME, tuple(SETTING_VALUE, atom)))),
-);
-
-const { fileName, magic } = LEVEL_2_FORMATS;
-
-export const LEVEL_3_FORMATS: LevelFormats = {
-  store: {
-    message: encoded(STORE_MESSAGE_3),
-    log: batchOf(REGION_ENTRY_3, SNAPSHOT_HEAD, either(EMPTY, REPLICA_META)),
-    manifest: either(editOf(REPLICA_META), editOf(REPLICA_META, STAGED_TABLES)),
-  },
-  ...placementFormats(COMMAND_3, PAGE_3, is(2, 3)),
-  fileName,
-  preallocates: true,
-  magic: {
-    log: [...magic.log, "RUTILEL\x04"],
-    manifest: magic.manifest,
-    table: [...magic.table, "RUTILET\x02"],
-  },
-};
-
-// Level 4: release 0.4.0.
-
-const STORE_MESSAGE_4 = either(
-  STORE_MESSAGE_3,
-  tuple(is(6), atom, IDS, flat(5)),
-  tuple(is(7), atom, IDS, IDS, flat(5)),
-  tuple(is(8), ...atoms(4), IDS, list(flat(3))),
-  tuple(is(9), atom),
-);
-
-/** The byte 1, then records of appends (kind 0) and of acknowledgements with `kind` numbers. */
-const appendBatchOf = (lastKind: number): Shape =>
-  bytes((batch, wire) => isAppendBatch(batch, wire, lastKind));
-
-function isAppendBatch(batch: Uint8Array, wire: Wire, lastKind: number): boolean {
-  const r = read.createReader(batch);
-  const skipNumbers = (count: number): void => {
-    for (let i = 0; i < count; i++) read.safeUint64(r);
-  };
-  if (read.safeUint64(r) !== 1) return false;
-  while (r.at < batch.length) {
-    const kind = read.safeUint64(r);
-    if (kind > lastKind) return false;
-    skipNumbers(6);
-    read.double(r);
-    if (kind > 0) {
-      skipNumbers(kind);
-      continue;
-    }
-    read.key(r);
-    read.key(r);
-    skipNumbers(3);
-    for (let entries = read.safeUint64(r); entries > 0 && r.failure === undefined; entries--) {
-      skipNumbers(1);
-      if (!REGION_ENTRY_3([read.safeUint64(r), read.bytes(r)], wire)) return false;
-    }
-  }
-  return r.failure === undefined;
-}
-
-const COMMAND_4: Shape = either(COMMAND_3, tuple(is(17), is(4)));
-const PAGE_4: Shape = either(PAGE_3, tuple(is("removed_stores"), IDS));
-
-export const LEVEL_4_FORMATS: LevelFormats = {
-  ...LEVEL_3_FORMATS,
-  store: { ...LEVEL_3_FORMATS.store, message: either(appendBatchOf(1), encoded(STORE_MESSAGE_4)) },
-  ...placementFormats(COMMAND_4, PAGE_4, is(2, 3, 4)),
-  magic: { ...LEVEL_3_FORMATS.magic, log: [...LEVEL_3_FORMATS.magic.log, "RUTILEL\x05"] },
-};
-
-// Level 5: release 0.5.0.
-
-/** Responses to an append and to a heartbeat that end with the length of a promise. */
-const RESPONSE = either(tuple(is(4), ...atoms(7)), tuple(is(6), ...atoms(4)));
-
-const { store } = LEVEL_4_FORMATS;
-const { placement, catalogChunk } = placementFormats(
-  either(COMMAND_4, tuple(is(17), is(5)), tuple(is(37), ...atoms(2))),
-  either(PAGE_4, tuple(is("clock_offset"), atom)),
-  is(2, 3, 4, 5),
-);
-
-export const LEVEL_5_FORMATS: LevelFormats = {
-  ...LEVEL_4_FORMATS,
-  store: {
-    ...store,
-    message: either(
-      store.message,
-      appendBatchOf(2),
-      encoded(either(tuple(is(0), ...atoms(7), RESPONSE), tuple(is(7), atom, IDS, IDS, flat(6)))),
-    ),
-  },
-  placement: {
-    ...placement,
-    message: either(
-      placement.message,
-      encoded(either(addressed(is(0), RESPONSE), tuple(is(5), atom))),
-    ),
-  },
-  catalogChunk,
-  magic: { ...LEVEL_4_FORMATS.magic, log: [...LEVEL_4_FORMATS.magic.log, "RUTILEL\x06"] },
 };

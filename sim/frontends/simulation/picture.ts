@@ -1,0 +1,19 @@
+/** The picture of a simulation that has failed, up to now, with the failure marked in it. */
+import { violated } from "../../checkers/verdict.ts";
+import { encodeTimeline } from "../../runs/timeline/codec.ts";
+import { develop } from "../../runs/timeline/assemble.ts";
+import type { Recorder } from "../../runs/timeline/recorder.ts";
+import type { World } from "../../kernel/world.ts";
+
+/** `problem` is what the program has found; what the engine has broken is marked by itself. */
+export function pictureOf(world: World, timeline: Recorder, problem: string): Uint8Array {
+  const { trace, checks } = world;
+  // For the engine nothing is violated, and the run goes on.
+  const marked = {
+    ...world,
+    trace: { ...trace, lines: trace.lines.slice(), onLine: undefined },
+    checks: { ...checks },
+  };
+  violated(marked, "a check of the program", problem, {});
+  return encodeTimeline(develop(marked, timeline, "simulation"));
+}
