@@ -33,6 +33,7 @@ export const isAuditDue = ({ record, nowMs, inputs }: Step, heartbeatMs: number)
   nowMs - record.auditedMs >= Math.max(AUDIT_MS, 2 * heartbeatMs) &&
   inputs.some(({ type }) => type === "tick");
 
+/** An item names its deadline, so one whose grace has changed between the audits is a new one. */
 export function checkDeadlines(step: Step, items: Iterable<string>): void {
   const { record, nowMs } = step;
   const overdue = new Set(items);
@@ -101,7 +102,7 @@ function* overdueInRaft(raft: RaftState, nowMs: number, grace: number): Overdue 
     const waitMs = Math.max(grace, raft.extraPromiseMs);
     // The wait counts from the last contact, which support between stores can move.
     const timeoutAt = Math.max(raft.electionAtMs, waitMs > 0 ? raft.heardMs + raft.timeoutMs : 0);
-    if (nowMs > timeoutAt + waitMs) yield `an election timeout at ${timeoutAt}`;
+    if (nowMs > timeoutAt + waitMs) yield `an election timeout at ${timeoutAt + waitMs}`;
     if (raft.reads.waiting.length + raft.reads.rounds.length > 0) yield "read rounds as a follower";
     return;
   }
@@ -118,7 +119,8 @@ function* overdueInRaft(raft: RaftState, nowMs: number, grace: number): Overdue 
   if (!isQuorum(raft.history.at(-1)!.configuration, isActive)) {
     // The first read round postpones the next check of the quorum once.
     const reading = raft.reads.rounds.length > 0 ? "reads and " : "";
-    yield `${reading}a leadership without a quorum since ${Math.max(...silent.map(({ heardMs }) => heardMs))}`;
+    const dueMs = Math.max(...silent.map(({ heardMs }) => heardMs)) + config.electionMs + grace;
+    yield `${reading}a leadership that lost its quorum at ${dueMs}`;
   }
 }
 
@@ -132,9 +134,9 @@ function* overdueInReplica(step: StoreStep, replica: Replica, isAwake: boolean):
   const leaderStore = storeOf(replica, raft.leader);
   const grace = graceBound(step, after.delays, raft.config.electionMs, leaderStore);
   const writes = idMap.get(after.replicas.activity.replicating, replica.region.id);
-  const awaitsWrites =
-    writes !== undefined && nowMs <= writes.since + raft.config.heartbeatMs + grace;
-  if (writes !== undefined && !awaitsWrites) yield `writes unchecked since ${writes.since}`;
+  const checkMs = (writes?.since ?? -Infinity) + raft.config.heartbeatMs + grace;
+  const awaitsWrites = nowMs <= checkMs;
+  if (writes !== undefined && !awaitsWrites) yield `writes unchecked after ${checkMs}`;
   if (isAwake) yield* overdueInRaft(raft, nowMs, grace);
   else if (
     // A follower that supports its leader appends and applies entries without ticks.
@@ -147,13 +149,15 @@ function* overdueInReplica(step: StoreStep, replica: Replica, isAwake: boolean):
   }
 
   for (const { index, parts, deposedAt = -Infinity } of replica.pending) {
-    if (raft.role === "leader" || nowMs <= deposedAt + raft.config.electionMs + grace) continue;
+    const dueMs = deposedAt + raft.config.electionMs + grace;
+    if (raft.role === "leader" || nowMs <= dueMs) continue;
     if (parts.some(({ method }) => method !== "RawCompareAndSwap"))
-      yield `a write waiting for entry ${index} after its leader was deposed`;
+      yield `a write of a deposed leader waiting for entry ${index} after ${dueMs}`;
   }
   for (const { since, index = Infinity } of reads) {
-    if (nowMs > since + readTimeoutMs + grace || index <= applied)
-      yield `a read waiting since ${since}`;
+    if (index <= applied) yield `a read waiting since ${since}`;
+    const dueMs = since + readTimeoutMs + grace;
+    if (nowMs > dueMs) yield `a read waiting after ${dueMs}`;
   }
   for (const { peer, state, pendingSnapshot } of raft.peers) {
     if (state === "snapshot" && !outgoing.some(({ to }) => to === peer))

@@ -152,7 +152,10 @@ export function probeProgress(
   const copy = stores.copy(kept);
   if (losesPower) for (const node of copy.nodes) copy.crash(node, "power", 0);
   const left = new Set(keys);
-  while (left.size > 0 && copy.timeUs < stores.timeUs + PROGRESS_US) {
+  // A region without requests waits for an election slot, which each other one may hold for 20 s.
+  const isPaced = kept.some(({ machine }) => machine.config.maxElections! < keys.length);
+  const limitUs = PROGRESS_US + (isPaced ? keys.length * 20e6 : 0);
+  while (left.size > 0 && copy.timeUs < stores.timeUs + limitUs) {
     for (const register of left) {
       const node = register.leaderIn(copy);
       if (node === undefined) continue;
@@ -162,7 +165,7 @@ export function probeProgress(
     copy.tick(copy.timeUs + TICK_US);
   }
   const quorum = kept.map(({ machine }) => machine.name).join(", ");
-  const problem = `would not serve ${[...left][0]?.key} within ${PROGRESS_US / 1e6} s with ${quorum}`;
+  const problem = `would not serve ${[...left][0]?.key} within ${limitUs / 1e6} s with ${quorum}`;
   copy.verify(kept[0]!, PROGRESS, left.size === 0, problem + (losesPower ? ", restarted" : ""));
 }
 
