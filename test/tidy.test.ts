@@ -15,7 +15,7 @@ const root = fileURLToPath(new URL("../../", import.meta.url));
 /** The most lines of hand-written TypeScript in each top folder. Raise one only with a reason. */
 const LINE_BUDGETS: Readonly<Record<string, number>> = {
   engine: 108_000,
-  sim: 62_500,
+  sim: 62_300,
   scenarios: 4200,
   runtime: 27_000,
   admin: 8500,

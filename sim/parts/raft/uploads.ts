@@ -61,7 +61,8 @@ export function upload(stores: Stores, prefix: Key, fault: (node: Node) => void)
     return answers[0]?.error === "" && answers[0].regionError === undefined;
   });
   const now = rival.replicaOn(node);
-  if (kind === "calm" && now?.region === replica.region && now.raft.term === replica.raft.term) {
+  const isSame = now?.region === replica.region && now.raft.term === replica.raft.term;
+  if (kind === "calm" && isSame && (replica.raft.transfer ?? now.raft.transfer) === undefined) {
     check(isAcknowledged, "refuses");
     const takesTables = isRaw || (machine.config.ingestBytes! < plan.bytes && !hasRival);
     check(isTables === takesTables, `uses ${isTables ? "tables" : "the log"} for`);
