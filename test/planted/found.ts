@@ -151,4 +151,9 @@ export const FOUND_BUGS: readonly PlantedBug[] = [
     find: "if (count > MAX_REPLICAS)",
     replace: "if (count < -MAX_REPLICAS)",
   }),
+  found("unchecked-tail", "a snapshot's CRC covers an unchecked read of an index", "mvcc-storage", {
+    file: "engine/storage/lsm/jobs/checksum.ts",
+    find: "if (!readPartsOf(held, meta).ok) return undefined;",
+    replace: "",
+  }),
 ];

@@ -18,6 +18,8 @@ import type { Properties } from "./properties.ts";
 import { type Buffers, unseal } from "./seal.ts";
 import type { TableDamage, TableMeta } from "./types.ts";
 
+export type TableReader = Pick<DiskReader, "read" | "readInto" | "xxh32">;
+
 /** The offset and cause of a failed read: corruption or an I/O error. */
 export type Flaw = Pick<TableDamage, "offset" | "reason" | "detail">;
 
@@ -117,7 +119,7 @@ export const partitionSize = ({ directory }: OpenTable, ordinal: number): number
 
 /** Reads a partition of a partitioned table, using `room` (borrowed) as the buffer. */
 export function readPartition(
-  disk: DiskReader,
+  disk: TableReader,
   table: OpenTable,
   ordinal: number,
   room: Uint8Array = new Uint8Array(partitionSize(table, ordinal)),
@@ -142,7 +144,11 @@ interface Part {
 }
 
 /** Reads all but the data blocks of a file of `fileSize` bytes. */
-export function readParts(disk: DiskReader, number: number, fileSize: number): Checked<TableParts> {
+export function readParts(
+  disk: TableReader,
+  number: number,
+  fileSize: number,
+): Checked<TableParts> {
   const footerAt = fileSize - FOOTER_BYTES;
   if (footerAt < 0) return flawed(0, `a file of ${fileSize} bytes is too short for a table`);
   const file = tableFile(number);
@@ -191,7 +197,7 @@ export function readParts(disk: DiskReader, number: number, fileSize: number): C
 }
 
 /** As `readParts`, and checks that the table's properties match `meta`. */
-export function readPartsOf(disk: DiskReader, meta: TableMeta): Checked<TableParts> {
+export function readPartsOf(disk: TableReader, meta: TableMeta): Checked<TableParts> {
   const parts = readParts(disk, meta.number, meta.size);
   if (!parts.ok || matchesMeta(parts.value.properties, meta)) return parts;
   return flawed(meta.size - FOOTER_BYTES, "the table's properties do not match the manifest");
@@ -199,7 +205,7 @@ export function readPartsOf(disk: DiskReader, meta: TableMeta): Checked<TablePar
 
 /** Reads data block `ordinal` into `room` (kept). */
 export function readBlock(
-  disk: DiskReader,
+  disk: TableReader,
   table: OpenTable,
   ordinal: number,
   head: EntryHead,
@@ -215,7 +221,7 @@ export function readBlock(
 
 /** Reads exactly `size` bytes into `room`. Returns why it could not. */
 function fill(
-  disk: DiskReader,
+  disk: TableReader,
   file: FileName,
   offset: number,
   size: number,
@@ -296,7 +302,7 @@ const unreadable = (offset: number, reason: ReadFailure): Checked<never> => ({
 
 /** Exactly `length` bytes of the file. */
 export function readBytes(
-  disk: DiskReader,
+  disk: TableReader,
   file: FileName,
   offset: number,
   length: number,
@@ -308,7 +314,7 @@ export function readBytes(
 }
 
 function readPart(
-  disk: DiskReader,
+  disk: TableReader,
   file: FileName,
   offset: number,
   size: number,

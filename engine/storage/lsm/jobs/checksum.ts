@@ -7,6 +7,7 @@ import {
   readBytes,
   readPartition,
   readPartsOf,
+  type TableReader,
 } from "../../table/open-table.ts";
 import { isSealed } from "../../table/seal.ts";
 import type { ReadAhead } from "../../table/stream.ts";
@@ -46,10 +47,13 @@ function* checkedCrc(
   const dataSize = index.offsets[index.count]!;
   const tail = readBytes(disk, file, dataSize, meta.size - dataSize);
   if (!tail.ok) return undefined;
+  // This second read can differ from the first, and it is the one that the CRC covers.
+  const held = readerOf(tail.value, dataSize, xxh32);
+  if (!readPartsOf(held, meta).ok) return undefined;
   const crcOf = disk.crc32 ?? crc32;
   let crc = 0;
   for (let part = 0; part < table.partitionCount; part++) {
-    const partition = table.directory && readPartition(disk, table, part);
+    const partition = table.directory && readPartition(held, table, part);
     if (partition?.ok === false) return undefined;
     const { offsets, count } = (partition?.value ?? table).index;
     for (let from = 0, to = 0; from < count; from = to) {
@@ -70,4 +74,19 @@ function* checkedCrc(
     }
   }
   return crcOf(tail.value, 0, tail.value.length, crc);
+}
+
+/** Reads the `bytes` that a file has from `start` on. */
+function readerOf(bytes: Uint8Array, start: number, xxh32: TableReader["xxh32"]): TableReader {
+  const part = (offset: number, length: number): Uint8Array =>
+    bytes.subarray(offset - start, offset - start + length);
+  return {
+    xxh32,
+    read: (_, offset, length) => ({ ok: true, bytes: part(offset, length).slice() }),
+    readInto(_, offset, length, into) {
+      const found = part(offset, length);
+      into.set(found);
+      return { ok: true, length: found.length };
+    },
+  };
 }
