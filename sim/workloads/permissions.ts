@@ -15,6 +15,7 @@ import { DENIED } from "../../engine/protocol/status.ts";
 import { pickNamed } from "../base/decisions/choices.ts";
 import { seededDraws, settle } from "../base/decisions/decisions.ts";
 import { below, between, chance, pick, type Random, sample, shuffled } from "../base/random.ts";
+import { unloggedFaults } from "../checkers/client/ended-transactions.ts";
 import { countOutcome } from "../checkers/history.ts";
 import type { PermissionChecker } from "../checkers/permissions.ts";
 import { leaderOf, orderLeader } from "../cluster/admin.ts";
@@ -128,6 +129,9 @@ function userClient(users: Users, node: number, name: string, user: string): Cli
 }
 
 function submit(world: World, change: Partial<AccessChange>): void {
+  // A client that loses a right cannot remove its locks.
+  if (change.action === AccessAction.REVOKE || change.action === AccessAction.REMOVE_USER)
+    unloggedFaults(world).count += 1;
   orderLeader(world, { type: "access", change: AccessChange.make(change) });
 }
 

@@ -74,7 +74,8 @@ export function probe(
 /** Repeats writes, and reads, with one field changed. `region` is a copy, too. */
 function sendChanged(copy: Node, region: Region, sent: readonly TikvCall[]): void {
   const { model } = copy;
-  for (const call of sent.slice(-5).filter(({ method }) => !method.includes("Flashback"))) {
+  // A store validates imports before they reach this layer.
+  for (const call of sent.slice(-5).filter(({ method }) => !/Flashback|Import/.test(method))) {
     write(copy, region, changed(model, region, call), true);
     read(copy, region, changed(model, region, (region.isRaw ? rawRead : txnRead)(model, region)));
   }
