@@ -1,8 +1,14 @@
-/** `node dist/test/planted/yields.js`: writes `scenarios/yields.ts` from the kept schedules. */
-import { writeFileSync } from "node:fs";
+/**
+ * `node dist/test/planted/yields.js [JOURNAL...]`: writes `scenarios/yields.ts` from the kept
+ * schedules and `test/mutation/catches.json`. Journals of `npm run mutate` first replace the
+ * latter.
+ */
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { format, resolveConfig } from "prettier";
+import { DEFAULT_BATCH } from "../../scenarios/index.ts";
+import type { Result } from "../mutation/survey.ts";
 import { BUGS } from "./bugs.ts";
 import { FOUND_BUGS } from "./found.ts";
 import { keptOf } from "./kept.ts";
@@ -12,17 +18,45 @@ const root = fileURLToPath(new URL("../../..", import.meta.url));
 const ofEngine = [...BUGS, ...FOUND_BUGS].filter(({ edits }) =>
   edits.every(({ file }) => file.startsWith("engine/")),
 );
-const catchers = ofEngine.flatMap((bug) => keptOf(root, bug)?.scenario ?? []);
-const counts = [...new Set(catchers)]
-  .map((name) => [name, catchers.filter((one) => one === name).length] as const)
-  .sort((a, b) => b[1] - a[1] || (a[0] < b[0] ? -1 : 1));
-const table = JSON.stringify(Object.fromEntries(counts), null, 2);
+/** Few mutants are caught late, and no scenario was written for them. */
+const MUTANT_WEIGHT = 2;
+
+function countsOf(names: readonly string[]): Record<string, number> {
+  const counts = [...new Set(names)]
+    .map((name) => [name, names.filter((one) => one === name).length] as const)
+    .sort((a, b) => b[1] - a[1] || (a[0] < b[0] ? -1 : 1));
+  return Object.fromEntries(counts);
+}
+
+/** Every campaign runs the first seed of the default batch, so its catches need no time. */
+function lateCatchesIn(journal: string): string[] {
+  const surveys = readFileSync(journal, "utf8").trim().split("\n");
+  return surveys
+    .flatMap((line) => (JSON.parse(line) as { mutants: readonly Result[] }).mutants)
+    .flatMap((result) => (result.class === "caught" ? result.run! : []))
+    .filter((run) => run.seed !== "1" || DEFAULT_BATCH.every(({ name }) => name !== run.scenario))
+    .map(({ scenario }) => scenario);
+}
+
+async function write(path: string, text: string): Promise<void> {
+  const filepath = join(root, path);
+  writeFileSync(filepath, await format(text, { ...(await resolveConfig(filepath)), filepath }));
+}
+
+const [CATCHES, journals] = ["test/mutation/catches.json", process.argv.slice(2)];
+if (journals.length > 0)
+  await write(CATCHES, JSON.stringify(countsOf(journals.flatMap(lateCatchesIn)), null, 2));
+const mutants = JSON.parse(readFileSync(join(root, CATCHES), "utf8")) as Record<string, number>;
+const catchers = [
+  ...ofEngine.flatMap((bug) => keptOf(root, bug)?.scenario ?? []),
+  ...Object.entries(mutants).flatMap(([name, count]) =>
+    Array<string>(MUTANT_WEIGHT * count).fill(name),
+  ),
+];
 const text = `/**
- * By scenario, how many bugs of the engine it has caught, of the ${catchers.length} with a schedule
- * in \`regressions/\`. A campaign divides its time by these. \`test/planted/yields.ts\` counts
- * them.
+ * By scenario, the bugs and mutants of the engine that it has caught (design note 016). A campaign
+ * divides its time by these. \`test/planted/yields.ts\` counts them.
  */
-export const YIELDS: Readonly<Record<string, number>> = ${table};
+export const YIELDS: Readonly<Record<string, number>> = ${JSON.stringify(countsOf(catchers), null, 2)};
 `;
-const filepath = join(root, "scenarios/yields.ts");
-writeFileSync(filepath, await format(text, { ...(await resolveConfig(filepath)), filepath }));
+await write("scenarios/yields.ts", text);

@@ -74,11 +74,8 @@ export function encodeFooter(footer: Footer): Uint8Array {
   return bytes;
 }
 
-/** Reads the footer `bytes` of a file of `fileSize` bytes. */
+/** Reads the last `FOOTER_BYTES` of a file of `fileSize` bytes. */
 export function decodeFooter(bytes: Uint8Array, fileSize: number): ReadFooter {
-  if (bytes.length !== FOOTER_BYTES) {
-    return corrupt("the file ends before the end of its footer");
-  }
   for (let i = 0; i < MAGIC.length; i++) {
     if (bytes[MAGIC_AT + i] !== MAGIC.charCodeAt(i)) {
       return corrupt("the table's magic number is missing");

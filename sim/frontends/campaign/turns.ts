@@ -15,7 +15,7 @@ export interface Turn {
 export type Yields = Readonly<Record<string, number>>;
 
 /** What a first run is taken to last. */
-const FIRST_SECONDS = 3;
+const FIRST_SECONDS = 2;
 
 interface Line {
   readonly shares: number;
