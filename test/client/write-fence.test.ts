@@ -84,7 +84,7 @@ for (const change of ["nothing else", "a leader that returns", "a split"] as con
         await lead(other.cluster, key, simulated.world.stores[0]!.id);
         await link.raw.put(key, "first");
         link.onHeld = async () => {
-          if (change === "a split") await splitAt(other.cluster, key as Key, true);
+          if (change === "a split") await splitAt(other.cluster, key, true);
           else if (change !== "nothing else")
             await lead(other.cluster, key, simulated.world.stores[1]!.id);
         };

@@ -53,10 +53,11 @@ const catchers = [
     Array<string>(MUTANT_WEIGHT * count).fill(name),
   ),
 ];
+const table = JSON.stringify(countsOf(catchers), null, 2);
 const text = `/**
  * By scenario, the bugs and mutants of the engine that it has caught (design note 016). A campaign
  * divides its time by these. \`test/planted/yields.ts\` counts them.
  */
-export const YIELDS: Readonly<Record<string, number>> = ${JSON.stringify(countsOf(catchers), null, 2)};
+export const YIELDS: Readonly<Record<string, number>> = ${table};
 `;
 await write("scenarios/yields.ts", text);
