@@ -360,7 +360,17 @@ const heal: Action = (random, stores, member) => {
     store.stats = { ...store.stats, isBusy: false, isStopping: false, available, slowScore };
   }
   const awaiting = [...stores.regions.values()].flatMap(({ snapshots }) => [...snapshots.keys()]);
-  const full = stores.all.find(({ id }) => id !== lost?.id && awaiting.includes(id));
+  // Peers that wait on a full store never get their data, and no repair works without a quorum.
+  const leavesQuorums = (id: number): boolean =>
+    [...stores.regions.values()].every((region) =>
+      stores.hasQuorum(
+        region,
+        (other) => other !== lost?.id && !(other === id && region.snapshots.has(id)),
+      ),
+    );
+  const full = stores.all.find(
+    ({ id }) => id !== lost?.id && awaiting.includes(id) && leavesQuorums(id),
+  );
   if (full !== undefined) full.stats = { ...full.stats, available: 0 };
   for (const region of stores.regions.values()) {
     if (region.meta.isInFlashback) region.reportMs = 0;

@@ -60,6 +60,17 @@ test("a region that is well is left alone", () => {
   assert.is(nextStep(info, stores("up", "up", "disconnected", "up"), 3), undefined);
 });
 
+test("of two voters that must leave, the pending one goes first if the quorum needs the other", () => {
+  for (const [live, pending] of [
+    [voter(11, 2), voter(12, 3)],
+    [voter(12, 3), voter(11, 2)],
+  ] as const) {
+    const info = { ...region(voter(10, 1), live, pending), pendingPeers: [pending] };
+    const step = nextStep(info, stores("up", "offline", "offline"), 1);
+    assert.equal(step, { type: "remove", peer: pending });
+  }
+});
+
 test("a peer on a store being drained is replaced before it is removed", () => {
   const three = region(voter(10, 1), voter(11, 2), voter(12, 3));
   const views = stores("up", "up", "offline", "up");

@@ -140,6 +140,16 @@ export class Knowledge {
     return search(0);
   }
 
+  /** Whether `goal` scores higher, as it is or once a voter has become the learner of a rule. */
+  improves(info: RegionInfo, goal: Arrangement): boolean {
+    const demoted = ({ voters, learners }: Arrangement): readonly number[] =>
+      voters.map((id, i) =>
+        this.score(info, { voters: voters.toSpliced(i, 1), learners: [...learners, id] }),
+      );
+    const best = Math.max(this.score(info), ...demoted(arrangementOf(info)));
+    return this.score(info, goal) > this.score(info) || Math.max(...demoted(goal)) > best;
+  }
+
   /** Whether it has the peers that its rules ask for, and no others. */
   isComplete(info: RegionInfo): boolean {
     const { voters, learners } = arrangementOf(info);
@@ -204,6 +214,9 @@ export class Knowledge {
     if ((source.approximateSize + target.approximateSize + 2) << 20 > regionMaxSize)
       return "the result would be split";
     if (this.spansBorder({ ...left, endKey: right.endKey })) return "a border divides them";
+    const own = source.region.peers.map(({ storeId }) => storeId);
+    if (target.region.peers.some(({ storeId: id }) => !own.includes(id) && !this.store(id).free))
+      return "a full store would need a snapshot";
     const isFree = (info: RegionInfo): boolean =>
       !this.isHot(info) && !this.isDenied(info) && !this.isDenied(info, "merge_option");
     return [source, target].every((info) => isFree(info) && this.isMovable(info))

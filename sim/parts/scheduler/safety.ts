@@ -123,7 +123,8 @@ function repairProblem(
   const scoreWith = (store: number): number =>
     known.score(info, isSingle ? { voters: [...goal.voters, store], learners: [] } : goal);
   const score = scoreWith(step.store);
-  if (score <= known.score(info)) return "which improves nothing";
+  if (isSingle ? score <= known.score(info) : !known.improves(info, goal))
+    return "which improves nothing";
   const refusal = known.refusal(step.store, "peer");
   const isOptional = description === "move-to-better-location";
   if (isOptional && goal.voters.some((id) => lags(info, id))) return "although a voter lags";

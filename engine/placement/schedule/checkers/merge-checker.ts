@@ -14,12 +14,13 @@ import { checkBoundaries } from "./split-checker.ts";
 import type { CheckerContext } from "./state.ts";
 import { minBy } from "../choice.ts";
 import { viewOf, NEEDS_UPGRADE } from "../cluster/view.ts";
-import { isDenied, isHealthy } from "../filters/filters.ts";
+import { isDenied, isFull, isHealthy } from "../filters/filters.ts";
 import { isSchedulable, movableFit, planMove } from "../filters/moves.ts";
 import { statsOf } from "../filters/scores.ts";
 import { isHot } from "../hot-cache.ts";
 import { addOperator, hasRoom, runningOperator, startOperator } from "../operators/controller.ts";
 import { arrangementOf, type OperatorPlan } from "../operators/operator.ts";
+import { peerOn } from "../operators/order.ts";
 import { continueScan } from "../timers.ts";
 
 const MIB = 2 ** 20;
@@ -40,7 +41,8 @@ export function checkMerge(context: CheckerContext, source: RegionInfo): boolean
   const previous = settings["enable-one-way-merge"] ? undefined : beforeKey(registry, startKey);
   const targets = [next, previous]
     .filter((target) => target !== undefined)
-    .filter((target) => isCandidate(context, target) && fitTogether(context, source, target));
+    .filter((target) => isCandidate(context, target) && fitTogether(context, source, target))
+    .filter((target) => !needsFullStore(context, source, target));
   const target = minBy(targets, ({ approximateSize }) => approximateSize);
   if (target === undefined) return false;
   const cause = { description: "merge-region", kind: "merge", priority: "medium" } as const;
@@ -116,6 +118,13 @@ function startMerge(
 const haveSameStores = ({ region: a }: RegionInfo, { region: b }: RegionInfo): boolean =>
   a.peers.length === b.peers.length &&
   a.peers.every(({ storeId }) => b.peers.some((peer) => peer.storeId === storeId));
+
+/** Whether `source` would need a new peer on a full store, which takes no snapshot. */
+const needsFullStore = (context: CheckerContext, source: RegionInfo, target: RegionInfo): boolean =>
+  target.region.peers.some(({ storeId }) => {
+    const store = viewOf(context).stores.get(storeId);
+    return store !== undefined && isFull(context, store) && peerOn(source, storeId) === undefined;
+  });
 
 function isCandidate(context: CheckerContext, info: RegionInfo): boolean {
   const { leadership, now } = context;

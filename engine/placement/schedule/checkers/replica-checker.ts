@@ -149,10 +149,18 @@ function shrink(
     const target = transferTarget(info, stores, (store) => load.get(store) ?? 0);
     return target === undefined ? undefined : { type: "transfer_leader", peer: target };
   }
-  if (candidate === undefined) return undefined;
-  const remaining = voters.filter((peer) => peer !== candidate);
+  // Of several voters that must leave, a live one may be needed until a silent one has left.
+  const removable = worst.find(
+    (peer) => (peer === candidate || (!leads(peer) && !staying(peer))) && keepsQuorum(info, peer),
+  );
+  return removable && { type: "remove", peer: removable };
+}
+
+/** Whether the voters have a live majority without `removed`. */
+export function keepsQuorum(info: RegionInfo, removed: Peer): boolean {
+  const remaining = info.region.peers.filter((peer) => isVoter(peer) && peer.id !== removed.id);
   const live = remaining.filter((peer) => !isDown(info, peer) && !isPending(info, peer)).length;
-  return live * 2 > remaining.length ? { type: "remove", peer: candidate } : undefined;
+  return live * 2 > remaining.length;
 }
 
 /**

@@ -5,6 +5,7 @@
 import type { Peer } from "../../../protocol/gen/metapb.ts";
 import { isLearner, isVoter } from "../../catalog/peer.ts";
 import type { RegionInfo } from "../../catalog/registry.ts";
+import { keepsQuorum } from "./replica-checker.ts";
 import type { CheckerContext } from "./state.ts";
 import { minBy } from "../choice.ts";
 import { hasWrongRole, type RegionFit, rivalsOf, ruleFitOn } from "../cluster/fit.ts";
@@ -139,7 +140,8 @@ const fixLeader: Check = (context, info, fit) => {
 const removeOrphan: Check = (context, info, fit) => {
   const isComplete = hasAllVoters(info, fit);
   const isUseless = (peer: Peer): boolean => isLearner(peer) && isPending(info, peer);
-  const orphan = fit.orphans.find((peer) => isComplete || isUseless(peer));
+  const orphans = fit.orphans.filter((peer) => isComplete || isUseless(peer));
+  const orphan = orphans.find((peer) => keepsQuorum(info, peer)) ?? orphans[0];
   if (orphan === undefined) return undefined;
   const goal = withRole(arrangementOf(info), orphan.storeId, "none");
   return repairPlan(viewOf(context), "remove-orphan-peer", planMove(context, info, goal));

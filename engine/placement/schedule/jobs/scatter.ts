@@ -79,7 +79,13 @@ export function planScatter(context: JobContext, info: RegionInfo): void {
       .map((id) => view.stores.get(id)!)
       .filter((store) => acceptsLeaders(context, store))
       .sort((a, b) => leaderScore(context, a) - leaderScore(context, b));
-  const leader = able("leader")[0] ?? minBy(able("voter"), ({ id }) => countOf(id).leaders);
+  const matchesLeaderRule = ({ id }: StoreInfo): boolean =>
+    fit.rules.some(({ rule, pool }) => rule.role === "leader" && pool.locations.has(id));
+  const voters = able("voter");
+  const leader =
+    able("leader")[0] ??
+    voters.find(matchesLeaderRule) ??
+    minBy(voters, ({ id }) => countOf(id).leaders);
   if (leader === undefined) return finishOperator(context, region.id, "cancel");
   const steps = stepsTo(
     info,
