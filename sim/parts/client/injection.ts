@@ -52,7 +52,7 @@ export async function tellErrors(
   what: Operation,
   errors: readonly InjectedError[],
 ): Promise<void> {
-  const usual: [Plan, Place[]] = [[], await runOnce(story, what, [])];
+  const usual: [Plan, Place[]] = [[], await runOnce(story, what, [], [])];
   for (let i = 0, last = usual; i < RUNS && usual[1].length > 0; i++) {
     const mayGrow = last[0].length < MOST_ERRORS && last[1].length > 0;
     const [plan, places] = mayGrow && story.oneIn(2) ? last : usual;
@@ -60,12 +60,17 @@ export async function tellErrors(
     const place = story.oneOf(places.filter((one) => one.method === method));
     const error = story.oneOf(errors.filter(({ methods }) => methods.test(method)));
     const next: Plan = [...plan, { ...place, ...error }];
-    last = [next, await runOnce(story, what, next)];
+    last = [next, await runOnce(story, what, next, usual[1])];
   }
 }
 
-/** Returns the calls that have followed the last error. */
-async function runOnce(story: Story, operation: Operation, plan: Plan): Promise<Place[]> {
+/** Returns the calls that have followed the last error. `usual` are those of a run without any. */
+async function runOnce(
+  story: Story,
+  operation: Operation,
+  plan: Plan,
+  usual: readonly Place[],
+): Promise<Place[]> {
   const { world } = story;
   const errors = plan.map(({ name, method, number }) => `, ${name} at ${method} ${number}`);
   const expect = (holds: boolean, problem: string): void =>
@@ -103,7 +108,10 @@ async function runOnce(story: Story, operation: Operation, plan: Plan): Promise<
     const reasons = [...struck].flatMap((error) => error.reasons ?? []);
     // A second error can keep the client from learning what the first has done.
     if (struck.size > 1 && reasons.length > 0) reasons.push("undetermined");
-    const final = [...struck].find((one) => one.lasts && one.reasons && !CLEAN_UP.test(one.method));
+    // A retry may do without the calls that only an error has caused.
+    const isNeeded = ({ method }: Place): boolean =>
+      !CLEAN_UP.test(method) && usual.some((one) => one.method === method);
+    const final = [...struck].find((one) => one.lasts && one.reasons && isNeeded(one));
     const mayAvoid = final?.reasons?.[0] === "expired" && DIVIDED.test(operation.name);
     if (failure === undefined) expect(final === undefined || mayAvoid, "it succeeds");
     else expect(reasons.includes(failure.reason), `${failure.reason}: ${failure.message}`);

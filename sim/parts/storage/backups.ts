@@ -36,10 +36,7 @@ export function backUp(node: Node, region: Region): void {
     const call = storeCall("KvScan", scan, { isolationLevel: 1 });
     let step = { type: "suspended", task: taskOf(node, region, call) } as TaskStep;
     while (step.type !== "done") step = runDataFile(turn as never, node.tables, step.task)!;
-    const made = (step.reply.response as ScanResponse).file!;
-    // GC may have removed a later delete.
-    if (made.hasUnknownChanges && baseVersion > 0n && baseVersion < safePoint) return;
-    const { limit, parts, puts, deletes } = made;
+    const { limit, parts, puts, deletes } = (step.reply.response as ScanResponse).file!;
     end = keyFromBytes(limit);
     const [bytes, entries] = [joinedFile("id", { start, end }, parts), [] as unknown[]];
     for (const at = new DataFileCursor(bytes); at.next();)

@@ -57,7 +57,8 @@ export function someTimestamp(model: Model, region: Region, key: Key): bigint {
     BigInt(record.expiresAtMs ?? 0) << 18n,
   ]);
   const later = instants.filter((ts) => ts > region.safePoint);
-  return model.oneOf(model.now, region.safePoint + 1n, ...later) - model.oneOf(0n, 0n, 1n);
+  const drawn = model.oneOf(model.now, region.safePoint + 1n, ...later) - model.oneOf(0n, 0n, 1n);
+  return drawn < region.safePoint ? region.safePoint : drawn;
 }
 
 export function txnRead(model: Model, region: Region): TikvCall {
