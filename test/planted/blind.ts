@@ -1,7 +1,7 @@
 /**
  * `node dist/test/planted/blind.js FILE [CPU-SECONDS] [FIRST-SEED] [SCENARIO...]`: hunts the bugs
  * of a JSON file in the runs that `rutile sim --seconds` chooses. All bugs that are not yet caught
- * are on at once, so twelve cost little more than one. A bug counts only if a check fails with that
+ * are on at once, so many cost little more than one. A bug counts only if a check fails with that
  * bug alone, and none without it. Each seed is charged one whole run.
  */
 import { readFileSync } from "node:fs";

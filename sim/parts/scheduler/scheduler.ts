@@ -1,4 +1,5 @@
 /** PD's scheduler, with hundreds of regions on models of stores (design note 019). */
+import { loadOf } from "../../../engine/placement/catalog/registry.ts";
 import { isServing, type PlacementConfig } from "../../../engine/placement/index.ts";
 import { seededDraws } from "../../base/decisions/decisions.ts";
 import { below, pick, pickWeighted, type Random, sample } from "../../base/random.ts";
@@ -65,7 +66,8 @@ export function schedulerPart(world: World, events: SchedulerEvents): PartRun {
     return [kind, `${act(random, stores, member)} (${stores.regions.size} regions)`];
   };
   const finish = async (): Promise<void> => {
-    const deadlineUs = world.timeUs + WITHIN_US;
+    let deadlineUs = world.timeUs + WITHIN_US;
+    const smallest = new Map<number, number>();
     await runUntil(world, world.timeUs + 5_000_000);
     if (world.checks.violation === undefined) heal(first, stores, member);
     while (world.checks.violation === undefined) {
@@ -73,6 +75,13 @@ export function schedulerPart(world: World, events: SchedulerEvents): PartRun {
       await runUntil(world, world.timeUs + QUIET_US);
       const problem = restProblem(member, stores, sinceMs);
       if (problem === undefined) return passed(world, "balance");
+      // Store limits pace the moves. The time is extended while a store gets smaller than ever.
+      for (const { id } of stores.all) {
+        const { size } = loadOf(member.state.leadership!.registry, id);
+        if (size >= (smallest.get(id) ?? Infinity)) continue;
+        smallest.set(id, size);
+        deadlineUs = Math.max(deadlineUs, world.timeUs + 4 * QUIET_US);
+      }
       if (world.timeUs > deadlineUs)
         violated(world, "balance", `after ${WITHIN_US / 1e6} s, ${problem}`, {});
     }
