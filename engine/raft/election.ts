@@ -154,6 +154,7 @@ export function onVoteRequest(turn: Turn, from: PeerId, m: VoteRequest): void {
     // refused again if this peer campaigns before it retries. A new timeout gives it a chance.
     if (isUnknownCandidate(draft, from, m)) drawTimeout(turn);
     send(turn, from, { type: "vote_response", term: draft.term, pre, granted: false });
+    if (refusal === "log_behind" && isBlockingLearner(turn)) preCampaign(turn);
   } else if (pre) {
     send(turn, from, { type: "vote_response", term: m.term, pre, granted: true });
   } else {
@@ -175,6 +176,23 @@ function refusalOf(turn: Turn, from: PeerId, m: VoteRequest): RejectionReason | 
   }
   if (!isUpToDate(draft, m)) return "log_behind";
   return isOutranked(turn, m) ? "lower_priority" : undefined;
+}
+
+/** Election timeouts without a leader, after which a learner takes its refusals for the cause. */
+const LEARNER_TIMEOUTS = 10;
+
+/**
+ * A candidate whose log has this learner's uncommitted promotion needs its vote. If a later leader
+ * has replaced that entry here, only this peer can win. It leads until the voters have its log.
+ */
+function isBlockingLearner({ draft, now }: Turn): boolean {
+  const { heardMs, quietUntilMs, config, restoring } = draft;
+  return (
+    draft.role !== "leader" &&
+    restoring === undefined &&
+    inForce(draft.history).configuration.learners.includes(config.id) &&
+    now - Math.max(heardMs, quietUntilMs) >= LEARNER_TIMEOUTS * config.electionMs
+  );
 }
 
 const isUnknownCandidate = (draft: Draft, from: PeerId, m: VoteRequest): boolean =>

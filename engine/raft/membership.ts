@@ -147,13 +147,14 @@ export function leaveJoint(turn: Turn): boolean {
 }
 
 /**
- * A leader that is no longer a voter leads until that change is committed (section 4.2.2). Then it
- * tells the most up-to-date voter to campaign at once. Returns true if it stepped down.
+ * A leader that is no voter leads until that change (section 4.2.2) and an entry of its term are
+ * committed. Then it tells the most up-to-date voter to campaign at once. Returns true if it did.
  */
 export function resignIfRemoved(turn: Turn): boolean {
   const { draft } = turn;
   const { index, configuration } = inForce(draft.history);
   if (draft.commit < index || isVoter(configuration, draft.config.id)) return false;
+  if (draft.commit < draft.termStart) return false;
   const successor = successorOf(turn, configuration);
   const { term } = draft;
   const sentAt = sendStamp(draft, turn.now);

@@ -185,7 +185,7 @@ export function checkChange(change: PeerChange): void {
 
 /**
  * Only a voter campaigns, or a member whose removal is not known to be committed: it may be the
- * only one to have that entry (thesis, section 4.2.2).
+ * only one to have that entry (thesis, section 4.2.2). A learner waits ten election timeouts.
  */
 export function checkCandidate(change: PeerChange): void {
   const { member, before, raft } = change;
@@ -193,7 +193,10 @@ export function checkCandidate(change: PeerChange): void {
   if (before?.role === raft.role && before.term === raft.term) return;
   const { index, configuration } = inForce(raft.history);
   const possible = raft.history.slice(index > raft.commit ? -2 : -1);
-  if (possible.some((one) => isVoter(one.configuration, member.peer)))
+  const waitedMs = raft.electionAtMs - Math.max(raft.heardMs, raft.quietUntilMs);
+  const isLate =
+    configuration.learners.includes(member.peer) && waitedMs >= 10 * raft.config.electionMs;
+  if (isLate || possible.some((one) => isVoter(one.configuration, member.peer)))
     return passed(change.world, "candidates");
   judge(
     change,

@@ -108,6 +108,48 @@ test("thesis 4.2.1: a learner gets the log, and neither votes nor counts", () =>
   is(learner.state.role, "follower");
 });
 
+/** Peer 1 alone has the learner's promotion. Peer 2 replaces it at the learner only, and dies. */
+function withReplacedPromotion(): Cluster {
+  const cluster = new Cluster({ voters: 3, learners: 1 });
+  cluster.elect(1);
+  cluster.propose(1, "a");
+  cluster.run(200);
+  cluster.input(1, change(add(4)));
+  cluster.settle(() => true);
+  cluster.now += 2000;
+  cluster.input(2, { type: "campaign" });
+  cluster.settle(
+    ({ from, to, message }) =>
+      from === 1 || to === 1 || (to === 3 && message.type === "append_request"),
+  );
+  cluster.crash(2);
+  is(cluster.state(4).log.lastTerm, cluster.state(2).term);
+  return cluster;
+}
+
+test("a learner whose promotion was replaced leads until a voter can", () => {
+  const cluster = withReplacedPromotion();
+  cluster.run(20_000);
+  const [leader] = cluster.leaders();
+  ok(leader === 1 || leader === 3, `the leader is ${leader}`);
+  cluster.propose(leader!, "b");
+  cluster.run(200);
+  equal(
+    [1, 3, 4].map((peer) => cluster.log(peer)),
+    ["a b", "a b", "a b"],
+  );
+  equal(inForce(cluster.state(1).history).configuration.learners, [4]);
+});
+
+test("a learner does not campaign within ten election timeouts, nor unless it refuses a vote", () => {
+  const early = withReplacedPromotion();
+  early.run(9000);
+  is(early.state(4).campaigns, 0);
+  const unasked = withReplacedPromotion();
+  unasked.run(30_000, ({ to }) => to === 4);
+  is(unasked.state(4).campaigns, 0);
+});
+
 test("thesis 4.2.1: a new server catches up by a snapshot or from the start, then a learner becomes a voter", () => {
   const group = new Cluster({ codec: true });
   group.elect(1);

@@ -120,6 +120,29 @@ test("a candidate that is no voter is told", async () => {
   assert.match(seen(again, known), /^candidates: .* campaigns .* but is not a voter/);
 });
 
+test("a learner that campaigns within ten election timeouts is told", async () => {
+  for (const [timeouts, expected] of [
+    [9.9, /^candidates: .* campaigns .* but is not a voter/],
+    [10, /^none$/],
+  ] as const) {
+    const member = await found("follower");
+    const { raft } = member;
+    const { id, electionMs } = raft.config;
+    const voters = inForce(raft).voters.filter((peer) => peer !== id);
+    const configuration = { ...inForce(raft), voters, learners: [id] };
+    const entry = entryOf(raft, configuration);
+    const { index } = entry;
+    const demoted = {
+      log: append(raft.log, [entry]),
+      history: [...raft.history, { index, configuration }],
+      commit: index,
+      durable: index,
+    };
+    const times = { heardMs: 0, quietUntilMs: 0, electionAtMs: timeouts * electionMs };
+    assert.match(seen(member, { ...demoted, ...times, role: "pre_candidate" }), expected);
+  }
+});
+
 test("a leader that changes members before an entry of its term is committed is told", async () => {
   const leader = await found("leader");
   const { raft } = leader;
