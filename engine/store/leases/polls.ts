@@ -83,14 +83,24 @@ export function expirePolls(turn: LeasesTurn): void {
 }
 
 export function onLeaseMessage(turn: LeasesTurn, from: StoreId, message: LeaseMessage): void {
-  // A store with `hibernate-regions` off does not respond, which keeps its regions awake.
-  if (turn.storeConfig.hibernation === undefined) return;
+  if (turn.storeConfig.hibernation === undefined) return rejectAll(turn, from, message);
   if (message.regions.length > 0) watchStore(turn, from);
   if (message.type === "hibernate_request") return onRequest(turn, from, message);
   recordContact(turn, from);
   const { support } = message;
   if (support === undefined || receiveSupport(turn, from, support, message))
     onResponse(turn, from, message);
+}
+
+/**
+ * A store with `hibernate-regions` off keeps its regions awake. If it did not respond, it would
+ * count as dead, and a hibernating leader would never update its learner.
+ */
+function rejectAll(turn: LeasesTurn, to: StoreId, { type, ts, regions }: LeaseMessage): void {
+  if (type !== "hibernate_request") return;
+  const rejected = regions.map(({ region }) => region);
+  const message = { type: "hibernate_response", ts, regions: [], rejected } as const;
+  turn.effects.push({ type: "send", to, message });
 }
 
 function onRequest(
