@@ -8,8 +8,9 @@ import type { RaftMessage } from "../../engine/raft/types.ts";
 import { noActivity } from "../../engine/region/activity.ts";
 import { type Replica, withRaft } from "../../engine/region/replica.ts";
 import { checkRaftPeer } from "../../sim/checkers/groups.ts";
-import { processRecord } from "../../sim/checkers/published/state.ts";
+import { groupRecord, processRecord, responsesOf } from "../../sim/checkers/published/state.ts";
 import type { PeerStep } from "../../sim/checkers/published/step.ts";
+import { recordSupport } from "../../sim/checkers/published/support.ts";
 import { overdueOnStore } from "../../sim/checkers/resources/deadlines.ts";
 import { recordTicks } from "../../sim/checkers/resources/grace.ts";
 import { checkInputIsHandled } from "../../sim/checkers/resources/ignored-input.ts";
@@ -140,6 +141,29 @@ test("a longer promise delays an election by no more than its extra length", asy
     return [...overdueOnStore(step)].some((item) => item.includes("election timeout"));
   };
   assert.equal([isOverdue(extraPromiseMs - 1), isOverdue(extraPromiseMs + 1)], [false, true]);
+});
+
+test("support within one step counts only after the acceptance, and until the withdrawal", async () => {
+  const world = await running();
+  const { machine, replica } = find(world, "follower");
+  const [region, { term }] = [replica.region.id, replica.raft];
+  const awake = { replicas: { ...machine.state!.replicas, activity: noActivity() } };
+  const responses = [{}, { regions: [{ region, term }] }, {}, { rejected: [region] }].map(
+    (fields, at) => ({
+      type: "hibernate_response",
+      regions: [],
+      rejected: [],
+      support: { sentAt: 1e12 + at },
+      ...fields,
+    }),
+  );
+  const effects = responses.map((message) => ({ type: "send", to: 99, message }));
+  const step = { world, before: awake, after: awake, effects };
+  const counted = responses.map((response, at) => {
+    recordSupport(step as never, 99, response as never);
+    return responsesOf(groupRecord(world, region), replica.peer.id, term).sentAt === 1e12 + at;
+  });
+  assert.equal(counted, [false, true, true, false]);
 });
 
 test.run();

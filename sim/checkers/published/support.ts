@@ -8,7 +8,7 @@ import { type StoreStep, verify } from "./step.ts";
 
 /** Counts the response to store `to` as a heartbeat response of each of those followers. */
 export function recordSupport(step: StoreStep, to: number, response: LeaseResponse): void {
-  const { support, regions } = response;
+  const { support, regions, rejected } = response;
   if (support === undefined) return;
   const record = (region: number, peer: number, term: number): void => {
     const sent = responsesOf(groupRecord(step.world, region), peer, term);
@@ -22,7 +22,13 @@ export function recordSupport(step: StoreStep, to: number, response: LeaseRespon
         record(replica.region.id, replica.peer.id, replica.raft.term);
     }
   }
-  for (const { region, term } of regions) {
+  // A follower may also accept an earlier request of the step, and wake after this one.
+  const sent = step.effects.flatMap((e) => (e.type === "send" && e.to === to ? e.message : []));
+  const earlier = sent
+    .slice(0, sent.indexOf(response))
+    .flatMap((message) => (message.type === "hibernate_response" ? message.regions : []))
+    .filter(({ region }) => !rejected.includes(region));
+  for (const { region, term } of [...regions, ...earlier]) {
     const replica = idMap.get(step.before.replicas.byId, region);
     if (replica !== undefined) record(region, replica.peer.id, term);
   }

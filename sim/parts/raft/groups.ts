@@ -17,7 +17,7 @@ import * as placement from "./placement.ts";
 import { probeIsolation, probeLeases, probeProgress, probeReads } from "./probes.ts";
 import { Register } from "./registers.ts";
 import { type Node, replicasOf, type Rule, Stores, TICK_US } from "./stores.ts";
-import { upload } from "./uploads.ts";
+import { isReadyForUpload, upload } from "./uploads.ts";
 
 const OPERATOR_US = 3_000_000;
 /** A removed follower that hibernates asks PD after 35 election timeouts. */
@@ -80,6 +80,7 @@ export function raftGroups(world: World): PartRun {
     converge(stores);
     for (const { key } of registers) {
       if (world.checks.violation !== undefined) return;
+      awaitAll(stores, "does not become ready for an upload", isReadyForUpload);
       const checkReplicas = upload(stores, key, fault);
       converge(stores);
       checkReplicas();

@@ -10,7 +10,7 @@ import { view } from "../../../engine/store/index.ts";
 import { below, pick } from "../../base/random.ts";
 import { issueTimestamp } from "./placement.ts";
 import { contextOf, Register } from "./registers.ts";
-import { type Node, type Stores, TICK_US } from "./stores.ts";
+import { type Node, replicasOf, type Stores, TICK_US } from "./stores.ts";
 
 /** `ends` has the last character of each key. `offset` is that of the second part. */
 const SOUND = { uuid: "0123456789abcdef", ends: "012345", length: 0, bytes: 304, offset: 3 };
@@ -21,6 +21,10 @@ const FLAWS = [
   [{ length: 8193 }, { bytes: 8 << 20 }],
 ].flat();
 const CALL_US = 60_000_000;
+
+export const isReadyForUpload = (node: Node): boolean =>
+  node.machine.state?.safePoint !== undefined &&
+  replicasOf(node).every(({ raft }) => !raft.transfer);
 
 /** Returns the check of the replicas, for when they have converged. */
 export function upload(stores: Stores, prefix: Key, fault: (node: Node) => void): () => void {
@@ -62,7 +66,7 @@ export function upload(stores: Stores, prefix: Key, fault: (node: Node) => void)
   });
   const now = rival.replicaOn(node);
   const isSame = now?.region === replica.region && now.raft.term === replica.raft.term;
-  if (kind === "calm" && isSame && (replica.raft.transfer ?? now.raft.transfer) === undefined) {
+  if (kind === "calm" && isSame) {
     check(isAcknowledged, "refuses");
     const takesTables = isRaw || (machine.config.ingestBytes! < plan.bytes && !hasRival);
     check(isTables === takesTables, `uses ${isTables ? "tables" : "the log"} for`);
