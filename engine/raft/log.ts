@@ -94,8 +94,7 @@ function bytesOf(log: Log, first: LogIndex, last: LogIndex): number {
 
 /** `log` without the entries after `index`. */
 export function truncateAfter(log: Log, index: LogIndex): Log {
-  if (index >= log.last) return log;
-  assert(index >= log.base, "only what is in the log is truncated");
+  assert(index >= log.base && index < log.last, "only what is in the log is truncated");
   const chunk = chunkOf(index + 1);
   const open = chunkAt(log, chunk);
   return {

@@ -59,7 +59,7 @@ test("after any appends, truncations and compactions, the log and its older vers
             model = { ...model, entries: [...model.entries, ...entries] };
           } else if (kind === "truncate") {
             const to = Math.max(model.base, last - amount);
-            log = logs.truncateAfter(log, LogIndex(to));
+            if (to < last) log = logs.truncateAfter(log, LogIndex(to));
             model = { ...model, entries: model.entries.slice(0, to - model.base) };
           } else {
             const to = Math.min(last, model.base + amount);
