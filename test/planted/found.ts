@@ -156,4 +156,19 @@ export const FOUND_BUGS: readonly PlantedBug[] = [
     find: "if (!readPartsOf(held, meta).ok) return undefined;",
     replace: "",
   }),
+  found("forgotten-learner", "a store without hibernation counts as dead", "raft-groups", {
+    file: "engine/store/leases/polls.ts",
+    find: 'if (type !== "hibernate_request") return;',
+    replace: 'if (type !== "hibernate_request" || to > 0) return;',
+  }),
+  found("replaced-promotion", "a learner with the best log never campaigns", "raft-groups", {
+    file: "engine/raft/election.ts",
+    find: ">= LEARNER_TIMEOUTS * config.electionMs",
+    replace: ">= LEARNER_TIMEOUTS * Infinity",
+  }),
+  found("brief-support", "false alarm: a follower hibernates within one step", "raft-groups", {
+    file: "sim/checkers/published/support.ts",
+    find: ".slice(0, sent.indexOf(response))",
+    replace: ".slice(0, 0)",
+  }),
 ];

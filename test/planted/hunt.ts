@@ -18,14 +18,10 @@ export interface Hunt {
   /** Taken in turn. */
   readonly scenarios: readonly string[];
   readonly first: number;
-  /** Runs that were made before, where it goes on. */
-  readonly done: number;
-  /** Most runs, with those. */
+  /** Most runs. */
   readonly seeds: number;
   /** Most seconds of a processor from now on; no seed begins after them. */
   readonly cpuSeconds: number;
-  /** Runs before all that, so that V8 knows the code by then: a process is slow at first. */
-  readonly warmUp: number;
   /** The project without the bug, built. */
   readonly original: string;
 }
@@ -51,12 +47,11 @@ export interface Failure {
 const OPTIONS = { ...DEFAULT_OPTIONS, schedule: wholeRun(true) };
 
 async function hunt(task: Hunt): Promise<Hunted> {
-  const { first, done } = task;
+  const { first } = task;
   const scenarios = task.scenarios.map((name) => byName(SCENARIOS, name));
-  await warmUp(scenarios, task.warmUp);
   const begun = process.cpuUsage();
   const falseAlarms: Failure[] = [];
-  let seeds = done;
+  let seeds = 0;
   while (seeds < task.seeds && secondsSince(begun) < task.cpuSeconds) {
     const scenario = scenarios[seeds % scenarios.length];
     if (scenario === undefined) throw new Error("no scenario to hunt in");
@@ -76,13 +71,6 @@ async function hunt(task: Hunt): Promise<Hunted> {
     await drain();
   }
   return { seeds, cpuSeconds: secondsSince(begun), caught: undefined, falseAlarms };
-}
-
-async function warmUp(scenarios: readonly Scenario[], runs: number): Promise<void> {
-  for (let i = 0; i < runs; i++) {
-    const scenario = scenarios[i % scenarios.length];
-    if (scenario !== undefined) await runSeed(scenario, `warm-up ${i}`, drain, OPTIONS);
-  }
 }
 
 /** Runs a seed in another build. Its scenario must come from there too, since a part is code. */

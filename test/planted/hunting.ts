@@ -6,12 +6,6 @@ import type { Hunt, Hunted } from "./hunt.ts";
 /** Hunts of one bug begin this far apart, so that they share no seed. */
 const STRIDE = 1_000_000;
 
-/** Runs of a process that hunts before what it does counts. */
-export const WARM_UP = 5;
-
-/** Every bug is hunted from so many seeds at least. */
-export const FEWEST_STARTS = 3;
-
 /** The first seeds of so many hunts. */
 export const startsOf = (hunts: number): readonly number[] =>
   Array.from({ length: hunts }, (_, i) => i * STRIDE + 1);

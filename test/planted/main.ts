@@ -13,9 +13,8 @@ import type { Failure } from "./hunt.ts";
 import { startHunter, startsOf } from "./hunting.ts";
 import { keep, replayKept, wholeRunOf } from "./kept.ts";
 import { type Options, run } from "./options.ts";
-import { writePages } from "./pages.ts";
+import { writePage } from "./pages.ts";
 import { planting } from "./plant.ts";
-import { record } from "./recording.ts";
 import { refresh } from "./refresh.ts";
 import { HEADLINE, huntText, lineOf, reportAlarms, type Row, rowOf } from "./report.ts";
 import { runUnitTest, UNIT_TESTS } from "./unit-tests.ts";
@@ -32,7 +31,7 @@ function huntFor(bug: PlantedBug, options: Options): Promise<Row> {
   return planting(root, bug, async (copy) => {
     const hunts = startsOf(starts).map((first) => async () => {
       const hunter = startHunter(copy);
-      const limits = { done: 0, seeds, cpuSeconds, warmUp: 0 };
+      const limits = { seeds, cpuSeconds };
       const { scenarios } = bug;
       const hunted = await hunter.ask({ scenarios, first, original: root, ...limits });
       hunter.end();
@@ -85,7 +84,7 @@ async function replay(bugs: readonly PlantedBug[], options: Options): Promise<nu
   });
   const problems = await inTurns(replays, options.jobs);
   engines.end();
-  if (options.refresh) writePages(root);
+  if (options.refresh) writePage(root);
   const failed = problems.filter((problem) => problem !== undefined).length;
   console.log(`${bugs.length - failed} passed, ${failed} failed`);
   return failed > 0 ? 1 : 0;
@@ -111,7 +110,6 @@ process.on("SIGTERM", () => process.exit(143));
 process.exitCode = await run(process.argv.slice(2), {
   hunt,
   replay,
-  record: (bugs, { jobs, renew = false }) => record(root, bugs, { jobs, renew }),
   simulate: (bug, argv) =>
     planting(root, bug, (copy) => simulate(bug, copy, argv), argv[0] !== "replay"),
 });

@@ -18,7 +18,6 @@ async function asked(line: string): Promise<Asked> {
   const acts = {
     hunt: noting("hunt"),
     replay: noting("replay"),
-    record: noting("record"),
     simulate: (bug: PlantedBug, argv: readonly string[]) => {
       Object.assign(got, { act: "simulate", bugs: [bug], argv });
       return Promise.resolve(1);
@@ -54,15 +53,10 @@ test("bugs are hunted in the order of the list, each once", async () => {
   assert.equal([got.options?.seeds, got.options?.keep], [30, true]);
 });
 
-test("what is kept is played, and what is measured is recorded, of all bugs or of some", async () => {
-  const [all, some, again] = [
-    await asked("--replay"),
-    await asked("S01 --table --jobs 3"),
-    await asked("S01 --renew"),
-  ];
+test("the schedules of all bugs or of some are replayed", async () => {
+  const [all, some] = [await asked("--replay"), await asked("S01 --replay --jobs 3")];
   assert.equal([all.act, all.bugs], ["replay", [...BUGS, ...FOUND_BUGS]]);
-  assert.equal([some.act, ids(some), some.options?.jobs], ["record", ["S01"], 3]);
-  assert.equal([again.act, again.options?.renew], ["record", true]);
+  assert.equal([some.act, ids(some), some.options?.jobs], ["replay", ["S01"], 3]);
 });
 
 test("a command of the simulator is run with one bug, whatever its own flags are", async () => {
@@ -82,8 +76,6 @@ test("what is wrong with a command line is told in one line", async () => {
     ["--seeds 0", "'0' is invalid"],
     ["--strategy luck", "'luck' is invalid"],
     ["--replay --keep", "cannot be used with option '--keep'"],
-    ["--replay --table", "cannot be used with option '--table'"],
-    ["--table --strategy pct", "cannot be used with option '--strategy <name>'"],
   ];
   for (const [line, problem] of wrong) {
     const got = await asked(line);

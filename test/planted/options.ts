@@ -25,17 +25,12 @@ export interface Options {
   readonly refresh?: true;
   /** Most runs for shrinking one failure. */
   readonly runs?: number;
-  /** Every bug is hunted, and the table is made of the record. */
-  readonly table?: true;
-  /** Also for bugs that are done in the record. */
-  readonly renew?: true;
 }
 
 /** What can be asked for; each gives an exit status. */
 export interface Acts {
   readonly hunt: (bugs: readonly PlantedBug[], options: Options) => Promise<number>;
   readonly replay: (bugs: readonly PlantedBug[], options: Options) => Promise<number>;
-  readonly record: (bugs: readonly PlantedBug[], options: Options) => Promise<number>;
   /** Runs a command of the simulator with the bug in place. */
   readonly simulate: (bug: PlantedBug, argv: readonly string[]) => Promise<number>;
 }
@@ -55,7 +50,7 @@ export async function run(argv: readonly string[], acts: Acts, output?: Output):
     const bugs = (replays || named.length > 0 ? ALL_BUGS : BUGS).filter(
       (bug) => named.length === 0 || named.includes(bug),
     );
-    const act = replays ? acts.replay : options.table ? acts.record : acts.hunt;
+    const act = replays ? acts.replay : acts.hunt;
     status = await act(bugs, options);
   });
   program
@@ -73,7 +68,7 @@ export async function run(argv: readonly string[], acts: Acts, output?: Output):
   return wrong === 0 ? status : wrong;
 }
 
-/** Flags of a plain hunt, which the other acts do not have. */
+/** Flags of a plain hunt, which a replay does not have. */
 const OF_HUNTS = ["starts", "seeds", "cpu", "strategy", "keep", "refresh", "runs"];
 
 const declareFlags = (program: Command): Command =>
@@ -94,22 +89,9 @@ const declareFlags = (program: Command): Command =>
     )
     .option("--runs <n>", "most runs for shrinking (default: 600, or 30 with --refresh)", whole(1))
     .addOption(
-      new Option("--replay", "play the schedules that are kept: each must still fail").conflicts([
-        ...OF_HUNTS,
-        "table",
-      ]),
-    )
-    .addOption(
-      new Option(
-        "--table",
-        "hunt every bug for hours, and write the documentation's table; " +
-          "can be broken off, and goes on where it was",
-      ).conflicts(OF_HUNTS),
-    )
-    .addOption(
-      new Option("--renew", "make hunts of earlier builds again").implies({
-        table: true,
-      }),
+      new Option("--replay", "play the schedules that are kept: each must still fail").conflicts(
+        OF_HUNTS,
+      ),
     );
 
 function bugCalled(text: string): PlantedBug {

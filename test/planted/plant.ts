@@ -59,7 +59,7 @@ export const planting = <T>(
   );
 
 /** Does `work` with a copy of the built project at `root`, which is removed afterwards. */
-export async function copying<T>(
+async function copying<T>(
   root: string,
   name: string,
   work: (copy: string) => Promise<T>,

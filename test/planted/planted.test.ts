@@ -7,7 +7,6 @@ import { LATEST_LEVEL } from "../../engine/base/features.ts";
 import { afterRun, suite } from "../harness.ts";
 import { BUGS } from "./bugs.ts";
 import { FOUND_BUGS } from "./found.ts";
-import { bugCalled } from "./entries.ts";
 import { enginesOf } from "./engines.ts";
 import { CANARIES, fileOf, keptOf, replayKept } from "./kept.ts";
 import { UNIT_TESTS } from "./unit-tests.ts";
@@ -45,6 +44,7 @@ test("each bug has a unit test or a schedule, which was recorded at the latest l
   }
 });
 
+const bugCalled = (id: string) => BUGS.find((bug) => bug.id === id)!;
 const engines = await enginesOf(
   root,
   CANARIES.map(([, id]) => bugCalled(id)),

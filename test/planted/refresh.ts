@@ -1,7 +1,7 @@
 /**
  * `npm run planted -- --refresh`: records a kept schedule again on today's engine. It tries first
  * the seeds of a part, whose schedules are the cheapest to replay; then the schedule itself and its
- * variations, which need no shrinking; then the seeds that caught the bug before; then new seeds.
+ * variations, which need no shrinking; then its whole run; then new seeds.
  */
 import { PART_SCENARIOS } from "../../scenarios/parts.ts";
 import type { ScheduleFile } from "../../sim/runs/schedule-file.ts";
@@ -10,7 +10,6 @@ import type { Player } from "./engines.ts";
 import { CANARIES, keep, keptOf, wholeRunOf } from "./kept.ts";
 import type { Options } from "./options.ts";
 import { planting } from "./plant.ts";
-import { readHunts } from "./record.ts";
 import { variationsOf } from "./variations.ts";
 
 type Run = Pick<ScheduleFile, "scenario" | "seed">;
@@ -66,22 +65,14 @@ export async function refresh(
     if (file.check === candidate.check && (await keep(root, bug, file))) return undefined;
     if (spent > budget * VARIATIONS_SHARE) break;
   }
-  const whole = (): Iterable<Run> => wholeRuns(root, bug, old, seeds);
+  const whole = (): Iterable<Run> => wholeRuns(bug, old, seeds);
   if (old !== undefined && (await search(whole(), old.check, SAME_CHECK_SHARE))) return undefined;
   if (await search(whole(), "", 1)) return undefined;
   return "no seed fails within the limits; raise --cpu or --seeds";
 }
 
-function* wholeRuns(
-  root: string,
-  bug: PlantedBug,
-  old: ScheduleFile | undefined,
-  seeds: number,
-): Iterable<Run> {
+function* wholeRuns(bug: PlantedBug, old: ScheduleFile | undefined, seeds: number): Iterable<Run> {
   if (old !== undefined) yield old;
-  yield* readHunts(root)
-    .flatMap((one) => (one.bug === bug.id ? (one.caught ?? []) : []))
-    .slice(-2);
   yield* seedsOf(bug.scenarios, seeds);
 }
 

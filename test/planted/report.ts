@@ -40,7 +40,7 @@ export function rowOf(hunts: readonly Hunted[], budget: number): Row {
 }
 
 /** Processor time until the catch. */
-export const secondsOf = ({ caught, cpuSeconds }: Hunted): number =>
+const secondsOf = ({ caught, cpuSeconds }: Hunted): number =>
   caught === undefined ? Infinity : cpuSeconds;
 
 /** The smallest value that this part of them does not exceed; Infinity of none. */
@@ -49,14 +49,14 @@ function quantile(values: readonly number[], part: number): number {
   return sorted[Math.ceil(values.length * part) - 1] ?? Infinity;
 }
 
-export const middleOf = (values: readonly number[]): number => quantile(values, 0.5);
+const middleOf = (values: readonly number[]): number => quantile(values, 0.5);
 
 /** A dash for what did not happen. */
-export const numberText = (value: number, digits = 0): string =>
+const numberText = (value: number, digits = 0): string =>
   value === Infinity ? "–" : value.toFixed(digits);
 
 /** What is to be said of hunts that caught nothing, if there are any. */
-export const missesOf = ({ hunts, survived, brokenOff }: Row): readonly string[] => [
+const missesOf = ({ hunts, survived, brokenOff }: Row): readonly string[] => [
   ...(survived > 0 ? [`SURVIVED ${survived} of ${hunts} hunts`] : []),
   ...(brokenOff > 0 ? [`out of time in ${brokenOff} of ${hunts} hunts`] : []),
 ];

@@ -173,4 +173,18 @@ export const REQUEST_PATH_BUGS: readonly PlantedBug[] = [
     ],
     scenarios: ["client-errors"],
   },
+  {
+    id: "Y13",
+    name: "a get ignores every key error but a lock",
+    source: "design note 019",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/client/snapshot.ts",
+        find: "if (response.error === undefined) {",
+        replace: "if (response.error?.locked === undefined) {",
+      },
+    ],
+    scenarios: ["client-errors"],
+  },
 ];

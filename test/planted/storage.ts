@@ -156,5 +156,19 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
     ],
     scenarios: ["mvcc-storage"],
   },
+  {
+    id: "S53",
+    name: "a write record that ends within a field is accepted",
+    source: "design note 019",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/mvcc/record/write.ts",
+        find: 'if (from.failedAt !== undefined) return { ok: false, reason: "corrupt", offset: from.failedAt };',
+        replace: "",
+      },
+    ],
+    scenarios: ["mvcc-storage"],
+  },
   ...SPACE_BUGS,
 ];
