@@ -73,7 +73,7 @@ async function portOf(backend: Backend): Promise<number> {
   return (await (unistore ??= startUnistore())).port;
 }
 
-async function startUnistore(): Promise<Tidb> {
+export async function startUnistore(): Promise<Tidb> {
   const tidb = await startTidb({ binary: tidbBinary(), directory: temporaryDirectory() });
   afterRun(() => tidb.stop());
   return tidb;
