@@ -5,7 +5,7 @@
  */
 import { assert } from "../base/assert.ts";
 import type { PeerId } from "../base/ids.ts";
-import { copyProgress, lacksCommit, type Progress } from "./progress.ts";
+import { copyProgress, type Progress } from "./progress.ts";
 import { draftOf, type RaftState } from "./state.ts";
 
 /** True if this peer has a leader, has applied its whole log and has nothing in flight. */
@@ -94,7 +94,7 @@ export function withSupport(state: RaftState, follower: PeerId, epoch: number): 
 
 /** The leader's state after its owner has sent the commit index to all followers. */
 export function withCommitSent(state: RaftState): RaftState {
-  if (!state.peers.some((peer) => lacksCommit(peer, state.commit))) return state;
+  if (state.peers.every(({ commitSent }) => commitSent >= state.commit)) return state;
   const draft = draftOf(state);
   draft.peers = state.peers.map((peer) => {
     const copy = copyProgress(peer);

@@ -171,4 +171,9 @@ export const FOUND_BUGS: readonly PlantedBug[] = [
     find: ".slice(0, sent.indexOf(response))",
     replace: ".slice(0, 0)",
   }),
+  found("probed-commit", "a poll is not recorded for a peer that is probed", "raft-groups", {
+    file: "engine/raft/quiescence.ts",
+    find: "({ commitSent }) => commitSent >= state.commit",
+    replace: '(peer) => peer.state !== "replicate" || peer.commitSent >= state.commit',
+  }),
 ];
