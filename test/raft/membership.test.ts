@@ -132,7 +132,7 @@ test("a learner whose promotion was replaced leads until a voter can", () => {
   cluster.run(20_000);
   const [leader] = cluster.leaders();
   ok(leader === 1 || leader === 3, `the leader is ${leader}`);
-  cluster.propose(leader!, "b");
+  cluster.propose(leader, "b");
   cluster.run(200);
   equal(
     [1, 3, 4].map((peer) => cluster.log(peer)),
