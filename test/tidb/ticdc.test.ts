@@ -136,8 +136,11 @@ test("the copy equals its source after splits, DDL, and kills of each store and 
   const total = await copy("select count(*), sum(balance) from accounts use index (balance)");
   assert.equal(total, [[String(ROWS), String(100 * ROWS)]]);
   assert.match(await ticdc.changefeed("query", "--simple"), /"state": "normal"/);
-  const safePoints = await fetch(`http://${deployment.cluster.endpoints}/pd/api/v1/gc/safepoint`);
-  assert.match(await safePoints.text(), /"ticdc-default-\d+"/);
+  // TiCDC first sets it a minute after its start.
+  await server.until("TiCDC holds a safe point", async () => {
+    const reply = await fetch(`http://${deployment.cluster.endpoints}/pd/api/v1/gc/safepoint`);
+    return /"ticdc-default-\d+"/.test(await reply.text());
+  });
   console.log(`${tally.commits} transactions were replicated`);
   await server.process.stop();
   await Promise.all([deployment.stop(), sink.stop()]);
