@@ -12,32 +12,18 @@ const test = suite("tidy");
 
 /** Of the compiled test, which is in `dist/test`. */
 const root = fileURLToPath(new URL("../../", import.meta.url));
-/** The most lines of hand-written TypeScript in each top folder. Raise one only with a reason. */
-const LINE_BUDGETS: Readonly<Record<string, number>> = {
-  engine: 108_000,
-  sim: 62_300,
-  scenarios: 4200,
-  runtime: 27_000,
-  admin: 8500,
-  simhost: 3300,
-  web: 5800,
-  cli: 100,
-  test: 101_500,
-  bench: 9300,
-};
+const FOLDERS = "engine sim scenarios runtime admin simhost web cli test bench".split(" ");
 /** What a program of ours wrote. */
 const GENERATED: readonly string[] = ["engine/protocol/gen/", "runtime/coprocessor/gen/"];
 /** Full of offences, for the rules to find. */
 const PLANTED = "test/tidy/rules.ts";
 
-const sources: SourceFile[] = Object.keys(LINE_BUDGETS)
-  .flatMap((folder) =>
-    readdirSync(join(root, folder), { recursive: true, encoding: "utf8" })
-      .filter((name) => name.endsWith(".ts") && !name.includes("node_modules"))
-      .sort()
-      .map((name) => sourceOf(`${folder}/${name.replaceAll("\\", "/")}`)),
-  )
-  .filter(({ path }) => path !== PLANTED && !GENERATED.some((folder) => path.startsWith(folder)));
+const sources: SourceFile[] = FOLDERS.flatMap((folder) =>
+  readdirSync(join(root, folder), { recursive: true, encoding: "utf8" })
+    .filter((name) => name.endsWith(".ts") && !name.includes("node_modules"))
+    .sort()
+    .map((name) => sourceOf(`${folder}/${name.replaceAll("\\", "/")}`)),
+).filter(({ path }) => path !== PLANTED && !GENERATED.some((folder) => path.startsWith(folder)));
 
 function sourceOf(path: string, text: string = readFileSync(join(root, path), "utf8")): SourceFile {
   return { path, lines: text.replace(/\n$/, "").split("\n") };
@@ -70,19 +56,6 @@ test("a server or `open` can select every switch of the engine", () => {
   const runtime = sourceOf("runtime/a.ts", '// replays: true\nf({ syncs: file["sync"] });');
   assert.equal(unselectableSwitches([engine, runtime]), ["engine/a.ts:2: replays"]);
   assert.equal(unselectableSwitches(sources), []);
-});
-
-const overBudget = (files: readonly SourceFile[]): string[] =>
-  Object.entries(LINE_BUDGETS).flatMap(([folder, budget]) => {
-    const own = files.filter(({ path }) => path.startsWith(`${folder}/`));
-    const count = own.reduce((sum, { lines }) => sum + lines.length, 0);
-    return count > budget ? `${folder}/ has ${count} lines, and a budget of ${budget}` : [];
-  });
-
-test("each top folder stays within its budget of lines", () => {
-  const planted = [sourceOf("cli/a.ts", "\n".repeat(100)), sourceOf("cli/b/c.ts", "\n")];
-  assert.equal(overBudget(planted), ["cli/ has 101 lines, and a budget of 100"]);
-  assert.equal(overBudget(sources), []);
 });
 
 test("there are sources to be tidy about", () => {

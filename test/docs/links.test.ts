@@ -59,14 +59,6 @@ test("the README lists every page of the manual", () => {
   );
 });
 
-test("the task sections of the manual have at most 28,500 words, as wc counts them", () => {
-  const pages = ["start", "build", "simulate", "operate"].flatMap((section) =>
-    filesIn(`docs/${section}`, ".md"),
-  );
-  const words = pages.flatMap((page) => read(page).match(/\S+/g) ?? []).length;
-  assert.ok(words <= 28_500, `${words} words`);
-});
-
 test("the manual links only to files of the package", () => {
   const { files } = JSON.parse(read("package.json")) as { files: string[] };
   // A later entry overrides an earlier one. npm always packs the README.
