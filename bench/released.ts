@@ -13,6 +13,7 @@ export const RELEASES = {
   "0.3.0": { commit: "145bb275", level: 3, variable: "RUTILE_RELEASED_0_3_0" },
   "0.4.0": { commit: "97ea8b1e", level: 4, variable: "RUTILE_RELEASED_0_4_0" },
   "0.5.0": { commit: "398b4445", level: 5, variable: "RUTILE_RELEASED_0_5_0" },
+  "0.6.0": { commit: "5c99a400", level: 6, variable: "RUTILE_RELEASED_0_6_0" },
 } as const;
 
 export type Release = keyof typeof RELEASES;

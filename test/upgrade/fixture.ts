@@ -14,6 +14,7 @@ export const KINDS: Readonly<Record<Release, readonly Kind[]>> = {
   "0.3.0": ["txn", "ttl", "keyspaces", "encrypted"],
   "0.4.0": ["txn", "ttl", "keyspaces", "encrypted"],
   "0.5.0": ["txn", "ttl", "keyspaces", "encrypted"],
+  "0.6.0": ["txn", "ttl", "keyspaces", "encrypted"],
 };
 
 /**
