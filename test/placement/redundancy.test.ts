@@ -7,7 +7,12 @@ import { gatherEvidence, type Probes } from "../../engine/client/redundancy.ts";
 import { moveProblems, storeShortages } from "../../engine/placement/admin/redundancy/capacity.ts";
 import { checkRedundancy } from "../../engine/placement/admin/redundancy/check.ts";
 import { rulesInForce } from "../../engine/placement/admin/redundancy/rules.ts";
-import type { Change, Layout, Objection } from "../../engine/placement/admin/redundancy/types.ts";
+import type {
+  Change,
+  Decision,
+  Layout,
+  Objection,
+} from "../../engine/placement/admin/redundancy/types.ts";
 import {
   DEFAULT_RULE,
   type Rule,
@@ -85,13 +90,10 @@ function probesOf(layout: Layout, { down = [], lagging = [], cuts = [], actual }
   };
 }
 
-const objections = async (
-  change: Change,
-  layout: Layout,
-  faults: Faults = {},
-): Promise<readonly Objection[]> =>
-  checkRedundancy(change, layout, await gatherEvidence(change, layout, probesOf(layout, faults)))
-    .objections;
+const decide = async (change: Change, layout: Layout, faults: Faults = {}): Promise<Decision> =>
+  checkRedundancy(change, layout, await gatherEvidence(change, layout, probesOf(layout, faults)));
+const objections = async (...question: Parameters<typeof decide>): Promise<readonly Objection[]> =>
+  (await decide(...question)).objections;
 const textOf = async (...question: Parameters<typeof objections>): Promise<string> =>
   (await objections(...question)).map(({ text }) => text).join();
 
@@ -133,13 +135,10 @@ test("a node or replica may go exactly if a connected majority remains", async (
       is(await approves({ ...REMOVE, isLost: true }), isDown && hasQuorum([all], 1, faults));
       const remains = hasQuorum([all.slice(1)], 1, faults);
       is(await approves({ type: "move_replicas", region: 9, removed: [1], added: [] }), remains);
-      const removes = await approves({ type: "remove_member", member: "1" });
-      if (isDown || faults.lagging.includes(1)) is(removes, remains);
-      else
-        ok(
-          !removes || (remains && count >= 4 && count % 2 === 0),
-          "a well member leaves as many spare ones",
-        );
+      const removal = await decide({ type: "remove_member", member: "1" }, layout, faults);
+      is(removal.objections.length === 0, remains);
+      if (isDown || faults.lagging.includes(1)) is(removal.losses.length, 0);
+      else ok(removal.losses.length > 0 || (count >= 4 && count % 2 === 0), "fewer may fail");
     }),
     { numRuns: 300 },
   );
@@ -196,7 +195,7 @@ test("a learner does not count, and one that may be promoted needs a majority wi
   is(await textOf(STOP, { ...growing, rules }), "");
 });
 
-test("approved rules keep the voters of every key, and have the stores for new ones", async () => {
+test("rules name their loss of voters, and need stores unless they are settings", async () => {
   const key = fc.constantFrom("", "b", "d").map(Key);
   const rule = fc.record({
     count: fc.integer({ min: 1, max: 3 }),
@@ -225,9 +224,11 @@ test("approved rules keep the voters of every key, and have the stores for new o
       node,
       async (before, rules, count) => {
         const layout = { ...layoutOf([Voter], count), rules: before };
-        const isApproved =
-          (await objections({ type: "set_rules", rules, stores: layout.stores }, layout)).length ===
-          0;
+        const change = { type: "set_rules", rules, stores: layout.stores } as const;
+        const decision = await decide(change, layout);
+        const ofSetting = await decide({ ...change, isSetting: true }, layout);
+        is(ofSetting.objections.length, 0);
+        is(ofSetting.warnings.length, decision.objections.length);
         const keeps = ["a", "c", "e"].every(
           (at) =>
             countAt(rules, at, /voter|follower/) >=
@@ -237,11 +238,28 @@ test("approved rules keep the voters of every key, and have the stores for new o
         const fitsAsWell = ["a", "c", "e"].every(
           (at) => countAt(rules, at, /./) <= Math.max(count, countAt(before, at, /./)),
         );
-        ok(isApproved ? keeps && fitsAsWell : !keeps || !fits);
+        ok(decision.objections.length === 0 ? fitsAsWell : !fits);
+        is(decision.losses.length === 0, keeps);
       },
     ),
     { numRuns: 300 },
   );
+});
+
+test("fewer voters are approved exactly if any choice of them has a quorum", async () => {
+  const layout = { ...layoutOf(votersOf(7)), rules: rulesOf({ ...THREE, count: 7 }) };
+  for (const count of upTo(6)) {
+    const rules = rulesOf({ ...THREE, count });
+    for (const down of [0, 1, 2, 3].map(upTo)) {
+      const faults = { down, lagging: [], cuts: [] };
+      const text = await textOf(
+        { type: "set_rules", rules, stores: layout.stores },
+        layout,
+        faults,
+      );
+      is(text === "", hasQuorum([upTo(count)], 0, faults));
+    }
+  }
 });
 
 test("rules that move voters need the links between stores, and other rules do not", async () => {

@@ -36,7 +36,11 @@ const stepsOf = (store: string): readonly (readonly [line: string, expected: Reg
   ["config set split-merge-interval 90m", /^0 /],
   ["config show split-merge-interval", /^0 schedule.split-merge-interval = "1h30m0s"\n$/],
   ["config set max-replica 5", /^4 .*did you mean max-replicas/],
-  ["config set max-replicas 2", /^4 .*pd\/default needs 2 matching stores, and would have 1/],
+  [
+    "config set max-replicas 2",
+    /^0 warning: .*pd\/default needs 2 matching stores, and would have 1/,
+  ],
+  ["config set max-replicas 3 --json", /^0 \{"done":true,.*"warnings":\["add or label stores: /],
   ["config set replication.max-replicas 2 --force", /^0 /],
   ["config set max-replicas 1", /^0 /],
   ["config set max-replicas many", /^4 .*max-replicas must be/],

@@ -92,7 +92,7 @@ test("an empty member waits until the old one is removed, and then serves again"
       return members.length === 3 && members.every(({ problem }) => problem === undefined);
     });
     await ctl.says("may-stop pd1 --wait 1m", /^0 .*yes: member pd1 may be stopped now\n$/s);
-    await ctl.says("member remove pd2", /^4 .*it has joined again/);
+    await ctl.says("member remove pd2", /^4 .*it has joined again.*\[y\/N\].*not confirmed/, "n\n");
     await ctl.says("member transfer-leader pd2", /^0 /);
     await eventually("pd2 leads", async () => /\npd2 .* leader\n/.test(await ctl("members")));
   } finally {

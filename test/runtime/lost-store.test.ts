@@ -42,6 +42,7 @@ test("a store is stopped or removed only while the others can bear it", async ()
     await ctl.says(`store remove ${id} --lost`, /^4 .*still serves/);
     await cluster.stopNode(lost);
     await ctl.says(`may-stop ${first}`, new RegExp(`^1 no: .*store ${id} at .* not serve`, "s"));
+    await ctl.says("config set max-replicas 2", /^4 .*may have no quorum: store/);
     await ctl.says(`store remove ${id} --lost`, /^0 warning: start another store.*1 replica left/s);
     await cluster.add("fourth", Number(address.split(":")[1]));
     await ctl.says(`store remove ${id} --lost --wait 1m`, /^0 .*store \d+ removed\n$/s);
@@ -54,7 +55,6 @@ test("a store is stopped or removed only while the others can bear it", async ()
       async () => (await stores()).filter(({ capacityBytes }) => capacityBytes > 0).length === 4,
     );
     await eventually("four stores serve", async () => (await ctl("health")).includes("4 of 4"));
-    await ctl.says("config set max-replicas 1", /^4 .*would keep 1 of their 3 voters/);
     await ctl.says("store remove 127.0.0.1", /^4 .*cannot remove store \d+, \d+, \d+, \d+: /s);
     await ctl.says("config set halt-scheduling true", /^0 /);
     await ctl.says(`store remove ${first}`, /^0 .*1 replica left; .*halt-scheduling is true/s);
@@ -67,6 +67,10 @@ test("a store is stopped or removed only while the others can bear it", async ()
       [1, 1, 1],
     );
     await ctl.says("store remove-tombstones", /^0 2 tombstones removed/);
+    for (const input of ["", "\n", "no\n"])
+      await ctl.says("config set max-replicas 1", /^4 .*1 of their 3 voters.*not confirmed/, input);
+    await ctl.says("config set max-replicas 2", /^0 .*2 of their 3 voters.*\[y\/N\] max/, "y\n");
+    await ctl.says("config set max-replicas 1", /^0 warning: .*1 of their 2 voters\nmax/);
     assert.is(new TextDecoder().decode(await client.get("key")), "value");
   } finally {
     close();

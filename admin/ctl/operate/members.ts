@@ -50,13 +50,16 @@ export async function listMembers(flags: OperateFlags): Promise<void> {
 export async function removeMember(name: string, flags: OperateFlags): Promise<void> {
   const path = `members/name/${segment(name)}`;
   const left = countdown(flags);
-  const { others, hasLed } = await withSession(flags, async (session) => {
+  const { others, hasLed, approval } = await withSession(flags, async (session) => {
     const members = await fetchMembers(session);
     const rest = members.filter((member) => member.name !== name);
     if (rest.length === members.length) notFound(`member ${name}`);
-    await approve(session, flags, `remove member ${name}`, { type: "remove_member", member: name });
+    const approved = await approve(session, flags, `remove member ${name}`, {
+      type: "remove_member",
+      member: name,
+    });
     await change(session, "DELETE", path);
-    return { others: rest, hasLed: rest.every(({ isLeader }) => !isLeader) };
+    return { others: rest, hasLed: rest.every(({ isLeader }) => !isLeader), approval: approved };
   });
   if (others.length < 3)
     note(
@@ -72,7 +75,7 @@ export async function removeMember(name: string, flags: OperateFlags): Promise<v
     return { isDone, text: "no other member leads yet" };
   });
   const pending = progress.isDone ? "" : `; ${progress.text}`;
-  report(flags, { isDone: progress.isDone, text: `member ${name} removed${pending}` });
+  report(flags, { isDone: progress.isDone, text: `member ${name} removed${pending}` }, approval);
 }
 
 export const transferLeader = (name: string | undefined, flags: OperateFlags): Promise<void> =>

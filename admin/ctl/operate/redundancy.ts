@@ -6,10 +6,9 @@ import type { StoreRow } from "../../../engine/placement/admin/dashboard-types.t
 import {
   checkRedundancy,
   concernsMembers,
-  type Decision,
 } from "../../../engine/placement/admin/redundancy/check.ts";
 import { concernsRegions } from "../../../engine/placement/admin/redundancy/regions.ts";
-import type { Change, Layout } from "../../../engine/placement/admin/redundancy/types.ts";
+import type { Change, Decision, Layout } from "../../../engine/placement/admin/redundancy/types.ts";
 import { defaultRules, labelValue } from "../../../engine/placement/policy/rules.ts";
 import { type Store, StoreState } from "../../../engine/protocol/gen/metapb.ts";
 import { MIB } from "../../../runtime/dashboard/stores.ts";
@@ -18,6 +17,7 @@ import { note } from "../live/output.ts";
 import type { Session } from "../live/session.ts";
 import { fetchStores } from "../live/topology.ts";
 import { firstOf, guard, type OperateFlags, read } from "./api.ts";
+import { confirm, isInteractive } from "./confirmation.ts";
 import { checkMembers, fetchMembers, memberLinks } from "./probe-members.ts";
 import { storeProbes } from "./probe-stores.ts";
 import { allRegions, allStores, fetchRules, fetchSettings } from "./survey.ts";
@@ -62,6 +62,8 @@ export async function decide(session: Session, change: Change): Promise<Explaine
     );
   else if (change.type === "remove_stores" && has("shortage"))
     remedies.push(...firstOf(down), `${down.length > 0 ? "start or " : ""}add a store first`);
+  else if (change.type === "set_rules" && has("stores_down"))
+    remedies.push("first start these stores, or remove them with rutile ctl store remove --lost");
   else if (mayPass(decision)) remedies.push("try again later");
   return { ...decision, remedies };
 }
@@ -89,28 +91,51 @@ async function spaceOf(
   return { room, sizes };
 }
 
-/**
- * Refuses `action` unless the check approves. Regions that move or catch up are checked again,
- * for as long as `--wait`, or else `--timeout`.
- */
-export const approve = (
+/** Regions that move or catch up are checked again until `--wait`, or else `--timeout`, ends. */
+async function awaitDecision(
+  session: Session,
+  flags: OperateFlags,
+  change: Change,
+): Promise<Explained> {
+  const deadline = performance.now() + (flags.wait ?? session.connection.timeoutMs);
+  for (let shown = ""; ; await sleep(RETRY_MS)) {
+    const decision = await decide(session, change);
+    if (!mayPass(decision) || performance.now() >= deadline) return decision;
+    const { text } = decision.objections[0]!;
+    if (text !== shown) note(flags, `waiting: ${printable((shown = text))}`);
+  }
+}
+
+/** Fields for the JSON result of a command. */
+export interface Approval {
+  readonly warnings?: readonly string[];
+}
+
+/** Refuses `action` unless the check approves. On a terminal, it asks before copies are dropped. */
+export async function approve(
   session: Session,
   flags: OperateFlags,
   action: string,
   change: Change,
-): Promise<void> =>
-  guard(flags, action, async () => {
-    const deadline = performance.now() + (flags.wait ?? session.connection.timeoutMs);
-    for (let shown = ""; ; await sleep(RETRY_MS)) {
-      const decision = await decide(session, change);
-      const reasons = firstOf(decision.objections.map(({ text }) => text));
-      if (reasons.length === 0 && decision.warnings.length > 0)
-        note(flags, `warning: start another store: ${printable(decision.warnings.join("; "))}`);
-      if (!mayPass(decision) || performance.now() >= deadline)
-        return [...reasons, ...decision.remedies];
-      if (reasons[0] !== shown) note(flags, `waiting: ${printable((shown = reasons[0]!))}`);
+): Promise<Approval> {
+  const warnings: string[] = [];
+  await guard(flags, action, async () => {
+    let decision = await awaitDecision(session, flags, change);
+    const asks = decision.objections.length === 0 && decision.losses.length > 0 && isInteractive();
+    if (asks) {
+      if (!(await confirm(`warning: ${decision.losses.join("; ")}. Do you want to ${action}?`)))
+        return ["it was not confirmed"];
+      // Nodes may have failed while the question was open.
+      decision = await awaitDecision(session, flags, change);
     }
+    if (!asks) warnings.push(...decision.losses);
+    const remedy = change.type === "set_rules" ? "add or label stores" : "start another store";
+    if (decision.warnings.length > 0) warnings.push(`${remedy}: ${decision.warnings.join("; ")}`);
+    return [...firstOf(decision.objections.map(({ text }) => text)), ...decision.remedies];
   });
+  for (const text of warnings) note(flags, `warning: ${printable(text)}`);
+  return warnings.length === 0 ? {} : { warnings };
+}
 
 /** A location label that no store has keeps no replicas apart. A store's `host` has a default. */
 export function warnOfLabels(

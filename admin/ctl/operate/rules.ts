@@ -127,14 +127,19 @@ async function replaceGroups(
   replacements: (bundles: readonly Bundle[]) => readonly Bundle[],
 ): Promise<void> {
   const left = countdown(flags);
-  await withSession(flags, async (session) => {
+  const approval = await withSession(flags, async (session) => {
     const before = await fetchBundles(session);
     const changed = replacements(before);
     const [rules, stores] = [ruleSetOf([...before, ...changed]), await allStores(session)];
     const labels = changed.flatMap((bundle) => bundle.rules.flatMap((one) => one.locationLabels));
     warnOfLabels(flags, labels, stores);
-    await approve(session, flags, `change the rules ${name}`, { type: "set_rules", rules, stores });
+    const approved = await approve(session, flags, `change the rules ${name}`, {
+      type: "set_rules",
+      rules,
+      stores,
+    });
     await change(session, "POST", "config/placement-rule?partial", changed.map(bundleJson));
+    return approved;
   });
   const waiting = poll(left(), async (session) => {
     const state = await read<string>(session, "regions/replicated?startKey=&endKey=");
@@ -146,7 +151,7 @@ async function replaceGroups(
     `rules ${name} ${outcome}; replicas continue to move`,
     waiting,
   );
-  report(flags, { isDone, text: `rules ${name} ${outcome}; ${text}` });
+  report(flags, { isDone, text: `rules ${name} ${outcome}; ${text}` }, approval);
 }
 
 export async function listLabelRules(flags: OperateFlags): Promise<void> {

@@ -14,7 +14,7 @@ import { CommandError, EXIT } from "../../cli/failure.ts";
 import { note, print, table } from "../live/output.ts";
 import { type Session, withSession } from "../live/session.ts";
 import { change, notFound, type OperateFlags, read, report, segment, submit } from "./api.ts";
-import { approve, warnOfLabels } from "./redundancy.ts";
+import { type Approval, approve, warnOfLabels } from "./redundancy.ts";
 import { storePage } from "./stores.ts";
 import { allStores, fetchRules, fetchSettings } from "./survey.ts";
 
@@ -66,13 +66,15 @@ export async function setConfig(
     ttl === 0
       ? `${name} has no temporary value`
       : `${name} = ${value}${ttl === undefined ? "" : ` for ${ttl} s`}`;
-  await withSession(flags, async (session) => {
-    if (ttl === undefined)
-      await checkReplication(session, name.replace(/^replication\./, ""), value, flags);
+  const approval = await withSession(flags, async (session) => {
+    const setting = name.replace(/^replication\./, "");
+    const approved =
+      ttl === undefined ? await checkReplication(session, setting, value, flags) : {};
     const query = ttl === undefined ? "" : `?ttlSecond=${ttl}`;
     await change(session, "POST", `config${query}`, { [name]: value });
+    return approved;
   });
-  report(flags, { isDone: true, text: result });
+  report(flags, { isDone: true, text: result }, approval);
 }
 
 /** The replication settings are the rule `pd/default`. PD itself refuses a malformed value. */
@@ -81,26 +83,30 @@ async function checkReplication(
   name: string,
   text: string,
   flags: OperateFlags,
-): Promise<void> {
-  if (!isSettingName(name) || SETTINGS[name].section !== "replication") return;
+): Promise<Approval> {
+  if (!isSettingName(name) || SETTINGS[name].section !== "replication") return {};
   let changed: Partial<Settings>;
   try {
     changed = { [name]: parseValue(name, text) };
   } catch (error) {
-    if (error instanceof HttpError) return;
+    if (error instanceof HttpError) return {};
     throw error;
   }
   const [before, stores] = [await fetchSettings(session), await allStores(session)];
-  if (settingsProblem(before, changed) !== undefined) return;
+  if (settingsProblem(before, changed) !== undefined) return {};
   warnOfLabels(flags, changed["location-labels"] ?? [], stores);
   const after = { ...before, ...changed };
-  if (after["enable-placement-rules"] && !before["enable-placement-rules"])
-    return note(
-      flags,
-      "warning: rules cannot be checked while they are off: see rutile ctl rule list",
-    );
+  if (after["enable-placement-rules"] && !before["enable-placement-rules"]) {
+    note(flags, "warning: rules cannot be checked while they are off: see rutile ctl rule list");
+    return {};
+  }
   const rules = await fetchRules(session, after);
-  await approve(session, flags, `set ${name}`, { type: "set_rules", rules, stores });
+  return approve(session, flags, `set ${name}`, {
+    type: "set_rules",
+    rules,
+    stores,
+    isSetting: true,
+  });
 }
 
 export async function listSafePoints(flags: OperateFlags): Promise<void> {

@@ -134,7 +134,7 @@ function drawRequest(world: World, random: Random, state: PlacementState, layout
       ? stopStore
       : {
           text: `set max-replicas to ${settings["max-replicas"]}`,
-          change: { type: "set_rules", rules, stores: layout.stores },
+          change: { type: "set_rules", rules, stores: layout.stores, isSetting: true },
           perform(leader) {
             const changes = [{ type: "set_settings", settings }] as const;
             order(world, leader, { type: "change_policy", changes });

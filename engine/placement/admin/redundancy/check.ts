@@ -8,16 +8,11 @@ import { StoreState } from "../../../protocol/gen/metapb.ts";
 import { type Move, moveProblems } from "./capacity.ts";
 import { counts, linkProblem, quorumObjection } from "./quorum.ts";
 import { regionObjections, storeName } from "./regions.ts";
-import { movesVoters, ruleObjections } from "./rules.ts";
-import type { Change, Evidence, Layout, Objection } from "./types.ts";
+import { checkRules, movesVoters } from "./rules.ts";
+import type { Change, Decision, Evidence, Layout, Objection } from "./types.ts";
 
 type Removal = Extract<Change, { readonly type: "remove_stores" }>;
-
-export interface Decision {
-  /** The change is approved if there is none. */
-  readonly objections: readonly Objection[];
-  readonly warnings: readonly string[];
-}
+type MemberRemoval = Extract<Change, { readonly type: "remove_member" }>;
 
 export function checkRedundancy(change: Change, layout: Layout, evidence: Evidence): Decision {
   const link = linkProblem(
@@ -28,21 +23,25 @@ export function checkRedundancy(change: Change, layout: Layout, evidence: Eviden
   const objections: Objection[] = [
     ...memberObjections(change, layout, evidence),
     ...regionObjections(change, layout, evidence),
-    ...(change.type === "set_rules" ? ruleObjections(change, layout) : []),
   ];
   if (link !== undefined)
     objections.push({ cause: "unreachable", text: `voters would move, but ${link}` });
-  if (change.type !== "remove_stores") return { objections, warnings: [] };
+  if (change.type === "set_rules") {
+    const ofRules = checkRules(change, layout, evidence);
+    return { ...ofRules, objections: [...ofRules.objections, ...objections] };
+  }
+  const losses = change.type === "remove_member" ? memberLosses(change, layout, evidence) : [];
+  if (change.type !== "remove_stores") return { objections, warnings: [], losses };
   const running = change.stores.filter((id) => evidence.stores.get(id)?.isServing !== false);
   if (change.isLost && running.length > 0) {
     const text = `store ${running.join(", ")} still serves, so remove it without --lost`;
-    return { objections: [{ cause: "other", text }], warnings: [] };
+    return { objections: [{ cause: "other", text }], warnings: [], losses };
   }
   const shortages = removalShortages(change, layout, evidence);
   // The replacement may need the address, which only this removal frees.
-  if (change.isLost) return { objections, warnings: shortages };
+  if (change.isLost) return { objections, warnings: shortages, losses };
   for (const text of shortages) objections.push({ cause: "shortage", text });
-  return { objections, warnings: [] };
+  return { objections, warnings: [], losses };
 }
 
 /** Whether the placement driver would choose stores for voters. */
@@ -78,14 +77,19 @@ export const concernsMembers = (change: Change): boolean =>
 export const absentMembers = (change: Change): readonly string[] =>
   change.type === "stop" ? change.members : change.type === "remove_member" ? [change.member] : [];
 
-function memberObjections(change: Change, layout: Layout, evidence: Evidence): Objection[] {
-  if (!concernsMembers(change)) return [];
+/** The members that have a vote after the change. */
+function votingMembers(change: Change, layout: Layout): readonly string[] {
   const absent = absentMembers(change);
-  const voters = layout.members
+  return layout.members
     .filter(
       ({ name, isLearner }) => !isLearner && (change.type === "stop" || !absent.includes(name)),
     )
     .map(({ name }) => name);
+}
+
+function memberObjections(change: Change, layout: Layout, evidence: Evidence): Objection[] {
+  if (!concernsMembers(change)) return [];
+  const [absent, voters] = [absentMembers(change), votingMembers(change, layout)];
   if (voters.length === 0) return [{ cause: "other", text: "it is the only one" }];
   const found = quorumObjection({
     voterSets: [voters],
@@ -93,17 +97,20 @@ function memberObjections(change: Change, layout: Layout, evidence: Evidence): O
     links: evidence.memberLinks,
     nameOf: (name) => `member ${name}`,
   });
-  if (found !== undefined) return [{ cause: "other", text: `the placement driver ${found.text}` }];
-  if (change.type !== "remove_member" || evidence.members.get(change.member) !== undefined)
-    return [];
+  return found ? [{ cause: "other", text: `the placement driver ${found.text}` }] : [];
+}
+
+function memberLosses(change: MemberRemoval, layout: Layout, evidence: Evidence): string[] {
+  if (evidence.members.get(change.member) !== undefined) return [];
+  const voters = votingMembers(change, layout);
   // The name may stand for a replacement by now, if the command is repeated.
   const well = voters.filter((name) => counts(evidence.members, name)).length;
   const spare = (count: number, of: number): number => count - Math.floor(of / 2) - 1;
   if (spare(well, voters.length) >= Math.max(1, spare(well + 1, voters.length + 1))) return [];
-  const text =
-    `it runs and has caught up, so if it was removed before, it has joined again. Without it ` +
-    `${spare(well, voters.length)} of the ${voters.length} voters could fail: add a member first`;
-  return [{ cause: "other", text }];
+  return [
+    `member ${change.member} runs and has caught up, so if it was removed before, it has joined ` +
+      `again. Without it ${spare(well, voters.length)} of the ${voters.length} voters could fail`,
+  ];
 }
 
 function removalShortages(change: Removal, layout: Layout, evidence: Evidence): readonly string[] {

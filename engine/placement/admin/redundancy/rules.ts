@@ -14,7 +14,7 @@ import {
 import type { Settings } from "../../policy/settings.ts";
 import { withReplication } from "../../schedule/cluster/view.ts";
 import { storeShortages } from "./capacity.ts";
-import type { Change, Layout, Objection } from "./types.ts";
+import type { Change, Decision, Evidence, Layout, Objection } from "./types.ts";
 
 type RuleChange = Extract<Change, { readonly type: "set_rules" }>;
 
@@ -35,11 +35,11 @@ export function rulesInForce(stored: RuleSet, settings: Settings): RuleSet | str
 }
 
 /** A shortage that exists already refuses nothing, since labels are set store by store. */
-export function ruleObjections(change: RuleChange, layout: Layout): readonly Objection[] {
+export function checkRules(change: RuleChange, layout: Layout, evidence: Evidence): Decision {
   const [kept, keptAfter] = [keptOf(layout.stores), keptOf(change.stores)];
   const present = layout.stores.filter(({ state }) => state !== StoreState.Tombstone).length;
   const shortages = new Set<string>();
-  let fewer: Objection | undefined;
+  let fewest: { readonly voters: number; readonly text: string } | undefined;
   for (const { start, before, after } of rangesOf(change, layout)) {
     const known = storeShortages(before, kept);
     const worse = storeShortages(after, keptAfter).find(
@@ -48,13 +48,25 @@ export function ruleObjections(change: RuleChange, layout: Layout): readonly Obj
     );
     if (worse !== undefined) shortages.add(worse.text);
     const [had, has] = [Math.min(votersOf(before), present), votersOf(after)];
-    if (has >= had || fewer !== undefined) continue;
+    if (has >= Math.min(had, fewest?.voters ?? had)) continue;
     const where = start === "" ? "" : ` from key ${hex(start)}`;
     const text = `regions${where} would keep ${has} of their ${had} voters`;
-    fewer = { cause: "other", text };
+    fewest = { voters: has, text };
   }
-  const objections = [...shortages].map((text): Objection => ({ cause: "shortage", text }));
-  return fewer === undefined ? objections : [fewer, ...objections];
+  const objections: Objection[] = [];
+  // The placement driver may not know yet that a store has failed, and keep its voters.
+  const failing = kept.flatMap(({ id }) => {
+    const { problem } = evidence.stores.get(id) ?? { problem: "was not checked" };
+    return problem === undefined ? [] : `store ${id} ${problem}`;
+  });
+  if (fewest !== undefined && 2 * failing.length >= fewest.voters) {
+    const text = `${fewest.text}, which may have no quorum: ${failing.join(", ")}`;
+    objections.push({ cause: "stores_down", text });
+  }
+  const losses = fewest === undefined ? [] : [fewest.text];
+  if (change.isSetting) return { objections, warnings: [...shortages], losses };
+  for (const text of shortages) objections.push({ cause: "shortage", text });
+  return { objections, warnings: [], losses };
 }
 
 /** Whether a key range needs another number of voters, or has other stores for them. */

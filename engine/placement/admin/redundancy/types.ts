@@ -19,7 +19,13 @@ export type Change =
       readonly added: readonly number[];
     }
   /** The rules in force afterwards, and the stores with their labels afterwards. */
-  | { readonly type: "set_rules"; readonly rules: RuleSet; readonly stores: readonly Store[] };
+  | {
+      readonly type: "set_rules";
+      readonly rules: RuleSet;
+      readonly stores: readonly Store[];
+      /** A replication setting may be changed before the stores for it exist. */
+      readonly isSetting?: true;
+    };
 
 export interface KnownRegion {
   readonly region: Region;
@@ -68,6 +74,15 @@ export interface Evidence {
   readonly regions: ReadonlyMap<number, RegionFinding>;
   readonly members: Findings<string>;
   readonly memberLinks: Links<string>;
+}
+
+export interface Decision {
+  /** The change is approved if there is none. */
+  readonly objections: readonly Objection[];
+  /** Stores that must follow the change. */
+  readonly warnings: readonly string[];
+  /** Copies that the change drops, so that fewer nodes may fail afterwards. */
+  readonly losses: readonly string[];
 }
 
 export interface Objection {
