@@ -129,4 +129,6 @@ export interface DiskReader {
   readInto(file: FileName, offset: number, length: number, into: Uint8Array): DiskFill;
   /** Free space in bytes. Other programs may share it. */
   free(): number;
+  /** The current size of the file system in bytes. Absent or 0 if it has none. */
+  capacity?(): number;
 }

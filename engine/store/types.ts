@@ -124,7 +124,7 @@ export interface StoreConfig {
   /** The highest feature level that this store supports; by default that of the build. */
   readonly maxLevel?: FeatureLevel;
   readonly labels: readonly { readonly key: string; readonly value: string }[];
-  /** Bytes the store may use, as told to the placement driver. */
+  /** Bytes the store may use, as told to the placement driver; 0 for its share of the disk. */
   readonly capacityBytes: number;
   /** How many stores divide the free space of the file system; by default 1. */
   readonly storesOnDisk?: number;

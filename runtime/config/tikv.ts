@@ -1,7 +1,6 @@
 /**
  * The settings of a store: TiKV's names for what exists here, and their defaults.
  */
-import { statfsSync } from "node:fs";
 import type { StoreConfig } from "../../engine/store/index.ts";
 import { formatAddress, isUnspecified, parseAddress } from "../network/address.ts";
 import type { Address } from "../network/address.ts";
@@ -99,14 +98,12 @@ export function tikvSettings(
     }
     pdEndpoints.push(formatAddress(address));
   }
-  const capacity = flags.capacity ?? file["raftstore.capacity"] ?? 0;
   const store = (taken: Address, takenStatus: Address): StoreConfig => ({
     ...storeSettings(file),
     address: formatAddress(advertised ?? taken),
     statusAddress: formatAddress(advertisedStatus ?? takenStatus),
     labels: flags.labels ?? file["server.labels"] ?? [],
-    capacityBytes:
-      capacity === 0 ? Math.floor(diskBytes(dataDir) / (flags.storesOnDisk ?? 1)) : capacity,
+    capacityBytes: flags.capacity ?? file["raftstore.capacity"] ?? 0,
     ...(flags.storesOnDisk !== undefined && { storesOnDisk: flags.storesOnDisk }),
     seed,
     ...(permissions && { permissions: pollingOf(permissions) }),
@@ -151,19 +148,3 @@ const securityOf = (file: TikvFile): Security =>
     },
     "ca-path",
   );
-
-/**
- * The capacity of the file system of `directory`, or of the working directory if it does not exist
- * yet.
- */
-function diskBytes(directory: string): number {
-  for (const candidate of [directory, "."]) {
-    try {
-      const { bsize, blocks } = statfsSync(candidate);
-      return bsize * blocks;
-    } catch {
-      // Not made yet.
-    }
-  }
-  return 0;
-}

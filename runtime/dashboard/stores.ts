@@ -5,6 +5,7 @@ import { storeStatuses } from "../../engine/placement/admin/queries.ts";
 import type { CallContext } from "../../engine/placement/answer.ts";
 import { viewOf } from "../../engine/placement/schedule/cluster/view.ts";
 import { describeProblems, SILENT_STORE } from "../../engine/base/problems.ts";
+import { StoredBytes, UncompressedBytes } from "../../engine/base/sizes.ts";
 
 export const MIB: number = 2 ** 20;
 
@@ -40,9 +41,10 @@ export function storeRows(context: CallContext): StoreRow[] {
     heartbeatAgeMs: lastHeartbeatMs && Math.round(context.now.wallMs - lastHeartbeatMs),
     leaders: load.leaders,
     replicas: load.peers,
-    sizeBytes: load.size * MIB,
-    capacityBytes: stats?.capacity ?? 0,
-    availableBytes: stats?.available ?? 0,
+    sizeBytes: UncompressedBytes(load.size * MIB),
+    capacityBytes: StoredBytes(stats?.capacity ?? 0),
+    availableBytes: StoredBytes(stats?.available ?? 0),
+    usedBytes: StoredBytes(stats?.usedSize ?? 0),
     reads: Math.round(flow?.read.queries ?? 0),
     readBytes: Math.round(flow?.read.bytes ?? 0),
     writes: Math.round(flow?.write.queries ?? 0),

@@ -1,6 +1,5 @@
 /** How the two nodes of an embedded database differ from servers with default settings. */
 import { randomBytes, randomInt } from "node:crypto";
-import { statfsSync } from "node:fs";
 import { type CollectionPlan, DEFAULT_PLAN } from "../../engine/client/collector.ts";
 import { DEFAULT_CONFIG, type PlacementConfig } from "../../engine/placement/config.ts";
 import type { StoreConfig } from "../../engine/store/types.ts";
@@ -65,7 +64,7 @@ export function storeConfig(
     address: NO_ADDRESS,
     statusAddress: "",
     labels: [],
-    capacityBytes: directory === undefined ? MEMORY_DISK_BYTES : capacityOf(directory),
+    capacityBytes: directory === undefined ? MEMORY_DISK_BYTES : 0,
     seed: randomInt(2 ** 32),
   };
 }
@@ -91,11 +90,6 @@ export function readOnlyStoreConfig(memoryBytes: number, gcMs: number): StoreCon
     },
     capacityBytes: never,
   };
-}
-
-function capacityOf(directory: string): number {
-  const { bsize, blocks } = statfsSync(directory);
-  return bsize * blocks;
 }
 
 export const collectionPlan = (lifeTimeMs: number): CollectionPlan => ({

@@ -32,7 +32,15 @@ import { performOperations } from "./operations.ts";
 import type { FileCalls, OperationFailure, OperationsDone } from "./operations.ts";
 import { inheritOwner } from "./owner.ts";
 import { FilePool, MAX_OPEN } from "./pool.ts";
-import { fillFrom, listFiles, readFailure, readFrom, roomIn, sizeOf } from "./reader.ts";
+import {
+  fillFrom,
+  listFiles,
+  readFailure,
+  readFrom,
+  capacityIn,
+  roomIn,
+  sizeOf,
+} from "./reader.ts";
 import { lockDirectory } from "./lock.ts";
 import type { Lock, Probes } from "./lock.ts";
 import { Placeholder, RESTART_BYTES } from "./placeholder.ts";
@@ -278,6 +286,10 @@ export class FileDisk implements DiskReader {
     const fill = this.#files.readInto(file, offset, length, into);
     this.lastReadUs = 1000 * (performance.now() - begun);
     return fill;
+  }
+
+  capacity(): number {
+    return capacityIn(this.pinned);
   }
 
   /** Bytes of the file system that this process may still fill. */

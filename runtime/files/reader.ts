@@ -1,5 +1,5 @@
 /** Synchronous positional reads of a data directory, from any thread. */
-import { readSync, readdirSync, statSync, statfsSync } from "node:fs";
+import { readSync, readdirSync, statSync } from "node:fs";
 import type { Crc32 } from "../../engine/base/checksum.ts";
 import type { Xxh32 } from "../../engine/base/xxhash.ts";
 import type {
@@ -14,6 +14,7 @@ import { nodeXxh32 } from "./xxh32.ts";
 import { type Directory, pathOf } from "./directory.ts";
 import { CLAIM_PREFIX } from "./lock.ts";
 import { FilePool } from "./pool.ts";
+import { spaceAt } from "./space.ts";
 
 /** Files that a `DirectoryReader` keeps open. */
 const MAX_OPEN = 64;
@@ -61,9 +62,10 @@ export class DirectoryReader implements DiskReader {
 
 /** Bytes of the file system of `directory` that this process may still fill. */
 export function roomIn(directory: Directory): number {
-  const { bavail, bsize } = statfsSync(pathOf(directory));
-  return bavail * bsize;
+  return spaceAt(pathOf(directory)).free;
 }
+
+export const capacityIn = (directory: Directory): number => spaceAt(pathOf(directory)).capacity;
 
 /** The files of a store in `directory`, in ascending order of name. */
 export function listFiles(directory: Directory): readonly FileName[] {

@@ -8,6 +8,7 @@ import type { TableCache } from "../../engine/storage/table/cache.ts";
 import { COLUMN_FAMILIES } from "../../engine/storage/types.ts";
 import type { JobRunner } from "../jobs/jobs.ts";
 import type { Family, Sample } from "../metrics/registry.ts";
+import { capacityOf } from "../../engine/store/disk/usage.ts";
 
 /** The number of levels of the LSM tree. */
 const LEVELS = 7;
@@ -37,12 +38,12 @@ function memoryOf(state: StoreState, tables: TableCache): Readonly<Record<string
 /** A part of `/status`. */
 export function engineStatus({ state, tables, network }: ObservedEngine): object {
   const now = state();
-  const { throttle, capacityBytes } = now.config;
+  const { throttle } = now.config;
   const { layers, levelZero, debtBytes, stalled } = pressure(now.storage);
   const memory = { ...memoryOf(now, tables), ...network?.() };
   return {
     disk: {
-      capacity_bytes: capacityBytes,
+      capacity_bytes: capacityOf(now.config, tables.disk),
       free_bytes: now.disk.freeBytes,
       reserve_bytes: throttle.reserveBytes,
       /** Writes are refused while the free space is below the reserve. */

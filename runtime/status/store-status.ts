@@ -23,6 +23,7 @@ import { RUTILE_VERSION } from "../version.ts";
 import { INVENTORY_PATH, serveInventory } from "./inventory.ts";
 import { Readiness } from "../../engine/service/readiness.ts";
 import { TIMERS } from "../timers.ts";
+import { capacityOf } from "../../engine/store/disk/usage.ts";
 
 /** TiDB logs two warnings every 12 s unless `/config` has this interval. */
 const NO_LOG_BACKUP = { "log-backup.enable": false, "log-backup.max-flush-interval": "3m" };
@@ -116,7 +117,7 @@ const collectionOf = ({ safePoint, gc }: StoreState): object => ({
   removed: gc.removed,
 });
 
-function storeMetrics({ driver, grpc, transport, calls }: Observed): Metrics {
+function storeMetrics({ driver, grpc, transport, calls, tables }: Observed): Metrics {
   const metrics = createMetrics();
   metrics.addLatency("tikv_grpc_msg_duration_seconds", "gRPC requests to the store", calls);
   metrics.add({
@@ -144,9 +145,9 @@ function storeMetrics({ driver, grpc, transport, calls }: Observed): Metrics {
     help: "Disk capacity, available and reserved space in bytes; writes are refused while available is below reserved",
     type: "gauge",
     read() {
-      const { capacityBytes, throttle, storesOnDisk = 1 } = driver.state.config;
+      const { throttle, storesOnDisk = 1 } = driver.state.config;
       return [
-        { labels: { type: "capacity" }, value: capacityBytes },
+        { labels: { type: "capacity" }, value: capacityOf(driver.state.config, tables.disk) },
         { labels: { type: "available" }, value: driver.state.disk.freeBytes / storesOnDisk },
         { labels: { type: "reserved" }, value: throttle.reserveBytes / storesOnDisk },
       ];

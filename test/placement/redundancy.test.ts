@@ -4,7 +4,11 @@ import { equal, is, match, ok } from "uvu/assert";
 import { Key } from "../../engine/base/bytes.ts";
 import { NODE_LABEL } from "../../engine/base/node-labels.ts";
 import { gatherEvidence, type Probes } from "../../engine/client/redundancy.ts";
-import { moveProblems, storeShortages } from "../../engine/placement/admin/redundancy/capacity.ts";
+import {
+  moveProblems,
+  storedSize,
+  storeShortages,
+} from "../../engine/placement/admin/redundancy/capacity.ts";
 import { checkRedundancy } from "../../engine/placement/admin/redundancy/check.ts";
 import { rulesInForce } from "../../engine/placement/admin/redundancy/rules.ts";
 import type {
@@ -24,6 +28,7 @@ import { RawBatchGetResponse } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { Peer, PeerRole, Region, Store } from "../../engine/protocol/gen/metapb.ts";
 import { epochNotMatch } from "../../engine/region/errors.ts";
 import { suite } from "../harness.ts";
+import { StoredBytes, UncompressedBytes } from "../../engine/base/sizes.ts";
 
 const test = suite("placement/redundancy");
 
@@ -280,16 +285,29 @@ test("the remaining stores must differ in node and isolation level, and have spa
     "3 matching values of zone",
   );
   const [from, ...rest] = storesOf("zone", "a", "b", "c", "a");
-  const moves = [{ region: regionOf(votersOf(3)), from: from!, bytes: 100 }];
+  const moves = [{ region: regionOf(votersOf(3)), from: from!, bytes: StoredBytes(100) }];
   const problems = (room: number): string[] =>
     moveProblems(
       moves,
       rulesOf(isolated),
       rest,
-      new Map<number, number>().set(2, 1000).set(4, room),
+      new Map<number, StoredBytes>().set(2, StoredBytes(1000)).set(4, StoredBytes(room)),
     );
   equal(problems(100), []);
   match(problems(99).join(), "lack space for 1 replica");
+});
+
+test("a store's replicas need what it uses, and no more than their size without compression", () => {
+  const size = fc.integer({ min: 1, max: 2 ** 30 });
+  const stores = fc.property(fc.array(size, { minLength: 1 }), size, (sizes, used) => {
+    const all = UncompressedBytes(sizes.reduce((sum, one) => sum + one, 0));
+    const needed = (reported: StoredBytes | undefined): number =>
+      sizes.reduce((sum, one) => sum + storedSize(UncompressedBytes(one), all, reported), 0);
+    const rounding = Math.min(all, used) - needed(StoredBytes(used));
+    const isSafeWithoutReport = needed(undefined) === all && needed(StoredBytes(0)) === all;
+    return rounding >= 0 && rounding <= sizes.length && isSafeWithoutReport;
+  });
+  fc.assert(stores);
 });
 
 test.run();

@@ -11,6 +11,8 @@ import {
 import { autoCount, layoutOf, missingStoresProblem } from "../../runtime/supervisor/layout.ts";
 import { joinMetrics } from "../../runtime/supervisor/pages.ts";
 import { suite } from "../harness.ts";
+import { capacityOf } from "../../engine/store/disk/usage.ts";
+import { SimulatedDisk } from "../../sim/disk/disk.ts";
 
 const test = suite("runtime/supervisor");
 const GIB = 2 ** 30;
@@ -64,7 +66,8 @@ test("without settings, stores divide the machine's memory and their file system
     one.store(one.addr, one.statusAddr);
   const whole = configOf(settingsOf({}, {}));
   const half = configOf(storesOf(2, {})[1]!);
-  assert.is(half.capacityBytes, Math.floor(whole.capacityBytes / 2));
+  const disk = Object.assign(new SimulatedDisk(), { capacity: () => 8 * GIB });
+  assert.equal([capacityOf(whole, disk), capacityOf(half, disk)], [8 * GIB, 4 * GIB]);
   assert.is(half.throttle.memoryBytes, Math.ceil(whole.throttle.memoryBytes / 2));
   assert.is(half.storesOnDisk, 2);
 });

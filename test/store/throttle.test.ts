@@ -1,5 +1,6 @@
 /** How much a store lets in when it is behind, and what it tells those it sends away. */
 import * as assert from "uvu/assert";
+import fc from "fast-check";
 import type { Key } from "../../engine/base/bytes.ts";
 import type { Ticket } from "../../engine/base/ids.ts";
 import {
@@ -235,6 +236,32 @@ test("the placement driver hears how much room is left", () => {
   );
   assert.is(stats[0]?.available, 90_000);
   assert.is(stats[0]?.capacity, node.config.capacityBytes);
+});
+
+test("the placement driver hears the used size, and the capacity as it is now", () => {
+  const size = fc.integer({ min: 1, max: 400_000 });
+  const writes = fc.array(fc.tuple(fc.nat(20_000), size), { minLength: 1, maxLength: 5 });
+  const reports = fc.property(fc.oneof(fc.constant(0), size), writes, (capacityBytes, rounds) => {
+    const cluster = ready({});
+    const node = cluster.nodes[0]!;
+    for (const [i, [bytes]] of rounds.entries()) outcome(cluster, put(cluster, `k${i}`, bytes + 1));
+    cluster.run(1000);
+    const state = { ...node.state!, config: { ...node.config, capacityBytes } };
+    const now = { ...cluster.now, monotonicMs: cluster.nowMs + node.config.storeHeartbeatMs };
+    for (const [, diskBytes] of rounds) {
+      Object.assign(node.disk, { capacity: () => diskBytes });
+      const [stats] = step(state, now, node.tables, [{ type: "tick" }]).effects.flatMap((effect) =>
+        effect.type === "ask_placement" && effect.call.method === "StoreHeartbeat"
+          ? [effect.call.request.stats]
+          : [],
+      );
+      const { capacity, usedSize, available } = stats!;
+      assert.is(capacity, Math.min(capacityBytes || Infinity, diskBytes));
+      assert.is(usedSize, node.disk.usedBytes);
+      assert.is(available, Math.max(1, capacity - usedSize));
+    }
+  });
+  fc.assert(reports, { numRuns: 10 });
 });
 
 test.run();

@@ -21,6 +21,8 @@ import { confirm, isInteractive } from "./confirmation.ts";
 import { checkMembers, fetchMembers, memberLinks } from "./probe-members.ts";
 import { storeProbes } from "./probe-stores.ts";
 import { allRegions, allStores, fetchRules, fetchSettings } from "./survey.ts";
+import { StoredBytes, UncompressedBytes } from "../../../engine/base/sizes.ts";
+import { storedSize } from "../../../engine/placement/admin/redundancy/capacity.ts";
 
 interface Explained extends Decision {
   readonly remedies: readonly string[];
@@ -77,17 +79,25 @@ async function spaceOf(
   change: Change,
   rows: readonly StoreRow[],
 ): Promise<Pick<Layout, "room" | "sizes">> {
-  const sizes = new Map<number, number>();
+  const sizes = new Map<number, StoredBytes>();
   if (change.type !== "remove_stores") return { room: new Map(), sizes };
-  for (const { id, state } of rows) {
+  for (const { id, state, usedBytes } of rows) {
     if (state !== "Offline" && !change.stores.includes(id)) continue;
     const { regions } = await read<{
       regions: readonly { id: number; approximate_size: number }[];
     }>(session, `regions/store/${id}`);
-    for (const region of regions) sizes.set(region.id, region.approximate_size * MIB);
+    const all = UncompressedBytes(
+      MIB * regions.reduce((sum, one) => sum + one.approximate_size, 0),
+    );
+    for (const region of regions) {
+      const size = storedSize(UncompressedBytes(MIB * region.approximate_size), all, usedBytes);
+      if (size > (sizes.get(region.id) ?? 0)) sizes.set(region.id, size);
+    }
   }
   const spare = 1 - (await fetchSettings(session))["low-space-ratio"];
-  const room = new Map(rows.map((row) => [row.id, row.availableBytes - spare * row.capacityBytes]));
+  const room = new Map(
+    rows.map((row) => [row.id, StoredBytes(row.availableBytes - spare * row.capacityBytes)]),
+  );
   return { room, sizes };
 }
 

@@ -3,6 +3,7 @@
  * because `runtime/` and `web/` share only the engine.
  */
 import type { StateName } from "../schedule/cluster/view.ts";
+import type { StoredBytes, UncompressedBytes } from "../../base/sizes.ts";
 
 export type HealthStatus = "healthy" | "degraded" | "unavailable";
 
@@ -53,9 +54,11 @@ export interface StoreRow extends Traffic {
   readonly heartbeatAgeMs: number | undefined;
   readonly leaders: number;
   readonly replicas: number;
-  readonly sizeBytes: number;
-  readonly capacityBytes: number;
-  readonly availableBytes: number;
+  readonly sizeBytes: UncompressedBytes;
+  readonly capacityBytes: StoredBytes;
+  readonly availableBytes: StoredBytes;
+  /** Absent or 0 if the store or PD runs release 0.6.0 or an older one. */
+  readonly usedBytes?: StoredBytes;
 }
 
 export type RegionProblem =

@@ -1,9 +1,8 @@
 /** The settings of the LSM tree, and their defaults. */
-import type { TableOptions } from "../table/types.ts";
+import type { CompressionConfig } from "../table/compression.ts";
 
 /** Sizes are in bytes. */
-export interface LsmConfig {
-  readonly table: TableOptions;
+export interface LsmConfig extends CompressionConfig {
   /** Size at which a table is closed and the next one begun. */
   readonly tableBytes: number;
   /** Level 0 is compacted when this many of its tables overlap one key. */
@@ -18,10 +17,6 @@ export interface LsmConfig {
   readonly bytesPerSecond: number;
   /** The rate limit grows by `bytesPerSecond` for each this many bytes of debt. */
   readonly debtBytes: number;
-  /** Tables of this level and those below are compressed; 7 for none. */
-  readonly compressFrom: number;
-  /** From feature level 6, those of the last level are compressed in any case. */
-  readonly compressesLast: boolean;
   /** The size at which the manifest is rewritten, unless too little of it is obsolete. */
   readonly manifestBytes: number;
 }

@@ -15,6 +15,7 @@ import type { BloomFilter } from "./memtable/bloom-filter.ts";
 import type { KeyspaceSafePoints } from "../../base/keyspace.ts";
 import type { Pin } from "./pin.ts";
 import type { RestoredCounts, RestoreRules } from "./restore-rules.ts";
+import type { StoredBytes, UncompressedBytes } from "../../base/sizes.ts";
 
 type OfFamily<T> = { readonly [F in ColumnFamily]: T };
 
@@ -85,9 +86,9 @@ export type Levels = OfFamily<readonly (readonly TableMeta[])[]>;
 /** Cached totals of a level. They are needed after every edit, and a level may have many tables. */
 export interface LevelSum {
   /** Total size of its tables. */
-  readonly bytes: number;
+  readonly bytes: StoredBytes;
   /** The same without compression. */
-  readonly dataBytes: number;
+  readonly dataBytes: UncompressedBytes;
   /** Those of its tables that have range tombstones. */
   readonly withRangeTombstones: readonly TableMeta[];
 }

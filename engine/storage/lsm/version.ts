@@ -8,6 +8,7 @@ import type { ColumnFamily } from "../types.ts";
 import { endsBefore, firstFrom } from "./run.ts";
 import type { Run } from "./run.ts";
 import type { Levels, LevelSum, Version } from "./types.ts";
+import { StoredBytes, UncompressedBytes } from "../../base/sizes.ts";
 
 /** Levels of a family: 0 and the runs below it. */
 export const LEVELS = 7;
@@ -38,14 +39,15 @@ export function* allTables(version: Version): IterableIterator<Placed> {
   }
 }
 
-export const totalBytes = (tables: readonly TableMeta[]): number =>
-  tables.reduce((sum, { size }) => sum + size, 0);
+export const totalBytes = (tables: readonly TableMeta[]): StoredBytes =>
+  StoredBytes(tables.reduce((sum, { size }) => sum + size, 0));
 
 /** The table's size without compression. Compactions and splits go by it. */
-export const dataSizeOf = ({ size, summary }: TableMeta): number => summary?.dataSize ?? size;
+export const dataSizeOf = ({ size, summary }: TableMeta): UncompressedBytes =>
+  summary?.dataSize ?? UncompressedBytes(size);
 
-export const dataBytes = (tables: readonly TableMeta[]): number =>
-  tables.reduce((sum, table) => sum + dataSizeOf(table), 0);
+export const dataBytes = (tables: readonly TableMeta[]): UncompressedBytes =>
+  UncompressedBytes(tables.reduce((sum, table) => sum + dataSizeOf(table), 0));
 
 /** Where the table ends, exclusively; empty: no bound. */
 export const endOf = ({ largest, largestExclusive }: TableMeta): Key =>
@@ -77,8 +79,8 @@ const endsWithin = (table: TableMeta, end: Key): boolean =>
     : endsBefore(table, end);
 
 const NO_SUM: LevelSum = Object.freeze({
-  bytes: 0,
-  dataBytes: 0,
+  bytes: StoredBytes(0),
+  dataBytes: UncompressedBytes(0),
   withRangeTombstones: Object.freeze([]),
 });
 
@@ -93,8 +95,8 @@ function withSum(
   const comes = fresh.filter(({ rangeTombstones }) => rangeTombstones.length > 0);
   const stays = withRangeTombstones.filter((table) => !left.includes(table));
   return {
-    bytes: bytes - totalBytes(left) + totalBytes(fresh),
-    dataBytes: data - dataBytes(left) + dataBytes(fresh),
+    bytes: StoredBytes(bytes - totalBytes(left) + totalBytes(fresh)),
+    dataBytes: UncompressedBytes(data - dataBytes(left) + dataBytes(fresh)),
     withRangeTombstones: [...comes, ...stays],
   };
 }

@@ -30,7 +30,7 @@ import { durableSequence } from "../log/state.ts";
 import { withTree } from "../state.ts";
 import type { StorageState } from "../state.ts";
 import { tableFile } from "../table/file.ts";
-import type { TableOptions } from "../table/types.ts";
+import { firstCompressedLevel, optionsAt } from "../table/compression.ts";
 import { COLUMN_FAMILIES } from "../types.ts";
 import type { StorageEffect } from "../types.ts";
 import { NO_RANGE_TOMBSTONES, unite } from "./range-tombstones.ts";
@@ -49,7 +49,7 @@ import { KEPT_FRACTION } from "./jobs/job.ts";
 import { BOUNDARY_FRACTION } from "./jobs/output.ts";
 import type { Extraction, TreeState, TreeWriting } from "./state.ts";
 import type { ExtractJob, Job, JobCommon, JobFailure, TreeInput } from "./types.ts";
-import { dataBytes, LEVELS, rangesMeet } from "./version.ts";
+import { dataBytes, rangesMeet } from "./version.ts";
 import { overlappingTables } from "./compaction/purge.ts";
 
 /** The maximum number of files that one write deletes. */
@@ -254,13 +254,9 @@ function quarantinedRanges(
   return ranges;
 }
 
-/**
- * The settings for new tables at the store's feature level. Large tables need partitions. Without
- * summaries, compression would hide the size of regions, so it is then off by default.
- */
+/** The settings for new tables at the store's feature level. Large tables need partitions. */
 function lsmOf({ config, log, tree: { version } }: StorageState): LsmConfig {
-  const compressesLast = config.lsm.compressesLast && allows(log.level, "table_summaries");
-  const compressFrom = Math.min(config.lsm.compressFrom, compressesLast ? LAST : LEVELS);
+  const compressFrom = firstCompressedLevel(config.lsm, log.level, LAST);
   const lsm = { ...config.lsm, compressFrom };
   if (!allows(log.level, "partitioned_tables"))
     return { ...lsm, table: { ...lsm.table, partitionBlocks: undefined } };
@@ -268,10 +264,6 @@ function lsmOf({ config, log, tree: { version } }: StorageState): LsmConfig {
   for (const cf of COLUMN_FAMILIES) for (const level of version.sums[cf]) bytes += level.dataBytes;
   return { ...lsm, tableBytes: tableBytesAt(lsm, bytes) };
 }
-
-/** The table options for a level. Only long-lived data is worth compressing. */
-const optionsAt = ({ table, compressFrom }: LsmConfig, level: number): TableOptions =>
-  level < compressFrom ? table : { ...table, compression: "lz4" };
 
 /** The fields that all jobs share. The job gets the next `numbers` table numbers. */
 function commonOf(

@@ -6,14 +6,7 @@ import type { BlockBuilder } from "./block.ts";
 import { Lz4Compressor } from "./lz4.ts";
 import { OutputBuffer } from "./output-buffer.ts";
 import { compressBlock, isCompressedBlock, SEAL_BYTES, seal, sealBound } from "./seal.ts";
-
-/** After so many blocks in a row that do not shrink, only every `RETRY_BLOCKS`th is tried. */
-const [FAILED_BLOCKS, RETRY_BLOCKS] = [4, 16];
-/** A table without compression tries one block in so many, beginning with this one. */
-const [SAMPLE_BLOCKS, FIRST_SAMPLE] = [64, 8];
-
-/** `sample` compresses nothing, but finds out whether the blocks would shrink. */
-export type BlockCompression = "none" | "sample" | "lz4";
+import type { BlockCompression } from "./compression.ts";
 
 /** The buffers that the successive tables of a job share. */
 export class BlockBuffers {
@@ -34,10 +27,6 @@ export class BlockWriter {
   private readonly compression: BlockCompression;
   private readonly buffers: BlockBuffers;
   private readonly crc32: Crc32 | undefined;
-  private blocks = 0;
-  private failures = 0;
-  /** The samples that shrank, less those that did not. */
-  private votes = 0;
 
   constructor(seed: number, compression: BlockCompression, buffers: BlockBuffers, crc32?: Crc32) {
     this.seed = seed;
@@ -47,14 +36,14 @@ export class BlockWriter {
   }
 
   get isCompressible(): boolean {
-    return this.votes > 0;
+    return this.compression.isCompressible;
   }
 
   /** Finishes and appends a data block. Returns its size in the file, as the other methods do. */
   finish(builder: BlockBuilder): number {
     const { buffers } = this;
     const { size } = builder;
-    if (this.triesNext()) {
+    if (this.compression.tries(size)) {
       if (buffers.block.length < size) buffers.block = new Uint8Array(2 * size);
       builder.finish(buffers.block, 0);
       return this.compress(buffers.block.subarray(0, size));
@@ -67,7 +56,8 @@ export class BlockWriter {
   /** Appends the data block `sealed` of another table, which has `size` bytes uncompressed. */
   copy(sealed: Uint8Array, size: number): number {
     const body = sealed.subarray(0, -SEAL_BYTES);
-    if (!isCompressedBlock(sealed)) return this.triesNext() ? this.compress(body) : this.add(body);
+    if (!isCompressedBlock(sealed))
+      return this.compression.tries(body.length) ? this.compress(body) : this.add(body);
     this.saved += size - body.length;
     return this.add(body, true);
   }
@@ -84,22 +74,14 @@ export class BlockWriter {
     this.advance(footer.length);
   }
 
-  private triesNext(): boolean {
-    const block = this.blocks++;
-    if (this.compression === "lz4")
-      return this.failures < FAILED_BLOCKS || block % RETRY_BLOCKS === 0;
-    return this.compression === "sample" && block % SAMPLE_BLOCKS === FIRST_SAMPLE;
-  }
-
   private compress(block: Uint8Array): number {
     const { buffers } = this;
     const { output } = buffers;
     output.reserve(sealBound(block.length));
     buffers.compressor ??= new Lz4Compressor();
     const size = compressBlock(buffers.compressor, block, output.bytes, output.filled);
-    this.failures = size === undefined ? this.failures + 1 : 0;
-    if (this.compression === "sample") this.votes += size === undefined ? -1 : 1;
-    if (size === undefined || this.compression === "sample") return this.add(block);
+    this.compression.record(block.length, size !== undefined);
+    if (size === undefined || this.compression.isSampling) return this.add(block);
     this.saved += block.length - size;
     return this.seal(size, true);
   }

@@ -241,9 +241,8 @@ export class DiskReads implements DiskReader {
     return this.#disk.size(file);
   }
 
-  free(): number {
-    return this.#disk.free();
-  }
+  readonly free = (): number => this.#disk.free();
+  readonly capacity = (): number => this.#disk.capacity?.() ?? 0;
 
   #defers(): boolean {
     return this.#kind !== undefined && (this.latency.isSlow || this.hasMissed);

@@ -13,6 +13,7 @@ import type { Key } from "../../base/bytes.ts";
 import type { KeyRange } from "../../base/range.ts";
 import type { FileName } from "../disk.ts";
 import type { ColumnFamily } from "../types.ts";
+import type { UncompressedBytes } from "../../base/sizes.ts";
 
 /** A value, or a tombstone for a deleted key. */
 export type Entry = Uint8Array | Tombstone;
@@ -67,8 +68,8 @@ export const NEVER: bigint = 2n ** 64n - 1n;
 
 export interface TableSummary extends ValueSummary {
   /** The size that the file would have without compression. */
-  readonly dataSize: number;
-  /** It is not compressed, and most of its sampled blocks shrink. */
+  readonly dataSize: UncompressedBytes;
+  /** It is not compressed, and its samples show that it would shrink (`compression.ts`). */
   readonly isCompressible: boolean;
 }
 

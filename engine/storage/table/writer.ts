@@ -23,6 +23,8 @@ import { encodeDirectory, encodePartition } from "./partitions.ts";
 import { encodeProperties } from "./properties.ts";
 import { SEAL_BYTES } from "./seal.ts";
 import type { Entry, TableMeta, TableOptions, ValueSummary } from "./types.ts";
+import { BlockCompression } from "./compression.ts";
+import { UncompressedBytes } from "../../base/sizes.ts";
 
 /** Summarizes the values of one table. */
 export interface Summarizer {
@@ -104,8 +106,7 @@ export class TableWriter {
     this.block = buffers.builder;
     this.filter = buffers.filter;
     this.summarizer = summarizer;
-    const samples = options.compression === "none" && summarizer !== undefined;
-    const compression = samples ? "sample" : options.compression;
+    const compression = new BlockCompression(options, summarizer !== undefined);
     this.file = new BlockWriter(tableSeed(number), compression, buffers, parts.crc32);
   }
 
@@ -210,7 +211,9 @@ export class TableWriter {
     );
     const { end: size, saved, isCompressible } = file;
     const values = this.summarizer?.finish();
-    const summary = values && { summary: { ...values, dataSize: size + saved, isCompressible } };
+    const summary = values && {
+      summary: { ...values, dataSize: UncompressedBytes(size + saved), isCompressible },
+    };
     return {
       parts: this.take(),
       meta: { number, size, ...properties, crc32: file.crc, ...summary },

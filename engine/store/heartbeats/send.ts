@@ -11,7 +11,7 @@ import {
 import { firstIndex, isLeader, progress, quorumActive, term } from "../../raft/query.ts";
 import { isInitialized, peerById } from "../../region/descriptor.ts";
 import { type Replica, regionId, withReplica } from "../../region/replica.ts";
-import { isDiskFull } from "../flow/disk-full.ts";
+import { diskUsage } from "../disk/usage.ts";
 import { header } from "../pd/header.ts";
 import { sizeOf } from "../split/checker.ts";
 import { callPd, isPdCallPending } from "../pd/calls.ts";
@@ -77,8 +77,6 @@ function heartbeatIntervalMs({ region }: Replica, usualMs: number): number {
 
 function reportStore(turn: HeartbeatsTurn, isBusy: boolean): void {
   const replicas = turn.replicas.unsettled();
-  const capacity = turn.storeConfig.capacityBytes;
-  const freeShare = Math.floor(turn.disk.freeBytes / (turn.storeConfig.storesOnDisk ?? 1));
   const seconds = Math.floor(turn.now.wallMs / 1000);
   callPd(
     turn,
@@ -94,9 +92,7 @@ function reportStore(turn: HeartbeatsTurn, isBusy: boolean): void {
           ...splitThresholds(turn),
           isBusy,
           isStopping: turn.pd.stoppingSince !== undefined,
-          capacity,
-          // PD does not know the reserve, which can be any part of the disk.
-          available: isDiskFull(turn) ? 0 : Math.min(capacity, freeShare),
+          ...diskUsage(turn.storeConfig, turn.storage, turn.tables.disk, turn.disk.freeBytes),
           regionCount: turn.replicas.count(),
           sendingSnapCount: replicas.reduce((sum, { outgoing }) => sum + outgoing.length, 0),
           damagedRegionsId: replicas.filter(({ damaged }) => damaged !== undefined).map(regionId),

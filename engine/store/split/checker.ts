@@ -19,6 +19,7 @@ import { splitKeys } from "../../region/split.ts";
 import { reportSoon } from "../pd/report-soon.ts";
 import type { SplitTurn } from "./turn.ts";
 import type { RegionSize } from "./state.ts";
+import { UncompressedBytes } from "../../base/sizes.ts";
 
 /**
  * A split invalidates a snapshot, so it waits up to this many rounds for one, as in TiKV. A region
@@ -108,7 +109,7 @@ function measure(turn: SplitTurn, replica: Replica): void {
   const estimates = estimatesIn(turn, replica, "region_size", Number.POSITIVE_INFINITY);
   if (estimates === undefined) return;
   const size: RegionSize = {
-    bytes: Math.round(sumOf(estimates, bytesOf)),
+    bytes: UncompressedBytes(Math.round(sumOf(estimates, bytesOf))),
     keys: Math.round(sumOf(estimates, keysOf(estimates))),
     applied: replica.applied,
     version: epochOf(replica.region).version,

@@ -1,6 +1,7 @@
 /** The size estimates of the split checker. */
 import type { LogIndex } from "../../base/ids.ts";
 import * as idMap from "../../base/id-map.ts";
+import type { UncompressedBytes } from "../../base/sizes.ts";
 
 export interface Sizes {
   /** By region. */
@@ -15,7 +16,7 @@ export interface Sizes {
 
 /** An estimate. */
 export interface RegionSize {
-  readonly bytes: number;
+  readonly bytes: UncompressedBytes;
   readonly keys: number;
   /** The replica's applied index and version at the estimate. */
   readonly applied: LogIndex;

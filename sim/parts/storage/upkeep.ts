@@ -16,6 +16,8 @@ import type { Region } from "./model.ts";
 import { Node } from "./node.ts";
 import { changed, rawRead, txnRead } from "./requests.ts";
 import { read, verify, write } from "./serving.ts";
+import { LAST } from "../../../engine/storage/lsm/compaction/tiering.ts";
+import { firstCompressedLevel } from "../../../engine/storage/table/compression.ts";
 
 /** A node that has more work than this, without new input, will never rest. */
 const MAX_WORK = 20_000;
@@ -148,4 +150,19 @@ export function checkLeaks(node: Node): void {
     files.length === needed,
     () => `${node.name} needs ${needed} files, and has ${files.join(" ")}`,
   );
+  checkCompression(node);
+}
+
+/** However a table has reached the last level, it ends up compressed if the settings say so. */
+function checkCompression({ model, name, state: { tree, config, log } }: Node): void {
+  const isOn = firstCompressedLevel(config.lsm, log.level, LAST) <= LAST;
+  if (!isOn || tree.stalled || tree.maxMergeBytes < Infinity) return;
+  for (const { level, table } of allTables(tree.version)) {
+    if (level < LAST || tree.damaged.has(table.number)) continue;
+    model.check(
+      "disk space",
+      table.summary?.isCompressible !== true,
+      () => `${name} leaves table ${table.number} uncompressed in the last level`,
+    );
+  }
 }

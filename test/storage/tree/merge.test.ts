@@ -13,6 +13,12 @@ import { SimulatedDisk } from "../../../sim/disk/disk.ts";
 import { generator } from "../../disk/random.ts";
 import { suite } from "../../harness.ts";
 import { SMALL } from "./rig.ts";
+import { UncompressedBytes } from "../../../engine/base/sizes.ts";
+import { LAST } from "../../../engine/storage/lsm/compaction/tiering.ts";
+import { nextCompaction, type Picking } from "../../../engine/storage/lsm/compaction/picking.ts";
+import { noFacts } from "../../../engine/storage/lsm/manifest/edit.ts";
+import { versionOf } from "../../../engine/storage/lsm/version.ts";
+import { meta as tableMeta } from "../records.ts";
 
 const test = suite("merges by table and block");
 
@@ -191,6 +197,61 @@ test("a table is marked for compression only if its blocks shrink", () => {
     return tables.run(job).tables[0]!.summary!.isCompressible;
   });
   assert.equal(marks, [true, false]);
+});
+
+test("text is marked and compressed, whatever the size of its values and what lies between them", () => {
+  const random = generator(2);
+  const noise = Uint8Array.from({ length: 200 }, () => 256 * random());
+  const large = fc.tuple(fc.integer({ min: 17_000, max: 300_000 }), fc.nat(20));
+  const medium = fc.tuple(fc.integer({ min: 6000, max: 16_000 }), fc.constant(0));
+  const contents = fc.oneof(
+    fc.array(large, { minLength: 1, maxLength: 10 }),
+    fc.array(medium, { minLength: 3, maxLength: 10 }),
+  );
+  const shrinks = fc.property(contents, (texts) => {
+    const values = texts.flatMap(([size, gap]) => [
+      ...places(0, gap).map(() => noise),
+      valueOf(1, size),
+    ]);
+    const tables = new Tables();
+    const changes = { tableBytes: 1 << 23, summarizes: true };
+    const plain = tables.run(compaction([[tables.write([...values.entries()])]], changes)).tables;
+    assert.ok(plain[0]!.summary!.isCompressible);
+    const options = { ...SMALL.table, compression: "lz4" } as const;
+    const job = compaction([plain], { ...changes, options, firstNumber: 300 });
+    const { size, summary } = tables.run(job).tables[0]!;
+    assert.ok(size < plain[0]!.size / 3, `${size} bytes for ${plain[0]!.size}`);
+    assert.not.ok(summary!.isCompressible);
+  });
+  fc.assert(shrinks, { numRuns: 20 });
+});
+
+test("a compressible table is rewritten for the last level, wherever it has entered the tree", () => {
+  const values = { oldestTs: 1n, newestTs: 1n, garbageTs: 1n, expiresAtMs: 0, hasRawKeys: true };
+  const summary = { ...values, dataSize: UncompressedBytes(1e6), isCompressible: true };
+  const table = tableMeta(1, "a", "z", { size: 1e6, summary });
+  for (let level = 0; level <= LAST; level++) {
+    const levels = Array.from({ length: LAST + 1 }, (_, i) => (i === level ? [table] : []));
+    const picking: Picking = {
+      version: versionOf({ default: levels }),
+      pointers: noFacts().pointers,
+      running: [],
+      damaged: new Set(),
+      isStoreIdle: false,
+      config: SMALL,
+    };
+    const picked = nextCompaction(picking);
+    if (picked?.type !== "merge") throw new Error(`the table of level ${level} is not rewritten`);
+    assert.equal([picked.runs, picked.toLevel], [[[table]], LAST]);
+    const obstacles: readonly Partial<Picking>[] = [
+      { config: { ...SMALL, compressFrom: LAST + 1 } },
+      { damaged: new Set([1]) },
+      { maxMergeBytes: 1000 },
+      { running: [picked] },
+    ];
+    for (const one of obstacles)
+      assert.is.not(nextCompaction({ ...picking, ...one })?.type, "merge");
+  }
 });
 
 test.run();

@@ -3,11 +3,12 @@ import { itemsAt } from "../../policy/range-index.ts";
 import { labelValue, matchesConstraints, type Rule, type RuleSet } from "../../policy/rules.ts";
 import { type Nodes, nodesOf } from "../../schedule/cluster/nodes.ts";
 import type { Region, Store } from "../../../protocol/gen/metapb.ts";
+import { StoredBytes, type UncompressedBytes } from "../../../base/sizes.ts";
 
 export interface Move {
   readonly region: Region;
   readonly from: Store;
-  readonly bytes: number;
+  readonly bytes: StoredBytes;
 }
 
 export interface Shortage {
@@ -75,6 +76,19 @@ export function storeShortages(rules: readonly Rule[], stores: readonly Store[])
 }
 
 /**
+ * The disk space of a replica: its share of what its store uses for `all` replicas. That includes
+ * the Raft log, which does not move, so the result is at most the size without compression.
+ */
+export function storedSize(
+  replica: UncompressedBytes,
+  all: UncompressedBytes,
+  used: StoredBytes | undefined,
+): StoredBytes {
+  const isCompressed = used !== undefined && used > 0 && used < all;
+  return StoredBytes(isCompressed ? Math.floor(replica * (used / all)) : replica);
+}
+
+/**
  * Why `moves` cannot be made to `stores`, of which each has `room` for so many bytes. A replica is
  * assumed to go to the permitted store with the most room.
  */
@@ -82,7 +96,7 @@ export function moveProblems(
   moves: readonly Move[],
   { index }: RuleSet,
   stores: readonly Store[],
-  room: ReadonlyMap<number, number>,
+  room: ReadonlyMap<number, StoredBytes>,
 ): string[] {
   const shortages = new Set<string>();
   for (const rules of new Set(moves.map(({ region }) => itemsAt(index, region.startKey)))) {
@@ -90,7 +104,7 @@ export function moveProblems(
     if (shortage !== undefined) shortages.add(shortage.text);
   }
   if (shortages.size > 0) return [...shortages];
-  const [left, node] = [new Map(room), nodeOf(nodesOf(stores))];
+  const [left, node] = [new Map<number, number>(room), nodeOf(nodesOf(stores))];
   const roomOf = ({ id }: Store): number => left.get(id) ?? 0;
   const holders = new Map<Region, Store[]>();
   const unplaced: Move[] = [];

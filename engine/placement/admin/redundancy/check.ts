@@ -10,6 +10,7 @@ import { counts, linkProblem, quorumObjection } from "./quorum.ts";
 import { regionObjections, storeName } from "./regions.ts";
 import { checkRules, movesVoters } from "./rules.ts";
 import type { Change, Decision, Evidence, Layout, Objection } from "./types.ts";
+import { StoredBytes } from "../../../base/sizes.ts";
 
 type Removal = Extract<Change, { readonly type: "remove_stores" }>;
 type MemberRemoval = Extract<Change, { readonly type: "remove_member" }>;
@@ -123,7 +124,8 @@ function removalShortages(change: Removal, layout: Layout, evidence: Evidence): 
   const moves = layout.regions.flatMap(({ region }) =>
     region.peers.flatMap(({ storeId }): Move[] => {
       const from = leaving.get(storeId);
-      return from === undefined ? [] : [{ region, from, bytes: layout.sizes.get(region.id) ?? 0 }];
+      const bytes = layout.sizes.get(region.id) ?? StoredBytes(0);
+      return from === undefined ? [] : [{ region, from, bytes }];
     }),
   );
   const remaining = layout.stores.filter(

@@ -1,6 +1,7 @@
 /** The changes that can lower redundancy, and what must be known to decide on them. */
 import type { Region, Store } from "../../../protocol/gen/metapb.ts";
 import type { RuleSet } from "../../policy/rules.ts";
+import type { StoredBytes } from "../../../base/sizes.ts";
 
 export type Change =
   | {
@@ -43,8 +44,8 @@ export interface Layout {
   readonly regions: readonly KnownRegion[];
   readonly members: readonly { readonly name: string; readonly isLearner: boolean }[];
   /** For the removal of stores: the bytes that each store can take, and those of each region. */
-  readonly room: ReadonlyMap<number, number>;
-  readonly sizes: ReadonlyMap<number, number>;
+  readonly room: ReadonlyMap<number, StoredBytes>;
+  readonly sizes: ReadonlyMap<number, StoredBytes>;
 }
 
 /** Why a node does not count. It counts only if it is listed, with undefined. */

@@ -9,7 +9,8 @@
  *    table (`tiering.ts`), round-robin by key. All levels are due when the upper ones are too large
  *    relative to the last.
  * 5. Purge a marked table (`purge.ts`).
- * 6. If the store is idle, merge the runs above the last level. A depth of two then also makes
+ * 6. Compress a table that has entered the last level uncompressed, as those of a snapshot may.
+ * 7. If the store is idle, merge the runs above the last level. A depth of two then also makes
  *    level 0 due.
  */
 import { EMPTY_KEY } from "../../../base/bytes.ts";
@@ -19,7 +20,7 @@ import { COLUMN_FAMILIES } from "../../types.ts";
 import type { TableMeta } from "../../table/types.ts";
 import type { ColumnFamily } from "../../types.ts";
 import { cutsFor } from "./cuts.ts";
-import { depthOf } from "./debt.ts";
+import { dueLevels } from "./due-levels.ts";
 import {
   LAST,
   deepest,
@@ -39,9 +40,10 @@ import { firstFrom, meets } from "../run.ts";
 import type { LsmConfig } from "../config.ts";
 import type { Overlaps, Version } from "../types.ts";
 import { crosses, tablesIn } from "../excise.ts";
-import { dataBytes, dataSizeOf, hullOf, rangesMeet, tablesAt, totalBytes } from "../version.ts";
+import { dataBytes, hullOf, rangesMeet, tablesAt, totalBytes } from "../version.ts";
 import type { Leaving, Placed } from "../version.ts";
 import { deletedRanges, overlapsOf } from "./purge.ts";
+import { needsCompression, optionsAt } from "../../table/compression.ts";
 
 /** Merges tables of several levels into one run, in the lowest of those levels or below it. */
 export interface Merge {
@@ -73,14 +75,6 @@ export type Choice =
     }
   /** Tables that newer range tombstones cover entirely. */
   | { readonly type: "drop"; readonly leaving: readonly Leaving[] };
-
-/** The depth at which an idle store compacts level 0. */
-const IDLE_TABLES = 2;
-/**
- * A level 0 of this many times its due depth stalls all writes. It goes first if it is quick to
- * merge, at most so many `levelBytes`: another family's backlog could keep it waiting for minutes.
- */
-const [STALLING_DEPTHS, QUICK_MERGE] = [3, 4];
 
 /** All that a choice depends on. */
 export interface Picking {
@@ -116,7 +110,11 @@ export function nextCompaction(picking: Picking): Choice | undefined {
     const choice = level === 0 ? fromLevelZero(picking, cf) : fromLevel(picking, cf, level, all);
     if (choice !== undefined) return choice;
   }
-  return nextPurge(picking) ?? (picking.isStoreIdle ? idleCompaction(picking) : undefined);
+  return (
+    nextPurge(picking) ??
+    nextCompression(picking) ??
+    (picking.isStoreIdle ? idleCompaction(picking) : undefined)
+  );
 }
 
 function nextDivision(picking: Picking): Merge | undefined {
@@ -138,6 +136,20 @@ function nextPurge(picking: Picking): Merge | undefined {
     if (purge === undefined) continue;
     const merge = rewriting(picking, table, purge.level, purge.level);
     return { ...merge, bottom: purge.older.length === 0, covered: deletedRanges(purge), purge };
+  }
+  return undefined;
+}
+
+/** Starts only while nothing runs, so that a series of them cannot keep a purge waiting. */
+function nextCompression(picking: Picking): Merge | undefined {
+  const { version, running, damaged, config } = picking;
+  if (running.length > 0) return undefined;
+  const options = optionsAt(config, LAST);
+  for (const cf of COLUMN_FAMILIES) {
+    const table = tablesAt(version, cf, LAST).find(
+      (one) => needsCompression(one, options) && !damaged.has(one.number) && fits(picking, [one]),
+    );
+    if (table !== undefined) return rewriting(picking, table, LAST, LAST);
   }
   return undefined;
 }
@@ -177,11 +189,7 @@ function trivialMoves(
 
 /** A table is rewritten for the last level if that drops tombstones, or compresses it. */
 const mayMove = ({ config }: Picking, table: TableMeta, toLevel: number): boolean =>
-  toLevel < LAST ||
-  !(
-    hasTombstones(table) ||
-    (config.compressFrom <= LAST && table.summary?.isCompressible === true)
-  );
+  toLevel < LAST || !(hasTombstones(table) || needsCompression(table, optionsAt(config, LAST)));
 
 /** The merge of one table. */
 const rewriting = (
@@ -206,49 +214,6 @@ const rewriting = (
     pointers: [],
   };
 };
-
-interface Due {
-  readonly cf: ColumnFamily;
-  readonly level: number;
-  readonly score: number;
-  /** Whether the compaction includes every level down to the last. */
-  readonly all: boolean;
-}
-
-/** The levels that are at or over their limits, highest score first. */
-function dueLevels(picking: Picking, busy: ReadonlySet<number>): readonly Due[] {
-  const { version, config, isStoreIdle } = picking;
-  const due: Due[] = [];
-  for (const cf of COLUMN_FAMILIES) {
-    const bytes = idleBytes(picking, cf);
-    const [newest = 0, first = 0] = bytes;
-    if (newest > 0) {
-      const idle = tablesAt(version, cf, 0).filter(({ number }) => !busy.has(number));
-      const count = depthOf(idle) / (isStoreIdle ? IDLE_TABLES : config.levelZeroTables);
-      const isUrgent =
-        count >= STALLING_DEPTHS && newest + first <= QUICK_MERGE * config.levelBytes;
-      const score = isUrgent ? Number.MAX_VALUE : Math.max(newest / config.levelBytes, count);
-      if (score >= 1) due.push({ cf, level: 0, score, all: false });
-    }
-    if (first > 0) due.push({ cf, level: 1, score: 1 + first / config.levelBytes, all: false });
-    const last = bytes[LAST] ?? 0;
-    const waiting = bytes.slice(1, LAST);
-    const level = 1 + waiting.findIndex((size) => size > 0);
-    const score = (config.levelGrowth * waiting.reduce((sum, size) => sum + size, 0)) / last;
-    if (level > 0 && last > 0 && score >= 1) due.push({ cf, level, score, all: true });
-  }
-  // The sort is stable, so ties are broken deterministically.
-  return due.sort((a, b) => b.score - a.score);
-}
-
-/** For each level, the bytes that no running compaction has as input. */
-function idleBytes({ version, running }: Picking, cf: ColumnFamily): readonly number[] {
-  const sizes = version.sums[cf].map((sum) => sum.dataBytes);
-  for (const { runs, leaving } of running.filter((merge) => merge.cf === cf)) {
-    for (const [i, table] of runs.flat().entries()) sizes[leaving[i]!.level]! -= dataSizeOf(table);
-  }
-  return sizes;
-}
 
 /** An idle compaction of runs above the last level. */
 function idleCompaction(picking: Picking): Choice | undefined {

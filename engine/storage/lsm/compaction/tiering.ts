@@ -141,7 +141,7 @@ function gather(
   const runs: Run[] = [[table]];
   const levels = [level];
   let hull = rangeOf(table);
-  let soFar = dataSizeOf(table);
+  let soFar: number = dataSizeOf(table);
   for (let down = level + 1; down <= LAST; down++) {
     const run = overlapping(tablesAt(version, cf, down), hull);
     if (run.length === 0) continue;

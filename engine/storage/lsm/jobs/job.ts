@@ -34,6 +34,7 @@ import { JobInput } from "./input.ts";
 import { type MergeRules, RunMerge, workOf } from "./merge.ts";
 import { JobOutput } from "./output.ts";
 import { buildTables } from "./staging-file.ts";
+import { needsCompression } from "../../table/compression.ts";
 
 /** A job's cache: the index and filter of the current table of each run. */
 const CACHE_BYTES = 4 << 20;
@@ -163,10 +164,10 @@ function compactionPart(job: CompactionJob, disk: DiskReader, host: JobHost): Pa
   const filter = filterOf(job.filter, host.garbage);
   const isPurged = purgeRule(job, disk);
   const isNeeded = tombstoneRule(bottom, rangeTombstones);
-  const isOutdated = ({ summary }: TableMeta): boolean =>
-    summary === undefined
+  const isOutdated = (table: TableMeta): boolean =>
+    table.summary === undefined
       ? job.summarizes === true && host.summarizer !== undefined
-      : summary.isCompressible && job.options.compression !== "none";
+      : needsCompression(table, job.options);
   return {
     cf,
     inputs: inputsOf(runs, tables, job.covered, job.quarantinedRanges),

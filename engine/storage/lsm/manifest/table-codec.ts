@@ -22,6 +22,7 @@ import {
 import type { TableMeta, TableSummary } from "../../table/types.ts";
 import { familyNumber, familyOf } from "../../family.ts";
 import type { ColumnFamily } from "../../types.ts";
+import { UncompressedBytes } from "../../../base/sizes.ts";
 
 export function tableToTuple(meta: TableMeta): readonly unknown[] {
   return [
@@ -75,7 +76,7 @@ function readSummary(value: unknown): TableSummary {
     newestTs: expectTimestamp(tuple[1], "newest timestamp"),
     garbageTs: expectTimestamp(tuple[2], "garbage timestamp"),
     expiresAtMs: expectCount(tuple[3], "expiry"),
-    dataSize: expectCount(tuple[4], "data size"),
+    dataSize: UncompressedBytes(expectCount(tuple[4], "data size")),
     isCompressible: expectBoolean(tuple[5], "is compressible"),
     hasRawKeys: expectBoolean(tuple[6], "has raw keys"),
   };
