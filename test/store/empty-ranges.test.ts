@@ -23,22 +23,34 @@ const test = suite("store: empty ranges");
 const keyOf = (n: number): Key => `k${String(n).padStart(7, "0")}` as Key;
 const at = (ms: number): Timestamp => composeTimestamp(1000 + ms, 0);
 
+const boundsOf = (lower: Key, upper: Key, reverse: boolean): Partial<kv.ScanRequest> =>
+  reverse
+    ? { startKey: upper || ("l" as Key), endKey: lower, reverse }
+    : { startKey: lower, endKey: upper };
+
 /** A write record, or its removal. A put of the type "expiring" lasts for 10 ms. */
 type Change = readonly [key: number, ms: number, type: WriteType | "expiring" | "remove"];
 
 class Store extends RunningCluster {
   readonly node = this.nodes[0]!;
   work = 0;
+  /** Mirrors the keys, and scans them in reverse. */
+  readonly reverse: boolean;
 
-  constructor(change: Partial<StoreConfig>) {
+  constructor(change: Partial<StoreConfig>, reverse = false) {
     super(1, change);
+    this.reverse = reverse;
     this.placement.oracleMs = 100_000;
     this.run(2000);
   }
 
+  keyOf(n: number): Key {
+    return keyOf(this.reverse ? 1_000_000 - n : n);
+  }
+
   /** Writes the records directly, so they can have any timestamps. */
   write(changes: readonly Change[]): void {
-    const stored = ([key, ms]: Change): Key => versionKey(encodeKey(keyOf(key)), at(ms));
+    const stored = ([key, ms]: Change): Key => versionKey(encodeKey(this.keyOf(key)), at(ms));
     const pairs = changes.flatMap((change) => {
       const [, ms, type] = change;
       if (type === "remove") return [];
@@ -59,7 +71,7 @@ class Store extends RunningCluster {
 
   scanOf(ms: number, more: Partial<kv.ScanRequest>): MvccRead {
     const context = { ...this.context(), ...more.context };
-    const bounds = { startKey: keyOf(0), endKey: "l" as Key };
+    const bounds = boundsOf(keyOf(0), "l" as Key, this.reverse);
     const request = kv.ScanRequest.make({ ...bounds, version: at(ms), ...more, context });
     return { method: "KvScan", request };
   }
@@ -104,6 +116,7 @@ const anyStep = fc.oneof(
     limit: fc.constantFrom(1, 2, 100),
     kind: fc.constantFrom("plain", "plain", "plain", "changes", "check ts"),
     after: anyMs,
+    reverse: fc.boolean(),
   }),
   fc.record({ ticks: fc.integer({ min: 1, max: 8 }) }),
 );
@@ -121,12 +134,13 @@ test("scans that skip equal scans that do not, whatever is written meanwhile", (
       if ("changes" in one) store.write(one.changes);
       else if ("ticks" in one) store.run(50 * one.ticks);
       else {
-        const { ms, start, length, limit, kind, after } = one;
+        const { ms, start, length, limit, kind, after, reverse } = one;
+        const lower = start === 0 ? ("" as Key) : keyOf(start);
+        const upper = length === null ? ("" as Key) : keyOf(start + length);
         const isolationLevel = kind === "check ts" ? kv.IsolationLevel.RCCheckTS : 0;
         const call = store.scanOf(ms, {
           context: { ...store.context(), isolationLevel },
-          startKey: keyOf(start),
-          endKey: length === null ? ("" as Key) : keyOf(start + length),
+          ...boundsOf(lower, upper, reverse && kind !== "changes"),
           limit,
           withTimestamps: kind === "changes",
           changedAfter: kind === "changes" ? at(after) : 0n,
@@ -148,57 +162,73 @@ test("scans that skip equal scans that do not, whatever is written meanwhile", (
   assert.ok(skipping > 20, `${skipping} scans could skip`);
 });
 
-test("a write ahead of a suspended scan is found by the next scan", () => {
-  const reads = { sliceWork: 8192, stepWork: 8192, resumeWork: 8192, replyBytes: 1 << 20 };
-  const store = new Store({ reads });
-  store.write(Array.from({ length: 300 }, (_, key) => [key, 3, "delete"]));
-  const ticket = store.ask(store.node, store.scanOf(10, { limit: 1 }));
-  store.write([[290, 11, "put"]]);
-  assert.not(store.replies.has(ticket));
-  store.run(5000);
-  assert.equal(pairsOf(store.replies.get(ticket)), []);
-  assert.equal(store.scan(12, { limit: 1 }), [keyOf(290)]);
-});
-
 const BATCH = 250;
 
-test("a queue's scans cost the same after 6,000 jobs as after 1,000, also for late readers", () => {
-  const store = new Store({ reads: DEFAULT_STORE.reads, memtableBytes: 1 << 19 });
-  const costs: number[] = [];
-  for (let first = 0; first < 6000; first += BATCH) {
-    const jobs = Array.from({ length: BATCH }, (_, i) => first + i);
-    // Job n is done at 2n + 10 ms.
-    store.write(
-      jobs.flatMap((n): Change[] => [
-        [n, 2, "put"],
-        [n, 2 * n + 10, "delete"],
-      ]),
-    );
-    store.work = 0;
-    for (const n of jobs.filter((job) => job % 10 === 9)) {
-      assert.equal(store.scan(2 * n + 9, { limit: 1 }), [keyOf(n)]);
-      assert.equal(store.scan(2 * n - 3, { limit: 1 }), [keyOf(n - 6)]);
+for (const reverse of [false, true]) {
+  const direction = reverse ? "reverse" : "forward";
+
+  test(`a write ahead of a suspended scan is found by the next scan (${direction})`, () => {
+    const reads = { sliceWork: 8192, stepWork: 8192, resumeWork: 8192, replyBytes: 1 << 20 };
+    const store = new Store({ reads }, reverse);
+    store.write(Array.from({ length: 300 }, (_, key) => [key, 3, "delete"]));
+    const ticket = store.ask(store.node, store.scanOf(10, { limit: 1 }));
+    store.write([[290, 11, "put"]]);
+    assert.not(store.replies.has(ticket));
+    store.run(5000);
+    assert.equal(pairsOf(store.replies.get(ticket)), []);
+    assert.equal(store.scan(12, { limit: 1 }), [store.keyOf(290)]);
+  });
+
+  test(`a queue's scans cost the same after 6,000 jobs as after 1,000, also for late readers (${direction})`, () => {
+    const store = new Store({ reads: DEFAULT_STORE.reads, memtableBytes: 1 << 19 }, reverse);
+    const costs: number[] = [];
+    for (let first = 0; first < 6000; first += BATCH) {
+      const jobs = Array.from({ length: BATCH }, (_, i) => first + i);
+      // Job n is done at 2n + 10 ms.
+      store.write(
+        jobs.flatMap((n): Change[] => [
+          [n, 2, "put"],
+          [n, 2 * n + 10, "delete"],
+        ]),
+      );
+      store.work = 0;
+      for (const n of jobs.filter((job) => job % 10 === 9)) {
+        assert.equal(store.scan(2 * n + 9, { limit: 1 }), [store.keyOf(n)]);
+        assert.equal(store.scan(2 * n - 3, { limit: 1 }), [store.keyOf(n - 6)]);
+      }
+      costs.push(store.work);
     }
-    costs.push(store.work);
-  }
-  assert.ok(Math.max(...costs.slice(4)) < 1.2 * costs[3]!, costs.join(" "));
-  assert.ok(store.node.state!.emptyRanges.ranges.length < 40);
+    assert.ok(Math.max(...costs.slice(4)) < 1.2 * costs[3]!, costs.join(" "));
+    assert.ok(store.node.state!.emptyRanges.ranges.length < 40);
 
-  // A late commit far behind the head is found, and the keys around it are not read again.
-  store.write([[5000, 30_000, "put"]]);
-  store.work = 0;
-  assert.equal(store.scan(30_001, { limit: 9 }), [keyOf(5000)]);
-  assert.ok(store.work < 100 * ENTRY_WORK, `${store.work}`);
+    // A late commit far behind the head is found, and the keys around it are not read again.
+    store.write([[5000, 30_000, "put"]]);
+    store.work = 0;
+    assert.equal(store.scan(30_001, { limit: 9 }), [store.keyOf(5000)]);
+    assert.ok(store.work < 100 * ENTRY_WORK, `${store.work}`);
 
-  // After a restart, one scan reads all keys in many slices.
-  store.crash(store.node);
-  store.start(store.node);
-  store.run(3000);
-  store.send(store.scanOf(30_002, { limit: 9 }));
-  store.work = 0;
-  assert.equal(store.scan(30_002, { limit: 9 }), [keyOf(5000)]);
-  assert.ok(store.work < 100 * ENTRY_WORK, `${store.work}`);
-});
+    // After a restart, one scan reads all keys in many slices.
+    store.crash(store.node);
+    store.start(store.node);
+    store.run(3000);
+    store.send(store.scanOf(30_002, { limit: 9 }));
+    store.work = 0;
+    assert.equal(store.scan(30_002, { limit: 9 }), [store.keyOf(5000)]);
+    assert.ok(store.work < 100 * ENTRY_WORK, `${store.work}`);
+  });
+
+  test(`the tombstones of collected keys behind a value are passed once (${direction})`, () => {
+    const store = new Store({ reads: DEFAULT_STORE.reads, memtableBytes: 1 << 14 }, reverse);
+    const keys = Array.from({ length: 500 }, (_, n) => n + 1);
+    store.write([0, ...keys, 501].map((n) => [n, 2, "put"]));
+    store.write(keys.map((n) => [n, 2, "remove"]));
+    for (const ms of [10, 11]) {
+      store.work = 0;
+      assert.equal(store.scan(ms, { limit: 9 }), [store.keyOf(0), store.keyOf(501)]);
+    }
+    assert.ok(store.work < 100 * ENTRY_WORK, `${store.work}`);
+  });
+}
 
 test("so do the scans and validations of an index with several ends that grow", () => {
   const store = new Store({ reads: DEFAULT_STORE.reads, memtableBytes: 1 << 19 });

@@ -43,7 +43,12 @@ export class OldestFirst {
       else if (isChange(write)) candidate = { commitTs, write };
       cursor.previous();
     }
-    const versions = new Versions(reader, key, cursor);
+    return this.seekVisibleAt(readTs);
+  }
+
+  /** The same without a step below the key, where many tombstones may lie. */
+  seekVisibleAt(readTs: Timestamp): FoundDownwards {
+    const versions = new Versions(this.reader, this.key, this.cursor);
     const newest = versions.newest()?.commitTs;
     const newerTs = newest !== undefined && newest > readTs ? newest : undefined;
     return { version: versions.visibleAt(readTs, readTs), newerTs };

@@ -1,5 +1,5 @@
 /**
- * Ranges of the `write` family in which a scan has found records, but no value. Later forward scans
+ * Ranges of the `write` family in which a scan has found records, but no value. Later scans
  * seek past them, so the deleted keys at the head of a queue are read once, and not by every scan
  * until GC and compactions have removed them. A store keeps them in memory only.
  *
@@ -28,11 +28,16 @@ export interface EmptyRange extends KeyRange {
   readonly isEndCut: boolean;
 }
 
+export interface SuspendedScan {
+  readonly ticket: Ticket;
+  readonly reverse: boolean;
+}
+
 export interface EmptyRanges {
   /** Ascending and disjoint. */
   readonly ranges: readonly EmptyRange[];
   /** For suspended scans, the keys ahead of them that have not changed since their snapshots. */
-  readonly unchanged: readonly (KeyRange & { readonly ticket: Ticket })[];
+  readonly unchanged: readonly (KeyRange & SuspendedScan)[];
 }
 
 export const NO_EMPTY_RANGES: EmptyRanges = { ranges: [], unchanged: [] };
@@ -60,9 +65,10 @@ export function afterOperation(state: EmptyRanges, operation: KvOperation): Empt
   const next = afterVersions(key);
   // A raw write may have any key.
   if (decodeKey(key) === undefined) return afterChange(state, { start: key, end: next });
-  const unchanged = state.unchanged.map((one) =>
-    contains(one, stored) ? { ...one, end: key } : one,
-  );
+  const unchanged = state.unchanged.map((one) => {
+    if (!contains(one, stored)) return one;
+    return one.reverse ? { ...one, start: next } : { ...one, end: key };
+  });
   if (!isInRange) return { ranges: state.ranges, unchanged };
   // What lies between two writes is usually small, and would displace useful ranges.
   const parts = [
@@ -80,11 +86,15 @@ export function afterChange(state: EmptyRanges, changed: KeyRange): EmptyRanges 
   return { ranges: state.ranges.filter(isApart), unchanged: state.unchanged.filter(isApart) };
 }
 
-/** Sets the keys about which the suspended scan `ticket` may still report. */
-export function withUnchanged(state: EmptyRanges, ticket: Ticket, range: KeyRange): EmptyRanges {
-  const others = state.unchanged.filter((one) => one.ticket !== ticket);
+/** Sets the keys about which `scan` may still report. */
+export function withUnchanged(
+  state: EmptyRanges,
+  scan: SuspendedScan,
+  range: KeyRange,
+): EmptyRanges {
+  const others = state.unchanged.filter((one) => one.ticket !== scan.ticket);
   if (others.length >= MAX_SUSPENDED) return state;
-  const own = { start: range.start, end: range.end, ticket };
+  const own = { start: range.start, end: range.end, ...scan };
   return { ranges: state.ranges, unchanged: [...others, own] };
 }
 

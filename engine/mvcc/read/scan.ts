@@ -222,6 +222,10 @@ class Data {
   lastKey: Key | undefined;
   /** True if the budget ended before the range. */
   isStopped = false;
+  /** True if a reverse scan has skipped the rest of its range. */
+  private isSkipped = false;
+  /** Whether the key that was read last has a record above the snapshot's timestamp. */
+  private hasNewer = false;
 
   constructor(
     reader: MvccReader,
@@ -233,38 +237,38 @@ class Data {
     this.reader = reader;
     this.snapshot = snapshot;
     this.range = range;
-    const { lower, upper } = range;
+    const { lower, upper, reverse } = range;
     const { readTs } = snapshot;
     // At `MAX_TIMESTAMP`, expiry depends on the store's clock.
-    if (!range.reverse && readTs !== MAX_TIMESTAMP && progress?.emptyRanges !== undefined) {
+    if (readTs !== MAX_TIMESTAMP && progress?.emptyRanges !== undefined) {
       // A scan for changes must find the deletes since `changedAfter`.
       const since = range.changedAfter && range.changedAfter < readTs ? range.changedAfter : readTs;
-      this.skipping = new Skipping(progress.emptyRanges, since, progress.budget, lower);
+      const from = reverse ? upper : lower;
+      this.skipping = new Skipping(progress.emptyRanges, since, progress.budget, from, reverse);
     }
     this.writes = new NearCursor(reader.view.cursor("write", { lower, upper }));
-    if (range.reverse) this.writes.seekBefore(upper);
-    else this.writes.seek(this.skipping?.skip(lower) ?? lower);
+    if (!reverse) this.writes.seek(this.skip(lower));
+    else if (upper === "") this.writes.seekBefore(upper);
+    else this.seekBefore(this.skip(upper));
   }
 
   next(): Row | undefined {
     const { reader, writes, budget } = this;
-    while (writes.valid && reader.damage === undefined) {
+    while (!this.isSkipped && writes.valid && reader.damage === undefined) {
       this.isStopped = budget?.isExhausted === true && this.lastKey !== undefined;
       if (this.isStopped) break;
-      const newest = writes.key;
       const used = budget?.used ?? 0;
-      const key = keyOfVersion(newest);
+      const key = keyOfVersion(writes.key);
       const user = reader.userKey("write", key);
       if (user === undefined) return undefined;
-      const version = this.visible(key, user);
+      const next = this.positionAfter(key);
+      const target = this.skip(next);
+      const version = this.visible(key, user, target !== next);
       if (budget?.interrupted === true) break;
       this.lastKey = key;
       const isEmpty = version.ok && version.value === undefined && !this.range.changedAfter;
-      if (!isEmpty || newest < versionKey(key, this.snapshot.readTs)) {
-        this.skipping?.endAt(key, used);
-        this.skipping?.beginAt(afterVersions(key));
-      }
-      this.leave(key);
+      if (!isEmpty || this.hasNewer) this.skipping?.exclude(key, used);
+      this.leave(next, target);
       if (!version.ok) return { key, item: version };
       const item = itemOf(user, this.found(key, version.value));
       if (item?.ok !== true) continue;
@@ -279,22 +283,37 @@ class Data {
   private endSkipping(): void {
     const { lastKey, range, budget } = this;
     if (this.reader.damage !== undefined || budget === undefined) return;
-    if (!this.isStopped && range.upper !== "") this.skipping?.endAt(range.upper, budget.used);
-    else if (lastKey !== undefined) this.skipping?.endAt(afterVersions(lastKey), budget.used);
+    if (!this.isStopped && (range.reverse || range.upper !== ""))
+      this.skipping?.endAt(range.reverse ? range.lower : range.upper, budget.used);
+    else if (lastKey !== undefined) this.skipping?.endAt(this.positionAfter(lastKey), budget.used);
+  }
+
+  /** The bound of the keys that follow `key` in scan order. */
+  private positionAfter(key: Key): Key {
+    return this.range.reverse ? key : afterVersions(key);
+  }
+
+  private skip(position: Key): Key {
+    return this.skipping?.skip(position) ?? position;
   }
 
   /** The version of `key` that the snapshot sees. The cursor is among the key's records. */
-  private visible(key: Key, user: Key): Outcome<Version | undefined> {
+  private visible(key: Key, user: Key, isBeforeEmpty: boolean): Outcome<Version | undefined> {
     const { reader, snapshot, writes, range } = this;
     const { readTs } = snapshot;
     if (range.reverse) {
-      const found = new OldestFirst(reader, key, writes).visibleAt(readTs);
+      const records = new OldestFirst(reader, key, writes);
+      // A refusal names the first newer record that the steps meet.
+      const seeks = isBeforeEmpty && snapshot.isolation !== IsolationLevel.RCCheckTS;
+      const found = seeks ? records.seekVisibleAt(readTs) : records.visibleAt(readTs);
+      this.hasNewer = found.newerTs !== undefined;
       return snapshot.isolation === IsolationLevel.RCCheckTS && found.newerTs !== undefined
         ? refused(newerVersion(snapshot, user, found.newerTs))
         : done(this.unexpired(found.version));
     }
     const versions = new Versions(reader, key, writes);
-    if (snapshot.isolation === IsolationLevel.RCCheckTS && writes.key < versionKey(key, readTs)) {
+    this.hasNewer = writes.key < versionKey(key, readTs);
+    if (snapshot.isolation === IsolationLevel.RCCheckTS && this.hasNewer) {
       const newest = versions.newest()?.commitTs ?? ZERO_TIMESTAMP;
       return refused(newerVersion(snapshot, user, newest));
     }
@@ -316,17 +335,23 @@ class Data {
     return value === undefined ? undefined : { value, commitTs, expiresAtMs: write.expiresAtMs };
   }
 
-  /** Moves the cursor from any record of `key` to the next key in scan order. */
-  private leave(key: Key): void {
+  /**
+   * Moves the cursor from a key to the position `next` that follows it, or to `target` beyond an
+   * empty range. A step would pass the tombstones of that range one by one.
+   */
+  private leave(next: Key, target: Key): void {
     const { writes } = this;
     if (!this.range.reverse) {
-      const next = afterVersions(key);
-      const target = this.skipping?.skip(next) ?? next;
-      // A step would pass the tombstones of the range one by one.
       if (target === next) writes.forwardTo(next);
       else writes.seek(target);
-    } else if (writes.valid) writes.backwardBefore(key);
-    // The search for the version may have run off the upper end of the range.
-    else writes.seekBefore(key);
+    } else if (target === next && writes.valid) writes.backwardBefore(next);
+    // The search for the version may also have run off the upper end of the range.
+    else this.seekBefore(target);
+  }
+
+  /** An empty range may begin at the empty key, which the cursor would take for no bound. */
+  private seekBefore(position: Key): void {
+    this.isSkipped = position <= this.range.lower;
+    if (!this.isSkipped) this.writes.seekBefore(position);
   }
 }

@@ -1,8 +1,12 @@
-/** One slice of a forward scan skips the known empty ranges (`empty-ranges.ts`), and finds more. */
+/**
+ * One slice of a scan skips the known empty ranges (`empty-ranges.ts`), and finds more. A position
+ * is the bound of the unread keys: the lower one, or in a reverse scan the exclusive upper one.
+ */
 import type { Key } from "../../base/bytes.ts";
 import type { KeyRange } from "../../base/range.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
 import { ENTRY_WORK, type ReadBudget } from "../../storage/read-budget.ts";
+import { afterVersions } from "../keys.ts";
 import { type EmptyRange, indexAfter } from "./empty-ranges.ts";
 
 /** A range is worth keeping if it saves this much work, or half of a slice. */
@@ -19,44 +23,62 @@ export class Skipping {
   readonly #ranges: ScanRanges;
   readonly #readTs: Timestamp;
   readonly #budget: ReadBudget;
-  /** The first known range that the scan has not passed. */
+  readonly #reverse: boolean;
+  /** The first known range, in scan order, that the scan has not passed. */
   #index: number;
-  /** The empty keys before the scan's position begin here, at this much used work. */
-  #start: Key;
-  #usedAtStart: number;
+  /** The position since which all keys were empty, and the work that was used until there. */
+  #from: Key;
+  #usedAtFrom: number;
 
-  constructor(ranges: ScanRanges, readTs: Timestamp, budget: ReadBudget, lower: Key) {
+  constructor(
+    ranges: ScanRanges,
+    readTs: Timestamp,
+    budget: ReadBudget,
+    from: Key,
+    reverse: boolean,
+  ) {
     this.#ranges = ranges;
     this.#readTs = readTs;
     this.#budget = budget;
-    this.#index = indexAfter(ranges.known, lower);
-    this.#start = lower;
-    this.#usedAtStart = budget.used;
+    this.#reverse = reverse;
+    const { known } = ranges;
+    const index = indexAfter(known, from);
+    this.#index = reverse ? Math.min(index, known.length - 1) : index;
+    this.#from = from;
+    this.#usedAtFrom = budget.used;
   }
 
-  /** The first key at or after `key` that is not known to be empty. Keys must not decrease. */
-  skip(key: Key): Key {
+  /** Moves `position` past the keys that are known to be empty. Positions must not go back. */
+  skip(position: Key): Key {
     const { known } = this.#ranges;
-    let at = key;
-    for (; this.#index < known.length; this.#index++) {
-      const range = known[this.#index]!;
-      if (range.end <= at) continue;
-      if (range.start > at || range.emptyTs > this.#readTs) break;
-      at = range.end;
+    const reverse = this.#reverse;
+    let at = position;
+    for (; this.#index >= 0 && this.#index < known.length; this.#index += reverse ? -1 : 1) {
+      const { start, end, emptyTs } = known[this.#index]!;
+      const isPassed = reverse ? start >= at : end <= at;
+      if (isPassed) continue;
+      const isAhead = reverse ? end < at : start > at;
+      if (isAhead || emptyTs > this.#readTs) break;
+      at = reverse ? start : end;
     }
     return at;
   }
 
-  /** The empty keys end at `end`, which the scan has reached with the work `used`. */
-  endAt(end: Key, used: number): void {
-    const { limit, known } = this.#budget;
-    // A slice that is repeated does not pay again for the tombstones that it has passed.
-    const isWorthIt = used - this.#usedAtStart >= Math.min(MIN_WORK, limit / 2) || known?.size;
-    if (isWorthIt && this.#start < end) this.#ranges.found.push({ start: this.#start, end });
+  /** `key`, which the scan had reached with the work `used`, belongs to no empty range. */
+  exclude(key: Key, used: number): void {
+    this.endAt(this.#reverse ? afterVersions(key) : key, used);
+    this.#from = this.#reverse ? key : afterVersions(key);
+    // In reverse, the read of a key has already passed the tombstones below it.
+    this.#usedAtFrom = this.#reverse ? used : this.#budget.used;
   }
 
-  beginAt(start: Key): void {
-    this.#start = start;
-    this.#usedAtStart = this.#budget.used;
+  /** The empty keys end at `position`, which the scan has reached with the work `used`. */
+  endAt(position: Key, used: number): void {
+    const { limit, known } = this.#budget;
+    // A slice that is repeated does not pay again for the tombstones that it has passed.
+    const isWorthIt = used - this.#usedAtFrom >= Math.min(MIN_WORK, limit / 2) || known?.size;
+    if (!isWorthIt) return;
+    const [start, end] = this.#reverse ? [position, this.#from] : [this.#from, position];
+    if (start < end) this.#ranges.found.push({ start, end });
   }
 }

@@ -14,7 +14,7 @@ export function noteEmptyRanges(
   isNew: boolean,
 ): void {
   const { call, ticket, snapshot } = task;
-  if (call.method !== "KvScan" || call.request.reverse) return;
+  if (call.method !== "KvScan") return;
   const found = step?.emptyRanges ?? [];
   if (step?.type === "done" && found.length === 0) return;
   const unchanged: KeyRange | undefined = isNew
@@ -28,7 +28,8 @@ export function noteEmptyRanges(
   }
   if (step?.type === "done") return;
   const { rest = unchanged } = (step?.task ?? task).at;
-  turn.emptyRanges = withUnchanged(turn.emptyRanges, ticket, within(unchanged, rest));
+  const scan = { ticket, reverse: call.request.reverse };
+  turn.emptyRanges = withUnchanged(turn.emptyRanges, scan, within(unchanged, rest));
 }
 
 /** `tasks` are all suspended reads. */
