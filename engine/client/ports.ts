@@ -31,7 +31,7 @@ export interface Ports {
    * Aborted when the client is closed. Running operations then end soon, as `cancelled` or with
    * `reason` if that is a `ClientError`.
    */
-  readonly closed?: Pick<Signal, "aborted"> & { readonly reason?: unknown };
+  readonly closed?: Pick<Signal, "aborted" | "reason">;
   /** Lets the clean-up of ended transactions go on after `closed`, until `ended`. */
   readonly cleanUps?: {
     readonly ended: Pick<Signal, "aborted">;
@@ -56,6 +56,14 @@ export interface Observer {
   ) => Promise<T>;
   /** Called with a caller's signal before the library listens to it. */
   readonly useSignal: (signal: Signal) => void;
+  readonly bodies?: BodyTracker;
+}
+
+/** Tells the code that the body of a transaction runs from code that runs concurrently. */
+export interface BodyTracker {
+  run<T>(client: object, work: () => Promise<T>): Promise<T>;
+  /** Whether the caller was started by `work` of this client that has not ended. */
+  isInside(client: object): boolean;
 }
 
 /** From a client's keys to stored ones, in the same order. */
@@ -135,6 +143,7 @@ export interface Random {
 /** As much of an `AbortSignal` as is needed. */
 export interface Signal {
   readonly aborted: boolean;
+  readonly reason?: unknown;
   addEventListener(type: "abort", listener: () => void, options?: { once?: boolean }): void;
   removeEventListener(type: "abort", listener: () => void): void;
 }

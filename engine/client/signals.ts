@@ -27,6 +27,9 @@ export const eitherOf = (one: Signal, other: Signal | undefined): Signal =>
         get aborted() {
           return one.aborted || other.aborted;
         },
+        get reason() {
+          return one.aborted ? one.reason : other.reason;
+        },
         addEventListener(type, listener, options) {
           one.addEventListener(type, listener, options);
           other.addEventListener(type, listener, options);

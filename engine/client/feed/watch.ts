@@ -13,6 +13,7 @@ import { withKeyspaceName } from "../keyspace-errors.ts";
 import { WATCH_RULES } from "../options.ts";
 import type { Signal } from "../ports.ts";
 import type { LockResolver } from "../resolver.ts";
+import { eitherOf, Ending } from "../signals.ts";
 import { Snapshot } from "../snapshot.ts";
 import type { GapEvent } from "./assembler.ts";
 import { awaitChangeFeed } from "./availability.ts";
@@ -20,6 +21,7 @@ import type { FeedChange } from "./backlog.ts";
 import { followChanges } from "./consumer.ts";
 import { GcHolds } from "./gc-hold.ts";
 import { firstPosition } from "./first-position.ts";
+import { interruptible } from "./interruptible.ts";
 import { SharedFeed } from "./shared-feed.ts";
 
 /** What a watch follows, and from when. */
@@ -89,9 +91,11 @@ export class Watches {
 
   /** The position is taken at once. Errors are thrown when the events are read. */
   watch(resolver: LockResolver, options: WatchOptions): Events {
-    const start = startOf(this.#shared.cluster, options);
+    const ended = new Ending();
+    const start = startOf(this.#shared.cluster, options, ended);
     start.catch(() => undefined);
-    return eventsOf(this.#shared, resolver, options, start);
+    const events = eventsOf(this.#shared, resolver, options, start);
+    return interruptible(untilEnded(events, ended), () => ended.abort());
   }
 
   /** Removes the barrier, which needs the transport. Undefined if there is nothing to wait for. */
@@ -109,9 +113,21 @@ interface Shared {
 interface Start {
   readonly range: KeyRange;
   readonly from: Timestamp;
+  /** Aborted by the caller's signal, and when the caller ends the iterator. */
+  readonly signal: Signal;
 }
 
-async function startOf(cluster: Cluster, options: WatchOptions): Promise<Start> {
+/** A `next` that is pending when the caller ends the iterator is done, and does not fail. */
+async function* untilEnded(events: Events, ended: Signal): Events {
+  try {
+    yield* events;
+  } catch (error) {
+    if (!ended.aborted || !(error instanceof ClientError) || error.reason !== "cancelled")
+      throw error;
+  }
+}
+
+async function startOf(cluster: Cluster, options: WatchOptions, ended: Signal): Promise<Start> {
   cluster.options.check(options, WATCH_RULES);
   whole("holdMs", options.holdMs ?? HOLD_MS, 0, MAX_HOLD_MS);
   whole("bufferBytes", options.bufferBytes ?? 1, 1);
@@ -124,10 +140,11 @@ async function startOf(cluster: Cluster, options: WatchOptions): Promise<Start> 
   const from = options.from ?? undefined;
   if (from !== undefined && (from <= 0n || from >= MAX_TIMESTAMP))
     misuse("from", "a positive 64-bit bigint, such as a commitTs", from);
-  const { now, atCall } = await firstPosition(cluster, options);
+  const signal = eitherOf(ended, options.signal ?? undefined);
+  const { now, atCall } = await firstPosition(cluster, { timeoutMs: options.timeoutMs, signal });
   if (from !== undefined && from > now)
     misuse("from", `at most the current timestamp ${now}`, from);
-  return { range, from: Timestamp(from ?? (options.snapshot === true ? now : atCall)) };
+  return { range, signal, from: Timestamp(from ?? (options.snapshot === true ? now : atCall)) };
 }
 
 const backoffOf = ({ ports }: Cluster, { timeoutMs, signal }: WatchOptions): Backoff =>
@@ -145,13 +162,13 @@ async function* eventsOf(
   options: WatchOptions,
   start: Promise<Start>,
 ): Events {
-  const { range, from } = await start;
-  const { signal } = options;
+  const { range, from, signal } = await start;
+  const limits = { timeoutMs: options.timeoutMs, signal };
   const hold = holds.add(options.holdMs ?? HOLD_MS);
   const running = new Backoff(cluster.ports, Infinity, signal);
   try {
     await holds.move(hold, from);
-    const { transaction } = await cluster.placement.safePoints(backoffOf(cluster, options));
+    const { transaction } = await cluster.placement.safePoints(backoffOf(cluster, limits));
     if (from < transaction)
       throw new ClientError(
         "expired",
@@ -161,14 +178,14 @@ async function* eventsOf(
       ...range,
       from,
       previous: true,
-      signal: signal ?? undefined,
+      signal,
       bufferBytes: options.bufferBytes ?? undefined,
       timeoutMs: options.timeoutMs ?? undefined,
       outlastsOutage: true,
     };
     if (options.snapshot === true) await awaitChangeFeed(cluster, followed);
     const snapshot = new Snapshot(cluster, resolver, from, {});
-    for await (const page of options.snapshot === true ? pagesOf(snapshot, range, options) : []) {
+    for await (const page of options.snapshot === true ? pagesOf(snapshot, range, limits) : []) {
       yield page;
       await holds.move(hold, from);
     }

@@ -7,6 +7,7 @@ import { isAbsent, isObject, listOf, misuse } from "../../../engine/client/argum
 import { keyText, withExpiry } from "../../../engine/client/bytes.ts";
 import { refuseIgnored } from "../../../engine/client/delete-options.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
+import { interruptible } from "../../../engine/client/feed/interruptible.ts";
 import type { WatchEvent, WatchOptions } from "../../../engine/client/feed/watch.ts";
 import {
   DELETE_RANGE_RULES,
@@ -269,9 +270,11 @@ export class Subspace<Key, Value, Input = Value> {
     options: SubspaceWatchOptions<Key> = {},
   ): AsyncGenerator<SubspaceEvent<Key, Value>, void, undefined> {
     // Not within the generator: the watch takes its position at the call.
-    return this.#decodeEvents(
-      checked(client, "watch").watch({ ...options, ...this.#rangeOf(options, WATCH_RULES) }),
-    );
+    const events = checked(client, "watch").watch({
+      ...options,
+      ...this.#rangeOf(options, WATCH_RULES),
+    });
+    return interruptible(this.#decodeEvents(events), () => events.return());
   }
 
   async *#decodeEvents(
