@@ -1,5 +1,6 @@
 /** A transaction's uncommitted writes, which overlay its snapshot. */
 import type { Key } from "../base/bytes.ts";
+import { EVERYWHERE, type KeyRange } from "../base/range.ts";
 import * as tree from "../base/tree.ts";
 import type { Tree } from "../base/tree.ts";
 import { type KeyValue, type Pair, userPair } from "./bytes.ts";
@@ -50,8 +51,21 @@ export class Buffer {
   }
 
   /** In ascending order of keys. */
-  entries(): IterableIterator<readonly [Key, Write]> {
-    return tree.entries(this.#current());
+  entries({ start, end }: KeyRange = EVERYWHERE): IterableIterator<readonly [Key, Write]> {
+    return tree.entries(this.#current(), start, end);
+  }
+
+  /** The writes so far. The copy shares their tree, and later writes do not change it. */
+  copy(): Buffer {
+    const copy = new Buffer();
+    copy.#writes = this.#current();
+    copy.#size = this.#size;
+    return copy;
+  }
+
+  /** Whether a read of `key` is answered from the buffer. */
+  overrides(key: Key): boolean {
+    return (this.get(key)?.type ?? "lock") !== "lock";
   }
 
   /** The snapshot's pairs of a range with the buffered writes applied, in the scan's order. */

@@ -20,6 +20,8 @@ export class ReadValidation {
   readonly #read = new ReadSet();
   /** Keys of `lockKeys` that had not been read when they were locked. */
   readonly #lockedUnread = new Set<Key>();
+  /** Keys that a scan has read from the snapshot after they were written. */
+  readonly #readAfterWrite = new Set<Key>();
   readonly #unchanged = new Set<Key>();
 
   constructor(snapshot: Snapshot, locks: PessimisticLocks, buffer: Buffer) {
@@ -32,18 +34,25 @@ export class ReadValidation {
     this.#read.add({ start: key, end: keyAfter(key) });
   }
 
-  addRange({ start, end }: KeyRange): void {
+  /** A page of a scan that sees only the writes in `seen`. */
+  addRange({ start, end }: KeyRange, seen: Buffer): void {
     this.#read.add({ start, end });
+    for (const [key, { type }] of this.#buffer.entries({ start, end }))
+      if (type !== "lock" && !seen.overrides(key)) this.#readAfterWrite.add(key);
   }
 
   /** Throws `conflict` if the locked `key` was read from the snapshot and has changed since. */
   async checkWrite(backoff: Backoff, key: Key, isLockOnly: boolean): Promise<void> {
-    // After its first write, a key is read from the buffer.
+    // After its first write, a key is read from the buffer, or checked by the commit.
     if (this.#buffer.get(key)?.type !== "lock" || this.#unchanged.has(key)) return;
     if (!this.#read.has(key)) {
       if (isLockOnly) this.#lockedUnread.add(key);
       return;
     }
+    await this.#checkUnchanged(backoff, key);
+  }
+
+  async #checkUnchanged(backoff: Backoff, key: Key): Promise<void> {
     if (await this.#hasChanged(backoff, key))
       throw changedError("write", key, this.#snapshot.timestamp);
     this.#unchanged.add(key);
@@ -54,10 +63,12 @@ export class ReadValidation {
     return this.#unchanged.has(key) && this.#locks.lockedValue(key) !== undefined;
   }
 
-  /** The same check for keys that were read after `lockKeys` had locked them. */
+  /** The same check for keys that were read after `lockKeys` or a write had locked them. */
   async checkCommit(backoff: Backoff): Promise<void> {
     const keys = [...this.#lockedUnread].filter((key) => this.#read.has(key));
     await mapConcurrently(backoff, keys, (own, key) => this.checkWrite(own, key, true));
+    const written = [...this.#readAfterWrite].filter((key) => !this.#unchanged.has(key));
+    await mapConcurrently(backoff, written, (own, key) => this.#checkUnchanged(own, key));
   }
 
   /** Locks and rollbacks of others are no change. Nor is a key that was and is absent. */

@@ -195,19 +195,21 @@ export class Transaction {
     });
   }
 
-  /** The pairs of a range as the transaction sees them. */
+  /** The pairs of a range, with the writes that the transaction made before the loop began. */
   scan(options: ScanOptions = {}): AsyncGenerator<KeyValue, void, undefined> {
     let snapshot = this.#isFixed ? this.#snapshot : undefined;
+    let writes: Buffer | undefined;
     const ask = async (request: PageRequest): Promise<Page> => {
       this.#check();
+      writes ??= this.#buffer.copy();
       const backoff = this.#backoff(options);
       snapshot ??= await this.#snapshotNow(backoff);
       // So many of the pairs may be deleted here.
-      const limit = Math.min(request.limit + this.#buffer.size, options.pageSize ?? PAGE);
+      const limit = Math.min(request.limit + writes.size, options.pageSize ?? PAGE);
       const page = await snapshot.page(backoff, { ...request, limit });
       const covered = coveredBy(request, page.next);
-      this.#reads?.addRange(covered);
-      return { ...page, pairs: this.#buffer.over(page.pairs, covered) };
+      this.#reads?.addRange(covered, writes);
+      return { ...page, pairs: writes.over(page.pairs, covered) };
     };
     return scan(this.#cluster, SCAN_RULES, options, ask, this.#serializable?.addRange);
   }

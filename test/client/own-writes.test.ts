@@ -1,4 +1,5 @@
 /** What a transaction may count on of the keys that it has written itself. */
+import fc from "fast-check";
 import * as assert from "uvu/assert";
 import type { Transaction } from "../../engine/client/transaction.ts";
 import { suite } from "../harness.ts";
@@ -96,6 +97,65 @@ test("an array that was given or got may be used again", () =>
       found.toSorted((a, b) => (a < b ? -1 : 1)),
       ["a0", "b1", "c2"],
     );
+  }));
+
+const anyWrite = fc.tuple(fc.nat(9), fc.constantFrom("x", "y", undefined));
+const anyLoop = fc.record({
+  before: fc.array(anyWrite, { maxLength: 4 }),
+  during: fc.array(anyWrite, { minLength: 4, maxLength: 8 }),
+  pessimistic: fc.boolean(),
+  isolation: fc.constantFrom("snapshot", "serializable", "read_committed"),
+  reverse: fc.boolean(),
+  pageSize: fc.constantFrom(1, 2, 256),
+  limit: fc.constantFrom(3, 100),
+});
+
+test("a scan sees the writes from before its loop, with any page size and direction", async () => {
+  const stored = [0, 2, 4, 5, 7, 9].map((n) => [n, "old"] as const);
+  const write = (t: Transaction, [n, value]: readonly [number, string | undefined]) =>
+    value === undefined ? t.delete(`loop/${n}`) : t.put(`loop/${n}`, value);
+  await cluster.split("loop/5");
+  await cluster.run(async (txn) => {
+    await txn.transaction((t) => Promise.all(stored.map((pair) => write(t, pair))));
+  });
+  const property = fc.asyncProperty(anyLoop, ({ before, during, ...options }) =>
+    cluster.run(async (txn) => {
+      const t = await txn.begin(options);
+      const pairs = t.scan({ prefix: "loop/", ...options });
+      for (const pair of before) await write(t, pair);
+      const found: string[] = [];
+      for await (const { key, value } of pairs) {
+        await write(t, during[found.length % during.length]!);
+        found.push(`${text(key)}=${text(value)}`);
+      }
+      await t.rollback();
+      const expected = [...new Map<number, string | undefined>([...stored, ...before])]
+        .sort(([a], [b]) => (options.reverse ? b - a : a - b))
+        .flatMap(([n, value]) => (value === undefined ? [] : `loop/${n}=${value}`));
+      assert.equal(found, expected.slice(0, options.limit));
+    }),
+  );
+  await fc.assert(property, { numRuns: 25 });
+});
+
+test("a pessimistic loop loses no update of a key that it writes before the scan reads it", () =>
+  cluster.run(async (txn) => {
+    for (const pageSize of [1, 256]) {
+      await txn.put("ahead/1", "old");
+      await txn.put("ahead/2", "old");
+      const append = (hasRival: boolean): Promise<void> =>
+        txn.transaction(
+          async (t) => {
+            if (hasRival) await txn.put("ahead/2", "rival");
+            for await (const { value } of t.scan({ prefix: "ahead/", pageSize }))
+              await t.put("ahead/2", `${text(value)}+`);
+          },
+          { pessimistic: true, attempts: 1 },
+        );
+      await fails(append(true), "conflict");
+      await append(false);
+      assert.is(text(await txn.get("ahead/2")), "rival+");
+    }
   }));
 
 test.run();
