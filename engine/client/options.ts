@@ -151,6 +151,7 @@ export const BEGIN_RULES: OptionRules = {
 export const RETRY_RULES: OptionRules = {
   ...BEGIN_RULES,
   attempts: number("retry retries maxRetries maxAttempts"),
+  awaitOutcome: flag(""),
 };
 
 export const DELETE_RANGE_RULES: OptionRules = { ...RETRY_RULES, ...RANGE_RULES };

@@ -11,6 +11,7 @@ import type { Cluster } from "./cluster.ts";
 import { Deadline } from "./deadline.ts";
 import { ClientError, type FailureReason } from "./errors.ts";
 import { RETRY_RULES } from "./options.ts";
+import { UndeterminedCommit } from "./outcome.ts";
 import type { Signal } from "./ports.ts";
 import type { ReplicaOptions } from "./reading.ts";
 import type { LockResolver } from "./resolver.ts";
@@ -33,6 +34,12 @@ export interface RetryOptions extends TransactionOptions, ReplicaOptions {
   readonly signal?: Signal | undefined;
   /** How often the body is run before the call rejects with its last error. Default: 16. */
   readonly attempts?: number | undefined;
+  /**
+   * If the answer to a commit is lost, waits for its outcome, also beyond `timeoutMs`. The call
+   * then succeeds, or makes another attempt. It is `undetermined` only after `signal` or `close`,
+   * or if `outcome()` is refused. Default: false.
+   */
+  readonly awaitOutcome?: boolean | undefined;
 }
 
 export type Body<T> = (transaction: Transaction) => Promise<T>;
@@ -52,6 +59,8 @@ const MAX_LOCK_FAILURES = 3;
 
 const COMMITTED_BY_BODY =
   "commits when the body of transaction() returns: remove the body's commit()";
+
+const ROLLED_BACK = "the commit got no answer in time, and was rolled back";
 
 /** What one call has learned from its conflicts. */
 interface Contention {
@@ -131,7 +140,13 @@ export class Retrier {
           const byBody = Transaction.commitOf(transaction);
           if (byBody !== undefined) this.#cluster.options.warnOnce(COMMITTED_BY_BODY);
           const options = limited();
-          return finish(result, await (byBody ?? transaction.commit(options)));
+          const commit = byBody ?? transaction.commit(options);
+          if (given.awaitOutcome !== true) return finish(result, await commit);
+          const outcome = await outcomeOf(commit, given);
+          if (outcome.committed) return finish(result, outcome.commitTs);
+          const failure = new ClientError("timeout", ROLLED_BACK);
+          if (attempt >= (given.attempts ?? ATTEMPTS)) throw failure;
+          if (deadline !== undefined) deadline.lastFailure = failure;
         } catch (error) {
           bodyMs ??= clock.nowMs() - begunMs;
           await this.#rollBack(transaction, given, deadline?.leftMs() ?? rollbackMs);
@@ -226,6 +241,21 @@ const PASSING: ReadonlySet<FailureReason> = new Set(["conflict", "deadlock", "ex
 
 export const mayPass = (error: unknown): error is ClientError =>
   error instanceof ClientError && PASSING.has(error.reason);
+
+/** Rejects with the commit's own error, which is `undetermined` if the outcome stays unknown. */
+async function outcomeOf(
+  commit: Promise<Timestamp | undefined>,
+  { signal }: RetryOptions,
+): Promise<{ readonly committed: boolean; readonly commitTs?: Timestamp | undefined }> {
+  try {
+    return { committed: true, commitTs: await commit };
+  } catch (error) {
+    if (!(error instanceof UndeterminedCommit)) throw error;
+    return await error.outcome({ timeoutMs: Infinity, signal }).catch((failure: unknown) => {
+      throw failure instanceof ClientError ? error : failure;
+    });
+  }
+}
 
 /** A body that has committed by itself and fails afterwards must not run again. */
 async function mayHaveCommitted(transaction: Transaction): Promise<boolean> {

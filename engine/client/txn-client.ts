@@ -21,7 +21,7 @@ import { scan } from "./paging.ts";
 import type { Signal } from "./ports.ts";
 import type { ReplicaOptions } from "./reading.ts";
 import { LockResolver } from "./resolver.ts";
-import { Retrier, type RetryOptions } from "./retries.ts";
+import { type Body, Retrier, type RetryOptions } from "./retries.ts";
 import {
   checkedTimestamp,
   mayBeFuture,
@@ -44,6 +44,9 @@ export interface Committed<T> {
   /** Undefined if the transaction wrote nothing. */
   readonly commitTs: Timestamp | undefined;
 }
+
+const NESTED =
+  "apart from the transaction whose body calls it, so they share neither reads, writes nor a rollback, and may conflict: use the body's transaction instead of the client";
 
 const resultOf = <T>(result: T): T => result;
 
@@ -75,6 +78,7 @@ export class TxnClient {
 
   /** Begins a transaction at the current time. `replicaRead` applies to reads that take no lock. */
   begin(options: TransactionOptions & ReadOptions & ReplicaOptions = {}): Promise<Transaction> {
+    this.#warnIfNested("begin");
     return this.#cluster.trace("begin", undefined, () => this.#begin(options, undefined));
   }
 
@@ -88,6 +92,7 @@ export class TxnClient {
 
   /** The newest committed value, or undefined if there is none. */
   get(key: BytesLike, options: ReadOptions & SnapshotOptions = {}): Promise<Bytes | undefined> {
+    this.#warnIfNested("get");
     return this.#cluster.trace("get", key, async () => {
       const at = keyOf(key);
       const backoff = this.#readBackoff(options);
@@ -100,6 +105,7 @@ export class TxnClient {
     key: BytesLike,
     options: ReadOptions & SnapshotOptions = {},
   ): Promise<Versioned | undefined> {
+    this.#warnIfNested("getWithCommitTs");
     return this.#cluster.trace("get", key, async () => {
       const at = keyOf(key);
       const backoff = this.#readBackoff(options);
@@ -113,6 +119,7 @@ export class TxnClient {
     keys: readonly BytesLike[],
     options: ReadOptions & SnapshotOptions = {},
   ): Promise<readonly KeyValue[]> {
+    this.#warnIfNested("batchGet");
     return this.#cluster.trace("batchGet", undefined, async () => {
       const unique = [...new Set(listOf("keys", keys).map(keyOf))];
       const backoff = this.#readBackoff(options);
@@ -124,6 +131,7 @@ export class TxnClient {
 
   /** The pairs of a range, from one snapshot that is taken when the loop begins. */
   scan(options: ScanOptions & SnapshotOptions = {}): AsyncGenerator<KeyValue, void, undefined> {
+    this.#warnIfNested("scan");
     let snapshot: Snapshot | undefined;
     return scan(this.#cluster, SCAN_RULES, options, async (request) => {
       const backoff = this.#readBackoff(options);
@@ -134,6 +142,7 @@ export class TxnClient {
 
   /** Writes one key in a transaction of its own. */
   put(key: BytesLike, value: BytesLike, options: RetryOptions & PutOptions = {}): Promise<void> {
+    this.#warnIfNested("put");
     return this.#cluster.trace("put", key, async () => {
       const pair = [bytesOf(key), bytesOf(value)] as const;
       const retry = withoutExpiry(options);
@@ -143,6 +152,7 @@ export class TxnClient {
 
   /** Deletes one key in a transaction of its own. A key that does not exist is no error. */
   delete(key: BytesLike, options: RetryOptions = {}): Promise<void> {
+    this.#warnIfNested("delete");
     return this.#cluster.trace("delete", key, async () => {
       refuseIgnored("delete", options, RETRY_RULES);
       const fixed = bytesOf(key);
@@ -160,6 +170,7 @@ export class TxnClient {
    * stay committed: call it again.
    */
   deleteRange(options: DeleteRangeOptions): Promise<number> {
+    this.#warnIfNested("deleteRange");
     return this.#cluster.trace("deleteRange", undefined, async () => {
       const second: unknown = arguments[1];
       if (isRecord(second) && !Object.values(second).every(isAbsent))
@@ -186,8 +197,9 @@ export class TxnClient {
     body: (transaction: Transaction) => Promise<T>,
     options: RetryOptions = {},
   ): Promise<T> {
+    this.#warnIfNested("transaction");
     return this.#cluster.trace("transaction", undefined, () =>
-      this.#retrier.run(body, options, resultOf),
+      this.#retrier.run(this.#tracked(body), options, resultOf),
     );
   }
 
@@ -196,9 +208,22 @@ export class TxnClient {
     body: (transaction: Transaction) => Promise<T>,
     options: RetryOptions = {},
   ): Promise<Committed<T>> {
+    this.#warnIfNested("transactionWithCommitTs");
     return this.#cluster.trace("transaction", undefined, () =>
-      this.#retrier.run(body, options, (result, commitTs) => ({ result, commitTs })),
+      this.#retrier.run(this.#tracked(body), options, (result, commitTs) => ({ result, commitTs })),
     );
+  }
+
+  #tracked<T>(body: Body<T>): Body<T> {
+    const { observer, warn } = this.#cluster.ports;
+    const bodies = warn && observer?.bodies;
+    if (bodies === undefined || typeof body !== "function") return body;
+    return (transaction) => bodies.run(this, () => body(transaction));
+  }
+
+  #warnIfNested(method: string): void {
+    if (this.#cluster.ports.observer?.bodies?.isInside(this) !== true) return;
+    this.#cluster.options.warnOnce(`runs client.${method}() ${NESTED}`);
   }
 
   async #timestamp(options: ReadOptions): Promise<Timestamp> {

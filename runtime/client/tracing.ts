@@ -7,6 +7,7 @@ import events from "node:events";
 import type { BytesLike } from "../../engine/client/bytes.ts";
 import { ClientError } from "../../engine/client/errors.ts";
 import type { Observer } from "../../engine/client/ports.ts";
+import { bodies } from "./bodies.ts";
 
 /** The message of the tracing channel `rutile`. All events of an operation get the same object. */
 export interface TraceMessage {
@@ -51,6 +52,7 @@ async function trace<T>(
 
 export const observer: Observer = {
   trace,
+  bodies,
   // Each call in progress has one listener, which Node would report as a leak.
   useSignal(signal) {
     if (!(signal instanceof EventTarget)) return;

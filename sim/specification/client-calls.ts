@@ -32,7 +32,7 @@ import {
   type Rule,
   UNSEEN_PARTS,
 } from "./caller.ts";
-import { array, boolean, constantFrom } from "./fast-check.ts";
+import { array, boolean, constant, constantFrom } from "./fast-check.ts";
 import type { Attempt, Moment, RangeDeletion } from "./history.ts";
 import { outcomeOf } from "./outcomes.ts";
 import { CLIENT_READS, get, type ReadMethod, READS, type View, viewOf } from "./reads.ts";
@@ -51,7 +51,8 @@ import {
 import { watch } from "./watches.ts";
 
 const BEGIN = { ...CALL, ...COMMIT, ...ISOLATION, ...REPLICAS };
-const RETRY = { ...BEGIN, attempts: oneIn(2, 1, 2, 5) };
+/** `awaitOutcome` lifts the time limits that are judged here. `moved-keys.ts` checks it. */
+const RETRY = { ...BEGIN, attempts: oneIn(2, 1, 2, 5), awaitOutcome: constant(undefined) };
 
 /** Of a call that runs transactions of its own. */
 const writeRule = ({ host }: Caller, needs: Feature | false, parts: number): Rule => ({

@@ -6,6 +6,7 @@ import { Backoff } from "../../engine/client/backoff.ts";
 import { ClientError } from "../../engine/client/errors.ts";
 import type { Ports } from "../../engine/client/ports.ts";
 import type { RetryOptions, TxnClient } from "../../engine/client/txn-client.ts";
+import { unloggedFaults } from "../../sim/checkers/client/ended-transactions.ts";
 import { ALL_KEYS, backoffOf, sendToEach, withTikv } from "../../sim/workloads/calls.ts";
 import { boundedCommits, failureOf, libraryOf } from "../../sim/workloads/library.ts";
 import { suite } from "../harness.ts";
@@ -25,6 +26,8 @@ interface Break {
   readonly fates: readonly ("answered" | "arrives" | "delayed")[];
   /** Makes stores fall back to two phases. */
   readonly boundMs?: number | undefined;
+  /** Ends the break while the call is still running. */
+  readonly healsAfterMs?: number;
 }
 
 /** Requests beyond `fates` are delayed, until the commit has ended or `heal` is called. */
@@ -44,15 +47,23 @@ async function breakCommit(ports: Ports, how: Break, staysBroken = false) {
     else delayed.push(send);
     return LOST;
   });
+  if (how.healsAfterMs !== undefined) unloggedFaults(simulated.world).count += 1;
+  let bodies = 0;
+  const heal = (): void => void (isBroken = false);
   const body: Parameters<TxnClient["transaction"]>[0] = async (t) => {
+    const earlier = how.healsAfterMs !== undefined && (await t.get(keys[0]!)) !== undefined;
+    assert.not(earlier, "the body runs again after its commit");
     for (const key of keys) await t.put(key, "x");
+    bodies += 1;
+    if (how.healsAfterMs !== undefined && bodies > 1) return;
     isBroken = true;
+    if (how.healsAfterMs !== undefined)
+      void ports.clock.sleep(how.healsAfterMs, undefined).then(heal);
   };
   const client = simulated.clientOf(boundedCommits(breaking, how.boundMs));
   const error = await failureOf(client.transaction(body, { ...how.options, timeoutMs: 400 }));
   isBroken = staysBroken;
-  const heal = (): void => void (isBroken = false);
-  return { keys, error, heal, deliver: () => Promise.all(delayed.map((send) => send())) };
+  return { keys, bodies, error, heal, deliver: () => Promise.all(delayed.map((send) => send())) };
 }
 
 const anyBreak: fc.Arbitrary<Break> = fc.record({
@@ -150,6 +161,40 @@ test("after garbage collection only a commit whose record is left is reported", 
       [refusal?.reason, refusal?.message.includes("garbage collection")],
       ["refused", true],
     );
+  }));
+
+test("with awaitOutcome, a call takes effect once if it succeeds, and otherwise never", async () => {
+  const seen = new Set<number>();
+  const property = fc.asyncProperty(anyBreak, (how) =>
+    simulated.run(async (txn, ports) => {
+      const options = { ...how.options, lockTtlMs: 3000, awaitOutcome: true };
+      const waiting = { ...how, options, healsAfterMs: 2500 };
+      const { keys, bodies, error, deliver } = await breakCommit(ports, waiting);
+      if (error === undefined) seen.add(bodies);
+      else assert.is(error.reason, "timeout");
+      await deliver();
+      assert.is((await txn.batchGet(keys)).length, error === undefined ? keys.length : 0);
+    }),
+  );
+  await fc.assert(property, { numRuns: 15, examples: EXAMPLES.slice(0, 5).map((how) => [how]) });
+  assert.ok(seen.has(1) && seen.has(2));
+});
+
+test("awaitOutcome outlasts the default timeout, but not the signal or the attempts", () =>
+  simulated.run(async (txn, ports) => {
+    const errorOf = async (more: RetryOptions, healsAfterMs: number) => {
+      const options = { ...more, awaitOutcome: true };
+      return (await breakCommit(ports, { ...EXAMPLES[1]!, options, healsAfterMs })).error;
+    };
+    assert.is(await errorOf({}, 25_000), undefined);
+    assert.match((await errorOf({ attempts: 1 }, 2500))!.message, "was rolled back");
+    const stop = new AbortController();
+    void ports.clock.sleep(2500, undefined).then(() => stop.abort());
+    const error = (await errorOf({ signal: stop.signal }, 5000))!;
+    assert.is(error.reason, "undetermined");
+    // The error of another transaction says nothing about this one.
+    const passedOn = txn.transaction(() => Promise.reject(error), { awaitOutcome: true });
+    assert.is(await failureOf(passedOn), error);
   }));
 
 test.run();

@@ -88,6 +88,20 @@ export const APPLICATION_BUGS: readonly PlantedBug[] = [
     "held?.checkInserts(this.#buffer);",
     "",
   ),
+  bugsOf("release 0.6.0", "swarm-transactions")(
+    "own-writes-by-page",
+    "later pages of a scan show the writes of its loop",
+    "client/transaction",
+    "writes ??= this.#buffer.copy();",
+    "writes = this.#buffer.copy();",
+  ),
+  bugsOf("docs/build/client.md", "swarm-transactions")(
+    "outcome-ignored",
+    "awaitOutcome runs a committed transaction again",
+    "client/retries",
+    "return await error.outcome({ timeoutMs: Infinity, signal })",
+    "return await error.outcome({ timeoutMs: Infinity, signal }).then(() => ({ committed: false }))",
+  ),
   bug(
     "N13",
     "deleteRange leaves the last key",

@@ -45,6 +45,8 @@ export const UNIT_TESTS: ReadonlyMap<string, readonly [file: string, title: stri
   ["unreported-region", ["sim/unreported-regions", "lost before PD has heard of it"]],
   ["detached-leader", ["sim/internal-checks", "a leader that steps down in the same tick"]],
   ["P23", ["placement/new-members", "stores and clients find a new member"]],
+  ["own-writes-by-page", ["client/own-writes", "a scan sees the writes from before its loop"]],
+  ["outcome-ignored", ["client/outcome", "a call takes effect once if it succeeds"]],
   ["stale-empty-range", ["store/empty-ranges", "a write ahead of a suspended scan"]],
   ["T07", ["mvcc/golden", "overlaps: responses and writes"]],
   ["T10", ["mvcc/golden", "status: responses and writes"]],
