@@ -13,7 +13,7 @@ import {
 } from "../../engine/client/backup/ports.ts";
 import { type Content, joined, partsOf } from "../../engine/storage/backup-file/format.ts";
 import { lockDirectory } from "../files/lock.ts";
-import { createDirectory, LocalStorage } from "../objects/local.ts";
+import { createDirectory, type FileCalls, LocalStorage } from "../objects/local.ts";
 import { type ObjectStorage, StorageError } from "../objects/storage.ts";
 import { problemOf } from "../problem.ts";
 import { BACKUP_HEADER_BYTES, type BackupKey, isEncryptedFile } from "./encryption.ts";
@@ -37,13 +37,15 @@ export class BackupDirectory implements Directory {
   readonly key: BackupKey | undefined;
   readonly #storage: ObjectStorage;
   readonly #openBucket: OpenBucket | undefined;
+  readonly #files: FileCalls | undefined;
   /** Undefined for a local directory. */
   readonly #bucket: string | undefined;
 
-  constructor(location: string, openBucket?: OpenBucket, key?: BackupKey) {
+  constructor(location: string, openBucket?: OpenBucket, key?: BackupKey, files?: FileCalls) {
+    this.#files = files;
     this.key = key;
     const [, bucket, prefix = ""] = S3_URL.exec(location) ?? [];
-    if (bucket === undefined) this.#storage = new LocalStorage(location);
+    if (bucket === undefined) this.#storage = new LocalStorage(location, files);
     else {
       assert(openBucket !== undefined, "a directory in S3 needs a way to open its bucket");
       this.#storage = openBucket(bucket, prefix);
@@ -60,7 +62,7 @@ export class BackupDirectory implements Directory {
   async whileLocked<T>(work: () => Promise<T>): Promise<T> {
     if (this.#bucket !== undefined) return work();
     const { path } = this;
-    const isNew = await attempt(`create ${path}`, () => createDirectory(path));
+    const isNew = await attempt(`create ${path}`, () => createDirectory(path, this.#files));
     const locked = await attempt(`lock ${path}`, () => lockDirectory(path));
     if (!locked.ok) refuse(locked.detail.replace("the data directory", "the directory"));
     try {
@@ -115,7 +117,7 @@ export class BackupDirectory implements Directory {
 
   resolve(path: string): BackupDirectory {
     const at = (location: string): BackupDirectory =>
-      new BackupDirectory(location, this.#openBucket, this.key);
+      new BackupDirectory(location, this.#openBucket, this.key, this.#files);
     if (S3_URL.test(path) || isAbsolute(path)) return at(path);
     if (this.#bucket === undefined) return at(resolve(withoutLinks(this.path), path));
     return at(`s3://${this.#bucket}${posix.join(prefixOf(this.path), path)}`);

@@ -2,6 +2,7 @@
 import { ClientError } from "../../engine/client/errors.ts";
 import { readKeyFile } from "../encryption/key-file.ts";
 import { currentCredentials } from "../objects/credentials.ts";
+import type { FileCalls } from "../objects/local.ts";
 import { S3Storage } from "../objects/s3.ts";
 import { StorageError } from "../objects/storage.ts";
 import { BackupDirectory, type OpenBucket, S3_URL } from "./directory.ts";
@@ -18,11 +19,12 @@ export interface LocationOptions {
   readonly onOutage?: ((problem: string) => void) | undefined;
 }
 
-/** `signal` cancels requests to S3. */
+/** `signal` cancels requests to S3. `files` performs the calls on local directories. */
 export function openLocation(
   location: string,
   options: LocationOptions,
   signal: AbortSignal | undefined,
+  files?: FileCalls,
 ): BackupDirectory {
   // A URL is not quoted, because it may hold credentials.
   if (location === "" || (/^\w+:\/\//.test(location) && !S3_URL.test(location))) {
@@ -38,6 +40,7 @@ export function openLocation(
     location,
     bucketOpener(options, signal),
     secret && new BackupKey(secret),
+    files,
   );
 }
 

@@ -8,10 +8,15 @@ import type { Signal } from "../../engine/client/ports.ts";
 import type { S3, StorageBackend } from "../../engine/protocol/gen/brpb.ts";
 import * as status from "../../engine/protocol/status.ts";
 import { type AllowedStorage, endpointOf, trimSlashes } from "../config/br.ts";
-import { currentCredentials } from "../objects/credentials.ts";
-import { LocalStorage } from "../objects/local.ts";
+import { sharedCredentials } from "../objects/credentials.ts";
+import { fileThreads } from "../objects/file-threads.ts";
+import { type FileCalls, LocalStorage } from "../objects/local.ts";
 import { type S3Options, S3Storage } from "../objects/s3.ts";
 import { type ObjectStorage, StorageError } from "../objects/storage.ts";
+
+/** Each allowed directory has its own threads, so a mount that hangs does not stop the others. */
+const threadsByRoot = new Map<string, FileCalls>();
+const ownCredentials = sharedCredentials();
 
 export function openStorage(
   allowed: readonly AllowedStorage[],
@@ -39,8 +44,10 @@ export function openStorage(
 
 function openLocal(allowed: readonly AllowedStorage[], given: string): ObjectStorage {
   const path = resolve(given);
-  const isAllowed = allowed.some((one) => one.type === "local" && isWithin(path, one.path));
-  return isAbsolute(given) && isAllowed ? new LocalStorage(path) : notAllowed(`local://${given}`);
+  const root = allowed.find((one) => one.type === "local" && isWithin(path, one.path));
+  if (!isAbsolute(given) || root?.type !== "local") return notAllowed(`local://${given}`);
+  if (!threadsByRoot.has(root.path)) threadsByRoot.set(root.path, fileThreads());
+  return new LocalStorage(path, threadsByRoot.get(root.path));
 }
 
 function openS3(allowed: readonly AllowedStorage[], s3: S3, signal: Signal): ObjectStorage {
@@ -86,7 +93,7 @@ function credentialsOf({
   roleArn,
 }: S3): S3Options["credentials"] {
   if (roleArn !== "") throw new StorageError("S3 roles (role-arn) are not supported");
-  if (accessKey === "") return currentCredentials();
+  if (accessKey === "") return ownCredentials();
   return { accessKeyId: accessKey, secretAccessKey, sessionToken: sessionToken || undefined };
 }
 

@@ -13,6 +13,7 @@ import { type BackupDirectory, sha256 } from "../backup/directory.ts";
 import { openLocation } from "../backup/locations.ts";
 import { saveBackup } from "../backup/save.ts";
 import { backupWarnings, leftOutOf, notInBackup } from "../backup/warnings.ts";
+import { BACKUP_FILES } from "./backup-files.ts";
 import {
   asCall,
   BACKUP_RULES,
@@ -58,7 +59,7 @@ export function backUp(
       refuse(`timestamp ${timestamp} is ahead of the read-only database (${latest})`);
     const { closed } = source.ports;
     const at = (one: string): BackupDirectory =>
-      openLocation(one, options, closed instanceof AbortSignal ? closed : undefined);
+      openLocation(one, options, closed instanceof AbortSignal ? closed : undefined, BACKUP_FILES);
     const directory = at(locationGiven(NAME, location));
     const bases = basesGiven(options).map(at);
     const [resume, verify] = [options.resume === true, options.verify === true];

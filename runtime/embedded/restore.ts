@@ -12,6 +12,7 @@ import { openLocation } from "../backup/locations.ts";
 import { NOTHING_WRITTEN, notInBackup, notRestored } from "../backup/warnings.ts";
 import { lockDirectory } from "../files/lock.ts";
 import { syncDirectory } from "../objects/local.ts";
+import { BACKUP_FILES } from "./backup-files.ts";
 import { problemOf } from "../problem.ts";
 import {
   asCall,
@@ -49,7 +50,8 @@ export function restoreDatabase(
     const [location, path] = [locationGiven("the backup", from), pathGiven("the directory", to)];
     const options = checkedOptions(given, RESTORE_RULES);
     checkLoadOptions(options);
-    const open = (one: string): BackupDirectory => openLocation(one, options, undefined);
+    const open = (one: string): BackupDirectory =>
+      openLocation(one, options, undefined, BACKUP_FILES);
     const request = {
       at: options.at === "latest" ? ("latest" as const) : timeGiven(options.at),
       allowInexact: options.allowInexact === true,

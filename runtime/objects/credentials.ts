@@ -19,6 +19,8 @@ export type CredentialSource = (expired?: S3Credentials) => S3Credentials | Prom
 export function currentCredentials(
   env: NodeJS.ProcessEnv = process.env,
   asksInstanceMetadata: boolean = false,
+  roleOf: (profiles: Profiles) => CredentialSource | undefined = (profiles) =>
+    roleCredentials(env, profiles, asksInstanceMetadata),
 ): CredentialSource {
   let last: S3Credentials | undefined;
   let lasting: CredentialSource | undefined;
@@ -35,13 +37,31 @@ export function currentCredentials(
     const isQuoted = keys !== undefined && withoutQuotes(keys.accessKeyId) !== keys.accessKeyId;
     if (keys !== undefined)
       return (last = (isQuoted ? keysIn(profiles.lenient()) : undefined) ?? keys);
-    if (last === undefined || isAssumedRole(profile))
-      lasting = roleCredentials(env, profiles, asksInstanceMetadata);
+    if (last === undefined || isAssumedRole(profile)) lasting = roleOf(profiles);
     if (lasting !== undefined) return lasting();
     // AWS's chain has found nothing. Releases up to 0.5.0 also accepted these.
     if (last === undefined && given !== undefined) return (lasting = () => given)();
     return (last = keysIn(profiles.lenient()) ?? last ?? refuse(env, profiles));
   };
+}
+
+/** A server asks again after this long for keys without an expiry, which may have been rotated. */
+const KEEP_UNDATED_MS = 60_000;
+
+/**
+ * Makes a source for each request to a server. Each reads the configuration anew, and they share
+ * a role's keys while its profile stays the same.
+ */
+export function sharedCredentials(): () => CredentialSource {
+  let role:
+    { readonly settings: string; readonly source: CredentialSource | undefined } | undefined;
+  return () =>
+    currentCredentials(process.env, false, (profiles) => {
+      const settings = JSON.stringify([...profiles.section(profiles.name)]);
+      if (role?.settings !== settings)
+        role = { settings, source: roleCredentials(process.env, profiles, false, KEEP_UNDATED_MS) };
+      return role.source;
+    });
 }
 
 const keysIn = (profile: Profile): S3Credentials | undefined =>

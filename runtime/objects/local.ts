@@ -1,6 +1,5 @@
 /** Object storage in a directory. A file is written as `NAME.tmp`, synced and renamed. */
-import { constants, existsSync } from "node:fs";
-import { access, mkdir, open, readdir, rename, rm, stat } from "node:fs/promises";
+import { constants, promises } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { EMPTY_BYTES } from "../../engine/base/bytes.ts";
 import {
@@ -18,18 +17,49 @@ import {
   WRITTEN_BY_ANOTHER,
 } from "./storage.ts";
 
+/** The calls of `node:fs/promises` that are used here. `file-threads.ts` has them too. */
+export interface FileCalls {
+  access(path: string, mode: number): Promise<void>;
+  mkdir(path: string, options: { recursive: true }): Promise<string | undefined>;
+  open(path: string, flags: string | number): Promise<OpenFile>;
+  readdir(path: string): Promise<string[]>;
+  rename(from: string, to: string): Promise<void>;
+  stat(path: string): Promise<{ readonly dev: number; readonly size: number }>;
+  unlink(path: string): Promise<void>;
+}
+
+export interface OpenFile {
+  stat(): Promise<{ readonly size: number }>;
+  read(
+    into: Uint8Array,
+    at: number,
+    length: number,
+    position: number,
+  ): Promise<{ readonly bytesRead: number }>;
+  writev(parts: Uint8Array[]): Promise<{ readonly bytesWritten: number }>;
+  sync(): Promise<void>;
+  close(): Promise<void>;
+}
+
 export class LocalStorage implements ObjectStorage {
   readonly location: string;
+  readonly #files: FileCalls;
   /** The folder of the last write. The path to it is durable. */
   #durableFolder: string | undefined;
 
-  constructor(path: string) {
+  constructor(path: string, files: FileCalls = promises) {
+    this.#files = files;
     this.location = resolve(path);
   }
 
   list(folder: string = ""): Promise<string[]> {
     const path = join(this.location, folder);
-    return attempt("list", this, folder, async () => (await unlessAbsent(readdir(path))) ?? []);
+    return attempt(
+      "list",
+      this,
+      folder,
+      async () => (await unlessAbsent(this.#files.readdir(path))) ?? [],
+    );
   }
 
   read(
@@ -39,46 +69,62 @@ export class LocalStorage implements ObjectStorage {
     into?: Uint8Array,
   ): Promise<Uint8Array | undefined> {
     const path = join(this.location, name);
-    return attempt("read", this, name, () => unlessAbsent(readPart(path, maxBytes, offset, into)));
+    return attempt("read", this, name, () =>
+      unlessAbsent(readPart(this.#files, path, maxBytes, offset, into)),
+    );
   }
 
   size(name: string): Promise<number | undefined> {
     const path = join(this.location, name);
-    return attempt("read", this, name, async () => (await unlessAbsent(stat(path)))?.size);
+    return attempt(
+      "read",
+      this,
+      name,
+      async () => (await unlessAbsent(this.#files.stat(path)))?.size,
+    );
   }
 
   write(name: string, content: Content, { exclusive }: WriteOptions = {}): Promise<void> {
     const path = join(this.location, name);
     const temporary = `${path}.tmp`;
+    const files = this.#files;
+    const exists = (one: string): Promise<boolean> => permits(files, one, constants.F_OK);
     return attempt("write", this, name, async () => {
-      if (exclusive === true && existsSync(path) && !(await holds(this, name, joined(content)))) {
+      if (
+        exclusive === true &&
+        (await exists(path)) &&
+        !(await holds(this, name, joined(content)))
+      ) {
         throw new StorageError(WRITTEN_BY_ANOTHER);
       }
       const folder = dirname(path);
-      if (folder !== this.#durableFolder || !existsSync(folder)) await createDirectory(folder);
+      if (folder !== this.#durableFolder || !(await exists(folder)))
+        await createDirectory(folder, files);
       this.#durableFolder = folder;
       // A killed process may have left one.
-      await rm(temporary, { force: true });
-      const file = await open(temporary, "wx");
+      await unlessAbsent(files.unlink(temporary));
+      const file = await files.open(temporary, "wx");
       try {
         let { bytesWritten: at } = await file.writev([...partsOf(content)]);
         // After a short write, the next one tells the cause.
         const bytes = at < lengthOf(content) ? joined(content) : EMPTY_BYTES;
-        while (at < bytes.length) at += (await file.write(bytes, at)).bytesWritten;
+        while (at < bytes.length) at += (await file.writev([bytes.subarray(at)])).bytesWritten;
         await file.sync();
-        await rename(temporary, path);
+        await files.rename(temporary, path);
       } catch (error) {
-        await rm(temporary, { force: true });
+        await unlessAbsent(files.unlink(temporary));
         throw error;
       } finally {
         await file.close();
       }
-      await syncDirectory(folder);
+      await syncDirectory(folder, files);
     });
   }
 
   remove(name: string): Promise<void> {
-    return attempt("remove", this, name, () => rm(join(this.location, name), { force: true }));
+    return attempt("remove", this, name, () =>
+      unlessAbsent(this.#files.unlink(join(this.location, name))),
+    );
   }
 }
 
@@ -86,19 +132,20 @@ export class LocalStorage implements ObjectStorage {
  * Durably, with its parents. Returns false if it existed. Even then the parents on its file system
  * are synced: whoever created it may not have done that yet, or may have been killed.
  */
-export async function createDirectory(path: string): Promise<boolean> {
-  const first = await mkdir(path, { recursive: true });
-  const { dev } = await stat(path);
+export async function createDirectory(path: string, files: FileCalls = promises): Promise<boolean> {
+  const first = await files.mkdir(path, { recursive: true });
+  const { dev } = await files.stat(path);
   for (let at = path; at !== dirname(at); at = dirname(at)) {
     const parent = dirname(at);
-    if ((await stat(parent)).dev !== dev || !(await mayChange(parent))) break;
-    await syncDirectory(parent);
+    if ((await files.stat(parent)).dev !== dev) break;
+    if (!(await permits(files, parent, constants.R_OK | constants.W_OK))) break;
+    await syncDirectory(parent, files);
   }
   return first !== undefined;
 }
 
-const mayChange = (path: string): Promise<boolean> =>
-  access(path, constants.R_OK | constants.W_OK).then(
+const permits = (files: FileCalls, path: string, mode: number): Promise<boolean> =>
+  files.access(path, mode).then(
     () => true,
     () => false,
   );
@@ -110,13 +157,14 @@ const unlessAbsent = <T>(work: Promise<T>): Promise<T | undefined> =>
   });
 
 async function readPart(
+  files: FileCalls,
   path: string,
   maxBytes: number,
   offset: number,
   into: Uint8Array | undefined,
 ): Promise<Uint8Array> {
   // Without O_NONBLOCK, opening a FIFO would wait for a writer.
-  const file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK);
+  const file = await files.open(path, constants.O_RDONLY | constants.O_NONBLOCK);
   try {
     const size = Math.min(Math.max((await file.stat()).size - offset, 0), maxBytes);
     const bytes =
@@ -132,7 +180,7 @@ async function readPart(
   }
 }
 
-export async function syncDirectory(path: string): Promise<void> {
-  const directory = await open(path, "r");
+export async function syncDirectory(path: string, files: FileCalls = promises): Promise<void> {
+  const directory = await files.open(path, "r");
   await directory.sync().finally(() => directory.close());
 }

@@ -53,6 +53,7 @@ export function roleCredentials(
   env: NodeJS.ProcessEnv,
   first: Profiles,
   asksInstanceMetadata: boolean,
+  keepUndatedMs: number = Infinity,
 ): ((expired?: S3Credentials) => Promise<S3Credentials>) | undefined {
   const isDisabled = (env["AWS_EC2_METADATA_DISABLED"] || "false") !== "false";
   const profile = first.section(first.name);
@@ -65,7 +66,7 @@ export function roleCredentials(
       : asksInstanceMetadata && !isDisabled && fromInstance,
   ].filter((link) => typeof link === "function");
   if (links.length === 0) return undefined;
-  return renewing(async () => {
+  return renewing(keepUndatedMs, async () => {
     const [aws, profiles] = [await loadProviders(), readProfiles(env)];
     if (!asksInstanceMetadata) refuseInstanceMetadata(profiles);
     const errors: unknown[] = [];
@@ -186,6 +187,7 @@ const loadProviders = (): Promise<Providers> =>
 
 /** Renews credentials before they expire. While that fails, the old ones serve until they do. */
 function renewing(
+  keepUndatedMs: number,
   provider: () => Promise<Issued>,
 ): (expired?: S3Credentials) => Promise<S3Credentials> {
   let held: S3Credentials | undefined;
@@ -203,6 +205,7 @@ function renewing(
       ]);
       expiresAtMs = expiration?.getTime() ?? Infinity;
       renewAtMs = expiresAtMs - Math.min(RENEW_BEFORE_MS, (expiresAtMs - Date.now()) / 2);
+      if (expiration === undefined) renewAtMs = Date.now() + keepUndatedMs;
       return (held = { accessKeyId, secretAccessKey, sessionToken, isRenewable: true });
     } catch (error) {
       if (held === undefined || Date.now() >= expiresAtMs) throw error;

@@ -9,6 +9,7 @@ import { request as httpsRequest } from "node:https";
 import { isIP } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { AwsV4Signer } from "aws4fetch";
+import { lookup } from "../network/lookup.ts";
 import type { CredentialSource } from "./credentials.ts";
 import { type S3Credentials, StorageError } from "./storage.ts";
 import { elementsOf } from "./xml.ts";
@@ -192,7 +193,8 @@ export class S3Bucket {
     const headers = Object.fromEntries(signed.headers);
     const { idleMs } = this;
     const open = signed.url.protocol === "https:" ? httpsRequest : httpRequest;
-    const request = open(signed.url, { method, headers, timeout: idleMs, signal });
+    // A lookup holds a thread of the pool that the log uses, so requests to a host share one.
+    const request = open(signed.url, { method, headers, timeout: idleMs, signal, lookup });
     request.on("timeout", () => request.destroy(new Error(`nothing arrived for ${idleMs} ms`)));
     // An error after the reply has begun also ends its body.
     request.on("error", () => undefined).end(body);

@@ -6,7 +6,7 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
-import { currentCredentials } from "../../runtime/objects/credentials.ts";
+import { currentCredentials, sharedCredentials } from "../../runtime/objects/credentials.ts";
 import { afterRun, suite } from "../harness.ts";
 import { FakeS3 } from "./fake-s3.ts";
 
@@ -91,6 +91,25 @@ test("web identity is exchanged once, and again before it expires", () =>
       assert.equal([await provider.write(), await provider.write()], ["id1", "id1"]);
       advanceMinutes(56);
       assert.is(await provider.write(), "id2");
+    },
+  ));
+
+test("the requests to a store share a role's keys, and see a change of the configuration", () =>
+  withProvider(
+    (url) => ({
+      AWS_CONTAINER_CREDENTIALS_FULL_URI: `${url}/container`,
+      AWS_SHARED_CREDENTIALS_FILE: fileOf("store-keys", ""),
+    }),
+    async () => {
+      const sourceOfRequest = sharedCredentials();
+      const signer = async (): Promise<string> => (await sourceOfRequest()()).accessKeyId;
+      assert.equal(await Promise.all([signer(), signer()]), ["id1", "id1"]);
+      advanceMinutes(30);
+      assert.is(await signer(), "id1");
+      advanceMinutes(26);
+      assert.is(await signer(), "id2");
+      fileOf("store-keys", "[default]\naws_access_key_id = own\naws_secret_access_key = s\n");
+      assert.is(await signer(), "own");
     },
   ));
 

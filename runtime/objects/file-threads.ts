@@ -1,0 +1,149 @@
+/**
+ * File calls on threads of their own. Node's asynchronous calls share one small pool with the
+ * syncs of the log, and a call on a mount that does not answer keeps its thread. Here such calls
+ * delay only each other. The callers bound how many wait.
+ */
+import { Worker } from "node:worker_threads";
+import type { FileCalls, OpenFile } from "./local.ts";
+
+const MAX_THREADS = 4;
+/** A thread ends after this long without a call. */
+const IDLE_MS = 5000;
+/** The data of reads and writes passes through a buffer of this size, which its thread shares. */
+const BUFFER_BYTES = 1 << 20;
+
+/** It is text, so that it also runs from an application's bundle. */
+const PROGRAM = `
+Promise.all([import("node:fs"), import("node:worker_threads")]).then(([fs, { parentPort }]) =>
+  parentPort.on("message", ([name, args]) => {
+    try {
+      parentPort.postMessage({ value: fs[name + "Sync"](...args) });
+    } catch ({ message, code }) {
+      parentPort.postMessage({ error: { message, code } });
+    }
+  }));`;
+
+interface Outcome {
+  readonly value?: unknown;
+  readonly error?: { readonly message: string; readonly code?: string };
+}
+
+/** Performs one call at a time, and keeps the process alive only then. */
+class FileThread {
+  readonly buffer: Uint8Array = new Uint8Array(new SharedArrayBuffer(BUFFER_BYTES));
+  #worker: Worker | undefined;
+  #settle: ((outcome: Outcome) => void) | undefined;
+  #idleTimer: NodeJS.Timeout | undefined;
+
+  async call<T>(name: string, ...args: unknown[]): Promise<T> {
+    clearTimeout(this.#idleTimer);
+    const worker = (this.#worker ??= this.#start());
+    worker.ref();
+    const { value, error } = await new Promise<Outcome>((resolve) => {
+      this.#settle = resolve;
+      worker.postMessage([name, args]);
+    });
+    worker.unref();
+    this.#idleTimer = setTimeout(() => {
+      this.#worker = undefined;
+      void worker.terminate();
+    }, IDLE_MS);
+    // The timers of jsdom are numbers.
+    this.#idleTimer.unref?.();
+    if (error !== undefined) throw Object.assign(new Error(error.message), { code: error.code });
+    return value as T;
+  }
+
+  #start(): Worker {
+    const worker = new Worker(PROGRAM, {
+      name: "rutile-backup-files",
+      eval: true,
+      execArgv: [],
+      env: {},
+      // A file may be opened by one thread and closed by another.
+      trackUnmanagedFds: false,
+      resourceLimits: { maxYoungGenerationSizeMb: 1 },
+    });
+    worker.on("message", (outcome: Outcome) => this.#settle?.(outcome));
+    worker.on("error", (error: Error) => {
+      if (this.#worker !== worker) return;
+      this.#worker = undefined;
+      this.#settle?.({ error });
+    });
+    return worker;
+  }
+}
+
+export function fileThreads(): FileCalls {
+  const idle: FileThread[] = [];
+  const waiting: ((thread: FileThread) => void)[] = [];
+  let count = 0;
+
+  async function onThread<T>(work: (thread: FileThread) => Promise<T>): Promise<T> {
+    if (idle.length === 0 && count < MAX_THREADS) {
+      idle.push(new FileThread());
+      count += 1;
+    }
+    const thread = idle.pop() ?? (await new Promise<FileThread>((take) => waiting.push(take)));
+    try {
+      return await work(thread);
+    } finally {
+      const next = waiting.shift();
+      if (next === undefined) idle.push(thread);
+      else next(thread);
+    }
+  }
+
+  const call = <T>(name: string, ...args: unknown[]): Promise<T> =>
+    onThread((thread) => thread.call<T>(name, ...args));
+
+  const fileOf = (fd: number): OpenFile => ({
+    stat: () => call("fstat", fd),
+    sync: () => call("fsync", fd),
+    close: () => call("close", fd),
+    writev: (parts) => onThread((thread) => writeAll(thread, fd, parts)),
+    read: (into, at, length, position) =>
+      onThread(async (thread) => {
+        const most = Math.min(length, BUFFER_BYTES);
+        const bytesRead = await thread.call<number>("read", fd, thread.buffer, 0, most, position);
+        into.set(thread.buffer.subarray(0, bytesRead), at);
+        return { bytesRead };
+      }),
+  });
+
+  return {
+    access: (path, mode) => call("access", path, mode),
+    mkdir: (path, options) => call("mkdir", path, options),
+    open: async (path, flags) => fileOf(await call("open", path, flags)),
+    readdir: (path) => call("readdir", path),
+    rename: (from, to) => call("rename", from, to),
+    stat: (path) => call("stat", path),
+    unlink: (path) => call("unlink", path),
+  };
+}
+
+async function writeAll(
+  thread: FileThread,
+  fd: number,
+  parts: readonly Uint8Array[],
+): Promise<{ bytesWritten: number }> {
+  const { buffer } = thread;
+  let [filled, bytesWritten] = [0, 0];
+  const flush = async (): Promise<void> => {
+    for (let at = 0; at < filled;)
+      at += await thread.call<number>("write", fd, buffer, at, filled - at);
+    bytesWritten += filled;
+    filled = 0;
+  };
+  for (const part of parts) {
+    for (let at = 0; at < part.length;) {
+      const slice = part.subarray(at, at + BUFFER_BYTES - filled);
+      buffer.set(slice, filled);
+      at += slice.length;
+      filled += slice.length;
+      if (filled === BUFFER_BYTES) await flush();
+    }
+  }
+  await flush();
+  return { bytesWritten };
+}
