@@ -110,6 +110,7 @@ const EVERYTHING: readonly Fault[] = [
   retry("snapshot", chance / 2),
   { type: "hold_window", chance, every: [500, 4000], lasts: [1000, 4000] },
   { type: "overlap", chance: chance / 2, every: [1000, 6000], lasts: [500, 4000] },
+  { type: "slow_link", chance, every: [500, 4000], lasts: [1000, 6000] },
 ];
 
 const FOREIGN: readonly Fault["type"][] = [
@@ -298,5 +299,6 @@ export const swarmTransactions: Scenario = {
     retry("flashback", chance),
     retry("ingestion", chance),
     { type: "hold_transactions", chance, every: [500, 4000], lasts: [500, 4000] },
+    { type: "hung_storage", chance: chance / 2, every: [2000, 10_000], lasts: [500, 4000] },
   ],
 };

@@ -56,6 +56,7 @@ const FEATURES = {
   snapshots_by_run: 6,
   store_backups: 6,
   file_restores: 6,
+  piece_receipts: 7,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

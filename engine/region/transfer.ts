@@ -27,7 +27,7 @@ export interface Window {
   readonly sequence: number;
   /** The first piece that has not been sent. */
   readonly next: number;
-  /** When `sequence` got its value, and when it was last repeated or got its value. */
+  /** When `sequence` got its value, and when it was last repeated or got its value. See `postponed`. */
   readonly cutAt: number;
   readonly sentAt: number;
 }
@@ -71,6 +71,13 @@ export const repeatPiece = ({ sequence, cutAt }: Window, now: number): Moved => 
   pieces: [sequence],
 });
 
+/** A piece has been in transit since `sentAt`. That time counts towards no timeout. */
+export const postponed = <W extends Window>(window: W, now: number): W => ({
+  ...window,
+  cutAt: window.cutAt + (now - window.sentAt),
+  sentAt: now,
+});
+
 /** Where a piece lies. */
 export interface PiecePlace {
   readonly table: TableMeta;
@@ -106,7 +113,9 @@ export const rangeOfPiece = ({ table, offset, length }: PiecePlace): FileRange =
   length,
 });
 
-export const isPiece = (message: StoreMessage): message is Extract<StoreMessage, Piece> =>
+export type PieceMessage = Extract<StoreMessage, Piece>;
+
+export const isPiece = (message: StoreMessage): message is PieceMessage =>
   message.type === "snapshot_chunk" || message.type === "ingest_chunk";
 
 /** For a driver: the message that `effect` sends. */

@@ -5,7 +5,7 @@ export {
   encodeStoreMessage,
   lendStoreMessage,
 } from "../region/codec.ts";
-export { isPiece, receivedMessage, sentMessage } from "../region/transfer.ts";
+export { isPiece, type PieceMessage, receivedMessage, sentMessage } from "../region/transfer.ts";
 export type { Replica } from "../region/replica.ts";
 export { holdsWrites, isGroupedWrite, MAX_HOLD_MS } from "./group-commit.ts";
 export { skippableTicks } from "./idle-ticks.ts";

@@ -13,6 +13,7 @@ import { onPlacementAnswer } from "./pd-responses.ts";
 import { quarantineDamaged } from "./disk/damage.ts";
 import { isCompletion, reopenData, stepDisk } from "./disk/io.ts";
 import { onStorageEvent } from "./storage-events.ts";
+import { postponeTransfers } from "./in-transit.ts";
 import { onMessage } from "./messages.ts";
 import { resumeWaiters } from "./read-completions.ts";
 import { onRequest } from "./requests.ts";
@@ -137,6 +138,7 @@ function handle(turn: StoreTurn, input: StoreInput): void {
   switch (input.type) {
     case "tick":
       turn.work.resumes = true;
+      if (input.inTransit !== undefined) postponeTransfers(turn, input.inTransit);
       onTick(turn, input.skipped ?? 0, input.isBusy === true);
       return;
     case "resume":

@@ -2,6 +2,7 @@
 import type { StoreId, Ticket } from "../base/ids.ts";
 import type { FeedReply, ImportReply, PdCall, PdReply } from "../protocol/services.ts";
 import type { StoreStreamCall, TikvCall } from "../protocol/services.ts";
+import type { PieceMessage } from "../region/transfer.ts";
 import type { RegionConfig, RegionEffect, StoreMessage } from "../region/types.ts";
 import type {
   DiskFailure,
@@ -22,9 +23,15 @@ export type { StoreMessage } from "../region/types.ts";
 export type StoreInput =
   /**
    * Time has passed; comes every `tickMs`, but for those `skipped` before it (`idle-ticks.ts`).
-   * `isBusy`: the store has had little processor time to spare.
+   * `isBusy`: the store has had little processor time to spare. `inTransit`: the pieces that
+   * have been sent, and have neither arrived nor been lost.
    */
-  | { readonly type: "tick"; readonly skipped?: number; readonly isBusy?: boolean }
+  | {
+      readonly type: "tick";
+      readonly skipped?: number;
+      readonly isBusy?: boolean;
+      readonly inTransit?: readonly PieceMessage[] | undefined;
+    }
   | {
       readonly type: "received";
       readonly from: StoreId;

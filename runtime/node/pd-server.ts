@@ -33,6 +33,7 @@ import type { MemberDirectory } from "../peers/member-directory.ts";
 import { MemberChecks } from "../peers/member-problems.ts";
 import { readClocks } from "../clock.ts";
 import { LatencyTable } from "../metrics/latency.ts";
+import { CatalogChunks } from "../peers/catalog-chunks.ts";
 import { createTransport } from "../peers/network.ts";
 import type { Transport } from "../peers/network.ts";
 import { DRAIN_MS } from "./node.ts";
@@ -110,6 +111,7 @@ async function startOnDisk(
 class Member {
   readonly #settings: PdSettings;
   readonly #logger: Logger;
+  readonly #chunks = new CatalogChunks();
   readonly #wire = createWire(MAX_PEER_ITEMS);
   readonly #driver: Driver<PlacementState, PlacementInput>;
   readonly #host: MemberHost;
@@ -131,8 +133,12 @@ class Member {
     this.#host = new MemberHost(opened, {
       logger,
       failed,
-      send: ({ to, message }) =>
-        this.#transport.send(to, engine.encodeMessage(message, this.#wire)),
+      send: ({ to, message }) => {
+        const encoded = engine.encodeMessage(message, this.#wire);
+        if (message.type === "catalog_chunk")
+          this.#chunks.send(this.#transport, to, message, encoded);
+        else this.#transport.send(to, encoded);
+      },
       responseOf: (reply) => withClientUrls(reply, this.#members),
       called: (call) => this.#heat.observe(call),
     });

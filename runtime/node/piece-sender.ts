@@ -29,8 +29,11 @@ export class PieceSender {
     this.#failed = failed;
   }
 
-  add(range: FileRange, send: SendPiece): void {
-    if (this.#queue.length < MAX_QUEUED && this.#queue.push({ range, send }) === 1) this.#read();
+  /** False if the piece is dropped. */
+  add(range: FileRange, send: SendPiece): boolean {
+    if (this.#queue.length >= MAX_QUEUED) return false;
+    if (this.#queue.push({ range, send }) === 1) this.#read();
+    return true;
   }
 
   close(): void {

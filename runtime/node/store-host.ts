@@ -45,6 +45,8 @@ export interface StoreHostOptions
   readonly coprocessor?: Coprocessor;
   /** Whether the store has little processor time to spare. */
   readonly isBusy?: () => boolean;
+  /** The pieces of tables that are on their way to other stores. */
+  readonly inTransit?: () => readonly engine.PieceMessage[];
   readonly runPlugin?: (effect: EffectOf<"run_plugin">) => void;
   readonly cancelled?: (ticket: Ticket) => void;
   /** Sees all stream effects, for streams that are not in `StoreHost.streams`. */
@@ -95,7 +97,12 @@ export class StoreHost {
       tickMs: state.config.tickMs,
       skipping: {
         skippable: engine.skippableTicks,
-        tick: (skipped) => ({ type: "tick", skipped, isBusy: options.isBusy?.() === true }),
+        tick: (skipped) => ({
+          type: "tick",
+          skipped,
+          isBusy: options.isBusy?.() === true,
+          inTransit: options.inTransit?.(),
+        }),
       },
       grouping: { holds: engine.holdsWrites, maxMs: engine.MAX_HOLD_MS },
       failed: this.#fail,

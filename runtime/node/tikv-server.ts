@@ -11,6 +11,7 @@ import {
   HEALTH_SERVICE,
   TIKV_SERVICE,
 } from "../../engine/protocol/services.ts";
+import type { SendEffect } from "../../engine/region/types.ts";
 import * as engine from "../../engine/store/index.ts";
 import type { StoreInput, StoreState } from "../../engine/store/index.ts";
 import { formatAddress } from "../network/address.ts";
@@ -54,7 +55,7 @@ import { auditLogProblem } from "../access/audit.ts";
 import { createGuard, type Guard } from "../access/guard.ts";
 import { openNodeDisk } from "../files/node-keys.ts";
 import { fitTimeouts, olderTimeouts } from "./older-timeouts.ts";
-import { PieceSender } from "./piece-sender.ts";
+import { PieceSender, type SendPiece } from "./piece-sender.ts";
 import { ProcessorLoad } from "./processor-load.ts";
 import { type OpenedStore, openStore, StoreHost } from "./store-host.ts";
 
@@ -173,6 +174,7 @@ class Store {
     this.transport.send(to, bytes, piece),
   );
   readonly #pieces: PieceSender;
+  readonly #inTransit = new Set<engine.PieceMessage>();
   readonly #host: StoreHost;
   readonly #driver: Driver<StoreState, StoreInput>;
   readonly #plugins: PluginPool;
@@ -199,13 +201,8 @@ class Store {
       coprocessor: coprocessorOf(platformPorts),
       askPlacement: (call) => this.#placement.ask(call),
       isBusy: () => processor.isBusy(),
-      send: ({ to, message, range }) => {
-        if (range === undefined)
-          return this.#messages.send(to, message, this.#driver.state.storage.log.level);
-        return this.#pieces.add(range, (bytes, release) =>
-          this.#messages.sendPiece(to, message, { bytes, release }),
-        );
-      },
+      inTransit: () => [...this.#inTransit],
+      send: (effect) => this.#send(effect),
       runPlugin: ({ ticket, request }) => this.#plugins.submit(ticket, request),
       cancelled: (ticket) => this.#plugins.dequeue(ticket),
       streamed: (effect) => this.#br.perform(effect),
@@ -278,6 +275,17 @@ class Store {
     this.transport.close();
     this.http.close();
     this.guard.close();
+  }
+
+  #send({ to, message, range }: SendEffect): void {
+    if (!engine.isPiece(message))
+      return this.#messages.send(to, message, this.#driver.state.storage.log.level);
+    this.#inTransit.add(message);
+    const settled = (): void => void this.#inTransit.delete(message);
+    const send: SendPiece = (bytes, release) =>
+      this.#messages.sendPiece(to, message, { bytes, release, settled });
+    if (range === undefined) send(message.bytes, () => undefined);
+    else if (!this.#pieces.add(range, send)) settled();
   }
 
   #serve(calls: LatencyTable): GrpcServer {

@@ -24,27 +24,15 @@ import { ByteQueue } from "../byte-queue.ts";
 import { inMicrotask } from "../microtask.ts";
 import { formatAddress } from "../network/address.ts";
 import type { Address } from "../network/address.ts";
-import { PEER_MAGIC } from "../network/demux.ts";
 import { FrameSplitter, MAX_FRAME_BYTES, withoutLargeBuffer } from "../network/frame.ts";
 import { afterLookup, lookup } from "../network/lookup.ts";
 import { connectTo } from "../network/tls.ts";
 import type { NodeTls } from "../network/tls.ts";
 import type { Logger } from "../log.ts";
-import { BASE_LEVEL, BASE_LEVELS, type PeerLevels } from "../../engine/base/features.ts";
+import { allows, BASE_LEVEL, BASE_LEVELS, type PeerLevels } from "../../engine/base/features.ts";
 import { checkLevel, decodeLevels, encodeLevels, encodeKeepalive } from "./levels.ts";
-
-/**
- * This node's identity. A node whose id is 0 does not know it yet, and neither sends nor receives.
- */
-export interface Self {
-  readonly kind: "store" | "placement";
-  /** 0 where it is not known yet: a placement group learns it from its first leader. */
-  readonly cluster: bigint;
-  readonly id: number;
-  readonly levels?: PeerLevels;
-}
-
-const levelsOf = (self: Self): PeerLevels => self.levels ?? BASE_LEVELS;
+import { checkPreamble, encodePreamble, levelsOf, PREAMBLE_BYTES, type Self } from "./preamble.ts";
+import { isReceiptRequest, RECEIPT, RECEIPT_REQUEST } from "./receipts.ts";
 
 export interface TransportOptions {
   /** Called for each new connection, because a new store learns its id only after its start. */
@@ -65,6 +53,8 @@ export interface PieceBody {
   readonly bytes: Uint8Array;
   /** Called once the socket has taken the bytes; perhaps never, if they are dropped. */
   readonly release: () => void;
+  /** Called once it has arrived or is lost. Below level 7: once the socket has taken it. */
+  readonly settled?: () => void;
 }
 
 export interface Transport {
@@ -77,7 +67,6 @@ export interface Transport {
   close(): void;
 }
 
-export const PREAMBLE_BYTES = 32;
 /**
  * The limit of a peer's send queue. Beyond it, new messages are dropped and the peer is reported.
  */
@@ -116,7 +105,8 @@ export function createTransport(options: TransportOptions): Transport {
         peer = new Peer(to, isBulk ? { ...options, unreachable: () => undefined } : options);
         known.set(to, peer);
       }
-      peer.send(bytes, piece);
+      if (isBulk) peer.sendPiece(bytes, piece);
+      else peer.send(bytes);
     },
     accept(socket) {
       incoming.add(socket);
@@ -143,33 +133,6 @@ export function createTransport(options: TransportOptions): Transport {
   };
 }
 
-export function encodePreamble(self: Self, to: number): Buffer {
-  const bytes = Buffer.alloc(PREAMBLE_BYTES);
-  bytes.write(PEER_MAGIC, 0, "latin1");
-  bytes.write(self.kind === "store" ? "s" : "p", 6, "latin1");
-  bytes[7] = levelsOf(self).active;
-  bytes.writeBigUInt64BE(self.cluster, 8);
-  bytes.writeBigUInt64BE(BigInt(self.id), 16);
-  bytes.writeBigUInt64BE(BigInt(to), 24);
-  return bytes;
-}
-
-/** The sender's id, or the reason why the connection is not for this node. */
-export function checkPreamble(bytes: Buffer, self: Self): number | string {
-  if (bytes.toString("latin1", 0, 6) !== PEER_MAGIC) return "the preamble is malformed";
-  const kind = bytes.toString("latin1", 6, 7) === "s" ? "store" : "placement";
-  if (kind !== self.kind) return `a ${kind} node has called a ${self.kind} node`;
-  const unsupported = checkLevel(bytes[7] ?? 0, levelsOf(self));
-  if (unsupported !== undefined) return unsupported;
-  const cluster = bytes.readBigUInt64BE(8);
-  if (cluster !== 0n && self.cluster !== 0n && cluster !== self.cluster) {
-    return `the peer is of cluster ${cluster}, not ${self.cluster}`;
-  }
-  const to = bytes.readBigUInt64BE(24);
-  if (to !== BigInt(self.id)) return `the peer is looking for node ${to}, this is ${self.id}`;
-  return Number(bytes.readBigUInt64BE(16));
-}
-
 /** The outgoing connection to one node, with its send queue. */
 class Peer {
   readonly #id: number;
@@ -194,6 +157,8 @@ class Peer {
   /** Of this connection: the level that the peer supports, and the one last announced to it. */
   #supported = 0;
   #announced = 0;
+  /** For each piece that awaits its receipt, oldest first. */
+  readonly #unsettled: (() => void)[] = [];
   dropped = 0;
 
   constructor(id: number, options: TransportOptions) {
@@ -205,26 +170,48 @@ class Peer {
     return this.#queued + (this.#socket?.writableLength ?? 0);
   }
 
-  send(bytes: Uint8Array, piece?: PieceBody): void {
-    if (this.#closed) return;
-    if (piece !== undefined && !this.#connected)
-      return this.send(Buffer.concat([bytes, piece.bytes]));
-    const length = bytes.length + (piece?.bytes.length ?? 0);
-    if (this.queuedBytes + length > MAX_QUEUED_BYTES) return this.#refuse();
-    if (!this.#connected && performance.now() < this.#retryAt) {
-      // The engine already knows that the node is unreachable.
-      this.dropped += 1;
-      return;
+  send(bytes: Uint8Array): void {
+    if (this.#admits(bytes.length)) this.#enqueue(bytes);
+  }
+
+  sendPiece(head: Uint8Array, { bytes, release, settled = () => undefined }: PieceBody): void {
+    const length = head.length + bytes.length;
+    if (!this.#admits(length)) return settled();
+    const hasReceipt = allows(levelsOf(this.#options.self()).active, "piece_receipts");
+    const taken = (): void => {
+      release();
+      if (!hasReceipt) settled();
+    };
+    if (this.#connected) {
+      this.#enqueue(head, length);
+      this.#flush();
+      this.#socket?.write(bytes, taken);
+    } else {
+      this.#enqueue(Buffer.concat([head, bytes]));
+      taken();
     }
+    if (!hasReceipt) return;
+    this.#unsettled.push(settled);
+    this.#enqueue(RECEIPT_REQUEST);
+  }
+
+  #admits(length: number): boolean {
+    if (this.#closed) return false;
+    if (this.queuedBytes + length > MAX_QUEUED_BYTES) this.#refuse();
+    // The engine already knows that the node is unreachable.
+    else if (!this.#connected && performance.now() < this.#retryAt) this.dropped += 1;
+    else return true;
+    return false;
+  }
+
+  /** Queues `bytes` as the beginning of a frame of `length` bytes. */
+  #enqueue(bytes: Uint8Array, length: number = bytes.length): void {
     const at = this.#queue.reserve(4 + bytes.length);
     const { slab } = this.#queue;
     slab.set(bytes, slab.writeUInt32BE(length, at));
     this.#count += 1;
     this.#queued += bytes.length;
-    if (piece !== undefined) {
-      this.#flush();
-      this.#socket?.write(piece.bytes, piece.release);
-    } else if (this.#connected) this.#flushSoon();
+    if (this.#connected) this.#flushSoon();
     else if (!this.#connecting) void this.#connect();
   }
 
@@ -327,9 +314,12 @@ class Peer {
       clearTimeout(timer);
       if (!this.#closed) this.#lost(`${reason} (${formatAddress(address)})`);
     });
-    socket.on("data", (keepalives: Buffer) => {
+    socket.on("data", (answers: Buffer) => {
       this.#missing = 0;
-      this.#supported = keepalives[0] ?? 0;
+      for (const byte of answers) {
+        if (byte === RECEIPT[0]) this.#unsettled.shift()?.();
+        else this.#supported = byte;
+      }
     });
   }
 
@@ -350,6 +340,7 @@ class Peer {
     this.dropped += this.#count;
     this.#count = this.#queued = 0;
     this.#queue.take();
+    for (const settled of this.#unsettled.splice(0)) settled();
     this.#retryAt = performance.now() + this.#backoffMs;
     this.#options.unreachable(this.#id);
   }
@@ -367,6 +358,10 @@ function receiveFrom(
   let levels = BASE_LEVELS;
   let unsupported: string | undefined;
   const take = (frame: Uint8Array): boolean => {
+    if (isReceiptRequest(frame)) {
+      socket.write(RECEIPT);
+      return true;
+    }
     const announced = decodeLevels(frame);
     if (announced === undefined) return options.received(from, withoutLargeBuffer(frame), levels);
     levels = announced;

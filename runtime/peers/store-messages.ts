@@ -1,6 +1,7 @@
 /**
  * Encodes a store's messages for the transport: the appends of a step as one batch for each store.
  */
+import { EMPTY_BYTES } from "../../engine/base/bytes.ts";
 import { allows, type FeatureLevel } from "../../engine/base/features.ts";
 import { createWire, type Decoded, MAX_PEER_ITEMS } from "../../engine/base/wire.ts";
 import { createWriter } from "../../engine/protocol/writer.ts";
@@ -11,8 +12,8 @@ import {
 } from "../../engine/region/append-batch.ts";
 import {
   decodeStoreMessages,
-  isPiece,
   lendStoreMessage,
+  type PieceMessage,
   type StoreMessage,
 } from "../../engine/store/index.ts";
 import { inMicrotask } from "../microtask.ts";
@@ -24,7 +25,6 @@ const BATCH_BYTES = 256 << 10;
 const ITEM_BYTES = 100;
 /** A piece ends with its bytes. In msgpack: the size of none, and the tag for any length. */
 const [EMPTY_BIN_BYTES, BIN_32] = [2, 0xc6];
-const NO_BODY: PieceBody = { bytes: new Uint8Array(0), release: () => undefined };
 
 type Send = (to: number, bytes: Uint8Array, piece?: PieceBody) => void;
 
@@ -45,11 +45,11 @@ export class StoreMessages {
     this.#send = send;
   }
 
-  /** Sends at the end of the current turn. Messages keep their order, except pieces of tables. */
+  /** Sends at the end of the current turn. Messages keep their order. */
   send(to: number, message: StoreMessage, level: FeatureLevel): void {
     if (!fitsAppendBatch(message) || !allows(level, "append_batches")) {
       this.#flush(to);
-      this.#send(to, lendStoreMessage(message, this.#wire), isPiece(message) ? NO_BODY : undefined);
+      this.#send(to, lendStoreMessage(message, this.#wire));
       return;
     }
     let batch = this.#batches.get(to);
@@ -63,9 +63,9 @@ export class StoreMessages {
     }
   }
 
-  /** Sends `message`, a piece without bytes, with those of `body`. */
-  sendPiece(to: number, message: StoreMessage, body: PieceBody): void {
-    const empty = lendStoreMessage(message, this.#wire);
+  /** Sends `message` with the bytes of `body`, on the connection for pieces. */
+  sendPiece(to: number, message: PieceMessage, body: PieceBody): void {
+    const empty = lendStoreMessage({ ...message, bytes: EMPTY_BYTES }, this.#wire);
     const at = empty.length - EMPTY_BIN_BYTES;
     const head = Buffer.allocUnsafe(at + 5);
     head.set(empty.subarray(0, at));

@@ -102,6 +102,48 @@ export const WHOLE_TABLE_BUGS: readonly PlantedBug[] = [
     scenarios: ["swarm"],
   },
   {
+    id: "G08",
+    name: "a snapshot repeats a piece that still waits on a slow link",
+    source: "release 0.6.0",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/store/in-transit.ts",
+        find: "? { ...one, sending } : one",
+        replace: "&& to < 0 ? { ...one, sending } : one",
+      },
+    ],
+    scenarios: ["swarm"],
+  },
+  {
+    id: "G09",
+    name: "an ingestion repeats a piece that still waits on a slow link",
+    source: "release 0.6.0",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/store/import/send.ts",
+        find: "follower.peer !== piece.to",
+        replace: "follower.peer !== -piece.to",
+      },
+    ],
+    scenarios: ["swarm-transactions"],
+  },
+  {
+    id: "G10",
+    name: "a store waits without a limit for backup storage that hangs",
+    source: "design note 033",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/br/data-files.ts",
+        find: "Promise.race([writing, late])",
+        replace: "Promise.race([writing, late.then(() => writing)])",
+      },
+    ],
+    scenarios: ["swarm-transactions"],
+  },
+  {
     id: "G20",
     name: "a lock's delete leaves no tombstone while the filter of its table is being read",
     source: "design note 009",

@@ -11,7 +11,8 @@ import { PD_METHODS } from "../../engine/protocol/services.ts";
 import { createGrpcClient, type GrpcClient } from "../../runtime/grpc/client.ts";
 import { UNIMPLEMENTED } from "../../runtime/grpc/status.ts";
 import { lookup } from "../../runtime/network/lookup.ts";
-import { createTransport, PREAMBLE_BYTES } from "../../runtime/peers/network.ts";
+import { createTransport } from "../../runtime/peers/network.ts";
+import { PREAMBLE_BYTES } from "../../runtime/peers/preamble.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("runtime/lookup");

@@ -5,6 +5,7 @@ import { connect, createServer } from "node:net";
 import type { AddressInfo, Socket } from "node:net";
 import * as fc from "fast-check";
 import * as assert from "uvu/assert";
+import type { CatalogChunk } from "../../engine/placement/types.ts";
 import type { Address } from "../../runtime/network/address.ts";
 import { listen } from "../../runtime/network/demux.ts";
 import type { Listener } from "../../runtime/network/demux.ts";
@@ -12,8 +13,9 @@ import { createGrpcClient } from "../../runtime/grpc/client.ts";
 import { SILENT } from "../../runtime/log.ts";
 import type { Logger } from "../../runtime/log.ts";
 import { FrameSplitter } from "../../runtime/network/frame.ts";
-import { checkPreamble, createTransport, encodePreamble } from "../../runtime/peers/network.ts";
-import type { Self, Transport } from "../../runtime/peers/network.ts";
+import { createTransport, type Transport } from "../../runtime/peers/network.ts";
+import { CatalogChunks } from "../../runtime/peers/catalog-chunks.ts";
+import { checkPreamble, encodePreamble, type Self } from "../../runtime/peers/preamble.ts";
 import type { NodeTls } from "../../runtime/network/tls.ts";
 import { suite } from "../harness.ts";
 import { eventually } from "./eventually.ts";
@@ -35,13 +37,14 @@ interface Node {
 async function startNode(
   id: number,
   addresses: Map<number, Address>,
-  options: { cluster?: bigint; port?: number; logger?: Logger; tls?: NodeTls } = {},
+  options: { cluster?: bigint; port?: number; logger?: Logger; tls?: NodeTls; level?: number } = {},
 ): Promise<Node> {
   const received: string[] = [];
   const bufferBytes: number[] = [];
   const unreachable: number[] = [];
+  const levels = { active: options.level ?? 1, supported: options.level ?? 1 };
   const transport = createTransport({
-    self: () => ({ kind: "store", cluster: options.cluster ?? 7n, id }),
+    self: () => ({ kind: "store", cluster: options.cluster ?? 7n, id, levels }),
     resolve: (peer) => Promise.resolve(addresses.get(peer)),
     received(from, bytes) {
       const text = Buffer.from(bytes).toString();
@@ -94,6 +97,50 @@ test("messages arrive in order, whatever their size", async () => {
   assert.equal(b.received, ["1:one", "1:", `1:${large}`, "1:two"]);
   a.close();
   b.close();
+});
+
+for (const level of [6, 7]) {
+  test(`at level ${level} a chunk of a catalog is sent again only after it has settled`, async () => {
+    const addresses = new Map<number, Address>();
+    const a = await startNode(1, addresses, { level });
+    const b = await startNode(2, addresses, { level });
+    const chunks = new CatalogChunks();
+    const send = (sequence: number, text: string): void =>
+      chunks.send(
+        a.transport,
+        2,
+        { term: 1, metadata: { index: 1 }, sequence } as CatalogChunk,
+        bytes(text),
+      );
+    send(0, "first");
+    await eventually("it is connected", () => b.received.length === 1);
+    send(1, "second");
+    send(1, "copy");
+    await eventually("a later copy arrives", () => {
+      send(1, "later");
+      return b.received.length > 2;
+    });
+    assert.equal(b.received.slice(0, 3), ["1:first", "1:second", "1:later"]);
+    a.close();
+    b.close();
+  });
+}
+
+test("a piece that a proxy has taken is in transit until its connection ends", async () => {
+  let holder: Socket | undefined;
+  const proxy = createServer((socket) => socket.on("data", () => (holder = socket)));
+  await new Promise<void>((resolve) => proxy.listen(0, "127.0.0.1", resolve));
+  const { port } = proxy.address() as AddressInfo;
+  const a = await startNode(1, new Map([[2, { host: "127.0.0.1", port }]]), { level: 7 });
+  let count = 0;
+  const settled = (): void => void (count += 1);
+  a.transport.send(2, bytes("head"), { bytes: bytes("body"), release: () => undefined, settled });
+  await eventually("the proxy has it", () => holder !== undefined);
+  assert.is(count, 0);
+  holder!.destroy();
+  await eventually("it is lost", () => count === 1);
+  a.close();
+  proxy.close();
 });
 
 test("a small message does not keep the large ones around it in memory", async () => {

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import fc from "fast-check";
 import * as assert from "uvu/assert";
-import type { StoreMessage } from "../../engine/store/index.ts";
+import type { PieceMessage, StoreMessage } from "../../engine/store/index.ts";
 import { openDisk } from "../../runtime/files/disk.ts";
 import { SILENT } from "../../runtime/log.ts";
 import { listen } from "../../runtime/network/demux.ts";
@@ -22,7 +22,7 @@ const address = { region: 1, from: 2, to: 3, term: 4, last: false, bytes: new Ui
 const pieceOf = (sequence: number) =>
   (sequence % 2 === 0
     ? { type: "snapshot_chunk", ...address, index: 5, attempt: 6, sequence }
-    : { type: "ingest_chunk", ...address, id: 5, sequence }) as StoreMessage;
+    : { type: "ingest_chunk", ...address, id: 5, sequence }) as PieceMessage;
 
 test("each piece arrives with the bytes of its range, or empty if the file lacks some", async () => {
   const directory = mkdtempSync(join(tmpdir(), "rutile-pieces-"));

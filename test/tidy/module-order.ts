@@ -192,6 +192,7 @@ const MODULE_ORDERS: readonly ModuleOrder[] = [
       "read-completions.ts",
       "region-events.ts",
       "pd-responses.ts",
+      "in-transit.ts",
       "messages.ts",
       "requests.ts",
       "tick.ts",

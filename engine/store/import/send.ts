@@ -1,9 +1,10 @@
 /** A leader sends the tables of an ingestion to its followers (`region/transfer.ts`). */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { PeerId, StoreId } from "../../base/ids.ts";
-import { isLeader, term } from "../../raft/query.ts";
+import { quorumValue } from "../../raft/quorum.ts";
+import { configuration, isLeader, term } from "../../raft/query.ts";
 import { peerIdOf, storeIdOf } from "../../region/descriptor.ts";
-import { encodeTables, type IngestAck } from "../../region/ingest-messages.ts";
+import { encodeTables, type IngestAck, type IngestChunk } from "../../region/ingest-messages.ts";
 import type { Replica } from "../../region/replica.ts";
 import {
   MAX_WINDOW,
@@ -11,6 +12,7 @@ import {
   openWindow,
   pieceAt,
   pieceCount,
+  postponed,
   rangeOfPiece,
   repeatPiece,
   slideWindow,
@@ -79,6 +81,27 @@ export function onIngestAck(turn: ImportTurn, store: StoreId, ack: IngestAck): v
     const last = pieceCount(staged.tables, turn.regionConfig.chunkBytes);
     const moved = slideWindow(follower, ack.next, last, windowOf(turn), turn.now.monotonicMs);
     return moved === undefined ? follower : send(turn, replica, staged, follower, moved);
+  });
+}
+
+/**
+ * `piece` is in transit, and is not repeated. Once a quorum has the tables, that time does count
+ * against a follower's patience: one slow link must not hold up the ingestion.
+ */
+export function postponeIngestion(turn: ImportTurn, piece: IngestChunk): void {
+  const job = jobOf(turn, piece);
+  const replica = turn.replicas.get(piece.region);
+  if (job?.tables?.phase !== "sending" || replica === undefined) return;
+  const { followers } = job.tables;
+  const hasTables = (voter: PeerId): boolean =>
+    voter === piece.from ||
+    followers.some(({ peer, status }) => peer === voter && status === "staged");
+  const hasQuorum =
+    quorumValue(configuration(replica.raft), (voter) => Number(hasTables(voter))) > 0;
+  const now = turn.now.monotonicMs;
+  update(turn, job, job.tables, (follower) => {
+    if (follower.peer !== piece.to) return follower;
+    return hasQuorum ? { ...follower, sentAt: now } : postponed(follower, now);
   });
 }
 

@@ -88,7 +88,10 @@ function senderProblem(
         (own?.status ?? "more") !== "more" || nowMs - old.cutAt > config.region.snapshotGiveUpMs;
       if (!hasEnded) return `abandons its snapshot for peer ${to}`;
     } else if (sending.sentAt > old.sentAt && sending.sequence <= old.sequence && own?.next !== 0) {
-      if (nowMs - old.sentAt <= config.region.chunkRetryMs)
+      // The check "queued pieces" judges a transfer that has a piece in transit.
+      const isPostponed =
+        input?.type === "tick" && input.inTransit?.some((piece) => piece.to === to) === true;
+      if (!isPostponed && nowMs - old.sentAt <= config.region.chunkRetryMs)
         return `sends a snapshot chunk to peer ${to} again before its timeout`;
     }
   }

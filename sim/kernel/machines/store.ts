@@ -19,6 +19,7 @@ import { schedule } from "../event-queue.ts";
 import { below } from "../../base/random.ts";
 import { narrateNow } from "../../base/trace/trace.ts";
 import { buggify } from "../buggify.ts";
+import { piecesInTransit, queuePiece } from "../slow-links.ts";
 import { sendMessage } from "../transport.ts";
 import { giveStore, takeInputs } from "../inbox.ts";
 import { chargeStep } from "../timing.ts";
@@ -61,7 +62,7 @@ export function open(world: World, machine: StoreMachine): void {
 export function turn(world: World, machine: StoreMachine): void {
   const { state } = machine;
   if (state === undefined) return;
-  const inbox = takeInputs(world, machine);
+  const inbox = withPiecesInTransit(world, machine, takeInputs(world, machine));
   if (buggify(world, machine, "cold_cache")) machine.tables.clear();
   const result = engine.step(
     machine.reader?.beforeStep(state) ?? state,
@@ -99,6 +100,16 @@ export function turn(world: World, machine: StoreMachine): void {
   perform(world, machine, effects);
   restartAfterDiskFailure(world, machine, state);
   stopCleanly(world, machine, state);
+}
+
+function withPiecesInTransit(
+  world: World,
+  machine: StoreMachine,
+  inputs: engine.StoreInput[],
+): engine.StoreInput[] {
+  const inTransit = piecesInTransit(world, machine);
+  if (inTransit.length === 0) return inputs;
+  return inputs.map((input) => (input.type === "tick" ? { ...input, inTransit } : input));
 }
 
 const PORTS: StepPorts = { coprocessor: coprocessorOf(SIMULATED_PORTS) };
@@ -206,7 +217,10 @@ function send(world: World, machine: StoreMachine, to: StoreId, message: StoreMe
       : engine.encodeStoreMessage(message, world.wire);
   const payload = world.knobs.byReference ? message : encode();
   emit(world, MESSAGE_SENT, machine, encode);
-  sendMessage(world, machine.node, target.node, typeOf(message), payload, message, levels);
+  const transmit = (): void =>
+    sendMessage(world, machine.node, target.node, typeOf(message), payload, message, levels);
+  if (engine.isPiece(message)) queuePiece(world, machine, target, message, transmit);
+  else transmit();
   if (buggify(world, machine, "false_unreachable")) {
     giveStore(world, machine, { type: "unreachable", store: to });
   }

@@ -116,7 +116,11 @@ class BackupOperator extends Operator {
       if (!files.has(MANIFEST) && below(random, 4) === 0) truncateOne(files, random);
       const verify = below(random, 4) === 0;
       try {
-        const run = this.#run(random, ttlSeconds, withStoreWrites(this.ports, files, random));
+        const run = this.#run(
+          random,
+          ttlSeconds,
+          withStoreWrites(this.world, this.ports, files, random),
+        );
         await takeBackup(run, { ...request, resume, verify, location: SHARED_LOCATION });
       } catch (error) {
         const isProtected =

@@ -64,7 +64,7 @@ export function simulatedRun(
   // Stores end a log backup of 0.3.0 once values expire, so the tool is upgraded for the last run.
   const old = asRelease(world, ports, isFinal ? "current" : oldestRelease(world));
   const sharing = writeMs === 1 ? "all" : writeMs === 10 ? "some" : "none";
-  const reading = withStoreReads(tikv, ports, volume, sharing);
+  const reading = withStoreReads(world, tikv, ports, volume, sharing);
   const own: Ports = { ...ports, transport: { ...old.transport, tikv: reading }, closed: killed };
   const concurrency = pick(random, [1, 3]);
   const fileBytes = pick(random, [200, 2000]);

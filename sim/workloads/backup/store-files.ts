@@ -1,7 +1,7 @@
 /**
  * Lets the stores write a backup's files and read a restore's. Their services run in the client's
  * transport, where they see the same requests and replies. Some stores lack the directory; a write
- * may fail, be late or lose its reply.
+ * may fail, be late or lose its reply. Reads and writes hang during the fault `hung_storage`.
  */
 import { EMPTY_BYTES, inRange, Key, keyFromBytes, keyToBytes } from "../../../engine/base/bytes.ts";
 import { DataFileSaver } from "../../../engine/br/data-files.ts";
@@ -18,6 +18,8 @@ import { type Content, joined } from "../../../engine/storage/backup-file/format
 import { DataFileCursor } from "../../../engine/storage/backup-file/reader.ts";
 import { below, pick, type Random } from "../../base/random.ts";
 import { noteCall, transactionAuthors } from "../../checkers/authors.ts";
+import { expectAnswer } from "../../checkers/hung-storage.ts";
+import { HUNG_MS, isStorageHung } from "../../cluster/backup-storage.ts";
 import type { World } from "../../kernel/world.ts";
 import { crcDigest, type Volume } from "./directory.ts";
 
@@ -30,6 +32,7 @@ export const locate = ({ path }: Directory): BackupLocation =>
 
 /** With `some`, half of the stores find no directory, and reads of the others fail after a few. */
 export function withStoreReads(
+  world: World,
   tikv: Tikv,
   { clock }: Ports,
   volume: Volume,
@@ -40,7 +43,7 @@ export function withStoreReads(
     new DataFileLoader({
       open: ({ storage }) => ({
         async read(name) {
-          await clock.sleep(1, undefined);
+          await clock.sleep(isStorageHung(world) ? HUNG_MS : 1, undefined);
           const isReached = sharing === "some" && /[13579]\D/.test(address) && ++reads < SOME_READS;
           if (sharing !== "all" && !isReached) return undefined;
           return volume.files(keyFromBytes(storage)).get(name);
@@ -54,13 +57,13 @@ export function withStoreReads(
     if (call.method !== "KvImport" || call.request.file?.source === undefined)
       return tikv(address, call, options);
     const { method, request } = call;
-    return loaderAt(address)
-      .prepare(request, call.request.file.source)
-      .then((prepared) =>
-        "response" in prepared
-          ? { ok: true, reply: { method, response: prepared.response } }
-          : tikv(address, { method, request: prepared.request }, options),
-      );
+    const preparing = loaderAt(address).prepare(request, call.request.file.source);
+    if (isStorageHung(world)) void expectAnswer(world, clock, preparing);
+    return preparing.then((prepared) =>
+      "response" in prepared
+        ? { ok: true, reply: { method, response: prepared.response } }
+        : tikv(address, { method, request: prepared.request }, options),
+    );
   };
 }
 
@@ -88,6 +91,7 @@ const LATE_MS = 500;
 
 /** `files` is the backup's directory. */
 export function withStoreWrites(
+  world: World,
   ports: Ports,
   files: Map<string, Uint8Array>,
   random: Random,
@@ -118,8 +122,10 @@ export function withStoreWrites(
     if (method !== "KvScan" || response.file === undefined) return answer;
     calls += 1;
     const fault = calls % faultEvery === 0 ? (calls / faultEvery) % 3 : undefined;
-    const saver = saverAt(address, fault === 0 ? LATE_MS : 1, fault === 1);
+    const usualMs = fault === 0 ? LATE_MS : 1;
+    const saver = saverAt(address, isStorageHung(world) ? HUNG_MS : usualMs, fault === 1);
     const saving = saver.save(asked, response.file);
+    if (isStorageHung(world)) void expectAnswer(world, clock, saving);
     if (fault === 0 || fault === 2)
       return { ok: false, reason: "lost", code: UNAVAILABLE, message: "reply lost" };
     return { ...answer, reply: { method, response: { ...response, file: await saving } } };

@@ -24,7 +24,7 @@ import { TableCache } from "../../../engine/storage/table/cache.ts";
 import { tableFile } from "../../../engine/storage/table/file.ts";
 import type { TableMeta } from "../../../engine/storage/table/types.ts";
 import { NO_BULK_LIMIT } from "../../../engine/region/bulk-limit.ts";
-import { sentMessage } from "../../../engine/region/transfer.ts";
+import { postponed, sentMessage } from "../../../engine/region/transfer.ts";
 import { replicas } from "../../../engine/store/index.ts";
 import { SimulatedDisk } from "../../../sim/disk/disk.ts";
 import { suite } from "../../harness.ts";
@@ -188,6 +188,26 @@ test("a piece without an answer is sent again, and the transfer given up in the 
     [1],
   );
   sender.tick(20_000);
+  assert.equal(sender.inputs, [`${sender.peer(0)} false`]);
+});
+
+test("time in transit counts towards no timeout, and time without an answer still does", () => {
+  const sender = new Sender();
+  sender.start(sender.peer(0));
+  sender.make(5, 6);
+  sender.sent();
+  for (let round = 0; round < 3; round++) {
+    const now = (sender.turn.now.monotonicMs += 60_000);
+    const outgoing = sender.replica.outgoing.map((one) => ({
+      ...one,
+      sending: postponed(one.sending!, now),
+    }));
+    sender.replica = { ...sender.replica, outgoing };
+    sender.tick(0);
+    assert.equal([sender.sent(), sender.inputs], [[], []]);
+    sender.tick(4000);
+    sender.sent();
+  }
   assert.equal(sender.inputs, [`${sender.peer(0)} false`]);
 });
 
