@@ -43,8 +43,11 @@ class FileThread {
       this.#settle = resolve;
       worker.postMessage([name, args]);
     });
+    this.#settle = undefined;
     worker.unref();
     this.#idleTimer = setTimeout(() => {
+      // An application's fake timers may have failed to clear this one.
+      if (this.#settle !== undefined || this.#worker !== worker) return;
       this.#worker = undefined;
       void worker.terminate();
     }, IDLE_MS);
