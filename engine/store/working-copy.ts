@@ -95,6 +95,7 @@ export function openTurn(
       waitQueues: scheduler.waitQueues,
       destroying: scheduler.destroying,
       ingesting: scheduler.ingesting,
+      deleted: scheduler.deleted,
       deleting: scheduler.deleting,
       fences: scheduler.fences,
     },

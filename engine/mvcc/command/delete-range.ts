@@ -22,6 +22,8 @@ import { LOCKS_AT_ONCE, type Part, wholePart } from "./part.ts";
 
 /** A part ends at the first key after so many bytes of kept write records. */
 const PART_BYTES = 128 << 10;
+/** Or after so many that are not kept, so that a call with a deadline makes progress. */
+const PART_DROPPED = 1 << 16;
 
 const NO_VALUE = { shortValue: undefined, lastChange: UNKNOWN_CHANGE, expiresAtMs: 0 } as const;
 
@@ -44,21 +46,27 @@ export function partOfDeleteRange(
   const { start, stoppedAt, ...found } = part.deletion!;
   if (stoppedAt === undefined) return part;
   const kept = [...found.kept];
-  let { bytes } = found;
+  let { bytes, dropped } = found;
   const cursor = view.cursor("write", { lower: start, upper: part.next ?? range.end });
   for (cursor.seek(stoppedAt); cursor.valid; cursor.next()) {
     const record = keptWrite(cursor.key, cursor.value, safePoint);
-    if (record === undefined) continue;
+    if (record === undefined && ++dropped < PART_DROPPED) continue;
     const next = keyOfVersion(cursor.key);
     // All versions of a key go together, or an older value would be read again.
-    if (bytes >= PART_BYTES && next !== keyOfVersion(kept.at(-1)!.key)) {
+    const isFull = bytes >= PART_BYTES && next !== keyOfVersion(kept.at(-1)!.key);
+    if (isFull || (dropped >= PART_DROPPED && next > start)) {
       const before = kept.filter(({ key }) => key < next);
-      return { ...part, next, deletion: { start, kept: before, bytes, stoppedAt: undefined } };
+      return {
+        ...part,
+        next,
+        deletion: { start, kept: before, bytes, dropped, stoppedAt: undefined },
+      };
     }
+    if (record === undefined) continue;
     kept.push({ type: "put", cf: "write", key: cursor.key, value: record });
     bytes += cursor.key.length + record.length;
   }
-  return { ...part, deletion: { start, kept, bytes, stoppedAt: cursor.stoppedAt } };
+  return { ...part, deletion: { start, kept, bytes, dropped, stoppedAt: cursor.stoppedAt } };
 }
 
 /** A part whose write records are not scanned yet. */
@@ -73,7 +81,11 @@ function partWithLocks(view: KvView, { start, end }: KeyRange): Part {
     bytes += value === undefined ? 0 : cursor.key.length + value.length;
   }
   const next = cursor.valid ? cursor.key : undefined;
-  return { ...wholePart([]), next, deletion: { start, kept, bytes: 0, stoppedAt: start } };
+  return {
+    ...wholePart([]),
+    next,
+    deletion: { start, kept, bytes: 0, dropped: 0, stoppedAt: start },
+  };
 }
 
 /**

@@ -76,13 +76,15 @@ function importVersion(work: Work, version: ImportedVersion, isEmpty: boolean): 
   }
   const replaced = at?.commitTs === commitTs ? at.write : undefined;
   if (replaced !== undefined) {
-    if (replaced.startTs !== commitTs) return `has a transaction's commit at ${commitTs}`;
     if (isSame(work, version, replaced)) return undefined;
+    if (replaced.startTs !== commitTs && replaced.type !== "lock")
+      return `has a transaction's commit at ${commitTs}`;
     if (hasLongValue(replaced)) draft.deleteValue(key, commitTs);
   }
   const isLong = value !== undefined && value.length > SHORT_VALUE_BYTES;
-  if (isLong) draft.putValue(key, commitTs, value);
-  draft.putWrite(key, commitTs, {
+  const startTs = replaced?.startTs ?? commitTs;
+  if (isLong) draft.putValue(key, startTs, value);
+  const imported: Write = {
     type: value === undefined ? "delete" : "put",
     startTs: commitTs,
     shortValue: isLong ? undefined : value,
@@ -93,7 +95,12 @@ function importVersion(work: Work, version: ImportedVersion, isEmpty: boolean): 
     lastChange: UNKNOWN_CHANGE,
     txnSource: 0n,
     expiresAtMs: version.expiresAtMs,
-  });
+  };
+  draft.putWrite(key, commitTs, imported);
+  // A commit without a value, as a range deletion leaves it, must still decide its transaction. The
+  // first record makes the replicas note a gap of the change feed; the fence marks an old commit.
+  if (startTs !== commitTs)
+    draft.putWrite(key, commitTs, { ...imported, startTs, gcFence: nextChangeTs });
   return undefined;
 }
 

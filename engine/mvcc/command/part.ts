@@ -35,6 +35,8 @@ export interface Deletion {
   /** The records to write again, and their size. */
   readonly kept: readonly Extract<KvOperation, { readonly type: "put" }>[];
   readonly bytes: number;
+  /** How many write records the scan has passed without keeping them. */
+  readonly dropped: number;
   /** Where the scan for them continues, if a budget has stopped it. The part is incomplete then. */
   readonly stoppedAt: Key | undefined;
 }

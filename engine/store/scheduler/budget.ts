@@ -2,6 +2,7 @@
 import type { Replica } from "../../region/replica.ts";
 import { regionNotFound } from "../../region/errors.ts";
 import { tryRead } from "../../region/try-read.ts";
+import type { Stack } from "../../storage/lsm/types.ts";
 import { ReadBudget } from "../../storage/read-budget.ts";
 import type { ColumnFamily } from "../../storage/types.ts";
 import type { KvView } from "../../storage/view.ts";
@@ -19,7 +20,7 @@ import { chargeWork, suspendWrite } from "../reads/work.ts";
  * within the term, because its keys are latched. A flashback reads beyond its latches, but only
  * entries applied while the region is closed can change its result.
  *
- * Corruption fails the write, and also gives undefined.
+ * Corruption fails the write, and also gives undefined. `sourcesOf` may leave out tables.
  */
 export function readForWrite<T extends object>(
   turn: SchedulerTurn,
@@ -27,13 +28,15 @@ export function readForWrite<T extends object>(
   replica: Replica,
   scanFamily: ColumnFamily | undefined,
   read: (view: KvView, budget: ReadBudget) => T,
+  sourcesOf?: (stack: Stack) => Stack,
 ): T | undefined {
   const { ticket, skipped } = running;
   const { term } = replica.raft;
   const applied = replica.region.isInFlashback ? replica.applied : 0;
   const known = skipped?.term === term && skipped.applied === applied ? skipped.runs : undefined;
   const budget = new ReadBudget(turn.work.config.sliceWork, scanFamily, known);
-  const snapshot = takeSnapshot(turn, replica, true);
+  const whole = takeSnapshot(turn, replica, true);
+  const snapshot = sourcesOf === undefined ? whole : { ...whole, stack: sourcesOf(whole.stack) };
   const result = tryRead(turn, "write", ticket, (view) =>
     read(budgetedView(snapshot, view, budget), budget),
   );

@@ -8,14 +8,20 @@ import * as idMap from "../../base/id-map.ts";
 import type { Ticket } from "../../base/ids.ts";
 import { safePointOf } from "../../base/keyspace.ts";
 import { isEmptyRange, type KeyRange, within } from "../../base/range.ts";
+import { type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import { partOfDeleteRange } from "../../mvcc/command/delete-range.ts";
 import type { Part } from "../../mvcc/command/part.ts";
 import { rangeOf } from "../../mvcc/keys.ts";
 import type { DeleteRangeRequest } from "../../protocol/gen/kvrpcpb.ts";
-import type { Replica } from "../../region/replica.ts";
+import { epochOf } from "../../region/descriptor.ts";
+import { regionId, type Replica } from "../../region/replica.ts";
+import type { Stack } from "../../storage/lsm/types.ts";
+import { versionOf } from "../../storage/lsm/version.ts";
 import type { KvOperation } from "../../storage/types.ts";
+import { changedSources } from "../backup/changed-sources.ts";
 import { suspendWrite } from "../reads/work.ts";
 import { readForWrite } from "./budget.ts";
+import { type LedRegion, restToDelete, withDeleted } from "./deleted-ranges.ts";
 import type { Running } from "./state.ts";
 import { type SchedulerTurn, setRunning } from "./turn.ts";
 
@@ -42,13 +48,42 @@ export function findDeletedPart(
   const earlier = running.skipped?.term === raft.term ? running.part : undefined;
   const resumed = { ...running, part: earlier };
   const safePoint = safePointOf(range.start, gc.safePoint, gc.keyspaces);
-  const part = readForWrite(turn, resumed, replica, "write", (view) =>
-    partOfDeleteRange(view, request, range, safePoint, earlier),
+  const rest = restToDelete(scheduler.deleted, ledRegionOf(replica), range);
+  const part = readForWrite(
+    turn,
+    resumed,
+    replica,
+    "write",
+    (view) => partOfDeleteRange(view, request, rest, safePoint, earlier),
+    (stack) => unsettledSources(stack, range, safePoint),
   );
   if (part?.deletion?.stoppedAt === undefined) return part;
   setRunning(turn, { ...running, part, skipped: { term: raft.term, applied: 0, runs: undefined } });
   suspendWrite(turn, ticket);
   return undefined;
+}
+
+/** Leaves out the tables that have no record above `safePoint`, as none of theirs is kept. */
+function unsettledSources(stack: Stack, range: KeyRange, safePoint: Timestamp): Stack {
+  const { write } = changedSources(stack, range, safePoint, ZERO_TIMESTAMP).version.levels;
+  return { ...stack, version: versionOf({ lock: stack.version.levels.lock, write }) };
+}
+
+const ledRegionOf = (replica: Replica): LedRegion => ({
+  region: regionId(replica),
+  term: replica.raft.term,
+  version: epochOf(replica.region).version,
+});
+
+/** Call when a part of a write is proposed. */
+export function noteDeletedPart(
+  { scheduler }: SchedulerTurn,
+  replica: Replica,
+  part: Part | undefined,
+): void {
+  if (part?.deletion === undefined || part.next === undefined) return;
+  const range = { start: part.deletion.start, end: part.next };
+  scheduler.deleted = withDeleted(scheduler.deleted, ledRegionOf(replica), range);
 }
 
 /** True if `deletion` must wait for a write to `range` that is not applied yet. */

@@ -35,6 +35,7 @@ export function rejectionByIngestion(
 export function onIngestSettled(turn: SchedulerTurn, { ticket, error }: ApplyResult): void {
   if (!turn.scheduler.ingesting.some((closed) => closed.ticket === ticket)) return;
   openRange(turn, ticket);
+  turn.scheduler.deleted = [];
   reply(turn, ticket, {
     method: "KvImport",
     response: ImportResponse.make({ regionError: error }),

@@ -10,6 +10,7 @@ import {
 } from "../../region/errors.ts";
 import type { PendingPart, Replica } from "../../region/replica.ts";
 import { reply } from "../../region/turn.ts";
+import { withoutRegion } from "./deleted-ranges.ts";
 import { setRunning, type SchedulerTurn } from "./turn.ts";
 import { runningOf } from "./state.ts";
 import type { RegionId } from "../../base/ids.ts";
@@ -64,6 +65,7 @@ function proposeRawWrites(
   region: RegionId,
   writes: readonly RawProposal[],
 ): void {
+  turn.scheduler.deleted = withoutRegion(turn.scheduler.deleted, region);
   const replica = turn.replicas.get(region);
   if (replica === undefined || replica.damaged !== undefined) {
     for (const { part } of writes) {

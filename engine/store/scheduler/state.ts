@@ -13,6 +13,7 @@ import type { KeyRange } from "../../base/range.ts";
 import type { TombstoneRuns } from "../../storage/read-budget.ts";
 import type { DestroyRangeCall } from "../../region/destroy-range-messages.ts";
 import type { PendingPart } from "../../region/replica.ts";
+import type { DeletedRanges } from "./deleted-ranges.ts";
 import { type Fences, noFences } from "./fences.ts";
 
 export interface Scheduler {
@@ -22,6 +23,7 @@ export interface Scheduler {
   readonly destroying: Destroying;
   /** See `ingesting.ts`. */
   readonly ingesting: readonly (KeyRange & { readonly ticket: Ticket })[];
+  readonly deleted: DeletedRanges;
   /** See `deleting.ts`. */
   readonly deleting: readonly PendingDeletion[];
   readonly fences: Fences;
@@ -38,6 +40,7 @@ export const emptyScheduler = (): Scheduler => ({
   waitQueues: noWaiters(),
   destroying: tree.empty(),
   ingesting: [],
+  deleted: [],
   deleting: [],
   fences: noFences(),
 });

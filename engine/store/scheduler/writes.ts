@@ -35,7 +35,8 @@ import { admit, checkContext } from "../admission/checks.ts";
 import { answerError } from "../admission/errors.ts";
 import { isSynced, showLocks, forgetLocks } from "../timestamps/max-ts.ts";
 import { addToBatch } from "./batch.ts";
-import { awaitDeletion, findDeletedPart } from "./deleting.ts";
+import { afterWrite, withoutRegion } from "./deleted-ranges.ts";
+import { awaitDeletion, findDeletedPart, noteDeletedPart } from "./deleting.ts";
 import { expireDestructions, onDestroyed } from "./destroying.ts";
 import {
   admitFlashback,
@@ -258,6 +259,7 @@ function evaluatePart(turn: SchedulerTurn, running: Running, part: Part, replica
     evaluateWrite(view, running.call, part, { bounds, maxTs, isAwaited }),
   );
   if (evaluation === undefined) return;
+  turn.scheduler.deleted = afterWrite(turn.scheduler.deleted, running.region, part.keys);
   const { memoryLocks } = evaluation;
   const resolutionTs = resolutionTimestampOf(running.call, evaluation);
   // A prewrite has locks at this point only if it has waited for the oracle.
@@ -308,6 +310,7 @@ function replicate(
   const { ticket, call, part, skipped } = running;
   const progress = { part, response, memoryLocks, released, operations, skipped };
   setRunning(turn, withProgress(running, progress));
+  noteDeletedPart(turn, replica, part);
   addToBatch(turn, replica, operations, { ticket, method: call.method, commands: 0 });
 }
 
@@ -322,6 +325,7 @@ function onApplyResult(turn: SchedulerTurn, { ticket, error }: ApplyResult): voi
   endDeletion(turn, ticket);
   forgetLocks(turn, running.memoryLocks);
   if (error !== undefined) {
+    turn.scheduler.deleted = withoutRegion(turn.scheduler.deleted, running.region);
     endWith(turn, running, error);
     return;
   }
@@ -384,5 +388,6 @@ export function abandonWrites(turn: SchedulerTurn, error: RegionError): void {
   for (const result of turn.applyResults.splice(0)) onApplyResult(turn, result);
   for (const running of idMap.values(turn.scheduler.running)) endWith(turn, running, error);
   turn.scheduler.deleting = [];
+  turn.scheduler.deleted = [];
   expireDestructions(turn, Number.POSITIVE_INFINITY);
 }

@@ -73,17 +73,23 @@ export function modelIngest(
     const { locks, writes } = table.row(key);
     const old = writes.find(({ commitTs }) => commitTs === ts);
     const isLocked = locks.some((lock) => changesData(lock) && lock.startTs <= ts);
-    if (isLocked || (old !== undefined && old.startTs !== ts)) return table.discard({ error: /./ });
+    const value = op === Op.Put ? keyFromBytes(bytes) : "";
+    const isSame = old?.op === op && old.value === value && (old.expiresAtMs ?? 0) === expiresAtMs;
+    const startTs = old?.startTs ?? ts;
+    if (isLocked || (startTs !== ts && !isSame && old?.op !== Op.Lock))
+      return table.discard({ error: /./ });
     table.update(key, {
       locks: locks.map(corrected),
       writes: writes.map((write) => (write.commitTs > ts ? corrected(write) : write)),
     });
-    const value = op === Op.Put ? keyFromBytes(bytes) : "";
-    if (old?.op === op && old.value === value && (old.expiresAtMs ?? 0) === expiresAtMs) continue;
+    if (isSame) continue;
     const hasRollback = rollbackOf(table.row(key), ts) !== undefined;
     const newer = writes.filter(({ commitTs }) => commitTs > ts);
-    const fence = newer.length === 0 ? undefined : (newer.findLast(changesData)?.commitTs ?? 0n);
-    table.putWrite(key, { op, value, expiresAtMs, startTs: ts, commitTs: ts, hasRollback, fence });
+    const fence =
+      newer.length === 0 && startTs === ts
+        ? undefined
+        : (newer.findLast(changesData)?.commitTs ?? 0n);
+    table.putWrite(key, { op, value, expiresAtMs, startTs, commitTs: ts, hasRollback, fence });
   }
   return {};
 }
