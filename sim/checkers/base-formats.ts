@@ -44,12 +44,12 @@ export function raftMessageOf(entry: Shape): Shape {
   );
 }
 
-export function batchOf(entry: Shape, snapshot: Shape, meta: Shape): Shape {
+export function batchOf(entry: Shape, snapshot: Shape, meta: Shape, table: Shape = TABLE): Shape {
   const logged: Shape = (value, wire) => Array.isArray(value) && entry(value.slice(2), wire);
   const record = either(
     tuple(is(1), atom, either(is(null), flat(3)), list(logged)),
     tuple(is(2, 5), ...atoms(3)),
-    tuple(is(3), atom, flat(3), METADATA, tuple(snapshot), list(TABLE)),
+    tuple(is(3), atom, flat(3), METADATA, tuple(snapshot), list(table)),
     tuple(is(4), atom, meta),
   );
   return encoded(tuple(atom, list(record)));
@@ -57,11 +57,14 @@ export function batchOf(entry: Shape, snapshot: Shape, meta: Shape): Shape {
 
 /** `added` are the fields that a later level appends. */
 export const editOf = (meta: Shape, ...added: readonly Shape[]): Shape =>
+  editWithTables(TABLE, meta, ...added);
+
+export const editWithTables = (table: Shape, meta: Shape, ...added: readonly Shape[]): Shape =>
   encoded(
     tuple(
       atom,
       atom,
-      list(tuple(atom, TABLE)),
+      list(tuple(atom, table)),
       list(flat(3)),
       list(tuple(...atoms(3), meta)),
       IDS,

@@ -13,6 +13,7 @@ import { LEVEL_2_FORMATS } from "./level-2-formats.ts";
 import { LEVEL_3_FORMATS } from "./level-3-formats.ts";
 import { LEVEL_4_FORMATS } from "./level-4-formats.ts";
 import { LEVEL_5_FORMATS } from "./level-5-formats.ts";
+import { LEVEL_6_FORMATS } from "./level-6-formats.ts";
 import type { LevelFormats, Shape } from "./shapes.ts";
 import { runCodec } from "./failures.ts";
 import { passed, violated } from "./verdict.ts";
@@ -27,6 +28,7 @@ const RELEASED: ReadonlyMap<FeatureLevel, LevelFormats> = new Map([
   [3, LEVEL_3_FORMATS],
   [4, LEVEL_4_FORMATS],
   [5, LEVEL_5_FORMATS],
+  [6, LEVEL_6_FORMATS],
 ]);
 
 export const isOldBuild = ({ knobs }: World, { config }: Machine): boolean =>

@@ -46,9 +46,14 @@ export const REPLICA_META: Shape = either(
   REPLICA,
   encoded(either(tuple(is(0), ...atoms(2), MERGE_STATE), tuple(is(1), ...atoms(5)))),
 );
-export const SNAPSHOT_HEAD: Shape = encoded(
-  endingWith([atom, METADATA, list(TABLE), either(atom, tuple(atom, list(flat(2))))], MERGE_STATE),
-);
+export const snapshotHeadOf = (table: Shape): Shape =>
+  encoded(
+    endingWith(
+      [atom, METADATA, list(table), either(atom, tuple(atom, list(flat(2))))],
+      MERGE_STATE,
+    ),
+  );
+export const SNAPSHOT_HEAD: Shape = snapshotHeadOf(TABLE);
 export const STORE_MESSAGE: Shape = either(
   storeMessageOf(REGION_ENTRY, SNAPSHOT_HEAD),
   tuple(is(6), atom, list(flat(3))),

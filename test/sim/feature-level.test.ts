@@ -10,6 +10,7 @@ import { LEVEL_2_FORMATS } from "../../sim/checkers/level-2-formats.ts";
 import { LEVEL_3_FORMATS } from "../../sim/checkers/level-3-formats.ts";
 import { LEVEL_4_FORMATS } from "../../sim/checkers/level-4-formats.ts";
 import { LEVEL_5_FORMATS } from "../../sim/checkers/level-5-formats.ts";
+import { LEVEL_6_FORMATS } from "../../sim/checkers/level-6-formats.ts";
 import { crash, startLater } from "../../sim/kernel/machines/process.ts";
 import { runUntil } from "../../sim/kernel/loop.ts";
 import { suite } from "../harness.ts";
@@ -116,6 +117,24 @@ test("level 5 has the messages and sections of release 0.5.0, and no later ones"
   assert.ok(isSent(2, 9, 100));
   assert.not(isSent(2, 9));
   assert.not(isSent(3, 9, 100, 1));
+});
+
+test("level 6 has the windows and table summaries of release 0.6.0, and nothing later", () => {
+  const wire = createWire();
+  const { store, placement, catalogChunk } = LEVEL_6_FORMATS;
+  const isLogged = (command: unknown): boolean =>
+    placement.log(wire.encode([1, [[1, 1, null, [[5, 2, 0, wire.encode(command)]]]]]), wire);
+  assert.ok(isLogged([17, 6]));
+  assert.not(isLogged([17, 7]));
+  assert.ok(isLogged([38, 9000, 5, 3000, 0, null]));
+  assert.not(isLogged([39, 9000]));
+  assert.ok(catalogChunk(wire.encode([["window", [5, 3000, 0, [1, 20]]]]), wire));
+  const hasSummaryOf = (fields: number): boolean => {
+    const table = [1, 2, 3, 4, 0, [], "a", "b", false, 0, Array(fields).fill(0)];
+    return store.manifest(wire.encode([1, 1, [[0, table]], [], [], [], [], [], []]), wire);
+  };
+  assert.ok(hasSummaryOf(7));
+  assert.not(hasSummaryOf(8));
 });
 
 for (const firstLevel of [1, 2, 3, 4, 5]) {
