@@ -2,9 +2,10 @@
  * Colours the output of commands. Colour is added only when writing to a terminal, and the text
  * stays the same.
  */
-import { styleText } from "node:util";
+import { inspect } from "node:util";
 
-export type Style = Parameters<typeof styleText>[0];
+type Format = "bold" | "dim" | "red" | "green" | "yellow";
+export type Style = Format | readonly Format[];
 
 const TINTS: readonly (readonly [what: RegExp, style: Style])[] = [
   [/^PASS\b/gm, ["bold", "green"]],
@@ -25,7 +26,11 @@ export const wantsColour = (stream: NodeJS.WriteStream): boolean =>
 
 /** Styles `text` unconditionally. The caller checks `wantsColour`. */
 export const painted = (style: Style, text: string): string =>
-  styleText(style, text, { validateStream: false });
+  // `styleText` needs Node 20.12.
+  [style].flat().reduceRight((inner, format) => {
+    const [on, off] = inspect.colors[format]!;
+    return `\u001B[${on}m${inner}\u001B[${off}m`;
+  }, text);
 
 /** Colours the verdicts, violations, roles and times in `text`. */
 export function tinted(text: string): string {

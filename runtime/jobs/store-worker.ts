@@ -9,8 +9,18 @@ import { serveJobs } from "./thread.ts";
 const NICENESS = 5;
 const MAX_NICENESS = 19;
 
+function lowerPriority(): void {
+  try {
+    setPriority(Math.min(getPriority() + NICENESS, MAX_NICENESS));
+  } catch (error) {
+    process.emitWarning(
+      `compactions run at the priority of requests; allow the system call setpriority to lower it: ${String(error)}`,
+    );
+  }
+}
+
 if (parentPort !== null) {
   // Only on Linux does each thread have a priority of its own.
-  if (process.platform === "linux") setPriority(Math.min(getPriority() + NICENESS, MAX_NICENESS));
+  if (process.platform === "linux") lowerPriority();
   serveJobs(parentPort, workerData as PinnedDirectory, runStoreJob);
 }
