@@ -16,6 +16,7 @@ import * as store from "../../engine/store/index.ts";
 import { MonotonicClock } from "../client/clock.ts";
 import { openNodeDisk } from "../files/node-keys.ts";
 import { FileDisk } from "../files/disk.ts";
+import { removeSocketsAtExit } from "../files/lock.ts";
 import { MemoryDisk } from "../files/memory-disk.ts";
 import type { NodeDisk } from "../files/node-disk.ts";
 import { describeError, type Logger } from "../log.ts";
@@ -96,6 +97,7 @@ export async function startNodes(options: NodesOptions): Promise<Nodes | string>
     await Promise.all(disks.map((disk) => disk.close()));
     return change ?? nodes;
   }
+  removeSocketsAtExit();
   const problem = await nodes.start();
   if (problem === undefined) return nodes;
   await nodes.stop();

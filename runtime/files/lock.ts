@@ -26,6 +26,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { isMainThread } from "node:worker_threads";
 import { isReachable, pathOf, type PinnedDirectory, pinDirectory } from "./directory.ts";
 import { isListening, listenIn, probeSocket } from "./lock-socket.ts";
 
@@ -89,6 +90,28 @@ async function awaitWrites(claimFile: string, claim: Claim): Promise<void> {
   while (readdirSync(descriptors).some(isClaim) && performance.now() < deadline) await sleep(10);
 }
 
+/** The directories that this thread has locked, by the name of their socket. */
+const ownSockets = new Map<string, PinnedDirectory>();
+
+/**
+ * Lets an exit leave no socket behind, at which a copy of the directory would fail. The claims hold
+ * until the process has ended. A worker thread's socket must stay, to show that its claim is stale.
+ */
+export function removeSocketsAtExit(): void {
+  if (isMainThread && ownSockets.size > 0)
+    process.off("exit", removeOwnSockets).on("exit", removeOwnSockets);
+}
+
+function removeOwnSockets(): void {
+  for (const [socket, pinned] of ownSockets) {
+    try {
+      if (isReachable(pinned)) unlinkSync(join(pathOf(pinned), socket));
+    } catch {
+      // The next process removes it, as after a crash.
+    }
+  }
+}
+
 /** Claims the directory at `path`, which must exist, for this thread. */
 export function lockDirectory(path: string, probes?: Probes): LockResult {
   const pinned = pinDirectory(path);
@@ -98,9 +121,12 @@ export function lockDirectory(path: string, probes?: Probes): LockResult {
   let closeSocket: (() => void) | undefined;
   let claimFd: number | undefined;
   let isReleased = false;
+  ownSockets.set(socket, pinned);
   const release = (): void => {
     if (isReleased) return;
     isReleased = true;
+    ownSockets.delete(socket);
+    if (ownSockets.size === 0) process.off("exit", removeOwnSockets);
     // Otherwise the entries stay, as after a crash.
     if (isReachable(pinned)) {
       if (claimFd !== undefined) removeStale(join(pathOf(pinned), own));

@@ -1,0 +1,34 @@
+/** A program that ends without `close`. */
+import { execFileSync } from "node:child_process";
+import { cpSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import * as assert from "uvu/assert";
+import { open } from "../../runtime/embedded/index.ts";
+import { suite } from "../harness.ts";
+
+const test = suite("embedded: exit without close");
+
+const EMBEDDED = new URL("../../runtime/bundle/embedded.js", import.meta.url);
+const PROGRAM = `
+const { open } = await import("${EMBEDDED.href}");
+await (await open(process.argv[1])).client.put("k", "v");
+process.exit();`;
+
+test("the directory can be copied, and both it and the copy open", async () => {
+  const root = mkdtempSync(join(tmpdir(), "rutile-exit-"));
+  const [data, copy] = [join(root, "data"), join(root, "copy")];
+  try {
+    execFileSync(process.execPath, ["--input-type=module", "-e", PROGRAM, data]);
+    cpSync(data, copy, { recursive: true });
+    for (const directory of [data, copy]) {
+      const database = await open(directory);
+      const value = await database.client.get("k").finally(() => database.close());
+      assert.is(new TextDecoder().decode(value), "v");
+    }
+  } finally {
+    rmSync(root, { recursive: true });
+  }
+});
+
+test.run();
