@@ -16,7 +16,12 @@ import { jobs, seeds, shard, strategyOption } from "./flags.ts";
 import { DEFAULT_BATCH } from "../../scenarios/index.ts";
 import { YIELDS } from "../../scenarios/yields.ts";
 import { hostFor } from "../scenarios/load.ts";
-import { formatReference, isScenarioFile, type Overrides } from "../scenarios/reference.ts";
+import {
+  formatReference,
+  isScenarioFile,
+  isScenarioFile,
+  type Overrides,
+} from "../scenarios/reference.ts";
 import { addOverrides, loadScenarios } from "./selection.ts";
 
 const ALL = "all";
@@ -127,7 +132,7 @@ export function addRuns(program: Command, { scenarios, host, end }: Simulator): 
       return runCampaign(campaign, hostFor(host, loaded));
     }
     if (name === undefined || name === ALL || given(MANY) !== undefined) {
-      const batch = batchOf(chosen, flags, refuse);
+      const batch = { ...batchOf(chosen, flags, refuse), areFiles: sources.every(isScenarioFile) };
       if (flags.neverRun === undefined) return runBatch(batch, host);
       const { runWithCoverage } = await import("../coverage/never-run.ts");
       return runWithCoverage(batch, flags.neverRun, host);

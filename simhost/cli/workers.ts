@@ -105,6 +105,7 @@ export function startWorkers(
       if (end !== undefined) child.kill("SIGKILL");
     }, limits.lookMs);
     child.stderr?.on("data", (chunk: Buffer) => {
+      process.stderr.write(chunk);
       worker.said = (worker.said + chunk.toString()).slice(-LAST_WORDS);
     });
     child.on("message", ({ blocks = [], ...summary }: WorkerReply) => {

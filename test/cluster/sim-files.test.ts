@@ -104,4 +104,16 @@ test("a schedule of release 0.1.0 replays with all its faults and operations", (
   );
 });
 
+test("a batch of a scenario file shows its standard error, and no coverage points", () => {
+  const workload = '{ operations: { say: () => console.error("from the operation") } }';
+  const cluster = "{ stores: 1, members: 1 }";
+  write(
+    "says.mjs",
+    `export default { cluster: ${cluster}, duration: "1s", workload: ${workload} };`,
+  );
+  const batch = sim(0, "says.mjs", "--seeds", "1..1");
+  assert.match(batch, "from the operation");
+  assert.not.match(batch, "coverage points");
+});
+
 test.run();

@@ -27,6 +27,8 @@ export interface Batch extends Seeds {
   readonly byReference: boolean;
   /** Abstract states are counted. */
   readonly novelty: boolean;
+  /** The scenarios test a user's code, so the engine's coverage points are not printed. */
+  readonly areFiles?: boolean;
 }
 
 /** Seed by seed over all scenarios, so that an interrupted batch has run some of each. */
@@ -74,9 +76,8 @@ export async function runBatch(
   host.write(featuresText(ordered.flatMap(({ features }) => featureTally(features))));
   host.write(stalledRuns(ordered));
   const undecided = ordered.reduce((sum, one) => sum + one.undecided, 0);
-  host.write(
-    coverageText(coverageCountsOf(ordered)) + undecidedText(undecided) + noveltyText(ordered),
-  );
+  if (command.areFiles !== true) host.write(coverageText(coverageCountsOf(ordered)));
+  host.write(undecidedText(undecided) + noveltyText(ordered));
   const { repeated, differing } = await repeat(jobs, ordered, command.jobs, host);
   if (repeated > 0 && differing === 0) {
     host.write(`${repeatedText(repeated)} the same, event by event\n`);
