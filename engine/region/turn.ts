@@ -60,7 +60,9 @@ export interface Turn {
   /** They must follow each change of `data`. */
   emptyRanges: EmptyRanges;
   /** Read them with `tryRead`. */
-  readonly tables: Pick<TableCache, "usedBytes"> & { readonly disk: Pick<DiskReader, "free"> };
+  readonly tables: Pick<TableCache, "usedBytes"> & {
+    readonly disk: Pick<DiskReader, "free" | "capacity">;
+  };
   /** Starts a read of what the replica has applied. It may be answered in a later step. */
   readonly startRead: (replica: Replica, ticket: Ticket, call: RawRead | MvccRead) => void;
   /** Gives a new region version the least safe ts of the replicas that held its keys until now. */

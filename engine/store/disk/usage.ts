@@ -5,6 +5,8 @@ import { totalBytes } from "../../storage/lsm/version.ts";
 import type { StorageState } from "../../storage/state.ts";
 import type { StoreConfig } from "../types.ts";
 
+type Disk = Pick<DiskReader, "capacity">;
+
 export interface DiskUsage {
   readonly capacity: StoredBytes;
   readonly usedSize: StoredBytes;
@@ -12,7 +14,7 @@ export interface DiskUsage {
 }
 
 /** The store's current share of the file system, or its configured capacity if that is less. */
-export function capacityOf(config: StoreConfig, disk: DiskReader): StoredBytes {
+export function capacityOf(config: StoreConfig, disk: Disk): StoredBytes {
   const { capacityBytes, storesOnDisk = 1 } = config;
   const share = Math.floor((disk.capacity?.() ?? 0) / storesOnDisk);
   const hasBoth = share > 0 && capacityBytes > 0;
@@ -35,7 +37,7 @@ function usedSizeOf({ log, tree }: StorageState): StoredBytes {
 export function diskUsage(
   config: StoreConfig,
   storage: StorageState,
-  disk: DiskReader,
+  disk: Disk,
   freeBytes: number,
 ): DiskUsage {
   const [capacity, usedSize] = [capacityOf(config, disk), usedSizeOf(storage)];
