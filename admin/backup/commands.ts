@@ -28,7 +28,7 @@ import {
 } from "../../runtime/backup/cluster-file.ts";
 import type { BackupDirectory } from "../../runtime/backup/directory.ts";
 import { checkLoadOptions, loadBackup } from "../../runtime/backup/load.ts";
-import { saveBackup, saveClusterFile } from "../../runtime/backup/save.ts";
+import { newMark, saveBackup, saveClusterFile } from "../../runtime/backup/save.ts";
 import { describeTimestamp, timeOf } from "../../runtime/backup/times.ts";
 import {
   NOTHING_WRITTEN,
@@ -109,6 +109,7 @@ export async function backup(path: string, flags: BackupFlags): Promise<void> {
   const request = {
     directory,
     location: storeLocation(directory, flags, connectionOf(flags).options.tls !== undefined),
+    mark: newMark(),
     onWays: (taken: Ways) => void (ways = taken),
     mode: flags.raw && ("raw" as const),
     keyspace: flags.keyspace,

@@ -6,7 +6,7 @@ import { BackupLocation } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { BackupDirectory } from "../../runtime/backup/directory.ts";
 import type { LocationFlags } from "./locations.ts";
 import { plural } from "./progress.ts";
-import { storeLocation } from "./store-files.ts";
+import { causeOf, storeLocation } from "./store-files.ts";
 
 export const locator =
   (flags: LocationFlags, hasTls: () => boolean): NonNullable<Run["locate"]> =>
@@ -26,7 +26,7 @@ export function describeRestoreWays({
   refused,
   refusal,
 }: RestoreWays): string[] {
-  const cause = problem === undefined ? "" : ` (${problem})`;
+  const cause = causeOf(problem);
   return [
     ...(read === 0 ? [] : [`${plural(read, "file")} read by the stores`]),
     ...(sent === 0 ? [] : [`${plural(sent, "file")} passed through this command${cause}`]),

@@ -30,11 +30,18 @@ export function storeLocation(
   return { storage: StorageBackend.make({ backend: { case: "s3", value } }), secret };
 }
 
+/** By default stores may use no location, so that refusal is worded as advice. */
+export function causeOf(problem: string | undefined): string {
+  if (problem === undefined) return "";
+  const isUnlisted = problem.includes("add it to backup.allowed-storage");
+  return ` (${isUnlisted ? "stores use a location directly if backup.allowed-storage lists it" : problem})`;
+}
+
 export function describeWays(
   { written, sent, problem, scanned }: Ways,
   hasBase: boolean,
 ): string[] {
-  const cause = problem === undefined ? "" : ` (${problem})`;
+  const cause = causeOf(problem);
   const how = hasBase ? "read whole and compared with the base" : "read row by row";
   return [
     ...(written === 0 ? [] : [`${plural(written, "file")} written by the stores`]),

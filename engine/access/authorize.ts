@@ -79,11 +79,11 @@ const lacks = ({ name }: Rights, right: string): Denial => ({
 const callAt = (path: string, request: unknown): TikvCall =>
   ({ method: path.slice(path.lastIndexOf("/") + 1), request }) as TikvCall;
 
-/** Only an administrator may have a store write a backup's file. Others get it in the reply. */
+/** Only administrators may have a store write a backup's file or mark. Others get the file. */
 function withoutLocation(call: TikvCall): TikvCall {
   if (call.method !== "KvScan" && call.method !== "RawScan") return call;
-  if (call.request.file?.location === undefined) return call;
-  const file = { ...call.request.file, location: undefined };
+  if (call.request.file === undefined) return call;
+  const file = { ...call.request.file, location: undefined, mark: 0n };
   return { method: call.method, request: { ...call.request, file } } as TikvCall;
 }
 

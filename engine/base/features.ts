@@ -57,6 +57,7 @@ const FEATURES = {
   store_backups: 6,
   file_restores: 6,
   piece_receipts: 7,
+  backup_marks: 7,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

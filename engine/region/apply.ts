@@ -11,6 +11,7 @@ import type { Entry } from "../raft/types.ts";
 import { evaluate, type RawCommand, type RawResult, type RawTarget } from "../raw/command.ts";
 import type { ReadResult, ReadView } from "../storage/table/cache.ts";
 import type { Entry as TableEntry } from "../storage/table/types.ts";
+import { applyBackupMark, dropOutdatedMarks } from "./backup-marks.ts";
 import { readEntry, type RawEntry, type WriteEntry, type RegionEntry } from "./command.ts";
 import { epochOf } from "./descriptor.ts";
 import { applyFlashback } from "./flashback.ts";
@@ -78,6 +79,11 @@ function applyEntry(turn: Turn, replica: Replica, entry: Entry): Replica | undef
       if (outcome.type === "write") ({ operations } = command);
       if (operations !== undefined && command.hasGaps === true)
         next = recordGaps(turn, next, operations);
+      if (operations !== undefined) next = dropOutdatedMarks(next, operations);
+    } else if (command.type === "backup_mark") {
+      const isCurrent = command.version === epochOf(next.region).version;
+      outcome = isCurrent ? { type: "marked" } : { type: "void", currentRegions: [next.region] };
+      if (isCurrent) next = applyBackupMark(next, command);
     } else if (command.type === "gap_timestamp") {
       next = applyGapTimestamp(next, command);
       outcome = { type: "write" };

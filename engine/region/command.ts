@@ -6,6 +6,7 @@
  *   transactional writes  3 (one byte), version (varint), puts and deletes in the same form
  *   the same, with gaps   8 (one byte), then as above: some operations ingest or delete a range
  *   gap timestamp         [9, index, timestamp]
+ *   mark of a backup      [12, version, id, timestamp, id of the base]
  *   split                 [2, version, confVer, [[key, region, [peer, …]], …]]
  *   flashback             [4, version, start]       begins, or is over where `start` is 0
  *   merge                 [5, step, version, confVer, other region (metapb.Region bytes)]
@@ -66,6 +67,16 @@ export interface GapTimestampEntry {
   readonly ts: Timestamp;
 }
 
+/** See `backup-marks.ts`. */
+export interface BackupMarkEntry {
+  readonly type: "backup_mark";
+  readonly version: number;
+  readonly id: bigint;
+  readonly ts: bigint;
+  /** 0 if the backup has no base with a mark. */
+  readonly baseId: bigint;
+}
+
 export interface SplitEntry {
   readonly type: "split";
   readonly version: number;
@@ -111,6 +122,7 @@ export interface IngestEntry extends KeyRange {
 }
 
 export type RegionEntry =
+  | BackupMarkEntry
   | IngestEntry
   | MergeEntry
   | RawEntry
@@ -127,6 +139,7 @@ const MERGE = 5;
 const INGEST = 6;
 const WRITE_WITH_GAPS = 8;
 const GAP_TIMESTAMP = 9;
+const BACKUP_MARK = 12;
 
 const isWrite = (data: Uint8Array): boolean => data[0] === WRITE || data[0] === WRITE_WITH_GAPS;
 
@@ -142,6 +155,9 @@ export function encodeEntry(entry: RegionEntry, wire: Wire): Uint8Array {
   if (entry.type === "write") return encodeWrite(entry);
   if (entry.type === "flashback") return wire.encode([FLASHBACK, entry.version, entry.startTs]);
   if (entry.type === "gap_timestamp") return wire.encode([GAP_TIMESTAMP, entry.index, entry.ts]);
+  if (entry.type === "backup_mark") {
+    return wire.encode([BACKUP_MARK, entry.version, entry.id, entry.ts, entry.baseId]);
+  }
   if (entry.type === "ingest") {
     return wire.encode([INGEST, entry.version, entry.id, entry.start, entry.end]);
   }
@@ -225,6 +241,16 @@ function readTupleEntry(value: unknown): RegionEntry {
       type: "gap_timestamp",
       index: expectCount(index, "index"),
       ts: expectTimestamp(ts, "timestamp"),
+    };
+  }
+  if (kind === BACKUP_MARK) {
+    const [, version, id, ts, baseId] = expectTuple(value, 5, "backup mark");
+    return {
+      type: "backup_mark",
+      version: expectCount(version, "version"),
+      id: expectTimestamp(id, "mark"),
+      ts: expectTimestamp(ts, "timestamp"),
+      baseId: expectTimestamp(baseId, "mark of the base"),
     };
   }
   if (kind !== SPLIT) return malformed("entry: unknown kind");

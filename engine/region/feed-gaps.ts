@@ -115,6 +115,6 @@ const withGaps = (replica: Replica, feedGaps: readonly FeedGap[]): Replica =>
 
 /** The descriptor as PD knows it. */
 export const withoutGaps = (region: Region): Region =>
-  region.feedGaps.length === 0 && region.collectedTs === 0n
+  region.feedGaps.length === 0 && region.collectedTs === 0n && region.backupMarks.length === 0
     ? region
-    : Region.make({ ...region, feedGaps: [], collectedTs: 0n });
+    : Region.make({ ...region, feedGaps: [], collectedTs: 0n, backupMarks: [] });

@@ -3,7 +3,7 @@ import { assert, unreachable } from "../base/assert.ts";
 import { plusIndex, type LogIndex, type Term, type Ticket } from "../base/ids.ts";
 import { NONE } from "../base/lists.ts";
 import type { WriteFence } from "../protocol/gen/errorpb.ts";
-import { SplitRegionResponse } from "../protocol/gen/kvrpcpb.ts";
+import { ScanResponse, SplitRegionResponse } from "../protocol/gen/kvrpcpb.ts";
 import type { Region } from "../protocol/gen/metapb.ts";
 import type { TikvReply } from "../protocol/services.ts";
 import type { Entry, RaftEffect } from "../raft/types.ts";
@@ -183,6 +183,7 @@ function dropError(replica: Replica, reason: DropReason): RegionError {
 export type Outcome =
   | { readonly type: "raw"; readonly results: readonly RawResult[] }
   | { readonly type: "write" }
+  | { readonly type: "marked" }
   | { readonly type: "split"; readonly regions: readonly Region[] }
   | { readonly type: "void"; readonly currentRegions: readonly Region[] };
 
@@ -235,6 +236,10 @@ function answerPart(
   outcome: Exclude<Outcome, { type: "void" | "write" }>,
   first: number,
 ): TikvReply {
+  if (part.method === "KvScan") {
+    assert(outcome.type === "marked", "a scan proposes only the mark of a backup");
+    return { method: "KvScan", response: ScanResponse.make() };
+  }
   if (part.method === "SplitRegion") {
     assert(outcome.type === "split", "a split's outcome is regions");
     return { method: "SplitRegion", response: splitResponse(outcome.regions) };

@@ -70,7 +70,7 @@ export interface Pending {
 /** One call within an entry, and how many of the entry's commands are its own. */
 export interface PendingPart {
   readonly ticket: Ticket;
-  readonly method: RawWriteMethod | MvccWriteMethod | "SplitRegion";
+  readonly method: RawWriteMethod | MvccWriteMethod | "SplitRegion" | "KvScan";
   readonly commands: number;
   /** The place of its first command, if earlier parts have been removed. */
   readonly first?: number;

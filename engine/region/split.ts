@@ -135,6 +135,7 @@ function partOf(parent: Region, part: SplitPart, startKey: Key, epoch: RegionEpo
   return Region.make({
     feedGaps: inheritGaps([], gaps, INITIAL_INDEX),
     collectedTs: parent.collectedTs,
+    backupMarks: parent.backupMarks,
     id: part.region,
     startKey,
     endKey: part.key,

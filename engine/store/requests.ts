@@ -5,6 +5,7 @@ import {
   GetHealthFeedbackResponse,
   ScanLockResponse,
 } from "../protocol/gen/kvrpcpb.ts";
+import { isBackupMark } from "../protocol/request-source.ts";
 import type { TikvCall } from "../protocol/services.ts";
 import { UNIMPLEMENTED } from "../protocol/status.ts";
 import { isMvccRead, isMvccWrite, refuseCall } from "../mvcc/calls.ts";
@@ -15,6 +16,7 @@ import { submitWrite } from "./scheduler/intake.ts";
 import { onSplitCall } from "./split/propose.ts";
 import { onUnsafeDestroyRange } from "./scheduler/destroying.ts";
 import { fallBackToLeaderRead } from "./reads/admit.ts";
+import { onBackupMark } from "./reads/backup-mark.ts";
 import { onCheckLeader, onGetStoreSafeTs } from "./resolved-ts/stale-reads.ts";
 import { onGetLockWaitInfo } from "./scheduler/lock-manager.ts";
 import { onMvccWrite } from "./scheduler/writes.ts";
@@ -70,7 +72,8 @@ export function onRequest(turn: StoreTurn, ticket: Ticket, given: TikvCall): voi
     case "KvScanLock":
     case "MvccGetByKey":
     case "MvccGetByStartTs":
-      onMvccRead(turn, ticket, fallBackToLeaderRead(turn, call));
+      if (call.method === "KvScan" && isBackupMark(call)) onBackupMark(turn, ticket, call.request);
+      else onMvccRead(turn, ticket, fallBackToLeaderRead(turn, call));
       return;
     case "KvPrewrite":
     case "KvPessimisticLock":

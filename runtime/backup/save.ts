@@ -1,4 +1,5 @@
 /** Takes a backup, for `rutile backup` and for the call of `rutile/embedded`. */
+import { randomBytes } from "node:crypto";
 import { takeBackup } from "../../engine/client/backup/backup.ts";
 import type { Chain, Stored } from "../../engine/client/backup/chain.ts";
 import { keysLeftOut } from "../../engine/client/backup/left-out.ts";
@@ -14,6 +15,9 @@ export interface SaveRequest extends Omit<BackupRequest, "onPlanned"> {
   readonly stateOf: (plan: Stored) => Promise<ClusterFile>;
   readonly warn: (text: string) => void;
 }
+
+/** For `BackupRequest.mark`. */
+export const newMark = (): bigint => randomBytes(8).readBigUInt64BE() | 1n;
 
 export function saveBackup(run: Run, request: SaveRequest): Promise<Chain> {
   const { directory, stateOf, warn } = request;

@@ -19,11 +19,13 @@ import {
 } from "../../engine/client/options.ts";
 import { S3_URL } from "../backup/directory.ts";
 import { timestampOf } from "../backup/times.ts";
+import { rangeOfSubspace } from "../client/typed/subspace-range.ts";
+import type { Subspace } from "../client/typed/subspace.ts";
 
 /** What `backup` and `restore` both take. */
 export interface TransferOptions {
-  /** Only the keys that begin with it. */
-  readonly prefix?: string | Uint8Array | undefined;
+  /** Only the keys that begin with it, or those of a subspace. */
+  readonly prefix?: string | Uint8Array | Pick<Subspace<unknown, unknown>, "unpack"> | undefined;
   /** Only the keys from it on. */
   readonly start?: string | Uint8Array | undefined;
   /** Only the keys before it. */
@@ -73,17 +75,14 @@ export interface RestoreOptions extends TransferOptions {
 }
 
 const isText = (value: unknown): boolean => typeof value === "string";
+const isKey = (value: unknown): value is string | Uint8Array =>
+  isText(value) || value instanceof Uint8Array;
 const text = (aliases = ""): OptionRule => rule("a string", isText, aliases);
 const flag = (aliases = ""): OptionRule =>
   rule("true or false", (value) => typeof value === "boolean", aliases);
 const number = (aliases = ""): OptionRule =>
   rule("a number", (value) => typeof value === "number", aliases);
-const key = (aliases = ""): OptionRule =>
-  rule(
-    "a string or a Uint8Array",
-    (value) => isText(value) || value instanceof Uint8Array,
-    aliases,
-  );
+const key = (aliases = ""): OptionRule => rule("a string or a Uint8Array", isKey, aliases);
 const TIME = "a timestamp, a Date, or a time with its zone, such as 2026-03-01T12:30:00Z";
 const isTime = (value: unknown): boolean => timeGiven(value) !== undefined;
 
@@ -94,7 +93,11 @@ const only = (where: string, ...names: string[]): OptionRules =>
   );
 
 const TRANSFER_RULES: OptionRules = {
-  prefix: key("keyPrefix"),
+  prefix: rule(
+    "a string, a Uint8Array or a subspace",
+    (value) => isKey(value) || rangeOfSubspace(value) !== undefined,
+    "keyPrefix",
+  ),
   start: key("startKey from"),
   end: key("endKey to"),
   base: rule(
@@ -152,9 +155,9 @@ export function timeGiven(value: unknown): Timestamp | undefined {
 
 export function rangeGiven({ prefix, start, end }: TransferOptions): KeyRange | undefined {
   if ((prefix ?? start ?? end) === undefined) return undefined;
-  const first = keyOf(prefix ?? "");
+  const first = keyOf(isKey(prefix) ? prefix : "");
   const bounds = { start: keyOf(start ?? ""), end: keyOf(end ?? "") };
-  const range = within(bounds, { start: first, end: prefixEnd(first) });
+  const range = within(bounds, rangeOfSubspace(prefix) ?? { start: first, end: prefixEnd(first) });
   if (isEmptyRange(range)) throw new ClientError("misuse", "the key range is empty");
   return range;
 }

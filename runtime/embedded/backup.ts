@@ -11,7 +11,7 @@ import { Ending } from "../../engine/client/signals.ts";
 import { NO_PLACEMENT, readClusterFile } from "../backup/cluster-file.ts";
 import { type BackupDirectory, sha256 } from "../backup/directory.ts";
 import { openLocation } from "../backup/locations.ts";
-import { saveBackup } from "../backup/save.ts";
+import { newMark, saveBackup } from "../backup/save.ts";
 import { backupWarnings, leftOutOf, notInBackup } from "../backup/warnings.ts";
 import { BACKUP_FILES } from "./backup-files.ts";
 import {
@@ -75,6 +75,7 @@ export function backUp(
       bases,
       resume,
       verify,
+      mark: latest === undefined ? newMark() : undefined,
       stateOf,
       warn,
     });

@@ -70,6 +70,7 @@ function archiveEntries(applier: Applier): void {
     if (type !== "normal" || data.length === 0 || data[0] === RAW_ENTRY) continue;
     const entry = decodeEntry(data, world.wire);
     if (entry.type === "gap_timestamp" || entry.version < known.version) continue;
+    if (entry.type === "backup_mark") continue;
     const isCertain =
       entry.version === current || (entry.version === version && !isMergeSource(replica));
     if (entry.type === "write") archiveWrite(applier, entry, isCertain);

@@ -29,6 +29,7 @@ import { groupChecker } from "./group.ts";
 import { on, perRun } from "../kernel/run-state.ts";
 import { REPLICA_CHANGED, REPLICA_REMOVED } from "../kernel/events.ts";
 import { isDetached } from "../../engine/region/detached.ts";
+import { isBackupMark } from "../../engine/protocol/request-source.ts";
 
 const mergeChecker = perRun(() => ({
   /** By source. */
@@ -110,6 +111,7 @@ export function checkRemoval(world: World, machine: StoreMachine, replica: Repli
  */
 export function noteRead(world: World, call: TikvCall, outcome: Outcome, issuedTs: bigint): void {
   if (call.method !== "KvGet" && call.method !== "KvBatchGet" && call.method !== "KvScan") return;
+  if (isBackupMark(call)) return;
   const { context } = call.request;
   if (outcome.type !== "reply" || context === undefined || context.staleRead || context.replicaRead)
     return;

@@ -17,7 +17,7 @@ import type { Pair } from "../specification/history.ts";
 import { agree, isExpired, show } from "../specification/model.ts";
 import { pairOf } from "../specification/reads.ts";
 import { crcDigest, Volume } from "./backup/directory.ts";
-import { simulatedRun } from "./backup/host.ts";
+import { markOf, simulatedRun } from "./backup/host.ts";
 import type { ClientContext } from "./definition.ts";
 import { type Library, PATIENCE } from "./library.ts";
 
@@ -49,7 +49,7 @@ export async function backUp(user: User, random: Random): Promise<void> {
     await put(user, random);
     const bases = directory === full ? [] : [full];
     const request = { directory, bases, range: RANGE, resume: false, verify: true };
-    await takeBackup(runOf(user, volume, random), request);
+    await takeBackup(runOf(user, volume, random), { ...request, mark: markOf(user.world) });
   }
   const chain = await openChain(incremental, [], crcDigest);
   await restore(user, runOf(user, volume, random), chain, chain[0].timestamp);

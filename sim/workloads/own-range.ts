@@ -22,6 +22,7 @@ import type { Counts } from "./definition.ts";
 import { commitRest, flashbackRange, flashBackTo } from "./flashback.ts";
 import { untilItSucceeds } from "./leftovers.ts";
 import { mixOf, modeOf, PATIENCE } from "./library.ts";
+import { markOf } from "./backup/host.ts";
 
 const VERSIONS = 4;
 
@@ -114,7 +115,8 @@ export class OwnRange {
   async backUp(random: Random): Promise<void> {
     const directory = this.#volume.directory(this.#user.caller.nextId());
     const [range, bases] = [this.#range, this.#backup === undefined ? [] : [this.#backup]];
-    const request = { directory, bases, range, resume: false, verify: false };
+    const mark = markOf(this.#user.world);
+    const request = { directory, bases, range, mark, resume: false, verify: false };
     await takeBackup(runOf(this.#user, this.#volume, random), request);
     this.#backup = directory;
     const chain = await openChain(directory, [], crcDigest);

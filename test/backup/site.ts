@@ -15,6 +15,7 @@ import { RawClient } from "../../engine/client/raw-client.ts";
 import { TxnClient } from "../../engine/client/txn-client.ts";
 import { TIKV_SERVICE, type TikvCall } from "../../engine/protocol/services.ts";
 import { withRun } from "../../admin/backup/host.ts";
+import { newMark } from "../../runtime/backup/save.ts";
 import { Volume } from "../../sim/workloads/backup/directory.ts";
 import { afterRun } from "../harness.ts";
 import { type SmallCluster, type SmallPlan, startSmallCluster } from "../runtime/small-cluster.ts";
@@ -57,6 +58,7 @@ export class Site {
     const defaults = {
       directory: this.volume.directory(path),
       bases: [],
+      mark: newMark(),
       resume: false,
       verify: true,
     };

@@ -4,7 +4,7 @@ import { mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync } from "no
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
-import { storeLocation } from "../../admin/backup/store-files.ts";
+import { describeWays, storeLocation } from "../../admin/backup/store-files.ts";
 import { Key, keyFromBytes, keyToBytes } from "../../engine/base/bytes.ts";
 import { type Chain, checkFiles, readChain } from "../../engine/client/backup/chain.ts";
 import { ClusterData } from "../../engine/client/backup/cluster-data.ts";
@@ -64,6 +64,8 @@ test("a store writes files only to an allowed directory that holds the plan", as
   const refused = await waysTo("other", "other");
   const unshared = await waysTo("allowed/here", "allowed/there");
   assert.match(refused.problem!, "backup.allowed-storage");
+  assert.not.match(describeWays(refused, false).join(), "is not allowed");
+  assert.match(describeWays(unshared, false).join(), "is not shared");
   assert.match(unshared.problem!, "is not shared");
   assert.equal([refused.written, unshared.written, refused.sent > 2], [0, 0, true]);
   assert.equal(readdirSync(join(root, "allowed")).sort(), ["here", "plain", "secret"]);
@@ -171,6 +173,16 @@ test("an incremental backup lists the changes, unless a range deletion hides som
   await site.call("KvDeleteRange", "i/5", { startKey: Key("i/5"), endKey: Key("i/7") });
   const [second, after] = await backUp("second", { bases: [first[0].directory] });
   assert.equal([sum(second, "puts"), sum(second, "deletes"), after.scanned], [0, 2, 1]);
+});
+
+test("a resumed backup leaves a mark only if it is verified", async () => {
+  await site.write(rows("m/"));
+  for (const verify of [false, true]) {
+    await site.interruptedBackup(`base-${verify}`, { range: prefixed("m/") });
+    const [[base]] = await backUp(`base-${verify}`, { resume: true, verify });
+    const [, ways] = await backUp(`next-${verify}`, { bases: [base.directory] });
+    assert.is(ways.scanned, verify ? 0 : 1);
+  }
 });
 
 test("a resumed backup removes a file that a store has written twice", async () => {

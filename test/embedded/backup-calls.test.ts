@@ -1,6 +1,7 @@
 /** The calls `backup` and `restore`, compared with a model and with the commands. */
-import { writeFileSync } from "node:fs";
+import { cpSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout } from "node:timers/promises";
 import fc from "fast-check";
 import * as assert from "uvu/assert";
 import { restore as restoreCommand } from "../../admin/backup/commands.ts";
@@ -10,6 +11,7 @@ import { DataFileWriter } from "../../engine/client/backup/data-file.ts";
 import { timestampKey, writeSegment } from "../../engine/client/backup/log-segment.ts";
 import { writeClusterFile } from "../../runtime/backup/cluster-file.ts";
 import { BackupDirectory, sha256 } from "../../runtime/backup/directory.ts";
+import { codecs, subspace } from "../../runtime/client/index.ts";
 import { restore } from "../../runtime/embedded/index.ts";
 import { entry, pairsOf, writeBackup } from "../backup/fixtures.ts";
 import { suite } from "../harness.ts";
@@ -158,6 +160,51 @@ test("an option that cannot be followed is misuse", async () => {
   await using(":memory:", async ({ backup }) =>
     assert.match(await failureOf(backup(scratch(), { follow: true } as object)), "rutile backup"),
   );
+});
+
+test("an incremental backup is exact with a base from another copy of the directory", async () => {
+  const written = fc.subarray(["a", "b", "c"], { minLength: 1 });
+  const check = async (undone: string[], later: string[], readOnly: boolean): Promise<void> => {
+    const [original, copy, first, second] = [scratch(), scratch(), scratch(), scratch()];
+    await using(original, async (database) => {
+      await put(database, "a", "shared");
+      await database.backup(first);
+    });
+    cpSync(original, copy, { recursive: true });
+    await using(original, async (database) => {
+      for (const key of [...undone, "d"]) await put(database, key, "undone");
+    });
+    const base = await using(original, ({ backup }) => backup(second, { base: first }), {
+      readOnly,
+    });
+    await using(copy, async (database) => {
+      for (const key of later) await put(database, key, "later");
+      while ((await database.client.timestamp()) <= base.timestamp) await setTimeout(50);
+      for (const one of [first, second])
+        await database.backup(scratch(), { base: one, verify: true });
+    });
+  };
+  const examples: Parameters<typeof check>[] = [[["a"], ["b"], false]];
+  await fc.assert(fc.asyncProperty(written, written, fc.boolean(), check), {
+    ...runs(2),
+    examples,
+  });
+});
+
+test("a subspace as the prefix stands for exactly its keys", async () => {
+  const types = { key: ["integer"], value: codecs.text } as const;
+  const [prefix, longer] = [subspace("a", types), subspace("a\0b", types)];
+  const all = scratch();
+  await using(":memory:", async ({ client, backup }) => {
+    await client.transaction(async (t) => {
+      for (const one of [prefix, longer]) for (const id of [1, 2]) await one.put(t, [id], "v");
+    });
+    assert.is((await backup(scratch(), { prefix })).keys, 2);
+    assert.is((await backup(scratch(), { prefix, start: prefix.pack([2]) })).keys, 1);
+    assert.match(await failureOf(backup(scratch(), { prefix: {} } as object)), "or a subspace");
+    await backup(all);
+  });
+  assert.is((await restore(all, scratch(), { prefix })).keys, 2);
 });
 
 test.run();

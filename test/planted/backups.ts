@@ -152,6 +152,34 @@ export const BACKUP_BUGS: readonly PlantedBug[] = [
     scenarios: ["backups"],
   },
   {
+    id: "B23",
+    name: "an incremental backup trusts a base from another history",
+    source: "release 0.6.0",
+    tier: 2,
+    edits: [
+      {
+        file: "engine/store/reads/data-file.ts",
+        find: "hasMark(region, baseMark, baseVersion) &&",
+        replace: "(hasMark(region, baseMark, baseVersion) || baseMark > 0n) &&",
+      },
+    ],
+    scenarios: ["backups"],
+  },
+  {
+    id: "B24",
+    name: "a data file with few entries takes unbounded work",
+    source: "release 0.6.0",
+    tier: 2,
+    edits: [
+      {
+        file: "engine/store/reads/file-limits.ts",
+        find: "fileWork >= MAX_FILE_SLICES",
+        replace: "fileWork >= Infinity * MAX_FILE_SLICES",
+      },
+    ],
+    scenarios: ["backups"],
+  },
+  {
     id: "B30",
     name: "a restore uploads whole files that an incremental backup has changed",
     source: "design note 026",

@@ -8,7 +8,10 @@ import { decodeKey, encodeKey } from "../../engine/mvcc/keys.ts";
 import * as kv from "../../engine/protocol/gen/kvrpcpb.ts";
 import { DataFileWriter, joinedFile } from "../../engine/storage/backup-file/writer.ts";
 import { DataFileCursor } from "../../engine/storage/backup-file/reader.ts";
+import { RECORD_WORK } from "../../engine/store/backup/entries.ts";
 import { DEFAULT_STORE } from "../../engine/store/defaults.ts";
+import { replicas } from "../../engine/store/index.ts";
+import { MAX_FILE_SLICES } from "../../engine/store/reads/file-limits.ts";
 import { suite } from "../harness.ts";
 import { contextOf } from "./calls.ts";
 import type { Node } from "./harness.ts";
@@ -23,6 +26,7 @@ const at = (ms: number): bigint => composeTimestamp(ms, 0);
 
 class Store extends SpaceCluster {
   readonly node: Node = this.nodes[0]!;
+  filesMade = 0;
 
   constructor(sliceWork: number = DEFAULT_STORE.reads.sliceWork) {
     super(1, false, { reads: { ...DEFAULT_STORE.reads, sliceWork } });
@@ -67,6 +71,15 @@ class Store extends SpaceCluster {
     this.run(3000);
   }
 
+  /** Marks all regions for the snapshot of `version`, with that as the id. */
+  mark(version: bigint): void {
+    const file = kv.DataFileRequest.make({ mark: version });
+    for (const replica of replicas(this.node.state!)) {
+      const request = kv.ScanRequest.make({ context: contextOf(replica), version, file });
+      this.call(this.node, { method: "KvScan", request });
+    }
+  }
+
   /** The entries of all files; undefined if a region does not know its changes. */
   files(version: bigint, baseVersion: bigint, maxBytes: number): Rows | undefined {
     const rows: Rows = new Map();
@@ -74,11 +87,17 @@ class Store extends SpaceCluster {
       const { replica } = this.leaderAt(encodeKey(first));
       const limit: Key = decodeKey(replica.region.endKey) ?? EVERYWHERE.end;
       const bounds = { first: keyToBytes(first), limit: keyToBytes(limit) };
-      const file = kv.DataFileRequest.make({ ...bounds, maxBytes, baseVersion });
+      const file = kv.DataFileRequest.make({
+        ...bounds,
+        maxBytes,
+        baseVersion,
+        baseMark: baseVersion,
+      });
       const scan = { context: contextOf(replica), startKey: first, endKey: limit, version, file };
       const reply = this.call(this.node, { method: "KvScan", request: kv.ScanRequest.make(scan) });
       const made = (reply.response as kv.ScanResponse).file!;
       if (made.hasUnknownChanges) return undefined;
+      this.filesMade += 1;
       const end = keyFromBytes(made.limit);
       const bytes = joinedFile("id", { start: first, end }, made.parts);
       const { puts, deletes, expiring, dataBytes } = made;
@@ -154,6 +173,7 @@ test("a base and the changes that a store lists since then give its snapshot", (
           }
           if (kind !== "base" && i !== 4) continue;
           base = { ms, rows: store.files(at(ms), 0n, maxBytes)! };
+          store.mark(at(ms));
           assert.equal(listOf(base.rows), live(expected));
         }
       },
@@ -188,6 +208,7 @@ test("on a slow disk the files have the same entries, and no slice is made twice
       for (const [i, [some, length]] of batches.entries())
         store.commit(some, BigInt(100 * (i + 1)), length + i);
       store.commit(batches[0]![0].slice(0, 50), 1000n, undefined);
+      store.mark(250n);
       store.run(3000);
       for (const base of [0n, 250n]) {
         store.restart();
@@ -253,9 +274,11 @@ test("a delete that GC has removed hides the changes, also after a split and a r
   const store = new Store();
   for (const key of KEYS) store.write(key, 1, 5);
   store.write(KEYS[0]!, 3, 6);
+  for (const ms of [2, 4]) store.mark(at(ms));
   store.collect(at(4));
   assert.equal([...store.files(at(4), at(2), 100)!], [["a", "6 0"]]);
   store.write(KEYS[0]!, 5, undefined);
+  store.mark(at(5));
   store.collect(at(6));
   assert.is(store.files(at(6), at(4), 100), undefined);
   store.split(Key("b"));
@@ -271,11 +294,51 @@ test("a key whose old value GC has removed still gets its delete, and a new key 
   const store = new Store();
   const [old, added] = KEYS as [Key, Key];
   store.write(old, 1, 5);
+  store.mark(at(2));
   store.write(old, 3, 6);
   store.collect(at(4));
   store.write(added, 5, 5);
   for (const key of [old, added]) store.write(key, 6, undefined);
   assert.equal([...store.files(at(6), at(2), 100)!], [[old, undefined]]);
+});
+
+test("among keys that came and went, each call ends after bounded work", () => {
+  const [all, sliceWork] = [keys(400), 100];
+  const some = fc.subarray(all, { minLength: 1, maxLength: 8 });
+  const check = (old: Key[], kept: Key[], isSlow: boolean): void => {
+    const store = new Store(sliceWork);
+    store.commit(old, 100n, 5);
+    store.mark(150n);
+    store.commit(all, 200n, 200);
+    store.commit(
+      all.filter((key) => !kept.includes(key)),
+      300n,
+      undefined,
+    );
+    store.run(3000);
+    if (isSlow) store.slowDown(store.node, 0);
+    const least = (all.length * RECORD_WORK) / (MAX_FILE_SLICES * sliceWork);
+    for (const base of [0n, 150n]) {
+      const expected: Rows = new Map(base === 0n ? [] : old.map((key) => [key, undefined]));
+      for (const key of kept) expected.set(key, "200 0");
+      store.filesMade = 0;
+      assert.equal(listOf(store.files(400n, base, 1 << 20)!), listOf(expected));
+      assert.ok(store.filesMade >= least, `${store.filesMade} files`);
+    }
+  };
+  fc.assert(fc.property(some, some, fc.boolean(), check), { numRuns: 3 });
+});
+
+test("a region lists no changes without the base's mark, or after a commit below the base", () => {
+  const store = new Store();
+  store.write(KEYS[0]!, 1, 5);
+  assert.is(store.files(at(9), at(2), 100), undefined);
+  for (const ms of [2, 5]) store.mark(at(ms));
+  assert.is(store.files(at(9), at(5), 100)!.size, 0);
+  store.write(KEYS[1]!, 5, 5);
+  store.restart();
+  assert.is(store.files(at(9), at(5), 100), undefined);
+  assert.is(store.files(at(9), at(2), 100)!.size, 1);
 });
 
 test("a full backup leaves the block cache to other readers", () => {
@@ -298,6 +361,7 @@ test("listing the changes reads no table that has none", () => {
     store.commit(all.slice(from, from + 250), BigInt(10 + from), 100);
   store.run(10_000);
   store.restart();
+  store.mark(10_000n);
   store.commit([all[5]!, all[2900]!], 20_000n, 50);
   store.collect(30_000n);
   store.restart();

@@ -1,9 +1,10 @@
-/** What GC has removed stays known to a replica that takes over the data. */
+/** A replica that takes over data learns what GC has removed, and the marks of backups. */
 import * as assert from "uvu/assert";
 import { Key, keyToBytes } from "../../engine/base/bytes.ts";
 import { composeTimestamp } from "../../engine/base/timestamp.ts";
 import { encodeKey } from "../../engine/mvcc/keys.ts";
 import * as kv from "../../engine/protocol/gen/kvrpcpb.ts";
+import { MAX_MARKS } from "../../engine/region/backup-marks.ts";
 import { replicas } from "../../engine/store/index.ts";
 import { suite } from "../harness.ts";
 import { contextOf } from "./calls.ts";
@@ -38,6 +39,17 @@ class Stores extends MergeCluster {
     this.run(3000);
   }
 
+  mark(key: string, id: bigint, baseMark: bigint = 0n): void {
+    const { node, replica } = this.leaderAt(key);
+    const file = kv.DataFileRequest.make({ mark: id, baseMark });
+    const request = kv.ScanRequest.make({ context: contextOf(replica), version: id, file });
+    this.call(node, { method: "KvScan", request });
+  }
+
+  marksAt(key: string): readonly bigint[] {
+    return this.leaderAt(key).replica.region.backupMarks.map(({ id }) => id);
+  }
+
   /** For each store, of its replica of the region with `key`. */
   collectedAt(key: string): readonly bigint[] {
     const { id } = this.leaderAt(key).replica.region;
@@ -58,6 +70,22 @@ for (const source of ["a", "z"]) {
     assert.equal(stores.collectedAt("z"), [at(5), at(5), at(5)]);
   });
 }
+
+test("a merged region has the marks that both regions had", () => {
+  const stores = new Stores();
+  for (const id of [1n, 2n]) stores.mark("a", id);
+  for (const id of [2n, 3n]) stores.mark("z", id);
+  stores.orderMerge("a", "z");
+  stores.untilMerged();
+  assert.equal(stores.marksAt("z"), [2n]);
+});
+
+test("a region keeps its newest marks, and that of their common base", () => {
+  const stores = new Stores();
+  const ids = Array.from({ length: MAX_MARKS + 3 }, (_, i) => BigInt(i + 1));
+  for (const id of ids) stores.mark("a", id, 1n);
+  assert.equal(stores.marksAt("a"), [1n, ...ids.slice(1 - MAX_MARKS)]);
+});
 
 test("a snapshot tells a follower of a delete that it has never seen", () => {
   const stores = new Stores();

@@ -10,6 +10,7 @@ import { type Chain, checkFiles, readChain } from "./chain.ts";
 import { DataFileWriter, type FileInfo } from "./data-file.ts";
 import { changesBetween, counted, type Entries } from "./entries.ts";
 import { byStart, encodeManifest, gapsOf, MANIFEST, PLAN } from "./manifest.ts";
+import { leaveMark, takesMarks } from "./marks.ts";
 import { GcBarrier } from "./pd-calls.ts";
 import { runPhase } from "./phase.ts";
 import { type BackupJob, type BackupRequest, planBackup, recoverFiles } from "./plan.ts";
@@ -41,9 +42,16 @@ export async function takeBackup(run: Run, request: BackupRequest): Promise<Chai
     }
     isResumable = true;
     await request.onPlanned?.(plan);
-    const { files, stray } = await writeMissingFiles(run, job, request);
+    const earlier = job.state === "new" ? [] : await recoverFiles(run, plan);
+    const { files, stray } = await writeMissingFiles(run, job, request, earlier);
     chain = [{ ...plan, files }, ...bases];
     if (request.verify) await verify(run, job, chain);
+    const { mark } = request;
+    // The files of an earlier run may be from another history.
+    if (mark !== undefined && takesMarks(job) && (earlier.length === 0 || request.verify)) {
+      await leaveMark(job, mark);
+      chain = [{ ...plan, files, mark }, ...bases];
+    }
     await request.onCopied?.(chain[0]);
     await directory.write(MANIFEST, encodeManifest(chain[0], run.digest));
     // S3 has no lock. Until this manifest was written, they could be the files of a second run.
@@ -73,10 +81,11 @@ async function writeMissingFiles(
   run: Run,
   job: BackupJob,
   request: BackupRequest,
+  earlier: readonly FileInfo[],
 ): Promise<{ readonly files: readonly FileInfo[]; readonly stray: readonly string[] }> {
   const { plan, data, bases } = job;
   const { directory } = plan;
-  const files = job.state === "new" ? [] : await recoverFiles(run, plan);
+  const files = [...earlier];
   const gaps = gapsOf(plan, files) ?? damaged(directory, "*.data", "exceed the backup's range");
   const stores = await StoreFiles.open(run, job, request.location, files);
   const save = async (writer: DataFileWriter, range: KeyRange): Promise<void> => {

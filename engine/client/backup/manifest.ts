@@ -34,6 +34,8 @@ export interface Manifest extends Scope {
   /** The snapshot's; for raw data, the start of the backup. */
   readonly timestamp: Timestamp;
   readonly base: BaseReference | undefined;
+  /** The id of the mark that the backup has left in its regions (`marks.ts`). */
+  readonly mark?: bigint;
   /** In key order. Their ranges cover the backup's range exactly. */
   readonly files: readonly FileInfo[];
 }
@@ -65,6 +67,7 @@ export function encodeManifest(manifest: Manifest, digest: Digest): Uint8Array {
     ...hexRange(manifest),
     timestamp: String(manifest.timestamp),
     base,
+    mark: manifest.mark?.toString(),
     files: manifest.files.map((file) => ({ ...file, ...hexRange(file) })),
   };
   const sealed = { ...body, sha256: checksumOf(body, digest) };
@@ -130,6 +133,7 @@ function manifestOf(fields: Fields): Manifest {
     end: fields.key("end"),
     timestamp: Timestamp(fields.u64("timestamp")),
     base: base && { path: base.text("path"), sha256: base.text("sha256") },
+    ...(fields.has("mark") ? { mark: fields.u64("mark") } : {}),
     files: fields.list("files").map((file) => fileOf(file, DATA_FILE)),
   };
 }

@@ -26,6 +26,7 @@ export interface ClusterInfo {
   readonly ingestsTables: boolean;
   readonly hasExpiry: boolean;
   readonly hasStoreBackups: boolean;
+  readonly hasBackupMarks: boolean;
 }
 
 export interface OracleMove {
@@ -47,6 +48,7 @@ export async function clusterInfo(run: Calling, cluster: Cluster): Promise<Clust
     hasChangeFeed: stores.every(({ gitHash }) => allows(levelOfTag(gitHash), "change_feed")),
     ingestsTables: stores.every(({ gitHash }) => allows(levelOfTag(gitHash), "table_ingestion")),
     hasStoreBackups: stores.every(({ gitHash }) => allows(levelOfTag(gitHash), "store_backups")),
+    hasBackupMarks: stores.every(({ gitHash }) => allows(levelOfTag(gitHash), "backup_marks")),
     hasExpiry: stores.every(({ gitHash }) => allows(levelOfTag(gitHash), "expiry")),
   };
 }

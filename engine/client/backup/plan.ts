@@ -22,6 +22,8 @@ export interface BackupRequest {
   readonly bases: readonly Directory[];
   readonly resume: boolean;
   readonly verify: boolean;
+  /** A new random number of 64 bits above 0 (`marks.ts`). Without it no mark is left. */
+  readonly mark?: bigint | undefined;
   /** Where the stores find `directory`, or why they are not asked to write there. */
   readonly location?: StoreLocation | string | undefined;
   /** Tells how this run has made its data files. */
@@ -41,6 +43,8 @@ export interface BackupJob {
   readonly now: Timestamp;
   /** All stores support feature level 6. */
   readonly hasNewStores: boolean;
+  /** All stores support feature level 7. Older ones list changes without checking a mark. */
+  readonly hasBackupMarks: boolean;
 }
 
 export async function planBackup(run: Run, request: BackupRequest): Promise<BackupJob> {
@@ -52,7 +56,7 @@ export async function planBackup(run: Run, request: BackupRequest): Promise<Back
   const scope = scopeOf(request, model);
   const data = new ClusterData(run, scope);
   const info = await clusterInfo(run, data.cluster);
-  const { clusterId, apiVersion, isUpgraded } = info;
+  const { clusterId, apiVersion, isUpgraded, hasBackupMarks } = info;
   if (model !== undefined && model.clusterId !== clusterId) {
     refuse(`${model.directory.path} is a backup of cluster ${model.clusterId}, not ${clusterId}`);
   }
@@ -79,7 +83,7 @@ export async function planBackup(run: Run, request: BackupRequest): Promise<Back
   };
   const state = existing === undefined ? "new" : plan.files.length > 0 ? "complete" : "interrupted";
   const bases = await basesOf(plan, request.bases, run.digest);
-  return { state, plan, bases, data, now, hasNewStores: info.hasStoreBackups };
+  return { state, plan, bases, data, now, hasNewStores: info.hasStoreBackups, hasBackupMarks };
 }
 
 async function existingBackup(run: Run, request: BackupRequest): Promise<Backup | undefined> {

@@ -81,15 +81,11 @@ export class StoreFiles {
     return self;
   }
 
-  /**
-   * Below feature level 6, stores may not have recorded what has changed since a base. They never
-   * do for raw data.
-   */
+  /** Stores list only the changes since a base whose mark they can check. Raw data has none. */
   get #makesFiles(): boolean {
-    const { data, bases } = this.#job;
+    const { data, bases, hasBackupMarks } = this.#job;
     const [base] = bases;
-    const knowsChanges =
-      !data.isRaw && base?.files.every(({ dataBytes }) => dataBytes !== undefined) === true;
+    const knowsChanges = hasBackupMarks && base?.mark !== undefined;
     return this.isCompressed && !needsRows(data) && (base === undefined || knowsChanges);
   }
 
@@ -168,7 +164,8 @@ export class StoreFiles {
       const location = this.#sending.has(storeId) ? undefined : this.#location;
       // Each attempt has a name of its own, because each may write a different file.
       const name = location === undefined ? "" : this.nextName();
-      return { backupId: this.#job.plan.id, baseVersion, location, name };
+      const baseMark = this.#job.bases[0]?.mark ?? 0n;
+      return { backupId: this.#job.plan.id, baseVersion, baseMark, location, name };
     });
   }
 }

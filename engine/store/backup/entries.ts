@@ -6,7 +6,7 @@ import { type Key, keyFromRange } from "../../base/bytes.ts";
 import { SUFFIX_BYTES } from "../../base/memcomparable.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
 import { isExpiredAt } from "../../mvcc/expiry.ts";
-import { keyOfVersion, timestampOfVersion, versionKey } from "../../mvcc/keys.ts";
+import { keyOfVersion, timestampOfVersion, versionKey, VersionKeys } from "../../mvcc/keys.ts";
 import { NEAR_STEPS } from "../../mvcc/read/near-cursor.ts";
 import type { MvccReader } from "../../mvcc/read/reader.ts";
 import { isBehindFence, isChange, isPlainPut, type Write } from "../../mvcc/record/write.ts";
@@ -29,6 +29,8 @@ export interface EntryOptions {
   readonly reads: { readonly hasMissed: boolean };
   /** Over the long values, if most of them are needed. */
   readonly values: EntryCursor | undefined;
+  /** Over the write records of all sources, if there is a base. */
+  readonly history: EntryCursor | undefined;
   readonly readTs: Timestamp;
   /** Above 0, the entries are the changes since then. */
   readonly baseTs: Timestamp;
@@ -52,6 +54,8 @@ export class FileEntries extends EntrySink {
   readonly #baseTs: TimestampWords;
   readonly #commitTs = new TimestampWords();
   readonly #user = new UserKey();
+  readonly #versionKeys = new VersionKeys();
+  #hasSoughtHistory = false;
   #hasSoughtValues = false;
   /** The cursor over the long values is at one that has been added. */
   #isValueTaken = false;
@@ -154,12 +158,31 @@ export class FileEntries extends EntrySink {
 
   /** A key that was added since the base needs no delete. But GC may have removed an old value. */
   #mayBeInBase(stored: Key): boolean {
-    const { reader, baseTs, safeTs } = this.#options;
+    const { reader, reads, baseTs, safeTs } = this.#options;
     const key = keyOfVersion(stored);
+    const history = this.#historyAt(this.#versionKeys.of(key, safeTs));
+    if (reads.hasMissed || !history.valid || !history.key.startsWith(key)) return false;
+    const { entry } = history;
+    if (entry !== TOMBSTONE && isPlainPut(entry, 0, entry.length)) return true;
     this.work += 2 * LOOKUP_WORK;
     const old = reader.versions(key).visibleAt(baseTs, baseTs);
     if (old !== undefined && !isExpiredAt(old.write, baseTs)) return true;
     return reader.versions(key).changeBetween(baseTs, safeTs) !== undefined;
+  }
+
+  /** Deleted keys are often neighbours, so a few steps usually replace the seek. */
+  #historyAt(wanted: Key): EntryCursor {
+    const history = this.#options.history!;
+    for (let i = 0; i < NEAR_STEPS && history.valid && history.key < wanted; i++) {
+      this.work += RECORD_WORK;
+      history.next();
+    }
+    if (!this.#hasSoughtHistory || (history.valid && history.key < wanted)) {
+      this.work += LOOKUP_WORK;
+      history.seek(wanted);
+    }
+    this.#hasSoughtHistory = true;
+    return history;
   }
 
   /** A source that is not scanned may have a newer version that precedes the base. */

@@ -2,12 +2,12 @@
  * A `KvScan` that asks for a backup's data file (docs/design/033-backups.md). It has passed the
  * checks of every snapshot read, and takes its turns in the read pool.
  */
-import { keyToBytes } from "../../base/bytes.ts";
+import { EMPTY_KEY, inRange, type Key, keyAfter, keyToBytes } from "../../base/bytes.ts";
 import { allows } from "../../base/features.ts";
 import { type KeyRange, within } from "../../base/range.ts";
 import { MAX_TIMESTAMP, maxTimestamp, Timestamp } from "../../base/timestamp.ts";
 import { refuseCall } from "../../mvcc/calls.ts";
-import { afterVersions, encodeKey, rangeOf } from "../../mvcc/keys.ts";
+import { afterVersions, decodeKey, encodeKey, keyOfVersion, rangeOf } from "../../mvcc/keys.ts";
 import { MvccReader } from "../../mvcc/read/reader.ts";
 import { snapshotOf } from "../../mvcc/read/snapshot.ts";
 import { keyErrorOf } from "../../mvcc/refusal.ts";
@@ -19,6 +19,7 @@ import {
   ScanResponse,
 } from "../../protocol/gen/kvrpcpb.ts";
 import type { TikvReply } from "../../protocol/services.ts";
+import { hasMark } from "../../region/backup-marks.ts";
 import { collectedAtMost, hasAllChanges } from "../../region/collected.ts";
 import { stackEntries, stackView } from "../../storage/lsm/reading/view.ts";
 import { LOOKUP_WORK } from "../../storage/read-budget.ts";
@@ -27,6 +28,7 @@ import { changedSources } from "../backup/changed-sources.ts";
 import { FileEntries } from "../backup/entries.ts";
 import { passingThrough, prefixOf, rangeProblem, roomIn, withEntries } from "../backup/growth.ts";
 import { checkLocks, type EntriesEnd, readEntries } from "../backup/slices.ts";
+import { isFileDue } from "./file-limits.ts";
 import { runRawDataFile } from "./raw-data-file.ts";
 import type { ReadTask, TaskStep } from "./task.ts";
 import type { ReadsTurn } from "./turn.ts";
@@ -57,7 +59,7 @@ export function runDataFile(
   const { file } = call.request;
   if (file === undefined || !allows(turn.level, "store_backups")) return undefined;
   const { sliceWork } = turn.work.config;
-  if (call.method === "RawScan") return runRawDataFile(tables, task, call.request, file, sliceWork);
+  if (call.method === "RawScan") return runRawDataFile(turn, tables, task, call.request, file);
   const { request } = call;
   const range = within(rangeOf(request), snapshot.bounds);
   const made = parts?.part.method === "KvScan" ? parts.part.response.file : undefined;
@@ -65,7 +67,7 @@ export function runDataFile(
     const detail = problemOf(request, file);
     if (detail !== undefined)
       return done(refuseCall("KvScan", { type: "invalid_request", detail }));
-    if (file.baseVersion !== 0n && !hasAllChanges(turn, task.region, range, file.baseVersion))
+    if (file.baseVersion !== 0n && !knowsChanges(turn, task, range, file))
       return done(replyWith(DataFile.make({ hasUnknownChanges: true })));
   }
   const reader = new MvccReader(stackView(snapshot.stack, tables));
@@ -78,6 +80,14 @@ export function runDataFile(
   if (damage === undefined || tables.reads.hasMissed) return step;
   return done(refuseCall("KvScan", { type: "damaged", damage }), step.work);
 }
+
+const knowsChanges = (
+  turn: ReadsTurn,
+  { region }: ReadTask,
+  range: KeyRange,
+  { baseMark, baseVersion }: DataFileRequest,
+): boolean =>
+  hasMark(region, baseMark, baseVersion) && hasAllChanges(turn, region, range, baseVersion);
 
 function problemOf(request: ScanRequest, file: DataFileRequest): string | undefined {
   const { startKey, endKey, version } = request;
@@ -102,6 +112,7 @@ function entriesSlice(turn: ReadsTurn, read: FileRead, maxWork: number): TaskSte
     reader,
     reads: tables.reads,
     values: baseTs === 0n ? stackEntries(stack, passing, "default", bounds) : undefined,
+    history: baseTs === 0n ? undefined : stackEntries(stack, tables, "write", bounds),
     readTs,
     baseTs,
     safeTs,
@@ -114,9 +125,18 @@ function entriesSlice(turn: ReadsTurn, read: FileRead, maxWork: number): TaskSte
   const sources = baseTs === 0n ? stack : changedSources(stack, rest, baseTs, readTs);
   const reached = readEntries(stackEntries(sources, passing, "write", bounds), rest, entries);
   const keepsProgress = tables.reads.hasMissed && entries.writer.bytes > 0;
-  const end: EntriesEnd = keepsProgress
+  const valid: EntriesEnd = keepsProgress
     ? { type: "suspended", from: afterVersions(encodeKey(entries.lastKey)) }
     : reached;
+  const fileWork = (task.fileWork ?? 0) + entries.work;
+  const isCut = valid.type === "suspended" && isFileDue(turn, task, fileWork);
+  const cut = !isCut
+    ? undefined
+    : keepsProgress
+      ? keyAfter(entries.lastKey)
+      : decodeKey(keyOfVersion(valid.from));
+  const end: EntriesEnd =
+    cut !== undefined && divides(range, cut) ? { type: "full", next: cut } : valid;
   const limit = end.type === "full" ? keyToBytes(end.next).subarray(prefixBytes) : made.limit;
   const grown = withEntries(made, task.at, entries.writer, limit);
   const covered = end.type === "full" ? { ...range, end: encodeKey(end.next) } : range;
@@ -126,8 +146,14 @@ function entriesSlice(turn: ReadsTurn, read: FileRead, maxWork: number): TaskSte
       : { index: LOCKS, rest: covered };
   const at = { ...task.at, ...next, ...grown.growth };
   const parts = { part: replyWith(grown.file), earlier: undefined };
-  const suspended = { ...task, at, parts, bytes: task.bytes + grown.bytes };
+  const suspended = { ...task, at, parts, fileWork, bytes: task.bytes + grown.bytes };
   return { type: "suspended", work: entries.work + LOOKUP_WORK, task: suspended, keepsProgress };
+}
+
+/** Whether the encoded range has room for keys before the user key `cut`, and from it on. */
+function divides({ start, end }: KeyRange, cut: Key): boolean {
+  const encoded = encodeKey(cut);
+  return cut !== EMPTY_KEY && encoded > start && inRange(encoded, start, end);
 }
 
 function locksSlice({ task, tables, reader, request, made }: FileRead, maxWork: number): TaskStep {

@@ -18,15 +18,17 @@ import { LOOKUP_WORK } from "../../storage/read-budget.ts";
 import type { ReadView } from "../../storage/table/cache.ts";
 import { passingThrough, prefixOf, rangeProblem, roomIn, withEntries } from "../backup/growth.ts";
 import { RawEntries } from "../backup/raw-entries.ts";
+import { isFileDue } from "./file-limits.ts";
 import type { ReadTask, TaskStep } from "./task.ts";
+import type { ReadsTurn } from "./turn.ts";
 
 /** Runs one slice. */
 export function runRawDataFile(
+  turn: ReadsTurn,
   tables: ReadView,
   task: ReadTask,
   request: RawScanRequest,
   file: DataFileRequest,
-  maxWork: number,
 ): TaskStep {
   const { at, snapshot } = task;
   const { mode, nowSeconds } = snapshot;
@@ -42,6 +44,7 @@ export function runRawDataFile(
   const writer = new DataFileWriter(true, at.seen === 0 ? 0 : Infinity, at.count);
   const maxBytes = roomIn(file, at);
   const { reads } = tables;
+  const isDue = isFileDue(turn, task, task.fileWork ?? 0);
   const entries = new RawEntries({
     writer,
     reads,
@@ -49,7 +52,8 @@ export function runRawDataFile(
     nowSeconds,
     prefixBytes,
     maxBytes,
-    maxWork,
+    // The last slice takes one entry, so that it does not end at a pending block.
+    maxWork: isDue ? 1 : turn.work.config.sliceWork,
   });
   const bounds = { lower: rest.start, upper: rest.end };
   const cursor = stackEntries(snapshot.stack, passingThrough(tables), cf, bounds);
@@ -59,7 +63,8 @@ export function runRawDataFile(
   const keepsProgress = reads.hasMissed && entries.work > 0;
   const last = keepsProgress ? keyFromRange(entries.key, 0, entries.keyLength) : undefined;
   const next = last !== undefined ? keyAfter(last) : hasMore() ? cursor.key : undefined;
-  const isCut = next !== undefined && entries.isFull && !keepsProgress;
+  const fileWork = (task.fileWork ?? 0) + entries.work;
+  const isCut = next !== undefined && (entries.isFull || isDue) && !keepsProgress;
   const limit = isCut ? keyToBytes(wireKey(mode, next)).subarray(prefixBytes) : file.limit;
   const earlier = task.parts?.part.method === "RawScan" ? task.parts.part.response.file : undefined;
   const grown = withEntries(earlier ?? DataFile.make(), at, writer, limit);
@@ -69,7 +74,12 @@ export function runRawDataFile(
   const position = { ...at, ...grown.growth, rest: { ...rest, start: next } };
   const parts = { part: reply, earlier: undefined };
   const bytes = task.bytes + grown.bytes;
-  return { type: "suspended", work, task: { ...task, at: position, parts, bytes }, keepsProgress };
+  return {
+    type: "suspended",
+    work,
+    task: { ...task, at: position, parts, bytes, fileWork },
+    keepsProgress,
+  };
 }
 
 const replyWith = (fields: Partial<RawScanResponse>): TikvReply => ({

@@ -33,6 +33,8 @@ export interface ReadTask {
   readonly parts: ReplyParts | undefined;
   /** Size of `parts`, or the memory of the job. */
   readonly bytes: number;
+  /** The work that a backup's data file has taken so far. */
+  readonly fileWork?: number;
   /** A coprocessor request, and the monotonic time of its first slice. */
   readonly running?: { readonly job: Job; readonly since: number };
 }

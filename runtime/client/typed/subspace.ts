@@ -39,6 +39,7 @@ import {
   type KeyPrefix,
   TupleFormat,
 } from "./tuple.ts";
+import { SUBSPACE_FORMATS } from "./subspace-range.ts";
 
 /** A range of a subspace; all of it by default. Each bound is a key or its leading parts. */
 export interface SubspaceRange<Key> {
@@ -132,6 +133,7 @@ export class Subspace<Key, Value, Input = Value> {
   readonly #codec: KeyedCodec<Value, Input>;
 
   constructor(format: TupleFormat, codec: Codec<Value, Input>) {
+    SUBSPACE_FORMATS.set(this, format);
     this.#format = format;
     this.#codec = codec;
   }

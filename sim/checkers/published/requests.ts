@@ -19,6 +19,7 @@ import { type StoreStep, verify, replicaIn, unjudged, CHANGED, SEVERAL_INPUTS } 
 import { checkTouchedKeys } from "./touched-keys.ts";
 import { checkRead } from "../reads.ts";
 import { checkPageSize } from "../resources/sizes.ts";
+import { isBackupMark } from "../../../engine/protocol/request-source.ts";
 
 const RECENT_READS = 32;
 const UNTIMED_READ = /^(Raw.*(Get|Scan|Checksum)|KvBufferBatchGet|MvccGet)/;
@@ -70,7 +71,7 @@ export function checkReply(step: StoreStep, ticket: Ticket, reply: TikvReply | u
 function checkReadBounds(step: StoreStep, request: OpenRequest, reply: TikvReply): void {
   const { call, commit } = request;
   const context = contextOf(call);
-  if (context === undefined) return;
+  if (context === undefined || isBackupMark(call)) return;
   // A store without transactions has no locks, and says so without reading.
   if (call.method === "KvScanLock" && isRawOnly(step.after.config.region.raw)) return;
   checkPageSize(step, call, reply);

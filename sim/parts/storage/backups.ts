@@ -3,6 +3,7 @@ import { concatBytes, Key, keyFromBytes, keyToBytes } from "../../../engine/base
 import { LATEST_LEVEL as level } from "../../../engine/base/features.ts";
 import { LogIndex } from "../../../engine/base/ids.ts";
 import { DataFileRequest, type ScanResponse } from "../../../engine/protocol/gen/kvrpcpb.ts";
+import { BackupMark, Region as Descriptor } from "../../../engine/protocol/gen/metapb.ts";
 import { DataFileCursor } from "../../../engine/storage/backup-file/reader.ts";
 import { joinedFile } from "../../../engine/storage/backup-file/writer.ts";
 import { encodeDataFile } from "../../../engine/storage/lsm/jobs/staging-file.ts";
@@ -24,17 +25,34 @@ export function backUp(node: Node, region: Region): void {
   const [a, b] = [0, 1].map(() => someTimestamp(model, region, model.oneOf(...keys)));
   const [version, baseVersion] = [a!, b! < a! ? b! : 0n];
   const [maxBytes, sliceWork] = [model.oneOf(1, 300, 1e6), model.oneOf(100, 1000, 1e6)];
-  const turn = { level, work: { config: { sliceWork } }, safePoint, keyspaceSafePoints: [] };
+  const turn = {
+    level,
+    now: { monotonicMs: 0 },
+    work: { config: { sliceWork } },
+    safePoint,
+    keyspaceSafePoints: [],
+  };
+  const backupMarks = [BackupMark.make({ id: 1n, ts: baseVersion })];
+  const marked = { region: Descriptor.make({ backupMarks }), queuedAt: 0 };
   const changeOf = (key: Key): unknown[] => {
     const [put, old] = [version, baseVersion].map((ts) => visiblePut(rows.get(key)!, ts));
     return put === old ? [] : [[key, put !== undefined, put?.value, put?.expiresAtMs]];
   };
   let staged: Uint8Array = new Uint8Array();
   for (let start = startKey, end = start; start < endKey; start = end) {
-    const file = { first: keyToBytes(start), limit: keyToBytes(endKey), baseVersion, maxBytes };
+    const file = {
+      first: keyToBytes(start),
+      limit: keyToBytes(endKey),
+      baseVersion,
+      baseMark: 1n,
+      maxBytes,
+    };
     const scan = { startKey: start, endKey, version, file: DataFileRequest.make(file) };
     const call = storeCall("KvScan", scan, { isolationLevel: 1 });
-    let step = { type: "suspended", task: taskOf(node, region, call) } as TaskStep;
+    let step = {
+      type: "suspended",
+      task: { ...taskOf(node, region, call), ...marked },
+    } as TaskStep;
     while (step.type !== "done") step = runDataFile(turn as never, node.tables, step.task)!;
     const { limit, parts, puts, deletes } = (step.reply.response as ScanResponse).file!;
     end = keyFromBytes(limit);

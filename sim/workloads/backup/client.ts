@@ -22,7 +22,8 @@ import { asynchronous } from "../async-client.ts";
 import type { Counts, WorkloadDefinition } from "../definition.ts";
 import { PATIENCE, TIMEOUT } from "../library.ts";
 import { crcDigest, valuesIn, Volume } from "./directory.ts";
-import { type Interruption, rethrowUnlessExplained, simulatedRun } from "./host.ts";
+import { foreignBase } from "./foreign-base.ts";
+import { type Interruption, markOf, rethrowUnlessExplained, simulatedRun } from "./host.ts";
 import { keyspaceBackupClient } from "./keyspace-client.ts";
 import {
   type BackupContext,
@@ -46,6 +47,8 @@ const KINDS = [
 type Kind = (typeof KINDS)[number][1];
 
 const MAX_BASES = 6;
+/** One in so many incremental backups gets a base from another history. */
+const FOREIGN_EVERY = 3;
 
 /** Called again after each interruption. */
 type Task = (random: Random, resume: boolean) => Promise<void>;
@@ -89,10 +92,12 @@ class BackupOperator extends Operator {
     const latest = this.#latest;
     const path = `${this.name}/${number}`;
     if (kind === "raw") return { kind, task: this.#copyRaw(path) };
-    if (kind === "advance oracle") return { kind, task: (own) => this.#advanceOracle(own) };
+    if (kind === "advance oracle") return { kind, task: (next) => this.#advanceOracle(next) };
     if (latest !== undefined && kind === "restore")
       return { kind, task: this.#restore(path, latest) };
-    const base = kind === "full" || (latest?.length ?? 0) > MAX_BASES ? undefined : latest;
+    const own = kind === "full" || (latest?.length ?? 0) > MAX_BASES ? undefined : latest;
+    const isForeign = own !== undefined && number % FOREIGN_EVERY === 0;
+    const base = isForeign ? foreignBase(this.#volume, `${path}-foreign`, own) : own;
     return { kind: base === undefined ? "full" : kind, task: this.#backUp(path, base, random) };
   }
 
@@ -121,7 +126,8 @@ class BackupOperator extends Operator {
           ttlSeconds,
           withStoreWrites(this.world, this.ports, files, random),
         );
-        await takeBackup(run, { ...request, resume, verify, location: SHARED_LOCATION });
+        const mark = markOf(this.world);
+        await takeBackup(run, { ...request, mark, resume, verify, location: SHARED_LOCATION });
       } catch (error) {
         const isProtected =
           files.has(PLAN) && !files.has(MANIFEST) && this.world.timeUs < protectedUntilUs;

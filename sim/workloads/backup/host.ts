@@ -26,6 +26,9 @@ const FINAL_TIMEOUT_MS = 45_000;
 /** Holds two changes. */
 const SMALL_FEED_BYTES = 1000;
 
+/** A run has only one history, so its time can stand for a random id. */
+export const markOf = ({ timeUs }: World): bigint => BigInt(Math.floor(timeUs) + 1);
+
 export function simulatedRun(
   world: World,
   ports: Ports,

@@ -120,7 +120,8 @@ export class FeatureClients {
       const directory = this.#volume.directory(`backup ${timestamp}`);
       const request = { directory, keyspace, range, timestamp, bases, resume: false, verify: true };
       bases = [directory, ...bases];
-      return valuesIn(await takeBackup(this.#run(), request), range, timestamp);
+      const chain = await takeBackup(this.#run(), { ...request, mark: timestamp });
+      return valuesIn(chain, range, timestamp);
     };
   }
 
