@@ -117,6 +117,13 @@ test("only an administrator may have a store write a backup's file", () => {
   }
 });
 
+test("only an administrator may leave the mark of a backup", () => {
+  const scan = { file: DataFileRequest.make({ mark: 7n }) };
+  const callers = [userWith({ write: true }), rightsOf(NAMES, EMPTY_POLICY, "root")];
+  const marks = callers.map((rights) => (passed(rights, "KvScan", scan) as ScanRequest).file!.mark);
+  assert.equal(marks, [0n, 7n]);
+});
+
 test("a keyspace is judged by the keys, in the granted mode, and not by the context", () => {
   const rights = userWith({ write: true, hasKeyspace: true, keyspaceId: 5, mode: GrantMode.RAW });
   const context = Context.make({ ...V2, keyspace: { case: "keyspaceId", value: 5 } });

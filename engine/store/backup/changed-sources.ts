@@ -5,23 +5,29 @@ import { isExpiredAt } from "../../mvcc/expiry.ts";
 import { overlapping } from "../../storage/lsm/compaction/tiering.ts";
 import type { Stack } from "../../storage/lsm/types.ts";
 import { versionOf } from "../../storage/lsm/version.ts";
-import type { TableMeta } from "../../storage/table/types.ts";
+import type { TableMeta, TableSummary } from "../../storage/table/types.ts";
 
-/**
- * The write records of `stack` in `range`, without the tables in which nothing was committed after
- * `baseTs` or has expired at `readTs`. Tables with tombstones stay, because they hide records.
- */
-export function changedSources(
+/** Without the tables in which nothing was committed after `baseTs` or has expired at `readTs`. */
+export const changedSources = (
   stack: Stack,
   range: KeyRange,
   baseTs: Timestamp,
   readTs: Timestamp,
+): Stack =>
+  writesOf(stack, range, (summary) => summary.newestTs > baseTs || isExpiredAt(summary, readTs));
+
+/** Without the tables in which everything was committed after `ts`. */
+export const sourcesUpTo = (stack: Stack, range: KeyRange, ts: Timestamp): Stack =>
+  writesOf(stack, range, ({ oldestTs }) => oldestTs <= ts);
+
+/** The write records of `range`. Tables with tombstones always stay, because they hide records. */
+function writesOf(
+  stack: Stack,
+  range: KeyRange,
+  isNeeded: (summary: TableSummary) => boolean,
 ): Stack {
   const matters = ({ summary, tombstones, rangeTombstones }: TableMeta): boolean =>
-    summary === undefined ||
-    tombstones + rangeTombstones.length > 0 ||
-    summary.newestTs > baseTs ||
-    isExpiredAt(summary, readTs);
+    summary === undefined || tombstones + rangeTombstones.length > 0 || isNeeded(summary);
   const write = stack.version.levels.write.map((run, level) =>
     (level === 0 ? run : overlapping(run, range)).filter(matters),
   );

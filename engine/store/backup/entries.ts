@@ -29,7 +29,7 @@ export interface EntryOptions {
   readonly reads: { readonly hasMissed: boolean };
   /** Over the long values, if most of them are needed. */
   readonly values: EntryCursor | undefined;
-  /** Over the write records of all sources, if there is a base. */
+  /** Over at least the write records up to `safeTs`, if there is a base. */
   readonly history: EntryCursor | undefined;
   readonly readTs: Timestamp;
   /** Above 0, the entries are the changes since then. */

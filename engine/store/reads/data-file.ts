@@ -24,7 +24,7 @@ import { collectedAtMost, hasAllChanges } from "../../region/collected.ts";
 import { stackEntries, stackView } from "../../storage/lsm/reading/view.ts";
 import { LOOKUP_WORK } from "../../storage/read-budget.ts";
 import type { ReadView } from "../../storage/table/cache.ts";
-import { changedSources } from "../backup/changed-sources.ts";
+import { changedSources, sourcesUpTo } from "../backup/changed-sources.ts";
 import { FileEntries } from "../backup/entries.ts";
 import { passingThrough, prefixOf, rangeProblem, roomIn, withEntries } from "../backup/growth.ts";
 import { checkLocks, type EntriesEnd, readEntries } from "../backup/slices.ts";
@@ -108,11 +108,12 @@ function entriesSlice(turn: ReadsTurn, read: FileRead, maxWork: number): TaskSte
   const prefixBytes = prefixOf(request.startKey, file).length;
   const maxBytes = roomIn(file, task.at);
   const passing = passingThrough(tables);
+  const older = baseTs === 0n ? undefined : sourcesUpTo(stack, rest, safeTs);
   const entries = new FileEntries({
     reader,
     reads: tables.reads,
     values: baseTs === 0n ? stackEntries(stack, passing, "default", bounds) : undefined,
-    history: baseTs === 0n ? undefined : stackEntries(stack, tables, "write", bounds),
+    history: older && stackEntries(older, tables, "write", bounds),
     readTs,
     baseTs,
     safeTs,
