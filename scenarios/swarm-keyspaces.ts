@@ -26,6 +26,7 @@ export const swarmKeyspaces: Scenario = {
     "shared locks",
     "etcd",
     "GC barriers",
+    "client GC in a keyspace",
     "rare reads",
     "change feed",
     "permissions",

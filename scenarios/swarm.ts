@@ -276,7 +276,7 @@ export const swarmTransactions: Scenario = {
   ...swarm,
   name: "swarm-transactions",
   summary: "any faults and features at once around recorded transactions, checked for isolation",
-  features: SWARM_FEATURES.filter((feature) => feature !== "keyspaces"),
+  features: SWARM_FEATURES.filter((feature) => !feature.includes("keyspace")),
   // Its features need the whole time to meet each other.
   lengths: undefined,
   variants: [{ name: "", weight: 1, change: (scenario) => scenario }, DENSE, BUSY],

@@ -58,6 +58,7 @@ const FEATURES = {
   file_restores: 6,
   piece_receipts: 7,
   backup_marks: 7,
+  checked_safe_points: 7,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -51,3 +51,5 @@ export function nextTimestamp(timestamp: Timestamp): Timestamp {
   assert(timestamp < MAX_U64, "no timestamp comes behind the greatest");
   return (timestamp + 1n) as Timestamp;
 }
+
+export const minTimestamp = (a: Timestamp, b: Timestamp): Timestamp => (a < b ? a : b);

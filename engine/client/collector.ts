@@ -11,12 +11,15 @@
 import { EMPTY_KEY, type Key, keyAfter } from "../base/bytes.ts";
 import {
   composeTimestamp,
+  MAX_TIMESTAMP,
   maxTimestamp,
+  minTimestamp,
   physicalOf,
   Timestamp,
   ZERO_TIMESTAMP,
 } from "../base/timestamp.ts";
 import { type LockInfo, ScanLockRequest } from "../protocol/gen/kvrpcpb.ts";
+import type { GcScope } from "../protocol/collector.ts";
 import { Backoff } from "./backoff.ts";
 import { type Cluster, type Located, REPEATABLE } from "./cluster.ts";
 import { keyFailure } from "./key-errors.ts";
@@ -44,11 +47,7 @@ export const DEFAULT_PLAN: CollectionPlan = {
   longestMs: 24 * 60 * MINUTE_MS,
 };
 
-/** What a round collects: one keyspace, or all keys outside the `excluded` keyspaces. */
-export interface GcScope {
-  readonly keyspace?: number;
-  readonly excluded?: ReadonlySet<number>;
-}
+export type { GcScope };
 
 /** What a round has come to. */
 export interface Round {
@@ -81,21 +80,24 @@ export function targetOf(
 
 /**
  * Runs a round if it is time for one. `cluster` must be one of transactional keys. The life time
- * counts from `wallMs` if the oracle is ahead of that.
+ * counts from `wallMs` if the oracle is ahead of that. `previous` is the target of the last round,
+ * for a scope whose `limit` keeps the safe point from showing it.
  */
 export async function collect(
   cluster: Cluster,
   plan: CollectionPlan,
   signal: Signal | undefined,
-  { keyspace, excluded }: GcScope = {},
+  { keyspace, excluded, requested, limit = MAX_TIMESTAMP }: GcScope = {},
   wallMs: number = Number.POSITIVE_INFINITY,
+  previous: Timestamp = ZERO_TIMESTAMP,
 ): Promise<Round | undefined> {
   const step = (): Backoff => new Backoff(cluster.ports, STEP_MS, signal);
   const points = await cluster.placement.safePoints(step(), keyspace);
   const now = await cluster.placement.timestamp(step());
   const clock =
     wallMs < physicalOf(now) ? composeTimestamp(Math.max(0, Math.floor(wallMs)), 0) : now;
-  const target = targetOf(clock, points, plan);
+  const garbage = maxTimestamp(points.garbage, previous);
+  const target = requested ?? targetOf(clock, { ...points, garbage }, plan);
   if (target === undefined) return undefined;
   const range = keyspace === undefined ? undefined : rangeOf(keyspace);
   const selects = ({ key }: LockInfo): boolean => {
@@ -105,7 +107,8 @@ export async function collect(
   const { oldest, cleared } = await clearLocks(cluster, target, step, range, selects);
   const bound = oldest === undefined ? target : Timestamp(oldest - 1n);
   const longest = composeTimestamp(Math.max(0, Math.floor(physicalOf(target) - plan.longestMs)), 0);
-  const moved = await advance(cluster, points, maxTimestamp(bound, longest), bound, step, keyspace);
+  const wanted = minTimestamp(maxTimestamp(bound, longest), limit);
+  const moved = await advance(cluster, points, wanted, minTimestamp(bound, limit), step, keyspace);
   return { points: moved, target, oldest, cleared };
 }
 
@@ -122,7 +125,7 @@ async function advance(
     wanted > points.transaction
       ? await placement.advanceTransactions(step(), wanted, keyspace)
       : points.transaction;
-  const allowed = bound < transaction ? bound : transaction;
+  const allowed = minTimestamp(bound, transaction);
   const garbage =
     allowed > points.garbage
       ? await placement.advanceGarbage(step(), allowed, keyspace)

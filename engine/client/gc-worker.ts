@@ -2,6 +2,7 @@
  * Runs rounds of garbage collection while a member leads the placement driver. A round is cancelled
  * when the member loses leadership; the next leader starts its own.
  */
+import type { Timestamp } from "../base/timestamp.ts";
 import type { Cluster } from "./cluster.ts";
 import { collect, type CollectionPlan, type Round, type GcScope } from "./collector.ts";
 import { ClientError } from "./errors.ts";
@@ -29,15 +30,19 @@ const CHECKS_PER_INTERVAL = 20;
 const MAX_CHECK_INTERVAL_MS = 10_000;
 const LEADERSHIP_CHECK_MS = 1000;
 
+/** By keyspace, the target of the last round that had a limit. */
+type Targets = Map<number | undefined, Timestamp>;
+
 /** Resolves after `stop` is aborted. */
 export async function runGcWorker(worker: GcWorker, stop: Signal): Promise<void> {
   const waitMs = Math.min(MAX_CHECK_INTERVAL_MS, worker.plan.intervalMs / CHECKS_PER_INTERVAL);
   const clock = new GcClock(worker.plan.lifeTimeMs);
+  const targets: Targets = new Map();
   for (let ms = worker.firstWaitMs ?? waitMs; ; ms = waitMs) {
     await worker.cluster.ports.clock.sleep(ms, stop);
     if (stop.aborted) return;
     for (const scope of worker.leads() ? worker.scopes() : []) {
-      if (worker.leads() && !stop.aborted) await runRound(worker, clock, scope, stop);
+      if (worker.leads() && !stop.aborted) await runRound(worker, clock, targets, scope, stop);
     }
     worker.checked?.();
   }
@@ -46,6 +51,7 @@ export async function runGcWorker(worker: GcWorker, stop: Signal): Promise<void>
 async function runRound(
   { cluster, plan, leads, wallMs, report }: GcWorker,
   clock: GcClock,
+  targets: Targets,
   scope: GcScope,
   stop: Signal,
 ): Promise<void> {
@@ -58,7 +64,11 @@ async function runRound(
   };
   const watching = watchLeadership();
   try {
-    const result = await collect(cluster, plan, eitherOf(round, stop), scope, clock.at(wallMs()));
+    const isLimited = scope.limit !== undefined;
+    const previous = isLimited ? targets.get(scope.keyspace) : undefined;
+    const signal = eitherOf(round, stop);
+    const result = await collect(cluster, plan, signal, scope, clock.at(wallMs()), previous);
+    if (isLimited && result !== undefined) targets.set(scope.keyspace, result.target);
     const leadMs = cluster.placement.clock.monotonicEstimateMs() - wallMs();
     clock.observe(leadMs, cluster.ports.clock.nowMs());
     if (result !== undefined) report(result, scope);

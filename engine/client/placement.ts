@@ -18,7 +18,7 @@ import {
   ErrorType,
   type KeyspaceScope,
 } from "../protocol/gen/pdpb.ts";
-import { BUILT_IN_COLLECTOR } from "../protocol/collector.ts";
+import { BUILT_IN_COLLECTOR, checkedSafePoint } from "../protocol/collector.ts";
 import type { PdCall, PdReply, TikvCall } from "../protocol/services.ts";
 import { PERMISSION_DENIED, UNIMPLEMENTED } from "../protocol/status.ts";
 import { composeTimestamp, physicalOf, Timestamp } from "../base/timestamp.ts";
@@ -212,8 +212,8 @@ export class Placement {
       if (attempt.ok) {
         const { gcState } = attempt.response;
         if (gcState === undefined) throw new ClientError("refused", "PD's reply has no GC state");
-        const { txnSafePoint, gcSafePoint } = gcState;
-        return { transaction: Timestamp(txnSafePoint), garbage: Timestamp(gcSafePoint) };
+        const garbage = checkedSafePoint(gcState.gcSafePoint, gcState.uncheckedFrom);
+        return { transaction: Timestamp(gcState.txnSafePoint), garbage };
       }
       if (attempt.code === UNIMPLEMENTED) return this.#oneSafePoint(backoff);
       await backoff.wait("placement_rpc", attempt.problem);
@@ -255,7 +255,10 @@ export class Placement {
     }
   }
 
-  /** Advances the GC safe point to `target`, which is at most the transaction safe point. */
+  /**
+   * Lets stores collect at `target`, which is at most the transaction safe point. The caller must
+   * have resolved all locks of the scope up to there.
+   */
   async advanceGarbage(backoff: Backoff, target: Timestamp, keyspace?: number): Promise<Timestamp> {
     for (;;) {
       const { garbage } = await this.safePoints(backoff, keyspace);
@@ -263,7 +266,11 @@ export class Placement {
       if (garbage >= target) return garbage;
       const attempt = await this.attempt(backoff, "AdvanceGCSafePoint", (header) => ({
         method: "AdvanceGCSafePoint",
-        request: AdvanceGCSafePointRequest.make({ header, keyspaceScope, target }),
+        request: AdvanceGCSafePointRequest.make({
+          header: { ...header, callerComponent: BUILT_IN_COLLECTOR },
+          keyspaceScope,
+          target,
+        }),
       }));
       if (attempt.ok) return Timestamp(attempt.response.newGcSafePoint);
       await backoff.wait("placement_rpc", attempt.problem);

@@ -9,11 +9,6 @@ import type { PlacementState } from "./state.ts";
 import { resolvedOf } from "./resolved.ts";
 import type { Resolved } from "./resolved.ts";
 import type { Member } from "./types.ts";
-import { isUsedByTidb } from "./etcd/gc-keys.ts";
-import { keyspaceScopes, safePointsOf, type Scope } from "./catalog/keyspace-gc.ts";
-import { clientGcUntil } from "./safe-point.ts";
-import { isApiV2 } from "./catalog/stores.ts";
-import { physicalOf, Timestamp } from "../base/timestamp.ts";
 import type { AccessPolicy } from "../protocol/gen/accesspb.ts";
 
 export { open, type Opened } from "./open.ts";
@@ -21,6 +16,8 @@ export type { PlacementState } from "./state.ts";
 export { step } from "./step.ts";
 export type { Step } from "./step.ts";
 export { DEFAULT_CONFIG, TICK_MS } from "./config.ts";
+export { collectorScopes, runsCollector } from "./collector-scopes.ts";
+export { checkedPointOf } from "./safe-point.ts";
 export { findMember, needsDiscovery } from "./discovery.ts";
 export { levelsOf, supportedLevels } from "./feature-level.ts";
 export { NOT_LEADER } from "./leader.ts";
@@ -66,31 +63,6 @@ export const catalogOf = (state: PlacementState): PlacementState["catalog"] => s
 /** What the stores have told of settled data; undefined where this member does not lead. */
 export const resolved = ({ leadership, catalog }: PlacementState): Resolved | undefined =>
   leadership === undefined ? undefined : resolvedOf(leadership, catalog);
-
-/** Whether this member runs garbage collection now. TiDB has its own worker. */
-export const runsCollector = (state: PlacementState): boolean =>
-  isLeader(state) &&
-  state.catalog.bootstrapped &&
-  (isApiV2(state.catalog.stores) || !isUsedByTidb(state.catalog));
-
-/**
- * What the built-in collector looks at now: no scope that a TiDB or another client collects, and no
- * keyspace that is not due. `wallMs` is the member's clock.
- */
-export function collectorScopes(
-  { catalog }: PlacementState,
-  plan: { readonly lifeTimeMs: number; readonly intervalMs: number },
-  wallMs: number,
-): readonly { readonly keyspace?: number; readonly excluded?: ReadonlySet<number> }[] {
-  const keyspaces = keyspaceScopes(catalog);
-  const dueMs = catalog.windowEnd - plan.lifeTimeMs - plan.intervalMs;
-  const isOwn = (scope: Scope): boolean =>
-    !isUsedByTidb(catalog, scope) && clientGcUntil(safePointsOf(catalog, scope)) <= wallMs / 1000;
-  const due = keyspaces
-    .filter((id) => physicalOf(Timestamp(safePointsOf(catalog, id).gc)) <= dueMs && isOwn(id))
-    .map((keyspace) => ({ keyspace }));
-  return isOwn(undefined) ? [{ excluded: new Set(keyspaces) }, ...due] : due;
-}
 
 /** Whether this member knows a leader, and has applied the log into that leader's term. */
 export const isCaughtUp = (state: PlacementState): boolean =>

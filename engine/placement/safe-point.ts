@@ -7,7 +7,8 @@
  * its entry is the transaction safe point, every other service is a barrier.
  */
 import { unreachable } from "../base/assert.ts";
-import { MAX_TIMESTAMP } from "../base/timestamp.ts";
+import { MAX_TIMESTAMP, type Timestamp } from "../base/timestamp.ts";
+import { checkedSafePoint } from "../protocol/collector.ts";
 
 /** The service that older clients run the collection under. */
 export const GC_WORKER = "gc_worker";
@@ -44,11 +45,22 @@ export const clientGcUntil = ({ barriers }: SafePoints): number =>
 
 export interface SafePoints {
   readonly gc: bigint;
+  /** Set while locks from here up to `gc` may be unresolved. Stores collect only below it. */
+  readonly uncheckedFrom?: bigint;
   readonly transaction: bigint;
   /** How often the transaction safe point has moved: its revision for who reads it as a key. */
   readonly moves: number;
   /** In ascending order of id. */
   readonly barriers: readonly Barrier[];
+}
+
+export const checkedPointOf = ({ gc, uncheckedFrom }: SafePoints): Timestamp =>
+  checkedSafePoint(gc, uncheckedFrom);
+
+interface GcMove {
+  readonly target: bigint;
+  /** The caller is not the built-in collector, so locks up to `target` may be unresolved. */
+  readonly isUnchecked?: true;
 }
 
 /** The oldest transaction that a TiDB server has reported. It acts as a barrier. */
@@ -61,12 +73,12 @@ export const NO_SAFE_POINTS: SafePoints = { gc: 0n, transaction: 0n, moves: 0, b
 
 /** `lenient` is the older protocol's manner: what cannot be is left as it is, without an error. */
 export type SafePointCommand =
-  | { readonly type: "advance_gc"; readonly target: bigint }
+  | (GcMove & { readonly type: "advance_gc" })
   /**
    * An older collector's: it knows no transaction safe point, which therefore moves first, as far
    * as barriers let it. `now` as below.
    */
-  | { readonly type: "advance_both"; readonly target: bigint; readonly now: number }
+  | (GcMove & { readonly type: "advance_both"; readonly now: number })
   | {
       readonly type: "advance_transaction";
       readonly target: bigint;
@@ -97,9 +109,9 @@ export function applySafePoint(
 ): SafePointResult {
   switch (command.type) {
     case "advance_gc":
-      return advanceGc(points, command.target);
+      return advanceGc(points, command);
     case "advance_both":
-      return advanceBoth(expire(points, command.now), command.target, running);
+      return advanceBoth(expire(points, command.now), command, running);
     case "advance_transaction":
       return advanceTransaction(
         expire(points, command.now),
@@ -132,8 +144,9 @@ export function expire(points: SafePoints, now: number): SafePoints {
   return barriers.length < points.barriers.length ? { ...points, barriers } : points;
 }
 
-function advanceGc(points: SafePoints, target: bigint): SafePointResult {
-  const before = points.gc;
+function advanceGc(points: SafePoints, move: GcMove): SafePointResult {
+  const { target } = move;
+  const before = move.isUnchecked ? points.gc : checkedPointOf(points);
   if (target < before) {
     return {
       ok: false,
@@ -146,18 +159,30 @@ function advanceGc(points: SafePoints, target: bigint): SafePointResult {
       message: `[PD:gc:ErrGCSafePointExceedsTxnSafePoint]trying to update GC safe point to a too large value that exceeds the txn safe point, current value: ${before}, given: ${target}, current txn safe point: ${points.transaction}`,
     };
   }
-  const moved = target === before ? points : { ...points, gc: target };
+  const moved = target === before ? points : withGc(points, move);
   return { ok: true, points: moved, before, after: target, blocker: "" };
+}
+
+/**
+ * Every move of a GC safe point comes here. Collecting past an unresolved lock could remove the
+ * record that commits it, and a client may have resolved only the locks of its own keyspace, or
+ * none. So only the built-in collector, which scans the whole scope, moves the checked point.
+ */
+function withGc(points: SafePoints, { target, isUnchecked }: GcMove): SafePoints {
+  const { uncheckedFrom: _, ...rest } = points;
+  const gc = target > points.gc ? target : points.gc;
+  const checked = isUnchecked ? checkedPointOf(points) : target;
+  return checked < gc ? { ...rest, gc, uncheckedFrom: checked + 1n } : { ...rest, gc };
 }
 
 function advanceBoth(
   points: SafePoints,
-  target: bigint,
+  move: GcMove,
   running: RunningTransaction | undefined,
 ): SafePointResult {
-  const held = heldBy(points, target, running).after;
+  const held = heldBy(points, move.target, running).after;
   if (held <= points.gc) return unmoved(points, points.gc);
-  return advanceGc(withTransaction(points, held), held);
+  return advanceGc(withTransaction(points, held), { ...move, target: held });
 }
 
 function advanceTransaction(

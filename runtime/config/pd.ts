@@ -114,7 +114,7 @@ export interface PdSettings extends LogSettings {
   /** Client URLs of the cluster to join; empty for a founding member. */
   readonly join: readonly string[];
   readonly placement: PlacementConfig;
-  /** How this member collects garbage while it leads; undefined: not at all. */
+  /** How this member collects garbage while it leads; undefined: only as clients ask. */
   readonly collection: CollectionPlan | undefined;
   /** The same also while `gc.enable` is false. */
   readonly configuredCollection: CollectionPlan;

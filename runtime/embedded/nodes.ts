@@ -318,7 +318,7 @@ class LocalNodes implements Nodes {
       store: this.#store,
       safePoint: () =>
         this.#collector?.hasChecked() === true
-          ? placement.catalogOf(driver.state).safePoints.gc
+          ? placement.checkedPointOf(placement.catalogOf(driver.state).safePoints)
           : undefined,
       hasFailed: () => this.#failure !== undefined,
     });

@@ -36,6 +36,6 @@ export function withoutWrites(ports: ClosablePorts): ClosablePorts {
 /** PD's reply for the store, without the GC safe point: its deletes would only fill the memory. */
 export function withoutGarbage(reply: PdReply): PdReply {
   if (reply.method !== "GetGCState" || reply.response.gcState === undefined) return reply;
-  const gcState = { ...reply.response.gcState, gcSafePoint: 0n };
+  const gcState = { ...reply.response.gcState, gcSafePoint: 0n, uncheckedFrom: 0n };
   return { ...reply, response: { ...reply.response, gcState } };
 }

@@ -58,14 +58,14 @@ export function startCollector(host: CollectorHost): Collector {
   };
 }
 
-function report(logger: Logger, result: Round | ClientError, { keyspace }: GcScope): void {
+function report(logger: Logger, result: Round | ClientError, { keyspace, limit }: GcScope): void {
   const scope = keyspace === undefined ? {} : { keyspace };
   if (result instanceof ClientError) {
     logger.log("warn", "a GC round failed", { ...scope, because: result.message });
     return;
   }
   const { points, target, oldest, cleared } = result;
-  logger.log("info", "moved the safe points", {
+  logger.log("info", limit === 0n ? "resolved old locks" : "moved the safe points", {
     ...scope,
     transactions: points.transaction,
     garbage: points.garbage,

@@ -209,11 +209,10 @@ class Member {
     this.#health.set(true);
     this.#heat.start(this.#logger);
     this.#stopJoining = startJoining(this.#settings, this.#driver, this.#logger);
-    const { collection: plan, clientUrls, tls } = this.#settings;
-    if (plan === undefined) return;
+    const { collection, configuredCollection: plan, clientUrls, tls } = this.#settings;
     this.#collector = startCollector({
       leads: () => engine.runsCollector(this.#driver.state),
-      scopes: () => engine.collectorScopes(this.#driver.state, plan, Date.now()),
+      scopes: () => engine.collectorScopes(this.#driver.state, collection, Date.now()),
       transport: new GrpcTransport(tls && clientTls(tls)),
       endpoints: clientUrls.map((url) => url.replace(/^https?:\/\//, "")),
       plan,

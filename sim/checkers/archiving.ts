@@ -86,6 +86,7 @@ function archiveWrite(applier: Applier, entry: WriteEntry, isCertain: boolean): 
     const isRecorded = entry.hasGaps === true;
     archiveOf(world).gaps.push({ start, end, atUs: world.timeUs, isCertain, isRecorded });
   };
+  archiveHeldLocks(world, entry, isCertain);
   const deleted: KeyRange[] = [];
   const { longValues, locks } = archiveOf(world);
   for (const operation of entry.operations) {
@@ -107,6 +108,22 @@ function archiveWrite(applier: Applier, entry: WriteEntry, isCertain: boolean): 
     if (deleted.some(({ start, end }) => inRange(key, start, end))) continue;
     const record = isCertain ? value : storeView(applier).get("write", key);
     if (record && archiveRecord(applier, key, record)) addGap(rangeOfKey(keyOfVersion(key)));
+  }
+}
+
+function archiveHeldLocks(world: World, { operations }: WriteEntry, isCertain: boolean): void {
+  const { heldLocks } = archiveOf(world);
+  const addedAt = publishedOf(world).issuedTs;
+  for (const operation of operations) {
+    if (operation.cf !== "lock") continue;
+    if (operation.type === "delete_range") {
+      for (const key of heldLocks.keys())
+        if (inRange(key, operation.start, operation.end)) heldLocks.delete(key);
+    } else if (operation.type === "put" && isCertain) {
+      heldLocks.set(operation.key, { record: operation.value, addedAt });
+    } else {
+      heldLocks.delete(operation.key);
+    }
   }
 }
 

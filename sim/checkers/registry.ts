@@ -9,6 +9,7 @@ import { watchBulkRate } from "./bulk-rate.ts";
 import { watchQueuedPieces } from "./queued-pieces.ts";
 import { watchLogSize } from "./space.ts";
 import { watchSafePoints } from "./safe-points.ts";
+import { watchUnresolvedLocks } from "./unresolved-locks.ts";
 import { watchRaftGroups } from "./groups.ts";
 import { watchMembers } from "./members.ts";
 import { watchHosts } from "./hosts.ts";
@@ -38,6 +39,7 @@ export const CHECKERS: readonly ((world: World) => void)[] = [
   watchQueuedPieces,
   watchLogSize,
   watchSafePoints,
+  watchUnresolvedLocks,
   watchRaftGroups,
   watchMembers,
   watchHosts,

@@ -15,6 +15,7 @@ import { mergeSafePoints, safePointOf } from "../../engine/base/keyspace.ts";
 import { Timestamp } from "../../engine/base/timestamp.ts";
 import type { Catalog } from "../../engine/placement/catalog/catalog.ts";
 import { listKeyspaces } from "../../engine/placement/keyspaces/keyspaces.ts";
+import { checkedPointOf } from "../../engine/placement/safe-point.ts";
 import { isApiV2 } from "../../engine/placement/catalog/stores.ts";
 
 import type { KeyspaceSafePoints } from "../../engine/base/keyspace.ts";
@@ -46,7 +47,7 @@ export function watchSafePoints(world: World): void {
   on(world, COMMIT_ARCHIVED, checkAboveSafePoint);
   on(world, IMPORT_ARCHIVED, checkAboveSafePoint);
   on(world, PLACEMENT_CHANGED, (_world, _machine, { catalog }) => {
-    noteSafePoint(world, catalog.safePoints.gc);
+    noteSafePoint(world, checkedPointOf(catalog.safePoints));
     noteTransactionSafePoint(world, undefined, catalog.safePoints.transaction);
     noteKeyspaceSafePoints(world, catalog);
   });
@@ -71,7 +72,7 @@ export function noteKeyspaceSafePoints(world: World, catalog: Catalog): void {
   for (const { id, safePoints = catalog.safePoints } of keyspaces)
     noteTransactionSafePoint(world, id, safePoints.transaction);
   const points = keyspaces.map(
-    ({ id, safePoints = catalog.safePoints }) => [id, Timestamp(safePoints.gc)] as const,
+    ({ id, safePoints = catalog.safePoints }) => [id, checkedPointOf(safePoints)] as const,
   );
   allowedGc(world).keyspaceSafePoints = mergeSafePoints(
     allowedGc(world).keyspaceSafePoints,

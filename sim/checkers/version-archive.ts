@@ -93,6 +93,9 @@ export class VersionArchive {
   readonly unknown: KeyRange[] = [];
   /** Every lock record that was written, by encoded key. */
   readonly locks: Map<Key, Uint8Array[]> = new Map();
+  /** The lock records that are certain to be there still, by encoded key. */
+  readonly heldLocks: Map<Key, { readonly record: Uint8Array; readonly addedAt: OracleTime }> =
+    new Map();
   /** By their key in the default family. */
   readonly longValues: Map<Key, Uint8Array> = new Map();
   readonly #sorted: KeyHistory[] = [];

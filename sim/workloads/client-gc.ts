@@ -1,6 +1,6 @@
 /**
  * A client that collects garbage as JuiceFS does: it resolves locks and calls `UpdateGCSafePoint`.
- * For its life time after each call, no leader of PD may give its scope to the built-in collector.
+ * For its life time after each call, no leader of PD may let the built-in collector pass it.
  */
 import { composeTimestamp, physicalOf } from "../../engine/base/timestamp.ts";
 import type { Cluster } from "../../engine/client/cluster.ts";
@@ -29,7 +29,7 @@ export const GC_CLIENTS: WorkloadDefinition<Params> = {
     const { cluster } = libraryOf(world, ports);
     await operate(3_000_000, async (random) => {
       const lifeTimeMs = Math.max(MIN_LIFE_TIME_MS, pick(random, workload.lifeTimesMs ?? []));
-      await attempt(context, "collect as a client", collect(context, cluster, lifeTimeMs));
+      await attempt(context, "collect as a client", collectAsClient(context, cluster, lifeTimeMs));
     });
   }),
   features: {
@@ -37,7 +37,12 @@ export const GC_CLIENTS: WorkloadDefinition<Params> = {
   },
 };
 
-async function collect(context: ClientContext, cluster: Cluster, lifeMs: number): Promise<void> {
+/** Resolves only the locks of the keyspace of `cluster`, if it has one, and names none to PD. */
+export async function collectAsClient(
+  context: ClientContext,
+  cluster: Cluster,
+  lifeMs: number,
+): Promise<void> {
   const { world } = context;
   const now = await cluster.placement.timestamp(backoffOf(cluster));
   const target = composeTimestamp(Math.max(1, physicalOf(now) - lifeMs), 0);
@@ -57,7 +62,12 @@ async function collect(context: ClientContext, cluster: Cluster, lifeMs: number)
     for (const [at, { state }] of world.members.entries()) {
       if (state === undefined || !isServing(state) || state.raft.term < term) continue;
       const scopes = collectorScopes(state, DEFAULT_PLAN, nowMs[at]!);
-      const isLeftAlone = scopes.every(({ keyspace }) => keyspace !== undefined);
+      const isLeftAlone = scopes.every(
+        ({ keyspace, requested, limit }) =>
+          requested !== undefined ||
+          limit === 0n ||
+          (keyspace !== undefined && limit === state.catalog.safePoints.transaction),
+      );
       expect(context, CLIENT_GC, isLeftAlone, `keeps ${lifeMs} ms, but PD's own collector runs`);
     }
     await cluster.ports.clock.sleep(SAMPLE_MS, undefined);

@@ -40,3 +40,4 @@ export { RAW_CALLS as W34 } from "./raw-calls.ts";
 export { CONTENDERS as W35 } from "./contenders.ts";
 export { DEAD_CLIENTS as W36 } from "./dead-clients.ts";
 export { GC_CLIENTS as W37 } from "./client-gc.ts";
+export { KEYSPACE_GC_CLIENTS as W38 } from "./keyspaces/client-gc.ts";

@@ -8,6 +8,7 @@ import { Cluster } from "../../engine/client/cluster.ts";
 import {
   collect,
   type CollectionPlan,
+  type GcScope,
   type Round,
   targetOf,
 } from "../../engine/client/collector.ts";
@@ -71,7 +72,12 @@ class World {
     this.fates.set(lockVersion, fate);
   }
 
-  async collect(plan: CollectionPlan = PLAN, wallMs?: number): Promise<Round | undefined> {
+  async collect(
+    plan: CollectionPlan = PLAN,
+    wallMs?: number,
+    scope: GcScope = {},
+    previous?: Timestamp,
+  ): Promise<Round | undefined> {
     const ports: Ports = {
       transport: {
         tikv: (_, call) => Promise.resolve(this.#tikv(call)),
@@ -88,7 +94,14 @@ class World {
       random: { next: () => 0.5 },
       log: undefined,
     };
-    return collect(new Cluster(ports, ["pd:1"], "transactional"), plan, undefined, {}, wallMs);
+    return collect(
+      new Cluster(ports, ["pd:1"], "transactional"),
+      plan,
+      undefined,
+      scope,
+      wallMs,
+      previous,
+    );
   }
 
   #regions(): readonly Region[] {
@@ -227,6 +240,18 @@ test("a round clears what is over in every region, and both safe points come to 
   assert.is(round?.cleared, 2);
   assert.equal([...world.locks.keys()], ["y"]);
   assert.equal([world.points.transaction, world.points.gc], [at(900), at(900)]);
+});
+
+test("a round with a limit resolves the same locks, once in each interval", async () => {
+  const world = new World();
+  world.lock("z", 800, "committed");
+  const scope = { limit: at(300) };
+  const round = await world.collect(PLAN, undefined, scope);
+  assert.equal(
+    [world.locks.size, world.points.transaction, world.points.gc],
+    [0, at(300), at(300)],
+  );
+  assert.is(await world.collect(PLAN, undefined, scope, round?.target), undefined);
 });
 
 test("the life time counts from the wall clock or the oracle, whichever is earlier", async () => {

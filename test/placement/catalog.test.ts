@@ -207,6 +207,10 @@ const anyCommand: fc.Arbitrary<Command> = fc.oneof(
     command: fc.oneof(
       fc.record({ type: fc.constant("advance_gc" as const), target: timestamp }),
       fc.record({ type: fc.constant("advance_both" as const), target: timestamp, now: fc.nat() }),
+      timestamp.map((target) => ({ type: "advance_gc", target, isUnchecked: true }) as const),
+      timestamp.map(
+        (target) => ({ type: "advance_both", target, now: 1, isUnchecked: true }) as const,
+      ),
       fc.record({
         type: fc.constant("advance_transaction" as const),
         target: timestamp,

@@ -2,6 +2,7 @@ import fc from "fast-check";
 import * as assert from "uvu/assert";
 import {
   applySafePoint,
+  checkedPointOf,
   expire,
   GC_WORKER,
   lowestService,
@@ -9,6 +10,7 @@ import {
   NO_SAFE_POINTS,
 } from "../../engine/placement/safe-point.ts";
 import type { SafePointCommand, SafePoints } from "../../engine/placement/safe-point.ts";
+import { readSafePoints, safePointsTuple } from "../../engine/placement/safe-point-codec.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("placement/safe-point");
@@ -92,6 +94,8 @@ test("no command moves a safe point back, past a live barrier, or the collector'
   const anyCommand: fc.Arbitrary<SafePointCommand> = fc.oneof(
     fc.record({ type: fc.constant("advance_gc" as const), target }),
     fc.record({ type: fc.constant("advance_both" as const), target, now: fc.nat(9) }),
+    target.map((to) => ({ type: "advance_gc", target: to, isUnchecked: true }) as const),
+    target.map((to) => ({ type: "advance_both", target: to, now: 0, isUnchecked: true }) as const),
     fc.record({
       type: fc.constant("advance_transaction" as const),
       target,
@@ -120,6 +124,11 @@ test("no command moves a safe point back, past a live barrier, or the collector'
       const result = applySafePoint(points, command);
       if (!result.ok) continue;
       assert.ok(result.points.gc >= points.gc);
+      const checked = checkedPointOf(result.points);
+      assert.ok(checked >= checkedPointOf(points) && checked <= result.points.gc);
+      if ("isUnchecked" in command) assert.is(checked, checkedPointOf(points));
+      else if (command.type === "advance_gc") assert.is(checked, command.target);
+      assert.equal(readSafePoints(safePointsTuple(result.points)), structuredClone(result.points));
       assert.ok(result.points.transaction >= points.transaction);
       assert.ok(result.points.gc <= result.points.transaction);
       for (const { timestamp } of result.points.barriers) {

@@ -36,4 +36,18 @@ export const KEYSPACE_BUGS: readonly PlantedBug[] = [
     ],
     scenarios: ["keyspaces"],
   },
+  {
+    id: "K03",
+    name: "stores collect at a client's safe point before the locks of its scope are resolved",
+    source: "client-go's GC in a keyspace",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/placement/safe-point.ts",
+        find: "const checked = isUnchecked ? checkedPointOf(points) : target;",
+        replace: "const checked = isUnchecked ? gc : target;",
+      },
+    ],
+    scenarios: ["swarm-keyspaces"],
+  },
 ];

@@ -6,7 +6,11 @@ import { setTimeout as sleep } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import type { Key } from "../../engine/base/bytes.ts";
 import { Context, MvccGetByKeyRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
-import { GetMembersRequest, GetRegionRequest } from "../../engine/protocol/gen/pdpb.ts";
+import {
+  GetMembersRequest,
+  GetRegionRequest,
+  RequestHeader,
+} from "../../engine/protocol/gen/pdpb.ts";
 import { connectTxn } from "../../runtime/client/index.ts";
 import { GrpcTransport } from "../../runtime/client/transport.ts";
 import { pdSettings } from "../../runtime/config/pd.ts";
@@ -28,7 +32,13 @@ const node = (started: Started): RunningNode => {
 };
 const anyPort = { host: "127.0.0.1", port: 0 };
 
-test("a placement driver that leads has old versions collected, down to one", async () => {
+test("a placement driver that leads has old versions collected, down to one", () =>
+  checkCollection(true));
+
+test("with gc.enable = false, they are collected at a client's safe point", () =>
+  checkCollection(false));
+
+async function checkCollection(isEnabled: boolean): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), "rutile-collector-"));
   const lines: string[] = [];
   const logger: Logger = {
@@ -43,7 +53,7 @@ test("a placement driver that leads has old versions collected, down to one", as
       clientUrls: [`http://${pd}`],
       peerUrls: [`http://127.0.0.1:${port + 1}`],
     },
-    { "gc.run-interval": 1000, "gc.life-time": 1000 },
+    { "gc.enable": isEnabled, "gc.run-interval": 1000, "gc.life-time": 1000 },
     { seed: 1, clusterIdSeed: 1n },
   );
   if (!settings.ok) throw new Error(settings.detail);
@@ -66,6 +76,7 @@ test("a placement driver that leads has old versions collected, down to one", as
     const left = async (): Promise<number> => writesOf(transport, pd, "k" as Key);
     assert.is(await left(), 5);
     const early = await client.snapshot();
+    if (!isEnabled) await setSafePoint(transport, pd, await client.timestamp());
     for (let tries = 0; (await left()) > 1; tries++) {
       assert.ok(tries < 100, "the versions were never collected");
       await sleep(100);
@@ -89,7 +100,21 @@ test("a placement driver that leads has old versions collected, down to one", as
     await driver.stop();
     rmSync(directory, { recursive: true });
   }
-});
+}
+
+async function setSafePoint(
+  transport: GrpcTransport,
+  pd: string,
+  safePoint: bigint,
+): Promise<void> {
+  const options = { timeoutMs: 2000, signal: undefined };
+  const call = { method: "GetMembers", request: GetMembersRequest.make() } as const;
+  const members = await transport.pd(pd, call, options);
+  assert.ok(members.ok && members.reply.method === "GetMembers");
+  const header = RequestHeader.make({ clusterId: members.reply.response.header!.clusterId });
+  const request = { header, safePoint };
+  assert.ok((await transport.pd(pd, { method: "UpdateGCSafePoint", request }, options)).ok);
+}
 
 /** How many write records the store has of the key. */
 async function writesOf(transport: GrpcTransport, pd: string, key: Key): Promise<number> {

@@ -78,6 +78,7 @@ const MODULE_ORDERS: readonly ModuleOrder[] = [
     module: "engine/placement/",
     parts: [
       "safe-point.ts",
+      "safe-point-codec.ts",
       "limits.ts",
       "policy/",
       "etcd/",
@@ -102,6 +103,7 @@ const MODULE_ORDERS: readonly ModuleOrder[] = [
       "etcd-service/",
       "recovery/",
       "resolved.ts",
+      "collector-scopes.ts",
       "calls/",
       "admin/",
       "deliver.ts",

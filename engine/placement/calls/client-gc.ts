@@ -1,7 +1,8 @@
 /**
  * Notices a client that runs its own garbage collection, such as JuiceFS. Such a client relies on
- * snapshots as old as its own life time, so the built-in collector leaves its scope alone until the
- * client has been silent for several of those life times (docs/design/010-transactions.md).
+ * snapshots as old as its own life time, so the built-in collector moves no safe point of its scope
+ * until the client has been silent for several of those life times
+ * (docs/design/010-transactions.md).
  */
 import { physicalOf, Timestamp } from "../../base/timestamp.ts";
 import { BUILT_IN_COLLECTOR } from "../../protocol/collector.ts";

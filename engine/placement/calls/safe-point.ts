@@ -27,6 +27,8 @@ import type { Barrier, SafePointCommand, SafePoints } from "../safe-point.ts";
 import { requestedScope, type ScopedRequest } from "./gc-scope.ts";
 import { keyspaceScopes, safePointsOf, type Scope } from "../catalog/keyspace-gc.ts";
 import { NULL_KEYSPACE_ID } from "../../base/keyspace.ts";
+import { allows } from "../../base/features.ts";
+import { BUILT_IN_COLLECTOR } from "../../protocol/collector.ts";
 import { isApiV2 } from "../catalog/stores.ts";
 import { keyspaceById, listKeyspaces } from "../keyspaces/keyspaces.ts";
 
@@ -67,6 +69,7 @@ export const updateGcSafePoint = (
     type: "advance_both",
     target: request.safePoint,
     now: secondsOf(context.now),
+    ...checkOf(context, request),
   });
 
 /**
@@ -117,7 +120,21 @@ export function serviceSafePointReply(
 export const advanceGcSafePoint = (
   context: CallContext,
   request: AdvanceGCSafePointRequest,
-): Answer => proposeFor(context, request, { type: "advance_gc", target: request.target });
+): Answer =>
+  proposeFor(context, request, {
+    type: "advance_gc",
+    target: request.target,
+    ...checkOf(context, request),
+  });
+
+const checkOf = (
+  { catalog }: CallContext,
+  request: ScopedRequest,
+): { readonly isUnchecked?: true } =>
+  request.header?.callerComponent !== BUILT_IN_COLLECTOR &&
+  allows(catalog.level, "checked_safe_points")
+    ? { isUnchecked: true }
+    : {};
 
 export const advanceTxnSafePoint = (
   context: CallContext,
@@ -191,7 +208,12 @@ function globalBarriers(context: CallContext): GlobalGCBarrierInfo[] {
 function stateOf(context: CallContext, scope: Scope, excludeBarriers: boolean): GCState {
   const now = secondsOf(context.now);
   const { keyspaces, safePoints } = context.catalog;
-  const { gc, transaction, barriers } = keyspaceById(keyspaces, scope)?.safePoints ?? safePoints;
+  const {
+    gc,
+    uncheckedFrom = 0n,
+    transaction,
+    barriers,
+  } = keyspaceById(keyspaces, scope)?.safePoints ?? safePoints;
   return GCState.make({
     keyspaceScope: KeyspaceScope.make({
       keyspace: { case: "keyspaceId", value: scope ?? NULL_KEYSPACE_ID },
@@ -199,6 +221,7 @@ function stateOf(context: CallContext, scope: Scope, excludeBarriers: boolean): 
     isKeyspaceLevelGc: scope !== undefined,
     txnSafePoint: transaction,
     gcSafePoint: gc,
+    uncheckedFrom,
     gcBarriers: excludeBarriers
       ? []
       : barriers

@@ -30,7 +30,8 @@ import {
 import type { Decoded, Wire } from "../../base/wire.ts";
 import { Store } from "../../protocol/gen/metapb.ts";
 import { type Catalog, emptyCatalog } from "./catalog.ts";
-import { barrierTuple, message, readBarrier } from "./command-codec.ts";
+import { readSafePoints, safePointsTuple } from "../safe-point-codec.ts";
+import { message } from "./command-codec.ts";
 import type { MemberPeer } from "./peers.ts";
 import { REGIONS, SECTIONS } from "./sections.ts";
 import { peerTuple, readPeer } from "./peer-codec.ts";
@@ -89,7 +90,6 @@ export const decodeChunk = (catalog: Catalog, bytes: Uint8Array, wire: Wire): De
   wire.decodeWith(bytes, (value) => loadPages(catalog, value));
 
 function headTuple(catalog: Catalog, regions: unknown): readonly unknown[] {
-  const { gc, transaction, moves, barriers } = catalog.safePoints;
   return [
     catalog.clusterId,
     catalog.nextId,
@@ -99,7 +99,7 @@ function headTuple(catalog: Catalog, regions: unknown): readonly unknown[] {
     catalog.clusterVersion,
     catalog.stores.map((store) => Store.encode(store)),
     regions,
-    [gc, transaction, moves, barriers.map(barrierTuple)],
+    safePointsTuple(catalog.safePoints),
     catalog.externalTimestamp,
     catalog.peers.map(peerTuple),
   ];
@@ -110,7 +110,6 @@ function readHead(value: unknown, first: readonly MemberPeer[]): Catalog {
   const tuple = expectTuple(value, length, "catalog");
   const level = expectCount(tuple[11] ?? BASE_LEVEL, "feature level");
   if (level > LATEST_LEVEL) malformed(`feature level ${level} is not supported by this build`);
-  const [gc, transaction, moves, barriers] = expectTuple(tuple[8], 4, "safe points");
   const head: Catalog = {
     ...emptyCatalog(length === 10 ? first : expectList(tuple[10], readPeer, "peers")),
     level,
@@ -121,12 +120,7 @@ function readHead(value: unknown, first: readonly MemberPeer[]): Catalog {
     maxPeerCount: expectCount(tuple[4], "max peers"),
     clusterVersion: expectString(tuple[5], "cluster version"),
     stores: expectList(tuple[6], (store) => message(Store, store), "stores"),
-    safePoints: {
-      gc: expectBigint(gc, "safe point"),
-      transaction: expectBigint(transaction, "transaction safe point"),
-      moves: expectCount(moves, "moves of the transaction safe point"),
-      barriers: expectList(barriers, readBarrier, "barriers"),
-    },
+    safePoints: readSafePoints(tuple[8]),
     externalTimestamp: expectBigint(tuple[9], "external timestamp"),
   };
   return loadPages(REGIONS.load(head, tuple[7]), tuple[12] ?? []);

@@ -21,7 +21,8 @@
  *   etcd                    [21, command]           see `etcd/codec.ts`
  *     recovery         [18, command]               see `catalog/recovery-codec.ts`
  *   keyspace                [26, command]           see `keyspaces/codec.ts`
- *   safe_point, keyspace    [27, id, one of 9 to 15]
+ *   safe_point, keyspace    [27, id, one of 9 to 15, 22 or 23]
+ *   advance_gc, unchecked   [22, target]            advance_both, unchecked [23, target, now]
  *   access                  [36, change]            an `accesspb.AccessChange`
  */
 import { unreachable } from "../../base/assert.ts";
@@ -40,7 +41,8 @@ import type { MessageCodec } from "../../protocol/codec.ts";
 import { Region, Store } from "../../protocol/gen/metapb.ts";
 import { readRecoveryCommand, recoveryTuple } from "./recovery-codec.ts";
 import type { Command, WindowFacts } from "./command.ts";
-import type { Barrier, SafePointCommand } from "../safe-point.ts";
+import type { SafePointCommand } from "../safe-point.ts";
+import { readBarrier } from "../safe-point-codec.ts";
 import { changesTuple, readChanges } from "../policy/codec.ts";
 import { etcdCommandTuple, readEtcdCommand } from "../etcd/codec.ts";
 import { keyspaceCommandTuple, readKeyspaceCommand } from "../keyspaces/codec.ts";
@@ -100,9 +102,9 @@ function commandTuple(command: Command): readonly unknown[] {
 function safePointTuple(command: SafePointCommand): readonly unknown[] {
   switch (command.type) {
     case "advance_gc":
-      return [9, command.target, false];
+      return command.isUnchecked ? [22, command.target] : [9, command.target, false];
     case "advance_both":
-      return [15, command.target, command.now];
+      return [command.isUnchecked ? 23 : 15, command.target, command.now];
     case "advance_transaction":
       return [10, command.target, command.lenient, command.now];
     case "set_barrier": {
@@ -116,11 +118,8 @@ function safePointTuple(command: SafePointCommand): readonly unknown[] {
   }
 }
 
-export const barrierTuple = ({ id, timestamp, expiresAt, global }: Barrier): readonly unknown[] =>
-  global ? [id, timestamp, expiresAt, true] : [id, timestamp, expiresAt];
-
 /** How many items the tuple of each command has, by its number. */
-const LENGTHS = [2, 2, 2, 3, 2, 3, 2, 2, 2, 3, 4, 5, 2, 5, 2, 3, 3, 2, 2, 0, 2, 2];
+const LENGTHS = [2, 2, 2, 3, 2, 3, 2, 2, 2, 3, 4, 5, 2, 5, 2, 3, 3, 2, 2, 0, 2, 2, 2, 3];
 
 export const windowTuple = (
   offsetMs: number,
@@ -236,26 +235,19 @@ function readSafePoint(
     case 12:
     case 14:
       return { type: "delete_barrier", id: expectString(a, "barrier"), global: tag === 14 };
+    case 22:
+      return { type: "advance_gc", target: expectBigint(a, "target"), isUnchecked: true };
     case 15:
+    case 23:
       return {
         type: "advance_both",
         target: expectBigint(a, "target"),
         now: expectCount(b, "now"),
+        ...(tag === 23 && { isUnchecked: true }),
       };
     default:
       return malformed(`command ${tag} is unknown`);
   }
-}
-
-export function readBarrier(value: unknown): Barrier {
-  const length = Array.isArray(value) && value.length === 4 ? 4 : 3;
-  const [id, timestamp, expiresAt, global] = expectTuple(value, length, "barrier");
-  return {
-    id: expectString(id, "barrier"),
-    timestamp: expectBigint(timestamp, "barrier's timestamp"),
-    expiresAt: expectCount(expiresAt, "barrier's expiry"),
-    global: global !== undefined && expectBoolean(global, "barrier's scope"),
-  };
 }
 
 export const readRegion = (value: unknown): Region => message(Region, value);

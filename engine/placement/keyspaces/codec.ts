@@ -5,12 +5,11 @@
  *   set_state    [1, id, now, state]
  *   edit_config  [2, id, entries, expected entries]
  *   page         [[KeyspaceMeta, revision, safe points or nil], …]
- *   safe points  [gc, transaction, moves, [[barrier id, timestamp, expiresAt], …]]
+ *   safe points  see `safe-point-codec.ts`
  */
 import type { Key } from "../../base/bytes.ts";
 import * as tree from "../../base/tree.ts";
 import {
-  expectBigint,
   expectBytes,
   expectCount,
   expectList,
@@ -20,7 +19,7 @@ import {
   malformed,
 } from "../../base/wire.ts";
 import { KeyspaceMeta } from "../../protocol/gen/keyspacepb.ts";
-import type { Barrier, SafePoints } from "../safe-point.ts";
+import { readSafePoints, safePointsTuple } from "../safe-point-codec.ts";
 import {
   type ConfigEntries,
   INITIAL_REVISION,
@@ -71,13 +70,6 @@ export function keyspacesPage(
 export const loadKeyspaces = (keyspaces: Keyspaces, data: unknown): Keyspaces =>
   expectList(data, readKeyspace, "keyspaces").reduce(withKeyspace, keyspaces);
 
-const safePointsTuple = ({ gc, transaction, moves, barriers }: SafePoints): readonly unknown[] => [
-  gc,
-  transaction,
-  moves,
-  barriers.map(({ id, timestamp, expiresAt }) => [id, timestamp, expiresAt]),
-];
-
 const readEntries = (value: unknown): ConfigEntries => expectList(value, readEntry, "config");
 
 function readEntry(entry: unknown): ConfigEntries[number] {
@@ -94,25 +86,5 @@ function readKeyspace(value: unknown): Keyspace {
     meta: meta.value,
     revision: expectCount(revision, "revision"),
     safePoints: expectOptional(points, readSafePoints, "safe points"),
-  };
-}
-
-function readSafePoints(value: unknown): SafePoints {
-  const [gc, transaction, moves, barriers] = expectTuple(value, 4, "safe points");
-  return {
-    gc: expectBigint(gc, "GC safe point"),
-    transaction: expectBigint(transaction, "transaction safe point"),
-    moves: expectCount(moves, "moves"),
-    barriers: expectList(barriers, readBarrier, "barriers"),
-  };
-}
-
-function readBarrier(value: unknown): Barrier {
-  const [id, timestamp, expiresAt] = expectTuple(value, 3, "barrier");
-  return {
-    id: expectString(id, "barrier"),
-    timestamp: expectBigint(timestamp, "barrier's timestamp"),
-    expiresAt: expectCount(expiresAt, "barrier's expiry"),
-    global: false,
   };
 }

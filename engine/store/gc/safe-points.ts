@@ -6,6 +6,7 @@ import {
   type GCState,
   type GetAllKeyspacesGCStatesResponse,
 } from "../../protocol/gen/pdpb.ts";
+import { checkedSafePoint } from "../../protocol/collector.ts";
 import { beginRecording, collectedAtMost } from "../../region/collected.ts";
 import { advanceKeyspaceSafePoints, advanceSafePoint } from "../../region/safe-point.ts";
 import { header } from "../pd/header.ts";
@@ -48,20 +49,24 @@ export function onAllSafePoints(turn: GcTurn, { gcStates }: GetAllKeyspacesGCSta
   if (unified !== undefined) onReport(turn, unified, keyspaces);
 }
 
+const transactionOf = (state: GCState): Timestamp => Timestamp(state.txnSafePoint);
+const gcOf = (state: GCState): Timestamp =>
+  checkedSafePoint(state.gcSafePoint, state.uncheckedFrom);
+
 function onReport(turn: GcTurn, unified: GCState, keyspaces: readonly GCState[]): void {
-  const pointsOf = (field: "txnSafePoint" | "gcSafePoint"): KeyspaceSafePoints =>
+  const pointsOf = (pointOf: (state: GCState) => Timestamp): KeyspaceSafePoints =>
     new Map(
       keyspaces.flatMap((state) => {
         const id = state.keyspaceScope?.keyspace;
-        const point = Timestamp((state.isKeyspaceLevelGc ? state : unified)[field]);
+        const point = pointOf(state.isKeyspaceLevelGc ? state : unified);
         return id?.case === "keyspaceId" ? [[id.value, point] as const] : [];
       }),
     );
   const points = afterGrace(turn, {
-    transaction: Timestamp(unified.txnSafePoint),
-    gc: Timestamp(unified.gcSafePoint),
-    keyspaceTransactions: pointsOf("txnSafePoint"),
-    keyspaceGc: pointsOf("gcSafePoint"),
+    transaction: transactionOf(unified),
+    gc: gcOf(unified),
+    keyspaceTransactions: pointsOf(transactionOf),
+    keyspaceGc: pointsOf(gcOf),
   });
   if (points === undefined) return;
   const before = collectedAtMost(turn);

@@ -7,7 +7,7 @@ import { type StoreStep, type PlacementStep, type Problem, verify } from "./step
 import { allowedGc } from "../safe-points.ts";
 import { checkGrace } from "./gc-grace.ts";
 import { publishedOf } from "./state.ts";
-import { NEVER, type SafePoints } from "../../../engine/placement/safe-point.ts";
+import { checkedPointOf, NEVER, type SafePoints } from "../../../engine/placement/safe-point.ts";
 import { keyspaceById, listKeyspaces } from "../../../engine/placement/keyspaces/keyspaces.ts";
 
 export function checkPlacementSafePoints(step: PlacementStep): void {
@@ -35,11 +35,9 @@ function checkKeyspaces(step: PlacementStep): void {
   }
 }
 
-function placementProblem(
-  { after }: PlacementStep,
-  old: SafePoints,
-  { gc, transaction, barriers }: SafePoints,
-): Problem {
+function placementProblem({ after }: PlacementStep, old: SafePoints, points: SafePoints): Problem {
+  const { gc, transaction, barriers } = points;
+  if (checkedPointOf(points) < checkedPointOf(old)) return "lowers the checked safe point";
   if (gc < old.gc || transaction < old.transaction) return "lowers a safe point";
   if (gc > transaction)
     return `has GC safe point ${gc} above transaction safe point ${transaction}`;

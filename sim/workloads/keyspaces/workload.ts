@@ -11,6 +11,7 @@ import {
   type WatchReply,
 } from "../../../engine/placement/index.ts";
 import { keyspaceById } from "../../../engine/placement/keyspaces/keyspaces.ts";
+import { isClientGcMark } from "../../../engine/placement/safe-point.ts";
 import { type KeyspaceMeta, KeyspaceState } from "../../../engine/protocol/gen/keyspacepb.ts";
 import { Op } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { isDecodable } from "../../../engine/region/borders.ts";
@@ -136,6 +137,7 @@ function keyspaceAudit(context: ClientContext): Audit {
     audit.doing = "waits for GC in the keyspaces without a barrier";
     await untilItWorks(ports, async () => {
       await each(others, (tenant) => tenant.deleteBarriers("all"));
+      await untilItSucceeds(ports, () => endClientGc(world, cluster));
       await untilItSucceeds(ports, () => collectAll(world, cluster));
       return (await each(others, versionCount)).every((count) => count === 1);
     });
@@ -152,6 +154,13 @@ function keyspaceAudit(context: ClientContext): Audit {
       "a region border is not an encoded key",
     );
   });
+}
+
+/** After a step of a clock, the pause for a client's GC could outlast the run. */
+async function endClientGc(world: World, cluster: Cluster): Promise<void> {
+  const mark = leaderOf(world)?.state?.catalog.safePoints.barriers.find(isClientGcMark);
+  if (mark !== undefined)
+    await askPd(cluster, "DeleteGCBarrier", { keyspaceScope: undefined, barrierId: mark.id });
 }
 
 async function versionCount(tenant: Tenant): Promise<number> {

@@ -147,6 +147,7 @@ const gcStateOf = (state: SafePointState, excludesBarriers: boolean): Expected =
   keyspaceScope: { keyspace: { case: "keyspaceId", value: state.id } },
   isKeyspaceLevelGc: state.isKeyspaceLevel,
   gcSafePoint: state.gc,
+  uncheckedFrom: (from: bigint): boolean => from <= state.gc,
   txnSafePoint: state.txn,
   gcBarriers: listed(state, false, excludesBarriers),
 });
