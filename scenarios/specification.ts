@@ -54,7 +54,10 @@ const COPIES: Variant = {
 const RAW: Variant = {
   name: "raw",
   weight: 8,
-  change: (scenario) => ({ ...DENSE.change(scenario), workload: { rawCallers: 4, thinkMs: 20 } }),
+  change: (scenario) => ({
+    ...DENSE.change(scenario),
+    workload: { rawCallers: 4, rawRegisters: 3, thinkMs: 20 },
+  }),
 };
 
 export const specification: Scenario = {

@@ -59,6 +59,7 @@ const FEATURES = {
   piece_receipts: 7,
   backup_marks: 7,
   checked_safe_points: 7,
+  applied_writes: 7,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -21,7 +21,7 @@ import { SlowCalls } from "./slow-calls.ts";
 import { StoreCache } from "./stores.ts";
 import { tracerOf } from "./keyspace-errors.ts";
 import { KeyFormat } from "./key-format.ts";
-import { Fencing } from "./write-fence.ts";
+import { type FencedWrite, Fencing } from "./write-fence.ts";
 
 /**
  * The encoding of keys in PD's region bounds: raw keys are unchanged, transactional ones are
@@ -48,15 +48,14 @@ export type ResponseOf<M extends TikvCall["method"]> = Extract<
 export interface SendOptions {
   /** The timeout of one call. */
   readonly timeoutMs: number;
-  /**
-   * Whether the call may be retried when its outcome is unknown. If not, the operation ends as
-   * `undetermined`.
-   */
+  /** If false, a call with an unknown outcome is not retried, and ends as `undetermined`. */
   readonly repeatable: boolean;
   /** Set for reads that a follower may serve. */
   readonly readFrom?: ReadFrom | undefined;
   /** Set for raw writes, whose lost attempts must not take effect later. */
   readonly isFenced?: boolean;
+  /** Set for those of them whose retries must have no second effect. */
+  readonly write?: FencedWrite;
 }
 
 /** Longest wait for one call, as the Go client's. */
@@ -93,7 +92,7 @@ export class Cluster {
     this.trace = tracerOf(ports, keyspace);
     this.stores = new StoreCache(ports, this.placement);
     this.keys = new KeyFormat(space, this.placement, ports.keys);
-    this.fencing = new Fencing(ports.random);
+    this.fencing = new Fencing(ports, (message) => this.options.warnOnce(message));
     this.#slowCalls = new SlowCalls(this, space === "raw");
   }
 
@@ -206,7 +205,8 @@ export class Cluster {
         const timeoutMs = backoff.timeoutMs(options.timeoutMs);
         return this.#slowCalls.send(route, address, one, { timeoutMs, signal: backoff.signal });
       };
-      const answer = await (options.isFenced === true ? this.fencing.send(call, send) : send(call));
+      const { isFenced = false, write } = options;
+      const answer = await (isFenced ? this.fencing.send(call, send, write) : send(call));
       backoff.reached = true;
       if (answer.ok) {
         this.stores.noteReply(route.peer.storeId);

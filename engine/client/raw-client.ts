@@ -1,10 +1,9 @@
 /**
- * The raw API: single keys and ranges without transactions. Each attempt on one key is
- * linearizable, and none takes effect after its call was acknowledged (`write-fence.ts`).
+ * The raw API: single keys and ranges without transactions. Each call on one key is
+ * linearizable, also if it is repeated (`write-fence.ts`).
  * Operations on several keys are atomic within a region only.
  */
 import { EMPTY_BYTES, EMPTY_KEY, type Key } from "../base/bytes.ts";
-import { isEmptyRange, type KeyRange, within } from "../base/range.ts";
 import {
   type Context,
   KvPair,
@@ -29,10 +28,11 @@ import { ClientError } from "./errors.ts";
 import { keyFailure } from "./key-errors.ts";
 import { RAW_PUT_RULES, RAW_RULES, RAW_SCAN_RULES } from "./options.ts";
 import { pageOf, type RangeOptions, scan } from "./paging.ts";
-import { forEachBatch, itself, type Batch, sizeOfKey } from "./batches.ts";
+import { forEachBatch, itself, sizeOfKey } from "./batches.ts";
 import type { Signal } from "./ports.ts";
 import { readInPages, TARGET_BYTES, withLargestPair } from "./reply-size.ts";
 import { type CoprocessorOptions, mapRegions, type RegionResult } from "./coprocessor.ts";
+import { succeed, writeBatches, writeKey, writeRange } from "./raw-writes.ts";
 
 /** For one operation. */
 export interface RawOptions {
@@ -87,17 +87,24 @@ export class RawClient {
   batchGet(keys: readonly BytesLike[], options: RawOptions = {}): Promise<readonly KeyValue[]> {
     return this.#cluster.trace("batchGet", undefined, async () => {
       const found: KeyValue[] = [];
-      await this.#each(keys, options, (backoff, { located, items }) =>
-        readInPages(items, async (page) => {
-          const sent = await this.#cluster.sendTo(backoff, located, REPEATABLE, (context) => ({
-            method: "RawBatchGet",
-            request: RawBatchGetRequest.make({ context, keys: page, cf: cfOf(options) }),
-          }));
-          if (sent.type === "moved") return undefined;
-          for (const { key, value } of readable(sent.response.pairs))
-            found.push(keyValue(key, value));
-          return sent.response.pairs;
-        }),
+      const [all, shared] = [uniqueKeys(keys), this.#backoff(options)];
+      await forEachBatch(
+        this.#cluster,
+        shared,
+        all,
+        itself,
+        sizeOfKey,
+        (backoff, { located, items }) =>
+          readInPages(items, async (page) => {
+            const sent = await this.#cluster.sendTo(backoff, located, REPEATABLE, (context) => ({
+              method: "RawBatchGet",
+              request: RawBatchGetRequest.make({ context, keys: page, cf: cfOf(options) }),
+            }));
+            if (sent.type === "moved") return undefined;
+            for (const { key, value } of readable(sent.response.pairs))
+              found.push(keyValue(key, value));
+            return sent.response.pairs;
+          }),
       );
       return found;
     });
@@ -112,7 +119,7 @@ export class RawClient {
       const at = keyOf(key);
       const bytes = bytesOf(value);
       const ttl = this.#ttlOf(options);
-      const response = await this.#write(at, options, (context) => ({
+      await writeKey(this.#cluster, this.#backoff(options), at, (context) => ({
         method: "RawPut",
         request: RawPutRequest.make({
           context,
@@ -123,7 +130,6 @@ export class RawClient {
           ttl,
         }),
       })).catch(naming([{ key: at, value: bytes }]));
-      succeed(response.error);
     });
   }
 
@@ -139,24 +145,16 @@ export class RawClient {
       const sizeOf = ({ key, value }: KvPair): number => key.length + value.length;
       const keyOfPair = ({ key }: KvPair): Key => key;
       const backoff = this.#backoff(options);
-      await forEachBatch(this.#cluster, backoff, all, keyOfPair, sizeOf, async (own, batch) => {
-        const { located, items } = batch;
-        const sent = await this.#cluster.sendTo(own, located, FENCED, (context) => ({
-          method: "RawBatchPut",
-          request: RawBatchPutRequest.make({
-            context,
-            pairs: items,
-            cf: cfOf(options),
-            ttls,
-            ...ATOMIC,
-          }),
-        }));
-        if (sent.type === "moved") return items;
-        succeed(sent.response.error);
-        return [];
-      })
-        .catch(this.#giveUp)
-        .catch(naming(all));
+      await writeBatches(this.#cluster, backoff, all, keyOfPair, sizeOf, (context, items) => ({
+        method: "RawBatchPut",
+        request: RawBatchPutRequest.make({
+          context,
+          pairs: items,
+          cf: cfOf(options),
+          ttls,
+          ...ATOMIC,
+        }),
+      })).catch(naming(all));
     });
   }
 
@@ -165,11 +163,10 @@ export class RawClient {
     return this.#cluster.trace("delete", key, async () => {
       refuseIgnored("delete", options, RAW_RULES);
       const at = keyOf(key);
-      const response = await this.#write(at, options, (context) => ({
+      await writeKey(this.#cluster, this.#backoff(options), at, (context) => ({
         method: "RawDelete",
         request: RawDeleteRequest.make({ context, ...ATOMIC, key: at, cf: cfOf(options) }),
       }));
-      succeed(response.error);
     });
   }
 
@@ -177,20 +174,11 @@ export class RawClient {
   batchDelete(keys: readonly BytesLike[], options: RawOptions = {}): Promise<void> {
     return this.#cluster.trace("batchDelete", undefined, async () => {
       refuseIgnored("batchDelete", options, RAW_RULES);
-      await this.#each(keys, options, async (backoff, { located, items }) => {
-        const sent = await this.#cluster.sendTo(backoff, located, FENCED, (context) => ({
-          method: "RawBatchDelete",
-          request: RawBatchDeleteRequest.make({
-            context,
-            ...ATOMIC,
-            keys: items,
-            cf: cfOf(options),
-          }),
-        }));
-        if (sent.type === "moved") return items;
-        succeed(sent.response.error);
-        return [];
-      }).catch(this.#giveUp);
+      const [all, backoff] = [uniqueKeys(keys), this.#backoff(options)];
+      await writeBatches(this.#cluster, backoff, all, itself, sizeOfKey, (context, items) => ({
+        method: "RawBatchDelete",
+        request: RawBatchDeleteRequest.make({ context, ...ATOMIC, keys: items, cf: cfOf(options) }),
+      }));
     });
   }
 
@@ -209,19 +197,16 @@ export class RawClient {
           "deleteRange needs an end; pass undefined to delete all keys from the start on",
         );
       }
-      let rest: KeyRange = { start: keyOf(start), end: end === undefined ? EMPTY_KEY : keyOf(end) };
-      while (!isEmptyRange(rest)) {
-        const located = await this.#cluster.locate(backoff, rest.start);
-        const { start: startKey, end: endKey } = within(rest, located);
-        const sent = await this.#cluster.sendTo(backoff, located, FENCED, (context) => ({
-          method: "RawDeleteRange",
-          request: RawDeleteRangeRequest.make({ context, startKey, endKey, cf: cfOf(options) }),
-        }));
-        if (sent.type === "moved") continue;
-        succeed(sent.response.error);
-        if (endKey === rest.end) return;
-        rest = { ...rest, start: endKey };
-      }
+      const range = { start: keyOf(start), end: end === undefined ? EMPTY_KEY : keyOf(end) };
+      await writeRange(this.#cluster, backoff, range, (context, part) => ({
+        method: "RawDeleteRange",
+        request: RawDeleteRangeRequest.make({
+          context,
+          startKey: part.start,
+          endKey: part.end,
+          cf: cfOf(options),
+        }),
+      }));
     });
   }
 
@@ -320,35 +305,14 @@ export class RawClient {
   ): Promise<ResponseOf<M>> {
     return this.#cluster.send(this.#backoff(options), key, REPEATABLE, make);
   }
-
-  #write<M extends TikvCall["method"]>(
-    key: Key,
-    options: RawOptions,
-    make: (context: Context) => Extract<TikvCall, { readonly method: M }>,
-  ): Promise<ResponseOf<M>> {
-    return this.#cluster.send(this.#backoff(options), key, FENCED, make);
-  }
-
-  /** When one batch fails, the others may still be on their way. */
-  readonly #giveUp = (error: unknown): never => {
-    this.#cluster.fencing.advance();
-    throw error;
-  };
-
-  /** Does `act` for each batch of `keys`, once a key; see `forEachBatch`. */
-  #each(
-    keys: readonly BytesLike[],
-    options: RawOptions,
-    act: (backoff: Backoff, batch: Batch<Key>) => Promise<readonly Key[]>,
-  ): Promise<void> {
-    const unique = [...new Set(listOf("keys", keys).map(keyOf))];
-    return forEachBatch(this.#cluster, this.#backoff(options), unique, itself, sizeOfKey, act);
-  }
 }
 
-const FENCED: SendOptions = { ...REPEATABLE, isFenced: true };
+const uniqueKeys = (keys: readonly BytesLike[]): readonly Key[] => [
+  ...new Set(listOf("keys", keys).map(keyOf)),
+];
+
 /** A lost answer leaves it unknown whether the call took effect. */
-const FENCED_ONCE: SendOptions = { ...FENCED, repeatable: false };
+const FENCED_ONCE: SendOptions = { ...REPEATABLE, isFenced: true, repeatable: false };
 
 /** TiKV serializes a write with `compareAndSwap` only if it has this flag. */
 const ATOMIC = { forCas: true } as const;
@@ -366,8 +330,4 @@ function readable(pairs: readonly KvPair[]): readonly KvPair[] {
   const error = pairs.find((pair) => pair.error !== undefined)?.error;
   if (error === undefined) return pairs;
   throw new ClientError("refused", `cannot read a key: ${keyFailure(error).message}`);
-}
-
-function succeed(error: string): void {
-  if (error !== "") throw new ClientError("refused", error);
 }

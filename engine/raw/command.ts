@@ -44,7 +44,7 @@ export interface RawResult {
   readonly previous: Uint8Array | undefined;
 }
 
-const DONE: RawResult = { succeeded: true, previous: undefined };
+export const DONE: RawResult = { succeeded: true, previous: undefined };
 
 /** Where a command looks and what it changes. */
 export interface RawTarget {

@@ -8,7 +8,7 @@ import type { KvOperation } from "../storage/types.ts";
 import { fail as failProgram } from "../base/assert.ts";
 import type { Decoded } from "../base/wire.ts";
 import type { Entry } from "../raft/types.ts";
-import { evaluate, type RawCommand, type RawResult, type RawTarget } from "../raw/command.ts";
+import { DONE, evaluate, type RawCommand, type RawResult, type RawTarget } from "../raw/command.ts";
 import type { ReadResult, ReadView } from "../storage/table/cache.ts";
 import type { Entry as TableEntry } from "../storage/table/types.ts";
 import { applyBackupMark, dropOutdatedMarks } from "./backup-marks.ts";
@@ -19,13 +19,14 @@ import { applyIngest } from "./ingest.ts";
 import { applyMembers, readMembers } from "./members.ts";
 import { type Outcome, settle } from "./propose.ts";
 import { quarantine, quarantineForEntry } from "./quarantine.ts";
-import { type Replica, withApplied, regionId } from "./replica.ts";
+import { type Replica, withApplied, withReplica, regionId } from "./replica.ts";
 import { applySplit, isValidSplit } from "./split.ts";
 import { tryRead } from "./try-read.ts";
 import type { Turn } from "./turn.ts";
 import { applyMerge, mustAwaitSource } from "./merge/apply.ts";
 import { isMergeSource } from "./merge/state.ts";
 import { applyGapTimestamp, recordGaps } from "./feed-gaps.ts";
+import { fateOf, withAttempt } from "./applied-writes.ts";
 
 /**
  * Applies `entries`, which follow `replica.applied`, or those of them before one that is malformed,
@@ -73,7 +74,7 @@ function applyEntry(turn: Turn, replica: Replica, entry: Entry): Replica | undef
       const below = readSwapped(turn, next, command);
       if (below.type === "pending") return replica;
       if (below.type === "corrupt") return quarantine(turn, replica, below.damage.at(-1)!);
-      outcome = applyRaw(turn, next, command, below.value);
+      ({ replica: next, outcome } = applyRaw(turn, next, command, below.value));
     } else if (command.type === "write") {
       outcome = applyWrite(turn, next, command);
       if (outcome.type === "write") ({ operations } = command);
@@ -158,9 +159,14 @@ function perform(turn: Turn, operation: KvOperation, mayBeOlder?: boolean): void
   turn.emptyRanges = afterOperation(turn.emptyRanges, operation);
 }
 
-function applyRaw(turn: Turn, replica: Replica, entry: RawEntry, below: Below): Outcome {
+function applyRaw(
+  turn: Turn,
+  replica: Replica,
+  entry: RawEntry,
+  below: Below,
+): { readonly replica: Replica; readonly outcome: Outcome } {
   if (entry.version !== epochOf(replica.region).version) {
-    return { type: "void", currentRegions: [replica.region] };
+    return { replica, outcome: { type: "void", currentRegions: [replica.region] } };
   }
   const { data } = turn;
   const results: RawResult[] = [];
@@ -168,10 +174,28 @@ function applyRaw(turn: Turn, replica: Replica, entry: RawEntry, below: Below): 
     get: (cf, key) => data.getAbove(below[results.length], cf, key),
     perform: (operation) => perform(turn, operation),
   };
-  for (const command of entry.commands) {
-    results.push(evaluate(command, target, turn.regionConfig.raw, entry.nowSeconds));
+  const { commands, nowSeconds, recorded = [] } = entry;
+  const evaluateUntil = (end: number): void => {
+    while (results.length < end)
+      results.push(evaluate(commands[results.length]!, target, turn.regionConfig.raw, nowSeconds));
+  };
+  let { appliedWrites } = replica;
+  const forgotten: number[] = [];
+  for (const { first, count, attempt, lost } of recorded) {
+    const fate = fateOf(appliedWrites, lost);
+    if (fate === "not_applied") {
+      appliedWrites = withAttempt(appliedWrites, attempt, nowSeconds);
+      continue;
+    }
+    evaluateUntil(first);
+    for (let skipped = 0; skipped < count; skipped++) results.push(DONE);
+    if (fate === "forgotten") forgotten.push(first);
   }
-  return { type: "raw", results };
+  evaluateUntil(commands.length);
+  return {
+    replica: recorded.length === 0 ? replica : withReplica(replica, { appliedWrites }),
+    outcome: { type: "raw", results, forgotten },
+  };
 }
 
 /** For each command, what the tables hold at the key that it compares. */

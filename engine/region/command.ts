@@ -3,20 +3,22 @@
  *
  *   a leader's no-op      no bytes
  *   raw writes            1 (one byte), version, seconds (varints), commands: see raw/codec.ts
+ *   the same, recorded    10 (one byte), version, seconds, count, calls (varints), commands
+ *     a call              first command, commands, slot, time, count, (slot, time) of lost attempts
  *   transactional writes  3 (one byte), version (varint), puts and deletes in the same form
  *   the same, with gaps   8 (one byte), then as above: some operations ingest or delete a range
  *   gap timestamp         [9, index, timestamp]
  *   mark of a backup      [12, version, id, timestamp, id of the base]
  *   split                 [2, version, confVer, [[key, region, [peer, …]], …]]
  *   flashback             [4, version, start]       begins, or is over where `start` is 0
- *   merge                 [5, step, version, confVer, other region (metapb.Region bytes)]
+ *   merge                 [5, step, version, confVer, other region (metapb.Region bytes), writes?]
  *   ingest                [6, version, id, start, end]
  *
  * and the context of a configuration entry:
  *
  *   change of members     [confVer, [[peer, store], …]]           stores of all peers concerned
  *
- * A list is a msgpack tuple, whose first byte is not 1, 3 or 8. `version` is the region's when
+ * A list is a msgpack tuple, whose first byte is not 1, 3, 8 or 10. `version` is the region's when
  * the entry was proposed: where a split came between, the entry is void on every replica alike.
  */
 import { assert } from "../base/assert.ts";
@@ -42,6 +44,8 @@ import { commandsSize, measureCommands, readCommands, writeCommands } from "../r
 import type { RawCommand } from "../raw/command.ts";
 import type { KvOperation } from "../storage/types.ts";
 import { isWellFormed } from "./descriptor.ts";
+import { type AppliedWrites, readAppliedWrites, withWritesField } from "./applied-writes.ts";
+import type { WriteAttempt } from "../protocol/gen/errorpb.ts";
 
 export interface RawEntry {
   readonly type: "raw";
@@ -49,6 +53,16 @@ export interface RawEntry {
   /** The proposer's wall clock, in seconds of the Unix epoch: what all replicas judge expiry by. */
   readonly nowSeconds: number;
   readonly commands: readonly RawCommand[];
+  /** In the order of their commands. Absent if there are none. */
+  readonly recorded?: readonly RecordedWrite[];
+}
+
+/** The commands of one call that must take effect only once (`applied-writes.ts`). */
+export interface RecordedWrite {
+  readonly first: number;
+  readonly count: number;
+  readonly attempt: WriteAttempt;
+  readonly lost: readonly WriteAttempt[];
 }
 
 /** What commands evaluated by the leader have come to. */
@@ -110,6 +124,8 @@ export interface MergeEntry {
   readonly confVer: number;
   /** The target in the source's log, the prepared source in the target's. */
   readonly other: Region;
+  /** Those of the source, in a commit: its replica may be gone when the entry is replayed. */
+  readonly appliedWrites?: AppliedWrites | undefined;
 }
 
 /**
@@ -140,12 +156,14 @@ const INGEST = 6;
 const WRITE_WITH_GAPS = 8;
 const GAP_TIMESTAMP = 9;
 const BACKUP_MARK = 12;
+const RECORDED_RAW = 10;
 
+const isRaw = (data: Uint8Array): boolean => data[0] === RAW || data[0] === RECORDED_RAW;
 const isWrite = (data: Uint8Array): boolean => data[0] === WRITE || data[0] === WRITE_WITH_GAPS;
 
 /** Undefined for any other entry, also a malformed one. */
 export function mergeEntryIn(data: Uint8Array, wire: Wire): MergeEntry | undefined {
-  if (data.length === 0 || data[0] === RAW || isWrite(data)) return undefined;
+  if (data.length === 0 || isRaw(data) || isWrite(data)) return undefined;
   const read = wire.decodeWith(data, readTupleEntry);
   return read.ok && read.value.type === "merge" ? read.value : undefined;
 }
@@ -163,18 +181,28 @@ export function encodeEntry(entry: RegionEntry, wire: Wire): Uint8Array {
   }
   if (entry.type === "merge") {
     const { step, version, confVer, other } = entry;
-    return wire.encode([MERGE, MERGE_STEPS.indexOf(step), version, confVer, Region.encode(other)]);
+    const last = withWritesField([Region.encode(other)], entry.appliedWrites);
+    return wire.encode([MERGE, MERGE_STEPS.indexOf(step), version, confVer, ...last]);
   }
   const parts = entry.parts.map((part) => [part.key, part.region, part.peers]);
   return wire.encode([SPLIT, entry.version, entry.confVer, parts]);
 }
 
-function encodeRaw({ version, nowSeconds, commands }: RawEntry): Uint8Array {
+function encodeRaw({ version, nowSeconds, commands, recorded }: RawEntry): Uint8Array {
+  const head = [version, nowSeconds];
+  if (recorded !== undefined) {
+    head.push(recorded.length);
+    for (const { first, count, attempt, lost } of recorded) {
+      head.push(first, count, attempt.slot, attempt.timeUs, lost.length);
+      for (const { slot, timeUs } of lost) head.push(slot, timeUs);
+    }
+  }
   const sizes = measureCommands(commands);
-  const head = 1 + varintSize(version) + varintSize(nowSeconds);
-  const data = new Uint8Array(head + commandsSize(sizes));
-  data[0] = RAW;
-  const at = writeVarint(nowSeconds, data, writeVarint(version, data, 1));
+  const headSize = head.reduce((sum, value) => sum + varintSize(value), 1);
+  const data = new Uint8Array(headSize + commandsSize(sizes));
+  data[0] = recorded === undefined ? RAW : RECORDED_RAW;
+  let at = 1;
+  for (const value of head) at = writeVarint(value, data, at);
   writeCommands(commands, sizes, data, at);
   return data;
 }
@@ -202,7 +230,7 @@ function operationOf(command: RawCommand): KvOperation {
 
 /** A checksum does not show that a peer has sent well-formed data, so this checks every field. */
 export function readEntry(data: Uint8Array, wire: Wire): Decoded<RegionEntry> {
-  if (data[0] === RAW) return readChecked(data, readRaw);
+  if (isRaw(data)) return readChecked(data, readRaw);
   if (isWrite(data)) return readChecked(data, readWrite);
   return wire.decodeWith(data, readTupleEntry);
 }
@@ -216,7 +244,7 @@ export function decodeEntry(data: Uint8Array, wire: Wire): RegionEntry {
 
 function readTupleEntry(value: unknown): RegionEntry {
   const kind: unknown = Array.isArray(value) ? value[0] : undefined;
-  if (kind === MERGE) return readMerge(expectTuple(value, 5, "merge"));
+  if (kind === MERGE) return readMerge(value as readonly unknown[]);
   if (kind === INGEST) {
     const [, version, id, start, end] = expectTuple(value, 5, "ingest");
     return {
@@ -272,7 +300,9 @@ function readSplitPart(value: unknown): SplitPart {
   };
 }
 
-function readMerge([, position, version, confVer, bytes]: readonly unknown[]): MergeEntry {
+function readMerge(tuple: readonly unknown[]): MergeEntry {
+  const length = tuple.length === 6 ? 6 : 5;
+  const [, position, version, confVer, bytes, writes] = expectTuple(tuple, length, "merge");
   const other = Region.decode(expectBytes(bytes, "other region"));
   if (!other.ok || !isWellFormed(other.value)) return malformed("other region: not a region");
   return {
@@ -281,6 +311,7 @@ function readMerge([, position, version, confVer, bytes]: readonly unknown[]): M
     version: expectCount(version, "version"),
     confVer: expectCount(confVer, "conf_ver"),
     other: other.value,
+    ...(length === 6 ? { appliedWrites: readAppliedWrites(writes) } : {}),
   };
 }
 
@@ -300,7 +331,35 @@ function readRaw(data: Uint8Array): RawEntry {
   const version = safeUint64(head);
   const nowSeconds = safeUint64(head);
   if (head.failure !== undefined) malformed("raw write: no version and time");
-  return { type: "raw", version, nowSeconds, commands: readCommands(data, head.at) };
+  if (data[0] === RAW)
+    return { type: "raw", version, nowSeconds, commands: readCommands(data, head.at) };
+  const recorded = readRecorded(() => {
+    const value = safeUint64(head);
+    return head.failure === undefined ? value : malformed("raw write: incomplete calls");
+  });
+  const commands = readCommands(data, head.at);
+  let end = 0;
+  for (const { first, count } of recorded) {
+    if (first < end || count === 0 || first + count > commands.length)
+      malformed("raw write: a call does not fit the commands");
+    end = first + count;
+  }
+  return { type: "raw", version, nowSeconds, commands, recorded };
+}
+
+function readRecorded(next: () => number): readonly RecordedWrite[] {
+  const recorded: RecordedWrite[] = [];
+  for (let calls = next(); calls > 0; calls--) {
+    const lost: WriteAttempt[] = [];
+    recorded.push({
+      first: next(),
+      count: next(),
+      attempt: { slot: next(), timeUs: next() },
+      lost,
+    });
+    for (let left = next(); left > 0; left--) lost.push({ slot: next(), timeUs: next() });
+  }
+  return recorded;
 }
 
 export interface MemberContext {

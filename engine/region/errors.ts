@@ -22,6 +22,7 @@ import {
   StoreNotMatch,
   UndeterminedResult,
   ProposalInMergingMode,
+  WriteFence,
 } from "../protocol/gen/errorpb.ts";
 import type { Peer, Region } from "../protocol/gen/metapb.ts";
 import { TIKV_SERVICE, type TikvReply } from "../protocol/services.ts";
@@ -170,3 +171,9 @@ export const diskFull = (storeId: number, reason: string): RegionError =>
 /** The write may or may not have happened, and this store can't find out any more. */
 export const undetermined = (message: string): RegionError =>
   RegionError.make({ message, undeterminedResult: UndeterminedResult.make({ message }) });
+
+/** This attempt of a raw write has no effect, but an earlier one may have had. */
+export const forgottenWrite = (): RegionError => ({
+  ...staleCommand(),
+  staleCommand: { fence: WriteFence.make({ isForgotten: true }) },
+});

@@ -1,7 +1,7 @@
 /**
  * What a flush and a tombstone say about a replica.
  *
- *   replica     [0, descriptor (metapb.Region bytes), own peer id, merge state?]
+ *   replica     [0, descriptor (metapb.Region bytes), own peer id, merge state?, applied writes?]
  *   tombstone   [1, region, peer, confVer, version, merged into?]
  *   of region 0 [1, 0, peer, confVer, version, promiseMs?]
  */
@@ -11,6 +11,7 @@ import type { Wire } from "../base/wire.ts";
 import { Region } from "../protocol/gen/metapb.ts";
 import type { Tombstone } from "./registry.ts";
 import { mergeFields, type MergeState, readMergeState } from "./merge/state.ts";
+import { type AppliedWrites, readAppliedWrites, withWritesField } from "./applied-writes.ts";
 
 export type ReplicaMeta =
   | {
@@ -18,6 +19,7 @@ export type ReplicaMeta =
       readonly region: Region;
       readonly peer: number;
       readonly merge: MergeState | undefined;
+      readonly appliedWrites: AppliedWrites | undefined;
     }
   | { readonly type: "tombstone"; readonly tombstone: Tombstone };
 
@@ -29,7 +31,14 @@ export const encodeReplica = (
   peer: number,
   wire: Wire,
   merge?: MergeState,
-): Uint8Array => wire.encode([REPLICA, Region.encode(region), peer, ...mergeFields(merge)]);
+  appliedWrites?: AppliedWrites,
+): Uint8Array =>
+  wire.encode([
+    REPLICA,
+    Region.encode(region),
+    peer,
+    ...withWritesField(mergeFields(merge), appliedWrites),
+  ]);
 
 export const encodeTombstone = (tombstone: Tombstone, wire: Wire): Uint8Array =>
   wire.encode([
@@ -65,6 +74,7 @@ export function decodeMeta(bytes: Uint8Array, wire: Wire): ReplicaMeta {
     type: "replica",
     region: region.value,
     peer: second as number,
-    merge: readMergeState(third),
+    merge: readMergeState(third ?? undefined),
+    appliedWrites: readAppliedWrites(fourth),
   };
 }

@@ -12,9 +12,10 @@ import type { RawCommand, RawResult } from "../raw/command.ts";
 import { writeReply } from "../raw/request.ts";
 import type { KvOperation } from "../storage/types.ts";
 import { epochOf } from "./descriptor.ts";
-import { encodeEntry, type RawEntry, type WriteEntry } from "./command.ts";
+import { encodeEntry, type RawEntry, type RecordedWrite, type WriteEntry } from "./command.ts";
 import {
   epochNotMatch,
+  forgottenWrite,
   notLeader,
   raftEntryTooLarge,
   type RegionError,
@@ -54,13 +55,15 @@ export function pack(
   const proposals: Proposal[] = [];
   let parts: PendingPart[] = [];
   let commands: RawCommand[] = [];
+  let recorded: RecordedWrite[] = [];
   let bytes = 0;
   const close = (): void => {
     if (parts.length === 0) return;
-    const source = rawEntry(turn, replica, commands);
+    const source = rawEntry(turn, replica, commands, recorded);
     proposals.push({ data: encodeEntry(source, turn.wire), parts, source });
     parts = [];
     commands = [];
+    recorded = [];
     bytes = 0;
   };
   for (const write of writes) {
@@ -80,11 +83,29 @@ export function pack(
     }
     if (bytes + size > turn.regionConfig.batchBytes) close();
     parts.push(write.part);
+    const call = recordOf(write, commands.length);
+    if (call !== undefined) {
+      recorded.push(call);
+      bytes += ATTEMPT_BYTES * (1 + call.lost.length);
+    }
     for (const command of write.commands) commands.push(command);
     bytes += size;
   }
   close();
   return proposals;
+}
+
+/** An estimate of a slot, a time and their counts. */
+const ATTEMPT_BYTES = 20;
+
+/** A compare-and-swap is never repeated, because the record would not have its result. */
+function recordOf(
+  { part, fence, commands }: RawProposal,
+  first: number,
+): RecordedWrite | undefined {
+  if (fence?.attempt === undefined || fence.attempt.timeUs === 0) return undefined;
+  if (commands.length === 0 || part.method === "RawCompareAndSwap") return undefined;
+  return { first, count: commands.length, attempt: fence.attempt, lost: fence.lost };
 }
 
 /** The data of a log entry with these commands. */
@@ -93,15 +114,21 @@ export function encodeWrites(
   replica: Replica,
   commands: readonly RawCommand[],
 ): Uint8Array {
-  return encodeEntry(rawEntry(turn, replica, commands), turn.wire);
+  return encodeEntry(rawEntry(turn, replica, commands, NONE), turn.wire);
 }
 
-const rawEntry = (turn: Turn, replica: Replica, commands: readonly RawCommand[]): RawEntry => ({
-  type: "raw",
-  version: epochOf(replica.region).version,
-  nowSeconds: Math.floor(turn.now.wallMs / 1000),
-  commands,
-});
+function rawEntry(
+  turn: Turn,
+  replica: Replica,
+  commands: readonly RawCommand[],
+  recorded: readonly RecordedWrite[],
+): RawEntry {
+  const { version } = epochOf(replica.region);
+  const nowSeconds = Math.floor(turn.now.wallMs / 1000);
+  return recorded.length === 0
+    ? { type: "raw", version, nowSeconds, commands }
+    : { type: "raw", version, nowSeconds, commands, recorded };
+}
 
 /** Estimates the bytes of a log entry: its keys and values, and an overhead for each command. */
 export function sizeOf(commands: readonly (RawCommand | KvOperation)[]): number {
@@ -181,7 +208,12 @@ function dropError(replica: Replica, reason: DropReason): RegionError {
 
 /** The result of applying an entry. */
 export type Outcome =
-  | { readonly type: "raw"; readonly results: readonly RawResult[] }
+  | {
+      readonly type: "raw";
+      readonly results: readonly RawResult[];
+      /** The first commands of the calls whose lost attempts are forgotten. */
+      readonly forgotten?: readonly number[];
+    }
   | { readonly type: "write" }
   | { readonly type: "marked" }
   | { readonly type: "split"; readonly regions: readonly Region[] }
@@ -246,6 +278,8 @@ function answerPart(
   }
   assert(outcome.type === "raw", "a raw write's outcome is results");
   assert(!isMvccWrite(part.method), "a transactional write is settled by its owner");
+  if (part.commands > 0 && outcome.forgotten?.includes(first) === true)
+    return regionErrorReply(part.method, forgottenWrite());
   return writeReply(part.method, "", outcome.results.slice(first, first + part.commands));
 }
 

@@ -13,6 +13,7 @@ import type { Receipt, Window } from "./transfer.ts";
 import type { Merging } from "./merge/state.ts";
 import type { ExtractJob } from "../storage/lsm/types.ts";
 import type { RawEntry, WriteEntry } from "./command.ts";
+import type { AppliedWrites } from "./applied-writes.ts";
 
 export interface Replica {
   /**
@@ -28,6 +29,8 @@ export interface Replica {
   readonly appliedTerm: Term;
   /** The configuration as of `applied`. Raft's may be newer. */
   readonly configuration: Configuration;
+  /** As of `applied`. Undefined until a raw write has asked to be recorded. */
+  readonly appliedWrites: AppliedWrites | undefined;
   /** This replica's proposals whose outcome is unknown, oldest first. */
   readonly pending: readonly Pending[];
   readonly reads: readonly WaitingReads[];
@@ -162,7 +165,8 @@ export interface Damaged {
 
 /** A replica without waiting calls. */
 export const newReplica = (
-  known: Pick<Replica, "region" | "peer" | "raft" | "applied" | "appliedTerm" | "configuration">,
+  known: Pick<Replica, "region" | "peer" | "raft" | "applied" | "appliedTerm" | "configuration"> &
+    Partial<Pick<Replica, "appliedWrites">>,
 ): Replica => ({
   region: known.region,
   peer: known.peer,
@@ -170,6 +174,7 @@ export const newReplica = (
   applied: known.applied,
   appliedTerm: known.appliedTerm,
   configuration: known.configuration,
+  appliedWrites: known.appliedWrites,
   pending: NONE,
   reads: NONE,
   outgoing: NONE,
@@ -196,6 +201,7 @@ export function withRaft(replica: Replica, raft: RaftState): Replica {
     applied: replica.applied,
     appliedTerm: replica.appliedTerm,
     configuration: replica.configuration,
+    appliedWrites: replica.appliedWrites,
     pending: replica.pending,
     reads: replica.reads,
     outgoing: replica.outgoing,
@@ -226,6 +232,7 @@ export function withApplied(
     applied,
     appliedTerm,
     configuration: replica.configuration,
+    appliedWrites: replica.appliedWrites,
     pending,
     reads: replica.reads,
     outgoing: replica.outgoing,

@@ -166,6 +166,7 @@ function grow(turn: Turn, parent: Replica, region: Region): Replica | undefined 
     raft,
     applied: INITIAL_INDEX,
     appliedTerm: INITIAL_TERM,
+    appliedWrites: parent.appliedWrites,
     configuration: configurationOf(region),
   });
   turn.replicas.put(grown);

@@ -64,6 +64,7 @@ import { noLocks } from "./locks/state.ts";
 import { emptyScheduler } from "./scheduler/state.ts";
 import { noDeadlocks } from "./deadlock/state.ts";
 import { NO_FEEDS } from "./feed/state.ts";
+import type { AppliedWrites } from "../region/applied-writes.ts";
 
 export type OpenStore =
   | { readonly ok: true; readonly state: StoreState; readonly effects: readonly StoreEffect[] }
@@ -146,6 +147,7 @@ interface Known {
   readonly region: Region;
   readonly peer: number;
   readonly merge: MergeState | undefined;
+  readonly appliedWrites: AppliedWrites | undefined;
   readonly applied: LogIndex;
   readonly appliedTerm: Term;
 }
@@ -166,6 +168,7 @@ function readApplyStates(
         region: decoded.region,
         peer: decoded.peer,
         merge: decoded.merge,
+        appliedWrites: decoded.appliedWrites,
         applied,
         appliedTerm,
       });
@@ -281,6 +284,7 @@ function recoverKnown(turn: StoreTurn, group: RecoveredGroup, known: Known | und
       peer: peer ?? Peer.make({ id: known.peer, storeId: turn.store }),
       applied: known.applied,
       appliedTerm: known.appliedTerm,
+      appliedWrites: known.appliedWrites,
       configuration: configurationOf(known.region),
       merge: mergingFrom(known.merge, 0 as LogIndex, turn.now.monotonicMs),
     }),
@@ -308,6 +312,7 @@ function recoverSnapshot(
     peer: peer ?? Peer.make({ storeId: turn.store }),
     applied: metadata.index,
     appliedTerm: metadata.term,
+    appliedWrites: head.appliedWrites,
     configuration: metadata.configuration,
     merge: mergingFrom(head.merge, metadata.index, turn.now.monotonicMs),
   });
@@ -326,18 +331,19 @@ function revive(
     readonly appliedTerm: Term;
     readonly configuration: Configuration;
     readonly merge: Merging | undefined;
+    readonly appliedWrites: AppliedWrites | undefined;
   },
 ): Replica {
   const config = raftConfig(turn, group.region, peerIdOf(at.peer));
   const { truncated, entries } = group;
   const hardState = sinceBegin(group);
-  const { region, peer, applied, appliedTerm, configuration } = at;
+  const { applied, configuration } = at;
   const raft = restore(
     config,
     { hardState, truncated, entries, applied, configuration },
     turn.now.monotonicMs,
   );
-  const replica = newReplica({ region, peer, raft, applied, appliedTerm, configuration });
+  const replica = newReplica({ ...at, raft });
   return rememberPeers(withReplica(replica, { merge: at.merge }), peersInLog(turn, group, applied));
 }
 

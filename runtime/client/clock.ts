@@ -1,7 +1,8 @@
 /** The client library's ports for time and random numbers. */
+import { randomInt } from "node:crypto";
 import type { Clock, Random, Signal } from "../../engine/client/ports.ts";
 
-/** Node fires a longer timer at once. */
+/** Node fires a longer timer at once. It warns of that, and of a negative delay. */
 const MAX_TIMER_MS = 2 ** 31 - 1;
 
 type Timers = Pick<typeof globalThis, "setTimeout" | "clearTimeout"> & {
@@ -31,7 +32,7 @@ export class MonotonicClock implements Clock {
         this.#sleepers.delete(wake);
         resolve();
       };
-      const timer = setTimeout(wake, Math.min(ms, MAX_TIMER_MS));
+      const timer = setTimeout(wake, Math.max(0, Math.min(ms, MAX_TIMER_MS)));
       if (this.#closed || signal?.aborted === true) {
         wake();
         return;
@@ -48,4 +49,7 @@ export class MonotonicClock implements Clock {
   }
 }
 
-export const chance: Random = { next: () => Math.random() };
+const RANDOM_RANGE = 2 ** 48 - 1;
+
+/** The ids of writers must differ, also in programs that seed or replace `Math.random`. */
+export const chance: Random = { next: () => randomInt(RANDOM_RANGE) / RANDOM_RANGE };

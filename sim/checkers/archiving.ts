@@ -27,8 +27,8 @@ import {
   rangeOfKey,
 } from "./version-archive.ts";
 
-/** The first byte of an entry with raw writes. */
-const RAW_ENTRY = 1;
+/** The first bytes of entries with raw writes. */
+const RAW_ENTRIES: ReadonlySet<number> = new Set([1, 10]);
 
 /** A replica after a step. */
 interface Applier {
@@ -67,7 +67,7 @@ function archiveEntries(applier: Applier): void {
   for (let index = Math.max(known.applied, raft.log.base) + 1; index <= applied; index++) {
     known.commitsBefore.set(index, commits.length);
     const { type, data } = entryAt(raft.log, index as LogIndex);
-    if (type !== "normal" || data.length === 0 || data[0] === RAW_ENTRY) continue;
+    if (type !== "normal" || data.length === 0 || RAW_ENTRIES.has(data[0]!)) continue;
     const entry = decodeEntry(data, world.wire);
     if (entry.type === "gap_timestamp" || entry.version < known.version) continue;
     if (entry.type === "backup_mark") continue;

@@ -20,6 +20,7 @@ import { type PerRun, perRun, on } from "../kernel/run-state.ts";
 import { STORE_CHANGED, REPLICA_CHANGED, DISK_LOST } from "../kernel/events.ts";
 import { isInitialized } from "../../engine/region/descriptor.ts";
 import { view as viewOf } from "../../engine/store/query.ts";
+import { type AppliedWrites, withWritesField } from "../../engine/region/applied-writes.ts";
 
 /** One region's data at one applied index, on one store. */
 export interface Applied {
@@ -31,6 +32,7 @@ export interface Applied {
   /** What the view reads through: it says where tables could not be read, or are there no more. */
   readonly tables: TableCache;
   readonly store: string;
+  readonly writes?: AppliedWrites | undefined;
 }
 
 /** Mutable: one for each run. */
@@ -99,6 +101,8 @@ export function compareReplicas(world: World, a: Applied, b: Applied): void {
   passed(world, "equal replicas");
   if (a.startKey !== b.startKey || a.endKey !== b.endKey)
     return differ(world, a, b, "in the range of the region");
+  const [ofA, ofB] = [a, b].map(({ writes }) => JSON.stringify(withWritesField([], writes)));
+  if (ofA !== ofB) return differ(world, a, b, "in the record of applied raw writes");
   a.tables.takeDamage();
   b.tables.takeDamage();
   const { safePoint } = replicaChecker(world);
@@ -170,5 +174,14 @@ export function appliedOf({ machine, replica }: Placed): Applied | undefined {
   const view = viewOf(machine.state, machine.watched);
   const region = replica.region.id;
   const tables = machine.watched;
-  return { region, index: replica.applied, startKey, endKey, view, tables, store: machine.name };
+  return {
+    region,
+    index: replica.applied,
+    startKey,
+    endKey,
+    view,
+    tables,
+    store: machine.name,
+    writes: replica.appliedWrites,
+  };
 }

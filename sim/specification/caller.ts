@@ -38,6 +38,8 @@ export interface Rule {
   readonly parts?: number;
   /** Whether a lost reply ends it at once, as `undetermined`. */
   readonly isSentOnce?: boolean;
+  /** Whether its region may have forgotten a lost attempt, which ends it in the same way. */
+  readonly mayBeForgotten?: () => boolean;
   /** How long it may go on after its timeout or signal, during faults. */
   readonly graceMs?: number;
   /** A lower bound of the timestamp at which it reads. */
@@ -190,7 +192,9 @@ export class Caller {
         const isListed = isRolledBack || rule.errors?.includes(error.reason) === true;
         const isAllowed =
           error.reason === "undetermined"
-            ? rule.isSentOnce === true || (isListed && Object.values(causes).includes(true))
+            ? rule.isSentOnce === true ||
+              rule.mayBeForgotten?.() === true ||
+              (isListed && Object.values(causes).includes(true))
             : isListed || causes[error.reason] === true;
         const problem = `fails after ${Math.round(ms)} ms with ${error.reason}: ${error.message}`;
         this.expect(isAllowed, what, problem);

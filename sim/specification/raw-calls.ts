@@ -65,6 +65,8 @@ export async function rawWrite(
   const rule = {
     errors: [isRefused && "refused"],
     isSentOnce: method === "compareAndSwap",
+    // Runs are too short for that, unless the clock of a store steps ahead.
+    mayBeForgotten: () => host.clockErrorMs() === Infinity,
   } as const;
   const each = (record: "acknowledged" | "mayArrive"): void => {
     for (const [key, text] of new Map(writes as [string, string][]))

@@ -2,13 +2,18 @@
  * Delays attempts of raw writes until their client has made further calls, as a connection does
  * that drops packets for a while. The client is told at once that the attempt is lost.
  */
-import type { Ports } from "../../engine/client/ports.ts";
+import type { Answer, Ports } from "../../engine/client/ports.ts";
 import { UNAVAILABLE } from "../../engine/protocol/status.ts";
 import { below, type Random } from "../base/random.ts";
 import { withTikv } from "./calls.ts";
 
 const WRITE = /^Raw(Put|BatchPut|Delete|BatchDelete|DeleteRange|CompareAndSwap)$/;
-const LOST = { ok: false, reason: "lost", code: UNAVAILABLE, message: "no answer" } as const;
+export const LOST: Answer<never> = {
+  ok: false,
+  reason: "lost",
+  code: UNAVAILABLE,
+  message: "no answer",
+};
 /** One call in so many has an attempt delayed. */
 const DELAYS_ONE_IN = 8;
 /** A delayed attempt arrives after so many calls on average. */

@@ -41,3 +41,4 @@ export { CONTENDERS as W35 } from "./contenders.ts";
 export { DEAD_CLIENTS as W36 } from "./dead-clients.ts";
 export { GC_CLIENTS as W37 } from "./client-gc.ts";
 export { KEYSPACE_GC_CLIENTS as W38 } from "./keyspaces/client-gc.ts";
+export { RAW_REGISTERS as W39 } from "./raw-registers.ts";

@@ -118,6 +118,34 @@ export const REQUEST_PATH_BUGS: readonly PlantedBug[] = [
     scenarios: ["specification"],
   },
   {
+    id: "Y30",
+    name: "a region applies a raw write again after its answer was lost",
+    source: "design note 008",
+    tier: 2,
+    edits: [
+      {
+        file: "engine/region/apply.ts",
+        find: "fateOf(appliedWrites, lost)",
+        replace: "fateOf(undefined, lost)",
+      },
+    ],
+    scenarios: ["specification"],
+  },
+  {
+    id: "Y31",
+    name: "a merge forgets the raw writes that its source has applied",
+    source: "design note 008",
+    tier: 2,
+    edits: [
+      {
+        file: "engine/region/merge/apply.ts",
+        find: "mergedWrites(target.appliedWrites, appliedWrites)",
+        replace: "target.appliedWrites",
+      },
+    ],
+    scenarios: ["specification"],
+  },
+  {
     id: "Y09",
     name: "an asynchronous commit whose keys are all locked is reported as not committed",
     source: "design note 010",

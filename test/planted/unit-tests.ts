@@ -10,6 +10,8 @@ import { editedCode } from "./plant.ts";
 export const UNIT_TESTS: ReadonlyMap<string, readonly [file: string, title: string]> = new Map([
   ["R06", ["raft/liveness", "a member of a later term answers an earlier leader"]],
   ["Y08", ["client/write-fence", "with a leader that returns"]],
+  ["Y30", ["client/repeated-writes", "across a failover"]],
+  ["Y31", ["client/repeated-writes", "across a merge"]],
   ["Y10", ["client/outcome", "after garbage collection"]],
   ["B30", ["backup/file-uploads", "only the files that an incremental backup changes"]],
   ["B31", ["store/restore-job", "data files become the records that their rows become"]],

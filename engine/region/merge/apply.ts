@@ -23,6 +23,7 @@ import { commonMarks } from "../backup-marks.ts";
 import { mergedCollectedTs } from "../collected.ts";
 import { inheritGaps } from "../feed-gaps.ts";
 import type { LogIndex } from "../../base/ids.ts";
+import { mergedWrites } from "../applied-writes.ts";
 
 /** Returns `replica` unchanged if the entry is void. */
 export function applyMerge(turn: Turn, replica: Replica, entry: MergeEntry): Replica {
@@ -46,7 +47,7 @@ export function applyMerge(turn: Turn, replica: Replica, entry: MergeEntry): Rep
       log(turn, "region merge rolled back", region, other);
       return withNextVersion(turn, replica, undefined);
     case "commit":
-      return isReservedFor(replica, other) ? commit(turn, replica, other) : replica;
+      return isReservedFor(replica, other) ? commit(turn, replica, entry) : replica;
     case "release":
       return isReservedFor(replica, other) ? withReplica(replica, { merge: undefined }) : replica;
     default:
@@ -84,7 +85,7 @@ function withNextVersion(turn: Turn, replica: Replica, merge: Replica["merge"]):
   return changed;
 }
 
-function commit(turn: Turn, target: Replica, other: Region): Replica {
+function commit(turn: Turn, target: Replica, { other, appliedWrites }: MergeEntry): Replica {
   const source = localSource(turn, target);
   assert(turn.replaying || source !== undefined, "a merge commits where its source is");
   const merged = withReplica(cancelPendingGeneration(turn, target), {
@@ -93,6 +94,7 @@ function commit(turn: Turn, target: Replica, other: Region): Replica {
       collectedTs: mergedCollectedTs(target.region, source?.region),
     }),
     merge: undefined,
+    appliedWrites: mergedWrites(target.appliedWrites, appliedWrites),
     mergedAt: target.applied,
     splitAt: target.applied,
   });

@@ -5,7 +5,7 @@ import type { TikvCall } from "../../protocol/services.ts";
 import { entryAt } from "../../raft/log.ts";
 import { isLeader } from "../../raft/query.ts";
 import { encodeEntry, type MergeEntry, mergeEntryIn } from "../command.ts";
-import { epochOf } from "../descriptor.ts";
+import { epochOf, idOf } from "../descriptor.ts";
 import { propose } from "../drive.ts";
 import { proposalInMergingMode, type RegionError } from "../errors.ts";
 import type { Replica } from "../replica.ts";
@@ -21,7 +21,12 @@ export function proposeMergeStep(
 ): void {
   if (!isLeader(replica.raft) || hasUnappliedStep(turn, replica)) return;
   const { version, confVer } = epochOf(replica.region);
-  const data = encodeEntry({ type: "merge", step, version, confVer, other }, turn.wire);
+  const appliedWrites =
+    step === "commit" ? turn.replicas.get(idOf(other))?.appliedWrites : undefined;
+  const data = encodeEntry(
+    { type: "merge", step, version, confVer, other, appliedWrites },
+    turn.wire,
+  );
   propose(turn, replica, [{ data, parts: [] }]);
 }
 

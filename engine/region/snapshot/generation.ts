@@ -126,6 +126,7 @@ export function onGenerated(
     safePoint: turn.safePoint,
     keyspaceSafePoints: turn.keyspaceSafePoints,
     merge: meta.merge,
+    appliedWrites: meta.appliedWrites,
   };
   const usedAt = turn.now.monotonicMs;
   return withGeneration(replica, { ...generation, made, source, usedAt });

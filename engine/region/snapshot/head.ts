@@ -2,7 +2,7 @@
  * What a region snapshot travels in: a head, and the bytes of its tables as they lie on the disk.
  *
  *   piece 0          [descriptor (metapb.Region bytes), snapshot metadata, [table, …],
- *                     safe point | nil, merge state?]
+ *                     safe point | nil, merge state?, applied writes?]
  *   safe point       a timestamp, or [timestamp, [[keyspace id, timestamp], …]]
  *   every other one  bytes of one table; the tables follow one another in the order of the head
  *
@@ -30,6 +30,7 @@ import { liesWithin } from "../../storage/lsm/version.ts";
 import type { TableMeta } from "../../storage/table/types.ts";
 import { mergeFields, type MergeState, readMergeState } from "../merge/state.ts";
 import type { KeyspaceSafePoints } from "../../base/keyspace.ts";
+import { type AppliedWrites, readAppliedWrites, withWritesField } from "../applied-writes.ts";
 
 export interface SnapshotHead {
   readonly region: Region;
@@ -42,6 +43,7 @@ export interface SnapshotHead {
   readonly safePoint: Timestamp | undefined;
   readonly keyspaceSafePoints?: KeyspaceSafePoints;
   readonly merge?: MergeState | undefined;
+  readonly appliedWrites?: AppliedWrites | undefined;
 }
 
 export const encodeHead = (head: SnapshotHead, wire: Wire): Uint8Array =>
@@ -50,7 +52,7 @@ export const encodeHead = (head: SnapshotHead, wire: Wire): Uint8Array =>
     snapshotMetadataToTuple(head.metadata),
     head.tables.map(tableToTuple),
     safePointsField(head),
-    ...mergeFields(head.merge),
+    ...withWritesField(mergeFields(head.merge), head.appliedWrites),
   ]);
 
 /** Undefined where the bytes are no head. */
@@ -60,8 +62,8 @@ export function decodeHead(bytes: Uint8Array, wire: Wire): SnapshotHead | undefi
 }
 
 function headFrom(value: unknown): SnapshotHead {
-  const isMerging = Array.isArray(value) && value.length === 5;
-  const tuple = expectTuple(value, isMerging ? 5 : 4, "snapshot header");
+  const length = Array.isArray(value) ? Math.min(6, Math.max(4, value.length)) : 4;
+  const tuple = expectTuple(value, length, "snapshot header");
   const region = Region.decode(expectBytes(tuple[0], "descriptor"), MAX_REQUEST_FIELDS);
   if (!region.ok) return malformed("descriptor: not a region");
   const metadata = snapshotMetadataFromTuple(tuple[1]) ?? malformed("metadata: malformed");
@@ -70,7 +72,8 @@ function headFrom(value: unknown): SnapshotHead {
     metadata,
     tables: expectList(tuple[2], readTable, "tables"),
     ...readSafePoints(tuple[3]),
-    ...(isMerging ? { merge: readMergeState(tuple[4]) } : {}),
+    ...(length > 4 ? { merge: readMergeState(tuple[4] ?? undefined) } : {}),
+    ...(length > 5 ? { appliedWrites: readAppliedWrites(tuple[5]) } : {}),
   };
 }
 

@@ -71,6 +71,7 @@ export function install(
     applied: metadata.index,
     appliedTerm: metadata.term,
     configuration: metadata.configuration,
+    appliedWrites: incoming.head.appliedWrites,
     pending: dropPending(turn, replica, metadata),
     incoming: undefined,
     damaged: undefined,
@@ -101,7 +102,13 @@ export const applyStateOf = (turn: Pick<Turn, "wire">, replica: Replica): ApplyS
   region: regionId(replica),
   applied: replica.applied,
   appliedTerm: replica.appliedTerm,
-  meta: encodeReplica(replica.region, replica.peer.id, turn.wire, replica.merge),
+  meta: encodeReplica(
+    replica.region,
+    replica.peer.id,
+    turn.wire,
+    replica.merge,
+    replica.appliedWrites,
+  ),
 });
 
 /** Whether an entry that the snapshot has replaced was the one proposed can't be known any more. */

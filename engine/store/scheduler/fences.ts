@@ -6,6 +6,12 @@ import * as idMap from "../../base/id-map.ts";
 import { WriteFence } from "../../protocol/gen/errorpb.ts";
 
 export const MAX_WRITERS = 65_536;
+/** In one request. A write gains one only when its region changes after a lost attempt. */
+export const MAX_LOST_ATTEMPTS = 256;
+/** An attempt with an older time would be forgotten early. */
+const MAX_LAG_US = 60_000_000;
+/** Leaves clients room to count on, whatever times others have sent. */
+const MAX_TIME_US = 2 ** 52;
 
 export interface Fences {
   /** How often `generations` was emptied because it was full. */
@@ -25,14 +31,30 @@ export function withFence(fences: Fences, { writer, generation }: WriteFence): F
   return { epoch, generations: idMap.set(generations, writer, generation) };
 }
 
-/** The fence that a write needs at a leader of `term`; undefined if `given` will do. */
+/** The time that a leader tells its clients. No result depends on how exact it is. */
+export const leaderTimeUs = (wallMs: number, forgottenUs: number = 0): number =>
+  Math.min(MAX_TIME_US, Math.max(Math.floor(wallMs * 1000), forgottenUs + 1));
+
+function isTimely({ attempt, lost }: WriteFence, timeUs: number): boolean {
+  if (attempt === undefined) return true;
+  // An earlier leader knew a feature level that this one has yet to learn.
+  if (timeUs === 0) return attempt.timeUs === 0 && lost.length === 0;
+  return attempt.timeUs > Math.max(0, timeUs - MAX_LAG_US);
+}
+
+/**
+ * The fence that a write needs at a leader of `term`; undefined if `given` will do. `timeUs` is 0
+ * at a leader that may not record writes.
+ */
 export function neededFence(
   { epoch, generations }: Fences,
   term: number,
   given: WriteFence,
+  timeUs: number = 0,
 ): WriteFence | undefined {
   const { writer } = given;
   const generation = idMap.get(generations, writer) ?? 0;
   const isCurrent = given.term === term && given.epoch === epoch && given.generation >= generation;
-  return isCurrent ? undefined : WriteFence.make({ term, epoch, writer, generation });
+  if (isCurrent && isTimely(given, timeUs)) return undefined;
+  return WriteFence.make({ term, epoch, writer, generation, timeUs });
 }

@@ -4,6 +4,7 @@ import { epochOf } from "../../region/descriptor.ts";
 import { propose } from "../../region/drive.ts";
 import {
   epochNotMatch,
+  forgottenWrite,
   regionNotFound,
   regionErrorReply,
   staleCommand,
@@ -18,7 +19,7 @@ import { fail, pack, type RawProposal } from "../../region/propose.ts";
 import { submitStagedReads } from "../reads/requests.ts";
 import { allows } from "../../base/features.ts";
 import { isLeader, term } from "../../raft/query.ts";
-import { neededFence, withFence } from "./fences.ts";
+import { leaderTimeUs, MAX_LOST_ATTEMPTS, neededFence, withFence } from "./fences.ts";
 
 export function submitBatches(turn: SchedulerTurn): void {
   const { batches } = turn.staged;
@@ -81,13 +82,20 @@ function proposeRawWrites(
 /** Answers a write that does not. No earlier check would do: flow control may hold it for long. */
 function passesFence(
   turn: SchedulerTurn,
-  { raft }: Replica,
+  { raft, appliedWrites }: Replica,
   { part, fence }: RawProposal,
 ): boolean {
   // Raft drops the proposals of a follower.
   if (fence === undefined || !isLeader(raft)) return true;
   turn.scheduler.fences = withFence(turn.scheduler.fences, fence);
-  const needed = neededFence(turn.scheduler.fences, term(raft), fence);
+  if (fence.lost.length > MAX_LOST_ATTEMPTS) {
+    fail(turn, part, forgottenWrite());
+    return false;
+  }
+  const timeUs = allows(turn.level, "applied_writes")
+    ? leaderTimeUs(turn.now.wallMs, appliedWrites?.forgottenUs)
+    : 0;
+  const needed = neededFence(turn.scheduler.fences, term(raft), fence, timeUs);
   if (needed !== undefined)
     fail(turn, part, { ...staleCommand(), staleCommand: { fence: needed } });
   return needed === undefined;

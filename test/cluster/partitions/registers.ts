@@ -1,7 +1,4 @@
-/**
- * Raw reads and compare-and-swaps, judged by the simulator's linearizability checker. There are no
- * plain puts: the client retries them, so one call can take effect twice.
- */
+/** Raw reads, puts and compare-and-swaps, judged by the simulator's linearizability checker. */
 import type { Key } from "../../../engine/base/bytes.ts";
 import type { RawClient } from "../../../runtime/client/index.ts";
 import { checkKey } from "../../../sim/checkers/linearizability.ts";
@@ -42,6 +39,14 @@ export class Registers {
     } catch (error) {
       record.refused = outcomeOf(error) === "fail";
     }
+  }
+
+  async put(client: RawClient, name: string, prefix: string): Promise<void> {
+    const [key, value] = [this.#keyOf(prefix), freshValue(this.#history)];
+    const record = invoke(this.#history, key, { ...begin(name), type: "write", value });
+    await client
+      .put(key, String(value), TIMEOUT)
+      .then(() => complete(record, undefined), outcomeOf);
   }
 
   /** Reads every key once more. Returns the anomalies. */

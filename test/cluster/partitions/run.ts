@@ -35,7 +35,9 @@ const clients = Array.from({ length: CLIENTS_PER_KIND }, (_, i) => {
   const prefix = REGISTER_PREFIXES[i % REGISTER_PREFIXES.length]!;
   return [
     repeat(`reader${i}`, (name) => registers.read(reader, name, prefix)),
-    repeat(`writer${i}`, (name) => registers.swap(writer, name, prefix)),
+    repeat(`writer${i}`, (name, draw) =>
+      draw(4) === 0 ? registers.put(writer, name, prefix) : registers.swap(writer, name, prefix),
+    ),
     repeat(`txn${i}`, (name, draw) => lists.transact(txn, name, draw)),
   ];
 }).flat();

@@ -1,0 +1,117 @@
+/**
+ * Clients of the library that make all raw writes on the same few keys, and lose some answers. Each
+ * call, with all its attempts, must be one linearizable operation on each of its keys.
+ */
+import { type Key, keyFromBytes } from "../../engine/base/bytes.ts";
+import type { Ports } from "../../engine/client/ports.ts";
+import { RawClient } from "../../engine/client/raw-client.ts";
+import type { Context } from "../../engine/protocol/gen/kvrpcpb.ts";
+import { below, pick } from "../base/random.ts";
+import { emptyHistory, explain, freshValue, invoke, type Record } from "../checkers/history.ts";
+import { checkKey } from "../checkers/linearizability.ts";
+import { atEnd, checkName, passed, skipped, violated } from "../checkers/verdict.ts";
+import { perRun } from "../kernel/run-state.ts";
+import type { Client, World } from "../kernel/world.ts";
+import { asyncClient } from "./async-client.ts";
+import { attempt, rawClusterOf, splitAt, withTikv } from "./calls.ts";
+import type { ClientContext, Counts, WorkloadDefinition } from "./definition.ts";
+import { LOST } from "./delayed-writes.ts";
+import { failureOf } from "./library.ts";
+
+const CHECK = checkName("linearizable raw calls");
+const WRITES = ["put", "delete", "batchPut", "batchDelete", "deleteRange"] as const;
+const KINDS = [...WRITES, "compareAndSwap", "batchGet", "batchGet", "batchGet"] as const;
+/** The clients then take new keys, which bounds the checker's search. */
+const CALLS_PER_RANGE = 80;
+const THINK_US = 40_000;
+
+export const RAW_REGISTERS: WorkloadDefinition<Counts<"rawRegisters">> = {
+  count: ({ rawRegisters = 0 }) => rawRegisters,
+  client: registerClient,
+  features: {
+    "repeated raw writes": { chance: 150_000, enable: { rawRegisters: 2 }, happened: CHECK },
+  },
+};
+
+const sharedOf = perRun((world) => {
+  const shared = { history: emptyHistory(), position: 0, unrecorded: new Set<Key>() };
+  atEnd(world, () => {
+    for (const [key, records] of shared.history.keys) {
+      const verdict = shared.unrecorded.has(key) ? undefined : checkKey(records);
+      if (verdict === undefined) skipped(world, CHECK, "a leader had an older feature level");
+      else if (verdict.type === "undecided") skipped(world, CHECK, "the search was given up");
+      else if (verdict.type === "linearizable") passed(world, CHECK);
+      else violated(world, CHECK, explain(key, verdict.core), { nodes: [] });
+    }
+  });
+  return shared;
+});
+
+function registerClient(context: ClientContext): Client {
+  const { world, node, name } = context;
+  const { history, unrecorded } = sharedOf(world);
+  return asyncClient(world, node, name, (ports, operate) => {
+    const splitter = rawClusterOf(world, ports);
+    let keys: readonly Key[] = [];
+    /** For each of the next answers that is lost, what happens before the client notices. */
+    let losses: (() => Promise<unknown>)[] = [];
+    const losing: Ports = withTikv(ports, async (address, call, options) => {
+      const fence = (call.request as { readonly context?: Context }).context?.fence;
+      if (fence?.attempt?.timeUs === 0 && fence.term > 0)
+        for (const key of keys) unrecorded.add(key);
+      const answer = await ports.transport.tikv(address, call, options);
+      const meanwhile = fence?.attempt && losses.pop();
+      if (meanwhile === undefined) return answer;
+      await meanwhile();
+      return LOST;
+    });
+    const client = new RawClient(rawClusterOf(world, losing));
+    return operate(THINK_US, async (random) => {
+      const [kind, value] = [pick(random, KINDS), freshValue(history)];
+      const range = Math.floor(value / CALLS_PER_RANGE);
+      const all = ["a", "b", "c"].map((last) => `q/shared/${range}/${last}` as Key);
+      keys = /batch|Range/.test(kind) ? all.slice(below(random, 2)) : [pick(random, all)];
+      losses = Array.from({ length: pick(random, [0, 0, 0, 1, 1, 2]) }, () => {
+        const [splits, key, ms] = [below(random, 8) === 0, pick(random, all), below(random, 400)];
+        return () =>
+          splits ? failureOf(splitAt(splitter, key, true)) : ports.clock.sleep(ms, undefined);
+      });
+      const call = recordCall(world, name, kind, keys, value, client);
+      await attempt(context, `raw register: ${kind}`, call, "unknown");
+    });
+  });
+}
+
+/** The records of a call that fails stay open. */
+async function recordCall(
+  world: World,
+  name: string,
+  kind: (typeof KINDS)[number],
+  keys: readonly Key[],
+  value: number,
+  client: RawClient,
+): Promise<void> {
+  const shared = sharedOf(world);
+  const type: Record["type"] =
+    kind === "batchGet" ? "read" : kind === "compareAndSwap" ? "swap" : "write";
+  const begun = { client: name, type, start: ++shared.position, startUs: world.timeUs };
+  const written = /delete/i.test(kind) ? 0 : value;
+  const records = keys.map((key) => invoke(shared.history, key, { ...begun, value: written }));
+  const [first, text] = [keys[0]!, String(value)];
+  if (kind === "put") await client.put(first, text);
+  else if (kind === "delete") await client.delete(first);
+  else if (kind === "batchPut") await client.batchPut(keys.map((key) => [key, text] as const));
+  else if (kind === "batchDelete") await client.batchDelete(keys);
+  else if (kind === "deleteRange") await client.deleteRange(first, `${keys.at(-1)!}0`);
+  else if (kind === "compareAndSwap") {
+    const { swapped, previous } = await client.compareAndSwap(first, undefined, text);
+    Object.assign(records[0]!, { swapped, seen: numberOf(previous) });
+  } else {
+    for (const pair of await client.batchGet(keys))
+      records[keys.indexOf(keyFromBytes(pair.key))]!.seen = numberOf(pair.value);
+  }
+  for (const record of records) [record.end, record.endUs] = [++shared.position, world.timeUs];
+}
+
+const numberOf = (bytes: Uint8Array | undefined): number =>
+  bytes === undefined ? 0 : Number(keyFromBytes(bytes));
