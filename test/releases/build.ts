@@ -1,0 +1,77 @@
+/** One build as the programs use it: its libraries, its commands and a cluster of its nodes. */
+import { mkdirSync } from "node:fs";
+import { createRequire } from "node:module";
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import type * as Commander from "commander";
+import type { Arbitrary } from "fast-check";
+import type * as Backup from "../../admin/cli/backup.ts";
+import type * as Ctl from "../../admin/cli/ctl.ts";
+import { type Cluster, startCluster } from "../../bench/cluster/rutile.ts";
+import type * as Client from "../../runtime/client/index.ts";
+import type * as Embedded from "../../runtime/embedded/index.ts";
+import { type Ended, runInProcess } from "../runtime/ctl-command.ts";
+import type { Observation } from "./transcript.ts";
+
+export interface Case {
+  /** Its values depend only on the seed and on the name of the case. */
+  readonly draw: <T>(arbitrary: Arbitrary<T>) => T;
+  readonly observed: Observation[];
+}
+
+/** `begin` starts a case. The number of generated cases is proportional to `size`. */
+export type Program = (build: Build, begin: (name: string) => Case, size: number) => Promise<void>;
+
+const USAGE_STATUS = 2;
+/** No store is short of space, whatever the host's disk holds. */
+const STORE_CONFIG = '[raftstore]\ncapacity = "1GiB"\n';
+
+export class Build {
+  readonly cli: string;
+  /** For the files of this run. */
+  readonly directory: string;
+  #cluster: Cluster | undefined;
+
+  constructor(cli: string, directory: string) {
+    [this.cli, this.directory] = [cli, directory];
+  }
+
+  client(): Promise<typeof Client> {
+    return this.#load("client/index.js");
+  }
+
+  embedded(): Promise<typeof Embedded> {
+    return this.#load("embedded/index.js");
+  }
+
+  /** All programs share it. It has one placement member, one store and two that are not started. */
+  async cluster(): Promise<Cluster> {
+    const directory = join(this.directory, "cluster");
+    mkdirSync(directory, { recursive: true });
+    const plan = { directory, firstCli: this.cli, storeConfig: STORE_CONFIG };
+    return (this.#cluster ??= await startCluster({ ...plan, pds: 1, stores: 1, spareStores: 2 }));
+  }
+
+  /** Runs `rutile ctl`, `backup` or `restore` on the cluster, with `--json`. */
+  async command(args: readonly string[]): Promise<Ended> {
+    const { Command, CommanderError } = createRequire(this.cli)("commander") as typeof Commander;
+    const { addCtl } = await this.#load<typeof Ctl>("../admin/cli/ctl.js");
+    const { addBackup, addRestore } = await this.#load<typeof Backup>("../admin/cli/backup.js");
+    const program = new Command("rutile").exitOverride();
+    for (const add of [addCtl, addBackup, addRestore]) add(program);
+    const flags = [`--pd=${(await this.cluster()).endpoints}`, "--timeout=60s", "--json"];
+    return runInProcess(program, [...args, ...flags]).catch((error: unknown) => {
+      if (!(error instanceof CommanderError)) throw error;
+      return { status: USAGE_STATUS, stdout: "", output: error.message };
+    });
+  }
+
+  async stop(): Promise<void> {
+    const { pds = [], stores = [] } = this.#cluster ?? {};
+    await Promise.all([...pds, ...stores].map((node) => node.kill()));
+  }
+
+  #load<Module>(path: string): Promise<Module> {
+    return import(new URL(path, pathToFileURL(this.cli)).href) as Promise<Module>;
+  }
+}

@@ -1,0 +1,50 @@
+/** The results of releases that later builds have corrected. Any other difference is a failure. */
+import type { Release } from "../../bench/released.ts";
+import { type Difference, isRecord, type Observation, REFUSED } from "./transcript.ts";
+
+export interface Correction {
+  /** Those that have the wrong result. */
+  readonly releases: readonly Release[];
+  readonly text: string;
+  readonly matches: (difference: Difference) => boolean;
+}
+
+const statusOf = ({ result }: Observation): unknown => isRecord(result) && result["status"];
+const isPromised = ({ result, promised }: Observation): boolean => result === promised;
+
+const CORRECTIONS: readonly Correction[] = [
+  {
+    releases: ["0.5.0", "0.6.0"],
+    text: "a valid value of a schema was refused",
+    matches: ({ older, newer }) => older.result === REFUSED && isPromised(newer),
+  },
+  {
+    releases: ["0.5.0"],
+    text: "an update transformed an unchanged field again",
+    matches: ({ newer }) => /^update .*scaled/.test(newer.call) && isPromised(newer),
+  },
+  {
+    releases: ["0.6.0"],
+    text: "an update stored a value that breaks a rule of its schema",
+    matches: ({ newer }) => newer.result === REFUSED && isPromised(newer),
+  },
+  {
+    releases: ["0.6.0"],
+    text: "ctl refused a change of redundancy that keeps the quorum",
+    matches: ({ older, newer }) =>
+      /^ctl (config set \S*(max-replicas [1-5]|isolation-level)|rule set RULES-[12]|member remove pd1 --wait)/.test(
+        newer.call,
+      ) &&
+      statusOf(older) === 4 &&
+      statusOf(newer) === 0,
+  },
+];
+
+/** `version` is that of the older build. */
+export const correctionOf = (version: string, difference: Difference): Correction | undefined =>
+  CORRECTIONS.find(
+    ({ releases, matches }) =>
+      releases.includes(version as Release) &&
+      difference.older.call === difference.newer.call &&
+      matches(difference),
+  );
