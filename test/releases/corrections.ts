@@ -12,6 +12,12 @@ export interface Correction {
 const statusOf = ({ result }: Observation): unknown => isRecord(result) && result["status"];
 const isPromised = ({ result, promised }: Observation): boolean => result === promised;
 
+const REDUNDANCY_CHANGES: readonly RegExp[] = [
+  /^ctl config set (replication\.)?(max-replicas [1-5]|isolation-level zone)$/,
+  /^ctl rule set RULES-[12]$/,
+  /^ctl member remove pd1 --wait/,
+];
+
 const CORRECTIONS: readonly Correction[] = [
   {
     releases: ["0.5.0", "0.6.0"],
@@ -32,9 +38,7 @@ const CORRECTIONS: readonly Correction[] = [
     releases: ["0.6.0"],
     text: "ctl refused a change of redundancy that keeps the quorum",
     matches: ({ older, newer }) =>
-      /^ctl (config set \S*(max-replicas [1-5]|isolation-level)|rule set RULES-[12]|member remove pd1 --wait)/.test(
-        newer.call,
-      ) &&
+      REDUNDANCY_CHANGES.some((pattern) => pattern.test(newer.call)) &&
       statusOf(older) === 4 &&
       statusOf(newer) === 0,
   },
