@@ -26,6 +26,7 @@ import {
   withExpiry,
 } from "./bytes.ts";
 import { type Cluster, type SendOptions, REPEATABLE } from "./cluster.ts";
+import { setConnection } from "./connection.ts";
 import { ClientError } from "./errors.ts";
 import { describeLock, keyFailure } from "./key-errors.ts";
 import { waitToRead } from "./lock-waits.ts";
@@ -109,6 +110,7 @@ export class Snapshot {
     this.#mayBeFuture = isUnconfirmed;
     this.timestamp = timestamp;
     this.#cluster = cluster;
+    setConnection(this, cluster);
     this.#resolver = resolver;
     this.#isolation = options.isolation ?? "snapshot";
     const readFrom = readFromOf(options);

@@ -21,6 +21,7 @@ import {
 } from "./bytes.ts";
 import { cleanUp } from "./clean-ups.ts";
 import type { Cluster } from "./cluster.ts";
+import { setConnection } from "./connection.ts";
 import { Committer } from "./commit.ts";
 import { planOf } from "./commit-plan.ts";
 import { refuseIgnored } from "./delete-options.ts";
@@ -91,6 +92,7 @@ export class Transaction {
     retryLocks?: RetryLocks,
   ) {
     this.#cluster = cluster;
+    setConnection(this, cluster);
     this.#resolver = resolver;
     this.#snapshot = snapshot;
     this.#options = options;

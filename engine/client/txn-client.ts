@@ -6,6 +6,7 @@ import { isAbsent, listOf, misuse } from "./arguments.ts";
 import { Backoff, TIMEOUT_MS } from "./backoff.ts";
 import { type Bytes, type BytesLike, bytesOf, type KeyValue, keyOf, userPair } from "./bytes.ts";
 import type { Cluster } from "./cluster.ts";
+import { setConnection } from "./connection.ts";
 import { refuseIgnored } from "./delete-options.ts";
 import { deleteRange, type DeleteRangeOptions } from "./delete-range.ts";
 import { type WatchEvent, Watches, type WatchOptions } from "./feed/watch.ts";
@@ -65,6 +66,7 @@ export class TxnClient {
   constructor(cluster: Cluster, watches: Watches = new Watches(cluster)) {
     this.#watches = watches;
     this.#cluster = cluster;
+    setConnection(this, cluster);
     this.#resolver = new LockResolver(cluster);
     this.#retrier = new Retrier(cluster, this.#resolver, (options) =>
       this.#begin(options, options.signal),

@@ -46,14 +46,14 @@ export type { StandardSchema } from "./typed/schema.ts";
 export { subspace } from "./typed/subspace.ts";
 export type {
   Entry,
-  Subspace,
   SubspaceChange,
   SubspaceClearOptions,
   SubspaceEvent,
   SubspaceRange,
   SubspaceScanOptions,
   SubspaceWatchOptions,
-} from "./typed/subspace.ts";
+} from "./typed/subspace-types.ts";
+export type { Subspace } from "./typed/subspace.ts";
 export type { KeyOf, KeyPart, KeyPartTypes, KeyPrefix } from "./typed/tuple.ts";
 export type {
   Isolation,

@@ -7,8 +7,9 @@ import fc from "fast-check";
 import * as assert from "uvu/assert";
 import * as v from "valibot";
 import { z } from "zod";
-import { codecs, type StandardSchema } from "../../runtime/client/index.ts";
+import { codecs, type StandardSchema, subspace } from "../../runtime/client/index.ts";
 import { suite } from "../harness.ts";
+import { clientOf, warningsOf } from "./schema-support.ts";
 
 const test = suite("client: outputs of generated schemas");
 
@@ -222,6 +223,69 @@ for (const [name, library] of Object.entries(LIBRARIES)) {
       fc.assert(property, {
         numRuns: Number(process.env["RUNS"] ?? (name === "arktype" ? 40 : 150)),
       });
+    } finally {
+      mock.timers.reset();
+    }
+  });
+}
+
+class Money {
+  readonly cents: number;
+  constructor(euros: number) {
+    this.cents = euros * 100;
+  }
+}
+
+for (const [name, library] of Object.entries(LIBRARIES)) {
+  test(`${name}: explicit writes depend on their arguments alone, and classes come back`, async () => {
+    const property = fc.asyncProperty(anyCase, fc.boolean(), async ({ fields, input }, isJson) => {
+      const outputs: unknown[] = [];
+      const spaceWith = (more: object) => {
+        const schema = observed(objectOf(fields, () => more).build(library), outputs);
+        const value = (isJson ? codecs.json : codecs.msgpack)(schema);
+        return subspace("any", { key: ["integer"], value, output: z.unknown() });
+      };
+      const cell = { bytes: new Uint8Array(0) };
+      const [client, space] = [clientOf(cell), spaceWith({})];
+      const readLater = (from: typeof space): Promise<unknown> => {
+        mock.timers.tick(5000);
+        assert.not(Buffer.from(cell.bytes).includes(SECRET), "a replaced input is stored");
+        return from.get(client, [1]);
+      };
+      const { name: text } = objectOf(fields);
+      const warnings = await warningsOf(async () => {
+        await space.putInput(client, [1], input);
+        const output = outputs[0] as object;
+        // First as a process that has read nothing, then after a read.
+        for (const writer of [spaceWith({}), space]) {
+          await writer.putOutput(client, [1], output);
+          deepStrictEqual(await readLater(space), output);
+        }
+        if (text.includes("renamed")) return;
+        const added = library.withDefault(library.base("string"), () => "new");
+        deepStrictEqual(await readLater(spaceWith({ added })), { ...output, added: "new" });
+      });
+      assert.equal(warnings, []);
+      if (!/now|renamed/.test(text)) {
+        const read = (await readLater(space)) as object;
+        const value = (isJson ? codecs.json : codecs.msgpack)(objectOf(fields).build(library));
+        const putBack = value.encode({ ...(value.decode(cell.bytes) as object) });
+        deepStrictEqual(value.decode(putBack), read);
+      }
+
+      if (text.includes("renamed")) return;
+      const sum = library.transform(library.base("number"), (euros) => new Money(euros));
+      const sums = spaceWith({ sums: library.array(sum) });
+      outputs.length = 0;
+      const told = await warningsOf(() =>
+        sums.putInput(client, [1], { ...(input as object), sums: [3] }),
+      );
+      assert.match(told.join(), "The input of sums.0 is stored");
+      deepStrictEqual(await readLater(sums), outputs[0]);
+    });
+    mock.timers.enable({ apis: ["Date"], now: 1_800_000_000_000 });
+    try {
+      await fc.assert(property, { numRuns: Number(process.env["RUNS"] ?? 40) });
     } finally {
       mock.timers.reset();
     }

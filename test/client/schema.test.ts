@@ -5,6 +5,7 @@ import * as v from "valibot";
 import { z } from "zod";
 import { ClientError, codecs, subspace } from "../../runtime/client/index.ts";
 import { suite } from "../harness.ts";
+import { warningsOf } from "./schema-support.ts";
 import { SimulatedCluster } from "./simulated.ts";
 
 const test = suite("client: schemas");
@@ -70,6 +71,13 @@ test("a get and a put do not transform twice, and a new input is transformed", (
     assert.equal(await unchecked.get(client, [1]), { name: "ring", price: 400 });
   }));
 
+test("a field that the transform of its object has replaced can be put back", () => {
+  const user = z.object({ email: z.email(), age: z.number() });
+  const codec = codecs.json(user.transform((one) => ({ ...one, email: `#${one.email.length}` })));
+  const read = codec.decode(codec.encode({ email: "a@b.co", age: 1 }));
+  assert.equal(codec.decode(codec.encode({ ...read, age: 2 })), { email: "#6", age: 2 });
+});
+
 test("a part is not derived from one that would be transformed twice", () =>
   cluster.run(async (client) => {
     const value = z
@@ -84,7 +92,7 @@ test("a part is not derived from one that would be transformed twice", () =>
     assert.is((await lines.get(client, [1]))?.total, 900);
   }));
 
-test("an output that the codec cannot hold is refused, and the remedy works", () =>
+test("an instance is stored as its input, and is an output only with toJSON", () =>
   cluster.run(async (client) => {
     class Money {
       readonly cents: number;
@@ -98,14 +106,99 @@ test("an output that the codec cannot hold is refused, and the remedy works", ()
     for (const codec of [codecs.json, codecs.msgpack]) {
       const sums = (Class: typeof Money) => {
         const schema = z.object({ sum: z.number().transform((euros) => new Class(euros)) });
-        return subspace("sums", { key, value: codec(schema) });
+        return subspace("sums", { key, value: codec(schema), output: z.unknown() });
       };
-      assert.match(await misuseOf(sums(Money).put(client, [1], { sum: 3 })), /Money.*sum.*toJSON/);
-      assert.not(await sums(Money).has(client, [1]));
+      await sums(Money).put(client, [1], { sum: 3 });
+      const read = (await sums(Money).get(client, [1]))!;
+      assert.equal(read, { sum: new Money(3) });
+      assert.match(await misuseOf(sums(Money).putOutput(client, [1], read)), /Money.*sum.*toJSON/);
+      await sums(StorableMoney).putOutput(client, [3], { sum: new StorableMoney(4) });
+      assert.is((await sums(StorableMoney).get(client, [3]))?.sum.cents, 400);
       await sums(StorableMoney).put(client, [2], { sum: 3 });
       assert.is((await sums(StorableMoney).get(client, [2]))?.sum.cents, 300);
     }
   }));
+
+test("an instance keeps no more of the input than it is made of", async () => {
+  class Label {
+    readonly text: string;
+    constructor(text: string) {
+      this.text = text;
+    }
+    toString(): string {
+      return this.text;
+    }
+  }
+  const query = (text: string): URLSearchParams => new URLSearchParams(text);
+  const base = z.object({ pin: z.string().transform((pin) => pin.length), q: z.string() });
+  const schemas: z.ZodType<object>[] = [
+    base.extend({ q: z.string().transform(query) }),
+    base.extend({ q: z.string().transform((text) => text.split(";").map(query)) }),
+    base.transform(({ pin, q }) => ({ pin, renamed: new Label(q) })),
+  ];
+  for (const codec of schemas.map((schema) => codecs.json(schema))) {
+    const warnings = await warningsOf(async () => {
+      const bytes = codec.encode({ pin: "SECRET", q: "a=1" });
+      assert.not(Buffer.from(bytes).includes("SECRET"));
+      assert.is(Object.values(codec.decode(bytes)).join(), "6,a=1");
+    });
+    assert.match(warnings.join(), "The input of q is stored");
+  }
+  // Its properties do not show what this instance is made of.
+  const whole = codecs.json(base.transform(({ q }) => ({ renamed: query(q) })));
+  assert.is(whole.decode(whole.encode({ pin: "1", q: "a=1" })).renamed.get("a"), "1");
+});
+
+test("the caller says whether a value is an input or an output", () =>
+  cluster.run(async (client) => {
+    const price = z.number().transform((euros) => euros * 100);
+    const value = z.object({ price, tags: z.string().transform((text) => text.split(",")) });
+    const output = z.object({ price: z.int(), tags: z.array(z.string()) });
+    const items = subspace("explicit", { key, value, output });
+    await client.transaction((t) => items.insertInput(t, [1], { price: 3, tags: "a" }));
+    const changed = { price: (await items.get(client, [1]))!.price + 50, tags: ["a", "b"] };
+    await client.transaction((t) => items.insertOutput(t, [2], changed));
+    await items.putInput(client, [1], { price: 300, tags: "a" });
+    assert.equal(await items.batchGet(client, [[1], [2]]), [
+      { price: 30_000, tags: ["a"] },
+      changed,
+    ]);
+    // @ts-expect-error An output is no input.
+    assert.match(await misuseOf(items.putInput(client, [1], changed)), "tags: ");
+    // @ts-expect-error An input is no output.
+    assert.match(await misuseOf(items.putOutput(client, [1], { price: 1, tags: "a" })), "tags: ");
+    for (const wrong of [undefined, price]) {
+      const prices = subspace("prices", { key, value: price, output: wrong });
+      assert.match(await misuseOf(prices.putOutput(client, [1], 300)), "`output`");
+    }
+  }));
+
+test("a plain put knows the reads of its own client only, also through a wrapped codec", () =>
+  cluster.run(async (client, ports) => {
+    const codec = codecs.json(z.number().transform((euros) => euros * 100));
+    for (const value of [codec, { ...codec, encode: (euros: number) => codec.encode(euros) }]) {
+      const prices = subspace(["own", value === codec], { key, value });
+      await prices.put(client, [1], 3);
+      assert.is(await prices.get(await client.snapshot(), [1]), 300);
+      await client.transaction((t) => prices.put(t, [1], 300));
+      assert.is(await prices.get(client, [1]), 300);
+      await prices.put(cluster.clientOf(ports), [1], 300);
+      assert.is(await prices.get(client, [1]), 30_000);
+    }
+  }));
+
+test("coerced values are stored as release 0.5.0 reads them, and get no placeholder", () => {
+  const seen = new Set<number>();
+  const schema = z.object({
+    n: z.coerce.bigint(),
+    at: z.coerce.date().refine((at) => seen.add(Number(at))),
+  });
+  const input = { n: "5", at: "2030-06-10T00:00:00.000Z" };
+  const codec = codecs.json(schema);
+  const bytes = codec.encode(codec.decode(codec.encode(input)));
+  assert.is(String(Buffer.from(bytes)), JSON.stringify(input));
+  assert.equal([...seen], [Date.parse(input.at)]);
+});
 
 test("a user's value is never taken for an envelope", () => {
   const forged = ["rutile/output", "unchecked", { derived: [[]] }];

@@ -12,6 +12,7 @@ const test = suite("programs of the documentation");
 
 /** Their programs run embedded. */
 const PAGES = [
+  "docs/reference/schemas.md",
   "README.md",
   "docs/start/install.md",
   "docs/build/recipes.md",

@@ -10,9 +10,10 @@ export const tagOf = (value: unknown): string =>
   Object.prototype.toString.call(value).slice("[object ".length, -1);
 
 export function isPlain(value: unknown): value is Fields {
-  if (tagOf(value) !== "Object") return false;
+  if (typeof value !== "object" || value === null) return false;
   const prototype: unknown = Object.getPrototypeOf(value);
-  return prototype === null || Object.getPrototypeOf(prototype) === null;
+  if (prototype !== null && Object.getPrototypeOf(prototype) !== null) return false;
+  return Object.prototype.toString.call(value) === "[object Object]";
 }
 
 /** The fields of a plain object or the items of an array. Other values have none. */
@@ -27,6 +28,23 @@ const childOf = (value: unknown, name: string | number): unknown =>
     : undefined;
 
 export const partAt = (value: unknown, path: Path): unknown => path.reduce(childOf, value);
+
+/** For a call of a transform, which may change its argument. Other instances are shared. */
+export function copyOf(value: unknown): unknown {
+  if (typeof value !== "object" || value === null) return value;
+  if (Array.isArray(value)) return value.map(copyOf);
+  if (isPlain(value)) {
+    const copy = { ...value };
+    for (const name of Object.keys(copy)) copy[name] = copyOf(copy[name]);
+    return copy;
+  }
+  const type: unknown = value.constructor;
+  if (type === Set) return new Set(copyOf([...(value as [])]) as []);
+  if (type === Map) return new Map(copyOf([...(value as [])]) as []);
+  if (type === URL) return new URL((value as URL).href);
+  if (tagOf(value) === "Uint8Array") return Uint8Array.prototype.slice.call(value);
+  return tagOf(value) === "Date" ? new Date(Number(value)) : value;
+}
 
 /** A copy with other parts. Undefined removes a field. A path that has no parent is ignored. */
 export function withParts(
@@ -69,6 +87,7 @@ export function differences(a: unknown, b: unknown, path: Path = [], found: Path
 export const isSame = (a: unknown, b: unknown): boolean => differences(a, b).length === 0;
 
 function isSameLeaf(a: unknown, b: unknown): boolean {
+  if (typeof a !== typeof b) return false;
   const tag = tagOf(a);
   if (tag !== tagOf(b) || Array.isArray(a)) return false;
   // A transform makes its functions anew at each call.

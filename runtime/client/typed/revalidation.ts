@@ -26,8 +26,8 @@ const PLACEHOLDERS: readonly ((part: unknown) => unknown)[] = [
 ];
 
 export type Revalidation =
-  /** `value` has the schema's results for the placeholders. */
-  | { readonly type: "valid"; readonly value: unknown }
+  /** `value` has the schema's results for the placeholders in `input`. */
+  | { readonly type: "valid"; readonly input: unknown; readonly value: unknown }
   /** Parts that are not final are invalid. */
   | { readonly type: "invalid"; readonly issues: readonly Issue[] }
   /** The schema accepts no placeholder, and has found nothing else. */
@@ -48,8 +48,9 @@ export function revalidate(
       const parts = final.map(
         (at, i) => [at, PLACEHOLDERS[tried[i]!]!(partAt(value, at))] as const,
       );
-      const { issues, value: output } = resultOf(schema, withParts(value, parts));
-      if (issues === undefined) return { type: "valid", value: output };
+      const input = withParts(value, parts);
+      const { issues, value: output } = resultOf(schema, input);
+      if (issues === undefined) return { type: "valid", input, value: output };
       const indexes = Array.from(issues, (issue) => paths.indexOf(pathOf(issue)));
       const others = Array.from(issues).filter((_, i) => indexes[i] === undefined);
       if (others.length === 0) failed = indexes as number[];

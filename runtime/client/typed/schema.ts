@@ -1,6 +1,6 @@
 /** Values that a validation library checks, through the Standard Schema interface. */
 import { isObject } from "../../../engine/client/arguments.ts";
-import type { Path } from "./parts.ts";
+import { copyOf, isSame, type Path } from "./parts.ts";
 
 /** What a subspace needs of a Standard Schema, such as one of Zod, Valibot or ArkType. */
 export interface StandardSchema<Input = unknown, Output = Input> {
@@ -34,15 +34,7 @@ export function isBytesCodec(schema: StandardSchema): boolean {
   const { decode, in: input = schema } = schema as { decode?: unknown; in?: unknown };
   if (typeof decode !== "function" || !isSchema(input)) return false;
   if ((input as { def?: { type?: unknown } }).def?.type !== "custom") return false;
-  const accepts = (value: unknown): boolean => {
-    try {
-      validated(input, value);
-      return true;
-    } catch {
-      return false;
-    }
-  };
-  return accepts(new Uint8Array(0)) && !accepts({});
+  return accepts(input, new Uint8Array(0)) && !accepts(input, {});
 }
 
 export const pathOf = ({ path = [] }: Issue): Path =>
@@ -71,3 +63,25 @@ export function validated(schema: StandardSchema, value: unknown): unknown {
   if (result.issues !== undefined) throw errorOf(result.issues);
   return result.value;
 }
+
+export function accepts(schema: StandardSchema, value: unknown): boolean {
+  try {
+    return resultOf(schema, value).issues === undefined;
+  } catch {
+    return false;
+  }
+}
+
+/** Whether the schema makes exactly `output` of `input`. */
+export function produces(schema: StandardSchema, input: unknown, output: unknown): boolean {
+  try {
+    const { issues, value } = resultOf(schema, copyOf(input));
+    return issues === undefined && isSame(value, output);
+  } catch {
+    return false;
+  }
+}
+
+/** If so, it does not matter whether the value is taken for an input or an output. */
+export const reproduces = (schema: StandardSchema, output: unknown): boolean =>
+  produces(schema, output, output);

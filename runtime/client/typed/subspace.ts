@@ -5,10 +5,11 @@
 import { compareBytes, keyFromBytes } from "../../../engine/base/bytes.ts";
 import { isAbsent, isObject, listOf, misuse } from "../../../engine/client/arguments.ts";
 import { keyText, withExpiry } from "../../../engine/client/bytes.ts";
+import { connectionOf } from "../../../engine/client/connection.ts";
 import { refuseIgnored } from "../../../engine/client/delete-options.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
 import { interruptible } from "../../../engine/client/feed/interruptible.ts";
-import type { WatchEvent, WatchOptions } from "../../../engine/client/feed/watch.ts";
+import type { WatchEvent } from "../../../engine/client/feed/watch.ts";
 import {
   DELETE_RANGE_RULES,
   isRecord,
@@ -28,85 +29,42 @@ import type {
 import type { Transaction } from "../../../engine/client/transaction.ts";
 import type { PutOptions } from "../../../engine/client/transaction-options.ts";
 import type { RetryOptions, TxnClient } from "../../../engine/client/txn-client.ts";
-import { FOR_KEY, type KeyedCodec } from "./checked-codec.ts";
+import { checkedOutput } from "./checked-codec.ts";
+import { during, type Side } from "./codec-call.ts";
 import { type Codec, codecs } from "./codecs.ts";
 import { isBytesCodec, isSchema, type StandardSchema } from "./schema.ts";
-import {
-  afterTuple,
-  type KeyOf,
-  type KeyPart,
-  type KeyPartTypes,
-  type KeyPrefix,
-  TupleFormat,
-} from "./tuple.ts";
 import { SUBSPACE_FORMATS } from "./subspace-range.ts";
-
-/** A range of a subspace; all of it by default. Each bound is a key or its leading parts. */
-export interface SubspaceRange<Key> {
-  /** Only keys that begin with these parts. */
-  readonly prefix?: KeyPrefix<Key> | undefined;
-  /** Inclusive. */
-  readonly start?: KeyPrefix<Key> | undefined;
-  /** Exclusive, also of the keys that begin with it. */
-  readonly end?: KeyPrefix<Key> | undefined;
-}
-
-/** The options of a scan, with typed bounds. */
-export interface SubspaceScanOptions<Key>
-  extends SubspaceRange<Key>, Omit<ScanOptions, "prefix" | "start" | "end" | "after" | "keysOnly"> {
-  /** Continues after all keys that begin with it, in the direction of the scan. */
-  readonly after?: KeyPrefix<Key> | undefined;
-}
-
-/** The options of a watch, with typed bounds. */
-export interface SubspaceWatchOptions<Key>
-  extends SubspaceRange<Key>, Omit<WatchOptions, "prefix" | "start" | "end"> {}
-
-/** The options of `deleteRange`, with typed bounds. */
-export interface SubspaceClearOptions<Key> extends SubspaceRange<Key>, RetryOptions {}
-
-/** A key of a subspace and its value. */
-export interface Entry<Key, Value> {
-  /** Without the subspace's prefix. */
-  readonly key: Key;
-  /** Decoded. */
-  readonly value: Value;
-  /** Set if the value was written with `expireInMs`: when it expires, in Unix milliseconds. */
-  readonly expiresAtMs?: number;
-}
-
-/** What a transaction did to one key of a subspace. */
-export interface SubspaceChange<Key, Value> {
-  /** Without the subspace's prefix. */
-  readonly key: Key;
-  /** Undefined if the key was deleted. */
-  readonly value: Value | undefined;
-  /** Undefined if the key did not exist, if the codec rejects the old value, and in a snapshot. */
-  readonly previous: Value | undefined;
-  /** Tells a delete from a put where the value itself is undefined, as with `codecs.none`. */
-  readonly deleted: boolean;
-  /** Set if `value` expires: when, in Unix milliseconds. The expiry itself is no event. */
-  readonly expiresAtMs?: number;
-}
-
-/** What was committed to a subspace at one timestamp. */
-export interface SubspaceEvent<Key, Value> extends Omit<WatchEvent, "changes"> {
-  /** In key order. */
-  readonly changes: readonly SubspaceChange<Key, Value>[];
-}
+import type {
+  Entry,
+  SubspaceClearOptions,
+  SubspaceEvent,
+  SubspaceRange,
+  SubspaceScanOptions,
+  SubspaceWatchOptions,
+} from "./subspace-types.ts";
+import { afterTuple, type KeyOf, type KeyPart, type KeyPartTypes, TupleFormat } from "./tuple.ts";
 
 /**
  * The keys that begin with `prefix`, followed by parts of the types in `key`, with values of the
- * codec `value`: `subspace("jobs", { key: ["integer"], value: codecs.json<Job>() })`.
+ * codec `value`: `subspace("jobs", { key: ["integer"], value: codecs.json<Job>() })`. The schema
+ * `output` checks the values of `putOutput` and `insertOutput`.
  */
 export function subspace<const Types extends readonly (keyof KeyPartTypes)[], Value, Input = Value>(
   prefix: string | readonly KeyPart[],
-  types: { readonly key: Types; readonly value: Codec<Value, Input> },
+  types: {
+    readonly key: Types;
+    readonly value: Codec<Value, Input>;
+    readonly output?: StandardSchema | undefined;
+  },
 ): Subspace<KeyOf<Types>, Value, Input>;
 /** A Standard Schema as `value` stands for `codecs.json(schema)`. */
 export function subspace<const Types extends readonly (keyof KeyPartTypes)[], Value, Input>(
   prefix: string | readonly KeyPart[],
-  types: { readonly key: Types; readonly value: StandardSchema<Input, Value> },
+  types: {
+    readonly key: Types;
+    readonly value: StandardSchema<Input, Value>;
+    readonly output?: StandardSchema | undefined;
+  },
 ): Subspace<KeyOf<Types>, Value, Input>;
 /** The implementation of both. */
 export function subspace<Value, Input>(
@@ -114,6 +72,7 @@ export function subspace<Value, Input>(
   types: {
     readonly key: readonly (keyof KeyPartTypes)[];
     readonly value: Codec<Value, Input> | StandardSchema<Input, Value>;
+    readonly output?: StandardSchema | undefined;
   },
 ): Subspace<unknown, Value, Input> {
   if (!isRecord(types)) misuse("the types of a subspace", "{ key, value }", types);
@@ -124,18 +83,23 @@ export function subspace<Value, Input>(
     misuse("value", "a codec such as codecs.text or codecs.json(), or a schema", value);
   const parts = typeof prefix === "string" ? [prefix] : listOf("prefix", prefix);
   if (parts.length === 0) misuse("prefix", "a string or an array with at least one part", prefix);
-  return new Subspace(new TupleFormat(parts, key), value);
+  return new Subspace(new TupleFormat(parts, key), value, types.output);
 }
+
+/** The first argument of a call. */
+type Caller = Transaction | Snapshot | TxnClient;
 
 /** Typed access to the keys of one prefix. Made by `subspace`. */
 export class Subspace<Key, Value, Input = Value> {
   readonly #format: TupleFormat;
-  readonly #codec: KeyedCodec<Value, Input>;
+  readonly #codec: Codec<Value, Input>;
+  readonly #output: StandardSchema | undefined;
 
-  constructor(format: TupleFormat, codec: Codec<Value, Input>) {
+  constructor(format: TupleFormat, codec: Codec<Value, Input>, output?: StandardSchema) {
     SUBSPACE_FORMATS.set(this, format);
     this.#format = format;
     this.#codec = codec;
+    this.#output = output;
   }
 
   /** The key as it is stored, for calls that take bytes, such as `lockKeys`. */
@@ -156,7 +120,7 @@ export class Subspace<Key, Value, Input = Value> {
   ): Promise<Value | undefined> {
     const reader = checked(from, "get");
     const packed = this.pack(key);
-    return this.#decodeIfAny(packed, await reader.get(packed, options));
+    return this.#decodeIfAny(from, packed, await reader.get(packed, options));
   }
 
   /** As `get`, with the timestamp of the commit that wrote the value. */
@@ -168,7 +132,7 @@ export class Subspace<Key, Value, Input = Value> {
     const reader = checked(from, "getWithCommitTs");
     const packed = this.pack(key);
     const found = await reader.getWithCommitTs(packed, options);
-    return found && { ...found, value: this.#decode(packed, found.value) };
+    return found && { ...found, value: this.#decode(from, packed, found.value) };
   }
 
   /** Whether the key exists. */
@@ -188,7 +152,7 @@ export class Subspace<Key, Value, Input = Value> {
   ): Promise<Value | undefined> {
     const reader = checked(from, "getForUpdate");
     const packed = this.pack(key);
-    return this.#decodeIfAny(packed, await reader.getForUpdate(packed, options));
+    return this.#decodeIfAny(from, packed, await reader.getForUpdate(packed, options));
   }
 
   /** The values in the order of `keys`, with undefined for those that do not exist. */
@@ -201,7 +165,7 @@ export class Subspace<Key, Value, Input = Value> {
     const packed = listOf("keys", keys).map((key) => this.pack(key));
     const pairs = await reader.batchGet(packed, options);
     const found = new Map(pairs.map(({ key, value }) => [keyFromBytes(key), value]));
-    return packed.map((key) => this.#decodeIfAny(key, found.get(keyFromBytes(key))));
+    return packed.map((key) => this.#decodeIfAny(from, key, found.get(keyFromBytes(key))));
   }
 
   /** The entries of a range, in key order or its reverse. */
@@ -218,18 +182,47 @@ export class Subspace<Key, Value, Input = Value> {
       : this.#format.packPrefix(options.after, "after");
     const after = last === undefined || options.reverse === true ? last : afterTuple(last);
     for await (const { key, value, expiresAtMs } of reader.scan({ ...options, ...range, after })) {
-      yield withExpiry({ key: this.#keyOf(key), value: this.#decode(key, value) }, expiresAtMs);
+      yield withExpiry(
+        { key: this.#keyOf(key), value: this.#decode(from, key, value) },
+        expiresAtMs,
+      );
     }
   }
 
-  /** Writes the key in a transaction, or through a client in a transaction of its own. */
+  /**
+   * Writes the key in a transaction, or through a client in a transaction of its own. With a schema
+   * that changes or rejects its own output, use `putInput` or `putOutput`.
+   */
   async put(
     to: Transaction | TxnClient,
     key: Key,
     value: Input | Value,
     options: RetryOptions & PutOptions = {},
   ): Promise<void> {
-    await checked(to, "put").put(...this.#encode(key, value), options);
+    await checked(to, "put").put(...this.#encode(to, key, value), options);
+  }
+
+  /** As `put`, for an input of the schema. All its transforms are applied. */
+  async putInput(
+    to: Transaction | TxnClient,
+    key: Key,
+    value: Input,
+    options: RetryOptions & PutOptions = {},
+  ): Promise<void> {
+    await checked(to, "put").put(...this.#encode(to, key, value, "input"), options);
+  }
+
+  /**
+   * As `put`, for an output of the schema, such as a value that was read and changed. It is not
+   * transformed. The subspace's schema `output` checks it.
+   */
+  async putOutput(
+    to: Transaction | TxnClient,
+    key: Key,
+    value: Value,
+    options: RetryOptions & PutOptions = {},
+  ): Promise<void> {
+    await checked(to, "put").put(...this.#encode(to, key, value, "output"), options);
   }
 
   /** An existing key fails with `exists`, at the latest in the commit. */
@@ -239,7 +232,27 @@ export class Subspace<Key, Value, Input = Value> {
     value: Input | Value,
     options: PutOptions = {},
   ): Promise<void> {
-    await checked(to, "insert").insert(...this.#encode(key, value), options);
+    await checked(to, "insert").insert(...this.#encode(to, key, value), options);
+  }
+
+  /** As `insert`, with the value of `putInput`. */
+  async insertInput(
+    to: Transaction,
+    key: Key,
+    value: Input,
+    options: PutOptions = {},
+  ): Promise<void> {
+    await checked(to, "insert").insert(...this.#encode(to, key, value, "input"), options);
+  }
+
+  /** As `insert`, with the value of `putOutput`. */
+  async insertOutput(
+    to: Transaction,
+    key: Key,
+    value: Value,
+    options: PutOptions = {},
+  ): Promise<void> {
+    await checked(to, "insert").insert(...this.#encode(to, key, value, "output"), options);
   }
 
   /** As `put`. A key that does not exist is no error. */
@@ -276,10 +289,11 @@ export class Subspace<Key, Value, Input = Value> {
       ...options,
       ...this.#rangeOf(options, WATCH_RULES),
     });
-    return interruptible(this.#decodeEvents(events), () => events.return());
+    return interruptible(this.#decodeEvents(client, events), () => events.return());
   }
 
   async *#decodeEvents(
+    from: Caller,
     events: AsyncIterable<WatchEvent>,
   ): AsyncGenerator<SubspaceEvent<Key, Value>, void, undefined> {
     for await (const event of events) {
@@ -287,8 +301,8 @@ export class Subspace<Key, Value, Input = Value> {
         withExpiry(
           {
             key: this.#keyOf(key),
-            value: this.#decodeIfAny(key, value),
-            previous: this.#decodePrevious(key, previous),
+            value: this.#decodeIfAny(from, key, value),
+            previous: this.#decodePrevious(from, key, previous),
             deleted: value === undefined,
           },
           expiresAtMs,
@@ -320,35 +334,34 @@ export class Subspace<Key, Value, Input = Value> {
     return key;
   }
 
-  #codecOf(key: Uint8Array): Codec<Value, Input> {
-    return this.#codec[FOR_KEY]?.(keyFromBytes(key)) ?? this.#codec;
-  }
-
-  #encode(key: Key, value: Input | Value): [Uint8Array, Uint8Array] {
+  #encode(to: Caller, key: Key, value: Input | Value, side?: Side): [Uint8Array, Uint8Array] {
     const packed = this.pack(key);
     try {
-      return [packed, this.#codecOf(packed).encode(value as Input)];
+      const isChecked = side === "output" && !isAbsent(this.#output);
+      const given = isChecked ? checkedOutput(this.#output, value) : value;
+      const call = { connection: connectionOf(to), key: packed, side, isChecked };
+      return [packed, during(call, () => this.#codec.encode(given as Input))];
     } catch (error) {
       throw keyMisuse(packed, "cannot be given this value", error);
     }
   }
 
-  #decode(key: Uint8Array, bytes: Uint8Array): Value {
+  #decode(from: Caller, key: Uint8Array, bytes: Uint8Array): Value {
     try {
-      return this.#codecOf(key).decode(bytes);
+      return during({ connection: connectionOf(from), key }, () => this.#codec.decode(bytes));
     } catch (error) {
       throw keyMisuse(key, "has a value that the codec cannot decode", error);
     }
   }
 
-  #decodeIfAny(key: Uint8Array, bytes: Uint8Array | undefined): Value | undefined {
-    return bytes === undefined ? undefined : this.#decode(key, bytes);
+  #decodeIfAny(from: Caller, key: Uint8Array, bytes: Uint8Array | undefined): Value | undefined {
+    return bytes === undefined ? undefined : this.#decode(from, key, bytes);
   }
 
   /** The change that replaces a value of an old shape is valid, and must be delivered. */
-  #decodePrevious(key: Uint8Array, bytes: Uint8Array | undefined): Value | undefined {
+  #decodePrevious(from: Caller, key: Uint8Array, bytes: Uint8Array | undefined): Value | undefined {
     try {
-      return bytes === undefined ? undefined : this.#codecOf(key).decode(bytes);
+      return this.#decodeIfAny(from, key, bytes);
     } catch {
       return undefined;
     }

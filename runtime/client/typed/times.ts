@@ -13,6 +13,11 @@ export const timesIn = (part: unknown, path: Path): readonly Path[] =>
     ? [path]
     : childrenOf(part).flatMap(([name, child]) => timesIn(child, [...path, name]));
 
+/** Whether the schema has only changed the type of a time. */
+export const isSameTime = (input: unknown, output: unknown): boolean =>
+  timeOf(output) === (typeof input === "string" ? Date.parse(input) : timeOf(input)) ||
+  (typeof input === "string" && timeOf(output) === Number(input));
+
 /**
  * A transform that reads the clock seems to reproduce its output, until the clock moves on. It
  * differs from a default in that it ignores an earlier time in its input. Undefined if the schema

@@ -1,0 +1,13 @@
+/**
+ * A client shares one connection with all its transactions and snapshots. Subspaces keep their
+ * state for each client under it.
+ */
+const CONNECTION = Symbol.for("rutile.connection");
+
+/** The property is not enumerable, so that printing a client does not print its connection. */
+export function setConnection(target: object, connection: object): void {
+  Object.defineProperty(target, CONNECTION, { value: connection, configurable: true });
+}
+
+export const connectionOf = (target: object): object | undefined =>
+  Reflect.get(target, CONNECTION) as object | undefined;

@@ -1,0 +1,34 @@
+/**
+ * Tells a codec with a schema which call of a subspace it serves. This is no argument of `encode`
+ * and `decode`, because it must also pass through an application's codec that wraps them.
+ */
+
+/** What the caller has said of a value that it writes. A plain `put` says nothing. */
+export type Side = "input" | "output";
+
+export interface CodecCall {
+  /** Stands for the client. An application's own wrapper of a transaction has none. */
+  readonly connection: object | undefined;
+  readonly key: Uint8Array;
+  readonly side?: Side | undefined;
+  /** The subspace's schema `output` has accepted the value. */
+  readonly isChecked?: boolean;
+}
+
+/** The subspace and the codec may come from two copies of this module. */
+const SLOT: unique symbol = Symbol.for("rutile.codec.call");
+const slot = ((globalThis as { [SLOT]?: { call?: CodecCall | undefined } })[SLOT] ??= {});
+
+/** Undefined if the application calls the codec itself. */
+export const currentCall = (): CodecCall | undefined => slot.call;
+
+/** Codecs are synchronous, so no other call can see `call`. */
+export function during<Result>(call: CodecCall, body: () => Result): Result {
+  const outer = slot.call;
+  slot.call = call;
+  try {
+    return body();
+  } finally {
+    slot.call = outer;
+  }
+}

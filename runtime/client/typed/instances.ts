@@ -1,0 +1,107 @@
+/**
+ * No format holds an instance of an application's class. If the schema cannot make it again from
+ * its properties or its `toJSON()`, the input of that part is stored instead.
+ */
+import { isPackable } from "./built-ins.ts";
+import type { Format } from "./envelope.ts";
+import { childrenOf, isPlain, partAt, type Path, pathText, tagOf } from "./parts.ts";
+import type { StandardSchema } from "./schema.ts";
+import { storeOutput, type Write } from "./stored-output.ts";
+
+type Parts = readonly (readonly [Path, unknown])[];
+
+/** `inputs` are the paths at which the bytes hold the input. */
+export function storeWithInstances(
+  schema: StandardSchema,
+  format: Format,
+  write: Write,
+): { readonly bytes: Uint8Array; readonly inputs: readonly Path[] } {
+  let refusal: unknown;
+  for (const parts of inputsToTry(write)) {
+    try {
+      const bytes = storeOutput(schema, format, write, parts);
+      const stored = parts.filter(([, part]) => part !== undefined);
+      if (bytes !== undefined) return { bytes, inputs: stored.map(([path]) => path) };
+    } catch (error) {
+      refusal ??= error;
+    }
+  }
+  const [path] = madeInstances(write, []);
+  throw path === undefined && refusal instanceof Error ? refusal : cannotHold(write, path ?? []);
+}
+
+function madeInstances(write: Write, path: Path): readonly Path[] {
+  const part = partAt(write.output, path);
+  if (isPackable(part) || (write.hasInput && part === partAt(write.input, path))) return [];
+  const children = childrenOf(part);
+  if (children.length === 0) return [path];
+  return children.flatMap(([name]) => madeInstances(write, [...path, name]));
+}
+
+/** Ever more of the input, beginning with none. */
+function* inputsToTry(write: Write): Generator<Parts> {
+  const instances = madeInstances(write, []);
+  // A read may make such an instance wrongly without that being noticed, so it needs all its input.
+  const hidden =
+    write.isReproduced && !write.hasInput
+      ? []
+      : instances.filter((at) => hasHiddenState(partAt(write.output, at)));
+  if (hidden.length === 0) yield [];
+  if (!write.hasInput) return;
+  const { input, output } = write;
+  const inputAt = (paths: readonly Path[]): Parts => paths.map((at) => [at, partAt(input, at)]);
+  const nearest = (path: Path): Path =>
+    path.length === 0 || partAt(input, path) !== undefined ? path : nearest(path.slice(0, -1));
+  if (instances.length === 0) return;
+  // An instance may be one of several that were made of one part, as by a split.
+  const own = unique(
+    instances.map((at) =>
+      isPlain(partAt(input, nearest(at))) && !hasHiddenState(partAt(output, at)) ? at : nearest(at),
+    ),
+  );
+  yield inputAt(own);
+  // An instance under a new name was made of fields that the output lacks, or of its whole parent.
+  let sources = unique(instances.map(nearest));
+  const removed = sources
+    .filter((at) => isPlain(partAt(output, at)))
+    .flatMap((at) => childrenOf(partAt(input, at)).map(([name]) => [...at, name]))
+    .filter((at) => partAt(output, at) === undefined);
+  yield inputAt([...own, ...removed]);
+  for (
+    let depth = sources.reduce((most, at) => Math.max(most, at.length), 0);
+    depth >= 0;
+    depth--
+  ) {
+    sources = unique(sources.map((at) => at.slice(0, depth)));
+    yield inputAt(sources);
+  }
+}
+
+/** Two such instances may differ although their properties are equal. */
+function hasHiddenState(instance: unknown): boolean {
+  if (typeof instance !== "object" || instance === null || "toJSON" in instance) return false;
+  if (["Set", "Map"].includes(tagOf(instance))) return false;
+  for (
+    let type: unknown = instance.constructor;
+    typeof type === "function";
+    type = Object.getPrototypeOf(type)
+  )
+    if (Function.prototype.toString.call(type).includes("this.#")) return true;
+  return Object.keys(instance).length === 0;
+}
+
+const unique = (paths: readonly Path[]): readonly Path[] => [
+  ...new Map(paths.map((path) => [JSON.stringify(path), path])).values(),
+];
+
+function cannotHold({ output, hasInput }: Write, path: Path): Error {
+  const part = partAt(output, path) as { readonly constructor?: { readonly name?: string } };
+  const what = `the ${part?.constructor?.name ?? tagOf(part)} that the schema makes of ${pathText(path)}`;
+  const remedies = [
+    ...(hasInput ? [] : ["write its input with putInput()"]),
+    "let the schema return plain data",
+    "give the class a toJSON() that returns the schema's input",
+    "or pass your own { encode, decode }",
+  ];
+  return new Error(`the codec cannot hold ${what}: ${remedies.join(", ")}`);
+}

@@ -1,0 +1,119 @@
+/**
+ * The structure of a schema of Zod 3 or 4, Valibot or ArkType, which the Standard Schema interface
+ * does not show. It is only read, and only for `enclosing-rules.ts`.
+ */
+import { accepts, type StandardSchema } from "./schema.ts";
+
+/** The libraries are no dependencies, so their types are not available. */
+export type SchemaNode = any;
+
+/** One of the steps that a schema applies to a value, in order. */
+export type Step =
+  | { readonly type: "rule" | "transform"; readonly accepts: (value: unknown) => boolean }
+  | { readonly type: "children"; readonly child: (name: string | number) => SchemaNode }
+  | { readonly type: "union"; readonly options: readonly SchemaNode[] }
+  /** A schema that has no parts, or whose structure is not known. */
+  | { readonly type: "opaque"; readonly schema: StandardSchema };
+
+export function stepsOf(node: SchemaNode): readonly Step[] {
+  if (node["_zod"]?.def !== undefined) return zod4Steps(node);
+  if (node["_def"]?.typeName !== undefined) return zod3Steps(node);
+  if (typeof node["~run"] === "function") return valibotSteps(node);
+  return node["~standard"]?.vendor === "arktype" ? arkTypeSteps(node) : opaque(node);
+}
+
+const opaque = (schema: SchemaNode): Step[] => [{ type: "opaque", schema }];
+const union = (options: readonly SchemaNode[]): Step[] => [{ type: "union", options }];
+const children = (child: (name: string | number) => SchemaNode): Step[] => [
+  { type: "children", child },
+];
+const step = (isTransform: boolean, test: (value: unknown) => boolean): Step => ({
+  type: isTransform ? "transform" : "rule",
+  accepts: test,
+});
+
+/** Both versions of Zod use these names. */
+function zodSteps(node: SchemaNode, def: SchemaNode): readonly Step[] {
+  if (def.innerType) return stepsOf(def.innerType);
+  if (def.getter) return stepsOf(def.getter());
+  if (def.left) return [def.left, def.right].flatMap(stepsOf);
+  if (def.options) return union(def.options);
+  if (def.shape) return children((name) => (node.shape ?? def.shape)[name] ?? def.catchall);
+  if (def.items) return children((index) => def.items[index] ?? def.rest);
+  const item: SchemaNode = def.element ?? def.valueType ?? node.element;
+  if (item) return children(() => item);
+  if (!def.in && !def.transform) return opaque(node);
+  const transform = step(true, (value) => zodAccepts(value, (ctx) => def.transform(value, ctx)));
+  if (!def.in) return [transform];
+  return [...stepsOf(def.in), ...(def.transform ? [transform] : []), ...stepsOf(def.out)];
+}
+
+function zodAccepts(value: unknown, run: (context: object) => unknown): boolean {
+  const issues: unknown[] = [];
+  run({ value, issues, path: [], addIssue: (issue: unknown) => issues.push(issue) });
+  return issues.length === 0;
+}
+
+function zod4Steps(node: SchemaNode): readonly Step[] {
+  const { def } = node["_zod"];
+  const checks = ((def.checks ?? []) as SchemaNode[]).map(({ _zod: check }) =>
+    step(check.def?.check === "overwrite", (value) =>
+      zodAccepts(value, (context) => check.def?.when?.(context) === false || check.check(context)),
+    ),
+  );
+  return [...zodSteps(node, def), ...checks];
+}
+
+function zod3Steps(node: SchemaNode): readonly Step[] {
+  const def: SchemaNode = node["_def"];
+  if (def.typeName === "ZodBranded") return stepsOf(def.type);
+  if (def.typeName !== "ZodEffects") return zodSteps(node, def);
+  const { type, refinement, transform } = def.effect;
+  const effect = step(type !== "refinement", (value) =>
+    zodAccepts(value, (context) => (refinement ?? transform)(value, context)),
+  );
+  const inner = stepsOf(def.schema);
+  return type === "preprocess" ? [effect, ...inner] : [...inner, effect];
+}
+
+/** Valibot calls these transformations, but they change only the type. */
+const VALIBOT_MARKERS = new Set(["brand", "flavor", "readonly"]);
+
+function valibotSteps(node: SchemaNode): readonly Step[] {
+  if (node.pipe) return (node.pipe as SchemaNode[]).flatMap(valibotSteps);
+  if (node.kind === "metadata" || VALIBOT_MARKERS.has(node.type)) return [];
+  if (node.kind !== "schema") {
+    const test = (value: unknown): boolean => !node["~run"]({ typed: true, value }, {}).issues;
+    return [step(node.kind === "transformation", test)];
+  }
+  if (node.wrapped) return stepsOf(node.wrapped);
+  if (node.getter?.length === 0) return stepsOf(node.getter());
+  if (node.type === "intersect") return (node.options as SchemaNode[]).flatMap(stepsOf);
+  if (node.type === "union" || node.type === "variant") return union(node.options);
+  if (node.item ?? node.value) return children(() => node.item ?? node.value);
+  const named: SchemaNode = node.entries ?? node.items;
+  return named ? children((name) => named[name] ?? node.rest) : opaque(node);
+}
+
+function arkTypeSteps(node: SchemaNode): readonly Step[] {
+  const { kind, inner } = node;
+  const applied = (method: "narrow" | "pipe", callback: unknown): Step =>
+    step(method === "pipe", (value) => accepts(node.$.type("unknown")[method](callback), value));
+  if (kind === "alias") return stepsOf(node.resolution);
+  if (kind === "union") return union(node.branches);
+  if (kind === "morph") {
+    const stages: SchemaNode[] = [inner.in, ...inner.morphs].filter(Boolean);
+    return stages.flatMap((one) => ("~standard" in one ? stepsOf(one) : [applied("pipe", one)]));
+  }
+  if (kind !== "intersection") return opaque(node);
+  const predicates: SchemaNode[] = inner.predicate ?? [];
+  const rules = predicates.map(({ predicate }) => applied("narrow", predicate));
+  if (!inner.structure) return [step(false, (value) => accepts(node, value))];
+  const { props, sequence, index = [] } = inner.structure;
+  const child = (name: string | number): SchemaNode =>
+    (props as SchemaNode[]).find(({ key }) => key === name)?.value ??
+    sequence?.prefix?.[name] ??
+    sequence?.element ??
+    (index as SchemaNode[]).find(({ signature }) => signature.allows(name))?.value;
+  return [...children(child), ...rules];
+}

@@ -1,0 +1,186 @@
+/**
+ * Stores a schema's output so that a read returns it. If the schema cannot reproduce it from the
+ * stored form, an envelope (`envelope.ts`) says which parts are final. A read validates all others,
+ * so that a changed schema can reject or complete old values.
+ */
+import { isPackable, pack, unpack } from "./built-ins.ts";
+import { decodeStored, encodeEnvelope, type FinalParts, type Format } from "./envelope.ts";
+import { differences, isSame, partAt, type Path, PathSet, withParts } from "./parts.ts";
+import { revalidate, withFinal } from "./revalidation.ts";
+import {
+  errorOf,
+  type Issue,
+  pathOf,
+  reproduces,
+  resultOf,
+  type StandardSchema,
+  validated,
+} from "./schema.ts";
+import { isSameTime, timesIn, timesSetBy } from "./times.ts";
+
+/** Each round of the search for final parts adds some. After these, the whole value is final. */
+const MAX_ROUNDS = 8;
+
+export interface Write {
+  /** The output itself, if the caller has given that. */
+  readonly input: unknown;
+  readonly output: unknown;
+  readonly hasInput: boolean;
+  /** The schema returns this output unchanged. */
+  readonly isReproduced: boolean;
+  /** The parts of `input` that were transformed by an earlier write. */
+  readonly kept: readonly Path[];
+}
+
+/** Validates an input. */
+export function writeOf(schema: StandardSchema, input: unknown): Write {
+  const output = validated(schema, input);
+  const isReproduced = isSame(input, output) || reproduces(schema, output);
+  return { input, output, hasInput: true, isReproduced, kept: [] };
+}
+
+export interface Read extends Omit<FinalParts, "times"> {
+  readonly output: unknown;
+}
+
+export function readOutput(schema: StandardSchema, format: Format, bytes: Uint8Array): Read {
+  const { value: packed, notes = {} } = decodeStored(format, bytes);
+  const { types = [], transformed = [], derived = [], times = [] } = notes;
+  const value = unpack(packed, types);
+  const result = reread(schema, value, { transformed, derived, times });
+  if ("issues" in result) throw errorOf(result.issues);
+  const output = result.value;
+  // Release 0.5.0 stored inputs, and a changed schema may have new transforms.
+  const changed = differences(value, output);
+  return {
+    output,
+    transformed: [...transformed, ...replacedAmong(changed, value, output)],
+    derived: [...derived, ...changed.filter((path) => partAt(value, path) === undefined)],
+  };
+}
+
+/** What a read makes of a stored value. */
+function reread(
+  schema: StandardSchema,
+  value: unknown,
+  { transformed, derived, times }: FinalParts,
+): { readonly value: unknown } | { readonly issues: readonly Issue[] } {
+  const final = [...transformed, ...derived, ...times];
+  if (final.length === 0) {
+    const { issues, value: output } = resultOf(schema, value);
+    return issues === undefined ? { value: output } : { issues };
+  }
+  if (final.some((path) => path.length === 0)) return { value };
+  const result = revalidate(schema, value, final);
+  if (result.type === "invalid") return result;
+  if (result.type === "incomplete") return { value };
+  // A changed schema may have removed a field.
+  const left = [...transformed, ...times].filter((at) => partAt(result.value, at) !== undefined);
+  return { value: withFinal(result.value, value, [...left, ...derived]) };
+}
+
+const replacedAmong = (changed: readonly Path[], input: unknown, output: unknown): Path[] =>
+  changed.filter((path) => {
+    const part = partAt(output, path);
+    return partAt(input, path) !== undefined && part !== undefined && isPackable(part);
+  });
+
+/**
+ * Undefined if no read would give the output back. `inputs` are stored in place of the output's
+ * parts, for each read to transform.
+ */
+export function storeOutput(
+  schema: StandardSchema,
+  format: Format,
+  { input, output, hasInput, isReproduced, kept }: Write,
+  inputs: readonly (readonly [Path, unknown])[] = [],
+): Uint8Array | undefined {
+  const content = withParts(output, inputs);
+  const changed = differences(input, content);
+  const replaced = isReproduced ? [] : [...kept, ...replacedAmong(changed, input, content)];
+  const anyTimes = hasInput
+    ? changed
+        .flatMap((path) => timesIn(partAt(content, path), path))
+        .filter((path) => !isSameTime(partAt(input, path), partAt(content, path)))
+    : timesIn(content, []);
+  const clocks = timesSetBy(schema, content, anyTimes, replaced);
+  // As without a schema, an instance that the schema has only passed on loses its class.
+  const isOfInput = (path: Path): boolean =>
+    (hasInput || isReproduced) &&
+    partAt(output, path) === partAt(input, path) &&
+    !isPackable(partAt(output, path));
+  const lostIn = (value: unknown): Path[] =>
+    differences(output, value).filter((path) => !isOfInput(path));
+  function withoutEnvelope(value: unknown): Uint8Array | undefined {
+    if (clocks !== undefined && clocks.length > 0) return undefined;
+    try {
+      const bytes = format.encode(value);
+      return lostIn(validated(schema, format.decode(bytes))).length === 0 ? bytes : undefined;
+    } catch {
+      // The format or the schema needs the notes of an envelope.
+      return undefined;
+    }
+  }
+  const plain = withoutEnvelope(content);
+  if (plain !== undefined) return plain;
+  const { value: packed, types } = pack(content);
+  // A coercion reads a bigint back from its text, also in release 0.5.0.
+  const coerced = isReproduced ? withoutEnvelope(packed) : undefined;
+  if (coerced !== undefined) return coerced;
+  const value = unpack(format.decode(format.encode(packed)), types);
+  const setTimes = new PathSet(clocks ?? []);
+  const transformed = replaced.filter((path) => setTimes.indexOf(path) === undefined);
+  const covered = new PathSet(transformed);
+  const times = clocks ?? anyTimes.filter((path) => covered.indexOf(path) === undefined);
+  const wrongWith = (final: FinalParts): readonly Path[] => {
+    const result = tried(() => reread(schema, value, final));
+    return "issues" in result ? Array.from(result.issues, pathOf) : lostIn(result.value);
+  };
+  const derived: Path[] = [];
+  for (let round = 1; round <= MAX_ROUNDS + 1; round++) {
+    const found = { transformed, derived, times };
+    const wrong = wrongWith(found);
+    if (wrong.length === 0) {
+      const sorted = hasInput ? found : withTransformed(schema, value, found);
+      const final = sorted === found || wrongWith(sorted).length > 0 ? found : sorted;
+      return encodeEnvelope(format, packed, { types, ...final });
+    }
+    for (const path of round < MAX_ROUNDS ? wrong : [[]]) derived.push(path);
+  }
+  return undefined;
+}
+
+/**
+ * Without the input, every final part is first taken for derived. It stays so only if the schema
+ * makes it when it is left out. One item answers for all items of an array.
+ */
+function withTransformed(schema: StandardSchema, value: unknown, found: FinalParts): FinalParts {
+  const final = [...found.derived, ...found.times];
+  const answers = new Map<string, boolean>();
+  function isComputed(path: Path): boolean {
+    const place = JSON.stringify(path.map((name) => (typeof name === "number" ? 0 : name)));
+    if (!answers.has(place)) {
+      const others = final.filter((other) => other !== path);
+      const result = revalidate(schema, withParts(value, [[path, undefined]]), others);
+      answers.set(place, result.type === "valid" && partAt(result.value, path) !== undefined);
+    }
+    return answers.get(place)!;
+  }
+  const isPresent = (path: Path): boolean => partAt(value, path) !== undefined;
+  // The test for the clock needs placeholders for the final parts, which are known only now.
+  const times = timesSetBy(schema, value, found.times, final) ?? [];
+  return {
+    transformed: final.filter((path) => isPresent(path) && !times.includes(path)),
+    derived: found.derived.filter((path) => !isPresent(path) || isComputed(path)),
+    times,
+  };
+}
+
+/** A transform may throw at its own output. That is an issue of the whole value. */
+function tried(call: () => ReturnType<typeof reread>): ReturnType<typeof reread> {
+  try {
+    return call();
+  } catch (error) {
+    return { issues: [{ message: String(error) }] };
+  }
+}

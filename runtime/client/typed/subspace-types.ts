@@ -1,0 +1,59 @@
+/** The options and results of a subspace's calls. */
+import type { WatchEvent, WatchOptions } from "../../../engine/client/feed/watch.ts";
+import type { ScanOptions } from "../../../engine/client/snapshot.ts";
+import type { RetryOptions } from "../../../engine/client/txn-client.ts";
+import type { KeyPrefix } from "./tuple.ts";
+
+/** A range of a subspace; all of it by default. Each bound is a key or its leading parts. */
+export interface SubspaceRange<Key> {
+  /** Only keys that begin with these parts. */
+  readonly prefix?: KeyPrefix<Key> | undefined;
+  /** Inclusive. */
+  readonly start?: KeyPrefix<Key> | undefined;
+  /** Exclusive, also of the keys that begin with it. */
+  readonly end?: KeyPrefix<Key> | undefined;
+}
+
+/** The options of a scan, with typed bounds. */
+export interface SubspaceScanOptions<Key>
+  extends SubspaceRange<Key>, Omit<ScanOptions, "prefix" | "start" | "end" | "after" | "keysOnly"> {
+  /** Continues after all keys that begin with it, in the direction of the scan. */
+  readonly after?: KeyPrefix<Key> | undefined;
+}
+
+/** The options of a watch, with typed bounds. */
+export interface SubspaceWatchOptions<Key>
+  extends SubspaceRange<Key>, Omit<WatchOptions, "prefix" | "start" | "end"> {}
+
+/** The options of `deleteRange`, with typed bounds. */
+export interface SubspaceClearOptions<Key> extends SubspaceRange<Key>, RetryOptions {}
+
+/** A key of a subspace and its value. */
+export interface Entry<Key, Value> {
+  /** Without the subspace's prefix. */
+  readonly key: Key;
+  /** Decoded. */
+  readonly value: Value;
+  /** Set if the value was written with `expireInMs`: when it expires, in Unix milliseconds. */
+  readonly expiresAtMs?: number;
+}
+
+/** What a transaction did to one key of a subspace. */
+export interface SubspaceChange<Key, Value> {
+  /** Without the subspace's prefix. */
+  readonly key: Key;
+  /** Undefined if the key was deleted. */
+  readonly value: Value | undefined;
+  /** Undefined if the key did not exist, if the codec rejects the old value, and in a snapshot. */
+  readonly previous: Value | undefined;
+  /** Tells a delete from a put where the value itself is undefined, as with `codecs.none`. */
+  readonly deleted: boolean;
+  /** Set if `value` expires: when, in Unix milliseconds. The expiry itself is no event. */
+  readonly expiresAtMs?: number;
+}
+
+/** What was committed to a subspace at one timestamp. */
+export interface SubspaceEvent<Key, Value> extends Omit<WatchEvent, "changes"> {
+  /** In key order. */
+  readonly changes: readonly SubspaceChange<Key, Value>[];
+}

@@ -1,0 +1,142 @@
+/** Generated schemas with a rule across two fields: no write stores a value that breaks it. */
+import { deepStrictEqual } from "node:assert/strict";
+import { type } from "arktype";
+import fc from "fast-check";
+import * as assert from "uvu/assert";
+import * as v from "valibot";
+import { z } from "zod";
+import { z as z3 } from "zod/v3";
+import { ClientError, codecs, subspace } from "../../runtime/client/index.ts";
+import { suite } from "../harness.ts";
+import { clientOf, warningsOf } from "./schema-support.ts";
+
+const test = suite("client: rules of generated schemas");
+
+type Build = (...parts: any[]) => any;
+type Library = Record<"any" | "map" | "rule" | "object" | "array" | "record" | "union", Build>;
+
+const zod = (of: any): Library => ({
+  any: () => of.any(),
+  map: (schema, convert) => schema.transform(convert),
+  rule: (schema, holds) => schema.refine(holds),
+  object: (fields) => of.object(fields),
+  array: (item) => of.array(item),
+  record: (item) => of.record(of.string(), item.optional()),
+  union: (schema) => of.union([of.string(), of.lazy(() => schema)]),
+});
+
+const LIBRARIES: Record<string, Library> = {
+  "zod 4": zod(z),
+  "zod 3": zod(z3),
+  valibot: {
+    any: () => v.any(),
+    map: (schema, convert) => v.pipe(schema, v.transform(convert)),
+    rule: (schema, holds) => v.pipe(schema, v.check(holds)),
+    object: (fields) => v.object(fields),
+    array: (item) => v.array(item),
+    record: (item) => v.record(v.string(), v.optional(item)),
+    union: (schema) => v.union([v.string(), v.lazy(() => schema)]),
+  },
+  arktype: {
+    any: () => type.raw("unknown"),
+    map: (schema, convert) => schema.pipe((value: unknown) => convert(value)),
+    rule: (schema, holds) => schema.narrow((value: unknown) => holds(value)),
+    object: (fields) => type.raw(fields),
+    array: (item) => item.array(),
+    record: (item) => type.raw({ "[string]": item }),
+    union: (schema) => schema.or("string"),
+  },
+};
+
+/** Each takes a number. The schema reproduces only the dates. */
+const TRANSFORMS: Record<string, (input: any) => unknown> = {
+  date: (ms) => new Date(ms),
+  cents: (n) => n * 100,
+  square: (n) => n * n + 1,
+  text: (n) => `${n}0`,
+};
+
+const AROUND = {
+  object: {
+    schema: (l: Library, inner: unknown) => l.object({ inner }),
+    value: (inner: unknown) => ({ inner }),
+  },
+  array: {
+    schema: (l: Library, inner: unknown) => l.array(inner),
+    value: (inner: unknown) => [inner],
+  },
+  record: {
+    schema: (l: Library, inner: unknown) => l.record(inner),
+    value: (inner: unknown) => ({ inner }),
+  },
+  union: {
+    schema: (l: Library, inner: unknown) => l.union(inner),
+    value: (inner: unknown) => inner,
+  },
+};
+
+const anyCase = fc.record({
+  transform: fc.constantFrom(...Object.keys(TRANSFORMS)),
+  around: fc.uniqueArray(fc.constantFrom("object", "array", "record", "union"), { maxLength: 2 }),
+  limit: fc.integer({ min: 2, max: 50 }),
+  excess: fc.integer({ min: -2, max: 2 }),
+  isUpperBound: fc.boolean(),
+  isHidden: fc.boolean(),
+  codec: fc.constantFrom("json", "msgpack"),
+  call: fc.constantFrom("put", "put", "putOutput"),
+});
+
+for (const [name, library] of Object.entries(LIBRARIES)) {
+  test(`${name}: an update is stored only if it keeps the rule`, async () => {
+    const property = fc.asyncProperty(anyCase, async (drawn) => {
+      const { around, isUpperBound, isHidden, call } = drawn;
+      const convert = TRANSFORMS[drawn.transform]!;
+      const isReproduced = drawn.transform === "date";
+      const seen = new Set<number>();
+      const holds = ({ limit, used }: any): boolean => {
+        seen.add(Number(limit));
+        return isUpperBound ? used <= Number(limit) : used >= Number(limit);
+      };
+      const schemaWith = (limit: unknown): any =>
+        around.reduce(
+          (inner, kind) => AROUND[kind].schema(library, inner),
+          library.rule(library.object({ limit, used: library.any() }), holds),
+        );
+      const nested = (inner: unknown): unknown =>
+        around.reduce((value, kind) => AROUND[kind].value(value), inner);
+      const schema = schemaWith(library.map(library.any(), convert));
+      // As of a library whose structure is not known.
+      const validate = (value: unknown): unknown => schema["~standard"].validate(value);
+      const space = subspace("rules", {
+        key: ["integer"],
+        value: codecs[drawn.codec]<unknown>(
+          isHidden ? { "~standard": { version: 1, validate } } : schema,
+        ),
+        output: isReproduced ? undefined : schemaWith(library.any()),
+      });
+      const client = clientOf({});
+      const limit = convert(drawn.limit);
+      const before = { limit, used: Number(limit) };
+      const after = { limit, used: Number(limit) + drawn.excess };
+      let isStored = true;
+      const warnings = await warningsOf(async () => {
+        await space.put(client, [1], nested({ ...before, limit: drawn.limit }));
+        deepStrictEqual(await space.get(client, [1]), nested(before));
+        await space[call](client, [1], nested(after)).catch((error: unknown) => {
+          assert.ok(error instanceof ClientError && error.reason === "misuse");
+          isStored = false;
+        });
+      });
+      deepStrictEqual(await space.get(client, [1]), nested(isStored ? after : before));
+      // A plain put needs a placeholder that passes the rule, and a way to check the real value.
+      const canCheck = isUpperBound && (!isHidden || drawn.transform === "cents");
+      if (isStored || isReproduced || canCheck || call === "putOutput")
+        assert.is(isStored, holds(after));
+      assert.is(warnings.length, isReproduced ? 0 : 1);
+      if (isReproduced) assert.equal([...seen], [drawn.limit], "the rule has seen a placeholder");
+    });
+    await fc.assert(property, { numRuns: Number(process.env["RUNS"] ?? 100) });
+  });
+}
+
+test.run();
