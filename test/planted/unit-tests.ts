@@ -34,7 +34,7 @@ export const UNIT_TESTS: ReadonlyMap<string, readonly [file: string, title: stri
   ["G03", ["storage/tree/crash", "a compaction loses its output in a range that was excised"]],
   ["B20", ["store/backup-files", "a delete that GC has removed hides the changes"]],
   ["B21", ["backup/store-files", "unless a range deletion hides some"]],
-  ["B23", ["embedded/backup-calls", "a base from another copy of the directory"]],
+  ["B23", ["store/backup-files", "lists no changes without the base's mark"]],
   ["B24", ["store/backup-files", "each call ends after bounded work"]],
   ["B22", ["backup/store-files", "removes a file that a store has written twice"]],
   ["G20", ["store/large-batches", "exactly the locks of open transactions exist"]],
