@@ -90,7 +90,7 @@ const TOPICS: Readonly<Record<string, Topic>> = {
 
 /** Other results have ids, times or sentences, so only the names of their fields are compared. */
 const EXACT = /^(get|scan|ttl|config show|rule show|region-label list|scheduler list)/;
-const TIMED_FIELDS = new Set(["timestamp", "commitTs", "cursor", "create_timestamp", "version"]);
+const TIMED_FIELDS = new Set(["readTs", "commitTs", "cursor", "create_timestamp", "version"]);
 
 function outputOf(line: string, stdout: string): unknown {
   const json: unknown = JSON.parse(stdout || "null", (name, value: unknown) =>
