@@ -30,7 +30,7 @@ export class OldestFirst {
   }
 
   visibleAt(readTs: Timestamp): FoundDownwards {
-    const { reader, key, cursor } = this;
+    const { reader, cursor } = this;
     let candidate: Version | undefined;
     for (let steps = 0; steps < NEAR_STEPS; steps++) {
       const commitTs = this.here();
