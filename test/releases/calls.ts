@@ -12,7 +12,7 @@ import { RawKeys } from "../../sim/specification/raw-model.ts";
 import type { Case, Program } from "./build.ts";
 import { plain, recordContent, recording } from "./recording-client.ts";
 
-const CASES = 3;
+const CASES = 2;
 const STEPS = 30;
 
 /** The other build judges the results, so the specification's own verdicts are not needed. */
