@@ -49,7 +49,7 @@ export function restoreDatabase(
   return asCall(RESTORE_RULES, async (warn) => {
     const [location, path] = [locationGiven("the backup", from), pathGiven("the directory", to)];
     const options = checkedOptions(given, RESTORE_RULES);
-    checkLoadOptions(options);
+    checkLoadOptions({ ...options, prefix: rangeGiven({ prefix: options.prefix })?.start });
     const open = (one: string): BackupDirectory =>
       openLocation(one, options, undefined, BACKUP_FILES);
     const request = {
