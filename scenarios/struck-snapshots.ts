@@ -30,6 +30,7 @@ export const struckSnapshots: Scenario = {
     { type: "drain_store", chance: 600_000, every: [500, 4000], lasts: [500, 5000] },
     { type: "rearrange_region", chance: 500_000, every: [500, 3000], lasts: [1, 1] },
     { type: "hold", chance: 300_000, every: [500, 4000], lasts: [500, 4000] },
+    { type: "slow_link", chance: 400_000, every: [200, 2000], lasts: [1000, 6000] },
   ],
   network: "any",
   safetyMs: 20_000,

@@ -113,7 +113,7 @@ export const WHOLE_TABLE_BUGS: readonly PlantedBug[] = [
         replace: "&& to < 0 ? { ...one, sending } : one",
       },
     ],
-    scenarios: ["swarm"],
+    scenarios: ["struck-snapshots"],
   },
   {
     id: "G09",
