@@ -29,7 +29,7 @@ export const RAW_REGISTERS: WorkloadDefinition<Counts<"rawRegisters">> = {
   count: ({ rawRegisters = 0 }) => rawRegisters,
   client: registerClient,
   features: {
-    "repeated raw writes": { chance: 150_000, enable: { rawRegisters: 2 }, happened: CHECK },
+    "repeated raw writes": { enable: { rawRegisters: 2 }, happened: CHECK },
   },
 };
 
