@@ -16,12 +16,7 @@ import { jobs, seeds, shard, strategyOption } from "./flags.ts";
 import { DEFAULT_BATCH } from "../../scenarios/index.ts";
 import { YIELDS } from "../../scenarios/yields.ts";
 import { hostFor } from "../scenarios/load.ts";
-import {
-  formatReference,
-  isScenarioFile,
-  isScenarioFile,
-  type Overrides,
-} from "../scenarios/reference.ts";
+import { formatReference, isScenarioFile, type Overrides } from "../scenarios/reference.ts";
 import { addOverrides, loadScenarios } from "./selection.ts";
 
 const ALL = "all";

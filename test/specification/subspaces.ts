@@ -65,6 +65,11 @@ const CALLS: Record<keyof Subspace<Key, Uint8Array>, (target: Any) => object> = 
     insert: (key: string, value: string, options: Any) =>
       space.insert(target, keyOf(key), bytesOf(value), options).catch(renamed),
   }),
+  // Without a schema, these are `put` and `insert`.
+  putInput: () => ({}),
+  putOutput: () => ({}),
+  insertInput: () => ({}),
+  insertOutput: () => ({}),
   delete: (target) => ({
     delete: (key: string, options: Any) => space.delete(target, keyOf(key), options).catch(renamed),
   }),
