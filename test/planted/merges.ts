@@ -44,10 +44,10 @@ export const MERGE_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: "engine/region/merge/propose.ts",
-        find: '  const data = encodeEntry({ type: "merge",',
+        find: '  const appliedWrites =',
         replace: `  const lastTerm = turn.replicas.get(other.id as never)?.appliedTerm ?? 0;
   if (step === "commit") other = { ...other, flashbackStartTs: BigInt(lastTerm) };
-  const data = encodeEntry({ type: "merge",`,
+  const appliedWrites =`,
       },
       {
         file: "engine/region/merge/apply.ts",
