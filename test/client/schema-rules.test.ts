@@ -1,5 +1,5 @@
 /** Generated schemas with a rule across two fields: no write stores a value that breaks it. */
-import { deepStrictEqual } from "node:assert/strict";
+import { deepStrictEqual, rejects } from "node:assert/strict";
 import { type } from "arktype";
 import fc from "fast-check";
 import * as assert from "uvu/assert";
@@ -129,7 +129,8 @@ for (const [name, library] of Object.entries(LIBRARIES)) {
       });
       deepStrictEqual(await space.get(client, [1]), nested(isStored ? after : before));
       // A plain put needs a placeholder that passes the rule, and a way to check the real value.
-      const canCheck = isUpperBound && (!isHidden || drawn.transform === "cents");
+      const canCheck =
+        isUpperBound && (!isHidden || drawn.transform === "cents" || drawn.excess === 0);
       if (isStored || isReproduced || canCheck || call === "putOutput")
         assert.is(isStored, holds(after));
       assert.is(warnings.length, isReproduced ? 0 : 1);
@@ -138,5 +139,72 @@ for (const [name, library] of Object.entries(LIBRARIES)) {
     await fc.assert(property, { numRuns: Number(process.env["RUNS"] ?? 100) });
   });
 }
+
+const lengthsOf = (text: string): number[] => text.split(",").map((word) => word.length + 10);
+
+/** Writes `input`, and then what `change` makes of a copy of the value that was read. */
+async function putBack(schema: any, input: unknown, change: (read: any) => unknown): Promise<void> {
+  const space = subspace("rules", { key: ["integer"], value: codecs.json<unknown>(schema) });
+  const client = clientOf({});
+  await warningsOf(async () => {
+    await space.put(client, [1], input);
+    const changed = change(structuredClone(await space.get(client, [1])));
+    await space.put(client, [1], changed);
+    deepStrictEqual(await space.get(client, [1]), changed);
+  });
+}
+
+for (const [name, l] of Object.entries(LIBRARIES)) {
+  test(`${name}: an object whose transform needs its input is put back only unchanged`, async () => {
+    const inner = l.map(l.object({ words: l.any(), most: l.any() }), ({ words, most }: any) => {
+      if (words.split(",").length > most) throw new Error("too many words");
+      return { words: lengthsOf(words), most };
+    });
+    const item = { words: "a,b", most: 2 };
+    await putBack(inner, item, (read) => read);
+    await rejects(
+      putBack(inner, item, (read) => ({ ...read, most: 1 })),
+      { reason: "misuse" },
+    );
+    const outer = l.rule(
+      l.object({ items: l.array(inner), n: l.any() }),
+      ({ items, n }: any) => n !== items[0].words[0],
+    );
+    const input = { items: [item], n: 1 };
+    await putBack(outer, input, (read) => ({ ...read, n: 2 }));
+    await rejects(
+      putBack(outer, input, (read) => ({ ...read, n: 11 })),
+      { reason: "misuse" },
+    );
+  });
+}
+
+test("pipes and intersections without a rule take a changed value", async () => {
+  const schemas = [z, z3].flatMap((of: any): unknown[] => {
+    const [words, n] = [of.string().transform(lengthsOf), of.number()];
+    const object = of.object({ words, n });
+    return [
+      of.unknown().pipe(object),
+      object.pipe(of.any()),
+      of.object({ words: of.string(), n }).pipe(object),
+      of.object({ words }).and(of.object({ n })),
+    ];
+  });
+  const words = v.pipe(v.string(), v.transform(lengthsOf));
+  for (const schema of [...schemas, v.pipe(v.unknown(), v.object({ words, n: v.number() }))])
+    await putBack(schema, { words: "a,b", n: 1 }, (read) => ({ ...read, n: 2 }));
+});
+
+test("a read runs a transform once", () => {
+  let runs = 0;
+  const cents = z.number().transform((euros) => {
+    runs += 1;
+    return euros * 100;
+  });
+  const codec = codecs.json(z.object({ price: cents }));
+  const bytes = codec.encode({ price: 3 });
+  runs = 0;
+  assert.equal([codec.decode(bytes), runs], [{ price: 300 }, 1]);
+});
 
 test.run();

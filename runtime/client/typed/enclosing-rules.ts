@@ -14,6 +14,37 @@ export interface Trial {
   /** `result` with the real final parts. */
   readonly output: unknown;
   readonly final: PathSet;
+  /** Whether a read has returned exactly this part of `output`. Known for `uncheckableAround`. */
+  readonly wasRead: (path: Path) => boolean;
+}
+
+const isTransform = ({ type }: Step): boolean => type === "transform";
+const hasChildren = ({ type }: Step): boolean => type === "children";
+
+/** The schemas that these steps apply to one field or item. */
+const nodesAt = (steps: readonly Step[], name: string | number): SchemaNode[] =>
+  steps.flatMap((step) => (step.type === "children" ? (step.child(name) ?? []) : []));
+
+/** The parts that enclose `final` ones, and whose rules may be hidden or may need their input. */
+export function uncheckableAround(schema: SchemaNode, final: readonly Path[]): readonly Path[] {
+  const found = new Map<string, Path>();
+  function visit(node: SchemaNode, path: Path, depth: number): void {
+    if (depth === path.length) return;
+    const steps = stepsOf(node);
+    const isHidden = steps.some((step) => step.type === "opaque" || isTransform(step));
+    if (isHidden || steps.filter(hasChildren).length > 1)
+      found.set(JSON.stringify(path.slice(0, depth)), path.slice(0, depth));
+    for (const step of steps)
+      if (step.type === "union") for (const option of step.options) visit(option, path, depth);
+    for (const child of nodesAt(steps, path[depth]!)) visit(child, path, depth + 1);
+  }
+  try {
+    for (const path of final) visit(schema, path, 0);
+    return [...found.values()];
+  } catch {
+    // Another version of a library may have another structure, which must not fail a read.
+    return [[]];
+  }
 }
 
 /**
@@ -29,14 +60,22 @@ export function rulesHold(
   const part = partAt(trial.output, path);
   if (isSame(part, partAt(trial.result, path))) return true;
   const isFinal = trial.final.indexOf(path) !== undefined;
-  // The steps up to its transform have checked a final part's input when it was first written.
-  if (isFinal && isInput) return true;
-  function holds(step: Step, isBeforeTransform: boolean): boolean {
-    if (step.type === "opaque") return isFinal && accepts(step.schema, copyOf(part));
+  // The steps up to its transform have checked such a part's input when it was first written.
+  const isUnchanged = isFinal || trial.wasRead(path);
+  if (isUnchanged && isInput) return true;
+  function holds(step: Step, later: readonly Step[]): boolean {
+    if (isUnchanged && [step, ...later].some(isTransform)) return true;
+    if (isUnchanged && !isFinal && step.type === "rule" && later.some(hasChildren)) return true;
+    const isBeforeTransform = isInput || later.some(isTransform);
+    // A transform of an unchecked value may hide a whole schema.
+    if (step.type === "any") return !later.some(isTransform);
+    if (step.type === "opaque") return isFinal ? accepts(step.schema, copyOf(part)) : isUnchanged;
     if (step.type === "children") {
       return childrenOf(part).every(([name]) => {
         const child: SchemaNode = step.child(name);
-        return child === undefined || rulesHold(child, trial, [...path, name], isBeforeTransform);
+        const isChildInput =
+          isBeforeTransform || nodesAt(later, name).flatMap(stepsOf).some(isTransform);
+        return child === undefined || rulesHold(child, trial, [...path, name], isChildInput);
       });
     }
     if (step.type !== "union") return step.accepts(copyOf(part));
@@ -47,8 +86,7 @@ export function rulesHold(
   }
   try {
     const steps = stepsOf(node);
-    const last = steps.findLastIndex(({ type }) => type === "transform");
-    return steps.every((step, at) => (isFinal && at <= last) || holds(step, isInput || at < last));
+    return steps.every((step, at) => holds(step, steps.slice(at + 1)));
   } catch {
     // A rule may reject a value by throwing.
     return false;

@@ -10,9 +10,9 @@
 import { createHash } from "node:crypto";
 import { keyFromBytes } from "../../../engine/base/bytes.ts";
 import { keyText } from "../../../engine/client/bytes.ts";
-import { pack } from "./built-ins.ts";
+import { isPackable, pack } from "./built-ins.ts";
 import type { CodecCall } from "./codec-call.ts";
-import { rulesHold } from "./enclosing-rules.ts";
+import { rulesHold, uncheckableAround } from "./enclosing-rules.ts";
 import { childrenOf, isSame, partAt, type Path, PathSet, pathText, withParts } from "./parts.ts";
 import { revalidate, withFinal } from "./revalidation.ts";
 import { errorOf, produces, reproduces, type StandardSchema } from "./schema.ts";
@@ -31,6 +31,8 @@ type Digests = Map<string, Set<string>>;
 interface Returned {
   readonly digests: Digests;
   readonly derived: readonly Path[];
+  /** Digests of the enclosing parts whose rules cannot be applied again, for each recent read. */
+  readonly enclosing: readonly Digests[];
   /** Equal for reads that have returned the same parts. */
   readonly id: string;
 }
@@ -39,6 +41,7 @@ interface Recognized {
   readonly paths: readonly Path[];
   /** The derived parts of the values that they are from. */
   readonly derived: readonly Path[];
+  readonly enclosing: readonly Digests[];
 }
 
 export class PlainPut {
@@ -78,13 +81,19 @@ export class PlainPut {
   }
 
   remember(
-    { output: value, transformed: paths, derived }: Read,
+    { output: value, transformed: paths, derived, mayBeReproduced }: Read,
     call: CodecCall | undefined,
   ): void {
-    if (paths.length === 0 || reproduces(this.#schema, value)) return;
+    if (paths.length === 0 || (mayBeReproduced && reproduces(this.#schema, value))) return;
     this.#hasRemembered = true;
     const [byKey, key] = [this.#readsOf(call), keyOf(call)];
     const digests: Digests = new Map();
+    const around: Digests = new Map();
+    for (const path of uncheckableAround(this.#schema, paths)) {
+      const part = partAt(value, path);
+      if (isPackable(part)) add(around, placeOf(path), digestOf(part));
+    }
+    const enclosing = around.size === 0 ? [] : [around];
     let all = "";
     for (const path of paths) {
       const digest = digestOf(partAt(value, path));
@@ -92,14 +101,17 @@ export class PlainPut {
       all += digest;
       const parent = path.length === 0 ? undefined : partAt(value, path.slice(0, -1));
       if (typeof parent !== "object" || parent === null) continue;
-      const known = this.#byParent.get(parent) ?? { digests: new Map(), derived };
+      const known = this.#byParent.get(parent) ?? { digests: new Map(), derived, enclosing };
       add(known.digests, placeOf(path.slice(-1)), digest);
       this.#byParent.set(parent, known);
     }
     const id = shortened(all);
     const others = (byKey.get(key) ?? []).filter((read) => read.id !== id);
+    const earlier = byKey.get(key)?.find((read) => read.id === id)?.enclosing ?? [];
+    const recent = [...enclosing, ...earlier.filter((one) => !isSame(one, around))];
+    const latest = { digests, derived, enclosing: recent.slice(0, MAX_READS), id };
     byKey.delete(key);
-    byKey.set(key, [{ digests, derived, id }, ...others].slice(0, MAX_READS));
+    byKey.set(key, [latest, ...others].slice(0, MAX_READS));
     if (byKey.size > MAX_KEYS) byKey.delete(byKey.keys().next().value!);
   }
 
@@ -112,10 +124,11 @@ export class PlainPut {
 
   /** The parts of `input` that a read has returned. */
   #recognize(input: unknown, call: CodecCall | undefined): Recognized {
-    if (!this.#hasRemembered) return { paths: [], derived: [] };
+    if (!this.#hasRemembered) return { paths: [], derived: [], enclosing: [] };
     const reads = this.#readsOf(call).get(keyOf(call)) ?? [];
     const paths: Path[] = [];
     const derived = new Set<readonly Path[]>();
+    const enclosing = new Set(reads.flatMap((read) => read.enclosing));
     const visit = (part: unknown, path: Path, parent: Omit<Returned, "id"> | undefined): void => {
       const has = (digests: Digests, at: Path): boolean =>
         digests.get(placeOf(at))?.has(digestOf(part)) === true;
@@ -124,18 +137,23 @@ export class PlainPut {
       if (read !== undefined) {
         paths.push(path);
         derived.add(read.derived);
+        for (const digests of read.enclosing) enclosing.add(digests);
         return;
       }
       for (const [name, child] of childrenOf(part))
         visit(child, [...path, name], this.#byParent.get(part as object));
     };
     visit(input, [], undefined);
-    return { paths, derived: [...derived].flat() };
+    return { paths, derived: [...derived].flat(), enclosing: [...enclosing] };
   }
 }
 
 /** The schema's output, except that the parts which a read has returned stay as they are. */
-function outputOf(schema: StandardSchema, input: unknown, { paths, derived }: Recognized): unknown {
+function outputOf(
+  schema: StandardSchema,
+  input: unknown,
+  { paths, derived, enclosing }: Recognized,
+): unknown {
   if (paths[0]!.length === 0) return input;
   const problem = `${pathText(paths[0]!)} has been read, and is already transformed`;
   const trial = revalidate(schema, input, paths);
@@ -147,7 +165,13 @@ function outputOf(schema: StandardSchema, input: unknown, { paths, derived }: Re
   if (!paths.every(isUnchanged) && !derived.every(isUnchanged))
     throw new Error(`${problem}: ${REMEDY}`);
   const output = withFinal(result, input, paths);
-  if (rulesHold(schema, { input: trial.input, result, output, final: new PathSet(paths) }))
+  function wasRead(path: Path): boolean {
+    const known = enclosing.flatMap((digests) => digests.get(placeOf(path)) ?? []);
+    if (known.length === 0) return false;
+    const digest = digestOf(partAt(output, path));
+    return known.some((digests) => digests.has(digest));
+  }
+  if (rulesHold(schema, { input: trial.input, result, output, final: new PathSet(paths), wasRead }))
     return output;
   // Any input that gives this output proves it valid. For a change of unit, one can be computed.
   const unscaled = paths.map((path) => {

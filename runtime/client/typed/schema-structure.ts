@@ -12,6 +12,7 @@ export type Step =
   | { readonly type: "rule" | "transform"; readonly accepts: (value: unknown) => boolean }
   | { readonly type: "children"; readonly child: (name: string | number) => SchemaNode }
   | { readonly type: "union"; readonly options: readonly SchemaNode[] }
+  | { readonly type: "any" }
   /** A schema that has no parts, or whose structure is not known. */
   | { readonly type: "opaque"; readonly schema: StandardSchema };
 
@@ -32,13 +33,19 @@ const step = (isTransform: boolean, test: (value: unknown) => boolean): Step => 
   accepts: test,
 });
 
+const ACCEPTS_ALL = new Set(["any", "unknown", "ZodAny", "ZodUnknown"]);
+
 /** Both versions of Zod use these names. */
 function zodSteps(node: SchemaNode, def: SchemaNode): readonly Step[] {
+  if (ACCEPTS_ALL.has(def.typeName ?? def.type)) return [{ type: "any" }];
   if (def.innerType) return stepsOf(def.innerType);
   if (def.getter) return stepsOf(def.getter());
   if (def.left) return [def.left, def.right].flatMap(stepsOf);
   if (def.options) return union(def.options);
-  if (def.shape) return children((name) => (node.shape ?? def.shape)[name] ?? def.catchall);
+  // In Zod 3, an object that ignores other fields has this too.
+  const rest: SchemaNode =
+    def.catchall?.["_def"]?.typeName === "ZodNever" ? undefined : def.catchall;
+  if (def.shape) return children((name) => (node.shape ?? def.shape)[name] ?? rest);
   if (def.items) return children((index) => def.items[index] ?? def.rest);
   const item: SchemaNode = def.element ?? def.valueType ?? node.element;
   if (item) return children(() => item);
@@ -86,6 +93,7 @@ function valibotSteps(node: SchemaNode): readonly Step[] {
     const test = (value: unknown): boolean => !node["~run"]({ typed: true, value }, {}).issues;
     return [step(node.kind === "transformation", test)];
   }
+  if (ACCEPTS_ALL.has(node.type)) return [{ type: "any" }];
   if (node.wrapped) return stepsOf(node.wrapped);
   if (node.getter?.length === 0) return stepsOf(node.getter());
   if (node.type === "intersect") return (node.options as SchemaNode[]).flatMap(stepsOf);

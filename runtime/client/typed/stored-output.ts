@@ -41,6 +41,8 @@ export function writeOf(schema: StandardSchema, input: unknown): Write {
 
 export interface Read extends Omit<FinalParts, "times"> {
   readonly output: unknown;
+  /** False if the read has shown that the schema changes or rejects `output`. */
+  readonly mayBeReproduced: boolean;
 }
 
 export function readOutput(schema: StandardSchema, format: Format, bytes: Uint8Array): Read {
@@ -54,6 +56,7 @@ export function readOutput(schema: StandardSchema, format: Format, bytes: Uint8A
   const changed = differences(value, output);
   return {
     output,
+    mayBeReproduced: changed.length > 0 || result.isAltered !== true,
     transformed: [...transformed, ...replacedAmong(changed, value, output)],
     derived: [...derived, ...changed.filter((path) => partAt(value, path) === undefined)],
   };
@@ -64,7 +67,9 @@ function reread(
   schema: StandardSchema,
   value: unknown,
   { transformed, derived, times }: FinalParts,
-): { readonly value: unknown } | { readonly issues: readonly Issue[] } {
+):
+  | { readonly value: unknown; readonly isAltered?: boolean }
+  | { readonly issues: readonly Issue[] } {
   const final = [...transformed, ...derived, ...times];
   if (final.length === 0) {
     const { issues, value: output } = resultOf(schema, value);
@@ -73,10 +78,11 @@ function reread(
   if (final.some((path) => path.length === 0)) return { value };
   const result = revalidate(schema, value, final);
   if (result.type === "invalid") return result;
-  if (result.type === "incomplete") return { value };
+  if (result.type === "incomplete") return { value, isAltered: true };
   // A changed schema may have removed a field.
   const left = [...transformed, ...times].filter((at) => partAt(result.value, at) !== undefined);
-  return { value: withFinal(result.value, value, [...left, ...derived]) };
+  const isAltered = !isSame(result.input, value) || !isSame(result.value, value);
+  return { value: withFinal(result.value, value, [...left, ...derived]), isAltered };
 }
 
 const replacedAmong = (changed: readonly Path[], input: unknown, output: unknown): Path[] =>
