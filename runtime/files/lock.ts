@@ -96,9 +96,10 @@ const ownSockets = new Map<string, PinnedDirectory>();
 /**
  * Lets an exit leave no socket behind, at which a copy of the directory would fail. The claims hold
  * until the process has ended. A worker thread's socket must stay, to show that its claim is stale.
+ * So must that of a claim without a start time, which a reused process id would make valid again.
  */
 export function removeSocketsAtExit(): void {
-  if (isMainThread && ownSockets.size > 0)
+  if (isMainThread && ownSockets.size > 0 && startOf(process.pid) !== undefined)
     process.off("exit", removeOwnSockets).on("exit", removeOwnSockets);
 }
 

@@ -31,4 +31,25 @@ test("the directory can be copied, and both it and the copy open", async () => {
   }
 });
 
+/** Every run has the same process id, and no start time to tell it from the others. */
+const WITHOUT_PROC = `
+import fs from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
+const read = fs.readFileSync;
+fs.readFileSync = (path, options) => read(String(path).startsWith("/proc/") ? "" : path, options);
+syncBuiltinESMExports();
+Object.defineProperty(process, "pid", { value: process.ppid });`;
+
+test("without /proc, a reused process id does not keep the directory locked", () => {
+  const data = mkdtempSync(join(tmpdir(), "rutile-exit-"));
+  const run = (): unknown =>
+    execFileSync(process.execPath, ["--input-type=module", "-e", WITHOUT_PROC + PROGRAM, data]);
+  try {
+    run();
+    assert.not.throws(run);
+  } finally {
+    rmSync(data, { recursive: true });
+  }
+});
+
 test.run();
