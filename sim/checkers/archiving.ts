@@ -13,6 +13,7 @@ import { decodeEntry, type WriteEntry } from "../../engine/region/command.ts";
 import { epochOf, isInitialized } from "../../engine/region/descriptor.ts";
 import { isMergeSource } from "../../engine/region/merge/state.ts";
 import type { Replica } from "../../engine/region/replica.ts";
+import type { KvOperation } from "../../engine/storage/types.ts";
 import type { KvView } from "../../engine/storage/view.ts";
 import { view as viewOf } from "../../engine/store/query.ts";
 import { REPLICA_CHANGED, REPLICA_DETACHED } from "../kernel/events.ts";
@@ -95,7 +96,8 @@ function archiveWrite(applier: Applier, entry: WriteEntry, isCertain: boolean): 
     if (cf === "default") longValues.set(key, value);
     else if (cf === "lock" && locks.get(key)?.push(value) === undefined) locks.set(key, [value]);
   }
-  for (const operation of entry.operations) {
+  const { operations } = entry;
+  for (const [at, operation] of operations.entries()) {
     if (operation.cf !== "write" || operation.type === "delete") continue;
     if (operation.type === "delete_range") {
       deleted.push(operation);
@@ -106,9 +108,22 @@ function archiveWrite(applier: Applier, entry: WriteEntry, isCertain: boolean): 
     const { key, value } = operation;
     // A range deletion writes old records again, without their values.
     if (deleted.some(({ start, end }) => inRange(key, start, end))) continue;
+    if (isImportOverCommit(operation, operations[at + 1])) continue;
+    const isImport = isImportOverCommit(operations[at - 1], operation);
     const record = isCertain ? value : storeView(applier).get("write", key);
-    if (record && archiveRecord(applier, key, record)) addGap(rangeOfKey(keyOfVersion(key)));
+    if (record && archiveRecord(applier, key, record, isImport))
+      addGap(rangeOfKey(keyOfVersion(key)));
   }
+}
+
+/** An import over a commit without a value writes twice. The second record keeps the start ts. */
+function isImportOverCommit(first?: KvOperation, second?: KvOperation): boolean {
+  if (first?.type !== "put" || second?.type !== "put" || first.key !== second.key) return false;
+  if (first.cf !== "write" || second.cf !== "write") return false;
+  const decoded = decodeWrite(first.value);
+  return (
+    decoded.ok && isChange(decoded.write) && decoded.write.startTs === timestampOfVersion(first.key)
+  );
 }
 
 function archiveHeldLocks(world: World, { operations }: WriteEntry, isCertain: boolean): void {
@@ -167,17 +182,19 @@ function archiveRecord(
   { world, machine, replica }: Applier,
   stored: Key,
   record: Uint8Array,
+  isImport: boolean = false,
 ): boolean {
   const decoded = decodeWrite(record);
   if (!decoded.ok) return false;
-  const { type, startTs, shortValue, expiresAtMs } = decoded.write;
+  const { type, startTs: valueTs, shortValue, expiresAtMs } = decoded.write;
   if (type === "rollback") return false;
   const encoded = keyOfVersion(stored);
   const [key, commitTs] = [decodeKey(encoded), timestampOfVersion(stored)];
   if (key === undefined || commitTs === undefined) return false;
+  const startTs = isImport && type !== "lock" ? commitTs : valueTs;
   const value =
     type === "put"
-      ? (shortValue?.slice() ?? archiveOf(world).longValues.get(versionKey(encoded, startTs)))
+      ? (shortValue?.slice() ?? archiveOf(world).longValues.get(versionKey(encoded, valueTs)))
       : undefined;
   const [addedAt, removedAt] = [publishedOf(world).issuedTs, NEVER];
   const version = { key, encoded, type, startTs, commitTs, value, expiresAtMs, addedAt, removedAt };

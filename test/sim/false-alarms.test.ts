@@ -3,8 +3,16 @@ import * as assert from "uvu/assert";
 import { Key } from "../../engine/base/bytes.ts";
 import { Backoff } from "../../engine/client/backoff.ts";
 import { Cluster, REPEATABLE } from "../../engine/client/cluster.ts";
-import { Assertion, KvPair, RawBatchPutRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
+import {
+  Assertion,
+  DeleteRangeRequest,
+  ImportRequest,
+  KvPair,
+  Mutation,
+  RawBatchPutRequest,
+} from "../../engine/protocol/gen/kvrpcpb.ts";
 import { matches } from "../../sim/checkers/protocol/match.ts";
+import { checkRecords } from "../../sim/checkers/record-audit.ts";
 import { excessSpace, LOOSE } from "../../sim/checkers/space.ts";
 import { endpointsOf } from "../../sim/kernel/endpoints.ts";
 import { awaitSpaceBound } from "../../sim/liveness/leaks.ts";
@@ -38,6 +46,36 @@ test("the flashback workload keeps a committed transaction whose secondary is st
     await flashBackTo({ world, name: "test", ports, cluster, txn }, await txn.timestamp());
     assert.is((await (await txn.snapshot()).batchGet([primaryLock, secondary])).length, 2);
   });
+});
+
+test("an import gives a long value back to the record that a range deletion has kept", async () => {
+  const simulated = new SimulatedCluster("import", 1);
+  const { world } = simulated;
+  await simulated.run(async (txn, ports) => {
+    const cluster = new Cluster(ports, endpointsOf(world), "transactional");
+    const backoff = new Backoff(ports, Infinity, undefined);
+    const [key, value, startTs] = [Key("k"), "v".repeat(300), await txn.timestamp()];
+    await cluster.send(backoff, key, REPEATABLE, (context) =>
+      prewriteCall(context, key, value, startTs),
+    );
+    const commitVersion = await txn.timestamp();
+    await cluster.send(backoff, key, REPEATABLE, (context) =>
+      commitCall(context, key, startTs, commitVersion),
+    );
+    await cluster.send(backoff, key, REPEATABLE, (context) => ({
+      method: "KvDeleteRange",
+      request: DeleteRangeRequest.make({ context, startKey: key, endKey: Key("l") }),
+    }));
+    assert.is(await txn.get(key), undefined);
+    const mutations = [Mutation.make({ key, value: bytes(value) })];
+    await cluster.send(backoff, key, REPEATABLE, (context) => ({
+      method: "KvImport",
+      request: ImportRequest.make({ context, mutations, commitVersion }),
+    }));
+    assert.is((await txn.get(key))?.length, value.length);
+  });
+  checkRecords(world);
+  assert.is(violation(world), "none");
 });
 
 test("the check of disk space waits until an abandoned upload has expired", async () => {
