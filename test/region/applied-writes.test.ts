@@ -1,5 +1,9 @@
 import fc from "fast-check";
 import * as assert from "uvu/assert";
+import { idKey } from "../../engine/base/big-endian.ts";
+import { plusIndex } from "../../engine/base/ids.ts";
+import * as tree from "../../engine/base/tree.ts";
+import { createWire } from "../../engine/base/wire.ts";
 import {
   type AppliedWrites,
   fateOf,
@@ -10,7 +14,13 @@ import {
   withAttempt,
   withWritesField,
 } from "../../engine/region/applied-writes.ts";
+import { mergingFrom } from "../../engine/region/merge/state.ts";
+import type { Replica } from "../../engine/region/replica.ts";
+import { applyStateOf } from "../../engine/region/snapshot/restore.ts";
+import { applyStatesOf } from "../../engine/store/disk/apply-states.ts";
+import type { DiskTurn } from "../../engine/store/disk/turn.ts";
 import { suite } from "../harness.ts";
+import { Cluster } from "../store/harness.ts";
 
 const test = suite("region: applied writes");
 
@@ -48,6 +58,31 @@ test("a full record forgets its oldest writes, and a later write removes the res
   assert.is(fateOf(record, [{ slot: 2000, timeUs: 2001 }]), "not_applied");
   const later = 2 * PERIOD_SECONDS;
   assert.is(withAttempt(record, { slot: 1, timeUs: later * 1e6 }, later).slots.size, 1);
+});
+
+test("a flush encodes a record again only if its replica has changed", () => {
+  const [cluster, wire] = [new Cluster(1), createWire()];
+  cluster.run(3000);
+  const appliedWrites = withAttempt(undefined, { slot: 1, timeUs: 1 }, 0);
+  const idle: Replica = { ...cluster.leaderAt("a").replica, appliedWrites };
+  const { region, applied } = idle;
+  const variants: Replica[] = [
+    idle,
+    { ...idle, appliedWrites: undefined },
+    { ...idle, applied: plusIndex(applied, 1) },
+    { ...idle, region: { ...region, collectedTs: 9n } },
+    { ...idle, merge: mergingFrom({ phase: "prepared", other: region }, applied, 0) },
+  ];
+  for (const before of variants) {
+    const durable = applyStateOf({ wire }, before);
+    const storage = { tree: { applyStates: tree.set(tree.empty(), idKey(region.id), durable) } };
+    for (const now of variants) {
+      const replicas = { all: () => [now], done: () => ({ tombstones: tree.empty() }) };
+      const [state] = applyStatesOf({ wire, storage, replicas } as unknown as DiskTurn);
+      assert.equal(state, applyStateOf({ wire }, now));
+      assert.is(state === durable, now === before && now.appliedWrites !== undefined);
+    }
+  }
 });
 
 test.run();

@@ -118,7 +118,7 @@ function layerEdit(now: TreeState, layer: Layer): ManifestEdit {
 function isKnown(now: TreeState, { region, applied, appliedTerm, meta }: ApplyState): boolean {
   const known = tree.get(now.applyStates, idKey(region));
   if (known === undefined || known.applied !== applied) return false;
-  return known.appliedTerm === appliedTerm && equalBytes(known.meta, meta);
+  return known.appliedTerm === appliedTerm && (known.meta === meta || equalBytes(known.meta, meta));
 }
 
 /** The regions in the manifest that are missing from `applyStates`, which is a complete list. */
