@@ -1,5 +1,6 @@
 /** Generated schemas with a rule across two fields: no write stores a value that breaks it. */
 import { deepStrictEqual, rejects } from "node:assert/strict";
+import { mock } from "node:test";
 import { type } from "arktype";
 import fc from "fast-check";
 import * as assert from "uvu/assert";
@@ -142,12 +143,13 @@ for (const [name, library] of Object.entries(LIBRARIES)) {
 
 const lengthsOf = (text: string): number[] => text.split(",").map((word) => word.length + 10);
 
-/** Writes `input`, and then what `change` makes of a copy of the value that was read. */
+/** One client writes `input`. Another reads it, and writes what `change` makes of a copy. */
 async function putBack(schema: any, input: unknown, change: (read: any) => unknown): Promise<void> {
   const space = subspace("rules", { key: ["integer"], value: codecs.json<unknown>(schema) });
-  const client = clientOf({});
+  const cell = {};
+  const client = clientOf(cell);
   await warningsOf(async () => {
-    await space.put(client, [1], input);
+    await space.put(clientOf(cell), [1], input);
     const changed = change(structuredClone(await space.get(client, [1])));
     await space.put(client, [1], changed);
     deepStrictEqual(await space.get(client, [1]), changed);
@@ -178,6 +180,91 @@ for (const [name, l] of Object.entries(LIBRARIES)) {
     );
   });
 }
+
+const REFUSAL = { reason: "misuse", message: /putInput.*putOutput/ };
+
+const anyConversion = fc.record({
+  transform: fc.constantFrom("cents", "square"),
+  check: fc.constantFrom("inside", "before", "after a field"),
+  around: fc.constantFrom("object", "array", "record", "union"),
+  writer: fc.constantFrom("same client", "other client", "0.5.0"),
+  limit: fc.integer({ min: 200, max: 5000 }).map((n) => n / 100),
+  excess: fc.integer({ min: -2, max: 2 }),
+});
+
+for (const [name, l] of Object.entries(LIBRARIES)) {
+  test(`${name}: a check in or before the transform of an object sees the true input`, async () => {
+    const property = fc.asyncProperty(anyConversion, async (drawn) => {
+      const { transform, check, writer, limit, excess } = drawn;
+      const [convert, around] = [TRANSFORMS[transform]!, AROUND[drawn.around]];
+      const converted = (one: any): unknown => ({ ...one, limit: convert(one.limit) });
+      const holds = (one: any): boolean => one.used <= one.limit;
+      const checked = (one: unknown): unknown => {
+        if (!holds(one)) throw new Error("over the limit");
+        return one;
+      };
+      const fields = (first: unknown): unknown => l.object({ limit: first, used: l.any() });
+      const inner = {
+        inside: () => l.map(fields(l.any()), (one: unknown) => checked(converted(one))),
+        before: () =>
+          l.map(
+            l.rule(fields(l.any()), (one: unknown) => holds(converted(one))),
+            converted,
+          ),
+        "after a field": () => l.map(fields(l.map(l.any(), convert)), checked),
+      }[check]();
+      const value = codecs.json<unknown>(around.schema(l, inner));
+      const space = subspace("rules", { key: ["integer"], value });
+      const most = Number(convert(limit));
+      const input = around.value({ limit, used: most });
+      const cell = { bytes: codecs.json().encode(input) };
+      const client = clientOf(cell);
+      const canCheck =
+        transform === "cents" || check === "after a field" || writer !== "other client";
+      const isStored = excess === 0 || (excess < 0 && canCheck);
+      await warningsOf(async () => {
+        if (writer !== "0.5.0")
+          await space.put(writer === "same client" ? client : clientOf(cell), [1], input);
+        const before = await space.get(client, [1]);
+        const after = around.value({ limit: most, used: most + excess });
+        const put = space.put(client, [1], after);
+        await (isStored ? put : rejects(put, REFUSAL));
+        deepStrictEqual(await space.get(client, [1]), isStored ? after : before);
+      });
+    });
+    await fc.assert(property, { numRuns: Number(process.env["RUNS"] ?? 60) });
+  });
+}
+
+test("a rule before a pipe into a field's transform sees the true input", async () => {
+  for (const of of [z, z3] as any[]) {
+    const raw = of.object({ l: of.number(), u: of.number() });
+    const cents = raw.extend({ l: of.number().transform(TRANSFORMS["cents"]) });
+    const rule = raw.refine(({ l, u }: any) => u <= l);
+    for (const schema of [of.array(rule.pipe(cents)), of.array(rule).pipe(of.array(cents))]) {
+      const update = (u: number): Promise<void> =>
+        putBack(schema, [{ l: 5, u: 1 }], ([read]) => [{ ...read, u }]);
+      await update(1);
+      await update(5);
+      await rejects(update(6), REFUSAL);
+    }
+  }
+});
+
+test("a transform that sets a time takes a changed value", () => {
+  let now = 1_800_000_000_000;
+  const clock = mock.method(Date, "now", () => now);
+  try {
+    const fields = z.object({ words: z.string().transform(lengthsOf), n: z.number() });
+    const schema = fields.transform((one) => ({ ...one, at: new Date(++now) }));
+    const codec = codecs.json<any>(schema);
+    const read = codec.decode(codecs.json(schema).encode({ words: "a", n: 1 }));
+    const { words, n, at } = codec.decode(codec.encode({ ...read, n: 2 }));
+    assert.equal([words, n, at > read.at], [[11], 2, true]);
+  } finally {
+    clock.mock.restore();
+  }
+});
 
 test("pipes and intersections without a rule take a changed value", async () => {
   const schemas = [z, z3].flatMap((of: any): unknown[] => {

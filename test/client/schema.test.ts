@@ -187,6 +187,19 @@ test("a plain put knows the reads of its own client only, also through a wrapped
     }
   }));
 
+test("through a wrapped codec, a client's copy of a read is recognized under another key", () =>
+  cluster.run(async (client, ports) => {
+    const codec = codecs.json(z.object({ price: z.number().transform((euros) => euros * 100) }));
+    const items = subspace("wrapped", { key, value: { ...codec } });
+    await items.put(client, [1], { price: 3 });
+    const read = (await items.get(client, [1]))!;
+    await items.put(client, [2], { ...read });
+    await items.put(cluster.clientOf(ports), [3], { ...read });
+    await subspace("wrapped", { key, value: codec }).put(client, [4], { ...read });
+    const prices = (await items.batchGet(client, [[2], [3], [4]])).map((item) => item?.price);
+    assert.equal(prices, [300, 30_000, 30_000]);
+  }));
+
 test("coerced values are stored as release 0.5.0 reads them, and get no placeholder", () => {
   const seen = new Set<number>();
   const schema = z.object({

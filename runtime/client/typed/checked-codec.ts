@@ -22,7 +22,6 @@ export function checkedCodec<Input, Output>(
   schema: StandardSchema<Input, Output>,
   format: Format,
 ): Codec<Output, Input> {
-  const plainPut = new PlainPut(schema);
   let hasWarned = false;
   function checked(value: unknown, call: CodecCall | undefined): Write {
     if (call?.side === undefined) return plainPut.check(value, call);
@@ -31,7 +30,7 @@ export function checkedCodec<Input, Output>(
     const isReproduced = call.isChecked !== true || reproduces(schema, output);
     return { input: output, output, hasInput: false, isReproduced, kept: [] };
   }
-  return {
+  const codec: Codec<Output, Input> = {
     encode(value) {
       const { bytes, inputs } = storeWithInstances(schema, format, checked(value, currentCall()));
       if (inputs.length > 0 && !hasWarned) {
@@ -46,6 +45,8 @@ export function checkedCodec<Input, Output>(
       return read.output as Output;
     },
   };
+  const plainPut: PlainPut = new PlainPut(schema, codec);
+  return codec;
 }
 
 /**

@@ -10,6 +10,8 @@ export interface CodecCall {
   /** Stands for the client. An application's own wrapper of a transaction has none. */
   readonly connection: object | undefined;
   readonly key: Uint8Array;
+  /** The codec of the subspace, which may wrap the one with the schema. */
+  readonly codec: object;
   readonly side?: Side | undefined;
   /** The subspace's schema `output` has accepted the value. */
   readonly isChecked?: boolean;

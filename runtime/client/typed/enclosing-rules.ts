@@ -1,9 +1,18 @@
 /**
  * A validation with placeholders says nothing about a rule that has seen one, such as a rule across
- * two fields. This applies those rules again, to the value that would be stored.
+ * two fields. This applies those rules again, to the value that would be stored. That is exact
+ * only if no later step converts the value. Otherwise it takes an input that gives this value.
  */
-import { childrenOf, copyOf, isSame, partAt, type Path, type PathSet } from "./parts.ts";
-import { accepts } from "./schema.ts";
+import {
+  childrenOf,
+  copyOf,
+  differences,
+  isSame,
+  partAt,
+  type Path,
+  type PathSet,
+} from "./parts.ts";
+import { accepts, type Result, resultOf } from "./schema.ts";
 import { type SchemaNode, type Step, stepsOf } from "./schema-structure.ts";
 
 export interface Trial {
@@ -14,12 +23,16 @@ export interface Trial {
   /** `result` with the real final parts. */
   readonly output: unknown;
   readonly final: PathSet;
+  /** The parts that the schema takes from the clock, which differ from run to run. */
+  readonly times: PathSet;
+  /** Inputs that may give `output`, or parts of it. */
+  readonly possibleInputs: () => readonly unknown[];
   /** Whether a read has returned exactly this part of `output`. Known for `uncheckableAround`. */
   readonly wasRead: (path: Path) => boolean;
 }
 
 const isTransform = ({ type }: Step): boolean => type === "transform";
-const hasChildren = ({ type }: Step): boolean => type === "children";
+const hasChildren = (step: Step): boolean => step.type === "children" || "options" in step;
 
 /** The schemas that these steps apply to one field or item. */
 const nodesAt = (steps: readonly Step[], name: string | number): SchemaNode[] =>
@@ -35,7 +48,7 @@ export function uncheckableAround(schema: SchemaNode, final: readonly Path[]): r
     if (isHidden || steps.filter(hasChildren).length > 1)
       found.set(JSON.stringify(path.slice(0, depth)), path.slice(0, depth));
     for (const step of steps)
-      if (step.type === "union") for (const option of step.options) visit(option, path, depth);
+      if ("options" in step) for (const option of step.options) visit(option, path, depth);
     for (const child of nodesAt(steps, path[depth]!)) visit(child, path, depth + 1);
   }
   try {
@@ -47,46 +60,100 @@ export function uncheckableAround(schema: SchemaNode, final: readonly Path[]): r
   }
 }
 
-/**
- * False if a rule fails, and also if the schema does not show its rules. `isInput` says that a
- * transform of an enclosing value follows.
- */
+/** What the later steps of enclosing schemas do to a part. */
+interface Later {
+  readonly hasTransform: boolean;
+  /** They change it, so its rules were not written for the part that would be stored. */
+  readonly converts: () => boolean;
+}
+
+const NOTHING_LATER: Later = { hasTransform: false, converts: () => false };
+
+/** False if a rule fails, and also if it cannot be checked. */
 export function rulesHold(
   node: SchemaNode,
   trial: Trial,
   path: Path = [],
-  isInput: boolean = false,
+  outer: Later = NOTHING_LATER,
 ): boolean {
+  if (isSame(partAt(trial.output, path), partAt(trial.result, path))) return true;
+  if (passes(() => stepsHold(node, trial, path, outer))) return true;
+  // Any input that gives this part proves it valid.
+  return (
+    !outer.converts() && trial.possibleInputs().some((input) => gives(node, input, trial, path))
+  );
+}
+
+function stepsHold(node: SchemaNode, trial: Trial, path: Path, outer: Later): boolean {
   const part = partAt(trial.output, path);
-  if (isSame(part, partAt(trial.result, path))) return true;
   const isFinal = trial.final.indexOf(path) !== undefined;
   // The steps up to its transform have checked such a part's input when it was first written.
   const isUnchanged = isFinal || trial.wasRead(path);
-  if (isUnchanged && isInput) return true;
+  if (isUnchanged && outer.hasTransform) return true;
   function holds(step: Step, later: readonly Step[]): boolean {
     if (isUnchanged && [step, ...later].some(isTransform)) return true;
-    if (isUnchanged && !isFinal && step.type === "rule" && later.some(hasChildren)) return true;
-    const isBeforeTransform = isInput || later.some(isTransform);
+    if (isUnchanged && !isFinal && later.some(hasChildren)) return true;
+    const hasTransform = outer.hasTransform || later.some(isTransform);
+    let isConverted: boolean | undefined;
+    const converts = (): boolean =>
+      (isConverted ??= outer.converts() || !later.every((one) => leaves(one, trial, path)));
     // A transform of an unchecked value may hide a whole schema.
     if (step.type === "any") return !later.some(isTransform);
     if (step.type === "opaque") return isFinal ? accepts(step.schema, copyOf(part)) : isUnchanged;
     if (step.type === "children") {
       return childrenOf(part).every(([name]) => {
         const child: SchemaNode = step.child(name);
-        const isChildInput =
-          isBeforeTransform || nodesAt(later, name).flatMap(stepsOf).some(isTransform);
-        return child === undefined || rulesHold(child, trial, [...path, name], isChildInput);
+        if (child === undefined) return true;
+        return rulesHold(child, trial, [...path, name], {
+          hasTransform: hasTransform || nodesAt(later, name).flatMap(stepsOf).some(isTransform),
+          converts,
+        });
       });
     }
-    if (step.type !== "union") return step.accepts(copyOf(part));
+    if ("run" in step) {
+      if (!isUnchanged && converts()) return false;
+      if (isTransform(step)) return leaves(step, trial, path);
+      return step.run(copyOf(part)).issues === undefined;
+    }
+    const holdsIn = (option: SchemaNode): boolean =>
+      rulesHold(option, trial, path, { hasTransform, converts });
+    if (step.type === "intersection") return step.options.every(holdsIn);
     if (isFinal) return step.options.some((option) => rulesHold(option, trial, path));
     const input = partAt(trial.input, path);
     const chosen: SchemaNode = step.options.find((option) => accepts(option, copyOf(input)));
-    return chosen !== undefined && rulesHold(chosen, trial, path, isBeforeTransform);
+    return chosen !== undefined && holdsIn(chosen);
   }
+  const steps = stepsOf(node);
+  return steps.every((step, at) => holds(step, steps.slice(at + 1)));
+}
+
+/** Whether a step returns this part of the output unchanged. */
+function leaves(step: Step, trial: Trial, path: Path): boolean {
+  const part = partAt(trial.output, path);
+  const keeps = (node: SchemaNode, at: Path): boolean =>
+    node === undefined || gives(node, trial.output, trial, at);
+  if (step.type === "any" || step.type === "rule") return true;
+  if ("run" in step) return passes(() => isOutput(step.run(copyOf(part)), trial, path));
+  if (step.type === "opaque") return keeps(step.schema, path);
+  if (step.type === "children")
+    return childrenOf(part).every(([name]) => keeps(step.child(name), [...path, name]));
+  if (step.type === "intersection")
+    return step.options.flatMap(stepsOf).every((one) => leaves(one, trial, path));
+  const chosen: SchemaNode = step.options.find((option) => accepts(option, copyOf(part)));
+  return chosen !== undefined && keeps(chosen, path);
+}
+
+/** Whether `node` turns this part of `input` into the same part of the output. */
+const gives = (node: SchemaNode, input: unknown, trial: Trial, path: Path): boolean =>
+  passes(() => isOutput(resultOf(node, copyOf(partAt(input, path))), trial, path));
+
+const isOutput = ({ issues, value }: Result, { output, times }: Trial, path: Path): boolean =>
+  issues === undefined &&
+  differences(value, partAt(output, path), path).every((at) => times.indexOf(at) !== undefined);
+
+function passes(check: () => boolean): boolean {
   try {
-    const steps = stepsOf(node);
-    return steps.every((step, at) => holds(step, steps.slice(at + 1)));
+    return check();
   } catch {
     // A rule may reject a value by throwing.
     return false;

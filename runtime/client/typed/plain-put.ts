@@ -3,7 +3,7 @@
  * schema does not reproduce its output. For such schemas this file keeps what programs of release
  * 0.6.0 rely on: a transformed part that a read has returned is not transformed again. It is
  * recognized in the object that was returned, and in a copy that the same client writes to the same
- * key at the same path.
+ * key at the same path. Through a wrapped codec, a copy of a recent read may have any key.
  *
  * That is a guess. Add no rules to it: `putInput` and `putOutput` need none.
  */
@@ -13,10 +13,11 @@ import { keyText } from "../../../engine/client/bytes.ts";
 import { isPackable, pack } from "./built-ins.ts";
 import type { CodecCall } from "./codec-call.ts";
 import { rulesHold, uncheckableAround } from "./enclosing-rules.ts";
-import { childrenOf, isSame, partAt, type Path, PathSet, pathText, withParts } from "./parts.ts";
+import { childrenOf, differences, isSame, partAt, type Path, PathSet, pathText } from "./parts.ts";
+import { KnownInputs, possibleInputs } from "./possible-inputs.ts";
 import { revalidate, withFinal } from "./revalidation.ts";
-import { errorOf, produces, reproduces, type StandardSchema } from "./schema.ts";
-import { type Read, type Write, writeOf } from "./stored-output.ts";
+import { errorOf, reproduces, type StandardSchema } from "./schema.ts";
+import { type Read, replacedAmong, type Write, writeOf } from "./stored-output.ts";
 
 const REMEDY = "pass the input to putInput(), or a value that was read to putOutput()";
 
@@ -24,6 +25,8 @@ const REMEDY = "pass the input to putInput(), or a value that was read to putOut
 const MAX_KEYS = 10_000;
 const MAX_READS = 4;
 const MAX_DIGEST = 64;
+/** No key of a subspace is empty. */
+const ANY_KEY = "";
 
 /** Digests of parts, by their place. */
 type Digests = Map<string, Set<string>>;
@@ -31,6 +34,7 @@ type Digests = Map<string, Set<string>>;
 interface Returned {
   readonly digests: Digests;
   readonly derived: readonly Path[];
+  readonly times: readonly Path[];
   /** Digests of the enclosing parts whose rules cannot be applied again, for each recent read. */
   readonly enclosing: readonly Digests[];
   /** Equal for reads that have returned the same parts. */
@@ -41,17 +45,25 @@ interface Recognized {
   readonly paths: readonly Path[];
   /** The derived parts of the values that they are from. */
   readonly derived: readonly Path[];
+  readonly times: readonly Path[];
   readonly enclosing: readonly Digests[];
+}
+
+interface Memory {
+  readonly byKey: Map<string, readonly Returned[]>;
+  readonly inputs: KnownInputs;
 }
 
 export class PlainPut {
   readonly #schema: StandardSchema;
-  readonly #byClient = new WeakMap<object, Map<string, readonly Returned[]>>();
+  readonly #codec: object;
+  readonly #byClient = new WeakMap<object, Memory>();
   readonly #byParent = new WeakMap<object, Omit<Returned, "id">>();
   #hasRemembered = false;
   #hasWarned = false;
 
-  constructor(schema: StandardSchema) {
+  constructor(schema: StandardSchema, codec: object) {
+    this.#codec = codec;
     this.#schema = schema;
   }
 
@@ -64,11 +76,12 @@ export class PlainPut {
         ? writeOf(this.#schema, input)
         : {
             input,
-            output: outputOf(this.#schema, input, known),
+            output: outputOf(this.#schema, input, known, this.#memoryOf(call).inputs),
             hasInput: true,
             isReproduced: false,
             kept,
           };
+    if (!write.isReproduced) this.#rememberInputs(input, write.output, call);
     if (!write.isReproduced && call !== undefined && !this.#hasWarned) {
       this.#hasWarned = true;
       process.emitWarning(
@@ -81,12 +94,11 @@ export class PlainPut {
   }
 
   remember(
-    { output: value, transformed: paths, derived, mayBeReproduced }: Read,
+    { stored, output: value, transformed: paths, derived, times, mayBeReproduced }: Read,
     call: CodecCall | undefined,
   ): void {
     if (paths.length === 0 || (mayBeReproduced && reproduces(this.#schema, value))) return;
     this.#hasRemembered = true;
-    const [byKey, key] = [this.#readsOf(call), keyOf(call)];
     const digests: Digests = new Map();
     const around: Digests = new Map();
     for (const path of uncheckableAround(this.#schema, paths)) {
@@ -94,6 +106,7 @@ export class PlainPut {
       if (isPackable(part)) add(around, placeOf(path), digestOf(part));
     }
     const enclosing = around.size === 0 ? [] : [around];
+    if (around.size > 0) this.#rememberInputs(stored, value, call);
     let all = "";
     for (const path of paths) {
       const digest = digestOf(partAt(value, path));
@@ -101,33 +114,54 @@ export class PlainPut {
       all += digest;
       const parent = path.length === 0 ? undefined : partAt(value, path.slice(0, -1));
       if (typeof parent !== "object" || parent === null) continue;
-      const known = this.#byParent.get(parent) ?? { digests: new Map(), derived, enclosing };
+      const known = this.#byParent.get(parent) ?? { digests: new Map(), derived, times, enclosing };
       add(known.digests, placeOf(path.slice(-1)), digest);
       this.#byParent.set(parent, known);
     }
     const id = shortened(all);
-    const others = (byKey.get(key) ?? []).filter((read) => read.id !== id);
-    const earlier = byKey.get(key)?.find((read) => read.id === id)?.enclosing ?? [];
-    const recent = [...enclosing, ...earlier.filter((one) => !isSame(one, around))];
-    const latest = { digests, derived, enclosing: recent.slice(0, MAX_READS), id };
-    byKey.delete(key);
-    byKey.set(key, [latest, ...others].slice(0, MAX_READS));
-    if (byKey.size > MAX_KEYS) byKey.delete(byKey.keys().next().value!);
+    const { byKey } = this.#memoryOf(call);
+    for (const key of this.#keysOf(call)) {
+      const others = (byKey.get(key) ?? []).filter((read) => read.id !== id);
+      const earlier = byKey.get(key)?.find((read) => read.id === id)?.enclosing ?? [];
+      const recent = [...enclosing, ...earlier.filter((one) => !isSame(one, around))];
+      const latest = { digests, derived, times, enclosing: recent.slice(0, MAX_READS), id };
+      byKey.delete(key);
+      byKey.set(key, [latest, ...others].slice(0, MAX_READS));
+      if (byKey.size > MAX_KEYS) byKey.delete(byKey.keys().next().value!);
+    }
+  }
+
+  /** Only of the parts whose enclosing rules may need their input. */
+  #rememberInputs(input: unknown, output: unknown, call: CodecCall | undefined): void {
+    const replaced = replacedAmong(differences(input, output), input, output);
+    const around = new PathSet(uncheckableAround(this.#schema, replaced));
+    for (const path of replaced.filter((one) => around.indexOf(one) !== undefined))
+      this.#memoryOf(call).inputs.add(idOf(output, path), partAt(input, path));
   }
 
   /** Calls that have no client share the memory of the codec. */
-  #readsOf(call: CodecCall | undefined): Map<string, readonly Returned[]> {
+  #memoryOf(call: CodecCall | undefined): Memory {
     const owner = call?.connection ?? this;
-    if (!this.#byClient.has(owner)) this.#byClient.set(owner, new Map());
+    if (!this.#byClient.has(owner))
+      this.#byClient.set(owner, { byKey: new Map(), inputs: new KnownInputs() });
     return this.#byClient.get(owner)!;
+  }
+
+  /** In release 0.6.0, all keys of a wrapped codec counted as one. */
+  #keysOf(call: CodecCall | undefined): readonly string[] {
+    if (call === undefined) return [ANY_KEY];
+    const key = keyFromBytes(call.key);
+    return call.codec === this.#codec ? [key] : [key, ANY_KEY];
   }
 
   /** The parts of `input` that a read has returned. */
   #recognize(input: unknown, call: CodecCall | undefined): Recognized {
-    if (!this.#hasRemembered) return { paths: [], derived: [], enclosing: [] };
-    const reads = this.#readsOf(call).get(keyOf(call)) ?? [];
+    if (!this.#hasRemembered) return { paths: [], derived: [], times: [], enclosing: [] };
+    const { byKey } = this.#memoryOf(call);
+    const reads = this.#keysOf(call).flatMap((key) => byKey.get(key) ?? []);
     const paths: Path[] = [];
     const derived = new Set<readonly Path[]>();
+    const times = new Set<readonly Path[]>();
     const enclosing = new Set(reads.flatMap((read) => read.enclosing));
     const visit = (part: unknown, path: Path, parent: Omit<Returned, "id"> | undefined): void => {
       const has = (digests: Digests, at: Path): boolean =>
@@ -137,6 +171,7 @@ export class PlainPut {
       if (read !== undefined) {
         paths.push(path);
         derived.add(read.derived);
+        times.add(read.times);
         for (const digests of read.enclosing) enclosing.add(digests);
         return;
       }
@@ -144,7 +179,12 @@ export class PlainPut {
         visit(child, [...path, name], this.#byParent.get(part as object));
     };
     visit(input, [], undefined);
-    return { paths, derived: [...derived].flat(), enclosing: [...enclosing] };
+    return {
+      paths,
+      derived: [...derived].flat(),
+      times: [...times].flat(),
+      enclosing: [...enclosing],
+    };
   }
 }
 
@@ -152,39 +192,46 @@ export class PlainPut {
 function outputOf(
   schema: StandardSchema,
   input: unknown,
-  { paths, derived, enclosing }: Recognized,
+  { paths, derived, times, enclosing }: Recognized,
+  inputs: KnownInputs,
 ): unknown {
   if (paths[0]!.length === 0) return input;
   const problem = `${pathText(paths[0]!)} has been read, and is already transformed`;
   const trial = revalidate(schema, input, paths);
   if (trial.type === "incomplete") throw new Error(`${problem}: ${REMEDY}`);
-  if (trial.type === "invalid") throw errorOf(trial.issues);
+  if (trial.type === "invalid") {
+    const { message } = errorOf(trial.issues);
+    throw new Error(`${message}. ${problem}: ${REMEDY}`, { cause: trial.issues });
+  }
   const result = trial.value;
   const isUnchanged = (path: Path): boolean => isSame(partAt(result, path), partAt(input, path));
   // A derived part would be computed from what was transformed twice.
   if (!paths.every(isUnchanged) && !derived.every(isUnchanged))
     throw new Error(`${problem}: ${REMEDY}`);
   const output = withFinal(result, input, paths);
+  const withGivenTimes = withFinal(output, input, times);
   function wasRead(path: Path): boolean {
     const known = enclosing.flatMap((digests) => digests.get(placeOf(path)) ?? []);
     if (known.length === 0) return false;
-    const digest = digestOf(partAt(output, path));
+    const digest = digestOf(partAt(withGivenTimes, path));
     return known.some((digests) => digests.has(digest));
   }
-  if (rulesHold(schema, { input: trial.input, result, output, final: new PathSet(paths), wasRead }))
-    return output;
-  // Any input that gives this output proves it valid. For a change of unit, one can be computed.
-  const unscaled = paths.map((path) => {
-    const [given, made, wanted] = [trial.input, result, output].map((one) => partAt(one, path));
-    const isScaled = typeof given === "number" && made !== wanted;
-    return [path, isScaled ? Number(wanted) / (Number(made) / given) : given] as const;
+  const values = { input: trial.input, result, output };
+  let possible: readonly unknown[] | undefined;
+  const isValid = rulesHold(schema, {
+    ...values,
+    final: new PathSet(paths),
+    times: new PathSet(times),
+    wasRead,
+    possibleInputs: () =>
+      (possible ??= possibleInputs(values, paths, (path) => inputs.get(idOf(output, path)))),
   });
-  if (produces(schema, withParts(trial.input, unscaled), output)) return output;
+  if (isValid) return output;
   throw new Error(`a rule of the schema fails or cannot be checked. ${problem}: ${REMEDY}`);
 }
 
-const keyOf = (call: CodecCall | undefined): string =>
-  call === undefined ? "" : keyFromBytes(call.key);
+const idOf = (output: unknown, path: Path): string =>
+  shortened(placeOf(path) + digestOf(partAt(output, path)));
 
 function add(digests: Digests, place: string, digest: string): void {
   digests.set(place, (digests.get(place) ?? new Set<string>()).add(digest));

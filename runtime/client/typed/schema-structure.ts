@@ -2,16 +2,17 @@
  * The structure of a schema of Zod 3 or 4, Valibot or ArkType, which the Standard Schema interface
  * does not show. It is only read, and only for `enclosing-rules.ts`.
  */
-import { accepts, type StandardSchema } from "./schema.ts";
+import { type Issue, type Result, resultOf, type StandardSchema } from "./schema.ts";
 
 /** The libraries are no dependencies, so their types are not available. */
 export type SchemaNode = any;
 
 /** One of the steps that a schema applies to a value, in order. */
 export type Step =
-  | { readonly type: "rule" | "transform"; readonly accepts: (value: unknown) => boolean }
+  | { readonly type: "rule" | "transform"; readonly run: (value: unknown) => Result }
   | { readonly type: "children"; readonly child: (name: string | number) => SchemaNode }
   | { readonly type: "union"; readonly options: readonly SchemaNode[] }
+  | { readonly type: "intersection"; readonly options: readonly SchemaNode[] }
   | { readonly type: "any" }
   /** A schema that has no parts, or whose structure is not known. */
   | { readonly type: "opaque"; readonly schema: StandardSchema };
@@ -28,9 +29,9 @@ const union = (options: readonly SchemaNode[]): Step[] => [{ type: "union", opti
 const children = (child: (name: string | number) => SchemaNode): Step[] => [
   { type: "children", child },
 ];
-const step = (isTransform: boolean, test: (value: unknown) => boolean): Step => ({
+const step = (isTransform: boolean, run: (value: unknown) => Result): Step => ({
   type: isTransform ? "transform" : "rule",
-  accepts: test,
+  run,
 });
 
 const ACCEPTS_ALL = new Set(["any", "unknown", "ZodAny", "ZodUnknown"]);
@@ -40,7 +41,7 @@ function zodSteps(node: SchemaNode, def: SchemaNode): readonly Step[] {
   if (ACCEPTS_ALL.has(def.typeName ?? def.type)) return [{ type: "any" }];
   if (def.innerType) return stepsOf(def.innerType);
   if (def.getter) return stepsOf(def.getter());
-  if (def.left) return [def.left, def.right].flatMap(stepsOf);
+  if (def.left) return [{ type: "intersection", options: [def.left, def.right] }];
   if (def.options) return union(def.options);
   // In Zod 3, an object that ignores other fields has this too.
   const rest: SchemaNode =
@@ -50,22 +51,26 @@ function zodSteps(node: SchemaNode, def: SchemaNode): readonly Step[] {
   const item: SchemaNode = def.element ?? def.valueType ?? node.element;
   if (item) return children(() => item);
   if (!def.in && !def.transform) return opaque(node);
-  const transform = step(true, (value) => zodAccepts(value, (ctx) => def.transform(value, ctx)));
+  const transform = step(true, (value) => zodResult(value, (ctx) => def.transform(value, ctx)));
   if (!def.in) return [transform];
   return [...stepsOf(def.in), ...(def.transform ? [transform] : []), ...stepsOf(def.out)];
 }
 
-function zodAccepts(value: unknown, run: (context: object) => unknown): boolean {
-  const issues: unknown[] = [];
-  run({ value, issues, path: [], addIssue: (issue: unknown) => issues.push(issue) });
-  return issues.length === 0;
+function zodResult(value: unknown, run: (context: { value: unknown }) => unknown): Result {
+  const issues: Issue[] = [];
+  const context = { value, issues, path: [], addIssue: (issue: Issue) => issues.push(issue) };
+  const result = run(context);
+  return issues.length === 0 ? { value: result } : { issues };
 }
 
 function zod4Steps(node: SchemaNode): readonly Step[] {
   const { def } = node["_zod"];
   const checks = ((def.checks ?? []) as SchemaNode[]).map(({ _zod: check }) =>
     step(check.def?.check === "overwrite", (value) =>
-      zodAccepts(value, (context) => check.def?.when?.(context) === false || check.check(context)),
+      zodResult(value, (context) => {
+        if (check.def?.when?.(context) !== false) check.check(context);
+        return context.value;
+      }),
     ),
   );
   return [...zodSteps(node, def), ...checks];
@@ -77,7 +82,7 @@ function zod3Steps(node: SchemaNode): readonly Step[] {
   if (def.typeName !== "ZodEffects") return zodSteps(node, def);
   const { type, refinement, transform } = def.effect;
   const effect = step(type !== "refinement", (value) =>
-    zodAccepts(value, (context) => (refinement ?? transform)(value, context)),
+    zodResult(value, (context) => (refinement ?? transform)(value, context)),
   );
   const inner = stepsOf(def.schema);
   return type === "preprocess" ? [effect, ...inner] : [...inner, effect];
@@ -90,13 +95,13 @@ function valibotSteps(node: SchemaNode): readonly Step[] {
   if (node.pipe) return (node.pipe as SchemaNode[]).flatMap(valibotSteps);
   if (node.kind === "metadata" || VALIBOT_MARKERS.has(node.type)) return [];
   if (node.kind !== "schema") {
-    const test = (value: unknown): boolean => !node["~run"]({ typed: true, value }, {}).issues;
-    return [step(node.kind === "transformation", test)];
+    const run = (value: unknown): Result => node["~run"]({ typed: true, value }, {});
+    return [step(node.kind === "transformation", run)];
   }
   if (ACCEPTS_ALL.has(node.type)) return [{ type: "any" }];
   if (node.wrapped) return stepsOf(node.wrapped);
   if (node.getter?.length === 0) return stepsOf(node.getter());
-  if (node.type === "intersect") return (node.options as SchemaNode[]).flatMap(stepsOf);
+  if (node.type === "intersect") return [{ type: "intersection", options: node.options }];
   if (node.type === "union" || node.type === "variant") return union(node.options);
   if (node.item ?? node.value) return children(() => node.item ?? node.value);
   const named: SchemaNode = node.entries ?? node.items;
@@ -106,7 +111,7 @@ function valibotSteps(node: SchemaNode): readonly Step[] {
 function arkTypeSteps(node: SchemaNode): readonly Step[] {
   const { kind, inner } = node;
   const applied = (method: "narrow" | "pipe", callback: unknown): Step =>
-    step(method === "pipe", (value) => accepts(node.$.type("unknown")[method](callback), value));
+    step(method === "pipe", (value) => resultOf(node.$.type("unknown")[method](callback), value));
   if (kind === "alias") return stepsOf(node.resolution);
   if (kind === "union") return union(node.branches);
   if (kind === "morph") {
@@ -116,7 +121,7 @@ function arkTypeSteps(node: SchemaNode): readonly Step[] {
   if (kind !== "intersection") return opaque(node);
   const predicates: SchemaNode[] = inner.predicate ?? [];
   const rules = predicates.map(({ predicate }) => applied("narrow", predicate));
-  if (!inner.structure) return [step(false, (value) => accepts(node, value))];
+  if (!inner.structure) return [step(false, (value) => resultOf(node, value))];
   const { props, sequence, index = [] } = inner.structure;
   const child = (name: string | number): SchemaNode =>
     (props as SchemaNode[]).find(({ key }) => key === name)?.value ??

@@ -72,16 +72,12 @@ export function accepts(schema: StandardSchema, value: unknown): boolean {
   }
 }
 
-/** Whether the schema makes exactly `output` of `input`. */
-export function produces(schema: StandardSchema, input: unknown, output: unknown): boolean {
+/** If so, it does not matter whether the value is taken for an input or an output. */
+export function reproduces(schema: StandardSchema, output: unknown): boolean {
   try {
-    const { issues, value } = resultOf(schema, copyOf(input));
+    const { issues, value } = resultOf(schema, copyOf(output));
     return issues === undefined && isSame(value, output);
   } catch {
     return false;
   }
 }
-
-/** If so, it does not matter whether the value is taken for an input or an output. */
-export const reproduces = (schema: StandardSchema, output: unknown): boolean =>
-  produces(schema, output, output);

@@ -39,7 +39,9 @@ export function writeOf(schema: StandardSchema, input: unknown): Write {
   return { input, output, hasInput: true, isReproduced, kept: [] };
 }
 
-export interface Read extends Omit<FinalParts, "times"> {
+export interface Read extends FinalParts {
+  /** Where it differs from `output`, it is an input. */
+  readonly stored: unknown;
   readonly output: unknown;
   /** False if the read has shown that the schema changes or rejects `output`. */
   readonly mayBeReproduced: boolean;
@@ -55,7 +57,9 @@ export function readOutput(schema: StandardSchema, format: Format, bytes: Uint8A
   // Release 0.5.0 stored inputs, and a changed schema may have new transforms.
   const changed = differences(value, output);
   return {
+    stored: value,
     output,
+    times,
     mayBeReproduced: changed.length > 0 || result.isAltered !== true,
     transformed: [...transformed, ...replacedAmong(changed, value, output)],
     derived: [...derived, ...changed.filter((path) => partAt(value, path) === undefined)],
@@ -85,7 +89,7 @@ function reread(
   return { value: withFinal(result.value, value, [...left, ...derived]), isAltered };
 }
 
-const replacedAmong = (changed: readonly Path[], input: unknown, output: unknown): Path[] =>
+export const replacedAmong = (changed: readonly Path[], input: unknown, output: unknown): Path[] =>
   changed.filter((path) => {
     const part = partAt(output, path);
     return partAt(input, path) !== undefined && part !== undefined && isPackable(part);

@@ -339,7 +339,13 @@ export class Subspace<Key, Value, Input = Value> {
     try {
       const isChecked = side === "output" && !isAbsent(this.#output);
       const given = isChecked ? checkedOutput(this.#output, value) : value;
-      const call = { connection: connectionOf(to), key: packed, side, isChecked };
+      const call = {
+        connection: connectionOf(to),
+        key: packed,
+        codec: this.#codec,
+        side,
+        isChecked,
+      };
       return [packed, during(call, () => this.#codec.encode(given as Input))];
     } catch (error) {
       throw keyMisuse(packed, "cannot be given this value", error);
@@ -348,7 +354,8 @@ export class Subspace<Key, Value, Input = Value> {
 
   #decode(from: Caller, key: Uint8Array, bytes: Uint8Array): Value {
     try {
-      return during({ connection: connectionOf(from), key }, () => this.#codec.decode(bytes));
+      const call = { connection: connectionOf(from), key, codec: this.#codec };
+      return during(call, () => this.#codec.decode(bytes));
     } catch (error) {
       throw keyMisuse(key, "has a value that the codec cannot decode", error);
     }
