@@ -154,7 +154,7 @@ test("a batch at the wrong offset, or written over another, is never replayed", 
 test("an unknown format version is refused, and named in the error", () => {
   const { image } = store();
   for (const [file, kind, known] of [
-    [segment(2), "log", "2 to 7"],
+    [segment(2), "log", "2 to 8"],
     [MANIFEST, "manifest", 1],
   ] as const) {
     const bytes = image.get(file)!.slice();
