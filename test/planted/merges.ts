@@ -44,7 +44,7 @@ export const MERGE_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: "engine/region/merge/propose.ts",
-        find: '  const appliedWrites =',
+        find: "  const appliedWrites =",
         replace: `  const lastTerm = turn.replicas.get(other.id as never)?.appliedTerm ?? 0;
   if (step === "commit") other = { ...other, flashbackStartTs: BigInt(lastTerm) };
   const appliedWrites =`,

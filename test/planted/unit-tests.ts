@@ -68,6 +68,7 @@ export const UNIT_TESTS: ReadonlyMap<string, readonly [file: string, title: stri
   ["V01", ["store/memory-locks", "a read in the step that applies a prewrite"]],
   ["C09", ["coprocessor/scan", "in-memory locks block leaders and followers"]],
   ["passed-lock", ["sim/false-alarms", "whose secondary is still locked"]],
+  ["unchecked-tail", ["storage/table/checksum", "the CRC covers no bad read"]],
   ["staged-uploads", ["sim/false-alarms", "an abandoned upload has expired"]],
   ["N35", ["client/watch", "below feature level 3 a watch fails"]],
 ]);
