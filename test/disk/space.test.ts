@@ -17,7 +17,7 @@ test("blocks are counted in frsize, whatever the preferred size of a transfer", 
 });
 
 test("without frsize, a large bsize does not inflate the space", () => {
-  if (process.platform !== "linux") return skip("only Linux has two block sizes");
+  if (process.platform !== "linux") skip("only Linux has two block sizes");
   const { type, bsize, blocks, bavail } = statfsSync(tmpdir());
   const stats = { type, bsize, blocks, bavail };
   assert.equal(spaceAt(tmpdir(), { ...stats, bsize: 256 * bsize }), spaceAt(tmpdir(), stats));

@@ -5,7 +5,7 @@ import { Key } from "../../engine/base/bytes.ts";
 import { Timestamp } from "../../engine/base/timestamp.ts";
 import * as kv from "../../engine/protocol/gen/kvrpcpb.ts";
 import { FeedGap_Cause } from "../../engine/protocol/gen/metapb.ts";
-import type { TikvCall } from "../../engine/protocol/services.ts";
+import type { TikvCall, TikvReply } from "../../engine/protocol/services.ts";
 import { suite } from "../harness.ts";
 import { contextOf } from "./calls.ts";
 import { fileBytes, keys, meter, SpaceCluster } from "./space-kit.ts";
@@ -15,16 +15,18 @@ const test = suite("store: KvDeleteRange");
 /** Their kept records fill four parts. */
 const LONG_KEYS = keys(200).map((key) => Key(key.padEnd(2000, "-")));
 
+type Responses = { [Reply in TikvReply as Reply["method"]]: Reply["response"] };
+
 class Deleter extends SpaceCluster {
   constructor(all: readonly Key[], bytes: number) {
     super(1);
     for (let at = 0; at < all.length; at += 20) this.commit(all.slice(at, at + 20), 10n, bytes);
   }
 
-  respond<T>(method: TikvCall["method"], request: object): T {
+  respond<M extends TikvCall["method"]>(method: M, request: object): Responses[M] {
     const { node, replica } = this.leaderAt("");
     const call = { method, request: { ...request, context: contextOf(replica) } };
-    return this.call(node, call as TikvCall).response as T;
+    return this.call(node, call as TikvCall).response as Responses[M];
   }
 
   /** Returns the number of log entries. */
@@ -37,7 +39,7 @@ class Deleter extends SpaceCluster {
 
   pairs(): readonly kv.KvPair[] {
     const request = kv.ScanRequest.make({ limit: 1000, version: 1000n });
-    return this.respond<kv.ScanResponse>("KvScan", request).pairs;
+    return this.respond("KvScan", request).pairs;
   }
 }
 
@@ -92,7 +94,7 @@ for (const bytes of [10, 300]) {
     const restore = (value: Uint8Array): string => {
       const mutations = [kv.Mutation.make({ op: kv.Op.Put, key, value })];
       const request = kv.ImportRequest.make({ mutations, commitVersion: 11n });
-      return cluster.respond<kv.ImportResponse>("KvImport", request).error;
+      return cluster.respond("KvImport", request).error;
     };
     assert.match(restore(Uint8Array.of(1)), "has a transaction's commit at 11");
     cluster.deleteRange();
@@ -100,10 +102,7 @@ for (const bytes of [10, 300]) {
     assert.equal(cluster.pairs(), saved);
     assert.is(cluster.leaderAt("").replica.region.feedGaps.at(-1)!.cause, FeedGap_Cause.Ingestion);
     const status = kv.CheckTxnStatusRequest.make({ primaryKey: key, lockTs: 10n });
-    assert.is(
-      cluster.respond<kv.CheckTxnStatusResponse>("KvCheckTxnStatus", status).commitVersion,
-      11n,
-    );
+    assert.is(cluster.respond("KvCheckTxnStatus", status).commitVersion, 11n);
   });
 }
 

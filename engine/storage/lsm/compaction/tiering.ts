@@ -107,7 +107,7 @@ export function gatherDue(
   const whole = gatherAll(version, cf, level, table);
   const sizes = whole.runs.map(dataBytes);
   const last = sizes.at(-1)!;
-  const above = sizes.reduce((sum, size) => sum + size, -last);
+  const above = sizes.reduce((sum, size) => sum + size, 0) - last;
   if (above * growth >= last) return whole;
   return gather(version, cf, level, table, (size, soFar, _, runs) => runs === 1 || size <= soFar);
 }
