@@ -67,8 +67,8 @@ for (const release of Object.keys(RELEASES)) {
     );
     assert.is(violation?.text, undefined);
     assert.is(knobs.featureLevel, LATEST_LEVEL);
-    // The schedules since 0.5.0 were recorded with production's timers.
-    assert.is(knobs.productionTimers, release >= "0.5.0");
+    // Only the schedule of 0.5.0 was recorded with production's timers.
+    assert.is(knobs.productionTimers, release === "0.5.0");
     // Shrinking has removed members from a cluster, and left faults that name them.
     const strikes = schedule.strikes.filter(
       ({ strike }) =>
