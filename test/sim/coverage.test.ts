@@ -64,9 +64,10 @@ const BY_LEVEL: Readonly<Record<number, readonly string[]>> = {
   3: ["administration", "change-feed", "old-copies", "permissions", "table-ingestion"],
   4: ["change-feed", "lease-support", "unsafe-recovery"],
   5: ["clock-trouble"],
+  6: ["clock-trouble", "struck-snapshots", "table-ingestion"],
 };
 
-for (const featureLevel of [2, 3, 4, 5]) {
+for (const featureLevel of [2, 3, 4, 5, 6]) {
   for (const name of BY_LEVEL[featureLevel]!) {
     test(`${name} writes and sends only what the release of level ${featureLevel} reads`, async () => {
       const schedule = { ...QUICK.schedule, settings: { featureLevel } };
