@@ -11,7 +11,14 @@ import { eventually } from "../runtime/eventually.ts";
 const [directory = "", commits, valueBytes] = process.argv.slice(2);
 const print = (line: string): void => void writeSync(1, `${line}\n`);
 const printError = ({ reason, message }: ClientError): void => print(`${reason}: ${message}`);
-const listeners = (): string => process.eventNames().map(String).join();
+/** An open database has one listener for `exit`, which removes the sockets of its locks. */
+const listeners = (): string =>
+  process
+    .eventNames()
+    .filter((name) => name !== "exit")
+    .map(String)
+    .join();
+const exitListeners = process.listenerCount("exit");
 
 const before = listeners();
 let workers = 0;
@@ -35,9 +42,11 @@ try {
   process.off("worker", countWorker);
   const sockets = process.getActiveResourcesInfo().filter((name) => /TCP|UDP|Process/.test(name));
   const hasFlag = runInNewContext("typeof gc") !== "undefined";
-  print(JSON.stringify({ sockets, hasFlag, hasListeners: listeners() !== before }));
+  const hasListeners = listeners() !== before || process.listenerCount("exit") > exitListeners + 1;
+  print(JSON.stringify({ sockets, hasFlag, hasListeners }));
 } catch (error) {
   printError(error as ClientError);
   await client.timestamp().catch(printError);
 }
 await close();
+if (process.listenerCount("exit") > exitListeners) print("a listener for exit is left");
