@@ -194,7 +194,8 @@ test("each long value is that of its version, also if others lie between them", 
       for (const maxBytes of [1 << 20, 10_000])
         assert.equal(listOf(store.files(at(count), 0n, maxBytes)!), listOf(expected));
     }),
-    { numRuns: 3 },
+    // Every second key has a version after the snapshot, which a few random runs may lack.
+    { numRuns: 4, examples: [[[...keys(25), ...keys(25).filter((_, i) => i % 2 === 1)], 25]] },
   );
 });
 
