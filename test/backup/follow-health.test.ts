@@ -37,6 +37,19 @@ test("a file that a restore needs is missed before the first report, and while t
     assert.match(await messageOf(followed.follow(removeAll)), "manifest.json is missing");
   }));
 
+test("a directory that is removed during a write is reported as missing, not as a failed write", () =>
+  withFollowed(async (followed) => {
+    const { volume } = followed;
+    const removeAtNextWrite = (): Promise<void> => {
+      volume.beforeChange = () => {
+        for (const path of ["b", "b/log"]) volume.files(path).clear();
+        return Promise.reject(new BackupError("io", "no such file or directory"));
+      };
+      return followed.sleep(5000);
+    };
+    assert.match(await messageOf(followed.follow(removeAtNextWrite)), "manifest.json is missing");
+  }));
+
 test("a command that fails at every start gives up its barrier, and later goes on with a gap", () =>
   withFollowed(async (followed) => {
     const { volume } = followed;

@@ -6,7 +6,7 @@ import { openChain, type Stored } from "./chain.ts";
 import { filesOf, logOf, readSegment, type Segment, segmentName } from "./log-segment.ts";
 import { MANIFEST } from "./manifest.ts";
 import { checkRunning } from "./phase.ts";
-import { damaged, type Directory, type Run } from "./ports.ts";
+import { BackupError, damaged, type Directory, type Run } from "./ports.ts";
 
 /** One check reads so many segments of earlier runs, for the names of their files. */
 const SEGMENTS_PER_CHECK = 256;
@@ -54,6 +54,13 @@ export class ChainCheck {
     }
     const segments = Array.from({ length: this.#segments }, (_, i) => segmentName(i + 1));
     return count + (await requireFiles(logOf(backup), segments.concat(this.#files)));
+  }
+
+  /** A write fails if the directory is removed while it runs. This reports the missing files. */
+  async causeOf(error: Error): Promise<Error> {
+    if (!(error instanceof BackupError) || error.reason !== "io") return error;
+    const found: unknown = await this.run().catch((thrown: unknown) => thrown);
+    return found instanceof BackupError && found.reason === "damaged" ? found : error;
   }
 }
 

@@ -138,7 +138,7 @@ class Follower {
         if (!(error instanceof ClientError || error instanceof BackupError)) throw error;
         if (error.reason === "expired") hasExpired = true;
         else if (error instanceof ClientError && isTemporary(error)) await this.#retry(error);
-        else throw error;
+        else throw await this.#chain.causeOf(error);
       }
     }
     if (this.#failure !== undefined) throw this.#failure.error;
