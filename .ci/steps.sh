@@ -28,18 +28,24 @@ require() {
   return $status
 }
 
-# Runs one part and appends the numbers of its closing line "N passed, N failed[, N skipped]" to
+# Runs a program or a function. If it outlasts the timeout, it fails and its processes are ended.
+with_timeout() {
+  local script="set -uo pipefail; $(declare -f); \"\$@\""
+  work=$work timeout --verbose --kill-after=30 "${STEP_TIMEOUT:-3600}" bash -c "$script" bash "$@" </dev/null
+}
+
+# Runs one step and appends the numbers of its closing line "N passed, N failed[, N skipped]" to
 # $work/counts, its lines "skipped TEST: REASON" to $work/skips, and its first errors to
 # $work/failures. A skip counts as a failure unless its reason is a line of allowed-skips.
-part() {
+step() {
   local log line passed=0 failed=1 skipped=0 allowed=0 begun=$SECONDS
   log=$(mktemp -p "$work")
-  "$@" 2>&1 | tee "$log"
+  with_timeout "$@" 2>&1 | tee "$log"
   local status=${PIPESTATUS[0]}
   line=$(grep -aE '^[0-9]+ passed, [0-9]+ failed' "$log" | tail -n 1)
   if [[ $line =~ ^([0-9]+)\ passed,\ ([0-9]+)\ failed(,\ ([0-9]+)\ skipped)? ]]; then
     passed=${BASH_REMATCH[1]} failed=${BASH_REMATCH[2]} skipped=${BASH_REMATCH[4]:-0}
-    # A part that ends badly without a failed test still failed.
+    # A step that ends badly without a failed test still failed.
     if [[ $status -ne 0 && $failed -eq 0 ]]; then failed=1; fi
   fi
   if [[ $status -ne 0 ]]; then
@@ -81,7 +87,7 @@ fresh_seeds() {
   ' <"$work/campaign/runs.jsonl" && return $status
 }
 
-# Prints the skips, the failures and the counts of all parts, and fails if a test has failed.
+# Prints the skips, the failures and the counts of all steps, and fails if a test has failed.
 conclude() {
   local p f s seconds command passed=0 failed=0 skipped=0
   touch "$work/skips" "$work/failures"

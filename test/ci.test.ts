@@ -1,4 +1,4 @@
-/** How `.ci/run` judges its installations, the skips of its parts, and its fresh seeds. */
+/** How `.ci/run` judges its installations, the skips of its steps, and its fresh seeds. */
 import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import * as assert from "uvu/assert";
@@ -13,9 +13,9 @@ function bash(script: string, ...args: string[]): { status: number | null; stdou
   return spawnSync("bash", ["-c", `${SETUP}; ${script}`, STEPS, ...args], { encoding: "utf8" });
 }
 
-/** The status and the last line of a run whose only part prints `lines`. */
+/** The status and the last line of a run whose only step prints `lines`. */
 function verdictOf(...lines: string[]): unknown[] {
-  const { status, stdout } = bash(`part printf '%s\\n' "$@"; conclude`, ...lines);
+  const { status, stdout } = bash(`step printf '%s\\n' "$@"; conclude`, ...lines);
   return [status, stdout.trimEnd().split("\n").at(-1)];
 }
 
@@ -34,7 +34,7 @@ test("a skip passes only if its reason is on the list", () => {
   }
 });
 
-test("a skip without a reason fails, and so does a part without counts", () => {
+test("a skip without a reason fails, and so does a step without counts", () => {
   assert.equal(verdictOf("2 passed, 0 failed, 1 skipped"), [1, "2 passed, 1 failed, 0 skipped"]);
   assert.equal(verdictOf(TIDB), [1, "0 passed, 1 failed, 0 skipped"]);
 });
@@ -42,9 +42,9 @@ test("a skip without a reason fails, and so does a part without counts", () => {
 test("fresh seeds are printed with their commands, and a failure or a lack of runs fails", () => {
   const judge = (status: number, ...lines: object[]): ReturnType<typeof bash> =>
     bash(
-      `journal=$1
+      `export journal=$1
        rutile() { mkdir "\${@: -1}"; echo "$journal" >"\${@: -1}/runs.jsonl"; return ${status}; }
-       part fresh_seeds 7 45 rutile; conclude`,
+       step fresh_seeds 7 45 rutile; conclude`,
       [{ type: "campaign" }, ...lines].map((line) => JSON.stringify(line)).join("\n"),
     );
   const run = { type: "run", scenario: "bank", seed: 7 };
@@ -55,6 +55,13 @@ test("fresh seeds are printed with their commands, and a failure or a lack of ru
   assert.is(failed.status, 1);
   assert.match(failed.stdout, "FAIL npm run sim -- bank --seed 8\n1 passed, 1 failed");
   assert.equal([judge(2, run).status, judge(0).status], [1, 1]);
+});
+
+test("a step that does not end fails, and its processes are ended", () => {
+  const hang = "hang() { sleep 600 & wait; }";
+  const { status, stdout } = bash(`${hang}; STEP_TIMEOUT=0.5 step hang; conclude`);
+  assert.is(status, 1);
+  assert.match(stdout, "# hang failed:\ntimeout:");
 });
 
 test("a failed installation is named, also if a later one succeeds", () => {

@@ -1,6 +1,6 @@
 /**
- * The CPU seconds of each test file, as `main.js --record` last measured them. They decide which
- * files are too slow for `npm test`, and in which order shards take them.
+ * The CPU seconds of each test file, as `main.js --record` last measured them. They decide only the
+ * order in which shards take the files.
  */
 import { appendFileSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 
@@ -8,15 +8,10 @@ import { appendFileSync, existsSync, readFileSync, writeFileSync } from "node:fs
 export type CpuTimes = Readonly<Record<string, number>>;
 
 const TABLE = new URL("../../test/cpu-times.json", import.meta.url);
-/** What a file is taken to cost until it is recorded. */
-const UNRECORDED_SECONDS = 1;
 /** The unit of `/proc/PID/stat`. */
 const TICKS_PER_SECOND = 100;
 
 export const readCpuTimes = (): CpuTimes => JSON.parse(readFileSync(TABLE, "utf8")) as CpuTimes;
-
-export const secondsOf = (times: CpuTimes, name: string): number =>
-  times[name] ?? UNRECORDED_SECONDS;
 
 /** Adds `measured` to the table, and drops the files that are not among `names`. */
 export function writeCpuTimes(measured: CpuTimes, names: readonly string[]): void {

@@ -1,6 +1,6 @@
 /**
  * Runs every `*.test.js` below this folder, or those whose path contains one of the arguments, and
- * ends with the line `N passed, N failed, N skipped`. A group of slow tests runs only with its
+ * ends with the line `N passed, N failed, N skipped`. Any group but `quick` runs only with its
  * flag, such as `--cluster`, or when an argument selects its files. An argument that selects
  * nothing is an error. Without arguments the files run in `TEST_JOBS` processes, by default one per
  * core and at most four. `--record` runs them in one process, and records their CPU times.
@@ -17,40 +17,22 @@ import {
   longestFirst,
   readCpuLog,
   readCpuTimes,
-  secondsOf,
   writeCpuTimes,
 } from "./cpu-times.ts";
+import { groupOf, GROUPS, TIMEOUT_SECONDS } from "./groups.ts";
+import { SEED } from "./seed.ts";
 import { claim, runShards } from "./shards.ts";
+import { startTimeouts } from "./timeout.ts";
 
 // Tells uvu, which the harness loads, that a runner will start the suites.
 Object.assign(globalThis, { UVU_DEFER: 1 });
 const { cleanUp, counts, forgottenSuites } = await import("./harness.ts");
 
 const root = fileURLToPath(new URL(".", import.meta.url));
-/** The path prefixes of each group of slow tests. */
-const SLOW_GROUPS: Readonly<Record<string, readonly string[]>> = {
-  cluster: ["cluster/"],
-  tidb: ["tidb/"],
-  browser: ["web/live.", "web/picture."],
-  slow: ["docs/sessions.", "sim/never-run."],
-  seeds: [
-    "sim/coverage.",
-    "sim/determinism.",
-    "sim/regressions.",
-    "sim/schedule.",
-    "simulation/guide.",
-  ],
-};
-/** Any other file that takes more CPU seconds is in the group `slow`, or `seeds`. */
-const FAST_SECONDS = 2.5;
-/** The canaries and a run of the specification, which `npm test` has whatever they take. */
-const ALWAYS_FAST: readonly string[] = ["planted/planted", "specification/embedded"];
-/** Folders whose slow files run in virtual time, and so belong to `seeds`. */
-const SIMULATED = /^(sim|store|placement)\//;
 const SUFFIX = ".test.js";
 
 const times = readCpuTimes();
-const only = Object.keys(SLOW_GROUPS).find((group) => process.argv.includes(`--${group}`));
+const only = GROUPS.find((group) => process.argv.includes(`--${group}`));
 const records = process.argv.includes("--record");
 const claims = valueOf("--claims=");
 const wanted = process.argv
@@ -74,23 +56,17 @@ function valueOf(flag: string): string | undefined {
   return process.argv.find((argument) => argument.startsWith(flag))?.slice(flag.length);
 }
 
-function groupOf(name: string): string | undefined {
-  if (ALWAYS_FAST.includes(name)) return undefined;
-  const named = Object.keys(SLOW_GROUPS).find((group) =>
-    SLOW_GROUPS[group]!.some((prefix) => (name + SUFFIX).startsWith(prefix)),
-  );
-  if (named !== undefined || secondsOf(times, name) <= FAST_SECONDS) return named;
-  return SIMULATED.test(name) ? "seeds" : "slow";
-}
-
 function isSelected(name: string): boolean {
-  if (wanted.length === 0) return groupOf(name) === only;
+  if (wanted.length === 0) return groupOf(name) === (only ?? "quick");
   const isInGroup = only === undefined || groupOf(name) === only;
-  return isInGroup && wanted.some((part) => (name + SUFFIX).includes(part));
+  return isInGroup && wanted.some((text) => (name + SUFFIX).includes(text));
 }
 
-const runFiles = (some: readonly string[]): Promise<void> =>
-  run(some.map((name) => ({ name: name + SUFFIX, file: join(root, name + SUFFIX) })));
+/** After the last file, for the cleanups and for whatever keeps the process running. */
+const END_SECONDS = 300;
+
+const timeoutOf = (name: string): number =>
+  Number(process.env["TEST_TIMEOUT"]) || TIMEOUT_SECONDS[groupOf(name)];
 
 /** Of a shard, which may find every file taken. */
 let isIdle = claims !== undefined;
@@ -98,22 +74,26 @@ let running = "the tests";
 
 /** Measures each file. A shard runs those that no other has taken. */
 async function runInTurn(): Promise<void> {
+  const setTimeoutOf = await startTimeouts();
   for (const name of claims === undefined ? selected : longestFirst(selected, times)) {
     if (claims !== undefined && !claim(claims, name)) continue;
     [isIdle, running] = [false, name];
     // uvu would run the suites of the earlier files again.
     Object.assign(globalThis, { UVU_QUEUE: [] });
     const before = cpuSeconds();
-    await runFiles([name]);
+    setTimeoutOf(name, timeoutOf(name));
+    await run([{ name: name + SUFFIX, file: join(root, name + SUFFIX) }]);
     // Idle servers would use the processor while the later files run.
     if (only === "cluster") await cleanUp();
     const seconds = Number((cpuSeconds() - before).toFixed(1));
     if (records) writeCpuTimes({ [name]: seconds }, names);
     if (timesLog) logCpuTime(timesLog, name, seconds);
   }
+  setTimeoutOf("the process, after its last test,", END_SECONDS);
+  await cleanUp();
 }
 
-const unmatched = wanted.filter((part) => !selected.some((name) => (name + SUFFIX).includes(part)));
+const unmatched = wanted.filter((text) => !selected.some((name) => (name + SUFFIX).includes(text)));
 if (unmatched.length > 0 || selected.length === 0) {
   console.error(
     `no test file matches ${unmatched.join(", ") || (only === undefined ? root : `--${only}`)}`,
@@ -130,6 +110,7 @@ process.on("exit", () => {
   if (forgottenSuites() > 0) console.error(`${forgottenSuites()} suite(s) never called run()`);
   if (lacksSuites) console.error("the selected files contain no suite");
   if (!done) console.log(`\nFAIL: the process ended during ${running}`);
+  if (claims === undefined) console.log(`property tests ran with FC_SEED=${SEED}`);
   if (counts.failed + broken > 0) process.exitCode = 1;
   console.log(
     `${counts.passed} passed, ${counts.failed + broken} failed, ${counts.skipped} skipped`,
@@ -146,8 +127,5 @@ if (jobs > 1 && claims === undefined && wanted.length === 0 && only !== "tidb" &
     console.log,
   );
   Object.assign(counts, totals, { suites: selected.length });
-} else {
-  await (records || timesLog || claims !== undefined ? runInTurn() : runFiles(selected));
-  await cleanUp();
-}
+} else await runInTurn();
 done = true;

@@ -1,10 +1,7 @@
 /** Seeded mutation of valid input. `FC_SEED` and `FC_RUNS` search elsewhere, and longer. */
 import fc from "fast-check";
 
-export const fuzzOptions = (
-  runs: number,
-): { seed: number; numRuns: number; includeErrorInReport: true } => ({
-  seed: Number(process.env["FC_SEED"] ?? 9113),
+export const fuzzOptions = (runs: number): { numRuns: number; includeErrorInReport: true } => ({
   numRuns: Number(process.env["FC_RUNS"] ?? runs),
   includeErrorInReport: true,
 });

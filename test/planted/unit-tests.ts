@@ -79,7 +79,8 @@ export async function runUnitTest(root: string, bug: PlantedBug): Promise<string
   const hook = join(root, "dist/test/planted/edits-hook.js");
   const child = spawn(process.execPath, ["--import", hook, "dist/test/main.js", `${file}.test`], {
     cwd: root,
-    env: { ...process.env, NO_COLOR: "1", TEST_TITLE: title },
+    // Not every seed of a property test shows its bug.
+    env: { ...process.env, FC_SEED: "1", NO_COLOR: "1", TEST_TITLE: title },
     stdio: ["pipe", "pipe", "ignore"],
   });
   child.stdin.end(JSON.stringify([...(await editedCode(root, bug))]));

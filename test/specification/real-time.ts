@@ -8,6 +8,7 @@ import { Caller, type Host, ignore, textOf } from "../../sim/specification/calle
 import { History, type Role, type Version } from "../../sim/specification/history.ts";
 import { judge } from "../../sim/specification/judge.ts";
 import { OPERATIONS } from "../../sim/specification/operations.ts";
+import { SEED } from "../seed.ts";
 import { Pauses } from "./pauses.ts";
 
 export interface Outcome {
@@ -25,7 +26,6 @@ export async function runSpecification(
   clients: readonly TxnClient[],
   until: (history: History) => Promise<unknown>,
 ): Promise<Outcome> {
-  const seed = process.env["FC_SEED"] ?? "1";
   const [client, history] = [clients[0]!, new History()];
   const problems: string[] = [];
   const nowMs = (): number => performance.timeOrigin + performance.now();
@@ -45,7 +45,7 @@ export async function runSpecification(
   const over = new AbortController();
   const callers = ROLES.map(async (role, i) => {
     const caller = new Caller(`client${i}`, clients[i % clients.length]!, host, history);
-    const random = randomOf(`${seed}/${i}`);
+    const random = randomOf(`${SEED}/${i}`);
     while (!over.signal.aborted) {
       const step = sample(pickWeighted(random, OPERATIONS[role]).arbitrary, () => random.int32());
       await step(caller, undefined).catch(ignore);

@@ -1,0 +1,30 @@
+import { existsSync } from "node:fs";
+import * as assert from "uvu/assert";
+import { groupOf, PATHS } from "./groups.ts";
+import { suite } from "./harness.ts";
+
+const test = suite("test groups");
+
+const isMissing = (path: string): boolean =>
+  !existsSync(
+    new URL(`../../test/${path}${path.endsWith("/") ? "" : ".test.ts"}`, import.meta.url),
+  );
+
+test("each listed path exists, and is in one group", () => {
+  const paths = Object.values(PATHS).flat();
+  assert.equal(paths.filter(isMissing), []);
+  assert.is(new Set(paths).size, paths.length);
+});
+
+test("npm test has Hermitage, the storage models, the crash tests and a backup's round trip", () => {
+  const models = ["storage/model", "storage/tree/model"];
+  const crashes = ["storage/crash", "storage/tree/crash", "store/crash"];
+  for (const name of ["client/hermitage", ...models, ...crashes, "backup/round-trip"])
+    assert.equal([isMissing(name), groupOf(name)], [false, "quick"], name);
+});
+
+test("a file's own entry overrides its folder's, and matches no longer name", () => {
+  assert.equal(["web/live", "web/lively", "other"].map(groupOf), ["browser", "slow", "quick"]);
+});
+
+test.run();

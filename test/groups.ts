@@ -1,0 +1,89 @@
+/** Which group runs each test file, and how long the file may take. */
+
+/** `npm test` runs the group `quick`. A flag such as `--cluster` selects another one. */
+export type Group = "quick" | "slow" | "seeds" | "cluster" | "browser" | "tidb";
+
+/**
+ * The paths of each group, without `.test.ts`. A path that ends with a slash is a folder, and the
+ * longest match decides. A file without a match is quick, as are all tests of Raft, MVCC and storage.
+ */
+export const PATHS: Readonly<Record<Group, readonly string[]>> = {
+  // The main guarantees of the folders that other groups run.
+  quick: [
+    "backup/format",
+    "backup/round-trip",
+    "client/hermitage",
+    "client/lost-updates",
+    "client/raw",
+    "client/serializable",
+    "client/transactions",
+    "client/typed",
+    "client/watch",
+    "embedded/durability",
+    "embedded/exit",
+    "placement/catalog",
+    "placement/oracle",
+    "placement/safe-point",
+    "sim/linearizability",
+    "store/crash",
+    "store/recovery",
+    "store/store",
+    "store/transactions",
+  ],
+  // Tests of the libraries, the commands and the manual. Many of them run in real time.
+  slow: [
+    "backup/",
+    "bench/",
+    "client/",
+    "docs/programs",
+    "docs/sessions",
+    "embedded/",
+    "live/",
+    "mutation/",
+    "plugins/",
+    "protocol/codec",
+    "protocol/generated",
+    "runtime/campaign-processes",
+    "runtime/cli",
+    "runtime/command-tree",
+    "runtime/ctl",
+    "runtime/ctl-scheduling",
+    "runtime/dashboard",
+    "runtime/lost-store",
+    "runtime/playground",
+    "runtime/sim-workers",
+    "sim/never-run",
+    "simulation/",
+    "specification/recipes",
+    "upgrade/",
+    "web/",
+  ],
+  // Whole nodes in virtual time, which CI runs at a low priority.
+  seeds: ["coprocessor/scan", "placement/", "sim/", "simulation/guide", "store/"],
+  cluster: ["cluster/"],
+  browser: ["web/live", "web/picture"],
+  tidb: ["tidb/"],
+};
+
+export const GROUPS = Object.keys(PATHS) as readonly Group[];
+
+/** Of one file, in real time. */
+export const TIMEOUT_SECONDS: Readonly<Record<Group, number>> = {
+  quick: 300,
+  slow: 900,
+  seeds: 2700,
+  cluster: 900,
+  browser: 600,
+  tidb: 7200,
+};
+
+export const matches = (path: string, name: string): boolean =>
+  path.endsWith("/") ? name.startsWith(path) : name === path;
+
+export function groupOf(name: string): Group {
+  let [found, longest]: [Group, number] = ["quick", 0];
+  for (const group of GROUPS)
+    for (const path of PATHS[group])
+      if (matches(path, name) && path.length > longest) [found, longest] = [group, path.length];
+  return found;
+}
