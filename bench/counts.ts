@@ -8,6 +8,7 @@ import {
   serverLoads,
 } from "./counts/loads.ts";
 import { allocatedBytes, count, replay } from "./counts/replay.ts";
+import { ioHeader, ioRows } from "./io-counts.ts";
 import { printTable } from "./measure.ts";
 import { type Declare, listOption, regionsOption } from "./options.ts";
 
@@ -65,4 +66,10 @@ async function run({ regions, only, operations, functions }: Options): Promise<v
     if (lines.length > 0) printTable([name, "calls"], lines);
   }
   printTable(HEADER, rows);
+  printTable(
+    ["", ...ioHeader("bytes")],
+    [...recordings].flatMap(([name, { io }]) =>
+      ioRows(io, operations, operations).map((row) => [name, ...row]),
+    ),
+  );
 }

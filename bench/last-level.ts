@@ -18,6 +18,7 @@ import {
 import { findOlder } from "../engine/storage/lsm/reading/stack.ts";
 import type { Version } from "../engine/storage/lsm/types.ts";
 import { totalBytes, versionOf, withTables } from "../engine/storage/lsm/version.ts";
+import { ioOfAllCauses } from "../engine/storage/io-counts.ts";
 import { TableCache } from "../engine/storage/table/cache.ts";
 import { tableFile } from "../engine/storage/table/file.ts";
 import type { TableMeta, TableOptions } from "../engine/storage/table/types.ts";
@@ -148,11 +149,12 @@ async function gets(
     return i - from;
   };
   round();
-  const { blockingReads, readBytes } = tables.reads;
+  const { blockingReads, io } = tables.reads;
+  const { readBytes } = ioOfAllCauses(io);
   const [done, us, kernelUs] = cpuOf(round);
   await opened.disk.close();
   const reads = tables.reads.blockingReads - blockingReads;
-  const kilobytes = (tables.reads.readBytes - readBytes) / 1000;
+  const kilobytes = (ioOfAllCauses(io).readBytes - readBytes) / 1000;
   return [us, kernelUs, reads, kilobytes].map((sum) => (sum / done).toFixed(2)).join("; ");
 }
 

@@ -10,6 +10,10 @@ import type { Now } from "../../engine/base/time.ts";
 import type { Answer, Ports } from "../../engine/client/ports.ts";
 import * as placement from "../../engine/placement/index.ts";
 import type { PdCall, PdReply, TikvCall, TikvReply } from "../../engine/protocol/services.ts";
+import { CountingReader, countMessage, countWrites } from "../../engine/storage/io-counts.ts";
+import { createWire } from "../../engine/base/wire.ts";
+import { createWriter } from "../../engine/protocol/writer.ts";
+import { encodeAppendBatch, fitsAppendBatch } from "../../engine/region/append-batch.ts";
 import { TableCache } from "../../engine/storage/table/cache.ts";
 import { runStoreJob } from "../../engine/store/disk/jobs.ts";
 import * as store from "../../engine/store/index.ts";
@@ -20,6 +24,7 @@ const TICK_MS = 50;
 export interface StoreNode {
   readonly disk: MemoryDisk;
   readonly tables: TableCache;
+  readonly meter: store.IoMeter;
   state: store.StoreState;
   readonly inputs: store.StoreInput[];
 }
@@ -42,6 +47,8 @@ export class LockstepCluster {
   readonly #memberInputs: placement.PlacementInput[] = [];
   readonly #callers = new Map<Ticket, (reply: unknown) => void>();
   #sleepers: { readonly untilMs: number; readonly wake: () => void }[] = [];
+  readonly #wire = createWire();
+  readonly #writer = createWriter();
   #tickets = 0;
   #tickAt = 0;
 
@@ -60,7 +67,8 @@ export class LockstepCluster {
       const tables = new TableCache(disk, one.cacheBytes);
       const opened = store.open(tables, one, this.#now());
       assert(opened.ok, "an empty directory opens");
-      const node = { disk, tables, state: opened.state, inputs: [] };
+      const meter = new store.IoMeter(tables.reads.io);
+      const node = { disk, tables, meter, state: opened.state, inputs: [] };
       this.#perform(node, opened.effects);
       return node;
     });
@@ -138,17 +146,24 @@ export class LockstepCluster {
   }
 
   #perform(node: StoreNode, effects: readonly store.StoreEffect[]): void {
-    const { inputs, disk } = node;
+    const { inputs, disk, meter } = node;
     for (const effect of effects) {
+      meter.count(effect, node.state);
       if (effect.type === "send") {
         const from = store.storeId(node.state)!;
         const target = this.stores.find(({ state }) => store.storeId(state) === effect.to);
-        const message = store.receivedMessage(store.sentMessage(effect, disk), crc32);
+        const io = meter.countOf(effect.message);
+        const sent = store.sentMessage(effect, new CountingReader(disk, io));
+        const bytes = fitsAppendBatch(sent)
+          ? encodeAppendBatch([sent], this.#writer)
+          : store.lendStoreMessage(sent, this.#wire);
+        countMessage(io, bytes.length);
+        const message = store.receivedMessage(sent, crc32);
         target?.inputs.push({ type: "received", from, message });
       } else if (effect.type === "write") {
         disk.perform(effect, (done) => inputs.push(done));
       } else if (effect.type === "job") {
-        runJob(disk, effect, inputs);
+        runJob(node, effect);
       } else if (effect.type === "reply") {
         this.#answer(effect.ticket, effect.reply);
       } else if (effect.type === "ask_placement") {
@@ -193,13 +208,16 @@ export class LockstepCluster {
 const UNAVAILABLE = { ok: false, reason: "unavailable" } as const;
 
 function runJob(
-  disk: MemoryDisk,
+  { disk, meter, inputs }: StoreNode,
   { ticket, job }: Extract<store.StoreEffect, { readonly type: "job" }>,
-  inputs: store.StoreInput[],
 ): void {
-  const code = runStoreJob(job, disk);
+  const io = meter.counts[store.causeOfJob(job)];
+  const code = runStoreJob(job, new CountingReader(disk, io));
   let next = code.next();
-  for (; next.done !== true; next = code.next()) disk.performSlice(next.value, () => undefined);
+  for (; next.done !== true; next = code.next()) {
+    countWrites(io, next.value);
+    disk.performSlice(next.value, () => undefined);
+  }
   assert(next.value.ok, "a job in memory succeeds");
   inputs.push({ type: "job_done", ticket, result: next.value.result });
 }

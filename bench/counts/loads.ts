@@ -6,6 +6,7 @@ import { RawClient } from "../../engine/client/raw-client.ts";
 import { TxnClient } from "../../engine/client/txn-client.ts";
 import { Context, SplitRegionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { isLeader } from "../../engine/raft/query.ts";
+import { type IoCounts, sumOfIo } from "../../engine/storage/io-counts.ts";
 import { DEFAULT_STORE } from "../../engine/store/defaults.ts";
 import * as store from "../../engine/store/index.ts";
 import { storeConfig } from "../../runtime/embedded/config.ts";
@@ -26,6 +27,8 @@ export interface Recording {
   readonly operations: number;
   readonly start: ReadonlyMap<StoreNode, store.StoreState>;
   readonly steps: readonly RecordedStep[];
+  /** Of all stores. */
+  readonly io: IoCounts;
 }
 
 export interface Loads {
@@ -124,11 +127,13 @@ function loadsOn(cluster: LockstepCluster, callers: number, prefixes: number): L
   const recorded = async (operations: number, work: () => Promise<unknown>): Promise<Recording> => {
     const start = new Map(cluster.stores.map((node) => [node, node.state]));
     const steps: RecordedStep[] = [];
+    const counts = cluster.stores.map(({ meter }) => meter.counts);
+    const before = sumOfIo(counts);
     cluster.recording = steps;
     await work();
     cluster.recording = undefined;
     assert(steps.length > 0, "the stores have served the load");
-    return { operations, start, steps };
+    return { operations, start, steps, io: sumOfIo(counts, [before]) };
   };
   return {
     async record(load, operations) {

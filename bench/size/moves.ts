@@ -86,6 +86,7 @@ async function killStore({ cluster, meter }: Site): Promise<string> {
   const id = regions.find(({ leader }) => (leader?.store_id ?? 0) !== 0)!.leader!.store_id;
   const { address } = (await storesOf(cluster)).find(({ store }) => store.id === id)!.store;
   const killed = cluster.storeAt(address);
+  await meter.readIo();
   meter.read();
   const killedMs = performance.now();
   await killed.kill();
@@ -119,6 +120,7 @@ async function removeStore({ cluster, directory, meter }: Site): Promise<string>
     return store.state_name === "Tombstone";
   });
   const took = secondsSince(startMs);
+  await meter.readIo();
   meter.read();
   await removed.stop();
   rmSync(join(directory, removed.name), { recursive: true });

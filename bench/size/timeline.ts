@@ -1,5 +1,7 @@
 /** Prints a line of figures for each interval of a run, and in the end one for each phase. */
 import type { Cluster } from "../cluster/rutile.ts";
+import { type IoCounts, noIoCounts, sumOfIo } from "../../engine/storage/io-counts.ts";
+import { ioHeader, ioRows } from "../io-counts.ts";
 import { printTable } from "../measure.ts";
 import { regionsOf } from "../stores/regions.ts";
 import type { Rows } from "./rows.ts";
@@ -39,6 +41,8 @@ export class Timeline {
   readonly #intervalMs: number;
   readonly #intervals: Interval[] = [];
   readonly #startMs = performance.now();
+  /** By phase, until its work has returned. */
+  readonly #io = new Map<string, IoCounts>();
   #last: Totals;
   #endMs = Infinity;
 
@@ -60,9 +64,13 @@ export class Timeline {
 
   /** No interval spans two phases. */
   async during<T>(phase: string, work: () => Promise<T>): Promise<T> {
+    const before = await this.#meter.readIo();
     const timer = setInterval(() => void this.#endInterval(phase), this.#intervalMs);
     try {
-      return await work();
+      const result = await work();
+      const sums = [this.#io.get(phase) ?? noIoCounts(), await this.#meter.readIo()];
+      this.#io.set(phase, sumOfIo(sums, [before]));
+      return result;
     } finally {
       clearInterval(timer);
       await this.#endInterval(phase);
@@ -86,6 +94,11 @@ export class Timeline {
     printTable(
       [...HEADER, ...COSTS],
       [...phases.map((phase) => figures(phase, of(phase))), figures("all of A", underA)],
+    );
+    console.log("\nwhat all stores have read, written and sent");
+    printTable(
+      ["phase", ...ioHeader("MB")],
+      [...this.#io].flatMap(([phase, io]) => ioRows(io, 1e6, 1).map((row) => [phase, ...row])),
     );
   }
 

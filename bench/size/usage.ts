@@ -1,5 +1,7 @@
 /** What the servers have used of processors, disk and memory, across kills and restarts. */
 import { join } from "node:path";
+import { type IoCounts, sumOfIo } from "../../engine/storage/io-counts.ts";
+import { scrapeIo } from "../io-counts.ts";
 import { childrenOf, cpuSeconds } from "../cluster/cpu.ts";
 import type { Cluster, Node } from "../cluster/rutile.ts";
 import {
@@ -36,10 +38,20 @@ export class Meter {
   readonly #directory: string;
   /** By process, as last read. */
   readonly #cpu = new Map<number, number>();
+  readonly #io = new Map<number, IoCounts>();
 
   constructor(cluster: Cluster, directory: string) {
     this.#cluster = cluster;
     this.#directory = directory;
+  }
+
+  /** Of all stores since they started. Like `read`, call it also before a store ends. */
+  async readIo(): Promise<IoCounts> {
+    for (const store of this.#cluster.stores) {
+      const [pid] = pidsOf(store);
+      if (pid !== undefined) this.#io.set(pid, await scrapeIo(store.statusUrl));
+    }
+    return sumOfIo(this.#io.values());
   }
 
   /** Call it also before a store ends, or the work since the last reading is not counted. */

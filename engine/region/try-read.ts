@@ -3,6 +3,7 @@
  * offers no other: `Turn.tables` and `Turn.data` lack the methods that read.
  */
 import { assert } from "../base/assert.ts";
+import type { Cause } from "../storage/io-counts.ts";
 import type { ReadResult, ReadView, TableCache } from "../storage/table/cache.ts";
 import type { Turn } from "./turn.ts";
 
@@ -23,6 +24,23 @@ export type WaiterKind =
   /** Gives up if it has to wait. */
   | "optional";
 
+const CAUSE_OF: Readonly<Record<WaiterKind | "blocking", Cause>> = {
+  read: "request",
+  write: "request",
+  apply: "request",
+  lock_scan: "control",
+  gc: "gc",
+  sampling: "sampling",
+  ttl: "gc",
+  region_size: "sampling",
+  split_keys: "sampling",
+  import: "import",
+  feed_scan: "request",
+  feed_values: "request",
+  optional: "request",
+  blocking: "request",
+};
+
 /**
  * Runs `read`, which must change nothing that outlives a result other than `value`.
  *
@@ -39,10 +57,13 @@ export function tryRead<T>(
   id: number,
   read: (view: ReadView) => T,
   continues: boolean = false,
+  cause: Cause = CAUSE_OF[kind],
 ): ReadResult<T> {
   const outputs = outputCount(turn);
   const tables = turn.tables as TableCache;
+  tables.reads.cause = cause;
   const result = tables.attempt(kind === "blocking" ? undefined : kind, id, read, continues);
+  tables.reads.cause = "request";
   assert(outputCount(turn) === outputs, "a reader emits no effect, record or event");
   if (result.type === "corrupt" && kind !== "sampling" && kind !== "ttl")
     turn.damage.push(...result.damage);

@@ -9,6 +9,7 @@ export { isPiece, type PieceMessage, receivedMessage, sentMessage } from "../reg
 export type { Replica } from "../region/replica.ts";
 export { holdsWrites, isGroupedWrite, MAX_HOLD_MS } from "./group-commit.ts";
 export { skippableTicks } from "./idle-ticks.ts";
+export { causeOfJob, IoMeter } from "./io-meter.ts";
 export { LocalReader } from "./local-reader.ts";
 export { open, type OpenStore } from "./open.ts";
 export {

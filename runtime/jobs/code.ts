@@ -1,6 +1,7 @@
 /** Job messages and results, shared by the main thread and the worker. */
 import type { Ticket } from "../../engine/base/ids.ts";
 import type { DiskOperation, DiskReader } from "../../engine/storage/disk.ts";
+import type { IoCount } from "../../engine/storage/io-counts.ts";
 import type { Job, JobFailure, JobOutcome, TreeInput } from "../../engine/storage/lsm/types.ts";
 import type { OperationFailure } from "../files/operations.ts";
 import type { KeyRing } from "../../engine/storage/encryption/keys.ts";
@@ -19,6 +20,12 @@ export interface JobRequest {
   readonly job: Job;
   /** Of an encrypted directory, when the job was submitted. */
   readonly keys: KeyRing | undefined;
+}
+
+/** The worker's answer. */
+export interface JobReport {
+  readonly outcome: JobEnded;
+  readonly io: IoCount;
 }
 
 export const endedWith = (ticket: Ticket, outcome: JobOutcome): JobEnded =>

@@ -9,11 +9,14 @@
 import { Worker } from "node:worker_threads";
 import { assert } from "../../engine/base/assert.ts";
 import type { Ticket } from "../../engine/base/ids.ts";
+import { addIo, CountingReader, countWrites, noIoCounts } from "../../engine/storage/io-counts.ts";
+import type { IoCount, IoCounts } from "../../engine/storage/io-counts.ts";
+import { causeOfJob } from "../../engine/store/io-meter.ts";
 import type { Job } from "../../engine/storage/lsm/types.ts";
 import type { NodeDisk } from "../files/node-disk.ts";
 import type { Logger } from "../log.ts";
 import { endedWith, failed, refused } from "./code.ts";
-import type { JobCode, JobRequest, JobEnded, JobSlices } from "./code.ts";
+import type { JobCode, JobReport, JobRequest, JobEnded, JobSlices } from "./code.ts";
 import { Pace, bytesOf } from "./pace.ts";
 import { describeError } from "../log.ts";
 
@@ -33,6 +36,8 @@ export interface JobRunnerOptions {
   /** A job on this thread threw: an assertion failed, or a file cannot be opened. */
   readonly failed: (error: unknown) => void;
   readonly logger: Logger;
+  /** Gets the reads and writes of jobs. Those of the worker count when their job ends. */
+  readonly io?: IoCounts;
 }
 
 /** Counts for the metrics, since the start, by type of job. */
@@ -52,6 +57,7 @@ export interface JobCount {
 interface Running {
   readonly job: Job;
   readonly begun: number;
+  readonly io: IoCount;
 }
 
 /** Megabytes of heap of the worker: far above what merging a few tables needs. */
@@ -83,12 +89,13 @@ export class JobRunner {
   run(ticket: Ticket, job: Job): void {
     assert(!this.#closed, "a closed runner starts no job");
     assert(!this.#running.has(ticket), "a job is begun once");
-    this.#running.set(ticket, { job, begun: performance.now() });
+    const io = (this.#options.io ?? noIoCounts())[causeOfJob(job)];
+    this.#running.set(ticket, { job, begun: performance.now(), io });
     this.counts[job.type].running += 1;
     const { worker } = this.#options;
     if (job.type === "flush" || worker === undefined) {
       const pace = new Pace(job.bytesPerSecond, performance.now());
-      const slices = this.#options.code(job, this.#options.disk);
+      const slices = this.#options.code(job, new CountingReader(this.#options.disk, io));
       setImmediate(() => this.#nextSlice(ticket, slices, pace));
     } else {
       this.#worker ??= this.#startWorker(worker);
@@ -118,6 +125,7 @@ export class JobRunner {
     this.longestSliceMs = Math.max(this.longestSliceMs, performance.now() - begun);
     if (next.done === true) return this.#end(endedWith(ticket, next.value));
     const operations = next.value;
+    countWrites(this.#running.get(ticket)!.io, operations);
     return this.#options.disk.performSlice(operations, (failure) => {
       if (failure !== undefined) return this.#end(refused(ticket, failure));
       const delayMs = pace.delay(bytesOf(operations), performance.now());
@@ -158,7 +166,11 @@ export class JobRunner {
       },
     });
     let reason = "the worker ended";
-    worker.on("message", (outcome: JobEnded) => this.#end(outcome));
+    worker.on("message", ({ outcome, io }: JobReport) => {
+      const running = this.#running.get(outcome.ticket);
+      if (running !== undefined) addIo(running.io, io);
+      this.#end(outcome);
+    });
     worker.on("error", (error) => {
       reason = `the worker died: ${describeError(error)}`;
     });

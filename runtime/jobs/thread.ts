@@ -9,8 +9,9 @@ import { DirectoryReader } from "../files/reader.ts";
 import { DirectoryWriter } from "../files/writer.ts";
 import { bufferCollector } from "./buffer-gc.ts";
 import { endedWith, refused } from "./code.ts";
-import type { JobCode, JobRequest, JobEnded } from "./code.ts";
+import type { JobCode, JobReport, JobRequest, JobEnded } from "./code.ts";
 import { Pace, bytesOf } from "./pace.ts";
+import { CountingReader, countWrites, type IoCount, noIo } from "../../engine/storage/io-counts.ts";
 import { EncryptionLayer } from "../../engine/storage/encryption/layer.ts";
 import { NODE_CIPHER } from "../encryption/cipher.ts";
 
@@ -29,11 +30,12 @@ export function serveJobs(
   const reader = new DirectoryReader(directory);
   const writer = new DirectoryWriter(directory);
   port.on("message", (order: JobRequest) => {
-    void run(order, reader, writer, code, collectBuffers).then((outcome) => {
+    const io = noIo();
+    void run(order, reader, writer, code, io, collectBuffers).then((outcome) => {
       // A removed table keeps its disk space while it is open here.
       reader.close();
       writer.closeFiles();
-      port.postMessage(outcome);
+      port.postMessage({ outcome, io } satisfies JobReport);
       collectBuffers();
     });
   });
@@ -44,14 +46,16 @@ async function run(
   reader: DirectoryReader,
   writer: DirectoryWriter,
   code: JobCode,
+  io: IoCount,
   afterSlice: () => void,
 ): Promise<JobEnded> {
   const pace = new Pace(job.bytesPerSecond, performance.now());
   const layer = keys && new EncryptionLayer(reader, keys, NODE_CIPHER);
-  const slices = code(job, layer ?? reader);
+  const slices = code(job, new CountingReader(layer ?? reader, io));
   for (;;) {
     const next = slices.next();
     if (next.done === true) return endedWith(ticket, next.value);
+    countWrites(io, next.value);
     const failure = writer.perform(layer?.translate(next.value) ?? next.value);
     if (failure !== undefined) return refused(ticket, failure);
     afterSlice();

@@ -70,6 +70,7 @@ export class StoreHost {
   readonly requests: Requests;
   readonly streams: Streams<StoreStreamCall> = new Streams((input) => this.driver.push(input));
   readonly jobs: JobRunner;
+  readonly meter: engine.IoMeter;
   readonly reader: engine.LocalReader = new engine.LocalReader();
   readonly #tables: TableCache;
   readonly #disk: NodeDisk;
@@ -80,6 +81,7 @@ export class StoreHost {
 
   constructor({ disk, tables, state, effects }: OpenedStore, options: StoreHostOptions) {
     this.#tables = tables;
+    this.meter = new engine.IoMeter(tables.reads.io);
     this.#disk = disk;
     this.#options = options;
     const { coprocessor, logger, worker, workerArguments } = options;
@@ -110,6 +112,7 @@ export class StoreHost {
     this.jobs = new JobRunner({
       disk,
       code: runStoreJob,
+      io: tables.reads.io,
       worker,
       workerArguments,
       ended: (outcome) => this.driver.push(outcome),
@@ -158,6 +161,7 @@ export class StoreHost {
 
   #perform(effect: StoreEffect): void {
     const options = this.#options;
+    this.meter.count(effect, this.driver.state);
     switch (effect.type) {
       case "send":
         options.send(effect);

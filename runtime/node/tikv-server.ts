@@ -12,6 +12,7 @@ import {
   TIKV_SERVICE,
 } from "../../engine/protocol/services.ts";
 import type { SendEffect } from "../../engine/region/types.ts";
+import { countRead } from "../../engine/storage/io-counts.ts";
 import * as engine from "../../engine/store/index.ts";
 import type { StoreInput, StoreState } from "../../engine/store/index.ts";
 import { formatAddress } from "../network/address.ts";
@@ -278,12 +279,15 @@ class Store {
   }
 
   #send({ to, message, range }: SendEffect): void {
+    const io = this.#host.meter.countOf(message);
     if (!engine.isPiece(message))
-      return this.#messages.send(to, message, this.#driver.state.storage.log.level);
+      return this.#messages.send(to, message, this.#driver.state.storage.log.level, io);
     this.#inTransit.add(message);
     const settled = (): void => void this.#inTransit.delete(message);
-    const send: SendPiece = (bytes, release) =>
-      this.#messages.sendPiece(to, message, { bytes, release, settled });
+    const send: SendPiece = (bytes, release) => {
+      if (range !== undefined) countRead(io, bytes.length);
+      this.#messages.sendPiece(to, message, { bytes, release, settled }, io);
+    };
     if (range === undefined) send(message.bytes, () => undefined);
     else if (!this.#pieces.add(range, send)) settled();
   }

@@ -10,6 +10,7 @@ import {
   encodeAppendBatch,
   fitsAppendBatch,
 } from "../../engine/region/append-batch.ts";
+import { countMessage, type IoCount, noIo } from "../../engine/storage/io-counts.ts";
 import {
   decodeStoreMessages,
   lendStoreMessage,
@@ -31,6 +32,8 @@ type Send = (to: number, bytes: Uint8Array, piece?: PieceBody) => void;
 interface Batch {
   readonly envelopes: AppendEnvelope[];
   bytes: number;
+  /** Where it counts. All its messages have one cause. */
+  io: IoCount;
 }
 
 export class StoreMessages {
@@ -38,6 +41,7 @@ export class StoreMessages {
   readonly #writer = createWriter();
   readonly #batches = new Map<number, Batch>();
   readonly #send: Send;
+  readonly #uncounted = noIo();
   #isFlushDue = false;
 
   /** `send` must copy the bytes. */
@@ -46,14 +50,23 @@ export class StoreMessages {
   }
 
   /** Sends at the end of the current turn. Messages keep their order. */
-  send(to: number, message: StoreMessage, level: FeatureLevel): void {
+  send(
+    to: number,
+    message: StoreMessage,
+    level: FeatureLevel,
+    io: IoCount = this.#uncounted,
+  ): void {
     if (!fitsAppendBatch(message) || !allows(level, "append_batches")) {
       this.#flush(to);
-      this.#send(to, lendStoreMessage(message, this.#wire));
+      const bytes = lendStoreMessage(message, this.#wire);
+      countMessage(io, bytes.length);
+      this.#send(to, bytes);
       return;
     }
     let batch = this.#batches.get(to);
-    if (batch === undefined) this.#batches.set(to, (batch = { envelopes: [], bytes: 0 }));
+    if (batch === undefined) this.#batches.set(to, (batch = { envelopes: [], bytes: 0, io }));
+    if (batch.io !== io) this.#flush(to);
+    batch.io = io;
     batch.envelopes.push(message);
     batch.bytes += sizeOf(message);
     if (batch.bytes >= BATCH_BYTES) this.#flush(to);
@@ -64,12 +77,18 @@ export class StoreMessages {
   }
 
   /** Sends `message` with the bytes of `body`, on the connection for pieces. */
-  sendPiece(to: number, message: PieceMessage, body: PieceBody): void {
+  sendPiece(
+    to: number,
+    message: PieceMessage,
+    body: PieceBody,
+    io: IoCount = this.#uncounted,
+  ): void {
     const empty = lendStoreMessage({ ...message, bytes: EMPTY_BYTES }, this.#wire);
     const at = empty.length - EMPTY_BIN_BYTES;
     const head = Buffer.allocUnsafe(at + 5);
     head.set(empty.subarray(0, at));
     head.writeUInt32BE(body.bytes.length, head.writeUInt8(BIN_32, at));
+    countMessage(io, head.length + body.bytes.length);
     this.#send(to, head, body);
   }
 
@@ -85,7 +104,10 @@ export class StoreMessages {
   #flush(to: number): void {
     const batch = this.#batches.get(to);
     if (batch === undefined || batch.envelopes.length === 0) return;
-    this.#send(to, encodeAppendBatch(batch.envelopes, this.#writer));
+    const bytes = encodeAppendBatch(batch.envelopes, this.#writer);
+    batch.io.messages += batch.envelopes.length;
+    batch.io.sentBytes += bytes.length;
+    this.#send(to, bytes);
     batch.envelopes.length = 0;
     batch.bytes = 0;
   }

@@ -21,6 +21,7 @@ import type { Transport } from "../peers/network.ts";
 import type { Requests } from "../service/requests.ts";
 import { RUTILE_VERSION } from "../version.ts";
 import { INVENTORY_PATH, serveInventory } from "./inventory.ts";
+import { ioFamilies } from "./io-status.ts";
 import { Readiness } from "../../engine/service/readiness.ts";
 import { TIMERS } from "../timers.ts";
 import { capacityOf } from "../../engine/store/disk/usage.ts";
@@ -52,6 +53,7 @@ export function statusRoutes(observed: Observed): Routes {
   const metrics = storeMetrics(observed);
   metrics.add(expiryFamily(observed.settings.tls));
   for (const family of engineFamilies(storage)) metrics.add(family);
+  for (const family of ioFamilies(observed.tables.reads.io)) metrics.add(family);
   return new Map<string, Answer>([
     ["/status", () => json({ ...statusOf(state()), ...engineStatus(storage) })],
     ["/config", (_, query, request) => json(configOf(observed, query, request))],

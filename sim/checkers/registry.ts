@@ -6,6 +6,7 @@ import type { World } from "../kernel/world.ts";
 import { watchFailures } from "./failures.ts";
 import { watchReadWork } from "./read-work.ts";
 import { watchBulkRate } from "./bulk-rate.ts";
+import { watchIoCounts } from "./io-counts.ts";
 import { watchQueuedPieces } from "./queued-pieces.ts";
 import { watchLogSize } from "./space.ts";
 import { watchSafePoints } from "./safe-points.ts";
@@ -36,6 +37,7 @@ export const CHECKERS: readonly ((world: World) => void)[] = [
   watchFailures,
   watchReadWork,
   watchBulkRate,
+  watchIoCounts,
   watchQueuedPieces,
   watchLogSize,
   watchSafePoints,

@@ -20,6 +20,7 @@ import type {
   FileName,
   WriteEffect,
 } from "../../engine/storage/disk.ts";
+import { CountingReader, countWrites, type IoCount, noIo } from "../../engine/storage/io-counts.ts";
 import { Content, pick, type Random } from "./content.ts";
 import { Directory } from "./directory.ts";
 import { type DiskModel, durationUs, HEALTHY_DISK, readingUs } from "./model.ts";
@@ -45,6 +46,8 @@ const DONE: DiskResult = { ok: true };
 export class SimulatedDisk implements DiskReader {
   /** Chance that a failed sync leaves its pages readable; see `Content.failSync`. */
   staleCaching = 0;
+  /** What a store's process has asked of it. The kernel replaces it at each start. */
+  served: IoCount = noIo();
   #model: DiskModel;
   #directory = new Directory();
   #tracks = new Tracks();
@@ -83,11 +86,13 @@ export class SimulatedDisk implements DiskReader {
 
   /** Puts an effect behind those that wait in its lane. */
   submit({ lane, ticket, operations }: WriteEffect): void {
+    countWrites(this.served, operations);
     this.#tracks.submit(lane, { ticket, operations });
   }
 
   /** Puts a slice behind those of the same job. Its track is the job's ticket. */
   submitSlice(job: Ticket, operations: readonly DiskOperation[]): void {
+    countWrites(this.served, operations);
     this.#tracks.submit(job, { ticket: job, operations });
   }
 
@@ -217,6 +222,11 @@ export class SimulatedDisk implements DiskReader {
   /** A reader for checkers, whose reads take no time. */
   observer(): DiskReader {
     return readerOf(this, (file, offset, length) => this.peek(file, offset, length));
+  }
+
+  /** A reader for the store's process. The kernel decides how long its reads take. */
+  untimed(): DiskReader {
+    return new CountingReader(this.observer(), this.served);
   }
 
   /** The files that the run has ever damaged; they may be gone by now. */

@@ -22,6 +22,9 @@ const CALL_BYTES = 120;
 export const ATTEMPT_US = 1_000_000;
 const RETRY_US = 60_000;
 
+export const sizeOf = (payload: Payload): number =>
+  payload instanceof Uint8Array ? payload.length : CALL_BYTES;
+
 export function sendMessage(
   world: World,
   from: number,
@@ -31,7 +34,7 @@ export function sendMessage(
   message: StoreMessage | PlacementMessage,
   levels: PeerLevels = BASE_LEVELS,
 ): void {
-  const bytes = payload instanceof Uint8Array ? payload.length : CALL_BYTES;
+  const bytes = sizeOf(payload);
   const packet = {
     from,
     to,

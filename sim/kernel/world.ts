@@ -16,7 +16,8 @@ import type {
   PlacementReply,
 } from "../../engine/placement/types.ts";
 import type { PdCall, TikvCall, TikvReply } from "../../engine/protocol/services.ts";
-import type { StoreState } from "../../engine/store/index.ts";
+import type { IoCount } from "../../engine/storage/io-counts.ts";
+import type { IoMeter, StoreState } from "../../engine/store/index.ts";
 import type { StoreConfig, StoreInput, StoreMessage } from "../../engine/store/types.ts";
 import type { LocalReader } from "../../engine/store/local-reader.ts";
 import type { TableCache } from "../../engine/storage/table/cache.ts";
@@ -156,6 +157,8 @@ export interface StoreMachine extends Process {
   /** The cache of the running process. Observers read through `watched`, which costs no time. */
   tables: TableCache;
   watched: TableCache;
+  /** Of the running process. Absent before the first start. */
+  meter?: IoMeter;
   /** Absent until a client has read between the steps of this process. */
   reader?: LocalReader | undefined;
   /** Absent in a run whose reads are not timed. */
@@ -266,6 +269,7 @@ export type Slices = Iterator<readonly DiskOperation[], JobOutcome, void>;
 export interface RunningJob {
   readonly bytesPerSecond: number;
   readonly slices: Slices;
+  readonly io: IoCount;
   /** Mutable: reads of the slice that is being computed. */
   readonly reads: { count: number };
 }

@@ -185,6 +185,7 @@ const MODULE_ORDERS: readonly ModuleOrder[] = [
       "turn.ts",
       "working-copy.ts",
       "query.ts",
+      "io-meter.ts",
       "local-reader.ts",
       "group-commit.ts",
       "idle-ticks.ts",

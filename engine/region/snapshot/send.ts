@@ -146,7 +146,14 @@ function pieceOf(
   if (place === undefined) return undefined;
   if (source === undefined) return rangeOfPiece(place);
   const { table, offset, length } = place;
-  const read = tryRead(turn, "blocking", 0, ({ disk }) => buildTable(source, table, disk));
+  const read = tryRead(
+    turn,
+    "blocking",
+    0,
+    ({ disk }) => buildTable(source, table, disk),
+    false,
+    "snapshot",
+  );
   if (read.type !== "value") return undefined;
   const built = read.value;
   if (!built.ok && built.damage !== undefined) turn.damage.push(built.damage);

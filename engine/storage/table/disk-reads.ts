@@ -8,11 +8,11 @@
 import type { Crc32 } from "../../base/checksum.ts";
 import type { Xxh32 } from "../../base/xxhash.ts";
 import { assert } from "../../base/assert.ts";
-import { concatBytes } from "../../base/bytes.ts";
 import * as idMap from "../../base/id-map.ts";
 import type { DiskFill, DiskRead, DiskReader, FileName, ReadEffect, ReadInput } from "../disk.ts";
+import { type Cause, countRead, type IoCounts, noIoCounts } from "../io-counts.ts";
 import { ReadLatency } from "./read-latency.ts";
-import { extentsOf, findWaiter, noWaiters, resultOf, WaitersEdit } from "./waiters.ts";
+import { extentsOf, findWaiter, joinParts, noWaiters, resultOf, WaitersEdit } from "./waiters.ts";
 import type { Extent, MutableWaiter, Waiter, WaiterName, Waiters } from "./waiters.ts";
 
 /** Beyond this size of all extents no new waiter starts. */
@@ -44,18 +44,14 @@ const NO_WAITERS: readonly WaiterName[] = [];
 type Gathered =
   { readonly ok: true; readonly parts: readonly Uint8Array[] } | Extract<DiskFill, { ok: false }>;
 
-/** A small part is copied, so that it does not keep its whole extent in memory. */
-function joinParts(parts: readonly Uint8Array[]): Uint8Array {
-  const only = parts.length === 1 ? parts[0] : undefined;
-  return only !== undefined && only.length === only.buffer.byteLength ? only : concatBytes(parts);
-}
-
 export class DiskReads implements DiskReader {
   readonly latency: ReadLatency = new ReadLatency();
   /** Reads since the start, for the metrics. */
   blockingReads: number = 0;
   asyncReads: number = 0;
-  readBytes: number = 0;
+  readonly io: IoCounts = noIoCounts();
+  /** The cause of the next reads. */
+  cause: Cause = "recovery";
   /** True if the running attempt lacks bytes. */
   hasMissed: boolean = false;
   readonly #disk: DiskReader;
@@ -82,6 +78,7 @@ export class DiskReads implements DiskReader {
 
   beginStep(waiters: Waiters): void {
     this.#waiters = waiters;
+    this.cause = "request";
     this.#edited = this.#effects = this.#woken = undefined;
   }
 
@@ -159,9 +156,9 @@ export class DiskReads implements DiskReader {
 
   complete({ ticket, result, waitedUs }: ReadInput): void {
     this.asyncReads += 1;
-    if (result.ok) this.readBytes += result.bytes.length;
     this.latency.observeAsync(waitedUs);
-    this.#edit().complete(ticket, result, (this.#woken ??= []));
+    const { cause } = this.#edit().complete(ticket, result, (this.#woken ??= []));
+    countRead(this.io[cause], result.ok ? result.bytes.length : 0);
   }
 
   /** The waiters that should make their next attempt now. Call in the step of `complete`. */
@@ -217,7 +214,7 @@ export class DiskReads implements DiskReader {
 
   #readNow(file: FileName, offset: number, length: number, into: Uint8Array): DiskFill {
     const fill = this.#disk.readInto(file, offset, length, into);
-    this.#observe(length);
+    this.#observe(fill.ok ? fill.length : 0, length);
     return fill;
   }
 
@@ -252,9 +249,9 @@ export class DiskReads implements DiskReader {
     return this.#waiter === undefined && !this.#defers();
   }
 
-  #observe(bytes: number): void {
+  #observe(filled: number, bytes: number = filled): void {
     this.blockingReads += 1;
-    this.readBytes += bytes;
+    countRead(this.io[this.cause], filled);
     if (this.#lastReadUs !== undefined) this.latency.observeBlocking(this.#lastReadUs(), bytes);
   }
 
@@ -372,7 +369,7 @@ export class DiskReads implements DiskReader {
 
   #order(file: FileName, start: number, end: number, sequence: number): Extent {
     this.#orderedBytes += end - start;
-    const extent = this.#edit().addExtent(file, start, end, sequence);
+    const extent = this.#edit().addExtent(file, start, end, sequence, this.cause);
     const { ticket } = extent;
     (this.#effects ??= []).push({ type: "read", ticket, file, offset: start, length: end - start });
     return extent;

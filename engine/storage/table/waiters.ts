@@ -3,9 +3,11 @@
  * is a value in the store's state. A `WaitersEdit` copies each record before its first change.
  */
 import { assert } from "../../base/assert.ts";
+import { concatBytes } from "../../base/bytes.ts";
 import * as idMap from "../../base/id-map.ts";
 import type { Ticket } from "../../base/ids.ts";
 import type { DiskRead, FileName } from "../disk.ts";
+import type { Cause } from "../io-counts.ts";
 
 /** A range of an immutable file that is being read, or was read and is still held. */
 export interface Extent {
@@ -16,6 +18,8 @@ export interface Extent {
   readonly end: number;
   /** How many extents of a sequential read came before it; negative if that read descends. */
   readonly sequence: number;
+  /** That of the reader that has requested it. */
+  readonly cause: Cause;
 }
 
 /** Chosen by the caller. A waiter keeps one such object for its lifetime. */
@@ -91,6 +95,12 @@ export const extentsOf = ({ byFile }: Waiters, file: FileName): readonly Extent[
 export const resultOf = ({ byTicket }: Waiters, { ticket }: Extent): DiskRead | undefined =>
   idMap.get(byTicket, ticket)?.result;
 
+/** A small part is copied, so that it does not keep its whole extent in memory. */
+export function joinParts(parts: readonly Uint8Array[]): Uint8Array {
+  const only = parts.length === 1 ? parts[0] : undefined;
+  return only !== undefined && only.length === only.buffer.byteLength ? only : concatBytes(parts);
+}
+
 /** The oldest read in flight. */
 export function oldestRead({ byTicket, inFlight }: Waiters): Ticket | undefined {
   if (inFlight === 0) return undefined;
@@ -151,9 +161,16 @@ export class WaitersEdit implements Waiters {
   }
 
   /** The extent lives until it is complete and has no holder. */
-  addExtent(file: FileName, start: number, end: number, sequence: number): Extent {
+  addExtent(file: FileName, start: number, end: number, sequence: number, cause: Cause): Extent {
     assert(start >= 0 && start < end, "an extent has bytes");
-    const extent: Extent = { ticket: ++this.lastTicket as Ticket, file, start, end, sequence };
+    const extent: Extent = {
+      ticket: ++this.lastTicket as Ticket,
+      file,
+      start,
+      end,
+      sequence,
+      cause,
+    };
     this.#file(file).push(extent);
     this.#put(extent, undefined, []);
     this.bytes += end - start;
@@ -174,7 +191,7 @@ export class WaitersEdit implements Waiters {
   }
 
   /** Appends to `woken` the waiters that lacked only this read. */
-  complete(ticket: Ticket, result: DiskRead, woken: WaiterName[]): void {
+  complete(ticket: Ticket, result: DiskRead, woken: WaiterName[]): Extent {
     const state = this.#extent(ticket);
     assert(state.result === undefined, "a read completes once");
     state.result = result;
@@ -184,6 +201,7 @@ export class WaitersEdit implements Waiters {
       if (removeFrom(awaited, state.extent) && awaited.length === 0) woken.push(name);
     }
     this.#dropIfUnused(state);
+    return state.extent;
   }
 
   #file(file: FileName): Extent[] {

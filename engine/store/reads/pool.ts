@@ -224,7 +224,8 @@ function run(
       repeated = step.task;
     return step;
   };
-  const read = tryRead(turn, "read", ticket, slice, call.method !== "RawGet");
+  const cause = isBackupScan(call) ? "backup" : "request";
+  const read = tryRead(turn, "read", ticket, slice, call.method !== "RawGet", cause);
   work[account] += used;
   if (isBackupScan(call)) chargeBulk(turn, used);
   const step = read.type === "value" ? read.value : undefined;

@@ -7,6 +7,8 @@
 import { assert } from "../../../engine/base/assert.ts";
 import type { Ticket } from "../../../engine/base/ids.ts";
 import type { DiskOperation } from "../../../engine/storage/disk.ts";
+import { CountingReader, countWrites } from "../../../engine/storage/io-counts.ts";
+import { causeOfJob } from "../../../engine/store/io-meter.ts";
 import { runStoreJob } from "../../../engine/store/disk/jobs.ts";
 import type { Job, JobOutcome } from "../../../engine/storage/lsm/types.ts";
 import { onBeginning, onEnding } from "../../disk/randomness.ts";
@@ -21,14 +23,15 @@ const MERGED_BYTES_PER_US = 10;
 
 export function beginJob(world: World, machine: StoreMachine, ticket: Ticket, job: Job): void {
   const reads = { count: 0 };
-  const disk = machine.disk.observer();
+  const io = machine.tables.reads.io[causeOfJob(job)];
+  const disk = new CountingReader(machine.disk.untimed(), io);
   const reader = readerOf(disk, (file, offset, length) => {
     reads.count += 1;
     return disk.read(file, offset, length);
   });
   const code = runStoreJob(job, reader);
   const slices = isTimed(world) ? code : computedAtOnce(code);
-  machine.jobs.set(ticket, { bytesPerSecond: job.bytesPerSecond, slices, reads });
+  machine.jobs.set(ticket, { bytesPerSecond: job.bytesPerSecond, slices, reads, io });
   nextSlice(world, machine, ticket);
 }
 
@@ -51,6 +54,7 @@ function nextSlice(world: World, machine: StoreMachine, ticket: Ticket): void {
   const next = job.slices.next();
   if (next.done === true) return end(world, machine, ticket, next.value);
   const slice = next.value;
+  countWrites(job.io, slice);
   machine.disk.submitSlice(ticket, slice);
   const durationUs = machine.disk.start(onBeginning(machine.diskRandomness, ticket), ticket);
   assert(durationUs !== undefined, "the slices of a job are written one at a time");

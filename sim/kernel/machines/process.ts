@@ -3,6 +3,7 @@ import type { StoreId, Ticket } from "../../../engine/base/ids.ts";
 import type { LogEffect } from "../../../engine/base/log.ts";
 import { REFUSED_VOTE, REJECTED_MESSAGE } from "../../../engine/raft/rejections.ts";
 import type { DiskInput, Lane } from "../../../engine/storage/disk.ts";
+import type { StoreEffect } from "../../../engine/store/types.ts";
 import { performStream } from "../streams.ts";
 import type { Machine, Outcome, StoreMachine, World } from "../world.ts";
 import type { Crash } from "../../disk/disk.ts";
@@ -43,6 +44,8 @@ export function performEffects<Effect extends ServerEffect>(
   const last = effects.findLast((one: ServerEffect) => one.type !== "log" || !isRaftLine(one));
   for (const effect of effects as readonly ServerEffect[]) {
     emit(world, EFFECT_STARTING, machine, effect);
+    if (machine.kind === "store" && machine.state !== undefined)
+      machine.meter?.count(effect as StoreEffect, machine.state);
     if (effect.type === "stop") return stopped(world, machine, effect.reason);
     if (effect.type === "write") {
       machine.disk.submit(effect);

@@ -4,6 +4,7 @@
  * so a compaction, a removal or damage can fall between the order and the read.
  */
 import type { DiskRead, ReadEffect } from "../../../engine/storage/disk.ts";
+import { CountingReader, noIo } from "../../../engine/storage/io-counts.ts";
 import { TableCache } from "../../../engine/storage/table/cache.ts";
 import { seededLater } from "../../base/decisions/decisions.ts";
 import { readingUs } from "../../disk/model.ts";
@@ -17,13 +18,14 @@ import { departureUs } from "../timing.ts";
 /** Gives a starting store its block cache. */
 export function openTables(world: World, machine: StoreMachine): void {
   const { disk, config, name, starts } = machine;
+  disk.served = noIo();
   if (world.timing.pageCachePercent < 0) {
-    machine.tables = new TableCache(disk, config.cacheBytes);
+    machine.tables = new TableCache(new CountingReader(disk, disk.served), config.cacheBytes);
     return;
   }
   const random = seededLater(world.decisions, `reads/${name}/${starts}`);
   const reads: TimedReads = { random, blockedUs: 0, needless: [] };
-  const files = disk.observer();
+  const files = disk.untimed();
   let lastUs = 0;
   const reader = readerOf(disk, (file, offset, length) => {
     const read = files.read(file, offset, length);
@@ -57,7 +59,7 @@ export function beginRead(world: World, machine: StoreMachine, effect: ReadEffec
   const waitedUs = Math.ceil(meanUs * factor + hungUs + (random() < sticking ? stuckUs : 0));
   const run = (): void => {
     if (machine.incarnation !== incarnation) return;
-    const result: DiskRead = disk.observer().read(file, offset, length);
+    const result: DiskRead = disk.untimed().read(file, offset, length);
     giveStore(world, machine, { type: "read_done", ticket, result, waitedUs });
   };
   const time = departureUs(world, machine.node) + waitedUs;

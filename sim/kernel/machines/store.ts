@@ -2,12 +2,14 @@
  * A store as a machine of the world: the engine's `open` and `step` around one simulated disk and
  * clock, and the effects that only stores have.
  */
-import type { StoreId, Ticket } from "../../../engine/base/ids.ts";
+import type { Ticket } from "../../../engine/base/ids.ts";
 import type { PdCall } from "../../../engine/protocol/services.ts";
 import type { StoreEffect, StoreMessage } from "../../../engine/store/types.ts";
 import type { Payload, StoreMachine, World } from "../world.ts";
 import { unreachable } from "../../../engine/base/assert.ts";
 import { crc32 } from "../../../engine/base/checksum.ts";
+import type { SendEffect } from "../../../engine/region/types.ts";
+import { CountingReader, countMessage } from "../../../engine/storage/io-counts.ts";
 import { TableCache } from "../../../engine/storage/table/cache.ts";
 import { allows, type PeerLevels } from "../../../engine/base/features.ts";
 import { createWriter } from "../../../engine/protocol/writer.ts";
@@ -20,7 +22,7 @@ import { below } from "../../base/random.ts";
 import { narrateNow } from "../../base/trace/trace.ts";
 import { buggify } from "../buggify.ts";
 import { piecesInTransit, queuePiece } from "../slow-links.ts";
-import { sendMessage } from "../transport.ts";
+import { sendMessage, sizeOf } from "../transport.ts";
 import { giveStore, takeInputs } from "../inbox.ts";
 import { chargeStep } from "../timing.ts";
 import { beginJob } from "./jobs.ts";
@@ -43,6 +45,7 @@ export function open(world: World, machine: StoreMachine): void {
   const now = readClock(machine.clock, world.timeUs);
   const config = { ...machine.config, seed: machine.config.seed + machine.starts };
   openTables(world, machine);
+  machine.meter = new engine.IoMeter(machine.tables.reads.io);
   machine.watched = new TableCache(machine.disk.observer(), WATCHED_BYTES);
   const opened = engine.open(machine.tables, config, now);
   if (!opened.ok) return refuseToStart(world, machine, opened);
@@ -173,7 +176,7 @@ function perform(world: World, machine: StoreMachine, effects: readonly StoreEff
   performEffects(world, machine, effects, (effect) => {
     switch (effect.type) {
       case "send":
-        return send(world, machine, effect.to, engine.sentMessage(effect, machine.disk.observer()));
+        return send(world, machine, effect);
       case "read":
         return beginRead(world, machine, effect);
       case "job":
@@ -205,7 +208,13 @@ function askPlacement(world: World, machine: StoreMachine, ticket: Ticket, call:
   });
 }
 
-function send(world: World, machine: StoreMachine, to: StoreId, message: StoreMessage): void {
+function send(world: World, machine: StoreMachine, effect: SendEffect): void {
+  const { to } = effect;
+  const io = machine.meter!.countOf(effect.message);
+  const message =
+    effect.range === undefined
+      ? effect.message
+      : engine.sentMessage(effect, new CountingReader(machine.disk.untimed(), io));
   const target = world.stores.find((store) => store.id === to);
   // Id 0 marks a store that has no id yet.
   if (target === undefined || to === 0) return;
@@ -217,8 +226,10 @@ function send(world: World, machine: StoreMachine, to: StoreId, message: StoreMe
       : engine.encodeStoreMessage(message, world.wire);
   const payload = world.knobs.byReference ? message : encode();
   emit(world, MESSAGE_SENT, machine, encode);
-  const transmit = (): void =>
+  const transmit = (): void => {
+    countMessage(io, sizeOf(payload));
     sendMessage(world, machine.node, target.node, typeOf(message), payload, message, levels);
+  };
   if (engine.isPiece(message)) queuePiece(world, machine, target, message, transmit);
   else transmit();
   if (buggify(world, machine, "false_unreachable")) {
