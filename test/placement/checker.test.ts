@@ -1,35 +1,30 @@
+/** The repairs of a region under one rule, which take one operator for each step. */
 import fc from "fast-check";
 import * as assert from "uvu/assert";
 import { unreachable } from "../../engine/base/assert.ts";
-import {
-  nextStep,
-  type CheckerStep,
-  type StoreView,
-} from "../../engine/placement/schedule/checkers/replica-checker.ts";
 import type { StoreHealth } from "../../engine/placement/schedule/cluster/health.ts";
 import { isLearner, isVoter } from "../../engine/placement/catalog/peer.ts";
 import type { RegionInfo } from "../../engine/placement/catalog/registry.ts";
+import { checkRegion } from "../../engine/placement/schedule/checkers/check-region.ts";
+import { dispatch } from "../../engine/placement/schedule/dispatch.ts";
+import * as tree from "../../engine/base/tree.ts";
 import { PeerRole } from "../../engine/protocol/gen/metapb.ts";
 import type { Peer } from "../../engine/protocol/gen/metapb.ts";
 import { suite } from "../harness.ts";
-import { reportOf, learner, voter } from "./region-kit.ts";
+import { type CheckerStep, contextOf, nextStep, planOf, type StoreShape } from "./checker-kit.ts";
+import { key, reportOf, learner, voter } from "./region-kit.ts";
 
 const test = suite("placement/checker");
 
-const stores = (...healths: readonly StoreHealth[]): readonly StoreView[] =>
-  healths.map((health, i) => ({ id: i + 1, health, score: 0, location: [] }));
-/** Stores that are up, each on the host named, with as many peers as its place says. */
-const hosted = (...hosts: readonly string[]): readonly StoreView[] =>
-  hosts.map((host, i) => ({ id: i + 1, health: "up", score: i, location: host.split("/") }));
+const stores = (...healths: readonly StoreHealth[]): readonly StoreShape[] =>
+  healths.map((health) => ({ health }));
+/** Stores that are up, each at its "zone/host" or "zone", and fuller than the one before. */
+const hosted = (...hosts: readonly string[]): readonly StoreShape[] =>
+  hosts.map((host, i) => ({ size: i, location: host.split("/") }));
 const region = (...peers: readonly Peer[]): RegionInfo => reportOf({ id: 1, peers });
 
 test("a region with too few voters gets a learner on the least loaded store without one", () => {
-  const views: readonly StoreView[] = [
-    { id: 1, health: "up", score: 0, location: [] },
-    { id: 2, health: "up", score: 7, location: [] },
-    { id: 3, health: "up", score: 5, location: [] },
-    { id: 4, health: "disconnected", score: 0, location: [] },
-  ];
+  const views: readonly StoreShape[] = [{}, { size: 7 }, { size: 5 }, { health: "disconnected" }];
   assert.equal(nextStep(region(voter(10, 1)), views, 3), { type: "add_learner", store: 3 });
 });
 
@@ -54,7 +49,7 @@ test("a learner that alone has the data is promoted, though enough replicas vote
   assert.equal(nextStep(lacking, views, 1), { type: "promote", peer: learner(12, 3) });
 });
 
-test("a region that is well is left alone", () => {
+test("a region that fits its rule is left alone", () => {
   const info = region(voter(10, 1), voter(11, 2), voter(12, 3));
   assert.is(nextStep(info, stores("up", "up", "up", "up"), 3), undefined);
   assert.is(nextStep(info, stores("up", "up", "disconnected", "up"), 3), undefined);
@@ -110,11 +105,11 @@ test("a new replica goes where it is furthest from the others: another zone, the
   assert.equal(added(...two, "a/2", "a/3", "b/1"), { type: "add_learner", store: 5 });
   assert.equal(added(...two, "a/2", "a/3"), { type: "add_learner", store: 4 });
   assert.equal(added(...two, "a/2"), { type: "add_learner", store: 3 });
-  // Who does not say where it is counts as being where the others are.
+  // A store without labels counts as being in the location of the others.
   assert.equal(added(...two, "/", "a/3"), { type: "add_learner", store: 4 });
 });
 
-test("two replicas on one host are parted as soon as there is another host", () => {
+test("two replicas on one host are separated as soon as there is another host", () => {
   const hosts = ["a", "a", "b"];
   const three = region(voter(10, 1), voter(11, 2), voter(12, 3));
   assert.is(nextStep(three, hosted(...hosts, "b"), 3), undefined);
@@ -127,6 +122,145 @@ test("two replicas on one host are parted as soon as there is another host", () 
   assert.equal(nextStep(four, views, 3), { type: "remove", peer: voter(11, 2) });
   const silent = { ...three, downPeers: [{ peer: voter(12, 3), downSeconds: 9 }] };
   assert.is(nextStep(silent, views, 3), undefined);
+});
+
+const THREE = region(voter(10, 1), voter(11, 2), voter(12, 3));
+const LEARNING = region(...THREE.region.peers, learner(13, 4));
+const FOUR = region(...THREE.region.peers, voter(13, 4));
+
+test("each repair has PD's operator name and priority, and only its own setting stops it", () => {
+  const repairs = [
+    ["add-rule-peer", "enable-make-up-replica", region(voter(10, 1)), stores("up", "up")],
+    [
+      "replace-rule-down-peer",
+      "enable-remove-down-replica",
+      THREE,
+      stores("up", "up", "down", "up"),
+    ],
+    [
+      "replace-rule-offline-peer",
+      "enable-replace-offline-replica",
+      THREE,
+      stores("up", "up", "offline", "up"),
+    ],
+    ["remove-orphan-peer", "enable-remove-extra-replica", FOUR, stores("up", "up", "down", "up")],
+    ["move-to-better-location", "enable-location-replacement", THREE, hosted("a", "a", "b", "c")],
+    ["fix-peer-role", undefined, LEARNING, stores("up", "up", "down", "up")],
+    ["fix-leader-role", undefined, FOUR, stores("offline", "up", "up", "up")],
+  ] as const;
+  for (const [name, own, info, views] of repairs) {
+    const { description, kind, priority } = planOf(contextOf(views, 3), info)!;
+    const expected = name === "move-to-better-location" ? "medium" : "high";
+    assert.equal([description, kind, priority], [name, "replica", expected]);
+    for (const setting of repairs.flatMap(([, one]) => one ?? [])) {
+      const plan = planOf(contextOf(views, 3, { [setting]: false }), info);
+      assert.is(plan?.description, setting === own ? undefined : name, `${name}, ${setting}`);
+    }
+    for (const settings of [{ "halt-scheduling": true }, { "replica-schedule-limit": 0 }])
+      assert.is(planOf(contextOf(views, 3, settings), info), undefined);
+  }
+});
+
+test("replacing the leader's peer counts as four operators in the metrics, one at a time", () => {
+  const context = contextOf(stores("offline", "up", "up", "up"), 3, {
+    "replica-schedule-limit": 1,
+  });
+  const moved = { ...FOUR, leader: voter(11, 2) };
+  const waiting = { ...LEARNING, pendingPeers: [learner(13, 4)] };
+  const heartbeats = [THREE, waiting, LEARNING, FOUR, moved, region(...FOUR.region.peers.slice(1))];
+  const orders = heartbeats.map((info) => {
+    const order = dispatch(context, info, () => 13);
+    return typeof order === "object" ? order.type : order;
+  });
+  assert.equal(orders, [
+    "add_learner",
+    undefined,
+    "promote",
+    "transfer_leader",
+    "remove",
+    undefined,
+  ]);
+  const { totals } = context.scheduling;
+  const names = [
+    "replace-rule-offline-peer",
+    "fix-peer-role",
+    "fix-leader-role",
+    "remove-orphan-peer",
+  ];
+  for (const name of names) assert.is(tree.get(totals, key(`${name}/success`)), 1, name);
+  assert.is(totals.size, names.length);
+});
+
+test("a learner that goes down is removed at once, even at the schedule limit", () => {
+  const context = contextOf(stores("up", "up", "down", "up"), 3, { "replica-schedule-limit": 1 });
+  const peer = learner(13, 4);
+  const waiting = { ...LEARNING, pendingPeers: [peer] };
+  for (const info of [THREE, waiting]) dispatch(context, info, () => 13);
+  const silent = { ...waiting, downPeers: [{ peer, downSeconds: 9 }] };
+  assert.equal(
+    dispatch(context, silent, () => 14),
+    { type: "remove", peer },
+  );
+});
+
+test("a step that the patrol has planned is checked against the next heartbeat", () => {
+  const context = contextOf(stores("up", "up", "up", "offline"), 3);
+  assert.ok(checkRegion(context, FOUR, false));
+  const lagging = { ...FOUR, pendingPeers: [voter(11, 2), voter(12, 3)] };
+  assert.is(
+    dispatch(context, lagging, () => 14),
+    undefined,
+  );
+  assert.equal(
+    dispatch(context, FOUR, () => 14),
+    { type: "remove", peer: voter(13, 4) },
+  );
+});
+
+test("the surplus follower is one that is down, or else pending, or else on the fullest store", () => {
+  const views = [{ size: 9 }, { size: 1 }, { size: 5 }, { size: 2 }];
+  const pending = { ...FOUR, pendingPeers: [voter(13, 4)] };
+  const down = { ...pending, downPeers: [{ peer: voter(11, 2), downSeconds: 9 }] };
+  assert.equal(nextStep(FOUR, views, 3), { type: "remove", peer: voter(12, 3) });
+  assert.equal(nextStep(pending, views, 3), { type: "remove", peer: voter(13, 4) });
+  assert.equal(nextStep(down, views, 3), { type: "remove", peer: voter(11, 2) });
+});
+
+test("of two peers that must leave, one is removed before the second replacement is added", () => {
+  const views = stores("offline", "up", "offline", "up", "up");
+  assert.equal(nextStep(FOUR, views, 3), { type: "remove", peer: voter(12, 3) });
+});
+
+test("a peer that must leave stays, and keeps leading, while no store can replace it", () => {
+  assert.is(nextStep(THREE, stores("offline", "up", "up"), 3), undefined);
+});
+
+test("a leader that must leave hands over even if all other stores refuse leaders", () => {
+  const others = [3, 1, 2].map((size) => ({ size, isFull: true }));
+  const step = nextStep(FOUR, [{ health: "offline" }, ...others], 3);
+  assert.equal(step, { type: "transfer_leader", peer: voter(12, 3) });
+});
+
+test("a pending voter on a full store leaves after its replacement, and a learner before it", () => {
+  const views = [{}, {}, { isFull: true }, {}];
+  const pendingPeers = [voter(12, 3)];
+  assert.equal(nextStep({ ...THREE, pendingPeers }, views, 3), { type: "add_learner", store: 4 });
+  assert.is(nextStep({ ...LEARNING, pendingPeers }, views, 3)?.type, "promote");
+  assert.equal(nextStep({ ...FOUR, pendingPeers }, views, 3), {
+    type: "remove",
+    peer: voter(12, 3),
+  });
+  const peer = learner(12, 3);
+  const blocked = { ...region(voter(10, 1), voter(11, 2), peer), pendingPeers: [peer] };
+  assert.equal(nextStep(blocked, views, 3), { type: "remove", peer });
+  assert.is(nextStep(blocked, views.slice(0, 3), 3), undefined);
+});
+
+test("of two voters on one node, the follower is replaced", () => {
+  const views = [{ node: "n" }, { node: "n" }, { size: 9 }, {}];
+  const leader = voter(11, 2);
+  assert.equal(nextStep({ ...THREE, leader }, views, 3), { type: "add_learner", store: 4 });
+  assert.equal(nextStep({ ...FOUR, leader }, views, 3), { type: "remove", peer: voter(10, 1) });
 });
 
 /** `info` after its leader has done as told. */
@@ -150,7 +284,7 @@ function carriedOut(info: RegionInfo, step: CheckerStep, id: number): RegionInfo
   }
 }
 
-test("whatever the stores, its steps end, and end with what was asked for where that can be had", () => {
+test("repairs end for any stores, and satisfy the rule if enough stores are up", () => {
   const anyHealth = fc.constantFrom<StoreHealth>(
     "up",
     "up",

@@ -137,12 +137,12 @@ export const FOUND_BUGS: readonly PlantedBug[] = [
     },
   ),
   found("full-learner", "a learner on a full store blocks its region's repair", "scheduler", {
-    file: "engine/placement/schedule/checkers/check-region.ts",
+    file: "engine/placement/schedule/checkers/full-stores.ts",
     find: "if (!isLearner(peer) || !isBlocked(context, info, peer)) return false;",
-    replace: "if (isLearner(peer) || !isJoint(peer)) return false;",
+    replace: "if (isLearner(peer) || peer.id >= 0) return false;",
   }),
   found("full-voter", "a pending voter on a full store is never replaced", "scheduler", {
-    file: "engine/placement/schedule/checkers/check-region.ts",
+    file: "engine/placement/schedule/checkers/full-stores.ts",
     find: "if (blocked.length === 0) return",
     replace: "if (blocked.length >= 0) return",
   }),

@@ -1,16 +1,19 @@
 /**
- * The rule checker, for regions under several rules. In this order it corrects roles, adds missing
- * peers, moves the leader, removes orphans and improves isolation. Each operator raises the fit.
+ * The rule checker, which plans every repair from the fit of a region's peers to its rules. In this
+ * order it corrects roles, adds missing peers, moves the leader, removes orphans and improves
+ * isolation. `docs/design/022-scheduling.md` lists what it guarantees.
  */
 import type { Peer } from "../../../protocol/gen/metapb.ts";
 import { isLearner, isVoter } from "../../catalog/peer.ts";
 import type { RegionInfo } from "../../catalog/registry.ts";
-import { keepsQuorum } from "./replica-checker.ts";
+import { blockedLearnerToRemove } from "./full-stores.ts";
+import { keepsQuorum, surplusVoterStep } from "./removals.ts";
 import type { CheckerContext } from "./state.ts";
 import { minBy } from "../choice.ts";
-import { hasWrongRole, type RegionFit, rivalsOf, ruleFitOn } from "../cluster/fit.ts";
-import { isDown, isPending } from "../cluster/health.ts";
-import { shareNode } from "../cluster/nodes.ts";
+import { hasWrongRole, isSatisfied, type RegionFit, rivalsOf, ruleFitOn } from "../cluster/fit.ts";
+import { isDown, isLive, isPending } from "../cluster/health.ts";
+import { shareNode, sharesNodeWith } from "../cluster/nodes.ts";
+import { isolationOf } from "../cluster/store-pool.ts";
 import { type ClusterView, viewOf } from "../cluster/view.ts";
 import { betterLocation, isHealthy, selectStore } from "../filters/filters.ts";
 import { leaderCandidates, planMove } from "../filters/moves.ts";
@@ -31,10 +34,10 @@ const SWITCHES = {
   "remove-orphan-peer": "enable-remove-extra-replica",
   "move-to-better-location": "enable-location-replacement",
 } as const;
-export type RepairCause = keyof typeof SWITCHES | "fix-peer-role" | "fix-leader-role";
+type RepairCause = keyof typeof SWITCHES | "fix-peer-role" | "fix-leader-role";
 
 /** Undefined if there are no steps, or the settings forbid this repair. */
-export function repairPlan(
+function repairPlan(
   { settings }: ClusterView,
   cause: RepairCause,
   steps: readonly OperatorStep[] | undefined,
@@ -51,17 +54,33 @@ export function repairPlan(
 }
 
 /** Why a peer is added, given the one that it replaces. */
-export function replacementCause(view: ClusterView, old: Peer | undefined): RepairCause {
+function replacementCause(view: ClusterView, old: Peer | undefined): RepairCause {
   const health = view.stores.get(old?.storeId ?? 0)?.health;
   if (health === "down") return "replace-rule-down-peer";
   return health === "offline" ? "replace-rule-offline-peer" : "add-rule-peer";
 }
+
+/**
+ * Under one rule a peer moves stepwise: adding the learner, promoting it, transferring the leader
+ * and removing the old voter are an operator each, with its own name and setting. Under several
+ * rules, one operator makes the whole move by joint consensus.
+ */
+export const isStepwise = (fit: RegionFit): boolean => fit.rules.length === 1;
+
+/** A stepwise move is finished before the next one begins. */
+const hasUnfinishedMove = ({ region: { peers } }: RegionInfo, fit: RegionFit): boolean =>
+  isStepwise(fit) && (peers.length > fit.rules[0]!.rule.count || peers.some(isLearner));
 
 export function checkRules(
   context: CheckerContext,
   info: RegionInfo,
   fit: RegionFit,
 ): OperatorPlan | undefined {
+  const first =
+    removal(context, blockedLearnerToRemove(context, info, fit)) ??
+    promotion(context, lastCopy(info));
+  if (first !== undefined) return first;
+  if (hasUnfinishedMove(info, fit)) return finishMove(context, info, fit);
   return (
     fixRoles(context, info, fit) ??
     addPeer(context, info, fit) ??
@@ -82,18 +101,63 @@ const withRole = (
   learners: [...learners.filter((id) => id !== store), ...(role === "learner" ? [store] : [])],
 });
 
+const learnerSteps = (store: number): readonly OperatorStep[] => [
+  { type: "add_learner", store },
+  { type: "catch_up", store },
+];
+
+const promotion = (context: CheckerContext, peer: Peer | undefined): OperatorPlan | undefined =>
+  peer && repairPlan(viewOf(context), "fix-peer-role", [{ type: "promote", store: peer.storeId }]);
+
+const removal = (context: CheckerContext, peer: Peer | undefined): OperatorPlan | undefined =>
+  peer &&
+  repairPlan(viewOf(context), "remove-orphan-peer", [{ type: "remove", store: peer.storeId }]);
+
+/** If all voters have lost their data, a learner that has it must vote, whatever the rules say. */
+function lastCopy(info: RegionInfo): Peer | undefined {
+  const intact = info.region.peers.filter((peer) => !isPending(info, peer));
+  return intact.some(isVoter) ? undefined : intact.find((peer) => !isDown(info, peer));
+}
+
+const finishMove: Check = (context, info, fit) => {
+  const view = viewOf(context);
+  const learner = info.region.peers.find(isLearner);
+  if (learner === undefined) {
+    const step = surplusVoterStep(context, info, fit);
+    const cause = step?.type === "remove" ? "remove-orphan-peer" : "fix-leader-role";
+    return repairPlan(view, cause, step && [step]);
+  }
+  if (!isWanted(view, info, fit, learner)) return removal(context, learner);
+  return isPending(info, learner) ? undefined : promotion(context, learner);
+};
+
+/**
+ * Whether the only rule lacks a voter that the learner can become, or the learner is better
+ * isolated than a follower. Each such replacement raises the total isolation, so they end.
+ */
+function isWanted(view: ClusterView, info: RegionInfo, fit: RegionFit, learner: Peer): boolean {
+  const { rule, pool, peers } = fit.rules[0]!;
+  const [placed, voters] = [peers.filter(isVoter), info.region.peers.filter(isVoter)];
+  const store = learner.storeId;
+  if (view.stores.get(store)?.health !== "up" || isDown(info, learner)) return false;
+  if (!pool.locations.has(store)) return false;
+  if (learner.id !== info.leader?.id && sharesNodeWith(view.nodes, store, placed)) return false;
+  const isLessIsolated = (voter: Peer): boolean => {
+    const others = voters.filter((other) => other !== voter);
+    return isolationOf(pool, voter.storeId, others) < isolationOf(pool, store, others);
+  };
+  return (
+    placed.length < rule.count ||
+    voters.some((voter) => voter.id !== info.leader?.id && isLessIsolated(voter))
+  );
+}
+
 const fixRoles: Check = (context, info, fit) => {
   const view = viewOf(context);
-  const { peers } = info.region;
-  // If all voters have lost their data, a learner that has it must vote, whatever the rules say.
-  const intact = peers.filter((peer) => !isPending(info, peer));
-  const last = intact.some(isVoter) ? undefined : intact.find((peer) => !isDown(info, peer));
   const wrong = fit.rules.flatMap((one) =>
     one.peers.filter((peer) => hasWrongRole(one.rule, peer)),
   );
-  const learner = last ?? wrong.find(isLearner);
-  if (learner !== undefined)
-    return repairPlan(view, "fix-peer-role", [{ type: "promote", store: learner.storeId }]);
+  if (wrong.some(isLearner)) return promotion(context, wrong.find(isLearner));
   const [voter] = wrong;
   if (voter === undefined || !hasAllVoters(info, fit)) return undefined;
   return repairPlan(
@@ -119,13 +183,17 @@ const addPeer: Check = (context, info, fit) => {
       old === undefined
         ? withRole(arrangementOf(info), store.id, rule.role === "learner" ? "learner" : "voter")
         : withPeerMoved(info, old.storeId, store.id);
-    const plan = repairPlan(view, replacementCause(view, old), planMove(context, info, goal));
+    const plan = isStepwise(fit)
+      ? repairPlan(view, replacementCause(view, fit.orphans[0]), learnerSteps(store.id))
+      : repairPlan(view, replacementCause(view, old), planMove(context, info, goal));
     if (plan !== undefined) return plan;
   }
   return undefined;
 };
 
 const fixLeader: Check = (context, info, fit) => {
+  // A stepwise move transfers the leader only when its peer is the next to be removed.
+  if (isStepwise(fit)) return undefined;
   const present = info.leader?.storeId ?? 0;
   const wanted = fit.rules.some(({ rule }) => rule.role === "leader") ? "leader" : "voter";
   if (ruleFitOn(fit, present)?.rule.role === wanted) return undefined;
@@ -148,12 +216,14 @@ const removeOrphan: Check = (context, info, fit) => {
 };
 
 const improveIsolation: Check = (context, info, fit) => {
-  if (!isHealthy(info)) return undefined;
+  if (!isHealthy(info) || (isStepwise(fit) && !isSatisfied(fit))) return undefined;
   for (const { rule, peers } of fit.rules) {
     const move = betterLocation(context, info, rule, peers);
     if (move === undefined) continue;
-    const goal = withPeerMoved(info, move.from.storeId, move.to.id);
-    return repairPlan(viewOf(context), "move-to-better-location", planMove(context, info, goal));
+    const steps = isStepwise(fit)
+      ? learnerSteps(move.to.id)
+      : planMove(context, info, withPeerMoved(info, move.from.storeId, move.to.id));
+    return repairPlan(viewOf(context), "move-to-better-location", steps);
   }
   return undefined;
 };
@@ -163,6 +233,5 @@ const hasAllVoters = (info: RegionInfo, { rules }: RegionFit): boolean =>
   rules.every(
     ({ rule, peers }) =>
       rule.role === "learner" ||
-      peers.filter((peer) => isVoter(peer) && !isPending(info, peer) && !isDown(info, peer))
-        .length === rule.count,
+      peers.filter((peer) => isVoter(peer) && isLive(info, peer)).length === rule.count,
   );

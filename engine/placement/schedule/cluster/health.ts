@@ -46,3 +46,7 @@ export const isPending = (info: RegionInfo, peer: Peer): boolean =>
 
 export const isDown = (info: RegionInfo, peer: Peer): boolean =>
   info.downPeers.some((stats) => stats.peer?.id === peer.id);
+
+/** Whether the peer has its data and answers its leader. */
+export const isLive = (info: RegionInfo, peer: Peer): boolean =>
+  !isPending(info, peer) && !isDown(info, peer);

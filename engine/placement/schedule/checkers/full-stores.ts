@@ -1,0 +1,53 @@
+/** Finds the pending peers that cannot catch up, because a full store takes no snapshot. */
+import type { Peer } from "../../../protocol/gen/metapb.ts";
+import { isLearner, isVoter } from "../../catalog/peer.ts";
+import type { RegionInfo } from "../../catalog/registry.ts";
+import type { CheckerContext } from "./state.ts";
+import { fitRegion, type RegionFit, rivalsOf, ruleFitOn } from "../cluster/fit.ts";
+import { isPending } from "../cluster/health.ts";
+import { viewOf } from "../cluster/view.ts";
+import { isFull, selectStore } from "../filters/filters.ts";
+
+export function isBlocked(context: CheckerContext, info: RegionInfo, peer: Peer): boolean {
+  if (!isPending(info, peer) || peer.id === info.leader?.id) return false;
+  const store = viewOf(context).stores.get(peer.storeId);
+  return store !== undefined && isFull(context, store);
+}
+
+/**
+ * Makes orphans of blocked voters if stores with space have their places, or can take them. Like
+ * the voters of a store that is being removed, they then leave after their replacements have
+ * joined.
+ */
+export function fitWithoutBlockedVoters(context: CheckerContext, info: RegionInfo): RegionFit {
+  const [view, { region }] = [viewOf(context), info];
+  const blocked = region.peers.filter((peer) => isVoter(peer) && isBlocked(context, info, peer));
+  if (blocked.length === 0) return fitRegion(view, info);
+  const others = region.peers.filter((peer) => !blocked.includes(peer));
+  const { rules, orphans } = fitRegion(view, { ...info, region: { ...region, peers: others } });
+  const canReplace = rules.every(({ rule, peers }) => {
+    if (rule.role === "learner" || peers.length === rule.count) return true;
+    const target = selectStore(context, info, rule, peers, rivalsOf(rules, rule));
+    return target !== undefined && !isFull(context, target);
+  });
+  return canReplace ? { rules, orphans: [...orphans, ...blocked] } : fitRegion(view, info);
+}
+
+/**
+ * A blocked learner stays only while a rule needs it and no store with space can take its place.
+ */
+export function blockedLearnerToRemove(
+  context: CheckerContext,
+  info: RegionInfo,
+  fit: RegionFit,
+): Peer | undefined {
+  return info.region.peers.find((peer) => {
+    if (!isLearner(peer) || !isBlocked(context, info, peer)) return false;
+    const place = ruleFitOn(fit, peer.storeId);
+    if (place === undefined) return true;
+    const isOther = (other: Peer): boolean => other !== peer;
+    const rivals = rivalsOf(fit.rules, place.rule).filter(isOther);
+    const target = selectStore(context, info, place.rule, place.peers.filter(isOther), rivals);
+    return target !== undefined && !isFull(context, target);
+  });
+}
