@@ -14,15 +14,15 @@ import {
   unconfirmedUntilMs,
   wallAt,
 } from "./member-clocks.ts";
+import { leadMs, type Oracle, withEstimate } from "./oracle/oracle.ts";
 import {
   follow,
   followExactly,
   heldMs,
   holdUntil,
-  leadMs,
-  type Oracle,
+  type TimeEstimate,
   withoutLag,
-} from "./oracle.ts";
+} from "./oracle/time-estimate.ts";
 import type { PlacementState } from "./state.ts";
 import type { Turn } from "./turn.ts";
 
@@ -33,10 +33,18 @@ const GRACE_MS = 3000;
 /** A member that has been silent for longer is not reported. */
 const FRESH_MS = 2000;
 
-export function oracleAt(state: PlacementState, oracle: Oracle, now: Now): Oracle {
-  if (state.config.allowsFakeClock === true) return followExactly(oracle, now);
+export const oracleAt = (state: PlacementState, oracle: Oracle, now: Now): Oracle =>
+  withEstimate(oracle, estimateAt(state, oracle, now));
+
+/** The source of every estimate after a leader's first. */
+function estimateAt(
+  state: PlacementState,
+  { allocator, estimate }: Oracle,
+  now: Now,
+): TimeEstimate {
+  if (state.config.allowsFakeClock === true) return followExactly(estimate, now);
   const agreed = agreedNow(state, now);
-  let followed = follow(oracle, agreed);
+  let followed = follow(estimate, allocator.physical, agreed);
   if (followed.offsetMs < 0 && !state.catalog.stores.some(({ hasExpiry }) => hasExpiry))
     followed = withoutLag(followed);
   if (agreed.wallMs === now.wallMs) return followed;
@@ -48,7 +56,7 @@ export function beginIfReady({ draft, now, effects }: Turn, appliedTerm: Term): 
   const { leadership, catalog, config } = draft;
   if (leadership?.ready !== false || leadership.term !== appliedTerm || !knowsClocks(draft)) return;
   draft.leadership = makeReady(leadership, catalog, firstNow(draft, now), config.windowMs);
-  const waitMs = heldMs(draft.leadership.oracle);
+  const waitMs = heldMs(draft.leadership.oracle.estimate);
   if (waitMs <= GRACE_MS) return;
   const message = "timestamps wait until the window of the last leader has passed";
   effects.push({ type: "log", level: "warn", message, fields: { seconds: secondsOf(waitMs) } });
@@ -57,7 +65,7 @@ export function beginIfReady({ draft, now, effects }: Turn, appliedTerm: Term): 
 /** The command that saves a window, with as much of `StoredWindow` as the level allows. */
 export function windowCommand(
   { draft, now }: Turn,
-  { offsetMs, doubtMs, followed }: Oracle,
+  { offsetMs, doubtMs, followed }: TimeEstimate,
   end: number,
   lengthMs: number,
 ): Command {
@@ -86,8 +94,8 @@ export function followClock(turn: Turn): void {
   const before = leadership.oracle;
   const oracle = oracleAt(draft, before, now);
   draft.leadership = withOracle(leadership, oracle);
-  const elapsedMs = now.monotonicMs - before.followed.monotonicMs;
-  const stepMs = oracle.physical - before.physical - elapsedMs;
+  const elapsedMs = now.monotonicMs - before.estimate.followed.monotonicMs;
+  const stepMs = oracle.allocator.physical - before.allocator.physical - elapsedMs;
   if (stepMs <= TOLERANCE_MS) return;
   const message = "timestamps have followed a step of the clock, or a suspension";
   effects.push({ type: "log", level: "warn", message, fields: { seconds: secondsOf(stepMs) } });
@@ -97,6 +105,7 @@ export function reportClocks(turn: Turn): void {
   const { draft, now } = turn;
   if (draft.leadership?.ready !== true) return;
   const { oracle } = draft.leadership;
+  const { offsetMs, doubtMs } = oracle.estimate;
   const found = new Set<string>();
   const report = (message: string, subject: string, cause: string): void => {
     found.add(subject);
@@ -104,10 +113,10 @@ export function reportClocks(turn: Turn): void {
     draft.problems = withProblem(draft.problems, problem, turn);
   };
   // Of two clocks, the one that timestamps are closer to counts as right.
-  const slowMs = oracle.offsetMs > oracle.doubtMs / 2 ? oracle.doubtMs : 0;
-  const aheadMs = leadMs(oracle) - slowMs - heldMs(oracle);
-  if (oracle.offsetMs < -TOLERANCE_MS) {
-    const cause = `they are ${secondsOf(-oracle.offsetMs)} s behind, because they followed a slow clock while no third member ran. Values expire on time, but expiresAtMs and times given to --at, --from and AS OF are off by as much. To catch up, run rutile ctl reset-ts with the present time and --allow-early-expiry`;
+  const slowMs = offsetMs > doubtMs / 2 ? doubtMs : 0;
+  const aheadMs = leadMs(oracle) - slowMs - heldMs(oracle.estimate);
+  if (offsetMs < -TOLERANCE_MS) {
+    const cause = `they are ${secondsOf(-offsetMs)} s behind, because they followed a slow clock while no third member ran. Values expire on time, but expiresAtMs and times given to --at, --from and AS OF are off by as much. To catch up, run rutile ctl reset-ts with the present time and --allow-early-expiry`;
     report(OFF_CLOCK, "PD", cause);
   } else if (aheadMs > TOLERANCE_MS) {
     const cause = `they are ${secondsOf(aheadMs)} s ahead, because the clock was set back or they were moved. Values expire on time, but expiresAtMs and times given to --at, --from and AS OF are off by as much`;

@@ -43,7 +43,9 @@ export const isLeader = (state: PlacementState): boolean => raft.isLeader(state.
 
 /** Whether the member leads, with a complete catalog, a cluster id and a window of timestamps. */
 export const isServing = ({ leadership, catalog }: PlacementState): boolean =>
-  leadership?.ready === true && leadership.oracle.limit > 0 && catalog.clusterId !== undefined;
+  leadership?.ready === true &&
+  leadership.oracle.allocator.limit > 0 &&
+  catalog.clusterId !== undefined;
 
 /** Whether the cluster has more than this member and one store, as far as this member knows. */
 export function hasOtherNodes(state: PlacementState): boolean {

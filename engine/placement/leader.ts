@@ -20,7 +20,7 @@ import { encodeCommand } from "./catalog/command-codec.ts";
 import type { Outcome } from "./catalog/command.ts";
 import { isUnrecorded, win, withIds, withOracle } from "./leadership.ts";
 import type { Held, Leadership, Purpose } from "./leadership.ts";
-import { nextWindow, withLimit, withoutProposal } from "./oracle.ts";
+import { nextWindow, withLimit, withoutProposal } from "./oracle/oracle.ts";
 import { beginIfReady, windowCommand } from "./clock.ts";
 import { byId, allReported, loadOf, size } from "./catalog/registry.ts";
 import { afterRaise, afterRebuild } from "./admin/recovery.ts";
@@ -325,7 +325,7 @@ function extendWindow(turn: Turn): void {
   if (window === undefined) return;
   turn.draft.leadership = withOracle(leadership, window.oracle);
   const end = window.limit;
-  const command = windowCommand(turn, window.oracle, end, window.lengthMs);
+  const command = windowCommand(turn, window.oracle.estimate, end, window.lengthMs);
   turn.proposals.push({ command, purpose: { type: "window", end } });
 }
 

@@ -17,7 +17,8 @@ import type { PlacementCall } from "./types.ts";
 import type { Catalog } from "./catalog/catalog.ts";
 import { initialScheduling, type Scheduling } from "./schedule/state.ts";
 import type { Growth } from "./catalog/policy-size.ts";
-import { type AgreedNow, begin, type Oracle } from "./oracle.ts";
+import { begin, type Oracle } from "./oracle/oracle.ts";
+import { type AgreedNow, firstEstimate } from "./oracle/time-estimate.ts";
 import type { Registry, RegionInfo } from "./catalog/registry.ts";
 import type { GroupUsage } from "./token-bucket.ts";
 import { type Origin, originOf } from "./catalog/origin.ts";
@@ -142,7 +143,7 @@ export function win(term: Term, catalog: Catalog, now: Now): Leadership {
     sinceMs: now.monotonicMs,
     ready: false,
     origin: originOf(catalog, catalog.windowEnd, 0),
-    oracle: begin(catalog, now),
+    oracle: begin(catalog.windowEnd, firstEstimate(catalog, now)),
     ids: { next: 0, end: 0, wanted: 0, asked: false, skip: 0 },
     registry: catalog.regions,
     scheduling: initialScheduling(),
@@ -168,8 +169,12 @@ export function makeReady(
   windowMs: number,
 ): Leadership {
   assert(!leadership.ready, "a leadership becomes ready once");
-  const oracle = begin(catalog, now);
-  const origin = originOf(catalog, oracle.physical, Math.max(windowMs, catalog.windowLengthMs));
+  const oracle = begin(catalog.windowEnd, firstEstimate(catalog, now));
+  const origin = originOf(
+    catalog,
+    oracle.allocator.physical,
+    Math.max(windowMs, catalog.windowLengthMs),
+  );
   return {
     ...leadership,
     ready: true,

@@ -3,7 +3,7 @@ import type { Now } from "../base/time.ts";
 import { leaseReadIndex } from "../raft/query.ts";
 import { oracleAt } from "./clock.ts";
 import { withOracle } from "./leadership.ts";
-import { grant, type Granted } from "./oracle.ts";
+import { grant, type Granted } from "./oracle/oracle.ts";
 import type { PlacementState } from "./state.ts";
 import { draftOf } from "./turn.ts";
 

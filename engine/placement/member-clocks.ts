@@ -8,7 +8,7 @@ import type { Now } from "../base/time.ts";
 import type { SlowClock } from "./catalog/command.ts";
 import { findPeer, memberOf } from "./catalog/peers.ts";
 import type { MemberClocks } from "./discovery-state.ts";
-import { type AgreedNow, believed } from "./oracle.ts";
+import { type AgreedNow, believed } from "./oracle/time-estimate.ts";
 import type { PlacementState } from "./state.ts";
 import type { Turn } from "./turn.ts";
 

@@ -6,7 +6,7 @@
  */
 import { assert } from "../../engine/base/assert.ts";
 import { composeTimestamp, type Timestamp } from "../../engine/base/timestamp.ts";
-import { believed } from "../../engine/placement/oracle.ts";
+import { believed } from "../../engine/placement/oracle/time-estimate.ts";
 import type { PlacementState } from "../../engine/placement/state.ts";
 import type { PdReply } from "../../engine/protocol/services.ts";
 
@@ -44,7 +44,7 @@ export class ReadOnlyTime {
   #advance(): number {
     const { origin, oracle } = this.#leadership();
     // An oracle whose clock is behind the window makes up an offset, which the next one will lack.
-    const offsetMs = origin.sinceMs > origin.windowEnd ? Math.floor(oracle.offsetMs) : 0;
+    const offsetMs = origin.sinceMs > origin.windowEnd ? Math.floor(oracle.estimate.offsetMs) : 0;
     const physical = Math.max(this.#physical, origin.windowEnd, believed(Date.now() + offsetMs));
     const nowMs = performance.now();
     if (physical === this.#physical && nowMs - this.#checkedMs < CHECK_MS) return physical;

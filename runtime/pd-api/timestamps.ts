@@ -31,11 +31,11 @@ export function timestampRoutes(api: ApiContext): Resource {
       const keepsLarger = boolean(fields["force-use-larger"] ?? false, "force-use-larger");
       const { catalog, leadership } = leaderContext(api);
       // BR ignores a 403, so no other failure may have that status.
-      if (!keepsLarger && physical < leadership.oracle.physical) {
+      if (!keepsLarger && physical < leadership.oracle.allocator.physical) {
         return json("the specified ts is smaller than now", 403);
       }
       const mayExpire = boolean(fields["allow-early-expiry"] ?? false, "allow-early-expiry");
-      const isAhead = catalog.bootstrapped && physical > leadership.oracle.physical;
+      const isAhead = catalog.bootstrapped && physical > leadership.oracle.allocator.physical;
       const loss = isAhead && !mayExpire ? await lossOf(api, physical) : undefined;
       if (loss !== undefined)
         return json(

@@ -3,7 +3,7 @@ import * as engine from "../../engine/placement/index.ts";
 import type { PlacementState } from "../../engine/placement/index.ts";
 import { inspect, operatorTotals, storeStatuses } from "../../engine/placement/admin/queries.ts";
 import { size } from "../../engine/placement/catalog/registry.ts";
-import { leadMs } from "../../engine/placement/oracle.ts";
+import { leadMs } from "../../engine/placement/oracle/oracle.ts";
 import { readClocks } from "../clock.ts";
 import type { HeatRecorder } from "../dashboard/heat-recorder.ts";
 import { dashboardRoutes } from "../dashboard/routes.ts";

@@ -3,7 +3,7 @@ import * as assert from "uvu/assert";
 import { createWire } from "../../engine/base/wire.ts";
 import { catalogOf, isLeader, regions } from "../../engine/placement/index.ts";
 import { encodeCatalog } from "../../engine/placement/catalog/catalog-codec.ts";
-import { LOGICAL_END } from "../../engine/placement/oracle.ts";
+import { LOGICAL_END } from "../../engine/placement/oracle/allocator.ts";
 import { RequestHeader } from "../../engine/protocol/gen/pdpb.ts";
 import { suite } from "../harness.ts";
 import { bootstrapped, Cluster, heartbeat } from "./cluster.ts";

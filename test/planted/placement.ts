@@ -9,9 +9,9 @@ export const PLACEMENT_BUGS: readonly PlantedBug[] = [
     tier: 2,
     edits: [
       {
-        file: "engine/placement/oracle.ts",
-        find: "if (physical >= oracle.limit) return undefined;",
-        replace: "if (oracle.limit === 0) return undefined;",
+        file: "engine/placement/oracle/allocator.ts",
+        find: "if (physical >= limit) return undefined;",
+        replace: "if (limit === 0) return undefined;",
       },
     ],
     scenarios: ["moving-oracle"],
@@ -54,9 +54,9 @@ export const PLACEMENT_BUGS: readonly PlantedBug[] = [
     tier: 1,
     edits: [
       {
-        file: "engine/placement/oracle.ts",
-        find: "believed(now.wallMs + Math.ceil(offsetMs)));",
-        replace: "Math.min(oracle.limit - 1, believed(now.wallMs + Math.ceil(offsetMs))));",
+        file: "engine/placement/oracle/oracle.ts",
+        find: "advance(allocator, estimate.timeMs)",
+        replace: "advance(allocator, Math.min(allocator.limit - 1, estimate.timeMs))",
       },
     ],
     scenarios: ["direct-calls"],
@@ -96,7 +96,7 @@ export const PLACEMENT_BUGS: readonly PlantedBug[] = [
     tier: 1,
     edits: [
       {
-        file: "engine/placement/oracle.ts",
+        file: "engine/placement/oracle/time-estimate.ts",
         find: "const savedAtMs = windowEnd - windowLengthMs;",
         replace: "const savedAtMs = windowEnd - Math.min(windowLengthMs, 3000);",
       },
@@ -110,7 +110,7 @@ export const PLACEMENT_BUGS: readonly PlantedBug[] = [
     tier: 1,
     edits: [
       {
-        file: "engine/placement/oracle.ts",
+        file: "engine/placement/oracle/time-estimate.ts",
         find: "? [timeBy(laterMs, clockOffsetMs)]",
         replace: "? [timeBy(earlierMs, clockOffsetMs)]",
       },

@@ -97,7 +97,7 @@ export const RELEASED_BUGS: readonly PlantedBug[] = [
     "an oracle that is ahead of its clock runs at half speed",
     "outages",
     edit(
-      "placement/oracle",
+      "placement/oracle/time-estimate",
       "Math.min(movedMs, elapsedMs) * SLEW",
       "Math.min(movedMs, elapsedMs) * SLEW * 1000",
     ),

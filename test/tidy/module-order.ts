@@ -88,7 +88,7 @@ const MODULE_ORDERS: readonly ModuleOrder[] = [
       "types.ts",
       "config.ts",
       "schedule/",
-      "oracle.ts",
+      "oracle/",
       "token-bucket.ts",
       "leadership.ts",
       "answer.ts",

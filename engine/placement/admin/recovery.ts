@@ -24,7 +24,7 @@ import {
   isSurvivor,
   isUnregistered,
 } from "../catalog/recovery-state.ts";
-import { advanceTo } from "../oracle.ts";
+import { advanceTo } from "../oracle/oracle.ts";
 
 const MAX_STORES = 4096;
 

@@ -26,7 +26,7 @@ export function noteClientGc(turn: Turn, call: PlacementCall, command: Command):
   const target = collectionTargetOf(call);
   if (target === 0n || command.type !== "safe_point" || leadership === undefined) return;
   const { keyspace } = command;
-  const lifeTimeMs = leadership.oracle.physical - physicalOf(Timestamp(target));
+  const lifeTimeMs = leadership.oracle.allocator.physical - physicalOf(Timestamp(target));
   if (lifeTimeMs < MIN_LIFE_TIME_MS || isUsedByTidb(catalog, keyspace)) return;
   const now = secondsOf(turn.now);
   const seconds = Math.min(Math.ceil((SILENT_LIFE_TIMES * lifeTimeMs) / 1000), MAX_SILENCE_SECONDS);

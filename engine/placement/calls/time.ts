@@ -10,7 +10,9 @@ import { composeTimestamp } from "../../base/timestamp.ts";
 import { failure, header, LATER, propose, refuse, reply } from "../answer.ts";
 import type { Answer, CallContext } from "../answer.ts";
 import { withOracle } from "../leadership.ts";
-import { advanceTo, believed, grant, LOGICAL_END } from "../oracle.ts";
+import { LOGICAL_END } from "../oracle/allocator.ts";
+import { advanceTo, grant } from "../oracle/oracle.ts";
+import { believed } from "../oracle/time-estimate.ts";
 
 /** PD's default `max-gap-reset-ts`. The oracle cannot be moved back. */
 const MAX_ADVANCE_MS = 24 * 3_600_000;
@@ -40,7 +42,7 @@ export function syncMaxTs(context: CallContext, request: SyncMaxTSRequest): Answ
   if (maxTs === undefined) return refuse(INVALID_ARGUMENT, "max_ts is missing");
   const { catalog, leadership, now } = context;
   const clockMs = allowFarAhead ? believed(maxTs.physical) : now.wallMs;
-  if (maxTs.physical > Math.max(leadership.oracle.physical, clockMs + MAX_ADVANCE_MS)) {
+  if (maxTs.physical > Math.max(leadership.oracle.allocator.physical, clockMs + MAX_ADVANCE_MS)) {
     return refuse(INVALID_ARGUMENT, "the timestamp is more than 24 hours ahead of PD's clock");
   }
   context.leadership = withOracle(leadership, advanceTo(leadership.oracle, maxTs.physical + 1));

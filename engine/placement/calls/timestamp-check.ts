@@ -12,12 +12,12 @@ export function checkTimestamp(context: CallContext, call: PlacementCall): Answe
   const given = timestampOf(call);
   if (given === undefined) return undefined;
   const { catalog, leadership } = context;
-  const { oracle } = leadership;
+  const { physical, logical, limit } = leadership.oracle.allocator;
   // Until a window covers it, the time of a new or advanced oracle does not bind its successors.
-  if (oracle.physical >= oracle.limit) {
+  if (physical >= limit) {
     return given < composeTimestamp(catalog.windowEnd, 0) ? undefined : LATER;
   }
-  const next = composeTimestamp(oracle.physical, oracle.logical) + 1n;
+  const next = composeTimestamp(physical, logical) + 1n;
   if (given <= next) return undefined;
   const message = `timestamp ${given} is ahead of the timestamp oracle (${next}): derive it from a timestamp of this cluster, not from a local clock`;
   return failure(catalog, call.method as keyof PdMethods, "invalid_value", message);

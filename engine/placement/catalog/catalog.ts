@@ -52,7 +52,7 @@ export interface Catalog {
   readonly nextId: number;
   /** Every timestamp ever granted has a physical part below this. */
   readonly windowEnd: number;
-  /** These describe that window to the next leader (`StoredWindow` in `oracle.ts`). */
+  /** These describe that window to the next leader (`StoredWindow` in `time-estimate.ts`). */
   readonly windowLengthMs: number;
   readonly clockOffsetMs: number;
   readonly clockDoubtMs: number;

@@ -15,7 +15,7 @@ export interface SlowClock {
   readonly behindMs: number;
 }
 
-/** See `StoredWindow` in `oracle.ts`. */
+/** See `StoredWindow` in `time-estimate.ts`. */
 export interface WindowFacts {
   readonly lengthMs: number;
   readonly doubtMs: number;

@@ -19,7 +19,7 @@ import { leaderHeader, proposeEtcd } from "./key-call.ts";
 import { MAX_TTL_SECONDS, MIN_TTL_SECONDS } from "../etcd/limits.ts";
 import { findLease, type Lease } from "../etcd/store.ts";
 import { composeTimestamp } from "../../base/timestamp.ts";
-import { grant as grantTimestamps } from "../oracle.ts";
+import { grant as grantTimestamps } from "../oracle/oracle.ts";
 
 const CHECK_INTERVAL_MS = 250;
 const MAX_EXPIRIES_PER_CHECK = 256;

@@ -2,7 +2,7 @@
 import { escaped } from "../../base/bytes.ts";
 import { BASE_LEVEL, type FeatureLevel, levelOfTag } from "../../base/features.ts";
 import type { StoreInventory } from "../../protocol/gen/recoverypb.ts";
-import { MAX_LEAD_MS } from "../oracle.ts";
+import { MAX_LEAD_MS } from "../oracle/time-estimate.ts";
 import type { Survey } from "./rebuild.ts";
 import { isUnregistered } from "../catalog/recovery-state.ts";
 

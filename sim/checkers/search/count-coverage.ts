@@ -46,6 +46,6 @@ function coverEffect(world: World, { kind, serving }: Machine, effect: ServerEff
 function coverPlacement(world: World, { before, after }: PlacementTransition): void {
   const [old, now] = [before.leadership, after.leadership];
   if (old === undefined || now === undefined) return;
-  if (now.oracle.limit > old.oracle.limit) reached(world, "window extended");
+  if (now.oracle.allocator.limit > old.oracle.allocator.limit) reached(world, "window extended");
   if (now.scheduling.running.size > old.scheduling.running.size) reached(world, "operator begun");
 }
