@@ -65,7 +65,7 @@ export interface Options {
   readonly inspect: ((world: World) => void) | undefined;
   /** Keeps the hash after every event, for comparing runs. */
   readonly recorded: boolean;
-  /** What is laid down and what is drawn; all is drawn by `WHOLE`. */
+  /** Which decisions are explicit and which are drawn. `WHOLE` draws all of them. */
   readonly schedule: Schedule;
   /** The run is broken off at this virtual time. */
   readonly untilUs: number | undefined;

@@ -1,4 +1,8 @@
-/** Which replicas of a store are ticked, which hibernate and which wait. Times are monotonic. */
+/**
+ * The hibernation state of a store: which replicas are ticked, which hibernate, which wait to be
+ * woken, and the lease support that it exchanges with other stores (`docs/design/020-leases.md`).
+ * All times are milliseconds on this store's monotonic clock.
+ */
 import type { RegionId, StoreId } from "../base/ids.ts";
 import * as idMap from "../base/id-map.ts";
 
@@ -7,81 +11,99 @@ import * as idMap from "../base/id-map.ts";
  * queued for another reason.
  */
 export interface Activity {
-  readonly awake: idMap.IdMap<Awake>;
-  /** When hibernation began or, on a follower, when its leader last confirmed it. */
+  /** The replicas that are ticked. */
+  readonly awake: idMap.IdMap<AwakeReplica>;
+  /** When each replica began to hibernate or, for a follower, when its leader last confirmed it. */
   readonly hibernating: idMap.IdMap<number>;
   /** Hibernating leaders with writes that their followers are not known to have applied. */
-  readonly replicating: idMap.IdMap<Replicating>;
-  /** Replicas that are not ticked until they get a slot (`store/leases/wake-queue.ts`). */
-  readonly queued: idMap.IdMap<Queued>;
-  /** The stores that share a hibernating region with this one. */
-  readonly contacts: ReadonlyMap<StoreId, Contact>;
+  readonly replicating: idMap.IdMap<ReplicationCheck>;
+  /** Replicas that wait in the wake queue, and are not ticked (`store/leases/wake-queue.ts`). */
+  readonly queued: idMap.IdMap<QueuedWake>;
+  /** The stores that share a hibernating region with this one, and so exchange keepalives. */
+  readonly contacts: ReadonlyMap<StoreId, StoreContact>;
 }
 
-export interface Awake {
+/**
+ * `busyAt` and `requestedAt` may be a heartbeat interval old, which saves an update per request.
+ */
+export interface AwakeReplica {
   readonly region: RegionId;
-  /** About when the replica last had work, and the end of its log then. */
+  /** When the replica last had work of any kind. */
   readonly busyAt: number;
+  /** The last index of its log at `busyAt`. */
   readonly lastIndex: number;
-  /** About when it last had a request or an operator step. */
+  /** When the replica last had a client's request or an operator step. */
   readonly requestedAt: number;
-  /** When it left the queue, if it came from there. */
+  /** When the replica left the wake queue, or `NEVER_MS` if it woke without being queued. */
   readonly dequeuedAt: number;
 }
 
 /** The leader wakes unless `index` is replicated within a heartbeat interval after `since`. */
-export interface Replicating {
+export interface ReplicationCheck {
   readonly region: RegionId;
   readonly index: number;
   readonly since: number;
 }
 
-export interface Queued {
+export interface QueuedWake {
   readonly region: RegionId;
   /**
-   * `election`: it has no leader. `failover`: a store has failed or returned. `check`: a leader
-   * check was rejected or missed.
+   * `election`: the replica has no leader. `failover`: the store of a peer has failed or returned.
+   * `check`: the leader's periodic hibernate request was rejected, or did not arrive.
    */
   readonly reason: "election" | "failover" | "check";
 }
 
-export interface Contact {
-  /** When the store last sent a lease message. */
+/**
+ * The keepalive exchange with one other store. A hibernating follower supports its leader: each
+ * keepalive renews its promise not to vote for another candidate, and so the leader's lease.
+ */
+export interface StoreContact {
+  /** When the last lease message from the other store arrived. */
   readonly seenAt: number;
-  /** When a region last depended on it. */
+  /** When a region last needed this exchange. Keepalives end some time after that. */
   readonly neededAt: number;
-  /** The support of this store's followers for that store's leaders, and the reverse. */
+  /** The support that followers on this store give to leaders on the other store. */
   readonly given: GivenSupport | undefined;
+  /** The support that leaders on this store receive from followers on the other store. */
   readonly received: ReceivedSupport | undefined;
 }
 
-/** Each follower that has accepted a request in this epoch supports its leader until it wakes. */
 export interface GivenSupport {
+  /**
+   * A follower that has accepted a hibernate request in this epoch supports its leader until it
+   * wakes. A new epoch ends the support of all followers at once.
+   */
   readonly epoch: number;
-  /** The number of the last response. */
-  readonly number: number;
-  /** Followers that have woken. Each response names them until one is acknowledged. */
+  /** The sequence number of the last response that this store has sent. */
+  readonly lastResponse: number;
+  /** Followers that have woken. Every response lists them, until one of those is acknowledged. */
   readonly withdrawn: idMap.IdMap<Withdrawal>;
 }
 
 export interface Withdrawal {
   readonly region: RegionId;
-  /** The last response that did not name it. */
-  readonly after: number;
+  /** The sequence number of the last response that was sent before the follower woke. */
+  readonly afterResponse: number;
 }
 
 export interface ReceivedSupport {
-  /** The other store's start and epoch, and the number of its last response. */
-  readonly start: number;
+  /** The random number that the other store drew when its process started. */
+  readonly incarnation: number;
+  /** The other store's `GivenSupport.epoch`. */
   readonly epoch: number;
-  readonly number: number;
-  /** Stands for that start and epoch in `Progress.supportEpoch`. Never 0, and never used again. */
+  /** The sequence number of the last response that this store has accepted. */
+  readonly lastResponse: number;
+  /**
+   * This store's id for the pair of incarnation and epoch, which leaders keep in
+   * `Progress.supportEpoch`. It is never 0, and never reused.
+   */
   readonly id: number;
-  /** When that start was first seen. */
-  readonly startSeenAt: number;
-  /** When the request was sent that this response answered. */
+  /** When the first response of this incarnation arrived. */
+  readonly incarnationSeenAt: number;
+  /** When this store sent the request that the last response answered. */
   readonly echoedMs: number;
-  /** Until when that response counts towards leases. */
+  /** Until when the last response counts towards the leaders' leases. */
   readonly leaseUntilMs: number;
 }
 
@@ -93,7 +115,7 @@ export const noActivity = (): Activity => ({
   contacts: new Map(),
 });
 
-export function withAwake(activity: Activity, entry: Awake): Activity {
+export function withAwake(activity: Activity, entry: AwakeReplica): Activity {
   const { region } = entry;
   return {
     awake: idMap.set(activity.awake, region, entry),
@@ -114,7 +136,7 @@ export function withHibernating(activity: Activity, region: RegionId, nowMs: num
   };
 }
 
-export function withQueued(activity: Activity, entry: Queued): Activity {
+export function withQueued(activity: Activity, entry: QueuedWake): Activity {
   const { region } = entry;
   return {
     awake: idMap.remove(activity.awake, region),
@@ -143,7 +165,7 @@ export const withReplicating = (
 export function withContactOf(
   { awake, hibernating, replicating, queued, contacts: old }: Activity,
   store: StoreId,
-  contact: Contact | undefined,
+  contact: StoreContact | undefined,
 ): Activity {
   const contacts = new Map(old);
   if (contact === undefined) contacts.delete(store);

@@ -14,7 +14,13 @@ import { promisedUntil } from "../raft/start.ts";
 import type { RecoveredGroup } from "../storage/types.ts";
 import { isInitialized, overlaps } from "./descriptor.ts";
 import { regionId, type Replica } from "./replica.ts";
-import { type Activity, type Awake, noActivity, withAwake, withoutRegion } from "./activity.ts";
+import {
+  type Activity,
+  type AwakeReplica,
+  noActivity,
+  withAwake,
+  withoutRegion,
+} from "./activity.ts";
 import { noWorklists, withChange, type Worklists } from "./worklists.ts";
 
 /** As a value, between steps. */
@@ -107,7 +113,7 @@ export class Registry {
   /** The last result of a search in `byId`. The requests of a step mostly name one region. */
   private lookedUp: Replica | undefined;
   /** The same for `activity.awake`, and the tree that was searched. */
-  private lastAwake: Awake | undefined;
+  private lastAwake: AwakeReplica | undefined;
   private lastAwakeIn: Activity["awake"] | undefined;
 
   constructor(start: Replicas) {
@@ -134,7 +140,7 @@ export class Registry {
     return (this.lookedUp = idMap.get(this.byId, region));
   }
 
-  awakeEntry(region: RegionId): Awake | undefined {
+  awakeEntry(region: RegionId): AwakeReplica | undefined {
     const { awake } = this.activity;
     if (this.lastAwakeIn === awake && this.lastAwake?.region === region) return this.lastAwake;
     this.lastAwakeIn = awake;

@@ -13,11 +13,20 @@ import { NEVER_MS, type Progress } from "../raft/progress.ts";
 import { isLeader, leaseReadIndex } from "../raft/query.ts";
 import { withContact } from "../raft/quiescence.ts";
 import type { RaftState } from "../raft/state.ts";
-import { type Activity, type Contact, type ReceivedSupport, withContactOf } from "./activity.ts";
+import {
+  type Activity,
+  type StoreContact,
+  type ReceivedSupport,
+  withContactOf,
+} from "./activity.ts";
 import { regionId, type Replica, storeOf } from "./replica.ts";
 import type { Turn } from "./turn.ts";
 
-export function contactOf(activity: Activity, replica: Replica, peer: PeerId): Contact | undefined {
+export function contactOf(
+  activity: Activity,
+  replica: Replica,
+  peer: PeerId,
+): StoreContact | undefined {
   const store = storeOf(replica, peer);
   return store === undefined ? undefined : activity.contacts.get(store);
 }
@@ -61,12 +70,12 @@ export function withdrawSupport({ replicas }: Turn, replica: Replica): void {
   const store = isLeader(replica.raft) ? undefined : storeOf(replica, replica.raft.leader);
   const contact = store === undefined ? undefined : replicas.activity.contacts.get(store);
   if (store === undefined || contact?.given === undefined) return;
-  const { epoch, number, withdrawn } = contact.given;
+  const { epoch, lastResponse, withdrawn } = contact.given;
   const region = regionId(replica);
   const given = {
     epoch,
-    number,
-    withdrawn: idMap.set(withdrawn, region, { region, after: number }),
+    lastResponse,
+    withdrawn: idMap.set(withdrawn, region, { region, afterResponse: lastResponse }),
   };
   replicas.activity = withContactOf(replicas.activity, store, { ...contact, given });
 }

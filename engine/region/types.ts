@@ -1,6 +1,4 @@
-/**
- * What replicas say to each other, and what they ask of the machine around them.
- */
+/** The messages between stores, the effects that replicas produce, and their shared settings. */
 import type { Key } from "../base/bytes.ts";
 import type { LogIndex, PeerId, RegionId, StoreId, Term, Ticket } from "../base/ids.ts";
 import type { LogEffect } from "../base/log.ts";
@@ -16,7 +14,10 @@ import type { SharedTsMessage } from "./shared-ts-messages.ts";
 import type { LeaseMessage } from "./lease-messages.ts";
 import type { IngestMessage } from "./ingest-messages.ts";
 
-/** What stores say to each other. Encoded by `codec.ts`; may be lost, late, repeated, reordered. */
+/**
+ * A message between two stores, encoded by `codec.ts`. The network may lose, delay, duplicate or
+ * reorder it.
+ */
 export type StoreMessage =
   | RaftEnvelope
   | SnapshotChunk
@@ -28,10 +29,10 @@ export type StoreMessage =
   /** The sender has less free space than its reserve (`store/flow/disk-full.ts`). */
   | { readonly type: "disk_full" }
   | MergeReady
-  /** From a leader: what is settled in these regions (`concurrency/resolved.ts`). */
+  /** The resolved timestamps of regions that the sender leads (`concurrency/resolved-ts.ts`). */
   | { readonly type: "safe_timestamps"; readonly regions: readonly SafeTimestamp[] }
   | SharedTsMessage
-  /** About waits, between the store they are at and the detector of deadlocks. */
+  /** Between a store with lock waits and the store that runs the deadlock detector. */
   | { readonly type: "detector"; readonly message: DetectorMessage };
 
 /** A replica of the region at this version may be read at `ts` once it has applied `index`. */
@@ -40,8 +41,8 @@ export interface SafeTimestamp extends ResolvedTs {
 }
 
 /**
- * For the replica `to` of `region`. Range and epoch let a store that has no such replica yet judge
- * whether to make one.
+ * A Raft message for the peer `to` of `region`. A store that does not have this peer yet uses the
+ * sender's key range and epoch to decide whether to create it.
  */
 export interface RaftEnvelope {
   readonly type: "raft";
@@ -56,9 +57,9 @@ export interface RaftEnvelope {
 }
 
 /**
- * One piece of a region snapshot at (index, term). Pieces of one transfer have the same `attempt`
- * and count up from 0; another attempt may cut the same snapshot at other places. Which one is the
- * later is said by `snapshot/attempt.ts`.
+ * One piece of a region's snapshot at `index` and `term`. All pieces of a transfer have the same
+ * `attempt`. Another attempt may divide the same snapshot differently, so pieces of two attempts
+ * must not be mixed. `snapshot/attempt.ts` decides which attempt is newer.
  */
 export interface SnapshotChunk extends Piece {
   readonly type: "snapshot_chunk";
@@ -70,7 +71,9 @@ export interface SnapshotChunk extends Piece {
   readonly attempt: number;
 }
 
+/** The bytes of a transfer that travel in one message. */
 export interface Piece {
+  /** The position of this piece in its transfer, counted from 0. */
   readonly sequence: number;
   readonly last: boolean;
   readonly bytes: Uint8Array;
@@ -91,8 +94,8 @@ export interface SnapshotAck {
 }
 
 /**
- * The receiver's replica is not a member any more (it was removed at this epoch or before): destroy
- * it.
+ * Tells a store to destroy the peer `to`, which was removed from its region at this epoch or an
+ * earlier one.
  */
 export interface PeerRemoved {
   readonly type: "peer_removed";
@@ -103,7 +106,10 @@ export interface PeerRemoved {
   readonly version: number;
 }
 
-/** To the leader of a source, prepared at `version`: the sender's store can commit the merge. */
+/**
+ * Tells the leader of a merge's source region that the sender's store can commit the merge.
+ * `version` is the source's epoch version after it has prepared the merge.
+ */
 export interface MergeReady {
   readonly type: "merge_ready";
   readonly region: RegionId;
@@ -119,8 +125,8 @@ export interface SendEffect {
   readonly to: StoreId;
   readonly message: StoreMessage;
   /**
-   * The message is a piece without its `bytes`, which the driver reads here. If it cannot, it sends
-   * the piece empty, and the receiver refuses the transfer.
+   * If set, the message is a `Piece` whose `bytes` the driver must read from this file range. If
+   * the read fails, the driver sends an empty piece, and the receiver refuses the transfer.
    */
   readonly range?: FileRange;
 }
@@ -147,7 +153,7 @@ export interface RegionConfig {
   readonly maxKeyBytes: number;
   /** Largest single write, in bytes; a larger one gets `RaftEntryTooLarge`. */
   readonly maxEntryBytes: number;
-  /** Writes of one turn share log entries of about this many bytes. */
+  /** The writes of one step share log entries of about this many bytes. */
   readonly batchBytes: number;
   /** Bytes of one snapshot piece. */
   readonly chunkBytes: number;

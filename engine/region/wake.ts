@@ -6,7 +6,7 @@ import { isLeader, leaseReadIndex } from "../raft/query.ts";
 import { withElectionAt, withHeartbeatAt } from "../raft/quiescence.ts";
 import type { RaftState } from "../raft/state.ts";
 import type { RaftInput } from "../raft/types.ts";
-import { type Awake, withAwake, withReplicating } from "./activity.ts";
+import { type AwakeReplica, withAwake, withReplicating } from "./activity.ts";
 import { isInitialized } from "./descriptor.ts";
 import { isStranger } from "./members.ts";
 import { regionId, type Replica, withRaft } from "./replica.ts";
@@ -26,7 +26,7 @@ export function isQueued({ replicas }: Turn, replica: Replica): boolean {
   return queued.size > 0 && idMap.has(queued, regionId(replica));
 }
 
-const awakeEntry = ({ replicas }: Turn, replica: Replica): Awake | undefined =>
+const awakeEntry = ({ replicas }: Turn, replica: Replica): AwakeReplica | undefined =>
   replicas.awakeEntry(regionId(replica));
 
 /** True if the replica is awake and has had a request lately. */
@@ -175,7 +175,7 @@ export function wakeForRequest(turn: Turn, replica: Replica): Replica {
     // It has waited long enough, but a client asks all peers: keep the random part of the timeout.
     current = resume(turn, replica, withElectionAt(raft, now + raft.timeoutMs - electionMs));
   }
-  const { region, busyAt, lastIndex, dequeuedAt } = awakeEntry(turn, current) as Awake;
+  const { region, busyAt, lastIndex, dequeuedAt } = awakeEntry(turn, current) as AwakeReplica;
   const requested = { region, busyAt, lastIndex, requestedAt: now, dequeuedAt };
   turn.replicas.activity = withAwake(turn.replicas.activity, requested);
   return current;

@@ -2,7 +2,7 @@
  * `rutile/sim`: a user's own code against a simulated cluster. See docs/simulate/testing.md.
  */
 import { tellSchedule } from "../../sim/frontends/cli/schedules.ts";
-import { KINDS, laidDown } from "../../sim/base/decisions/laid-down.ts";
+import { SEEDED_KINDS, explicitSchedule } from "../../sim/base/decisions/explicit-schedule.ts";
 import type { Schedule } from "../../sim/base/decisions/schedule.ts";
 import { type DecisionLog, createDecisionLog } from "../../sim/base/decisions/decision-log.ts";
 import { recorderOf } from "../../sim/runs/timeline/recorder.ts";
@@ -231,7 +231,7 @@ async function simulateOnce<T>(
   }
   const failed = {
     story,
-    schedule: scheduleOf(options.schedule, laidDown(decisionLog, run.endUs)),
+    schedule: scheduleOf(options.schedule, explicitSchedule(decisionLog, run.endUs)),
     shrink: shrinkOf(body, options),
   };
   throw new SimulationError(problems.join("\n"), options, failed, cause);
@@ -242,7 +242,7 @@ async function simulateOnce<T>(
  */
 function scheduleOf(given: Schedule | undefined, laid: Schedule): Schedule {
   if (given === undefined) return laid;
-  const drawn = given.drawn.filter((name) => KINDS.includes(name.split("/")[0]!));
+  const drawn = given.drawn.filter((name) => SEEDED_KINDS.includes(name.split("/")[0]!));
   if (drawn.length === given.drawn.length) return given;
   return { ...given, ...laid, fates: given.fates, ...(given.drawn.includes("*") ? {} : { drawn }) };
 }

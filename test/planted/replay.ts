@@ -6,7 +6,7 @@ import type { Workers } from "../../sim/frontends/batch/workers.ts";
 import { DEFAULT_OPTIONS, type Options } from "../../sim/build.ts";
 import { INTERNAL_CHECKS } from "../../sim/checkers/internal-checks.ts";
 import { createDecisionLog, type DecisionLog } from "../../sim/base/decisions/decision-log.ts";
-import { laidDown } from "../../sim/base/decisions/laid-down.ts";
+import { explicitSchedule } from "../../sim/base/decisions/explicit-schedule.ts";
 import type { Schedule } from "../../sim/base/decisions/schedule.ts";
 import { type RunResult, runSeed } from "../../sim/run.ts";
 import { byName } from "../../sim/runs/scenario.ts";
@@ -58,8 +58,8 @@ async function shrunk(file: ScheduleFile, budget: number): Promise<Schedule> {
   const trials = new Trials(workers, subject, () => undefined);
   if (violation.timeUs < byName(SCENARIOS, file.scenario).safetyMs * 1000)
     trials.untilUs = violation.timeUs + PATIENCE_US;
-  const laid = laidDown(decisionLog, violation.timeUs, file.schedule);
-  if ((await trials.firstFailing([laid])) !== 0) return file.schedule;
+  const explicit = explicitSchedule(decisionLog, violation.timeUs, file.schedule);
+  if ((await trials.firstFailing([explicit])) !== 0) return file.schedule;
   const take = async (
     schedule: Schedule,
     wanted: (lane: string) => boolean,
@@ -68,7 +68,7 @@ async function shrunk(file: ScheduleFile, budget: number): Promise<Schedule> {
     await run({ ...file, schedule }, { decisionLog: log });
     return log;
   };
-  return shrink({ trials, take, onStep: () => undefined }, laid);
+  return shrink({ trials, take, onStep: () => undefined }, explicit);
 }
 
 async function outcomeOf({ file, shrinkRuns }: Replay): Promise<ScheduleFile> {

@@ -96,7 +96,7 @@ export const TIMING_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: "engine/store/leases/support-exchange.ts",
-        find: "id: old?.start === start && old.epoch === epoch ? old.id : nextSerial(turn),",
+        find: "id: old?.incarnation === start && old.epoch === epoch ? old.id : nextSerial(turn),",
         replace: "id: old?.id ?? nextSerial(turn),",
       },
     ],

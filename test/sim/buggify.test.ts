@@ -4,7 +4,7 @@ import * as assert from "uvu/assert";
 import { swarm } from "../../scenarios/swarm.ts";
 import { build } from "../../sim/build.ts";
 import { decisionsOf } from "../../sim/base/decisions/decisions.ts";
-import { laidDown } from "../../sim/base/decisions/laid-down.ts";
+import { explicitSchedule } from "../../sim/base/decisions/explicit-schedule.ts";
 import { WHOLE } from "../../sim/base/decisions/schedule.ts";
 import { createDecisionLog } from "../../sim/base/decisions/decision-log.ts";
 import { buggify, drawSites, type Site, SITES } from "../../sim/kernel/buggify.ts";
@@ -47,7 +47,7 @@ test("a schedule has the sites that it names, whatever its seed would draw", () 
   for (const seed of SEEDS) {
     const decisionLog = createDecisionLog();
     const drawn = drawSites(decisionsOf(seed, WHOLE, decisionLog), swarm);
-    assert.equal(drawSites(decisionsOf("other", laidDown(decisionLog)), swarm), drawn);
+    assert.equal(drawSites(decisionsOf("other", explicitSchedule(decisionLog)), swarm), drawn);
   }
 });
 

@@ -6,7 +6,7 @@ import { SCENARIOS } from "../../scenarios/index.ts";
 import { build } from "../../sim/build.ts";
 import { decodeSchedule, encodeSchedule } from "../../sim/runs/schedule-file.ts";
 import { decisionsOf, drawsOf } from "../../sim/base/decisions/decisions.ts";
-import { laidDown } from "../../sim/base/decisions/laid-down.ts";
+import { explicitSchedule } from "../../sim/base/decisions/explicit-schedule.ts";
 import { createDecisionLog } from "../../sim/base/decisions/decision-log.ts";
 import { drawFlapping, drawSwizzle } from "../../sim/faults/flapping.ts";
 import {
@@ -183,7 +183,7 @@ test("whatever strikes can be told, written down and read again", async () => {
   for (const type of ["flap", "swizzle", "rack", "trap", "rearrange_region", "wipe", "log_rot"]) {
     assert.ok(types.has(type), type);
   }
-  const schedule = { ...laidDown(createDecisionLog()), strikes: faultEvents };
+  const schedule = { ...explicitSchedule(createDecisionLog()), strikes: faultEvents };
   const file = { scenario: "swarm", seed: "1", check: "", text: "", schedule };
   const decoded = decodeSchedule(encodeSchedule(file));
   assert.ok(decoded.ok, decoded.ok ? "" : decoded.reason);

@@ -7,7 +7,7 @@ import { inForce } from "../../engine/raft/configuration.ts";
 import { type Replica, withReplica } from "../../engine/region/replica.ts";
 import { build } from "../../sim/build.ts";
 import { decisionsOf } from "../../sim/base/decisions/decisions.ts";
-import { laidDown } from "../../sim/base/decisions/laid-down.ts";
+import { explicitSchedule } from "../../sim/base/decisions/explicit-schedule.ts";
 import { createDecisionLog } from "../../sim/base/decisions/decision-log.ts";
 import { drawLeftOut, keepsQuorums } from "../../sim/liveness/core.ts";
 import { awaitBalance } from "../../sim/liveness/balance.ts";
@@ -150,13 +150,13 @@ test("a change counts that is only in the log of who has applied less than the o
 test("who is left out is part of what is laid down, and nobody is where it is not", async () => {
   const world = await running();
   const names = (drawn: readonly string[]): string[] => {
-    const schedule = { ...laidDown(createDecisionLog()), drawn };
+    const schedule = { ...explicitSchedule(createDecisionLog()), drawn };
     return Array.from({ length: 12 }, (_, i) => {
       const leftOut = drawLeftOut({ ...world, decisions: decisionsOf(`any/${i}`, schedule) });
       return [...leftOut].map(([{ name }, permanentFault]) => `${name} ${permanentFault}`).join();
     });
   };
-  assert.equal(names(laidDown(createDecisionLog()).drawn), names(["*"]));
+  assert.equal(names(explicitSchedule(createDecisionLog()).drawn), names(["*"]));
   assert.ok(names(["*"]).some((text) => text !== ""));
   assert.equal(
     names(["knob", "net", "disk"]),
@@ -223,7 +223,7 @@ test("whoever comes back late finds the others, and they find it", async () => {
 
 test("who comes back late is one of those who are to recover, and nobody where it is not laid down", async () => {
   const world = await running();
-  const schedule = { ...laidDown(createDecisionLog()), drawn: ["knob"] };
+  const schedule = { ...explicitSchedule(createDecisionLog()), drawn: ["knob"] };
   let late = 0;
   for (let i = 0; i < 60; i++) {
     const any = { ...world, decisions: decisionsOf(`any/${i}`) };

@@ -2,7 +2,7 @@ import { setImmediate as drain } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import { partScenario } from "../../scenarios/parts.ts";
 import { createDecisionLog } from "../../sim/base/decisions/decision-log.ts";
-import { laidDown } from "../../sim/base/decisions/laid-down.ts";
+import { explicitSchedule } from "../../sim/base/decisions/explicit-schedule.ts";
 import { below } from "../../sim/base/random.ts";
 import { DEFAULT_OPTIONS } from "../../sim/build.ts";
 import { runSeed } from "../../sim/run.ts";
@@ -29,7 +29,7 @@ test("a part's failure replays from its schedule, also with only the steps that 
   const decisionLog = createDecisionLog();
   const first = await runSeed(repeats, "1", drain, { ...DEFAULT_OPTIONS, decisionLog });
   assert.is(first.violation?.check, "assertions");
-  const whole = laidDown(decisionLog);
+  const whole = explicitSchedule(decisionLog);
   const replay = (operations = whole.operations) =>
     runSeed(repeats, "1", drain, { ...DEFAULT_OPTIONS, schedule: { ...whole, operations } });
   assert.is((await replay()).trace, first.trace);

@@ -5,7 +5,7 @@ import { LATEST_LEVEL } from "../../engine/base/features.ts";
 import type { TikvReply } from "../../engine/protocol/services.ts";
 import { PART_SCENARIOS } from "../../scenarios/parts.ts";
 import { createDecisionLog } from "../../sim/base/decisions/decision-log.ts";
-import { laidDown } from "../../sim/base/decisions/laid-down.ts";
+import { explicitSchedule } from "../../sim/base/decisions/explicit-schedule.ts";
 import { DEFAULT_OPTIONS } from "../../sim/build.ts";
 import type { World } from "../../sim/kernel/world.ts";
 import type { Part } from "../../sim/parts/part.ts";
@@ -36,7 +36,7 @@ test("seeds pass, and each probe and the cluster's checkers judge them", async (
 test("a schedule replays its seed, and runs with steps left out", async () => {
   const decisionLog = createDecisionLog();
   const { trace } = await runSeed(scenario, "4", drain, { ...DEFAULT_OPTIONS, decisionLog });
-  const whole = laidDown(decisionLog);
+  const whole = explicitSchedule(decisionLog);
   const replay = (operations = whole.operations) =>
     runSeed(scenario, "4", drain, { ...DEFAULT_OPTIONS, schedule: { ...whole, operations } });
   assert.is((await replay()).trace, trace);

@@ -1,11 +1,11 @@
-/** That a run can be laid down, and does the same when it is. */
+/** The explicit schedule of a run repeats that run. */
 import { setImmediate as drain } from "node:timers/promises";
 import { Encoder } from "@msgpack/msgpack";
 import * as assert from "uvu/assert";
 import { SCENARIOS } from "../../scenarios/index.ts";
 import { DEFAULT_OPTIONS, type Options } from "../../sim/build.ts";
 import { decodeSchedule, encodeSchedule, type ScheduleFile } from "../../sim/runs/schedule-file.ts";
-import { KINDS, laidDown } from "../../sim/base/decisions/laid-down.ts";
+import { SEEDED_KINDS, explicitSchedule } from "../../sim/base/decisions/explicit-schedule.ts";
 import { type Schedule, WHOLE } from "../../sim/base/decisions/schedule.ts";
 import { type DecisionLog, createDecisionLog } from "../../sim/base/decisions/decision-log.ts";
 import { CALM } from "../../sim/network/network.ts";
@@ -41,11 +41,11 @@ async function taken({ name }: Scenario): Promise<{ drawn: RunResult; decisionLo
 const storyOf = ({ lines }: RunResult): string => lines.map(formatLine).join("\n");
 
 for (const name of ["crash-storm", "bank", "clock-trouble", "swarm"]) {
-  test(`strikes and operations laid down tell the story of the seed: ${name}`, async () => {
+  test(`explicit fault events and operations reproduce the log of the seed: ${name}`, async () => {
     const scenario = called(name);
     const { drawn, decisionLog } = await taken(scenario);
     assert.ok(decisionLog.operations.length > 0);
-    const again = await run(scenario, { schedule: laidDown(decisionLog) });
+    const again = await run(scenario, { schedule: explicitSchedule(decisionLog) });
     assert.is(storyOf(again), storyOf(drawn));
     const plain = await run(scenario, {});
     assert.is(plain.trace, drawn.trace, "writing down changes nothing");
@@ -57,8 +57,8 @@ test("fates laid down do what their draws did", async () => {
   const decisionLog = createDecisionLog(() => true);
   const drawn = await run(scenario, { decisionLog });
   assert.is(drawn.violation, undefined);
-  const kinds = laidDown(decisionLog).drawn.filter((kind) => kind !== "net");
-  const schedule = { ...laidDown(decisionLog), drawn: kinds, fates: decisionLog.fates };
+  const kinds = explicitSchedule(decisionLog).drawn.filter((kind) => kind !== "net");
+  const schedule = { ...explicitSchedule(decisionLog), drawn: kinds, fates: decisionLog.fates };
   const again = await run(scenario, { schedule });
   assert.is(storyOf(again), storyOf(drawn));
 });
@@ -66,7 +66,7 @@ test("fates laid down do what their draws did", async () => {
 test("a strike that is left out does not happen, and those before it stay as they were", async () => {
   const scenario = called("crash-storm");
   const { drawn: complete, decisionLog } = await taken(scenario);
-  const whole = laidDown(decisionLog);
+  const whole = explicitSchedule(decisionLog);
   assert.ok(whole.strikes.length >= 2);
   const left = whole.strikes[whole.strikes.length >> 1];
   assert.ok(left);
@@ -140,7 +140,7 @@ test("a schedule is read from its file as it was written, strikes of all types a
       { ...called(name), safetyMs: 2500, livenessMs: 1 },
       { decisionLog, untilUs: 2_500_000 },
     );
-    const schedule = laidDown(decisionLog);
+    const schedule = explicitSchedule(decisionLog);
     for (const { strike: faultEvent } of schedule.strikes) types.add(faultEvent.type);
     assert.equal(decodeSchedule(encodeSchedule({ ...FILE, schedule })), {
       ok: true,
@@ -200,7 +200,7 @@ for (const name of ["crash-storm", "bank"]) {
     const scenario = called(name);
     const { drawn, decisionLog } = await taken(scenario);
     const again = createDecisionLog();
-    const schedule = { ...laidDown(decisionLog), drawn: [], strikes: [] };
+    const schedule = { ...explicitSchedule(decisionLog), drawn: [], strikes: [] };
     const other = { ...DEFAULT_OPTIONS, schedule, decisionLog: again };
     const result = await runSeed(scenario, "4", drain, other);
     assert.is(result.violation, undefined);
@@ -234,7 +234,7 @@ test("machines, files and clients that there are not are passed over", async () 
   }));
   const schedule = {
     ...WHOLE,
-    drawn: KINDS,
+    drawn: SEEDED_KINDS,
     strikes: planned,
     operations: [{ client: "nobody", number: 1, atUs: 5 }],
     fates: [{ lane: "net/x>y/z", number: 1, held: false, delays: [] }],

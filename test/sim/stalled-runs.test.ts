@@ -10,7 +10,7 @@ import { tellLedger } from "../../sim/frontends/campaign/tell.ts";
 import { tellStory } from "../../sim/frontends/cli/story.ts";
 import { summaryOf } from "../../sim/frontends/batch/summary.ts";
 import { createDecisionLog } from "../../sim/base/decisions/decision-log.ts";
-import { laidDown } from "../../sim/base/decisions/laid-down.ts";
+import { explicitSchedule } from "../../sim/base/decisions/explicit-schedule.ts";
 import { CERTAIN } from "../../sim/base/random.ts";
 import { type RunResult, runSeed } from "../../sim/run.ts";
 import type { Scenario } from "../../sim/runs/scenario.ts";
@@ -98,7 +98,7 @@ for (const [name, scenario, sign] of ENDINGS) {
     const decisionLog = createDecisionLog();
     const drawn = await run(scenario, { decisionLog });
     assert.is(Math.sign(Number(decisionLog.settings["extensionUs"])), sign);
-    const replayed = await run(scenario, { schedule: laidDown(decisionLog) });
+    const replayed = await run(scenario, { schedule: explicitSchedule(decisionLog) });
     assert.equal(faultsOf(replayed), faultsOf(drawn));
     assert.equal(
       [replayed.progress.succeeded, replayed.virtualUs],

@@ -6,7 +6,7 @@ import { DEFAULT_OPTIONS } from "../../sim/build.ts";
 import { featuresText } from "../../sim/frontends/batch/features.ts";
 import { createDecisionLog } from "../../sim/base/decisions/decision-log.ts";
 import { decisionsOf } from "../../sim/base/decisions/decisions.ts";
-import { laidDown } from "../../sim/base/decisions/laid-down.ts";
+import { explicitSchedule } from "../../sim/base/decisions/explicit-schedule.ts";
 import { type Schedule, WHOLE } from "../../sim/base/decisions/schedule.ts";
 import { runSeed } from "../../sim/run.ts";
 import type { Scenario } from "../../sim/runs/scenario.ts";
@@ -45,8 +45,8 @@ test("a schedule keeps its features, and one that names none has those that prod
   for (let seed = 1; seed <= 20; seed++) {
     const log = createDecisionLog();
     const drawn = drawFeatures(decisionsOf(`other/${seed}`, WHOLE, log), swarmTransactions);
-    assert.equal(featuresOf(seed, laidDown(log)), drawn);
-    assert.equal(featuresOf(seed, laidDown(createDecisionLog())), always);
+    assert.equal(featuresOf(seed, explicitSchedule(log)), drawn);
+    assert.equal(featuresOf(seed, explicitSchedule(createDecisionLog())), always);
   }
 });
 

@@ -9,7 +9,7 @@ import {
 } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { PART_SCENARIOS } from "../../scenarios/parts.ts";
 import { createDecisionLog } from "../../sim/base/decisions/decision-log.ts";
-import { laidDown } from "../../sim/base/decisions/laid-down.ts";
+import { explicitSchedule } from "../../sim/base/decisions/explicit-schedule.ts";
 import { DEFAULT_OPTIONS } from "../../sim/build.ts";
 import { lockTtlProblem } from "../../sim/parts/transactions/client.ts";
 import { ZERO_TIMESTAMP } from "../../engine/base/timestamp.ts";
@@ -28,7 +28,7 @@ test("a seed passes, and its schedule replays it and runs with stories left out"
   assert.is(run.violation?.text, undefined);
   for (const kind of ["library story", "protocol story", "transaction", "read a watch"])
     assert.ok(new Map(run.operations).get(kind)?.ok, kind);
-  const whole = laidDown(decisionLog);
+  const whole = explicitSchedule(decisionLog);
   const replay = (operations = whole.operations) =>
     runSeed(scenario, "10", drain, { ...DEFAULT_OPTIONS, schedule: { ...whole, operations } });
   assert.is((await replay()).trace, run.trace);

@@ -9,7 +9,7 @@ import { tableFile } from "../../engine/storage/table/file.ts";
 import { SCENARIOS } from "../../scenarios/index.ts";
 import { DEFAULT_OPTIONS } from "../../sim/build.ts";
 import { createDecisionLog } from "../../sim/base/decisions/decision-log.ts";
-import { laidDown } from "../../sim/base/decisions/laid-down.ts";
+import { explicitSchedule } from "../../sim/base/decisions/explicit-schedule.ts";
 import type { Schedule } from "../../sim/base/decisions/schedule.ts";
 import { tablesOf } from "../../sim/checkers/named-tables.ts";
 import { DAMAGE, damage, type DamageFaultEvent } from "../../sim/faults/rot.ts";
@@ -75,7 +75,10 @@ for (const release of Object.keys(RELEASES)) {
         !lacking.has(strike) &&
         Number(/"pd (\d)"/.exec(JSON.stringify(strike))?.[1] ?? 0) <= knobs.members,
     );
-    const [planned, made] = [startedIn({ ...schedule, strikes }), startedIn(laidDown(decisionLog))];
+    const [planned, made] = [
+      startedIn({ ...schedule, strikes }),
+      startedIn(explicitSchedule(decisionLog)),
+    ];
     assert.ok(planned.length > 0);
     assert.equal(made, planned);
     // Not all of its damage may lack a target.

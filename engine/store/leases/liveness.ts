@@ -2,7 +2,7 @@
 import type { StoreId } from "../../base/ids.ts";
 import { ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import { NEVER_MS } from "../../raft/progress.ts";
-import { type Contact, withContactOf } from "../../region/activity.ts";
+import { type StoreContact, withContactOf } from "../../region/activity.ts";
 import { graceForStore } from "./grace.ts";
 import { setLeases } from "./state.ts";
 import { leaseRequest } from "./support-exchange.ts";
@@ -50,6 +50,10 @@ export function tickLiveness(turn: LeasesTurn, expiryMs: number): void {
   }
 }
 
-function setContact({ replicas }: LeasesTurn, store: StoreId, contact: Contact | undefined): void {
+function setContact(
+  { replicas }: LeasesTurn,
+  store: StoreId,
+  contact: StoreContact | undefined,
+): void {
   replicas.activity = withContactOf(replicas.activity, store, contact);
 }

@@ -11,7 +11,7 @@ import { leaseEnd } from "../../raft/promise.ts";
 import { isLeader, isTransferring } from "../../raft/query.ts";
 import { withSupport } from "../../raft/quiescence.ts";
 import {
-  type Contact,
+  type StoreContact,
   type ReceivedSupport,
   type Withdrawal,
   withContactOf,
@@ -42,8 +42,8 @@ export function leaseRequest(
     start: turn.seed,
     sentAt,
     isHeard: regions.length > 0 || sentAt - seenAt < turn.regionConfig.raft.electionMs,
-    ackedStart: received?.start ?? 0,
-    ackedNumber: received?.number ?? 0,
+    ackedStart: received?.incarnation ?? 0,
+    ackedNumber: received?.lastResponse ?? 0,
   };
   const request = { type: "hibernate_request", ts, regions, support } as const;
   return olderProtocol(turn)?.request(request) ?? request;
@@ -53,15 +53,15 @@ export function leaseRequest(
 export function withGivenSupport(
   turn: LeasesTurn,
   to: StoreId,
-  contact: Contact,
+  contact: StoreContact,
   request: SupportRequest,
   { ts, regions, rejected }: LeaseResponse,
 ): LeaseResponse {
   const number = nextSerial(turn);
   let { epoch = number, withdrawn = idMap.empty<Withdrawal>() } = contact.given ?? {};
   const acked = request.ackedStart === turn.seed ? request.ackedNumber : 0;
-  for (const { region, after } of idMap.values(withdrawn)) {
-    if (after < acked) withdrawn = idMap.remove(withdrawn, region);
+  for (const { region, afterResponse } of idMap.values(withdrawn)) {
+    if (afterResponse < acked) withdrawn = idMap.remove(withdrawn, region);
   }
   for (const { region } of withdrawn.size > 0 ? regions : []) {
     // Applying the entries of another region in this request may have woken it again.
@@ -70,7 +70,12 @@ export function withGivenSupport(
   if (withdrawn.size > turn.storeConfig.limits.maxWithdrawals)
     [epoch, withdrawn] = [number, idMap.empty()];
   const { seenAt, neededAt, received } = contact;
-  setContact(turn, to, { seenAt, neededAt, given: { epoch, number, withdrawn }, received });
+  setContact(turn, to, {
+    seenAt,
+    neededAt,
+    given: { epoch, lastResponse: number, withdrawn },
+    received,
+  });
   const { start: requesterStart, sentAt } = request;
   const support = { requesterStart, sentAt, start: turn.seed, epoch, number };
   const promiseMs = turn.promises.statedMs;
@@ -96,11 +101,11 @@ export function receiveSupport(
   const { seenAt, neededAt, given, received: old } = contact;
   const { start, epoch, number, sentAt } = support;
   const received = {
-    start,
+    incarnation: start,
     epoch,
-    number,
-    id: old?.start === start && old.epoch === epoch ? old.id : nextSerial(turn),
-    startSeenAt: old?.start === start ? old.startSeenAt : turn.now.monotonicMs,
+    lastResponse: number,
+    id: old?.incarnation === start && old.epoch === epoch ? old.id : nextSerial(turn),
+    incarnationSeenAt: old?.incarnation === start ? old.incarnationSeenAt : turn.now.monotonicMs,
     echoedMs: sentAt,
     leaseUntilMs: leaseEnd(turn.regionConfig.raft, sentAt, support.promiseMs),
   };
@@ -128,7 +133,9 @@ function isCurrent(
   if (requesterStart !== seed || ageMs < 0 || ageMs >= regionConfig.raft.electionMs) return false;
   if (known === undefined) return true;
   // Only a later start can answer a request that was sent after the known one was seen.
-  return start === known.start ? number > known.number : sentAt > known.startSeenAt;
+  return start === known.incarnation
+    ? number > known.lastResponse
+    : sentAt > known.incarnationSeenAt;
 }
 
 function leaderOf({ replicas }: LeasesTurn, region: RegionId): Replica | undefined {
@@ -148,6 +155,6 @@ function nextSerial(turn: LeasesTurn): number {
   return turn.leases.serial;
 }
 
-function setContact({ replicas }: LeasesTurn, store: StoreId, contact: Contact): void {
+function setContact({ replicas }: LeasesTurn, store: StoreId, contact: StoreContact): void {
   replicas.activity = withContactOf(replicas.activity, store, contact);
 }

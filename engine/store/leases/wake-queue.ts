@@ -10,7 +10,7 @@ import * as idMap from "../../base/id-map.ts";
 import { isApplyDue } from "../../raft/applying.ts";
 import { electionDueMs } from "../../raft/election.ts";
 import { isLeader, leader } from "../../raft/query.ts";
-import { type Queued, withHibernating, withQueued } from "../../region/activity.ts";
+import { type QueuedWake, withHibernating, withQueued } from "../../region/activity.ts";
 import { isDetached } from "../../region/detached.ts";
 import { drive } from "../../region/drive.ts";
 import { regionId, type Replica } from "../../region/replica.ts";
@@ -112,7 +112,7 @@ const canWait = (replica: Replica): boolean =>
   !isApplyDue(replica.raft) &&
   !isDetached(replica);
 
-function enqueue({ replicas }: LeasesTurn, replica: Replica, reason: Queued["reason"]): void {
+function enqueue({ replicas }: LeasesTurn, replica: Replica, reason: QueuedWake["reason"]): void {
   replicas.activity = withQueued(replicas.activity, { region: regionId(replica), reason });
 }
 

@@ -1,6 +1,6 @@
 /**
  * What a run is made of, apart from its scenario and seed: which decisions are left to the seed,
- * and which are laid down. Plain data, kept in files (`schedule-file.ts`).
+ * and which are explicit. Plain data, kept in files (`schedule-file.ts`).
  */
 import type { Latency } from "../latency.ts";
 import type { Choice, Choices } from "../random.ts";

@@ -44,10 +44,10 @@ export function checkWithdrawals(step: StoreStep, to: StoreId, response: LeaseRe
       ? input.message
       : [],
   );
-  for (const { region, after } of idMap.values(given.withdrawn)) {
+  for (const { region, afterResponse } of idMap.values(given.withdrawn)) {
     const mayHaveEnded = requests.some(
       ({ support, regions }) =>
-        after < (support?.ackedNumber ?? 0) || regions.some((one) => one.region === region),
+        afterResponse < (support?.ackedNumber ?? 0) || regions.some((one) => one.region === region),
     );
     const isLost = !mayHaveEnded && !response.rejected.includes(region);
     const problem = `renews its support for store ${to} without its withdrawal`;

@@ -2,7 +2,7 @@
 import type { Host } from "../batch/host.ts";
 import { DEFAULT_OPTIONS } from "../../build.ts";
 import type { CheckName } from "../../checkers/verdict.ts";
-import { laidDown } from "../../base/decisions/laid-down.ts";
+import { explicitSchedule } from "../../base/decisions/explicit-schedule.ts";
 import { encodeSchedule } from "../../runs/schedule-file.ts";
 import { type Schedule, wholeRun } from "../../base/decisions/schedule.ts";
 import { createDecisionLog } from "../../base/decisions/decision-log.ts";
@@ -101,7 +101,7 @@ export async function tellRun(
   const saved =
     one.save === undefined ||
     decisionLog === undefined ||
-    save(one, laidDown(decisionLog, result.virtualUs, schedule), result, host);
+    save(one, explicitSchedule(decisionLog, result.virtualUs, schedule), result, host);
   if (recorded !== undefined && decisionLog !== undefined) {
     host.write(tellRepeated(recorded, result, schedule, decisionLog));
   }

@@ -1,7 +1,7 @@
 /** Schedules from files: shown in words, and played again. */
 import { INTERNAL_CHECKS } from "../../checkers/internal-checks.ts";
 import { decodeSchedule, type ScheduleFile } from "../../runs/schedule-file.ts";
-import { wordsOfKind } from "../../base/decisions/laid-down.ts";
+import { describeKind } from "../../base/decisions/explicit-schedule.ts";
 import { wholeRun } from "../../base/decisions/schedule.ts";
 import { wordsOfDelivery, wordsOfOperation, wordsOfSetting } from "../../base/decisions/words.ts";
 import { byName, type Scenario } from "../../runs/scenario.ts";
@@ -112,7 +112,7 @@ export function tellSchedule({ scenario, seed, check, text, schedule }: Schedule
     ...timed.map(([atUs, what]) => `${seconds(atUs).padStart(10)}  ${what}`),
     ...fates.map((delivery) => `            ${wordsOfDelivery(delivery)}`),
     ...drawn.map((name) => {
-      const words = wordsOfKind(name);
+      const words = describeKind(name);
       return `            drawn by the seed: ${name}${words === undefined ? "" : ` (${words})`}`;
     }),
     ...(safetyUs === undefined ? [] : [`${seconds(safetyUs).padStart(10)}  faults end`]),

@@ -1,7 +1,12 @@
 /** `sim shrink`: a failing run is cut down to few decisions, on several workers. */
 import { DEFAULT_OPTIONS } from "../../build.ts";
 import { encodeSchedule, type ScheduleFile } from "../../runs/schedule-file.ts";
-import { KINDS, laidDown, spelledOut, wordsOfKind } from "../../base/decisions/laid-down.ts";
+import {
+  SEEDED_KINDS,
+  explicitSchedule,
+  withLoggedChoices,
+  describeKind,
+} from "../../base/decisions/explicit-schedule.ts";
 import type { Schedule } from "../../base/decisions/schedule.ts";
 import { type DecisionLog, createDecisionLog } from "../../base/decisions/decision-log.ts";
 import { type RunResult, runSeed } from "../../run.ts";
@@ -34,9 +39,9 @@ interface Failed {
   readonly scenario: Scenario;
   readonly seed: string;
   readonly violation: Violation;
-  /** As it was asked for, and with its decisions laid down. */
+  /** The schedule as it was given, and with its decisions made explicit. */
   readonly whole: Schedule;
-  readonly laid: Schedule;
+  readonly explicit: Schedule;
 }
 
 export async function runShrink(
@@ -47,7 +52,7 @@ export async function runShrink(
   const failed = await runFirst(command, scenarios, host);
   if (failed === undefined) return 2;
   const { out } = command;
-  const { violation, whole, laid } = failed;
+  const { violation, whole, explicit } = failed;
   const write = (schedule: Schedule, failure: Failure): string | undefined =>
     host.writeFile(out, encodeSchedule(fileOf(failed, schedule, failure)));
   const problem = write(whole, violation);
@@ -59,15 +64,15 @@ export async function runShrink(
   });
   const decisionLog = createDecisionLog();
   const { violation: last = violation } = await run(failed, host, best, decisionLog);
-  const schedule = spelledOut(best, decisionLog);
+  const schedule = withLoggedChoices(best, decisionLog);
   write(schedule, last);
   host.write(`\n${tellSchedule(fileOf(failed, schedule, last))}\n`);
   const wall = ((host.elapsedMs() - startMs) / 1000).toFixed(1);
   host.write(
-    `from ${formatNumber(laid.strikes.length + laid.operations.length)} faults and operations, ` +
+    `from ${formatNumber(explicit.strikes.length + explicit.operations.length)} faults and operations, ` +
       `and all messages, to ${counted(sizeOf(schedule), "decision")} in ${runsText(trials.runs)}, ${wall}s\n`,
   );
-  const kinds = schedule.drawn.filter((name) => wordsOfKind(name) !== undefined);
+  const kinds = schedule.drawn.filter((name) => describeKind(name) !== undefined);
   if (kinds.length > 0) host.write(`still drawn from the seed: ${kinds.join(", ")}\n`);
   if (trials.isSpent) host.write("stopped early: a smaller schedule may exist\n");
   host.write(`schedule: ${out}\nreplay: npm run sim -- replay ${shellWord(out)}\n`);
@@ -93,11 +98,11 @@ async function runFirst(
     return undefined;
   }
   host.write(`${name}: ${displayName(violation.check)}: ${violation.text.split("\n")[0]}\n`);
-  const laid =
+  const explicit =
     command.file === undefined
-      ? laidDown(decisionLog, violation.timeUs, whole)
-      : spelledOut(whole, decisionLog);
-  return { scenario, seed, violation, whole, laid };
+      ? explicitSchedule(decisionLog, violation.timeUs, whole)
+      : withLoggedChoices(whole, decisionLog);
+  return { scenario, seed, violation, whole, explicit };
 }
 
 const run = (
@@ -151,13 +156,13 @@ async function search(
 }
 
 /**
- * What is laid down, or as much of it as fails in the same way: ties of time may fall otherwise.
+ * The most explicit schedule that fails in the same way. Simultaneous events may change order.
  */
-async function startingPoint(trials: Trials, { laid, whole }: Failed): Promise<Schedule> {
+async function startingPoint(trials: Trials, { explicit, whole }: Failed): Promise<Schedule> {
   const candidates = [
-    laid,
-    { ...laid, strikes: [], drawn: [...KINDS, "fault"] },
-    { ...laid, operations: [], drawn: [...KINDS, "operation"] },
+    explicit,
+    { ...explicit, strikes: [], drawn: [...SEEDED_KINDS, "fault"] },
+    { ...explicit, operations: [], drawn: [...SEEDED_KINDS, "operation"] },
   ];
   return candidates[await trials.firstFailing(candidates)] ?? whole;
 }

@@ -1,6 +1,7 @@
 /**
- * Each operation of `client-errors` begins with four keys in two regions, and has one right result
- * and one right content afterwards.
+ * The clients and the checks that all operations of the part `client-errors` share. An operation
+ * starts with four keys in two regions, and is run several times with different injected errors.
+ * Each run must give the expected result and leave the expected contents, unless it fails.
  */
 import { Key, keyFromBytes, prefixEnd } from "../../../engine/base/bytes.ts";
 import { takeBackup } from "../../../engine/client/backup/backup.ts";
@@ -20,23 +21,25 @@ import { failureOf, libraryOf } from "../../workloads/library.ts";
 
 export type Mode = "raw" | "transactional";
 
-export const FIRST = "a=1 b=2 d=3 e=4";
-/** It lies between the regions' keys, both raw and encoded. */
-const BORDER = "c";
-/** Longer than the pauses after three errors. */
+/** The pairs before each run, in the form of `Clients.format`. */
+export const INITIAL_CONTENTS = "a=1 b=2 d=3 e=4";
+/** Splits the four keys into two regions, whether they are raw or encoded. */
+const SPLIT_KEY = "c";
+/** Longer than the backoff for three injected errors. */
 const TIMEOUT_MS = 16_000;
 
-/** What all runs of one story share. */
-interface Mix {
+/** The options that are drawn once for an operation, and used in all its runs. */
+interface Variant {
   readonly commit: RetryOptions;
   readonly read: RetryOptions;
-  /** The state of a transaction that has left locks. */
+  /** The state of an abandoned transaction whose locks the operation meets, if any. */
   readonly locks: "committed" | "async" | "undecided" | "no primary" | undefined;
-  readonly target: "empty" | "resumed" | "replaced";
+  /** Whether a restore finds an empty range, resumes an earlier one, or replaces other data. */
+  readonly restoreTarget: "empty" | "resumed" | "replaced";
   readonly sizes: Partial<Run["sizes"]>;
 }
 
-export const drawMix = (story: Story): Mix => ({
+export const drawVariant = (story: Story): Variant => ({
   commit: {
     pessimistic: story.oneIn(2),
     asyncCommit: story.oneIn(2),
@@ -52,7 +55,7 @@ export const drawMix = (story: Story): Mix => ({
     { replicaRead: "any", matchLabels: { zone: "a" } },
   ]),
   locks: story.oneOf([undefined, undefined, "committed", "async", "undecided", "no primary"]),
-  target: story.oneOf(["empty", "empty", "resumed", "replaced"]),
+  restoreTarget: story.oneOf(["empty", "empty", "resumed", "replaced"]),
   sizes: {
     fileBytes: story.oneOf([1, 2000]),
     batchBytes: story.oneOf([20, 4000]),
@@ -60,33 +63,33 @@ export const drawMix = (story: Story): Mix => ({
   },
 });
 
-/** Clients of one run. */
+/** The clients of one run. They call through the caller's ports, which may inject errors. */
 export class Clients {
   readonly caller: Caller;
-  readonly mix: Mix;
+  readonly variant: Variant;
   readonly prefix: Key;
   readonly txn: TxnClient;
   readonly raw: RawClient;
   readonly options: Pick<RetryOptions, "signal" | "timeoutMs">;
   readonly volume: Volume = new Volume();
 
-  constructor(caller: Caller, mix: Mix) {
+  constructor(caller: Caller, variant: Variant) {
     const { ports, story } = caller;
-    this.mix = mix;
-    [this.caller, this.prefix, this.options] = [
-      caller,
-      Key(`e${story.id}/`),
-      { signal: caller.signal, timeoutMs: TIMEOUT_MS },
-    ];
+    this.variant = variant;
+    this.caller = caller;
+    this.prefix = Key(`e${story.id}/`);
+    this.options = { signal: caller.signal, timeoutMs: TIMEOUT_MS };
     this.txn = libraryOf(story.world, ports).txn;
     this.raw = new RawClient(rawClusterOf(story.world, ports));
   }
 
+  /** One key for each letter of `names`. */
   keys(names: string): Key[] {
     return Array.from(names, (name) => Key(this.prefix + name));
   }
 
-  async list(found: AsyncIterable<KeyValue> | Promise<readonly KeyValue[]>): Promise<string> {
+  /** Formats pairs as "a=1 b=2". A scan keeps its order, and the result of a batch is sorted. */
+  async format(found: AsyncIterable<KeyValue> | Promise<readonly KeyValue[]>): Promise<string> {
     const pairs: string[] = [];
     for await (const { key, value } of await found)
       pairs.push(`${keyFromBytes(key).at(-1)}=${keyFromBytes(value)}`);
@@ -94,88 +97,104 @@ export class Clients {
   }
 
   contents(mode: Mode, prefix: string = this.prefix): Promise<string> {
-    return this.list((mode === "raw" ? this.raw : this.txn).scan({ prefix }));
+    return this.format((mode === "raw" ? this.raw : this.txn).scan({ prefix }));
   }
 
-  async writeFirst(mode: Mode): Promise<void> {
-    const pairs = FIRST.split(" ").map((pair) => [this.prefix + pair[0]!, pair[2]!] as const);
+  /** Restores `INITIAL_CONTENTS`. Operations add no key other than "f". */
+  async resetContents(mode: Mode): Promise<void> {
+    const pairs = INITIAL_CONTENTS.split(" ").map(
+      (pair) => [this.prefix + pair[0]!, pair[2]!] as const,
+    );
     const extra = `${this.prefix}f`;
     if (mode === "raw") await Promise.all([this.raw.batchPut(pairs), this.raw.delete(extra)]);
     else await commit(this.txn, [...pairs, [extra, undefined]]);
   }
 
-  /** A run of the backup tool. */
-  run(): Run {
+  /** The ports and settings for a backup or restore, which stops when the caller aborts. */
+  backupRun(): Run {
     const { story, ports, signal, closed } = this.caller;
     const run = simulatedRun(story.world, ports, this.volume, story.random, 60, "final");
     for (const end of [signal, closed]) end.addEventListener("abort", () => run.stop.abort());
     if (signal.aborted || closed.aborted) run.stop.abort();
-    return { ...run, timeoutMs: TIMEOUT_MS, sizes: { ...run.sizes, ...this.mix.sizes } };
+    return { ...run, timeoutMs: TIMEOUT_MS, sizes: { ...run.sizes, ...this.variant.sizes } };
   }
 }
 
-/** Clients without errors. */
-export const healthy = (caller: Caller, mix: Mix): Clients =>
+/** Clients that get no injected errors, for preparing and checking a run. */
+export const faultFreeClients = (caller: Caller, variant: Variant): Clients =>
   new Clients(
     { ...caller, ports: caller.story.connection.ports, signal: new Ending(), closed: new Ending() },
-    mix,
+    variant,
   );
 
-export type Row = (mix: Mix) => Operation;
+export type OperationFactory = (variant: Variant) => Operation;
 
-/** `isAtomic`: after a failure the contents are the first, unless it is `undetermined`. */
+/**
+ * Defines an operation and its checks. If it `isAtomic`, a failure must leave the initial contents,
+ * and an `undetermined` one must leave what its `outcome()` reports. Other failed operations may
+ * leave any contents.
+ */
 export function operation(
   mode: Mode,
   name: string,
-  result: unknown,
-  after: string,
+  expectedResult: unknown,
+  expectedContents: string,
   run: (clients: Clients) => Promise<unknown>,
   isAtomic: boolean = false,
-): Row {
-  return (mix, isChanged = true) => ({
-    name: `${mode} ${name}`,
-    async run(caller, ended) {
-      const { story } = caller;
-      const clean = healthy(caller, mix);
-      story.cluster.barriers.clear();
-      if (story.faults === 1) await story.split(Key(clean.prefix + BORDER));
-      if (isChanged) await clean.writeFirst(mode);
-      let failure = undefined as ClientError | undefined;
-      const found = await run(new Clients(caller, mix)).catch((error: Error) => {
-        if (!(error instanceof ClientError || error instanceof BackupError)) throw error;
-        failure = error as ClientError;
-      });
-      ended(failure);
-      if (failure === undefined) story.expect(`the result of ${name}`, found, result);
-      let allowed = failure === undefined ? [after] : isAtomic ? [FIRST] : undefined;
-      if (isAtomic && failure?.reason === "undetermined") {
-        const outcome = failure.outcome();
-        const isKnown = (await failureOf(outcome)) === undefined;
-        allowed = isKnown ? [(await outcome).committed ? after : FIRST] : [FIRST, after];
-      }
-      // A call that was given up may still be on its way.
-      await story.sleep(50);
-      const contents = await clean.contents(mode);
-      isChanged = contents !== FIRST;
-      const isRight = allowed?.includes(contents) ?? true;
-      story.report(isRight ? undefined : `${name} (${failure?.reason ?? "ok"}) leaves ${contents}`);
-    },
-  });
+): OperationFactory {
+  return (variant) => {
+    let needsReset = true;
+    return {
+      name: `${mode} ${name}`,
+      async run(caller, ended) {
+        const { story } = caller;
+        const faultFree = faultFreeClients(caller, variant);
+        story.cluster.barriers.clear();
+        if (story.faults === 1) await story.split(Key(faultFree.prefix + SPLIT_KEY));
+        if (needsReset) await faultFree.resetContents(mode);
+        let failure = undefined as ClientError | undefined;
+        const found = await run(new Clients(caller, variant)).catch((error: Error) => {
+          if (!(error instanceof ClientError || error instanceof BackupError)) throw error;
+          failure = error as ClientError;
+        });
+        ended(failure);
+        if (failure === undefined) story.expect(`the result of ${name}`, found, expectedResult);
+        let allowed =
+          failure === undefined ? [expectedContents] : isAtomic ? [INITIAL_CONTENTS] : undefined;
+        if (isAtomic && failure?.reason === "undetermined") {
+          const outcome = failure.outcome();
+          const isKnown = (await failureOf(outcome)) === undefined;
+          allowed = isKnown
+            ? [(await outcome).committed ? expectedContents : INITIAL_CONTENTS]
+            : [INITIAL_CONTENTS, expectedContents];
+        }
+        // A call that the client has abandoned may still be in flight.
+        await story.sleep(50);
+        const contents = await faultFree.contents(mode);
+        needsReset = contents !== INITIAL_CONTENTS;
+        const isRight = allowed?.includes(contents) ?? true;
+        story.report(
+          isRight ? undefined : `${name} (${failure?.reason ?? "ok"}) leaves ${contents}`,
+        );
+      },
+    };
+  };
 }
 
+/** Takes a full backup of the run's keys. `overrides` replaces options of `takeBackup`. */
 export const backUp = (
-  c: Clients,
+  clients: Clients,
   mode: Mode,
-  fields: object = {},
+  overrides: object = {},
 ): ReturnType<typeof takeBackup> => {
-  const range = { start: c.prefix, end: prefixEnd(c.prefix) };
-  return takeBackup(c.run(), {
-    directory: c.volume.directory("full"),
+  const range = { start: clients.prefix, end: prefixEnd(clients.prefix) };
+  return takeBackup(clients.backupRun(), {
+    directory: clients.volume.directory("full"),
     mode,
     range,
     bases: [],
     resume: false,
     verify: true,
-    ...fields,
+    ...overrides,
   });
 };

@@ -14,12 +14,12 @@ import { transactionStories } from "../transactions/stories.ts";
 import {
   backUp,
   type Clients,
-  drawMix,
-  FIRST,
-  healthy,
+  drawVariant,
+  INITIAL_CONTENTS,
+  faultFreeClients,
   type Mode,
   operation,
-  type Row,
+  type OperationFactory,
 } from "./clients.ts";
 import { ERRORS } from "./errors.ts";
 import { tellErrors } from "./injection.ts";
@@ -31,10 +31,10 @@ function transaction(
   result: unknown,
   after: string,
   body: (t: Transaction, c: Clients) => Promise<unknown>,
-): Row {
+): OperationFactory {
   const run = async (c: Clients): Promise<unknown> => {
     await leaveLocks(c);
-    return c.txn.transaction((t) => body(t, c), { ...c.options, ...c.mix.commit });
+    return c.txn.transaction((t) => body(t, c), { ...c.options, ...c.variant.commit });
   };
   return operation("transactional", name, result, after, run, true);
 }
@@ -43,8 +43,8 @@ function transaction(
  * The locks of a client that has died in its commit, on `a` and `d`. They keep the first values.
  */
 async function leaveLocks(
-  { caller: { story }, prefix, mix }: Clients,
-  kind = mix.locks,
+  { caller: { story }, prefix, variant }: Clients,
+  kind = variant.locks,
 ): Promise<void> {
   if (kind === undefined) return;
   const [primaryLock, other] = [Key(`${prefix}a`), Key(`${prefix}d`)];
@@ -74,55 +74,59 @@ async function leaveLocks(
 /** The backup is taken without errors. */
 async function restore(c: Clients, mode: Mode): Promise<string> {
   const { story } = c.caller;
-  const clean = healthy(c.caller, c.mix);
-  const chain = await backUp(clean, mode, { verify: false });
+  const faultFree = faultFreeClients(c.caller, c.variant);
+  const chain = await backUp(faultFree, mode, { verify: false });
   const addPrefix = Key(`r${story.id}/${story.faults}/`);
   const key = `${addPrefix}${c.prefix}b`;
   const [resume, replace] = [
-    c.mix.target === "resumed",
-    c.mix.target === "replaced" && mode !== "raw",
+    c.variant.restoreTarget === "resumed",
+    c.variant.restoreTarget === "replaced" && mode !== "raw",
   ];
   // A first run that was interrupted, or other contents.
   if (resume || replace)
-    await (mode === "raw" ? clean.raw : clean.txn).put(key, resume ? "2" : "9");
-  await restoreBackup(c.run(), { chain, addPrefix, verify: story.oneIn(2), resume, replace });
-  return clean.contents(mode, addPrefix);
+    await (mode === "raw" ? faultFree.raw : faultFree.txn).put(key, resume ? "2" : "9");
+  await restoreBackup(c.backupRun(), { chain, addPrefix, verify: story.oneIn(2), resume, replace });
+  return faultFree.contents(mode, addPrefix);
 }
 
-const onBoth = (mode: Mode): Row[] => {
+const onBoth = (mode: Mode): OperationFactory[] => {
   const of = (c: Clients): RawClient | TxnClient => (mode === "raw" ? c.raw : c.txn);
   const reading = async (c: Clients): Promise<object> => {
     if (mode === "raw") return c.options;
     await leaveLocks(c);
-    return { ...c.options, ...c.mix.read };
+    return { ...c.options, ...c.variant.read };
   };
   return [
-    operation(mode, "get", "3", FIRST, async (c) =>
+    operation(mode, "get", "3", INITIAL_CONTENTS, async (c) =>
       text(await of(c).get(`${c.prefix}d`, await reading(c))),
     ),
-    operation(mode, "batchGet", FIRST, FIRST, async (c) =>
-      c.list(of(c).batchGet(c.keys("abdef"), await reading(c))),
+    operation(mode, "batchGet", INITIAL_CONTENTS, INITIAL_CONTENTS, async (c) =>
+      c.format(of(c).batchGet(c.keys("abdef"), await reading(c))),
     ),
-    operation(mode, "scans", `${FIRST} e=4 d=3 b=2`, FIRST, async (c) => {
+    operation(mode, "scans", `${INITIAL_CONTENTS} e=4 d=3 b=2`, INITIAL_CONTENTS, async (c) => {
       const options = { ...(await reading(c)), prefix: c.prefix };
-      return `${await c.list(of(c).scan(options))} ${await c.list(of(c).scan({ ...options, reverse: true, limit: 3 }))}`;
+      return `${await c.format(of(c).scan(options))} ${await c.format(of(c).scan({ ...options, reverse: true, limit: 3 }))}`;
     }),
     operation(mode, "put and delete", undefined, "b=2 d=5 e=4", async (c) => {
       await of(c).put(`${c.prefix}d`, "5", c.options);
       await of(c).delete(`${c.prefix}a`, c.options);
     }),
-    operation(mode, "backup", 4, FIRST, async (c) => {
+    operation(mode, "backup", 4, INITIAL_CONTENTS, async (c) => {
       await reading(c);
       const [backup] = await backUp(c, mode);
       if (c.caller.story.oneIn(2))
-        c.caller.story.expect("keys left out", (await keysLeftOut(c.run(), backup)).length, 0);
+        c.caller.story.expect(
+          "keys left out",
+          (await keysLeftOut(c.backupRun(), backup)).length,
+          0,
+        );
       return backup.files.reduce((sum, { puts }) => sum + puts, 0);
     }),
-    operation(mode, "restore", FIRST, FIRST, (c) => restore(c, mode)),
+    operation(mode, "restore", INITIAL_CONTENTS, INITIAL_CONTENTS, (c) => restore(c, mode)),
   ];
 };
 
-const OPERATIONS: readonly Row[] = [
+const OPERATIONS: readonly OperationFactory[] = [
   ...onBoth("raw"),
   ...onBoth("transactional"),
   operation("raw", "batch writes", undefined, "b=5 f=6", async (c) => {
@@ -147,12 +151,12 @@ const OPERATIONS: readonly Row[] = [
       ...c.options,
       start: `${c.prefix}b`,
       end: `${c.prefix}e`,
-      ...c.mix.commit,
+      ...c.variant.commit,
     }),
   ),
-  operation("transactional", "GC", true, FIRST, async (c) => {
+  operation("transactional", "GC", true, INITIAL_CONTENTS, async (c) => {
     const { story, ports, signal } = c.caller;
-    await leaveLocks(c, c.mix.locks ?? "undecided");
+    await leaveLocks(c, c.variant.locks ?? "undecided");
     const round = await collect(
       libraryOf(story.world, ports).cluster,
       { lifeTimeMs: 0, intervalMs: 0, longestMs: 1e6 },
@@ -165,8 +169,8 @@ const OPERATIONS: readonly Row[] = [
     await t.put(`${c.prefix}b`, value);
     return value;
   }),
-  transaction("two regions", FIRST, "a=5 b=2 e=4 f=6", async (t, c) => {
-    const found = await c.list(t.scan({ prefix: c.prefix }));
+  transaction("two regions", INITIAL_CONTENTS, "a=5 b=2 e=4 f=6", async (t, c) => {
+    const found = await c.format(t.scan({ prefix: c.prefix }));
     await t.put(`${c.prefix}a`, "5");
     await t.delete(`${c.prefix}d`);
     await t.insert(`${c.prefix}f`, "6");
@@ -176,5 +180,5 @@ const OPERATIONS: readonly Row[] = [
 
 export const clientErrors: Part = (world) =>
   transactionStories(world, (story) =>
-    tellErrors(story, story.oneOf(OPERATIONS)(drawMix(story)), ERRORS),
+    tellErrors(story, story.oneOf(OPERATIONS)(drawVariant(story)), ERRORS),
   );
