@@ -5,7 +5,7 @@ export type Group = "quick" | "slow" | "seeds" | "cluster" | "browser" | "tidb";
 
 /**
  * The paths of each group, without `.test.ts`. A path that ends with a slash is a folder, and the
- * longest match decides. A file without a match is quick, as are all tests of Raft, MVCC and storage.
+ * longest match decides. A file without a match is quick, like those of Raft, MVCC and storage.
  */
 export const PATHS: Readonly<Record<Group, readonly string[]>> = {
   // The main guarantees of the folders that other groups run.

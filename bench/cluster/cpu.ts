@@ -1,5 +1,5 @@
 /** Processor time of other processes, as Linux tells. */
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 
 /** Of `/proc/PID/stat`: USER_HZ, which is 100 on every architecture that Node runs on. */
@@ -18,6 +18,13 @@ export function cpuSeconds(pid: number): number {
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
   const ticks = [UTIME, STIME, CUTIME, CSTIME].map((field) => Number(fields[field]));
   return ticks.reduce((sum, count) => sum + count, 0) / TICKS_PER_SECOND;
+}
+
+/** Exact enough for an idle process, unlike `cpuSeconds`, but without threads that have ended. */
+export function threadSeconds(pid: number): number {
+  const nanosecondsOf = (thread: string): number =>
+    Number.parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, "latin1"), 10);
+  return readdirSync(`/proc/${pid}/task`).reduce((sum, one) => sum + nanosecondsOf(one), 0) / 1e9;
 }
 
 const QUIET_SHARE = 0.1;

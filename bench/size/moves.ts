@@ -42,7 +42,7 @@ const until = (what: string, holds: () => Promise<boolean>): Promise<void> =>
   waitFor(what, PATIENCE_MS, async () => (await holds()) || sleep(POLL_MS, false));
 
 /** A new store answers before it has registered. */
-async function idOf(cluster: Cluster, { name, address }: Node): Promise<number> {
+export async function idOf(cluster: Cluster, { name, address }: Node): Promise<number> {
   let id: number | undefined;
   await until(`PD knows ${name}`, async () => {
     id = (await storesOf(cluster)).find(({ store }) => store.address === address)?.store.id;
@@ -109,7 +109,7 @@ async function killStore({ cluster, meter }: Site): Promise<string> {
   );
 }
 
-async function removeStore({ cluster, directory, meter }: Site): Promise<string> {
+export async function removeStore({ cluster, directory, meter }: Site): Promise<string> {
   const removed = cluster.stores[1]!;
   const id = await idOf(cluster, removed);
   const count = await replicasOn(cluster, id);
@@ -128,9 +128,12 @@ async function removeStore({ cluster, directory, meter }: Site): Promise<string>
   return `${removed.name}, with ${count} regions, is a tombstone after ${took}`;
 }
 
-async function takeBackup({ cluster, directory, rows }: Site): Promise<string> {
+export async function takeBackup(
+  { cluster, directory, rows }: Site,
+  cli: string = CURRENT_CLI,
+): Promise<string> {
   const target = join(directory, "backup");
-  const args = [CURRENT_CLI, "backup", target, "--pd", cluster.endpoints, "--json", "--quiet"];
+  const args = [cli, "backup", target, "--pd", cluster.endpoints, "--json", "--quiet"];
   const startMs = performance.now();
   const { stdout } = await promisify(execFile)(process.execPath, args);
   const took = secondsSince(startMs);
