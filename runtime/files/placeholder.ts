@@ -8,6 +8,7 @@ import { statSync, truncateSync } from "node:fs";
 import { open, rm, truncate } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import { every } from "../periodic.ts";
 import { type Directory, pathOf } from "./directory.ts";
 import { roomIn } from "./reader.ts";
 import { inheritOwner } from "./owner.ts";
@@ -28,7 +29,7 @@ export class Placeholder {
   readonly #reserveBytes: number;
   readonly #neededBytes: () => number;
   readonly #keptBytes: number;
-  readonly #timer: NodeJS.Timeout;
+  readonly #stopChecks: () => void;
   #resizing: Promise<void> | undefined;
   #oversizedChecks = 0;
 
@@ -46,13 +47,13 @@ export class Placeholder {
     this.#directory = directory;
     this.#reserveBytes = reserveBytes;
     this.#neededBytes = neededBytes;
-    this.#timer = setInterval(() => this.#check(), CHECK_MS).unref();
+    this.#stopChecks = every(CHECK_MS, () => this.#check());
     this.#check();
   }
 
   /** The file stays: the disk may be full at the next start. */
   async close(): Promise<void> {
-    clearInterval(this.#timer);
+    this.#stopChecks();
     await this.#resizing;
   }
 

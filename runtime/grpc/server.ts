@@ -7,6 +7,7 @@ import { MAX_REQUEST_FIELDS } from "../../engine/protocol/reader.ts";
 import { encodeHeaders } from "../http2/hpack.ts";
 import { ServerSession } from "../http2/session.ts";
 import type { ServerStream } from "../http2/stream.ts";
+import { every } from "../periodic.ts";
 import { ENCODINGS } from "./compression.ts";
 import type { Method, Service } from "./method.ts";
 import { FrameWriter } from "./frame-writer.ts";
@@ -80,9 +81,9 @@ export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
   const incomplete = { limitBytes: options.maxMessageBytes + 32 * MIB, usedBytes: 0 };
   const routes = routesOf(options, incomplete, ended);
   const deadlines = new Deadlines();
-  const ticker = setInterval(() => {
+  const stopTicks = every(1000, () => {
     for (const session of sessions) session.tick();
-  }, 1000).unref();
+  });
   const opened = (stream: ServerStream): void => {
     const call = openCall(routes, stream, deadlines);
     if (call === undefined) return;
@@ -115,7 +116,7 @@ export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
       "incomplete-requests": incomplete.usedBytes,
     }),
     async close(withinMs) {
-      clearInterval(ticker);
+      stopTicks();
       for (const session of sessions) session.drain();
       for (const call of streams) call.drain();
       if (sessions.size > 0) {

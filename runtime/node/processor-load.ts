@@ -1,14 +1,20 @@
 /** Tells whether this thread has processor time to spare. */
-import { readFileSync } from "node:fs";
+import { openSync, readSync } from "node:fs";
 
 const WINDOW_MS = 200;
 /** A thread that works or waits for a processor for more than this part of the time is busy. */
 const BUSY_PART = 0.5;
 
+/** The file stays open, because opening it costs more than reading it. */
+let schedstat: number | undefined;
+const line = Buffer.alloc(64);
+
 /** Linux counts how long the thread has waited for a processor. */
 function queuedMs(): number {
   try {
-    return Number(readFileSync("/proc/thread-self/schedstat", "latin1").split(" ")[1]) / 1e6 || 0;
+    schedstat ??= openSync("/proc/thread-self/schedstat", "r");
+    const length = readSync(schedstat, line, 0, line.length, 0);
+    return Number(line.toString("latin1", 0, length).split(" ")[1]) / 1e6 || 0;
   } catch {
     return 0;
   }

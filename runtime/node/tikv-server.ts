@@ -55,6 +55,7 @@ import { checkingFeatures } from "../service/change-feed.ts";
 import { auditLogProblem } from "../access/audit.ts";
 import { createGuard, type Guard } from "../access/guard.ts";
 import { openNodeDisk } from "../files/node-keys.ts";
+import { every } from "../periodic.ts";
 import { fitTimeouts, olderTimeouts } from "./older-timeouts.ts";
 import { PieceSender, type SendPiece } from "./piece-sender.ts";
 import { ProcessorLoad } from "./processor-load.ts";
@@ -183,7 +184,7 @@ class Store {
   readonly #placement: PlacementClient;
   readonly #health: Health;
   readonly #forwarder: Forwarder;
-  #healthTimer: NodeJS.Timeout | undefined;
+  #stopHealthChecks: (() => void) | undefined;
 
   constructor(
     settings: TikvSettings,
@@ -242,10 +243,10 @@ class Store {
 
   start(): void {
     this.#host.start();
-    this.#healthTimer = setInterval(() => {
+    this.#stopHealthChecks = every(HEALTH_EVERY_MS, () => {
       const { state } = this.#driver;
       this.#health.set(engine.isJoined(state) && engine.diskFailure(state) === undefined);
-    }, HEALTH_EVERY_MS);
+    });
   }
 
   /** Keeps serving until the leaders and their in-memory locks are handed over. */
@@ -265,7 +266,7 @@ class Store {
   }
 
   async stop(): Promise<void> {
-    clearInterval(this.#healthTimer);
+    this.#stopHealthChecks?.();
     this.#health.set(false);
     await this.grpc.close(DRAIN_MS);
     this.#forwarder.close();

@@ -30,6 +30,7 @@ import { connectTo } from "../network/tls.ts";
 import type { NodeTls } from "../network/tls.ts";
 import type { Logger } from "../log.ts";
 import { allows, BASE_LEVEL, BASE_LEVELS, type PeerLevels } from "../../engine/base/features.ts";
+import { every } from "../periodic.ts";
 import { checkLevel, decodeLevels, encodeLevels, encodeKeepalive } from "./levels.ts";
 import { checkPreamble, encodePreamble, levelsOf, PREAMBLE_BYTES, type Self } from "./preamble.ts";
 import { isReceiptRequest, RECEIPT, RECEIPT_REQUEST } from "./receipts.ts";
@@ -89,11 +90,10 @@ export function createTransport(options: TransportOptions): Transport {
   const all = (): readonly Peer[] => [...peers.values(), ...bulkPeers.values()];
   const incoming = new Set<Socket>();
   let closed = false;
-  const keepalive = setInterval(() => {
+  const stopKeepalives = every(KEEPALIVE_EVERY_MS, () => {
     for (const socket of incoming) socket.write(encodeKeepalive(levelsOf(options.self())));
     for (const peer of all()) peer.expectKeepalive();
-  }, KEEPALIVE_EVERY_MS);
-  keepalive.unref();
+  });
   return {
     send(to, bytes, piece) {
       if (closed) return;
@@ -126,7 +126,7 @@ export function createTransport(options: TransportOptions): Transport {
     },
     close() {
       closed = true;
-      clearInterval(keepalive);
+      stopKeepalives();
       for (const peer of all()) peer.close();
       for (const socket of incoming) socket.destroy();
     },

@@ -23,6 +23,7 @@ const MODULE_ORDERS: readonly ModuleOrder[] = [
       "microtask.ts",
       "clock.ts",
       "timers.ts",
+      "periodic.ts",
       "log-file.ts",
       "log.ts",
       "driver.ts",
