@@ -3,7 +3,6 @@
  * alike.
  */
 import { afterOperation } from "../mvcc/read/empty-ranges.ts";
-import { MANY_ENTRIES } from "../storage/lsm/memtable/memtable.ts";
 import type { KvOperation } from "../storage/types.ts";
 import { fail as failProgram } from "../base/assert.ts";
 import type { Decoded } from "../base/wire.ts";
@@ -21,6 +20,7 @@ import { type Outcome, settle } from "./propose.ts";
 import { quarantine, quarantineForEntry } from "./quarantine.ts";
 import { type Replica, withApplied, withReplica, regionId } from "./replica.ts";
 import { applySplit, isValidSplit } from "./split.ts";
+import { findOlderLocks, uniteLockTombstones } from "./lock-tombstones.ts";
 import { tryRead } from "./try-read.ts";
 import type { Turn } from "./turn.ts";
 import { applyMerge, mustAwaitSource } from "./merge/apply.ts";
@@ -131,28 +131,9 @@ function applyWrite(turn: Turn, { region }: Replica, entry: WriteEntry): Outcome
   const { operations } = entry;
   const older = findOlderLocks(turn, operations);
   for (let i = 0; i < operations.length; i++) perform(turn, operations[i]!, older?.[i]);
+  if (older !== undefined) uniteLockTombstones(turn, region, operations, older);
   return { type: "write" };
 }
-
-/**
- * False for each operation that deletes a lock which no table has. Every flush writes the few locks
- * that exist at that moment, so the key ranges of tables would call for a tombstone for each lock.
- */
-function findOlderLocks(
-  turn: Turn,
-  operations: readonly KvOperation[],
-): readonly boolean[] | undefined {
-  const { data } = turn;
-  const isLarge = data.lockEntries >= (turn.regionConfig.manyEntries ?? MANY_ENTRIES);
-  if (turn.replaying || !isLarge || !operations.some(deletesLock)) return undefined;
-  const read = tryRead(turn, "optional", 0, (view) =>
-    operations.map((one) => !deletesLock(one) || data.mayBeOlder(view, "lock", one.key)),
-  );
-  return read.type === "value" ? read.value : undefined;
-}
-
-const deletesLock = (operation: KvOperation): operation is KvOperation & { type: "delete" } =>
-  operation.type === "delete" && operation.cf === "lock";
 
 function perform(turn: Turn, operation: KvOperation, mayBeOlder?: boolean): void {
   turn.data.perform(operation, mayBeOlder);

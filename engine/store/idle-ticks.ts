@@ -74,7 +74,7 @@ function hasDiskWork({ disk, storage, space, waiters, load, config }: StoreState
     disk.unsynced.length + storage.tree.staged.length + space.ttl.tables.length > 0 ||
     waiters.byKind.size + timeouts > 0 ||
     slowScore > 1 ||
-    (read ?? write ?? space.startedAt) !== undefined
+    (read ?? write ?? space.startedAt ?? space.ttl.rest) !== undefined
   );
 }
 

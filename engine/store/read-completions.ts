@@ -4,6 +4,7 @@ import type { RegionId, Ticket } from "../base/ids.ts";
 import { resumeApply } from "../region/drive.ts";
 import { releaseWaiter, type WaiterKind } from "../region/try-read.ts";
 import { setFeeds } from "./feed/turn.ts";
+import { ESTIMATE_WAITER } from "./gc/estimate.ts";
 import { tickGc } from "./gc/worker.ts";
 import { resumeWokenReads } from "./reads/pool.ts";
 import { continueScans } from "./resolved-ts/rounds.ts";
@@ -35,7 +36,8 @@ export function resumeWaiters(turn: StoreTurn): void {
         tickGc(turn);
         break;
       case "sampling":
-        continueSampling(turn);
+        if (waiter.id === ESTIMATE_WAITER) tickGc(turn);
+        else continueSampling(turn);
         break;
       case "ttl":
         deleteExpired(turn);

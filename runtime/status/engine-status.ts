@@ -5,13 +5,12 @@
 import { hasHungDisk, type StoreState } from "../../engine/store/index.ts";
 import { pressure } from "../../engine/storage/lsm/pressure.ts";
 import type { TableCache } from "../../engine/storage/table/cache.ts";
+import type { LevelSum } from "../../engine/storage/lsm/types.ts";
+import { LEVELS, sumAt } from "../../engine/storage/lsm/version.ts";
 import { COLUMN_FAMILIES } from "../../engine/storage/types.ts";
 import type { JobRunner } from "../jobs/jobs.ts";
 import type { Family, Sample } from "../metrics/registry.ts";
 import { capacityOf } from "../../engine/store/disk/usage.ts";
-
-/** The number of levels of the LSM tree. */
-const LEVELS = 7;
 
 /** TiKV labels its data engine `kv` and its log engine `raft`. */
 const KV = { db: "kv" } as const;
@@ -86,15 +85,15 @@ export function engineFamilies({
   const backlog = (): ReturnType<typeof pressure> => pressure(state().storage);
   return [
     gauge("size_bytes", "Size of the SST files of each column family, in bytes", () =>
-      perFamily(state(), (sizes) => sum(sizes)),
+      bytesPerFamily(state()),
     ),
     gauge("num_files_at_level", "Number of SST files in each column family and LSM level", () =>
-      perLevel(state(), (tableSizes) => tableSizes.length),
+      perLevel(state(), ({ byNumber }) => byNumber.size),
     ),
     gauge(
       "level_bytes",
       "Size of the SST files in each column family and LSM level, in bytes",
-      () => perLevel(state(), sum),
+      () => perLevel(state(), ({ bytes }) => bytes),
     ),
     gauge("memory_bytes", "Bytes that count towards the store's memory limit, by component", () =>
       Object.entries({ ...memoryOf(state(), tables), ...network?.() }).map(([type, value]) => ({
@@ -186,23 +185,21 @@ function jobFamilies(jobs: JobRunner, counter: Make, gauge: Make): readonly Fami
   ];
 }
 
-const sum = (sizes: readonly number[]): number => sizes.reduce((total, size) => total + size, 0);
-
-/** One sample for each column family and level, computed from the sizes of its tables. */
-function perLevel(state: StoreState, value: (sizes: readonly number[]) => number): Sample[] {
-  const { levels } = state.storage.tree.version;
+/** One sample for each column family and level. */
+function perLevel(state: StoreState, value: (sum: LevelSum) => number): Sample[] {
+  const { version } = state.storage.tree;
   return COLUMN_FAMILIES.flatMap((cf) =>
     Array.from({ length: LEVELS }, (_, level) => ({
       labels: { ...KV, cf, level: String(level) },
-      value: value((levels[cf][level] ?? []).map(({ size }) => size)),
+      value: value(sumAt(version, cf, level)),
     })),
   );
 }
 
-function perFamily(state: StoreState, value: (sizes: readonly number[]) => number): Sample[] {
-  const { levels } = state.storage.tree.version;
+function bytesPerFamily(state: StoreState): Sample[] {
+  const { sums } = state.storage.tree.version;
   return COLUMN_FAMILIES.map((cf) => ({
     labels: { ...KV, type: cf },
-    value: value(levels[cf].flatMap((run) => run.map(({ size }) => size))),
+    value: sums[cf].reduce((total, { bytes }) => total + bytes, 0),
   }));
 }

@@ -8,15 +8,8 @@ import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
 import type { KeyRange } from "../../base/range.ts";
 import type { TableMeta } from "../table/types.ts";
 import { COLUMN_FAMILIES } from "../types.ts";
-import {
-  deepest,
-  hasTombstones,
-  isFree,
-  LAST,
-  overlapping,
-  rangeOf,
-} from "./compaction/tiering.ts";
-import { meets } from "./run.ts";
+import { deepest, hasTombstones, LAST, rangeOf } from "./compaction/tiering.ts";
+import { isFree, meets, overlapping } from "./run.ts";
 import type { TreeState } from "./state.ts";
 import type { Version } from "./types.ts";
 import { liesWithin, type Placed, rangesMeet, tablesAt } from "./version.ts";

@@ -4,7 +4,7 @@
  */
 import type { KeyRange } from "../../base/range.ts";
 import { COLUMN_FAMILIES, type ColumnFamily } from "../types.ts";
-import { meets, type Run } from "./run.ts";
+import { meets, overlapping, type Run } from "./run.ts";
 import type { Extraction } from "./state.ts";
 import type { ExtractJob, Version } from "./types.ts";
 import { dataBytes, liesWithin, totalBytes } from "./version.ts";
@@ -59,7 +59,10 @@ function divide(family: Family, olderRuns: number, tableBytes: number): Family {
 /** Newest first. */
 function runsWithin(version: Version, { start, end }: KeyRange, cf: ColumnFamily): readonly Run[] {
   return version.levels[cf].flatMap((run, level) => {
-    const tables = run.filter((table) => meets(table, start, end));
+    const tables =
+      level === 0
+        ? run.filter((table) => meets(table, start, end))
+        : overlapping(run, { start, end });
     if (tables.length === 0) return [];
     return level === 0 ? tables.map((table) => [table]) : [tables];
   });

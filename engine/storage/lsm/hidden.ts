@@ -3,6 +3,7 @@ import type { KeyRange } from "../../base/range.ts";
 import type { TableMeta } from "../table/types.ts";
 import type { ColumnFamily } from "../types.ts";
 import { rangeTombstoneAt, NO_RANGE_TOMBSTONES, unite } from "./range-tombstones.ts";
+import { overlapping, type Run } from "./run.ts";
 import type { Version } from "./types.ts";
 import { liesWithin, rangesMeet, sumAt } from "./version.ts";
 import type { Leaving } from "./version.ts";
@@ -13,6 +14,12 @@ function isHidden(table: TableMeta, rangeTombstones: readonly KeyRange[]): boole
   return tombstone !== undefined && liesWithin(table, tombstone);
 }
 
+/** The tables of a sorted run that lie in one of `rangeTombstones`. */
+const hiddenIn = (run: Run, rangeTombstones: readonly KeyRange[]): Run =>
+  rangeTombstones.flatMap((range) =>
+    overlapping(run, range).filter((table) => liesWithin(table, range)),
+  );
+
 /** The tables of `version` that lie entirely within one of the newer `rangeTombstones`. */
 export function tablesWithin(
   version: Version,
@@ -22,8 +29,11 @@ export function tablesWithin(
 ): readonly Leaving[] {
   if (rangeTombstones.length === 0) return [];
   return version.levels[cf].flatMap((run, level) =>
-    run
-      .filter((table) => isHidden(table, rangeTombstones) && !busy.has(table.number))
+    (level === 0
+      ? run.filter((table) => isHidden(table, rangeTombstones))
+      : hiddenIn(run, rangeTombstones)
+    )
+      .filter((table) => !busy.has(table.number))
       .map(({ number }) => ({ cf, level, number })),
   );
 }
@@ -44,7 +54,7 @@ export function hidden(
     const { withRangeTombstones } = sumAt(version, cf, level);
     // Tables of level 0 hide each other; those of another level have no key in common.
     const hiding = level === 0 && withRangeTombstones.length > 0 ? run : withRangeTombstones;
-    if (level > 0 && rangeTombstones.length > 0) for (const table of run) look(table, level);
+    if (level > 0) for (const table of hiddenIn(run, rangeTombstones)) look(table, level);
     for (const table of hiding) {
       if (level === 0) look(table, level);
       rangeTombstones = unite(rangeTombstones, table.rangeTombstones);

@@ -1,13 +1,11 @@
 /** The tables of one snapshot, whose files must stay while a suspended read uses it. */
 import type { Stack } from "./types.ts";
-import { allTables } from "./version.ts";
+import { tableNumbered } from "./version.ts";
 
 type Tables = Pick<Stack, "layers" | "version">;
 
 export class Pin {
   readonly #tables: Tables;
-  /** Built on demand: most pins end before a file becomes obsolete, and a store has many tables. */
-  #numbers: ReadonlySet<number> | undefined;
 
   constructor({ layers, version }: Tables) {
     this.#tables = { layers, version };
@@ -17,12 +15,13 @@ export class Pin {
     return layers === this.#tables.layers && version === this.#tables.version;
   }
 
-  get numbers(): ReadonlySet<number> {
-    if (this.#numbers !== undefined) return this.#numbers;
+  has(number: number): boolean {
     const { layers, version } = this.#tables;
-    const ingested = layers.flatMap((layer) => (layer.type === "memtable" ? [] : layer.tables));
-    const numbers = new Set(ingested.map(({ number }) => number));
-    for (const { table } of allTables(version)) numbers.add(table.number);
-    return (this.#numbers = numbers);
+    return (
+      tableNumbered(version, number) !== undefined ||
+      layers.some(
+        (layer) => layer.type === "ingested" && layer.tables.some((one) => one.number === number),
+      )
+    );
   }
 }

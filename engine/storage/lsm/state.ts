@@ -12,7 +12,6 @@ import { noFacts } from "./manifest/edit.ts";
 import type { Facts, ManifestEdit } from "./manifest/edit.ts";
 import type { ManifestFile } from "./manifest/manifest.ts";
 import type { Pin } from "./pin.ts";
-import type { Merge } from "./compaction/picking.ts";
 import type {
   ExtractJob,
   CompactionFilter,
@@ -20,7 +19,9 @@ import type {
   JobResult,
   Layer,
   StagedTables,
+  Version,
 } from "./types.ts";
+import type { Merge } from "./compaction/choices.ts";
 
 /** The inherited fields equal the durable manifest, except `nextNumber`, which runs ahead. */
 export interface TreeState extends Facts {
@@ -92,6 +93,8 @@ export type Flush =
 export interface RunningCompaction {
   readonly ticket: Ticket;
   readonly merge: Merge;
+  /** The version from which it was picked. */
+  readonly version: Version;
   readonly firstNumber: number;
   readonly numbers: number;
   /** Set when the job is done. */

@@ -7,6 +7,7 @@ import type { TableDamage, TableMeta, TableOptions } from "../table/types.ts";
 import type { ColumnFamily } from "../types.ts";
 import type { DiskFailure, DiskOperation, FileName } from "../disk.ts";
 import type { LogIndex, RegionId, Term, Ticket } from "../../base/ids.ts";
+import type { IdMap } from "../../base/id-map.ts";
 import type { KeyRange } from "../../base/range.ts";
 import type { Tree } from "../../base/tree.ts";
 import type { Arena, Slot } from "./memtable/arena.ts";
@@ -29,7 +30,7 @@ export interface Memtable {
   readonly rangeTombstones: OfFamily<Tree<Key>>;
   /** Approximate memory. */
   readonly bytes: number;
-  /** Whether anything other than single locks was deleted. */
+  /** Whether anything other than locks was deleted. */
   readonly hasDeletes: boolean;
   readonly arena: Arena;
   /** Checked before `entries` are searched. */
@@ -83,7 +84,7 @@ export interface StagedTables extends IngestionId {
 /** For each family its levels: 0 newest first and perhaps overlapping, others ascending. */
 export type Levels = OfFamily<readonly (readonly TableMeta[])[]>;
 
-/** Cached totals of a level. They are needed after every edit, and a level may have many tables. */
+/** Totals and indexes of a level. Each edit updates them, so that nothing walks all its tables. */
 export interface LevelSum {
   /** Total size of its tables. */
   readonly bytes: StoredBytes;
@@ -91,6 +92,11 @@ export interface LevelSum {
   readonly dataBytes: UncompressedBytes;
   /** Those of its tables that have range tombstones. */
   readonly withRangeTombstones: readonly TableMeta[];
+  readonly byNumber: IdMap<TableMeta>;
+  /** In levels 1 to 5: the tables that overlap nothing in the next level, ascending. */
+  readonly movable: readonly TableMeta[];
+  /** In the last level: the tables that compression would shrink, ascending. */
+  readonly compressible: readonly TableMeta[];
 }
 
 /** The durable tables at one instant. Made by `versionOf` and `withTables`. */

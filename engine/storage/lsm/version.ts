@@ -1,11 +1,12 @@
 /** Versions: the set of durable tables in each level, and how a version edit changes it. */
 import { EMPTY_KEY, keyAfter } from "../../base/bytes.ts";
 import type { Key } from "../../base/bytes.ts";
+import * as idMap from "../../base/id-map.ts";
 import type { KeyRange } from "../../base/range.ts";
 import { COLUMN_FAMILIES } from "../types.ts";
 import type { TableMeta } from "../table/types.ts";
 import type { ColumnFamily } from "../types.ts";
-import { endsBefore, firstFrom } from "./run.ts";
+import { changedRun, endsBefore, overlapping, overlapsRun } from "./run.ts";
 import type { Run } from "./run.ts";
 import type { Levels, LevelSum, Version } from "./types.ts";
 import { StoredBytes, UncompressedBytes } from "../../base/sizes.ts";
@@ -78,27 +79,73 @@ const endsWithin = (table: TableMeta, end: Key): boolean =>
     ? table.largest !== EMPTY_KEY && table.largest <= end
     : endsBefore(table, end);
 
+const NO_TABLES: Run = Object.freeze([]);
+
 const NO_SUM: LevelSum = Object.freeze({
   bytes: StoredBytes(0),
   dataBytes: UncompressedBytes(0),
-  withRangeTombstones: Object.freeze([]),
+  withRangeTombstones: NO_TABLES,
+  byNumber: idMap.empty<TableMeta>(),
+  movable: NO_TABLES,
+  compressible: NO_TABLES,
 });
 
-const sumOf = (tables: readonly TableMeta[]): LevelSum => withSum(NO_SUM, [], tables);
+/** What an edit does to one level. */
+interface Change {
+  readonly left: readonly TableMeta[];
+  readonly fresh: readonly TableMeta[];
+}
 
-/** A level's totals after `left` are removed and `fresh` are added. */
-function withSum(
-  { bytes, dataBytes: data, withRangeTombstones }: LevelSum,
-  left: readonly TableMeta[],
-  fresh: readonly TableMeta[],
+const isCompressible = ({ summary }: TableMeta): boolean => summary?.isCompressible === true;
+
+/** The sum of `level` after the changes of all levels, which have led to `runs`. */
+function sumAfter(
+  sum: LevelSum,
+  level: number,
+  runs: readonly Run[],
+  changes: readonly Change[],
 ): LevelSum {
+  if (runs[level]!.length === 0) return NO_SUM;
+  const { left, fresh } = changes[level]!;
+  const isLast = level === LEVELS - 1;
+  const movable = level === 0 || isLast ? NO_TABLES : movableAfter(sum, level, runs, changes);
+  if (left.length + fresh.length === 0 && movable === sum.movable) return sum;
+  const byNumber = idMap.edit(sum.byNumber);
+  for (const { number } of left) byNumber.remove(number);
+  for (const table of fresh) byNumber.set(table.number, table);
   const comes = fresh.filter(({ rangeTombstones }) => rangeTombstones.length > 0);
-  const stays = withRangeTombstones.filter((table) => !left.includes(table));
+  const stays = sum.withRangeTombstones.filter((table) => !left.includes(table));
   return {
-    bytes: StoredBytes(bytes - totalBytes(left) + totalBytes(fresh)),
-    dataBytes: UncompressedBytes(data - dataBytes(left) + dataBytes(fresh)),
+    bytes: StoredBytes(sum.bytes - totalBytes(left) + totalBytes(fresh)),
+    dataBytes: UncompressedBytes(sum.dataBytes - dataBytes(left) + dataBytes(fresh)),
     withRangeTombstones: [...comes, ...stays],
+    byNumber: byNumber.done(),
+    movable,
+    compressible: isLast
+      ? changedRun(sum.compressible, left, fresh.filter(isCompressible))!
+      : NO_TABLES,
   };
+}
+
+/** Only the new tables, and those above a change of the next level, have to be examined. */
+function movableAfter(
+  { movable }: LevelSum,
+  level: number,
+  runs: readonly Run[],
+  changes: readonly Change[],
+): Run {
+  const { left, fresh } = changes[level]!;
+  const below = changes[level + 1];
+  const above = (run: Run, tables: Run = NO_TABLES): Run =>
+    run.length === 0 ? run : tables.flatMap((table) => overlapping(run, hullOf([table])));
+  const examined = [...new Set([...fresh, ...above(runs[level]!, below?.left)])];
+  const free = examined.filter((table) => !overlapsRun(table, runs[level + 1] ?? NO_TABLES));
+  return changedRun(movable, [...left, ...above(movable, below?.fresh)], free)!;
+}
+
+function sumsOf(runs: readonly Run[]): readonly LevelSum[] {
+  const changes = runs.map((fresh) => ({ left: NO_TABLES, fresh }));
+  return runs.map((_, level) => sumAfter(NO_SUM, level, runs, changes));
 }
 
 /** The version of these levels; a family that is not named has no tables. */
@@ -109,12 +156,23 @@ export function versionOf({
 }: Partial<Levels>): Version {
   return {
     levels: { default: values, lock, write },
-    sums: { default: values.map(sumOf), lock: lock.map(sumOf), write: write.map(sumOf) },
+    sums: { default: sumsOf(values), lock: sumsOf(lock), write: sumsOf(write) },
   };
 }
 
 export const sumAt = (version: Version, cf: ColumnFamily, level: number): LevelSum =>
   version.sums[cf][level] ?? NO_SUM;
+
+/** The table with this number, if the version has it. */
+export function tableNumbered({ sums }: Version, number: number): TableMeta | undefined {
+  for (const cf of COLUMN_FAMILIES) {
+    for (const { byNumber } of sums[cf]) {
+      const table = idMap.get(byNumber, number);
+      if (table !== undefined) return table;
+    }
+  }
+  return undefined;
+}
 
 /**
  * `version` without `removed` and with `added`. Level 0 tables are given newest first, and go on
@@ -132,47 +190,28 @@ export function withTables(
     const leaving = removed.filter((leaver) => leaver.cf === cf);
     const coming = added.filter(({ table }) => table.cf === cf);
     if (leaving.length + coming.length === 0) continue;
-    const runs = Array.from({ length: LEVELS }, (_, level) => tablesAt(version, cf, level));
-    const ownSums = runs.map((_, level) => sumAt(version, cf, level));
-    for (const level of new Set([...leaving, ...coming].map((one) => one.level))) {
-      const numbers = new Set(
-        leaving.filter((leaver) => leaver.level === level).map(({ number }) => number),
-      );
+    const runs: Run[] = [];
+    const changes: Change[] = [];
+    for (let level = 0; level < LEVELS; level++) {
+      const gone = new Set<TableMeta>();
+      for (const { number } of leaving.filter((leaver) => leaver.level === level)) {
+        const table = idMap.get(sumAt(version, cf, level).byNumber, number);
+        if (table === undefined) return `table ${number} is not in level ${level} of ${cf}`;
+        gone.add(table);
+      }
+      const left = [...gone];
       const fresh = coming.filter((comer) => comer.level === level).map(({ table }) => table);
-      const { kept, left } = parted(runs[level]!, numbers);
-      if (numbers.size > 0) return `table ${[...numbers][0]} is not in level ${level} of ${cf}`;
-      const run = level === 0 ? [...fresh, ...kept] : merged(kept, fresh);
+      const before = tablesAt(version, cf, level);
+      const run =
+        level === 0
+          ? [...fresh, ...before.filter((table) => !gone.has(table))]
+          : changedRun(before, left, fresh);
       if (run === undefined) return `tables of level ${level} of ${cf} overlap`;
-      runs[level] = run;
-      ownSums[level] = withSum(ownSums[level]!, left, fresh);
+      runs.push(run);
+      changes.push({ left, fresh });
     }
     levels[cf] = runs;
-    sums[cf] = ownSums;
+    sums[cf] = runs.map((_, level) => sumAfter(sumAt(version, cf, level), level, runs, changes));
   }
   return { levels, sums };
-}
-
-/** Takes the tables with these numbers out of the run, and their numbers out of the set. */
-function parted(run: Run, numbers: Set<number>): { kept: TableMeta[]; left: readonly TableMeta[] } {
-  const kept: TableMeta[] = [];
-  const left: TableMeta[] = [];
-  let i = 0;
-  for (; i < run.length && numbers.size > 0; i++) {
-    const table = run[i]!;
-    (numbers.delete(table.number) ? left : kept).push(table);
-  }
-  return { kept: kept.concat(run.slice(i)), left };
-}
-
-/** Inserts `fresh` into the run `kept`; undefined if tables overlap. */
-function merged(kept: TableMeta[], fresh: readonly TableMeta[]): Run | undefined {
-  for (const table of fresh) {
-    const at = firstFrom(kept, table.smallest);
-    const before = kept[at - 1];
-    const behind = kept[at];
-    if (before !== undefined && !endsBefore(before, table.smallest)) return undefined;
-    if (behind !== undefined && !endsBefore(table, behind.smallest)) return undefined;
-    kept.splice(at, 0, table);
-  }
-  return kept;
 }

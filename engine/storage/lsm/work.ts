@@ -42,7 +42,6 @@ import { choiceEdit, nextEdit } from "./manifest/next-edit.ts";
 import type { NextEdit } from "./manifest/next-edit.ts";
 import { LAST } from "./compaction/tiering.ts";
 import { nextCompaction } from "./compaction/picking.ts";
-import type { Merge } from "./compaction/picking.ts";
 import { bordersOf, excisedRanges } from "./excise.ts";
 import { planExtraction } from "./extraction.ts";
 import { KEPT_FRACTION } from "./jobs/job.ts";
@@ -50,7 +49,8 @@ import { BOUNDARY_FRACTION } from "./jobs/output.ts";
 import type { Extraction, TreeState, TreeWriting } from "./state.ts";
 import type { ExtractJob, Job, JobCommon, JobFailure, TreeInput } from "./types.ts";
 import { dataBytes, rangesMeet } from "./version.ts";
-import { overlappingTables } from "./compaction/purge.ts";
+import { consults } from "./compaction/purge.ts";
+import type { Merge } from "./compaction/choices.ts";
 
 /** The maximum number of files that one write deletes. */
 const REMOVALS = 64;
@@ -226,7 +226,7 @@ function beginMerge(state: StorageState, merge: Merge, effects: StorageEffect[])
     purge: merge.purge,
   };
   const { firstNumber } = common;
-  const made = { firstNumber, numbers, result: undefined };
+  const made = { version: now.version, firstNumber, numbers, result: undefined };
   const running = { ticket, merge, ...made, hasChangedRanges: false, isExcised: false };
   return beginJob(state, job, effects, {
     compactions: [...now.compactions, running],
@@ -333,16 +333,15 @@ function removable(now: TreeState): readonly number[] {
   const { obsolete, compactions, extractions, builds } = now;
   if (obsolete.length === 0) return obsolete;
   const pinned = now.pinned.filter((pin) => !pin.isOf(now));
-  const consulted = compactions.flatMap(({ merge }) => overlappingTables(merge.purge));
   const isRead = (number: number): boolean =>
     extractions.some(({ job }) => job?.inputs.includes(number) === true) ||
     builds.some(({ file }) => file === number) ||
-    consulted.some((table) => table.number === number) ||
+    compactions.some(({ merge, version }) => merge.purge && consults(version, merge, number)) ||
     compactions.some(({ merge }) => merge.leaving.some((table) => table.number === number));
   const free: number[] = [];
   for (const number of obsolete) {
     if (free.length === REMOVALS) break;
-    if (!pinned.some((pin) => pin.numbers.has(number)) && !isRead(number)) free.push(number);
+    if (!pinned.some((pin) => pin.has(number)) && !isRead(number)) free.push(number);
   }
   return free;
 }

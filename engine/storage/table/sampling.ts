@@ -4,7 +4,7 @@
  */
 import type { Key } from "../../base/bytes.ts";
 import type { ReadView } from "./cache.ts";
-import type { ReadAhead } from "./stream.ts";
+import { ReadAhead } from "./stream.ts";
 import { type Entry, type TableMeta, TOMBSTONE } from "./types.ts";
 
 export interface Sample {
@@ -20,6 +20,17 @@ export interface Sample {
 export const sampleCount = ({ entries, tombstones }: TableMeta): number =>
   Math.min(entries, tombstones > 0 ? 64 : 16);
 
+/** A sample needs its block, and the first key of the next one. */
+export const sampleReadAhead = (): ReadAhead => new ReadAhead(12 << 10);
+
+/** The share of the table's data before the block of `key`; undefined on corruption. */
+export function shareBefore(tables: ReadView, table: TableMeta, key: Key): number | undefined {
+  const whole = tables.table(table);
+  if (whole === undefined) return undefined;
+  const index = tables.partition(whole, whole.partitionOf(key))?.index;
+  return index && index.offsets[Math.max(0, index.find(key))]! / whole.index.offsets.at(-1)!;
+}
+
 /** Reads sample `i` of `sampleCount`, bypassing the block cache; undefined on corruption. */
 export function readSample(
   tables: ReadView,
@@ -28,10 +39,22 @@ export function readSample(
   i: number,
   expiryOf: (entry: Entry, key: Key) => number,
 ): Sample | undefined {
+  const share = (i + jitter(table.number, i)) / sampleCount(table);
+  return sampleAt(tables, ahead, table, share, expiryOf);
+}
+
+/** Reads the entry that follows this share of the table's data. The share is below 1. */
+export function sampleAt(
+  tables: ReadView,
+  ahead: ReadAhead,
+  table: TableMeta,
+  share: number,
+  expiryOf: (entry: Entry, key: Key) => number = () => 0,
+): Sample | undefined {
   const whole = tables.table(table);
   if (whole === undefined) return undefined;
   const all = whole.index.offsets;
-  const position = ((i + jitter(table.number, i)) / sampleCount(table)) * all.at(-1)!;
+  const position = share * all.at(-1)!;
   const part = whole.directory === undefined ? 0 : all.findIndex((at) => at > position) - 1;
   const index = tables.partition(whole, part)?.index;
   if (index === undefined) return undefined;

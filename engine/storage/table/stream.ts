@@ -20,6 +20,13 @@ export class ReadAhead implements Buffers {
   bytes: Uint8Array = EMPTY_BYTES;
   private decompressed: Uint8Array = EMPTY_BYTES;
 
+  /** How much a cursor reads at once, unless a block is larger. */
+  readonly readBytes: number;
+
+  constructor(bytesAtOnce: number = AHEAD_BYTES) {
+    this.readBytes = bytesAtOnce;
+  }
+
   /** It has grown for a large value. */
   get isOversized(): boolean {
     return this.bytes.length + this.decompressed.length > 4 * AHEAD_BYTES;
@@ -97,7 +104,7 @@ export class BlockStream {
   private end = 0;
   private readonly aheadBytes: number;
 
-  constructor(tables: Tables, ahead: ReadAhead, aheadBytes: number = AHEAD_BYTES) {
+  constructor(tables: Tables, ahead: ReadAhead, aheadBytes: number = ahead.readBytes) {
     this.tables = tables;
     this.ahead = ahead;
     this.aheadBytes = aheadBytes;

@@ -2,10 +2,10 @@
 import type { KeyRange } from "../../base/range.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
 import { isExpiredAt } from "../../mvcc/expiry.ts";
-import { overlapping } from "../../storage/lsm/compaction/tiering.ts";
 import type { Stack } from "../../storage/lsm/types.ts";
 import { versionOf } from "../../storage/lsm/version.ts";
 import type { TableMeta, TableSummary } from "../../storage/table/types.ts";
+import { overlapping } from "../../storage/lsm/run.ts";
 
 /** Without the tables in which nothing was committed after `baseTs` or has expired at `readTs`. */
 export const changedSources = (

@@ -21,6 +21,7 @@ export function sweepBatch(
   { safePoint, keyspaces }: Pick<GcRound, "safePoint" | "keyspaces">,
   limit: number,
   within?: WithinKey,
+  mayWait: boolean = false,
 ): ReadResult<Swept> {
   const work = (4 * limit + TOMBSTONES_PER_BATCH) * ENTRY_WORK;
   const budget = new ReadBudget(work, "write");
@@ -30,6 +31,7 @@ export function sweepBatch(
     range,
     { safePoint, keyspaces },
     turn.regionConfig.manyEntries,
+    mayWait,
   );
   const scan = (view: ReadView): Swept => {
     const candidates =

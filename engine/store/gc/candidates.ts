@@ -3,6 +3,8 @@
  * versions at or below the safe point, or one that is no live put. So the sweep can leave out the
  * memtables and tables that have only later versions, and disjoint tables without garbage of their
  * own: if a key of those has garbage, another source has that key too.
+ *
+ * Where garbage may wait (`estimate.ts`), it leaves out all tables in which nothing has expired.
  */
 import { highWord } from "../../base/big-endian.ts";
 import { prefixEnd } from "../../base/bytes.ts";
@@ -10,9 +12,8 @@ import { highestSafePoint } from "../../base/keyspace.ts";
 import type { KeyRange } from "../../base/range.ts";
 import { earlierExpiry, isExpiredAt } from "../../mvcc/expiry.ts";
 import { keyOfVersion } from "../../mvcc/keys.ts";
-import { isFree, overlapping } from "../../storage/lsm/compaction/tiering.ts";
 import { emptyMemtable, keepsKeys, MANY_ENTRIES } from "../../storage/lsm/memtable/memtable.ts";
-import { firstReaching, meets } from "../../storage/lsm/run.ts";
+import { firstReaching, isFree, meets, overlapping } from "../../storage/lsm/run.ts";
 import type { Memtable, Stack } from "../../storage/lsm/types.ts";
 import { versionOf } from "../../storage/lsm/version.ts";
 import type { TableMeta, TableSummary } from "../../storage/table/types.ts";
@@ -33,15 +34,26 @@ export function candidatesIn(
   range: KeyRange,
   points: Pick<GcRound, "safePoint" | "keyspaces">,
   manyEntries: number = MANY_ENTRIES,
+  mayWait: boolean = false,
 ): Candidates {
   const highest = highestSafePoint(points);
+  const levels = stack.version.levels.write.map((run, level) =>
+    level === 0
+      ? run.filter((table) => meets(table, range.start, range.end))
+      : overlapping(run, range),
+  );
+  const canWait = ({ summary }: TableMeta): boolean =>
+    summary !== undefined && !isExpiredAt(summary, highest);
+  const allWait = mayWait && levels.every((run) => run.every(canWait));
   const clean: TableMeta[] = [];
   const summaries: TableSummary[] = [];
   const leavesOut = (table: TableMeta): boolean => {
     const { summary } = table;
     // A range tombstone must go on hiding what lies below it, which may be corrupt.
-    if (summary === undefined || table.rangeTombstones.length > 0) return false;
-    if (summary.oldestTs <= highest) {
+    if (summary === undefined || (table.rangeTombstones.length > 0 && !allWait)) return false;
+    if (mayWait) {
+      if (!canWait(table)) return false;
+    } else if (summary.oldestTs <= highest) {
       if (summary.garbageTs <= highest || isExpiredAt(summary, highest)) return false;
       if (!isFree(clean, userKeysOf(table))) return false;
       clean.splice(firstReaching(clean, table.smallest), 0, table);
@@ -50,13 +62,8 @@ export function candidatesIn(
     return true;
   };
   // The oldest runs are the largest, so they are tried first.
-  const write = [...stack.version.levels.write.entries()]
+  const write = levels
     .toReversed()
-    .map(([level, run]) =>
-      level === 0
-        ? run.filter((table) => meets(table, range.start, range.end))
-        : overlapping(run, range),
-    )
     .map((run) => run.filter((table) => !leavesOut(table)))
     .toReversed();
   const safePoints = [points.safePoint, ...points.keyspaces.values()];

@@ -10,9 +10,11 @@ import { decodeKey, keyOfVersion } from "../../mvcc/keys.ts";
 import type { Swept } from "../../mvcc/sweep.ts";
 import { isInitialized } from "../../region/descriptor.ts";
 import { isWaiting, tryRead } from "../../region/try-read.ts";
-import { totalBytes } from "../../storage/lsm/version.ts";
-import { readSample, sampleCount } from "../../storage/table/sampling.ts";
-import { ReadAhead } from "../../storage/table/stream.ts";
+import type { Version } from "../../storage/lsm/types.ts";
+import type { TableMeta } from "../../storage/table/types.ts";
+import { tableCount } from "../space/table-walk.ts";
+import { tablesAt, totalBytes } from "../../storage/lsm/version.ts";
+import { readSample, sampleCount, sampleReadAhead } from "../../storage/table/sampling.ts";
 import { sweepBatch } from "./batch.ts";
 import { candidatesIn } from "./candidates.ts";
 import type { Probes } from "./state.ts";
@@ -26,6 +28,8 @@ const GARBAGE_SHARE = 1 / 8;
 const LONG_VALUE_WEIGHT = 16;
 /** Space reclamation waits for its samples under the id 0. */
 const WAITER = 1;
+/** A draw examines at most so many tables. */
+const EXAMINED_TABLES = 256;
 
 export function startProbes(turn: GcTurn): void {
   const { drawn = 0, from, hasFoundGarbage = false } = turn.gc.probes ?? {};
@@ -50,24 +54,43 @@ export function tickProbes(turn: GcTurn, before: Probes): void {
 /** Undefined while the read waits for the disk. `from` stays unset if the entry is no version. */
 function withDrawnKey(turn: GcTurn, probes: Probes): Probes | undefined {
   if (isWaiting(turn, "sampling", WAITER)) return undefined;
-  const { levels } = turn.storage.tree.version;
-  const { version } = candidatesIn(turn.data.current(), EVERYWHERE, turn.gc).stack;
-  // Garbage in the memtable is found by the round.
-  const hasCandidates = version.levels.write.some((run) => run.length > 0);
-  const tables = hasCandidates ? [...levels.write.flat(), ...levels.default.flat()] : [];
   const share = next(seeded(`${turn.seed}/${turn.gc.safePoint}/${probes.drawn}`));
-  let offset = (share.value / 2 ** 32) * totalBytes(tables);
-  const table = tables.find(({ size }) => (offset -= size) < 0);
+  const { version } = turn.storage.tree;
+  const table = mayHaveGarbage(turn) ? tableAt(version, share.value / 2 ** 32) : undefined;
   const counted = { ...probes, drawn: probes.drawn + 1 };
   if (table === undefined || table.entries === 0) return counted;
   const i = below(share.prng, sampleCount(table)).value;
   const read = tryRead(turn, "sampling", WAITER, (view) =>
-    readSample(view, new ReadAhead(), table, i, () => 0),
+    readSample(view, sampleReadAhead(), table, i, () => 0),
   );
   if (read.type === "pending") return undefined;
   if (read.type === "corrupt" || read.value === undefined) return counted;
   const from = keyOfVersion(read.value.key);
   return decodeKey(from) === undefined ? counted : { ...counted, from };
+}
+
+/** Whether the tables may have any. Garbage in the memtable is found by the round. */
+function mayHaveGarbage(turn: GcTurn): boolean {
+  const stack = turn.data.current();
+  if (tableCount(stack.version.levels.write) > EXAMINED_TABLES) return true;
+  return tableCount(candidatesIn(stack, EVERYWHERE, turn.gc).stack.version.levels.write) > 0;
+}
+
+/** The table after this share of the bytes. A long level is taken as groups of equal size. */
+function tableAt(version: Version, share: number): TableMeta | undefined {
+  const levels = (["write", "default"] as const).flatMap((cf) =>
+    version.sums[cf].map(({ bytes }, level) => ({ bytes, run: tablesAt(version, cf, level) })),
+  );
+  let offset = share * levels.reduce((sum, { bytes }) => sum + bytes, 0);
+  const level = levels.find(({ bytes }) => (offset -= bytes) < 0);
+  if (level === undefined) return undefined;
+  const { run, bytes } = level;
+  const groups = Math.ceil(run.length / EXAMINED_TABLES);
+  const position = (1 + offset / bytes) * groups;
+  const startOf = (group: number): number => Math.floor((Math.floor(group) * run.length) / groups);
+  const tables = run.slice(startOf(position), startOf(position + 1));
+  let within = (position % 1) * totalBytes(tables);
+  return tables.find(({ size }) => (within -= size) < 0);
 }
 
 function sweepFrom(turn: GcTurn, start: Key): Swept | "pending" | undefined {

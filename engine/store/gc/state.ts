@@ -3,6 +3,7 @@ import type { Key } from "../../base/bytes.ts";
 import type { LogIndex, RegionId } from "../../base/ids.ts";
 import { type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import type { WithinKey } from "../../mvcc/sweep.ts";
+import type { TableMeta } from "../../storage/table/types.ts";
 import * as tree from "../../base/tree.ts";
 import { type KeyspaceSafePoints, NO_KEYSPACE_SAFE_POINTS } from "../../base/keyspace.ts";
 
@@ -51,6 +52,29 @@ export interface GcRound {
   readonly done: number;
   /** The region that is partly scanned, and the key at which its scan continues. */
   readonly current: PartialScan | undefined;
+  /** Of the next region, until its scan has begun. */
+  readonly estimate?: Estimate | undefined;
+}
+
+/** Counts of the samples of a region (`estimate.ts`). The others are obsolete entries. */
+export interface Estimate {
+  readonly region: RegionId;
+  /** The applied index at the first sample. */
+  readonly applied: LogIndex;
+  readonly drawn: number;
+  readonly live: number;
+  readonly garbage: number;
+  /** Undefined until the region's borders have been found in its tables. */
+  readonly parts: readonly Part[] | undefined;
+  /** Undefined while the estimate goes on. */
+  readonly verdict: "sweep" | "wait" | undefined;
+}
+
+/** The part of a table that lies in a region, in shares of the table's data. */
+export interface Part {
+  readonly table: TableMeta;
+  readonly from: number;
+  readonly share: number;
 }
 
 export interface PartialScan extends RegionScan {
@@ -64,6 +88,8 @@ export interface RegionScan {
   readonly applied: LogIndex;
   /** The scan saw versions above the safe point, which may become garbage without a write. */
   readonly hasNewer: boolean;
+  /** The tables had so little garbage that the scan left it there. */
+  readonly mayWait: boolean;
   /** The earliest expiry among the values that the scan kept; 0 if none expires. */
   readonly expiresAtMs: number;
 }

@@ -2,9 +2,9 @@
  * A `RawScan` with `skip_transactional`, by which a backup looks for raw keys that it leaves out.
  */
 import { columnFamily } from "../../raw/request.ts";
-import { overlapping } from "../../storage/lsm/compaction/tiering.ts";
 import { versionOf } from "../../storage/lsm/version.ts";
 import type { ReadTask } from "./task.ts";
+import { overlapping } from "../../storage/lsm/run.ts";
 
 type Read = Pick<ReadTask, "call" | "snapshot">;
 

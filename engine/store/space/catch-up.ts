@@ -43,9 +43,6 @@ export function periodMs(
   return Math.min(usualMs, (now.monotonicMs - space.startedAt) * PERIOD_SHARE);
 }
 
-/** `items` from a position on that differs from start to start, and then the rest. */
-export function rotated<T>({ seed, now }: SpaceTurn, items: readonly T[]): readonly T[] {
-  if (items.length === 0) return items;
-  const at = below(seeded(`${seed}/${now.monotonicMs}`), items.length).value;
-  return [...items.slice(at), ...items.slice(0, at)];
-}
+/** One of `count` positions, which differs from start to start. */
+export const randomPosition = ({ seed, now }: SpaceTurn, count: number): number =>
+  count === 0 ? 0 : below(seeded(`${seed}/${now.monotonicMs}`), count).value;

@@ -7,12 +7,13 @@ import * as tree from "../../base/tree.ts";
 import { isWaiting, tryRead } from "../../region/try-read.ts";
 import { isObsolete, overlapsOf } from "../../storage/lsm/compaction/purge.ts";
 import type { Overlaps } from "../../storage/lsm/types.ts";
-import { allTables } from "../../storage/lsm/version.ts";
-import { readSample, type Sample, sampleCount } from "../../storage/table/sampling.ts";
+import { readSample, sampleCount } from "../../storage/table/sampling.ts";
 import type { Entry, TableMeta } from "../../storage/table/types.ts";
+import { COLUMN_FAMILIES } from "../../storage/types.ts";
 import { stepDisk } from "../disk/io.ts";
-import { BackgroundReader } from "./background-reader.ts";
-import { isCatchingUp, rotated } from "./catch-up.ts";
+import { BackgroundReader, SAMPLE_COST } from "./background-reader.ts";
+import { isCatchingUp, randomPosition } from "./catch-up.ts";
+import { tableCount, takeTables, walkOf } from "./table-walk.ts";
 import type { Tally } from "./state.ts";
 import {
   entryExpiry,
@@ -28,31 +29,49 @@ import type { SpaceTurn } from "./turn.ts";
 
 /** A table is purged when this share of its bytes or of its entries is obsolete. */
 const OBSOLETE_SHARE = 1 / 4;
-/** The cost of reading a sample besides its size, and of locating a table, in bytes of budget. */
-const SAMPLE_COST = 64 << 10;
+/** A check examines at most so many tables, less those that still wait for their purge. */
+const TABLES_PER_CHECK = 256;
+/** The cost of locating a table, in bytes of budget. */
 const TABLE_COST = 8 << 10;
 
 const EMPTY_TALLY: Tally = { checked: 0, obsolete: 0, expired: 0, obsoleteEntries: 0 };
 
-/** Starts a pass, unless one is running or it would repeat the last one. */
+/** Starts a pass over the next tables, unless one is running or it would repeat the last walk. */
 export function startSampling(turn: SpaceTurn): void {
+  if (turn.space.pass !== undefined) return;
+  if (turn.space.unsampled === undefined) startWalk(turn);
   const { space } = turn;
-  const { version } = turn.storage.tree;
-  if (space.pass !== undefined) return;
-  if (space.sampled === version && !turn.regionConfig.raw.ttlEnabled) return;
-  // Oldest first: a tombstone becomes obsolete when the value below it has been purged.
-  const tables = Array.from(allTables(version), ({ table }) => table).reverse();
-  const samples = tree.edit(tree.empty<readonly Sample[]>());
+  if (space.unsampled === undefined) return;
+  const limit = Math.max(1, TABLES_PER_CHECK - turn.storage.tree.toPurge.length);
+  const [tables, unsampled] = takeTables(space.unsampled, limit);
+  const samples = tree.edit(space.samples);
   for (const { number } of tables) {
-    const known = tree.get(space.samples, idKey(number));
+    const known = tree.get(space.earlierSamples, idKey(number));
     if (known !== undefined) samples.set(idKey(number), known);
   }
-  const pass = {
-    tables: isCatchingUp(turn) ? rotated(turn, tables) : tables,
-    at: 0,
-    tally: EMPTY_TALLY,
+  turn.space = {
+    ...space,
+    pass: { tables, at: 0, tally: EMPTY_TALLY },
+    unsampled,
+    samples: samples.done(),
+    earlierSamples: unsampled === undefined ? tree.empty() : space.earlierSamples,
   };
-  turn.space = { ...space, pass, sampled: version, samples: samples.done() };
+}
+
+function startWalk(turn: SpaceTurn): void {
+  const { space } = turn;
+  const { version } = turn.storage.tree;
+  if (space.sampled === version && !turn.regionConfig.raw.ttlEnabled) return;
+  const levels = COLUMN_FAMILIES.flatMap((cf) => version.levels[cf]);
+  const first = isCatchingUp(turn) ? randomPosition(turn, tableCount(levels)) : 0;
+  turn.space = {
+    ...space,
+    // Oldest first: a tombstone becomes obsolete when the value below it has been purged.
+    unsampled: walkOf(levels, first, true),
+    sampled: version,
+    samples: tree.empty(),
+    earlierSamples: space.samples,
+  };
 }
 
 /** Does one tick's work of the pass. */
@@ -101,7 +120,7 @@ function checkSamples(
   for (; checked < count && reader.hasBudget; checked++) {
     if (checked === samples.length) {
       const read = tryRead(turn, "sampling", 0, (view) =>
-        readSample(view, reader.ahead, table, checked, expiryOf),
+        readSample(view, reader.sampleAhead, table, checked, expiryOf),
       );
       if (read.type === "pending") break;
       if (read.type === "corrupt" || read.value === undefined) return undefined;
@@ -130,6 +149,6 @@ function markTable(turn: SpaceTurn, table: TableMeta, tally: Tally): void {
   const share = Math.max(tally.obsolete / tally.checked, tally.obsoleteEntries / table.entries);
   if (share < OBSOLETE_SHARE) return;
   stepDisk(turn, { type: "purge", table });
-  // The purge may fail and leave the version as it is. The next pass then marks the table again.
+  // The purge may fail and leave the version as it is. The next walk then marks the table again.
   turn.space = { ...turn.space, sampled: undefined };
 }

@@ -31,7 +31,7 @@ export function tickSpace(turn: SpaceTurn): void {
   reportDiskFull(turn, lacksSpace(turn));
   const intervalMs = isDiskFull(turn) ? Math.min(checkMs, FULL_CHECK_MS) : checkMs;
   if (turn.now.monotonicMs - turn.space.checkedAt >= periodMs(turn, intervalMs)) check(turn);
-  else if (isCatchingUp(turn) && hasUnsampledTables(turn)) startSampling(turn);
+  else if (isSamplingUrgent(turn)) startSampling(turn);
   continueSampling(turn);
   deleteExpired(turn);
 }
@@ -59,8 +59,14 @@ function check(turn: SpaceTurn): void {
 const isWorthKeeping = ({ bytes, hasDeletes }: Memtable): boolean =>
   bytes >= KEPT_MEMTABLE_BYTES && !hasDeletes;
 
-const hasUnsampledTables = ({ storage: { tree }, space }: SpaceTurn): boolean =>
-  space.sampled !== tree.version && tree.toPurge.length === 0;
+/** After a start and on a full disk, the next pass does not wait for a check. */
+function isSamplingUrgent(turn: SpaceTurn): boolean {
+  const { sampled, unsampled } = turn.space;
+  const { version, toPurge } = turn.storage.tree;
+  if (toPurge.length > 0) return false;
+  if (unsampled !== undefined) return isCatchingUp(turn) || isDiskFull(turn);
+  return isCatchingUp(turn) && sampled !== version;
+}
 
 const hasUnflushed = (turn: SpaceTurn): boolean =>
   !isEmpty(turn.storage.memtable) ||

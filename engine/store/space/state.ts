@@ -4,6 +4,7 @@ import * as tree from "../../base/tree.ts";
 import type { Version } from "../../storage/lsm/types.ts";
 import type { Sample } from "../../storage/table/sampling.ts";
 import type { TableMeta } from "../../storage/table/types.ts";
+import type { TableWalk } from "./table-walk.ts";
 
 /** Times are monotonic milliseconds. */
 export interface SpaceState {
@@ -13,14 +14,18 @@ export interface SpaceState {
   /** When a check last flushed the memtable or found nothing to flush. */
   readonly flushedAt: number;
   readonly pass: SamplingPass | undefined;
-  /** The version at the start of the last pass. */
+  /** The tables that are left for the passes of later checks. */
+  readonly unsampled: TableWalk | undefined;
+  /** The version at the start of the last walk. */
   readonly sampled: Version | undefined;
-  /** By `idKey` of the table's number. */
+  /** By `idKey` of the table's number: of the tables that this walk has reached. */
   readonly samples: tree.Tree<readonly Sample[]>;
+  /** The same of the walk before. Those of tables that have left the tree end here. */
+  readonly earlierSamples: tree.Tree<readonly Sample[]>;
   readonly ttl: TtlScan;
 }
 
-/** One pass over all tables. */
+/** The tables of one check. */
 export interface SamplingPass {
   readonly tables: readonly TableMeta[];
   readonly at: number;
@@ -40,7 +45,9 @@ export interface TtlScan {
   /** Tables to scan for expired values, and where the first one continues. */
   readonly tables: readonly TableMeta[];
   readonly from: Key;
-  /** When all tables were last queued. */
+  /** The tables that the full scan has not queued yet. */
+  readonly rest: TableWalk | undefined;
+  /** When the last full scan began. */
   readonly fullScanAt: number;
 }
 
@@ -49,7 +56,9 @@ export const initialSpaceState = (nowMs: number): SpaceState => ({
   checkedAt: nowMs,
   flushedAt: nowMs,
   pass: undefined,
+  unsampled: undefined,
   sampled: undefined,
   samples: tree.empty(),
-  ttl: { tables: [], from: EMPTY_KEY, fullScanAt: nowMs },
+  earlierSamples: tree.empty(),
+  ttl: { tables: [], from: EMPTY_KEY, rest: undefined, fullScanAt: nowMs },
 });

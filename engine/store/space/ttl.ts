@@ -19,7 +19,8 @@ import type { ReadView } from "../../storage/table/cache.ts";
 import { type Entry, type TableMeta, TOMBSTONE } from "../../storage/table/types.ts";
 import { admitsDeletes } from "../flow/control.ts";
 import { BackgroundReader } from "./background-reader.ts";
-import { rotated } from "./catch-up.ts";
+import { randomPosition } from "./catch-up.ts";
+import { tableCount, takeTables, walkOf } from "./table-walk.ts";
 import { hasExpiry } from "../../raw/keys.ts";
 import { meets } from "../../storage/lsm/run.ts";
 import type { SpaceTurn } from "./turn.ts";
@@ -30,6 +31,8 @@ export const FULL_SCAN_MS = 600_000;
 const SEEK_COST = 64 << 10;
 const ENTRY_COST = 512;
 const DELETE_COST = 1536;
+/** A tick of the full scan checks the summaries of so many tables. */
+const TABLES_PER_TICK = 256;
 /** The scan waits while a region has more unapplied entries. */
 const MAX_UNAPPLIED = 256;
 
@@ -69,12 +72,16 @@ export function queueTtlScan(turn: SpaceTurn, table: TableMeta): void {
 /** Does one tick's work of the scan. */
 export function deleteExpired(turn: SpaceTurn): void {
   if (!turn.regionConfig.raw.ttlEnabled || !admitsDeletes(turn)) return;
-  let { tables, from, fullScanAt } = turn.space.ttl;
+  let { tables, from, rest, fullScanAt } = turn.space.ttl;
   if (tables.length === 0) {
-    if (turn.now.monotonicMs - fullScanAt < FULL_SCAN_MS) return;
-    const all = turn.storage.tree.version.levels.default.flat();
-    tables = rotated(turn, all).filter((table) => mayHaveExpired(turn, table));
-    fullScanAt = turn.now.monotonicMs;
+    if (rest === undefined) {
+      if (turn.now.monotonicMs - fullScanAt < FULL_SCAN_MS) return;
+      const levels = turn.storage.tree.version.levels.default;
+      rest = walkOf(levels, randomPosition(turn, tableCount(levels)), false);
+      fullScanAt = turn.now.monotonicMs;
+    }
+    [tables, rest] = takeTables(rest, TABLES_PER_TICK);
+    tables = tables.filter((table) => mayHaveExpired(turn, table));
   }
   const reader = new BackgroundReader();
   while (tables.length > 0 && reader.hasBudget && !isWaiting(turn, "ttl", 0)) {
@@ -83,7 +90,7 @@ export function deleteExpired(turn: SpaceTurn): void {
     if (next === undefined) tables = tables.slice(1);
     from = next ?? EMPTY_KEY;
   }
-  turn.space = { ...turn.space, ttl: { tables, from, fullScanAt } };
+  turn.space = { ...turn.space, ttl: { tables, from, rest, fullScanAt } };
 }
 
 /** Proposes at most one entry. Returns where to continue, or undefined if the table is done. */

@@ -15,10 +15,11 @@ import { suite } from "../../harness.ts";
 import { SMALL } from "./rig.ts";
 import { UncompressedBytes } from "../../../engine/base/sizes.ts";
 import { LAST } from "../../../engine/storage/lsm/compaction/tiering.ts";
-import { nextCompaction, type Picking } from "../../../engine/storage/lsm/compaction/picking.ts";
+import { nextCompaction } from "../../../engine/storage/lsm/compaction/picking.ts";
 import { noFacts } from "../../../engine/storage/lsm/manifest/edit.ts";
 import { versionOf } from "../../../engine/storage/lsm/version.ts";
 import { meta as tableMeta } from "../records.ts";
+import { type Picking } from "../../../engine/storage/lsm/compaction/choices.ts";
 
 const test = suite("merges by table and block");
 

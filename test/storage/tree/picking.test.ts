@@ -3,13 +3,13 @@ import fc from "fast-check";
 import { EMPTY_KEY, Key } from "../../../engine/base/bytes.ts";
 import { noFacts } from "../../../engine/storage/lsm/manifest/edit.ts";
 import { nextCompaction } from "../../../engine/storage/lsm/compaction/picking.ts";
-import type { Merge, Picking } from "../../../engine/storage/lsm/compaction/picking.ts";
 import type { Version } from "../../../engine/storage/lsm/types.ts";
 import { versionOf, withTables } from "../../../engine/storage/lsm/version.ts";
 import type { TableMeta } from "../../../engine/storage/table/types.ts";
 import { suite } from "../../harness.ts";
 import { meta } from "../records.ts";
 import { SMALL } from "./rig.ts";
+import type { Merge, Picking } from "../../../engine/storage/lsm/compaction/choices.ts";
 
 const test = suite("picking compactions");
 

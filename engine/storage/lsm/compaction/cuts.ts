@@ -6,13 +6,15 @@
 import type { Key } from "../../../base/bytes.ts";
 import type { KeyRange } from "../../../base/range.ts";
 import type { ColumnFamily } from "../../types.ts";
-import { LAST, isFree, overlapping } from "./tiering.ts";
-import { tableOf } from "../run.ts";
+import { LAST } from "./tiering.ts";
+import { isFree, overlapping, tableOf, thinned } from "../run.ts";
 import type { Version } from "../types.ts";
 import { dataBytes, dataSizeOf, tablesAt } from "../version.ts";
 
 /** The minimum size of a piece, as a fraction of a full table. */
 const LEAST_PART = 1 / 8;
+/** Of a long run, so many tables are examined for each piece, and at least `LEAST_EXAMINED`. */
+const [EXAMINED_PER_PIECE, LEAST_EXAMINED] = [16, 512];
 
 /** The cuts for an output of about `bytes` in `hull` at `level`. `leaving` are the input tables. */
 export function cutsFor(
@@ -27,7 +29,9 @@ export function cutsFor(
   let under = LAST;
   while (under > level && isFree(tablesAt(version, cf, under), hull)) under -= 1;
   if (under <= level) return [];
-  const run = overlapping(tablesAt(version, cf, under), hull);
+  const all = overlapping(tablesAt(version, cf, under), hull);
+  const pieces = Math.ceil(bytes / tableBytes / LEAST_PART);
+  const run = thinned(all, Math.max(LEAST_EXAMINED, EXAMINED_PER_PIECE * pieces));
   const share = bytes / dataBytes(run);
   const spacing = Math.max(tableBytes, (tableBytes * LEAST_PART) / share);
   const isShared = (key: Key): boolean => {

@@ -1,8 +1,8 @@
 /** Compaction debt: how far compaction is behind, and the write rate that follows from it. */
 import { COLUMN_FAMILIES } from "../../types.ts";
 import type { TableMeta } from "../../table/types.ts";
-import { LAST, overlapsRun } from "./tiering.ts";
-import { firstReaching } from "../run.ts";
+import { LAST } from "./tiering.ts";
+import { firstReaching, overlapsRun, type Run } from "../run.ts";
 import { tablesAt } from "../version.ts";
 import type { LsmConfig } from "../config.ts";
 import type { Version } from "../types.ts";
@@ -20,11 +20,16 @@ export interface Debt {
 }
 
 /**
- * The number of sublevels of `tables` (newest first), as in Pebble: each table goes one row above
- * the highest that it overlaps. This bounds the number of tables over one key. A plain count would
- * mislead, because there may be thousands that hardly overlap.
+ * Bounds the number of `tables` (newest first) over one key. A plain count would mislead, because
+ * there may be thousands that hardly overlap.
  */
-export function depthOf(tables: readonly TableMeta[]): number {
+export const depthOf = (tables: readonly TableMeta[]): number => sublevelsOf(tables).length;
+
+/**
+ * The sublevels of `tables` (newest first), oldest first. As in Pebble, each table goes one row
+ * above the highest that it overlaps.
+ */
+export function sublevelsOf(tables: readonly TableMeta[]): readonly Run[] {
   const rows: TableMeta[][] = [];
   for (let i = tables.length - 1; i >= 0; i--) {
     const table = tables[i]!;
@@ -34,7 +39,7 @@ export function depthOf(tables: readonly TableMeta[]): number {
     if (beside === undefined) rows.push([table]);
     else beside.splice(firstReaching(beside, table.smallest), 0, table);
   }
-  return rows.length;
+  return rows;
 }
 
 export function debtOf(version: Version, config: LsmConfig): Debt {

@@ -2,11 +2,11 @@
 import { COLUMN_FAMILIES, type ColumnFamily } from "../../types.ts";
 import { dataSizeOf, tablesAt } from "../version.ts";
 import { depthOf } from "./debt.ts";
-import type { Picking } from "./picking.ts";
-import { LAST } from "./tiering.ts";
+import { idleLevels, LAST } from "./tiering.ts";
+import type { Picking } from "./choices.ts";
 
-/** The depth at which an idle store compacts level 0. */
-const IDLE_TABLES = 2;
+/** The depth at which an idle store compacts a small level 0. */
+const IDLE_DEPTH = 2;
 /**
  * A level 0 of this many times its due depth stalls all writes. It goes first if it is quick to
  * merge, at most so many `levelBytes`: another family's backlog could keep it waiting for minutes.
@@ -30,7 +30,8 @@ export function dueLevels(picking: Picking, busy: ReadonlySet<number>): readonly
     const [newest = 0, first = 0] = bytes;
     if (newest > 0) {
       const idle = tablesAt(version, cf, 0).filter(({ number }) => !busy.has(number));
-      const count = depthOf(idle) / (isStoreIdle ? IDLE_TABLES : config.levelZeroTables);
+      const isEager = isStoreIdle && idleLevels(version, cf, config.tableBytes) > 1;
+      const count = depthOf(idle) / (isEager ? IDLE_DEPTH : config.levelZeroTables);
       const isUrgent =
         count >= STALLING_DEPTHS && newest + first <= QUICK_MERGE * config.levelBytes;
       const score = isUrgent ? Number.MAX_VALUE : Math.max(newest / config.levelBytes, count);

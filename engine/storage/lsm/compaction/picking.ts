@@ -9,17 +9,15 @@
  *    table (`tiering.ts`), round-robin by key. All levels are due when the upper ones are too large
  *    relative to the last.
  * 5. Purge a marked table (`purge.ts`).
- * 6. Compress a table that has entered the last level uncompressed, as those of a snapshot may.
- * 7. If the store is idle, merge the runs above the last level. A depth of two then also makes
- *    level 0 due.
+ * 6. Take the tables of a sorted load from level 0 to the last level (`level-zero.ts`).
+ * 7. Compress a table that has entered the last level uncompressed, as those of a snapshot may.
+ * 8. If the store is idle, merge the newest runs as far as they are small. A depth of two then also
+ *    makes a small level 0 due.
  */
 import { EMPTY_KEY } from "../../../base/bytes.ts";
 import type { Key } from "../../../base/bytes.ts";
-import type { KeyRange } from "../../../base/range.ts";
 import { COLUMN_FAMILIES } from "../../types.ts";
-import type { TableMeta } from "../../table/types.ts";
 import type { ColumnFamily } from "../../types.ts";
-import { cutsFor } from "./cuts.ts";
 import { dueLevels } from "./due-levels.ts";
 import {
   LAST,
@@ -27,72 +25,27 @@ import {
   gatherAll,
   gatherDue,
   gatherWhenIdle,
-  hasTombstones,
-  isBottom,
-  overlapsRun,
-  overlapping,
+  idleLevels,
   rangeOf,
 } from "./tiering.ts";
-import type { Gathered } from "./tiering.ts";
-import type { Pointer, Pointers } from "../manifest/edit.ts";
-import { coveredAbove, hidden } from "../hidden.ts";
-import { firstFrom, meets } from "../run.ts";
-import type { LsmConfig } from "../config.ts";
-import type { Overlaps, Version } from "../types.ts";
+import { hidden } from "../hidden.ts";
+import { firstFrom } from "../run.ts";
 import { crosses, tablesIn } from "../excise.ts";
-import { dataBytes, hullOf, rangesMeet, tablesAt, totalBytes } from "../version.ts";
-import type { Leaving, Placed } from "../version.ts";
+import { tablesAt, sumAt } from "../version.ts";
+import type { Placed } from "../version.ts";
 import { deletedRanges, overlapsOf } from "./purge.ts";
-import { needsCompression, optionsAt } from "../../table/compression.ts";
-
-/** Merges tables of several levels into one run, in the lowest of those levels or below it. */
-export interface Merge {
-  readonly type: "merge";
-  readonly cf: ColumnFamily;
-  readonly fromLevel: number;
-  readonly toLevel: number;
-  /** Newest first. */
-  readonly runs: readonly (readonly TableMeta[])[];
-  /** The same tables and their levels. */
-  readonly leaving: readonly Leaving[];
-  readonly hull: KeyRange;
-  readonly bottom: boolean;
-  readonly covered: readonly KeyRange[];
-  /** Keys at which output tables must end (`cuts.ts`). */
-  readonly cuts: readonly Key[];
-  readonly pointers: readonly Pointer[];
-  readonly purge?: Overlaps;
-}
-
-export type Choice =
-  | Merge
-  /** A trivial move: tables change level without being rewritten. */
-  | {
-      readonly type: "move";
-      /** The tables with their new levels. */
-      readonly tables: readonly Placed[];
-      readonly leaving: readonly Leaving[];
-    }
-  /** Tables that newer range tombstones cover entirely. */
-  | { readonly type: "drop"; readonly leaving: readonly Leaving[] };
-
-/** All that a choice depends on. */
-export interface Picking {
-  readonly version: Version;
-  readonly pointers: Pointers;
-  /** Compactions that are running, or whose version edit is not durable yet. */
-  readonly running: readonly Merge[];
-  /** Tables that cannot be read. */
-  readonly damaged: ReadonlySet<number>;
-  /** There have been no writes for a while. */
-  readonly isStoreIdle: boolean;
-  readonly config: LsmConfig;
-  readonly toPurge?: readonly TableMeta[];
-  /** The ranges that will be excised. */
-  readonly excised?: readonly KeyRange[];
-  /** Merges with more input are skipped. Purges and moves are not limited. */
-  readonly maxMergeBytes?: number;
-}
+import { optionsAt } from "../../table/compression.ts";
+import {
+  type Choice,
+  fits,
+  isBlocked,
+  mayMove,
+  type Merge,
+  mergeOf,
+  type Picking,
+  rewriting,
+} from "./choices.ts";
+import { fromLevelZero, fromSortedLoad } from "./level-zero.ts";
 
 /** The most urgent compaction that does not conflict with the running ones. */
 export function nextCompaction(picking: Picking): Choice | undefined {
@@ -107,11 +60,15 @@ export function nextCompaction(picking: Picking): Choice | undefined {
     if (choice !== undefined) return choice;
   }
   for (const { cf, level, all } of dueLevels(picking, busy)) {
-    const choice = level === 0 ? fromLevelZero(picking, cf) : fromLevel(picking, cf, level, all);
+    const choice =
+      level === 0
+        ? (fromSortedLoad(picking, cf) ?? fromLevelZero(picking, cf))
+        : fromLevel(picking, cf, level, all);
     if (choice !== undefined) return choice;
   }
   return (
     nextPurge(picking) ??
+    nextSortedLoad(picking) ??
     nextCompression(picking) ??
     (picking.isStoreIdle ? idleCompaction(picking) : undefined)
   );
@@ -141,21 +98,27 @@ function nextPurge(picking: Picking): Merge | undefined {
 }
 
 /** Starts only while nothing runs, so that a series of them cannot keep a purge waiting. */
+function nextSortedLoad(picking: Picking): Choice | undefined {
+  if (picking.running.length > 0) return undefined;
+  for (const cf of COLUMN_FAMILIES) {
+    const choice = fromSortedLoad(picking, cf);
+    if (choice !== undefined) return choice;
+  }
+  return undefined;
+}
+
+/** Starts only while nothing runs, for the same reason. */
 function nextCompression(picking: Picking): Merge | undefined {
   const { version, running, damaged, config } = picking;
-  if (running.length > 0) return undefined;
-  const options = optionsAt(config, LAST);
+  if (running.length > 0 || optionsAt(config, LAST).compression === "none") return undefined;
   for (const cf of COLUMN_FAMILIES) {
-    const table = tablesAt(version, cf, LAST).find(
-      (one) => needsCompression(one, options) && !damaged.has(one.number) && fits(picking, [one]),
+    const table = sumAt(version, cf, LAST).compressible.find(
+      (one) => !damaged.has(one.number) && fits(picking, [one]),
     );
     if (table !== undefined) return rewriting(picking, table, LAST, LAST);
   }
   return undefined;
 }
-
-const fits = ({ maxMergeBytes = Infinity }: Picking, inputs: readonly TableMeta[]): boolean =>
-  totalBytes(inputs) <= maxMergeBytes;
 
 export const busyTables = (running: readonly Merge[]): ReadonlySet<number> =>
   new Set(running.flatMap(({ leaving }) => leaving.map(({ number }) => number)));
@@ -169,9 +132,8 @@ function trivialMoves(
   const { version } = picking;
   for (let level = LAST - 1; level > 0; level--) {
     const tables: Placed[] = [];
-    const under = tablesAt(version, cf, level + 1);
-    for (const table of tablesAt(version, cf, level)) {
-      if (overlapsRun(table, under) || busy.has(table.number)) continue;
+    for (const table of sumAt(version, cf, level).movable) {
+      if (busy.has(table.number)) continue;
       const range = rangeOf(table);
       const toLevel = deepest(version, cf, level, range);
       if (isBlocked(picking, cf, level, toLevel, range, [table])) continue;
@@ -187,74 +149,20 @@ function trivialMoves(
   return undefined;
 }
 
-/** A table is rewritten for the last level if that drops tombstones, or compresses it. */
-const mayMove = ({ config }: Picking, table: TableMeta, toLevel: number): boolean =>
-  toLevel < LAST || !(hasTombstones(table) || needsCompression(table, optionsAt(config, LAST)));
-
-/** The merge of one table. */
-const rewriting = (
-  { version }: Picking,
-  table: TableMeta,
-  level: number,
-  toLevel: number,
-): Merge => {
-  const { cf } = table;
-  const hull = rangeOf(table);
-  return {
-    type: "merge",
-    cf,
-    fromLevel: level,
-    toLevel,
-    runs: [[table]],
-    leaving: [{ cf, level, number: table.number }],
-    hull,
-    bottom: toLevel === LAST,
-    covered: coveredAbove(version, cf, level, hull, [table]),
-    cuts: [],
-    pointers: [],
-  };
-};
-
-/** An idle compaction of runs above the last level. */
+/** An idle compaction of small runs above the last level. */
 function idleCompaction(picking: Picking): Choice | undefined {
   const { version } = picking;
   for (const cf of COLUMN_FAMILIES) {
-    for (let level = 1; level < LAST - 1; level++) {
+    const levels = idleLevels(version, cf, picking.config.tableBytes);
+    for (let level = 1; level < levels - 1; level++) {
       for (const table of tablesAt(version, cf, level)) {
-        const gathered = gatherWhenIdle(version, cf, level, table);
+        const gathered = gatherWhenIdle(version, cf, level, table, levels);
         const choice = gathered.runs.length > 1 ? mergeOf(picking, cf, gathered, []) : undefined;
         if (choice !== undefined) return choice;
       }
     }
   }
   return undefined;
-}
-
-/** Picks the oldest available level 0 table, with all that it overlaps transitively. */
-function fromLevelZero(picking: Picking, cf: ColumnFamily): Choice | undefined {
-  const newest = tablesAt(picking.version, cf, 0);
-  const seen = new Set<number>();
-  for (const seed of newest.toReversed()) {
-    if (seen.has(seed.number)) continue;
-    let group = connected(newest, seed);
-    for (const { number } of group) seen.add(number);
-    // The oldest tables of a group can go down without the newer ones.
-    while (group.length > 1 && !fits(picking, group)) group = group.slice(1);
-    const choice = intoLevelOne(picking, cf, group);
-    if (choice !== undefined) return choice;
-  }
-  return undefined;
-}
-
-/** The tables that overlap `seed` transitively, in their original order (newest first). */
-function connected(tables: readonly TableMeta[], seed: TableMeta): readonly TableMeta[] {
-  let group: readonly TableMeta[] = [seed];
-  for (;;) {
-    const { start, end } = hullOf(group);
-    const grown = tables.filter((table) => meets(table, start, end));
-    if (grown.length === group.length) return grown;
-    group = grown;
-  }
 }
 
 /** Picks the first available table from the level's compaction pointer on, with runs below it. */
@@ -278,84 +186,3 @@ function fromLevel(
   }
   return undefined;
 }
-
-/** Merges level 0 tables with those that they overlap in level 1, or lower if there are none. */
-function intoLevelOne(
-  picking: Picking,
-  cf: ColumnFamily,
-  upper: readonly TableMeta[],
-): Choice | undefined {
-  const { version } = picking;
-  const hull = hullOf(upper);
-  const lower = overlapping(tablesAt(version, cf, 1), hull);
-  const [table] = upper;
-  if (upper.length === 1 && lower.length === 0 && table !== undefined) {
-    const level = deepest(version, cf, 0, hull);
-    if (isBlocked(picking, cf, 0, level, hull, upper)) return undefined;
-    // Rewrite a table that spans a cut. Moving it would tie the ranges on both sides together.
-    const isWide = cutsOf(picking, cf, level, hull, upper).length > 0;
-    if (!isWide && mayMove(picking, table, level)) {
-      const leaving = [{ cf, level: 0, number: table.number }];
-      return { type: "move", tables: [{ level, table }], leaving };
-    }
-  }
-  const runs = upper.map((one) => [one]);
-  const levels = upper.map(() => 0);
-  const gathered =
-    lower.length === 0
-      ? { runs, levels, hull }
-      : { runs: [...runs, lower], levels: [...levels, 1], hull: hullOf([...upper, ...lower]) };
-  return mergeOf(picking, cf, gathered, []);
-}
-
-/** The merge of these inputs; undefined if they are too large or blocked. */
-function mergeOf(
-  picking: Picking,
-  cf: ColumnFamily,
-  { runs, levels, hull }: Gathered,
-  pointers: readonly Pointer[],
-): Choice | undefined {
-  const { version } = picking;
-  const fromLevel = levels[0]!;
-  const toLevel = deepest(version, cf, levels.at(-1)!, hull);
-  const inputs = runs.flat();
-  if (!fits(picking, inputs)) return undefined;
-  if (isBlocked(picking, cf, fromLevel, toLevel, hull, inputs)) return undefined;
-  const leaving = runs.flatMap((run, i) =>
-    run.map(({ number }) => ({ cf, level: levels[i]!, number })),
-  );
-  const bottom = isBottom(version, cf, toLevel, hull);
-  const covered = coveredAbove(version, cf, levels.at(-1)!, hull, inputs);
-  const cuts = cutsOf(picking, cf, toLevel, hull, inputs);
-  const what = { cf, fromLevel, toLevel, runs, leaving, hull, bottom, covered, cuts, pointers };
-  return { type: "merge", ...what };
-}
-
-const cutsOf = (
-  { version, config }: Picking,
-  cf: ColumnFamily,
-  level: number,
-  hull: KeyRange,
-  inputs: readonly TableMeta[],
-): readonly Key[] => {
-  const leaving = new Set(inputs.map(({ number }) => number));
-  return cutsFor(version, cf, level, hull, dataBytes(inputs), config.tableBytes, leaving);
-};
-
-/** Whether an input is corrupt, or a running compaction overlaps these levels and this range. */
-const isBlocked = (
-  { running, damaged }: Picking,
-  cf: ColumnFamily,
-  fromLevel: number,
-  toLevel: number,
-  range: KeyRange,
-  tables: readonly TableMeta[],
-): boolean =>
-  tables.some(({ number }) => damaged.has(number)) ||
-  running.some(
-    (other) =>
-      other.cf === cf &&
-      other.fromLevel <= toLevel &&
-      fromLevel <= other.toLevel &&
-      rangesMeet(other.hull, range),
-  );

@@ -5,12 +5,15 @@
  * A purge runs alone. Two at once could each drop a tombstone because the other table has one.
  */
 import type { Key } from "../../../base/bytes.ts";
+import type { KeyRange } from "../../../base/range.ts";
+import type { ColumnFamily } from "../../types.ts";
 import { type Entry, type TableMeta, TOMBSTONE } from "../../table/types.ts";
 import { isRangeDeletedIn, NO_RANGE_TOMBSTONES, unite } from "../range-tombstones.ts";
 import type { TableReader } from "../reading/stack.ts";
-import { meets, type Run, tableOf } from "../run.ts";
+import { meets, overlapping, type Run, tableOf } from "../run.ts";
 import type { Overlaps, Version } from "../types.ts";
-import { overlapping, rangeOf } from "./tiering.ts";
+import { tableNumbered } from "../version.ts";
+import { rangeOf } from "./tiering.ts";
 
 /** The level of `table` and the tables that overlap it; undefined if it has left the version. */
 export function overlapsOf(version: Version, table: TableMeta): Overlaps | undefined {
@@ -24,7 +27,7 @@ export function overlapsOf(version: Version, table: TableMeta): Overlaps | undef
         ? tables.filter((one) => meets(one, range.start, range.end)).map((one) => [one])
         : [overlapping(tables, range)];
     for (const run of runs) {
-      if (run.some(({ number }) => number === table.number)) found = level;
+      if (tableOf(run, table.smallest)?.number === table.number) found = level;
       else if (run.length > 0) (found === undefined ? newer : older).push(run);
     }
   }
@@ -49,8 +52,15 @@ export function isObsolete(
 export const deletedRanges = ({ newer }: Overlaps): TableMeta["rangeTombstones"] =>
   newer.flat().reduce((all, table) => unite(all, table.rangeTombstones), NO_RANGE_TOMBSTONES);
 
-export const overlappingTables = (overlaps: Overlaps | undefined): readonly TableMeta[] =>
-  overlaps === undefined ? [] : [...overlaps.newer, ...overlaps.older].flat();
+/** Whether a purge that was picked from `version` looks up keys in the table with this number. */
+export function consults(
+  version: Version,
+  { cf, hull }: { readonly cf: ColumnFamily; readonly hull: KeyRange },
+  number: number,
+): boolean {
+  const table = tableNumbered(version, number);
+  return table?.cf === cf && meets(table, hull.start, hull.end);
+}
 
 function newestEntry(
   runs: readonly Run[],

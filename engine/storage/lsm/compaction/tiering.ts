@@ -3,27 +3,33 @@
  * above the last level, and a run moves down until it overlaps the next level. A run that stays in
  * level 1 therefore has no free level below it. It is merged with the next run and those that are
  * no larger than the input so far, or with all levels once the upper ones are large enough relative
- * to the last. An idle store merges the upper runs into one, to speed up reads.
+ * to the last. An idle store merges small upper runs into one, to speed up reads.
  *
  * An entry is thus written about five times, whatever the size of the tree, whereas leveled
  * compaction with a fanout of ten writes it ten times per level. Table boundaries are aligned
  * across levels (`cuts.ts`), so a compaction covers a narrow key range and not a whole level.
  */
-import { EMPTY_KEY } from "../../../base/bytes.ts";
-import type { Key } from "../../../base/bytes.ts";
 import type { KeyRange } from "../../../base/range.ts";
 import type { TableMeta } from "../../table/types.ts";
 import type { ColumnFamily } from "../../types.ts";
-import { endsBefore, firstReaching } from "../run.ts";
+import { isFree, overlapping, thinned } from "../run.ts";
 import type { Run } from "../run.ts";
 import type { Version } from "../types.ts";
-import { LEVELS, endOf, hullOf, tablesAt, dataBytes, dataSizeOf } from "../version.ts";
+import { LEVELS, endOf, hullOf, sumAt, tablesAt, dataBytes, dataSizeOf } from "../version.ts";
 
 /** The bottommost level. */
 export const LAST: number = LEVELS - 1;
 
+/** The runs that an idle store merges are together no larger than so many full tables. */
+const IDLE_TABLES = 4;
 /** An idle compaction takes a run of at most this many times the input so far. */
 const IDLE_GROWTH = 8;
+/** The same for the further runs of a due compaction. */
+const MAX_GROWTH = 8;
+const SIZED_TABLES = 256;
+
+/** A merge of up to this size costs little more than its syncs, so nothing is done to avoid it. */
+export const SMALL_MERGE_BYTES: number = 64 << 10;
 
 /** The input of one compaction: overlapping tables of several levels. */
 export interface Gathered {
@@ -42,27 +48,11 @@ export const rangeOf = (table: TableMeta): KeyRange => ({
 export const hasTombstones = ({ tombstones, rangeTombstones }: TableMeta): boolean =>
   tombstones > 0 || rangeTombstones.length > 0;
 
-/** The tables of a sorted run that overlap the range. */
-export function overlapping(run: Run, { start, end }: KeyRange): Run {
-  const first = firstReaching(run, start);
-  let behind = first;
-  while (behind < run.length && begins(run[behind]!, end)) behind += 1;
-  return run.slice(first, behind);
+/** The size of a run. That of a long one is estimated: a small table can span a whole level. */
+function approximateBytes(run: Run): number {
+  const some = thinned(run, SIZED_TABLES);
+  return (dataBytes(some) * run.length) / some.length;
 }
-
-/** Whether no table of a sorted run overlaps the range. */
-export function isFree(run: Run, { start, end }: KeyRange): boolean {
-  const first = run[firstReaching(run, start)];
-  return first === undefined || !begins(first, end);
-}
-
-/** Whether the table overlaps the run. Called for every table, so it allocates no range. */
-export function overlapsRun(table: TableMeta, run: Run): boolean {
-  const first = run[firstReaching(run, table.smallest)];
-  return first !== undefined && !endsBefore(table, first.smallest);
-}
-
-const begins = (table: TableMeta, end: Key): boolean => end === EMPTY_KEY || table.smallest < end;
 
 /** The deepest level to which the range can move from `level` without overlapping a table. */
 export function deepest(
@@ -96,6 +86,9 @@ export const gatherAll = (
  * The input that moves `table` out of its level. It includes all lower levels if the upper runs
  * have reached 1 / `growth` of the lowest. Otherwise it includes the next run, and further ones
  * that are no larger than the input so far.
+ *
+ * A next run of n times the table's size has been rewritten about n / 2 times to get so large. So
+ * further runs may then be n / 2 times the input. That frees a level for the small runs to come.
  */
 export function gatherDue(
   version: Version,
@@ -105,26 +98,46 @@ export function gatherDue(
   growth: number,
 ): Gathered {
   const whole = gatherAll(version, cf, level, table);
-  const sizes = whole.runs.map(dataBytes);
+  const sizes = whole.runs.map(approximateBytes);
   const last = sizes.at(-1)!;
   const above = sizes.reduce((sum, size) => sum + size, 0) - last;
   if (above * growth >= last) return whole;
-  return gather(version, cf, level, table, (size, soFar, _, runs) => runs === 1 || size <= soFar);
+  const [own = 0, next = 0] = sizes;
+  const factor = next <= SMALL_MERGE_BYTES ? 1 : Math.min(Math.max(next / own / 2, 1), MAX_GROWTH);
+  return gather(
+    version,
+    cf,
+    level,
+    table,
+    (size, soFar, down, runs) => runs === 1 || size <= (down < LAST ? factor : 1) * soFar,
+  );
 }
 
-/** The input of an idle compaction: runs that are not much larger, and never the last level. */
+/**
+ * The number of levels, from level 0 on, that an idle store merges. A merge saves a read one
+ * filter or one seek for each run, however large that is, so only small runs are worth it.
+ */
+export function idleLevels(version: Version, cf: ColumnFamily, tableBytes: number): number {
+  let room = Math.max(IDLE_TABLES * tableBytes, SMALL_MERGE_BYTES);
+  let level = 0;
+  while (level < LAST && (room -= sumAt(version, cf, level).dataBytes) >= 0) level += 1;
+  return level;
+}
+
+/** The input of an idle compaction: runs of the first `levels` that are not much larger. */
 export const gatherWhenIdle = (
   version: Version,
   cf: ColumnFamily,
   level: number,
   table: TableMeta,
+  levels: number,
 ): Gathered =>
   gather(
     version,
     cf,
     level,
     table,
-    (size, soFar, down) => down < LAST && size <= IDLE_GROWTH * soFar,
+    (size, soFar, down) => down < levels && size <= IDLE_GROWTH * soFar,
   );
 
 /**
@@ -145,11 +158,11 @@ function gather(
   for (let down = level + 1; down <= LAST; down++) {
     const run = overlapping(tablesAt(version, cf, down), hull);
     if (run.length === 0) continue;
-    const size = dataBytes(run);
+    const size = approximateBytes(run);
     if (!joins(size, soFar, down, runs.length)) break;
     runs.push(run);
     levels.push(down);
-    hull = hullOf(runs.flat());
+    hull = hullOf(runs.flatMap((one) => [one[0]!, one.at(-1)!]));
     soFar += size;
   }
   return { runs, levels, hull };

@@ -17,12 +17,12 @@ import type { ManifestEdit } from "./edit.ts";
 import { isEmpty } from "../memtable/memtable.ts";
 import { tablesWithin } from "../hidden.ts";
 import { busyTables } from "../compaction/picking.ts";
-import type { Choice } from "../compaction/picking.ts";
 import type { EditPurpose, RunningCompaction, TreeState } from "../state.ts";
 import { isStagingDurable, withoutStaged } from "../staged.ts";
 import type { ApplyState, Layer } from "../types.ts";
 import { tablesAt } from "../version.ts";
 import { crosses, levelAbove, snapshotLevels, tablesIn } from "../excise.ts";
+import type { Choice } from "../compaction/choices.ts";
 
 export interface NextEdit {
   readonly edit: ManifestEdit;

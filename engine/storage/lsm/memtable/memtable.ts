@@ -126,7 +126,7 @@ export class MemtableEdit {
 
   /** Deletes [start, end); an empty end is no bound. */
   deleteRange(cf: ColumnFamily, start: Key, end: Key): void {
-    this.hasDeletes = true;
+    this.hasDeletes ||= cf !== "lock";
     // Key lengths are ignored, because summing them would visit every entry.
     const removed = this.edit(cf).removeRange(start, end);
     this.bytes -= removed * heapBytes(EMPTY_KEY);

@@ -13,7 +13,7 @@ import { filterKey, filterKeyLength } from "../../table/filter-key.ts";
 import { entryAt } from "../memtable/arena.ts";
 import { NONE } from "../memtable/newest-index.ts";
 import { isRangeDeleted, isRangeDeletedIn } from "../range-tombstones.ts";
-import { meets, spans, tableOf } from "../run.ts";
+import { isFree, meets, spans, tableOf } from "../run.ts";
 import type { Memtable, Stack } from "../types.ts";
 import { versionOf } from "../version.ts";
 
@@ -149,7 +149,9 @@ export function mayMeet(
       return true;
     }
   }
-  return version.levels[cf].some((run) => run.some((table) => meets(table, start, end)));
+  return version.levels[cf].some((run, level) =>
+    level === 0 ? run.some((table) => meets(table, start, end)) : !isFree(run, { start, end }),
+  );
 }
 
 /** The entry of a memtable; a tombstone where the memtable range-deletes the key. */
