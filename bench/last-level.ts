@@ -121,8 +121,8 @@ function write(directory: string, count: number, size: number, options: TableOpt
       const at = bytes.byteOffset + (i % values) * size;
       writer.add(keyFromBytes(keyAt(i)), new Uint8Array(bytes.buffer, at, size));
     }
-    const { parts, meta } = writer.finish();
-    writeFileSync(join(directory, tableFile(meta.number)), Buffer.concat(parts));
+    const { chunks, meta } = writer.finish();
+    writeFileSync(join(directory, tableFile(meta.number)), Buffer.concat(chunks));
     tables.push(meta);
   }
   return tables;

@@ -41,7 +41,9 @@ export const parseBounds = (flags: BoundFlags): KeyRange => ({
   end: parseKey(flags.end, flags, "--end"),
 });
 
-/** A tuple matches whole parts: `["a"]` is no prefix of `["a\u0000"]`, although its bytes are. */
+/**
+ * A tuple matches whole elements: `["a"]` is no prefix of `["a\u0000"]`, although its bytes are.
+ */
 export function parsePrefix(flags: BoundFlags): KeyRange {
   const start = parseKey(flags.prefix, flags, "--prefix");
   const end = isTuple(flags.prefix ?? "", flags) ? (`${start}\xff` as Key) : prefixEnd(start);

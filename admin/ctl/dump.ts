@@ -58,13 +58,15 @@ function* dumpFrames(file: DiskReader, kind: Kind, options: DumpOptions): Genera
   const read = file.read(file.list()[0] ?? "", 0, file.size("") ?? 0);
   if (!read.ok) return yield damaged(options, 0, `read failed: ${read.reason}`);
   let left = options.limit;
-  for (const part of framesOf(kind, read.bytes)) {
-    if (part.type === "header") yield sound(options, headerText(part.header), part.header);
-    else if (part.type === "damage") yield damaged(options, part.offset, part.detail);
+  for (const frameItem of framesOf(kind, read.bytes)) {
+    if (frameItem.type === "header")
+      yield sound(options, headerText(frameItem.header), frameItem.header);
+    else if (frameItem.type === "damage")
+      yield damaged(options, frameItem.offset, frameItem.detail);
     else if (left === 0) return undefined;
     else {
       left -= 1;
-      yield* dumpFrame(kind, part.offset, part.sequence, part.payload, options);
+      yield* dumpFrame(kind, frameItem.offset, frameItem.sequence, frameItem.payload, options);
     }
   }
   return undefined;

@@ -11,7 +11,7 @@ import {
 } from "../../engine/storage/frame.ts";
 import type { FileHeader } from "../../engine/storage/frame.ts";
 
-export type FramePart =
+export type FrameItem =
   | { readonly type: "header"; readonly header: FileHeader }
   | {
       readonly type: "frame";
@@ -28,8 +28,8 @@ export type FramePart =
       readonly detail: string;
     };
 
-/** The parts of the file whose contents are `bytes`, from its header on. */
-export function* framesOf(kind: FileHeader["kind"], bytes: Uint8Array): Generator<FramePart> {
+/** The items of the file whose contents are `bytes`, from its header on. */
+export function* framesOf(kind: FileHeader["kind"], bytes: Uint8Array): Generator<FrameItem> {
   const head = decodeHeader(kind, bytes);
   if (!head.ok) {
     // Without the header the seed is not known, and nothing can prove itself.

@@ -193,9 +193,9 @@ function framedFindings(
     return isKnown(known, file, 0) ? [] : [{ file, offset: 0, reason: "unreadable", detail }];
   }
   const findings: Finding[] = [];
-  for (const part of framesOf(kind, read.bytes)) {
-    if (part.type !== "damage" || (part.isTail && mayBeTorn)) continue;
-    const { offset, detail } = part;
+  for (const item of framesOf(kind, read.bytes)) {
+    if (item.type !== "damage" || (item.isTail && mayBeTorn)) continue;
+    const { offset, detail } = item;
     if (!isKnown(known, file, offset)) findings.push({ file, offset, reason: "corrupt", detail });
   }
   return findings;

@@ -63,10 +63,10 @@ export async function importKeys(path: string, flags: ImportFlags): Promise<void
     copy?.close();
     digests.close();
   }
-  const parts = [`imported ${plural(counts.keys, "key")}`];
-  if (counts.present > 0) parts.push(`${plural(counts.present, "key")} already present`);
-  if (counts.expired > 0) parts.push(`${plural(counts.expired, "key")} had expired`);
-  print(flags, counts, () => [parts.join("; ")]);
+  const phrases = [`imported ${plural(counts.keys, "key")}`];
+  if (counts.present > 0) phrases.push(`${plural(counts.present, "key")} already present`);
+  if (counts.expired > 0) phrases.push(`${plural(counts.expired, "key")} had expired`);
+  print(flags, counts, () => [phrases.join("; ")]);
 }
 
 /** A transactional write stores its key up to three times. */

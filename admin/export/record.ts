@@ -11,7 +11,7 @@ import { printableJson } from "../../runtime/printable.ts";
 import { isText } from "../../runtime/client/typed/codecs.ts";
 import { parseBytes } from "../cli/bytes.ts";
 import { CommandError, EXIT } from "../cli/failure.ts";
-import { packParts, parseParts, type TypedPart } from "../cli/tuple.ts";
+import { packElements, parseElements, type TypedElement } from "../cli/tuple.ts";
 import { usage } from "../ctl/live/input.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -53,13 +53,15 @@ export function parseRecord(line: string, isRaw: boolean = false): Pair {
 function keyJson(key: Key): unknown {
   const plain = bytesJson(keyToBytes(key));
   // Text such as "&" is also the encoding of a tuple.
-  const parts = typeof plain === "string" ? plain : parseParts(tupleText(key) ?? "");
-  if (typeof parts === "string") return plain;
-  const packed = packParts(parts);
-  return typeof packed !== "string" && keyFromBytes(packed) === key ? parts.map(partJson) : plain;
+  const elements = typeof plain === "string" ? plain : parseElements(tupleText(key) ?? "");
+  if (typeof elements === "string") return plain;
+  const packed = packElements(elements);
+  return typeof packed !== "string" && keyFromBytes(packed) === key
+    ? elements.map(elementJson)
+    : plain;
 }
 
-function partJson([type, value]: TypedPart): unknown {
+function elementJson([type, value]: TypedElement): unknown {
   if (typeof value === "object") return { base64: Buffer.from(value).toString("base64") };
   if (type === "float") return { float: Number.isFinite(value) ? value : String(value) };
   if (type !== "bigint") return value;
@@ -92,11 +94,11 @@ function bytesOf(json: unknown, name: "key" | "value"): Uint8Array {
 }
 
 function tupleOf(json: readonly unknown[]): Uint8Array {
-  const key = packParts(json.map(partOf));
+  const key = packElements(json.map(elementOf));
   return typeof key === "string" ? usage(`the key is not a tuple: ${key}`) : key;
 }
 
-function partOf(json: unknown, index: number): TypedPart {
+function elementOf(json: unknown, index: number): TypedElement {
   if (typeof json === "string") return ["string", json];
   if (typeof json === "boolean") return ["boolean", json];
   if (Number.isSafeInteger(json)) return ["integer", json as number];

@@ -102,15 +102,15 @@ export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
   return a.length === b.length && compareBytes(a, b) === 0;
 }
 
-/** The parts one behind the other, fresh. */
-export function concatBytes(parts: readonly Uint8Array[]): Uint8Array {
+/** Copies the chunks into one new array. */
+export function concatBytes(chunks: readonly Uint8Array[]): Uint8Array {
   let size = 0;
-  for (const part of parts) size += part.length;
+  for (const chunk of chunks) size += chunk.length;
   const whole = new Uint8Array(size);
   let offset = 0;
-  for (const part of parts) {
-    whole.set(part, offset);
-    offset += part.length;
+  for (const chunk of chunks) {
+    whole.set(chunk, offset);
+    offset += chunk.length;
   }
   return whole;
 }

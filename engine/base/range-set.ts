@@ -5,7 +5,7 @@ import { type KeyRange, isEmptyRange } from "./range.ts";
 export const compareStarts = (a: KeyRange, b: KeyRange): number =>
   a.start < b.start ? -1 : a.start > b.start ? 1 : 0;
 
-/** The parts of `bounds` that none of `ranges` covers. These may overlap, in any order. */
+/** The subranges of `bounds` that none of `ranges` covers. These may overlap, in any order. */
 export function gapsIn(bounds: KeyRange, ranges: readonly KeyRange[]): readonly KeyRange[] {
   const gaps: KeyRange[] = [];
   let from = bounds.start;

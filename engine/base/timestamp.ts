@@ -32,11 +32,11 @@ export function Timestamp(value: bigint): Timestamp {
 export function composeTimestamp(physical: number, logical: number): Timestamp {
   assert(
     Number.isInteger(physical) && physical >= 0 && physical < PHYSICAL_COUNT,
-    () => `physical part ${physical} is not 46 bits unsigned`,
+    () => `physical component ${physical} is not 46 bits unsigned`,
   );
   assert(
     Number.isInteger(logical) && logical >= 0 && logical < LOGICAL_COUNT,
-    () => `logical part ${logical} is not ${LOGICAL_BITS} bits unsigned`,
+    () => `logical component ${logical} is not ${LOGICAL_BITS} bits unsigned`,
   );
   return ((BigInt(physical) << LOGICAL_SHIFT) | BigInt(logical)) as Timestamp;
 }

@@ -15,25 +15,25 @@ const TRUE = 0x27;
 
 const INVISIBLE = /(?! )[\p{C}\p{Z}\p{Default_Ignorable_Code_Point}\ufffd]/gu;
 
-type Part = readonly [text: string, end: number];
+type Element = readonly [text: string, end: number];
 
-/** Undefined unless `key` is exactly the encoding of one or more parts. */
+/** Undefined unless `key` is exactly the encoding of one or more elements. */
 export function tupleText(key: Key): string | undefined {
-  const parts: string[] = [];
+  const elements: string[] = [];
   for (let at = 0; at < key.length;) {
-    const part = partAt(key, at);
-    if (part === undefined || part[1] > key.length) return undefined;
-    parts.push(part[0]);
-    at = part[1];
+    const element = elementAt(key, at);
+    if (element === undefined || element[1] > key.length) return undefined;
+    elements.push(element[0]);
+    at = element[1];
   }
-  return parts.length === 0 ? undefined : `[${parts.join(",")}]`;
+  return elements.length === 0 ? undefined : `[${elements.join(",")}]`;
 }
 
 /** As `tupleText`, only for a key that begins with a string. Other bytes match too easily. */
 export const likelyTupleText = (key: Key): string | undefined =>
   key.charCodeAt(0) === STRING ? tupleText(key) : undefined;
 
-function partAt(key: Key, at: number): Part | undefined {
+function elementAt(key: Key, at: number): Element | undefined {
   const code = key.charCodeAt(at);
   if (code === BYTES || code === STRING) return stringAt(key, at);
   if (code >= NEGATIVE_LONG && code <= POSITIVE_LONG) return integerAt(key, at);
@@ -42,7 +42,7 @@ function partAt(key: Key, at: number): Part | undefined {
 }
 
 /** It ends at a zero byte. A zero within it is followed by 0xff. */
-function stringAt(key: Key, at: number): Part | undefined {
+function stringAt(key: Key, at: number): Element | undefined {
   let end = key.indexOf("\x00", at + 1);
   while (end >= 0 && key[end + 1] === "\xff") end = key.indexOf("\x00", end + 2);
   if (end < 0) return undefined;
@@ -60,7 +60,7 @@ const unicodeEscapes = (text: string): string =>
   text.replaceAll(/[^]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`);
 
 /** A negative integer is stored as the one's complement of its magnitude. */
-function integerAt(key: Key, at: number): Part | undefined {
+function integerAt(key: Key, at: number): Element | undefined {
   const code = key.charCodeAt(at);
   const mask = code < ZERO ? 0xff : 0;
   const isLong = code === NEGATIVE_LONG || code === POSITIVE_LONG;
@@ -73,7 +73,7 @@ function integerAt(key: Key, at: number): Part | undefined {
 }
 
 /** The sign bit is inverted, and so are all other bits of a negative number. */
-function doubleAt(key: Key, at: number): Part | undefined {
+function doubleAt(key: Key, at: number): Element | undefined {
   if (at + 9 > key.length) return undefined;
   const isNegative = key.charCodeAt(at + 1) < 0x80;
   const bytes = keyToBytes(key.slice(at + 1, at + 9) as Key).map(

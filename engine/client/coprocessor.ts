@@ -73,13 +73,13 @@ export async function* mapRegions(
   const running: Promise<readonly RegionResult[]>[] = [];
   try {
     for (let isLast = false; !isLast;) {
-      const part = within(rest, await cluster.locate(mapping.newBackoff(), rest.start));
-      const results = runOn(mapping, part);
+      const subrange = within(rest, await cluster.locate(mapping.newBackoff(), rest.start));
+      const results = runOn(mapping, subrange);
       // Its failure is thrown when its turn comes.
       results.catch(() => undefined);
       running.push(results);
-      isLast = part.end === rest.end;
-      rest = { start: part.end, end: rest.end };
+      isLast = subrange.end === rest.end;
+      rest = { start: subrange.end, end: rest.end };
       while (running.length >= (isLast ? 1 : concurrency)) yield* await running.shift()!;
     }
   } finally {

@@ -7,7 +7,7 @@ const TOLERANCE_MS = 5000;
 
 export class OracleClock {
   readonly #ports: Ports;
-  /** The physical part of the latest timestamp; -1 before the first. */
+  /** The physical component of the latest timestamp; -1 before the first. */
   #ms = -1;
   /** The client's clocks when it arrived, and how long it took. */
   #monotonicMs = 0;

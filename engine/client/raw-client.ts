@@ -198,12 +198,12 @@ export class RawClient {
         );
       }
       const range = { start: keyOf(start), end: end === undefined ? EMPTY_KEY : keyOf(end) };
-      await writeRange(this.#cluster, backoff, range, (context, part) => ({
+      await writeRange(this.#cluster, backoff, range, (context, subrange) => ({
         method: "RawDeleteRange",
         request: RawDeleteRangeRequest.make({
           context,
-          startKey: part.start,
-          endKey: part.end,
+          startKey: subrange.start,
+          endKey: subrange.end,
           cf: cfOf(options),
         }),
       }));

@@ -1,6 +1,6 @@
 /**
  * Sends raw writes so that each key is written once. A write whose region changes after a lost
- * attempt is divided, but never united with another: each part must lie within that attempt.
+ * attempt is divided, but never united with another: each portion must lie within that attempt.
  */
 import type { Key } from "../base/bytes.ts";
 import { isEmptyRange, type KeyRange, within } from "../base/range.ts";
@@ -48,8 +48,8 @@ export async function writeBatches<T>(
       if (!hasNewLoss(write, whole)) return items;
       for (let rest = items; rest.length > 0;) {
         const moved: T[] = [];
-        for (const part of await cluster.group(own, rest, keyOf))
-          moved.push(...(await send(own, part, write)));
+        for (const portion of await cluster.group(own, rest, keyOf))
+          moved.push(...(await send(own, portion, write)));
         rest = moved;
       }
       return [];
@@ -67,24 +67,24 @@ export async function writeRange(
   cluster: Cluster,
   backoff: Backoff,
   range: KeyRange,
-  make: (context: Context, part: KeyRange) => Call,
+  make: (context: Context, portion: KeyRange) => Call,
   whole?: FencedWrite,
 ): Promise<void> {
   for (let rest = range; !isEmptyRange(rest);) {
     const located = await cluster.locate(backoff, rest.start);
-    const part = within(rest, located);
+    const portion = within(rest, located);
     const isDone = await cluster.fencing.once(async (write) => {
       const sent = await cluster.sendTo<Method>(backoff, located, optionsOf(write), (context) =>
-        make(context, part),
+        make(context, portion),
       );
       if (sent.type === "reply") succeed(sent.response.error);
-      else if (hasNewLoss(write, whole)) await writeRange(cluster, backoff, part, make, write);
+      else if (hasNewLoss(write, whole)) await writeRange(cluster, backoff, portion, make, write);
       else return false;
       return true;
     }, whole);
     if (!isDone) continue;
-    if (part.end === rest.end) return;
-    rest = { start: part.end, end: rest.end };
+    if (portion.end === rest.end) return;
+    rest = { start: portion.end, end: rest.end };
   }
 }
 

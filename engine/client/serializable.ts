@@ -161,12 +161,12 @@ class Validator {
   async #checkRange(backoff: Backoff, { start, end }: KeyRange): Promise<void> {
     for (let from = start, waits = 0; ;) {
       const located = await this.#cluster.locate(backoff, from);
-      const part = within({ start: from, end }, located);
-      const locks = await this.#scan(backoff, located, part);
+      const subrange = within({ start: from, end }, located);
+      const locks = await this.#scan(backoff, located, subrange);
       if (locks === undefined) continue;
       if (locks.length === 0) {
-        if (part.end === end) return;
-        from = part.end;
+        if (subrange.end === end) return;
+        from = subrange.end;
         continue;
       }
       const blocking = await this.#blocking(backoff, locks);
@@ -179,14 +179,19 @@ class Validator {
     }
   }
 
-  /** Throws for a change in `part`, and returns its locks. Undefined: ask again. */
+  /** Throws for a change in `subrange`, and returns its locks. Undefined: ask again. */
   async #scan(
     backoff: Backoff,
     located: Located,
-    part: KeyRange,
+    subrange: KeyRange,
   ): Promise<readonly LockInfo[] | undefined> {
     const versions = { withTimestamps: true, changedAfter: this.#startTs, version: this.#commitTs };
-    const fields = { startKey: part.start, endKey: part.end, limit: SCAN_LIMIT, keyOnly: true };
+    const fields = {
+      startKey: subrange.start,
+      endKey: subrange.end,
+      limit: SCAN_LIMIT,
+      keyOnly: true,
+    };
     let storeId = 0;
     const sent = await this.#cluster.sendTo(backoff, located, REPEATABLE, (context) => {
       storeId = context.peer?.storeId ?? 0;

@@ -60,7 +60,7 @@ export function supersede(held: HeldLocks, operations: readonly KvOperation[]): 
 }
 
 /** The locks of [start, end), for a region that was split off and is led in `term` from now on. */
-export function partOfHeld(held: HeldLocks, start: Key, end: Key, term: Term): HeldLocks {
+export function subsetOfHeld(held: HeldLocks, start: Key, end: Key, term: Term): HeldLocks {
   const puts = [...tree.entries(held.locks, start, end)].map(([key, value]): Put => ({
     type: "put",
     cf: "lock",

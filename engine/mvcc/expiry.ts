@@ -11,7 +11,7 @@ export const OLD_BACKUP =
   "the cluster has values that expire, and this backup command would save them without their expiry: use release 0.4.0 or later";
 
 export interface Expiring {
-  /** Unix milliseconds, as in the physical part of a timestamp; 0 for never. */
+  /** Unix milliseconds, as in the physical component of a timestamp; 0 for never. */
   readonly expiresAtMs: number;
 }
 

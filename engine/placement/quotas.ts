@@ -31,7 +31,9 @@ const BARRIER_METHODS: ReadonlySet<string> = new Set([
 const STORE_METHODS: ReadonlySet<string> = new Set(["PutStore"]);
 /** With permissions, an id begins with the name of its user. */
 const WATCH_BARRIER = /^(user\/[^/]*\/)?watch-/;
-/** The part of each limit up to which watches get barriers. The rest is for backups and others. */
+/**
+ * The fraction of each limit up to which watches get barriers. The rest is for backups and others.
+ */
 const WATCH_SHARE = 3 / 4;
 const MAX_EXPIRY_COMMANDS = 256;
 

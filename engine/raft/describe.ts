@@ -15,12 +15,12 @@ export function describeState(state: RaftState): string {
 /** `{1 2 3}`, `{1 2 4 | outgoing 1 2 3 | learners 5}` */
 function describeConfiguration(configuration: Configuration): string {
   const { voters, outgoing, learners, learnersNext, autoLeave } = configuration;
-  const parts = [voters.join(" ")];
-  if (outgoing.length > 0) parts.push(`outgoing ${outgoing.join(" ")}`);
-  if (learners.length > 0) parts.push(`learners ${learners.join(" ")}`);
-  if (learnersNext.length > 0) parts.push(`learners next ${learnersNext.join(" ")}`);
-  if (autoLeave) parts.push("auto leave");
-  return `{${parts.join(" | ")}}`;
+  const phrases = [voters.join(" ")];
+  if (outgoing.length > 0) phrases.push(`outgoing ${outgoing.join(" ")}`);
+  if (learners.length > 0) phrases.push(`learners ${learners.join(" ")}`);
+  if (learnersNext.length > 0) phrases.push(`learners next ${learnersNext.join(" ")}`);
+  if (autoLeave) phrases.push("auto leave");
+  return `{${phrases.join(" | ")}}`;
 }
 
 /** `5/2` (index/term), with a `c` where it holds a configuration. */

@@ -95,7 +95,7 @@ export interface SplitEntry {
   readonly type: "split";
   readonly version: number;
   readonly confVer: number;
-  readonly parts: readonly SplitPart[];
+  readonly children: readonly SplitChild[];
 }
 
 /** From here on the region serves a flashback only, or everybody again. */
@@ -107,7 +107,7 @@ export interface FlashbackEntry {
 }
 
 /** A region split off: it ends at `key`, and takes over from where the one before ends. */
-export interface SplitPart {
+export interface SplitChild {
   readonly key: Key;
   readonly region: number;
   /** Ids of its peers, in the order of the parent's. */
@@ -184,8 +184,8 @@ export function encodeEntry(entry: RegionEntry, wire: Wire): Uint8Array {
     const last = withWritesField([Region.encode(other)], entry.appliedWrites);
     return wire.encode([MERGE, MERGE_STEPS.indexOf(step), version, confVer, ...last]);
   }
-  const parts = entry.parts.map((part) => [part.key, part.region, part.peers]);
-  return wire.encode([SPLIT, entry.version, entry.confVer, parts]);
+  const children = entry.children.map((child) => [child.key, child.region, child.peers]);
+  return wire.encode([SPLIT, entry.version, entry.confVer, children]);
 }
 
 function encodeRaw({ version, nowSeconds, commands, recorded }: RawEntry): Uint8Array {
@@ -282,17 +282,17 @@ function readTupleEntry(value: unknown): RegionEntry {
     };
   }
   if (kind !== SPLIT) return malformed("entry: unknown kind");
-  const [, version, confVer, parts] = expectTuple(value, 4, "split");
+  const [, version, confVer, children] = expectTuple(value, 4, "split");
   return {
     type: "split",
     version: expectCount(version, "version"),
     confVer: expectCount(confVer, "conf_ver"),
-    parts: expectList(parts, readSplitPart, "parts"),
+    children: expectList(children, readSplitChild, "children"),
   };
 }
 
-function readSplitPart(value: unknown): SplitPart {
-  const [key, region, peers] = expectTuple(value, 3, "part");
+function readSplitChild(value: unknown): SplitChild {
+  const [key, region, peers] = expectTuple(value, 3, "child");
   return {
     key: expectKeyText(key, "split key"),
     region: expectCount(region, "region"),

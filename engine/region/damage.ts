@@ -10,18 +10,18 @@ export const concerned = (turn: Turn, { start, end }: TableDamage): readonly Rep
   turn.replicas.overlapping(start, end).filter(({ damaged }) => damaged === undefined);
 
 /**
- * The parts of `damage`, found by a compaction, that a replica may still read. A block or table may
- * span many regions, and replicas that have since been replaced do not read it. If they were
+ * The subranges of `damage`, found by a compaction, that a replica may still read. A block or table
+ * may span many regions, and replicas that have since been replaced do not read it. If they were
  * quarantined too, each replacement would start a compaction that quarantines all of them again.
  */
 export const exposed = (turn: Turn, damage: TableDamage): readonly TableDamage[] =>
   concerned(turn, damage).flatMap(({ region: { startKey, endKey } }) => {
-    const part = within(damage, { start: startKey, end: endKey });
-    return turn.data.isExposed(damage, part) ? [{ ...damage, ...part }] : [];
+    const subrange = within(damage, { start: startKey, end: endKey });
+    return turn.data.isExposed(damage, subrange) ? [{ ...damage, ...subrange }] : [];
   });
 
 /**
- * The parts of `damage` outside this store's regions. No replica reads them and no snapshot
+ * The subranges of `damage` outside this store's regions. No replica reads them and no snapshot
  * replaces them, so they must be cleared before a compaction can pass them.
  */
 export function ownerless(turn: Turn, damage: TableDamage): readonly KeyRange[] {

@@ -66,12 +66,12 @@ export const applyGapTimestamp = (replica: Replica, { index, ts }: GapTimestampE
     ),
   );
 
-/** The parts of `gaps` that lie in `range`. */
+/** The subranges of `gaps` that lie in `range`. */
 export const gapsWithin = (gaps: readonly FeedGap[], range: KeyRange): readonly FeedGap[] =>
   gaps.flatMap((gap) => {
-    const part = within(rangeOfGap(gap), range);
-    if (isEmptyRange(part)) return [];
-    return FeedGap.make({ ...gap, startKey: part.start, endKey: part.end });
+    const subrange = within(rangeOfGap(gap), range);
+    if (isEmptyRange(subrange)) return [];
+    return FeedGap.make({ ...gap, startKey: subrange.start, endKey: subrange.end });
   });
 
 /** The gaps of a region that takes over `inherited` at `index` of its own log. */

@@ -1,6 +1,6 @@
 /**
- * Splitting a region by keys. The region keeps the part behind the last key (TiKV's
- * "right derive"); each new region gets the part before its key, and peers on the same stores.
+ * Splitting a region by keys. The region keeps the range behind the last key (TiKV's
+ * "right derive"); each new region gets the range before its key, and peers on the same stores.
  * Data does not move.
  */
 import { assert } from "../base/assert.ts";
@@ -10,7 +10,7 @@ import { Peer, Region, RegionEpoch } from "../protocol/gen/metapb.ts";
 import { isLeader } from "../raft/query.ts";
 import { atLeast, begin, restore, start } from "../raft/start.ts";
 import type { RaftState } from "../raft/state.ts";
-import type { SplitEntry, SplitPart } from "./command.ts";
+import type { SplitEntry, SplitChild } from "./command.ts";
 import {
   configurationOf,
   containsKey,
@@ -43,13 +43,13 @@ export function splitKeys(region: Region, keys: readonly Key[]): readonly Key[] 
   return sorted.filter((key, i) => i === 0 || key !== sorted[i - 1]);
 }
 
-/** False if `entry` is for this epoch, and its keys do not ascend or its parts lack peers. */
-export function isValidSplit(parent: Region, { version, confVer, parts }: SplitEntry): boolean {
+/** False if `entry` is for this epoch, and its keys do not ascend or its children lack peers. */
+export function isValidSplit(parent: Region, { version, confVer, children }: SplitEntry): boolean {
   const epoch = epochOf(parent);
   if (version !== epoch.version || confVer !== epoch.confVer) return true;
-  return parts.every(
+  return children.every(
     ({ key, peers }, i) =>
-      key > (parts[i - 1]?.key ?? parent.startKey) &&
+      key > (children[i - 1]?.key ?? parent.startKey) &&
       containsKey(parent, key) &&
       peers.length === parent.peers.length,
   );
@@ -67,14 +67,14 @@ export function applySplit(
   }
   const newEpoch = RegionEpoch.make({
     confVer: epoch.confVer,
-    version: epoch.version + entry.parts.length,
+    version: epoch.version + entry.children.length,
   });
   const regions: Region[] = [];
   let startKey = parent.startKey;
-  for (const part of entry.parts) {
-    assert(part.key > startKey || part.key === EMPTY_KEY, "a region is split at ascending keys");
-    regions.push(partOf(parent, part, startKey, newEpoch));
-    startKey = part.key;
+  for (const child of entry.children) {
+    assert(child.key > startKey || child.key === EMPTY_KEY, "a region is split at ascending keys");
+    regions.push(childOf(parent, child, startKey, newEpoch));
+    startKey = child.key;
   }
   if (regions.some((region) => rejectsReusedId(turn, region))) {
     return { replica, outcome: { type: "void", currentRegions: [parent] } };
@@ -126,21 +126,21 @@ function rejectsReusedId(turn: Turn, region: Region): boolean {
   return true;
 }
 
-function partOf(parent: Region, part: SplitPart, startKey: Key, epoch: RegionEpoch): Region {
+function childOf(parent: Region, child: SplitChild, startKey: Key, epoch: RegionEpoch): Region {
   assert(
-    part.peers.length === parent.peers.length,
+    child.peers.length === parent.peers.length,
     "a new region has a peer for each of its parent's",
   );
-  const gaps = gapsWithin(parent.feedGaps, { start: startKey, end: part.key });
+  const gaps = gapsWithin(parent.feedGaps, { start: startKey, end: child.key });
   return Region.make({
     feedGaps: inheritGaps([], gaps, INITIAL_INDEX),
     collectedTs: parent.collectedTs,
     backupMarks: parent.backupMarks,
-    id: part.region,
+    id: child.region,
     startKey,
-    endKey: part.key,
+    endKey: child.key,
     regionEpoch: epoch,
-    peers: parent.peers.map((peer, i) => Peer.make({ ...peer, id: part.peers[i] as number })),
+    peers: parent.peers.map((peer, i) => Peer.make({ ...peer, id: child.peers[i] as number })),
   });
 }
 

@@ -145,7 +145,9 @@ function recordPage(
   return StoreInventory.make({ latestMs, lastExpiryMs, next: next as Key });
 }
 
-/** The physical part of a record's newest timestamp; 0 for raw data, which any family may hold. */
+/**
+ * The physical component of a record's newest timestamp; 0 for raw data, which any family may hold.
+ */
 function recordMs(cf: ColumnFamily, key: Key, value: Uint8Array): number {
   if (cf === "lock" && decodeKey(key) !== undefined) {
     const decoded = decodeLock(value);

@@ -52,7 +52,7 @@ import { tickFeeds } from "./feed/service.ts";
 import { reportExpiry } from "./pd/expiry-report.ts";
 import { pollAccessPolicy } from "./pd/access-policy.ts";
 
-/** `idle-ticks.ts` must know when each part has work. */
+/** `idle-ticks.ts` must know when each subsystem has work. */
 export function onTick(turn: StoreTurn, skipped: number, isBusy: boolean): void {
   const sinceTickMs = discountStall(turn, skipped);
   measureUsage(turn);

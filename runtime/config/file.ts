@@ -76,7 +76,9 @@ export function parseConfig<const S extends Schema>(
   }
   const keys = [...Object.keys(schema), ...upstream.keys, ...upstream.restricted.keys()];
   const names = new Set(
-    keys.flatMap((key) => key.split(".").map((_, i, parts) => parts.slice(0, i + 1).join("."))),
+    keys.flatMap((key) =>
+      key.split(".").map((_, i, segments) => segments.slice(0, i + 1).join(".")),
+    ),
   );
   const reading: Reading = { schema, upstream, names, values: {}, ignored: [], problems: [] };
   for (const [key, value] of Object.entries(table)) readKey(reading, key, value);

@@ -89,9 +89,9 @@ export const READERS: { readonly [K in Kind]: (value: unknown) => Read<Kinds[K]>
     const text = typeof value === "string" ? value.trim() : "";
     let total = 0;
     let length = 0;
-    for (const [part, number, unit] of text.matchAll(/(\d*\.?\d+)\s*([nuµm]?s|m|h|d)\s*/gy)) {
+    for (const [term, number, unit] of text.matchAll(/(\d*\.?\d+)\s*([nuµm]?s|m|h|d)\s*/gy)) {
       total += Number(number) * (DURATION_UNITS[unit ?? ""] ?? 0);
-      length += part.length;
+      length += term.length;
     }
     if (text === "" || length < text.length) return bad('a duration such as "500ms" or "1m30s"');
     // 0 turns many things off, so a short duration must not round to it.
@@ -134,8 +134,8 @@ function readLabels(value: unknown): Read<readonly Label[]> {
   const expected = 'labels such as "zone=a,host=b"';
   if (typeof value === "string") {
     const labels: Label[] = [];
-    for (const part of value.split(",").filter((text) => text.trim() !== "")) {
-      const match = /^([^=]+)=(.*)$/.exec(part);
+    for (const term of value.split(",").filter((text) => text.trim() !== "")) {
+      const match = /^([^=]+)=(.*)$/.exec(term);
       if (match === null) return bad(expected);
       labels.push({ key: match[1]?.trim() ?? "", value: match[2]?.trim() ?? "" });
     }

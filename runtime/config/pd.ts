@@ -292,11 +292,11 @@ function readMembers(
   scheme: Scheme,
 ): Result<readonly Member[]> {
   const urls = new Map<string, string[]>();
-  for (const part of initial.split(",")) {
-    const match = /^([^=\s]+)=(https?):(\/\/\S+)$/.exec(part.trim());
+  for (const item of initial.split(",")) {
+    const match = /^([^=\s]+)=(https?):(\/\/\S+)$/.exec(item.trim());
     const address = match?.[2] === scheme ? parseAddress(`${scheme}:${match[3] ?? ""}`) : undefined;
     if (match === null || address === undefined) {
-      const detail = `--initial-cluster must have the form name=${scheme}://host:port,..., not ${part}`;
+      const detail = `--initial-cluster must have the form name=${scheme}://host:port,..., not ${item}`;
       return { ok: false, detail };
     }
     const name = match[1] ?? "";

@@ -54,6 +54,6 @@ function shortKey(key: Key): string {
   const tuple = likelyTupleText(key);
   if (tuple !== undefined) return shortText(tuple);
   return ends(key)
-    .map((part) => printableBytes(keyToBytes(part as Key)))
+    .map((segment) => printableBytes(keyToBytes(segment as Key)))
     .join("…");
 }

@@ -40,10 +40,10 @@ export function layoutProblem(directory: string, mayCreate: boolean): string | u
     const names = entriesOf(directory);
     if (names.includes(RESTORE_DIRECTORY) && !names.includes(STORE_DIRECTORY))
       return `a restore into ${directory} has not finished; if it was interrupted, repeat it`;
-    const parts = [MEMBER_DIRECTORY, STORE_DIRECTORY];
-    const other = names.find((name) => !parts.includes(name));
-    const missing = parts.find((name) => !names.includes(name));
-    const files = parts.flatMap((name) =>
+    const folders = [MEMBER_DIRECTORY, STORE_DIRECTORY];
+    const other = names.find((name) => !folders.includes(name));
+    const missing = folders.find((name) => !names.includes(name));
+    const files = folders.flatMap((name) =>
       names.includes(name) ? entriesOf(join(directory, name)).map((file) => join(name, file)) : [],
     );
     // Both directories exist before either has a log.

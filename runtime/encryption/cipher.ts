@@ -41,8 +41,8 @@ export const NODE_CIPHER: Cipher = {
   seal(masterKey, bytes) {
     const nonce = randomBytes(NONCE_BYTES);
     const cipher = createCipheriv("aes-256-gcm", masterKey, nonce);
-    const parts = [nonce, cipher.update(bytes), cipher.final(), cipher.getAuthTag()];
-    return new Uint8Array(Buffer.concat(parts));
+    const chunks = [nonce, cipher.update(bytes), cipher.final(), cipher.getAuthTag()];
+    return new Uint8Array(Buffer.concat(chunks));
   },
 
   unseal(masterKey, sealed) {

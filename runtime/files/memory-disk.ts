@@ -108,16 +108,16 @@ export class MemoryDisk implements NodeDisk {
 
   read(file: FileName, offset: number, length: number): DiskRead {
     if (this.#unchanged.has(file)) return this.#base!.read(file, offset, length);
-    const part = this.#part(file, offset, length);
-    return part === undefined ? MISSING : { ok: true, bytes: part.slice() };
+    const chunk = this.#chunk(file, offset, length);
+    return chunk === undefined ? MISSING : { ok: true, bytes: chunk.slice() };
   }
 
   readInto(file: FileName, offset: number, length: number, into: Uint8Array): DiskFill {
     if (this.#unchanged.has(file)) return this.#base!.readInto(file, offset, length, into);
-    const part = this.#part(file, offset, length);
-    if (part === undefined) return MISSING;
-    into.set(part);
-    return { ok: true, length: part.length };
+    const chunk = this.#chunk(file, offset, length);
+    if (chunk === undefined) return MISSING;
+    into.set(chunk);
+    return { ok: true, length: chunk.length };
   }
 
   free(): number {
@@ -126,7 +126,7 @@ export class MemoryDisk implements NodeDisk {
     return Math.max(0, free);
   }
 
-  #part(name: FileName, offset: number, length: number): Uint8Array | undefined {
+  #chunk(name: FileName, offset: number, length: number): Uint8Array | undefined {
     const file = this.#files.get(name);
     return file?.bytes.subarray(offset, Math.min(offset + length, file.size));
   }

@@ -32,7 +32,7 @@ export interface FileCalls {
   open(path: string, flags: number, mode: number, after: (error: Failed, fd: number) => void): void;
   writev(
     fd: number,
-    parts: readonly Uint8Array[],
+    chunks: readonly Uint8Array[],
     position: number,
     after: (error: Failed, written: number) => void,
   ): void;
@@ -75,16 +75,16 @@ export function performOperations(
   const next = (at: number): void => {
     const operation = operations[at];
     if (operation === undefined) return done(undefined);
-    const parts = operation.type === "append" ? consecutive(operations, at) : [];
+    const chunks = operation.type === "append" ? consecutive(operations, at) : [];
     const after: After = (error) => {
-      if (!error) return next(at + Math.max(1, parts.length));
+      if (!error) return next(at + Math.max(1, chunks.length));
       // Only opening a file fails this way, so the operation has had no effect.
       if (isOutOfDescriptors(error) && calls.later) return calls.later(() => next(at));
       const file = operation.type === "sync_directory" ? "." : operation.file;
       return done({ reason: failureOf(error, operation), file, code: error.code ?? error.message });
     };
     try {
-      if (operation.type === "append") append(pool, operation, parts, after, calls);
+      if (operation.type === "append") append(pool, operation, chunks, after, calls);
       else start(pool, directoryFd, operation, after, calls);
     } catch (error) {
       after(error as NodeJS.ErrnoException);
@@ -169,14 +169,14 @@ function create(pool: FilePool, file: FileName, after: After, calls: FileCalls):
 function append(
   pool: FilePool,
   { file: name, at }: Extract<DiskOperation, { type: "append" }>,
-  parts: readonly Uint8Array[],
+  chunks: readonly Uint8Array[],
   after: After,
   calls: FileCalls,
 ): void {
   const file = pool.get(name, "write");
   let total = 0;
-  for (const part of parts) total += part.length;
-  let rest = parts;
+  for (const chunk of chunks) total += chunk.length;
+  let rest = chunks;
   let position = at ?? file.size;
   const advance = (written: number): void => {
     position += written;
@@ -209,29 +209,29 @@ function holding(pool: FilePool, file: OpenFile, after: After): After {
 }
 
 /** The limit of one `writev` call. */
-const MAX_PARTS = 1024;
+const MAX_CHUNKS = 1024;
 
 /** The bytes of the append at `at` and of those to the same file that directly follow it. */
 function consecutive(operations: readonly DiskOperation[], at: number): Uint8Array[] {
-  const parts: Uint8Array[] = [];
+  const chunks: Uint8Array[] = [];
   const first = operations[at];
-  for (let i = at; i < operations.length && parts.length < MAX_PARTS; i++) {
+  for (let i = at; i < operations.length && chunks.length < MAX_CHUNKS; i++) {
     const operation = operations[i]!;
     if (operation.type !== "append" || first?.type !== "append") break;
     if (operation.file !== first.file) break;
     if (i > at && (operation.at ?? first.at) !== undefined) break;
-    parts.push(operation.bytes);
+    chunks.push(operation.bytes);
   }
-  return parts;
+  return chunks;
 }
 
-/** What remains of `parts` after their first `written` bytes. */
-function behind(parts: readonly Uint8Array[], written: number): readonly Uint8Array[] {
+/** What remains of `chunks` after their first `written` bytes. */
+function behind(chunks: readonly Uint8Array[], written: number): readonly Uint8Array[] {
   let skip = written;
-  for (let i = 0; i < parts.length; i++) {
-    const part = parts[i]!;
-    if (skip < part.length) return [part.subarray(skip), ...parts.slice(i + 1)];
-    skip -= part.length;
+  for (let i = 0; i < chunks.length; i++) {
+    const chunk = chunks[i]!;
+    if (skip < chunk.length) return [chunk.subarray(skip), ...chunks.slice(i + 1)];
+    skip -= chunk.length;
   }
   return [];
 }

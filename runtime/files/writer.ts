@@ -23,7 +23,7 @@ const MAX_OPEN = 8;
 /** Synchronous versions of the system calls. */
 export const IN_PLACE: FileCalls = {
   open: (path, flags, mode, after) => perform(() => openSync(path, flags, mode), after),
-  writev: (fd, parts, position, after) => perform(() => writevSync(fd, parts, position), after),
+  writev: (fd, chunks, position, after) => perform(() => writevSync(fd, chunks, position), after),
   ftruncate: (fd, size, after) => perform(() => ftruncateSync(fd, size), after),
   fsync: (fd, after) => perform(() => fsyncSync(fd), after),
   fdatasync: (fd, after) => perform(() => fdatasyncSync(fd), after),

@@ -105,10 +105,10 @@ export class MessageReader {
     while (filled < length) {
       const chunk = this.#chunks[0];
       if (chunk === undefined) break;
-      const part = chunk.subarray(this.#at, this.#at + length - filled);
-      bytes.set(part, filled);
-      filled += part.length;
-      this.#skip(part.length);
+      const piece = chunk.subarray(this.#at, this.#at + length - filled);
+      bytes.set(piece, filled);
+      filled += piece.length;
+      this.#skip(piece.length);
     }
     return bytes;
   }

@@ -7,17 +7,17 @@ export type Router<T> = (
 
 export function createRouter<T>(routes: ReadonlyMap<string, T>): Router<T> {
   const patterns = [...routes]
-    .map(([pattern, route]) => ({ parts: pattern.split("/"), route }))
-    .sort((a, b) => Number(a.parts.includes("*")) - Number(b.parts.includes("*")));
+    .map(([pattern, route]) => ({ tokens: pattern.split("/"), route }))
+    .sort((a, b) => Number(a.tokens.includes("*")) - Number(b.tokens.includes("*")));
   return (path) => {
     const segments = path.split("/");
     const found = patterns.find(
-      ({ parts }) =>
-        parts.length === segments.length &&
-        parts.every((part, i) => part === "*" || part === segments[i]),
+      ({ tokens }) =>
+        tokens.length === segments.length &&
+        tokens.every((token, i) => token === "*" || token === segments[i]),
     );
     if (found === undefined) return undefined;
-    const names = segments.filter((_, i) => found.parts[i] === "*").map((name) => unescape(name));
+    const names = segments.filter((_, i) => found.tokens[i] === "*").map((name) => unescape(name));
     return { route: found.route, names };
   };
 }

@@ -23,7 +23,7 @@ export interface HeaderBlock {
 interface Pieces {
   readonly stream: number;
   readonly ended: boolean;
-  readonly parts: Buffer[];
+  readonly chunks: Buffer[];
   bytes: number;
 }
 
@@ -65,7 +65,7 @@ export class HeaderBlocks {
     const { stream } = frame;
     const ended = (frame.flags & frames.END_STREAM) !== 0;
     if ((frame.flags & frames.END_HEADERS) !== 0) return this.#decode(stream, ended, block);
-    this.#pieces = { stream, ended, parts: [block], bytes: block.length };
+    this.#pieces = { stream, ended, chunks: [block], bytes: block.length };
     return undefined;
   }
 
@@ -74,7 +74,7 @@ export class HeaderBlocks {
     if (pieces === undefined || pieces.stream !== frame.stream) {
       throw new ConnectionError(frames.PROTOCOL_ERROR, "CONTINUATION without HEADERS");
     }
-    pieces.parts.push(frame.payload);
+    pieces.chunks.push(frame.payload);
     // Empty frames count too, or there could be any number of them.
     pieces.bytes += frame.payload.length + frames.FRAME_HEADER_BYTES;
     if (pieces.bytes > this.#maxBytes) {
@@ -85,7 +85,7 @@ export class HeaderBlocks {
     }
     if ((frame.flags & frames.END_HEADERS) === 0) return undefined;
     this.#pieces = undefined;
-    return this.#decode(pieces.stream, pieces.ended, Buffer.concat(pieces.parts));
+    return this.#decode(pieces.stream, pieces.ended, Buffer.concat(pieces.chunks));
   }
 
   #decode(stream: number, ended: boolean, block: Buffer): HeaderBlock {

@@ -303,34 +303,34 @@ function isName(name: string): boolean {
  * indexing. Names and values are one-byte text.
  */
 export function encodeHeaders(fields: Headers): Buffer {
-  const parts: number[] = [];
+  const chunks: number[] = [];
   for (const [name, value] of Object.entries(fields)) {
     const whole = STATIC.findIndex((entry) => entry[0] === name && entry[1] === value);
     if (whole >= 0) {
-      parts.push(0x80 | (whole + 1));
+      chunks.push(0x80 | (whole + 1));
       continue;
     }
     const named = STATIC.findIndex((entry) => entry[0] === name);
-    pushInteger(parts, 4, named + 1);
-    if (named < 0) pushString(parts, name);
-    pushString(parts, value);
+    pushInteger(chunks, 4, named + 1);
+    if (named < 0) pushString(chunks, name);
+    pushString(chunks, value);
   }
-  return Buffer.from(parts);
+  return Buffer.from(chunks);
 }
 
-function pushInteger(parts: number[], bits: number, value: number): void {
+function pushInteger(chunks: number[], bits: number, value: number): void {
   const mask = (1 << bits) - 1;
   if (value < mask) {
-    parts.push(value);
+    chunks.push(value);
     return;
   }
-  parts.push(mask);
+  chunks.push(mask);
   let rest = value - mask;
-  for (; rest >= 0x80; rest >>>= 7) parts.push((rest & 0x7f) | 0x80);
-  parts.push(rest);
+  for (; rest >= 0x80; rest >>>= 7) chunks.push((rest & 0x7f) | 0x80);
+  chunks.push(rest);
 }
 
-function pushString(parts: number[], text: string): void {
-  pushInteger(parts, 7, text.length);
-  for (let at = 0; at < text.length; at += 1) parts.push(text.charCodeAt(at) & 0xff);
+function pushString(chunks: number[], text: string): void {
+  pushInteger(chunks, 7, text.length);
+  for (let at = 0; at < text.length; at += 1) chunks.push(text.charCodeAt(at) & 0xff);
 }

@@ -168,10 +168,10 @@ export class ServerStream {
         if (this.window > 0) this.connection.blocked(this);
         return;
       }
-      const part = this.#take(room);
-      this.window -= part.length;
-      this.connection.sent(part.length);
-      this.connection.outbox.data(this.id, part);
+      const piece = this.#take(room);
+      this.window -= piece.length;
+      this.connection.sent(piece.length);
+      this.connection.outbox.data(this.id, piece);
     }
     const flushed = this.#flushed;
     this.#flushed = undefined;
@@ -211,12 +211,12 @@ export class ServerStream {
   /** At most `room` bytes from the head of the queue. */
   #take(room: number): Uint8Array {
     const first = this.#waiting[0]!;
-    const part = first.length <= room ? first : first.subarray(0, room);
-    if (part.length === first.length) this.#waiting.shift();
+    const piece = first.length <= room ? first : first.subarray(0, room);
+    if (piece.length === first.length) this.#waiting.shift();
     else this.#waiting[0] = first.subarray(room);
-    this.#waitingBytes -= part.length;
-    this.connection.outbox.count(-part.length);
-    return part;
+    this.#waitingBytes -= piece.length;
+    this.connection.outbox.count(-piece.length);
+    return piece;
   }
 
   #finish(): void {

@@ -2,8 +2,8 @@
 import { openSync, readSync } from "node:fs";
 
 const WINDOW_MS = 200;
-/** A thread that works or waits for a processor for more than this part of the time is busy. */
-const BUSY_PART = 0.5;
+/** A thread that works or waits for a processor for more than this fraction of the time is busy. */
+const BUSY_FRACTION = 0.5;
 
 /** The file stays open, because opening it costs more than reading it. */
 let schedstat: number | undefined;
@@ -32,7 +32,7 @@ export class ProcessorLoad {
     const now = performance.now();
     if (now - this.#since < WINDOW_MS) return this.#isBusy;
     const used = usedMs();
-    this.#isBusy = used - this.#usedMs > BUSY_PART * (now - this.#since);
+    this.#isBusy = used - this.#usedMs > BUSY_FRACTION * (now - this.#since);
     [this.#since, this.#usedMs] = [now, used];
     return this.#isBusy;
   }

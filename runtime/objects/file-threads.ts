@@ -104,7 +104,7 @@ export function fileThreads(): FileCalls {
     stat: () => call("fstat", fd),
     sync: () => call("fsync", fd),
     close: () => call("close", fd),
-    writev: (parts) => onThread((thread) => writeAll(thread, fd, parts)),
+    writev: (chunks) => onThread((thread) => writeAll(thread, fd, chunks)),
     read: (into, at, length, position) =>
       onThread(async (thread) => {
         const most = Math.min(length, BUFFER_BYTES);
@@ -128,7 +128,7 @@ export function fileThreads(): FileCalls {
 async function writeAll(
   thread: FileThread,
   fd: number,
-  parts: readonly Uint8Array[],
+  chunks: readonly Uint8Array[],
 ): Promise<{ bytesWritten: number }> {
   const { buffer } = thread;
   let [filled, bytesWritten] = [0, 0];
@@ -138,9 +138,9 @@ async function writeAll(
     bytesWritten += filled;
     filled = 0;
   };
-  for (const part of parts) {
-    for (let at = 0; at < part.length;) {
-      const slice = part.subarray(at, at + BUFFER_BYTES - filled);
+  for (const chunk of chunks) {
+    for (let at = 0; at < chunk.length;) {
+      const slice = chunk.subarray(at, at + BUFFER_BYTES - filled);
       buffer.set(slice, filled);
       at += slice.length;
       filled += slice.length;

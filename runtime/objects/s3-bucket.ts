@@ -214,10 +214,10 @@ export class S3Bucket {
 
 function describe({ code, body, headers }: S3Reply, credentials: S3Credentials): string {
   const region = headers["x-amz-bucket-region"];
-  const parts = [code, ...elementsOf(body, "Message").slice(0, 1)];
-  if (region !== undefined) parts.push(`the bucket is in region ${String(region)}`);
+  const phrases = [code, ...elementsOf(body, "Message").slice(0, 1)];
+  if (region !== undefined) phrases.push(`the bucket is in region ${String(region)}`);
   const hide = (text: string, secret: string): string => text.replaceAll(secret, "***");
-  return secretsOf(credentials).reduce(hide, parts.join(": ")).slice(0, 500);
+  return secretsOf(credentials).reduce(hide, phrases.join(": ")).slice(0, 500);
 }
 
 const secretsOf = ({ accessKeyId, secretAccessKey, sessionToken = "" }: S3Credentials): string[] =>

@@ -49,7 +49,7 @@ export const WRITTEN_BY_ANOTHER = "another process has written it";
 
 /** False if the name could lead outside its storage, or to another file than it says. */
 export const isPlainName = (name: string): boolean =>
-  !/[\p{Cc}\p{Cs}]/u.test(name) && name.split("/").every((part) => !/^\.{0,2}$/.test(part));
+  !/[\p{Cc}\p{Cs}]/u.test(name) && name.split("/").every((segment) => !/^\.{0,2}$/.test(segment));
 
 /** Checks `name`, and says in a failure of `work` what was attempted. */
 export async function attempt<T>(

@@ -10,8 +10,8 @@ export function elementsOf(xml: Buffer | string, name: string): string[] {
     // S3 lists keys with characters that XML 1.0 forbids.
     onerror: () => void parser.resume(),
     onopentag: () => (text = ""),
-    ontext: (part) => (text += part),
-    oncdata: (part) => (text += part),
+    ontext: (chunk) => (text += chunk),
+    oncdata: (chunk) => (text += chunk),
     onclosetag: (closed) => void (closed === name && texts.push(text)),
   };
   Object.assign(parser, handlers).write(xml.toString());

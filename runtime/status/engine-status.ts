@@ -1,5 +1,5 @@
 /**
- * The storage engine's part of `/status` (disk space, memory, write pressure), and its metrics
+ * The storage engine's section of `/status` (disk space, memory, write pressure), and its metrics
  * (levels, caches, jobs) under TiKV's names.
  */
 import { hasHungDisk, type StoreState } from "../../engine/store/index.ts";
@@ -34,7 +34,7 @@ function memoryOf(state: StoreState, tables: TableCache): Readonly<Record<string
   };
 }
 
-/** A part of `/status`. */
+/** A section of `/status`. */
 export function engineStatus({ state, tables, network }: ObservedEngine): object {
   const now = state();
   const { throttle } = now.config;

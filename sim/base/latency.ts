@@ -9,10 +9,11 @@ import { unreachable } from "../../engine/base/assert.ts";
 export type Latency =
   | { readonly type: "constant"; readonly us: number }
   | { readonly type: "uniform"; readonly lowUs: number; readonly highUs: number }
-  /** `minUs` plus an exponential part with this mean. */
+  /** `minUs` plus an exponential component with this mean. */
   | { readonly type: "exponential"; readonly minUs: number; readonly meanUs: number }
   /**
-   * `minUs` plus a Pareto part (shape 1.2): half of the draws below 0.8 scales, one in 250 above
+   * `minUs` plus a Pareto component (shape 1.2): half of the draws below 0.8 scales, one in 250
+   * above
    * 100.
    */
   | { readonly type: "heavy_tail"; readonly minUs: number; readonly scaleUs: number };

@@ -175,8 +175,8 @@ function withoutNeedless(
   budget: number,
   share: number,
 ): readonly Operation[] {
-  const whole = (part: readonly Operation[]): readonly Operation[] =>
-    first === undefined ? part : [first, ...part];
+  const whole = (subset: readonly Operation[]): readonly Operation[] =>
+    first === undefined ? subset : [first, ...subset];
   let core = rest;
   let left = budget;
   // Halving chunks first: most of a long history has nothing to do with the contradiction.

@@ -15,7 +15,7 @@ const MAX_LAG_MS = 1000;
 /** A second, and the errors with which the clocks of a run begin. */
 const MAX_LEAD_MS = 1120;
 
-/** `count` timestamps of one physical part, the last of them (physical, logical). */
+/** `count` timestamps of one physical component, the last of them (physical, logical). */
 export interface Grant {
   /** Who got them. */
   readonly client: string;
@@ -55,7 +55,7 @@ export function timestampsGranted(world: World, floor: Grant | undefined, grant:
     );
   passed(world, "timestamps");
   if (grant.count < 1 || grant.logical - grant.count + 1 < 0)
-    return fail(": the logical part is out of range");
+    return fail(": the logical component is out of range");
   if (floor !== undefined && !before(floor, grant))
     return fail(`, but ${text(floor)} had been answered before it asked`, floor);
   const at = grants.findLastIndex((other) => !isLess(grant, other)) + 1;

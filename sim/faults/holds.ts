@@ -114,9 +114,9 @@ export const HOLD: TimedFault<HoldSpec, HoldFaultEvent> = {
   },
   describe({ messageType, sender, millionths, delay, maxCopies }, lastsUs) {
     const from = sender === undefined ? "" : ` from ${sender}`;
-    const part = millionths === 1_000_000 ? "" : `${millionths / 10_000} % of `;
+    const phrase = millionths === 1_000_000 ? "" : `${millionths / 10_000} % of `;
     const copies = maxCopies === 1 ? "" : `, up to ${maxCopies} times`;
-    return `${part}messages "${messageType.trim()}"${from} are held (${describeLatency(delay)})${copies} ${lasting(lastsUs)}`;
+    return `${phrase}messages "${messageType.trim()}"${from} are held (${describeLatency(delay)})${copies} ${lasting(lastsUs)}`;
   },
 };
 

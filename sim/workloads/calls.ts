@@ -61,13 +61,13 @@ export function askPd<M extends PdCall["method"]>(
   return cluster.placement.call(backoffOf(cluster), method, make);
 }
 
-/** To each region of `range` in turn. `fields` gets the region's part of the range. */
+/** To each region of `range` in turn. `fields` gets the subrange in that region. */
 export async function* sendToEach<M extends Method>(
   cluster: Cluster,
   backoff: Backoff,
   range: KeyRange,
   method: M,
-  fields: (part: { readonly startKey: Key; readonly endKey: Key }) => Fields<M>,
+  fields: (subrange: { readonly startKey: Key; readonly endKey: Key }) => Fields<M>,
 ): AsyncGenerator<Awaited<ResponseOf<M>>, void> {
   for (let start = range.start; ;) {
     const located = await cluster.locate(backoff, start);

@@ -84,12 +84,12 @@ async function everywhere(
   const backoff = backoffOf(cluster);
   for (let from = start; from < end;) {
     const located = await cluster.locate(backoff, from);
-    const part = within({ start: from, end }, located);
+    const subrange = within({ start: from, end }, located);
     const sent = await cluster.sendTo<typeof method>(backoff, located, REPEATABLE, (context) =>
-      callOf(method, context, { ...fields, startKey: part.start, endKey: part.end }),
+      callOf(method, context, { ...fields, startKey: subrange.start, endKey: subrange.end }),
     );
     if (sent.type === "moved") continue;
     if (sent.response.error !== "") throw new ClientError("refused", sent.response.error);
-    from = part.end;
+    from = subrange.end;
   }
 }

@@ -77,8 +77,8 @@ export async function clearPresentLocks(
 export async function locksOf(cluster: Cluster, backoff: Backoff): Promise<readonly LockInfo[]> {
   const locks: LockInfo[] = [];
   const maxVersion = await cluster.placement.timestamp(backoff);
-  for await (const page of sendToEach(cluster, backoff, ALL_KEYS, "KvScanLock", (part) => ({
-    ...part,
+  for await (const page of sendToEach(cluster, backoff, ALL_KEYS, "KvScanLock", (subrange) => ({
+    ...subrange,
     maxVersion,
     limit: LOCKS,
   }))) {

@@ -62,7 +62,7 @@ test("one flipped bit changes the checksum", () => {
   }
 });
 
-test("the CRC-32 of joined bytes follows from those of the parts", () => {
+test("the CRC-32 of joined bytes follows from those of the chunks", () => {
   fc.assert(
     fc.property(anyBytes, anyBytes, fc.nat(100_000), (first, end, zeros) => {
       const second = Buffer.concat([new Uint8Array(zeros), end]);

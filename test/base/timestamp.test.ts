@@ -17,7 +17,7 @@ const anyPhysical = fc.integer({ min: 0, max: PHYSICAL_COUNT - 1 });
 const anyLogical = fc.nat(LOGICAL_COUNT - 1);
 const isAssertion = (error: unknown): boolean => error instanceof AssertionError;
 
-test("a timestamp gives back its parts, and orders by physical, then logical", () => {
+test("a timestamp gives back its components, and orders by physical, then logical", () => {
   fc.assert(
     fc.property(anyPhysical, anyLogical, anyPhysical, anyLogical, (p, l, q, m) => {
       const left = composeTimestamp(p, l);
@@ -29,12 +29,12 @@ test("a timestamp gives back its parts, and orders by physical, then logical", (
   );
 });
 
-test("the parts lie where TiKV's clients look for them", () => {
+test("the components lie where TiKV's clients look for them", () => {
   assert.is(composeTimestamp(1_600_000_000_000, 5), (1_600_000_000_000n << 18n) + 5n);
   assert.is(composeTimestamp(PHYSICAL_COUNT - 1, LOGICAL_COUNT - 1), MAX_TIMESTAMP);
 });
 
-test("parts and values out of range are a wrong program", () => {
+test("components and values out of range are a wrong program", () => {
   assert.throws(() => composeTimestamp(PHYSICAL_COUNT, 0), isAssertion);
   assert.throws(() => composeTimestamp(-1, 0), isAssertion);
   assert.throws(() => composeTimestamp(0.5, 0), isAssertion);

@@ -5,10 +5,10 @@ import { likelyTupleText, tupleText } from "../../engine/base/tuple-text.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("tuple text");
-const textOf = (...parts: Parameters<typeof pack>[0] & unknown[]): string | undefined =>
-  tupleText(keyFromBytes(pack(parts)));
+const textOf = (...elements: Parameters<typeof pack>[0] & unknown[]): string | undefined =>
+  tupleText(keyFromBytes(pack(elements)));
 
-test("each type of part is shown as it was packed", () => {
+test("each type of element is shown as it was packed", () => {
   assert.is(textOf("links", 'é\0"😀\u202e\x7f', ""), '["links","é\\u0000\\"😀\\u202e\\u007f",""]');
   assert.is(textOf(0, 255, -256, 2n ** 70n), "[0,255,-256,1180591620717411303424]");
   assert.is(textOf(-(2n ** 70n), true, false), "[-1180591620717411303424,true,false]");

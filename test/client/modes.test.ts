@@ -95,14 +95,14 @@ async function signalIsShared(client: TxnClient): Promise<void> {
 }
 
 async function application(client: TxnClient): Promise<void> {
-  for (const part of [
+  for (const phrase of [
     hotKeysSucceed,
     watchSeesClear,
     callsAreTraced,
     errorNamesCaller,
     signalIsShared,
   ])
-    await part(client);
+    await phrase(client);
 }
 
 async function withoutWarnings(run: () => Promise<unknown>): Promise<void> {

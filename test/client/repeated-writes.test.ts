@@ -84,13 +84,13 @@ const CHANGES: Record<string, (cluster: Cluster, prefix: string) => Promise<unkn
   "a merge and a restart": (cluster, prefix) =>
     merge(cluster, prefix).then(() => restartAll(cluster)),
   splits: async (cluster, prefix) => {
-    for (const part of [
+    for (const phrase of [
       "batchPut/true",
       "batchDelete/false",
       "deleteRange/false",
       "deleteRange/true",
     ])
-      await splitAt(cluster, `${prefix}${part}/b`, true);
+      await splitAt(cluster, `${prefix}${phrase}/b`, true);
   },
 };
 

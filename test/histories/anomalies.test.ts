@@ -236,12 +236,12 @@ test("the story of an anomaly tells who read what, and why that is in the way", 
   const [found] = checkIsolation([...history, txn("T3", read("x", 1))], SNAPSHOT);
   assert.is(found?.name, "G-single");
   const text = found?.text ?? "";
-  for (const part of [
+  for (const phrase of [
     "T1 of client of T1 (optimistic, from 0.000s until 0.001s, ok): appends 1 to x; appends 2 to y",
     "T2 is before T1: it found nothing in x, not yet 1",
     "T1 is before T2, which read y with 2 in it",
   ]) {
-    assert.ok(text.includes(part), `${text}\nlacks: ${part}`);
+    assert.ok(text.includes(phrase), `${text}\nlacks: ${phrase}`);
   }
 });
 

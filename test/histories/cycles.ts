@@ -93,26 +93,28 @@ function worstIn(
 function componentsUnder(
   graph: Graph,
   { states, next }: Rule,
-  isInside: (part: number) => boolean,
+  isInside: (vertex: number) => boolean,
 ): readonly number[][] {
   const { offsets, edges, size } = graph;
-  const partOf = (node: number): number => (node - (node % states)) / states;
+  const vertexOf = (node: number): number => (node - (node % states)) / states;
   return cyclicComponents({
     size: size * states,
     degree(node) {
-      const part = partOf(node);
-      if (!isInside(part)) return 0;
-      return (offsets[part + 1] as number) - (offsets[part] as number);
+      const vertex = vertexOf(node);
+      if (!isInside(vertex)) return 0;
+      return (offsets[vertex + 1] as number) - (offsets[vertex] as number);
     },
     target(node, i) {
-      const edge = edges[(offsets[partOf(node)] as number) + i] as Edge;
+      const edge = edges[(offsets[vertexOf(node)] as number) + i] as Edge;
       const state = isInside(edge.to) ? next(edge, node % states) : -1;
       return state < 0 ? -1 : edge.to * states + state;
     },
   });
 }
 
-/** The shortest cycle under `rule` within a set of parts, as far as the budget allows to look. */
+/**
+ * The shortest cycle under `rule` within a set of vertices, as far as the budget allows to look.
+ */
 function shortestCycle(
   graph: Graph,
   rule: Rule,
@@ -133,14 +135,14 @@ function shortestCycle(
 /** Where cycles under `rule` may begin. */
 function startsOf(graph: Graph, rule: Rule, inside: ReadonlySet<number>): readonly number[] {
   // A search that ends in another state than it began in makes no cycle in the doubled graph.
-  if (rule.last !== 0) return [...inside].filter((part) => hasAntiDependency(graph, part));
-  const nodes = componentsUnder(graph, rule, (part) => inside.has(part)).flat();
+  if (rule.last !== 0) return [...inside].filter((vertex) => hasAntiDependency(graph, vertex));
+  const nodes = componentsUnder(graph, rule, (vertex) => inside.has(vertex)).flat();
   return nodes.filter((node) => node % rule.states === 0).map((node) => node / rule.states);
 }
 
-function hasAntiDependency({ offsets, edges }: Graph, part: number): boolean {
-  const end = offsets[part + 1] as number;
-  for (let i = offsets[part] as number; i < end; i++) if (edges[i]?.kind === "rw") return true;
+function hasAntiDependency({ offsets, edges }: Graph, vertex: number): boolean {
+  const end = offsets[vertex + 1] as number;
+  for (let i = offsets[vertex] as number; i < end; i++) if (edges[i]?.kind === "rw") return true;
   return false;
 }
 
@@ -152,19 +154,19 @@ function cycleThrough(
   start: number,
   limit: number,
 ): { readonly cycle: readonly Edge[] | undefined; readonly tried: number } {
-  const steps: Step[] = [{ part: start, state: 0, edge: undefined, before: -1, length: 0 }];
+  const steps: Step[] = [{ vertex: start, state: 0, edge: undefined, before: -1, length: 0 }];
   const visited = new Set<number>([start * states]);
   let tried = 0;
   for (let at = 0; at < steps.length; at++) {
-    const { part, state, length } = steps[at] as Step;
+    const { vertex, state, length } = steps[at] as Step;
     if (length + 1 >= limit) break;
-    const end = offsets[part + 1] as number;
-    for (let i = offsets[part] as number; i < end; i++) {
+    const end = offsets[vertex + 1] as number;
+    for (let i = offsets[vertex] as number; i < end; i++) {
       tried += 1;
       const edge = edges[i] as Edge;
       const reached = inside.has(edge.to) ? next(edge, state) : -1;
       if (reached < 0) continue;
-      const step = { part: edge.to, state: reached, edge, before: at, length: length + 1 };
+      const step = { vertex: edge.to, state: reached, edge, before: at, length: length + 1 };
       if (edge.to === start && reached === last) return { cycle: pathTo(steps, step), tried };
       const node = edge.to * states + reached;
       if (visited.has(node)) continue;
@@ -176,7 +178,7 @@ function cycleThrough(
 }
 
 interface Step {
-  readonly part: number;
+  readonly vertex: number;
   readonly state: number;
   readonly edge: Edge | undefined;
   readonly before: number;

@@ -1,4 +1,4 @@
-/** The dependencies between parts of transactions: who must come before whom, and why. */
+/** The dependencies between vertices of transactions: who must come before whom, and why. */
 import type { Value } from "./history.ts";
 
 export type EdgeKind =
@@ -8,12 +8,12 @@ export type EdgeKind =
   | "wr"
   /** `from` read a version, `to` wrote a later one. */
   | "rw"
-  /** Both are parts of one transaction: its start and its commit. */
+  /** Both are vertices of one transaction: its start and its commit. */
   | "within"
   | "session"
   | "real time";
 
-/** From and to are indices of parts, and differ. */
+/** From and to are indices of vertices, and differ. */
 export interface Edge {
   readonly from: number;
   readonly to: number;
@@ -30,7 +30,7 @@ export interface Edge {
   readonly free: boolean;
 }
 
-/** Edges by where they begin: those of part `i` are at `offsets[i]` up to `offsets[i + 1]`. */
+/** Edges by where they begin: those of vertex `i` are at `offsets[i]` up to `offsets[i + 1]`. */
 export interface Graph {
   readonly size: number;
   readonly edges: readonly Edge[];

@@ -11,7 +11,7 @@ import { type Edge, graphOf, ordering } from "./graph.ts";
 import type { Anomaly, History, Level } from "./history.ts";
 import { keyUsesOf } from "./keys.ts";
 import { orderList } from "./lists.ts";
-import { type Part, partsOf } from "./parts.ts";
+import { type Vertex, verticesOf } from "./vertices.ts";
 import { orderRegister } from "./registers.ts";
 import { tellCycle } from "./stories.ts";
 import { checkUpdates } from "./updates.ts";
@@ -19,25 +19,25 @@ import { checkUpdates } from "./updates.ts";
 /** Everything in `history` that `level` forbids; in time nearly linear in its length. */
 export function checkIsolation(history: History, level: Level): readonly Anomaly[] {
   const authors = authorsOf(history);
-  const parts = partsOf(history, authors);
-  const anomalies = [...parts.anomalies];
+  const vertices = verticesOf(history, authors);
+  const anomalies = [...vertices.anomalies];
   const edges: Edge[] = [];
   const findings = { edges, anomalies };
-  for (const use of keyUsesOf(history, parts.all)) {
-    if (use.isList) orderList(use, authors, parts.writing, findings);
-    else orderRegister(use, authors, parts.writing, level.order === "real time", findings);
+  for (const use of keyUsesOf(history, vertices.all)) {
+    if (use.isList) orderList(use, authors, vertices.writing, findings);
+    else orderRegister(use, authors, vertices.writing, level.order === "real time", findings);
     checkUpdates(use, anomalies);
   }
-  addOrder(parts.all, level, edges);
-  for (const cycle of forbiddenCycles(graphOf(parts.all.length, edges), level)) {
-    anomalies.push(tellCycle(cycle, parts.all));
+  addOrder(vertices.all, level, edges);
+  for (const cycle of forbiddenCycles(graphOf(vertices.all.length, edges), level)) {
+    anomalies.push(tellCycle(cycle, vertices.all));
   }
   return anomalies;
 }
 
 /** The order that does not come from data: within transactions, of sessions, of real time. */
-export function addOrder(parts: readonly Part[], { order }: Level, edges: Edge[]): void {
-  const spans = spansOf(parts);
+export function addOrder(vertices: readonly Vertex[], { order }: Level, edges: Edge[]): void {
+  const spans = spansOf(vertices);
   for (const { first, last } of spans) {
     if (first !== last) edges.push(ordering("within", first.index, last.index));
   }
@@ -54,23 +54,23 @@ export function addOrder(parts: readonly Part[], { order }: Level, edges: Edge[]
   if (order === "real time") addFrontiers("real time", timely, edges);
 }
 
-/** A transaction from its first to its last part. */
+/** A transaction from its first to its last vertex. */
 interface WholeSpan {
-  readonly first: Part;
-  readonly last: Part;
+  readonly first: Vertex;
+  readonly last: Vertex;
   readonly begin: number;
   readonly end: number;
 }
 
-function spansOf(parts: readonly Part[]): WholeSpan[] {
+function spansOf(vertices: readonly Vertex[]): WholeSpan[] {
   const spans: WholeSpan[] = [];
-  for (const part of parts) {
+  for (const vertex of vertices) {
     const previous = spans.at(-1);
-    if (previous !== undefined && previous.first.transaction === part.transaction) {
-      spans[spans.length - 1] = { ...previous, last: part };
+    if (previous !== undefined && previous.first.transaction === vertex.transaction) {
+      spans[spans.length - 1] = { ...previous, last: vertex };
     } else {
-      const { begin, end } = part.transaction;
-      spans.push({ first: part, last: part, begin, end });
+      const { begin, end } = vertex.transaction;
+      spans.push({ first: vertex, last: vertex, begin, end });
     }
   }
   return spans;

@@ -1,10 +1,10 @@
 /** The same history seen from the keys: who read and who wrote each of them. */
 import type { History, Value } from "./history.ts";
 import type { OutsideRead } from "./own-view.ts";
-import type { Part } from "./parts.ts";
+import type { Vertex } from "./vertices.ts";
 
 export interface KeyRead {
-  readonly part: Part;
+  readonly vertex: Vertex;
   readonly read: OutsideRead;
 }
 
@@ -14,11 +14,11 @@ export interface KeyUse {
   /** Whether anybody removes it: then who finds nothing may have read several versions. */
   readonly isRemoved: boolean;
   readonly reads: KeyRead[];
-  /** Parts that wrote the key, and happened. */
-  readonly writers: Part[];
+  /** Vertices that wrote the key, and happened. */
+  readonly writers: Vertex[];
 }
 
-export function keyUsesOf(history: History, parts: readonly Part[]): readonly KeyUse[] {
+export function keyUsesOf(history: History, vertices: readonly Vertex[]): readonly KeyUse[] {
   const lists = new Set<string>();
   const removed = new Set<string>();
   const keys = new Set<string>();
@@ -34,9 +34,9 @@ export function keyUsesOf(history: History, parts: readonly Part[]): readonly Ke
     const kind = { isList: lists.has(key), isRemoved: removed.has(key) };
     uses.set(key, { key, ...kind, reads: [], writers: [] });
   }
-  for (const part of parts) {
-    for (const read of part.reads) uses.get(read.key)?.reads.push({ part, read });
-    for (const key of part.writes.keys()) uses.get(key)?.writers.push(part);
+  for (const vertex of vertices) {
+    for (const read of vertex.reads) uses.get(read.key)?.reads.push({ vertex, read });
+    for (const key of vertex.writes.keys()) uses.get(key)?.writers.push(vertex);
   }
   return [...uses.values()];
 }

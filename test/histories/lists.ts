@@ -9,14 +9,14 @@ import type { Anomaly, Value } from "./history.ts";
 import { describeSeen } from "./history.ts";
 import type { KeyRead, KeyUse } from "./keys.ts";
 import { versionOf } from "./keys.ts";
-import type { Part } from "./parts.ts";
+import type { Vertex } from "./vertices.ts";
 import { checkSource, type Findings } from "./sources.ts";
 
 /** Adds the dependencies through a list to `edges`, and what is wrong with it to `anomalies`. */
 export function orderList(
   use: KeyUse,
   authors: Authors,
-  writing: ReadonlyMap<unknown, Part>,
+  writing: ReadonlyMap<unknown, Vertex>,
   { edges, anomalies }: Findings,
 ): void {
   const whole = longestRead(use, anomalies);
@@ -31,20 +31,20 @@ export function orderList(
   for (const value of seen) {
     before.push(happened.length);
     const author = authorOf(authors, key, value)?.transaction;
-    const part = author === undefined ? undefined : writing.get(author);
-    if (part !== undefined) happened.push({ part, value });
+    const vertex = author === undefined ? undefined : writing.get(author);
+    if (vertex !== undefined) happened.push({ vertex, value });
   }
   before.push(happened.length);
   const unseen = unseenAppends(use, seen);
   orderWrites(key, happened, unseen, edges);
-  for (const { part, read } of fitting) {
+  for (const { vertex, read } of fitting) {
     const count = before[read.seen.length] as number;
-    orderRead(key, part, read.locked, happened, count, unseen, edges);
+    orderRead(key, vertex, read.locked, happened, count, unseen, edges);
   }
 }
 
 interface Written {
-  readonly part: Part;
+  readonly vertex: Vertex;
   readonly value: Value;
 }
 
@@ -54,11 +54,11 @@ function longestRead({ key, reads }: KeyUse, anomalies: Anomaly[]): KeyRead | un
   return byLength.find((one) => !isDoubled(key, one, anomalies));
 }
 
-function isDoubled(key: string, { part, read }: KeyRead, anomalies: Anomaly[]): boolean {
+function isDoubled(key: string, { vertex, read }: KeyRead, anomalies: Anomaly[]): boolean {
   const elements = new Set(read.seen);
   if (elements.size === read.seen.length) return false;
   const twice = read.seen.find((value, i) => read.seen.indexOf(value) !== i);
-  const text = `${part.transaction.name} reads ${key}: [${read.seen.join(" ")}], with ${twice} twice`;
+  const text = `${vertex.transaction.name} reads ${key}: [${read.seen.join(" ")}], with ${twice} twice`;
   anomalies.push({ name: "duplicate", text });
   return true;
 }
@@ -72,8 +72,8 @@ function fits(key: string, whole: KeyRead, one: KeyRead, anomalies: Anomaly[]): 
   anomalies.push({
     name: "incompatible order",
     text:
-      `${one.part.transaction.name} reads ${key}: [${seen.join(" ")}], ` +
-      `but ${whole.part.transaction.name} reads [${all.join(" ")}]`,
+      `${one.vertex.transaction.name} reads ${key}: [${seen.join(" ")}], ` +
+      `but ${whole.vertex.transaction.name} reads [${all.join(" ")}]`,
   });
   return false;
 }
@@ -98,7 +98,7 @@ function checkElements(
     const author = authorOf(authors, key, versionOf(one.read));
     if (author?.overwritten !== true || author.transaction.outcome === "fail") continue;
     const text =
-      `${one.part.transaction.name} reads ${key}: ${describeSeen(one.read.seen)}, ` +
+      `${one.vertex.transaction.name} reads ${key}: ${describeSeen(one.read.seen)}, ` +
       `but ${author.transaction.name} appended more to it`;
     anomalies.push({ name: "G1b", text });
   }
@@ -124,9 +124,9 @@ function checkFoundation(
 /** Appends that happened and that the longest read lacks: they come after it, in any order. */
 function unseenAppends({ key, writers }: KeyUse, seen: readonly Value[]): readonly Written[] {
   const there = new Set(seen);
-  return writers.flatMap((part) => {
-    const value = part.writes.get(key)?.find((one) => !there.has(one));
-    return value === undefined ? [] : [{ part, value }];
+  return writers.flatMap((vertex) => {
+    const value = vertex.writes.get(key)?.find((one) => !there.has(one));
+    return value === undefined ? [] : [{ vertex, value }];
   });
 }
 
@@ -137,8 +137,8 @@ function orderWrites(
   edges: Edge[],
 ): void {
   const follow = (a: Written, b: Written): void => {
-    if (a.part === b.part) return;
-    const [from, to] = [a.part.index, b.part.index];
+    if (a.vertex === b.vertex) return;
+    const [from, to] = [a.vertex.index, b.vertex.index];
     edges.push({ from, to, kind: "ww", key, before: a.value, after: b.value, free: false });
   };
   happened.forEach((one, i) => {
@@ -152,7 +152,7 @@ function orderWrites(
 /** `count` of the elements that happened were read. */
 function orderRead(
   key: string,
-  part: Part,
+  vertex: Vertex,
   locked: boolean,
   happened: readonly Written[],
   count: number,
@@ -161,16 +161,16 @@ function orderRead(
 ): void {
   const last = happened[count - 1];
   const before = last?.value ?? 0;
-  if (last !== undefined && last.part !== part) {
-    const from = last.part.index;
-    edges.push({ from, to: part.index, kind: "wr", key, before, after: before, free: false });
+  if (last !== undefined && last.vertex !== vertex) {
+    const from = last.vertex.index;
+    edges.push({ from, to: vertex.index, kind: "wr", key, before, after: before, free: false });
   }
   const next = happened[count];
   for (const one of next === undefined ? unseen : [next]) {
     // Who wrote both sides was read in the middle of its work: that has its own name.
-    if (one.part === part || one.part === last?.part) continue;
-    const to = one.part.index;
+    if (one.vertex === vertex || one.vertex === last?.vertex) continue;
+    const to = one.vertex.index;
     const after = one.value;
-    edges.push({ from: part.index, to, kind: "rw", key, before, after, free: !locked });
+    edges.push({ from: vertex.index, to, kind: "rw", key, before, after, free: !locked });
   }
 }

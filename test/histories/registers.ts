@@ -10,20 +10,20 @@ import { frontiers } from "./frontier.ts";
 import type { Anomaly, Value } from "./history.ts";
 import type { KeyRead, KeyUse } from "./keys.ts";
 import { versionOf } from "./keys.ts";
-import type { Part } from "./parts.ts";
+import type { Vertex } from "./vertices.ts";
 import { checkSource, type Findings } from "./sources.ts";
 
 /** Adds the dependencies through a register to `edges`, and what is wrong to `anomalies`. */
 export function orderRegister(
   use: KeyUse,
   authors: Authors,
-  writing: ReadonlyMap<unknown, Part>,
+  writing: ReadonlyMap<unknown, Vertex>,
   inRealTime: boolean,
   { edges, anomalies }: Findings,
 ): void {
   const { key } = use;
   const reads = use.reads.filter((one) => isSound(use, one, authors, anomalies));
-  const writerOf = (value: Value): Part | undefined => {
+  const writerOf = (value: Value): Vertex | undefined => {
     const author = authorOf(authors, key, value)?.transaction;
     return author === undefined ? undefined : writing.get(author);
   };
@@ -34,8 +34,8 @@ export function orderRegister(
     if (others === undefined) readers.set(value, [one]);
     else others.push(one);
     const from = writerOf(value);
-    if (from === undefined || from === one.part) continue;
-    const to = one.part.index;
+    if (from === undefined || from === one.vertex) continue;
+    const to = one.vertex.index;
     edges.push({ from: from.index, to, kind: "wr", key, before: value, after: value, free: false });
   }
   const successors = versionOrder(use, reads, inRealTime);
@@ -49,10 +49,10 @@ export function orderRegister(
       if (writer !== undefined && writer !== next) {
         edges.push({ from: writer.index, to, kind: "ww", key, before, after, free: false });
       }
-      for (const { part, read } of readers.get(before) ?? []) {
-        if (part === next) continue;
+      for (const { vertex, read } of readers.get(before) ?? []) {
+        if (vertex === next) continue;
         const free = !read.locked;
-        edges.push({ from: part.index, to, kind: "rw", key, before, after, free });
+        edges.push({ from: vertex.index, to, kind: "rw", key, before, after, free });
       }
     }
   }
@@ -74,7 +74,7 @@ function isSound(
   const author = authorOf(authors, key, value);
   if (author?.overwritten !== true) return true;
   const text =
-    `${one.part.transaction.name} reads ${key}: ${value}, ` +
+    `${one.vertex.transaction.name} reads ${key}: ${value}, ` +
     `but ${author.transaction.name} overwrote it itself`;
   anomalies.push({ name: "G1b", text });
   return false;
@@ -83,9 +83,9 @@ function isSound(
 /** Which versions are known to come right after each; those without a predecessor after 0. */
 type Successors = ReadonlyMap<Value, ReadonlySet<Value>>;
 
-/** What one part met under the key. */
+/** What one vertex met under the key. */
 interface Meeting {
-  readonly part: Part;
+  readonly vertex: Vertex;
   /** Undefined where it only wrote. */
   readonly read: Value | undefined;
   /** Undefined where it only read. */
@@ -106,8 +106,8 @@ function versionOrder(use: KeyUse, reads: readonly KeyRead[], inRealTime: boolea
     if (read !== undefined && wrote !== undefined) follow(read, wrote);
   }
   if (inRealTime) {
-    const timely = meetings.filter(({ part }) => !part.transaction.stale);
-    frontiers(timely.map(({ part }) => part.transaction)).forEach((before, i) => {
+    const timely = meetings.filter(({ vertex }) => !vertex.transaction.stale);
+    frontiers(timely.map(({ vertex }) => vertex.transaction)).forEach((before, i) => {
       const { read, wrote } = timely[i] as Meeting;
       for (const j of before) {
         const last = timely[j] as Meeting;
@@ -122,13 +122,13 @@ function versionOrder(use: KeyUse, reads: readonly KeyRead[], inRealTime: boolea
 }
 
 function meetingsOf({ key, writers }: KeyUse, reads: readonly KeyRead[]): readonly Meeting[] {
-  const meetings = new Map<Part, Meeting>();
-  for (const { part, read } of reads) {
-    meetings.set(part, { part, read: versionOf(read), wrote: undefined });
+  const meetings = new Map<Vertex, Meeting>();
+  for (const { vertex, read } of reads) {
+    meetings.set(vertex, { vertex, read: versionOf(read), wrote: undefined });
   }
-  for (const part of writers) {
-    const read = meetings.get(part)?.read;
-    meetings.set(part, { part, read, wrote: part.writes.get(key)?.at(-1) });
+  for (const vertex of writers) {
+    const read = meetings.get(vertex)?.read;
+    meetings.set(vertex, { vertex, read, wrote: vertex.writes.get(key)?.at(-1) });
   }
   return [...meetings.values()];
 }

@@ -16,12 +16,12 @@ export interface Findings {
 export function checkSource(
   key: string,
   value: Value,
-  { part, read }: KeyRead,
+  { vertex, read }: KeyRead,
   authors: Authors,
   anomalies: Anomaly[],
 ): boolean {
   const author = authorOf(authors, key, value)?.transaction;
-  const reads = `${part.transaction.name} reads ${key}: ${describeSeen(read.seen)}`;
+  const reads = `${vertex.transaction.name} reads ${key}: ${describeSeen(read.seen)}`;
   if (author === undefined) {
     anomalies.push({ name: "garbage read", text: `${reads}, but nobody wrote ${value}` });
     return false;

@@ -2,13 +2,13 @@
 import { seconds } from "../../sim/base/trace/trace.ts";
 import type { Edge } from "./graph.ts";
 import { type Anomaly, type AnomalyName, type CycleName, describeTransaction } from "./history.ts";
-import type { Part } from "./parts.ts";
+import type { Vertex } from "./vertices.ts";
 
 /** A forbidden cycle as an anomaly. */
-export function tellCycle(cycle: readonly Edge[], parts: readonly Part[]): Anomaly {
-  const of = (index: number): Part => parts[index] as Part;
+export function tellCycle(cycle: readonly Edge[], vertices: readonly Vertex[]): Anomaly {
+  const of = (index: number): Vertex => vertices[index] as Vertex;
   const members = [...new Set(cycle.map(({ from }) => of(from).transaction))];
-  const who = members.length === 1 ? "the parts of this" : `these ${members.length} transactions`;
+  const who = members.length === 1 ? "the steps of this" : `these ${members.length} transactions`;
   const lines = [
     `each of ${who} comes before itself:`,
     ...members.map((one) => `  ${describeTransaction(one)}`),
@@ -41,7 +41,7 @@ function isLongFork(cycle: readonly Edge[]): boolean {
   return kinds === "wr rw wr rw" || kinds === "rw wr rw wr";
 }
 
-function why(edge: Edge, { transaction: from }: Part, { transaction: to }: Part): string {
+function why(edge: Edge, { transaction: from }: Vertex, { transaction: to }: Vertex): string {
   const { key, before, after } = edge;
   switch (edge.kind) {
     case "ww":

@@ -17,15 +17,15 @@ const root = mkdtempSync(join(tmpdir(), "rutile-file-threads-"));
 afterRun(() => rmSync(root, { recursive: true }));
 const files = fileThreads();
 
-test("files of any parts are written and read at once, and failures name their cause", async () => {
-  const storage = new LocalStorage(join(root, "parts"), files);
+test("files of any chunks are written and read at once, and failures name their cause", async () => {
+  const storage = new LocalStorage(join(root, "chunks"), files);
   const size = fc.oneof(fc.nat(100), fc.constant(1 << 20), fc.nat(2 << 20));
   const file = fc.record({ sizes: fc.array(size, { maxLength: 3 }), offset: size, most: size });
   const roundTrip = fc.asyncProperty(fc.array(file, { maxLength: 6 }), async (all) => {
     const checks = all.map(async ({ sizes, offset, most }, i) => {
-      const parts = sizes.map((length) => randomBytes(length));
-      const whole = Buffer.concat(parts);
-      await storage.write(`a/${i}`, parts);
+      const chunks = sizes.map((length) => randomBytes(length));
+      const whole = Buffer.concat(chunks);
+      await storage.write(`a/${i}`, chunks);
       assert.ok(whole.equals(readFileSync(join(root, `parts/a/${i}`))));
       const read = await storage.read(`a/${i}`, most, offset);
       assert.ok(whole.subarray(offset, offset + most).equals(read!));

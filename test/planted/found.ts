@@ -153,7 +153,7 @@ export const FOUND_BUGS: readonly PlantedBug[] = [
   }),
   found("unchecked-tail", "a snapshot's CRC covers an unchecked read of an index", "mvcc-storage", {
     file: "engine/storage/lsm/jobs/checksum.ts",
-    find: "if (!readPartsOf(held, meta).ok) return undefined;",
+    find: "if (!readSectionsOf(held, meta).ok) return undefined;",
     replace: "",
   }),
   found("forgotten-learner", "a store without hibernation counts as dead", "raft-groups", {

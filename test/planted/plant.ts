@@ -69,8 +69,8 @@ async function copying<T>(
   const remove = (): void => rmSync(copy, { recursive: true, force: true });
   process.on("exit", remove);
   try {
-    for (const part of withSources ? [...BUILT, ...SOURCES] : BUILT)
-      copyFolder(join(root, part), join(copy, part), BUILT.includes(part));
+    for (const subdirectory of withSources ? [...BUILT, ...SOURCES] : BUILT)
+      copyFolder(join(root, subdirectory), join(copy, subdirectory), BUILT.includes(subdirectory));
     for (const file of ["package.json", "dist/package.json", "tsconfig.base.json"])
       copyFileSync(join(root, file), join(copy, file));
     symlinkSync(realpathSync(join(root, "node_modules")), join(copy, "node_modules"));

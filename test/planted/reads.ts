@@ -38,8 +38,8 @@ export const READ_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: "engine/store/reads/empty-ranges.ts",
-        find: "const part = within(range, unchanged);",
-        replace: "const part = range;",
+        find: "const subrange = within(range, unchanged);",
+        replace: "const subrange = range;",
       },
     ],
     scenarios: ["splits"],

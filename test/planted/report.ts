@@ -43,10 +43,10 @@ export function rowOf(hunts: readonly Hunted[], budget: number): Row {
 const secondsOf = ({ caught, cpuSeconds }: Hunted): number =>
   caught === undefined ? Infinity : cpuSeconds;
 
-/** The smallest value that this part of them does not exceed; Infinity of none. */
-function quantile(values: readonly number[], part: number): number {
+/** The smallest value that this fraction of them does not exceed; Infinity of none. */
+function quantile(values: readonly number[], fraction: number): number {
   const sorted = [...values].sort((a, b) => a - b);
-  return sorted[Math.ceil(values.length * part) - 1] ?? Infinity;
+  return sorted[Math.ceil(values.length * fraction) - 1] ?? Infinity;
 }
 
 const middleOf = (values: readonly number[]): number => quantile(values, 0.5);

@@ -149,14 +149,14 @@ test("a signed number is refused where its magnitude is above 2^53 - 1", () => {
 });
 
 test("fields that are not known are skipped, of every wire type", () => {
-  const parts = [
+  const chunks = [
     [0xc0, 0x3e, 0xff, 0xff, 0x03], // field 1000, a varint
     [0xc1, 0x3e, 1, 2, 3, 4, 5, 6, 7, 8], // eight bytes
     [0xc2, 0x3e, 2, 0xaa, 0xbb], // length-delimited
     [0xc3, 0x3e, 0x0b, 0x08, 0x01, 0x0c, 0xc4, 0x3e], // a group in a group
     [0xc5, 0x3e, 1, 2, 3, 4], // four bytes
   ];
-  const unknown = parts.flat();
+  const unknown = chunks.flat();
   const bytes = [...unknown, 0x12, 1, 0x61, ...unknown];
   assert.is(value(RawGetRequest, bytes).key, "a");
 });

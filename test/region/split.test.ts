@@ -50,7 +50,7 @@ function splitAfterMessage(
     type: "split",
     version,
     confVer,
-    parts: [{ key: "c" as Key, region: CHILD, peers }],
+    children: [{ key: "c" as Key, region: CHILD, peers }],
   });
   return { turn, child: turn.replicas.get(CHILD)!, discarded };
 }

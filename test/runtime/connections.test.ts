@@ -94,7 +94,7 @@ test("a client that lowers HEADER_TABLE_SIZE gets its reply", async () => {
 /** A session on an in-memory socket that answers each stream with 9 MiB. */
 function scriptedSession(limitBytes: number): {
   readonly causes: unknown[];
-  readonly feed: (...parts: Buffer[]) => void;
+  readonly feed: (...pieces: Buffer[]) => void;
   /** Lets time pass, and returns the types of the frames that were sent. */
   readonly pass: (seconds: number) => number[];
 } {
@@ -118,7 +118,7 @@ function scriptedSession(limitBytes: number): {
     maxHeaderBytes: 1000,
     budget: { limitBytes, usedBytes: 0 },
   });
-  const feed = (...parts: Buffer[]): void => void socket.emit("data", Buffer.concat(parts));
+  const feed = (...pieces: Buffer[]): void => void socket.emit("data", Buffer.concat(pieces));
   const pass = (seconds: number): number[] => {
     for (let i = 0; i < seconds; i++) session.tick();
     session.outbox.flush();
@@ -192,12 +192,12 @@ test("an address with its scheme's default port keeps that port", () => {
 test("partly received messages are bounded over all calls", async () => {
   const server = await startEchoServer(1 << 20);
   const connection = new RawConnection(server.address);
-  const part = Buffer.alloc(frames.DEFAULT_MAX_PAYLOAD);
-  part.writeUInt32BE(1 << 20, 1);
+  const piece = Buffer.alloc(frames.DEFAULT_MAX_PAYLOAD);
+  piece.writeUInt32BE(1 << 20, 1);
   connection.open();
   // Each stream lacks 5 bytes of its message; the limit is 33 MiB.
   for (let id = 1; id <= 67; id += 2) {
-    const data = frames.frameOf(frames.DATA, 0, id, part);
+    const data = frames.frameOf(frames.DATA, 0, id, piece);
     connection.send(headersFrame(id), ...Array.from({ length: 64 }, () => data));
   }
   const { status } = await connection.answer(67);

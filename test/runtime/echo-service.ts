@@ -65,7 +65,7 @@ export async function startEchoServer(
   port = 0,
 ): Promise<EchoServer> {
   const events: string[] = [];
-  const parts = new Map<ServerCall, string[]>();
+  const chunks = new Map<ServerCall, string[]>();
   const handler: Handler = {
     message(call, message) {
       const said = message as string;
@@ -83,7 +83,7 @@ export async function startEchoServer(
         case ECHO_SERVICE.methods.Unary.path:
           return call.reply(said.toUpperCase());
         case ECHO_SERVICE.methods.Collect.path:
-          parts.set(call, [...(parts.get(call) ?? []), said]);
+          chunks.set(call, [...(chunks.get(call) ?? []), said]);
           return undefined;
         case ECHO_SERVICE.methods.Repeat.path:
           for (let i = 0; i < 3; i++) call.send(`${said}${i}`);
@@ -95,7 +95,7 @@ export async function startEchoServer(
     },
     halfClosed(call) {
       if (call.method.serverStreaming) call.end();
-      else call.reply((parts.get(call) ?? []).join(","));
+      else call.reply((chunks.get(call) ?? []).join(","));
     },
     cancelled: (call) => void events.push(`cancelled ${call.method.path}`),
   };

@@ -20,7 +20,7 @@ const anyBytes = fc.oneof(
   fc.uint8Array(),
   anyText.map((text) => Buffer.from(text)),
 );
-const anyPart = fc.oneof(
+const anyElement = fc.oneof(
   anyText,
   fc.maxSafeInteger(),
   fc.bigInt(),
@@ -32,7 +32,7 @@ const anyPart = fc.oneof(
 const anyKey = fc
   .oneof(
     anyBytes,
-    fc.array(anyPart).map((parts) => pack(parts)),
+    fc.array(anyElement).map((elements) => pack(elements)),
   )
   .map(keyFromBytes);
 
@@ -97,7 +97,7 @@ test("a bad line is named with its cause", async () => {
     ['{"key":"a","val', "one JSON object on each line"],
     ['[{"key":"a","value":"b"}]', "expected one object"],
     ['{"key":"a"}', '"value" is missing'],
-    ['{"key":[],"value":"b"}', "it has no parts"],
+    ['{"key":[],"value":"b"}', "it has no elements"],
     ['{"key":"a","value":{"b":1}}', "must be a string"],
     ['{"key":"a","value":"\\ud800"}', "surrogate"],
     ['{"key":"a","value":{"base64":"!"}}', "not valid base64"],

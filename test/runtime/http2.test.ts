@@ -95,17 +95,17 @@ const FAULTS: readonly (readonly [title: string, code: number, bytes: () => Buff
     "a flood of resets",
     frames.ENHANCE_YOUR_CALM,
     () => {
-      const parts: Buffer[] = [];
+      const chunks: Buffer[] = [];
       for (let stream = 1; stream < 50_000; stream += 2) {
-        parts.push(frames.frameOf(frames.RST_STREAM, 0, 1, frames.words(8)));
+        chunks.push(frames.frameOf(frames.RST_STREAM, 0, 1, frames.words(8)));
       }
-      return opened(headersFrame(1), ...parts);
+      return opened(headersFrame(1), ...chunks);
     },
   ],
 ];
 
-const opened = (...parts: readonly Buffer[]): Buffer =>
-  Buffer.concat([frames.PREFACE, SETTINGS, ...parts]);
+const opened = (...chunks: readonly Buffer[]): Buffer =>
+  Buffer.concat([frames.PREFACE, SETTINGS, ...chunks]);
 
 for (const [title, code, bytes] of FAULTS) {
   test(`${title} ends the connection with the code of that fault`, () =>
@@ -250,9 +250,9 @@ test("no bytes behind the preface harm the server", async () => {
       )
       .map(([type, flags, stream, payload]) => frames.frameOf(type, flags, stream, payload));
     await fc.assert(
-      fc.asyncProperty(fc.array(anyFrame, { maxLength: 20 }), async (parts) => {
+      fc.asyncProperty(fc.array(anyFrame, { maxLength: 20 }), async (chunks) => {
         const hostile = new RawConnection(server.address);
-        hostile.open(...parts);
+        hostile.open(...chunks);
         const sane = new RawConnection(server.address);
         sane.open(call(1, "sane"));
         assert.is((await sane.answer(1)).text, "SANE");

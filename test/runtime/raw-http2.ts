@@ -58,13 +58,13 @@ export class RawConnection {
     });
   }
 
-  send(...parts: readonly Buffer[]): void {
-    this.#socket.write(Buffer.concat(parts));
+  send(...chunks: readonly Buffer[]): void {
+    this.#socket.write(Buffer.concat(chunks));
   }
 
   /** The preface with empty settings, and what follows. */
-  open(...parts: readonly Buffer[]): void {
-    this.send(frames.PREFACE, SETTINGS, ...parts);
+  open(...chunks: readonly Buffer[]): void {
+    this.send(frames.PREFACE, SETTINGS, ...chunks);
   }
 
   /** Waits for a frame for which `matches`, and takes all up to it away. */

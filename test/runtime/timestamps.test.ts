@@ -18,7 +18,7 @@ class Member {
   readonly streams: StreamEvents<TsoResponse>[] = [];
   readonly timestamps: TimestampStream = new TimestampStream(this.#client(), new MonotonicClock());
 
-  /** The logical part of a timestamp, or the status instead of one. */
+  /** The logical component of a timestamp, or the status instead of one. */
   async ask(timeoutMs = 10_000, signal?: AbortSignal): Promise<number> {
     const result = await this.timestamps.ask(TsoRequest.make(), { timeoutMs, signal });
     return result.ok ? (result.reply.timestamp?.logical ?? Number.NaN) : -result.code;

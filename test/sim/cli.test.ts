@@ -63,8 +63,8 @@ test("what is wrong with the command line is named in one line, and the status i
 test("one seed tells what happened and ends with its verdict", async () => {
   const { status, out } = await said(["calm", "--seed=42", "--verbose"]);
   assert.is(status, 0);
-  for (const part of ["leads region", "operations", "linearizability", "faults end", "Raft re"]) {
-    assert.ok(out.includes(part), part);
+  for (const phrase of ["leads region", "operations", "linearizability", "faults end", "Raft re"]) {
+    assert.ok(out.includes(phrase), phrase);
   }
   const last = out.trim().split("\n").at(-1) ?? "";
   assert.match(

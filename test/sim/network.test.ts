@@ -201,8 +201,11 @@ test("each family of delays has about the mean and the quantiles of its distribu
     const at = (i: number): number => draws[i] as number;
     return { mean: sum / draws.length, half: at(50_000), top: at(99_900) };
   };
-  const near = (value: number, expected: number, part: number): void =>
-    assert.ok(Math.abs(value - expected) <= expected * part, `${value} is not near ${expected}`);
+  const near = (value: number, expected: number, fraction: number): void =>
+    assert.ok(
+      Math.abs(value - expected) <= expected * fraction,
+      `${value} is not near ${expected}`,
+    );
   const exponential = quantiles({ type: "exponential", minUs: 0, meanUs: 10_000 });
   near(exponential.mean, 10_000, 0.03);
   near(exponential.half, 6931, 0.03);

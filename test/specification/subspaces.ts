@@ -10,16 +10,16 @@ type Any = any;
 const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text);
 const keyOf = (text: string): Key => text.slice(ROOT.length).split("/") as unknown as Key;
 const nameOf = (key: Key): Uint8Array => bytesOf(ROOT + key.join("/"));
-const partsOf = (text: string | undefined): Any =>
-  text && keyOf(text).filter((part) => part !== "");
+const elementsOf = (text: string | undefined): Any =>
+  text && keyOf(text).filter((element) => element !== "");
 
-/** Going forward, `after` skips all keys that begin with its parts, so it is given both. */
+/** Going forward, `after` skips all keys that begin with its elements, so it is given both. */
 const rangeOf = ({ prefix, start, end, after, keysOnly: _, ...rest }: Any): Any => ({
   ...rest,
-  prefix: partsOf(prefix),
-  start: partsOf(start),
-  end: partsOf(end),
-  ...(after && { after: rest.reverse ? partsOf(after) : keyOf(after) }),
+  prefix: elementsOf(prefix),
+  start: elementsOf(start),
+  end: elementsOf(end),
+  ...(after && { after: rest.reverse ? elementsOf(after) : keyOf(after) }),
 });
 
 function renamed(error: Any): never {

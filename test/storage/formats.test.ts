@@ -54,7 +54,7 @@ const TABLE = meta(9, "a", "d", {
   largestExclusive: true,
 });
 
-const golden = (parts: readonly string[]): string => parts.join("");
+const golden = (chunks: readonly string[]): string => chunks.join("");
 
 test("a log segment matches its golden bytes", () => {
   const rig = new Rig().start();

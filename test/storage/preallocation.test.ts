@@ -70,8 +70,8 @@ test("a batch torn in the preallocated zeros is truncated, and the log continues
     write(rig, left + 1, left + 1, 10);
     const { entries } = rig.crash().groups[0]!;
     assert.is(entries.length, left + 1);
-    const parts = [...framesOf("log", imageOf(rig.disk).get(SEGMENT)!)];
-    assert.not(parts.some(({ type }) => type === "damage"));
+    const items = [...framesOf("log", imageOf(rig.disk).get(SEGMENT)!)];
+    assert.not(items.some(({ type }) => type === "damage"));
   }
   assert.equal([outcomes.size, outcomes.has(0), outcomes.has(1)], [2, true, true]);
 });

@@ -68,10 +68,10 @@ test("a committed split with a reused id is skipped, also at a restart", () => {
   const [left] = split(cluster, "g").regions;
   cluster.run(2000);
   const { node, replica } = cluster.leaderAt("x");
-  const parts = [{ key: Key("m"), region: left!.id, peers: left!.peers.map(({ id }) => id) }];
-  const data = encodeEntry({ type: "split", ...epochOf(replica.region), parts }, cluster.wire);
+  const children = [{ key: Key("m"), region: left!.id, peers: left!.peers.map(({ id }) => id) }];
+  const data = encodeEntry({ type: "split", ...epochOf(replica.region), children }, cluster.wire);
   const turn = openTurn(node.state!, cluster.now, node.tables, false);
-  propose(turn, replica, [{ data, parts: [] }]);
+  propose(turn, replica, [{ data, children: [] }]);
   const { state, effects } = closeTurn(turn);
   node.state = state;
   cluster.perform(node, effects);
@@ -92,9 +92,9 @@ const MALFORMED: Readonly<Record<string, (cluster: Cluster) => Uint8Array>> = {
   "not wire data": () => Uint8Array.of(0xc1),
   "a cut write": () => Uint8Array.of(3, 1, 200),
   "a split without peers": (cluster) => {
-    const parts = [{ key: Key("m"), region: 900, peers: [] }];
+    const children = [{ key: Key("m"), region: 900, peers: [] }];
     const epoch = epochOf(cluster.leaderAt("").replica.region);
-    return encodeEntry({ type: "split", ...epoch, parts }, cluster.wire);
+    return encodeEntry({ type: "split", ...epoch, children }, cluster.wire);
   },
 };
 

@@ -2,7 +2,7 @@
 import type { HeatMap } from "../../engine/placement/admin/dashboard-types.ts";
 import { element } from "../picture/element.ts";
 import { clock } from "./format.ts";
-import { percent, soft } from "./parts.ts";
+import { percent, soft } from "./widgets.ts";
 
 const MIN_SPAN_MS = 60_000;
 const MAX_KEY_LABELS = 14;

@@ -7,7 +7,7 @@ import type {
 import { button, element } from "../picture/element.ts";
 import { byteRate, bytes, clock, plural, rate } from "./format.ts";
 import { keyLabels, maxOf, paint, positionOf, timeLabels } from "./heat-paint.ts";
-import { box, keyRange, percent, soft, update } from "./parts.ts";
+import { box, keyRange, percent, soft, update } from "./widgets.ts";
 
 interface Cell {
   readonly row: number;

@@ -8,8 +8,8 @@ import type {
 import { element } from "../picture/element.ts";
 import { age, clock } from "./format.ts";
 import { HeatSection } from "./heat-section.ts";
-import { badge, box, section, update } from "./parts.ts";
-import type { Tone } from "./parts.ts";
+import { badge, box, section, update } from "./widgets.ts";
+import type { Tone } from "./widgets.ts";
 import * as sections from "./sections.ts";
 
 const REFRESH_MS = 3000;

@@ -9,8 +9,8 @@ import type {
 } from "../../engine/placement/admin/dashboard-types.ts";
 import { element } from "../picture/element.ts";
 import { age, byteRate, bytes, count, rate } from "./format.ts";
-import { badge, bar, box, empty, keyRange, soft, table } from "./parts.ts";
-import type { Content, SectionContent, Tone } from "./parts.ts";
+import { badge, bar, box, empty, keyRange, soft, table } from "./widgets.ts";
+import type { Content, SectionContent, Tone } from "./widgets.ts";
 
 const STORE_TONES: Readonly<Record<StoreRow["state"], Tone>> = {
   Up: "good",

@@ -12,17 +12,17 @@ import { themeButton } from "../picture/theme.ts";
 import { ALL } from "../picture/view.ts";
 import { addressOf, MOST_ADDRESS } from "./address.ts";
 import { builder } from "./builder.ts";
-import { consolePart } from "./console.ts";
-import { userActionsPart } from "./user-actions.ts";
+import { consoleWidget } from "./console.ts";
+import { userActionsWidget } from "./user-actions.ts";
 import type { Engine } from "./engine.ts";
 import { LIVE_KEYS, onLiveKey } from "./keys.ts";
-import { linksPart } from "./links.ts";
-import { type Live, type Now, type Part, setText } from "./live.ts";
+import { linksWidget } from "./links.ts";
+import { type Live, type Now, type Widget, setText } from "./live.ts";
 import type { Picture, Reply } from "./messages.ts";
-import { nodesPart } from "./nodes.ts";
-import { proofPart } from "./proof.ts";
+import { nodesWidget } from "./nodes.ts";
+import { proofWidget } from "./proof.ts";
 import { messageBeside, type Stage, stageOf } from "./stage.ts";
-import { SPEEDS, timePart } from "./toolbar.ts";
+import { SPEEDS, timeWidget } from "./toolbar.ts";
 
 /** Minimum interval between text updates. */
 const WORDS_MS = 120;
@@ -37,7 +37,7 @@ export interface App {
 export function appOf(engine: Engine, first: Picture, scenarios: readonly string[]): App {
   let words: ReturnType<typeof setTimeout> | undefined;
   let names: readonly string[] = [];
-  let parts: Part[] = [];
+  let widgets: Widget[] = [];
   let types = 0;
   let course = 0;
   /** The time that the panels show. */
@@ -148,10 +148,10 @@ export function appOf(engine: Engine, first: Picture, scenarios: readonly string
 
   const help = helpDialog(LIVE_KEYS);
   const building = builder(live);
-  const time = timePart(live);
-  const typing = consolePart(live);
-  const done = userActionsPart(live);
-  const proof = proofPart(live, scenarios);
+  const time = timeWidget(live);
+  const typing = consoleWidget(live);
+  const done = userActionsWidget(live);
+  const proof = proofWidget(live, scenarios);
   const nodes = element("div");
   const links = element("div");
   const shown = element("div");
@@ -168,11 +168,11 @@ export function appOf(engine: Engine, first: Picture, scenarios: readonly string
     if (present.join() === names.join()) return;
     names = present;
     const servers = timeline.nodes.filter(({ kind }) => kind !== "client").map(({ name }) => name);
-    const cards = nodesPart(live, servers);
-    const matrix = linksPart(live, names);
+    const cards = nodesWidget(live, servers);
+    const matrix = linksWidget(live, names);
     nodes.replaceChildren(cards.root);
     links.replaceChildren(matrix.root);
-    parts = [time, cards, matrix, typing, done];
+    widgets = [time, cards, matrix, typing, done];
     stage.view.group = ALL;
     stage.view.node = ALL;
   };
@@ -197,7 +197,7 @@ export function appOf(engine: Engine, first: Picture, scenarios: readonly string
     if (now === undefined) return;
     furnish(now);
     sift();
-    for (const part of parts) part.refresh(now);
+    for (const widget of widgets) widget.refresh(now);
     figures.textContent = `${now.events.toLocaleString("en")} events, trace ${now.trace}`;
     about.tell(stage.matches(), engine.picture?.window);
     about.details.setAttribute("aria-live", now.running ? "off" : "polite");
@@ -254,7 +254,7 @@ export function appOf(engine: Engine, first: Picture, scenarios: readonly string
   const section = (name: string, isOpen: boolean, ...content: Node[]): HTMLElement =>
     element(
       "details",
-      { class: "part", ...(isOpen ? { open: "" } : {}) },
+      { class: "widget", ...(isOpen ? { open: "" } : {}) },
       element("summary", {}, name),
       ...content,
     );

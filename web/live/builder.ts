@@ -65,14 +65,14 @@ export function builder(live: Live): { dialog: HTMLDialogElement; open: () => vo
 function networks(): HTMLSelectElement {
   const options = [CALM, ...NETWORKS].map((profile, i) => {
     const { latency, loss, duplication, ordered, bytesPerMs } = profile;
-    const parts = [
+    const phrases = [
       i === 0 ? `calm: ${describeLatency(latency)}` : describeLatency(latency),
       loss > 0 ? `${loss / 10_000} % lost` : "",
       duplication > 0 ? `${duplication / 10_000} % doubled` : "",
       ordered ? "" : "overtaking",
       bytesPerMs > 0 ? `${bytesPerMs} KB/s` : "",
     ];
-    const text = parts.filter((part) => part !== "").join(", ");
+    const text = phrases.filter((phrase) => phrase !== "").join(", ");
     return element("option", { value: String(i) }, text);
   });
   return element("select", { name: "network" }, ...options);

@@ -8,16 +8,16 @@ import {
 } from "../../sim/frontends/live/user-action.ts";
 import { element } from "../picture/element.ts";
 import { clockText, lengthText } from "../picture/scene.ts";
-import type { Live, Now, Part } from "./live.ts";
+import type { Live, Now, Widget } from "./live.ts";
 
 /** Answers that are listed. */
 const MOST = 12;
 
-export interface ConsolePart extends Part {
+export interface ConsoleWidget extends Widget {
   focus(): void;
 }
 
-export function consolePart(live: Live): ConsolePart {
+export function consoleWidget(live: Live): ConsoleWidget {
   const menu = (label: string, texts: readonly string[]): HTMLSelectElement =>
     element(
       "select",

@@ -2,9 +2,9 @@
 import type { NamedLink } from "../../sim/cluster/targets.ts";
 import { linkName } from "../../sim/frontends/live/active-faults.ts";
 import { button, element } from "../picture/element.ts";
-import { type Live, type Part, setText } from "./live.ts";
+import { type Live, type Widget, setText } from "./live.ts";
 
-export function linksPart(live: Live, names: readonly string[]): Part {
+export function linksWidget(live: Live, names: readonly string[]): Widget {
   const both = element("input", { type: "checkbox", id: "both" });
   both.checked = true;
   let cuts: ReadonlySet<string> = new Set();

@@ -53,7 +53,7 @@ export interface Live {
 }
 
 /** A component. `refresh` updates its elements in place, which preserves focus. */
-export interface Part {
+export interface Widget {
   readonly root: HTMLElement;
   refresh(now: Now): void;
 }

@@ -5,7 +5,7 @@ import { button, element } from "../picture/element.ts";
 import { nameOf } from "../picture/paint.ts";
 import { lengthText } from "../picture/scene.ts";
 import { type Member, serverAt, type ServerState } from "../picture/state.ts";
-import { type Live, type Now, type Part, setText } from "./live.ts";
+import { type Live, type Now, type Widget, setText } from "./live.ts";
 
 /** Menu entries: label and action. */
 type Choices = readonly (readonly [string, (machine: string) => UserAction])[];
@@ -43,7 +43,7 @@ const DISKS: Choices = [
 ];
 
 /** `names` are the servers, in the order of their lanes. */
-export function nodesPart(live: Live, names: readonly string[]): Part {
+export function nodesWidget(live: Live, names: readonly string[]): Widget {
   const cards = names.map((name, node) => cardOf(live, name, node));
   return {
     root: element("div", { class: "nodes" }, ...cards.map(({ root }) => root)),
@@ -53,7 +53,7 @@ export function nodesPart(live: Live, names: readonly string[]): Part {
   };
 }
 
-function cardOf(live: Live, name: string, node: number): Part {
+function cardOf(live: Live, name: string, node: number): Widget {
   const status = element("span", { class: "status" });
   const roles = element("span", { class: "roles" });
   const clock = element("span", {

@@ -9,7 +9,7 @@ export interface Proof {
 }
 
 /** `scenarios` lists the available names. */
-export function proofPart(live: Live, scenarios: readonly string[]): Proof {
+export function proofWidget(live: Live, scenarios: readonly string[]): Proof {
   const which = element(
     "select",
     { "aria-label": "Scenario" },

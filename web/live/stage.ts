@@ -15,7 +15,7 @@ import { rechoose } from "./rechoose.ts";
 
 /** Initial width of the window. */
 const FIRST_LENGTH_US = 1_200_000;
-/** Room right of the latest moment, as a part of what is visible. */
+/** Room right of the latest moment, as a fraction of what is visible. */
 const MARGIN = 0.03;
 
 /** The canvas of the page, and what is seen of it. */

@@ -1,13 +1,13 @@
 /** The toolbar: time and speed controls. */
 import { button, element } from "../picture/element.ts";
 import { clockText } from "../picture/scene.ts";
-import { type Live, type Part, setText } from "./live.ts";
+import { type Live, type Widget, setText } from "./live.ts";
 
 /** Virtual seconds in a second. */
 export const SPEEDS: readonly number[] = [0.001, 0.01, 0.05, 0.1, 0.25, 0.5, 1, 2, 5, 20, Infinity];
 export const FIRST_SPEED = 0.5;
 
-export function timePart(live: Live): Part {
+export function timeWidget(live: Live): Widget {
   const play = button("▶", "Play (space)", () => live.toggle());
   play.id = "play";
   const back = button("◂", "Back by a message (,)", () => live.step(-1));

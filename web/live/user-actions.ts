@@ -4,12 +4,12 @@ import { readPlay, writePlay } from "../../sim/frontends/live/play.ts";
 import { button, element } from "../picture/element.ts";
 import { clockText } from "../picture/scene.ts";
 import { addressOf } from "./address.ts";
-import type { Live, Now, Part } from "./live.ts";
+import type { Live, Now, Widget } from "./live.ts";
 
 /** Actions that are listed: the latest. */
 const MOST = 200;
 
-export function userActionsPart(live: Live): Part & { readonly dialog: HTMLElement } {
+export function userActionsWidget(live: Live): Widget & { readonly dialog: HTMLElement } {
   const list = element("ul", { class: "deeds" });
   const courses = element("select", { "aria-label": "Earlier branches", hidden: "" });
   let kept: Now["courses"] = [];

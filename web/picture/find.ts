@@ -66,9 +66,9 @@ function distance(
 ): number {
   const [dx, dy] = [endX - x, endY - y];
   const length = dx * dx + dy * dy;
-  const part =
+  const phrase =
     length === 0 ? 0 : Math.max(0, Math.min(1, ((px - x) * dx + (py - y) * dy) / length));
-  return Math.hypot(px - x - part * dx, py - y - part * dy);
+  return Math.hypot(px - x - phrase * dx, py - y - phrase * dy);
 }
 
 /** What a search finds, in order of time. */

@@ -78,8 +78,8 @@ export function wordsOf(
     const lines = all.slice(first, first + MOST_LINES);
     const stretch = searched === undefined ? "" : ` ${stretchText(searched)}`;
     const whole = searching ? `Found${stretch}: ${all.length.toLocaleString("en")}` : "Log";
-    const part = `${first + 1} to ${first + lines.length}`;
-    heading.textContent = lines.length < all.length ? `${whole} (here: ${part})` : whole;
+    const phrase = `${first + 1} to ${first + lines.length}`;
+    heading.textContent = lines.length < all.length ? `${whole} (here: ${phrase})` : whole;
     // Skip unchanged lists to preserve focus and scroll position.
     const now = JSON.stringify([first, view.choice, lines.map(({ text }) => text)]);
     if (now !== told.lines) {
@@ -137,9 +137,9 @@ function item(
 
 function verdict({ timeline }: Scene, { idle }: View, panelHandlers: PanelHandlers): HTMLElement {
   const { violation, leftOut } = timeline;
-  const parts: Node[] = [];
+  const phrases: Node[] = [];
   if (violation === undefined) {
-    parts.push(element("h2", {}, "No check was violated"));
+    phrases.push(element("h2", {}, "No check was violated"));
   } else {
     const names = violation.nodes.map((node) => timeline.nodes[node]?.name ?? "").join(", ");
     const { check, text, timeUs, foundUs } = violation;
@@ -148,7 +148,7 @@ function verdict({ timeline }: Scene, { idle }: View, panelHandlers: PanelHandle
       ["shows at", names === "" ? "no single node" : names],
     ];
     if (foundUs > timeUs) rows.push(["found", `${clockText(foundUs, 1)}, by a check of histories`]);
-    parts.push(
+    phrases.push(
       element("h2", { class: "bad" }, `Violated: ${check}`),
       element("p", {}, text),
       facts(rows),
@@ -157,13 +157,13 @@ function verdict({ timeline }: Scene, { idle }: View, panelHandlers: PanelHandle
   }
   const rows = Object.entries(leftOut).filter(([, count]) => count > 0);
   for (const [what, count] of rows) {
-    parts.push(element("p", { class: "bad" }, `The oldest ${count} ${what} were left out.`));
+    phrases.push(element("p", { class: "bad" }, `The oldest ${count} ${what} were left out.`));
   }
   if (idle.size > 0) {
     const who = idle.size === 1 ? "one client" : `${idle.size} clients`;
-    parts.push(element("p", { class: "soft" }, `Without a lane: ${who} that did nothing.`));
+    phrases.push(element("p", { class: "soft" }, `Without a lane: ${who} that did nothing.`));
   }
-  return element("section", { "aria-label": "Verdict" }, ...parts);
+  return element("section", { "aria-label": "Verdict" }, ...phrases);
 }
 
 export function filters(

@@ -32,10 +32,10 @@ export function listen(stage: Controls, hover: (x: number, y: number) => void): 
   const zoomAt = (factor: number, x: number): void =>
     zoom(view, stage.scene.timeline, factor, xTime(stage.painting().layout, view, x));
   const footTo = (x: number): void => {
-    const part = (x - LABEL_WIDTH) / (canvas.clientWidth - LABEL_WIDTH);
+    const fraction = (x - LABEL_WIDTH) / (canvas.clientWidth - LABEL_WIDTH);
     const half = (view.endUs - view.beginUs) / 2;
     const { timeline } = stage.scene;
-    show(view, timeline, part * timeline.endUs - half, part * timeline.endUs + half);
+    show(view, timeline, fraction * timeline.endUs - half, fraction * timeline.endUs + half);
     stage.redraw();
   };
   canvas.addEventListener("pointerdown", ({ button, pointerId, offsetX: x, offsetY: y }) => {

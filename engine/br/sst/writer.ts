@@ -28,7 +28,7 @@ const PUT_SUFFIX = String.fromCharCode(PUT_TYPE).padEnd(8, "\0");
 export class SstWriter {
   count = 0;
   readonly #blockBytes: number;
-  readonly #parts: Uint8Array[] = [];
+  readonly #chunks: Uint8Array[] = [];
   readonly #data = new BlockBuilder(RESTART_INTERVAL);
   readonly #index = new BlockBuilder(1);
   readonly #compressor = new Lz4Compressor();
@@ -68,7 +68,7 @@ export class SstWriter {
     footer.set(concatBytes([this.#append(metaindex.finish(), Codec.none), index]), 1);
     writeFixed32(FORMAT_VERSION, footer, VERSION_OFFSET);
     footer.set(MAGIC, FOOTER_BYTES - MAGIC.length);
-    return concatBytes([...this.#parts, footer]);
+    return concatBytes([...this.#chunks, footer]);
   }
 
   #endDataBlock(): void {
@@ -90,7 +90,7 @@ export class SstWriter {
     sealed.set(block);
     sealed[size] = codec;
     writeFixed32(blockChecksum(sealed, { offset: 0, size }), sealed, size + 1);
-    this.#parts.push(sealed);
+    this.#chunks.push(sealed);
     const handle = varints(this.#size, size);
     this.#size += sealed.length;
     return handle;

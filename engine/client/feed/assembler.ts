@@ -32,7 +32,9 @@ export interface OverflowEvent {
   readonly commits: readonly FeedCommit[];
 }
 
-/** The part of the memory that one overflow frees. No stream is read while it is being stored. */
+/**
+ * The fraction of the memory that one overflow frees. No stream is read while it is being stored.
+ */
 const OVERFLOW_SHARE = 1 / 16;
 const FINAL_CODES: readonly number[] = [UNIMPLEMENTED, PERMISSION_DENIED, UNAUTHENTICATED];
 

@@ -131,9 +131,9 @@ export class SharedStream {
       const suspects = members.filter(({ isAcknowledged }) => !isAcknowledged);
       const half = members.length >> 1;
       const isSubset = suspects.length > 0 && suspects.length < members.length;
-      for (const part of isSubset ? [suspects] : [members.slice(0, half), members.slice(half)]) {
+      for (const subset of isSubset ? [suspects] : [members.slice(0, half), members.slice(half)]) {
         const group = this.#sharing.newGroup();
-        for (const { owner } of part) owner.group = group;
+        for (const { owner } of subset) owner.group = group;
       }
     }
     this.#members.clear();

@@ -34,7 +34,7 @@ interface Sample {
   readonly datums: Uint8Array;
 }
 
-const SAMPLES_PER_PART = 256;
+const SAMPLES_PER_CHUNK = 256;
 /** The tag of `AnalyzeColumnsResp.row_collector`. */
 const ROW_COLLECTOR_TAG = 3 * 8 + 2;
 
@@ -55,7 +55,7 @@ export class TableAnalysis implements Handler {
   readonly #keys = new ByteWriter();
   readonly #keyOffsets: number[] = [0];
   /** Encoded pieces of the collector. Protobuf joins their repeated fields. */
-  readonly #parts: Uint8Array[] = [];
+  readonly #chunks: Uint8Array[] = [];
   #prng: Prng;
   #count = 0;
   #encodedSamples = 0;
@@ -113,19 +113,19 @@ export class TableAnalysis implements Handler {
 
   finish(): Uint8Array | undefined {
     const fields = this.#nextFields();
-    const part = RowSampleCollector.encode(
+    const chunk = RowSampleCollector.encode(
       RowSampleCollector.make(fields ?? { count: this.#count }),
     );
-    this.#parts.push(part);
-    this.#meter.work += 16 * part.length;
+    this.#chunks.push(chunk);
+    this.#meter.work += 16 * chunk.length;
     if (fields !== undefined) return undefined;
     const head = new ByteWriter();
     head.byte(ROW_COLLECTOR_TAG);
     writeUvarint(
       head,
-      this.#parts.reduce((sum, { length }) => sum + length, 0),
+      this.#chunks.reduce((sum, { length }) => sum + length, 0),
     );
-    return concatBytes([head.take(), ...this.#parts]);
+    return concatBytes([head.take(), ...this.#chunks]);
   }
 
   #nextFields(): Partial<RowSampleCollector> | undefined {
@@ -138,7 +138,7 @@ export class TableAnalysis implements Handler {
       };
     const samples = this.#samples.items.slice(
       this.#encodedSamples,
-      (this.#encodedSamples += SAMPLES_PER_PART),
+      (this.#encodedSamples += SAMPLES_PER_CHUNK),
     );
     if (samples.length === 0) return undefined;
     return { samples: samples.map(({ datums, weight }) => ({ row: splitDatums(datums), weight })) };

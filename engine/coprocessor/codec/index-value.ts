@@ -1,6 +1,6 @@
 /**
  * The value of an index entry. Up to nine bytes, it is a big-endian handle (from eight bytes on) or
- * says nothing. A longer one has these parts, all but the first optional:
+ * says nothing. A longer one has these sections, all but the first optional:
  *
  *   length of the tail (1) | 125, version (1) | 127, length (2), common handle
  *     | 126, partition id (8) | restored data: a row of format 2 | tail: integer handle (8),
@@ -16,7 +16,7 @@ const VERSION_FLAG = 125;
 export const PARTITION_FLAG = 126;
 const COMMON_HANDLE_FLAG = 127;
 
-/** The offsets of the parts, or -1. Reused from entry to entry. */
+/** The offsets of the sections, or -1. Reused from entry to entry. */
 export class IndexValue {
   version = 0;
   intHandle = -1;

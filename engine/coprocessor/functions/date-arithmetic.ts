@@ -7,7 +7,7 @@ import type { EvalContext } from "../expression/context.ts";
 import type { Call, Signature, Signatures } from "../expression/expression.ts";
 import { argument, argumentType, operand, signature } from "../expression/signature.ts";
 import { trimWhiteSpace } from "../text/utf8.ts";
-import { hasZeroPart, yearOf } from "../time/calendar.ts";
+import { hasZeroComponent, yearOf } from "../time/calendar.ts";
 import { todayAt } from "../time/conversion.ts";
 import { MAX_FSP, microsOf, SECOND } from "../time/duration.ts";
 import {
@@ -96,7 +96,7 @@ const LITERAL_DATES: Readonly<Record<string, Reader<Time>>> = {
       context,
       parseTime(context, text, isDateLiteral(text) ? DATE : DATETIME, MAX_FSP),
     );
-    const isZero = time !== null && (yearOf(time.ymd) === 0 || hasZeroPart(time.ymd));
+    const isZero = time !== null && (yearOf(time.ymd) === 0 || hasZeroComponent(time.ymd));
     return isZero && hasSqlMode(context, SqlMode.NoZeroDate)
       ? reject(context, incorrect("datetime", text))
       : time;

@@ -165,10 +165,10 @@ function replaceMatches(
     copied = end;
     for (const [i, piece] of pieces.entries()) {
       const isGroup = i % 2 === 1 && /\d/.test(piece);
-      const part = isGroup ? group(Number(piece)) : piece;
-      if (part === undefined) throw regexpError("Substitution number is out of range");
-      budget.charge(PIECE_WORK + workOf(part, isGroup ? TEXT : COPY));
-      result.append(isGroup ? bytesOf(part) : part);
+      const fragment = isGroup ? group(Number(piece)) : piece;
+      if (fragment === undefined) throw regexpError("Substitution number is out of range");
+      budget.charge(PIECE_WORK + workOf(fragment, isGroup ? TEXT : COPY));
+      result.append(isGroup ? bytesOf(fragment) : fragment);
       if (result.length > MAX_RESULT_BYTES) return undefined;
     }
   }

@@ -115,13 +115,13 @@ function reverseCharacters(s: Bytes): Bytes {
 }
 
 function concat(call: Call): Evaluator<"bytes"> {
-  const parts = argumentsFrom(call, 0, "bytes");
+  const pieces = argumentsFrom(call, 0, "bytes");
   return (columns, row) => {
     let result = "";
-    for (const at of parts) {
-      const part = at(columns, row);
-      if (part === null) return null;
-      result += part;
+    for (const at of pieces) {
+      const piece = at(columns, row);
+      if (piece === null) return null;
+      result += piece;
       if (result.length > MAX_RESULT_BYTES) return resultTooLarge(call.context, "concat");
     }
     return result;
@@ -130,16 +130,16 @@ function concat(call: Call): Evaluator<"bytes"> {
 
 function concatWithSeparator(call: Call): Evaluator<"bytes"> {
   const separatorAt = argument(call, 0, "bytes");
-  const parts = argumentsFrom(call, 1, "bytes");
+  const pieces = argumentsFrom(call, 1, "bytes");
   return (columns, row) => {
     const separator = separatorAt(columns, row);
     if (separator === null) return null;
     let result: Bytes | undefined;
-    for (const at of parts) {
-      const part = at(columns, row);
-      if (part === null) continue;
+    for (const at of pieces) {
+      const piece = at(columns, row);
+      if (piece === null) continue;
       call.context.budget.charge(separator.length);
-      result = result === undefined ? part : result + separator + part;
+      result = result === undefined ? piece : result + separator + piece;
       if (result.length > MAX_RESULT_BYTES) return resultTooLarge(call.context, "concat_ws");
     }
     return result ?? "";
@@ -153,11 +153,11 @@ function replace(s: Bytes, from: Bytes, to: Bytes, { context }: Call): Bytes | n
   const { budget } = context;
   for (let at = indexOf(s, from, 0, budget); at >= 0; at = indexOf(s, from, start, budget)) {
     budget.charge(REPLACEMENT_WORK + to.length);
-    const part = s.slice(start, at) + to;
+    const piece = s.slice(start, at) + to;
     start = at + from.length;
-    if (result.length + part.length + s.length - start > MAX_RESULT_BYTES)
+    if (result.length + piece.length + s.length - start > MAX_RESULT_BYTES)
       return resultTooLarge(context, "replace");
-    result.append(part);
+    result.append(piece);
   }
   return result.finish() + s.slice(start);
 }

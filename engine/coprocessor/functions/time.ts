@@ -11,7 +11,7 @@ import {
   dayOfYear,
   EPOCH_DAY_NUMBER,
   fullYear,
-  hasZeroPart,
+  hasZeroComponent,
   MAX_YEAR,
   monthOf,
   packDate,
@@ -88,10 +88,10 @@ export const TIME_FUNCTIONS: Signatures = {
     };
   }),
 
-  Hour: clockPart(hoursOf),
-  Minute: clockPart(minutesOf),
-  Second: clockPart(secondsOf),
-  MicroSecond: clockPart(microsOf),
+  Hour: clockComponent(hoursOf),
+  Minute: clockComponent(minutesOf),
+  Second: clockComponent(secondsOf),
+  MicroSecond: clockComponent(microsOf),
   TimeToSec: unary("duration", "int", (duration) => Math.trunc(duration / SECOND) + 0),
 
   DateDiff: binary("time", "time", "int", (a, b, { context }) =>
@@ -165,7 +165,7 @@ export const TIME_FUNCTIONS: Signatures = {
 
 /** Rejects each time whose month or day is zero. */
 function areComplete(context: EvalContext, ...times: Time[]): boolean {
-  const incomplete = times.filter(({ ymd }) => hasZeroPart(ymd));
+  const incomplete = times.filter(({ ymd }) => hasZeroComponent(ymd));
   for (const time of incomplete) reject(context, incorrectTime(time));
   return incomplete.length === 0;
 }
@@ -174,8 +174,8 @@ function week(context: EvalContext, time: Time, mode: number): number | null {
   return areComplete(context, time) ? weekOf(time.ymd, mode).week : null;
 }
 
-function clockPart(part: (duration: Duration) => number): Signature {
-  return onError(null, unary("duration", "int", part));
+function clockComponent(component: (duration: Duration) => number): Signature {
+  return onError(null, unary("duration", "int", component));
 }
 
 /** For the functions that do not fail on an invalid time, even in strict mode. */

@@ -54,12 +54,12 @@ export function removeAt(root: JsonNode, path: readonly ExactLeg[], budget: Eval
 
 /** `JSON_MERGE`: adjacent objects become one, then all values are concatenated. */
 export function mergePreserving(values: readonly JsonNode[]): JsonNode {
-  const parts: JsonNode[] = [];
+  const elements: JsonNode[] = [];
   for (const value of values) {
-    const joins = isObject(value) && isObject(parts.at(-1) ?? NULL_NODE);
-    parts.push(joins ? mergeObjects(parts.pop()!, value) : value);
+    const joins = isObject(value) && isObject(elements.at(-1) ?? NULL_NODE);
+    elements.push(joins ? mergeObjects(elements.pop()!, value) : value);
   }
-  return parts.length === 1 ? parts[0]! : arrayNode(parts.flatMap(asElements));
+  return elements.length === 1 ? elements[0]! : arrayNode(elements.flatMap(asElements));
 }
 
 /** RFC 7396 */

@@ -40,7 +40,7 @@ export function exp(x: number): number {
   const exponent = roundHalfEven(x * Math.LOG2E);
   if (exponent > 1023) return Infinity;
   if (exponent < -1075) return 0;
-  const r = EXP_LN2.reduce((rest, part) => fusedMultiplyAdd(-exponent, part, rest), x) / 16;
+  const r = EXP_LN2.reduce((rest, term) => fusedMultiplyAdd(-exponent, term, rest), x) / 16;
   let y = r * TAYLOR.reduce((sum, coefficient) => fusedMultiplyAdd(sum, r, coefficient));
   for (let i = 0; i < 3; i++) y *= y + 2;
   return scaleByPowerOfTwo(fusedMultiplyAdd(y, y + 2, 1), exponent);

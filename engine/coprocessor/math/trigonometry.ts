@@ -21,7 +21,7 @@ const ATAN_DENOMINATOR = [
   1, 24.858464901423062, 165.02700983169885, 432.88106049129027, 485.3903996359137,
   194.5506571482614,
 ];
-const QUARTER_PI_PARTS = [0.7853981256484985, 3.774894707930798e-8, 2.6951514290790595e-15];
+const QUARTER_PI_TERMS = [0.7853981256484985, 3.774894707930798e-8, 2.6951514290790595e-15];
 /** What π/2 loses as a double. */
 const HALF_PI_REST = 6.123233995736766e-17;
 
@@ -84,7 +84,7 @@ function reduce(x: number): [quadrant: number, rest: number] {
   if (!Number.isFinite(x)) return [0, NaN];
   if (x < 2 ** 29) {
     const quadrant = Math.ceil(Math.floor(x * (4 / Math.PI)) / 2);
-    return [quadrant, QUARTER_PI_PARTS.reduce((rest, part) => rest - 2 * quadrant * part, x)];
+    return [quadrant, QUARTER_PI_TERMS.reduce((rest, term) => rest - 2 * quadrant * term, x)];
   }
   // x * 4/π with 128 fraction bits, of which the first 53 significant ones are kept.
   const [mantissa, exponent] = splitExponent(x);

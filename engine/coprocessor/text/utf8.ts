@@ -39,17 +39,17 @@ export function encodeCodePoint(point: number): Bytes {
 export class TextBuilder {
   length = 0;
   private head = "";
-  private parts: string[] = [];
+  private chunks: string[] = [];
 
-  append(part: string): void {
-    this.length += part.length;
-    if (this.parts.push(part) < 4096) return;
+  append(chunk: string): void {
+    this.length += chunk.length;
+    if (this.chunks.push(chunk) < 4096) return;
     this.head = this.finish();
-    this.parts = [];
+    this.chunks = [];
   }
 
   finish(): string {
-    return this.head + this.parts.join("");
+    return this.head + this.chunks.join("");
   }
 }
 

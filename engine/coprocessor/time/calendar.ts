@@ -17,10 +17,10 @@ export const yearOf = (ymd: number): number => Math.floor((ymd >> 5) / 13);
 export const monthOf = (ymd: number): number => (ymd >> 5) % 13;
 export const dayOf = (ymd: number): number => ymd & 31;
 
-export const hasZeroPart = (ymd: number): boolean => monthOf(ymd) === 0 || dayOf(ymd) === 0;
+export const hasZeroComponent = (ymd: number): boolean => monthOf(ymd) === 0 || dayOf(ymd) === 0;
 
 export const isCalendarDate = (ymd: number): boolean =>
-  !hasZeroPart(ymd) && dayOf(ymd) <= daysInMonth(yearOf(ymd), monthOf(ymd));
+  !hasZeroComponent(ymd) && dayOf(ymd) <= daysInMonth(yearOf(ymd), monthOf(ymd));
 
 /** Month zero has 31 days. */
 export function daysInMonth(year: number, month: number): number {

@@ -5,7 +5,7 @@ import { ErrorCode } from "../types/errors.ts";
 import { INT64_MAX } from "../types/integer.ts";
 import type { Int } from "../types/integer.ts";
 import type { Bytes } from "../types/value.ts";
-import { hasZeroPart } from "./calendar.ts";
+import { hasZeroComponent } from "./calendar.ts";
 import {
   HOUR,
   MAX_DURATION,
@@ -58,7 +58,7 @@ export function durationFromInt(context: EvalContext, value: Int): Duration | nu
   }
   if (value >= 1e10) {
     const time = timeFromInt(context, value);
-    if (!isRejection(time) && !hasZeroPart(time.ymd)) return time.micros;
+    if (!isRejection(time) && !hasZeroComponent(time.ymd)) return time.micros;
   }
   const message = `Duration value is out of range in '${value}'`;
   return reject(context, { code: ErrorCode.DataOutOfRange, message });

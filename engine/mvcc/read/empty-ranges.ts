@@ -71,11 +71,13 @@ export function afterOperation(state: EmptyRanges, operation: KvOperation): Empt
   });
   if (!isInRange) return { ranges: state.ranges, unchanged };
   // What lies between two writes is usually small, and would displace useful ranges.
-  const parts = [
+  const subranges = [
     { ...range, end: key, isEndCut: true },
     { ...range, start: next, isStartCut: true },
-  ].filter((part) => part.start < part.end && !(part.isStartCut && part.isEndCut));
-  return { ranges: state.ranges.toSpliced(index, 1, ...parts), unchanged };
+  ].filter(
+    (subrange) => subrange.start < subrange.end && !(subrange.isStartCut && subrange.isEndCut),
+  );
+  return { ranges: state.ranges.toSpliced(index, 1, ...subranges), unchanged };
 }
 
 /** Forgets all that overlaps `changed`. */
@@ -102,20 +104,21 @@ export function withUnchanged(
 export function withEmpty(state: EmptyRanges, found: KeyRange, readTs: Timestamp): EmptyRanges {
   const { ranges } = state;
   const from = indexAfter(ranges, found.start);
-  const parts: EmptyRange[] = [];
+  const subranges: EmptyRange[] = [];
   let [at, to] = [found.start, from];
   const fillTo = (end: Key): void => {
     const times = { emptyTs: readTs, oldestTs: readTs, usedTs: readTs };
-    if (at < end) append(parts, { start: at, end, ...times, isStartCut: false, isEndCut: false });
+    if (at < end)
+      append(subranges, { start: at, end, ...times, isStartCut: false, isEndCut: false });
   };
   for (; to < ranges.length && ranges[to]!.start < found.end; to++) {
     const known = ranges[to]!;
     fillTo(known.start);
-    append(parts, { ...known, usedTs: readTs });
+    append(subranges, { ...known, usedTs: readTs });
     at = known.end;
   }
   fillTo(found.end);
-  const all = [...ranges.slice(0, from), ...parts, ...ranges.slice(to)];
+  const all = [...ranges.slice(0, from), ...subranges, ...ranges.slice(to)];
   return { ranges: all.length > MAX_EMPTY_RANGES ? recent(all) : all, unchanged: state.unchanged };
 }
 
@@ -123,19 +126,19 @@ export function withEmpty(state: EmptyRanges, found: KeyRange, readTs: Timestamp
  * A scan cannot use a range that was found after its own timestamp. So only ranges of about the
  * same age are merged: an older scan then reads little more than what was deleted since it began.
  */
-function append(parts: EmptyRange[], range: EmptyRange): void {
-  const last = parts.at(-1);
+function append(subranges: EmptyRange[], range: EmptyRange): void {
+  const last = subranges.at(-1);
   if (last !== undefined) {
     const ageOf = (ts: Timestamp): number => physicalOf(range.usedTs) - physicalOf(ts);
     const emptyTs = maxTimestamp(last.emptyTs, range.emptyTs);
     const oldestTs = last.oldestTs < range.oldestTs ? last.oldestTs : range.oldestTs;
     if (oldestTs === emptyTs || ageOf(oldestTs) < 2 * ageOf(emptyTs)) {
       const { start, isStartCut } = last;
-      parts[parts.length - 1] = { ...range, start, isStartCut, emptyTs, oldestTs };
+      subranges[subranges.length - 1] = { ...range, start, isStartCut, emptyTs, oldestTs };
       return;
     }
   }
-  parts.push(range);
+  subranges.push(range);
 }
 
 /** The half of the limit that was used last. */

@@ -4,7 +4,7 @@
  *   type (1)      P put, D delete, L lock (nothing will change), S pessimistic
  *   primary       bytes: the user key whose record decides the transaction's status
  *   start         varint: the transaction's start ts
- *   ttl           varint: milliseconds since the physical part of `start`
+ *   ttl           varint: milliseconds since the physical component of `start`
  *   v             short: the value, where it is short; a longer one lies in `default`
  *   f             u64: for_update_ts; present in pessimistic transactions
  *   t             u64: about how many keys the transaction has here

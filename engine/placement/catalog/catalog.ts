@@ -50,7 +50,7 @@ export interface Catalog {
   readonly clusterId: bigint | undefined;
   /** All ids below this have been given to some leader, to hand out or to forget. */
   readonly nextId: number;
-  /** Every timestamp ever granted has a physical part below this. */
+  /** Every timestamp ever granted has a physical component below this. */
   readonly windowEnd: number;
   /** These describe that window to the next leader (`StoredWindow` in `time-estimate.ts`). */
   readonly windowLengthMs: number;

@@ -1,5 +1,5 @@
 /**
- * The parts of the catalog that checkpoints and snapshots store as pages. To add one, give
+ * The sections of the catalog that checkpoints and snapshots store as pages. To add one, give
  * `Catalog` a field, `emptyCatalog` its default, and `SECTIONS` an entry.
  *
  * Nothing is stored as a page at the base feature level, so a section must keep its default there.

@@ -50,17 +50,17 @@ export function reindexRanges<T extends KeySpan>(
   onSegment?: (key: Key, selected: readonly T[]) => void,
 ): RangeIndex<T> | undefined {
   const dirty = before.size === 0 ? [{ startKey: EMPTY_KEY, endKey: EMPTY_KEY }] : union(changed);
-  const part = indexRanges(
+  const subrange = indexRanges(
     items.filter((item) => touchesAny(dirty, item)),
     select,
   );
-  if (part === undefined) return undefined;
+  if (subrange === undefined) return undefined;
   const index = tree.edit(before);
   for (const { startKey, endKey } of dirty) {
     // The boundary at the end may appear or disappear too.
     const after = endKey === EMPTY_KEY ? endKey : (`${endKey}\0` as Key);
     index.removeRange(startKey, after);
-    for (const [key, selected] of tree.entries(part, startKey, after)) {
+    for (const [key, selected] of tree.entries(subrange, startKey, after)) {
       index.set(key, selected);
       onSegment?.(key, selected);
     }

@@ -1,6 +1,6 @@
 /**
- * What all parts of scheduling work with in one step. Each part extends this with the state that it
- * owns, as a `Draft`, and with the state of the parts before it, which it only reads.
+ * What all modules of scheduling work with in one step. Each module extends this with the state
+ * that it owns, as a `Draft`, and with the state of the modules before it, which it only reads.
  */
 import type { LogEffect } from "../../base/log.ts";
 import { type Problem, type Problems, withProblem } from "../../base/problems.ts";

@@ -27,7 +27,9 @@ const IDLE_MS = 1000;
 /** A scheduler that has been due for longer goes first. */
 const MAX_OVERDUE_MS = 3000;
 const OPERATORS_PER_TICK = 128;
-/** A new leader balances once all regions have reported, or this part of them after a minute. */
+/**
+ * A new leader balances once all regions have reported, or this fraction of them after a minute.
+ */
 const PREPARED_SHARE = 0.9;
 const PREPARE_TIMEOUT_MS = 5 * 60_000;
 

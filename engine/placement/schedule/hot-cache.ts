@@ -83,7 +83,7 @@ export const isHot = (context: HotContext, region: number): boolean =>
 export const storeLoad = ({ scheduling }: HotContext, store: number, kind: LoadKind): number =>
   scheduling.hot.loads.get(store)?.[kind] ?? 0;
 
-/** The hot scheduler acts only if the target stays below this part of the source's load. */
+/** The hot scheduler acts only if the target stays below this fraction of the source's load. */
 export const HOT_TOLERANCE = 0.8;
 
 /** Whether the hot scheduler would want to take this move back. */

@@ -23,7 +23,7 @@ export interface Scheduling
 
 export interface ScheduleContext extends ClusterContext {
   readonly effects: PlacementEffect[];
-  /** A `draftScheduling`. Only the part that owns a field assigns it. */
+  /** A `draftScheduling`. Only the module that owns a field assigns it. */
   readonly scheduling: Scheduling;
 }
 

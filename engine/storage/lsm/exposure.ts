@@ -5,11 +5,11 @@ import { rangeTombstonesWithin, coverAll, NO_RANGE_TOMBSTONES, unite } from "./r
 import type { Stack } from "./types.ts";
 
 /**
- * Whether a reader of `stack` can reach `part` of the corrupt range. If the table is not in the
+ * Whether a reader of `stack` can reach `subrange` of the corrupt range. If the table is not in the
  * stack, no range tombstone is taken to cover it.
  */
-export const isExposed = (stack: Stack, damage: TableDamage, part: KeyRange): boolean =>
-  !coverAll(rangeTombstonesAbove(stack, damage, part), part);
+export const isExposed = (stack: Stack, damage: TableDamage, subrange: KeyRange): boolean =>
+  !coverAll(rangeTombstonesAbove(stack, damage, subrange), subrange);
 
 /** The range tombstones of sources newer than the corrupt table. Some may lie outside the range. */
 function rangeTombstonesAbove(

@@ -11,8 +11,8 @@ import { dataBytes, liesWithin, totalBytes } from "./version.ts";
 
 type Family = ExtractJob["families"][number];
 
-/** A newest run below this part of a table is merged, so that a snapshot has few files. */
-const LEAST_PART = 1 / 8;
+/** A newest run below this fraction of a table is merged, so that a snapshot has few files. */
+const LEAST_FRACTION = 1 / 8;
 /** A table that is not written is built in one step, and should fit one snapshot chunk. */
 const UNWRITTEN_TABLE_BYTES = 768 << 10;
 /** Table numbers that each run reserves beyond what its size requires. */
@@ -52,7 +52,8 @@ function divide(family: Family, olderRuns: number, tableBytes: number): Family {
   // Locks are few. Their table keeps the list of a snapshot's tables from being empty.
   if (cf === "lock" || olderRuns === 0) return family;
   let merged = Math.max(0, runs.length - olderRuns);
-  while (merged < runs.length && dataBytes(runs[merged]!) < LEAST_PART * tableBytes) merged += 1;
+  while (merged < runs.length && dataBytes(runs[merged]!) < LEAST_FRACTION * tableBytes)
+    merged += 1;
   return { cf, runs: runs.slice(0, merged), older: runs.slice(merged) };
 }
 

@@ -36,7 +36,7 @@ export class Workspace {
     return this.getAbove(this.findBelow(this.tables, cf, key), cf, key);
   }
 
-  /** The part of `get` that reads tables. The result stays valid while the memtable changes. */
+  /** The subrange of `get` that reads tables. The result stays valid while the memtable changes. */
   findBelow(tables: TableReader, cf: ColumnFamily, key: Key): Entry | undefined {
     const { stack } = this;
     return this.inMemtable(cf, key) === undefined ? findOlder(stack, tables, cf, key) : undefined;
@@ -85,10 +85,10 @@ export class Workspace {
     return this.stack;
   }
 
-  /** Whether reads can reach `part` of a corrupt range (`exposure.ts`). */
-  isExposed(damage: TableDamage, part: KeyRange): boolean {
+  /** Whether reads can reach `subrange` of a corrupt range (`exposure.ts`). */
+  isExposed(damage: TableDamage, subrange: KeyRange): boolean {
     this.close();
-    return isExposed(this.stack, damage, part);
+    return isExposed(this.stack, damage, subrange);
   }
 
   /** The memtable with all changes. More may follow. */

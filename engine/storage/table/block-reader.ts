@@ -182,16 +182,16 @@ export class Block implements Resident {
 }
 
 /**
- * Decodes `part` (kept) as data block `ordinal` of table `table`. Returns undefined if its restart
- * points are invalid. Uses `head`.
+ * Decodes `section` (kept) as data block `ordinal` of table `table`. Returns undefined if its
+ * restart points are invalid. Uses `head`.
  */
 export function decodeBlock(
   table: number,
   ordinal: number,
-  part: { readonly bytes: Uint8Array; readonly size: number },
+  section: { readonly bytes: Uint8Array; readonly size: number },
   head: EntryHead,
 ): Block | undefined {
-  const { bytes, size } = part;
+  const { bytes, size } = section;
   if (size < RESTARTS_AT) return undefined;
   const groups = readU32(bytes, 0);
   const headsAt = RESTARTS_AT + RESTART_BYTES * groups;

@@ -29,7 +29,7 @@ import {
   partitionSize,
   readBlock,
   readPartition,
-  readPartsOf,
+  readSectionsOf,
   sealedSize,
 } from "./open-table.ts";
 import type { Flaw } from "./open-table.ts";
@@ -154,8 +154,8 @@ export class TableCache {
     const whole = this.table(meta);
     if (whole === undefined) return undefined;
     const { head } = this;
-    for (let part = whole.partitionOf(key); part < whole.partitionCount; part++) {
-      const table = this.partition(whole, part);
+    for (let section = whole.partitionOf(key); section < whole.partitionCount; section++) {
+      const table = this.partition(whole, section);
       if (table === undefined) return undefined;
       for (let at = Math.max(table.index.find(key), 0); at < table.index.count; at++) {
         const block = this.block(table, at);
@@ -216,10 +216,11 @@ export class TableCache {
   mayContain(meta: TableMeta, filterKey: Key): boolean {
     const whole = this.table(meta);
     if (whole === undefined) return false;
-    const part = whole.partitionOf(filterKey);
+    const section = whole.partitionOf(filterKey);
     // The versions of a key may begin in the next partition.
-    if (part + 1 < whole.partitionCount && whole.index.startsWith(part + 1, filterKey)) return true;
-    const table = this.partition(whole, part);
+    if (section + 1 < whole.partitionCount && whole.index.startsWith(section + 1, filterKey))
+      return true;
+    const table = this.partition(whole, section);
     return table !== undefined && this.passes(table, filterKey, filterKey.length);
   }
 
@@ -246,13 +247,13 @@ export class TableCache {
     const known = this.tables.get(meta.number);
     if (known !== undefined) return known.touch();
     this.reads.expect(tableFile(meta.number), Math.max(0, meta.size - TAIL_BYTES), meta.size);
-    const parts = readPartsOf(this.disk, meta);
-    if (!parts.ok) {
-      this.isPending = parts.flaw === PENDING;
-      if (!this.isPending) this.note(damageOf(meta, parts.flaw));
+    const sections = readSectionsOf(this.disk, meta);
+    if (!sections.ok) {
+      this.isPending = sections.flaw === PENDING;
+      if (!this.isPending) this.note(damageOf(meta, sections.flaw));
       return undefined;
     }
-    const table = new OpenTable(meta, parts.value);
+    const table = new OpenTable(meta, sections.value);
     this.tables.set(meta.number, table);
     this.ring.add(table);
     this.shrink(0);

@@ -43,8 +43,8 @@ const [SAMPLE_BLOCKS, FIRST_SAMPLE] = [64, 8];
 const SAMPLED_TABLE_BYTES = 16 << 10;
 /** After a large sample that shrinks, so many large blocks are assumed to shrink too. */
 const ASSUMED_BLOCKS = 15;
-/** A table is compressible if more than this part of its bytes is in blocks that shrink. */
-const COMPRESSIBLE_PART = 1 / 4;
+/** A table is compressible if more than this fraction of its bytes is in blocks that shrink. */
+const COMPRESSIBLE_FRACTION = 1 / 4;
 
 /** Chooses the data blocks of one table that are given to the compressor. */
 export class BlockCompression {
@@ -62,7 +62,7 @@ export class BlockCompression {
   get isCompressible(): boolean {
     const { bytes, tried, shrunk } = this.#small;
     const shrinkingBytes = this.#large.shrinkingBytes + (bytes * shrunk) / Math.max(1, tried);
-    return this.isSampling && shrinkingBytes > COMPRESSIBLE_PART * (bytes + this.#large.bytes);
+    return this.isSampling && shrinkingBytes > COMPRESSIBLE_FRACTION * (bytes + this.#large.bytes);
   }
 
   /** Whether the next block, which has `size` bytes, is tried. If so, `record` must follow. */

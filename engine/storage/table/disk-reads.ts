@@ -12,7 +12,7 @@ import * as idMap from "../../base/id-map.ts";
 import type { DiskFill, DiskRead, DiskReader, FileName, ReadEffect, ReadInput } from "../disk.ts";
 import { type Cause, countRead, type IoCounts, noIoCounts } from "../io-counts.ts";
 import { ReadLatency } from "./read-latency.ts";
-import { extentsOf, findWaiter, joinParts, noWaiters, resultOf, WaitersEdit } from "./waiters.ts";
+import { extentsOf, findWaiter, joinChunks, noWaiters, resultOf, WaitersEdit } from "./waiters.ts";
 import type { Extent, MutableWaiter, Waiter, WaiterName, Waiters } from "./waiters.ts";
 
 /** Beyond this size of all extents no new waiter starts. */
@@ -42,7 +42,7 @@ const PENDING = { ok: false, reason: "pending" } as const;
 const NO_WAITERS: readonly WaiterName[] = [];
 
 type Gathered =
-  { readonly ok: true; readonly parts: readonly Uint8Array[] } | Extract<DiskFill, { ok: false }>;
+  { readonly ok: true; readonly chunks: readonly Uint8Array[] } | Extract<DiskFill, { ok: false }>;
 
 export class DiskReads implements DiskReader {
   readonly latency: ReadLatency = new ReadLatency();
@@ -193,7 +193,7 @@ export class DiskReads implements DiskReader {
     }
     // A pending read is repeated, and must not cost a buffer each time.
     const held = this.#gather(file, offset, offset + length);
-    if (held !== undefined) return held.ok ? { ok: true, bytes: joinParts(held.parts) } : held;
+    if (held !== undefined) return held.ok ? { ok: true, bytes: joinChunks(held.chunks) } : held;
     const bytes = new Uint8Array(length);
     const fill = this.#readNow(file, offset, length, bytes);
     if (!fill.ok) return fill;
@@ -205,9 +205,9 @@ export class DiskReads implements DiskReader {
     if (held === undefined) return this.#readNow(file, offset, length, into);
     if (!held.ok) return held;
     let filled = 0;
-    for (const part of held.parts) {
-      into.set(part, filled);
-      filled += part.length;
+    for (const chunk of held.chunks) {
+      into.set(chunk, filled);
+      filled += chunk.length;
     }
     return { ok: true, length: filled };
   }
@@ -261,7 +261,7 @@ export class DiskReads implements DiskReader {
       this.hasMissed = true;
       return PENDING;
     }
-    const parts: Uint8Array[] = [];
+    const chunks: Uint8Array[] = [];
     let isComplete = true;
     for (let at = start; at < end;) {
       let extent = this.#covering(file, at);
@@ -287,13 +287,13 @@ export class DiskReads implements DiskReader {
         isComplete = false;
       } else if (!result.ok) return result;
       else {
-        const part = result.bytes.subarray(at - extent.start, to - extent.start);
-        parts.push(part);
-        if (at + part.length < to && isComplete) break;
+        const chunk = result.bytes.subarray(at - extent.start, to - extent.start);
+        chunks.push(chunk);
+        if (at + chunk.length < to && isComplete) break;
       }
       at = to;
     }
-    return isComplete ? { ok: true, parts } : PENDING;
+    return isComplete ? { ok: true, chunks } : PENDING;
   }
 
   #covering(file: FileName, offset: number): Extent | undefined {

@@ -1,5 +1,5 @@
 /**
- * A table's footer, which identifies the format and locates the other parts. The parts are
+ * A table's footer, which identifies the format and locates the other sections. The sections are
  * contiguous from the start of the file, so their sizes are enough.
  *
  * ```
@@ -32,7 +32,7 @@ const MAGIC = "RUTILET";
 const COVERED = 28;
 const MAGIC_AT = 32;
 
-/** Sizes in bytes of the parts of a table. */
+/** Sizes in bytes of the sections of a table. */
 export interface Footer {
   readonly number: number;
   readonly dataSize: number;

@@ -27,7 +27,7 @@ export type Checked<T> =
   { readonly ok: true; readonly value: T } | { readonly ok: false; readonly flaw: Flaw };
 
 /** A table's metadata blocks. In a partitioned table, `index` lists the partitions. */
-export interface TableParts extends Partition {
+export interface TableSections extends Partition {
   /** The checksum seed of its blocks. */
   readonly seed: number;
   /** The host's code for those checksums. */
@@ -68,25 +68,25 @@ export class OpenTable implements Resident {
 
   constructor(
     meta: TableMeta,
-    parts: Omit<TableParts, "properties">,
+    sections: Omit<TableSections, "properties">,
     parent?: OpenTable,
     ordinal: number = 0,
   ) {
-    const { count, weight } = parts.index;
-    const isDivided = parts.directory !== undefined;
+    const { count, weight } = sections.index;
+    const isDivided = sections.directory !== undefined;
     this.meta = meta;
     this.file = parent?.file ?? tableFile(meta.number);
-    this.seed = parts.seed;
-    this.xxh32 = parts.xxh32;
-    this.index = parts.index;
-    this.filter = parts.filter;
-    this.filterSize = parts.filterSize;
-    this.directory = parts.directory;
+    this.seed = sections.seed;
+    this.xxh32 = sections.xxh32;
+    this.index = sections.index;
+    this.filter = sections.filter;
+    this.filterSize = sections.filterSize;
+    this.directory = sections.directory;
     this.blocks = Array<Block | undefined>(isDivided ? 0 : count).fill(undefined);
     this.partitions = Array<OpenTable | undefined>(isDivided ? count : 0).fill(undefined);
     this.parent = parent;
     this.ordinal = ordinal;
-    const bytes = (parts.filter ?? parts.directory)?.buffer.byteLength ?? 0;
+    const bytes = (sections.filter ?? sections.directory)?.buffer.byteLength ?? 0;
     this.weight = TABLE_OVERHEAD + bytes + weight + BLOCK_PLACE * count;
   }
 
@@ -129,26 +129,26 @@ export function readPartition(
   const size = partitionSize(table, ordinal);
   const failure = fill(disk, table.file, offset, size, room);
   if (failure !== undefined) return failure;
-  const part = unseal(room, seed, offset, xxh32, size);
-  if (!part.ok) return flawed(offset, part.detail);
-  const found = decodePartition(part.bytes.subarray(0, part.size), index, ordinal);
+  const section = unseal(room, seed, offset, xxh32, size);
+  if (!section.ok) return flawed(offset, section.detail);
+  const found = decodePartition(section.bytes.subarray(0, section.size), index, ordinal);
   if (found === undefined) return flawed(offset, "the partition does not match the table's index");
   const { index: own, filter, filterSize } = found;
-  const parts = { seed, xxh32, index: own, filter, filterSize, directory: undefined };
-  return { ok: true, value: new OpenTable(meta, parts, table, ordinal) };
+  const sections = { seed, xxh32, index: own, filter, filterSize, directory: undefined };
+  return { ok: true, value: new OpenTable(meta, sections, table, ordinal) };
 }
 
-interface Part {
+interface Section {
   readonly bytes: Uint8Array;
   readonly size: number;
 }
 
 /** Reads all but the data blocks of a file of `fileSize` bytes. */
-export function readParts(
+export function readSections(
   disk: TableReader,
   number: number,
   fileSize: number,
-): Checked<TableParts> {
+): Checked<TableSections> {
   const footerAt = fileSize - FOOTER_BYTES;
   if (footerAt < 0) return flawed(0, `a file of ${fileSize} bytes is too short for a table`);
   const file = tableFile(number);
@@ -165,15 +165,15 @@ export function readParts(
   const indexAt = filterAt + filterSize;
   const propertiesAt = indexAt + indexSize;
   // All three are read before any is checked, so that an attempt requests them at once.
-  const filter = filterSize === 0 ? NO_FILTER : readPart(disk, file, filterAt, filterSize, seed);
-  const indexPart = readPart(disk, file, indexAt, indexSize, seed);
-  const propertiesPart = readPart(disk, file, propertiesAt, propertiesSize, seed);
+  const filter = filterSize === 0 ? NO_FILTER : readSection(disk, file, filterAt, filterSize, seed);
+  const indexSection = readSection(disk, file, indexAt, indexSize, seed);
+  const propertiesSection = readSection(disk, file, propertiesAt, propertiesSize, seed);
   if (!filter.ok) return filter;
   const { bytes, size } = filter.value;
   const hasFilter = filterSize > 0 && partitionsSize === 0;
   if (hasFilter && !isFilter(bytes, size)) return flawed(filterAt, "the Bloom filter is malformed");
-  if (!indexPart.ok) return indexPart;
-  const index = decodeIndex(indexPart.value.bytes, indexPart.value.size, dataSize);
+  if (!indexSection.ok) return indexSection;
+  const index = decodeIndex(indexSection.value.bytes, indexSection.value.size, dataSize);
   if (index === undefined) return flawed(indexAt, "the index does not match the data blocks");
   const directory =
     partitionsSize === 0
@@ -181,8 +181,8 @@ export function readParts(
       : decodeDirectory(bytes.subarray(0, size), index.count, dataSize, filterAt);
   if (partitionsSize > 0 && directory === undefined)
     return flawed(filterAt, "the directory does not match the partitions");
-  if (!propertiesPart.ok) return propertiesPart;
-  const properties = decodeProperties(propertiesPart.value.bytes, propertiesPart.value.size);
+  if (!propertiesSection.ok) return propertiesSection;
+  const properties = decodeProperties(propertiesSection.value.bytes, propertiesSection.value.size);
   if (properties === undefined) return flawed(propertiesAt, "the table properties are malformed");
   const value = {
     seed,
@@ -196,10 +196,10 @@ export function readParts(
   return { ok: true, value };
 }
 
-/** As `readParts`, and checks that the table's properties match `meta`. */
-export function readPartsOf(disk: TableReader, meta: TableMeta): Checked<TableParts> {
-  const parts = readParts(disk, meta.number, meta.size);
-  if (!parts.ok || matchesMeta(parts.value.properties, meta)) return parts;
+/** As `readSections`, and checks that the table's properties match `meta`. */
+export function readSectionsOf(disk: TableReader, meta: TableMeta): Checked<TableSections> {
+  const sections = readSections(disk, meta.number, meta.size);
+  if (!sections.ok || matchesMeta(sections.value.properties, meta)) return sections;
   return flawed(meta.size - FOOTER_BYTES, "the table's properties do not match the manifest");
 }
 
@@ -241,7 +241,7 @@ export function openBlock(
   buffers?: Buffers,
 ): Checked<Block> {
   const offset = table.index.offsets[ordinal]!;
-  const part = unseal(
+  const section = unseal(
     sealed,
     table.seed,
     offset,
@@ -249,8 +249,8 @@ export function openBlock(
     sealedSize(table.index, ordinal),
     buffers,
   );
-  if (!part.ok) return flawed(offset, part.detail);
-  const block = decodeBlock(table.meta.number, ordinal, part, head);
+  if (!section.ok) return flawed(offset, section.detail);
+  const block = decodeBlock(table.meta.number, ordinal, section, head);
   if (block === undefined)
     return flawed(offset, "the restart points of the block are out of order");
   return { ok: true, value: block };
@@ -313,17 +313,17 @@ export function readBytes(
   return { ok: true, value: read.bytes };
 }
 
-function readPart(
+function readSection(
   disk: TableReader,
   file: FileName,
   offset: number,
   size: number,
   seed: number,
-): Checked<Part> {
+): Checked<Section> {
   const bytes = readBytes(disk, file, offset, size);
   if (!bytes.ok) return bytes;
-  const part = unseal(bytes.value, seed, offset, disk.xxh32);
-  return part.ok ? { ok: true, value: part } : flawed(offset, part.detail);
+  const section = unseal(bytes.value, seed, offset, disk.xxh32);
+  return section.ok ? { ok: true, value: section } : flawed(offset, section.detail);
 }
 
-const NO_FILTER: Checked<Part> = { ok: true, value: { bytes: new Uint8Array(0), size: 0 } };
+const NO_FILTER: Checked<Section> = { ok: true, value: { bytes: new Uint8Array(0), size: 0 } };

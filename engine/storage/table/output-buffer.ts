@@ -10,7 +10,7 @@ export class OutputBuffer {
   bytes: Uint8Array = EMPTY_BYTES;
   filled = 0;
   private taken = 0;
-  private parts: Uint8Array[] = [];
+  private chunks: Uint8Array[] = [];
 
   /** Makes room for `length` bytes at `filled`. */
   reserve(length: number): void {
@@ -18,7 +18,7 @@ export class OutputBuffer {
     if (filled + length <= bytes.length) return;
     const needed = filled - taken + length;
     const isMoved = needed <= MAX_BYTES;
-    if (!isMoved) this.endPart();
+    if (!isMoved) this.endChunk();
     const doubled = Math.min(Math.max(FIRST_BYTES, 2 * bytes.length), MAX_BYTES);
     this.bytes = new Uint8Array(Math.max(doubled, isMoved ? needed : length));
     if (isMoved) this.bytes.set(bytes.subarray(taken, filled));
@@ -28,10 +28,10 @@ export class OutputBuffer {
 
   /** What was written since the last call, in order. It is valid until a write after `rewind`. */
   take(): readonly Uint8Array[] {
-    this.endPart();
-    const { parts } = this;
-    this.parts = [];
-    return parts;
+    this.endChunk();
+    const { chunks } = this;
+    this.chunks = [];
+    return chunks;
   }
 
   /** Lets the next write overwrite what has been taken, which must be everything. */
@@ -39,9 +39,9 @@ export class OutputBuffer {
     this.taken = this.filled = 0;
   }
 
-  private endPart(): void {
+  private endChunk(): void {
     const { bytes, taken, filled } = this;
-    if (filled > taken) this.parts.push(bytes.subarray(taken, filled));
+    if (filled > taken) this.chunks.push(bytes.subarray(taken, filled));
     this.taken = filled;
   }
 }

@@ -15,7 +15,7 @@ import {
   readBlock,
   readBytes,
   readPartition,
-  readPartsOf,
+  readSectionsOf,
 } from "./open-table.ts";
 import type { Flaw } from "./open-table.ts";
 import type { TableDamage, TableMeta } from "./types.ts";
@@ -32,9 +32,9 @@ export function verifyTable(disk: DiskReader, meta: TableMeta): TableDamage[] {
   if (size !== undefined && size > meta.size) {
     return whole(meta.size, `the file has ${size - meta.size} bytes more than the manifest says`);
   }
-  const parts = readPartsOf(disk, meta);
-  if (!parts.ok) return [damageOf(meta, parts.flaw)];
-  const blocks = new BlockVerifier(disk, meta, new OpenTable(meta, parts.value)).run();
+  const sections = readSectionsOf(disk, meta);
+  if (!sections.ok) return [damageOf(meta, sections.flaw)];
+  const blocks = new BlockVerifier(disk, meta, new OpenTable(meta, sections.value)).run();
   if (blocks.length > 0 || meta.crc32 === 0) return blocks;
   const crc = fileCrc(disk, meta);
   if (!crc.ok) return [damageOf(meta, crc.flaw)];
@@ -64,7 +64,7 @@ class BlockVerifier {
   private readonly meta: TableMeta;
   private readonly table: OpenTable;
   /** The partition that is being checked. */
-  private parts: OpenTable;
+  private sections: OpenTable;
   private readonly head: EntryHead = new EntryHead();
   private readonly group: Group = new Group();
   private readonly hash: KeyHash = new KeyHash();
@@ -76,22 +76,22 @@ class BlockVerifier {
   constructor(disk: DiskReader, meta: TableMeta, table: OpenTable) {
     this.disk = disk;
     this.meta = meta;
-    this.table = this.parts = table;
+    this.table = this.sections = table;
   }
 
   run(): TableDamage[] {
     const { meta, table } = this;
     const damage: TableDamage[] = [];
-    for (let part = 0; part < table.partitionCount; part++) {
-      const read = table.directory && readPartition(this.disk, table, part);
+    for (let section = 0; section < table.partitionCount; section++) {
+      const read = table.directory && readPartition(this.disk, table, section);
       if (read?.ok === false) {
-        damage.push(table.damageAt(part, read.flaw));
+        damage.push(table.damageAt(section, read.flaw));
         continue;
       }
-      this.parts = read?.value ?? table;
-      for (let ordinal = 0; ordinal < this.parts.index.count; ordinal++) {
+      this.sections = read?.value ?? table;
+      for (let ordinal = 0; ordinal < this.sections.index.count; ordinal++) {
         const flaw = this.checkBlock(ordinal);
-        if (flaw !== undefined) damage.push(this.parts.damageAt(ordinal, flaw));
+        if (flaw !== undefined) damage.push(this.sections.damageAt(ordinal, flaw));
       }
     }
     if (damage.length > 0) return damage;
@@ -100,8 +100,8 @@ class BlockVerifier {
   }
 
   private checkBlock(ordinal: number): Flaw | undefined {
-    const { index } = this.parts;
-    const read = readBlock(this.disk, this.parts, ordinal, this.head);
+    const { index } = this.sections;
+    const read = readBlock(this.disk, this.sections, ordinal, this.head);
     if (!read.ok) return read.flaw;
     const detail = this.checkEntries(read.value, ordinal);
     if (detail === undefined) return undefined;
@@ -111,9 +111,10 @@ class BlockVerifier {
   /** Describes the first inconsistency in a block, if there is one. */
   private checkEntries(block: Block, ordinal: number): string | undefined {
     const { group, head } = this;
-    const start = this.parts.index.start(ordinal)!;
+    const start = this.sections.index.start(ordinal)!;
     const next =
-      this.parts.index.start(ordinal + 1) ?? this.parts.parent?.index.start(this.parts.ordinal + 1);
+      this.sections.index.start(ordinal + 1) ??
+      this.sections.parent?.index.start(this.sections.ordinal + 1);
     for (let number = 0; number < block.groups; number++) {
       if (!group.read(block, number, head)) return "the entries of the block are out of order";
       for (let i = 0; i < group.count; i++) {
@@ -149,7 +150,7 @@ class BlockVerifier {
   }
 
   private filterHas(key: Key): boolean {
-    const { filter, filterSize } = this.parts;
+    const { filter, filterSize } = this.sections;
     if (filter === undefined) return true;
     this.hash.of(key, filterKeyLength(this.meta.cf, key));
     return filterHas(filter, filterSize, this.hash);

@@ -95,10 +95,10 @@ export const extentsOf = ({ byFile }: Waiters, file: FileName): readonly Extent[
 export const resultOf = ({ byTicket }: Waiters, { ticket }: Extent): DiskRead | undefined =>
   idMap.get(byTicket, ticket)?.result;
 
-/** A small part is copied, so that it does not keep its whole extent in memory. */
-export function joinParts(parts: readonly Uint8Array[]): Uint8Array {
-  const only = parts.length === 1 ? parts[0] : undefined;
-  return only !== undefined && only.length === only.buffer.byteLength ? only : concatBytes(parts);
+/** A small chunk is copied, so that it does not keep its whole extent in memory. */
+export function joinChunks(chunks: readonly Uint8Array[]): Uint8Array {
+  const only = chunks.length === 1 ? chunks[0] : undefined;
+  return only !== undefined && only.length === only.buffer.byteLength ? only : concatBytes(chunks);
 }
 
 /** The oldest read in flight. */

@@ -47,7 +47,7 @@ export class WriterBuffers extends BlockBuffers {
   }
 }
 
-export interface WriterParts {
+export interface WriterResources {
   readonly buffers?: WriterBuffers;
   /** For tables that are sent to another store. Local reads rely on the checksums of blocks. */
   readonly crc32?: Crc32 | undefined;
@@ -58,7 +58,7 @@ export interface WriterParts {
 /** A finished table. */
 export interface FinishedTable {
   /** The remaining bytes of the file, which `take` has not returned, in order. */
-  readonly parts: readonly Uint8Array[];
+  readonly chunks: readonly Uint8Array[];
   readonly meta: TableMeta;
 }
 
@@ -93,9 +93,9 @@ export class TableWriter {
     number: number,
     cf: ColumnFamily,
     options: TableOptions,
-    parts: WriterParts = { crc32 },
+    resources: WriterResources = { crc32 },
   ) {
-    const { buffers = new WriterBuffers(options), summarizer } = parts;
+    const { buffers = new WriterBuffers(options), summarizer } = resources;
     assert(options.blockBytes > 0, "a block has room");
     this.number = number;
     this.cf = cf;
@@ -107,7 +107,7 @@ export class TableWriter {
     this.filter = buffers.filter;
     this.summarizer = summarizer;
     const compression = new BlockCompression(options, summarizer !== undefined);
-    this.file = new BlockWriter(tableSeed(number), compression, buffers, parts.crc32);
+    this.file = new BlockWriter(tableSeed(number), compression, buffers, resources.crc32);
   }
 
   /** Approximate size without compression, if the table were finished now. */
@@ -179,7 +179,7 @@ export class TableWriter {
     this.rangeTombstones.push(range);
   }
 
-  /** Finished parts of the file that were not taken yet, to be appended in this order. */
+  /** Finished chunks of the file that were not taken yet, to be appended in this order. */
   take(): readonly Uint8Array[] {
     return this.buffers.output.take();
   }
@@ -215,7 +215,7 @@ export class TableWriter {
       summary: { ...values, dataSize: UncompressedBytes(size + saved), isCompressible },
     };
     return {
-      parts: this.take(),
+      chunks: this.take(),
       meta: { number, size, ...properties, crc32: file.crc, ...summary },
     };
   }

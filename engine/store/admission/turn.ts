@@ -1,4 +1,4 @@
-/** The part of a step that is visible to admission. */
+/** The fields of a step that are visible to admission. */
 import type { Uses } from "../context.ts";
 import type { PdTurn } from "../pd/turn.ts";
 

@@ -1,4 +1,4 @@
-/** The part of a step that is visible to deadlock detection. */
+/** The fields of a step that are visible to deadlock detection. */
 import type { Uses } from "../context.ts";
 import type { SchedulerTurn } from "../scheduler/turn.ts";
 import type { DeadlockState } from "./state.ts";

@@ -115,7 +115,7 @@ function boundariesOf(turn: DiskTurn): readonly Key[] {
   return boundaries;
 }
 
-/** A snapshot below this part of a table is not worth dividing tables, and enters level 0. */
+/** A snapshot below this fraction of a table is not worth dividing tables, and enters level 0. */
 const EXCISED_FRACTION = 1 / 4;
 
 /** The storage operations that replicas use during a step. */

@@ -1,4 +1,4 @@
-/** The part of a step that is visible to the disk. */
+/** The fields of a step that are visible to the disk. */
 import type { BaseTurn, Mutable } from "../context.ts";
 import type { StorageState } from "../../storage/state.ts";
 import type { DiskState } from "./state.ts";

@@ -1,4 +1,4 @@
-/** The part of a step that is visible to a clean stop. */
+/** The fields of a step that are visible to a clean stop. */
 import type { Uses } from "../context.ts";
 import type { LocksTurn } from "../locks/turn.ts";
 import type { Drain } from "./state.ts";

@@ -59,12 +59,14 @@ export function gcErrorOf(turn: FeedTurn, range: KeyRange, ts: bigint): FeedErro
 /** The latest safe point of any key in `range`. */
 function safePointIn(range: KeyRange, unified: Timestamp, known: KeyspaceSafePoints): Timestamp {
   if (known.size === 0) return unified;
-  const partIn = (id: number): KeyRange => within(range, encodedKeyspaceRange("transactional", id));
+  const subrangeIn = (id: number): KeyRange =>
+    within(range, encodedKeyspaceRange("transactional", id));
   const first = keyspaceOf("transactional", range.start);
-  if (first !== undefined && partIn(first).end === range.end) return known.get(first) ?? unified;
+  if (first !== undefined && subrangeIn(first).end === range.end)
+    return known.get(first) ?? unified;
   let latest = unified;
   for (const [id, safePoint] of known)
-    if (!isEmptyRange(partIn(id))) latest = maxTimestamp(latest, safePoint);
+    if (!isEmptyRange(subrangeIn(id))) latest = maxTimestamp(latest, safePoint);
   return latest;
 }
 

@@ -73,9 +73,9 @@ function rejectionOf({ disk, identity, level }: FeedTurn): string | undefined {
 }
 
 function isAtLeast(version: string, least: readonly number[]): boolean {
-  const parts = /^v?(\d+)\.(\d+)\.(\d+)/.exec(version)?.slice(1).map(Number) ?? [0, 0, 0];
-  const at = parts.findIndex((part, i) => part !== least[i]);
-  return at < 0 || parts[at]! > least[at]!;
+  const components = /^v?(\d+)\.(\d+)\.(\d+)/.exec(version)?.slice(1).map(Number) ?? [0, 0, 0];
+  const at = components.findIndex((component, i) => component !== least[i]);
+  return at < 0 || components[at]! > least[at]!;
 }
 
 function onRequest(turn: FeedTurn, ticket: Ticket, request: ChangeDataRequest): void {

@@ -38,14 +38,14 @@ export function findSubscription(
 export const activeOf = ({ active, byId }: RegionFeed): readonly Subscription[] =>
   idMap.values(active).map((id) => idMap.get(byId, id) as Subscription);
 
-const nameOf = (...parts: readonly (number | bigint)[]): Key => `${parts.join("/")}/` as Key;
+const nameOf = (...elements: readonly (number | bigint)[]): Key => `${elements.join("/")}/` as Key;
 
 /** The subscriptions of a stream; of one of its request ids; or of that in one region. */
 export function subscriptionsNamed(
   { feeds }: FeedTurn,
-  ...parts: readonly [stream: Ticket, ...requestAndRegion: (number | bigint)[]]
+  ...elements: readonly [stream: Ticket, ...requestAndRegion: (number | bigint)[]]
 ): readonly SubscriptionRef[] {
-  const prefix = nameOf(...parts);
+  const prefix = nameOf(...elements);
   return Array.from(tree.entries(feeds.names, prefix, prefixEnd(prefix)), ([, ref]) => ref);
 }
 

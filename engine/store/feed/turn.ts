@@ -1,4 +1,4 @@
-/** The part of a step that is visible to the change feed. */
+/** The fields of a step that are visible to the change feed. */
 import type { Uses } from "../context.ts";
 import type { LeasesTurn } from "../leases/turn.ts";
 import type { ReadsTurn } from "../reads/turn.ts";

@@ -58,7 +58,7 @@ function throttlingByBacklog(load: Usage, config: ThrottleConfig): Throttling {
   if (load.memoryBytes >= config.memoryBytes) {
     return refusal("memory usage has reached memory-usage-limit", HARD_BACKOFF_MS);
   }
-  const parts = [
+  const fractions = [
     [
       "too many immutable memtables",
       load.frozenBytes,
@@ -74,7 +74,7 @@ function throttlingByBacklog(load: Usage, config: ThrottleConfig): Throttling {
     ],
   ] as const;
   let worst = 0;
-  for (const [reason, value, soft, hard] of parts) {
+  for (const [reason, value, soft, hard] of fractions) {
     assert(hard > soft, "a hard limit is beyond its soft one");
     if (value >= hard) return refusal(reason, HARD_BACKOFF_MS);
     worst = Math.max(worst, (value - soft) / (hard - soft));

@@ -1,4 +1,4 @@
-/** The part of a step that is visible to flow control. */
+/** The fields of a step that are visible to flow control. */
 import type { Uses, Mutable } from "../context.ts";
 import type { DiskTurn } from "../disk/turn.ts";
 import type { FlowState } from "./state.ts";

@@ -1,4 +1,4 @@
-/** The part of a step that is visible to garbage collection. */
+/** The fields of a step that are visible to garbage collection. */
 import type { Uses } from "../context.ts";
 import type { SpaceTurn } from "../space/turn.ts";
 import type { GcState } from "./state.ts";

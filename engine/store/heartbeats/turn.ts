@@ -1,4 +1,4 @@
-/** The part of a step that is visible to heartbeats. */
+/** The fields of a step that are visible to heartbeats. */
 import type { Uses } from "../context.ts";
 import type { ReplicasTurn } from "../replicas/turn.ts";
 import type { LoadTurn } from "../load/turn.ts";

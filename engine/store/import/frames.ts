@@ -37,16 +37,16 @@ export function encodeFrames(
   frameBytes: number,
   offset: number,
 ): Uint8Array {
-  const parts: Uint8Array[] = [];
+  const chunks: Uint8Array[] = [];
   for (let start = 0, end = 0; start < versions.length; start = end) {
     for (let bytes = 0; end < versions.length && end - start < FRAME_PAIRS; end++) {
       bytes += versions[end]!.key.length + (versions[end]!.value?.length ?? 0);
       if (bytes > frameBytes && end > start) break;
     }
-    parts.push(encodeFrame(versions.slice(start, end), offset));
-    offset += parts.at(-1)!.length;
+    chunks.push(encodeFrame(versions.slice(start, end), offset));
+    offset += chunks.at(-1)!.length;
   }
-  return parts.length === 1 ? parts[0]! : concatBytes(parts);
+  return chunks.length === 1 ? chunks[0]! : concatBytes(chunks);
 }
 
 function encodeFrame(versions: readonly UploadedVersion[], offset: number): Uint8Array {

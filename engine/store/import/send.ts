@@ -25,7 +25,9 @@ import { setJob } from "./jobs.ts";
 import type { Follower, IngestJob, Sending } from "./state.ts";
 import type { ImportTurn } from "./turn.ts";
 
-/** A follower that answers Raft is awaited for this part of `snapshotGiveUpMs` without progress. */
+/**
+ * A follower that answers Raft is awaited for this fraction of `snapshotGiveUpMs` without progress.
+ */
 const PATIENCE = 1 / 3;
 
 export function beginSending(

@@ -1,4 +1,4 @@
-/** The part of a step that is visible to the import service. */
+/** The fields of a step that are visible to the import service. */
 import type { Uses } from "../context.ts";
 import type { SchedulerTurn } from "../scheduler/turn.ts";
 import type { Imports } from "./state.ts";

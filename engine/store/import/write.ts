@@ -99,10 +99,10 @@ export function appendVersions(
   appendBytes(turn, { ...job, upload }, [frames]);
 }
 
-export function appendBytes(turn: ImportTurn, job: WriteJob, parts: readonly Uint8Array[]): void {
+export function appendBytes(turn: ImportTurn, job: WriteJob, chunks: readonly Uint8Array[]): void {
   if (isDiskFull(turn)) return abort(turn, job, RESOURCE_EXHAUSTED, "the disk is full");
   const file = job.upload.file ?? turn.tree.reserve();
-  const operations: DiskOperation[] = parts.map((bytes) => ({
+  const operations: DiskOperation[] = chunks.map((bytes) => ({
     type: "append",
     file: tableFile(file),
     bytes,
@@ -110,7 +110,7 @@ export function appendBytes(turn: ImportTurn, job: WriteJob, parts: readonly Uin
   if (job.upload.file === undefined) operations.unshift({ type: "create", file: tableFile(file) });
   const ticket = takeTicket(turn);
   stepDisk(turn, { type: "files", ticket, operations });
-  const bytes = parts.reduce((sum, { length }) => sum + length, job.upload.bytes);
+  const bytes = chunks.reduce((sum, { length }) => sum + length, job.upload.bytes);
   const upload: Upload = { ...job.upload, file, bytes };
   setJob(turn, { ...job, awaits: ticket, upload });
 }

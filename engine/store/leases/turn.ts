@@ -1,4 +1,4 @@
-/** The part of a step that is visible to leases. */
+/** The fields of a step that are visible to leases. */
 import type { Delays } from "../../raft/delays.ts";
 import type { Uses } from "../context.ts";
 import type { HeartbeatsTurn } from "../heartbeats/turn.ts";

@@ -10,8 +10,8 @@ import type { LoadTurn } from "./turn.ts";
 
 /** The limit ends this long after the last request of a client. */
 const IDLE_MS = 1000;
-/** The minimum, and the increase at one tick, as parts of the maximum. */
-const [LEAST_PART, STEP_PART] = [1 / 6, 1 / 30];
+/** The minimum, and the increase at one tick, as fractions of the maximum. */
+const [LEAST_FRACTION, STEP_FRACTION] = [1 / 6, 1 / 30];
 /**
  * The minimum rises by this many bytes for each that clients write. Otherwise the Raft log could be
  * truncated before a snapshot has arrived, and its receiver would need another.
@@ -24,10 +24,10 @@ export function adjustBulkRate(turn: LoadTurn, isProcessorBusy: boolean): void {
   const most = load.bulkBytesPerSecond;
   const { events, health } = turn.load;
   if (most === 0 || !hasRequest(events)) return;
-  const least = LEAST_PART * most + (WRITTEN_FACTOR * writtenBytes(events) * 1000) / tickMs;
+  const least = LEAST_FRACTION * most + (WRITTEN_FACTOR * writtenBytes(events) * 1000) / tickMs;
   const isDiskSlow = (health.read?.ms ?? 0) + (health.write?.ms ?? 0) > 0;
   const before = isBulkLimited(turn) ? turn.bulk.bytesPerSecond : most;
-  const wanted = isProcessorBusy || isDiskSlow ? before / 2 : before + STEP_PART * most;
+  const wanted = isProcessorBusy || isDiskSlow ? before / 2 : before + STEP_FRACTION * most;
   turn.bulk = {
     bytesPerSecond: Math.max(least, Math.min(wanted, most)),
     untilMs: turn.now.monotonicMs + IDLE_MS,

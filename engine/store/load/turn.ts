@@ -1,4 +1,4 @@
-/** The part of a step that is visible to load measurement. */
+/** The fields of a step that are visible to load measurement. */
 import type { Uses } from "../context.ts";
 import type { SplitTurn } from "../split/turn.ts";
 import type { Load } from "./state.ts";

@@ -20,7 +20,7 @@ import {
   type HeldLocks,
   hold,
   noHeldLocks,
-  partOfHeld,
+  subsetOfHeld,
   recordsOf,
   supersede,
 } from "../../concurrency/held.ts";
@@ -90,7 +90,7 @@ export function takeInMemory(
  */
 export const mayVoidMemoryLocks = (turn: LocksTurn, replica: Replica): boolean =>
   heldBy(turn, replica) !== undefined &&
-  replica.pending.some(({ parts }) => parts.every(({ method }) => method === "SplitRegion"));
+  replica.pending.some(({ subsets }) => subsets.every(({ method }) => method === "SplitRegion"));
 
 /**
  * Proposes the locks, so that the target of a transfer has them. They also stay in memory in case
@@ -101,7 +101,7 @@ export function proposeMemoryLocks(turn: LocksTurn, replica: Replica): Replica |
   if (operations.length === 0) return replica;
   const { version } = epochOf(replica.region);
   const data = encodeEntry({ type: "write", version, operations }, turn.wire);
-  const next = propose(turn, replica, [{ data, parts: [] }]);
+  const next = propose(turn, replica, [{ data, subsets: [] }]);
   const isDropped = next?.raft.log.last === replica.raft.log.last && !isTransferring(replica.raft);
   return isDropped ? undefined : next;
 }
@@ -131,10 +131,10 @@ export function splitMemoryLocks(turn: LocksTurn, grown: readonly RegionId[]): v
     for (const parent of parents) {
       const held = parent === child ? undefined : heldBy(turn, parent);
       if (held === undefined) continue;
-      const part = partOfHeld(held, startKey, endKey, first);
-      if (part.locks.size === 0) continue;
-      setHeld(turn, regionId(parent), supersede(held, recordsOf(part)));
-      setHeld(turn, id, part);
+      const subset = subsetOfHeld(held, startKey, endKey, first);
+      if (subset.locks.size === 0) continue;
+      setHeld(turn, regionId(parent), supersede(held, recordsOf(subset)));
+      setHeld(turn, id, subset);
     }
   }
 }

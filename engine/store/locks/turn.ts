@@ -1,4 +1,4 @@
-/** The part of a step that is visible to the lock tables. */
+/** The fields of a step that are visible to the lock tables. */
 import type { Uses, Mutable } from "../context.ts";
 import type { PdTurn } from "../pd/turn.ts";
 import type { Locks } from "./state.ts";

@@ -1,4 +1,4 @@
-/** The part of a step that is visible to the client of PD. */
+/** The fields of a step that are visible to the client of PD. */
 import type { Uses, Mutable } from "../context.ts";
 import type { DiskTurn } from "../disk/turn.ts";
 import type { Identity } from "../../storage/types.ts";

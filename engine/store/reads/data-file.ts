@@ -54,7 +54,7 @@ export function runDataFile(
   tables: ReadView,
   task: ReadTask,
 ): TaskStep | undefined {
-  const { call, snapshot, parts } = task;
+  const { call, snapshot, fragments } = task;
   if (call.method !== "KvScan" && call.method !== "RawScan") return undefined;
   const { file } = call.request;
   if (file === undefined || !allows(turn.level, "store_backups")) return undefined;
@@ -62,7 +62,8 @@ export function runDataFile(
   if (call.method === "RawScan") return runRawDataFile(turn, tables, task, call.request, file);
   const { request } = call;
   const range = within(rangeOf(request), snapshot.bounds);
-  const made = parts?.part.method === "KvScan" ? parts.part.response.file : undefined;
+  const made =
+    fragments?.fragment.method === "KvScan" ? fragments.fragment.response.file : undefined;
   if (made === undefined) {
     const detail = problemOf(request, file);
     if (detail !== undefined)
@@ -146,8 +147,8 @@ function entriesSlice(turn: ReadsTurn, read: FileRead, maxWork: number): TaskSte
       ? { index: ENTRIES, rest: { ...rest, start: end.from } }
       : { index: LOCKS, rest: covered };
   const at = { ...task.at, ...next, ...grown.growth };
-  const parts = { part: replyWith(grown.file), earlier: undefined };
-  const suspended = { ...task, at, parts, fileWork, bytes: task.bytes + grown.bytes };
+  const fragments = { fragment: replyWith(grown.file), earlier: undefined };
+  const suspended = { ...task, at, fragments, fileWork, bytes: task.bytes + grown.bytes };
   return { type: "suspended", work: entries.work + LOOKUP_WORK, task: suspended, keepsProgress };
 }
 

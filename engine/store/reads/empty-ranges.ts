@@ -22,9 +22,9 @@ export function noteEmptyRanges(
     : turn.emptyRanges.unchanged.find((one) => one.ticket === ticket);
   if (unchanged === undefined) return;
   for (const range of found) {
-    const part = within(range, unchanged);
-    if (!isEmptyRange(part))
-      turn.emptyRanges = withEmpty(turn.emptyRanges, part, Timestamp(call.request.version));
+    const subrange = within(range, unchanged);
+    if (!isEmptyRange(subrange))
+      turn.emptyRanges = withEmpty(turn.emptyRanges, subrange, Timestamp(call.request.version));
   }
   if (step?.type === "done") return;
   const { rest = unchanged } = (step?.task ?? task).at;

@@ -34,8 +34,8 @@ export function mvccSlice(
   switch (method) {
     case "KvGet": {
       const { response } = get(view, request, oracleMs);
-      if (budget.interrupted) return { part: undefined, next: at };
-      return { part: { method, response }, next: undefined };
+      if (budget.interrupted) return { fragment: undefined, next: at };
+      return { fragment: { method, response }, next: undefined };
     }
     case "KvBatchGet":
       return sliceOfKeys(input, request.keys, (keys) => ({
@@ -61,7 +61,7 @@ export function mvccSlice(
       const { rest, seen } = progress;
       const count = at.count + response.pairs.length;
       const next = rest === undefined ? undefined : { ...at, rest, seen, count };
-      return { part: { method, response }, next, emptyRanges: emptyRanges.found };
+      return { fragment: { method, response }, next, emptyRanges: emptyRanges.found };
     }
     case "KvScanLock": {
       // A limit of 0 means all locks.
@@ -69,7 +69,7 @@ export function mvccSlice(
       const { response } = scanLock(view, { ...request, limit }, boundsOf(input));
       const { length } = response.locks;
       const next = limit > 0 && length === limit ? undefined : afterStop(input, length, false);
-      return { part: { method, response }, next };
+      return { fragment: { method, response }, next };
     }
     case "MvccGetByKey":
     case "MvccGetByStartTs": {
@@ -80,7 +80,7 @@ export function mvccSlice(
           : byStartTs(reader, request.startTs, input);
       const { damage } = reader;
       if (damage === undefined) return slice;
-      return { part: refuseCall(method, { type: "damaged", damage }), next: undefined };
+      return { fragment: refuseCall(method, { type: "damaged", damage }), next: undefined };
     }
     default:
       return unreachable(method);
@@ -104,7 +104,10 @@ function inspect(
 
 function byKey(reader: MvccReader, key: Key, input: SliceInput): Slice {
   const [info, next] = inspect(reader, key, input);
-  return { part: { method: "MvccGetByKey", response: MvccGetByKeyResponse.make({ info }) }, next };
+  return {
+    fragment: { method: "MvccGetByKey", response: MvccGetByKeyResponse.make({ info }) },
+    next,
+  };
 }
 
 function byStartTs(reader: MvccReader, startTs: bigint, input: SliceInput): Slice {
@@ -112,12 +115,12 @@ function byStartTs(reader: MvccReader, startTs: bigint, input: SliceInput): Slic
   const key = input.at.keys?.[0];
   if (key !== undefined) {
     const [info, next] = inspect(reader, key, input);
-    return { part: { method, response: MvccGetByStartTsResponse.make({ key, info }) }, next };
+    return { fragment: { method, response: MvccGetByStartTsResponse.make({ key, info }) }, next };
   }
   const found = keyWrittenBy(reader, startTs, boundsOf(input));
   const user = found === undefined ? undefined : reader.userKey("write", found);
   return {
-    part: { method, response: MvccGetByStartTsResponse.make({ info: MvccInfo.make() }) },
+    fragment: { method, response: MvccGetByStartTsResponse.make({ info: MvccInfo.make() }) },
     next: user === undefined ? afterStop(input, 0, false) : { ...START, keys: [user] },
   };
 }

@@ -71,7 +71,7 @@ export function startRead(
     deadlineAt: deadlineOf(turn, call.request.context, DEFAULT_DEADLINE_MS),
     at: START,
     skipped: undefined,
-    parts: undefined,
+    fragments: undefined,
     bytes: 0,
   };
   const unstarted = task;
@@ -81,7 +81,7 @@ export function startRead(
   if (tasks.length + work.suspendedReads.length >= turn.storeConfig.limits.maxReadTasks) {
     fail(turn, task, serverIsBusy("the read queue is full", BACKOFF_MS));
   } else {
-    // Without memory for its first part, the read starts again later.
+    // Without memory for its first fragment, the read starts again later.
     work.suspendedReads.push(task.bytes > 0 && heldBytes(tasks) >= replyBytes ? unstarted : task);
   }
 }

@@ -66,18 +66,21 @@ export function runRawDataFile(
   const fileWork = (task.fileWork ?? 0) + entries.work;
   const isCut = next !== undefined && (entries.isFull || isDue) && !keepsProgress;
   const limit = isCut ? keyToBytes(wireKey(mode, next)).subarray(prefixBytes) : file.limit;
-  const earlier = task.parts?.part.method === "RawScan" ? task.parts.part.response.file : undefined;
+  const earlier =
+    task.fragments?.fragment.method === "RawScan"
+      ? task.fragments.fragment.response.file
+      : undefined;
   const grown = withEntries(earlier ?? DataFile.make(), at, writer, limit);
   const reply = replyWith({ file: grown.file });
   const work = entries.work + LOOKUP_WORK;
   if (next === undefined || isCut) return { type: "done", work, reply };
   const position = { ...at, ...grown.growth, rest: { ...rest, start: next } };
-  const parts = { part: reply, earlier: undefined };
+  const fragments = { fragment: reply, earlier: undefined };
   const bytes = task.bytes + grown.bytes;
   return {
     type: "suspended",
     work,
-    task: { ...task, at: position, parts, bytes, fileWork },
+    task: { ...task, at: position, fragments, bytes, fileWork },
     keepsProgress,
   };
 }

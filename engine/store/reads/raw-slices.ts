@@ -26,7 +26,7 @@ export function rawSlice(call: RawRead, input: SliceInput): Slice {
     case "RawScan": {
       const response = rawScan({ ...request, limit: request.limit - at.count }, view, bounds);
       const next = afterStop(input, response.kvs.length, request.reverse);
-      return { part: { method, response }, next };
+      return { fragment: { method, response }, next };
     }
     case "RawBatchScan": {
       // A range without an end reaches to the start of the next one.
@@ -37,15 +37,15 @@ export function rawSlice(call: RawRead, input: SliceInput): Slice {
       const eachLimit = request.eachLimit - at.count;
       const response = batchScan({ ...request, ranges, eachLimit }, view, bounds);
       const next = afterStop(input, response.kvs.length, request.reverse);
-      return { part: { method, response }, next: next ?? nextRange(at, request.ranges.length) };
+      return { fragment: { method, response }, next: next ?? nextRange(at, request.ranges.length) };
     }
     case "RawChecksum": {
       const ranges = request.ranges.slice(at.index, at.index + 1);
-      const part = answerRead({ method, request: { ...request, ranges } }, view, bounds);
-      return { part, next: afterStop(input, 0, false) ?? nextRange(at, request.ranges.length) };
+      const fragment = answerRead({ method, request: { ...request, ranges } }, view, bounds);
+      return { fragment, next: afterStop(input, 0, false) ?? nextRange(at, request.ranges.length) };
     }
     default:
-      return { part: answerRead(call, view, bounds), next: undefined };
+      return { fragment: answerRead(call, view, bounds), next: undefined };
   }
 }
 

@@ -1,51 +1,53 @@
-/** The parts of a reply that slices produce: their size, and how they are joined. */
+/** The fragments of a reply that slices produce: their size, and how they are joined. */
 import { type KvPair, type LockInfo, MvccInfo } from "../../protocol/gen/kvrpcpb.ts";
 import type { TikvReply } from "../../protocol/services.ts";
 import { lockBytes, pairsBytes } from "../../protocol/sizes.ts";
 
-/** A persistent list, newest part first. */
-export interface ReplyParts {
-  readonly part: TikvReply;
-  readonly earlier: ReplyParts | undefined;
+/** A persistent list, newest fragment first. */
+export interface ReplyFragments {
+  readonly fragment: TikvReply;
+  readonly earlier: ReplyFragments | undefined;
 }
 
 /** Counted for each item beside its keys and values. */
 const ITEM_BYTES = 64;
 
-/** True if the part fails the whole read and replaces all earlier parts. */
-export function isFailure(part: TikvReply): boolean {
-  switch (part.method) {
+/** True if the fragment fails the whole read and replaces all earlier fragments. */
+export function isFailure(fragment: TikvReply): boolean {
+  switch (fragment.method) {
     case "RawBatchGet":
     case "RawScan":
     case "RawBatchScan":
-      return pairsOf(part)[0]?.error !== undefined;
+      return pairsOf(fragment)[0]?.error !== undefined;
     case "KvBatchGet":
     case "KvBufferBatchGet":
     case "KvScan":
     case "KvScanLock":
-      return part.response.error !== undefined;
+      return fragment.response.error !== undefined;
     case "MvccGetByKey":
     case "MvccGetByStartTs":
-      return part.response.error !== "";
+      return fragment.response.error !== "";
     default:
       return false;
   }
 }
 
-export function replyBytes(part: TikvReply): number {
-  let bytes = pairsBytes(pairsOf(part), ITEM_BYTES);
-  for (const lock of locksOf(part)) bytes += lockBytes(lock, ITEM_BYTES);
-  for (const { shortValue } of infoOf(part)?.writes ?? []) bytes += ITEM_BYTES + shortValue.length;
-  for (const { value } of infoOf(part)?.values ?? []) bytes += ITEM_BYTES + value.length;
+export function replyBytes(fragment: TikvReply): number {
+  let bytes = pairsBytes(pairsOf(fragment), ITEM_BYTES);
+  for (const lock of locksOf(fragment)) bytes += lockBytes(lock, ITEM_BYTES);
+  for (const { shortValue } of infoOf(fragment)?.writes ?? [])
+    bytes += ITEM_BYTES + shortValue.length;
+  for (const { value } of infoOf(fragment)?.values ?? []) bytes += ITEM_BYTES + value.length;
   return bytes;
 }
 
 /** `hasMore` marks a scan that ends early because its client asked for pages. */
-export function joinParts(parts: ReplyParts, hasMore: boolean): TikvReply {
+export function joinFragments(fragments: ReplyFragments, hasMore: boolean): TikvReply {
   const all: TikvReply[] = [];
-  for (let at: ReplyParts | undefined = parts; at !== undefined; at = at.earlier) all.push(at.part);
+  for (let at: ReplyFragments | undefined = fragments; at !== undefined; at = at.earlier)
+    all.push(at.fragment);
   all.reverse();
-  const last = parts.part;
+  const last = fragments.fragment;
   switch (last.method) {
     case "RawScan":
       return withFields(last, { kvs: all.flatMap(pairsOf), hasMore });
@@ -71,8 +73,8 @@ export function joinParts(parts: ReplyParts, hasMore: boolean): TikvReply {
     }
     case "MvccGetByKey":
     case "MvccGetByStartTs": {
-      const writes = all.flatMap((part) => infoOf(part)?.writes ?? []);
-      const values = all.flatMap((part) => infoOf(part)?.values ?? []);
+      const writes = all.flatMap((fragment) => infoOf(fragment)?.writes ?? []);
+      const values = all.flatMap((fragment) => infoOf(fragment)?.values ?? []);
       return withFields(last, {
         info: MvccInfo.make({ lock: infoOf(last)?.lock, writes, values }),
       });

@@ -1,6 +1,6 @@
 /**
- * The contract of a resumable read: a function from a position in a snapshot to a part of the reply
- * and the next position. Positions are plain data, so a suspended read is part of the state.
+ * The contract of a resumable read: a function from a position in a snapshot to a fragment of the
+ * reply and the next position. Positions are plain data, so a suspended read is part of the state.
  */
 import { type Key, keyAfter } from "../../base/bytes.ts";
 import type { KeyRange } from "../../base/range.ts";
@@ -34,7 +34,7 @@ export interface SliceInput {
 
 export interface Slice {
   /** Undefined if the slice was interrupted. */
-  readonly part: TikvReply | undefined;
+  readonly fragment: TikvReply | undefined;
   /** Undefined if the read is complete. */
   readonly next: Position | undefined;
   /** Where a transactional scan has found no value. */
@@ -63,10 +63,10 @@ export function sliceOfKeys(
   read: (some: Iterable<Key>) => TikvReply,
 ): Slice {
   const position = { index: at.index };
-  const part = read(affordable(keys, position, budget));
-  if (budget.interrupted) return { part: undefined, next: at };
+  const fragment = read(affordable(keys, position, budget));
+  if (budget.interrupted) return { fragment: undefined, next: at };
   const { index } = position;
-  return { part, next: index < keys.length ? { ...at, index, keys } : undefined };
+  return { fragment, next: index < keys.length ? { ...at, index, keys } : undefined };
 }
 
 /** Not a closure: each generator function has a hidden class of its own. */

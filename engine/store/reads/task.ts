@@ -15,7 +15,7 @@ import type { ReadConfig, StoreEffect } from "../types.ts";
 import { inspectedFamily, mvccSlice } from "./mvcc-slices.ts";
 import { forRawKeySearch } from "./raw-key-search.ts";
 import { rawSlice } from "./raw-slices.ts";
-import { isFailure, joinParts, replyBytes, type ReplyParts } from "./replies.ts";
+import { isFailure, joinFragments, replyBytes, type ReplyFragments } from "./replies.ts";
 import type { Position } from "./slice.ts";
 import { budgetedView, type RegionSnapshot } from "./snapshot.ts";
 
@@ -30,8 +30,8 @@ export interface ReadTask {
   readonly deadlineAt: number;
   readonly at: Position;
   readonly skipped: TombstoneRuns | undefined;
-  readonly parts: ReplyParts | undefined;
-  /** Size of `parts`, or the memory of the job. */
+  readonly fragments: ReplyFragments | undefined;
+  /** Size of `fragments`, or the memory of the job. */
   readonly bytes: number;
   /** The work that a backup's data file has taken so far. */
   readonly fileWork?: number;
@@ -63,24 +63,29 @@ export const isMvcc = (call: ReadTask["call"]): call is MvccRead => isMvccRead(c
 export function runTask(task: ReadTask, tables: TableReader, config: ReadConfig): TaskStep {
   const { call, snapshot } = forRawKeySearch(task);
   assert(call.method !== "Coprocessor", "coprocessor requests run as jobs");
-  let { at, skipped, parts, bytes } = task;
+  let { at, skipped, fragments, bytes } = task;
   let work = 0;
   const emptyRanges: KeyRange[] = [];
   while (work < config.sliceWork) {
     const budget = new ReadBudget(config.sliceWork, scanFamilyOf(call, at), skipped);
     const input = { snapshot, view: budgetedView(snapshot, tables, budget), budget, at };
     const slice = isMvcc(call) ? mvccSlice(call, input) : rawSlice(call, input);
-    const { part, next } = slice;
+    const { fragment, next } = slice;
     if (slice.emptyRanges !== undefined) emptyRanges.push(...slice.emptyRanges);
     work += Math.max(budget.used, ENTRY_WORK);
-    if (part !== undefined) {
-      const isWhole = (next === undefined && parts === undefined) || isFailure(part);
-      if (isWhole) return { type: "done", work, reply: part, emptyRanges };
-      parts = { part, earlier: parts };
-      bytes += replyBytes(part);
+    if (fragment !== undefined) {
+      const isWhole = (next === undefined && fragments === undefined) || isFailure(fragment);
+      if (isWhole) return { type: "done", work, reply: fragment, emptyRanges };
+      fragments = { fragment, earlier: fragments };
+      bytes += replyBytes(fragment);
       const limit = replyLimitOf(call, config);
       if (isPageFull(call, bytes, config) || (next === undefined && bytes <= limit)) {
-        return { type: "done", work, reply: joinParts(parts, next !== undefined), emptyRanges };
+        return {
+          type: "done",
+          work,
+          reply: joinFragments(fragments, next !== undefined),
+          emptyRanges,
+        };
       }
       // TiKV's clients take a short reply for the end of the region, so it cannot be cut.
       if (bytes > limit) {
@@ -91,7 +96,7 @@ export function runTask(task: ReadTask, tables: TableReader, config: ReadConfig)
     at = next ?? at;
     ({ skipped } = budget);
   }
-  return { type: "suspended", work, task: { ...task, at, skipped, parts, bytes }, emptyRanges };
+  return { type: "suspended", work, task: { ...task, at, skipped, fragments, bytes }, emptyRanges };
 }
 
 export const isScan = ({ method }: ReadTask["call"]): boolean =>

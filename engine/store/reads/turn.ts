@@ -1,4 +1,4 @@
-/** The part of a step that is visible to the read pool. */
+/** The fields of a step that are visible to the read pool. */
 import type { Uses } from "../context.ts";
 import type { ResolverTurn } from "../resolved-ts/turn.ts";
 import type { LocksTurn } from "../locks/turn.ts";

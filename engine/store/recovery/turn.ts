@@ -1,4 +1,4 @@
-/** The part of a step that is visible to unsafe recovery. */
+/** The fields of a step that are visible to unsafe recovery. */
 import type { Uses } from "../context.ts";
 import type { PdTurn } from "../pd/turn.ts";
 import type { StoreRecovery } from "./state.ts";

@@ -1,4 +1,4 @@
-/** The part of a step that is visible to the creation, merging and removal of replicas. */
+/** The fields of a step that are visible to the creation, merging and removal of replicas. */
 import type { Uses } from "../context.ts";
 import type { LocksTurn } from "../locks/turn.ts";
 import type { TimestampsTurn } from "../timestamps/turn.ts";

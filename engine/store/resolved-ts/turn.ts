@@ -1,4 +1,4 @@
-/** The part of a step that is visible to the resolver. */
+/** The fields of a step that are visible to the resolver. */
 import type { Uses } from "../context.ts";
 import type { TimestampsTurn } from "../timestamps/turn.ts";
 import type { Resolver } from "./state.ts";

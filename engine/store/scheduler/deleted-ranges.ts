@@ -1,5 +1,5 @@
 /**
- * How far the range deletions of several parts have come, so that a repeated `KvDeleteRange`
+ * How far the range deletions of several chunks have come, so that a repeated `KvDeleteRange`
  * continues there. A leader keeps this in memory. Without it, a call deletes the same keys again.
  */
 import { inRange, type Key } from "../../base/bytes.ts";
@@ -24,13 +24,19 @@ export type DeletedRanges = readonly DeletedRange[];
 const isOf = (range: DeletedRange, { region, term, version }: LedRegion): boolean =>
   range.region === region && range.term === term && range.version === version;
 
-export function withDeleted(ranges: DeletedRanges, led: LedRegion, part: KeyRange): DeletedRanges {
-  const before = ranges.find((one) => isOf(one, led) && one.end === part.start);
-  const joined = { ...led, start: before?.start ?? part.start, end: part.end };
+export function withDeleted(
+  ranges: DeletedRanges,
+  led: LedRegion,
+  subrange: KeyRange,
+): DeletedRanges {
+  const before = ranges.find((one) => isOf(one, led) && one.end === subrange.start);
+  const joined = { ...led, start: before?.start ?? subrange.start, end: subrange.end };
   return [...ranges.filter((one) => one !== before), joined].slice(-MAX_DELETED_RANGES);
 }
 
-/** `range` without its deleted beginning. A part of it remains, so each call commits an entry. */
+/**
+ * `range` without its deleted beginning. A subrange of it remains, so each call commits an entry.
+ */
 export function restToDelete(ranges: DeletedRanges, led: LedRegion, range: KeyRange): KeyRange {
   const { start, end } = range;
   const deleted = ranges.find(

@@ -1,4 +1,4 @@
-/** The part of a step that is visible to the write scheduler. */
+/** The fields of a step that are visible to the write scheduler. */
 import type { Uses, Mutable } from "../context.ts";
 import type { ReadsTurn } from "../reads/turn.ts";
 import type { FlowTurn } from "../flow/turn.ts";

@@ -1,4 +1,4 @@
-/** The part of a step that is visible to space reclamation. */
+/** The fields of a step that are visible to space reclamation. */
 import type { Uses } from "../context.ts";
 import type { FlowTurn } from "../flow/turn.ts";
 import type { PdTurn } from "../pd/turn.ts";

@@ -125,15 +125,15 @@ export function onSplitIds(
     failSplit(turn, ticket, epochNotMatch([replica.region]));
     return;
   }
-  const parts = keys.map((key, i) => {
+  const children = keys.map((key, i) => {
     const ids = response.ids[i];
     return { key, region: ids?.newRegionId ?? 0, peers: ids?.newPeerIds ?? [] };
   });
-  if (parts.some(({ peers }) => peers.length !== replica.region.peers.length)) {
+  if (children.some(({ peers }) => peers.length !== replica.region.peers.length)) {
     failSplit(turn, ticket, serverIsBusy("ids for a split do not match the region's peers", 500));
     return;
   }
-  const data = encodeEntry({ type: "split", version, confVer, parts }, turn.wire);
+  const data = encodeEntry({ type: "split", version, confVer, children }, turn.wire);
   const calls =
     ticket === undefined ? [] : [{ ticket, method: "SplitRegion", commands: 0 } as const];
   drive(turn, replica, { type: "propose", commands: [data] }, [{ data, parts: calls }]);

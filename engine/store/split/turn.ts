@@ -1,4 +1,4 @@
-/** The part of a step that is visible to the split checker. */
+/** The fields of a step that are visible to the split checker. */
 import type { Uses } from "../context.ts";
 import type { PdTurn } from "../pd/turn.ts";
 import type { Sizes } from "./state.ts";

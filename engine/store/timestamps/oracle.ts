@@ -199,8 +199,8 @@ function isConfirmed({ timestamps }: TimestampsTurn, ts: Timestamp): boolean {
   return sample !== undefined && known !== undefined && sample.askedAt >= known.since;
 }
 
-function setOracle(turn: TimestampsTurn, part: Partial<Oracle>): void {
-  turn.timestamps.oracle = { ...turn.timestamps.oracle, ...part };
+function setOracle(turn: TimestampsTurn, change: Partial<Oracle>): void {
+  turn.timestamps.oracle = { ...turn.timestamps.oracle, ...change };
 }
 
 /** True if the oracle has reached `ts`, going by its last response and the time since. */

@@ -38,7 +38,7 @@ export interface Oracle {
 }
 
 interface TsoSample {
-  /** The physical part of the timestamp. */
+  /** The physical component of the timestamp. */
   readonly ms: number;
   /** Monotonic time at which it was asked for, and the ticket of that call. */
   readonly askedAt: number;

@@ -1,4 +1,4 @@
-/** The part of a step that is visible to timestamp tracking. */
+/** The fields of a step that are visible to timestamp tracking. */
 import type { Uses, Mutable } from "../context.ts";
 import type { PdTurn } from "../pd/turn.ts";
 import type { Timestamps } from "./state.ts";

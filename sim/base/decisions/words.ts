@@ -34,12 +34,12 @@ export function wordsOfSetting(name: string, setting: Setting): string {
   }
   if (typeof setting !== "object") return `${name}: ${setting}`;
   const { latency, loss, duplication, ordered, bytesPerMs } = setting;
-  const parts = [
+  const phrases = [
     `messages take ${describeLatency(latency)}`,
     ...(loss > 0 ? [`${percent(loss)} are lost`] : []),
     ...(duplication > 0 ? [`${percent(duplication)} are duplicated`] : []),
     ...(ordered ? [] : ["in any order"]),
     ...(bytesPerMs > 0 ? [`${bytesPerMs} bytes in ${seconds(1000)}`] : []),
   ];
-  return `${name}: ${parts.join(", ")}`;
+  return `${name}: ${phrases.join(", ")}`;
 }

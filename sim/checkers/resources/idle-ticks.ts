@@ -18,8 +18,8 @@ function workOf({ before, after, effects: [effect] }: StoreStep): string | undef
   if (effect !== undefined) return `has the effect ${effect.type}`;
   if (after.replicas.byId !== before.replicas.byId) return "changes a replica";
   if (after.leases.silent !== before.leases.silent) return "finds a store silent";
-  const changed = PARTS.find((part) => after[part] !== before[part]);
+  const changed = FIELDS.find((field) => after[field] !== before[field]);
   return changed && `changes the state of ${changed}`;
 }
 
-const PARTS = ["resolver", "gc", "space", "feeds", "imports", "deadlock", "promises"] as const;
+const FIELDS = ["resolver", "gc", "space", "feeds", "imports", "deadlock", "promises"] as const;

@@ -1,5 +1,5 @@
 /**
- * PD's counters and indexes equal what they are derived from. An audit skips the parts that have
+ * PD's counters and indexes equal what they are derived from. An audit skips the fields that have
  * not changed since the last one.
  */
 import { idKey } from "../../../engine/base/big-endian.ts";
@@ -33,12 +33,12 @@ export function checkPlacementAccounting(step: PlacementStep): void {
 }
 
 export function placementProblem(after: PlacementState, last: PlacementState | undefined): Problem {
-  const audit = <Part>(
-    partOf: (state: PlacementState) => Part | undefined,
-    problemOf: (part: Part) => Problem,
+  const audit = <Field>(
+    fieldOf: (state: PlacementState) => Field | undefined,
+    problemOf: (field: Field) => Problem,
   ): Problem => {
-    const part = partOf(after);
-    return part === undefined || part === (last && partOf(last)) ? undefined : problemOf(part);
+    const field = fieldOf(after);
+    return field === undefined || field === (last && fieldOf(last)) ? undefined : problemOf(field);
   };
   return (
     audit(({ catalog }) => catalog.regions, registryProblem) ??
@@ -143,7 +143,7 @@ function recordingProblem({ catalog }: PlacementState, leadership: Leadership): 
   return undefined;
 }
 
-/** The indexes are edited in parts. They must equal those that are built anew. */
+/** The indexes are edited incrementally. They must equal those that are built anew. */
 function policyProblem({ rules, labels }: Policy): Problem {
   const [allRules, allLabels] = [ruleSetOf(rules.rules, rules.groups), labelRulesOf(labels.rules)];
   if (typeof allRules === "string") return `keeps invalid placement rules: ${allRules}`;
@@ -174,9 +174,9 @@ function keyspaceProblem({ byId, idByName, revision }: Keyspaces): Problem {
   return undefined;
 }
 
-function add(sums: Sums, store: number, parts: Readonly<Record<string, number>>): void {
+function add(sums: Sums, store: number, fields: Readonly<Record<string, number>>): void {
   const sum = ensure(sums, store, () => ({}));
-  for (const [name, part] of Object.entries(parts)) sum[name] = (sum[name] ?? 0) + part;
+  for (const [name, field] of Object.entries(fields)) sum[name] = (sum[name] ?? 0) + field;
 }
 
 function sumsProblem<Name extends string>(

@@ -26,8 +26,8 @@ function isSetting(name: SettingName, value: unknown): boolean {
   return value >= min && value <= max && (kind === "number" || Number.isInteger(value));
 }
 
-/** Yields parts of the catalog, each with whether it is valid. */
-function* parts(state: PlacementState, before: PlacementState): Generator<[string, boolean]> {
+/** Yields sections of the catalog, each with whether it is valid. */
+function* sections(state: PlacementState, before: PlacementState): Generator<[string, boolean]> {
   const { stores, policy, regions, safePoints, windowEnd, keyspaces } = state.catalog;
   for (const { id, address, version, gitHash, labels } of stores) {
     yield ["store", id > 0 && address !== "" && size([address, labels]) < 40_000];
@@ -76,16 +76,17 @@ function* parts(state: PlacementState, before: PlacementState): Generator<[strin
 
 /** Equal for equal catalogs, whatever the shape of their trees and the order of their fields. */
 const textOf = (catalog: PlacementState["catalog"]): string =>
-  JSON.stringify({ ...catalog, regions: [...all(catalog.regions)] }, (_, part: unknown) => {
-    if (typeof part === "bigint") return String(part);
-    if (typeof part !== "object" || part === null || "length" in part) return part;
-    if ("root" in part) return [...tree.entries(part as tree.Tree<unknown>)];
-    const entries = part instanceof Map ? [...part] : Object.entries(part);
+  JSON.stringify({ ...catalog, regions: [...all(catalog.regions)] }, (_, section: unknown) => {
+    if (typeof section === "bigint") return String(section);
+    if (typeof section !== "object" || section === null || "length" in part) return section;
+    if ("root" in part) return [...tree.entries(section as tree.Tree<unknown>)];
+    const entries = section instanceof Map ? [...section] : Object.entries(section);
     return entries.filter(([, item]) => item !== undefined).sort(([a], [b]) => (a < b ? -1 : 1));
   });
 
 export function catalogProblem(state: PlacementState, before: PlacementState): Problem {
-  for (const [name, isValid] of parts(state, before)) if (!isValid) return `has an invalid ${name}`;
+  for (const [name, isValid] of sections(state, before))
+    if (!isValid) return `has an invalid ${name}`;
   const isKnown = state.catalog.regions === before.catalog.regions;
   const catalog = isKnown ? { ...state.catalog, regions: emptyRegistry() } : state.catalog;
   const read = decodeCatalog(encodeCatalog(catalog, state.wire), state.wire, []);

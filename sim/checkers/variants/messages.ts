@@ -32,7 +32,8 @@ const ENTRY: Readonly<Record<Machine["kind"], Accepts>> = {
 const CONFIGURATION: Accepts = (bytes, wire) => decodeConfigurationEntry(bytes, wire) !== undefined;
 
 /** Raft's tuples also have no room for another item. */
-const withMap = (part: unknown): unknown[] => (Array.isArray(part) ? [{}, part.concat({})] : [{}]);
+const withMap = (field: unknown): unknown[] =>
+  Array.isArray(field) ? [{}, field.concat({})] : [{}];
 
 export function watchMessageVariants(world: World): void {
   const { wire } = world;

@@ -36,21 +36,22 @@ const FIELD = /^.(call.request|answer.reply.response|message)\.(?!.*(logical|ent
 const NO_ANSWER = { ok: false, reason: "unavailable" } as const;
 
 /** Values that a field of this type can have on the wire. */
-function otherValues(part: unknown, key: string | number): readonly unknown[] {
+function otherValues(field: unknown, key: string | number): readonly unknown[] {
   if (key === "case" || key === "type") return [];
-  if (Array.isArray(part)) return part.length === 0 ? [] : [[], [...(part as unknown[]), part[0]]];
-  if (part instanceof Uint8Array)
-    return part.length === 0 ? [] : [part.subarray(0, 0), part.subarray(1)];
-  if (typeof part === "boolean") return [!part];
-  if (typeof part === "number") return part === 0 ? [MAX_U32 >>> 1] : [0, MAX_U32 >>> 1];
-  if (typeof part === "bigint") return part === 0n ? [] : [0n, 2n ** 63n - 1n];
-  if (typeof part === "string") return part === "" ? [] : ["", "~"];
+  if (Array.isArray(field))
+    return field.length === 0 ? [] : [[], [...(field as unknown[]), field[0]]];
+  if (field instanceof Uint8Array)
+    return field.length === 0 ? [] : [field.subarray(0, 0), field.subarray(1)];
+  if (typeof field === "boolean") return [!field];
+  if (typeof field === "number") return field === 0 ? [MAX_U32 >>> 1] : [0, MAX_U32 >>> 1];
+  if (typeof field === "bigint") return field === 0n ? [] : [0n, 2n ** 63n - 1n];
+  if (typeof field === "string") return field === "" ? [] : ["", "~"];
   return [];
 }
 
 /** Any message within a request can be absent, except the value of a `oneof`. */
-function absence(part: unknown, key: string | number): readonly unknown[] {
-  const isMessage = typeof part === "object" && Object.getPrototypeOf(part) === Object.prototype;
+function absence(field: unknown, key: string | number): readonly unknown[] {
+  const isMessage = typeof field === "object" && Object.getPrototypeOf(field) === Object.prototype;
   return isMessage && typeof key === "string" && key !== "value" ? [undefined] : [];
 }
 

@@ -6,22 +6,22 @@ export type Variant = readonly [path: string, value: unknown];
 const MOST_ITEMS = 16;
 
 /**
- * `replacements` gives the other values for one part. `key` is its index or the name of its field.
+ * `replacements` gives the other values for one field. `key` is its index or its name.
  */
 export function variantsOf(
   value: unknown,
-  replacements: (part: unknown, key: string | number) => readonly unknown[],
+  replacements: (field: unknown, key: string | number) => readonly unknown[],
 ): Variant[] {
   if (typeof value !== "object" || value === null || value instanceof Uint8Array) return [];
-  const parts: [string | number, unknown][] = Array.isArray(value)
+  const fields: [string | number, unknown][] = Array.isArray(value)
     ? [...value.slice(0, MOST_ITEMS).entries()]
     : Object.entries(value);
-  const copyWith = (key: string | number, part: unknown): unknown =>
-    Array.isArray(value) ? value.with(Number(key), part) : { ...value, [key]: part };
-  return parts.flatMap(([key, part]) =>
+  const copyWith = (key: string | number, field: unknown): unknown =>
+    Array.isArray(value) ? value.with(Number(key), field) : { ...value, [key]: field };
+  return fields.flatMap(([key, field]) =>
     [
-      ...replacements(part, key).map((other): Variant => ["", other]),
-      ...variantsOf(part, replacements),
+      ...replacements(field, key).map((other): Variant => ["", other]),
+      ...variantsOf(field, replacements),
     ].map(([path, other]): Variant => [`.${key}${path}`, copyWith(key, other)]),
   );
 }

@@ -35,7 +35,9 @@ const REDRAW_MS = 100;
 export const isLineDue = (done: number, total: number): boolean =>
   Math.floor((LINES * done) / total) > Math.floor((LINES * (done - 1)) / total);
 
-/** Writes over the line of a terminal: a bar for the part that is done, and a text behind it. */
+/**
+ * Writes over the line of a terminal: a bar for the fraction that is done, and a text behind it.
+ */
 export function drawBar(host: Host, done: number, total: number, text: string): void {
   const room = Math.max(1, host.columns - 1);
   const width = Math.max(5, Math.min(40, room - text.length - 3));

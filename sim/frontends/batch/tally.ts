@@ -35,8 +35,8 @@ export function tallyOf(result: RunResult): Tally {
   return all.filter(([, times]) => times > 0);
 }
 
-/** The part of a sum whose names begin so, without that beginning; in the order of names. */
-export function partOf(sum: ReadonlyMap<string, number>, kind: string): [string, number][] {
+/** The subset of a sum whose names begin so, without that beginning; in the order of names. */
+export function subsetOf(sum: ReadonlyMap<string, number>, kind: string): [string, number][] {
   const begin = `${kind}/`;
   return [...sum]
     .filter(([name]) => name.startsWith(begin))

@@ -16,8 +16,8 @@ import { displayName, operationName } from "../../base/labels.ts";
 
 /** `runs` is how many there were. */
 export function coverageSection(coverage: Coverage, runs: number, scenario: string): string {
-  const parts = [marks(coverage), faults(coverage, runs), operations(coverage, scenario)];
-  return sectionOf("coverage", "Coverage", [...parts, checks(coverage)].join("\n"));
+  const sections = [marks(coverage), faults(coverage, runs), operations(coverage, scenario)];
+  return sectionOf("coverage", "Coverage", [...sections, checks(coverage)].join("\n"));
 }
 
 function marks({ marks: { reached, never } }: Coverage): string {

@@ -135,9 +135,9 @@ export class Ledger {
     return this.total(({ failed }) => failed) + this.differing;
   }
 
-  total(part: (totals: ScenarioTotals) => number): number {
+  total(figure: (totals: ScenarioTotals) => number): number {
     let sum = 0;
-    for (const totals of this.scenarios.values()) sum += part(totals);
+    for (const totals of this.scenarios.values()) sum += figure(totals);
     return sum;
   }
 }

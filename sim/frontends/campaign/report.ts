@@ -13,7 +13,7 @@ import { type Example, inOrder } from "./failures.ts";
 import type { Header } from "./journal.ts";
 import type { Ledger } from "./ledger.ts";
 import { runNameIn, shardText } from "./plan.ts";
-import { MEASURED, partOf, UNDECIDED } from "../batch/tally.ts";
+import { MEASURED, subsetOf, UNDECIDED } from "../batch/tally.ts";
 import type { Origin } from "../batch/campaign-files.ts";
 
 export const REPORT_VERSION = 1;
@@ -120,12 +120,12 @@ export function reportOf(headers: readonly [Header, ...Header[]], ledger: Ledger
       ...origin,
     })),
     seconds: ledger.spentSeconds,
-    ...totalsOf((part) => ledger.total(part)),
+    ...totalsOf((subset) => ledger.total(subset)),
     failed: ledger.failed,
     reproducibility: { repeated, differing, waiting: toRepeat.size },
     scenarios: [...ledger.scenarios].map(([name, totals]) => ({
       name,
-      ...totalsOf((part) => part(totals)),
+      ...totalsOf((subset) => subset(totals)),
     })),
     failures: inOrder(ledger.failures.values()).map((group) => ({
       signature: group.signature,
@@ -144,13 +144,13 @@ export function reportOf(headers: readonly [Header, ...Header[]], ledger: Ledger
 export const reportText = (report: Report): string => `${JSON.stringify(report, undefined, 1)}\n`;
 
 function coverageOf({ sum }: Ledger): Coverage {
-  const marks = partOf(sum, "mark");
+  const marks = subsetOf(sum, "mark");
   const known = new Map(marks.filter(([name]) => name in COVERAGE_POINTS)) as Map<
     CoveragePoint,
     number
   >;
   const operations = new Map<string, Record<string, number>>();
-  for (const [name, times] of partOf(sum, "operation")) {
+  for (const [name, times] of subsetOf(sum, "operation")) {
     const at = name.lastIndexOf("/");
     const kind = name.slice(0, at);
     operations.set(kind, { ...operations.get(kind), [name.slice(at + 1)]: times });
@@ -158,10 +158,10 @@ function coverageOf({ sum }: Ledger): Coverage {
   return {
     marks: { reached: Object.fromEntries(marks), never: neverReached(known) },
     operations: Object.fromEntries(operations),
-    checks: Object.fromEntries(partOf(sum, "check")),
+    checks: Object.fromEntries(subsetOf(sum, "check")),
     undecided: sum.get(UNDECIDED) ?? 0,
-    ...(sum.has(MEASURED) && { features: Object.fromEntries(partOf(sum, "feature")) }),
-    faults: Object.fromEntries(partOf(sum, "fault")),
+    ...(sum.has(MEASURED) && { features: Object.fromEntries(subsetOf(sum, "feature")) }),
+    faults: Object.fromEntries(subsetOf(sum, "fault")),
   };
 }
 

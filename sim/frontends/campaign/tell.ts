@@ -7,7 +7,7 @@ import { runsText } from "./duration.ts";
 import { inOrder } from "./failures.ts";
 import type { Ledger, ScenarioTotals } from "./ledger.ts";
 import { type Plan, runNameIn } from "./plan.ts";
-import { EXTENDED, partOf, STALLED, UNDECIDED } from "../batch/tally.ts";
+import { EXTENDED, subsetOf, STALLED, UNDECIDED } from "../batch/tally.ts";
 import { displayName } from "../../base/labels.ts";
 import { featuresText } from "../batch/features.ts";
 
@@ -23,9 +23,11 @@ const HEADINGS = [
 
 /** A table, what was met, what was repeated, and the failures with what to type. */
 export function tellLedger(ledger: Ledger, plan: Plan): string {
-  const rows = [...ledger.scenarios].map(([name, totals]) => rowOf(name, (part) => part(totals)));
-  const all = rows.length > 1 ? [rowOf("all", (part) => ledger.total(part))] : [];
-  const marks = new Map(partOf(ledger.sum, "mark")) as Map<CoveragePoint, number>;
+  const rows = [...ledger.scenarios].map(([name, totals]) =>
+    rowOf(name, (section) => section(totals)),
+  );
+  const all = rows.length > 1 ? [rowOf("all", (section) => ledger.total(section))] : [];
+  const marks = new Map(subsetOf(ledger.sum, "mark")) as Map<CoveragePoint, number>;
   return (
     `\n${formatTable(HEADINGS, [...rows, ...all])}\n` +
     featuresText([...ledger.sum]) +
@@ -45,9 +47,9 @@ export function verdictOf(ledger: Ledger): string {
   return `${failed === 0 ? "PASS" : "FAIL"} runs=${runs} failed=${failed}${told}`;
 }
 
-type Part = (totals: ScenarioTotals) => number;
+type Section = (totals: ScenarioTotals) => number;
 
-const rowOf = (name: string, sum: (part: Part) => number): (string | number)[] => [
+const rowOf = (name: string, sum: (section: Section) => number): (string | number)[] => [
   name,
   sum(({ runs }) => runs),
   sum(({ failed }) => failed),
@@ -66,7 +68,7 @@ function tellRepeats({ repeated, differing, toRepeat }: Ledger): string {
 }
 
 function tellFailures(ledger: Ledger, plan: Plan): string {
-  const parts = inOrder(ledger.failures.values()).map(({ signature, check, runs, examples }) => {
+  const sections = inOrder(ledger.failures.values()).map(({ signature, check, runs, examples }) => {
     const [shortest] = examples;
     if (shortest === undefined) return "";
     const commands = Object.values(commandsOf(runNameIn(plan, shortest), check)).slice(0, 2);
@@ -74,5 +76,5 @@ function tellFailures(ledger: Ledger, plan: Plan): string {
     const heading = `${displayName(signature)}, in ${runsText(runs)}: ${first}`;
     return `\n${[heading, ...commands].join("\n     ")}\n`;
   });
-  return parts.length === 0 ? "" : `${parts.join("")}\n`;
+  return sections.length === 0 ? "" : `${sections.join("")}\n`;
 }

@@ -125,8 +125,8 @@ function summaryTable(summaries: readonly Summary[], scenarios: readonly string[
 
 function row(scenario: string, summaries: readonly Summary[]): (string | number)[] {
   const own = summaries.filter((one) => scenario === "all" || one.scenario === scenario);
-  const sum = (part: (summary: Summary) => number): number =>
-    own.reduce((total, one) => total + part(one), 0);
+  const sum = (figure: (summary: Summary) => number): number =>
+    own.reduce((total, one) => total + figure(one), 0);
   const events = sum((one) => one.events);
   const wall = sum((one) => one.wallSeconds);
   return [

@@ -24,7 +24,7 @@ const MOST_OPERATIONS = 50;
 
 export function tellStory(scenario: Scenario, result: RunResult, verbose: boolean): string {
   const { knobs, progress } = result;
-  const parts = [
+  const phrases = [
     `${scenario.name}: ${scenario.summary}\n`,
     `${counted(knobs.stores, "store")}${knobs.hosts === 0 ? "" : ` on ${counted(knobs.hosts, "host")}`}, ` +
       `${counted(knobs.members, "placement member")}, ` +
@@ -41,7 +41,7 @@ export function tellStory(scenario: Scenario, result: RunResult, verbose: boolea
     "\n",
     tellChecks(result, verbose),
   ];
-  return parts.join("");
+  return phrases.join("");
 }
 
 /** With each operation among what happened, where they are few enough not to hide the rest. */

@@ -9,7 +9,7 @@ import { openCallsOf } from "./pending.ts";
 import type { Session } from "./session.ts";
 import { differenceLines, differences, linesText, listText, tableOf } from "./show.ts";
 import { eventCalled } from "./travel.ts";
-import { changesOf, follow, partsOf, textOf } from "./value.ts";
+import { changesOf, follow, membersOf, textOf } from "./value.ts";
 
 /** A line for each process of the application, and then for each server. */
 export const nodes = (session: Session): string =>
@@ -28,7 +28,7 @@ const servers = (session: Session): string =>
     })
     .join("");
 
-/** A server, a part of its state, or a client: as the words name it. */
+/** A server, a field of its state, or a client: as the words name it. */
 export function node(session: Session, words: string, columns: number): string {
   const { eventLog, at, world } = session;
   const [machine, path] = serverIn(session, words);
@@ -41,13 +41,13 @@ export function node(session: Session, words: string, columns: number): string {
     const title = `${machine.name}, at ${nowMs} ms of its monotonic clock`;
     return linesText([title], columns) + tableOf(lookOf(session, machine), columns);
   }
-  const { value: whole, problem } = partOf(momentOf(session, machine), path);
+  const { value: whole, problem } = memberOf(momentOf(session, machine), path);
   if (problem !== undefined) return linesText([`${machine.name} ${problem}`], columns);
-  const parts = [...partsOf(whole)];
-  if (parts.length === 0) return linesText([textOf(whole)], columns);
-  const width = Math.max(...parts.map(([name]) => name.length));
+  const members = [...membersOf(whole)];
+  if (members.length === 0) return linesText([textOf(whole)], columns);
+  const width = Math.max(...members.map(([name]) => name.length));
   return listText(
-    parts.map(([name, value]) => `${name.padEnd(width)}  ${textOf(value)}`),
+    members.map(([name, value]) => `${name.padEnd(width)}  ${textOf(value)}`),
     columns,
   );
 }
@@ -66,7 +66,7 @@ function waits({ eventLog, world, at }: Session, client: number, columns: number
 
 /**
  * `A [B] [NAME [PATH]]`: what differs after two events, the second of which may be the present one;
- * in all servers, in one, or in a part of its state.
+ * in all servers, in one, or in a field of its state.
  */
 export function diff(session: Session, words: string, columns: number): string {
   const { eventLog, at, world } = session;
@@ -82,7 +82,7 @@ export function diff(session: Session, words: string, columns: number): string {
   if (machine === undefined && name !== "") return noNode(session, name);
   const told =
     machine !== undefined && path !== ""
-      ? partDifference(session, machine, path, [from, to ?? at], columns)
+      ? memberDifference(session, machine, path, [from, to ?? at], columns)
       : (machine === undefined ? world.servers : [machine])
           .flatMap((one) => {
             const before = lookOf(session, one, from);
@@ -93,15 +93,15 @@ export function diff(session: Session, words: string, columns: number): string {
   return told === "" ? "nothing differs\n" : told;
 }
 
-function partDifference(
+function memberDifference(
   session: Session,
   machine: Machine,
   path: string,
   [from, to]: readonly [number, number],
   columns: number,
 ): string {
-  const before = partOf(momentOf(session, machine, from), path);
-  const after = partOf(momentOf(session, machine, to), path);
+  const before = memberOf(momentOf(session, machine, from), path);
+  const after = memberOf(momentOf(session, machine, to), path);
   // What is there at one of the moments only is new, or gone.
   if (before.problem !== undefined && after.problem !== undefined) {
     return linesText([`${machine.name} ${after.problem}`], columns);
@@ -112,7 +112,7 @@ function partDifference(
 /**
  * What is at a path of a server's state, or why nothing is. Regions stand where one looks first.
  */
-function partOf(
+function memberOf(
   { state }: Moment,
   path: string,
 ): { readonly value: unknown; readonly problem: string | undefined } {
@@ -120,7 +120,7 @@ function partOf(
   const root = "replicas" in state ? { region: state.replicas.byId, ...state } : state;
   const { value, rest } = follow(root, path === "state" ? "" : path);
   if (rest === "") return { value, problem: undefined };
-  const names = [...partsOf(value)].map(([name]) => name);
+  const names = [...membersOf(value)].map(([name]) => name);
   const problem = `has no "${rest}" there; it has ${names.join(", ") || "no parts"}`;
   return { value: undefined, problem };
 }

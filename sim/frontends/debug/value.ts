@@ -1,6 +1,6 @@
 /**
- * Any value of the engine for people: its parts by name, any part by its path, all of it in a line,
- * and what differs between two. Persistent trees are shown as the maps that they are.
+ * Any value of the engine for people: its fields by name, any field by its path, all of it in a
+ * line, and what differs between two. Persistent trees are shown as the maps that they are.
  */
 import { readSafeU64 } from "../../../engine/base/big-endian.ts";
 import { escaped, type Key, keyToBytes } from "../../../engine/base/bytes.ts";
@@ -9,21 +9,21 @@ import * as tree from "../../../engine/base/tree.ts";
 import { Node } from "../../../engine/base/tree-node.ts";
 import { quotedKey, storedTupleText } from "../../base/trace/key-text.ts";
 
-/** Characters of a line: more is to be looked at part by part. */
+/** Characters of a line: more is to be looked at field by field. */
 const MOST_LENGTH = 400;
 
 /** What a value consists of, by name; nothing where it is one thing. */
-export function* partsOf(value: unknown): Generator<readonly [name: string, part: unknown]> {
+export function* membersOf(value: unknown): Generator<readonly [name: string, field: unknown]> {
   if (typeof value !== "object" || value === null || value instanceof Uint8Array) return;
   if (isTree(value)) {
-    for (const [key, part] of tree.entries(value)) yield [keyText(key), part];
+    for (const [key, field] of tree.entries(value)) yield [keyText(key), field];
   } else if (isIdMap(value)) {
-    for (const [id, part] of idMap.entries(value)) yield [String(id), part];
+    for (const [id, field] of idMap.entries(value)) yield [String(id), field];
   } else if (value instanceof Map) {
-    for (const [key, part] of value) yield [String(key), part];
+    for (const [key, field] of value) yield [String(key), field];
   } else {
     // Functions are tools that a state carries with it, and say nothing.
-    yield* Object.entries(value).filter(([, part]) => typeof part !== "function");
+    yield* Object.entries(value).filter(([, field]) => typeof field !== "function");
   }
 }
 
@@ -43,16 +43,16 @@ function keyText(key: Key): string {
 }
 
 /**
- * Follows a path as far as there are such parts, with a dot or a space between their names. `rest`
+ * Follows a path as far as there are such fields, with a dot or a space between their names. `rest`
  * is what it says beyond that.
  */
 export function follow(
   value: unknown,
   path: string,
 ): { readonly value: unknown; readonly rest: string } {
-  for (const [name, part] of partsOf(value)) {
+  for (const [name, field] of membersOf(value)) {
     const isNext = path.startsWith(name) && /^([. ]|$)/.test(path.slice(name.length));
-    if (isNext) return follow(part, path.slice(name.length + 1));
+    if (isNext) return follow(field, path.slice(name.length + 1));
   }
   return { value, rest: path };
 }
@@ -66,39 +66,39 @@ export function textOf(value: unknown, most: number = MOST_LENGTH): string {
   if (typeof value !== "object" || value === null) return String(value);
   const [open, close] = Array.isArray(value) ? "[]" : "{}";
   let text = open as string;
-  for (const [name, part] of partsOf(value)) {
+  for (const [name, field] of membersOf(value)) {
     if (text.length >= most) return `${text.slice(0, most)}…`;
     if (text !== open) text += ", ";
     if (open === "{") text += `${name}: `;
-    text += textOf(part, most - text.length);
+    text += textOf(field, most - text.length);
   }
   return text + close;
 }
 
 /**
- * A line for each place at which two values differ. Parts that both have in common by reference are
- * passed over, so that this takes little for two states of one server.
+ * A line for each place at which two values differ. Fields that both have in common by reference
+ * are passed over, so that this takes little for two states of one server.
  */
 export function* changesOf(before: unknown, after: unknown, path: string): Generator<string> {
   if (Object.is(before, after)) return;
   if (Array.isArray(before) && Array.isArray(after) && before.length !== after.length) {
     // Places have moved: who was there and who is tells more.
     const [was, is] = [new Set<unknown>(before), new Set<unknown>(after)];
-    for (const part of was) if (!is.has(part)) yield `${path}: gone, was ${textOf(part)}`;
-    for (const part of is) if (!was.has(part)) yield `${path}: new, ${textOf(part)}`;
+    for (const field of was) if (!is.has(field)) yield `${path}: gone, was ${textOf(field)}`;
+    for (const field of is) if (!was.has(field)) yield `${path}: new, ${textOf(field)}`;
     return;
   }
-  const [was, is] = [new Map(partsOf(before)), new Map(partsOf(after))];
+  const [was, is] = [new Map(membersOf(before)), new Map(membersOf(after))];
   if (was.size === 0 || is.size === 0) {
     const [old, now] = [textOf(before), textOf(after)];
     if (old !== now) yield `${path}: ${old} → ${now}`;
     return;
   }
-  for (const [name, part] of was) {
-    if (is.has(name)) yield* changesOf(part, is.get(name), `${path}.${name}`);
-    else yield `${path}.${name}: gone, was ${textOf(part)}`;
+  for (const [name, field] of was) {
+    if (is.has(name)) yield* changesOf(field, is.get(name), `${path}.${name}`);
+    else yield `${path}.${name}: gone, was ${textOf(field)}`;
   }
-  for (const [name, part] of is) {
-    if (!was.has(name)) yield `${path}.${name}: new, ${textOf(part)}`;
+  for (const [name, field] of is) {
+    if (!was.has(name)) yield `${path}.${name}: new, ${textOf(field)}`;
   }
 }

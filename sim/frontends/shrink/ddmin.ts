@@ -1,7 +1,7 @@
 /**
- * Delta debugging: which of many things are needed? Parts are left out, halves first, then ever
+ * Delta debugging: which of many things are needed? Chunks are left out, halves first, then ever
  * smaller ones (Zeller and Hildebrandt, Simplifying and Isolating Failure-Inducing Input, 2002;
- * only complements are tried, as a part alone seldom fails).
+ * only complements are tried, as a chunk alone seldom fails).
  */
 
 /** Which of several candidates is the first that still fails; -1 where none does. */
@@ -14,9 +14,9 @@ export async function needed<T>(
 ): Promise<readonly T[]> {
   if (items.length === 0 || (await firstFailing([[]])) === 0) return [];
   let left = items;
-  let parts = 2;
+  let chunks = 2;
   while (left.length > 1) {
-    const size = Math.ceil(left.length / parts);
+    const size = Math.ceil(left.length / chunks);
     const candidates: (readonly T[])[] = [];
     for (let from = 0; from < left.length; from += size) {
       candidates.push([...left.slice(0, from), ...left.slice(from + size)]);
@@ -24,11 +24,11 @@ export async function needed<T>(
     const at = await firstFailing(candidates);
     if (at >= 0) {
       left = candidates[at] as readonly T[];
-      parts = Math.max(2, parts - 1);
+      chunks = Math.max(2, chunks - 1);
     } else if (size === 1) {
       return left;
     } else {
-      parts = Math.min(left.length, parts * 2);
+      chunks = Math.min(left.length, chunks * 2);
     }
   }
   return left;

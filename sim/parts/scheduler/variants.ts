@@ -16,14 +16,14 @@ const SHARE_PER_RUN = 1 / 12;
 const TEXTS = ["", "~", "x".repeat(300), "x".repeat(70_000)];
 
 /** Values that the wire, or the parser of the HTTP API, lets through. */
-function otherValues(part: unknown, key: string | number): readonly unknown[] {
+function otherValues(field: unknown, key: string | number): readonly unknown[] {
   if (/^(type|case|method|ticket|state|limit)$/.test(String(key))) return [];
-  if (Array.isArray(part) && part.length > 0 && typeof key === "string")
-    return [0, 2, 101].map((length) => Array.from({ length }, (): unknown => part[0]));
-  if (typeof part === "boolean") return [!part];
-  if (typeof part === "number") return [0, part + 1, 2 ** 31 - 1];
-  if (typeof part === "bigint") return [0n, part + 1n, 2n ** 62n];
-  return typeof part === "string" ? TEXTS : [];
+  if (Array.isArray(field) && field.length > 0 && typeof key === "string")
+    return [0, 2, 101].map((length) => Array.from({ length }, (): unknown => field[0]));
+  if (typeof field === "boolean") return [!field];
+  if (typeof field === "number") return [0, field + 1, 2 ** 31 - 1];
+  if (typeof field === "bigint") return [0n, field + 1n, 2n ** 62n];
+  return typeof field === "string" ? TEXTS : [];
 }
 
 function complete(now: Now, from: pd.PlacementState, inputs: pd.PlacementInput[]): pd.Step {
@@ -44,7 +44,7 @@ function isRefusal(effect: pd.PlacementEffect): boolean {
 function problemOf(before: pd.PlacementState, { state, effects }: pd.Step): Problem {
   if (!pd.isServing(state)) return "stops serving";
   const isSame = Object.entries(before.catalog).every(
-    ([name, part]) => name === "nextId" || part === state.catalog[name as "stores"],
+    ([name, field]) => name === "nextId" || field === state.catalog[name as "stores"],
   );
   if (!isSame && effects.some(isRefusal)) return "refuses, and changes its catalog";
   return (isSame ? undefined : catalogProblem(state, before)) ?? placementProblem(state, before);

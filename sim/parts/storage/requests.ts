@@ -14,7 +14,7 @@ import { variantsOf } from "../../checkers/variants/values.ts";
 import { storeCall } from "../../workloads/protocol/store-round.ts";
 import type { Model, Region } from "./model.ts";
 
-/** Ascending. Most come from a few neighbours, so that tables cover parts of the region. */
+/** Ascending. Most come from a few neighbours, so that tables cover fields of the region. */
 export function someKeys(model: Model, { keys }: Region, most: number = 4): Key[] {
   const start = model.oneIn(4) ? 0 : below(model.random, keys.length);
   const near = model.oneIn(6) ? keys : keys.slice(start, start + most);
@@ -151,16 +151,16 @@ export function rawWrite(model: Model, region: Region): TikvCall {
 
 /** `call` with another value in one field, which may make it invalid. */
 export function changed(model: Model, region: Region, call: TikvCall): TikvCall {
-  const variants = variantsOf(call.request, (part, name) => {
+  const variants = variantsOf(call.request, (field, name) => {
     if (name === "cf") return ["lock", "other"];
     if (name === "op") return [...Array(10).keys()];
-    if (typeof part === "boolean") return [!part];
-    if (typeof part === "number") return [0, 1, 2];
+    if (typeof field === "boolean") return [!field];
+    if (typeof field === "number") return [0, 1, 2];
     if (name === "changedAfter") return [];
-    if (typeof part === "bigint") return part < model.now ? [part + 1n, model.now] : [part];
+    if (typeof field === "bigint") return field < model.now ? [field + 1n, model.now] : [field];
     if (name === "startKey" || name === "endKey") return ["", model.oneOf(...region.keys)];
-    if (typeof part === "string") return [model.oneOf(...region.keys)];
-    return Array.isArray(part) ? [part.slice(1), [...part, ...part], part.toReversed()] : [];
+    if (typeof field === "string") return [model.oneOf(...region.keys)];
+    return Array.isArray(field) ? [field.slice(1), [...field, ...field], field.toReversed()] : [];
   });
   return { ...call, request: model.oneOf(...variants)[1] } as TikvCall;
 }

@@ -290,16 +290,16 @@ function groupOf({ request: { request } }: Call): number {
 /** The error that an answer carries, in a word or two; nothing where it carries none. */
 function problemOf(response: Readonly<Record<string, unknown>>): string {
   const region = response["regionError"];
-  if (typeof region === "object" && region !== null) return `region error: ${partOf(region)}`;
+  if (typeof region === "object" && region !== null) return `region error: ${fieldOf(region)}`;
   const error = response["error"];
   if (typeof error === "string" && error !== "") return error.slice(0, 80);
-  if (typeof error === "object" && error !== null) return partOf(error);
+  if (typeof error === "object" && error !== null) return fieldOf(error);
   const [first] = Array.isArray(response["errors"]) ? (response["errors"] as unknown[]) : [];
-  return typeof first === "object" && first !== null ? partOf(first) : "";
+  return typeof first === "object" && first !== null ? fieldOf(first) : "";
 }
 
-/** Which part of an error message is set. */
-function partOf(error: object): string {
+/** Which field of an error message is set. */
+function fieldOf(error: object): string {
   const set = Object.entries(error).find(([, value]) => typeof value === "object" && value);
   if (set !== undefined) return set[0];
   const text = Object.values(error).find((value) => typeof value === "string" && value !== "");

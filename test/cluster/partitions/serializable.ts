@@ -11,21 +11,21 @@ import { type Edge, graphOf } from "../../histories/graph.ts";
 import type { Anomaly, History, Level, Transaction } from "../../histories/history.ts";
 import { addOrder } from "../../histories/isolation.ts";
 import { ownView } from "../../histories/own-view.ts";
-import type { Part } from "../../histories/parts.ts";
+import type { Vertex } from "../../histories/vertices.ts";
 import { tellCycle } from "../../histories/stories.ts";
 import { countUntil, type Timeline, timelinesOf, type Version } from "../../histories/timelines.ts";
 
 const STRICT: Level = { isolation: "serializable", order: "real time" };
-const NO_WRITES: Part["writes"] = new Map();
+const NO_WRITES: Vertex["writes"] = new Map();
 
 /** The dependency cycles of a history in which every outcome is known. */
 export function checkSerializable(history: History): readonly Anomaly[] {
   const changes = changesOf(history);
-  const parts = history.map((transaction, index): Part => {
+  const vertices = history.map((transaction, index): Vertex => {
     const { reads } = ownView(transaction, transaction.commitTs !== undefined);
     return { index, transaction, reads, writes: NO_WRITES };
   });
-  const indices = new Map(parts.map(({ transaction, index }) => [transaction, index]));
+  const indices = new Map(vertices.map(({ transaction, index }) => [transaction, index]));
   const edges: Edge[] = [];
   const add = (from: Transaction, to: Transaction, fields: Omit<Edge, "from" | "to">): void => {
     if (from !== to) edges.push({ from: indices.get(from)!, to: indices.get(to)!, ...fields });
@@ -38,7 +38,7 @@ export function checkSerializable(history: History): readonly Anomaly[] {
       add(first.transaction, second.transaction, { kind: "ww", key, before, after, free: false });
     }
   }
-  for (const { transaction, reads } of parts) {
+  for (const { transaction, reads } of vertices) {
     const { startTs, commitTs, serializable } = transaction;
     if (startTs === undefined) continue;
     for (const { key, atCommit, locked } of reads) {
@@ -59,9 +59,9 @@ export function checkSerializable(history: History): readonly Anomaly[] {
       });
     }
   }
-  addOrder(parts, STRICT, edges);
-  const cycles = forbiddenCycles(graphOf(parts.length, edges), STRICT);
-  return cycles.map((cycle) => tellCycle(cycle, parts));
+  addOrder(vertices, STRICT, edges);
+  const cycles = forbiddenCycles(graphOf(vertices.length, edges), STRICT);
+  return cycles.map((cycle) => tellCycle(cycle, vertices));
 }
 
 /**

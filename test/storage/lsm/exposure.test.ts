@@ -41,7 +41,7 @@ function stackOf(
 
 /** Whether the corruption is exposed in [a, m) and in [m, x). */
 const shows = (stack: Stack): readonly boolean[] =>
-  [range("a", "m"), range("m", "x")].map((part) => isExposed(stack, damage, part));
+  [range("a", "m"), range("m", "x")].map((subrange) => isExposed(stack, damage, subrange));
 
 test("corruption under a newer table's range tombstone is not exposed", () => {
   const half = clearing(9, range("a", "m"));

@@ -20,7 +20,7 @@ const anyBytes = fc
     ),
     { maxLength: 12 },
   )
-  .map((parts) => Uint8Array.from(parts.flatMap((part) => [...part])));
+  .map((chunks) => Uint8Array.from(chunks.flatMap((chunk) => [...chunk])));
 
 const compressor = new Lz4Compressor();
 const compressed = (bytes: Uint8Array): Uint8Array => {

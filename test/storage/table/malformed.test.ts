@@ -50,18 +50,18 @@ function honest(): Table {
   return { block, index: index.finish().slice(), properties: encodeProperties(PROPERTIES) };
 }
 
-/** Seals the parts into a file, without validating them. */
+/** Seals the chunks into a file, without validating them. */
 function sealed(disk: MemoryDisk, table: Table): TableMeta {
-  const parts: Uint8Array[] = [];
+  const chunks: Uint8Array[] = [];
   let end = 0;
-  for (const part of [table.block, table.index, table.properties]) {
-    const bytes = Uint8Array.of(...part, 0, 0, 0, 0, 0);
-    seal(bytes, 0, part.length, false, tableSeed(1), end);
-    parts.push(bytes);
-    end += part.length + 5;
+  for (const chunk of [table.block, table.index, table.properties]) {
+    const bytes = Uint8Array.of(...chunk, 0, 0, 0, 0, 0);
+    seal(bytes, 0, chunk.length, false, tableSeed(1), end);
+    chunks.push(bytes);
+    end += chunk.length + 5;
   }
-  const [dataSize, indexSize, propertiesSize] = parts.map((part) => part.length);
-  parts.push(
+  const [dataSize, indexSize, propertiesSize] = chunks.map((chunk) => chunk.length);
+  chunks.push(
     encodeFooter({
       number: 1,
       dataSize: dataSize!,
@@ -70,7 +70,7 @@ function sealed(disk: MemoryDisk, table: Table): TableMeta {
       propertiesSize: propertiesSize!,
     }),
   );
-  const bytes = concatBytes(parts);
+  const bytes = concatBytes(chunks);
   disk.files.set(tableFile(1), bytes);
   return { ...PROPERTIES, number: 1, size: bytes.length, crc32: crc32(bytes) };
 }
@@ -147,15 +147,15 @@ test("reads with a malformed index or properties block terminate, and the fault 
       fc.nat(),
       fc.nat(255),
       fc.nat(3),
-      (part, at, byte, cut) => {
+      (chunk, at, byte, cut) => {
         const disk = new MemoryDisk();
-        const lie = truth[part].slice(0, truth[part].length - cut);
+        const lie = truth[chunk].slice(0, truth[chunk].length - cut);
         lie[at % lie.length] = byte;
-        fc.pre(hex(lie) !== hex(truth[part]));
-        const meta = sealed(disk, { ...truth, [part]: lie });
+        fc.pre(hex(lie) !== hex(truth[chunk]));
+        const meta = sealed(disk, { ...truth, [chunk]: lie });
         readings(disk, meta);
         // A start that is lower than it could be does no harm.
-        if (part === "properties") assert.is(verifyTable(disk, meta).length, 1);
+        if (chunk === "properties") assert.is(verifyTable(disk, meta).length, 1);
         else verifyTable(disk, meta);
       },
     ),

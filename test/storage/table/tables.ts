@@ -70,14 +70,14 @@ export function build(
   options: TableOptions = OPTIONS,
 ): TableMeta {
   const writer = new TableWriter(number, content.cf, options);
-  const parts: Uint8Array[] = [];
+  const chunks: Uint8Array[] = [];
   for (const [key, entry] of content.entries) {
     writer.add(key, entry);
-    if (parts.length % 3 === 0) parts.push(...writer.take());
+    if (chunks.length % 3 === 0) chunks.push(...writer.take());
   }
   for (const clear of content.rangeTombstones) writer.addRangeTombstone(clear);
   const finished = writer.finish();
-  disk.files.set(tableFile(number), concatBytes([...parts, ...finished.parts]));
+  disk.files.set(tableFile(number), concatBytes([...chunks, ...finished.chunks]));
   return finished.meta;
 }
 
@@ -86,7 +86,7 @@ export const anyKey: fc.Arbitrary<Key> = fc
   .array(fc.constantFrom("\0", "a", "ab", "shared prefix ", "\xfe", "\xff", "\xff\xff", "z"), {
     maxLength: 5,
   })
-  .map((parts) => parts.join("") as Key);
+  .map((chunks) => chunks.join("") as Key);
 
 const anyEntry: fc.Arbitrary<Entry> = fc.oneof(
   { weight: 1, arbitrary: fc.constant<Entry>(TOMBSTONE) },

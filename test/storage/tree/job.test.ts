@@ -55,10 +55,10 @@ function tableOf(disk: SimulatedDisk, number: number, source: Source): TableMeta
   }
   for (const [start, end] of source.rangeTombstones)
     writer.addRangeTombstone({ start: keyOf(start), end: keyOf(end) });
-  const { parts, meta } = writer.finish();
+  const { chunks, meta } = writer.finish();
   const file = tableFile(number);
   disk.perform({ type: "create", file }, half);
-  for (const part of parts) disk.perform({ type: "append", file, bytes: part }, half);
+  for (const chunk of chunks) disk.perform({ type: "append", file, bytes: chunk }, half);
   disk.perform({ type: "sync", file }, half);
   return meta;
 }

@@ -37,10 +37,10 @@ class Tables {
     const options = { ...SMALL.table, compression, partitionBlocks: 3 } as typeof SMALL.table;
     const writer = new TableWriter(++this.#number, "default", options);
     for (const [place, entry] of entries) writer.add(keyOf(place), entry);
-    const { parts, meta } = writer.finish();
+    const { chunks, meta } = writer.finish();
     const file = tableFile(meta.number);
     this.disk.perform({ type: "create", file }, half);
-    for (const bytes of parts) this.disk.perform({ type: "append", file, bytes }, half);
+    for (const bytes of chunks) this.disk.perform({ type: "append", file, bytes }, half);
     return meta;
   }
 

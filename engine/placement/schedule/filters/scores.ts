@@ -41,7 +41,9 @@ const REDUCED_SPACE = 1;
 
 export const LOW_SPACE = 2;
 
-/** Whether the used part of the disk is below `high-space-ratio`, `low-space-ratio` or neither. */
+/**
+ * Whether the used fraction of the disk is below `high-space-ratio`, `low-space-ratio` or neither.
+ */
 export function spaceLevel(context: OperatorContext, store: StoreInfo): number {
   const stats = statsOf(context, store);
   if (stats === undefined || stats.capacity === 0) return AMPLE_SPACE;

@@ -119,8 +119,8 @@ function continueJob(context: JobContext, job: SplitJob): SplitJob {
   return { ...job, keys: [...remaining, ...job.keys.slice(KEYS_PER_TICK)], regions, scattered };
 }
 
-export const percentage = (part: number, whole: number): number =>
-  whole === 0 ? 100 : Math.floor((100 * part) / whole);
+export const percentage = (count: number, whole: number): number =>
+  whole === 0 ? 100 : Math.floor((100 * count) / whole);
 
 function resultOf(
   { catalog }: JobContext,

@@ -19,7 +19,7 @@ export const BURST_MS = 3000;
  */
 const SNAPSHOT_MIB = 1024;
 
-/** The part of a token that a region of this many MiB costs. */
+/** The fraction of a token that a region of this many MiB costs. */
 export const costOf = (size: number): number => (size > 20 ? 1 : size > 1 ? 1 / 5 : 1 / 20);
 
 export function limitOf(context: OperatorContext, store: number, type: LimitType): number {

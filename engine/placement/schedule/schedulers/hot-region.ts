@@ -38,7 +38,7 @@ import { canAddPeer } from "../operators/store-limit.ts";
 import { shortlist, type SchedulerContext } from "./selection.ts";
 
 const REGIONS = 16;
-/** A region with less than this part of its store's load is not worth a move. */
+/** A region with less than this fraction of its store's load is not worth a move. */
 const MIN_LOAD_SHARE = 0.02;
 
 /** Starts at most one operator, and prefers a leader transfer. Returns whether it did. */

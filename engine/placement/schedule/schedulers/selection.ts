@@ -19,7 +19,7 @@ export interface Ranked {
   readonly score: number;
 }
 
-/** Scores that differ by less than this part count as equal. */
+/** Scores that differ by less than this fraction count as equal. */
 export const SCORE_TOLERANCE = 0.02;
 
 /** The stores that are up and have reported to this leader, highest score first. */

@@ -6,7 +6,7 @@ import {
   OpenTable,
   readBytes,
   readPartition,
-  readPartsOf,
+  readSectionsOf,
   type TableReader,
 } from "../../table/open-table.ts";
 import { isSealed } from "../../table/seal.ts";
@@ -34,26 +34,26 @@ export function* withChecksum(
   );
 }
 
-/** Undefined if a part of the file is unreadable or corrupt. */
+/** Undefined if a section of the file is unreadable or corrupt. */
 function* checkedCrc(
   meta: TableMeta,
   disk: DiskReader,
   ahead: ReadAhead,
 ): Generator<readonly DiskOperation[], number | undefined, void> {
-  const parts = readPartsOf(disk, meta);
-  if (!parts.ok) return undefined;
-  const table = new OpenTable(meta, parts.value);
+  const sections = readSectionsOf(disk, meta);
+  if (!sections.ok) return undefined;
+  const table = new OpenTable(meta, sections.value);
   const { file, seed, xxh32, index } = table;
   const dataSize = index.offsets[index.count]!;
   const tail = readBytes(disk, file, dataSize, meta.size - dataSize);
   if (!tail.ok) return undefined;
   // This second read can differ from the first, and it is the one that the CRC covers.
   const held = readerOf(tail.value, dataSize, xxh32);
-  if (!readPartsOf(held, meta).ok) return undefined;
+  if (!readSectionsOf(held, meta).ok) return undefined;
   const crcOf = disk.crc32 ?? crc32;
   let crc = 0;
-  for (let part = 0; part < table.partitionCount; part++) {
-    const partition = table.directory && readPartition(held, table, part);
+  for (let section = 0; section < table.partitionCount; section++) {
+    const partition = table.directory && readPartition(held, table, section);
     if (partition?.ok === false) return undefined;
     const { offsets, count } = (partition?.value ?? table).index;
     for (let from = 0, to = 0; from < count; from = to) {
@@ -78,13 +78,13 @@ function* checkedCrc(
 
 /** Reads the `bytes` that a file has from `start` on. */
 function readerOf(bytes: Uint8Array, start: number, xxh32: TableReader["xxh32"]): TableReader {
-  const part = (offset: number, length: number): Uint8Array =>
+  const section = (offset: number, length: number): Uint8Array =>
     bytes.subarray(offset - start, offset - start + length);
   return {
     xxh32,
-    read: (_, offset, length) => ({ ok: true, bytes: part(offset, length).slice() }),
+    read: (_, offset, length) => ({ ok: true, bytes: section(offset, length).slice() }),
     readInto(_, offset, length, into) {
-      const found = part(offset, length);
+      const found = section(offset, length);
       into.set(found);
       return { ok: true, length: found.length };
     },

@@ -93,9 +93,9 @@ export class JobInput {
       return;
     }
     const stream = new BlockStream(tables, this.ahead);
-    for (let part = 0; part < table.partitionCount; part++) {
-      if (table.directory !== undefined && this.isHidden(table, part)) continue;
-      const partition = tables.partition(table, part);
+    for (let partitionNumber = 0; partitionNumber < table.partitionCount; partitionNumber++) {
+      if (table.directory !== undefined && this.isHidden(table, partitionNumber)) continue;
+      const partition = tables.partition(table, partitionNumber);
       if (partition === undefined && !this.skipsDamage()) return;
       for (let ordinal = 0; ordinal < (partition?.index.count ?? 0); ordinal++) {
         if (this.isHidden(partition!, ordinal)) continue;

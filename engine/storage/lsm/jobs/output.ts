@@ -214,15 +214,15 @@ export class JobOutput {
     }
     this.rangeTombstones = left;
     this.sinceBoundary += writer.size;
-    const { parts, meta } = writer.finish();
-    this.append(parts);
+    const { chunks, meta } = writer.finish();
+    this.append(chunks);
     this.operations.push({ type: "sync", file: tableFile(meta.number) });
     this.tables.push(meta);
     this.writtenBytes += meta.size;
   }
 
-  private append(parts: readonly Uint8Array[]): void {
+  private append(chunks: readonly Uint8Array[]): void {
     const file = tableFile(this.number);
-    for (const bytes of parts) this.operations.push({ type: "append", file, bytes });
+    for (const bytes of chunks) this.operations.push({ type: "append", file, bytes });
   }
 }

@@ -7,8 +7,8 @@ import type { Authors } from "./authors.ts";
 import type { Anomaly, History, Transaction, Value } from "./history.ts";
 import { type OutsideRead, ownView } from "./own-view.ts";
 
-export interface Part {
-  /** Its place among all parts. */
+export interface Vertex {
+  /** Its place among all vertices. */
   readonly index: number;
   readonly transaction: Transaction;
   readonly reads: readonly OutsideRead[];
@@ -16,28 +16,28 @@ export interface Part {
   readonly writes: ReadonlyMap<string, readonly Value[]>;
 }
 
-export interface Parts {
-  readonly all: readonly Part[];
-  /** The part that holds the writes of each transaction that happened. */
-  readonly writing: ReadonlyMap<Transaction, Part>;
+export interface Vertices {
+  readonly all: readonly Vertex[];
+  /** The vertex that holds the writes of each transaction that happened. */
+  readonly writing: ReadonlyMap<Transaction, Vertex>;
   readonly anomalies: readonly Anomaly[];
 }
 
 const NO_WRITES: ReadonlyMap<string, readonly Value[]> = new Map();
 
 /** What did not happen keeps the reads of its snapshot: those were promised to it as well. */
-export function partsOf(history: History, authors: Authors): Parts {
-  const all: Part[] = [];
-  const writing = new Map<Transaction, Part>();
+export function verticesOf(history: History, authors: Authors): Vertices {
+  const all: Vertex[] = [];
+  const writing = new Map<Transaction, Vertex>();
   const anomalies: Anomaly[] = [];
   const add = (
     transaction: Transaction,
     reads: readonly OutsideRead[],
     writes: ReadonlyMap<string, readonly Value[]>,
-  ): Part => {
-    const part = { index: all.length, transaction, reads, writes };
-    all.push(part);
-    return part;
+  ): Vertex => {
+    const vertex = { index: all.length, transaction, reads, writes };
+    all.push(vertex);
+    return vertex;
   };
   for (const transaction of history) {
     const happened = authors.committed.has(transaction);
