@@ -145,7 +145,7 @@ test("a prewrite needs its primary and its secondaries, and a query all its task
   assert.not(passed(rights, "Coprocessor", { context: V2, ranges, tasks }));
 });
 
-test("what reaches beyond its keys needs a whole keyspace, or all keys", () => {
+test("a call that reaches beyond its keys needs a grant on a whole keyspace, or on all keys", () => {
   const inKeyspace = { write: true, hasKeyspace: true, keyspaceId: 5 };
   const plugin = { context: V2, ranges: [{ startKey: "r\0\0\x05a1", endKey: "r\0\0\x05a2" }] };
   assert.ok(passed(userWith(inKeyspace), "RawCoprocessor", plugin));

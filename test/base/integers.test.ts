@@ -16,7 +16,7 @@ const varint = (value: number): Uint8Array => {
   return bytes;
 };
 
-test("a varint comes back, and its size is known beforehand", () => {
+test("a varint round-trips, and its size is known beforehand", () => {
   fc.assert(
     fc.property(anyCount, fc.nat(5), (value, offset) => {
       const bytes = new Uint8Array(20);
@@ -55,7 +55,7 @@ test("a varint that is cut off, too large or padded is refused with the reason",
   );
 });
 
-test("fixed integers come back and order as their bytes", () => {
+test("fixed-width integers round-trip and sort as their bytes", () => {
   const bytes = new Uint8Array(20);
   fc.assert(
     fc.property(anyCount, fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }), (count, wide) => {

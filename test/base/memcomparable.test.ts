@@ -45,7 +45,7 @@ test("encoded keys order as the keys, whatever follows them", () => {
   );
 });
 
-test("an encoded key comes back with the offset behind it", () => {
+test("decoding returns the key and the offset after it", () => {
   fc.assert(
     fc.property(anyKey, anyKey, anyKey, (before, key, behind) => {
       const encoded = encodeMemcomparable(key);
@@ -57,7 +57,7 @@ test("an encoded key comes back with the offset behind it", () => {
   );
 });
 
-test("what decodes is exactly what encodes", () => {
+test("only canonical encodings decode", () => {
   fc.assert(
     fc.property(fc.uint8Array({ minLength: 9, maxLength: 9 }), (bytes) => {
       bytes[8] = 0xf7 + (bytes[8]! % 9);
@@ -111,7 +111,7 @@ test("a malformed key is refused at the byte that makes it so", () => {
   assert.is(offsetOf(1, 0, 0, 0, 0, 0, 9, 0, 0xf8), 6);
 });
 
-test("of one key the newest version comes first", () => {
+test("the versions of a key sort newest first", () => {
   fc.assert(
     fc.property(anyU64, anyU64, (a, b) => {
       assert.is(descendingSuffix(a) < descendingSuffix(b), a > b);

@@ -34,7 +34,7 @@ test("the components lie where TiKV's clients look for them", () => {
   assert.is(composeTimestamp(PHYSICAL_COUNT - 1, LOGICAL_COUNT - 1), MAX_TIMESTAMP);
 });
 
-test("components and values out of range are a wrong program", () => {
+test("components and values out of range fail an assertion", () => {
   assert.throws(() => composeTimestamp(PHYSICAL_COUNT, 0), isAssertion);
   assert.throws(() => composeTimestamp(-1, 0), isAssertion);
   assert.throws(() => composeTimestamp(0.5, 0), isAssertion);

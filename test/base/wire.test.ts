@@ -24,7 +24,7 @@ const { value: anyWireData } = fc.letrec<{ value: unknown }>((tie) => ({
   ),
 }));
 
-test("wire data comes back as it was, numbers as numbers and bigints as bigints", () => {
+test("wire data round-trips, numbers as numbers and bigints as bigints", () => {
   fc.assert(
     fc.property(anyWireData, (value) => {
       assert.equal(decode(encode(value)), { ok: true, value });
@@ -104,7 +104,7 @@ test("whatever was encoded is read, be it long, deep or of many types", () => {
   assert.equal(decode(encode(values)), { ok: true, value: values });
 });
 
-test("what is not wire data is a wrong program", () => {
+test("encoding an unsupported value fails an assertion", () => {
   for (const value of [
     new Map(),
     new Set(),
@@ -179,7 +179,7 @@ test("readers of lists, choices, keys and optional fields compose", () => {
   assert.is(reasonOf([[], "put", key, 1]), "lease: not a bigint");
 });
 
-test("a wrong program inside a reader is not taken for bad bytes", () => {
+test("a failed assertion in a reader is not reported as corruption", () => {
   assert.throws(
     () => decodeWith(encode(1), () => assertNothing()),
     (e: unknown) => e instanceof AssertionError,

@@ -19,7 +19,7 @@ test("the checksum is the one that other implementations of XXH32 give", () => {
   assert.is(hashOf("Nobody inspects the spammish repetition", 0), 0xe2293b2f);
 });
 
-test("it does not matter where in memory the bytes lie", () => {
+test("the hash does not depend on the alignment of its input", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), fc.nat(), fc.nat(7), (bytes, seed, shift) => {
       const shifted = new Uint8Array(shift + bytes.length + 3);

@@ -13,7 +13,7 @@ const test = suite("client/batch-commands");
 
 const BROKEN = [status.RESOURCE_EXHAUSTED, status.INTERNAL];
 
-test("what is large, may not be repeated or is no command goes alone", () => {
+test("calls that are large, not repeatable or not batchable are sent alone", () => {
   const put = (bytes: number): unknown =>
     commandOf({
       method: "RawPut",

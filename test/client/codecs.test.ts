@@ -40,7 +40,7 @@ test("an object whose content is not in its properties is refused", () => {
     assert.throws(() => msgpack.encode([{ value }]), /must be/);
 });
 
-test("what came back before is still accepted", () => {
+test("values that round-tripped before are still accepted", () => {
   const value = [new Point(), Object.create(null), {}, "half \ud800", null];
   for (const codec of [json, msgpack])
     assert.equal(codec.decode(codec.encode(value)), [{ x: 1 }, {}, {}, "half \ud800", null]);

@@ -307,7 +307,7 @@ test("a barrier holds both safe points", async () => {
   assert.equal([world.points.transaction, world.points.gc], [at(500), at(500)]);
 });
 
-test("many locks are looked at in pages, alive ones among them once", async () => {
+test("many locks are scanned in pages, and each live one is checked once", async () => {
   const world = new World([]);
   for (let i = 0; i < 700; i++) {
     world.lock(`k${String(i).padStart(3, "0")}`, 100 + i, i === 300 ? "alive" : "rolled back");
@@ -318,7 +318,7 @@ test("many locks are looked at in pages, alive ones among them once", async () =
   assert.equal([...world.locks.keys()], ["k300"]);
 });
 
-test("a region that splits in the middle of a round is looked at in all its parts", async () => {
+test("a region that splits during a round is scanned completely", async () => {
   const world = new World([]);
   world.lock("a", 100, "committed");
   world.lock("z", 100, "committed");

@@ -69,7 +69,7 @@ class Line {
 const keysOf = ({ requests }: { readonly requests: readonly BatchCommandsRequest_Request[] }) =>
   requests.map(({ cmd }) => (cmd?.case === "rawGet" ? cmd.value.key : "?"));
 
-test("what a turn asks leaves as one message, and each answer finds who asked", async () => {
+test("the calls of one turn share a message, and each response reaches its caller", async () => {
   const line = new Line();
   const answers = [line.get(1), line.get(2), line.get(3)];
   assert.is(line.sent.length, 0);
@@ -127,7 +127,7 @@ test("a refused write is sent again alone, and of a reset stream only the reads 
   assert.equal([line.alone, failures], [["RawPut", "RawGet"], ["lost"]]);
 });
 
-test("closing leaves nobody waiting and sends nothing more", async () => {
+test("closing ends all pending calls and sends nothing more", async () => {
   const line = new Line();
   const under = line.get(1);
   await turn();

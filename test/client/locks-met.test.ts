@@ -68,7 +68,7 @@ test("a committed transaction's locks are read through, and cleared away togethe
   assert.equal(story.resolved, [KEYS]);
 });
 
-test("one that committed later, or was rolled back, is disregarded", async () => {
+test("a lock is ignored if its transaction committed later or was rolled back", async () => {
   for (const commitVersion of [5000n, 0n]) {
     const story = new Story(commitVersion, ({ resolvedLocks }) => resolvedLocks.includes(LOCK_TS));
     const snapshot = await story.client.snapshot();

@@ -116,7 +116,7 @@ test("a portion that is refused keeps the others from being sent again", async (
   assert.is(story.count("KvPrewrite"), 10);
 });
 
-test("what is committed is committed everywhere else, though one portion is refused", async () => {
+test("the other secondary keys are committed although one batch is refused", async () => {
   const story = new Story(turn);
   const committed = new Set<string>();
   const asked = new Set<string>();

@@ -85,7 +85,7 @@ for (const old of [false, true]) {
   });
 }
 
-test("reads of what is young ask nobody", async () => {
+test("reads at a recent timestamp do not ask for the safe point", async () => {
   const { client, asked } = new Story(false);
   const snapshot = await client.snapshot();
   asked.length = 0;
@@ -115,7 +115,7 @@ test("a snapshot of the future refuses every read, until the oracle has reached 
   assert.is(asked.filter((method) => method === "Tso").length, 1);
 });
 
-test("what a store refuses for its age may be done again from the start", async () => {
+test("a transaction that a store refuses as too old may be retried from the start", async () => {
   const { cluster, client } = new Story(false);
   const abort =
     "GC life time is shorter than transaction duration, transaction starts at 1, GC safe point is 2";
@@ -131,7 +131,7 @@ test("what a store refuses for its age may be done again from the start", async 
   assert.is(attempts, 2);
 });
 
-test("what is no timestamp is refused before anybody is asked", async () => {
+test("an invalid timestamp is refused before any call is sent", async () => {
   const { client, asked } = new Story(false);
   for (const timestamp of [-1n, 0n, 1n << 64n]) await fails(client.snapshot(timestamp), "misuse");
   assert.equal(asked, []);

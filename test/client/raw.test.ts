@@ -138,7 +138,7 @@ test("a busy store is left alone for as long as it asks, within the time there i
   assert.is(await reasonOf(client.get("a", { timeoutMs: 3000 })), "timeout");
 });
 
-test("what can never succeed is refused at once", async () => {
+test("a call that can never succeed is refused at once", async () => {
   const cluster = new ScriptedCluster();
   const large = { regionId: 1, entrySize: 9 };
   const error = { message: "entry too large", raftEntryTooLarge: large };
@@ -147,7 +147,7 @@ test("what can never succeed is refused at once", async () => {
   assert.equal(cluster.sleeps, []);
 });
 
-test("what an option or a value cannot mean is refused before anything is sent", async () => {
+test("an invalid option or value is refused before anything is sent", async () => {
   const cluster = new ScriptedCluster();
   const client = clientOf(cluster);
   for (const ttlSeconds of [Infinity, Number.NaN, -1, 0.5, 2 ** 53]) {

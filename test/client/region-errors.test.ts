@@ -175,7 +175,7 @@ test("the pauses of a batched operation grow while its region stays unknown", as
   assert.equal(cluster.sleeps, [2, 4, 8, 16]);
 });
 
-test("of what servers say in a status, only what no attempt would change is final", async () => {
+test("a gRPC status is final only if no retry could change it", async () => {
   for (const [code, end] of [
     [3, "served"],
     [7, "refused"],

@@ -47,7 +47,7 @@ test("a follower is one that does not lead, any may be the leader", async () => 
   assert.equal(await callsOf({ staleRead: true, replicaRead: "leader" }), ["s1:1 KvGet 1 stale"]);
 });
 
-test("whatever a replica cannot answer the leader is asked for, at once", async () => {
+test("a read that a replica cannot serve goes to the leader at once", async () => {
   const stale = ["s2:1 KvGet 1 stale", LEADER];
   assert.equal(await callsOf({ staleRead: true }, dataIsNotReady), stale);
   assert.equal(await callsOf({ staleRead: true }, { type: "lost" }), stale);

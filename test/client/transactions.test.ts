@@ -121,7 +121,7 @@ test("a region that is being flashed back does not say what an earlier call has 
   }
 });
 
-test("whoever committed in one phase without hearing of it is told when that was", async () => {
+test("a one-phase commit whose reply was lost still returns its commit timestamp", async () => {
   const cluster = willing();
   let calls = 0;
   cluster.script.set("KvPrewrite", () => {
@@ -134,7 +134,7 @@ test("whoever committed in one phase without hearing of it is told when that was
   assert.is(await transaction.commit(), 4000n);
 });
 
-test("a commit that no leader takes is revoked before it is told to have failed", async () => {
+test("a commit that no leader accepts is rolled back before its failure is reported", async () => {
   const NOT_LEADER = { regionError: { message: "not here", notLeader: { regionId: 1 } } };
   const taken = KeyError.make({ abort: "Committed" });
   for (const [options, method] of [
@@ -181,7 +181,7 @@ test("a commit that its caller cancels while a store works on it may have happen
   }
 });
 
-test("of two phases a lost first one commits nothing", async () => {
+test("a two-phase commit whose prewrite is lost commits nothing", async () => {
   const cluster = willing();
   cluster.script.set("KvPrewrite", () => undefined);
   const transaction = await clientOf(cluster).begin({ asyncCommit: false, onePC: false });
@@ -275,7 +275,7 @@ test("the first key that is locked becomes the primary, not the first that is as
   assert.ok(cluster.calls.some((call) => call.endsWith("KVPessimisticRollback 1")));
 });
 
-test("what an insert found there stays locked, and is committed as such", async () => {
+test("an existing key that an insert has found stays locked, and is committed as a lock", async () => {
   const cluster = willing();
   const transaction = await clientOf(cluster).begin({ pessimistic: true });
   assert.is(await reasonOf(transaction.insert("a", "1")), "exists");
@@ -312,7 +312,7 @@ test("one phase is not tried again once a key may be locked on its own", async (
   assert.equal(tried, [false]);
 });
 
-test("what one phase has committed, unheard, keeps its timestamp when its region is split", async () => {
+test("a one-phase commit whose reply was lost keeps its timestamp across a split", async () => {
   const cluster = willing();
   cluster.regions = new ScriptedCluster().regions;
   let isCommitted = false;

@@ -94,7 +94,7 @@ test("a scan is stopped by the locks within its range alone", () => {
   );
 });
 
-test("a lock that the data show is forgotten here", () => {
+test("a released in-memory lock blocks no read and leaves no entry", () => {
   const locks = [lockOn("b", 10, 20)];
   const concurrency = forget(show(noConcurrency(), locks), locks);
   assert.is(meets(concurrency, ["b"], 25n), undefined);

@@ -172,7 +172,7 @@ function act(world: World, [kind, a, b, c]: readonly [string, number, number, nu
   }
 }
 
-test("whoever is refused stood in a circle, whatever becomes of messages", () => {
+test("every reported deadlock was a real cycle, under any message faults", () => {
   fc.assert(
     fc.property(fc.array(action, { maxLength: 80, size: "max" }), (actions) => {
       const world = new World();
@@ -182,7 +182,7 @@ test("whoever is refused stood in a circle, whatever becomes of messages", () =>
   );
 });
 
-test("once messages arrive and waits are told again, no circle stays", () => {
+test("no cycle remains once messages arrive and waits are reported again", () => {
   fc.assert(
     fc.property(fc.array(action, { maxLength: 60, size: "max" }), (actions) => {
       const world = new World();

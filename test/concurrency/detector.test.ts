@@ -51,7 +51,7 @@ const described = (finding: Finding): string =>
     ? `ask ${finding.store}: ${finding.numbers.join(" ")} in ${finding.round}`
     : `deadlock of ${finding.wait.waiter}, ${finding.chain.length} others`;
 
-test("a circle is a deadlock when every store says that its waits in it last", () => {
+test("a cycle is a deadlock once every store confirms its waits", () => {
   const story = new Story();
   assert.equal(story.told(0, wait(1, 2, 10), wait(2, 3, 20)), []);
   assert.equal(story.told(0, wait(3, 1, 30)), ["ask 10: 1 in 1", "ask 20: 2 in 1"]);
@@ -59,7 +59,7 @@ test("a circle is a deadlock when every store says that its waits in it last", (
   assert.equal(story.answered(2, 10, 1, 1), ["deadlock of 3, 2 others"]);
 });
 
-test("a wait that has ended makes no deadlock, though nobody has heard of its end", () => {
+test("an ended wait causes no deadlock, even before its end is reported", () => {
   const story = new Story();
   story.told(0, wait(1, 2, 10), wait(2, 1, 20));
   assert.equal(story.answered(1, 10, 1), []);
@@ -92,7 +92,7 @@ test("an answer to an earlier question confirms nothing", () => {
   assert.equal(story.answered(2, 10, 1, 1), []);
 });
 
-test("what nobody tells again is gone after a while", () => {
+test("a wait that is not reported again expires", () => {
   const story = new Story();
   story.told(0, wait(1, 2, 10), wait(2, 1, 20));
   assert.not.ok(isIdle(expireWaits(story.detector, TTL - 1)));

@@ -10,7 +10,7 @@ const test = suite("transaction: latches");
 const KEYS = ["a", "b", "c", "d"] as readonly string[] as readonly Key[];
 const someKeys = fc.array(fc.constantFrom(...KEYS), { minLength: 1, maxLength: 4 });
 
-test("a call has its keys at once where nobody has any of them", () => {
+test("a call gets its latches at once if all are free", () => {
   const first = acquire(noLatches(), Ticket(1), ["a", "b", "a"] as unknown as Key[]);
   assert.ok(first.granted);
   const apart = acquire(first.latches, Ticket(2), ["c"] as unknown as Key[]);

@@ -94,7 +94,7 @@ test("cursor and get see both as if they were one, memory first", () => {
   );
 });
 
-test("without locks in memory nothing lies between", () => {
+test("without in-memory locks there is no overlay", () => {
   const view = viewOf(treeOf(["a"], 0));
   assert.is(withLocks(view, tree.empty()), view);
   assert.ok(

@@ -14,7 +14,7 @@ const resolved = (version: number, index: number, ts: number): ResolvedTs => ({
 });
 const at = (index: number): LogIndex => index as LogIndex;
 
-test("what is settled counts from its index on, at its version only", () => {
+test("a resolved timestamp applies from its index on, and only at its epoch version", () => {
   const known = remember([], resolved(1, 10, 100), at(5));
   assert.is(safeTs(known, 1, at(9)), 0n);
   assert.is(safeTs(known, 1, at(10)), 100n);
@@ -34,7 +34,7 @@ test("news of an earlier version of the region changes nothing", () => {
   assert.equal(remember(known, resolved(1, 5, 900), at(10)), known);
 });
 
-test("what may be read never shrinks and is never more than was told", () => {
+test("the safe timestamp never falls and never exceeds the resolved ones received", () => {
   const update = fc.record({ index: fc.nat(30), ts: fc.nat(100), step: fc.nat(3) });
   fc.assert(
     fc.property(fc.array(update), (list) => {

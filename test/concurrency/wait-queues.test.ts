@@ -43,7 +43,7 @@ test("the oldest transaction is woken at once, the others a little later, those 
   assert.equal(tickets(waiters(later.queues)), [4]);
 });
 
-test("one who waits too long is told, and those behind it go on waiting", () => {
+test("a waiter times out, and those behind it keep waiting", () => {
   const queues = queue(waiter(5, "k", 50), waiter(6, "k", 60));
   const late = due(queues, 50);
   assert.equal(tickets(late.waiters), [5]);
@@ -51,14 +51,14 @@ test("one who waits too long is told, and those behind it go on waiting", () => 
   assert.equal(tickets(waiters(late.queues)), [6]);
 });
 
-test("nobody is woken where nobody waits, and an emptied queue leaves nothing behind", () => {
+test("waking a key without waiters does nothing, and an empty queue is removed", () => {
   const none = wake(noWaiters(), "k" as Key, RELEASED, 0, 20);
   assert.equal(none.waiters, []);
   const { queues } = wake(queue(waiter(5)), "k" as Key, RELEASED, 0, 20);
   assert.is(queues.size, 0);
 });
 
-test("those whose region has gone are taken out", () => {
+test("the waiters of a lost region are removed", () => {
   const out = remove(queue(waiter(5), waiter(6), waiter(7, "l")), ({ key }) => key === "k");
   assert.equal(tickets(out.waiters), [5, 6]);
   assert.equal(tickets(waiters(out.queues)), [7]);

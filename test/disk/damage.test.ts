@@ -67,7 +67,7 @@ test("a misdirected write is missing where it belongs and stands where it does n
   assert.equal(disk.damaged(), ["table-2"]);
 });
 
-test("syncs that are told to fail do so as often as told, and drop what they were given", () => {
+test("injected sync failures happen the given number of times, and drop the unsynced data", () => {
   const disk = written("log-1", bytes(1));
   disk.become({ ...HEALTHY_DISK, tearing: 0 });
   run(disk, { type: "append", file: "log-1", bytes: bytes(2) });

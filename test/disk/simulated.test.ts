@@ -132,7 +132,7 @@ test("a failed sync drops what was not synced, and the next one does not bring i
   assert.is(disk.size("a"), 0);
 });
 
-test("a full disk takes what fits and says no, and takes more once something is removed", () => {
+test("a full disk writes what fits and fails, and accepts more after a removal", () => {
   const disk = new SimulatedDisk({ ...HEALTHY_DISK, capacityBytes: 10 });
   const random = (): number => 0.5;
   run(disk, { type: "create", file: "a" }, { type: "append", file: "a", bytes: filled(8, 1) });

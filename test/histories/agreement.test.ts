@@ -28,7 +28,7 @@ const shapes = (bug: fc.Arbitrary<Bug | undefined>): fc.Arbitrary<Shape> =>
   });
 const choices = fc.array(fc.nat(), { maxLength: 150, size: "max" });
 
-test("what a right store does is found right by both checkers", () => {
+test("both checkers accept the histories of a correct store", () => {
   const right = shapes(fc.constant(undefined));
   fc.assert(
     fc.property(right, choices, (shape, steps) => {
@@ -41,7 +41,7 @@ test("what a right store does is found right by both checkers", () => {
   );
 });
 
-test("what the data prove wrong, the timestamps prove wrong as well", () => {
+test("a history that fails by its values also fails by its timestamps", () => {
   fc.assert(
     fc.property(shapes(fc.constantFrom(...BUGS)), choices, (shape, steps) => {
       const history = modelHistory(shape, steps);

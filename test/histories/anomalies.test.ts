@@ -69,7 +69,7 @@ test("G-single: one key before and another after the same transaction", () => {
   assert.equal(names(SNAPSHOT, ...registers), ["G-single"]);
 });
 
-test("what failed was promised a snapshot all the same", () => {
+test("a failed transaction must also have read a snapshot", () => {
   const reader = { ...txn("T2", read("x"), read("y", 1)), outcome: "fail" as const };
   assert.equal(names(SNAPSHOT, txn("T1", write("x", 1), write("y", 1)), reader), ["G-single"]);
 });
@@ -146,7 +146,7 @@ test("internal: a transaction contradicts itself", () => {
   assert.equal(names(SNAPSHOT, ...own), ["internal"]);
 });
 
-test("what a transaction saw under locks counts only if it happened", () => {
+test("locking reads count only if their transaction committed", () => {
   const other = txn("T1", write("x", 1));
   const twice = { ...txn("T2", locked("x"), locked("x", 1)), pessimistic: true };
   assert.equal(names(SNAPSHOT, other, twice), ["internal"]);
@@ -185,7 +185,7 @@ test("a removed register is empty, for its remover and for who comes later", () 
 
 const at = (begin: number, end: number, one: ReturnType<typeof txn>) => ({ ...one, begin, end });
 
-test("real time: whoever begins afterwards sees what was acknowledged", () => {
+test("real time: a transaction sees every commit that was acknowledged before it began", () => {
   const stale = [at(0, 10, txn("T1", append("x", 1))), at(20, 30, txn("T2", read("x")))];
   const sure = at(40, 50, txn("T3", read("x", 1)));
   assert.equal(names(SNAPSHOT, ...stale, sure), []);
@@ -231,7 +231,7 @@ test("sessions: a client sees its own past, another one need not", () => {
   assert.equal(names(SESSIONS, first, { ...second, client: "another" }, sure), []);
 });
 
-test("the story of an anomaly tells who read what, and why that is in the way", () => {
+test("the report of an anomaly names the reads and explains the conflict", () => {
   const history = [txn("T1", append("x", 1), append("y", 2)), txn("T2", read("x"), read("y", 2))];
   const [found] = checkIsolation([...history, txn("T3", read("x", 1))], SNAPSHOT);
   assert.is(found?.name, "G-single");

@@ -33,7 +33,7 @@ test("reads go through own writes", () => {
   assert.equal(names(before, own(2)), ["wrong version"]);
 });
 
-test("what is removed is there until then, and not from then on", () => {
+test("a deleted key is visible before its delete, and not after", () => {
   const [one, two] = [ts(1, 2, txn("T1", write("x", 1))), ts(3, 5, txn("T2", remove("x", 2)))];
   const reader = (start: number, ...seen: number[]): Transaction =>
     ts(start, undefined, txn("R", read("x", ...seen)));

@@ -114,7 +114,7 @@ test("when the leader crashes another leads, and what was written is there", asy
   assert.is(one.world.stores.find(({ name }) => name === leader)?.status, "up");
 });
 
-test("a client that is cut off is told of no success, and a mended link carries again", async () => {
+test("a partitioned client gets no success, and a healed link delivers again", async () => {
   const one = start();
   await run(one, 2_000_000);
   const servers = one.world.servers.map(({ name }) => name);
@@ -146,7 +146,7 @@ test("deeds of one moment come one after another, whether anything was run betwe
   assert.is(traceOf(again), traceOf(one));
 });
 
-test("each deed does what it says, and healing takes all of it back", async () => {
+test("each user action has its effect, and healing undoes all of them", async () => {
   const one = start();
   const { world } = one;
   await run(one, 1_000_000);

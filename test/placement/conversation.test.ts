@@ -9,7 +9,7 @@ import { GetDCLocationInfoRequest } from "../../engine/protocol/gen/pdpb.ts";
 
 const test = suite("placement/conversation");
 
-test("a fresh driver draws a cluster id, and every member tells the same", () => {
+test("a new placement driver draws a cluster id, and every member returns it", () => {
   const cluster = new Cluster(3, 1);
   const leader = cluster.leader();
   cluster.run(500);
@@ -141,7 +141,7 @@ test("a batch scan refuses holes where all of the ranges must be covered", () =>
   assert.is(scan("h", "", true).regions.length, 1);
 });
 
-test("what a region's leader reports is what lookups tell", () => {
+test("lookups return what the region's leader has reported", () => {
   const cluster = bootstrapped();
   const region = regionOf({ id: 2, peers: [voter(3, 1)] });
   heartbeat(cluster, { region });

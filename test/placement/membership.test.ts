@@ -216,7 +216,7 @@ test("a member can be replaced as often as its peers can be told apart", () => {
   assert.ok(answers.every((message) => message === ""));
 });
 
-test("who was removed and still has its data takes no part, and says why", () => {
+test("a removed member that still has its data stays out of the group, and logs why", () => {
   const cluster = bootstrapped(3);
   const leader = cluster.leader();
   const [away] = othersOf(leader);
@@ -307,7 +307,7 @@ test("an invitation that comes again does not let an empty member vote", () => {
   assert.not(isJoined(cluster, 3));
 });
 
-test("directories that are older than their numbers go on, and are known by having none", () => {
+test("directories from before directory numbers still work, and are recognized by having none", () => {
   const cluster = new Cluster(3, 1);
   for (const { id, disk } of cluster.nodes) {
     cluster.wipe(id);

@@ -187,7 +187,7 @@ test("a peer on a store that has been silent for too long is replaced", () => {
   assert.is(region.stores().length, 3);
 });
 
-test("a scattered region hands its leadership over, and tells when it has", () => {
+test("a scattered region transfers its leader, and reports when that is done", () => {
   const cluster = withStores(bootstrapped(), 4, 5);
   const region = new Obedient(cluster).settle();
   const request = {
@@ -208,7 +208,7 @@ test("a scattered region hands its leadership over, and tells when it has", () =
   assert.is(cluster.call("GetOperator", { regionId: 2 }).status, OperatorStatus.SUCCESS);
 });
 
-test("an administrator says which store a region is to be led from", () => {
+test("an administrator can transfer a region's leader to a given store", () => {
   const cluster = withStores(bootstrapped(), 4, 5);
   const region = new Obedient(cluster).settle();
   const order = { type: "transfer_region_leader", region: 2, store: 5 } as const;
@@ -256,7 +256,7 @@ test("an order to rearrange a region is refused where it makes no sense", () => 
   }
 });
 
-test("a report that is older than what is known is told so", () => {
+test("a stale region heartbeat is rejected as stale", () => {
   const cluster = bootstrapped();
   heartbeat(cluster, { region: regionOf({ id: 2, version: 5, peers: [voter(3, 1)] }) });
   const stale = heartbeat(cluster, {

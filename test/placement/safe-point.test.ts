@@ -44,7 +44,7 @@ test("a barrier holds the transaction safe point and names itself", () => {
   assert.match(result.blocker, /backup/);
 });
 
-test("a barrier whose time is over holds nothing and is forgotten", () => {
+test("an expired barrier blocks nothing and is removed", () => {
   const points = after(NO_SAFE_POINTS, barrier("backup", 50n, 10), advance(90n, 10));
   assert.is(points.transaction, 90n);
   assert.equal(points.barriers, []);

@@ -24,7 +24,7 @@ test("versions are ordered by number, and a pre-release comes before its release
   }
 });
 
-test("what is no semantic version is none", () => {
+test("text that is not a semantic version is rejected", () => {
   for (const text of ["8", "8.5", "8.5.x", "x8.5.0", "8.5.0.", " 8.5.0", "8.5.0-"]) {
     assert.is(parseVersion(text), undefined, text);
   }

@@ -66,7 +66,7 @@ test("a command of the simulator is run with one bug, whatever its own flags are
   assert.is(got.status, 1);
 });
 
-test("what is wrong with a command line is told in one line", async () => {
+test("an invalid command line is reported in one line", async () => {
   const wrong: readonly (readonly [line: string, problem: string])[] = [
     ["--hunts 3", "unknown option '--hunts'"],
     ["R99", "'R99' is invalid"],

@@ -20,7 +20,7 @@ function decoded(name: string, bytes: Uint8Array): unknown {
   return result.value;
 }
 
-test("every message comes back from its own bytes as it was", () => {
+test("every message round-trips through its encoding", () => {
   for (const name of messageNames) {
     fc.assert(
       fc.property(anyMessage(name), (value) => {

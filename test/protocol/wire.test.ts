@@ -192,7 +192,7 @@ test("an entry of a map that lacks its key or value has the default", () => {
   );
 });
 
-test("what is wrong with bytes is said with its place", () => {
+test("a decoding error names its location", () => {
   const cases: readonly [readonly number[], string][] = [
     [[0x12, 5, 0x61], "a field is longer than the message at byte 2"],
     [[0x12], "a varint is cut off at byte 1"],
@@ -273,7 +273,7 @@ test("half a surrogate pair is written as the replacement character", () => {
   assert.is(value(HealthCheckRequest, bytes).service, "a\ufffdb");
 });
 
-test("keys of every length and byte come back", () => {
+test("keys of every length and byte round-trip", () => {
   for (let length = 0; length < 200; length++) {
     const key = keyFromBytes(Uint8Array.from({ length }, (_, i) => (i * 37 + length) & 0xff));
     assert.is(value(RawGetRequest, RawGetRequest.encode(RawGetRequest.make({ key }))).key, key);

@@ -21,7 +21,7 @@ function gaps(damage: string, ...regions: readonly string[]): readonly string[] 
   return found.map((gap: KeyRange) => `${gap.start}-${gap.end}`);
 }
 
-test("nobody owns what lies between the regions", () => {
+test("damage between regions belongs to no region", () => {
   assert.equal(gaps("b-y", "a-c", "f-h", "h-k", "m-z"), ["c-f", "k-m"]);
   assert.equal(gaps("b-y", "c-d"), ["b-c", "d-y"]);
   assert.equal(gaps("b-y"), ["b-y"]);

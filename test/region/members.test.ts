@@ -33,7 +33,7 @@ function everyOrder(): (readonly MemberOrder[])[] {
   ];
 }
 
-test("what may be ordered is what the region's peers can say by their roles", () => {
+test("a change of members is allowed only if peer roles can express it", () => {
   let joint = 0;
   for (const orders of everyOrder()) {
     const changes = orders.map(({ change, peer }) => ({ type: change, peer: peer.id as PeerId }));

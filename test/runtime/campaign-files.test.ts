@@ -55,7 +55,7 @@ test("a directory that holds anything else is refused and left as it is", () =>
       assert.match(result.problem, "is not a campaign directory: it holds thesis.txt");
   }));
 
-test("a file in the way and a missing campaign are told, not thrown", () =>
+test("a conflicting file and a missing campaign are reported, not thrown", () =>
   inDirectory((directory) => {
     const file = join(directory, "file");
     writeFileSync(file, "");

@@ -98,7 +98,7 @@ test("a certificate of another name is refused, unless that name is asked for", 
   });
 });
 
-test("a server that asks who calls is told", async () => {
+test("the client presents its certificate to a server that requires one", async () => {
   const [identity, own] = [await identityOf("127.0.0.1"), await identityOf("client")];
   await withServer(identity, own, async (address) => {
     const { cert: ca } = identity;

@@ -133,7 +133,7 @@ test("regions are split at TiKV's sizes, which follow from the size of a part", 
   }
 });
 
-test("a limit of memory is parted among cache and memtables, unless they are said too", () => {
+test("a memory limit is divided between cache and memtables, unless those are set too", () => {
   const partsOf = (text: string): readonly number[] => {
     const made = settingsOf(text);
     if (!made.ok) throw new Error(made.detail);

@@ -123,7 +123,7 @@ test("a node that closes lets the other one answer what it was asked", () =>
     assert.equal([answers, code], [["A", "B"], status.OK]);
   }));
 
-test("that nobody is at the address is told, as is that it is none", () =>
+test("an unreachable address and an invalid one are both reported", () =>
   withNodes(async (client, far) => {
     await far.close();
     const gone = await client.unary(Unary, "a", to(far.address));

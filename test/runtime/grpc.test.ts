@@ -192,7 +192,7 @@ test("a deadline ends the call at the server, which tells the handler", () =>
     assert.is(server.grpc.load().calls, 0);
   }));
 
-test("a call that the client cancels is told to the handler once", () =>
+test("the handler is notified once of a call that the client cancels", () =>
   withServer(async (client, server) => {
     const code = await new Promise<number>((resolve) => {
       const call = client.makeUnaryRequest(Unary.path, encode, decode, "never", (error) =>

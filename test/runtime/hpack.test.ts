@@ -94,7 +94,7 @@ test("a Huffman code may be padded with ones, fewer than eight, and with nothing
   assert.is(decode("ffffffff"), undefined);
 });
 
-test("what has no index, is too large or ends too early is no HPACK", () => {
+test("an unknown index, an oversized field and truncated input are HPACK errors", () => {
   for (const block of ["80", "be", "ffffffffffff0f", "4005616263", "3fe2ff03", "400161"]) {
     const decoded = decoder().decode(bytes(block));
     assert.is(!decoded.ok && decoded.broken, "compression", block);

@@ -363,7 +363,7 @@ test("one port serves gRPC, HTTP/1.1 and the transport", async () => {
   await echo.close();
 });
 
-test("a port in use is said in one clear line", async () => {
+test("a port in use is reported in one line", async () => {
   const first = await listen({ host: "127.0.0.1", port: 0 }, {});
   if (!first.ok) throw new Error(first.detail);
   const { port } = first.listener.address;

@@ -68,7 +68,7 @@ test("three members, a store and a client talk over TLS, and only so", async () 
   }
 });
 
-test("of those who are vouched for only the names that are allowed are let in", async () => {
+test("a trusted certificate is accepted only if its name is allowed", async () => {
   const certificates = await makeCertificates("stranger");
   const cluster = await startSmallCluster(planOf(certificates, ["127.0.0.1", "client"]));
   try {

@@ -98,7 +98,7 @@ test("answers find their calls, in whatever order they come", async () => {
   await bench.close();
 });
 
-test("a call whose client is gone is cancelled once, and its answer finds nobody", async () => {
+test("the call of a disconnected client is cancelled once, and its reply is dropped", async () => {
   const bench = await start(TIKV_SERVICE, createServiceHandler);
   const call = bench.client.unary(RawGet, get("a"), { timeoutMs: 30 });
   await call;

@@ -6,7 +6,7 @@ import { startSmallCluster } from "./small-cluster.ts";
 
 const test = suite("runtime/min-resolved-ts");
 
-test("stores tell, and the page says in every digit, how far data are settled", async () => {
+test("stores report their resolved timestamps, and the page shows them without rounding", async () => {
   const tikv = { "resolved-ts.advance-ts-interval": 100 };
   const cluster = await startSmallCluster({ tikv });
   const page = async (rest: string): Promise<string> => {

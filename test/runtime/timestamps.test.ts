@@ -61,7 +61,7 @@ test("the requests of one turn share a call, and those during a call share the n
   member.timestamps.close();
 });
 
-test("who has waited long enough or is told to stop does so alone", async () => {
+test("a timeout or abort ends only that caller's request", async () => {
   const member = new Member();
   const controller = new AbortController();
   const patient = member.ask();
@@ -81,7 +81,7 @@ test("who has waited long enough or is told to stop does so alone", async () => 
   member.timestamps.close();
 });
 
-test("a stream that ends leaves nobody waiting, and the next question opens another", async () => {
+test("the end of a stream ends its pending requests, and the next request opens another", async () => {
   const member = new Member();
   const lost = [member.ask()];
   await nextTurn();

@@ -18,7 +18,7 @@ draw:   npm run sim -- calm --seed 3 --html run.html
 FAIL seed=3 trace=01 PASSED
 `;
 
-test("colours change nothing of what is said", () => {
+test("colours do not change the text", () => {
   assert.is.not(tinted(TEXT), TEXT);
   assert.is(stripVTControlCharacters(tinted(TEXT)), TEXT);
 });

@@ -78,7 +78,7 @@ test("two leaders in one term violate election safety", async () => {
   assert.match(violation(world), /^election safety: /);
 });
 
-test("two holders of a lease are told with both servers and their region", async () => {
+test("two holders of a lease are reported with both servers and their region", async () => {
   const { world } = await running();
   const leader = find(world, "leader");
   const { machine } = find(world, "follower");
@@ -106,7 +106,7 @@ test("a history that fits no order went wrong at its last answer, however late i
   ]);
 });
 
-test("a term, commit or applied index that goes back is told", async () => {
+test("a term, commit or applied index that goes back is reported", async () => {
   for (const field of ["term", "commit", "applied"] as const) {
     const { world } = await running();
     const follower = find(world, "follower");
@@ -115,7 +115,7 @@ test("a term, commit or applied index that goes back is told", async () => {
   }
 });
 
-test("a member that has applied what is not durable is told", async () => {
+test("a member that has applied what is not durable is reported", async () => {
   const { world } = await running();
   const follower = find(world, "follower");
   show(world, follower, { durable: (follower.raft.applied - 1) as never });
@@ -141,7 +141,7 @@ test("an entry with other contents violates log matching", async () => {
   assert.match(violation(world), /^log matching: /);
 });
 
-test("two votes in one term are told, before and after a restart", async () => {
+test("two votes in one term are reported, before and after a restart", async () => {
   const vote = { type: "vote_response", term: 900, pre: false, granted: true } as VoteResponse;
   const twice = (await running()).world;
   const { machine, region, peer } = find(twice, "follower");
@@ -158,7 +158,7 @@ test("two votes in one term are told, before and after a restart", async () => {
   assert.match(violation(back), /^kept promises: .*restarted in term \d+, but had voted/);
 });
 
-test("an acknowledged entry that a restart has lost is told", async () => {
+test("an acknowledged entry that a restart has lost is reported", async () => {
   const { world } = await running();
   const { machine, region, peer, raft } = find(world, "follower");
   const member = groupOf(groupChecker(world), region).members.get(peer);
@@ -170,7 +170,7 @@ test("an acknowledged entry that a restart has lost is told", async () => {
   assert.match(violation(world), /^kept promises: .*had acknowledged entry/);
 });
 
-test("an older entry in the place of an acknowledged one is told", async () => {
+test("an older entry in the place of an acknowledged one is reported", async () => {
   const { world } = await running();
   const { machine, region, peer } = find(world, "follower");
   const member = groupOf(groupChecker(world), region).members.get(peer);
@@ -199,7 +199,7 @@ test("a later acknowledgement makes up for the one before, also right before a c
   assert.is(violation(world), "none");
 });
 
-test("replicas that differ in one value are told with the key", async () => {
+test("replicas that differ in one value are reported with the key", async () => {
   const { world } = await running();
   const { machine, region } = find(world, "leader");
   if (machine.state === undefined) throw new Error("the store is up");
@@ -218,7 +218,7 @@ test("replicas that differ in one value are told with the key", async () => {
   assert.match(violation(world), /^equal replicas: region \d+ at index 1 differs on a and b/);
 });
 
-test("what a lost disk had is compared with nothing: its files have successors of other data", async () => {
+test("new files are not compared with those of the same name on a lost disk", async () => {
   const { world } = await running();
   const compared = (): readonly string[] =>
     [...replicaChecker(world).states.values()].flat().map(({ store }) => store);
@@ -228,7 +228,7 @@ test("what a lost disk had is compared with nothing: its files have successors o
   assert.not(compared().includes(machine.name));
 });
 
-test("timestamps that go back, or are granted twice, are told", () => {
+test("timestamps that go back, or are granted twice, are reported", () => {
   const old = { client: "a", physical: 100, logical: 10, count: 5 };
   const cases = [
     { floor: old, grant: { physical: 100, logical: 10, count: 1 }, text: /had been answered/ },
@@ -256,7 +256,7 @@ test("an acknowledged insert that is gone, and a value nobody wrote, violate dur
   assert.match(violation(world), /^durability: key s\/x was put with value 7 and acknowledged/);
 });
 
-test("what has not converged is told by name", async () => {
+test("what has not converged is reported by name", async () => {
   const { world } = await running();
   clientState(world).clientsActive = false;
   await runUntil(world, world.timeUs + 3_000_000);

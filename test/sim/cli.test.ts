@@ -86,7 +86,7 @@ test("a batch runs every scenario on every seed, and sums up", async () => {
   assert.match(out.trim().split("\n").at(-1) ?? "", /^PASS runs=\d+ failed=0 wall=/);
 });
 
-test("a failing run is told when it fails, with what to type, and the status is 1", async () => {
+test("a failing run is reported when it fails, with what to type, and the status is 1", async () => {
   const { status, out, files } = await said(
     ["calm", "--seeds", "1..3", "--json", "/out.json"],
     (job) => (job.seed === "2" ? lostJob(job, "key k is gone\nmore") : good(job)),
@@ -164,7 +164,7 @@ test("some runs are done again elsewhere, and one that differs fails the batch",
   assert.ok(asked.some(({ twice }) => twice === true));
 });
 
-test("on a terminal one sees where a run is, and the story takes its place", async () => {
+test("a terminal shows a run's progress, and then replaces it with the log", async () => {
   const { out } = await said(["partitions", "--seed", "3"], undefined, true);
   const story = out.indexOf("partitions: ");
   assert.match(out.slice(0, story), /\r +\d\.\d{3}s  leader /);
@@ -172,7 +172,7 @@ test("on a terminal one sees where a run is, and the story takes its place", asy
   assert.not(out.slice(story).includes("\r"));
 });
 
-test("a failure is told with what to type next", () => {
+test("a failure is reported with what to type next", () => {
   const text = "two leaders";
   const violation = {
     check: "disjoint leases",
@@ -211,7 +211,7 @@ test("help names every command, and that of a command its own flags", async () =
   }
 });
 
-test("a run is gone through by lines, until one says so", async () => {
+test("the debugger reads commands line by line until it is told to quit", async () => {
   const typed = ["step 3", "back", "nodes", "quit", "step 100"];
   const { status, out } = await said(
     ["debug", "calm", "--seed", "2"],
@@ -281,7 +281,7 @@ test("a run by reference is called so wherever it is named, and its schedule kno
   assert.match((await run("shrink a.schedule --by-reference")).err, "unknown scenario");
 });
 
-test("what is wrong with a schedule is told with its file, and the status is 2", async () => {
+test("what is wrong with a schedule is reported with its file, and the status is 2", async () => {
   const files = new Map([["bad", Uint8Array.of(1, 2, 3)]]);
   const cases: readonly (readonly [string, RegExp])[] = [
     ["show missing", /^sim: missing: no such file\n$/],

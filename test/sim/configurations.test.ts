@@ -79,14 +79,14 @@ const fewer = ({ voters, ...rest }: Configuration): Configuration => ({
   voters: voters.slice(1),
 });
 
-test("a configuration in the log that a member does not go by is told", async () => {
+test("a member that ignores a configuration in its log is reported", async () => {
   const member = await found("follower");
   const { raft } = member;
   const log = append(raft.log, [entryOf(raft, fewer(inForce(raft)))]);
   assert.match(seen(member, { log }), /^one configuration: .* does not use .* entry \d+/);
 });
 
-test("a configuration that a member goes by, and that is not in its log, is told", async () => {
+test("a member that uses a configuration which is not in its log is reported", async () => {
   const member = await found("follower");
   const { raft } = member;
   const index = (raft.log.last + 1) as LogIndex;
@@ -94,14 +94,14 @@ test("a configuration that a member goes by, and that is not in its log, is told
   assert.match(seen(member, { history }), /^one configuration: .* which is not in its log/);
 });
 
-test("a member that begins with other members than were committed is told", async () => {
+test("a member that begins with other members than were committed is reported", async () => {
   const member = await found("follower");
   const { raft } = member;
   const history = [{ index: raft.applied, configuration: fewer(inForce(raft)) }];
   assert.match(seen(member, { history }), /^one configuration: .* committed there is voters/);
 });
 
-test("a candidate that is no voter is told", async () => {
+test("a candidate that is no voter is reported", async () => {
   const member = await found("follower");
   const { raft, replica } = member;
   const { voters } = inForce(raft);
@@ -120,7 +120,7 @@ test("a candidate that is no voter is told", async () => {
   assert.match(seen(again, known), /^candidates: .* campaigns .* but is not a voter/);
 });
 
-test("a learner that campaigns within ten election timeouts is told", async () => {
+test("a learner that campaigns within ten election timeouts is reported", async () => {
   for (const [timeouts, expected] of [
     [9.9, /^candidates: .* campaigns .* but is not a voter/],
     [10, /^none$/],
@@ -143,7 +143,7 @@ test("a learner that campaigns within ten election timeouts is told", async () =
   }
 });
 
-test("a leader that changes members before an entry of its term is committed is told", async () => {
+test("a leader that changes members before an entry of its term is committed is reported", async () => {
   const leader = await found("leader");
   const { raft } = leader;
   const configuration = fewer(inForce(raft));
@@ -157,7 +157,7 @@ test("a leader that changes members before an entry of its term is committed is 
   );
 });
 
-test("a region whose peers are not what its group goes by is told", async () => {
+test("a region whose peers differ from its Raft configuration is reported", async () => {
   const { world, machine, replica } = await found("follower");
   checkMembers(world, machine, undefined, replica);
   assert.is(said(world), "none");

@@ -44,7 +44,7 @@ async function running(scenario: Scenario = calm): Promise<Built> {
   return built;
 }
 
-test("of three stores any may be damaged, and then only that one until it has got over it", async () => {
+test("any one of three stores may be damaged, and no other until it is repaired", async () => {
   const { world } = await running();
   assert.is(expendable(world).length, 3);
   const random = randomOf("damage");
@@ -90,7 +90,7 @@ test("where regions may lose replicas, those that are left are whole", async () 
   }
 });
 
-test("who is to be the only voter by an entry that it has not got yet is not damaged", async () => {
+test("a peer that a pending entry makes the only voter is not damaged", async () => {
   const { world } = await running();
   const region = world.stores.flatMap(replicasOf)[0]?.region.id ?? 0;
   const raftsOn = (store: StoreMachine) =>
@@ -121,7 +121,7 @@ test("a region is never to be mostly where data are damaged, whichever comes fir
   assert.ok(rearrange(world, { ...alone, voters: [two.name], learners: [sick] }));
 });
 
-test("a table that is missing or changed by nobody's doing is told, by its file", async () => {
+test("a table that is missing or changed without a fault is reported with its file", async () => {
   const { world } = await running();
   checkTables(world);
   assert.is(world.checks.violation, undefined);

@@ -45,7 +45,7 @@ test("a pattern stands for its name and all below it, and for nothing that only 
   assert.ok(drawnNames(["*"]).has("anything/at/all"));
 });
 
-test("what is not left to the seed takes the middle", () => {
+test("a decision that is not drawn from the seed takes its middle value", () => {
   const decisions = decisionsOf("1", { ...WHOLE, drawn: ["clock/store 1"] });
   assert.is(drawsOf(decisions, "clock/store 2"), MEDIAN);
   assert.is.not(drawsOf(decisions, "clock/store 1"), MEDIAN);
@@ -61,7 +61,7 @@ const SENT = fc.array(
   { maxLength: 60 },
 );
 
-test("messages of other lanes, more or fewer, change the fate of none", () => {
+test("messages on other lanes do not change a message's delivery", () => {
   const profile = NETWORKS[3] as (typeof NETWORKS)[number];
   fc.assert(
     fc.property(SENT, fc.nat(1000), (sent, seed) => {
@@ -94,7 +94,7 @@ test("messages of other lanes, more or fewer, change the fate of none", () => {
   );
 });
 
-test("the n-th message of a lane has the same fate whatever became of those before it", () => {
+test("the delivery of a lane's n-th message does not depend on earlier ones", () => {
   const lanes = lanesOf(decisionsOf("1"), String);
   const network = networkOf(2, { ...(NETWORKS[2] as (typeof NETWORKS)[number]) }, lanes);
   const send = (): string => {

@@ -58,7 +58,7 @@ async function traceOfCall(key: string, message: string): Promise<string> {
   return traceText(world.trace);
 }
 
-test("what is asked and what is answered belong to the trace", async () => {
+test("requests and responses are included in the trace", async () => {
   const trace = await traceOfCall("a", "busy");
   assert.is(await traceOfCall("a", "busy"), trace);
   assert.is.not(await traceOfCall("b", "busy"), trace);
@@ -83,7 +83,7 @@ test("the first difference of two runs is found, also where one only ends earlie
   assert.is(firstDivergence([1, 2], [1, 2, 3]), 3);
 });
 
-test("a difference is told with both sides, and said to be hidden where the words are the same", () => {
+test("a difference is reported with both sides, and said to be hidden where the words are the same", () => {
   const a = { hashes: [1, 2, 3], labels: ["one", "two", "three"] };
   const sides = ["here", "there"] as const;
   assert.is(divergenceText(a, a), undefined);

@@ -67,14 +67,14 @@ class Story {
   }
 }
 
-test("a transaction that goes on long after its locks were last prolonged has a heart that stopped", () => {
+test("a transaction that continues long after its last heartbeat is reported", () => {
   const story = new Story();
   assert.is(story.asks(600, beat), "none");
   assert.is(story.asks(600 + 2 * TTL_MS, prewrite), "none");
   assert.is(story.asks(1200 + 2 * TTL_MS, prewrite), "heartbeats");
 });
 
-test("as long as it asks for more it may go on for ever, and others' calls do not count", () => {
+test("a transaction may run for ever while it sends its own heartbeats", () => {
   const story = new Story();
   for (let ms = 600; ms < 60_000; ms += 600) assert.is(story.asks(ms, beat), "none");
   assert.is(story.asks(60_000, prewrite), "none");
@@ -83,7 +83,7 @@ test("as long as it asks for more it may go on for ever, and others' calls do no
   assert.is(story.asks(70_000, prewrite), "heartbeats");
 });
 
-test("who cannot ask, or stands still, has not stopped", () => {
+test("a client that is cut off or paused need not send heartbeats", () => {
   const story = new Story();
   story.at(2000, () => noteFailedBeat(story.world, NAME));
   assert.is(story.asks(4000, prewrite), "none");
@@ -91,7 +91,7 @@ test("who cannot ask, or stands still, has not stopped", () => {
   assert.is(story.asks(22_000, prewrite), "none");
 });
 
-test("who is told that its locks are gone need not prolong them", () => {
+test("a client that has learned that its locks are gone need not send heartbeats", () => {
   const story = new Story();
   const response = TxnHeartBeatResponse.make({ error: KeyError.make({ abort: "gone" }) });
   const gone: Outcome = { type: "reply", reply: { method: "KvTxnHeartBeat", response } };

@@ -56,7 +56,7 @@ const stored = (key: string, ...versions: readonly Record[]): KeyRecords => ({
 
 const whole = [stored("a", record(3n, 1n)), stored("b", record(3n, 1n))];
 
-test("what was acknowledged, and what nobody was told of, may be there as a whole", () => {
+test("acknowledged and undetermined transactions may be present as a whole", () => {
   assert.is(judgeRecords(authorsOf(), whole), undefined);
   const both = ["a", "b"].map((key) => stored(key, record(8n, 5n), record(3n, 1n)));
   assert.is(judgeRecords(authorsOf(), both), undefined);
@@ -64,7 +64,7 @@ test("what was acknowledged, and what nobody was told of, may be there as a whol
   assert.is(judgeRecords(authorsOf(), rolledBack), undefined);
 });
 
-test("only what nobody misses after the safe point may be gone", () => {
+test("only versions that no read above the safe point needs may be missing", () => {
   const deleter = author(6n, acknowledged(7n), "b", "delete");
   const authors = authorsOf(deleter);
   const left = [stored("a", record(8n, 5n)), stored("b", record(8n, 5n))];
@@ -132,7 +132,7 @@ test("a flashback excuses the loss of all records only if the commit preceded it
   assert.match(judge(10n) ?? "", "was acknowledged, but has no commit record");
 });
 
-test("each broken rule is told in words", () => {
+test("each broken rule is reported in words", () => {
   const b = stored("b", record(3n, 1n));
   const deleted = author(6n, NOTHING, "a", "delete");
   const locker = author(7n, NOTHING, "a", "lock");

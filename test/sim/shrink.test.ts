@@ -17,7 +17,7 @@ const firstOf =
   (candidates: readonly (readonly T[])[]): Promise<number> =>
     Promise.resolve(candidates.findIndex(fails));
 
-test("what is needed together is found among many, and nothing else", async () => {
+test("shrinking keeps exactly the events that are needed together", async () => {
   await fc.assert(
     fc.asyncProperty(
       fc.uniqueArray(fc.nat(300), { minLength: 0, maxLength: 6 }),
@@ -186,7 +186,7 @@ test("operations meet at as few keys as will do", async () => {
   );
 });
 
-test("whoever stops it gets what was found so far, also where no run ever ends", async () => {
+test("stopping returns the best schedule so far, even if no run ends", async () => {
   let failing = whole;
   const slow = workersOf(2, verdict, 0);
   const workers: Workers = {

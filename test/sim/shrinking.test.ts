@@ -89,7 +89,7 @@ test("the runs that it may take are shown as a bar, elsewhere as a line now and 
   assert.match(out, /^9\/60 runs, \d+ decisions?; trying /m);
 });
 
-test("a file that cannot be written is told before anything is tried", async () => {
+test("a file that cannot be written is reported before anything is tried", async () => {
   const { status, err, out } = await shrunk("/forbidden", false);
   assert.is(status, 1);
   assert.is(err, "sim: cannot write /forbidden: permission denied\n");

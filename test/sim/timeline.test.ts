@@ -108,7 +108,7 @@ test("a film holds transactions with their keys, and how they ended", async () =
   assert.ok(committed.every((one) => questions.includes(one.beginUs)));
 });
 
-test("what a film says of a group is what the members say at the end", async () => {
+test("a timeline ends with the same state of a group as its members", async () => {
   const { timeline } = await withTimeline("calm", "1", undefined, 2_000_000);
   const terms = new Map<string, number>();
   timeline.states.timeUs.forEach((_, row) => {
@@ -121,7 +121,7 @@ test("what a film says of a group is what the members say at the end", async () 
   assert.ok(terms.size > 3);
 });
 
-test("a film comes back from its bytes as it was; one of another version is refused", async () => {
+test("a timeline round-trips through its bytes, and another version is refused", async () => {
   const { timeline } = await withTimeline("partitions", "1", { nodes: ["store 2"], group: 0 });
   const decoded = decodeTimeline(encodeTimeline(timeline));
   assert.ok(decoded.ok);

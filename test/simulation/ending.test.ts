@@ -115,7 +115,7 @@ test("heal waits in setup too, and faults begin afterwards", async () => {
   assert.ok(story.some(isFault));
 });
 
-test("a broken promise of the cluster is told even where the code fails", async () => {
+test("a violated guarantee of the cluster is reported even if the program fails", async () => {
   const commit = Reflect.get(Committer.prototype, "commit");
   Committer.prototype.commit = async function (backoff): Promise<Committed> {
     const done = await commit.call(this, backoff);

@@ -115,7 +115,7 @@ test("a story tells of commits that failed and of answers that never came, with 
   told(/client {3}process 1: commit of stock\/ring is undetermined: /);
 });
 
-test("a strike whose time has come during setup falls as soon as faults begin", async () => {
+test("a fault that was due during setup is injected as soon as faults begin", async () => {
   const schedule = { drawn: [], strikes: [{ ...unheard, atUs: 1 }], operations: [], fates: [] };
   const setup = ({ sleep }: Simulation): Promise<void> => sleep(2000);
   const { story } = await simulate(({ sleep }) => sleep(10), { ...CALM, schedule, setup });

@@ -32,7 +32,7 @@ test("rings are sold that are not there, and what shows it shows it again", asyn
   assert.equal(again.counterexample, counterexample);
 });
 
-test("the mended service sells none twice", async () => {
+test("the corrected service sells nothing twice", async () => {
   await fc.assert(neverOversold(fixed), { seed: 1, numRuns: 20 });
 });
 

@@ -37,7 +37,7 @@ test("a service without a cache is linearizable, also among faults", async () =>
   await simulate(cached(0), { ...CALM, faults: ["crashes", "partitions"] });
 });
 
-test("a cache that is not told of writes is found out, by what contradicts each other", async () => {
+test("a cache that misses writes is detected, with the conflicting operations", async () => {
   const { message } = await failureOf(cached(1000));
   assert.match(message, /^no order of these operations on colour explains them:\n/);
   assert.match(

@@ -67,7 +67,7 @@ test("what is real may be begun, and read at once", async () => {
   assert.is(trace, silent.trace);
 });
 
-test("code that nobody will wake ends at once", async () => {
+test("a program that waits with nothing pending ends at once", async () => {
   const failure = await failureOf(async ({ sleep }) => {
     await sleep(10);
     await new Promise(() => undefined);

@@ -130,7 +130,7 @@ test("old versions and their values go from every replica, and the newest stays"
   assert.is(story.get("gone", 500n), "none");
 });
 
-test("who reads below the safe point is told so, also before anything is collected", () => {
+test("a read below the safe point is refused, even before anything is collected", () => {
   const story = new Story();
   story.write("k", 100n, "old");
   story.cluster.placement.safePoints = { transaction: 200n, gc: 0n };

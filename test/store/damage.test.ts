@@ -165,7 +165,7 @@ test("a table that only compactions read is replaced as well, and level 0 goes o
   assert.ok(pressure(follower.state!.storage).levelZero <= lsm.levelZeroTables);
 });
 
-test("a snapshot that has come in whole is used, though nobody offers it", () => {
+test("a complete snapshot is applied although no leader offers it", () => {
   const { cluster, follower } = filled(3);
   rot(follower);
   follower.misses = (message) => message.type === "raft" && message.message.type === "snapshot";
@@ -264,7 +264,7 @@ test("a region that no flush has seen yet is still out of service after a restar
   for (let i = 60; i < 100; i++) assert.is(get(cluster, leader, keyOf(i)), valueOf(i));
 });
 
-test("data that nobody has whole holds up nobody else on its store", () => {
+test("a region without an intact copy does not block other regions of its store", () => {
   const { cluster, leader } = filled(1);
   split(cluster, 45);
   rot(leader, keyOf(35));

@@ -107,7 +107,7 @@ test("a circle of three is found", () => {
   );
 });
 
-test("a new leader of the first region learns of the waits that were told to the old one", () => {
+test("a new leader of the first region learns the waits that were reported to the old one", () => {
   const story = new Story();
   story.lock("h", A);
   story.lock("p", B);
@@ -123,7 +123,7 @@ test("a new leader of the first region learns of the waits that were told to the
   assert.is(answers.filter((one) => one.startsWith("deadlock")).length, 1);
 });
 
-test("waits whose telling was lost are told again", () => {
+test("waits whose report was lost are reported again", () => {
   const story = new Story();
   story.lock("h", A);
   story.lock("p", B);
@@ -140,7 +140,7 @@ test("waits whose telling was lost are told again", () => {
   assert.match(found[0] ?? "", "deadlock");
 });
 
-test("a wait that has ended makes no deadlock, though its end was never told", () => {
+test("an ended wait causes no deadlock, although its end was never reported", () => {
   const story = new Story();
   story.lock("h", A);
   story.lock("p", B);
@@ -183,7 +183,7 @@ test("a store without a replica of the first region asks who leads it", () => {
   assert.is(answers.filter((one) => one.startsWith("deadlock")).length, 1);
 });
 
-test("who waits at a store that leads no more is sent to the one that does", () => {
+test("a waiter at a deposed leader is redirected to the new one", () => {
   const story = new Story();
   story.lock("h", A);
   const waiting = story.lock("h", B);

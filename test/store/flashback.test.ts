@@ -131,7 +131,7 @@ test("a region that is being flashed back serves reads from before, and nothing 
   assert.is(story.get("a", START - 1n), "new");
 });
 
-test("what waits in the log behind its closing is void", () => {
+test("writes that follow the preparation of a flashback in the log have no effect", () => {
   const story = new Story();
   story.write();
   const { cluster, context, node } = story;
@@ -164,7 +164,7 @@ test("locks of others are gone, those in memory too", () => {
   assert.not.equal(story.say(late), "done");
 });
 
-test("who has not prepared is told so; who comes again is told that it is done", () => {
+test("an unprepared flashback is refused, and a repeated one succeeds", () => {
   const story = new Story();
   story.write();
   assert.is(story.finish(), NOT_PREPARED);

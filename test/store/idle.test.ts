@@ -6,7 +6,7 @@ import { Cluster } from "./harness.ts";
 
 const test = suite("a store at rest");
 
-test("nobody writes for two seconds, and the tree hears of it; the next layer ends that", () => {
+test("the LSM tree is idle after two seconds without writes, until the next write", () => {
   const cluster = new Cluster(1, { memtableBytes: 2000 });
   cluster.run(5000);
   const rests = (): boolean | undefined => cluster.nodes[0]!.state?.storage.tree.isStoreIdle;

@@ -86,7 +86,7 @@ test("the same is asked back and refused of writes that read", () => {
   assert.match(said(story.cluster.call(story.leader, lock)), INVALID);
 });
 
-test("a read that means the newest there is goes on, and moves nothing", () => {
+test("a read at the maximum timestamp is served, and does not raise max_ts", () => {
   const story = new Story();
   assert.is(story.read(MAX_TIMESTAMP), "none");
   assert.ok(story.calculated("k", at(1100)) < 1e6);
@@ -219,7 +219,7 @@ test("an oracle that has leapt ahead is believed when it has been asked", () => 
   assert.is(story.read(at(1e9)), "none");
 });
 
-test("while the oracle is silent, time that passes here counts for its own", () => {
+test("while the oracle is unreachable, its time is estimated from the local clock", () => {
   const story = new Story();
   story.cluster.placement.oracleMs = undefined;
   assert.match(story.read(at(35_000)), ASKED);

@@ -261,7 +261,7 @@ test("a region that is split off has its locks", () => {
   assert.is(story.lock("k", B), `locked by ${A}`);
 });
 
-test("what finds no room in memory is written, and answered when the leader's log has it", () => {
+test("a lock that does not fit in memory is written, and answered once the leader's log has it", () => {
   const story = new Story({ regionBytes: 200 });
   story.cut(true);
   const keys = ["a", "b", "c", "d", "e", "f"];

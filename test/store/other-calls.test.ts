@@ -93,7 +93,7 @@ test("a store destroys what it leads, in the data of all replicas", () => {
   }
 });
 
-test("what a region cannot destroy is told, and nothing is remembered of the call", () => {
+test("a region's failure to destroy a range is reported, and the call leaves no state", () => {
   const story = new Story();
   story.write("c", LATE);
   const { node } = story.at("c");
@@ -120,7 +120,7 @@ test("what a region cannot destroy is told, and nothing is remembered of the cal
   assert.is(story.read("c"), "v");
 });
 
-test("a region without a leader is told of, and the others do it", () => {
+test("a region without a leader is reported, and the other regions carry out the call", () => {
   const story = new Story();
   story.write("c", LATE);
   story.write("e", LATE);
@@ -145,7 +145,7 @@ test("a region without a leader is told of, and the others do it", () => {
   assert.is(story.read("c"), "none");
 });
 
-test("fates of transactions are taken note of, and collections ordered by clients refused", () => {
+test("transaction statuses are accepted, and GC requests of clients are refused", () => {
   const story = new Story();
   const [node] = story.cluster.nodes as [Node];
   const request = BroadcastTxnStatusRequest.make();

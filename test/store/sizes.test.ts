@@ -105,7 +105,7 @@ test("a region that grows too large is split into parts that are not, and nothin
   assert.is(splitsIn(asked).length, before, "it does not go on without new data");
 });
 
-test("a region whose parts cannot be told apart is not split again and again", () => {
+test("a region that cannot be divided is not split repeatedly", () => {
   const { cluster, asked } = watched({}, 1 << 20);
   for (let i = 0; i < 200; i++) put(cluster, name((i * 77) % 200), "x".repeat(100));
   cluster.run(20_000);

@@ -150,7 +150,7 @@ test("a commit that is being calculated keeps readers below it", () => {
   assert.is(safe, (reply?.method === "KvPrewrite" ? reply.response.minCommitTs : 0n) - 1n);
 });
 
-test("who asks for locks is told of a commit that is being calculated", () => {
+test("a request for locks sees a commit whose timestamp is being calculated", () => {
   const story = new Story();
   const { cluster, leader } = story;
   for (const node of cluster.nodes) if (node !== leader) node.misses = isAppend;
@@ -219,7 +219,7 @@ test("a region that was split is read when its own locks have been looked at", (
   assert.ok(story.safeTs(story.follower, "h", "") > commitTs);
 });
 
-test("a store says which leaderships it agrees with, and learns what is settled there", () => {
+test("a store confirms the leaders that it knows, and learns their resolved timestamps", () => {
   const story = new Story();
   const commitTs = story.put("k", "v");
   const { replica } = story.cluster.leaderAt("k");

@@ -296,7 +296,7 @@ test("a region is split at a key, and both halves serve", () => {
   );
 });
 
-test("a client with an old epoch is told the regions of now", () => {
+test("a client with a stale epoch gets the current regions", () => {
   const cluster = ready();
   const before = cluster.leaderAt("a");
   cluster.call(before.node, {

@@ -140,7 +140,7 @@ test("between the limits writes wait in line for their share, and pass in order"
   assert.equal(outcomes(), ["ok", "ok", "ok"]);
 });
 
-test("a full line, and one that is too slow, end in ServerIsBusy with a time to come back", () => {
+test("a full or slow queue answers ServerIsBusy with a backoff time", () => {
   const cluster = ready({ softFrozenBytes: -1, bytesPerSecond: 100 });
   const tickets = Array.from({ length: 20 }, (_, i) => put(cluster, `k${i}`, 100));
   const last = outcome(cluster, tickets[19]!);

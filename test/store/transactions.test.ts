@@ -252,7 +252,7 @@ test("a lock request waits for the lock it meets, and hears of its end", () => {
   assert.is(said(story.call(again)), "done");
 });
 
-test("one that waits too long is told who holds the lock, one that will not wait at once", () => {
+test("a lock wait that times out returns the lock, at once if it may not wait", () => {
   const story = new Story();
   assert.is(said(story.call(story.lock("k", LATE))), "done");
   const now = story.ask(story.lock("k", LATE + 2n, { waitTimeout: -1n }));
@@ -265,7 +265,7 @@ test("one that waits too long is told who holds the lock, one that will not wait
   assert.is(said(story.reply(waiting)), `locked by ${LATE}`);
 });
 
-test("one that is woken again and again waits no longer in all than it wanted to", () => {
+test("repeated wake-ups do not extend the timeout of a lock wait", () => {
   const story = new Story();
   const force = PessimisticLockWakeUpMode.WakeUpModeForceLock;
   // Older transactions have the lock, one after another.
@@ -291,7 +291,7 @@ test("one that is woken again and again waits no longer in all than it wanted to
   assert.is(said(story.reply(waiting)), `locked by ${holder}`);
 });
 
-test("one that would wait for ever is told after a second, as the server lets nobody wait longer", () => {
+test("the server ends an unlimited lock wait after a second", () => {
   const story = new Story();
   story.call(story.lock("k", LATE));
   // What client-go sends for "always": the greatest int64, through the codec.
@@ -307,7 +307,7 @@ test("one that would wait for ever is told after a second, as the server lets no
   assert.is(said(story.reply(waiting)), `locked by ${LATE}`);
 });
 
-test("whoever would close a circle of waits is told so with the circle", () => {
+test("a request that would close a cycle of waits gets a deadlock error with the cycle", () => {
   const story = new Story();
   story.call(story.lock("a", LATE));
   story.call(story.lock("b", LATE + 1n));

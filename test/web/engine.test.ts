@@ -84,7 +84,7 @@ test("where nothing is left to happen, a step does nothing", async () => {
   assert.equal([then.atUs, then.events], [atUs, events]);
 });
 
-test("who waits for a course that is played again keeps no other wish from being granted", () => {
+test("waiting for a replay does not block other commands", () => {
   const act: WorkerRequest = { type: "act", deed: cut("store 2") };
   const speed: WorkerRequest = { type: "speed", perSecond: 2 };
   const play = { cluster: FIRST_PLAN, actions: [] };

@@ -52,7 +52,7 @@ test("the page holds everything, and what runs say is text, never markup", async
   assert.not.match(page, "<b>");
 });
 
-test("it asks nothing of anybody, is light and dark, and is used by keyboard", async () => {
+test("the report loads nothing from the network, has two themes, and works by keyboard", async () => {
   await played(async (stage, url) => {
     const grounds: string[] = [];
     for (const scheme of ["light", "dark"] as const) {

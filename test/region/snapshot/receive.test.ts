@@ -215,7 +215,7 @@ test("another attempt begins anew, and what is left of the one before it is igno
   assert.is(receiver.replica.incoming?.complete, true);
 });
 
-test("the later of two attempts is known also where the clock's part of its number has gone round", () => {
+test("attempts are ordered correctly when the clock bits of their numbers wrap around", () => {
   const receiver = new Receiver();
   const early = attemptAt(TERM, 2 ** 32 - 1);
   const late = attemptAt(TERM, 2 ** 32);
@@ -228,7 +228,7 @@ test("the later of two attempts is known also where the clock's part of its numb
   assert.is(receiver.done(), "more 1");
 });
 
-test("what has come of a snapshot goes when the replica has caught up by its log", () => {
+test("a partial snapshot is dropped when the replica catches up from the log", () => {
   const receiver = new Receiver();
   receive(receiver, 1, 1);
   receiver.tick(previousIndex(INDEX));
@@ -238,7 +238,7 @@ test("what has come of a snapshot goes when the replica has caught up by its log
   assert.is(receiver.replica.incoming, undefined);
 });
 
-test("who has a snapshot by other ways says so, or it would be sent for ever", () => {
+test("a replica that already has a snapshot's data acknowledges it, so that the sender stops", () => {
   const receiver = new Receiver();
   receiver.take(1, 0);
   receiver.done();
@@ -250,7 +250,7 @@ test("a transfer whose beginning was lost in a restart begins again", () => {
   assert.is(new Receiver().take(1, 3), "more 0");
 });
 
-test("a snapshot that is all here is not taken again", () => {
+test("a complete snapshot is not received again", () => {
   const receiver = new Receiver();
   assert.is(receive(receiver, 1, 3), "done 4");
   assert.is(receiver.take(2, 0), "done 0");

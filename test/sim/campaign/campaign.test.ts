@@ -65,7 +65,7 @@ test("shards that are merged are the campaign that was not divided", async () =>
   assert.is(one["runs"], 20 * (one["scenarios"] as unknown[]).length);
 });
 
-test("a failure is told once for each signature, and its shortest seeds are kept", async () => {
+test("a failure is reported once for each signature, and its shortest seeds are kept", async () => {
   const m = machine(bad);
   const { status, out } = await onMachine(m, "calm --seeds 1..200 --dir campaign");
   assert.is(status, 1);
@@ -215,7 +215,7 @@ test("another build and another plan are refused, and the journal stays as it is
   assert.is(m.files.get("campaign/runs.jsonl"), journal);
 });
 
-test("what is wrong with a command line is said in one line, and the status is 2", async () => {
+test("an invalid command line is reported in one line, with status 2", async () => {
   for (const [line, problem] of [
     ["all --hours", "'--hours <n>' argument missing"],
     ["all --hours 0", "'0' is invalid. It must be a number above 0"],

@@ -39,7 +39,7 @@ test("going back shows what was shown on the way forth", async () => {
   assert.equal([await answer(session, "nodes"), await answer(session, "where")], then);
 });
 
-test("a run goes only as far as somebody looked", async () => {
+test("the debugger runs only as far as its commands need", async () => {
   const session = await started();
   await answer(session, "step 10");
   assert.is(branchOf(session).session.world.events, 10);
@@ -305,7 +305,7 @@ test("time is a measure for every way to go", async () => {
   assert.match(await answer(debug, "step 1 h"), "neither a number of events nor a time");
 });
 
-test("who interrupts a command is told, and goes on from there as if nothing had been", async () => {
+test("an interrupted command is reported, and the session continues from there", async () => {
   const { trace, events } = await runSeed(calm, "1", drain);
   let patience = Infinity;
   const isInterrupted = (): boolean => --patience < 0;
@@ -340,7 +340,7 @@ test("a run by reference is gone through as it ran", async () => {
   assert.is.not(branchOf(plain).session.result?.trace, trace);
 });
 
-test("what is no command, count or event is named", async () => {
+test("an invalid command, count or event is reported", async () => {
   const session = await started();
   assert.match(await answer(session, "fly"), 'unknown command "fly"');
   assert.match(await answer(session, "step x"), "neither a number of events nor a time");
