@@ -19,7 +19,7 @@ import type { WatcherReport } from "./feed/watcher.ts";
 import { printTable } from "./measure.ts";
 import { type Declare, listOption } from "./options.ts";
 
-const PARTS = ["cost", "faults", "stall", "idle"] as const;
+const EXPERIMENTS = ["cost", "faults", "stall", "idle"] as const;
 
 interface Options {
   readonly only: readonly string[];
@@ -47,7 +47,7 @@ export const declare: Declare = (program) =>
   program
     .command("feed")
     .description("a watcher of a bank: its cost, its delay, faults, a stalled one, and idle ones")
-    .addOption(listOption("--only", PARTS))
+    .addOption(listOption("--only", EXPERIMENTS))
     .option("--accounts <n>", "accounts of the bank", whole(100, 1e6), 10_000)
     .option("--writers <n>", "concurrent transfers", whole(1), 32)
     .option("--seconds <n>", "length of one measurement", whole(1), 5)
@@ -92,10 +92,10 @@ async function withBank<T>(options: Options, body: (session: Session) => Promise
   }
 }
 
-const split = ({ cluster, accounts }: Session, parts: readonly number[]): Promise<void> =>
+const split = ({ cluster, accounts }: Session, fractions: readonly number[]): Promise<void> =>
   splitAt(
     cluster,
-    parts.map((part) => Key(keyOf(Math.floor(part * accounts)))),
+    fractions.map((fraction) => Key(keyOf(Math.floor(fraction * accounts)))),
     false,
   );
 
@@ -157,7 +157,9 @@ async function startWatcher({ cluster, client }: Session): Promise<Watcher> {
 
 const describeDelays = (delaysMs: readonly number[]): string =>
   [0.5, 0.99, 1]
-    .map((part) => `p${part * 100} ${delaysMs[Math.ceil(part * delaysMs.length) - 1]} ms`)
+    .map(
+      (fraction) => `p${fraction * 100} ${delaysMs[Math.ceil(fraction * delaysMs.length) - 1]} ms`,
+    )
     .join(", ");
 
 /** The watcher shares the machine, so its own CPU time counts as cost. */

@@ -23,8 +23,8 @@ interface Options {
   readonly directory: string;
 }
 
-/** Each step is reported in so many parts. */
-const PARTS = 5;
+/** Each step is reported in so many intervals. */
+const INTERVALS = 5;
 const PD_CONFIG = `[replication]
 max-replicas = 1
 [schedule]
@@ -39,12 +39,12 @@ export const declare: Declare = (program) =>
   program
     .command("large-store")
     .description("CPU for each gigabyte while one store is filled by restores, and moved")
-    .option("--gb <n>", "keys and values", whole(PARTS), 25)
+    .option("--gb <n>", "keys and values", whole(INTERVALS), 25)
     .option("--value <bytes>", "size of each value", whole(1, 65_536), 1000)
     .option("--directory <dir>", "where servers keep their data while they run", "rutile-data")
     .action(run);
 
-/** A row for each part of a step. */
+/** A row for each interval of a step. */
 class Costs {
   readonly rows: string[][] = [];
   readonly #cluster: Cluster;
@@ -63,9 +63,9 @@ class Costs {
 
   /** `step` has handled `gb` so far. */
   note(step: string, gb: number): void {
-    const [before, part] = [this.#last, this.#totalGb / PARTS];
-    const partOf = (done: number): number => Math.floor(done / part + 1e-6);
-    if (partOf(gb) === partOf(before.gb)) return;
+    const [before, interval] = [this.#last, this.#totalGb / INTERVALS];
+    const intervalOf = (done: number): number => Math.floor(done / interval + 1e-6);
+    if (intervalOf(gb) === intervalOf(before.gb)) return;
     this.begin(gb);
     const { cpu, ms } = this.#last;
     const perGb = [cpu - before.cpu, (ms - before.ms) / 1000].map((all) => all / (gb - before.gb));
@@ -99,7 +99,7 @@ async function run({ gb, value, directory }: Options): Promise<void> {
     const copy = await runCommand(CURRENT_CLI, cluster, "backup", join(root, "copy"), ...last);
     const { keys } = JSON.parse(copy) as { keys: number };
     if (keys !== rowsOf(shape))
-      throw new Error(`the last part has ${keys} of ${rowsOf(shape)} keys`);
+      throw new Error(`the last interval has ${keys} of ${rowsOf(shape)} keys`);
   } finally {
     await Promise.all([...cluster.stores, ...cluster.pds].map((node) => node.kill()));
   }

@@ -13,7 +13,7 @@ interface Options {
   readonly regions: number;
 }
 
-const PARTS: Readonly<Record<string, (options: Options) => Promise<void> | void>> = {
+const EXPERIMENTS: Readonly<Record<string, (options: Options) => Promise<void> | void>> = {
   balance: () => growAndShrink(),
   hibernation: ({ regions }) => idleRegions(regions),
   merge: () => mergeRegions(),
@@ -25,19 +25,19 @@ export const declare: Declare = (program) =>
   program
     .command("scale")
     .description("how a cluster grows and shrinks, and what many regions cost")
-    .addOption(listOption("--parts", Object.keys(PARTS)))
+    .addOption(listOption("--parts", Object.keys(EXPERIMENTS)))
     .option(
       "--stores <count>",
-      "modelled stores of the placement part, with 500 regions each",
+      "modelled stores of the placement experiment, with 500 regions each",
       whole(10, 2000),
       1000,
     )
     .option(
       "--regions <count>",
-      "regions of the hibernation and restart parts",
+      "regions of the hibernation and restart experiments",
       whole(100, 100_000),
       10_000,
     )
     .action(async (options: Options) => {
-      for (const part of options.parts) await PARTS[part]?.(options);
+      for (const experiment of options.parts) await EXPERIMENTS[experiment]?.(options);
     });

@@ -32,8 +32,8 @@ const neededBytes = (bytes: number): number => 4.75 * bytes + 2e9;
 /** The run ends below this, before it harms others that use the disk. */
 const LEAST_FREE_BYTES = 1e9;
 const REST_SECONDS = 300;
-/** The warm-up, the steady load and each move begin at a multiple of this part of the run. */
-const PARTS = 2 + MOVES.length;
+/** The warm-up, the steady load and each move begin at a multiple of this fraction of the run. */
+const INTERVALS = 2 + MOVES.length;
 
 export const declare: Declare = (program) =>
   program
@@ -106,8 +106,8 @@ async function measure(
   rows: Rows,
 ): Promise<void> {
   const meter = new Meter(cluster, directory);
-  const partMs = (minutes * 60_000) / PARTS;
-  const timeline = new Timeline(cluster, meter, rows, Math.max(10_000, partMs / 10));
+  const intervalMs = (minutes * 60_000) / INTERVALS;
+  const timeline = new Timeline(cluster, meter, rows, Math.max(10_000, intervalMs / 10));
   const results: string[] = [];
   const stop = new AbortController();
   try {
@@ -119,17 +119,17 @@ async function measure(
 
     const running = rows.run(callers, stop.signal);
     startMs = performance.now();
-    const untilPart = async (phase: string, part: number): Promise<void> => {
-      const leftMs = startMs + part * partMs - performance.now();
+    const untilInterval = async (phase: string, interval: number): Promise<void> => {
+      const leftMs = startMs + interval * intervalMs - performance.now();
       if (leftMs > 1000) await timeline.during(phase, () => sleep(leftMs));
     };
-    await untilPart("warm-up", 1);
-    await untilPart("steady", 2);
+    await untilInterval("warm-up", 1);
+    await untilInterval("steady", 2);
     const endedAt = (ms: number): void => timeline.endPhaseAt(ms);
     const site: Site = { cluster, directory, meter, rows: rows.count, endedAt };
     for (const [i, [name, move]] of MOVES.entries()) {
       results.push(`${name}: ${await timeline.during(name, () => move(site))}`);
-      await untilPart("between", i + 3);
+      await untilInterval("between", i + 3);
     }
     stop.abort();
     await running;

@@ -15,13 +15,13 @@ import { median, printTable } from "./measure.ts";
 import { type Declare, listOption } from "./options.ts";
 import { awaitBalance, haltScheduling, scanKeysPerSecond } from "./stores/regions.ts";
 
-const PARTS = ["scans", "puts"] as const;
+const EXPERIMENTS = ["scans", "puts"] as const;
 const REGIONS = 12;
 /** No encoded key lies between the load generator's keys. */
 const RAW_BORDERS = "coprocessor.raw-borders = true\n";
 
 interface Options {
-  readonly parts: readonly (typeof PARTS)[number][];
+  readonly parts: readonly (typeof EXPERIMENTS)[number][];
   readonly seconds: number;
   readonly warmup: number;
   readonly rounds: number;
@@ -37,7 +37,7 @@ export const declare: Declare = (program) =>
   program
     .command("stores")
     .description("nodes of several stores against nodes of one: scans and puts (needs go)")
-    .addOption(listOption("--parts", PARTS))
+    .addOption(listOption("--parts", EXPERIMENTS))
     .option("--seconds <n>", "length of a window", time(1), 3)
     .option(
       "--warmup <n>",

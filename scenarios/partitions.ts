@@ -1,7 +1,7 @@
 import type { Scenario } from "../sim/runs/scenario.ts";
 import { ANY_CLUSTER, CHANCE, WORKLOAD } from "./common.ts";
 
-/** The network breaks into parts that do not see each other. */
+/** The network breaks into groups that do not see each other. */
 export const partitions: Scenario = {
   name: "partitions",
   summary: "network partitions, with lost, duplicated, delayed and reordered messages",

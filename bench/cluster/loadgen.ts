@@ -3,7 +3,7 @@ import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { Key } from "../../engine/base/bytes.ts";
 import { flags } from "./processes.ts";
-import { partStarts } from "./spread.ts";
+import { rangeStarts } from "./spread.ts";
 
 const exec = promisify(execFile);
 
@@ -65,7 +65,7 @@ export interface KeySpace {
 
 /** Raw keys that divide the generator's keys into equal regions. */
 export const bordersOf = (keys: number, regions: number): readonly Key[] =>
-  partStarts(keys, Math.min(keys, regions)).map((first) =>
+  rangeStarts(keys, Math.min(keys, regions)).map((first) =>
     Key(`key-${String(first).padStart(12, "0")}`),
   );
 

@@ -11,8 +11,8 @@ const SPLITS_AT_ONCE = 100;
 /** Splitting pauses above this, so that a slow machine is not overloaded by the setup. */
 const MAX_AWAKE = 800;
 
-/** The first item of each of `regions` equal parts of `count` items, but for the first part. */
-export const partStarts = (count: number, regions: number): readonly number[] =>
+/** The first item of each of `regions` equal ranges of `count` items, but for the first range. */
+export const rangeStarts = (count: number, regions: number): readonly number[] =>
   Array.from({ length: regions - 1 }, (_, i) => Math.ceil(((i + 1) * count) / regions));
 
 /**
@@ -23,15 +23,15 @@ export async function spreadRegions(cluster: Cluster, borders: readonly Key[]): 
   const { stores, pds } = cluster;
   const starts = [EMPTY_KEY, ...borders];
   const share = Math.ceil(starts.length / stores.length);
-  const parts = stores
+  const ranges = stores
     .map((_, i) => starts.slice(i * share, (i + 1) * share))
-    .filter((part) => part.length > 0);
-  if (parts.length === 1) return;
+    .filter((range) => range.length > 0);
+  if (ranges.length === 1) return;
   await splitBatch(
     cluster,
-    parts.slice(1).map(([start]) => start!),
+    ranges.slice(1).map(([start]) => start!),
   );
-  for (const [i, [start]] of parts.entries()) {
+  for (const [i, [start]] of ranges.entries()) {
     const { address } = stores[i]!;
     await waitFor(`${address} leads a region`, 60_000, async () => {
       const region = await regionOf(pds[0]!.address, start!);
@@ -43,9 +43,9 @@ export async function spreadRegions(cluster: Cluster, borders: readonly Key[]): 
   // PD would move a parent while the stores are briefly uneven, and all its later regions with it.
   await haltScheduling(cluster);
   for (let done = 1; done < share; done += SPLITS_AT_ONCE) {
-    await untilHibernated(cluster, done * parts.length - MAX_AWAKE);
-    for (const part of parts) {
-      const next = part.slice(done, done + SPLITS_AT_ONCE);
+    await untilHibernated(cluster, done * ranges.length - MAX_AWAKE);
+    for (const range of ranges) {
+      const next = range.slice(done, done + SPLITS_AT_ONCE);
       if (next.length > 0) await splitBatch(cluster, next);
     }
   }

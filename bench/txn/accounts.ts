@@ -1,7 +1,7 @@
 /** The accounts of the bank that all systems keep, and which of them a transfer moves between. */
 import { Key } from "../../engine/base/bytes.ts";
 import { encodeKey } from "../../engine/mvcc/keys.ts";
-import { partStarts } from "../cluster/spread.ts";
+import { rangeStarts } from "../cluster/spread.ts";
 
 /** What an account has at first. */
 export const OPENING_BALANCE = 1_000_000;
@@ -31,7 +31,7 @@ export const accountBorders = ({ starts }: Draw): readonly Key[] =>
 /** There are at least two regions, and at most as many as give each two accounts. */
 export function drawOf(accounts: number, wantedRegions: number): Draw {
   const regions = Math.max(2, Math.min(wantedRegions, accounts >>> 1));
-  const starts = [0, ...partStarts(accounts, regions)];
+  const starts = [0, ...rangeStarts(accounts, regions)];
   const below = (end: number): number => Math.floor(Math.random() * end);
   const regionOf = (account: number): number => Math.floor((account * regions) / accounts);
   const inRegion = (region: number): number =>

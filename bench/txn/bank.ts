@@ -10,7 +10,7 @@ import { accountBorders, drawOf, OPENING_BALANCE } from "./accounts.ts";
 import type { Draw } from "./accounts.ts";
 import { drive } from "./load.ts";
 import type { Load } from "./load.ts";
-import { type Options, PARTS } from "./options.ts";
+import { type Options, EXPERIMENTS } from "./options.ts";
 import { findPostgres, HOW_TO_INSTALL, startPostgres } from "./postgres.ts";
 import { Connections, fillPostgres, postgresLoads, totalOfPostgres } from "./postgres-loads.ts";
 import { fillRutile, rutileLoads, totalOfRutile } from "./rutile-loads.ts";
@@ -31,7 +31,7 @@ interface Bank {
   close(): Promise<void>;
 }
 
-/** Runs the parts that need servers and gives all reports. */
+/** Runs the experiments that need servers and gives all reports. */
 export async function measureBanks(options: Options, samples: Samples): Promise<void> {
   const draw = drawOf(options.keys, options.regions);
   const scratch = scratchDirectory(options.directory, "bench-txn-");
@@ -63,16 +63,16 @@ export async function measureBanks(options: Options, samples: Samples): Promise<
 
 /** What is wanted of every bank, so that loads that are compared follow each other closely. */
 const schedule = (banks: readonly Bank[], { only }: Options): (readonly [Bank, Load])[] =>
-  PARTS.filter((part) => only.includes(part)).flatMap((part) =>
-    banks.flatMap((bank) => bank[part].map((load) => [bank, load] as const)),
+  EXPERIMENTS.filter((experiment) => only.includes(experiment)).flatMap((experiment) =>
+    banks.flatMap((bank) => bank[experiment].map((load) => [bank, load] as const)),
   );
 
 async function openPostgres(
-  { alone, only: parts, clients, keys }: Options,
+  { alone, only: experiments, clients, keys }: Options,
   directory: string,
   draw: Draw,
 ): Promise<Bank | undefined> {
-  if (alone === true || !parts.includes("transfers")) return undefined;
+  if (alone === true || !experiments.includes("transfers")) return undefined;
   const bin = findPostgres();
   if (bin === undefined) {
     console.log(`txn: Rutile is run alone: ${HOW_TO_INSTALL}`);

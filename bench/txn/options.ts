@@ -2,11 +2,11 @@
 import { time, whole } from "../../runtime/cli/numbers.ts";
 import { type Declare, listOption, regionsOption } from "../options.ts";
 
-export const PARTS = ["transfers", "isolation"] as const;
-export type Part = (typeof PARTS)[number];
+export const EXPERIMENTS = ["transfers", "isolation"] as const;
+export type Experiment = (typeof EXPERIMENTS)[number];
 
 export interface Options {
-  readonly only: readonly Part[];
+  readonly only: readonly Experiment[];
   /** Windows that count, of each load. */
   readonly rounds: number;
   /** Length of a window. */
@@ -23,7 +23,7 @@ export interface Options {
 
 export const declareOptions: Declare = (command) =>
   command
-    .addOption(listOption("--only", PARTS))
+    .addOption(listOption("--only", EXPERIMENTS))
     .option("--rounds <n>", "windows of each load that count, after a warm-up", whole(1), 3)
     .option("--seconds <n>", "length of a window", time(1), 3)
     .option("--clients <n>", "operations under way at any time", whole(1), 64)

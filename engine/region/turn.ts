@@ -1,4 +1,4 @@
-/** The part of a step's context that replicas use. It does not outlive the step. */
+/** The fields of a step's context that replicas use. It does not outlive the step. */
 import type { PeerId, RegionId, StoreId, Ticket } from "../base/ids.ts";
 import type { Now } from "../base/time.ts";
 import type { Timestamp } from "../base/timestamp.ts";

@@ -136,7 +136,7 @@ export class SimulatedDisk implements DiskReader {
       return { ok: false, reason: "io_error" };
     }
     if (!syncs && model.spaceFailure > 0 && random() < model.spaceFailure) {
-      if (operation.type === "append") this.#appendPart(operation, random);
+      if (operation.type === "append") this.#appendPrefix(operation, random);
       return { ok: false, reason: "no_space" };
     }
     return this.#perform(operation);
@@ -397,17 +397,17 @@ export class SimulatedDisk implements DiskReader {
     return content;
   }
 
-  /** Performs a prefix of `operations`, and a part of the write behind it. */
+  /** Performs a prefix of `operations`, and a prefix of the write behind it. */
   #interrupt(operations: readonly DiskOperation[], random: Random): void {
     const count = pick(random, operations.length + 1);
     for (const operation of operations.slice(0, count)) {
       if (!this.#perform(operation).ok) return;
     }
     const next = operations[count];
-    if (next?.type === "append") this.#appendPart(next, random);
+    if (next?.type === "append") this.#appendPrefix(next, random);
   }
 
-  #appendPart({ file, bytes, at }: DiskOperation & { type: "append" }, random: Random): void {
+  #appendPrefix({ file, bytes, at }: DiskOperation & { type: "append" }, random: Random): void {
     this.#append(file, bytes.slice(0, pick(random, bytes.length + 1)), at);
   }
 }

@@ -39,13 +39,13 @@ export const onEnding = (randomness: DiskRandomness, track: Track): Random =>
 function next(
   { decisions, name, series, random }: DiskRandomness,
   track: Track,
-  part: string,
+  purpose: string,
 ): Random {
   const lane = typeof track === "string" ? track : "job";
-  const own = ensure(series, lane + part, () => {
+  const own = ensure(series, lane + purpose, () => {
     const id = `${name}/${lane}`;
     decisions.decisionLog?.series.add(id);
-    return { base: baseOf(decisions, id + part), drawn: isDrawn(decisions, id), count: 0 };
+    return { base: baseOf(decisions, id + purpose), drawn: isDrawn(decisions, id), count: 0 };
   });
   return own.drawn ? random.reseed(own.base, own.count++) : MEDIAN;
 }

@@ -7,7 +7,7 @@ import { later } from "../cluster/later.ts";
 import { clientCalled, isGone } from "../cluster/targets.ts";
 import { type InjectedFault, type TimedFault, lasting } from "./definition.ts";
 
-const PAUSE_PART_US = 10_000_000;
+const PAUSE_INTERVAL_US = 10_000_000;
 
 export interface PausedClient {
   readonly type: "pause_client";
@@ -64,11 +64,13 @@ function pauseClient(
 ): InjectedFault | undefined {
   const client = clientCalled(world, event.client);
   if (client === undefined || isGone(world, client)) return undefined;
-  // In parts, so that a long pause ends soon after the safety phase.
-  const restUs = lastsUs - PAUSE_PART_US;
+  // In intervals, so that a long pause ends soon after the safety phase.
+  const restUs = lastsUs - PAUSE_INTERVAL_US;
   if (restUs > 0)
-    later(world, PAUSE_PART_US - 1, "pause_client", () => pauseClient(world, event, restUs + 1));
-  const until = world.timeUs + Math.min(lastsUs, PAUSE_PART_US);
+    later(world, PAUSE_INTERVAL_US - 1, "pause_client", () =>
+      pauseClient(world, event, restUs + 1),
+    );
+  const until = world.timeUs + Math.min(lastsUs, PAUSE_INTERVAL_US);
   world.pausedClients.set(client, Math.max(until, world.pausedClients.get(client) ?? 0));
   exemptHeartbeats(world, client, until);
   return { end: undefined };

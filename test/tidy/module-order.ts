@@ -5,7 +5,7 @@ export interface ModuleOrder {
   /** From the root of the repository, ending with `/`. */
   readonly module: string;
   /** Its folders (ending with `/`) and files. Each imports only from itself and those before it. */
-  readonly parts: readonly string[];
+  readonly layers: readonly string[];
   /** If given, all that it may import from the folder around it. The rest may import the module. */
   readonly siblings?: readonly string[];
 }
@@ -13,7 +13,7 @@ export interface ModuleOrder {
 const MODULE_ORDERS: readonly ModuleOrder[] = [
   {
     module: "runtime/",
-    parts: [
+    layers: [
       "version.ts",
       "problem.ts",
       "text.ts",
@@ -56,7 +56,7 @@ const MODULE_ORDERS: readonly ModuleOrder[] = [
   },
   {
     module: "admin/",
-    parts: [
+    layers: [
       // What the commands share. The rest of `cli/` declares their command lines.
       "cli/failure.ts",
       "cli/time.ts",
@@ -77,7 +77,7 @@ const MODULE_ORDERS: readonly ModuleOrder[] = [
   },
   {
     module: "engine/placement/",
-    parts: [
+    layers: [
       "safe-point.ts",
       "safe-point-codec.ts",
       "limits.ts",
@@ -130,7 +130,7 @@ const MODULE_ORDERS: readonly ModuleOrder[] = [
   },
   {
     module: "engine/placement/schedule/",
-    parts: [
+    layers: [
       "context.ts",
       "choice.ts",
       "timers.ts",
@@ -156,7 +156,7 @@ const MODULE_ORDERS: readonly ModuleOrder[] = [
   },
   {
     module: "engine/store/",
-    parts: [
+    layers: [
       "types.ts",
       "defaults.ts",
       "context.ts",
@@ -207,7 +207,7 @@ const MODULE_ORDERS: readonly ModuleOrder[] = [
   },
   {
     module: "sim/",
-    parts: [
+    layers: [
       "base/",
       "clock/",
       "network/",
@@ -228,7 +228,7 @@ const MODULE_ORDERS: readonly ModuleOrder[] = [
   },
   {
     module: "sim/frontends/",
-    parts: [
+    layers: [
       "batch/",
       "shrink/",
       "simulation/",
@@ -244,12 +244,12 @@ const MODULE_ORDERS: readonly ModuleOrder[] = [
 
 /** Why `file` may not import `target`, if it may not. */
 export function importProblem(file: string, target: string): string | undefined {
-  for (const { module, parts, siblings } of ordersOf(file)) {
+  for (const { module, layers, siblings } of ordersOf(file)) {
     const parent = `${posix.dirname(module)}/`;
     if (target.startsWith(module)) {
-      const [from, to] = [indexIn(module, parts, file), indexIn(module, parts, target)];
+      const [from, to] = [indexIn(module, layers, file), indexIn(module, layers, target)];
       if (from >= 0 && to > from)
-        return `${parts[from]} imports ${parts[to]}, which comes after it`;
+        return `${layers[from]} imports ${layers[to]}, which comes after it`;
     } else if (siblings && target.startsWith(parent) && indexIn(parent, siblings, target) < 0) {
       return `${module} imports ${target}`;
     }
@@ -259,10 +259,10 @@ export function importProblem(file: string, target: string): string | undefined 
 
 /** The module whose order should list `file` and does not. */
 export const unlistedIn = (file: string): string | undefined =>
-  ordersOf(file).find(({ module, parts }) => indexIn(module, parts, file) < 0)?.module;
+  ordersOf(file).find(({ module, layers }) => indexIn(module, layers, file) < 0)?.module;
 
 const ordersOf = (file: string): readonly ModuleOrder[] =>
   MODULE_ORDERS.filter(({ module }) => file.startsWith(module));
 
-const indexIn = (folder: string, parts: readonly string[], path: string): number =>
-  parts.findIndex((part) => path.startsWith(folder + part));
+const indexIn = (folder: string, layers: readonly string[], path: string): number =>
+  layers.findIndex((layer) => path.startsWith(folder + layer));

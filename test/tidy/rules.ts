@@ -163,7 +163,7 @@ export const RULES: readonly Rule[] = [
     planted: { path: "engine/cellar/x.ts", text: "export {};" },
   },
   {
-    title: "a part of a module imports only from the parts before it",
+    title: "a layer of a module imports only from the layers before it",
     check: (file) => imports(file, (target) => importProblem(file.path, target)),
     planted: {
       path: "engine/placement/schedule/cluster/x.ts",

@@ -132,18 +132,22 @@ function ofTable(
   const isOpenEnded = isWhole || range.end === EMPTY_KEY;
   const first = isWhole ? 0 : whole.partitionOf(range.start);
   const last = isOpenEnded ? whole.partitionCount - 1 : whole.partitionOf(range.end);
-  for (let part = first; part <= last; part++) {
-    const end = whole.directory && whole.index.start(part + 1);
-    const bytes = whole.directory && sealedSize(whole.index, part) * each;
-    if (bytes !== undefined && bytes <= grain && (isWhole || (part > first && part < last))) {
-      add(whole.index.start(part)!, end, bytes);
+  for (let partition = first; partition <= last; partition++) {
+    const end = whole.directory && whole.index.start(partition + 1);
+    const bytes = whole.directory && sealedSize(whole.index, partition) * each;
+    if (
+      bytes !== undefined &&
+      bytes <= grain &&
+      (isWhole || (partition > first && partition < last))
+    ) {
+      add(whole.index.start(partition)!, end, bytes);
       continue;
     }
-    const index = tables.partition(whole, part)?.index;
+    const index = tables.partition(whole, partition)?.index;
     if (index === undefined) continue;
     // A block counts for the range in which it starts; the first starts where the table does.
     const from = isWhole ? 0 : Math.max(0, index.find(range.start));
-    const to = isOpenEnded || part < last ? index.count : Math.max(0, index.find(range.end));
+    const to = isOpenEnded || partition < last ? index.count : Math.max(0, index.find(range.end));
     const { offsets } = index;
     for (let at = from, next = at; at < to; at = next) {
       do next += 1;

@@ -23,7 +23,7 @@ import type { KeyRange } from "../../base/range.ts";
 import { familyNumber, familyOf } from "../family.ts";
 import type { TableMeta } from "./types.ts";
 
-/** The part of `TableMeta` that the table's file stores. */
+/** The fields of `TableMeta` that the table's file stores. */
 export type Properties = Pick<
   TableMeta,
   "cf" | "entries" | "tombstones" | "rangeTombstones" | "smallest" | "largest" | "largestExclusive"

@@ -55,13 +55,13 @@ export function sampleAt(
   if (whole === undefined) return undefined;
   const all = whole.index.offsets;
   const position = share * all.at(-1)!;
-  const part = whole.directory === undefined ? 0 : all.findIndex((at) => at > position) - 1;
-  const index = tables.partition(whole, part)?.index;
+  const partition = whole.directory === undefined ? 0 : all.findIndex((at) => at > position) - 1;
+  const index = tables.partition(whole, partition)?.index;
   if (index === undefined) return undefined;
   const { offsets } = index;
   const block = offsets.findIndex((offset) => offset > position) - 1;
   const blockBytes = offsets[block + 1]! - offsets[block]!;
-  const end = index.start(block + 1) ?? (whole.directory && whole.index.start(part + 1));
+  const end = index.start(block + 1) ?? (whole.directory && whole.index.start(partition + 1));
 
   const entries: Sample[] = [];
   let total = 0;

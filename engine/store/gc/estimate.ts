@@ -23,7 +23,7 @@ import type { TableMeta } from "../../storage/table/types.ts";
 import { isDiskFull } from "../flow/disk-full.ts";
 import { type BackgroundReader, SAMPLE_COST } from "../space/background-reader.ts";
 import { candidatesIn } from "./candidates.ts";
-import type { Estimate, GcRound, Part } from "./state.ts";
+import type { Estimate, GcRound, Slice } from "./state.ts";
 import type { GcTurn } from "./turn.ts";
 
 /** The tables are swept once `MUCH_GARBAGE` of at most `SAMPLES` are garbage. */
@@ -57,24 +57,24 @@ export function estimateGarbage(
           drawn: 0,
           live: 0,
           garbage: 0,
-          parts: undefined,
+          slices: undefined,
           verdict: undefined,
         };
   if (isDiskFull(turn)) return { ...estimate, verdict: "sweep" };
   if (estimate.verdict !== undefined) return estimate;
   const stack = turn.data.current();
-  const isCurrent = ({ table }: Part): boolean =>
+  const isCurrent = ({ table }: Slice): boolean =>
     tableNumbered(stack.version, table.number) === table;
-  const known = estimate.parts;
-  const parts =
-    known !== undefined && known.every(isCurrent) ? known : partsToSample(turn, round, range);
-  if (parts === "pending") return estimate;
-  if (parts === undefined) return { ...estimate, verdict: "sweep" };
-  estimate = { ...estimate, parts };
+  const known = estimate.slices;
+  const slices =
+    known !== undefined && known.every(isCurrent) ? known : slicesToSample(turn, round, range);
+  if (slices === "pending") return estimate;
+  if (slices === undefined) return { ...estimate, verdict: "sweep" };
+  estimate = { ...estimate, slices };
   while (verdictOf(estimate) === undefined && reader.hasBudget) {
     const draw = next(seeded(`${turn.seed}/${round.safePoint}/${region}/${estimate.drawn}`)).value;
     const read = tryRead(turn, "sampling", ESTIMATE_WAITER, (view) =>
-      judgeSample(view, reader, stack, round, range, placeOf(parts, draw / 2 ** 32)),
+      judgeSample(view, reader, stack, round, range, placeOf(slices, draw / 2 ** 32)),
     );
     if (read.type === "pending") break;
     if (read.type === "corrupt") return { ...estimate, verdict: "sweep" };
@@ -89,11 +89,11 @@ export function estimateGarbage(
 }
 
 /** Undefined if samples would save nothing, or if an index is corrupt. */
-function partsToSample(
+function slicesToSample(
   turn: GcTurn,
   round: GcRound,
   range: KeyRange,
-): readonly Part[] | "pending" | undefined {
+): readonly Slice[] | "pending" | undefined {
   const stack = turn.data.current();
   // A table without a summary is swept in any case.
   const candidates = candidatesIn(stack, range, round)
@@ -105,7 +105,7 @@ function partsToSample(
     .filter(({ cf, entries }) => cf !== "lock" && entries > 0);
   if (dataBytes(tables) <= FEW_BYTES) return undefined;
   const read = tryRead(turn, "sampling", ESTIMATE_WAITER, (view) =>
-    tables.map((table) => partOf(view, table, range)),
+    tables.map((table) => sliceOf(view, table, range)),
   );
   if (read.type !== "value") return read.type === "pending" ? "pending" : undefined;
   const swept = read.value.filter(({ table }) => candidates.includes(table));
@@ -123,19 +123,19 @@ const sumOf = <T>(items: readonly T[], valueOf: (item: T) => number): number =>
   items.reduce((sum, item) => sum + valueOf(item), 0);
 
 /** Opens only a table that crosses a border. */
-function partOf(view: ReadView, table: TableMeta, { start, end }: KeyRange): Part {
+function sliceOf(view: ReadView, table: TableMeta, { start, end }: KeyRange): Slice {
   const from = table.smallest >= start ? 0 : (shareBefore(view, table, start) ?? 0);
   const to = end === EMPTY_KEY || endsBefore(table, end) ? 1 : (shareBefore(view, table, end) ?? 1);
   return { table, from, share: to - from };
 }
 
-/** The table that follows this share of the parts' bytes, and the share of its own before that. */
-function placeOf(parts: readonly Part[], share: number): readonly [TableMeta, number] {
-  const bytesOf = (part: Part): number => part.share * part.table.size;
-  let offset = share * sumOf(parts, bytesOf);
+/** The table that follows this share of the slices' bytes, and the share of its own before that. */
+function placeOf(slices: readonly Slice[], share: number): readonly [TableMeta, number] {
+  const bytesOf = (slice: Slice): number => slice.share * slice.table.size;
+  let offset = share * sumOf(slices, bytesOf);
   let at = 0;
-  while (offset >= bytesOf(parts[at]!)) offset -= bytesOf(parts[at++]!);
-  const { table, from } = parts[at]!;
+  while (offset >= bytesOf(slices[at]!)) offset -= bytesOf(slices[at++]!);
+  const { table, from } = slices[at]!;
   return [table, from + offset / table.size];
 }
 

@@ -65,13 +65,13 @@ export interface Estimate {
   readonly live: number;
   readonly garbage: number;
   /** Undefined until the region's borders have been found in its tables. */
-  readonly parts: readonly Part[] | undefined;
+  readonly slices: readonly Slice[] | undefined;
   /** Undefined while the estimate goes on. */
   readonly verdict: "sweep" | "wait" | undefined;
 }
 
-/** The part of a table that lies in a region, in shares of the table's data. */
-export interface Part {
+/** The slice of a table that lies in a region, in shares of the table's data. */
+export interface Slice {
   readonly table: TableMeta;
   readonly from: number;
   readonly share: number;

@@ -159,17 +159,21 @@ export function continueScans(turn: ResolverTurn): void {
     if (read.type === "pending") under = scan;
     budget -= Math.ceil(work.used / ENTRY_WORK) + REGION_COST;
     if (read.type !== "value" || !read.value.isSound) continue;
-    const part = read.value;
-    const next = part.next ?? work.stoppedAt;
-    if (next !== undefined) under = { ...scan, bound: part.bound, from: next };
-    else if (part.count === 0 && isWholeAndCurrent(turn, replica, scan) && canShare(turn, replica))
+    const progress = read.value;
+    const next = progress.next ?? work.stoppedAt;
+    if (next !== undefined) under = { ...scan, bound: progress.bound, from: next };
+    else if (
+      progress.count === 0 &&
+      isWholeAndCurrent(turn, replica, scan) &&
+      canShare(turn, replica)
+    )
       unchanged.push(replica);
     else
       found.push({
         region: scan.region,
         version: scan.version,
         index: replica.applied,
-        ts: part.bound,
+        ts: progress.bound,
       });
   }
   const left = [...scans.slice(done), ...waiting];

@@ -21,7 +21,7 @@ where            the moment and its event (w)
 nodes            the application's processes and all servers, each in a line
 node NAME        a server's clocks, disk and groups, as in "node store 1";
                  what a client waits for
-node NAME PATH   any part of a server's state: "node store 1 region 2 raft";
+node NAME PATH   any field of a server's state: "node store 1 region 2 raft";
                  "node store 1 state" has all of it
 diff A [B] [NAME [PATH]]
                  what differs after A and after B (or now), which are events or

@@ -30,7 +30,7 @@ export type Order =
 export const peerOn = ({ region }: RegionInfo, store: number): Peer | undefined =>
   region.peers.find(({ storeId }) => storeId === store);
 
-/** The part of a heartbeat's answer that carries `order`, for a region that has reported `info`. */
+/** The fields of a heartbeat's answer that carry `order`, for a region that has reported `info`. */
 export function orderFields(order: Order, info: RegionInfo): Partial<RegionHeartbeatResponse> {
   switch (order.type) {
     case "add_learner":

@@ -12,7 +12,7 @@ import type { Version } from "../types.ts";
 import { dataBytes, dataSizeOf, tablesAt } from "../version.ts";
 
 /** The minimum size of a piece, as a fraction of a full table. */
-const LEAST_PART = 1 / 8;
+const LEAST_FRACTION = 1 / 8;
 /** Of a long run, so many tables are examined for each piece, and at least `LEAST_EXAMINED`. */
 const [EXAMINED_PER_PIECE, LEAST_EXAMINED] = [16, 512];
 
@@ -30,10 +30,10 @@ export function cutsFor(
   while (under > level && isFree(tablesAt(version, cf, under), hull)) under -= 1;
   if (under <= level) return [];
   const all = overlapping(tablesAt(version, cf, under), hull);
-  const pieces = Math.ceil(bytes / tableBytes / LEAST_PART);
+  const pieces = Math.ceil(bytes / tableBytes / LEAST_FRACTION);
   const run = thinned(all, Math.max(LEAST_EXAMINED, EXAMINED_PER_PIECE * pieces));
   const share = bytes / dataBytes(run);
-  const spacing = Math.max(tableBytes, (tableBytes * LEAST_PART) / share);
+  const spacing = Math.max(tableBytes, (tableBytes * LEAST_FRACTION) / share);
   const isShared = (key: Key): boolean => {
     for (let above = 1; above < under; above++) {
       const other = tableOf(tablesAt(version, cf, above), key);

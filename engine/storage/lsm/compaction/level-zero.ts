@@ -40,8 +40,8 @@ export function fromLevelZero(picking: Picking, cf: ColumnFamily): Choice | unde
     if (seen.has(seed.number)) continue;
     let group = connected(newest, seed);
     for (const { number } of group) seen.add(number);
-    const part = aroundLargeSublevel(picking, cf, group);
-    if (part !== undefined) return part;
+    const narrowed = aroundLargeSublevel(picking, cf, group);
+    if (narrowed !== undefined) return narrowed;
     // The oldest tables of a group can go down without the newer ones.
     while (group.length > 1 && !fits(picking, group)) group = group.slice(1);
     const choice = intoLevelOne(picking, cf, group);

@@ -46,7 +46,7 @@ const ALL = Object.freeze({ lower: EMPTY_KEY, upper: EMPTY_KEY });
 type Slices<Result> = Generator<readonly DiskOperation[], Result, void>;
 
 /** What makes one run of the output. */
-interface Part extends MergeRules {
+interface Task extends MergeRules {
   readonly cf: ColumnFamily;
   readonly inputs: readonly JobInput[];
   /** The range tombstones of the output. */
@@ -63,7 +63,7 @@ export function* runJob(job: Job, disk: DiskReader, host: JobHost = {}): Slices<
       yield* flush(job, output);
       return yield* finish(output, 0);
     case "compaction": {
-      const damage = yield* merge([compactionPart(job, disk, host)], output, job.sliceBytes);
+      const damage = yield* merge([compactionTask(job, disk, host)], output, job.sliceBytes);
       if (damage !== undefined) return failed(damage);
       return yield* finish(output, totalBytes(job.runs.flat()) - output.keptBytes);
     }
@@ -118,15 +118,15 @@ function tombstoneRule(
     entry.valueEnd !== NO_VALUE || (!bottom && deleted?.covering(entry.key) === undefined);
 }
 
-/** Writes the parts. Stops at corruption, and returns it. */
+/** Runs the tasks. Stops at corruption, and returns it. */
 function* merge(
-  parts: readonly Part[],
+  tasks: readonly Task[],
   output: JobOutput,
   sliceBytes: number,
 ): Slices<TableDamage | undefined> {
-  for (const [i, part] of parts.entries()) {
-    output.begin(part.cf, part.rangeTombstones, parts.length - 1 - i);
-    const runs = new RunMerge(part.inputs, output, part);
+  for (const [i, task] of tasks.entries()) {
+    output.begin(task.cf, task.rangeTombstones, tasks.length - 1 - i);
+    const runs = new RunMerge(task.inputs, output, task);
     while (runs.continue(sliceBytes)) yield output.slice();
     if (runs.damage !== undefined) return runs.damage;
     output.end();
@@ -155,7 +155,7 @@ function withDeleted(ranges: readonly KeyRange[], run: Run): readonly KeyRange[]
   return unite(ranges, own);
 }
 
-function compactionPart(job: CompactionJob, disk: DiskReader, host: JobHost): Part {
+function compactionTask(job: CompactionJob, disk: DiskReader, host: JobHost): Task {
   const { cf, bottom, runs } = job;
   const tables = new TableCache(disk, CACHE_BYTES);
   const rangeTombstones = bottom
@@ -208,8 +208,8 @@ function purgeRule(
 
 function* extract(job: ExtractJob, disk: DiskReader, output: JobOutput): Slices<JobOutcome> {
   const cache = new TableCache(disk, CACHE_BYTES);
-  const parts = job.families.flatMap((family) => extractParts(job, family, cache));
-  const damage = yield* merge(parts, output, job.sliceBytes);
+  const tasks = job.families.flatMap((family) => extractTasks(job, family, cache));
+  const damage = yield* merge(tasks, output, job.sliceBytes);
   if (damage !== undefined) return failed(damage);
   const { tables } = output;
   const ahead = new ReadAhead();
@@ -229,11 +229,11 @@ export const isOutputOf = (
   number: number,
 ): boolean => number >= firstNumber && number < firstNumber + numbers;
 
-function extractParts(
+function extractTasks(
   { start, end }: ExtractJob,
   { cf, runs, older }: ExtractJob["families"][number],
   tables: TableCache,
-): readonly Part[] {
+): readonly Task[] {
   const outside: KeyRange[] = [];
   if (start !== EMPTY_KEY) outside.push({ start: EMPTY_KEY, end: start });
   if (end !== EMPTY_KEY) outside.push({ start: end, end: EMPTY_KEY });

@@ -12,11 +12,11 @@ export type BuiltTable =
   | { readonly ok: false; readonly damage: TableDamage | undefined };
 
 export function buildTable(source: ExtractJob, table: TableMeta, disk: DiskReader): BuiltTable {
-  // An extracted table range-deletes exactly its part of the range.
+  // An extracted table range-deletes exactly its subrange.
   const { start, end } = table.rangeTombstones[0]!;
   const families = source.families.filter(({ cf }) => cf === table.cf);
-  const part = { start, end, families, firstNumber: table.number, numbers: 1, isUnwritten: false };
-  const slices = runJob({ ...source, ...part }, disk);
+  const task = { start, end, families, firstNumber: table.number, numbers: 1, isUnwritten: false };
+  const slices = runJob({ ...source, ...task }, disk);
   const bytes = new Uint8Array(table.size);
   let size = 0;
   for (;;) {
