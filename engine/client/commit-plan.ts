@@ -19,21 +19,24 @@ export interface Committing {
   readonly buffer: Buffer;
   readonly locks: PessimisticLocks;
   readonly heartbeat: Heartbeat;
-  /** Of a pessimistic transaction. */
-  readonly primary: Key | undefined;
   readonly reads: ReadValidation | undefined;
   readonly serializable: SerializableReads | undefined;
-  /** Undefined also if they have expired: the transaction is then an ordinary optimistic one. */
-  readonly held: RetryLocks | undefined;
 }
 
-/** Starts the heartbeats of the commit. */
-export function planOf(parts: Committing): CommitPlan {
-  const { options, buffer, reads, serializable, held } = parts;
+/**
+ * Starts the heartbeats of the commit. `lockedPrimary` is that of a pessimistic transaction. `held`
+ * is undefined also if those locks have expired: the commit is then an ordinary optimistic one.
+ */
+export function planOf(
+  parts: Committing,
+  lockedPrimary: Key | undefined,
+  held: RetryLocks | undefined,
+): CommitPlan {
+  const { options, buffer, reads, serializable } = parts;
   const { startTs, locks, heartbeat } = held ?? parts;
   for (const key of held?.keys ?? []) buffer.set(key, { type: "lock" });
   const writes = [...buffer.entries()];
-  const primary = held?.keys[0] ?? parts.primary ?? writes[0]?.[0];
+  const primary = held?.keys[0] ?? lockedPrimary ?? writes[0]?.[0];
   assert(primary !== undefined && buffer.get(primary) !== undefined, "the primary is written");
   // Undefined if the prewrite itself fails on any change of what was read.
   const validate = serializable?.validation(

@@ -1,8 +1,6 @@
 /**
  * One transaction: reads of its snapshot through its own writes, which go to the stores when it
  * commits. A pessimistic one locks what it writes at once.
- *
- * Long because it is the public class, with the reference text of each method.
  */
 /// <reference lib="esnext.disposable" preserve="true" />
 import { type Key, keyToBytes } from "../base/bytes.ts";
@@ -19,11 +17,8 @@ import {
   userPair,
   withExpiry,
 } from "./bytes.ts";
-import { cleanUp } from "./clean-ups.ts";
 import type { Cluster } from "./cluster.ts";
 import { setConnection } from "./connection.ts";
-import { Committer } from "./commit.ts";
-import { planOf } from "./commit-plan.ts";
 import { refuseIgnored } from "./delete-options.ts";
 import { ClientError } from "./errors.ts";
 import { correctExpiry, timeIn } from "./expiry.ts";
@@ -31,7 +26,6 @@ import { Heartbeat } from "./heartbeat.ts";
 import { existsError } from "./key-errors.ts";
 import { PessimisticLocks } from "./locking.ts";
 import { CALL_RULES, isSignal, PUT_RULES, RETRY_RULES, SCAN_RULES } from "./options.ts";
-import { UndeterminedCommit } from "./outcome.ts";
 import { PAGE, type Page, type PageRequest, scan } from "./paging.ts";
 import type { Signal } from "./ports.ts";
 import { ReadValidation } from "./read-validation.ts";
@@ -47,10 +41,10 @@ import {
   type Versioned,
   versionedOf,
 } from "./snapshot.ts";
+import { COMMIT_TIMEOUT_MS, TransactionEnd } from "./transaction-end.ts";
 import type { PutOptions, TransactionOptions } from "./transaction-options.ts";
 import { WriteLocks } from "./write-locks.ts";
 
-const COMMIT_TIMEOUT_MS = 40_000;
 const NEEDS_PESSIMISTIC = "getForUpdate needs a transaction begun with { pessimistic: true }";
 
 /**
@@ -78,10 +72,8 @@ export class Transaction {
   readonly #writeLocks: WriteLocks | undefined;
   /** Only in an optimistic transaction that is run again after a conflict. */
   readonly #retryLocks: RetryLocks | undefined;
-  #isOpen = true;
-  #commit: Promise<Timestamp | undefined> | undefined;
-  /** What still goes on in the background. */
-  #background: Promise<void> = Promise.resolve();
+  /** Undefined while the transaction is open. */
+  #end: TransactionEnd | undefined;
 
   constructor(
     cluster: Cluster,
@@ -123,7 +115,7 @@ export class Transaction {
 
   /** The result of the transaction's commit, if one was begun. For `TxnClient.transaction`. */
   static commitOf(transaction: Transaction): Promise<Timestamp | undefined> | undefined {
-    return transaction.#commit;
+    return transaction.#end?.result;
   }
 
   /** A put that keeps the time of expiry of a copied value; 0 for never. */
@@ -259,68 +251,8 @@ export class Transaction {
     return this.#cluster.trace("commit", undefined, async () => {
       this.#check();
       const backoff = this.#backoff(options, COMMIT_TIMEOUT_MS);
-      this.#isOpen = false;
-      this.#commit = this.#runCommit(backoff).finally(() => {
-        this.#heartbeat.stop();
-        this.#retryLocks?.heartbeat.stop();
-      });
-      return await this.#commit;
+      return await this.#close().commit(backoff);
     });
-  }
-
-  async #runCommit(backoff: Backoff): Promise<Timestamp | undefined> {
-    await this.#locks.end();
-    if (this.#buffer.size === 0) {
-      this.#goOn((later) => this.#retryLocks?.release() ?? this.#releaseUnwritten(later));
-      return undefined;
-    }
-    const held = this.#retryLocks?.takeOver() === true ? this.#retryLocks : undefined;
-    const plan = planOf({
-      startTs: this.startTs,
-      options: this.#options,
-      buffer: this.#buffer,
-      locks: this.#locks,
-      heartbeat: this.#heartbeat,
-      primary: this.#writeLocks?.primary,
-      reads: this.#reads,
-      serializable: this.#serializable,
-      held,
-    });
-    const { startTs, writes } = plan;
-    const committer = new Committer(this.#cluster, this.#resolver, plan);
-    const { clock, log } = this.#cluster.ports;
-    const begunMs = clock.nowMs();
-    try {
-      held?.checkInserts(this.#buffer);
-      if (this.#reads !== undefined) await this.#reads.checkCommit(backoff);
-      const { commitTs, how, rest } = await committer.commit(backoff);
-      const [keys, ms] = [writes.length, clock.nowMs() - begunMs];
-      log?.({ message: "committed", startTs, commitTs, how, keys, ms });
-      this.#goOn(async (later) => {
-        await rest(later);
-        await this.#releaseUnwritten(later);
-      });
-      return commitTs;
-    } catch (error) {
-      if (error instanceof ClientError) {
-        const { reason, message: because } = error;
-        log?.({ message: "not committed", startTs, reason, because, ms: clock.nowMs() - begunMs });
-      }
-      const certain = error instanceof ClientError && error.reason !== "undetermined";
-      if (certain) {
-        this.#goOn(async (later) => {
-          await committer.rollback(later);
-          await this.#releaseUnwritten(later);
-        });
-      } else if (error instanceof UndeterminedCommit) {
-        // Also a signal or a short timeout leads here, and nobody need wait for these locks.
-        this.#goOn(async (later) => {
-          await UndeterminedCommit.settle(error, later);
-          await this.#releaseUnwritten(later);
-        });
-      }
-      throw error;
-    }
   }
 
   /**
@@ -328,16 +260,11 @@ export class Transaction {
    * continues in the background. Never rejects.
    */
   async rollback(options: Pick<ReadOptions, "signal"> = {}): Promise<void> {
-    if (!this.#isOpen) return;
-    this.#isOpen = false;
-    this.#heartbeat.stop();
-    this.#goOn(async (backoff) => {
-      await this.#locks.end();
-      await (this.#retryLocks?.release() ?? this.#locks.release(backoff, this.startTs));
-    });
+    if (this.#end !== undefined) return;
+    const removal = this.#close().rollback();
     const signal = isObject(options) && isSignal(options.signal) ? options.signal : undefined;
-    if (signal === undefined) await this.#background;
-    else await endOrAbort(this.#background, signal);
+    if (signal === undefined) await removal;
+    else await endOrAbort(removal, signal);
   }
 
   /** For `await using`: rolls back unless the transaction has ended. */
@@ -347,11 +274,12 @@ export class Transaction {
 
   /** Resolves when nothing goes on in the background any more. */
   settled(): Promise<void> {
-    return this.#background;
+    return this.#end?.background ?? Promise.resolve();
   }
 
   #check(): void {
-    if (!this.#isOpen) throw new ClientError("misuse", "the transaction has already ended");
+    if (this.#end !== undefined)
+      throw new ClientError("misuse", "the transaction has already ended");
   }
 
   #noteRead(key: Key): void {
@@ -394,15 +322,19 @@ export class Transaction {
     return this.#cluster.trace("lock", keyToBytes(key), () => locks.lock(key, options));
   }
 
-  /** Gives back the locks of keys that the commit had nothing to do with. */
-  #releaseUnwritten(backoff: Backoff): Promise<void> {
-    const isWritten = (key: Key): boolean => this.#buffer.get(key) !== undefined;
-    return this.#locks.release(backoff, this.startTs, isWritten);
-  }
-
-  /** Does `work` behind the caller's back; what it leaves undone, others clear away. */
-  #goOn(work: (backoff: Backoff) => Promise<void>): void {
-    this.#background = cleanUp(this.#cluster.ports, COMMIT_TIMEOUT_MS, work);
+  #close(): TransactionEnd {
+    this.#end = new TransactionEnd(this.#cluster, this.#resolver, {
+      startTs: this.startTs,
+      options: this.#options,
+      buffer: this.#buffer,
+      locks: this.#locks,
+      heartbeat: this.#heartbeat,
+      reads: this.#reads,
+      serializable: this.#serializable,
+      writeLocks: this.#writeLocks,
+      retryLocks: this.#retryLocks,
+    });
+    return this.#end;
   }
 
   #backoff(options: ReadOptions, budgetMs: number = TIMEOUT_MS, rules = CALL_RULES): Backoff {
