@@ -282,6 +282,66 @@ test("pipes and intersections without a rule take a changed value", async () => 
     await putBack(schema, { words: "a,b", n: 1 }, (read) => ({ ...read, n: 2 }));
 });
 
+test("a transform takes an input that contains itself", async () => {
+  const owner = { id: 7, friends: new Set<unknown>() };
+  owner.friends.add(owner);
+  const fields = z.object({ owner: z.any().transform(({ id }) => `#${id}`), n: z.number() });
+  await putBack(z.union([z.string(), fields]), { owner, n: 1 }, (read) => ({ ...read, n: 2 }));
+});
+
+/** Keeps the objects that the read has returned, by which their parts are recognized anywhere. */
+function putMoved(schema: any, input: unknown, move: (read: any) => unknown): void {
+  const codec = codecs.json<any>(schema);
+  const moved = move(codec.decode(codecs.json<any>(schema).encode(input)));
+  deepStrictEqual(codec.decode(codec.encode(moved)), moved);
+}
+
+/** A schema with two fields for a part, an input with it in the first, and the move. */
+const MOVES: readonly ((of: any, from: any, to: any, x: unknown) => Parameters<typeof putMoved>)[] =
+  [
+    (of, from, to, x) => [
+      of.union([
+        of.object({ tag: of.literal("a"), x: from }),
+        of.object({ tag: of.literal("b"), x: to }),
+      ]),
+      { tag: "a", x },
+      (read) => ({ ...read, tag: "b" }),
+    ],
+    (of, from, to, x) => [
+      of.object({ a: of.array(of.object({ x: from })), b: of.array(of.object({ x: to })) }),
+      { a: [{ x }], b: [] },
+      ({ a }) => ({ a: [], b: a }),
+    ],
+  ];
+
+test("a part that moves to another field or option must pass the rules there", () => {
+  const property = fc.property(
+    fc.constantFrom<any>(z, z3, v),
+    fc.constantFrom(...MOVES),
+    fc.constantFrom(100, 1 / 4),
+    fc.integer({ min: 1, max: 200 }),
+    (of, move, factor, x) => {
+      const scale = (n: number): number => n * factor;
+      const upTo = (max: number): unknown =>
+        of === v
+          ? v.pipe(v.number(), v.maxValue(max), v.transform(scale))
+          : of.number().max(max).transform(scale);
+      const put = (): void => putMoved(...move(of, upTo(200), upTo(100), x));
+      if (x <= 100) put();
+      else assert.throws(put, /a rule of the schema fails/);
+    },
+  );
+  fc.assert(property, { numRuns: 60 });
+});
+
+test("a part needs no input to move to a field with the same schema, or without rules", () => {
+  for (const of of [z, z3] as any[]) {
+    const shared = of.string().min(1).transform(lengthsOf);
+    for (const to of [shared, shared.optional(), of.string().transform(lengthsOf)])
+      for (const move of MOVES) putMoved(...move(of, shared, to, "a,b"));
+  }
+});
+
 test("a read runs a transform once", () => {
   let runs = 0;
   const cents = z.number().transform((euros) => {

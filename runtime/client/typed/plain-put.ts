@@ -13,6 +13,7 @@ import { keyText } from "../../../engine/client/bytes.ts";
 import { isPackable, pack } from "./built-ins.ts";
 import type { CodecCall } from "./codec-call.ts";
 import { rulesHold, uncheckableAround } from "./enclosing-rules.ts";
+import { addsNoStep, isOutputOf, transformsAt } from "./moved-parts.ts";
 import { childrenOf, differences, isSame, partAt, type Path, PathSet, pathText } from "./parts.ts";
 import { KnownInputs, possibleInputs } from "./possible-inputs.ts";
 import { revalidate, withFinal } from "./revalidation.ts";
@@ -33,6 +34,8 @@ type Digests = Map<string, Set<string>>;
 
 interface Returned {
   readonly digests: Digests;
+  /** The digests of the parts again, by the schema of their field. */
+  readonly origins: ReadonlyMap<object, ReadonlySet<string>>;
   readonly derived: readonly Path[];
   readonly times: readonly Path[];
   /** Digests of the enclosing parts whose rules cannot be applied again, for each recent read. */
@@ -43,6 +46,7 @@ interface Returned {
 
 interface Recognized {
   readonly paths: readonly Path[];
+  readonly origins: readonly Returned["origins"][];
   /** The derived parts of the values that they are from. */
   readonly derived: readonly Path[];
   readonly times: readonly Path[];
@@ -107,14 +111,22 @@ export class PlainPut {
     }
     const enclosing = around.size === 0 ? [] : [around];
     if (around.size > 0) this.#rememberInputs(stored, value, call);
+    const origins = new Map<object, Set<string>>();
     let all = "";
     for (const path of paths) {
       const digest = digestOf(partAt(value, path));
       add(digests, placeOf(path), digest);
+      for (const node of transformsAt(this.#schema, value, path)) add(origins, node, digest);
       all += digest;
       const parent = path.length === 0 ? undefined : partAt(value, path.slice(0, -1));
       if (typeof parent !== "object" || parent === null) continue;
-      const known = this.#byParent.get(parent) ?? { digests: new Map(), derived, times, enclosing };
+      const known = this.#byParent.get(parent) ?? {
+        digests: new Map(),
+        origins,
+        derived,
+        times,
+        enclosing,
+      };
       add(known.digests, placeOf(path.slice(-1)), digest);
       this.#byParent.set(parent, known);
     }
@@ -124,7 +136,14 @@ export class PlainPut {
       const others = (byKey.get(key) ?? []).filter((read) => read.id !== id);
       const earlier = byKey.get(key)?.find((read) => read.id === id)?.enclosing ?? [];
       const recent = [...enclosing, ...earlier.filter((one) => !isSame(one, around))];
-      const latest = { digests, derived, times, enclosing: recent.slice(0, MAX_READS), id };
+      const latest = {
+        digests,
+        origins,
+        derived,
+        times,
+        enclosing: recent.slice(0, MAX_READS),
+        id,
+      };
       byKey.delete(key);
       byKey.set(key, [latest, ...others].slice(0, MAX_READS));
       if (byKey.size > MAX_KEYS) byKey.delete(byKey.keys().next().value!);
@@ -156,13 +175,15 @@ export class PlainPut {
 
   /** The parts of `input` that a read has returned. */
   #recognize(input: unknown, call: CodecCall | undefined): Recognized {
-    if (!this.#hasRemembered) return { paths: [], derived: [], times: [], enclosing: [] };
+    if (!this.#hasRemembered)
+      return { paths: [], origins: [], derived: [], times: [], enclosing: [] };
     const { byKey } = this.#memoryOf(call);
     const reads = this.#keysOf(call).flatMap((key) => byKey.get(key) ?? []);
     const paths: Path[] = [];
     const derived = new Set<readonly Path[]>();
     const times = new Set<readonly Path[]>();
     const enclosing = new Set(reads.flatMap((read) => read.enclosing));
+    const origins = new Set(reads.map((read) => read.origins));
     const visit = (part: unknown, path: Path, parent: Omit<Returned, "id"> | undefined): void => {
       const has = (digests: Digests, at: Path): boolean =>
         digests.get(placeOf(at))?.has(digestOf(part)) === true;
@@ -170,6 +191,7 @@ export class PlainPut {
       const read = isInParent ? parent : reads.find(({ digests }) => has(digests, path));
       if (read !== undefined) {
         paths.push(path);
+        origins.add(read.origins);
         derived.add(read.derived);
         times.add(read.times);
         for (const digests of read.enclosing) enclosing.add(digests);
@@ -181,6 +203,7 @@ export class PlainPut {
     visit(input, [], undefined);
     return {
       paths,
+      origins: [...origins],
       derived: [...derived].flat(),
       times: [...times].flat(),
       enclosing: [...enclosing],
@@ -192,7 +215,7 @@ export class PlainPut {
 function outputOf(
   schema: StandardSchema,
   input: unknown,
-  { paths, derived, times, enclosing }: Recognized,
+  { paths, origins, derived, times, enclosing }: Recognized,
   inputs: KnownInputs,
 ): unknown {
   if (paths[0]!.length === 0) return input;
@@ -218,22 +241,31 @@ function outputOf(
   }
   const values = { input: trial.input, result, output };
   let possible: readonly unknown[] | undefined;
+  const candidates = (): readonly unknown[] =>
+    (possible ??= possibleInputs(values, paths, (path) => inputs.get(idOf(output, path))));
+  function fitsItsField(path: Path): boolean {
+    const [nodes, part] = [transformsAt(schema, output, path), partAt(output, path)];
+    const digest = digestOf(part);
+    for (const [origin, digests] of origins.flatMap((read) => [...read]))
+      if (digests.has(digest) && nodes.some((node) => addsNoStep(node, origin))) return true;
+    const inputsAt = (): unknown[] => candidates().map((one) => partAt(one, path));
+    return nodes.every((node) => isOutputOf(node, part, inputsAt()));
+  }
   const isValid = rulesHold(schema, {
     ...values,
     final: new PathSet(paths),
     times: new PathSet(times),
     wasRead,
-    possibleInputs: () =>
-      (possible ??= possibleInputs(values, paths, (path) => inputs.get(idOf(output, path)))),
+    possibleInputs: candidates,
   });
-  if (isValid) return output;
+  if (isValid && paths.every(fitsItsField)) return output;
   throw new Error(`a rule of the schema fails or cannot be checked. ${problem}: ${REMEDY}`);
 }
 
 const idOf = (output: unknown, path: Path): string =>
   shortened(placeOf(path) + digestOf(partAt(output, path)));
 
-function add(digests: Digests, place: string, digest: string): void {
+function add<Place>(digests: Map<Place, Set<string>>, place: Place, digest: string): void {
   digests.set(place, (digests.get(place) ?? new Set<string>()).add(digest));
 }
 

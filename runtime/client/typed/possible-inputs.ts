@@ -3,7 +3,7 @@
  * `enclosing-rules.ts` uses one only if the schema makes exactly the value to be stored of it.
  */
 import { isPackable, pack } from "./built-ins.ts";
-import { copyOf, partAt, type Path, tagOf, withParts } from "./parts.ts";
+import { childrenOf, copyOf, partAt, type Path, tagOf, withParts } from "./parts.ts";
 
 const MAX_PARTS = 10_000;
 const MAX_CHARACTERS = 1000;
@@ -15,6 +15,7 @@ export class KnownInputs {
   readonly #inputs = new Map<string, unknown>();
 
   add(id: string, input: unknown): void {
+    if (!hasFewParts(input)) return;
     if (!isPackable(input) || JSON.stringify(pack(input).value).length > MAX_CHARACTERS) return;
     this.#inputs.delete(id);
     this.#inputs.set(id, copyOf(input));
@@ -24,6 +25,17 @@ export class KnownInputs {
   get(id: string): unknown {
     return this.#inputs.get(id);
   }
+}
+
+/** An input need not be storable: it may contain itself, as an entity with its relations does. */
+function hasFewParts(input: unknown): boolean {
+  const parts = [input];
+  for (const part of parts) {
+    const isCollection = tagOf(part) === "Set" || tagOf(part) === "Map";
+    for (const [, child] of childrenOf(isCollection ? [...(part as [])] : part))
+      if (parts.push(child) > MAX_CHARACTERS) return false;
+  }
+  return true;
 }
 
 /** For a change of unit that has turned `given` into `made`: the number that gives `wanted`. */

@@ -1,6 +1,6 @@
 /**
  * The structure of a schema of Zod 3 or 4, Valibot or ArkType, which the Standard Schema interface
- * does not show. It is only read, and only for `enclosing-rules.ts`.
+ * does not show. It is only read, and only for a plain `put`.
  */
 import { type Issue, type Result, resultOf, type StandardSchema } from "./schema.ts";
 
@@ -17,7 +17,26 @@ export type Step =
   /** A schema that has no parts, or whose structure is not known. */
   | { readonly type: "opaque"; readonly schema: StandardSchema };
 
+/** A lazy schema may make new nodes at each call, but `moved-parts.ts` compares them. */
+const knownSteps = new WeakMap<object, readonly Step[]>();
+
 export function stepsOf(node: SchemaNode): readonly Step[] {
+  if (!knownSteps.has(node)) knownSteps.set(node, readSteps(node));
+  return knownSteps.get(node)!;
+}
+
+const PRIMITIVE = /^(zod)?(string|number|bigint|boolean|date|domain)$/i;
+
+/** Whether a step accepts every value of its type. */
+export function checksOnlyType(one: Step): boolean {
+  if (one.type !== "opaque") return one.type === "any";
+  const node: SchemaNode = one.schema;
+  const def: SchemaNode = node["_zod"]?.def ?? node["_def"];
+  if (def === undefined) return PRIMITIVE.test(node.kind === "schema" ? node.type : node.kind);
+  return PRIMITIVE.test(def.typeName ?? def.type) && !def.format && !def.checks?.length;
+}
+
+function readSteps(node: SchemaNode): readonly Step[] {
   if (node["_zod"]?.def !== undefined) return zod4Steps(node);
   if (node["_def"]?.typeName !== undefined) return zod3Steps(node);
   if (typeof node["~run"] === "function") return valibotSteps(node);
