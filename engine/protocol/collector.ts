@@ -6,7 +6,7 @@ export const BUILT_IN_COLLECTOR = "rutile-gc";
 
 /**
  * The point at which versions are collected: the GC safe point, as far as the built-in collector
- * has resolved the locks below it. It never falls.
+ * has resolved the locks below it. Only a recovery of PD lowers it.
  */
 export const checkedSafePoint = (gcSafePoint: bigint, uncheckedFrom: bigint = 0n): Timestamp =>
   Timestamp(uncheckedFrom === 0n ? gcSafePoint : uncheckedFrom - 1n);

@@ -1,6 +1,6 @@
 /** Gives the engine's garbage collection worker its connections, clock and log. */
 import { Cluster } from "../../engine/client/cluster.ts";
-import { runGcWorker } from "../../engine/client/gc-worker.ts";
+import { type GcWorker, runGcWorker } from "../../engine/client/gc-worker.ts";
 import type { CollectionPlan, GcScope, Round } from "../../engine/client/collector.ts";
 import { ClientError } from "../../engine/client/errors.ts";
 import type { Transport } from "../../engine/client/ports.ts";
@@ -43,7 +43,7 @@ export function startCollector(host: CollectorHost): Collector {
       leads,
       scopes,
       wallMs: () => Date.now(),
-      report: (result, scope) => report(logger, result, scope),
+      report: roundLogger(logger),
     },
     stopping.signal,
   );
@@ -55,6 +55,22 @@ export function startCollector(host: CollectorHost): Collector {
       clock.close();
       await running;
     },
+  };
+}
+
+/** A round that a lock or a barrier holds back is repeated at each check. It is logged once. */
+export function roundLogger(logger: Logger): GcWorker["report"] {
+  const logged = new Map<string, string>();
+  return (result, scope) => {
+    const kind = [scope.keyspace, scope.requested === undefined].join();
+    if (result instanceof ClientError) {
+      logged.delete(kind);
+    } else {
+      const outcome = [result.points.transaction, result.points.garbage, result.oldest].join();
+      if (result.cleared === 0 && logged.get(kind) === outcome) return;
+      logged.set(kind, outcome);
+    }
+    report(logger, result, scope);
   };
 }
 

@@ -1,5 +1,10 @@
 /** GC safe points and the minimum resolved timestamp. */
-import { GC_WORKER, isClientGcMark, NEVER } from "../../engine/placement/safe-point.ts";
+import {
+  checkedPointOf,
+  GC_WORKER,
+  isClientGcMark,
+  NEVER,
+} from "../../engine/placement/safe-point.ts";
 import * as engine from "../../engine/placement/index.ts";
 import type { PlacementState } from "../../engine/placement/index.ts";
 import { RECOVERY_BARRIER } from "../../engine/placement/catalog/recovery.ts";
@@ -37,7 +42,7 @@ export function gcRoutes(api: ApiContext): Resource {
 }
 
 function safePointsJson({ catalog }: PlacementState): object {
-  const { gc, transaction, barriers } = catalog.safePoints;
+  const { gc, uncheckedFrom, transaction, barriers } = catalog.safePoints;
   const live = barriers
     .filter(({ expiresAt }) => expiresAt >= Date.now() / 1000)
     // The built-in collector leaves the safe point where it is.
@@ -52,6 +57,9 @@ function safePointsJson({ catalog }: PlacementState): object {
     // The transaction safe point never passes a live barrier.
     min_service_gc_safe_point: transaction,
     gc_safe_point: gc,
+    ...(uncheckedFrom !== undefined && {
+      checked_gc_safe_point: checkedPointOf(catalog.safePoints),
+    }),
   };
 }
 

@@ -3,6 +3,7 @@ import { equal, is, match } from "uvu/assert";
 import { EMPTY_POLICY } from "../../engine/access/policy.ts";
 import { buildTag, LATEST_LEVEL } from "../../engine/base/features.ts";
 import type { Catalog } from "../../engine/placement/catalog/catalog.ts";
+import { collectorScopes } from "../../engine/placement/collector-scopes.ts";
 import { missingConsent } from "../../engine/placement/recovery/consent.ts";
 import {
   heldAtLevel,
@@ -10,7 +11,9 @@ import {
   surveyOf,
   unregistered,
 } from "../../engine/placement/recovery/rebuild.ts";
+import { checkedPointOf } from "../../engine/placement/safe-point.ts";
 import { AccessPolicy } from "../../engine/protocol/gen/accesspb.ts";
+import { APIVersion } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { Store } from "../../engine/protocol/gen/metapb.ts";
 import { RebuiltCatalog, StoreInventory } from "../../engine/protocol/gen/recoverypb.ts";
 import { suite } from "../harness.ts";
@@ -121,6 +124,26 @@ test("the newest policy of any store is recovered, and needs level 3", () => {
     cluster.run(2000);
     is(catalog().bootstrapped, maxLevel === 3);
     equal(catalog().access, maxLevel === 3 ? policies[1] : EMPTY_POLICY);
+  }
+});
+
+test("with keyspaces, a recovered safe point is unchecked until all locks are resolved", () => {
+  for (const apiVersion of [APIVersion.V1, APIVersion.V2]) {
+    const cluster = new Cluster(1, 1);
+    cluster.until(() => cluster.stateOf(cluster.leader()).catalog.level === LATEST_LEVEL);
+    const stores = [1, 2].map((id) => ({ ...running(id, LATEST_LEVEL), apiVersion }));
+    const inventories = inventoriesOf(LATEST_LEVEL, stores);
+    const rebuilt = rebuildCatalog(inventories, surveyOf(inventories), { id: 0, ms: 0 });
+    const encoded = RebuiltCatalog.encode({ ...rebuilt, gcSafePoint: 100n });
+    cluster.order(1, { type: "rebuild_catalog", encoded });
+    const state = cluster.stateOf(1);
+    const hasKeyspaces = apiVersion === APIVersion.V2;
+    is(state.catalog.safePoints.gc, 100n);
+    is(checkedPointOf(state.catalog.safePoints), hasKeyspaces ? 0n : 100n);
+    equal(
+      collectorScopes(state, undefined, 0),
+      hasKeyspaces ? [{ excluded: new Set(), requested: 100n }] : [],
+    );
   }
 });
 

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import type { Key } from "../../engine/base/bytes.ts";
+import { Timestamp } from "../../engine/base/timestamp.ts";
 import { Context, MvccGetByKeyRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import {
   GetMembersRequest,
@@ -16,6 +17,7 @@ import { GrpcTransport } from "../../runtime/client/transport.ts";
 import { pdSettings } from "../../runtime/config/pd.ts";
 import { tikvSettings } from "../../runtime/config/tikv.ts";
 import type { Logger } from "../../runtime/log.ts";
+import { roundLogger } from "../../runtime/node/collector.ts";
 import type { RunningNode, Started } from "../../runtime/node/node.ts";
 import { startPdServer } from "../../runtime/node/pd-server.ts";
 import { startTikvServer } from "../../runtime/node/tikv-server.ts";
@@ -37,6 +39,22 @@ test("a placement driver that leads has old versions collected, down to one", ()
 
 test("with gc.enable = false, they are collected at a client's safe point", () =>
   checkCollection(false));
+
+test("rounds that one lock holds back are logged once for each scope", () => {
+  let lines = 0;
+  const report = roundLogger({ log: () => void (lines += 1), close: () => undefined });
+  const linesAfter = (lockTs: bigint, target: bigint, cleared: number): number => {
+    const point = Timestamp(lockTs - 1n);
+    const points = { transaction: point, garbage: point };
+    for (const scope of [{}, { keyspace: 1 }, { requested: Timestamp(50n) }])
+      report({ points, target: Timestamp(target), oldest: Timestamp(lockTs), cleared }, scope);
+    return lines;
+  };
+  assert.is(linesAfter(10n, 50n, 0), 3);
+  assert.is(linesAfter(10n, 60n, 0), 3);
+  assert.is(linesAfter(10n, 70n, 1), 6);
+  assert.is(linesAfter(20n, 80n, 0), 9);
+});
 
 async function checkCollection(isEnabled: boolean): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), "rutile-collector-"));

@@ -87,6 +87,7 @@ const stepsOf = (store: string): readonly (readonly [line: string, expected: Reg
   ["may-stop pd0", /^1 no: .*placement driver would have 0 of 1 voters/s],
   ["feature-level --wait 1m --json", /^0 \{"level":(\d+),"latest":\1,/],
   ["safe-point list", /^0 .*\(collected\)/s],
+  ["safe-point list --json", /^0 \{"gcSafePoint":"(\d+)","checkedSafePoint":"\1"/],
   ["reset-ts 2020-01-01T00:00:00Z", /^0 /],
 ];
 

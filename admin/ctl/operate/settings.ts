@@ -20,6 +20,8 @@ import { allStores, fetchRules, fetchSettings } from "./survey.ts";
 
 interface SafePoints {
   readonly gc_safe_point: number | string;
+  /** Present while locks below the GC safe point may be unresolved. */
+  readonly checked_gc_safe_point?: number | string;
   readonly service_gc_safe_points: readonly { service_id: string; safe_point: number | string }[];
 }
 
@@ -116,8 +118,11 @@ export async function listSafePoints(flags: OperateFlags): Promise<void> {
     timestamp: String(one.safe_point),
   }));
   const gcSafePoint = String(reply.gc_safe_point);
-  print(flags, { gcSafePoint, services }, () =>
-    table([{ id: "(collected)", timestamp: gcSafePoint }, ...services], {
+  const checkedSafePoint = String(reply.checked_gc_safe_point ?? gcSafePoint);
+  const points = [{ id: "(collected)", timestamp: checkedSafePoint }];
+  if (checkedSafePoint !== gcSafePoint) points.push({ id: "(requested)", timestamp: gcSafePoint });
+  print(flags, { gcSafePoint, checkedSafePoint, services }, () =>
+    table([...points, ...services], {
       ID: ({ id }) => id,
       TIMESTAMP: ({ timestamp }) => timestamp,
       TIME: ({ timestamp }) =>

@@ -11,7 +11,7 @@ import type {
 import type { Catalog } from "./catalog.ts";
 import { unreported, put } from "./registry.ts";
 import { withRemovedStores } from "./removed-stores.ts";
-import { clusterVersionAfter, storeById, withStore, withStoreState } from "./stores.ts";
+import { clusterVersionAfter, isApiV2, storeById, withStore, withStoreState } from "./stores.ts";
 import { etcdOf, publishSafePoint } from "../etcd/gc-keys.ts";
 import { type RecoveryCommand, isRecovering } from "./recovery-state.ts";
 import { allows } from "../../base/features.ts";
@@ -85,7 +85,15 @@ function rebuild(catalog: Catalog, rebuilt: RebuiltCatalog, nowSeconds: number):
   const stores = rebuilt.stores.reduce<readonly Store[]>((all, store) => withStore(all, store), []);
   const { txnSafePoint: transaction, gcSafePoint: gc } = rebuilt;
   const barrier = barrierAt(transaction, nowSeconds);
-  const safePoints = { gc, transaction, moves: transaction > 0n ? 1 : 0, barriers: [barrier] };
+  // Keyspaces that had their own safe points now lie in the unified scope, with their older locks.
+  const isUnchecked = gc > 0n && isApiV2(stores) && allows(catalog.level, "checked_safe_points");
+  const safePoints = {
+    gc,
+    ...(isUnchecked && { uncheckedFrom: 1n }),
+    transaction,
+    moves: transaction > 0n ? 1 : 0,
+    barriers: [barrier],
+  };
   const etcd = allows(catalog.level, "directory_marks")
     ? etcdFrom(catalog, revisionAt(rebuilt.windowEnd))
     : catalog.etcd;
