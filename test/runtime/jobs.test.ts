@@ -27,7 +27,10 @@ interface Setting {
   readonly said: string[];
 }
 
-async function withRunner(body: (setting: Setting) => Promise<void>): Promise<void> {
+async function withRunner(
+  body: (setting: Setting) => Promise<void>,
+  worker: string = "./job-worker.js",
+): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), "rutile-jobs-"));
   const opened = openDisk(directory);
   if (!opened.ok) throw new Error(opened.detail);
@@ -37,7 +40,7 @@ async function withRunner(body: (setting: Setting) => Promise<void>): Promise<vo
   const runner = new JobRunner({
     disk: opened.disk,
     code: countingCode,
-    worker: new URL("./job-worker.js", import.meta.url),
+    worker: new URL(worker, import.meta.url),
     ended: (outcome) => waiting.get(outcome.ticket)?.(outcome),
     failed: (error) => errors.push(error),
     logger: {
@@ -224,5 +227,11 @@ test("a pace lets a job catch up on a tenth of a second at most", () => {
   assert.is(pace.delay(100, 10_000), 100);
   assert.is(new Pace(0, 0).delay(1e9, 0), 0);
 });
+
+test("a store's compactions run where setpriority is refused", () =>
+  withRunner(async ({ run, said }) => {
+    assert.is((await run(compaction(7, 1000, 1000))).type, "job_done");
+    assert.equal(said, []);
+  }, "./refused-priority-worker.js"));
 
 test.run();
