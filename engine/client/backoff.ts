@@ -61,6 +61,8 @@ const ROUTING_CLASSES: readonly BackoffClass[] = ["region_miss", "region_schedul
 interface Calls {
   uncertain: boolean;
   reached: boolean;
+  /** The longest timeout that a call to a store has used up. */
+  expiredMs: number;
 }
 
 /** Concurrent calls that must all succeed. */
@@ -93,7 +95,7 @@ export class Backoff {
     this.#startMs = ports.clock.nowMs();
     this.#deadlineMs = this.#startMs + budgetMs;
     this.#signal = signal ?? undefined;
-    this.#calls = calls ?? { uncertain: false, reached: false };
+    this.#calls = calls ?? { uncertain: false, reached: false, expiredMs: 0 };
     this.#siblings = siblings;
   }
 
@@ -150,6 +152,18 @@ export class Backoff {
   timeoutMs(limitMs: number): number {
     this.check();
     return Math.max(1, Math.min(limitMs, this.#deadlineMs - this.#ports.clock.nowMs()));
+  }
+
+  /**
+   * As `timeoutMs`, but at least twice the longest timeout that has expired. A call that is only
+   * slow would otherwise start again and again, however much time the operation has.
+   */
+  growingTimeoutMs(limitMs: number): number {
+    return this.timeoutMs(Math.max(limitMs, 2 * this.#calls.expiredMs));
+  }
+
+  noteExpired(timeoutMs: number): void {
+    this.#calls.expiredMs = Math.max(this.#calls.expiredMs, timeoutMs);
   }
 
   /**

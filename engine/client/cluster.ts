@@ -8,6 +8,7 @@ import type { KeyRange } from "../base/range.ts";
 import type { Error as RegionError } from "../protocol/gen/errorpb.ts";
 import type { Context } from "../protocol/gen/kvrpcpb.ts";
 import type { TikvCall, TikvReply } from "../protocol/services.ts";
+import { DEADLINE_EXCEEDED } from "../protocol/status.ts";
 import type { Backoff } from "./backoff.ts";
 import { finalFailure, isFinal, tooLargeFailure } from "./call-errors.ts";
 import { causedBy, ClientError } from "./errors.ts";
@@ -17,11 +18,12 @@ import type { Answer, CallFailure, Observer, Ports } from "./ports.ts";
 import { nearestReader, type ReadFrom, readerOf } from "./reading.ts";
 import { contextOf, isEarlier, RegionCache, type Route } from "./regions.ts";
 import { MessageTooLarge } from "./reply-size.ts";
+import { CALL_WITHIN_MS, type SendOptions } from "./send-options.ts";
 import { SlowCalls } from "./slow-calls.ts";
 import { StoreCache } from "./stores.ts";
 import { tracerOf } from "./keyspace-errors.ts";
 import { KeyFormat } from "./key-format.ts";
-import { type FencedWrite, Fencing } from "./write-fence.ts";
+import { Fencing } from "./write-fence.ts";
 
 /**
  * The encoding of keys in PD's region bounds: raw keys are unchanged, transactional ones are
@@ -45,24 +47,7 @@ export type ResponseOf<M extends TikvCall["method"]> = Extract<
   { readonly method: M }
 >["response"];
 
-export interface SendOptions {
-  /** The timeout of one call. */
-  readonly timeoutMs: number;
-  /** If false, a call with an unknown outcome is not retried, and ends as `undetermined`. */
-  readonly repeatable: boolean;
-  /** Set for reads that a follower may serve. */
-  readonly readFrom?: ReadFrom | undefined;
-  /** Set for raw writes, whose lost attempts must not take effect later. */
-  readonly isFenced?: boolean;
-  /** Set for those of them whose retries must have no second effect. */
-  readonly write?: FencedWrite;
-}
-
-/** Longest wait for one call, as the Go client's. */
-const CALL_WITHIN_MS = 20_000;
-
-/** A call that does no harm when it arrives twice. */
-export const REPEATABLE: SendOptions = { timeoutMs: CALL_WITHIN_MS, repeatable: true };
+export { REPEATABLE, type SendOptions } from "./send-options.ts";
 
 /** Attempts at one peer before the next peer is tried, as in the Go client. */
 const MOST_ATTEMPTS = 10;
@@ -201,8 +186,9 @@ export class Cluster {
       }
       const call = this.keys.call(make, await this.#context(backoff, route));
       this.placement.checkTimestamp(call);
+      let timeoutMs = 0;
       const send = (one: TikvCall): Promise<Answer<TikvReply>> => {
-        const timeoutMs = backoff.timeoutMs(options.timeoutMs);
+        timeoutMs = backoff.growingTimeoutMs(options.timeoutMs);
         return this.#slowCalls.send(route, address, one, { timeoutMs, signal: backoff.signal });
       };
       const { isFenced = false, write } = options;
@@ -216,6 +202,9 @@ export class Cluster {
         if (regionError === undefined) return { type: "reply", response };
         if (await this.#moved(backoff, route, regionError, options)) return { type: "moved" };
       } else {
+        // A caller that sets a shorter timeout prefers to try another peer.
+        if (answer.code === DEADLINE_EXCEEDED && timeoutMs >= CALL_WITHIN_MS)
+          backoff.noteExpired(timeoutMs);
         await this.#onFailure(backoff, route, answer, options);
       }
       const next = this.regions.get(route.region.startKey);

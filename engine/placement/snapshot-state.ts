@@ -38,6 +38,8 @@ export interface Outgoing {
   /** The chunk that is not acknowledged yet. */
   readonly sequence: number;
   readonly chunk: Chunk;
+  /** The receiver has asked for an earlier chunk. Unless that answer was late, it has restarted. */
+  readonly isAhead?: boolean;
   readonly firstSentMs: number;
   readonly lastSentMs: number;
 }

@@ -11,8 +11,11 @@ import type { WriteAttempt } from "../protocol/gen/errorpb.ts";
 export const MAX_SLOTS = 4096;
 /** What is left of a full record. The room makes the sorting rare. */
 const KEPT_SLOTS = 3072;
-/** A write is remembered at least this long, unless the record is full. */
+/** A write is remembered at least this long, unless the record or its store is full. */
 export const PERIOD_SECONDS = 600;
+
+/** A record of this size is small beside its replica, and not worth an entry that shortens it. */
+export const FEW_SLOTS = 16;
 
 export interface AppliedWrites {
   /** By slot, the time of the last attempt that was applied. */
@@ -62,10 +65,18 @@ const raise = (slots: idMap.IdMap<number>, slot: number, timeUs: number): idMap.
 
 function bounded(record: AppliedWrites): AppliedWrites {
   if (record.slots.size <= MAX_SLOTS) return record;
-  return forget(record, idMap.values(record.slots).sort((a, b) => b - a)[KEPT_SLOTS]!);
+  return forget(record, timeThatLeaves(record, KEPT_SLOTS));
 }
 
-function forget(record: AppliedWrites, untilUs: number): AppliedWrites {
+/** Forgetting up to this time leaves at most `count` slots. The record must have more. */
+export const timeThatLeaves = ({ slots }: AppliedWrites, count: number): number =>
+  idMap.values(slots).sort((a, b) => b - a)[count]!;
+
+/** What a record counts against the limit of its store (`record-limit.ts`). */
+export const countedSlots = (record: AppliedWrites | undefined): number =>
+  record !== undefined && record.slots.size > FEW_SLOTS ? record.slots.size : 0;
+
+export function forget(record: AppliedWrites, untilUs: number): AppliedWrites {
   const slots = idMap.edit(record.slots);
   let { forgottenUs } = record;
   for (const [slot, timeUs] of idMap.entries(record.slots)) {

@@ -26,7 +26,7 @@ import type { Turn } from "./turn.ts";
 import { applyMerge, mustAwaitSource } from "./merge/apply.ts";
 import { isMergeSource } from "./merge/state.ts";
 import { applyGapTimestamp, recordGaps } from "./feed-gaps.ts";
-import { fateOf, withAttempt } from "./applied-writes.ts";
+import { fateOf, forget, withAttempt } from "./applied-writes.ts";
 
 /**
  * Applies `entries`, which follow `replica.applied`, or those of them before one that is malformed,
@@ -87,6 +87,10 @@ function applyEntry(turn: Turn, replica: Replica, entry: Entry): Replica | undef
       if (isCurrent) next = applyBackupMark(next, command);
     } else if (command.type === "gap_timestamp") {
       next = applyGapTimestamp(next, command);
+      outcome = { type: "write" };
+    } else if (command.type === "forget_writes") {
+      const record = next.appliedWrites;
+      next = withReplica(next, { appliedWrites: record && forget(record, command.untilUs) });
       outcome = { type: "write" };
     } else if (command.type === "ingest") {
       const isVoid = command.version !== epochOf(next.region).version;

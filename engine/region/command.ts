@@ -8,6 +8,7 @@
  *   transactional writes  3 (one byte), version (varint), puts and deletes in the same form
  *   the same, with gaps   8 (one byte), then as above: some operations ingest or delete a range
  *   gap timestamp         [9, index, timestamp]
+ *   forget raw writes     [11, time]                up to this time: see record-limit.ts
  *   mark of a backup      [12, version, id, timestamp, id of the base]
  *   split                 [2, version, confVer, [[key, region, [peer, …]], …]]
  *   flashback             [4, version, start]       begins, or is over where `start` is 0
@@ -145,7 +146,8 @@ export type RegionEntry =
   | WriteEntry
   | SplitEntry
   | FlashbackEntry
-  | GapTimestampEntry;
+  | GapTimestampEntry
+  | { readonly type: "forget_writes"; readonly untilUs: number };
 
 const RAW = 1;
 const SPLIT = 2;
@@ -157,6 +159,7 @@ const WRITE_WITH_GAPS = 8;
 const GAP_TIMESTAMP = 9;
 const BACKUP_MARK = 12;
 const RECORDED_RAW = 10;
+const FORGET_WRITES = 11;
 
 const isRaw = (data: Uint8Array): boolean => data[0] === RAW || data[0] === RECORDED_RAW;
 const isWrite = (data: Uint8Array): boolean => data[0] === WRITE || data[0] === WRITE_WITH_GAPS;
@@ -173,6 +176,7 @@ export function encodeEntry(entry: RegionEntry, wire: Wire): Uint8Array {
   if (entry.type === "write") return encodeWrite(entry);
   if (entry.type === "flashback") return wire.encode([FLASHBACK, entry.version, entry.startTs]);
   if (entry.type === "gap_timestamp") return wire.encode([GAP_TIMESTAMP, entry.index, entry.ts]);
+  if (entry.type === "forget_writes") return wire.encode([FORGET_WRITES, entry.untilUs]);
   if (entry.type === "backup_mark") {
     return wire.encode([BACKUP_MARK, entry.version, entry.id, entry.ts, entry.baseId]);
   }
@@ -270,6 +274,10 @@ function readTupleEntry(value: unknown): RegionEntry {
       index: expectCount(index, "index"),
       ts: expectTimestamp(ts, "timestamp"),
     };
+  }
+  if (kind === FORGET_WRITES) {
+    const [, untilUs] = expectTuple(value, 2, "forget writes");
+    return { type: "forget_writes", untilUs: expectCount(untilUs, "time") };
   }
   if (kind === BACKUP_MARK) {
     const [, version, id, ts, baseId] = expectTuple(value, 5, "backup mark");

@@ -2,7 +2,7 @@
  * Messages with which a leader stages the tables of an ingestion on its followers.
  *
  *   ingest_chunk    [30, region, from, to, term, id, sequence, last, bytes]    piece 0: [table, …]
- *   ingest_ack      [31, region, from, to, term, id, next, status]    0 more, 1 staged, 2 refused
+ *   ingest_ack      [31, region, from, to, term, id, next, status]    status: a place in `STATUSES`
  *   ingest_release  [32, region, from, to, term, id, index]
  */
 import type { LogIndex, PeerId, RegionId, Term } from "../base/ids.ts";
@@ -30,7 +30,11 @@ export interface IngestChunk extends IngestAddress, Piece {
   readonly type: "ingest_chunk";
 }
 
-/** `staged` promises that the tables survive a restart. It is repeated until they are released. */
+/**
+ * `staged` promises that the tables survive a restart. It is repeated until they are released, and
+ * so is `waiting`, for partial tables whose next piece is overdue. `writing` says that the disk is
+ * busy with pieces that have arrived.
+ */
 export interface IngestAck extends IngestAddress {
   readonly type: "ingest_ack";
   readonly next: number;
@@ -44,7 +48,7 @@ export interface IngestRelease extends IngestAddress {
 }
 
 const [CHUNK, ACK, RELEASE] = [30, 31, 32];
-const STATUSES = ["more", "staged", "refused"] as const;
+const STATUSES = ["more", "staged", "refused", "writing", "waiting"] as const;
 
 export const isIngestTag = (tag: unknown): boolean =>
   tag === CHUNK || tag === ACK || tag === RELEASE;
@@ -67,7 +71,7 @@ export function ingestFromTuple(t: readonly unknown[]): IngestMessage {
   const position = expectCount(t[6], "position");
   if (t[0] === RELEASE) return { type: "ingest_release", ...address, index: position as LogIndex };
   if (t[0] === ACK) {
-    const status = STATUSES[expectChoice(t[7], [0, 1, 2], "status")];
+    const status = STATUSES[expectChoice(t[7], [0, 1, 2, 3, 4], "status")];
     return { type: "ingest_ack", ...address, next: position, status };
   }
   const [last, bytes] = [expectBoolean(t[7], "last"), expectBytes(t[8], "piece")];

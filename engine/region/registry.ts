@@ -12,6 +12,7 @@ import { NEVER_MS } from "../raft/progress.ts";
 import { isLeader } from "../raft/query.ts";
 import { promisedUntil } from "../raft/start.ts";
 import type { RecoveredGroup } from "../storage/types.ts";
+import { countedSlots } from "./applied-writes.ts";
 import { isInitialized, overlaps } from "./descriptor.ts";
 import { regionId, type Replica } from "./replica.ts";
 import {
@@ -33,6 +34,9 @@ export interface Replicas {
   readonly sendingCount: number;
   /** Requests whose entries leaders have proposed and not applied yet. */
   readonly pendingWrites: number;
+  /** The records of raw writes that have more than a few slots, and the sum of those. */
+  readonly largeRecords: number;
+  readonly recordedSlots: number;
   readonly worklists: Worklists;
   /** The greatest region or peer id; undefined if it must be searched again. */
   readonly maxId: number | undefined;
@@ -70,6 +74,8 @@ export const noReplicas = (): Replicas => ({
   logEntries: 0,
   sendingCount: 0,
   pendingWrites: 0,
+  largeRecords: 0,
+  recordedSlots: 0,
   worklists: noWorklists(),
   maxId: undefined,
   byId: idMap.empty(),
@@ -100,6 +106,8 @@ export class Registry {
   logBytes: number;
   logEntries: number;
   sendingCount: number;
+  largeRecords: number;
+  recordedSlots: number;
   worklists: Worklists;
   private pendingWrites: number;
   private knownMaxId: number | undefined;
@@ -122,6 +130,8 @@ export class Registry {
     this.logEntries = start.logEntries;
     this.sendingCount = start.sendingCount;
     this.pendingWrites = start.pendingWrites;
+    this.largeRecords = start.largeRecords;
+    this.recordedSlots = start.recordedSlots;
     this.worklists = start.worklists;
     this.knownMaxId = start.maxId;
     this.byId = start.byId;
@@ -166,6 +176,7 @@ export class Registry {
     this.logEntries += entriesOf(replica) - entriesOf(before);
     this.sendingCount += sendsOf(replica) - sendsOf(before);
     this.pendingWrites += pendingWritesOf(replica) - pendingWritesOf(before);
+    if (before?.appliedWrites !== replica.appliedWrites) this.countRecord(before, replica);
     this.worklists = withChange(this.worklists, region, before, replica);
     if (before?.region !== replica.region || before.peer !== replica.peer)
       this.knownMaxId = undefined;
@@ -206,6 +217,7 @@ export class Registry {
     this.logEntries -= entriesOf(before);
     this.sendingCount -= sendsOf(before);
     this.pendingWrites -= pendingWritesOf(before);
+    this.countRecord(before, undefined);
     this.worklists = withChange(this.worklists, regionId(replica), before, undefined);
     this.knownMaxId = undefined;
     this.activity = withoutRegion(this.activity, regionId(replica));
@@ -319,6 +331,8 @@ export class Registry {
       logEntries: this.logEntries,
       sendingCount: this.sendingCount,
       pendingWrites: this.pendingWrites,
+      largeRecords: this.largeRecords,
+      recordedSlots: this.recordedSlots,
       worklists: this.worklists,
       maxId: this.knownMaxId,
       byId,
@@ -342,6 +356,13 @@ export class Registry {
     }
     this.latest = undefined;
     this.lookedUp = undefined;
+  }
+
+  private countRecord(before: Replica | undefined, after: Replica | undefined): void {
+    const removed = countedSlots(before?.appliedWrites);
+    const added = countedSlots(after?.appliedWrites);
+    this.largeRecords += Math.sign(added) - Math.sign(removed);
+    this.recordedSlots += added - removed;
   }
 
   private index(before: Replica | undefined, after: Replica): void {

@@ -112,6 +112,8 @@ export interface OutgoingSnapshot {
 
 /** The progress of a transfer. */
 export interface Sending extends Window {
+  /** Monotonic time at which this attempt began. */
+  readonly begunAt: number;
   /** Index and term of the snapshot. */
   readonly index: LogIndex;
   readonly term: Term;
@@ -147,6 +149,8 @@ export interface IncomingSnapshot extends Receipt {
   readonly head: SnapshotHead;
   /** Monotonic time at which the last piece came. */
   readonly pieceAt: number;
+  /** When the sender was last told that a write goes on. */
+  readonly noticeAt?: number;
   /** The disk write of the last piece, and the store that gets its acknowledgement. */
   readonly writing: { readonly ticket: Ticket; readonly to: StoreId } | undefined;
   /** All pieces are received, verified and durable. */

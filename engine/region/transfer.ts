@@ -9,6 +9,7 @@
 import { assert } from "../base/assert.ts";
 import { EMPTY_BYTES } from "../base/bytes.ts";
 import { type Crc32, joinedCrc32 } from "../base/checksum.ts";
+import { allows, type FeatureLevel } from "../base/features.ts";
 import type { DiskOperation, DiskReader } from "../storage/disk.ts";
 import { tableFile } from "../storage/table/file.ts";
 import type { TableMeta } from "../storage/table/types.ts";
@@ -145,6 +146,13 @@ export interface Receipt {
 }
 
 export const AFTER_HEAD: Receipt = { wanted: 1, table: 0, received: 0, crc32: 0, early: [] };
+
+/** Well below the time after which a sender repeats a piece. */
+const NOTICE_MS = 250;
+
+/** Whether to tell the sender that a write goes on, `quietMs` after its start or last notice. */
+export const isNoticeDue = (level: FeatureLevel, quietMs: number): boolean =>
+  quietMs >= NOTICE_MS && allows(level, "piece_receipts");
 
 export const creations = (tables: readonly TableMeta[]): readonly DiskOperation[] =>
   tables.length === 0

@@ -81,7 +81,7 @@ export interface Piece {
   readonly crc32?: number;
 }
 
-/** The receiver wants piece `next`; or has all, or wants none of it. */
+/** The receiver wants piece `next`, has all, wants none, or still writes those before `next`. */
 export interface SnapshotAck {
   readonly type: "snapshot_ack";
   readonly region: RegionId;
@@ -90,7 +90,7 @@ export interface SnapshotAck {
   readonly index: LogIndex;
   readonly attempt: number;
   readonly next: number;
-  readonly status: "more" | "done" | "refused";
+  readonly status: "more" | "done" | "refused" | "writing";
 }
 
 /**
@@ -167,6 +167,8 @@ export interface RegionConfig {
   readonly maxSnapshots?: number;
   /** Overrides `MANY_ENTRIES` for apply and GC. */
   readonly manyEntries?: number;
+  /** Overrides `MAX_STORE_SLOTS` for the records of raw writes. */
+  readonly maxStoreSlots?: number;
   /** A read that could not be confirmed for this long is answered `ReadIndexNotReady`. */
   readonly readTimeoutMs: number;
   /** A peer that was silent for this long is reported as down. */

@@ -70,6 +70,7 @@ function archiveEntries(applier: Applier): void {
     const { type, data } = entryAt(raft.log, index as LogIndex);
     if (type !== "normal" || data.length === 0 || RAW_ENTRIES.has(data[0]!)) continue;
     const entry = decodeEntry(data, world.wire);
+    if (entry.type === "forget_writes") continue;
     if (entry.type === "gap_timestamp" || entry.version < known.version) continue;
     if (entry.type === "backup_mark") continue;
     const isCertain =

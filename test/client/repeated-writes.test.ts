@@ -6,6 +6,7 @@ import type { Cluster } from "../../engine/client/cluster.ts";
 import type { Ports } from "../../engine/client/ports.ts";
 import { RawClient } from "../../engine/client/raw-client.ts";
 import { PERIOD_SECONDS } from "../../engine/region/applied-writes.ts";
+import { DEADLINE_EXCEEDED } from "../../engine/protocol/status.ts";
 import { stepWall } from "../../sim/clock/clock.ts";
 import { leaderOf, order } from "../../sim/cluster/admin.ts";
 import { restart } from "../../sim/kernel/machines/process.ts";
@@ -145,6 +146,51 @@ test("a write that its region has forgotten is undetermined, and has no second e
     assert.not(await other.get("k"));
   });
 });
+
+test("stores keep their records within the limit, and drop those of idle regions", () => {
+  const [site, limit] = [new SimulatedCluster("limited"), 100];
+  const { stores } = site.world;
+  for (const store of stores) {
+    const { config } = store;
+    const space = { ...config.space, checkMs: 500 };
+    store.config = { ...config, space, region: { ...config.region, maxStoreSlots: limit } };
+  }
+  const slots = (): number =>
+    Math.max(...stores.map(({ state }) => state?.replicas.recordedSlots ?? Infinity));
+  return site.run(async (_, ports) => {
+    const cluster = site.rawClusterOf(ports);
+    const other = new RawClient(cluster);
+    const prefixes = ["a", "b", "c"];
+    for (const prefix of prefixes) await splitAt(cluster, prefix, true);
+    const client = await losing(site, ports, "a", true, async () => {
+      for (const prefix of prefixes) {
+        await other.put(prefix, "other");
+        await Promise.all(Array.from({ length: 80 }, (_one, i) => other.put(prefix + i, "v")));
+      }
+      await ports.clock.sleep(1500, undefined);
+      await restartAll(cluster);
+    });
+    assert.is((await failureOf(client.delete("a", PATIENT)))?.reason, "undetermined");
+    assert.ok(await other.get("a"));
+    await ports.clock.sleep(3000, undefined);
+    assert.ok(slots() > limit / 2 && slots() <= limit, `${slots()} slots`);
+    for (const { clock } of stores) stepWall(clock, 2 * PERIOD_SECONDS * 1e6);
+    await ports.clock.sleep(1500, undefined);
+    assert.is(slots(), 0);
+  });
+});
+
+test("a call that needs a minute gets twice the time after each timeout", () =>
+  simulated.run(async (_, ports) => {
+    const timeouts: number[] = [];
+    const slow = withTikv(ports, (address, call, options) => {
+      if (options.timeoutMs >= 60_000) return ports.transport.tikv(address, call, options);
+      timeouts.push(options.timeoutMs);
+      return Promise.resolve({ ...LOST, code: DEADLINE_EXCEEDED });
+    });
+    await new RawClient(simulated.rawClusterOf(slow)).put("slow", "v", { timeoutMs: 600_000 });
+    assert.equal(timeouts, [20_000, 40_000]);
+  }));
 
 test("below feature level 7 a write is still repeated, with a warning", () => {
   const site = new SimulatedCluster("older", 1);

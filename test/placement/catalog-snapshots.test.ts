@@ -65,6 +65,31 @@ for (const fault of ["a lost chunk", "a crash of the follower", "a crash of the 
   });
 }
 
+for (const slow of ["link", "disk"]) {
+  test(`a snapshot continues after its follower's ${slow} took ten election timeouts for a chunk`, () => {
+    const { cluster, leader, follower } = midTransfer();
+    const fileOf = () => cluster.stateOf(follower).snapshots.incoming?.file;
+    const { number } = fileOf()!;
+    cluster.holds = (_, { type }) => slow === "link" && type === "catalog_chunk";
+    cluster.node(follower).isDiskStalled = slow === "disk";
+    cluster.run(10 * cluster.config(leader).raft.electionMs);
+    assert.ok(cluster.stateOf(leader).snapshots.outgoing[0]!.sequence >= 2);
+    cluster.holds = () => false;
+    cluster.node(follower).isDiskStalled = false;
+    cluster.until(() => fileOf()?.chunks === 10);
+    assert.is(fileOf()?.number, number);
+    cluster.until(() => regionsAt(cluster, follower).length === REGIONS.length);
+  });
+}
+
+test("both sides give a snapshot up when they do not hear from each other", () => {
+  const { cluster, leader, follower } = midTransfer();
+  cluster.isolated.add(follower);
+  cluster.run(6 * cluster.config(leader).raft.electionMs);
+  assert.equal(cluster.stateOf(leader).snapshots.outgoing, []);
+  assert.is(cluster.stateOf(follower).snapshots.incoming, undefined);
+});
+
 test("a chunk is sent again half a second later for each MiB", () => {
   const { cluster, leader, follower } = midTransfer();
   cluster.isolated.add(follower);

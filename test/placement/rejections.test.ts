@@ -62,4 +62,25 @@ test("a repair without an operator, and an operator that times out, are listed",
   assert.match(problemsAfter(40), "no operator can be made: region 2: its replica must leave");
 });
 
+test("an operator waits for a slow snapshot, but not for attempts that begin after its time", () => {
+  const cluster = bootstrapped(1, 1, { maxReplicas: 2, operatorMs: 3000 });
+  cluster.call("PutStore", { store: storeOf(2) });
+  for (const storeId of [1, 2]) {
+    const stats = StoreStats.make({ storeId, capacity: 2 ** 40, available: 2 ** 40 });
+    cluster.call("StoreHeartbeat", StoreHeartbeatRequest.make({ stats }));
+  }
+  const alone = regionOf({ id: 2, peers: [voter(3, 1)] });
+  const learner = heartbeat(cluster, { region: alone }).changePeer!.peer!;
+  const region = regionOf({ id: 2, confVer: 2, peers: [voter(3, 1), learner] });
+  const timesOut = (ages: readonly number[]): boolean => {
+    for (const seconds of ages) {
+      heartbeat(cluster, { region, pendingPeers: [learner], slowSnapshotMs: 1000 * seconds });
+      cluster.run(1000);
+    }
+    return cluster.stateOf(1).problems.some(({ message }) => message === "an operator timed out");
+  };
+  assert.not(timesOut([0, 1, 2, 3, 4, 5, 6, 7]));
+  assert.ok(timesOut([1, 2, 1, 2]));
+});
+
 test.run();

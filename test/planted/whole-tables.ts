@@ -144,6 +144,104 @@ export const WHOLE_TABLE_BUGS: readonly PlantedBug[] = [
     scenarios: ["swarm-transactions"],
   },
   {
+    id: "G30",
+    name: "a snapshot repeats a piece that its receiver still writes",
+    source: "release 0.6.0",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/region/snapshot/send.ts",
+        find: "{ ...sending, sentAt: turn.now.monotonicMs }",
+        replace: "sending",
+      },
+    ],
+    scenarios: ["swarm"],
+  },
+  {
+    id: "G31",
+    name: "a follower drops partial tables while their next piece is on a slow link",
+    source: "release 0.6.0",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/store/import/receive.ts",
+        find: "!isWriting && mayContinue",
+        replace: "isWriting && mayContinue",
+      },
+    ],
+    scenarios: ["swarm"],
+  },
+  {
+    id: "G32",
+    name: "a repeated range deletion starts again at its first key",
+    source: "release 0.6.0",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/store/scheduler/deleted-ranges.ts",
+        find: "return deleted === undefined ?",
+        replace: "return deleted === undefined || led.region > 0 ?",
+      },
+    ],
+    scenarios: ["swarm"],
+  },
+  {
+    id: "G33",
+    name: "a repeated range deletion skips a key that was written since the last one",
+    source: "design note 010",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/store/scheduler/deleted-ranges.ts",
+        find: "if (end === one.end) return one;",
+        replace: "if (end <= one.end) return one;",
+      },
+    ],
+    scenarios: ["swarm"],
+  },
+  {
+    id: "G34",
+    name: "a store reports its configured capacity as available, whatever it uses",
+    source: "release 0.6.0",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/store/disk/usage.ts",
+        find: "Math.max(1, capacity - usedSize)",
+        replace: "capacity",
+      },
+    ],
+    scenarios: ["swarm"],
+  },
+  {
+    id: "G35",
+    name: "the removal of a store compares uncompressed sizes with free disk space",
+    source: "release 0.6.0",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/placement/admin/redundancy/capacity.ts",
+        find: "Math.floor(replica * (used / all))",
+        replace: "replica",
+      },
+    ],
+    scenarios: ["swarm"],
+  },
+  {
+    id: "G36",
+    name: "a region forgets raw writes without noting it, so a repeated one is applied again",
+    source: "design note 008",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/region/apply.ts",
+        find: "record && forget(record, command.untilUs)",
+        replace: "record && { ...record, slots: forget(record, command.untilUs).slots }",
+      },
+    ],
+    scenarios: ["swarm"],
+  },
+  {
     id: "G20",
     name: "a lock's delete leaves no tombstone while the filter of its table is being read",
     source: "design note 009",

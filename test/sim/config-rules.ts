@@ -162,6 +162,7 @@ const STORE: Rules<StoreConfig> = {
     retainedEntries: "size or 0",
     maxSnapshots: "size",
     manyEntries: "size",
+    maxStoreSlots: "fixed",
   },
   storage: STORAGE,
 };

@@ -22,6 +22,7 @@ import type { Answer, CallContext } from "../answer.ts";
 import { isUnrecorded, takeId, takeIds } from "../leadership.ts";
 import { dispatch } from "../schedule/dispatch.ts";
 import { orderFields } from "../schedule/operators/order.ts";
+import { noteSlowSnapshot } from "../schedule/operators/progress.ts";
 import { noteVersion } from "../schedule/checkers/merge-checker.ts";
 import { byId, byKey, isNewerEpoch, put, size, versionOf } from "../catalog/registry.ts";
 import type { RegionInfo } from "../catalog/registry.ts";
@@ -61,6 +62,7 @@ export function regionHeartbeat(context: CallContext, request: RegionHeartbeatRe
     const reason = isReplaced(context.leadership.registry, region) ? "region_not_found" : "unknown";
     return failure(context.catalog, "RegionHeartbeat", reason, message);
   }
+  if (request.slowSnapshotMs > 0) noteSlowSnapshot(context, region.id, request.slowSnapshotMs);
   const ordered = isRecovering(context.catalog)
     ? undefined
     : dispatch(context, info, () => takeId(context));

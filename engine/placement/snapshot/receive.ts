@@ -10,7 +10,7 @@ import { pump, sendTo } from "../replica.ts";
 import type { Turn } from "../turn.ts";
 import type { CatalogChunk, PlacementMessage } from "../types.ts";
 import { encodeReference } from "../snapshot-file.ts";
-import { STALLED_TIMEOUTS } from "./send.ts";
+import { stallLimitMs } from "./send.ts";
 import type { Incoming } from "../snapshot-state.ts";
 import { appendChunk, keepFile, newFile, removeFile, updateSnapshots } from "./writer.ts";
 
@@ -70,12 +70,13 @@ export function onChunkWritten(turn: Turn, incoming: Incoming, ok: boolean): voi
 
 export function tickReceiving(turn: Turn): void {
   const {
-    config,
+    raft,
     snapshots: { incoming },
   } = turn.draft;
   if (incoming === undefined || incoming.file.ticket !== undefined) return;
-  if (turn.now.monotonicMs - incoming.receivedMs > STALLED_TIMEOUTS * config.raft.electionMs)
-    abandon(turn);
+  const { term, from, metadata, receivedMs } = incoming;
+  const isAwaited = raft.term === term && raft.leader === from && metadata.index > raft.commit;
+  if (turn.now.monotonicMs - receivedMs > stallLimitMs(turn, isAwaited)) abandon(turn);
 }
 
 function offer(

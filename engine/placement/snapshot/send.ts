@@ -15,7 +15,12 @@ import type { Outgoing } from "../snapshot-state.ts";
 import { updateSnapshots } from "./writer.ts";
 
 /** Election timeouts without progress after which either side gives a transfer up. */
-export const STALLED_TIMEOUTS = 5;
+const STALLED_TIMEOUTS = 5;
+/** The same while Raft hears from the other side, whose link or disk may only be slow. */
+const SLOW_TIMEOUTS = 300;
+
+export const stallLimitMs = ({ draft }: Turn, mayBeSlow: boolean): number =>
+  (mayBeSlow ? SLOW_TIMEOUTS : STALLED_TIMEOUTS) * draft.config.raft.electionMs;
 
 /** A large chunk gets this long to arrive and be stored. Copies of it would only delay it. */
 const MS_PER_MIB = 500;
@@ -37,11 +42,14 @@ export function onAck(turn: Turn, from: PeerId, { term, index, next }: CatalogAc
   const { catalog, chunk, sequence } = transfer;
   // The receiver has restarted or given up.
   if (next === 0) return finish(turn, transfer, false);
+  if (next < sequence)
+    updateSnapshots(turn, { outgoing: [...others(turn, from), { ...transfer, isAhead: true }] });
   if (next <= sequence) return;
   if (chunk.next === undefined) return finish(turn, transfer, true);
   sendChunk(turn, {
     ...transfer,
     sequence: sequence + 1,
+    isAhead: false,
     chunk: encodeChunk(catalog, chunk.next, chunkBytesOf(config), wire),
     firstSentMs: turn.now.monotonicMs,
   });
@@ -54,11 +62,17 @@ export function tickSending(turn: Turn): void {
     const transitMs = Math.floor(transfer.chunk.bytes.length / MIB) * MS_PER_MIB;
     const isStalled =
       monotonicMs - transfer.firstSentMs >
-      STALLED_TIMEOUTS * config.raft.electionMs + 2 * transitMs;
+      stallLimitMs(turn, isAwaited(turn, transfer)) + 2 * transitMs;
     if (isStalled || leadership?.term !== transfer.term) finish(turn, transfer, false);
     else if (monotonicMs - transfer.lastSentMs > 2 * config.raft.heartbeatMs + transitMs)
       sendChunk(turn, transfer);
   }
+}
+
+function isAwaited(turn: Turn, { to, isAhead }: Outgoing): boolean {
+  const follower = turn.draft.raft.peers.find(({ peer }) => peer === to);
+  if (follower?.state !== "snapshot" || isAhead === true) return false;
+  return turn.now.monotonicMs - follower.heardMs <= stallLimitMs(turn, false);
 }
 
 function finish(turn: Turn, { to, term, metadata }: Outgoing, ok: boolean): void {

@@ -11,7 +11,7 @@ import { type IncomingSnapshot, type Replica, regionId, withReplica } from "../r
 import { isLater } from "./attempt.ts";
 import { decodeHead, holdsOwnRange } from "./head.ts";
 import { mayReceive } from "./limit.ts";
-import { AFTER_HEAD, creations, takePieces, withPiece } from "../transfer.ts";
+import { AFTER_HEAD, creations, isNoticeDue, takePieces, withPiece } from "../transfer.ts";
 import type { Turn } from "../turn.ts";
 import type { SnapshotAck, SnapshotChunk } from "../types.ts";
 import { isRangeAvailable, overlappedBy } from "./overlap.ts";
@@ -179,11 +179,17 @@ export function onFilesFailed(turn: Turn, replica: Replica, ticket: Ticket): Rep
   return withoutIncoming(turn, replica);
 }
 
-/** On a tick, drops a snapshot that the replica no longer needs. */
+/** On a tick, drops a snapshot that the replica no longer needs, and reports a slow write. */
 export function tickReceiving(turn: Turn, replica: Replica): Replica {
   const { incoming } = replica;
-  if (incoming === undefined || isWanted(replica, incoming.index)) return replica;
-  return withoutIncoming(turn, replica);
+  if (incoming === undefined) return replica;
+  if (!isWanted(replica, incoming.index)) return withoutIncoming(turn, replica);
+  const { writing, pieceAt, noticeAt = pieceAt } = incoming;
+  const now = turn.now.monotonicMs;
+  if (writing === undefined || !isNoticeDue(turn.level, now - Math.max(pieceAt, noticeAt)))
+    return replica;
+  acknowledge(turn, replica, incoming, writing.to, "writing", incoming.wanted);
+  return withReplica(replica, { incoming: { ...incoming, noticeAt: now } });
 }
 
 /** Drops the incoming snapshot, if there is one. */

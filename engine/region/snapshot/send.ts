@@ -80,7 +80,7 @@ export function advanceSending(turn: Turn, replica: Replica): Sent {
       turn,
       current,
       snapshot,
-      { index, term: at, attempt },
+      { index, term: at, attempt, begunAt: now },
       openWindow(now),
       inputs,
     );
@@ -93,7 +93,7 @@ function sendPieces(
   turn: Turn,
   replica: Replica,
   snapshot: OutgoingSnapshot,
-  transfer: Pick<Sending, "index" | "term" | "attempt">,
+  transfer: Pick<Sending, "index" | "term" | "attempt" | "begunAt">,
   { window, pieces }: Moved,
   inputs: RaftInput[],
   isRepeated: boolean = false,
@@ -183,6 +183,11 @@ export function onAck(turn: Turn, replica: Replica, ack: SnapshotAck): Sent {
   const made = replica.generation?.made;
   if (snapshot?.sending === undefined || made === undefined) return { replica, inputs: NOTHING };
   const { sending } = snapshot;
+  if (ack.status === "writing") {
+    // `cutAt` stays, so a disk that hangs does not occupy one of this store's transfers for ever.
+    const waiting = { ...snapshot, sending: { ...sending, sentAt: turn.now.monotonicMs } };
+    return { replica: withOutgoing(replica, snapshot, waiting), inputs: NOTHING };
+  }
   if (ack.status === "more") {
     const last = pieceCount(made.tables, turn.regionConfig.chunkBytes);
     const size = windowOf(turn, replica);

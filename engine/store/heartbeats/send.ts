@@ -140,6 +140,7 @@ export function reportRegion(turn: HeartbeatsTurn, replica: Replica): void {
             ),
           ),
         pendingPeers,
+        slowSnapshotMs: slowSnapshotMs(turn, replica),
       }),
     },
   );
@@ -148,6 +149,13 @@ export function reportRegion(turn: HeartbeatsTurn, replica: Replica): void {
   turn.replicas.put(
     withReplica(replica, { reportedAt: now, reportedPending: pendingPeers.length }),
   );
+}
+
+/** A transfer that is older than `snapshotGiveUpMs` makes progress, or it would have ended. */
+function slowSnapshotMs({ now, regionConfig }: HeartbeatsTurn, { outgoing }: Replica): number {
+  const begunAt = Math.min(...outgoing.map(({ sending }) => sending?.begunAt ?? Infinity));
+  const ms = Math.floor(now.monotonicMs - begunAt);
+  return ms > regionConfig.snapshotGiveUpMs ? ms : 0;
 }
 
 /**

@@ -3,6 +3,7 @@
  * so it deletes them only when no entry can name them any more: it has applied an entry of a later
  * term, the leader has released them, or the replica is gone.
  */
+import { allows } from "../../base/features.ts";
 import type { StoreId, Ticket } from "../../base/ids.ts";
 import { leader, term } from "../../raft/query.ts";
 import { peerIdOf } from "../../region/descriptor.ts";
@@ -16,6 +17,7 @@ import { type Replica, storeOf } from "../../region/replica.ts";
 import {
   AFTER_HEAD,
   creations,
+  isNoticeDue,
   type Receipt,
   takePieces,
   withPiece,
@@ -98,7 +100,7 @@ export function onPiecesWritten(turn: ImportTurn, ticket: Ticket, isWritten: boo
   if (found?.receipt === undefined) return;
   if (!isWritten) return refuse(turn, found);
   const { staged, sender, receipt } = found;
-  const incoming = { ...found, writing: undefined };
+  const incoming = { ...found, writing: undefined, activeAt: turn.now.monotonicMs };
   if (receipt.table < staged.tables.length) {
     answer(turn, staged, sender, { status: "more", next: receipt.wanted });
     return writePieces(turn, incoming, receipt);
@@ -119,11 +121,10 @@ export function onIngestRelease(turn: ImportTurn, release: IngestRelease): void 
 export function tickReceiving(turn: ImportTurn): void {
   const { tree } = turn.storage;
   if (turn.imports.incoming.length + tree.staged.length === 0) return;
-  const now = turn.now.monotonicMs;
   for (const incoming of turn.imports.incoming) {
-    if (incoming.receipt === undefined) {
-      if (!tree.staging.includes(incoming.staged)) forget(turn, incoming);
-    } else if (now - incoming.activeAt > turn.regionConfig.snapshotGiveUpMs) refuse(turn, incoming);
+    const isKept = incoming.receipt !== undefined || tree.staging.includes(incoming.staged);
+    if (!isKept) forget(turn, incoming);
+    else if (turn.tree.staged(incoming.staged) === undefined) tickTransfer(turn, incoming);
   }
   for (const staged of waitingTables(tree)) {
     if (jobOf(turn, staged) !== undefined) continue;
@@ -132,6 +133,34 @@ export function tickReceiving(turn: ImportTurn): void {
     if (isObsolete(turn, incoming, replica)) stepDisk(turn, { type: "unstage", staged });
     else setIncoming(turn, replica === undefined ? incoming : remind(turn, incoming, replica));
   }
+}
+
+/** Reports a slow write, and ends a transfer whose write hangs or whose leader has given it up. */
+function tickTransfer(turn: ImportTurn, incoming: IncomingTables): void {
+  const { staged, sender, receipt, writing, activeAt, noticeAt = activeAt } = incoming;
+  const { chunkRetryMs, snapshotGiveUpMs } = turn.regionConfig;
+  const now = turn.now.monotonicMs;
+  const quietMs = now - Math.max(activeAt, noticeAt);
+  const notify = (status: Answer["status"]): void => {
+    answer(turn, staged, sender, { status, next: receipt?.wanted ?? 0 });
+    setIncoming(turn, { ...incoming, noticeAt: now });
+  };
+  // After the last piece, the manifest is written.
+  const isWriting = writing !== undefined || receipt === undefined;
+  if (now - activeAt <= snapshotGiveUpMs) {
+    if (isWriting && isNoticeDue(turn.level, quietMs)) notify("writing");
+  } else if (!isWriting && mayContinue(turn, incoming)) {
+    if (quietMs >= chunkRetryMs) notify("waiting");
+  } else if (receipt !== undefined) refuse(turn, incoming);
+}
+
+/** Only the leader knows whether the next piece is on a slow link. */
+function mayContinue(turn: ImportTurn, { staged, releaseAt }: IncomingTables): boolean {
+  const raft = turn.replicas.get(staged.region)?.raft;
+  if (raft === undefined || releaseAt !== undefined) return false;
+  return (
+    allows(turn.level, "piece_receipts") && term(raft) === staged.term && leader(raft) !== undefined
+  );
 }
 
 function isObsolete(

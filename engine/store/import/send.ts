@@ -4,7 +4,7 @@ import type { PeerId, StoreId } from "../../base/ids.ts";
 import { quorumValue } from "../../raft/quorum.ts";
 import { configuration, isLeader, term } from "../../raft/query.ts";
 import { peerIdOf, storeIdOf } from "../../region/descriptor.ts";
-import { encodeTables, type IngestAck, type IngestChunk } from "../../region/ingest-messages.ts";
+import { encodeTables, type IngestAck, type IngestAddress } from "../../region/ingest-messages.ts";
 import type { Replica } from "../../region/replica.ts";
 import {
   MAX_WINDOW,
@@ -67,15 +67,17 @@ export function onIngestAck(turn: ImportTurn, store: StoreId, ack: IngestAck): v
   const { region, from, to, id, status } = ack;
   const replica = turn.replicas.get(region);
   if (replica?.peer.id !== to) return;
-  if (status === "staged" && isSettled(turn, replica, ack)) {
+  if (status === "writing") return postponeIngestion(turn, { ...ack, from: to, to: from });
+  if ((status === "staged" || status === "waiting") && isSettled(turn, replica, ack)) {
     const address = { region, from: to, to: from, term: ack.term, id };
     const message = { type: "ingest_release", ...address, index: replica.applied } as const;
     turn.effects.push({ type: "send", to: store, message });
   }
   const job = jobOf(turn, ack);
-  if (job?.tables?.phase !== "sending") return;
+  if (job?.tables?.phase !== "sending" || status === "waiting") return;
   const { staged } = job.tables;
-  update(turn, job, job.tables, (follower) => {
+  const activeAt = status === "more" ? turn.now.monotonicMs : job.activeAt;
+  update(turn, { ...job, activeAt }, job.tables, (follower) => {
     if (follower.peer !== from) return follower;
     if (status === "staged") return { ...follower, status };
     if (follower.status !== "sending") return follower;
@@ -87,10 +89,10 @@ export function onIngestAck(turn: ImportTurn, store: StoreId, ack: IngestAck): v
 }
 
 /**
- * `piece` is in transit, and is not repeated. Once a quorum has the tables, that time does count
- * against a follower's patience: one slow link must not hold up the ingestion.
+ * `piece` is in transit or being written, and is not repeated. Once a quorum has the tables, that
+ * time does count against a follower's patience: one slow store must not hold up the ingestion.
  */
-export function postponeIngestion(turn: ImportTurn, piece: IngestChunk): void {
+export function postponeIngestion(turn: ImportTurn, piece: IngestAddress): void {
   const job = jobOf(turn, piece);
   const replica = turn.replicas.get(piece.region);
   if (job?.tables?.phase !== "sending" || replica === undefined) return;

@@ -131,8 +131,10 @@ export interface IncomingTables {
   /** Undefined once all files are durable. */
   readonly receipt: Receipt | undefined;
   readonly writing: Ticket | undefined;
-  /** When the last piece came, or the leader was last reminded. */
+  /** When the last piece came or was written, or the leader was last reminded. */
   readonly activeAt: number;
+  /** When the leader was last sent `writing` or `waiting`. */
+  readonly noticeAt?: number;
   /** They can be deleted once this entry is applied. */
   readonly releaseAt: LogIndex | undefined;
 }

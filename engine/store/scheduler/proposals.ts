@@ -9,6 +9,7 @@ import {
   regionErrorReply,
   staleCommand,
 } from "../../region/errors.ts";
+import { limitRecord } from "../../region/record-limit.ts";
 import type { PendingPart, Replica } from "../../region/replica.ts";
 import { reply } from "../../region/turn.ts";
 import { withoutRegion } from "./deleted-ranges.ts";
@@ -76,7 +77,8 @@ function proposeRawWrites(
   }
   const current = writes.filter((write) => passesFence(turn, replica, write));
   const proposals = pack(turn, replica, current);
-  if (proposals.length > 0) propose(turn, replica, proposals);
+  const proposer = proposals.length > 0 ? propose(turn, replica, proposals) : undefined;
+  if (proposer !== undefined) limitRecord(turn, proposer);
 }
 
 /** Answers a write that does not. No earlier check would do: flow control may hold it for long. */

@@ -2,6 +2,7 @@
  * Periodic space reclamation. Deletes are small, so they never fill a memtable or a level: the
  * flushes and compactions that free their space are started by time.
  */
+import { limitRecords } from "../../region/record-limit.ts";
 import { isEmpty } from "../../storage/lsm/memtable/memtable.ts";
 import type { Memtable } from "../../storage/lsm/types.ts";
 import { stepDisk } from "../disk/io.ts";
@@ -52,6 +53,7 @@ function check(turn: SpaceTurn): void {
   turn.space = { ...turn.space, checkedAt: now, flushedAt };
   if (isIdle || isMemoryLow(turn)) truncateFlushedLogs(turn);
   limitLog(turn);
+  limitRecords(turn);
   startSampling(turn);
 }
 

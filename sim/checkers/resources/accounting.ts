@@ -6,6 +6,7 @@ import { isUnreported, isUnsettled, isUntruncated } from "../../../engine/region
 import * as tree from "../../../engine/base/tree.ts";
 import type { Key } from "../../../engine/base/bytes.ts";
 import { itemsOf } from "../../../engine/base/queue.ts";
+import { countedSlots } from "../../../engine/region/applied-writes.ts";
 import { isInitialized } from "../../../engine/region/descriptor.ts";
 import type { StoreState } from "../../../engine/store/state.ts";
 import { type StoreStep, type Problem, verify } from "../published/step.ts";
@@ -22,7 +23,7 @@ export const accountingProblem = (state: StoreState): Problem =>
 function registryProblem({ replicas }: StoreState): Problem {
   const { byId, byStart, activity } = replicas;
   let [logBytes, initialized, leaderless, sending] = [0, 0, 0, 0];
-  let [pendingWrites, logEntries] = [0, 0];
+  let [pendingWrites, logEntries, recordedSlots, largeRecords] = [0, 0, 0, 0];
   for (const replica of idMap.values(byId)) {
     const { id } = replica.region;
     const { raft, region, generation, outgoing, pending } = replica;
@@ -32,6 +33,9 @@ function registryProblem({ replicas }: StoreState): Problem {
       return `indexes region ${id} wrongly as reported or unreported`;
     if (isUntruncated(replica) !== idMap.has(replicas.worklists.untruncated, id))
       return `indexes region ${id} wrongly as truncated or untruncated`;
+    const slots = countedSlots(replica.appliedWrites);
+    recordedSlots += slots;
+    if (slots > 0) largeRecords += 1;
     logBytes += raft.log.bytes;
     logEntries += raft.log.last - raft.log.base;
     if (raft.role === "leader") for (const { parts } of pending) pendingWrites += parts.length;
@@ -57,6 +61,8 @@ function registryProblem({ replicas }: StoreState): Problem {
     mismatch("bytes of Raft log", replicas.logBytes, logBytes) ??
     mismatch("log entries", replicas.logEntries, logEntries) ??
     mismatch("pending writes", replicas.pendingWrites, pendingWrites) ??
+    mismatch("slots of raw writes", replicas.recordedSlots, recordedSlots) ??
+    mismatch("large records of raw writes", replicas.largeRecords, largeRecords) ??
     mismatch("outgoing snapshots", replicas.sendingCount, sending);
   if (miscounted !== undefined) return miscounted;
   if (activity.awake.size + activity.hibernating.size + leaderless !== byId.size)

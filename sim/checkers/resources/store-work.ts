@@ -85,8 +85,13 @@ function senderProblem(
     const own = ack?.from === to && ack.attempt === old.attempt ? ack : undefined;
     if (sending?.attempt !== old.attempt) {
       const hasEnded =
-        (own?.status ?? "more") !== "more" || nowMs - old.cutAt > config.region.snapshotGiveUpMs;
+        own?.status === "done" ||
+        own?.status === "refused" ||
+        nowMs - old.cutAt > config.region.snapshotGiveUpMs;
       if (!hasEnded) return `abandons its snapshot for peer ${to}`;
+    } else if (own?.status === "writing") {
+      if (sending.sentAt < nowMs || sending.next !== old.next)
+        return `does not wait for the disk of peer ${to}`;
     } else if (sending.sentAt > old.sentAt && sending.sequence <= old.sequence && own?.next !== 0) {
       // The check "queued pieces" judges a transfer that has a piece in transit.
       const isPostponed =

@@ -65,6 +65,8 @@ export interface Operator {
   /** Monotonic times: of creation, and of the start of the step or the end of the operator. */
   readonly createdMs: number;
   readonly sinceMs: number;
+  /** When the leader last reported a slow snapshot for which the operator waits. */
+  readonly snapshotSeenMs?: number | undefined;
   readonly influence: readonly Influence[];
 }
 

@@ -36,10 +36,23 @@ const STEP_TIMEOUTS_MS: Partial<Record<OperatorStep["type"], number>> = {
 
 export function isTimedOut(
   { config, now }: OperatorContext,
-  { plan, current, sinceMs }: Operator,
+  { plan, current, sinceMs, snapshotSeenMs = sinceMs }: Operator,
 ): boolean {
-  const stepMs = STEP_TIMEOUTS_MS[plan.steps[current]!.type] ?? Infinity;
-  return now.monotonicMs - sinceMs >= Math.min(stepMs, config.operatorMs);
+  const stepMs = STEP_TIMEOUTS_MS[plan.steps[current]!.type];
+  return stepMs === undefined
+    ? now.monotonicMs - Math.max(sinceMs, snapshotSeenMs) >= config.operatorMs
+    : now.monotonicMs - sinceMs >= Math.min(stepMs, config.operatorMs);
+}
+
+/**
+ * The region's leader has been sending a snapshot for `ms`. If that began within the step's time,
+ * the step waits for it. Later attempts do not count, so snapshots that keep failing end the step.
+ */
+export function noteSlowSnapshot(context: OperatorContext, region: number, ms: number): void {
+  const operator = runningOperator(context, region);
+  const nowMs = context.now.monotonicMs;
+  if (operator !== undefined && nowMs - ms < operator.sinceMs + context.config.operatorMs)
+    putOperator(context, { ...operator, snapshotSeenMs: nowMs });
 }
 
 /** The order to send, if any. `later`: ids for a new peer have to be reserved first. */
@@ -79,6 +92,7 @@ export function advance(
       version: versionOf(info.region),
       createdMs: operator.createdMs,
       sinceMs: hasProgressed ? context.now.monotonicMs : operator.sinceMs,
+      snapshotSeenMs: operator.snapshotSeenMs,
       influence: influenceOf(plan, current, info),
     });
     if (next === "move_leader") return transferAway(context, info, step) ?? end("cancel");
