@@ -84,8 +84,8 @@ export const APPLICATION_BUGS: readonly PlantedBug[] = [
   bug(
     "N12",
     "a retry inserts a locked key that exists",
-    "client/transaction",
-    "held?.checkInserts(this.#buffer);",
+    "client/transaction-end",
+    "held?.checkInserts(buffer);",
     "",
   ),
   bugsOf("release 0.6.0", "swarm-transactions")(

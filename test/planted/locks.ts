@@ -42,7 +42,7 @@ export const LOCK_BUGS: readonly PlantedBug[] = [
   bug(
     "T56",
     "a commit that is cancelled on its way leaves its locks until they expire",
-    "client/transaction",
+    "client/transaction-end",
     "await UndeterminedCommit.settle(error, later);",
     "if (startTs < 0n) await UndeterminedCommit.settle(error, later);",
   ),
