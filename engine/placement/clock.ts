@@ -101,10 +101,19 @@ export function followClock(turn: Turn): void {
   effects.push({ type: "log", level: "warn", message, fields: { seconds: secondsOf(stepMs) } });
 }
 
+/** The usual case: the oracle and all members are too close to this clock to be reported. */
+function clocksAgree({ discovery }: PlacementState, oracle: Oracle, now: Now): boolean {
+  if (oracle.estimate.offsetMs !== 0 || leadMs(oracle) > TOLERANCE_MS) return false;
+  for (const clock of discovery.clocks?.heard.values() ?? [])
+    if (Math.abs(wallAt(clock, now) - now.wallMs) > TOLERANCE_MS / 2) return false;
+  return true;
+}
+
 export function reportClocks(turn: Turn): void {
   const { draft, now } = turn;
   if (draft.leadership?.ready !== true) return;
   const { oracle } = draft.leadership;
+  if (draft.problems.length === 0 && clocksAgree(draft, oracle, now)) return;
   const { offsetMs, doubtMs } = oracle.estimate;
   const found = new Set<string>();
   const report = (message: string, subject: string, cause: string): void => {

@@ -86,13 +86,14 @@ export function tickScheduling(context: ScheduleContext): void {
 
 /** The first that is due. With slow ticks that would always be one of the first two. */
 function nextScheduler(context: ScheduleContext): Scheduler | undefined {
+  const first = SCHEDULERS.find(({ name }) => isDue(context, name));
+  if (first === undefined) return undefined;
   const { sinceMs } = context.leadership;
   const { scheduling } = context;
   const dueMs = ({ name }: Scheduler): number =>
     tree.get(scheduling.timers, name as Key) ?? sinceMs;
   const oldest = minBy(SCHEDULERS, dueMs)!;
-  if (context.now.monotonicMs - dueMs(oldest) > MAX_OVERDUE_MS) return oldest;
-  return SCHEDULERS.find(({ name }) => isDue(context, name));
+  return context.now.monotonicMs - dueMs(oldest) > MAX_OVERDUE_MS ? oldest : first;
 }
 
 /** Ends operators whose regions no longer report, and asks for the heartbeats of the others. */
