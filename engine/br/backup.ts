@@ -18,9 +18,10 @@ import type { Replica } from "../region/replica.ts";
 import type { StoreState } from "../store/state.ts";
 import { BACKUP_SOURCE } from "../protocol/request-source.ts";
 import { cipherOf } from "./cipher.ts";
+import { FILE_COPIES } from "./file-admission.ts";
 import { FileSet } from "./file-set.ts";
 import { apiVersionFor, userRangeOf } from "./keys.ts";
-import { RateLimiter, Slots } from "./limiters.ts";
+import { type InTurn, inTurns, RateLimiter, type Slots } from "./limiters.ts";
 import { type BrConfig, BrError, type BrPorts, checkSignal } from "./ports.ts";
 import type { ExternalStorage } from "./ports.ts";
 
@@ -40,12 +41,13 @@ export type Respond = (response: BackupResponse) => Promise<void>;
 export class BackupService {
   readonly #ports: BrPorts;
   readonly #config: BrConfig;
-  readonly #slots: Slots;
+  readonly #inTurn: InTurn;
 
-  constructor(ports: BrPorts, config: BrConfig) {
+  /** `memory` has the bytes that all backups and restores of the store share. */
+  constructor(ports: BrPorts, config: BrConfig, memory: Slots) {
     this.#ports = ports;
     this.#config = config;
-    this.#slots = new Slots(config.backupThreads);
+    this.#inTurn = inTurns(config.backupThreads, memory, FILE_COPIES * config.fileBytes);
   }
 
   /** Rejects with a `BrError`, after it has told BR to give up if another try cannot help. */
@@ -60,7 +62,7 @@ export class BackupService {
       );
     }
     try {
-      await new Backup(this.#ports, this.#config, request, respond, signal).run(this.#slots);
+      await new Backup(this.#ports, this.#config, request, respond, signal).run(this.#inTurn);
     } catch (error) {
       if (error instanceof BrError && error.code !== UNAVAILABLE && !signal.aborted) {
         const response = BackupResponse.make({ error: { msg: error.message, detail: undefined } });
@@ -108,7 +110,7 @@ class Backup {
     this.#limiter = new RateLimiter(ports.clock);
   }
 
-  async run(slots: Slots): Promise<void> {
+  async run(inTurn: InTurn): Promise<void> {
     const { isRawKv, replicaRead } = this.#request;
     let visited = 0;
     for (const range of rangesOf(this.#request)) {
@@ -124,7 +126,7 @@ class Backup {
         const isServed = replicaRead || isLeader(raft);
         let rest = isServed ? within(range, userRangeOf(region, isRawKv)) : undefined;
         while (rest !== undefined && !isEmptyRange(rest)) {
-          rest = await this.#saveNext(slots, replica, rest);
+          rest = await this.#saveNext(inTurn, replica, rest);
         }
         from = region.endKey === EMPTY_KEY ? undefined : region.endKey;
       }
@@ -132,8 +134,12 @@ class Backup {
   }
 
   /** Saves and reports the start of `range`. Returns the rest, unless it is done or has failed. */
-  async #saveNext(slots: Slots, replica: Replica, range: KeyRange): Promise<KeyRange | undefined> {
-    const responses = await slots.run(this.#signal, () => this.#save(replica, range));
+  async #saveNext(
+    inTurn: InTurn,
+    replica: Replica,
+    range: KeyRange,
+  ): Promise<KeyRange | undefined> {
+    const responses = await inTurn(this.#signal, () => this.#save(replica, range));
     for (const response of responses) await this.#respond(response);
     const { error, endKey, files } = responses[0]!;
     const bytes = files.reduce((sum, { size }) => sum + size, 0);

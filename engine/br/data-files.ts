@@ -15,8 +15,8 @@ import { BrError, type BrPorts, type ExternalStorage } from "./ports.ts";
 /** Half of a call's time, so that the file can still pass through the command. */
 export const WRITE_WITHIN_MS = 10_000;
 const MAX_PLAN_BYTES = 1 << 20;
-/** Each holds its file in memory. */
-const MAX_WRITES = 32;
+/** A small file counts as this much. */
+export const LEAST_COUNTED_BYTES: number = 1 << 20;
 
 export interface DataFilePorts {
   /** Encrypts and decrypts if the location has a secret. Throws unless the location is allowed. */
@@ -29,9 +29,12 @@ export interface DataFilePorts {
 
 export class DataFileSaver {
   readonly #ports: DataFilePorts;
-  #writes = 0;
+  readonly #maxBytes: number;
+  #writingBytes = 0;
 
-  constructor(ports: DataFilePorts) {
+  /** A write that hangs holds its file beyond the end of its call. `maxBytes` bounds them all. */
+  constructor(ports: DataFilePorts, maxBytes: number = Infinity) {
+    this.#maxBytes = maxBytes;
     this.#ports = ports;
   }
 
@@ -39,13 +42,16 @@ export class DataFileSaver {
     const { location } = request;
     if (location === undefined || file.hasUnknownChanges) return file;
     const unwritten = (problem: string): DataFile => DataFile.make({ ...file, problem });
-    if (this.#writes >= MAX_WRITES) return unwritten(`${MAX_WRITES} files are being written`);
+    if (this.#writingBytes >= this.#maxBytes) return unwritten("too many files are being written");
+    const bytes = Math.max(lengthOf(file.parts), LEAST_COUNTED_BYTES);
     const ended = new Ending();
     const late = this.#ports.clock
       .sleep(WRITE_WITHIN_MS, ended)
       .then(() => unwritten(`the storage has not answered in ${WRITE_WITHIN_MS / 1000} s`));
-    this.#writes += 1;
-    const writing = this.#write(request, location, file).finally(() => (this.#writes -= 1));
+    this.#writingBytes += bytes;
+    const writing = this.#write(request, location, file).finally(
+      () => (this.#writingBytes -= bytes),
+    );
     try {
       return await Promise.race([writing, late]);
     } catch (error) {

@@ -1,35 +1,117 @@
 /** Limits on how much work runs at once, and on its bytes a second. */
 import type { Clock, Signal } from "../client/ports.ts";
+import { endOrAbort } from "../client/signals.ts";
 import { RESOURCE_EXHAUSTED } from "../protocol/status.ts";
 import { BrError, checkSignal } from "./ports.ts";
 
-const MAX_WAITING = 1024;
+export const MAX_WAITING = 1024;
 
-/** Runs tasks in order of arrival, a few at a time. */
+/** Gives back what was taken. It must be called once. */
+export type Release = () => void;
+
+interface Waiter {
+  readonly count: number;
+  readonly position: number;
+  readonly admit: () => void;
+}
+
+/** A semaphore for tasks or bytes, which serves in order of arrival. */
 export class Slots {
-  readonly #waiting = new Set<() => void>();
-  #free: number;
+  readonly count: number;
+  /** By position. */
+  readonly #waiting: Waiter[] = [];
+  #lastPosition = 0;
+  #taken = 0;
 
   constructor(count: number) {
-    this.#free = count;
+    this.count = count;
   }
 
-  async run<T>(signal: Signal, task: () => Promise<T>): Promise<T> {
-    if (this.#free > 0) this.#free -= 1;
-    else if (this.#waiting.size < MAX_WAITING) {
-      await new Promise<void>((resolve) => this.#waiting.add(resolve));
-    } else throw new BrError(RESOURCE_EXHAUSTED, `${MAX_WAITING} calls of BR are waiting`);
+  /** A position at the end of the queue. A caller that gives up may use it again. */
+  nextPosition(): number {
+    return (this.#lastPosition += 1);
+  }
+
+  /**
+   * Whoever asks for more than there is gets it when nothing else is taken. Undefined if `signal`
+   * ends the wait, or too many wait.
+   */
+  take(
+    count: number,
+    signal: Signal,
+    position: number = this.nextPosition(),
+  ): Release | undefined | Promise<Release | undefined> {
+    const at = this.#waiting.findLastIndex((other) => other.position <= position) + 1;
+    if (at === 0 && this.#fits(count)) return this.#grant(count);
+    if (signal.aborted || this.#waiting.length >= MAX_WAITING) return undefined;
+    return new Promise((resolve) => {
+      const end = (release: Release | undefined): void => {
+        this.#waiting.splice(this.#waiting.indexOf(waiter), 1);
+        signal.removeEventListener("abort", leave);
+        resolve(release);
+      };
+      const leave = (): void => {
+        end(undefined);
+        this.#admitWaiting();
+      };
+      const waiter = { count, position, admit: (): void => end(this.#grant(count)) };
+      this.#waiting.splice(at, 0, waiter);
+      signal.addEventListener("abort", leave);
+    });
+  }
+
+  async run<T>(signal: Signal, task: () => Promise<T>, count: number = 1): Promise<T> {
+    const taken = this.take(count, signal);
+    const release = typeof taken === "function" ? taken : await taken;
     try {
       checkSignal(signal);
-      return await task();
+      if (release !== undefined) return await task();
+      throw new BrError(RESOURCE_EXHAUSTED, `${MAX_WAITING} calls of BR are waiting`);
     } finally {
-      const [next] = this.#waiting;
-      if (next === undefined) this.#free += 1;
-      else this.#waiting.delete(next);
-      next?.();
+      release?.();
     }
   }
+
+  #fits(count: number): boolean {
+    return this.#taken === 0 || this.#taken + count <= this.count;
+  }
+
+  #grant(count: number): Release {
+    // A caller's size may be too large for exact sums.
+    const counted = Math.min(count, this.count);
+    this.#taken += counted;
+    return () => {
+      this.#taken -= counted;
+      this.#admitWaiting();
+    };
+  }
+
+  #admitWaiting(): void {
+    while (this.#waiting.length > 0 && this.#fits(this.#waiting[0]!.count))
+      this.#waiting[0]!.admit();
+  }
 }
+
+export type InTurn = <T>(signal: Signal, task: () => Promise<T>) => Promise<T>;
+
+/**
+ * Runs up to `threads` tasks at once, each with `bytes` of `memory`. A cancelled task keeps only
+ * its thread, so that a mount that hangs does not stop the other users of `memory` for ever.
+ */
+export function inTurns(threads: number, memory: Slots, bytes: number): InTurn {
+  const slots = new Slots(threads);
+  return <T>(signal: Signal, task: () => Promise<T>) =>
+    slots.run(signal, async () => {
+      const start = async (): Promise<{ readonly outcome: Promise<T> }> => {
+        const outcome = task();
+        await endOrAbort(outcome.then(ignore, ignore), signal);
+        return { outcome };
+      };
+      return (await memory.run(signal, start, bytes)).outcome;
+    });
+}
+
+const ignore = (): void => undefined;
 
 export class RateLimiter {
   readonly #clock: Clock;

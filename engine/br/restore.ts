@@ -23,8 +23,9 @@ import { epochOf, peerById } from "../region/descriptor.ts";
 import { epochNotMatch, notLeader, regionNotFound } from "../region/errors.ts";
 import { cipherOf } from "./cipher.ts";
 import { type Download, Downloads } from "./downloads.ts";
+import { FILE_COPIES } from "./file-admission.ts";
 import { apiVersionFor } from "./keys.ts";
-import { Slots } from "./limiters.ts";
+import { type InTurn, inTurns, type Slots } from "./limiters.ts";
 import { LocalStream } from "./local-stream.ts";
 import { type BrConfig, BrError, type BrPorts, checkSignal } from "./ports.ts";
 import { Preflight } from "./preflight.ts";
@@ -40,13 +41,15 @@ export class RestoreService {
   readonly downloads: Downloads;
   readonly #ports: BrPorts;
   readonly #config: BrConfig;
-  readonly #slots: Slots;
+  readonly #inTurn: InTurn;
   readonly #preflight: Preflight;
 
-  constructor(ports: BrPorts, config: BrConfig) {
+  /** `memory` has the bytes that all backups and restores of the store share. */
+  constructor(ports: BrPorts, config: BrConfig, memory: Slots) {
     this.#ports = ports;
     this.#config = config;
-    this.#slots = new Slots(config.importThreads);
+    // An ingestion holds a part of a `write` file and one of a `default` file.
+    this.#inTurn = inTurns(config.importThreads, memory, 2 * FILE_COPIES * config.partBytes);
     this.downloads = new Downloads(ports, config.partBytes);
     this.#preflight = new Preflight(ports, this.downloads, config.verifyBytes);
   }
@@ -67,7 +70,7 @@ export class RestoreService {
     const found = this.#regionOf(context, files);
     if (!("peers" in found)) return { error: found };
     await this.#preflight.verify(files[0]!, signal);
-    const error = await this.#slots.run(signal, async () => {
+    const error = await this.#inTurn(signal, async () => {
       const region = this.#regionOf(context, files);
       if (!("peers" in region)) return region;
       const ingestion = { context, region, signal };

@@ -15,15 +15,11 @@ import {
 } from "../protocol/gen/kvrpcpb.ts";
 import { DIGEST_BYTES } from "../storage/backup-file/format.ts";
 import { DataFileCursor } from "../storage/backup-file/reader.ts";
-import type { DataFilePorts } from "./data-files.ts";
+import { type DataFilePorts, LEAST_COUNTED_BYTES } from "./data-files.ts";
 import { BrError } from "./ports.ts";
 
 /** Half of a call's time, so that the file can still pass through the command. */
 const READ_WITHIN_MS = 10_000;
-/** Of all files that are being read. */
-const MAX_READING_BYTES = 256 << 20;
-/** A small file counts as this much. */
-const LEAST_COUNTED_BYTES = 1 << 20;
 /** For the header of an encrypted file. */
 const SPARE_BYTES = 64;
 
@@ -32,9 +28,12 @@ export type Prepared = { readonly request: ImportRequest } | { readonly response
 
 export class DataFileLoader {
   readonly #ports: DataFilePorts;
+  readonly #maxBytes: number;
   #readingBytes = 0;
 
-  constructor(ports: DataFilePorts) {
+  /** A read that hangs holds its buffer beyond the end of its call. `maxBytes` bounds them all. */
+  constructor(ports: DataFilePorts, maxBytes: number = Infinity) {
+    this.#maxBytes = maxBytes;
     this.#ports = ports;
   }
 
@@ -56,7 +55,7 @@ export class DataFileLoader {
   async #load(source: StoredFile): Promise<Uint8Array | string> {
     if (source.fileBytes > MAX_UPLOADED_FILE_BYTES) return "the file is too large";
     const bytes = Math.max(source.fileBytes, LEAST_COUNTED_BYTES);
-    if (this.#readingBytes + bytes > MAX_READING_BYTES) return "too many files are being read";
+    if (this.#readingBytes >= this.#maxBytes) return "too many files are being read";
     const ended = new Ending();
     const late = this.#ports.clock
       .sleep(READ_WITHIN_MS, ended)

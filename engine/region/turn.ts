@@ -61,7 +61,7 @@ export interface Turn {
   emptyRanges: EmptyRanges;
   /** Read them with `tryRead`. */
   readonly tables: Pick<TableCache, "usedBytes"> & {
-    readonly disk: Pick<DiskReader, "free" | "capacity">;
+    readonly disk: Pick<DiskReader, "free" | "capacity" | "xxh32">;
   };
   /** Starts a read of what the replica has applied. It may be answered in a later step. */
   readonly startRead: (replica: Replica, ticket: Ticket, call: RawRead | MvccRead) => void;

@@ -49,10 +49,11 @@ async function sha256(content: Content): Promise<Uint8Array> {
 
 /** For `Requests.intercept`. */
 export function savingDataFiles(
-  settings: TikvFile,
+  ports: DataFilePorts,
+  maxBytes: number,
   logger: Logger,
 ): (method: string, request: unknown, waiter: Waiter) => Waiter {
-  const saver = new DataFileSaver(dataFilePorts(settings));
+  const saver = new DataFileSaver(ports, maxBytes);
   return (method, request, waiter) => {
     const isScan = method === "KvScan" || method === "RawScan";
     const asked = isScan ? (request as Pick<ScanRequest, "file">).file : undefined;

@@ -1,6 +1,7 @@
 /** Connects BR's gRPC calls to `engine/br/`, and that to the store of this process. */
 import { nextTicket, Ticket } from "../../engine/base/ids.ts";
 import { BackupService } from "../../engine/br/backup.ts";
+import { Slots } from "../../engine/br/limiters.ts";
 import { BrError, type BrPorts, type LocalStore } from "../../engine/br/ports.ts";
 import { RestoreService } from "../../engine/br/restore.ts";
 import type { BackupRequest } from "../../engine/protocol/gen/brpb.ts";
@@ -12,6 +13,7 @@ import type { StreamEffect } from "../../engine/protocol/stream.ts";
 import type { StoreInput, StoreState } from "../../engine/store/index.ts";
 import { MonotonicClock } from "../client/transport.ts";
 import { brSettings } from "../config/br.ts";
+import { memoryShares } from "../config/memory.ts";
 import type { TikvFile } from "../config/tikv-schema.ts";
 import type { Driver } from "../driver.ts";
 import type { ServedService } from "../grpc/server.ts";
@@ -21,6 +23,8 @@ import { STOPPING } from "../../engine/service/rpc.ts";
 import { methodName } from "../service/handler.ts";
 import type { Requests } from "../service/requests.ts";
 import { CRYPTO, DECOMPRESSORS } from "./algorithms.ts";
+import { dataFilePorts, savingDataFiles } from "./data-files.ts";
+import { isBeingStaged, preparingFiles } from "./file-requests.ts";
 import { openStorage } from "./storage.ts";
 
 /** Above the tickets of clients' streams. */
@@ -30,6 +34,7 @@ type Perform = (effect: StreamEffect<ImportReply>) => void;
 
 /**
  * Handles the services Backup and ImportSST. It passes the calls that are not BR's to `imports`.
+ * It also handles the data files of `requests`, which share their memory with BR's.
  */
 export class BrService implements Handler {
   readonly services: readonly ServedService[] = [
@@ -60,8 +65,14 @@ export class BrService implements Handler {
       crypto: CRYPTO,
       decompressors: DECOMPRESSORS,
     };
-    this.#backups = new BackupService(ports, settings);
-    this.#restores = new RestoreService(ports, settings);
+    const memory = new Slots(memoryShares(file).bulk);
+    this.#backups = new BackupService(ports, settings, memory);
+    this.#restores = new RestoreService(ports, settings, memory);
+    const filePorts = dataFilePorts(file);
+    requests.intercept = savingDataFiles(filePorts, memory.count, logger);
+    requests.prepare = preparingFiles(filePorts, memory, (ticket) =>
+      isBeingStaged(driver.state, ticket),
+    );
   }
 
   /** Ignores the effects of other streams than its own. */

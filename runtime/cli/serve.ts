@@ -7,7 +7,7 @@ import type { Logger, NodeLogger } from "../log.ts";
 import type { Failed, PageReply, PageRequest, Started } from "../node/node.ts";
 import { RUTILE_VERSION } from "../version.ts";
 import { printable } from "../printable.ts";
-import { limitInlining, optimiseEarly } from "./v8-flags.ts";
+import { keepHiddenClasses, limitInlining, optimiseEarly } from "./v8-flags.ts";
 
 /** The exit status of a node that failed to start, or had a fatal error. */
 export const FAILED_STATUS = 1;
@@ -88,6 +88,7 @@ export async function serve(
   const started = await start(logger, fail);
   if (!started.ok) return fail(started.detail);
   limitInlining();
+  keepHiddenClasses();
   optimiseEarly();
 
   let stopping = false;

@@ -1,23 +1,23 @@
 /**
  * Runs one store in this process, on a heap that fits its memory limit. V8 sizes a heap when its
- * thread starts, so a store that needs more than the main thread has runs on a worker thread. The
- * main thread then only relays signals, the parent process's channel and the exit status.
+ * thread starts, so the store runs on a worker thread, unless flags of Node have fixed the sizes.
+ * The main thread only relays signals, the parent process's channel and the exit status.
  */
 import { randomInt } from "node:crypto";
 import { getHeapStatistics } from "node:v8";
 import { Worker, type ResourceLimits } from "node:worker_threads";
-import { currentHeap, heapShortage, largerHeap, memoryShares } from "../config/memory.ts";
+import { currentHeap, heapShortage, memoryShares, storeHeap } from "../config/memory.ts";
 import { tikvSettings } from "../config/tikv.ts";
 import { describeError } from "../log.ts";
 import type { StoreLaunch } from "../supervisor/store-process.ts";
 import { FAILED_STATUS, refuseUsage, serve } from "./serve.ts";
-import { setHeapGrowth } from "./v8-flags.ts";
+import { limitGarbage } from "./v8-flags.ts";
 
 /** An event of `process` and its argument. */
 export type RelayedEvent = readonly [name: string, argument: unknown];
 
 export async function launchStore(launch: StoreLaunch): Promise<void> {
-  const limits = largerHeap(memoryShares(launch.file).limit, currentHeap());
+  const limits = storeHeap(memoryShares(launch.file).limit, currentHeap());
   return limits === undefined ? serveStore(launch) : serveOnThread(launch, limits);
 }
 
@@ -40,7 +40,7 @@ export async function serveStore({ flags, file, ignored, storeIndex }: StoreLaun
         "memory-usage-limit exceeds the heap: the store may run out of memory",
         shortage,
       );
-    setHeapGrowth(limit);
+    limitGarbage(limit);
     return startTikvServer(made.settings, logger, failed);
   });
 }

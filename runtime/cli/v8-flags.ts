@@ -1,8 +1,8 @@
 /** V8 settings for a process that runs only a node. Flags given to Node take precedence. */
-import { getHeapSpaceStatistics, setFlagsFromString } from "node:v8";
-import { heapGrowthPercent, isFlagGiven } from "../config/memory.ts";
+import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from "node:v8";
+import { countedGrowthPercent, heapGrowthPercent, isFlagGiven } from "../config/memory.ts";
+import { collectBuffers, garbageCollector } from "../jobs/buffer-gc.ts";
 
-const CHECK_MS = 1000;
 const START_UP_MS = 5000;
 
 /**
@@ -27,17 +27,51 @@ export function optimiseEarly(): void {
   }, START_UP_MS).unref();
 }
 
-/** Keeps V8's threshold for the next full collection at `heapGrowthPercent`. */
-export function setHeapGrowth(memoryLimitBytes: number): void {
-  if (isFlagGiven(/heap-growing-percent/)) return;
-  let last = 0;
-  const check = (): void => {
-    const old = getHeapSpaceStatistics().find(({ space_name: name }) => name === "old_space");
-    if (old === undefined) return;
-    const percent = heapGrowthPercent(memoryLimitBytes, old.space_used_size);
-    if (percent !== last) setFlagsFromString(`--heap-growing-percent=${percent}`);
-    last = percent;
-  };
-  check();
-  setInterval(check, CHECK_MS).unref();
+/**
+ * Most of the engine's objects live for one step, so a full collection between steps finds none of
+ * their class. V8 then drops the hidden class, and all optimised code that checks for it. The flag
+ * keeps only classes that such code uses, and only while their constructor lives.
+ */
+export function keepHiddenClasses(): void {
+  if (!isFlagGiven(/retain-maps-for-n-gc/)) setFlagsFromString(`--retain-maps-for-n-gc=${2 ** 29}`);
+}
+
+/**
+ * Has V8 count buffers as heap, if it can. Otherwise each 64 MiB of log entries and memtables start
+ * a full collection, whatever the memory limit. V8 prints an error for a flag that it lacks.
+ */
+function countBuffers(): boolean {
+  if (!/^v2[456]\./.test(process.version) || isFlagGiven(/no-?external-memory-accounted/))
+    return false;
+  setFlagsFromString("--external-memory-accounted-in-global-limit");
+  return true;
+}
+
+/** Keeps the garbage of a store's thread within its memory limit. */
+export function limitGarbage(limitBytes: number): void {
+  if (isFlagGiven(/heap-growing-percent/)) return collectBuffers();
+  if (!countBuffers()) {
+    setHeapGrowth(() => heapGrowthPercent(limitBytes, oldBytes()));
+    return collectBuffers();
+  }
+  // `collectBuffers` would do harm here. In these versions a young collection ends the marking of a
+  // full one at once, and V8 then drops the hidden classes whose constructors it has not reached.
+  setHeapGrowth(() =>
+    countedGrowthPercent(limitBytes, oldBytes() + getHeapStatistics().external_memory),
+  );
+  // V8 reads the growth at the end of a full collection.
+  return garbageCollector()();
+}
+
+const oldBytes = (): number =>
+  getHeapSpaceStatistics().find(({ space_name: name }) => name === "old_space")!.space_used_size;
+
+/** Calls back after the next full collection, which alone clears the registered object. */
+const fullCollections = new FinalizationRegistry<() => void>((callback) => callback());
+
+/** Sets the growth now, and again after each full collection. */
+function setHeapGrowth(percentNow: () => number, last: number = 0): void {
+  const percent = percentNow();
+  if (percent !== last) setFlagsFromString(`--heap-growing-percent=${percent}`);
+  fullCollections.register({}, () => setHeapGrowth(percentNow, percent));
 }

@@ -3,6 +3,7 @@ import { isAbsolute, resolve } from "node:path";
 import { type BrConfig, DEFAULT_BR } from "../../engine/br/ports.ts";
 import { allProblems, boundsProblem } from "./bounds.ts";
 import type { Values } from "./file.ts";
+import { type MemoryFile, memoryShares } from "./memory.ts";
 
 export const BR_SCHEMA = {
   "backup.allowed-storage": "texts",
@@ -44,14 +45,19 @@ export const brProblem = (file: BrFile): string | undefined =>
     ),
   ]);
 
-export const brSettings = (file: BrFile): BrSettings => ({
-  ...DEFAULT_BR,
-  backupThreads: file["backup.num-threads"] ?? DEFAULT_BR.backupThreads,
-  importThreads: file["import.num-threads"] ?? DEFAULT_BR.importThreads,
-  fileBytes: file["backup.sst-max-size"] ?? DEFAULT_BR.fileBytes,
-  verifyBytes: file["import.verify-backup-size"] ?? DEFAULT_BR.verifyBytes,
-  allowed: (file["backup.allowed-storage"] ?? []).flatMap((entry) => parseAllowed(entry) ?? []),
-});
+/** With the default sizes, two ranges of a backup fit the memory for them, or four of a restore. */
+export function brSettings(file: BrFile & MemoryFile): BrSettings {
+  const { bulk } = memoryShares(file);
+  return {
+    ...DEFAULT_BR,
+    backupThreads: file["backup.num-threads"] ?? DEFAULT_BR.backupThreads,
+    importThreads: file["import.num-threads"] ?? DEFAULT_BR.importThreads,
+    fileBytes: file["backup.sst-max-size"] ?? Math.min(DEFAULT_BR.fileBytes, bulk / 4),
+    partBytes: Math.min(DEFAULT_BR.partBytes, bulk / 16),
+    verifyBytes: file["import.verify-backup-size"] ?? DEFAULT_BR.verifyBytes,
+    allowed: (file["backup.allowed-storage"] ?? []).flatMap((entry) => parseAllowed(entry) ?? []),
+  };
+}
 
 /** One spelling for each endpoint; undefined unless it is a plain HTTP or HTTPS URL. */
 export function endpointOf(text: string): string | undefined {

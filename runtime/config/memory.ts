@@ -1,6 +1,6 @@
 /**
- * The default division of a store's memory, and the size of its V8 heap. Log entries and queued
- * writes get what the block cache and the memtables leave.
+ * The division of a store's memory limit, and the size of its V8 heap. Log entries, queued writes
+ * and garbage get what the other shares leave.
  */
 import { totalmem } from "node:os";
 import { getHeapStatistics } from "node:v8";
@@ -15,9 +15,11 @@ export interface MemoryShares {
   readonly cache: number;
   /** The size at which a memtable becomes immutable. Up to five may exist at once. */
   readonly memtable: number;
+  /** For the files of backups and restores; a whole number of MiB. */
+  readonly bulk: number;
 }
 
-interface MemoryFile {
+export interface MemoryFile {
   readonly "memory-usage-limit"?: number;
   readonly "storage.block-cache.capacity"?: number;
   readonly "rocksdb.defaultcf.write-buffer-size"?: number;
@@ -33,12 +35,25 @@ export interface Heap {
 const MIB = 2 ** 20;
 /** V8 divides the young generation into two semi-spaces and as much again for large objects. */
 const YOUNG_SPACES = 3;
-const DEFAULT_SEMI_SPACE_MIB = 16;
-const MAX_SEMI_SPACE_MIB = 64;
-/** Whatever the heap's size, V8 starts a full collection when buffers have grown by 64 MiB. */
+const [MIN_SEMI_SPACE_MIB, MAX_SEMI_SPACE_MIB] = [4, 64];
+/**
+ * What a store's process takes beside its limit: 150 MiB for Node, compiled code and threads. The
+ * rest is for a supervisor, or for the process that reads a slow disk.
+ */
+export const OVERHEAD_BYTES: number = 192 * MIB;
+/** Requests in flight and the garbage of their buffers do not shrink with the limit. */
+const IN_FLIGHT_BYTES = 160 * MIB;
+/** Two data files with their copies. */
+const MIN_BULK_MIB = 16;
+/** Unless buffers count as heap, V8 starts a full collection when they have grown by 64 MiB. */
 const AMPLE_GARBAGE_BYTES = 96 * MIB;
+/** If they do, more garbage than this saves little time, unless the heap is large. */
+const AMPLE_COUNTED_BYTES = 384 * MIB;
+/** With less, full collections would follow each other without a pause. */
+const LEAST_GARBAGE_BYTES = 32 * MIB;
 /** In percent. */
 const [MIN_GROWTH, MAX_GROWTH, GROWTH_STEP] = [50, 400, 25];
+const MIN_COUNTED_GROWTH = 10;
 
 /** True if Node was started with a matching flag. `name` has dashes; V8 also takes underscores. */
 export const isFlagGiven = (name: RegExp): boolean =>
@@ -55,19 +70,25 @@ export function currentHeap(): Heap {
 }
 
 /**
- * Without a limit a store may have three quarters of the machine, as TiKV's may. Keys and log
- * entries live on V8's heap, and the process dies at the heap's limit. So if a flag fixes that, the
- * default limit is at most the heap, plus the cache and memtables whose size the file sets.
+ * Without a limit, the `stores` of a node may have three quarters of the machine, as TiKV may, if
+ * that leaves room for their overhead. Keys and log entries live on V8's heap, and the process dies
+ * at the heap's limit. So if a flag fixes that, the default limit is at most the heap, plus the
+ * cache and memtables whose size the file sets.
  */
 export function memoryShares(
   file: MemoryFile,
   heap: Heap = currentHeap(),
   machine: number = machineBytes(),
+  stores: number = 1,
 ): MemoryShares {
   const heapBytes = heap.isLimitFixed ? heap.limitBytes : Infinity;
   const memtable = file["rocksdb.defaultcf.write-buffer-size"];
-  const allowed = file["memory-usage-limit"] ?? Math.floor((machine * 3) / 4);
-  const cache = file["storage.block-cache.capacity"] ?? Math.floor((allowed * 3) / 8);
+  const allowed =
+    file["memory-usage-limit"] ??
+    clamp(machine - stores * OVERHEAD_BYTES, machine / 4, (machine * 3) / 4);
+  const cache =
+    file["storage.block-cache.capacity"] ??
+    clamp((allowed - IN_FLIGHT_BYTES) / 2, allowed / 8, (allowed * 3) / 8);
   const limit =
     file["memory-usage-limit"] ?? Math.min(allowed, heapBytes + cache + 5 * (memtable ?? 0));
   return {
@@ -75,26 +96,34 @@ export function memoryShares(
     cache,
     memtable:
       memtable ??
-      Math.min(DEFAULT_BASE.memtableBytes, Math.floor(limit / 16), Math.floor(heapBytes / 8)),
+      Math.min(DEFAULT_BASE.memtableBytes, memtableShare(limit), Math.floor(heapBytes / 8)),
+    bulk: MIB * clamp(limit / 16 / MIB, MIN_BULK_MIB, Infinity),
   };
 }
 
 /**
- * The heap for a store with this memory limit; undefined if `heap` is large enough. These are upper
- * bounds: V8 grows both generations only under load. A larger young generation lets the objects of
- * requests in flight die before they are copied.
+ * When flushes fall behind, a store holds six memtables, and as much again in log entries. Under a
+ * small limit that must leave room for what is in flight. The share is 1/16 from 1 GiB on.
  */
-export function largerHeap(limitBytes: number, heap: Heap): ResourceLimits | undefined {
-  const semiSpaceMib = Math.min(
-    2 ** Math.floor(Math.log2(limitBytes / MIB / 32)),
-    MAX_SEMI_SPACE_MIB,
-  );
-  const needsYoung = !heap.isYoungFixed && semiSpaceMib > DEFAULT_SEMI_SPACE_MIB;
+const memtableShare = (limit: number): number =>
+  clamp((limit - 512 * MIB) / 8, Math.max(limit / 32, 8 * MIB), limit / 16);
+
+const clamp = (value: number, least: number, most: number): number =>
+  Math.floor(Math.min(Math.max(value, least), most));
+
+/**
+ * The heap for a store with this memory limit; undefined if flags leave nothing to change. These
+ * are upper bounds: V8 grows both generations only under load. Node's own bound for the young
+ * generation depends on its version and on the machine, and can be most of a small limit.
+ */
+export function storeHeap(limitBytes: number, heap: Heap): ResourceLimits | undefined {
   const needsOld = !heap.isLimitFixed && limitBytes > heap.limitBytes;
-  if (!needsYoung && !needsOld) return undefined;
+  if (heap.isYoungFixed && !needsOld) return undefined;
+  const semiSpaceMib = 2 ** Math.floor(Math.log2(limitBytes / MIB / 32));
   return {
     maxOldGenerationSizeMb: Math.ceil(Math.max(limitBytes, heap.limitBytes) / MIB),
-    maxYoungGenerationSizeMb: YOUNG_SPACES * Math.max(semiSpaceMib, DEFAULT_SEMI_SPACE_MIB),
+    maxYoungGenerationSizeMb:
+      YOUNG_SPACES * clamp(semiSpaceMib, MIN_SEMI_SPACE_MIB, MAX_SEMI_SPACE_MIB),
   };
 }
 
@@ -107,6 +136,16 @@ export function heapGrowthPercent(limitBytes: number, heapBytes: number): number
   const garbageBytes = Math.max(Math.min(limitBytes / 5, AMPLE_GARBAGE_BYTES), limitBytes / 16);
   const percent = GROWTH_STEP * Math.round((100 * garbageBytes) / heapBytes / GROWTH_STEP);
   return Math.min(Math.max(percent, MIN_GROWTH), MAX_GROWTH);
+}
+
+/**
+ * The same for a V8 that counts buffers as heap, so that `usedBytes` includes them. Garbage may
+ * take half of what the limit leaves.
+ */
+export function countedGrowthPercent(limitBytes: number, usedBytes: number): number {
+  const affordable = Math.max((limitBytes - IN_FLIGHT_BYTES - usedBytes) / 2, LEAST_GARBAGE_BYTES);
+  const garbageBytes = Math.min(affordable, Math.max(AMPLE_COUNTED_BYTES, usedBytes / 2));
+  return clamp((100 * garbageBytes) / usedBytes, MIN_COUNTED_GROWTH, MAX_GROWTH);
 }
 
 /**

@@ -37,6 +37,8 @@ const INLINE_WORK = 1 << 23;
 const POLL_MS = 1;
 const IDLE_MS = 30_000;
 const MAX_HEAP_MIB = 512;
+/** Node's default is up to 192 MiB. */
+const YOUNG_MIB = 12;
 
 class RowWorker {
   hasEnded = false;
@@ -53,7 +55,7 @@ class RowWorker {
       name: "rutile-expressions",
       workerData: { port: port2, signal: this.#signal } satisfies WorkerData,
       transferList: [port2],
-      resourceLimits: { maxOldGenerationSizeMb: MAX_HEAP_MIB },
+      resourceLimits: { maxOldGenerationSizeMb: MAX_HEAP_MIB, maxYoungGenerationSizeMb: YOUNG_MIB },
     });
     const end = (reason: string): void => {
       this.hasEnded = true;

@@ -29,6 +29,8 @@ export function memberConfig(inMemory: boolean): PlacementConfig {
     seed: randomInt(2 ** 32),
     clusterIdSeed: randomBytes(8).readBigUInt64BE(),
     raft: { ...DEFAULT_CONFIG.raft, heartbeatMs: HEARTBEAT_MS },
+    // The application's heap is not part of this limit.
+    "storage.block-cache.capacity": Math.floor((memoryBytes * 3) / 8),
     // A start reads the whole log.
     storage: { ...DEFAULT_CONFIG.storage, segmentBytes: 64 << 10 },
     maxReplicas: 1,

@@ -21,10 +21,12 @@ export function garbageCollector(): Heap["collect"] {
   return runInNewContext("gc") as Heap["collect"];
 }
 
-const threadHeap = (): Heap => ({
-  bufferBytes: () => getHeapStatistics().external_memory,
-  collect: garbageCollector(),
-});
+function threadHeap(): Heap {
+  const collect = garbageCollector();
+  // Until a thread's first full collection, V8's threshold for it ignores `limitGarbage`.
+  collect();
+  return { bufferBytes: () => getHeapStatistics().external_memory, collect };
+}
 
 /**
  * Returns a check to call often, which collects the young generation whenever buffers have grown by
@@ -51,14 +53,12 @@ export function bufferCollector(slackBytes: number, heap: Heap = threadHeap()): 
 export const nextCheckMs = (lastMs: number, growth: number): number =>
   Math.abs(growth) > SLACK_BYTES / 8 ? BUSY_MS : Math.min(2 * lastMs, IDLE_MS);
 
-/** Collects the calling thread's short-lived buffers, until stopped. */
-export function collectBuffers(): () => void {
+/** Collects the calling thread's short-lived buffers from now on. */
+export function collectBuffers(): void {
   const check = bufferCollector(SLACK_BYTES);
-  let timer: NodeJS.Timeout;
   const poll = (lastMs: number): void => {
     const waitMs = nextCheckMs(lastMs, check());
-    timer = setTimeout(poll, waitMs, waitMs).unref();
+    setTimeout(poll, waitMs, waitMs).unref();
   };
   poll(IDLE_MS);
-  return () => clearTimeout(timer);
 }

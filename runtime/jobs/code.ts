@@ -3,11 +3,12 @@ import type { Ticket } from "../../engine/base/ids.ts";
 import type { DiskOperation, DiskReader } from "../../engine/storage/disk.ts";
 import type { IoCount } from "../../engine/storage/io-counts.ts";
 import type { Job, JobFailure, JobOutcome, TreeInput } from "../../engine/storage/lsm/types.ts";
+import type { ReadAhead } from "../../engine/storage/table/stream.ts";
 import type { OperationFailure } from "../files/operations.ts";
 import type { KeyRing } from "../../engine/storage/encryption/keys.ts";
 
 /** The pure code of all jobs: yields slices to be performed before it is asked for the next. */
-export type JobCode = (job: Job, disk: DiskReader) => JobSlices;
+export type JobCode = (job: Job, disk: DiskReader, buffers?: ReadAhead) => JobSlices;
 
 export type JobSlices = Generator<readonly DiskOperation[], JobOutcome, void>;
 

@@ -12,6 +12,8 @@ import { endedWith, refused } from "./code.ts";
 import type { JobCode, JobReport, JobRequest, JobEnded } from "./code.ts";
 import { Pace, bytesOf } from "./pace.ts";
 import { CountingReader, countWrites, type IoCount, noIo } from "../../engine/storage/io-counts.ts";
+import { RestoreTurns } from "./restore-turns.ts";
+import type { ReadAhead } from "../../engine/storage/table/stream.ts";
 import { EncryptionLayer } from "../../engine/storage/encryption/layer.ts";
 import { NODE_CIPHER } from "../encryption/cipher.ts";
 
@@ -29,9 +31,13 @@ export function serveJobs(
 ): void {
   const reader = new DirectoryReader(directory);
   const writer = new DirectoryWriter(directory);
+  const restores = new RestoreTurns();
   port.on("message", (order: JobRequest) => {
     const io = noIo();
-    void run(order, reader, writer, code, io, collectBuffers).then((outcome) => {
+    const start = (buffers?: ReadAhead): Promise<JobEnded> =>
+      run(order, reader, writer, (job, disk) => code(job, disk, buffers), io, collectBuffers);
+    const isRestore = order.job.type === "build" && order.job.restore !== undefined;
+    void (isRestore ? restores.run(start) : start()).then((outcome) => {
       // A removed table keeps its disk space while it is open here.
       reader.close();
       writer.closeFiles();

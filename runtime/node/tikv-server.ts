@@ -16,9 +16,7 @@ import { countRead } from "../../engine/storage/io-counts.ts";
 import * as engine from "../../engine/store/index.ts";
 import type { StoreInput, StoreState } from "../../engine/store/index.ts";
 import { formatAddress } from "../network/address.ts";
-import { savingDataFiles } from "../br/data-files.ts";
 import { BrService } from "../br/service.ts";
-import { loadingDataFiles } from "../br/stored-files.ts";
 import { createBatchHandler } from "../service/batch-commands.ts";
 import { readClocks } from "../clock.ts";
 import type { TikvSettings } from "../config/tikv.ts";
@@ -33,7 +31,6 @@ import { choosing } from "../grpc/server-call.ts";
 import { createGrpcServer, limitsFor, type GrpcServer } from "../grpc/server.ts";
 import { createHealth, type Health } from "../service/health.ts";
 import { createHttpServer, type HttpServer } from "../http/server.ts";
-import { collectBuffers } from "../jobs/buffer-gc.ts";
 import { describeError, type Logger } from "../log.ts";
 import { LatencyTable } from "../metrics/latency.ts";
 import { createTransport, type Transport } from "../peers/network.ts";
@@ -128,11 +125,9 @@ async function startOnDisk(
   });
   const running = store;
   const stopWatching = watchCertificates(settings.tls, logger);
-  const stopCollecting = collectBuffers();
   const stop = async (): Promise<void> => {
     await running.drain();
     stopWatching();
-    stopCollecting();
     client.listener.stop();
     status.listener.stop();
     await running.stop();
@@ -213,8 +208,6 @@ class Store {
     this.#driver = driver;
     this.#plugins = new PluginPool(plugins, pluginSettings(settings.file), requests, logger);
     this.#br = new BrService(settings.file, driver, requests, streams, logger);
-    requests.intercept = savingDataFiles(settings.file, logger);
-    requests.prepare = loadingDataFiles(settings.file);
     this.#health = createHealth([TIKV_SERVICE.name]);
     this.#placement = createPlacementClient(settings.pdEndpoints, logger, settings.tls);
     const cluster = (): bigint => engine.identity(this.#driver.state)?.cluster ?? 0n;

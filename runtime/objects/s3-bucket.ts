@@ -265,12 +265,16 @@ export function bucketUrl({
     : `${url.origin}${path}/${bucket}`;
 }
 
+/** A body of known length is copied as it arrives, so that its chunks are not held beside it. */
 async function readBody(response: IncomingMessage, maxBytes: number): Promise<Buffer> {
+  const length = Number(response.headers["content-length"]);
+  const whole = length <= maxBytes ? Buffer.allocUnsafe(length) : undefined;
   const chunks: Buffer[] = [];
   let bytes = 0;
   for await (const chunk of response as AsyncIterable<Buffer>) {
-    chunks.push(chunk);
+    if (whole === undefined) chunks.push(chunk);
+    else chunk.copy(whole, bytes);
     if ((bytes += chunk.length) > maxBytes) break;
   }
-  return Buffer.concat(chunks, Math.min(bytes, maxBytes));
+  return whole?.subarray(0, bytes) ?? Buffer.concat(chunks, Math.min(bytes, maxBytes));
 }

@@ -3,6 +3,8 @@
  * the caller has cancelled.
  */
 import { Ticket, nextTicket } from "../../engine/base/ids.ts";
+import type { Signal } from "../../engine/client/ports.ts";
+import { Ending } from "../../engine/client/signals.ts";
 import { INTERNAL } from "../../engine/protocol/status.ts";
 import type { Server, Waiter } from "../../engine/service/ports.ts";
 import { RecentMap } from "../recent-map.ts";
@@ -18,11 +20,14 @@ export interface Asker {
 
 type Prepared = { readonly request: unknown } | { readonly response: unknown };
 
+/** `ended` is aborted when the caller has its answer, or has cancelled. */
+export type Preparation = (ticket: Ticket, ended: Signal) => Promise<Prepared>;
+
 export class Requests implements Server {
   /** May put a waiter of its own before that of a request, to do more work on the reply. */
   intercept: ((method: string, request: unknown, waiter: Waiter) => Waiter) | undefined;
   /** May do work before a request is submitted, and then replace or answer it. */
-  prepare: ((method: string, request: unknown) => Promise<Prepared> | undefined) | undefined;
+  prepare: ((method: string, request: unknown) => Preparation | undefined) | undefined;
   readonly #asker: Asker;
   readonly #waiting = new RecentMap<Waiter>(4096);
   #last = Ticket(0);
@@ -36,12 +41,21 @@ export class Requests implements Server {
   }
 
   ask(method: string, request: unknown, waiter: Waiter): Ticket {
-    this.#last = nextTicket(this.#last);
-    this.#waiting.add(this.#last, this.intercept?.(method, request, waiter) ?? waiter);
-    const preparing = this.prepare?.(method, request);
-    if (preparing === undefined) this.#asker.request(this.#last, method, request);
-    else this.#submitLater(this.#last, method, preparing);
-    return this.#last;
+    const ticket = (this.#last = nextTicket(this.#last));
+    const preparation = this.prepare?.(method, request);
+    if (preparation === undefined) {
+      this.#add(ticket, method, request, waiter);
+      this.#asker.request(ticket, method, request);
+    } else {
+      const ended = new Ending();
+      this.#add(ticket, method, request, signalling(waiter, ended));
+      this.#submitLater(ticket, method, preparation(ticket, ended));
+    }
+    return ticket;
+  }
+
+  #add(ticket: Ticket, method: string, request: unknown, waiter: Waiter): void {
+    this.#waiting.add(ticket, this.intercept?.(method, request, waiter) ?? waiter);
   }
 
   #submitLater(ticket: Ticket, method: string, preparing: Promise<Prepared>): void {
@@ -86,3 +100,20 @@ export class Requests implements Server {
       this.cancel(Ticket(ticket));
   }
 }
+
+/** Aborts `ended` with any outcome of `waiter`. */
+const signalling = (waiter: Waiter, ended: Ending): Waiter => ({
+  ...(waiter.call && { call: waiter.call }),
+  answered(response) {
+    ended.abort();
+    waiter.answered(response);
+  },
+  refused(code, message) {
+    ended.abort();
+    waiter.refused(code, message);
+  },
+  cancelled() {
+    ended.abort();
+    waiter.cancelled?.();
+  },
+});

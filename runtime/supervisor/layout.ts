@@ -12,7 +12,7 @@ import { existsSync, lstatSync, readdirSync, readFileSync, statSync } from "node
 import { availableParallelism } from "node:os";
 import { dirname, extname, join, resolve } from "node:path";
 import { INDEX_LABEL, NODE_LABEL, nodeLabels } from "../../engine/base/node-labels.ts";
-import { memoryShares } from "../config/memory.ts";
+import { currentHeap, machineBytes, memoryShares } from "../config/memory.ts";
 import { tikvSettings, type TikvFile, type TikvFlags, type TikvSettings } from "../config/tikv.ts";
 import { type Address, formatAddress, isUnspecified } from "../network/address.ts";
 
@@ -53,9 +53,11 @@ export function missingStoresProblem(dataDir: string, count: number): string | u
 /** `node` is what `flags` and its file give for the whole node. */
 export function layoutOf(wanted: StoreCount, flags: TikvFlags, node: TikvSettings): Layout {
   const { file, dataDir } = node;
-  const { limit } = memoryShares(file);
   const count =
-    wanted === "auto" ? autoCount(usableCores(), limit, existingStores(dataDir)) : wanted;
+    wanted === "auto"
+      ? autoCount(usableCores(), memoryShares(file).limit, existingStores(dataDir))
+      : wanted;
+  const { limit } = memoryShares(file, currentHeap(), machineBytes(), count);
   const advertised = flags.advertiseAddr ?? file["server.advertise-addr"] ?? node.addr;
   const advertisedStatus = flags.advertiseStatusAddr ?? file["server.advertise-status-addr"];
   const labels = flags.labels ?? file["server.labels"] ?? [];

@@ -46,7 +46,7 @@ test("no change of one bit, of bytes or of the seed, goes unseen", () => {
 });
 
 test("the runtime's checksum is the engine's, before and after WebAssembly has loaded", async () => {
-  const bytes = Uint8Array.from({ length: 300_000 }, (_, i) => Math.imul(i, 0x9e3779b1) >>> 24);
+  const bytes = Uint8Array.from({ length: 800_000 }, (_, i) => Math.imul(i, 0x9e3779b1) >>> 24);
   const anyLength = fc.oneof(fc.nat(5000), fc.nat(bytes.length - 64));
   const anySeed = fc.integer({ min: 0, max: 2 ** 32 - 1 });
   const isEqual = fc.property(fc.nat(63), anyLength, anySeed, (start, length, seed) => {

@@ -141,7 +141,7 @@ test("a memory limit is divided between cache and memtables, unless those are se
     const { cacheBytes, memtableBytes, throttle } = made.settings.store(address, address);
     return [throttle.memoryBytes, cacheBytes, memtableBytes].map((bytes) => bytes / (1 << 20));
   };
-  assert.equal(partsOf('memory-usage-limit = "256MiB"'), [256, 96, 16]);
+  assert.equal(partsOf('memory-usage-limit = "256MiB"'), [256, 48, 8]);
   assert.equal(partsOf('memory-usage-limit = "64GiB"'), [65536, 24576, 128]);
   const text = `memory-usage-limit = "256MiB"
 [storage.block-cache]

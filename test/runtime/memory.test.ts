@@ -1,10 +1,12 @@
 import fc from "fast-check";
 import * as assert from "uvu/assert";
 import {
+  countedGrowthPercent,
   heapGrowthPercent,
   heapShortage,
-  largerHeap,
   memoryShares,
+  OVERHEAD_BYTES,
+  storeHeap,
   type Heap,
 } from "../../runtime/config/memory.ts";
 import { suite } from "../harness.ts";
@@ -20,29 +22,54 @@ test("limit, cache and memtable follow the machine", () => {
     limit: 48 * GIB,
     cache: 18 * GIB,
     memtable: 128 * MIB,
+    bulk: 3 * GIB,
   });
   assert.equal(memoryShares({}, USUAL, 512 * MIB), {
-    limit: 384 * MIB,
-    cache: 144 * MIB,
-    memtable: 24 * MIB,
+    limit: 320 * MIB,
+    cache: 80 * MIB,
+    memtable: 10 * MIB,
+    bulk: 20 * MIB,
   });
+});
+
+const anyMib = (min: number, max: number): fc.Arbitrary<number> => fc.integer({ min, max });
+
+test("the default limit leaves room for the overhead of every store", () => {
+  const fits = fc.property(anyMib(256, 2048), fc.integer({ min: 1, max: 16 }), (each, stores) => {
+    const machine = stores * each * MIB;
+    assert.ok(memoryShares({}, USUAL, machine, stores).limit + stores * OVERHEAD_BYTES <= machine);
+  });
+  fc.assert(fits, { includeErrorInReport: true });
+});
+
+test("the shares, the young generation and the garbage fit the limit", () => {
+  const fits = fc.property(fc.oneof(anyMib(256, 1024), anyMib(256, 65_536)), (mib) => {
+    const { limit, cache, memtable, bulk } = memoryShares(
+      { "memory-usage-limit": mib * MIB },
+      USUAL,
+    );
+    const young = storeHeap(limit, USUAL)!.maxYoungGenerationSizeMb! * MIB;
+    const used = cache + 5 * memtable + bulk;
+    assert.ok(young + used * (1 + countedGrowthPercent(limit, used) / 100) <= limit);
+  });
+  fc.assert(fits, { numRuns: 1000, includeErrorInReport: true });
 });
 
 test("a heap that a flag fixes bounds the default limit", () => {
   assert.is(memoryShares({}, FIXED, 64 * GIB).limit, (4 + 18) * GIB);
 });
 
-test("a store gets a larger heap only if its limit calls for one", () => {
-  assert.is(largerHeap(256 * MIB, USUAL), undefined);
-  assert.equal(largerHeap(GIB, USUAL), {
+test("the young generation follows the limit, whatever Node's default is", () => {
+  assert.is(storeHeap(256 * MIB, USUAL)?.maxYoungGenerationSizeMb, 24);
+  assert.equal(storeHeap(GIB, USUAL), {
     maxOldGenerationSizeMb: 4096,
     maxYoungGenerationSizeMb: 96,
   });
-  assert.equal(largerHeap(48 * GIB, USUAL), {
+  assert.equal(storeHeap(48 * GIB, USUAL), {
     maxOldGenerationSizeMb: 49_152,
     maxYoungGenerationSizeMb: 192,
   });
-  assert.is(largerHeap(48 * GIB, { ...FIXED, isYoungFixed: true }), undefined);
+  assert.is(storeHeap(48 * GIB, { ...FIXED, isYoungFixed: true }), undefined);
 });
 
 test("a limit that a fixed heap cannot hold is a cause to warn", () => {
@@ -53,7 +80,6 @@ test("a limit that a fixed heap cannot hold is a cause to warn", () => {
 });
 
 test("a small heap may grow by more than short-lived buffers, and a large one by half", () => {
-  const anyMib = (min: number, max: number): fc.Arbitrary<number> => fc.integer({ min, max });
   const isBounded = fc.property(anyMib(256, 65_536), anyMib(16, 4096), (limit, heap) => {
     const growth = (heap * heapGrowthPercent(limit * MIB, heap * MIB)) / 100;
     assert.ok(growth >= 40, `${growth} MiB`);

@@ -29,13 +29,13 @@ export function* restoreTables(
   rules: RestoreRules,
   disk: DiskReader,
   host: JobHost,
+  buffers: ReadAhead = new ReadAhead(),
 ): Generator<readonly DiskOperation[], JobOutcome, void> {
   const numbers = job.numbers >> 1;
   const outputAt = (firstNumber: number): JobOutput =>
     new JobOutput({ ...job, firstNumber, numbers }, host, disk);
   const [values, writes] = [outputAt(job.firstNumber), outputAt(job.firstNumber + numbers)];
   const versions = new Versions(rules, values, writes);
-  const buffers = new ReadAhead();
   values.begin("default", [], 0);
   writes.begin("write", [], 0);
   for (let offset = 0; offset < job.bytes;) {

@@ -45,5 +45,5 @@ export function appendFile(
     maxPairBytes: turn.regionConfig.maxEntryBytes - PAIR_OVERHEAD_BYTES,
   };
   const upload = { ...job.upload, restore, pairs: pairs + 1, minTs: commitTs, maxTs: commitTs };
-  appendBytes(turn, { ...job, upload }, encodeDataFile(content, bytes));
+  appendBytes(turn, { ...job, upload }, encodeDataFile(content, bytes, turn.tables.disk.xxh32));
 }

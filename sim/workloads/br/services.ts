@@ -5,6 +5,7 @@
 import { BackupService } from "../../../engine/br/backup.ts";
 import { type BrConfig, BrError, type BrPorts, type LocalStore } from "../../../engine/br/ports.ts";
 import { META_NAME } from "../../../engine/br/preflight.ts";
+import { Slots } from "../../../engine/br/limiters.ts";
 import { RestoreService } from "../../../engine/br/restore.ts";
 import type { Ports, Signal } from "../../../engine/client/ports.ts";
 import { Ending } from "../../../engine/client/signals.ts";
@@ -18,6 +19,9 @@ import { openStream } from "../../kernel/streams.ts";
 import { crcDigest } from "../backup/directory.ts";
 import { serviceOf } from "../../kernel/request-path.ts";
 import { regionErrorReply } from "../../../engine/region/errors.ts";
+
+/** The memory of backups and restores on a store with a limit of 2 GiB. */
+const BULK_BYTES = 256 << 20;
 
 const CALL_MS = 3000;
 const STORAGE_MS = 5;
@@ -69,8 +73,13 @@ export class StoreServices {
     const known = this.#running.get(machine);
     if (known?.incarnation === incarnation) return known;
     const ports = this.#portsOf(machine);
-    const backups = new BackupService(ports, this.#config);
-    const started = { incarnation, backups, restores: new RestoreService(ports, this.#config) };
+    const memory = new Slots(BULK_BYTES);
+    const backups = new BackupService(ports, this.#config, memory);
+    const started = {
+      incarnation,
+      backups,
+      restores: new RestoreService(ports, this.#config, memory),
+    };
     this.#running.set(machine, started);
     return started;
   }

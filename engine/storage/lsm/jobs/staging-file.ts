@@ -11,7 +11,7 @@
  */
 import { readU32, writeU32 } from "../../../base/big-endian.ts";
 import { type Key, keyFromRange, writeKey } from "../../../base/bytes.ts";
-import { xxh32 } from "../../../base/xxhash.ts";
+import { type Xxh32, xxh32 } from "../../../base/xxhash.ts";
 import type { DiskOperation, DiskReader } from "../../disk.ts";
 import { familyNumber, familyOf } from "../../family.ts";
 import { EntryBytes } from "../../table/entry-bytes.ts";
@@ -64,10 +64,14 @@ export function encodeSections(all: readonly Section[], offset: number): Uint8Ar
 }
 
 /** As `encodeSections`, for a data file, which is one of the parts. */
-export function encodeDataFile(file: Uint8Array, offset: number): readonly Uint8Array[] {
+export function encodeDataFile(
+  file: Uint8Array,
+  offset: number,
+  hash: Xxh32 = xxh32,
+): readonly Uint8Array[] {
   const header = new Uint8Array(HEADER_BYTES);
   header[0] = DATA_FILE;
-  const checksum = xxh32(file, 0, file.length, checksumSeed(DATA_FILE, offset));
+  const checksum = hash(file, 0, file.length, checksumSeed(DATA_FILE, offset));
   writeU32(checksum, header, writeU32(file.length, header, 1));
   return [header, file];
 }
@@ -153,7 +157,8 @@ function readBody(
   const bytes = buffers?.take(length).subarray(0, length) ?? new Uint8Array(length);
   const read = disk.readInto(tableFile(file), end - length, length, bytes);
   if (!read.ok || read.length < length) return undefined;
-  return xxh32(bytes, 0, length, checksumSeed(kind, offset)) === checksum ? bytes : undefined;
+  const hash = disk.xxh32 ?? xxh32;
+  return hash(bytes, 0, length, checksumSeed(kind, offset)) === checksum ? bytes : undefined;
 }
 
 export const failedBuild = ({ file }: BuildJob, offset: number, detail: string): JobOutcome => ({

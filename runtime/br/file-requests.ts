@@ -1,0 +1,54 @@
+/** What a store does before a request that makes or reads a data file of a backup. */
+import type { Ticket } from "../../engine/base/ids.ts";
+import type { DataFilePorts } from "../../engine/br/data-files.ts";
+import { FileAdmission, fileOf, type HeldFile } from "../../engine/br/file-admission.ts";
+import type { Slots } from "../../engine/br/limiters.ts";
+import { DataFileLoader } from "../../engine/br/stored-files.ts";
+import type { Signal } from "../../engine/client/ports.ts";
+import { whenAborted } from "../../engine/client/signals.ts";
+import type { TikvCall } from "../../engine/protocol/services.ts";
+import { regionErrorReply } from "../../engine/region/errors.ts";
+import type { StoreState } from "../../engine/store/index.ts";
+import type { Preparation, Requests } from "../service/requests.ts";
+
+const STAGING_CHECK_MS = 50;
+
+/** Whether the file of the request is still being appended to its staging file. */
+export const isBeingStaged = ({ imports }: StoreState, ticket: Ticket): boolean =>
+  imports.jobs.some((job) => job.type === "write" && job.caller?.ticket === ticket);
+
+/** For `Requests.prepare`. A request has its part of `memory` for as long as it holds its file. */
+export function preparingFiles(
+  ports: DataFilePorts,
+  memory: Slots,
+  isStaging: (ticket: Ticket) => boolean,
+): Requests["prepare"] {
+  const admission = new FileAdmission(memory, ports.clock);
+  const loader = new DataFileLoader(ports, memory.count);
+  /** The reply to the last file of an upload waits for the ingestion, which does not hold it. */
+  const staged = async (ticket: Ticket, ended: Signal): Promise<void> => {
+    do await ports.clock.sleep(STAGING_CHECK_MS, ended);
+    while (!ended.aborted && isStaging(ticket));
+  };
+  const preparationOf =
+    (call: TikvCall, file: HeldFile): Preparation =>
+    async (ticket, ended) => {
+      const admitted = await admission.admit(file, ended);
+      if (typeof admitted !== "function") return regionErrorReply(call.method, admitted);
+      if (call.method !== "KvImport") {
+        void whenAborted(ended).then(admitted);
+        return call;
+      }
+      try {
+        return await loader.prepare(call.request, call.request.file!.source!);
+      } finally {
+        void staged(ticket, ended).then(admitted);
+      }
+    };
+  return (method, request) => {
+    // The service table pairs each method with its request.
+    const call = { method, request } as TikvCall;
+    const file = fileOf(call);
+    return file && preparationOf(call, file);
+  };
+}
