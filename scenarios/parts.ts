@@ -1,4 +1,4 @@
-/** Parts of the engine that are simulated alone. */
+/** The parts: components of the engine that are simulated alone. */
 import { EXAMPLES } from "../sim/parts/functions/examples.ts";
 import { functionsPart } from "../sim/parts/functions/functions.ts";
 import { clientErrors } from "../sim/parts/client/operations.ts";

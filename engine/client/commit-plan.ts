@@ -12,7 +12,7 @@ import type { RetryLocks } from "./retry-locks.ts";
 import type { SerializableReads } from "./serializable.ts";
 import type { TransactionOptions } from "./transaction-options.ts";
 
-/** The parts of a transaction that has writes. */
+/** The dependencies of a transaction that has writes. */
 export interface Committing {
   readonly startTs: Timestamp;
   readonly options: TransactionOptions;
@@ -28,12 +28,12 @@ export interface Committing {
  * is undefined also if those locks have expired: the commit is then an ordinary optimistic one.
  */
 export function planOf(
-  parts: Committing,
+  dependencies: Committing,
   lockedPrimary: Key | undefined,
   held: RetryLocks | undefined,
 ): CommitPlan {
-  const { options, buffer, reads, serializable } = parts;
-  const { startTs, locks, heartbeat } = held ?? parts;
+  const { options, buffer, reads, serializable } = dependencies;
+  const { startTs, locks, heartbeat } = held ?? dependencies;
   for (const key of held?.keys ?? []) buffer.set(key, { type: "lock" });
   const writes = [...buffer.entries()];
   const primary = held?.keys[0] ?? lockedPrimary ?? writes[0]?.[0];

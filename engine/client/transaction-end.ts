@@ -14,7 +14,7 @@ import type { WriteLocks } from "./write-locks.ts";
 
 export const COMMIT_TIMEOUT_MS = 40_000;
 
-export interface TransactionParts extends Committing {
+export interface TransactionDependencies extends Committing {
   readonly writeLocks: WriteLocks | undefined;
   readonly retryLocks: RetryLocks | undefined;
 }
@@ -26,25 +26,25 @@ export class TransactionEnd {
   background: Promise<void> = Promise.resolve();
   readonly #cluster: Cluster;
   readonly #resolver: LockResolver;
-  readonly #parts: TransactionParts;
+  readonly #dependencies: TransactionDependencies;
 
-  constructor(cluster: Cluster, resolver: LockResolver, parts: TransactionParts) {
+  constructor(cluster: Cluster, resolver: LockResolver, dependencies: TransactionDependencies) {
     this.#cluster = cluster;
     this.#resolver = resolver;
-    this.#parts = parts;
+    this.#dependencies = dependencies;
   }
 
   commit(backoff: Backoff): Promise<Timestamp | undefined> {
     this.result = this.#runCommit(backoff).finally(() => {
-      this.#parts.heartbeat.stop();
-      this.#parts.retryLocks?.heartbeat.stop();
+      this.#dependencies.heartbeat.stop();
+      this.#dependencies.retryLocks?.heartbeat.stop();
     });
     return this.result;
   }
 
   /** Resolves when the locks are removed. */
   rollback(): Promise<void> {
-    const { startTs, heartbeat, locks, retryLocks } = this.#parts;
+    const { startTs, heartbeat, locks, retryLocks } = this.#dependencies;
     heartbeat.stop();
     this.#continueWith(async (backoff) => {
       await locks.end();
@@ -54,14 +54,14 @@ export class TransactionEnd {
   }
 
   async #runCommit(backoff: Backoff): Promise<Timestamp | undefined> {
-    const { buffer, locks, reads, writeLocks, retryLocks } = this.#parts;
+    const { buffer, locks, reads, writeLocks, retryLocks } = this.#dependencies;
     await locks.end();
     if (buffer.size === 0) {
       this.#continueWith((later) => retryLocks?.release() ?? this.#releaseUnwritten(later));
       return undefined;
     }
     const held = retryLocks?.takeOver() === true ? retryLocks : undefined;
-    const plan = planOf(this.#parts, writeLocks?.primary, held);
+    const plan = planOf(this.#dependencies, writeLocks?.primary, held);
     const { startTs, writes } = plan;
     const committer = new Committer(this.#cluster, this.#resolver, plan);
     const { clock, log } = this.#cluster.ports;
@@ -101,7 +101,7 @@ export class TransactionEnd {
 
   /** Releases the locks of the keys that were not written. */
   #releaseUnwritten(backoff: Backoff): Promise<void> {
-    const { startTs, buffer, locks } = this.#parts;
+    const { startTs, buffer, locks } = this.#dependencies;
     const isWritten = (key: Key): boolean => buffer.get(key) !== undefined;
     return locks.release(backoff, startTs, isWritten);
   }

@@ -8,7 +8,7 @@ import type { PessimisticLocks } from "./locking.ts";
 import type { Signal } from "./ports.ts";
 import type { ReadOptions } from "./snapshot.ts";
 
-/** The parts of the transaction. */
+/** The dependencies of the transaction. */
 export interface LockOwner {
   readonly startTs: Timestamp;
   readonly locks: PessimisticLocks;

@@ -5,7 +5,7 @@
 import { isLeader } from "../raft/query.ts";
 import { undetermined } from "./errors.ts";
 import { fail } from "./propose.ts";
-import { type Pending, type PendingPart, type Replica, withApplied } from "./replica.ts";
+import { type Pending, type PendingCaller, type Replica, withApplied } from "./replica.ts";
 import type { Turn } from "./turn.ts";
 
 const REASON = "the leader was deposed before it applied the write";
@@ -26,18 +26,18 @@ export function expireProposals(turn: Turn, replica: Replica, graceMs: number): 
 }
 
 /** client-go repeats a call after any error, and would report the second swap's result. */
-const isRepeatable = ({ method }: PendingPart): boolean => method !== "RawCompareAndSwap";
+const isRepeatable = ({ method }: PendingCaller): boolean => method !== "RawCompareAndSwap";
 
-const hasRepeatable = ({ parts }: Pending): boolean => parts.some(isRepeatable);
+const hasRepeatable = ({ callers }: Pending): boolean => callers.some(isRepeatable);
 
 /** Returns what is left of the entry. */
 function failRepeatable(turn: Turn, entry: Pending): readonly Pending[] {
-  const parts: PendingPart[] = [];
+  const callers: PendingCaller[] = [];
   let first = 0;
-  for (const part of entry.parts) {
-    if (isRepeatable(part)) fail(turn, part, undetermined(REASON));
-    else parts.push({ ...part, first });
-    first += part.commands;
+  for (const caller of entry.callers) {
+    if (isRepeatable(caller)) fail(turn, caller, undetermined(REASON));
+    else callers.push({ ...caller, first });
+    first += caller.commands;
   }
-  return parts.length === 0 ? [] : [{ ...entry, parts }];
+  return callers.length === 0 ? [] : [{ ...entry, callers }];
 }

@@ -68,8 +68,8 @@ export function abandon(
   reason: string,
   error: RegionError,
 ): void {
-  for (const { parts } of pending) {
-    for (const part of parts) fail(turn, part, undetermined(reason));
+  for (const { callers } of pending) {
+    for (const caller of callers) fail(turn, caller, undetermined(reason));
   }
   for (const waiting of reads) refuseReads(turn, waiting, error);
 }

@@ -69,7 +69,7 @@ export function drive(
   return current;
 }
 
-/** Has `replica` propose these entries. Each part gets its answer, whatever becomes of them. */
+/** Has `replica` propose these entries. Each caller gets its answer, whatever becomes of them. */
 export const propose = (
   turn: Turn,
   replica: Replica,

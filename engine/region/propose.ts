@@ -23,20 +23,20 @@ import {
   serverIsBusy,
   staleCommand,
 } from "./errors.ts";
-import type { Pending, PendingPart, Replica } from "./replica.ts";
+import type { Pending, PendingCaller, Replica } from "./replica.ts";
 import { withApplied } from "./replica.ts";
 import { reply, type Turn } from "./turn.ts";
 
 /** The data of a future log entry, and the calls that wait for it. */
 export interface Proposal {
   readonly data: Uint8Array;
-  readonly parts: readonly PendingPart[];
+  readonly callers: readonly PendingCaller[];
   readonly source?: RawEntry | WriteEntry;
 }
 
 /** A write call that has passed all checks, against the region as of `version`. */
 export interface RawProposal {
-  readonly part: PendingPart;
+  readonly caller: PendingCaller;
   readonly version: number;
   readonly commands: readonly RawCommand[];
   /** Undefined for the writes of TiKV's clients. */
@@ -53,15 +53,15 @@ export function pack(
   writes: readonly RawProposal[],
 ): readonly Proposal[] {
   const proposals: Proposal[] = [];
-  let parts: PendingPart[] = [];
+  let callers: PendingCaller[] = [];
   let commands: RawCommand[] = [];
   let recorded: RecordedWrite[] = [];
   let bytes = 0;
   const close = (): void => {
-    if (parts.length === 0) return;
+    if (callers.length === 0) return;
     const source = rawEntry(turn, replica, commands, recorded);
-    proposals.push({ data: encodeEntry(source, turn.wire), parts, source });
-    parts = [];
+    proposals.push({ data: encodeEntry(source, turn.wire), callers, source });
+    callers = [];
     commands = [];
     recorded = [];
     bytes = 0;
@@ -69,20 +69,20 @@ export function pack(
   for (const write of writes) {
     if (write.version !== epochOf(replica.region).version) {
       // A split was applied since it was checked: its keys may be another region's by now.
-      fail(turn, write.part, epochNotMatch([replica.region]));
+      fail(turn, write.caller, epochNotMatch([replica.region]));
       continue;
     }
     const size = sizeOf(write.commands);
     if (size > turn.regionConfig.maxEntryBytes) {
       fail(
         turn,
-        write.part,
+        write.caller,
         raftEntryTooLarge(replica.region.id, size, turn.regionConfig.maxEntryBytes),
       );
       continue;
     }
     if (bytes + size > turn.regionConfig.batchBytes) close();
-    parts.push(write.part);
+    callers.push(write.caller);
     const call = recordOf(write, commands.length);
     if (call !== undefined) {
       recorded.push(call);
@@ -100,11 +100,11 @@ const ATTEMPT_BYTES = 20;
 
 /** A compare-and-swap is never repeated, because the record would not have its result. */
 function recordOf(
-  { part, fence, commands }: RawProposal,
+  { caller, fence, commands }: RawProposal,
   first: number,
 ): RecordedWrite | undefined {
   if (fence?.attempt === undefined || fence.attempt.timeUs === 0) return undefined;
-  if (commands.length === 0 || part.method === "RawCompareAndSwap") return undefined;
+  if (commands.length === 0 || caller.method === "RawCompareAndSwap") return undefined;
   return { first, count: commands.length, attempt: fence.attempt, lost: fence.lost };
 }
 
@@ -162,10 +162,10 @@ export function noteProposed(
   term: Term,
 ): Replica {
   if (proposals.length === 0) return replica;
-  const added = proposals.map(({ parts, source }, i): Pending => ({
+  const added = proposals.map(({ callers, source }, i): Pending => ({
     index: plusIndex(first, i),
     term,
-    parts,
+    callers,
     source,
   }));
   const pending = replica.pending.length === 0 ? added : [...replica.pending, ...added];
@@ -182,8 +182,8 @@ export function dropProposal(
   reason: DropReason,
 ): void {
   const error = dropError(replica, reason);
-  for (const { parts } of proposals) {
-    for (const part of parts) fail(turn, part, error);
+  for (const { callers } of proposals) {
+    for (const caller of callers) fail(turn, caller, error);
   }
 }
 
@@ -247,7 +247,7 @@ export function settle(
       assert(outcome !== undefined, "an entry that someone proposed has an outcome");
       answer(turn, waiting, outcome);
     } else {
-      for (const part of waiting.parts) fail(turn, part, staleCommand());
+      for (const caller of waiting.callers) fail(turn, caller, staleCommand());
     }
   }
   return left.length === 0 ? NONE : left.length === pending.length ? pending : left;
@@ -255,32 +255,33 @@ export function settle(
 
 function answer(turn: Turn, waiting: Pending, outcome: Outcome): void {
   let next = 0;
-  for (const part of waiting.parts) {
-    if (outcome.type === "write") turn.applyResults.push({ ticket: part.ticket, error: undefined });
-    else if (outcome.type === "void") fail(turn, part, epochNotMatch(outcome.currentRegions));
-    else reply(turn, part.ticket, answerPart(part, outcome, part.first ?? next));
-    next += part.commands;
+  for (const caller of waiting.callers) {
+    if (outcome.type === "write")
+      turn.applyResults.push({ ticket: caller.ticket, error: undefined });
+    else if (outcome.type === "void") fail(turn, caller, epochNotMatch(outcome.currentRegions));
+    else reply(turn, caller.ticket, answerCaller(caller, outcome, caller.first ?? next));
+    next += caller.commands;
   }
 }
 
-function answerPart(
-  part: PendingPart,
+function answerCaller(
+  caller: PendingCaller,
   outcome: Exclude<Outcome, { type: "void" | "write" }>,
   first: number,
 ): TikvReply {
-  if (part.method === "KvScan") {
+  if (caller.method === "KvScan") {
     assert(outcome.type === "marked", "a scan proposes only the mark of a backup");
     return { method: "KvScan", response: ScanResponse.make() };
   }
-  if (part.method === "SplitRegion") {
+  if (caller.method === "SplitRegion") {
     assert(outcome.type === "split", "a split's outcome is regions");
     return { method: "SplitRegion", response: splitResponse(outcome.regions) };
   }
   assert(outcome.type === "raw", "a raw write's outcome is results");
-  assert(!isMvccWrite(part.method), "a transactional write is settled by its owner");
-  if (part.commands > 0 && outcome.forgotten?.includes(first) === true)
-    return regionErrorReply(part.method, forgottenWrite());
-  return writeReply(part.method, "", outcome.results.slice(first, first + part.commands));
+  assert(!isMvccWrite(caller.method), "a transactional write is settled by its owner");
+  if (caller.commands > 0 && outcome.forgotten?.includes(first) === true)
+    return regionErrorReply(caller.method, forgottenWrite());
+  return writeReply(caller.method, "", outcome.results.slice(first, first + caller.commands));
 }
 
 function splitResponse(regions: readonly Region[]): SplitRegionResponse {
@@ -295,10 +296,10 @@ function splitResponse(regions: readonly Region[]): SplitRegionResponse {
 /** Answers one waiting call with a region error. */
 export function fail(
   turn: Turn,
-  part: { readonly ticket: Ticket; readonly method: TikvReply["method"] },
+  caller: { readonly ticket: Ticket; readonly method: TikvReply["method"] },
   error: RegionError,
 ): void {
-  const { ticket, method } = part;
+  const { ticket, method } = caller;
   if (isMvccWrite(method)) turn.applyResults.push({ ticket, error });
   else reply(turn, ticket, regionErrorReply(method, error));
 }

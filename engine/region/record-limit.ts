@@ -48,9 +48,9 @@ function proposeForgetting(turn: Turn, replica: Replica, kept: number): boolean 
   if (!isLeader(raft) || (damaged ?? merge) !== undefined) return false;
   if (appliedWrites === undefined || !allows(turn.level, "applied_writes")) return false;
   // Any proposal without a client may be such an entry.
-  if (pending.some(({ parts }) => parts.length === 0)) return false;
+  if (pending.some(({ callers }) => callers.length === 0)) return false;
   const untilUs = timeThatLeaves(appliedWrites, kept);
   const data = encodeEntry({ type: "forget_writes", untilUs }, turn.wire);
-  propose(turn, replica, [{ data, parts: [] }]);
+  propose(turn, replica, [{ data, callers: [] }]);
   return true;
 }

@@ -90,7 +90,7 @@ const sendsOf = (replica: Replica | undefined): number =>
 function pendingWritesOf(replica: Replica | undefined): number {
   if (replica === undefined || !isLeader(replica.raft)) return 0;
   let count = 0;
-  for (const { parts } of replica.pending) count += parts.length;
+  for (const { callers } of replica.pending) count += callers.length;
   return count;
 }
 

@@ -63,7 +63,7 @@ export interface Replica {
 export interface Pending {
   readonly index: LogIndex;
   readonly term: Term;
-  readonly parts: readonly PendingPart[];
+  readonly callers: readonly PendingCaller[];
   /** What the entry was encoded from, so that its proposer need not decode it. */
   readonly source?: RawEntry | WriteEntry | undefined;
   /** Monotonic time of the first tick at which its proposer no longer led. */
@@ -71,11 +71,11 @@ export interface Pending {
 }
 
 /** One call within an entry, and how many of the entry's commands are its own. */
-export interface PendingPart {
+export interface PendingCaller {
   readonly ticket: Ticket;
   readonly method: RawWriteMethod | MvccWriteMethod | "SplitRegion" | "KvScan";
   readonly commands: number;
-  /** The place of its first command, if earlier parts have been removed. */
+  /** The place of its first command, if earlier callers have been removed. */
   readonly first?: number;
 }
 

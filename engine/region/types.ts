@@ -81,7 +81,10 @@ export interface Piece {
   readonly crc32?: number;
 }
 
-/** The receiver wants piece `next`, has all, wants none, or still writes those before `next`. */
+/**
+ * The receiver's response to a piece. `more`: it wants piece `next`. `writing`: it is still writing
+ * the pieces before `next`. `done`: it has the whole snapshot. `refused`: it rejects the transfer.
+ */
 export interface SnapshotAck {
   readonly type: "snapshot_ack";
   readonly region: RegionId;

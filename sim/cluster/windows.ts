@@ -28,7 +28,8 @@ export const IS_OPEN: Readonly<Record<Window, (replica: Replica, state: StoreSta
   "uncommitted term": (replica) => leads(replica) && replica.applied < replica.raft.termStart,
   "unsynced max_ts": (replica, state) => leads(replica) && !isSynced(state, replica),
   "pending async commit": (replica, state) => pendingLockOf(replica, state) !== undefined,
-  "pending split": ({ pending }) => pending.some(({ parts }) => parts[0]?.method === "SplitRegion"),
+  "pending split": ({ pending }) =>
+    pending.some(({ callers }) => callers[0]?.method === "SplitRegion"),
   "joint configuration": ({ raft }) =>
     (raft.history.at(-1)?.configuration.outgoing.length ?? 0) > 0,
   "prepared merge source": ({ merge }) => merge?.phase === "prepared",

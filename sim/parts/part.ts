@@ -1,6 +1,7 @@
 /**
- * Runs one part of the engine alone, without servers, clients or network (design note 019). Each
- * step is an operation of the schedule, so a failing run shrinks to the steps that it needs.
+ * A part runs one component of the engine alone, without servers, clients or network (design note
+ * 019). Each step is an operation of the schedule, so a failing run shrinks to the steps that it
+ * needs.
  */
 import { AssertionError } from "../../engine/base/assert.ts";
 import { type Choice, pick, type Random } from "../base/random.ts";

@@ -34,14 +34,20 @@ test("keys are FoundationDB's tuples", () => {
   const key = ["bytes", "string", "integer", "bigint", "float", "boolean"] as const;
   const space = subspace("a", { key, value: none });
   const packed = space.pack([utf8("foo\0bar"), "FÔO\0bar", -5_551_212, 256n, 1, true]);
-  const parts = ["026100", "01666f6f00ff62617200", "0246c3944f00ff62617200", "11ab4b93", "160100"];
-  assert.is(hex(packed), [...parts, "21bff0000000000000", "27"].join(""));
+  const elements = [
+    "026100",
+    "01666f6f00ff62617200",
+    "0246c3944f00ff62617200",
+    "11ab4b93",
+    "160100",
+  ];
+  assert.is(hex(packed), [...elements, "21bff0000000000000", "27"].join(""));
 });
 
-test("keys sort as their parts do, and decode to what they were", () => {
+test("keys sort as their elements do, and decode to what they were", () => {
   const key = ["boolean", "string", "bytes", "integer", "float", "bigint"] as const;
   const space = subspace(["a", 1], { key, value: none });
-  const parts = [
+  const elements = [
     fc.boolean(),
     fc.string({ unit: fc.constantFrom("\0", "a", "ÿ", "\uffff", "😀"), maxLength: 2 }),
     fc.uint8Array({ maxLength: 2 }),
@@ -55,9 +61,9 @@ test("keys sort as their parts do, and decode to what they were", () => {
     return (a as number) < (b as number) ? -1 : (a as number) > (b as number) ? 1 : 0;
   };
   fc.assert(
-    fc.property(fc.tuple(...parts), fc.tuple(...parts), fc.nat(6), (a, other, shared) => {
-      const b = other.map((part, i) => (i < shared ? a[i] : part)) as typeof a;
-      const order = a.map((part, i) => compare(part, b[i])).find((sign) => sign !== 0) ?? 0;
+    fc.property(fc.tuple(...elements), fc.tuple(...elements), fc.nat(6), (a, other, shared) => {
+      const b = other.map((element, i) => (i < shared ? a[i] : element)) as typeof a;
+      const order = a.map((element, i) => compare(element, b[i])).find((sign) => sign !== 0) ?? 0;
       assert.is(Math.sign(compareBytes(space.pack(a), space.pack(b))), Math.sign(order));
       assert.equal(space.unpack(space.pack(a)), [...a]);
     }),
@@ -112,7 +118,7 @@ test("a wrong key, value or argument is misuse", () =>
         "insert() needs a transaction, not a client",
         () => space.insert(untyped(client), ["a", 1], 1),
       ],
-      ["the type of a key part", () => subspace("x", { key: untyped(["number"]), value: none })],
+      ["the type of a key element", () => subspace("x", { key: untyped(["number"]), value: none })],
       ["must be a codec", () => subspace("x", { key: [], value: untyped(codecs.json) })],
     ];
     for (const [expected, call] of cases) {
@@ -122,7 +128,7 @@ test("a wrong key, value or argument is misuse", () =>
     }
   }));
 
-test("a scan takes leading parts as bounds, and pages in both directions", () =>
+test("a scan takes leading elements as bounds, and pages in both directions", () =>
   cluster.run(async (client) => {
     const space = subspace("scan", { key: ["string", "integer"], value: codecs.text });
     const keys = [

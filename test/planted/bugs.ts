@@ -71,8 +71,8 @@ export const BUGS: readonly PlantedBug[] = [
         find: "      noteStatus(turn, replica, effect.role, effect.term);\n      return replica;",
         replace: `      noteStatus(turn, replica, effect.role, effect.term);
       if (effect.role === "leader") return replica;
-      for (const { parts } of replica.pending) {
-        for (const part of parts) fail(turn, part, staleCommand());
+      for (const { callers } of replica.pending) {
+        for (const caller of callers) fail(turn, caller, staleCommand());
       }
       return { ...replica, pending: [] };`,
       },

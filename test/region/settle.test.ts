@@ -13,7 +13,7 @@ const test = suite("region/settle");
 const waiting = (ticket: number, index: number, term: number): Pending => ({
   index: index as LogIndex,
   term: term as Term,
-  parts: [{ ticket: ticket as Ticket, method: "RawPut", commands: 1 }],
+  callers: [{ ticket: ticket as Ticket, method: "RawPut", commands: 1 }],
 });
 
 const applied = (index: number, term: number): Entry => ({
@@ -35,7 +35,7 @@ function applyResults(
     if (effect.type !== "reply" || effect.reply.method !== "RawPut") throw new Error(effect.type);
     return `${effect.ticket}: ${effect.reply.response.regionError?.message ?? "done"}`;
   });
-  return { left: left.flatMap(({ parts }) => parts.map(({ ticket }) => ticket)), told };
+  return { left: left.flatMap(({ callers }) => callers.map(({ ticket }) => ticket)), told };
 }
 
 test("an applied entry answers its own proposal, and leaves those behind it to wait", () => {

@@ -27,7 +27,7 @@ export function proposeMergeStep(
     { type: "merge", step, version, confVer, other, appliedWrites },
     turn.wire,
   );
-  propose(turn, replica, [{ data, parts: [] }]);
+  propose(turn, replica, [{ data, callers: [] }]);
 }
 
 /**

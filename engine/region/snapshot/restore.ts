@@ -119,7 +119,7 @@ function dropPending(turn: Turn, replica: Replica, metadata: SnapshotMetadata): 
       waiting.index > metadata.index
         ? staleCommand()
         : undetermined("a snapshot replaced the Raft log before the write was applied");
-    for (const part of waiting.parts) fail(turn, part, error);
+    for (const caller of waiting.callers) fail(turn, caller, error);
     return false;
   });
 }

@@ -51,7 +51,7 @@ export function tickDrain(turn: DrainTurn): void {
       const to = targets[(busy + attempt) % targets.length];
       if (current !== undefined && to !== undefined)
         drive(turn, current, { type: "transfer_leader", to });
-    } else if (replica.pending.some(({ parts }) => parts.length === 0)) {
+    } else if (replica.pending.some(({ callers }) => callers.length === 0)) {
       // No peer can take over, but the locks must reach the log.
       busy += 1;
     }

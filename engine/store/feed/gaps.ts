@@ -31,7 +31,7 @@ export function onGapTimestamp(
   if (drawn === undefined || replica === undefined || !needsTimestamp(replica)) return;
   const ts = composeTimestamp(drawn.physical, drawn.logical);
   const data = encodeEntry({ type: "gap_timestamp", index, ts }, turn.wire);
-  propose(turn, replica, [{ data, parts: [] }]);
+  propose(turn, replica, [{ data, callers: [] }]);
 }
 
 /** Any proposal without a client may be the timestamp. */
@@ -40,4 +40,4 @@ const needsTimestamp = (replica: Replica): boolean =>
   isLeader(replica.raft) &&
   replica.damaged === undefined &&
   !isMergeSource(replica) &&
-  replica.pending.every(({ parts }) => parts.length > 0);
+  replica.pending.every(({ callers }) => callers.length > 0);

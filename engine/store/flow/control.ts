@@ -140,7 +140,7 @@ export function replicaOf(turn: FlowTurn, write: IncomingWrite): Replica | undef
 }
 
 export function rejectWrite(turn: FlowTurn, write: IncomingWrite, error: RegionError): void {
-  if (write.type === "raw") fail(turn, write.proposal.part, error);
+  if (write.type === "raw") fail(turn, write.proposal.caller, error);
   else reply(turn, write.ticket, regionErrorReply(write.call.method, error));
 }
 

@@ -162,7 +162,7 @@ function check(turn: ImportTurn, job: IngestJob, checking: Checking, replica: Re
   if (refusal !== undefined) return fail(turn, { ticket, method: "KvImport" }, refusal);
   const { version } = epochOf(replica.region);
   const data = encodeEntry({ type: "ingest", version, id: staged.id, ...range }, turn.wire);
-  propose(turn, replica, [{ data, parts: [{ ticket, method: "KvImport", commands: 0 }] }]);
+  propose(turn, replica, [{ data, callers: [{ ticket, method: "KvImport", commands: 0 }] }]);
 }
 
 /** The replica, if it leads the region as it did when the tables were made. */

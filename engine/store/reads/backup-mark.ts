@@ -19,7 +19,7 @@ export function onBackupMark(turn: ReadsTurn, ticket: Ticket, request: ScanReque
     const { version } = epochOf(replica.region);
     const mark = { version, id: file!.mark, ts, baseId: file!.baseMark };
     const data = encodeEntry({ type: "backup_mark", ...mark }, turn.wire);
-    propose(turn, replica, [{ data, parts: [{ ticket, method: "KvScan", commands: 0 }] }]);
+    propose(turn, replica, [{ data, callers: [{ ticket, method: "KvScan", commands: 0 }] }]);
   } else {
     const detail = "the mark of a backup needs feature level 7";
     reply(turn, ticket, refuseCall("KvScan", { type: "invalid_request", detail }));

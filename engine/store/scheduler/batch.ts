@@ -1,7 +1,7 @@
 /** Packs the transactional writes of one region and step into log entries. */
 import { epochOf } from "../../region/descriptor.ts";
 import { sizeOf } from "../../region/propose.ts";
-import { type PendingPart, type Replica, regionId } from "../../region/replica.ts";
+import { type PendingCaller, type Replica, regionId } from "../../region/replica.ts";
 import type { KvOperation } from "../../storage/types.ts";
 import type { SchedulerTurn } from "./turn.ts";
 import { assert } from "../../base/assert.ts";
@@ -13,7 +13,7 @@ export function addToBatch(
   turn: SchedulerTurn,
   replica: Replica,
   operations: readonly KvOperation[],
-  part: PendingPart,
+  caller: PendingCaller,
 ): void {
   assert(operations.length > 0, "a batch has no empty commands");
   turn.staged.batches ??= new Map();
@@ -22,13 +22,13 @@ export function addToBatch(
   const bytes = sizeOf(operations);
   const entry = batch?.entries.at(-1);
   if (entry === undefined || entry.bytes + bytes > turn.regionConfig.batchBytes) {
-    const added = { operations: operations.slice(), parts: [part], bytes };
+    const added = { operations: operations.slice(), callers: [caller], bytes };
     const { version } = epochOf(replica.region);
     if (batch === undefined) turn.staged.batches.set(region, { version, entries: [added] });
     else batch.entries.push(added);
     return;
   }
   for (const operation of operations) entry.operations.push(operation);
-  entry.parts.push(part);
+  entry.callers.push(caller);
   entry.bytes += bytes;
 }

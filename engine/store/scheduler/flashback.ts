@@ -30,9 +30,9 @@ export type FlashbackCall = Extract<
 export const isFlashback = (call: MvccWrite): call is FlashbackCall =>
   call.method === "KvPrepareFlashbackToVersion" || call.method === "KvFlashbackToVersion";
 
-/** The action to take before a request's first part. */
+/** The action to take before a request's first chunk. */
 export type Admission =
-  /** Go on with the parts. */
+  /** Go on with the chunks. */
   | { readonly type: "passes" }
   | { readonly type: "close_first" }
   | { readonly type: "open_only" }
@@ -87,8 +87,8 @@ export function proposeGate(
   const startTs = gate === "close" ? Timestamp(call.request.startTs) : ZERO_TIMESTAMP;
   const { version } = epochOf(replica.region);
   const data = encodeEntry({ type: "flashback", version, startTs }, turn.wire);
-  const part = { ticket, method: call.method, commands: 0 };
-  propose(turn, replica, [{ data, parts: [part] }]);
+  const caller = { ticket, method: call.method, commands: 0 };
+  propose(turn, replica, [{ data, callers: [caller] }]);
 }
 
 /** Updates the request's epoch, because closing the region raises its version. */

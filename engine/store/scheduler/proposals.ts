@@ -10,7 +10,7 @@ import {
   staleCommand,
 } from "../../region/errors.ts";
 import { limitRecord } from "../../region/record-limit.ts";
-import type { PendingPart, Replica } from "../../region/replica.ts";
+import type { PendingCaller, Replica } from "../../region/replica.ts";
 import { reply } from "../../region/turn.ts";
 import { withoutRegion } from "./deleted-ranges.ts";
 import { setRunning, type SchedulerTurn } from "./turn.ts";
@@ -28,31 +28,32 @@ export function submitBatches(turn: SchedulerTurn): void {
   turn.staged.batches = undefined;
   for (const [id, { version, entries }] of batches) {
     const replica = turn.replicas.get(id);
-    const parts = entries.length === 1 ? entries[0]!.parts : entries.flatMap((one) => one.parts);
+    const callers =
+      entries.length === 1 ? entries[0]!.callers : entries.flatMap((one) => one.callers);
     if (replica === undefined || version !== epochOf(replica.region).version) {
       const error = replica === undefined ? regionNotFound(id) : epochNotMatch([replica.region]);
-      for (const { ticket } of parts) turn.applyResults.push({ ticket, error });
+      for (const { ticket } of callers) turn.applyResults.push({ ticket, error });
       continue;
     }
-    const proposals = entries.map(({ operations, parts: own }) => {
+    const proposals = entries.map(({ operations, callers: own }) => {
       const hasGaps = allows(turn.level, "change_feed") && own.some(makesGap);
       const source = { type: "write", version, operations, hasGaps } as const;
-      return { data: encodeEntry(source, turn.wire), parts: own, source };
+      return { data: encodeEntry(source, turn.wire), callers: own, source };
     });
     propose(turn, replica, proposals);
-    if (turn.storeConfig.pessimistic.pipelined) answerLocks(turn, parts);
+    if (turn.storeConfig.pessimistic.pipelined) answerLocks(turn, callers);
   }
 }
 
-const makesGap = ({ method }: PendingPart): boolean =>
+const makesGap = ({ method }: PendingCaller): boolean =>
   method === "KvImport" || method === "KvDeleteRange";
 
 /**
  * Pipelined pessimistic locks are answered when they are proposed, since prewrite detects a lost
  * one. Their latches are held until the entry is applied.
  */
-function answerLocks(turn: SchedulerTurn, parts: readonly PendingPart[]): void {
-  for (const { ticket, method } of parts) {
+function answerLocks(turn: SchedulerTurn, callers: readonly PendingCaller[]): void {
+  for (const { ticket, method } of callers) {
     if (method !== "KvPessimisticLock") continue;
     if (turn.applyResults.some((result) => result.ticket === ticket)) continue;
     const running = runningOf(turn.scheduler, ticket);
@@ -70,8 +71,8 @@ function proposeRawWrites(
   turn.scheduler.deleted = withoutRegion(turn.scheduler.deleted, region);
   const replica = turn.replicas.get(region);
   if (replica === undefined || replica.damaged !== undefined) {
-    for (const { part } of writes) {
-      reply(turn, part.ticket, regionErrorReply(part.method, regionNotFound(region)));
+    for (const { caller } of writes) {
+      reply(turn, caller.ticket, regionErrorReply(caller.method, regionNotFound(region)));
     }
     return;
   }
@@ -85,13 +86,13 @@ function proposeRawWrites(
 function passesFence(
   turn: SchedulerTurn,
   { raft, appliedWrites }: Replica,
-  { part, fence }: RawProposal,
+  { caller, fence }: RawProposal,
 ): boolean {
   // Raft drops the proposals of a follower.
   if (fence === undefined || !isLeader(raft)) return true;
   turn.scheduler.fences = withFence(turn.scheduler.fences, fence);
   if (fence.lost.length > MAX_LOST_ATTEMPTS) {
-    fail(turn, part, forgottenWrite());
+    fail(turn, caller, forgottenWrite());
     return false;
   }
   const timeUs = allows(turn.level, "applied_writes")
@@ -99,7 +100,7 @@ function passesFence(
     : 0;
   const needed = neededFence(turn.scheduler.fences, term(raft), fence, timeUs);
   if (needed !== undefined)
-    fail(turn, part, { ...staleCommand(), staleCommand: { fence: needed } });
+    fail(turn, caller, { ...staleCommand(), staleCommand: { fence: needed } });
   return needed === undefined;
 }
 

@@ -28,10 +28,10 @@ export function onRawWrite(turn: SchedulerTurn, ticket: Ticket, call: RawWrite):
       return;
     }
   }
-  const part = { ticket, method: call.method, commands: translated.commands.length };
+  const caller = { ticket, method: call.method, commands: translated.commands.length };
   const { version } = epochOf(replica.region);
   const proposal = {
-    part,
+    caller,
     version,
     commands: translated.commands,
     fence: call.request.context?.fence,

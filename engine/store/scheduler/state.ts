@@ -12,7 +12,7 @@ import type { Key } from "../../base/bytes.ts";
 import type { KeyRange } from "../../base/range.ts";
 import type { TombstoneRuns } from "../../storage/read-budget.ts";
 import type { DestroyRangeCall } from "../../region/destroy-range-messages.ts";
-import type { PendingPart } from "../../region/replica.ts";
+import type { PendingCaller } from "../../region/replica.ts";
 import type { DeletedRanges } from "./deleted-ranges.ts";
 import { type Fences, noFences } from "./fences.ts";
 
@@ -122,6 +122,6 @@ export interface Batch {
 
 interface BatchEntry {
   readonly operations: KvOperation[];
-  readonly parts: PendingPart[];
+  readonly callers: PendingCaller[];
   bytes: number;
 }

@@ -111,7 +111,7 @@ function scanTable(
   if (read.type !== "value") return read.type === "pending" ? start : undefined;
   const { commands, next } = read.value;
   if (commands.length > 0)
-    propose(turn, replica, [{ data: encodeWrites(turn, replica, commands), parts: [] }]);
+    propose(turn, replica, [{ data: encodeWrites(turn, replica, commands), callers: [] }]);
   return next;
 }
 

@@ -136,13 +136,13 @@ export function onSplitIds(
   const data = encodeEntry({ type: "split", version, confVer, children }, turn.wire);
   const calls =
     ticket === undefined ? [] : [{ ticket, method: "SplitRegion", commands: 0 } as const];
-  drive(turn, replica, { type: "propose", commands: [data] }, [{ data, parts: calls }]);
+  drive(turn, replica, { type: "propose", commands: [data] }, [{ data, callers: calls }]);
 }
 
 /** True if a split may be in progress. A proposal without a client may be one. */
 export const isSplitting = (turn: SplitTurn, replica: Replica): boolean =>
   isPdCallPending(turn, { type: "split", region: regionId(replica) }) ||
-  replica.pending.some(({ parts }) => parts.every(({ method }) => method === "SplitRegion"));
+  replica.pending.some(({ callers }) => callers.every(({ method }) => method === "SplitRegion"));
 
 function failSplit(turn: SplitTurn, ticket: Ticket | undefined, error: RegionError): void {
   if (ticket !== undefined) reply(turn, ticket, regionErrorReply("SplitRegion", error));

@@ -1,7 +1,7 @@
 /** Turns the built-in classes of a schema's output into what JSON can hold, and back. */
-import { childrenOf, contentOf, isPlain, partAt, type Path, tagOf } from "./parts.ts";
+import { childrenOf, contentOf, isPlain, fieldAt, type Path, tagOf } from "./fields.ts";
 
-/** Where a packed value stands for a built-in type. Inner parts come first. */
+/** Where a packed value stands for a built-in type. Inner fields come first. */
 export type Types = readonly (readonly [Path, string])[];
 
 const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64");
@@ -66,11 +66,11 @@ export function unpack(value: unknown, types: Types): unknown {
   const root = [value];
   for (const [path, type] of types) {
     const convert = TYPES.get(type)?.[1];
-    const parent = partAt(root, [0, ...path].slice(0, -1));
+    const parent = fieldAt(root, [0, ...path].slice(0, -1));
     const name = path.at(-1) ?? 0;
     if (convert === undefined || !Object.hasOwn(parent ?? {}, name))
       throw new Error(`the stored value has no ${type} that this release can read`);
-    Object.defineProperty(parent, name, { value: convert(partAt(parent, [name]) as never) });
+    Object.defineProperty(parent, name, { value: convert(fieldAt(parent, [name]) as never) });
   }
   return root[0];
 }

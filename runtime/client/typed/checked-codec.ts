@@ -3,7 +3,7 @@ import { type CodecCall, currentCall } from "./codec-call.ts";
 import type { Codec } from "./codecs.ts";
 import type { Format } from "./envelope.ts";
 import { storeWithInstances } from "./instances.ts";
-import { copyOf, differences, isSame, type Path, pathText } from "./parts.ts";
+import { copyOf, differences, isSame, type Path, pathText } from "./fields.ts";
 import { PlainPut } from "./plain-put.ts";
 import {
   errorOf,

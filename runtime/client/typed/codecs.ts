@@ -3,7 +3,7 @@ import { misuse } from "../../../engine/client/arguments.ts";
 import { decodeMsgpack, encodeMsgpack } from "./msgpack.ts";
 import { checkedCodec } from "./checked-codec.ts";
 import { decodeStored, type Format } from "./envelope.ts";
-import { tagOf } from "./parts.ts";
+import { tagOf } from "./fields.ts";
 import { isSchema, type StandardSchema } from "./schema.ts";
 
 /** Converts values of one type. An error of either function becomes `misuse` with the key. */
@@ -58,16 +58,16 @@ const hasGetters = (value: object): boolean =>
     ([name, property]) => name !== "__proto__" && "get" in property,
   );
 
-/** `changed` is told of each part that comes back as something else. */
+/** `changed` is told of each field that comes back as something else. */
 function jsonOf(value: unknown, changed: (how: string) => void): string {
-  function check(this: Readonly<Record<string, unknown>>, key: string, part: unknown): unknown {
-    if (typeof part === "number" && !Number.isFinite(part)) changed(`${part} as null`);
-    if (typeof part !== "object") return part;
-    if (part === null) {
+  function check(this: Readonly<Record<string, unknown>>, key: string, field: unknown): unknown {
+    if (typeof field === "number" && !Number.isFinite(field)) changed(`${field} as null`);
+    if (typeof field !== "object") return field;
+    if (field === null) {
       if (tagOf(this[key]) === "Date") changed("an invalid Date as null");
-    } else if (ArrayBuffer.isView(part) && "length" in part) changed("a typed array as an object");
-    else if (!BOXED.has(tagOf(part))) refuseOpaque(part);
-    return part;
+    } else if (ArrayBuffer.isView(field) && "length" in part) changed("a typed array as an object");
+    else if (!BOXED.has(tagOf(field))) refuseOpaque(field);
+    return field;
   }
   const text: string | undefined = JSON.stringify(value, check);
   return text ?? misuse("a value", "something that JSON can hold", value);

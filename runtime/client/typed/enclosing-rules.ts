@@ -8,10 +8,10 @@ import {
   copyOf,
   differences,
   isSame,
-  partAt,
+  fieldAt,
   type Path,
   type PathSet,
-} from "./parts.ts";
+} from "./fields.ts";
 import { accepts, type Result, resultOf } from "./schema.ts";
 import { type SchemaNode, type Step, stepsOf } from "./schema-structure.ts";
 
@@ -20,14 +20,14 @@ export interface Trial {
   readonly input: unknown;
   /** What the schema has made of `input`. */
   readonly result: unknown;
-  /** `result` with the real final parts. */
+  /** `result` with the real final fields. */
   readonly output: unknown;
   readonly final: PathSet;
-  /** The parts that the schema takes from the clock, which differ from run to run. */
+  /** The fields that the schema takes from the clock, which differ from run to run. */
   readonly times: PathSet;
-  /** Inputs that may give `output`, or parts of it. */
+  /** Inputs that may give `output`, or fields of it. */
   readonly possibleInputs: () => readonly unknown[];
-  /** Whether a read has returned exactly this part of `output`. Known for `uncheckableAround`. */
+  /** Whether a read has returned exactly this field of `output`. Known for `uncheckableAround`. */
   readonly wasRead: (path: Path) => boolean;
 }
 
@@ -38,7 +38,7 @@ const hasChildren = (step: Step): boolean => step.type === "children" || "option
 const nodesAt = (steps: readonly Step[], name: string | number): SchemaNode[] =>
   steps.flatMap((step) => (step.type === "children" ? (step.child(name) ?? []) : []));
 
-/** The parts that enclose `final` ones, and whose rules may be hidden or may need their input. */
+/** The fields that enclose `final` ones, and whose rules may be hidden or may need their input. */
 export function uncheckableAround(schema: SchemaNode, final: readonly Path[]): readonly Path[] {
   const found = new Map<string, Path>();
   function visit(node: SchemaNode, path: Path, depth: number): void {
@@ -60,10 +60,10 @@ export function uncheckableAround(schema: SchemaNode, final: readonly Path[]): r
   }
 }
 
-/** What the later steps of enclosing schemas do to a part. */
+/** What the later steps of enclosing schemas do to a field. */
 interface Later {
   readonly hasTransform: boolean;
-  /** They change it, so its rules were not written for the part that would be stored. */
+  /** They change it, so its rules were not written for the field that would be stored. */
   readonly converts: () => boolean;
 }
 
@@ -76,18 +76,18 @@ export function rulesHold(
   path: Path = [],
   outer: Later = NOTHING_LATER,
 ): boolean {
-  if (isSame(partAt(trial.output, path), partAt(trial.result, path))) return true;
+  if (isSame(fieldAt(trial.output, path), fieldAt(trial.result, path))) return true;
   if (passes(() => stepsHold(node, trial, path, outer))) return true;
-  // Any input that gives this part proves it valid.
+  // Any input that gives this field proves it valid.
   return (
     !outer.converts() && trial.possibleInputs().some((input) => gives(node, input, trial, path))
   );
 }
 
 function stepsHold(node: SchemaNode, trial: Trial, path: Path, outer: Later): boolean {
-  const part = partAt(trial.output, path);
+  const field = fieldAt(trial.output, path);
   const isFinal = trial.final.indexOf(path) !== undefined;
-  // The steps up to its transform have checked such a part's input when it was first written.
+  // The steps up to its transform have checked such a field's input when it was first written.
   const isUnchanged = isFinal || trial.wasRead(path);
   if (isUnchanged && outer.hasTransform) return true;
   function holds(step: Step, later: readonly Step[]): boolean {
@@ -99,9 +99,9 @@ function stepsHold(node: SchemaNode, trial: Trial, path: Path, outer: Later): bo
       (isConverted ??= outer.converts() || !later.every((one) => leaves(one, trial, path)));
     // A transform of an unchecked value may hide a whole schema.
     if (step.type === "any") return !later.some(isTransform);
-    if (step.type === "opaque") return isFinal ? accepts(step.schema, copyOf(part)) : isUnchanged;
+    if (step.type === "opaque") return isFinal ? accepts(step.schema, copyOf(field)) : isUnchanged;
     if (step.type === "children") {
-      return childrenOf(part).every(([name]) => {
+      return childrenOf(field).every(([name]) => {
         const child: SchemaNode = step.child(name);
         if (child === undefined) return true;
         return rulesHold(child, trial, [...path, name], {
@@ -113,13 +113,13 @@ function stepsHold(node: SchemaNode, trial: Trial, path: Path, outer: Later): bo
     if ("run" in step) {
       if (!isUnchanged && converts()) return false;
       if (isTransform(step)) return leaves(step, trial, path);
-      return step.run(copyOf(part)).issues === undefined;
+      return step.run(copyOf(field)).issues === undefined;
     }
     const holdsIn = (option: SchemaNode): boolean =>
       rulesHold(option, trial, path, { hasTransform, converts });
     if (step.type === "intersection") return step.options.every(holdsIn);
     if (isFinal) return step.options.some((option) => rulesHold(option, trial, path));
-    const input = partAt(trial.input, path);
+    const input = fieldAt(trial.input, path);
     const chosen: SchemaNode = step.options.find((option) => accepts(option, copyOf(input)));
     return chosen !== undefined && holdsIn(chosen);
   }
@@ -127,29 +127,29 @@ function stepsHold(node: SchemaNode, trial: Trial, path: Path, outer: Later): bo
   return steps.every((step, at) => holds(step, steps.slice(at + 1)));
 }
 
-/** Whether a step returns this part of the output unchanged. */
+/** Whether a step returns this field of the output unchanged. */
 function leaves(step: Step, trial: Trial, path: Path): boolean {
-  const part = partAt(trial.output, path);
+  const field = fieldAt(trial.output, path);
   const keeps = (node: SchemaNode, at: Path): boolean =>
     node === undefined || gives(node, trial.output, trial, at);
   if (step.type === "any" || step.type === "rule") return true;
-  if ("run" in step) return passes(() => isOutput(step.run(copyOf(part)), trial, path));
+  if ("run" in step) return passes(() => isOutput(step.run(copyOf(field)), trial, path));
   if (step.type === "opaque") return keeps(step.schema, path);
   if (step.type === "children")
-    return childrenOf(part).every(([name]) => keeps(step.child(name), [...path, name]));
+    return childrenOf(field).every(([name]) => keeps(step.child(name), [...path, name]));
   if (step.type === "intersection")
     return step.options.flatMap(stepsOf).every((one) => leaves(one, trial, path));
-  const chosen: SchemaNode = step.options.find((option) => accepts(option, copyOf(part)));
+  const chosen: SchemaNode = step.options.find((option) => accepts(option, copyOf(field)));
   return chosen !== undefined && keeps(chosen, path);
 }
 
-/** Whether `node` turns this part of `input` into the same part of the output. */
+/** Whether `node` turns this field of `input` into the same field of the output. */
 const gives = (node: SchemaNode, input: unknown, trial: Trial, path: Path): boolean =>
-  passes(() => isOutput(resultOf(node, copyOf(partAt(input, path))), trial, path));
+  passes(() => isOutput(resultOf(node, copyOf(fieldAt(input, path))), trial, path));
 
 const isOutput = ({ issues, value }: Result, { output, times }: Trial, path: Path): boolean =>
   issues === undefined &&
-  differences(value, partAt(output, path), path).every((at) => times.indexOf(at) !== undefined);
+  differences(value, fieldAt(output, path), path).every((at) => times.indexOf(at) !== undefined);
 
 function passes(check: () => boolean): boolean {
   try {

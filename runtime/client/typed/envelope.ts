@@ -4,20 +4,20 @@
  * encoder never writes, so no value of a user can be taken for it.
  */
 import type { Types } from "./built-ins.ts";
-import type { Path } from "./parts.ts";
+import type { Path } from "./fields.ts";
 
-/** The parts that a read takes as they are stored, and not from the schema. */
-export interface FinalParts {
-  /** A transform has replaced the input's part. */
+/** The fields that a read takes as they are stored, and not from the schema. */
+export interface FinalFields {
+  /** A transform has replaced the input's field. */
   readonly transformed: readonly Path[];
-  /** The schema has computed or removed them, perhaps depending on other parts. */
+  /** The schema has computed or removed them, perhaps depending on other fields. */
   readonly derived: readonly Path[];
   /** Times that the schema sets whatever the input says. */
   readonly times: readonly Path[];
 }
 
 /** Empty lists are left out. */
-export type Notes = Partial<FinalParts & { readonly types: Types }>;
+export type Notes = Partial<FinalFields & { readonly types: Types }>;
 
 export interface Format {
   readonly encode: (value: unknown) => Uint8Array;

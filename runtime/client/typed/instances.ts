@@ -1,14 +1,14 @@
 /**
  * No format holds an instance of an application's class. If the schema cannot make it again from
- * its properties or its `toJSON()`, the input of that part is stored instead.
+ * its properties or its `toJSON()`, the input of that field is stored instead.
  */
 import { isPackable } from "./built-ins.ts";
 import type { Format } from "./envelope.ts";
-import { childrenOf, isPlain, partAt, type Path, pathText, tagOf } from "./parts.ts";
+import { childrenOf, isPlain, fieldAt, type Path, pathText, tagOf } from "./fields.ts";
 import type { StandardSchema } from "./schema.ts";
 import { storeOutput, type Write } from "./stored-output.ts";
 
-type Parts = readonly (readonly [Path, unknown])[];
+type Fields = readonly (readonly [Path, unknown])[];
 
 /** `inputs` are the paths at which the bytes hold the input. */
 export function storeWithInstances(
@@ -17,10 +17,10 @@ export function storeWithInstances(
   write: Write,
 ): { readonly bytes: Uint8Array; readonly inputs: readonly Path[] } {
   let refusal: unknown;
-  for (const parts of inputsToTry(write)) {
+  for (const fields of inputsToTry(write)) {
     try {
-      const bytes = storeOutput(schema, format, write, parts);
-      const stored = parts.filter(([, part]) => part !== undefined);
+      const bytes = storeOutput(schema, format, write, fields);
+      const stored = fields.filter(([, field]) => field !== undefined);
       if (bytes !== undefined) return { bytes, inputs: stored.map(([path]) => path) };
     } catch (error) {
       refusal ??= error;
@@ -31,41 +31,43 @@ export function storeWithInstances(
 }
 
 function madeInstances(write: Write, path: Path): readonly Path[] {
-  const part = partAt(write.output, path);
-  if (isPackable(part) || (write.hasInput && part === partAt(write.input, path))) return [];
-  const children = childrenOf(part);
+  const field = fieldAt(write.output, path);
+  if (isPackable(field) || (write.hasInput && field === fieldAt(write.input, path))) return [];
+  const children = childrenOf(field);
   if (children.length === 0) return [path];
   return children.flatMap(([name]) => madeInstances(write, [...path, name]));
 }
 
 /** Ever more of the input, beginning with none. */
-function* inputsToTry(write: Write): Generator<Parts> {
+function* inputsToTry(write: Write): Generator<Fields> {
   const instances = madeInstances(write, []);
   // A read may make such an instance wrongly without that being noticed, so it needs all its input.
   const hidden =
     write.isReproduced && !write.hasInput
       ? []
-      : instances.filter((at) => hasHiddenState(partAt(write.output, at)));
+      : instances.filter((at) => hasHiddenState(fieldAt(write.output, at)));
   if (hidden.length === 0) yield [];
   if (!write.hasInput) return;
   const { input, output } = write;
-  const inputAt = (paths: readonly Path[]): Parts => paths.map((at) => [at, partAt(input, at)]);
+  const inputAt = (paths: readonly Path[]): Fields => paths.map((at) => [at, fieldAt(input, at)]);
   const nearest = (path: Path): Path =>
-    path.length === 0 || partAt(input, path) !== undefined ? path : nearest(path.slice(0, -1));
+    path.length === 0 || fieldAt(input, path) !== undefined ? path : nearest(path.slice(0, -1));
   if (instances.length === 0) return;
-  // An instance may be one of several that were made of one part, as by a split.
+  // An instance may be one of several that were made of one field, as by a split.
   const own = unique(
     instances.map((at) =>
-      isPlain(partAt(input, nearest(at))) && !hasHiddenState(partAt(output, at)) ? at : nearest(at),
+      isPlain(fieldAt(input, nearest(at))) && !hasHiddenState(fieldAt(output, at))
+        ? at
+        : nearest(at),
     ),
   );
   yield inputAt(own);
   // An instance under a new name was made of fields that the output lacks, or of its whole parent.
   let sources = unique(instances.map(nearest));
   const removed = sources
-    .filter((at) => isPlain(partAt(output, at)))
-    .flatMap((at) => childrenOf(partAt(input, at)).map(([name]) => [...at, name]))
-    .filter((at) => partAt(output, at) === undefined);
+    .filter((at) => isPlain(fieldAt(output, at)))
+    .flatMap((at) => childrenOf(fieldAt(input, at)).map(([name]) => [...at, name]))
+    .filter((at) => fieldAt(output, at) === undefined);
   yield inputAt([...own, ...removed]);
   for (
     let depth = sources.reduce((most, at) => Math.max(most, at.length), 0);
@@ -95,8 +97,8 @@ const unique = (paths: readonly Path[]): readonly Path[] => [
 ];
 
 function cannotHold({ output, hasInput }: Write, path: Path): Error {
-  const part = partAt(output, path) as { readonly constructor?: { readonly name?: string } };
-  const what = `the ${part?.constructor?.name ?? tagOf(part)} that the schema makes of ${pathText(path)}`;
+  const field = fieldAt(output, path) as { readonly constructor?: { readonly name?: string } };
+  const what = `the ${field?.constructor?.name ?? tagOf(field)} that the schema makes of ${pathText(path)}`;
   const remedies = [
     ...(hasInput ? [] : ["write its input with putInput()"]),
     "let the schema return plain data",

@@ -44,15 +44,15 @@ function textOf(bytes: Uint8Array): string {
 
 function restored(value: unknown, raw: unknown): unknown {
   if (typeof value === "string") return textOf(raw as Uint8Array);
-  const parts = raw as Readonly<Record<string, unknown>>;
-  if (Array.isArray(value)) return value.map((item, i) => restored(item, parts[i]));
+  const fields = raw as Readonly<Record<string, unknown>>;
+  if (Array.isArray(value)) return value.map((item, i) => restored(item, fields[i]));
   if (!(value instanceof Object) || Object.getPrototypeOf(value) !== Object.prototype) return value;
   // `fromEntries` defines `__proto__` as a property, and leaves the prototype alone. Numeric keys
   // of other encoders have no prefix.
   return Object.fromEntries(
     Object.entries(value).map(([key, item]) => [
       key.startsWith(KEY_PREFIX) ? key.slice(KEY_PREFIX.length) : key,
-      restored(item, parts[key]),
+      restored(item, fields[key]),
     ]),
   );
 }

@@ -1,7 +1,7 @@
 /**
  * A plain `put` does not say whether its value is an input or an output. That matters only if the
  * schema does not reproduce its output. For such schemas this file keeps what programs of release
- * 0.6.0 rely on: a transformed part that a read has returned is not transformed again. It is
+ * 0.6.0 rely on: a transformed field that a read has returned is not transformed again. It is
  * recognized in the object that was returned, and in a copy that the same client writes to the same
  * key at the same path. Through a wrapped codec, a copy of a recent read may have any key.
  *
@@ -13,8 +13,16 @@ import { keyText } from "../../../engine/client/bytes.ts";
 import { isPackable, pack } from "./built-ins.ts";
 import type { CodecCall } from "./codec-call.ts";
 import { rulesHold, uncheckableAround } from "./enclosing-rules.ts";
-import { addsNoStep, isOutputOf, transformsAt } from "./moved-parts.ts";
-import { childrenOf, differences, isSame, partAt, type Path, PathSet, pathText } from "./parts.ts";
+import { addsNoStep, isOutputOf, transformsAt } from "./moved-fields.ts";
+import {
+  childrenOf,
+  differences,
+  isSame,
+  fieldAt,
+  type Path,
+  PathSet,
+  pathText,
+} from "./fields.ts";
 import { KnownInputs, possibleInputs } from "./possible-inputs.ts";
 import { revalidate, withFinal } from "./revalidation.ts";
 import { errorOf, reproduces, type StandardSchema } from "./schema.ts";
@@ -29,25 +37,25 @@ const MAX_DIGEST = 64;
 /** No key of a subspace is empty. */
 const ANY_KEY = "";
 
-/** Digests of parts, by their place. */
+/** Digests of fields, by their place. */
 type Digests = Map<string, Set<string>>;
 
 interface Returned {
   readonly digests: Digests;
-  /** The digests of the parts again, by the schema of their field. */
+  /** The same digests, by the schema of their field. */
   readonly origins: ReadonlyMap<object, ReadonlySet<string>>;
   readonly derived: readonly Path[];
   readonly times: readonly Path[];
-  /** Digests of the enclosing parts whose rules cannot be applied again, for each recent read. */
+  /** Digests of the enclosing fields whose rules cannot be applied again, for each recent read. */
   readonly enclosing: readonly Digests[];
-  /** Equal for reads that have returned the same parts. */
+  /** Equal for reads that have returned the same fields. */
   readonly id: string;
 }
 
 interface Recognized {
   readonly paths: readonly Path[];
   readonly origins: readonly Returned["origins"][];
-  /** The derived parts of the values that they are from. */
+  /** The derived fields of the values that they are from. */
   readonly derived: readonly Path[];
   readonly times: readonly Path[];
   readonly enclosing: readonly Digests[];
@@ -106,19 +114,19 @@ export class PlainPut {
     const digests: Digests = new Map();
     const around: Digests = new Map();
     for (const path of uncheckableAround(this.#schema, paths)) {
-      const part = partAt(value, path);
-      if (isPackable(part)) add(around, placeOf(path), digestOf(part));
+      const field = fieldAt(value, path);
+      if (isPackable(field)) add(around, placeOf(path), digestOf(field));
     }
     const enclosing = around.size === 0 ? [] : [around];
     if (around.size > 0) this.#rememberInputs(stored, value, call);
     const origins = new Map<object, Set<string>>();
     let all = "";
     for (const path of paths) {
-      const digest = digestOf(partAt(value, path));
+      const digest = digestOf(fieldAt(value, path));
       add(digests, placeOf(path), digest);
       for (const node of transformsAt(this.#schema, value, path)) add(origins, node, digest);
       all += digest;
-      const parent = path.length === 0 ? undefined : partAt(value, path.slice(0, -1));
+      const parent = path.length === 0 ? undefined : fieldAt(value, path.slice(0, -1));
       if (typeof parent !== "object" || parent === null) continue;
       const known = this.#byParent.get(parent) ?? {
         digests: new Map(),
@@ -150,12 +158,12 @@ export class PlainPut {
     }
   }
 
-  /** Only of the parts whose enclosing rules may need their input. */
+  /** Only of the fields whose enclosing rules may need their input. */
   #rememberInputs(input: unknown, output: unknown, call: CodecCall | undefined): void {
     const replaced = replacedAmong(differences(input, output), input, output);
     const around = new PathSet(uncheckableAround(this.#schema, replaced));
     for (const path of replaced.filter((one) => around.indexOf(one) !== undefined))
-      this.#memoryOf(call).inputs.add(idOf(output, path), partAt(input, path));
+      this.#memoryOf(call).inputs.add(idOf(output, path), fieldAt(input, path));
   }
 
   /** Calls that have no client share the memory of the codec. */
@@ -173,7 +181,7 @@ export class PlainPut {
     return call.codec === this.#codec ? [key] : [key, ANY_KEY];
   }
 
-  /** The parts of `input` that a read has returned. */
+  /** The fields of `input` that a read has returned. */
   #recognize(input: unknown, call: CodecCall | undefined): Recognized {
     if (!this.#hasRemembered)
       return { paths: [], origins: [], derived: [], times: [], enclosing: [] };
@@ -184,9 +192,9 @@ export class PlainPut {
     const times = new Set<readonly Path[]>();
     const enclosing = new Set(reads.flatMap((read) => read.enclosing));
     const origins = new Set(reads.map((read) => read.origins));
-    const visit = (part: unknown, path: Path, parent: Omit<Returned, "id"> | undefined): void => {
+    const visit = (field: unknown, path: Path, parent: Omit<Returned, "id"> | undefined): void => {
       const has = (digests: Digests, at: Path): boolean =>
-        digests.get(placeOf(at))?.has(digestOf(part)) === true;
+        digests.get(placeOf(at))?.has(digestOf(field)) === true;
       const isInParent = parent !== undefined && has(parent.digests, path.slice(-1));
       const read = isInParent ? parent : reads.find(({ digests }) => has(digests, path));
       if (read !== undefined) {
@@ -197,8 +205,8 @@ export class PlainPut {
         for (const digests of read.enclosing) enclosing.add(digests);
         return;
       }
-      for (const [name, child] of childrenOf(part))
-        visit(child, [...path, name], this.#byParent.get(part as object));
+      for (const [name, child] of childrenOf(field))
+        visit(child, [...path, name], this.#byParent.get(field as object));
     };
     visit(input, [], undefined);
     return {
@@ -211,7 +219,7 @@ export class PlainPut {
   }
 }
 
-/** The schema's output, except that the parts which a read has returned stay as they are. */
+/** The schema's output, except that the fields which a read has returned stay as they are. */
 function outputOf(
   schema: StandardSchema,
   input: unknown,
@@ -227,8 +235,8 @@ function outputOf(
     throw new Error(`${message}. ${problem}: ${REMEDY}`, { cause: trial.issues });
   }
   const result = trial.value;
-  const isUnchanged = (path: Path): boolean => isSame(partAt(result, path), partAt(input, path));
-  // A derived part would be computed from what was transformed twice.
+  const isUnchanged = (path: Path): boolean => isSame(fieldAt(result, path), fieldAt(input, path));
+  // A derived field would be computed from what was transformed twice.
   if (!paths.every(isUnchanged) && !derived.every(isUnchanged))
     throw new Error(`${problem}: ${REMEDY}`);
   const output = withFinal(result, input, paths);
@@ -236,7 +244,7 @@ function outputOf(
   function wasRead(path: Path): boolean {
     const known = enclosing.flatMap((digests) => digests.get(placeOf(path)) ?? []);
     if (known.length === 0) return false;
-    const digest = digestOf(partAt(withGivenTimes, path));
+    const digest = digestOf(fieldAt(withGivenTimes, path));
     return known.some((digests) => digests.has(digest));
   }
   const values = { input: trial.input, result, output };
@@ -244,12 +252,12 @@ function outputOf(
   const candidates = (): readonly unknown[] =>
     (possible ??= possibleInputs(values, paths, (path) => inputs.get(idOf(output, path))));
   function fitsItsField(path: Path): boolean {
-    const [nodes, part] = [transformsAt(schema, output, path), partAt(output, path)];
-    const digest = digestOf(part);
+    const [nodes, field] = [transformsAt(schema, output, path), fieldAt(output, path)];
+    const digest = digestOf(field);
     for (const [origin, digests] of origins.flatMap((read) => [...read]))
       if (digests.has(digest) && nodes.some((node) => addsNoStep(node, origin))) return true;
-    const inputsAt = (): unknown[] => candidates().map((one) => partAt(one, path));
-    return nodes.every((node) => isOutputOf(node, part, inputsAt()));
+    const inputsAt = (): unknown[] => candidates().map((one) => fieldAt(one, path));
+    return nodes.every((node) => isOutputOf(node, field, inputsAt()));
   }
   const isValid = rulesHold(schema, {
     ...values,
@@ -263,7 +271,7 @@ function outputOf(
 }
 
 const idOf = (output: unknown, path: Path): string =>
-  shortened(placeOf(path) + digestOf(partAt(output, path)));
+  shortened(placeOf(path) + digestOf(fieldAt(output, path)));
 
 function add<Place>(digests: Map<Place, Set<string>>, place: Place, digest: string): void {
   digests.set(place, (digests.get(place) ?? new Set<string>()).add(digest));
@@ -273,7 +281,7 @@ function add<Place>(digests: Map<Place, Set<string>>, place: Place, digest: stri
 const placeOf = (path: Path): string =>
   JSON.stringify(typeof path.at(-1) === "number" ? [...path.slice(0, -1), -1] : path);
 
-const digestOf = (part: unknown): string => shortened(JSON.stringify(pack(part)));
+const digestOf = (field: unknown): string => shortened(JSON.stringify(pack(field)));
 
 const shortened = (text: string): string =>
   text.length <= MAX_DIGEST ? text : createHash("sha256").update(text).digest("base64");

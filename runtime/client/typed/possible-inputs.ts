@@ -1,11 +1,11 @@
 /**
- * Inputs from which a schema may have made the parts that a plain `put` keeps. None is trusted:
+ * Inputs from which a schema may have made the fields that a plain `put` keeps. None is trusted:
  * `enclosing-rules.ts` uses one only if the schema makes exactly the value to be stored of it.
  */
 import { isPackable, pack } from "./built-ins.ts";
-import { childrenOf, copyOf, partAt, type Path, tagOf, withParts } from "./parts.ts";
+import { childrenOf, copyOf, fieldAt, type Path, tagOf, withFields } from "./fields.ts";
 
-const MAX_PARTS = 10_000;
+const MAX_FIELDS = 10_000;
 const MAX_CHARACTERS = 1000;
 /** Fewer than a double has, which removes the rounding error of the computation. */
 const DIGITS = 14;
@@ -15,11 +15,11 @@ export class KnownInputs {
   readonly #inputs = new Map<string, unknown>();
 
   add(id: string, input: unknown): void {
-    if (!hasFewParts(input)) return;
+    if (!hasFewFields(input)) return;
     if (!isPackable(input) || JSON.stringify(pack(input).value).length > MAX_CHARACTERS) return;
     this.#inputs.delete(id);
     this.#inputs.set(id, copyOf(input));
-    if (this.#inputs.size > MAX_PARTS) this.#inputs.delete(this.#inputs.keys().next().value!);
+    if (this.#inputs.size > MAX_FIELDS) this.#inputs.delete(this.#inputs.keys().next().value!);
   }
 
   get(id: string): unknown {
@@ -28,12 +28,12 @@ export class KnownInputs {
 }
 
 /** An input need not be storable: it may contain itself, as an entity with its relations does. */
-function hasFewParts(input: unknown): boolean {
-  const parts = [input];
-  for (const part of parts) {
-    const isCollection = tagOf(part) === "Set" || tagOf(part) === "Map";
-    for (const [, child] of childrenOf(isCollection ? [...(part as [])] : part))
-      if (parts.push(child) > MAX_CHARACTERS) return false;
+function hasFewFields(input: unknown): boolean {
+  const fields = [input];
+  for (const field of fields) {
+    const isCollection = tagOf(field) === "Set" || tagOf(field) === "Map";
+    for (const [, child] of childrenOf(isCollection ? [...(field as [])] : field))
+      if (fields.push(child) > MAX_CHARACTERS) return false;
   }
   return true;
 }
@@ -52,20 +52,20 @@ export function possibleInputs(
   knownAt: (path: Path) => unknown,
 ): readonly unknown[] {
   const computed = INVERSES.map((inverse) => {
-    const parts = kept.map((path): readonly [Path, unknown] => {
-      const [given, made, wanted] = [input, result, output].map((one) => partAt(one, path));
+    const fields = kept.map((path): readonly [Path, unknown] => {
+      const [given, made, wanted] = [input, result, output].map((one) => fieldAt(one, path));
       if (made === wanted || ![given, made, wanted].every(isNumeric)) return [path, given];
       const number = inverse(Number(given), Number(made), Number(wanted));
       return [path, typeof given === "string" ? String(number) : number];
     });
-    return withParts(input, parts);
+    return withFields(input, fields);
   });
   const known = kept
     .map((path) => [path, knownAt(path)] as const)
-    .filter(([, part]) => part !== undefined);
+    .filter(([, field]) => field !== undefined);
   if (known.length === 0) return computed;
-  return [...computed.map((one) => withParts(one, known)), ...computed];
+  return [...computed.map((one) => withFields(one, known)), ...computed];
 }
 
-const isNumeric = (part: unknown): boolean =>
-  (typeof part !== "object" || tagOf(part) === "Date") && !Number.isNaN(Number(part));
+const isNumeric = (field: unknown): boolean =>
+  (typeof field !== "object" || tagOf(field) === "Date") && !Number.isNaN(Number(field));

@@ -1,19 +1,19 @@
 /**
- * Validates a value of which some parts are final: the schema has already produced them. The
- * Standard Schema interface cannot leave a part out. So the schema is given a placeholder that it
- * accepts there, and its result for that part is discarded.
+ * Validates a value of which some fields are final: the schema has already produced them. The
+ * Standard Schema interface cannot leave a field out. So the schema is given a placeholder that it
+ * accepts there, and its result for that field is discarded.
  */
 import { pack } from "./built-ins.ts";
-import { partAt, type Path, PathSet, withParts } from "./parts.ts";
+import { fieldAt, type Path, PathSet, withFields } from "./fields.ts";
 import { type Issue, pathOf, resultOf, type StandardSchema } from "./schema.ts";
 
 /** Tried in order. Most transforms keep the type, or parse a text. */
-const PLACEHOLDERS: readonly ((part: unknown) => unknown)[] = [
-  (part) => part,
-  (part) => pack(part).value,
-  (part) => String(pack(part).value),
-  (part) => JSON.stringify(pack(part).value),
-  (part) => Number(part),
+const PLACEHOLDERS: readonly ((field: unknown) => unknown)[] = [
+  (field) => field,
+  (field) => pack(field).value,
+  (field) => String(pack(field).value),
+  (field) => JSON.stringify(pack(field).value),
+  (field) => Number(field),
   () => undefined,
   () => "",
   () => 0,
@@ -28,7 +28,7 @@ const PLACEHOLDERS: readonly ((part: unknown) => unknown)[] = [
 export type Revalidation =
   /** `value` has the schema's results for the placeholders in `input`. */
   | { readonly type: "valid"; readonly input: unknown; readonly value: unknown }
-  /** Parts that are not final are invalid. */
+  /** Fields that are not final are invalid. */
   | { readonly type: "invalid"; readonly issues: readonly Issue[] }
   /** The schema accepts no placeholder, and has found nothing else. */
   | { readonly type: "incomplete" };
@@ -45,10 +45,10 @@ export function revalidate(
     // An exception, or an issue of an enclosing union, does not tell which placeholder has failed.
     let failed: readonly number[] = [...final.keys()];
     try {
-      const parts = final.map(
-        (at, i) => [at, PLACEHOLDERS[tried[i]!]!(partAt(value, at))] as const,
+      const fields = final.map(
+        (at, i) => [at, PLACEHOLDERS[tried[i]!]!(fieldAt(value, at))] as const,
       );
-      const input = withParts(value, parts);
+      const input = withFields(value, fields);
       const { issues, value: output } = resultOf(schema, input);
       if (issues === undefined) return { type: "valid", input, value: output };
       const indexes = Array.from(issues, (issue) => paths.indexOf(pathOf(issue)));
@@ -69,9 +69,9 @@ export function revalidate(
 const encloses = (outer: Path, paths: readonly Path[]): boolean =>
   paths.some((path) => outer.every((name, depth) => path[depth] === name));
 
-/** `result` with the final parts of `value`. */
+/** `result` with the final fields of `value`. */
 export const withFinal = (result: unknown, value: unknown, final: readonly Path[]): unknown =>
-  withParts(
+  withFields(
     result,
-    final.map((path) => [path, partAt(value, path)]),
+    final.map((path) => [path, fieldAt(value, path)]),
   );

@@ -14,10 +14,10 @@ export type Step =
   | { readonly type: "union"; readonly options: readonly SchemaNode[] }
   | { readonly type: "intersection"; readonly options: readonly SchemaNode[] }
   | { readonly type: "any" }
-  /** A schema that has no parts, or whose structure is not known. */
+  /** A schema that has no fields, or whose structure is not known. */
   | { readonly type: "opaque"; readonly schema: StandardSchema };
 
-/** A lazy schema may make new nodes at each call, but `moved-parts.ts` compares them. */
+/** A lazy schema may make new nodes at each call, but `moved-fields.ts` compares them. */
 const knownSteps = new WeakMap<object, readonly Step[]>();
 
 export function stepsOf(node: SchemaNode): readonly Step[] {

@@ -1,6 +1,6 @@
 /** Values that a validation library checks, through the Standard Schema interface. */
 import { isObject } from "../../../engine/client/arguments.ts";
-import { copyOf, isSame, type Path } from "./parts.ts";
+import { copyOf, isSame, type Path } from "./fields.ts";
 
 /** What a subspace needs of a Standard Schema, such as one of Zod, Valibot or ArkType. */
 export interface StandardSchema<Input = unknown, Output = Input> {
@@ -38,8 +38,8 @@ export function isBytesCodec(schema: StandardSchema): boolean {
 }
 
 export const pathOf = ({ path = [] }: Issue): Path =>
-  Array.from(path, (part) => {
-    const key: unknown = typeof part === "object" ? part.key : part;
+  Array.from(path, (field) => {
+    const key: unknown = typeof field === "object" ? field.key : field;
     return typeof key === "number" ? key : String(key);
   });
 

@@ -1,11 +1,11 @@
 /**
  * Stores a schema's output so that a read returns it. If the schema cannot reproduce it from the
- * stored form, an envelope (`envelope.ts`) says which parts are final. A read validates all others,
- * so that a changed schema can reject or complete old values.
+ * stored form, an envelope (`envelope.ts`) says which fields are final. A read validates all
+ * others, so that a changed schema can reject or complete old values.
  */
 import { isPackable, pack, unpack } from "./built-ins.ts";
-import { decodeStored, encodeEnvelope, type FinalParts, type Format } from "./envelope.ts";
-import { differences, isSame, partAt, type Path, PathSet, withParts } from "./parts.ts";
+import { decodeStored, encodeEnvelope, type FinalFields, type Format } from "./envelope.ts";
+import { differences, isSame, fieldAt, type Path, PathSet, withFields } from "./fields.ts";
 import { revalidate, withFinal } from "./revalidation.ts";
 import {
   errorOf,
@@ -18,7 +18,7 @@ import {
 } from "./schema.ts";
 import { isSameTime, timesIn, timesSetBy } from "./times.ts";
 
-/** Each round of the search for final parts adds some. After these, the whole value is final. */
+/** Each round of the search for final fields adds some. After these, the whole value is final. */
 const MAX_ROUNDS = 8;
 
 export interface Write {
@@ -28,7 +28,7 @@ export interface Write {
   readonly hasInput: boolean;
   /** The schema returns this output unchanged. */
   readonly isReproduced: boolean;
-  /** The parts of `input` that were transformed by an earlier write. */
+  /** The fields of `input` that were transformed by an earlier write. */
   readonly kept: readonly Path[];
 }
 
@@ -39,7 +39,7 @@ export function writeOf(schema: StandardSchema, input: unknown): Write {
   return { input, output, hasInput: true, isReproduced, kept: [] };
 }
 
-export interface Read extends FinalParts {
+export interface Read extends FinalFields {
   /** Where it differs from `output`, it is an input. */
   readonly stored: unknown;
   readonly output: unknown;
@@ -62,7 +62,7 @@ export function readOutput(schema: StandardSchema, format: Format, bytes: Uint8A
     times,
     mayBeReproduced: changed.length > 0 || result.isAltered !== true,
     transformed: [...transformed, ...replacedAmong(changed, value, output)],
-    derived: [...derived, ...changed.filter((path) => partAt(value, path) === undefined)],
+    derived: [...derived, ...changed.filter((path) => fieldAt(value, path) === undefined)],
   };
 }
 
@@ -70,7 +70,7 @@ export function readOutput(schema: StandardSchema, format: Format, bytes: Uint8A
 function reread(
   schema: StandardSchema,
   value: unknown,
-  { transformed, derived, times }: FinalParts,
+  { transformed, derived, times }: FinalFields,
 ):
   | { readonly value: unknown; readonly isAltered?: boolean }
   | { readonly issues: readonly Issue[] } {
@@ -84,20 +84,20 @@ function reread(
   if (result.type === "invalid") return result;
   if (result.type === "incomplete") return { value, isAltered: true };
   // A changed schema may have removed a field.
-  const left = [...transformed, ...times].filter((at) => partAt(result.value, at) !== undefined);
+  const left = [...transformed, ...times].filter((at) => fieldAt(result.value, at) !== undefined);
   const isAltered = !isSame(result.input, value) || !isSame(result.value, value);
   return { value: withFinal(result.value, value, [...left, ...derived]), isAltered };
 }
 
 export const replacedAmong = (changed: readonly Path[], input: unknown, output: unknown): Path[] =>
   changed.filter((path) => {
-    const part = partAt(output, path);
-    return partAt(input, path) !== undefined && part !== undefined && isPackable(part);
+    const field = fieldAt(output, path);
+    return fieldAt(input, path) !== undefined && field !== undefined && isPackable(field);
   });
 
 /**
  * Undefined if no read would give the output back. `inputs` are stored in place of the output's
- * parts, for each read to transform.
+ * fields, for each read to transform.
  */
 export function storeOutput(
   schema: StandardSchema,
@@ -105,20 +105,20 @@ export function storeOutput(
   { input, output, hasInput, isReproduced, kept }: Write,
   inputs: readonly (readonly [Path, unknown])[] = [],
 ): Uint8Array | undefined {
-  const content = withParts(output, inputs);
+  const content = withFields(output, inputs);
   const changed = differences(input, content);
   const replaced = isReproduced ? [] : [...kept, ...replacedAmong(changed, input, content)];
   const anyTimes = hasInput
     ? changed
-        .flatMap((path) => timesIn(partAt(content, path), path))
-        .filter((path) => !isSameTime(partAt(input, path), partAt(content, path)))
+        .flatMap((path) => timesIn(fieldAt(content, path), path))
+        .filter((path) => !isSameTime(fieldAt(input, path), fieldAt(content, path)))
     : timesIn(content, []);
   const clocks = timesSetBy(schema, content, anyTimes, replaced);
   // As without a schema, an instance that the schema has only passed on loses its class.
   const isOfInput = (path: Path): boolean =>
     (hasInput || isReproduced) &&
-    partAt(output, path) === partAt(input, path) &&
-    !isPackable(partAt(output, path));
+    fieldAt(output, path) === fieldAt(input, path) &&
+    !isPackable(fieldAt(output, path));
   const lostIn = (value: unknown): Path[] =>
     differences(output, value).filter((path) => !isOfInput(path));
   function withoutEnvelope(value: unknown): Uint8Array | undefined {
@@ -142,7 +142,7 @@ export function storeOutput(
   const transformed = replaced.filter((path) => setTimes.indexOf(path) === undefined);
   const covered = new PathSet(transformed);
   const times = clocks ?? anyTimes.filter((path) => covered.indexOf(path) === undefined);
-  const wrongWith = (final: FinalParts): readonly Path[] => {
+  const wrongWith = (final: FinalFields): readonly Path[] => {
     const result = tried(() => reread(schema, value, final));
     return "issues" in result ? Array.from(result.issues, pathOf) : lostIn(result.value);
   };
@@ -161,23 +161,23 @@ export function storeOutput(
 }
 
 /**
- * Without the input, every final part is first taken for derived. It stays so only if the schema
+ * Without the input, every final field is first taken for derived. It stays so only if the schema
  * makes it when it is left out. One item answers for all items of an array.
  */
-function withTransformed(schema: StandardSchema, value: unknown, found: FinalParts): FinalParts {
+function withTransformed(schema: StandardSchema, value: unknown, found: FinalFields): FinalFields {
   const final = [...found.derived, ...found.times];
   const answers = new Map<string, boolean>();
   function isComputed(path: Path): boolean {
     const place = JSON.stringify(path.map((name) => (typeof name === "number" ? 0 : name)));
     if (!answers.has(place)) {
       const others = final.filter((other) => other !== path);
-      const result = revalidate(schema, withParts(value, [[path, undefined]]), others);
-      answers.set(place, result.type === "valid" && partAt(result.value, path) !== undefined);
+      const result = revalidate(schema, withFields(value, [[path, undefined]]), others);
+      answers.set(place, result.type === "valid" && fieldAt(result.value, path) !== undefined);
     }
     return answers.get(place)!;
   }
-  const isPresent = (path: Path): boolean => partAt(value, path) !== undefined;
-  // The test for the clock needs placeholders for the final parts, which are known only now.
+  const isPresent = (path: Path): boolean => fieldAt(value, path) !== undefined;
+  // The test for the clock needs placeholders for the final fields, which are known only now.
   const times = timesSetBy(schema, value, found.times, final) ?? [];
   return {
     transformed: final.filter((path) => isPresent(path) && !times.includes(path)),

@@ -4,9 +4,9 @@ import type { ScanOptions } from "../../../engine/client/snapshot.ts";
 import type { RetryOptions } from "../../../engine/client/txn-client.ts";
 import type { KeyPrefix } from "./tuple.ts";
 
-/** A range of a subspace; all of it by default. Each bound is a key or its leading parts. */
+/** A range of a subspace; all of it by default. Each bound is a key or its leading elements. */
 export interface SubspaceRange<Key> {
-  /** Only keys that begin with these parts. */
+  /** Only keys that begin with these elements. */
   readonly prefix?: KeyPrefix<Key> | undefined;
   /** Inclusive. */
   readonly start?: KeyPrefix<Key> | undefined;

@@ -45,7 +45,7 @@ import type {
 import { afterTuple, type KeyOf, type KeyPart, type KeyPartTypes, TupleFormat } from "./tuple.ts";
 
 /**
- * The keys that begin with `prefix`, followed by parts of the types in `key`, with values of the
+ * The keys that begin with `prefix`, followed by elements of the types in `key`, with values of the
  * codec `value`: `subspace("jobs", { key: ["integer"], value: codecs.json<Job>() })`. The schema
  * `output` checks the values of `putOutput` and `insertOutput`.
  */
@@ -81,9 +81,10 @@ export function subspace<Value, Input>(
     isSchema(given) && !isBytesCodec(given) ? codecs.json(given) : (given as Codec<Value, Input>);
   if (typeof value?.encode !== "function" || typeof value.decode !== "function")
     misuse("value", "a codec such as codecs.text or codecs.json(), or a schema", value);
-  const parts = typeof prefix === "string" ? [prefix] : listOf("prefix", prefix);
-  if (parts.length === 0) misuse("prefix", "a string or an array with at least one part", prefix);
-  return new Subspace(new TupleFormat(parts, key), value, types.output);
+  const elements = typeof prefix === "string" ? [prefix] : listOf("prefix", prefix);
+  if (elements.length === 0)
+    misuse("prefix", "a string or an array with at least one element", prefix);
+  return new Subspace(new TupleFormat(elements, key), value, types.output);
 }
 
 /** The first argument of a call. */

@@ -1,5 +1,5 @@
-/** Finds the parts of a schema's output that it has taken from the clock. */
-import { childrenOf, partAt, type Path, tagOf, withParts } from "./parts.ts";
+/** Finds the fields of a schema's output that it has taken from the clock. */
+import { childrenOf, fieldAt, type Path, tagOf, withFields } from "./fields.ts";
 import { revalidate } from "./revalidation.ts";
 import type { StandardSchema } from "./schema.ts";
 
@@ -7,11 +7,11 @@ import type { StandardSchema } from "./schema.ts";
 const MIN_TIME = 1e9;
 const SHIFT = 1e8;
 
-/** The parts that look like times. */
-export const timesIn = (part: unknown, path: Path): readonly Path[] =>
-  timeOf(part) >= MIN_TIME
+/** The fields that look like times. */
+export const timesIn = (field: unknown, path: Path): readonly Path[] =>
+  timeOf(field) >= MIN_TIME
     ? [path]
-    : childrenOf(part).flatMap(([name, child]) => timesIn(child, [...path, name]));
+    : childrenOf(field).flatMap(([name, child]) => timesIn(child, [...path, name]));
 
 /** Whether the schema has only changed the type of a time. */
 export const isSameTime = (input: unknown, output: unknown): boolean =>
@@ -30,17 +30,17 @@ export function timesSetBy(
   replaced: readonly Path[],
 ): readonly Path[] | undefined {
   if (times.length === 0) return times;
-  const shifted = times.map((path) => [path, earlier(partAt(output, path))] as const);
-  const result = revalidate(schema, withParts(output, shifted), replaced);
+  const shifted = times.map((path) => [path, earlier(fieldAt(output, path))] as const);
+  const result = revalidate(schema, withFields(output, shifted), replaced);
   if (result.type !== "valid") return undefined;
   const distance = (path: Path): number =>
-    Math.abs(timeOf(partAt(result.value, path)) - timeOf(partAt(output, path)));
+    Math.abs(timeOf(fieldAt(result.value, path)) - timeOf(fieldAt(output, path)));
   return times.filter((path) => distance(path) < SHIFT / 100);
 }
 
-function timeOf(part: unknown): number {
-  if (typeof part === "string") return /^\d{4}-\d\d-\d\d/.test(part) ? Date.parse(part) : NaN;
-  return typeof part === "number" || tagOf(part) === "Date" ? Number(part) : NaN;
+function timeOf(field: unknown): number {
+  if (typeof field === "string") return /^\d{4}-\d\d-\d\d/.test(field) ? Date.parse(field) : NaN;
+  return typeof field === "number" || tagOf(field) === "Date" ? Number(field) : NaN;
 }
 
 function earlier(time: unknown): unknown {

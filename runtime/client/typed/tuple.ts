@@ -1,13 +1,14 @@
 /**
- * Keys in FoundationDB's tuple encoding, whose byte order is the order of their parts. Each part
- * has a declared type, because the encoding sorts by type first: all integers come before 0.5.
+ * Keys in FoundationDB's tuple encoding, whose byte order is the order of their elements. Each
+ * element has a declared type, because the encoding sorts by type first: all integers come before
+ * 0.5.
  */
 import { pack, type TupleItem, unpack } from "fdb-tuple";
 import { equalBytes } from "../../../engine/base/bytes.ts";
 import { misuse } from "../../../engine/client/arguments.ts";
 import { isText } from "./codecs.ts";
 
-/** The types that a part of a key can have, by name. */
+/** The types that an element of a key can have, by name. */
 export interface KeyPartTypes {
   /** Ordered by code point. */
   readonly string: string;
@@ -23,57 +24,62 @@ export interface KeyPartTypes {
   readonly bytes: Uint8Array;
 }
 
-/** One part of a key. */
+/** One element of a key. */
 export type KeyPart = KeyPartTypes[keyof KeyPartTypes];
 
-/** The key with these part types: `readonly [string, number]` for `["string", "integer"]`. */
+/** The key with these element types: `readonly [string, number]` for `["string", "integer"]`. */
 export type KeyOf<Types extends readonly (keyof KeyPartTypes)[]> = {
   readonly [I in keyof Types]: KeyPartTypes[Types[I]];
 };
 
-/** A key, or its leading parts. */
+/** A key, or its leading elements. */
 export type KeyPrefix<Key> = Key extends readonly [...infer Leading, unknown]
   ? Key | KeyPrefix<Readonly<Leading>>
   : Key;
 
-type PartType = keyof KeyPartTypes;
+type ElementType = keyof KeyPartTypes;
 
-interface PartRule {
+interface ElementRule {
   readonly expected: string;
   /** Undefined for a value of another type. */
-  readonly toItem: (part: unknown) => TupleItem | undefined;
+  readonly toItem: (element: unknown) => TupleItem | undefined;
   readonly fromItem?: (item: TupleItem) => unknown;
 }
 
 const BIGINT_BOUND = 2n ** (8n * 255n);
 
 /** Adding 0 turns -0 into 0, which would otherwise be another key. */
-const RULES: Readonly<Record<PartType, PartRule>> = {
-  string: { expected: "a well-formed string", toItem: (part) => (isText(part) ? part : undefined) },
+const RULES: Readonly<Record<ElementType, ElementRule>> = {
+  string: {
+    expected: "a well-formed string",
+    toItem: (element) => (isText(element) ? element : undefined),
+  },
   integer: {
     expected: "a safe integer",
-    toItem: (part) => (Number.isSafeInteger(part) ? (part as number) + 0 : undefined),
+    toItem: (element) => (Number.isSafeInteger(element) ? (element as number) + 0 : undefined),
   },
   float: {
     expected: "a number",
-    toItem: (part) =>
-      typeof part === "number" && !Number.isNaN(part)
-        ? { type: "double", value: part + 0 }
+    toItem: (element) =>
+      typeof element === "number" && !Number.isNaN(element)
+        ? { type: "double", value: element + 0 }
         : undefined,
   },
   bigint: {
     expected: "a bigint of at most 255 bytes",
-    toItem: (part) =>
-      typeof part === "bigint" && part > -BIGINT_BOUND && part < BIGINT_BOUND ? part : undefined,
+    toItem: (element) =>
+      typeof element === "bigint" && element > -BIGINT_BOUND && element < BIGINT_BOUND
+        ? element
+        : undefined,
     fromItem: (item) => (Number.isSafeInteger(item) ? BigInt(item as number) : item),
   },
   boolean: {
     expected: "true or false",
-    toItem: (part) => (typeof part === "boolean" ? part : undefined),
+    toItem: (element) => (typeof element === "boolean" ? element : undefined),
   },
   bytes: {
     expected: "a Uint8Array",
-    toItem: (part) => (ArrayBuffer.isView(part) ? bufferOf(part) : undefined),
+    toItem: (element) => (ArrayBuffer.isView(element) ? bufferOf(element) : undefined),
     fromItem: (item) => (Buffer.isBuffer(item) ? new Uint8Array(item) : item),
   },
 };
@@ -81,27 +87,27 @@ const RULES: Readonly<Record<PartType, PartRule>> = {
 const bufferOf = ({ buffer, byteOffset, byteLength }: ArrayBufferView): Buffer =>
   Buffer.from(buffer, byteOffset, byteLength);
 
-/** The keys with a given prefix and given part types. */
+/** The keys with a given prefix and given element types. */
 export class TupleFormat {
   readonly #prefix: readonly TupleItem[];
-  readonly #types: readonly PartType[];
+  readonly #types: readonly ElementType[];
 
-  constructor(prefix: readonly KeyPart[], types: readonly PartType[]) {
+  constructor(prefix: readonly KeyPart[], types: readonly ElementType[]) {
     const names = Object.keys(RULES);
     const given: unknown = types;
     if (!Array.isArray(given))
       misuse("key", 'a list of types such as ["string", "integer"]', types);
     for (const type of types) {
       if (!names.includes(type))
-        misuse("the type of a key part", `one of ${names.join(", ")}`, type);
+        misuse("the type of a key element", `one of ${names.join(", ")}`, type);
     }
     this.#types = [...types];
     this.#prefix = prefix.map(
-      (part, i) =>
+      (element, i) =>
         Object.values(RULES)
-          .map(({ toItem }) => toItem(part))
+          .map(({ toItem }) => toItem(element))
           .find((item) => item !== undefined) ??
-        misuse(`prefix[${i}]`, "a string, a number, a bigint, a boolean or a Uint8Array", part),
+        misuse(`prefix[${i}]`, "a string, a number, a bigint, a boolean or a Uint8Array", element),
     );
   }
 
@@ -112,13 +118,13 @@ export class TupleFormat {
     return this.packPrefix(key, name);
   }
 
-  /** A key or its leading parts. */
-  packPrefix(parts: unknown, name: string): Uint8Array {
-    if (!Array.isArray(parts) || parts.length > this.#types.length)
-      misuse(name, `an array with leading parts of [${this.#types.join(", ")}]`, parts);
-    const items = this.#types.slice(0, parts.length).map((type, i) => {
+  /** A key or its leading elements. */
+  packPrefix(elements: unknown, name: string): Uint8Array {
+    if (!Array.isArray(elements) || elements.length > this.#types.length)
+      misuse(name, `an array with leading elements of [${this.#types.join(", ")}]`, elements);
+    const items = this.#types.slice(0, elements.length).map((type, i) => {
       const { toItem, expected } = RULES[type];
-      return toItem(parts[i]) ?? misuse(`${name}[${i}]`, expected, parts[i]);
+      return toItem(elements[i]) ?? misuse(`${name}[${i}]`, expected, elements[i]);
     });
     return new Uint8Array(pack([...this.#prefix, ...items]));
   }
@@ -139,7 +145,7 @@ export class TupleFormat {
 }
 
 /**
- * The least bytes above all keys that begin with the tuple `packed`. No part begins with 0xff, and
- * a longer string that continues with a zero byte does.
+ * The least bytes above all keys that begin with the tuple `packed`. No element begins with 0xff,
+ * and a longer string that continues with a zero byte does.
  */
 export const afterTuple = (packed: Uint8Array): Uint8Array => Uint8Array.from([...packed, 0xff]);

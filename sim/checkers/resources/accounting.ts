@@ -38,7 +38,7 @@ function registryProblem({ replicas }: StoreState): Problem {
     if (slots > 0) largeRecords += 1;
     logBytes += raft.log.bytes;
     logEntries += raft.log.last - raft.log.base;
-    if (raft.role === "leader") for (const { parts } of pending) pendingWrites += parts.length;
+    if (raft.role === "leader") for (const { callers } of pending) pendingWrites += callers.length;
     if (isInitialized(region)) initialized += 1;
     const isLeaderless = idMap.get(activity.queued, id)?.reason === "election";
     if (isLeaderless) leaderless += 1;

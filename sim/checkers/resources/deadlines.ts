@@ -148,10 +148,10 @@ function* overdueInReplica(step: StoreStep, replica: Replica, isAwake: boolean):
     yield `a hibernating peer with Raft work after entry ${applied}`;
   }
 
-  for (const { index, parts, deposedAt = -Infinity } of replica.pending) {
+  for (const { index, callers, deposedAt = -Infinity } of replica.pending) {
     const dueMs = deposedAt + raft.config.electionMs + grace;
     if (raft.role === "leader" || nowMs <= dueMs) continue;
-    if (parts.some(({ method }) => method !== "RawCompareAndSwap"))
+    if (callers.some(({ method }) => method !== "RawCompareAndSwap"))
       yield `a write of a deposed leader waiting for entry ${index} after ${dueMs}`;
   }
   for (const { since, index = Infinity } of reads) {

@@ -35,8 +35,8 @@ export function checkEntrySizes(
 ): void {
   if (pending === before.pending || raft.role !== "leader") return;
   const limit = step.after.config.region.batchBytes + ENTRY_HEADER_BYTES;
-  for (const { index, term, parts } of pending) {
-    if (index <= before.raft.log.last || term !== raft.term || parts.length < 2) continue;
+  for (const { index, term, callers } of pending) {
+    if (index <= before.raft.log.last || term !== raft.term || callers.length < 2) continue;
     const { length } = entryAt(raft.log, index).data;
     verify(
       step,

@@ -1,4 +1,4 @@
-/** The parts of a value by path: finding, comparing and replacing them. No value is changed. */
+/** The fields of a value by path: finding, comparing and replacing them. No value is changed. */
 
 /** Property names and array indexes, from the root. */
 export type Path = readonly (string | number)[];
@@ -27,7 +27,7 @@ const childOf = (value: unknown, name: string | number): unknown =>
     ? (value as Fields)[name]
     : undefined;
 
-export const partAt = (value: unknown, path: Path): unknown => path.reduce(childOf, value);
+export const fieldAt = (value: unknown, path: Path): unknown => path.reduce(childOf, value);
 
 /** For a call of a transform, which may change its argument. Other instances are shared. */
 export function copyOf(value: unknown): unknown {
@@ -46,30 +46,32 @@ export function copyOf(value: unknown): unknown {
   return tagOf(value) === "Date" ? new Date(Number(value)) : value;
 }
 
-/** A copy with other parts. Undefined removes a field. A path that has no parent is ignored. */
-export function withParts(
+/** A copy with other fields. Undefined removes a field. A path that has no parent is ignored. */
+export function withFields(
   value: unknown,
-  parts: readonly (readonly [Path, unknown])[],
+  fields: readonly (readonly [Path, unknown])[],
   depth: number = 0,
 ): unknown {
-  const whole = parts.find(([path]) => path.length === depth);
+  const whole = fields.find(([path]) => path.length === depth);
   if (whole !== undefined) return whole[1];
-  if (parts.length === 0 || !(Array.isArray(value) || isPlain(value))) return value;
+  if (fields.length === 0 || !(Array.isArray(value) || isPlain(value))) return value;
   const groups = new Map<string | number, (readonly [Path, unknown])[]>();
-  for (const part of parts) {
-    const name = part[0][depth]!;
-    if (groups.get(name)?.push(part) === undefined) groups.set(name, [part]);
+  for (const field of fields) {
+    const name = field[0][depth]!;
+    if (groups.get(name)?.push(field) === undefined) groups.set(name, [field]);
   }
   const child = (name: string | number): unknown =>
-    withParts(childOf(value, name), groups.get(name) ?? [], depth + 1);
+    withFields(childOf(value, name), groups.get(name) ?? [], depth + 1);
   if (Array.isArray(value)) return Array.from(value, (_, index) => child(index));
   const names = [...new Set([...Object.keys(value), ...groups.keys()])];
-  const fields = names.map((name) => [name, child(name)] as const);
+  const entries = names.map((name) => [name, child(name)] as const);
   // `fromEntries` defines `__proto__` as a property, and leaves the prototype alone.
-  return Object.fromEntries(fields.filter(([name, one]) => one !== undefined || !groups.has(name)));
+  return Object.fromEntries(
+    entries.filter(([name, one]) => one !== undefined || !groups.has(name)),
+  );
 }
 
-/** The smallest parts in which two values differ. An undefined field equals a missing one. */
+/** The smallest fields in which two values differ. An undefined field equals a missing one. */
 export function differences(a: unknown, b: unknown, path: Path = [], found: Path[] = []): Path[] {
   if (a === b) return found;
   if (Array.isArray(a) && Array.isArray(b) && a.length === b.length) {
