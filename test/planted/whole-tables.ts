@@ -234,7 +234,7 @@ export const WHOLE_TABLE_BUGS: readonly PlantedBug[] = [
     tier: 1,
     edits: [
       {
-        file: "engine/region/apply.ts",
+        file: "engine/region/lock-tombstones.ts",
         find: "record && forget(record, command.untilUs)",
         replace: "record && { ...record, slots: forget(record, command.untilUs).slots }",
       },
