@@ -23,7 +23,12 @@ import {
   safePointOf,
 } from "../base/keyspace.ts";
 
-const PLAIN_PUT: GcFields = { type: "put", gcFence: undefined, expiresAtMs: 0 };
+const PLAIN_PUT: GcFields = {
+  type: "put",
+  gcFence: undefined,
+  expiresAtMs: 0,
+  overlappedRollback: false,
+};
 
 /** The filter of one compaction at `safePoint`. */
 export const garbageFilter = (

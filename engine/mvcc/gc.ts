@@ -4,6 +4,7 @@
  * At or below the safe point, only the newest put or delete matters. A put is kept. A delete, or
  * a put that has expired at the safe point, is removed after all older versions. Lock and rollback
  * records there concern only transactions that started before the safe point, which have all ended.
+ * The exception is a rollback exactly at the safe point (`isNeededRollback`).
  */
 import type { Key } from "../base/bytes.ts";
 import { type Timestamp, ZERO_TIMESTAMP } from "../base/timestamp.ts";
@@ -24,7 +25,17 @@ export type GcDecision =
   | "drop_last";
 
 /** The fields of a write record that GC depends on. */
-export type GcFields = Pick<Write, "type" | "gcFence" | "expiresAtMs">;
+export type GcFields = Pick<Write, "type" | "gcFence" | "expiresAtMs" | "overlappedRollback">;
+
+/**
+ * True for the rollback of a transaction that started exactly at the safe point. Stores still admit
+ * that transaction's locks, so only this record makes its delayed prewrite fail.
+ */
+export const isNeededRollback = (
+  commitTs: Timestamp,
+  write: GcFields,
+  safePoint: Timestamp,
+): boolean => commitTs === safePoint && (write.type === "rollback" || write.overlappedRollback);
 
 /**
  * Classifies the versions of one key, which must be passed newest first. Versions above the safe
@@ -46,6 +57,11 @@ export class GcFilter {
   }
 
   decide(commitTs: Timestamp, write: GcFields): GcDecision {
+    const decision = this.decideForReads(commitTs, write);
+    return isNeededRollback(commitTs, write, this.safePoint) ? "keep" : decision;
+  }
+
+  private decideForReads(commitTs: Timestamp, write: GcFields): GcDecision {
     if (this.phase === "newer" && commitTs <= this.safePoint) this.phase = "newest";
     if (this.phase === "newer") return "keep";
     if (this.phase === "older" || write.type === "lock" || write.type === "rollback") return "drop";

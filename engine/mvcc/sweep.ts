@@ -10,7 +10,7 @@ import type { KvCursor, KvView } from "../storage/view.ts";
 import type { ReadBudget } from "../storage/read-budget.ts";
 import { Draft } from "./draft.ts";
 import { earlierExpiry } from "./expiry.ts";
-import { collectGarbage, drop, GcFilter } from "./gc.ts";
+import { collectGarbage, drop, GcFilter, isNeededRollback } from "./gc.ts";
 import { afterVersions, decodeKey, keyOfVersion, timestampOfVersion, versionKey } from "./keys.ts";
 import { decodeWrite } from "./record/write.ts";
 import { type KeyspaceSafePoints, NO_KEYSPACE_SAFE_POINTS, safePointOf } from "../base/keyspace.ts";
@@ -33,7 +33,7 @@ export interface Swept {
   readonly within?: WithinKey;
   /** The number of records examined. */
   readonly looked: number;
-  /** Whether there are versions above the safe point, which may become garbage without a write. */
+  /** Whether there are versions that a later safe point may make garbage, without a write. */
   readonly newer: boolean;
   /** The earliest expiry among the puts that stay; absent or 0 if none expires. */
   readonly expiresAtMs?: number;
@@ -200,7 +200,7 @@ function findGarbage(cursor: KvCursor, key: Key, safePoint: Timestamp): Seen {
       cursor.seek(afterVersions(key));
       break;
     }
-    if (commitTs > safePoint) above += 1;
+    if (commitTs > safePoint || isNeededRollback(commitTs, decoded.write, safePoint)) above += 1;
     if (filter.decide(commitTs, decoded.write) !== "keep") {
       return { looked, newer: above > 0, garbage: true, expiresAtMs: 0 };
     }

@@ -3,6 +3,8 @@ import fc from "fast-check";
 import * as assert from "uvu/assert";
 import { EMPTY_KEY, type Key } from "../../engine/base/bytes.ts";
 import { Timestamp } from "../../engine/base/timestamp.ts";
+import { deleteRange, partOfDeleteRange } from "../../engine/mvcc/command/delete-range.ts";
+import { DeleteRangeRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { garbageFilter } from "../../engine/mvcc/garbage-filter.ts";
 import { keyOfVersion, encodeKey, timestampOfVersion, versionKey } from "../../engine/mvcc/keys.ts";
 import { decodeWrite, encodeWrite, type Write } from "../../engine/mvcc/record/write.ts";
@@ -156,6 +158,7 @@ test("a sweep in batches of any size keeps one put at or below the safe point, w
             values.add(versionKey(key, write.startTs));
           }
           if (timestampOfVersion(stored)! > ts(safePoint)) continue;
+          if (write.type === "rollback" && write.startTs === ts(safePoint)) continue;
           assert.is(write.type, "put");
           left.set(key, (left.get(key) ?? 0) + 1);
         }
@@ -195,6 +198,30 @@ test("a compaction keeps the newest delete, puts with long values, and entries t
   const swept = entriesOf(store, "write").map(([key]) => key);
   assert.equal(swept, [version("b", 20), odd, "short"]);
   assert.equal(entriesOf(store, "default"), []);
+});
+
+test("a transaction that is rolled back at the safe point stays so, until the next safe point", () => {
+  const removals: readonly ((store: Store) => void)[] = [
+    (store) => compact(store, 20, () => true),
+    (store) => sweepAll(store, 20, 1),
+    (store) => {
+      const request = DeleteRangeRequest.make({ startKey: "a" as Key, endKey: "b" as Key });
+      const part = partOfDeleteRange(store.view(), request, EVERYTHING, ts(20));
+      store.apply(deleteRange(request, EVERYTHING, part).operations);
+    },
+  ];
+  for (const remove of removals) {
+    // The rollback has a record of its own, or shares one with another transaction's commit.
+    for (const other of ["put a 2 @5..6", "put a 2 @5..20", "remove a @5..20", "touch a @5..20"]) {
+      const store = new Store();
+      for (const line of ["put a 1 @1..2", other, "status a @20 now=max rollback"]) store.say(line);
+      remove(store);
+      assert.match(store.say("prewrite @20 put:a=late"), /SelfRolledBack/);
+      assert.ok(sweep(store.view(), EVERYTHING, ts(20), 100).newer);
+      sweepAll(store, 21, 100);
+      assert.is(entriesOf(store, "write").length, store.say("get a @21") === "notFound" ? 0 : 1);
+    }
+  }
 });
 
 test("a version that is invalid by its GC fence is removed, after the older versions", () => {

@@ -275,7 +275,12 @@ test("collecting garbage changes no read at or above the safe point, however oft
   );
 });
 
-const recordOf = (type: WriteType): GcFields => ({ type, gcFence: undefined, expiresAtMs: 0 });
+const recordOf = (type: WriteType): GcFields => ({
+  type,
+  gcFence: undefined,
+  expiresAtMs: 0,
+  overlappedRollback: false,
+});
 
 test("GC keeps at most one put at or below the safe point", () => {
   const filter = new GcFilter(Timestamp(10n));

@@ -166,6 +166,11 @@ export const FOUND_BUGS: readonly PlantedBug[] = [
     find: ">= LEARNER_TIMEOUTS * config.electionMs",
     replace: ">= LEARNER_TIMEOUTS * Infinity",
   }),
+  found("collected-rollback", "GC removes a rollback exactly at the safe point", "mvcc-storage", {
+    file: "engine/mvcc/gc.ts",
+    find: "commitTs === safePoint && (",
+    replace: "commitTs > safePoint && (",
+  }),
   found("brief-support", "false alarm: a follower hibernates within one step", "raft-groups", {
     file: "sim/checkers/published/support.ts",
     find: ".slice(0, sent.indexOf(response))",

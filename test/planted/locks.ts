@@ -50,7 +50,7 @@ export const LOCK_BUGS: readonly PlantedBug[] = [
     "T53",
     "a range deletion removes the commit record that decides locks outside its range",
     "mvcc/command/delete-range",
-    "commitTs <= safePoint) return undefined;",
+    "commitTs < safePoint) return undefined;",
     "commitTs >= safePoint) return undefined;",
   ),
   bug(

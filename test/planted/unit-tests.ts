@@ -68,6 +68,7 @@ export const UNIT_TESTS: ReadonlyMap<string, readonly [file: string, title: stri
   ["T14", ["mvcc/golden", "async-commit: responses and writes"]],
   ["T15", ["client/locks-met", "a secondary has fallen back to two phases"]],
   ["T17", ["mvcc/golden", "pessimistic: responses and writes"]],
+  ["collected-rollback", ["mvcc/collection", "rolled back at the safe point stays so"]],
   ["T25", ["mvcc/collection", "a compaction keeps the newest delete"]],
   ["T27", ["store/max-ts", "a read from the far future is asked back once"]],
   ["F02", ["store/feed", "whose lease has expired advances no resolved ts"]],

@@ -78,12 +78,27 @@ test("settled keys are deleted in one entry without being read, and free their s
   cluster.run(15_000);
   const { node } = cluster.leaderAt("");
   const stored = fileBytes(node, "table");
-  node.state = { ...node.state!, gc: { ...node.state!.gc, safePoint: Timestamp(11n) } };
+  node.state = { ...node.state!, gc: { ...node.state!.gc, safePoint: Timestamp(12n) } };
   const read = meter(node);
   assert.is(cluster.deleteRange(), 1);
   assert.ok(read.bytes < stored / 20, `${read.bytes} of ${stored} bytes were read`);
   cluster.run(15_000);
   assert.ok(fileBytes(node, "table") < stored / 20);
+});
+
+test("a rollback at the safe point stays, also if its table has no later record", () => {
+  const all = keys(2000);
+  const cluster = new Deleter(all, 200);
+  const [key, startVersion] = [all[0]!, 12n];
+  cluster.respond("KvBatchRollback", kv.BatchRollbackRequest.make({ keys: [key], startVersion }));
+  cluster.run(15_000);
+  const { node } = cluster.leaderAt("");
+  node.state = { ...node.state!, gc: { ...node.state!.gc, safePoint: Timestamp(startVersion) } };
+  cluster.deleteRange();
+  const mutations = [kv.Mutation.make({ op: kv.Op.Del, key })];
+  const prewrite = kv.PrewriteRequest.make({ mutations, primaryLock: key, startVersion });
+  const { errors } = cluster.respond("KvPrewrite", prewrite);
+  assert.is(errors[0]?.conflict?.reason, kv.WriteConflict_Reason.SelfRolledBack);
 });
 
 for (const bytes of [10, 300]) {

@@ -14,6 +14,7 @@ import type { KvOperation } from "../../storage/types.ts";
 import type { KvView } from "../../storage/view.ts";
 import { Draft } from "../draft.ts";
 import { type Evaluation, NOTHING } from "../evaluation.ts";
+import { isNeededRollback } from "../gc.ts";
 import { keyOfVersion, rangeOf, timestampOfVersion } from "../keys.ts";
 import { UNKNOWN_CHANGE } from "../record/last-change.ts";
 import { decodeLock, encodeLock } from "../record/lock.ts";
@@ -103,10 +104,11 @@ function keptLock(record: Uint8Array): Uint8Array | undefined {
 /** A record does not say whether its key was a primary or part of an async commit. */
 function keptWrite(stored: Key, record: Uint8Array, safePoint: Timestamp): Uint8Array | undefined {
   const commitTs = timestampOfVersion(stored);
-  if (commitTs === undefined || commitTs <= safePoint) return undefined;
+  if (commitTs === undefined || commitTs < safePoint) return undefined;
   const decoded = decodeWrite(record);
   if (!decoded.ok) return undefined;
   const { write } = decoded;
+  if (commitTs === safePoint && !isNeededRollback(commitTs, write, safePoint)) return undefined;
   if (write.type === "rollback") return encodeWrite(write);
   // An imported version has no transaction.
   if (isChange(write) && write.startTs === commitTs)

@@ -63,9 +63,11 @@ export function findDeletedPart(
   return undefined;
 }
 
-/** Leaves out the tables that have no record above `safePoint`, as none of theirs is kept. */
+/** Leaves out the tables that have only records below `safePoint`, as none of theirs is kept. */
 function unsettledSources(stack: Stack, range: KeyRange, safePoint: Timestamp): Stack {
-  const { write } = changedSources(stack, range, safePoint, ZERO_TIMESTAMP).version.levels;
+  // A rollback exactly at the safe point is kept too.
+  const settledTs = safePoint === 0n ? safePoint : ((safePoint - 1n) as Timestamp);
+  const { write } = changedSources(stack, range, settledTs, ZERO_TIMESTAMP).version.levels;
   return { ...stack, version: versionOf({ lock: stack.version.levels.lock, write }) };
 }
 

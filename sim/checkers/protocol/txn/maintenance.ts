@@ -114,9 +114,10 @@ export function modelDeleteRange(table: Table, keys: readonly Key[]): Expected {
 }
 
 export function withoutGarbage(row: Row, safePoint: bigint): Row {
-  const kept = visiblePut(row, safePoint);
+  // A transaction that started at the safe point may still send a prewrite.
+  const kept = [visiblePut(row, safePoint), rollbackOf(row, safePoint)];
   return {
     ...row,
-    writes: row.writes.filter((write) => write.commitTs > safePoint || write === kept),
+    writes: row.writes.filter((write) => write.commitTs > safePoint || kept.includes(write)),
   };
 }
