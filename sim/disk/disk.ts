@@ -234,6 +234,11 @@ export class SimulatedDisk implements DiskReader {
     return this.#harmed;
   }
 
+  /** For a fault that reports damage to the engine without changing a file. */
+  noteHarm(file: FileName): void {
+    this.#harmed.add(file);
+  }
+
   /** Bit rot: inverts the bits of `mask` in one byte of a synced file. */
   flip(file: FileName, offset: number, mask: number): void {
     this.#harmed.add(file);

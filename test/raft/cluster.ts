@@ -98,10 +98,6 @@ export class Cluster {
   now = 0;
   /** Every entry ever applied anywhere, by index: the one history all must share. */
   readonly history: Map<number, Entry> = new Map();
-  /** A peer's monotonic clock at a given true time. */
-  clock: (peer: PeerId, now: number) => number = (_, now) => now;
-  /** Called after every step. */
-  onStep: (peer: PeerId, before: RaftState, after: RaftState) => void = () => {};
   private readonly options: ClusterOptions;
   private readonly wire = createWire();
   private seeds = 1;
@@ -126,7 +122,7 @@ export class Cluster {
     change: Partial<RaftConfig> = {},
   ): Member {
     const member: Member = {
-      state: start(this.config(peer, change), from, this.clock(peer, this.now)),
+      state: start(this.config(peer, change), from, this.now),
       disk: {
         hardState: { term: from.term, vote: id2(0), commit: from.index },
         truncated: { index: from.index, term: from.term },
@@ -160,10 +156,8 @@ export class Cluster {
   input(peer: number, input: RaftInput): readonly RaftEffect[] {
     const member = this.member(peer);
     if (member.crashed) return [];
-    const before = member.state;
-    const { state, effects } = step(before, this.clock(id(peer), this.now), input);
+    const { state, effects } = step(member.state, this.now, input);
     member.state = state;
-    this.onStep(id(peer), before, state);
     for (const effect of effects) this.perform(id(peer), member, effect);
     if (this.options.manual !== true) this.finish(peer);
     return effects;
@@ -237,12 +231,6 @@ export class Cluster {
     member.disk.lost = true;
     member.pages = [];
     this.input(peer, { type: "request_snapshot" });
-  }
-
-  /** Completes all writes without reporting them. */
-  persistUnannounced(peer: number): void {
-    const member = this.member(peer);
-    for (const effect of member.pending.splice(0)) write(member.disk, effect);
   }
 
   /** Applies the waiting page, and reports it as applied. */
@@ -320,11 +308,7 @@ export class Cluster {
     const member = this.member(peer);
     const { entries, ...rest } = member.disk;
     const config = configFor(id(peer), this.seeds++, { ...member.state.config, seed: this.seeds });
-    member.state = restore(
-      config,
-      { ...rest, entries: entries.slice() },
-      this.clock(id(peer), this.now),
-    );
+    member.state = restore(config, { ...rest, entries: entries.slice() }, this.now);
     member.crashed = false;
     if (member.disk.lost) this.input(peer, { type: "request_snapshot" });
     this.input(peer, { type: "tick" });

@@ -9,7 +9,7 @@ import { explicitSchedule } from "../../sim/base/decisions/explicit-schedule.ts"
 import { DEFAULT_OPTIONS } from "../../sim/build.ts";
 import type { World } from "../../sim/kernel/world.ts";
 import type { Part } from "../../sim/parts/part.ts";
-import { startStores } from "../../sim/parts/raft/groups.ts";
+import { raftGroups, startStores } from "../../sim/parts/raft/groups.ts";
 import { upload } from "../../sim/parts/raft/uploads.ts";
 import { runSeed } from "../../sim/run.ts";
 import { byName } from "../../sim/runs/scenario.ts";
@@ -42,6 +42,17 @@ test("a schedule replays its seed, and runs with steps left out", async () => {
   assert.is((await replay()).trace, trace);
   const some = whole.operations.filter((_, i) => i % 3 === 0);
   assert.is((await replay(some)).violation?.text, undefined);
+});
+
+test("a region recovers when one or several of its replicas lose their data", async () => {
+  const part: Part = (world) => ({ ...raftGroups(world), steps: 5 });
+  const kinds = new Set<string>();
+  for (let seed = 1; !kinds.has("further lost replica"); seed++) {
+    assert.ok(seed <= 40, "several replicas lack their data at once");
+    const result = await runSeed({ ...scenario, part }, String(seed), drain);
+    assert.is(result.violation?.text, undefined);
+    for (const kind of result.operations.keys()) kinds.add(kind);
+  }
 });
 
 /** The first violation of uploads whose replies the stores replace by `response`. */

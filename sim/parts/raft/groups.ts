@@ -1,6 +1,7 @@
 /**
  * The part `raft-groups`: a few stores with a few regions. Each step is a request, an operator or a
- * fault, and is followed by the probes of `probes.ts`. A run ends with a few uploads.
+ * fault, and is followed by the probes of `probes.ts`. A run ends with a few uploads, and
+ * some with the loss of replicas' data.
  */
 import type { Key } from "../../../engine/base/bytes.ts";
 import { type FeatureLevel, LATEST_LEVEL } from "../../../engine/base/features.ts";
@@ -13,6 +14,7 @@ import { schedule } from "../../kernel/event-queue.ts";
 import type { World } from "../../kernel/world.ts";
 import { type PartRun, partSetting, type Step } from "../part.ts";
 import { type Action, drawSettings, faultsOf } from "./faults.ts";
+import { loseData } from "./lost-data.ts";
 import * as placement from "./placement.ts";
 import { probeIsolation, probeLeases, probeProgress, probeReads } from "./probes.ts";
 import { Register } from "./registers.ts";
@@ -76,6 +78,7 @@ export function raftGroups(world: World): PartRun {
       kind.startsWith("ingest") ? pick(random, [[], [0], [0, 1], [900_000]]) : undefined;
     stores.rules.push({ untilUs: timeUs + OPERATOR_US, delaysUs });
   };
+  const lossSteps = partSetting<number>(world, "lossSteps", 0, [30]);
   const finish = (): void => {
     converge(stores);
     for (const { key } of registers) {
@@ -88,6 +91,15 @@ export function raftGroups(world: World): PartRun {
     awaitAll(stores, "keeps the remains of an upload", ({ machine }) =>
       [...inventoryOf(world, machine)].every((item) => !OF_UPLOADS.test(item)),
     );
+    if (lossSteps === 0) return;
+    loseData(
+      stores,
+      registers,
+      actions.map(([, action]) => action),
+      lossSteps,
+    );
+    converge(stores);
+    probeProgress(stores, registers, false);
   };
   return { steps: 100, meanGapUs, step, finish };
 }

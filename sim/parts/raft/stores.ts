@@ -11,6 +11,7 @@ import type { TikvCall, TikvReply } from "../../../engine/protocol/services.ts";
 import { createWriter } from "../../../engine/protocol/writer.ts";
 import * as batches from "../../../engine/region/append-batch.ts";
 import { TableCache } from "../../../engine/storage/table/cache.ts";
+import type { TableDamage } from "../../../engine/storage/table/types.ts";
 import { runStoreJob } from "../../../engine/store/disk/jobs.ts";
 import * as engine from "../../../engine/store/index.ts";
 import type { StoreEffect, StoreInput, StoreMessage } from "../../../engine/store/types.ts";
@@ -46,6 +47,8 @@ export interface Node {
   stalledUntilUs: number;
   /** The end of a pause, or when a crashed store starts. */
   stoppedUntilUs: number;
+  /** What the next read of a client finds corrupt, if anything. */
+  findDamage?: (() => TableDamage | undefined) | undefined;
 }
 
 /** A fault of the network, or one that waits for a message. */
@@ -188,7 +191,11 @@ export class Stores {
     const [before, inputs] = [machine.state!, machine.inbox];
     machine.inbox = below(this.random, 16) === 0 ? inputs.splice(1) : [];
     const now = readClock(machine.clock, this.timeUs);
-    const { state: after, effects, readWork } = engine.step(before, now, machine.tables, inputs);
+    const {
+      state: after,
+      effects,
+      readWork,
+    } = withDamage(node, () => engine.step(before, now, machine.tables, inputs));
     machine.state = after;
     machine.id = engine.storeId(after) ?? machine.id;
     if (!this.isCopy) {
@@ -287,6 +294,22 @@ export class Stores {
     assert(next.value.ok, "a job on a sound disk succeeds");
     return { type: "job_done", ticket: effect.ticket, result: next.value.result };
   }
+}
+
+/** Only this step meets the damage. The steps that probes and checkers try do not. */
+function withDamage(node: Node, step: () => engine.StoreStep): engine.StoreStep {
+  if (node.findDamage === undefined) return step();
+  const { tables } = node.machine;
+  const attempt = tables.attempt.bind(tables);
+  tables.attempt = (kind, id, read, continues) => {
+    const damage = kind === "read" ? node.findDamage?.() : undefined;
+    if (damage === undefined) return attempt(kind, id, read, continues);
+    node.findDamage = undefined;
+    return { type: "corrupt", damage: [damage] };
+  };
+  const result = step();
+  tables.attempt = attempt;
+  return result;
 }
 
 /** Encodes a step's appends as one batch. Returns how each message arrives. */
