@@ -59,7 +59,7 @@ export const PATHS: Readonly<Record<Group, readonly string[]>> = {
     "web/",
   ],
   // Whole nodes in virtual time, which CI runs at a low priority.
-  seeds: ["coprocessor/scan", "placement/", "sim/", "simulation/guide", "store/"],
+  seeds: ["coprocessor/scan", "explore/", "placement/", "sim/", "simulation/guide", "store/"],
   cluster: ["cluster/"],
   browser: ["web/live", "web/picture"],
   tidb: ["tidb/"],

@@ -118,4 +118,4 @@ const READS: readonly string[] = [
   "MvccGetByStartTs",
 ];
 
-const isRead = (call: MvccCall): call is MvccRead => READS.includes(call.method);
+export const isRead = (call: MvccCall): call is MvccRead => READS.includes(call.method);

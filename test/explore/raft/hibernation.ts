@@ -1,0 +1,161 @@
+/**
+ * A model of the keepalives between stores, for one region (docs/design/020-leases.md). It calls
+ * `engine/raft/quiescence.ts` where a store does. A response tells whether the follower still
+ * hibernates, which stands for the store's epochs and lists of withdrawals.
+ */
+import type { PeerId } from "../../../engine/base/ids.ts";
+import { inForce, isJoint } from "../../../engine/raft/configuration.ts";
+import { NEVER_MS } from "../../../engine/raft/progress.ts";
+import { leaseEnd } from "../../../engine/raft/promise.ts";
+import { configuration, isLeader } from "../../../engine/raft/query.ts";
+import {
+  isQuiescent,
+  withCommitSent,
+  withContact,
+  withSupport,
+} from "../../../engine/raft/quiescence.ts";
+import { quorumValue } from "../../../engine/raft/quorum.ts";
+import type { RaftState } from "../../../engine/raft/state.ts";
+import type { RaftInput } from "../../../engine/raft/types.ts";
+import type { Delivery, Input, Peer } from "./peer.ts";
+
+export interface Store {
+  readonly hibernates: boolean;
+  /** The number of its last response. */
+  readonly responses: number;
+  /** By peer: when its store was last heard, and its latest response. */
+  readonly seenAt: Readonly<Record<number, number>>;
+  readonly echoes: Readonly<Record<number, Echo>>;
+}
+
+interface Echo {
+  readonly number: number;
+  readonly echoedMs: number;
+  readonly leaseUntilMs: number;
+}
+
+export const NEW_STORE: Store = { hibernates: false, responses: 0, seenAt: {}, echoes: {} };
+
+interface Exchange {
+  readonly from: PeerId;
+  readonly sentAt: number;
+  /** The end of the log at which the follower should hibernate, or does. A keepalive has none. */
+  readonly idle: { readonly term: number; readonly index: number } | undefined;
+}
+
+interface Response extends Exchange {
+  readonly type: "hibernate_response";
+  readonly number: number;
+  readonly isWithdrawn: boolean;
+}
+
+export type StoreInput =
+  | { readonly type: "hibernate" | "keepalive" | "wake" }
+  | (Exchange & { readonly type: "hibernate_request" })
+  | Response;
+
+const TYPES = new Set([
+  "hibernate",
+  "keepalive",
+  "wake",
+  "hibernate_request",
+  "hibernate_response",
+]);
+const EPOCH = 1;
+
+export const isStoreInput = (input: Input): input is StoreInput => TYPES.has(input.type);
+
+export const isIdle = (raft: RaftState): boolean =>
+  isQuiescent(raft) && !isJoint(configuration(raft));
+
+/** The Raft state with all the contact and support that the store holds. */
+export const credited = ({ raft, store }: Peer, nowMs: number): RaftState =>
+  withContact(
+    raft,
+    nowMs,
+    (peer) => store.seenAt[peer] ?? NEVER_MS,
+    ({ peer, supportEpoch }) => (supportEpoch === EPOCH ? store.echoes[peer] : undefined),
+  );
+
+function awake(peer: Peer, nowMs: number): Peer {
+  if (!peer.store.hibernates) return peer;
+  return { ...peer, raft: credited(peer, nowMs), store: { ...peer.store, hibernates: false } };
+}
+
+/** The peer, awake unless it can handle `input` while it hibernates. */
+export const readyFor = (peer: Peer, nowMs: number, input: RaftInput): Peer =>
+  peer.store.hibernates && wakes(peer.raft, input) ? awake(peer, nowMs) : peer;
+
+function wakes({ term }: RaftState, input: RaftInput): boolean {
+  if (input.type !== "received")
+    return !["leader_idle", "persisted", "applied", "propose"].includes(input.type);
+  const { message } = input;
+  if (message.term !== term) return true;
+  if (message.type === "append_request")
+    return message.entries.some(({ type }) => type === "configuration");
+  if (message.type === "append_response") return message.rejected;
+  return message.type !== "heartbeat_request" && message.type !== "heartbeat_response";
+}
+
+/** `drive` returns the peer after a step of Raft. */
+export function stepStore(
+  peer: Peer,
+  nowMs: number,
+  input: StoreInput,
+  out: Delivery[],
+  drive: (input: RaftInput) => Peer,
+): Peer {
+  if (input.type === "wake") return awake(peer, nowMs);
+  if (input.type === "hibernate_request") return onRequest(peer, nowMs, input, out, drive);
+  if (input.type === "hibernate_response") return onResponse(peer, nowMs, input);
+  const { term, log, peers, config } = peer.raft;
+  const idle = input.type === "hibernate" ? { term, index: log.last } : undefined;
+  for (const { peer: to } of peers)
+    out.push({ to, input: { type: "hibernate_request", from: config.id, sentAt: nowMs, idle } });
+  return idle === undefined ? peer : { ...peer, raft: withCommitSent(peer.raft) };
+}
+
+function onRequest(
+  peer: Peer,
+  nowMs: number,
+  { from, sentAt, idle }: Exchange,
+  out: Delivery[],
+  drive: (input: RaftInput) => Peer,
+): Peer {
+  const { term, log, leader, config } = peer.raft;
+  const matches =
+    leader === from && idle?.term === term && idle.index === log.last && log.lastTerm === term;
+  const next = matches ? drive({ type: "leader_idle", sentAt }) : peer;
+  const accepts = matches && isIdle(next.raft);
+  const hibernates = accepts || next.store.hibernates;
+  const number = next.store.responses + 1;
+  const isWithdrawn = idle === undefined ? !hibernates || leader !== from : !accepts;
+  out.push({
+    to: from,
+    input: { type: "hibernate_response", from: config.id, sentAt, idle, number, isWithdrawn },
+  });
+  const seenAt = { ...next.store.seenAt, [from]: nowMs };
+  return { ...next, store: { ...next.store, hibernates, responses: number, seenAt } };
+}
+
+function onResponse(peer: Peer, nowMs: number, response: Response): Peer {
+  const { from, sentAt, idle, number, isWithdrawn } = response;
+  let { raft } = peer;
+  const store = { ...peer.store, seenAt: { ...peer.store.seenAt, [from]: nowMs } };
+  const isOutdated =
+    nowMs - sentAt >= raft.config.electionMs || number <= (store.echoes[from]?.number ?? 0);
+  if (isOutdated || !isLeader(raft)) return { ...peer, store };
+  const echo = { number, echoedMs: sentAt, leaseUntilMs: leaseEnd(raft.config, sentAt) };
+  store.echoes = { ...store.echoes, [from]: echo };
+  if (isWithdrawn) return awake({ ...peer, raft: withSupport(raft, from, 0), store }, nowMs);
+  if (idle?.term === raft.term && !raft.transfer && inForce(raft.history).index <= idle.index) {
+    raft = withSupport(raft, from, EPOCH);
+    store.hibernates ||= isIdle(raft) && isSupported(raft);
+  }
+  return { ...peer, raft, store };
+}
+
+const isSupported = (raft: RaftState): boolean =>
+  quorumValue(configuration(raft), (voter) =>
+    voter === raft.config.id ? EPOCH : raft.peers.find(({ peer }) => peer === voter)!.supportEpoch,
+  ) === EPOCH;
