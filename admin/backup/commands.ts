@@ -207,18 +207,18 @@ export async function restore(path: string, flags: RestoreFlags): Promise<void> 
     );
   }
   const counts = countsOf(restored);
-  const parts = [`restored ${plural(result.keys, "key")} (${formatSize(result.bytes)})`];
-  if (at !== undefined) parts[0] += ` as of ${describeTimestamp(timestamp)}`;
+  const clauses = [`restored ${plural(result.keys, "key")} (${formatSize(result.bytes)})`];
+  if (at !== undefined) clauses[0] += ` as of ${describeTimestamp(timestamp)}`;
   if (fields.replace && result.deleted !== undefined)
-    parts.push(`deleted ${plural(result.deleted, "key")}`);
-  if (describeCounts(counts) !== "") parts.push(describeCounts(counts));
+    clauses.push(`deleted ${plural(result.deleted, "key")}`);
+  if (describeCounts(counts) !== "") clauses.push(describeCounts(counts));
   const { users, roles } = access;
-  if (users + roles > 0) parts.push(describePermissions(users, roles));
-  if (result.expired > 0) parts.push(`${plural(result.expired, "key")} had expired`);
-  if (result.present > 0) parts.push(`${plural(result.present, "key")} already present`);
-  if (fields.verify) parts.push("verified");
-  parts.push(...ways);
-  if (fields.replace) parts.push(`the replaced data is that of timestamp ${result.commitTs}`);
+  if (users + roles > 0) clauses.push(describePermissions(users, roles));
+  if (result.expired > 0) clauses.push(`${plural(result.expired, "key")} had expired`);
+  if (result.present > 0) clauses.push(`${plural(result.present, "key")} already present`);
+  if (fields.verify) clauses.push("verified");
+  clauses.push(...ways);
+  if (fields.replace) clauses.push(`the replaced data is that of timestamp ${result.commitTs}`);
   if (result.keys + result.present + (result.deleted ?? 0) === 0 && flags.prefix !== undefined)
     warn(NOTHING_WRITTEN + subspaceHint(flags));
   const summary = {
@@ -230,7 +230,7 @@ export async function restore(path: string, flags: RestoreFlags): Promise<void> 
     ...(flags.permissions && { users, roles }),
     notRestored: missing,
   };
-  console.log(flags.json ? printableJson(summary) : parts.join("; "));
+  console.log(flags.json ? printableJson(summary) : clauses.join("; "));
 }
 
 /** An embedded database has no placement state or users, so `work` gets no `pd` for it. */

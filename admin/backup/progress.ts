@@ -26,11 +26,11 @@ export class ProgressPrinter {
 
   #print(isLast: boolean): void {
     if (this.#phase === undefined) return;
-    const { phase, parts, partsDone, keys, bytes } = this.#phase.progress;
+    const { phase, total, done, keys, bytes } = this.#phase.progress;
     const seconds = Math.max(performance.now() - this.#phase.startMs, 1) / 1000;
     const unit = phase === "checking files" || phase === "reading the log" ? "file" : "range";
     const amount = `, ${plural(keys, "key")}, ${formatSize(bytes)}, ${formatSize(bytes / seconds)}/s`;
-    const line = `${phase}: ${partsDone} of ${plural(parts, unit)}${keys === 0 ? "" : amount}`;
+    const line = `${phase}: ${done} of ${plural(total, unit)}${keys === 0 ? "" : amount}`;
     const { isTTY } = process.stderr;
     process.stderr.write(`${isTTY ? "\r\x1b[K" : ""}${line}${isTTY && !isLast ? "" : "\n"}`);
   }

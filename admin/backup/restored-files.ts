@@ -1,4 +1,4 @@
-/** The stores' part in `rutile restore`: where they should read, and what they have done. */
+/** The stores' role in `rutile restore`: where they should read, and what they have done. */
 import type { RestoreWays } from "../../engine/client/backup/file-uploads.ts";
 import type { Run } from "../../engine/client/backup/ports.ts";
 import { StorageBackend } from "../../engine/protocol/gen/brpb.ts";

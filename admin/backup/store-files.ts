@@ -1,4 +1,4 @@
-/** The stores' part in `rutile backup`: where they should write, and what they have done. */
+/** The stores' role in `rutile backup`: where they should write, and what they have done. */
 import { EMPTY_BYTES } from "../../engine/base/bytes.ts";
 import type { StoreLocation, Ways } from "../../engine/client/backup/store-files.ts";
 import { Local, S3, StorageBackend } from "../../engine/protocol/gen/brpb.ts";

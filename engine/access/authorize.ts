@@ -37,7 +37,7 @@ export function authorize(rights: Rights, path: string, request: unknown): Verdi
   switch (needed) {
     case "read":
     case "write":
-      return checkKeys(rights, needed, withoutLocation(callAt(path, request)));
+      return checkKeys(rights, needed, withoutAdminFields(callAt(path, request)));
     case "resolve":
       return rights.hasGcRole ? allowed : checkKeys(rights, "read", callAt(path, request));
     case "feed":
@@ -79,8 +79,10 @@ const lacks = ({ name }: Rights, right: string): Denial => ({
 const callAt = (path: string, request: unknown): TikvCall =>
   ({ method: path.slice(path.lastIndexOf("/") + 1), request }) as TikvCall;
 
-/** Only administrators may have a store write a backup's file or mark. Others get the file. */
-function withoutLocation(call: TikvCall): TikvCall {
+/** Only administrators may have a store write or ingest a backup's file, or record a mark. */
+function withoutAdminFields(call: TikvCall): TikvCall {
+  if (call.method === "RawBatchPut" && call.request.file !== undefined)
+    return { ...call, request: { ...call.request, file: undefined, range: undefined } };
   if (call.method !== "KvScan" && call.method !== "RawScan") return call;
   if (call.request.file === undefined) return call;
   const file = { ...call.request.file, location: undefined, mark: 0n };

@@ -97,6 +97,8 @@ const FEATURES = {
   piece_receipts: 7,
   /** A backup leaves a mark in each region through the log, which the next increment checks. */
   backup_marks: 7,
+  /** A `RawBatchPut` may upload a data file of a raw backup, which becomes tables. */
+  raw_file_restores: 7,
   /** Stores collect at a client's GC safe point only after PD has resolved the locks below it. */
   checked_safe_points: 7,
   /**

@@ -10,7 +10,10 @@ import {
   type PrepareFlashbackToVersionRequest,
   type PrewriteRequest,
   APIVersion,
+  type ImportRequest,
+  Mutation,
 } from "../../engine/protocol/gen/kvrpcpb.ts";
+import { DataFileCursor } from "../../engine/storage/backup-file/reader.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
 import { Pair_OP, type WriteBatch } from "../../engine/protocol/gen/import_sstpb.ts";
 import { encodeMemcomparable } from "../../engine/base/memcomparable.ts";
@@ -91,7 +94,23 @@ export function rawKeysOf(call: TikvCall): readonly Key[] {
 
 function writtenRawKeys({ method, request }: TikvCall): readonly Key[] {
   if (method === "RawPut" || method === "RawCompareAndSwap") return [request.key];
-  return method === "RawBatchPut" ? request.pairs.map(({ key }) => key) : [];
+  if (method !== "RawBatchPut") return [];
+  return [...request.pairs, ...uploadedPuts(request)].map(({ key }) => key);
+}
+
+/** What the data file of a call stands for. */
+export function uploadedPuts({ file, range }: Pick<ImportRequest, "file" | "range">): Mutation[] {
+  if (file === undefined || range === undefined) return [];
+  const { startKey, endKey } = range;
+  const prefix = startKey.slice(0, startKey.length - file.startLength);
+  const mutations: Mutation[] = [];
+  for (const cursor = new DataFileCursor(file.content); cursor.next();) {
+    const key = (prefix + cursor.key) as Key;
+    const value = cursor.bytes.slice(cursor.valueStart, cursor.valueEnd);
+    if (inRange(key, startKey, endKey))
+      mutations.push(Mutation.make({ key, value, expiresAtMs: cursor.expiresAt }));
+  }
+  return mutations;
 }
 
 function noteDeletion(authors: Authors, { startKey, endKey }: DeleteRangeRequest): void {

@@ -2,7 +2,7 @@
 import { Key, keyFromBytes, prefixEnd } from "../../engine/base/bytes.ts";
 import type { KeyRange } from "../../engine/base/range.ts";
 import { takeBackup } from "../../engine/client/backup/backup.ts";
-import { type Chain, openChain, readChain } from "../../engine/client/backup/chain.ts";
+import { type Chain, openChain } from "../../engine/client/backup/chain.ts";
 import { followBackup } from "../../engine/client/backup/follow.ts";
 import { chainAt, logExtent } from "../../engine/client/backup/point-in-time.ts";
 import type { Run } from "../../engine/client/backup/ports.ts";
@@ -16,7 +16,7 @@ import { writeAlone } from "../specification/client-calls.ts";
 import type { Pair } from "../specification/history.ts";
 import { agree, isExpired, show } from "../specification/model.ts";
 import { pairOf } from "../specification/reads.ts";
-import { crcDigest, Volume } from "./backup/directory.ts";
+import { crcDigest, readChain, Volume } from "./backup/directory.ts";
 import { markOf, simulatedRun } from "./backup/host.ts";
 import type { ClientContext } from "./definition.ts";
 import { type Library, PATIENCE } from "./library.ts";

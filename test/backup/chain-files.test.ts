@@ -1,17 +1,17 @@
-/** Merging and comparing data files as bytes, against the same work on rows. */
+/** Merging and comparing data files as bytes, against a model of their rows. */
 import fc from "fast-check";
 import * as assert from "uvu/assert";
-import { EMPTY_KEY, Key } from "../../engine/base/bytes.ts";
+import { EMPTY_KEY, inRange, Key } from "../../engine/base/bytes.ts";
 import { EVERYWHERE, isEmptyRange, type KeyRange } from "../../engine/base/range.ts";
 import { chainFiles } from "../../engine/client/backup/chain-files.ts";
-import { type Chain, openFile, readChain } from "../../engine/client/backup/chain.ts";
+import { type Chain, openFile } from "../../engine/client/backup/chain.ts";
 import { joinFiles } from "../../engine/client/backup/comparison.ts";
-import { type Entries, type Entry, isSame, join } from "../../engine/client/backup/entries.ts";
+import type { Entries, Entry } from "../../engine/client/backup/entries.ts";
 import { DEFAULT_SIZES, type Run } from "../../engine/client/backup/ports.ts";
 import { DataFileCursor, RangeCursor } from "../../engine/storage/backup-file/reader.ts";
 import { DataFileWriter } from "../../engine/storage/backup-file/writer.ts";
 import { sha256 } from "../../runtime/backup/directory.ts";
-import { Volume } from "../../sim/workloads/backup/directory.ts";
+import { readChain, Volume } from "../../sim/workloads/backup/directory.ts";
 import { suite } from "../harness.ts";
 import { entry, writeBackup } from "./fixtures.ts";
 
@@ -56,15 +56,20 @@ test("the files of a chain hold the entries that its rows give", async () => {
     const rows: string[] = [];
     for await (const file of chainFiles(run, chain, range)) {
       const cursor =
-        file.type === "merged"
+        file.type === "built"
           ? new DataFileCursor(file.bytes)
           : (await openFile(chain.at(-1)!, file.info, sha256)).within(range);
-      if (file.type === "merged") assert.ok(new DataFileCursor(file.bytes).inspect()!.puts > 0);
+      if (file.type === "built") assert.ok(new DataFileCursor(file.bytes).inspect()!.puts > 0);
       while (cursor.next()) {
         const value = cursor.bytes.subarray(cursor.valueStart, cursor.valueEnd);
         rows.push(describe({ key: cursor.key, value, expiresAt: cursor.expiresAt }));
       }
     }
+    const newest = new Map([full, ...later.toReversed()].flat().map((one) => [one.key, one]));
+    const expected = [...newest.values()]
+      .filter(({ key, value }) => value !== undefined && inRange(key, range.start, range.end))
+      .sort((a, b) => (a.key < b.key ? -1 : 1));
+    assert.equal(rows, expected.map(describe));
     assert.equal(rows, await listed(readChain(chain, range, sha256)));
   };
   const sizes = fc.constantFrom(1, 20, 1000);
@@ -90,10 +95,11 @@ test("a comparison of files decodes exactly the entries that differ", async () =
       pairs.push(`${describe(a)} ${describe(b)}`);
       return a ?? b;
     };
-    const rows = (entries: Entry[]): Entries => once(entries.map((one) => [one]));
-    const differing = join(rows(left), rows(right), (a, b) =>
-      isSame(a, b) ? undefined : noting(expected)(a, b),
-    );
+    const keys = [...new Set([...left, ...right].map(({ key }) => key))].sort();
+    const differing = keys.flatMap((key) => {
+      const [a, b] = [left.find((one) => one.key === key), byKey.get(key)];
+      return describe(a) === describe(b) ? [] : [describe(noting(expected)(a, b))];
+    });
     const files = (
       entries: Entry[],
       cut: number,
@@ -109,7 +115,7 @@ test("a comparison of files decodes exactly the entries that differ", async () =
       EMPTY_KEY,
       noting(actual),
     );
-    assert.equal(await listed(found), await listed(differing));
+    assert.equal(await listed(found), differing);
     assert.equal(actual, expected);
   };
   const cuts = fc.array(fc.nat(8), { minLength: 3, maxLength: 3 });

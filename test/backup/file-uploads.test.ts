@@ -5,6 +5,7 @@ import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { locator } from "../../admin/backup/restored-files.ts";
 import { Key } from "../../engine/base/bytes.ts";
+import { chainFiles } from "../../engine/client/backup/chain-files.ts";
 import type { Chain } from "../../engine/client/backup/chain.ts";
 import { ClusterData } from "../../engine/client/backup/cluster-data.ts";
 import { FileUploads, type RestoreWays } from "../../engine/client/backup/file-uploads.ts";
@@ -60,7 +61,7 @@ test("only the files that an incremental backup changes are merged", async () =>
   assert.equal((await site.read("3/", "shop")).map((pair) => pair[0]).join(""), "defg");
 });
 
-test("the last part of an upload waits for as long as a busy store may need", async () => {
+test("the last file of an upload waits for as long as a busy store may need", async () => {
   const full = await writeBackup(site.volume.directory("large"), ENTRIES.slice(0, 2));
   const waits: number[] = [];
   await site.run(async (run) => {
@@ -73,7 +74,8 @@ test("the last part of an upload waits for as long as a busy store may need", as
     };
     const files = [{ ...full.files[0]!, dataBytes: 24_000_000 }];
     const uploads = await FileUploads.open(data, [{ ...full, files }], Key("slow/"));
-    assert.equal(await uploads!.upload(full, await data.now(), () => undefined), []);
+    const filesFor = () => chainFiles(run, [{ ...full, files }], full);
+    assert.equal(await uploads!.upload(full, filesFor, await data.now(), () => undefined), []);
   });
   assert.is(waits.at(-1), 140_000);
 });

@@ -3,7 +3,7 @@ import { sha256 } from "../../runtime/backup/directory.ts";
 import { keyFromBytes } from "../../engine/base/bytes.ts";
 import { Timestamp } from "../../engine/base/timestamp.ts";
 import { Backoff } from "../../engine/client/backoff.ts";
-import { openChain, readChain } from "../../engine/client/backup/chain.ts";
+import { openChain } from "../../engine/client/backup/chain.ts";
 import { followBackup, type FollowRequest } from "../../engine/client/backup/follow.ts";
 import { chainAt, checkLog, logExtent } from "../../engine/client/backup/point-in-time.ts";
 import type { CheckedLog } from "../../engine/client/backup/point-in-time.ts";
@@ -14,7 +14,7 @@ import { Ending } from "../../engine/client/signals.ts";
 import type { TxnClient } from "../../engine/client/txn-client.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
 import type { CheckName } from "../../sim/checkers/verdict.ts";
-import { Volume } from "../../sim/workloads/backup/directory.ts";
+import { readChain, Volume } from "../../sim/workloads/backup/directory.ts";
 import { SimulatedCluster } from "../client/simulated.ts";
 import { pairsOf } from "./fixtures.ts";
 

@@ -4,12 +4,15 @@ import fc from "fast-check";
 import * as assert from "uvu/assert";
 import { inRange, Key, keyFromBytes } from "../../engine/base/bytes.ts";
 import { EVERYWHERE } from "../../engine/base/range.ts";
-import { checkFiles, MAX_CHAIN, openChain, readChain } from "../../engine/client/backup/chain.ts";
-import { changesBetween, type Entries, type Entry } from "../../engine/client/backup/entries.ts";
+import { checkFiles, MAX_CHAIN, openChain } from "../../engine/client/backup/chain.ts";
+import { chainCursors } from "../../engine/client/backup/chain-files.ts";
+import { asChange, joinFiles } from "../../engine/client/backup/comparison.ts";
+import { DEFAULT_SIZES } from "../../engine/client/backup/ports.ts";
+import type { Entries, Entry } from "../../engine/client/backup/entries.ts";
 import { type Backup, MANIFEST, type Manifest } from "../../engine/client/backup/manifest.ts";
 import { withRun } from "../../admin/backup/host.ts";
 import { sha256 } from "../../runtime/backup/directory.ts";
-import { Volume } from "../../sim/workloads/backup/directory.ts";
+import { readChain, Volume } from "../../sim/workloads/backup/directory.ts";
 import { suite } from "../harness.ts";
 import { entry, GOLDEN, messageOf, writeBackup, writeGolden } from "./fixtures.ts";
 
@@ -62,12 +65,13 @@ test("a chain of differences reads as its last state, in any range", async () =>
     fc.asyncProperty(states, key.map(Key), key.map(Key), async (all, start, end) => {
       const volume = new Volume();
       const chain = [await writeBackup(volume.directory("full"), [])];
-      const read = (backups: Backup[]): Entries => readChain(backups, EVERYWHERE, sha256);
+      const read = (backups: Backup[]) =>
+        chainCursors({ digest: sha256, sizes: DEFAULT_SIZES }, backups, EVERYWHERE);
       for (const [i, entries] of all.entries()) {
         const current = await writeBackup(volume.directory(`state${i}`), entries);
-        const changes = await listOf(changesBetween(read(chain), read([current])));
+        const changes = await listOf(joinFiles(read(chain), read([current]), Key(""), asChange));
         chain.unshift(await writeBackup(volume.directory(`${i}`), changes, basedOn(chain[0]!)));
-        assert.equal(await listOf(changesBetween(read(chain), read([current]))), []);
+        assert.equal(await listOf(joinFiles(read(chain), read([current]), Key(""), asChange)), []);
       }
       const expected = all.at(-1)!.filter((found) => inRange(found.key, start, end));
       assert.equal(await listOf(readChain(chain, { start, end }, sha256)), expected);

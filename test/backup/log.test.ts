@@ -5,13 +5,13 @@ import { sha256 } from "../../runtime/backup/directory.ts";
 import { EMPTY_KEY, inRange, Key, keyFromBytes, keyToBytes } from "../../engine/base/bytes.ts";
 import { EVERYWHERE, type KeyRange } from "../../engine/base/range.ts";
 import { Timestamp } from "../../engine/base/timestamp.ts";
-import { checkFiles, readChain, type Stored } from "../../engine/client/backup/chain.ts";
+import { checkFiles, type Stored } from "../../engine/client/backup/chain.ts";
 import { DataFileWriter, type FileInfo } from "../../engine/client/backup/data-file.ts";
 import { type Gap, timestampKey, writeSegment } from "../../engine/client/backup/log-segment.ts";
 import { chainAt, checkLog, logExtent } from "../../engine/client/backup/point-in-time.ts";
 import { DEFAULT_SIZES, type Run } from "../../engine/client/backup/ports.ts";
 import { Ending } from "../../engine/client/signals.ts";
-import { Volume } from "../../sim/workloads/backup/directory.ts";
+import { readChain, Volume } from "../../sim/workloads/backup/directory.ts";
 import { suite } from "../harness.ts";
 import { messageOf } from "./fixtures.ts";
 

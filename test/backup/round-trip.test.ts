@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import { Key, keyToBytes } from "../../engine/base/bytes.ts";
 import { composeTimestamp, MAX_TIMESTAMP } from "../../engine/base/timestamp.ts";
-import { type Chain, openChain, readChain } from "../../engine/client/backup/chain.ts";
+import { type Chain, openChain } from "../../engine/client/backup/chain.ts";
 import { ClusterData } from "../../engine/client/backup/cluster-data.ts";
 import { verifyRanges } from "../../engine/client/backup/verify.ts";
 import { Mutation, Op } from "../../engine/protocol/gen/kvrpcpb.ts";
@@ -13,6 +13,7 @@ import { suite } from "../harness.ts";
 import { DELETED, expiryOf, fixtureOf, PAIRS } from "../upgrade/fixture.ts";
 import { entry, GOLDEN, messageOf, pairsOf, writeBackup, YEAR_2200 } from "./fixtures.ts";
 import { prefixed, Site } from "./site.ts";
+import { readChain } from "../../sim/workloads/backup/directory.ts";
 
 const test = suite("backup: round trips");
 
@@ -169,7 +170,7 @@ test("a backup cannot resume once GC has passed its expired barrier", async () =
   assert.match(await messageOf(v1.backup("e", { resume: true })), "its GC barrier has expired");
 });
 
-test("a restore resumes only into a part of its own data, and verification finds changes", async () => {
+test("a restore resumes only into a subset of its own data, and verification finds changes", async () => {
   await v1.write(rows("p/"));
   const chain = await v1.backup("p", { range: prefixed("p/") });
   const addPrefix = Key("z");

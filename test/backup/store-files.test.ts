@@ -6,7 +6,7 @@ import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { describeWays, storeLocation } from "../../admin/backup/store-files.ts";
 import { Key, keyFromBytes, keyToBytes } from "../../engine/base/bytes.ts";
-import { type Chain, checkFiles, readChain } from "../../engine/client/backup/chain.ts";
+import { type Chain, checkFiles } from "../../engine/client/backup/chain.ts";
 import { ClusterData } from "../../engine/client/backup/cluster-data.ts";
 import type { Entries } from "../../engine/client/backup/entries.ts";
 import type { BackupRequest } from "../../engine/client/backup/plan.ts";
@@ -17,6 +17,7 @@ import { afterRun, suite } from "../harness.ts";
 import { failure, FakeS3 } from "../objects/fake-s3.ts";
 import { messageOf } from "./fixtures.ts";
 import { prefixed, Site } from "./site.ts";
+import { readChain } from "../../sim/workloads/backup/directory.ts";
 
 const test = suite("backup: files by the stores");
 const root = realpathSync(mkdtempSync(join(tmpdir(), "rutile-store-files-")));

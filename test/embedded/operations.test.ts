@@ -4,7 +4,7 @@ import { existsSync, readdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import * as assert from "uvu/assert";
-import { readChain, openChain } from "../../engine/client/backup/chain.ts";
+import { openChain } from "../../engine/client/backup/chain.ts";
 import { EVERYWHERE } from "../../engine/base/range.ts";
 import { readClusterFile } from "../../runtime/backup/cluster-file.ts";
 import { BackupDirectory, sha256 } from "../../runtime/backup/directory.ts";
@@ -12,6 +12,7 @@ import { open } from "../../runtime/embedded/index.ts";
 import { runNode } from "../docs/examples.ts";
 import { suite } from "../harness.ts";
 import { failureOf, get, put, scratch, text, using } from "./databases.ts";
+import { readChain } from "../../sim/workloads/backup/directory.ts";
 
 const test = suite("embedded: operations");
 

@@ -5,6 +5,8 @@ import { concatBytes, EMPTY_KEY, hex, inRange, Key } from "../../engine/base/byt
 import { EVERYWHERE, isEmptyRange } from "../../engine/base/range.ts";
 import { composeTimestamp } from "../../engine/base/timestamp.ts";
 import { type Entry, withPrefix } from "../../engine/client/backup/entries.ts";
+import { encodeMemcomparable } from "../../engine/base/memcomparable.ts";
+import { encodeValue } from "../../engine/raw/value.ts";
 import { DataFileWriter } from "../../engine/storage/backup-file/writer.ts";
 import { encodeDataFile, encodeSections } from "../../engine/storage/lsm/jobs/staging-file.ts";
 import type { RestoreRules } from "../../engine/storage/lsm/restore-rules.ts";
@@ -110,6 +112,34 @@ test("data files become the records that their rows become", () => {
       });
     }),
   );
+});
+
+test("raw data files become the records that their pairs become", () => {
+  const text = fc.string({ unit: fc.constantFrom("\0", "a", "\xff"), maxLength: 18, size: "max" });
+  const pair = fc.tuple(text, fc.constantFrom(0, 3, 300), fc.constantFrom(0, 5, 2 ** 50));
+  const pairs = fc.uniqueArray(pair, { selector: ([key]) => key, minLength: 1 });
+  const modes = fc.record({ encodesKeys: fc.boolean(), ttlEnabled: fc.boolean() });
+  fc.assert(
+    fc.property(pairs, text.map(Key), modes, fc.nat(9), (given, prefix, raw, cut) => {
+      const entries = given
+        .map(([key, size, expiry]) => entry(key, "v".repeat(size), raw.ttlEnabled ? expiry : 0))
+        .sort((a, b) => (a.key < b.key ? -1 : 1));
+      const rules = { ...RULES, raw, prefix, ...withPrefix(prefix, EVERYWHERE) };
+      const [outcome, found] = built(
+        stagedFiles([entries.slice(0, cut), entries.slice(cut)]),
+        rules,
+      );
+      const records = entries.map(({ key, value, expiresAt }) => ({
+        key: raw.encodesKeys ? encodeMemcomparable(Key(prefix + key)) : Key(prefix + key),
+        value: encodeValue(value!, expiresAt, raw.ttlEnabled),
+      }));
+      assert.equal(found, built(encodeSections([{ cf: "default", records }], 0))[1]);
+      const expired = entries.filter(({ expiresAt }) => expiresAt === 5).length;
+      assert.is(outcome.ok && outcome.result.restored?.expired, expired);
+    }),
+  );
+  const raw = { encodesKeys: false, ttlEnabled: false };
+  assert.not.ok(built(stagedFiles([[entry("a", "", 5)]]), { ...RULES, raw })[0].ok);
 });
 
 test("files that no restore should send fail the job", () => {

@@ -1,14 +1,15 @@
 /**
  * Takes a backup (docs/operate/backup.md). The stores make its files where they can
- * (`store-files.ts`). Other ranges are read row by row, and an incremental backup compares those
- * with the contents of its base, so that GC, range deletes and ingestion cannot hide a change.
+ * (`store-files.ts`). Where they cannot list the changes since its base, an incremental backup
+ * compares the snapshot with that base, so that GC, range deletes and ingestion hide no change.
  */
 import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
 import type { KeyRange } from "../../base/range.ts";
 import { ClientError } from "../errors.ts";
-import { type Chain, checkFiles, readChain } from "./chain.ts";
+import { type Chain, checkFiles } from "./chain.ts";
+import { asChange, type Compared, differences } from "./comparison.ts";
 import { DataFileWriter, type FileInfo } from "./data-file.ts";
-import { changesBetween, counted, type Entries } from "./entries.ts";
+import { counted, type Entries } from "./entries.ts";
 import { byStart, encodeManifest, gapsOf, MANIFEST, PLAN } from "./manifest.ts";
 import { leaveMark, takesMarks } from "./marks.ts";
 import { GcBarrier } from "./pd-calls.ts";
@@ -93,11 +94,12 @@ async function writeMissingFiles(
     await directory.write(info.name, bytes);
     files.push(info);
   };
-  await runPhase(run, "backing up", await data.byRegion(gaps), (part, progress) =>
-    stores.save(part, progress, (range) => {
-      const current = counted(data.scan(range, plan.timestamp), progress);
+  await runPhase(run, "backing up", await data.byRegion(gaps), (region, progress) =>
+    stores.save(region, progress, (range) => {
       const entries =
-        bases.length === 0 ? current : changesBetween(readChain(bases, range, run.digest), current);
+        bases.length === 0
+          ? counted(data.scan(range, plan.timestamp), progress)
+          : differences(comparedWith(job, bases), range, progress, asChange);
       return cutIntoFiles(entries, range, run.sizes.fileBytes, save, stores.isCompressed);
     }),
   );
@@ -135,12 +137,12 @@ export async function cutIntoFiles(
 }
 
 /** Raw data may have changed since it was read, so only its files are checked. */
-async function verify(
-  run: Run,
-  { plan, data, hasNewStores }: BackupJob,
-  chain: Chain,
-): Promise<void> {
+async function verify(run: Run, job: BackupJob, chain: Chain): Promise<void> {
+  const { plan, data } = job;
   if (data.isRaw) return checkFiles(run, chain, plan);
-  const compared = { data, chain, prefix: EMPTY_KEY, timestamp: plan.timestamp, hasNewStores };
-  return verifyRanges(compared, await data.byRegion([plan]));
+  return verifyRanges(comparedWith(job, chain), await data.byRegion([plan]));
+}
+
+function comparedWith({ data, plan, hasNewStores }: BackupJob, chain: Compared["chain"]): Compared {
+  return { data, chain, prefix: EMPTY_KEY, timestamp: plan.timestamp, hasNewStores };
 }

@@ -2,25 +2,35 @@
  * Reads a backup together with its bases as data files. Only the entries of incremental backups are
  * decoded. They are merged into the files of the full backup, whose entries are copied as bytes.
  */
-import { inRange, keyToBytes } from "../../base/bytes.ts";
+import { inRange, type Key, keyToBytes } from "../../base/bytes.ts";
 import { type KeyRange, within } from "../../base/range.ts";
-import { type Chain, filesIn, openFile, readBackup, type Stored } from "./chain.ts";
-import { DataFileWriter, type FileInfo } from "./data-file.ts";
-import { type Entries, type Entry, join, nextChunk } from "./entries.ts";
+import { DataFileCursor } from "../../storage/backup-file/reader.ts";
+import { filesIn, openFile, readBackup, type Stored } from "./chain.ts";
+import {
+  type BuiltFile,
+  builtFile,
+  chunksOf,
+  type Cursors,
+  DataFileWriter,
+  type FileInfo,
+} from "./data-file.ts";
+import { type Entries, type Entry, newestOf, nextChunk } from "./entries.ts";
 import type { Run } from "./ports.ts";
 
 export type ChainFile =
   /** A file of the full backup. It may have keys outside the range. */
-  | { readonly type: "unchanged"; readonly info: FileInfo }
-  /** It has puts only, and no digest. */
-  | { readonly type: "merged"; readonly bytes: Uint8Array; readonly dataBytes: number };
+  { readonly type: "unchanged"; readonly info: FileInfo } | BuiltFile;
+
+export type ChainFiles = AsyncGenerator<ChainFile, void, undefined>;
+
+type Reading = Pick<Run, "digest" | "sizes">;
 
 /** The files that hold the keys of `range` at the newest backup, in order. None is empty. */
 export async function* chainFiles(
-  run: Run,
-  chain: Chain,
+  run: Reading,
+  chain: readonly Stored[],
   range: KeyRange,
-): AsyncGenerator<ChainFile, void, undefined> {
+): ChainFiles {
   const full = chain.at(-1)!;
   const changes = new Changes(run, chain.slice(0, -1), range);
   for (const info of filesIn(full, range)) {
@@ -31,20 +41,52 @@ export async function* chainFiles(
   }
 }
 
+/** Opens the files of `chainFiles`. */
+export async function* chainCursors(
+  run: Reading,
+  chain: readonly Stored[],
+  range: KeyRange,
+): Cursors {
+  for await (const file of chainFiles(run, chain, range))
+    yield await cursorOf(run, chain, range, file, false);
+}
+
+/** Decodes the keys of `range` from files of a chain, and puts `prefix` before each. */
+export async function* entriesIn(
+  run: Reading,
+  chain: readonly Stored[],
+  range: KeyRange,
+  files: ChainFiles = chainFiles(run, chain, range),
+  prefix?: Key,
+): Entries {
+  for await (const file of files)
+    yield* chunksOf(await cursorOf(run, chain, range, file, true), prefix);
+}
+
+async function cursorOf(
+  { digest }: Reading,
+  chain: readonly Stored[],
+  range: KeyRange,
+  file: ChainFile,
+  keepsEntries: boolean,
+): Promise<DataFileCursor> {
+  if (file.type === "built") return new DataFileCursor(file.bytes, keepsEntries);
+  return (await openFile(chain.at(-1)!, file.info, digest)).within(range, keepsEntries);
+}
+
 async function* merge(
-  { digest, sizes }: Run,
+  { digest, sizes }: Reading,
   full: Stored,
   info: FileInfo,
   range: KeyRange,
   changes: Changes,
-): AsyncGenerator<ChainFile, void, undefined> {
+): ChainFiles {
   const base = (await openFile(full, info, digest)).within(range);
   let writer = new DataFileWriter();
   const finish = (): ChainFile => {
-    const { bytes } = writer.finishWithoutDigest(full.id, range);
-    const dataBytes = writer.bytes;
+    const file = builtFile(writer, range);
     writer = new DataFileWriter();
-    return { type: "merged", bytes, dataBytes };
+    return { ...file, isMerged: true };
   };
   for (let hasBase = base.next(); ; changes.skip()) {
     if (!changes.isLoaded) await changes.load();
@@ -72,12 +114,10 @@ class Changes {
   #at = 0;
 
   /** Newest first. */
-  constructor({ digest }: Run, backups: readonly Stored[], range: KeyRange) {
+  constructor({ digest }: Reading, backups: readonly Stored[], range: KeyRange) {
     if (backups.length === 0) return;
     this.#chunk = [];
-    this.#entries = backups
-      .map((backup) => readBackup(backup, range, digest))
-      .reduce((newer, older) => join(newer, older, (a, b) => a ?? b));
+    this.#entries = newestOf(backups.map((backup) => readBackup(backup, range, digest)));
   }
 
   /** False if `load` must precede `nextIn`. */

@@ -1,8 +1,7 @@
-/** Reads a backup together with its bases, as one sorted stream. */
-import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
+/** Finds the bases of a backup, and opens and checks their files. */
 import { isEmptyRange, type KeyRange, within } from "../../base/range.ts";
 import { DataFileReader, type FileInfo } from "./data-file.ts";
-import { type Entries, withChanges, withoutPrefix } from "./entries.ts";
+import type { Entries } from "./entries.ts";
 import { type Backup, MANIFEST, type Manifest, PLAN, readManifest } from "./manifest.ts";
 import { runPhase } from "./phase.ts";
 import { BackupError, damaged, type Digest, type Directory, refuse, type Run } from "./ports.ts";
@@ -66,26 +65,6 @@ export async function openChain(
   return [newest, ...(await basesOf(newest, candidates, digest))];
 }
 
-/** The keys of `range` as they were at the newest backup. `chain` is not empty. */
-export const readChain = (chain: readonly Stored[], range: KeyRange, digest: Digest): Entries =>
-  chain
-    .map((backup) => readBackup(backup, range, digest))
-    .reduceRight((base, changes) => withChanges(base, changes));
-
-/** The entries for a range of a cluster in which the backup's keys have `prefix`. */
-export async function* readRestored(
-  chain: Chain,
-  prefix: Key,
-  target: KeyRange,
-  digest: Digest,
-): Entries {
-  for await (const chunk of readChain(chain, withoutPrefix(prefix, target), digest)) {
-    yield prefix === EMPTY_KEY
-      ? chunk
-      : chunk.map((entry) => ({ ...entry, key: (prefix + entry.key) as Key }));
-  }
-}
-
 /** The puts and deletes of one backup, without its bases. */
 export async function* readBackup(backup: Stored, range: KeyRange, digest: Digest): Entries {
   for (const file of filesIn(backup, range)) {
@@ -114,7 +93,9 @@ export async function checkFiles(
   range: KeyRange,
   isIntact?: (backup: Stored, file: FileInfo) => Promise<boolean>,
 ): Promise<void> {
-  const parts = chain.flatMap((backup) => filesIn(backup, range).map((file) => ({ backup, file })));
+  const needed = chain.flatMap((backup) =>
+    filesIn(backup, range).map((file) => ({ backup, file })),
+  );
   // New buffers would cost a full garbage collection for every few files.
   const spares: Uint8Array[] = [];
   const inspect = async (backup: Stored, file: FileInfo): Promise<FileInfo> => {
@@ -123,7 +104,7 @@ export async function checkFiles(
     spares.push(into);
     return found;
   };
-  await runPhase(run, "checking files", parts, async ({ backup, file }, progress) => {
+  await runPhase(run, "checking files", needed, async ({ backup, file }, progress) => {
     const isKnown = (await isIntact?.(backup, file)) === true;
     const found = isKnown ? file : await inspect(backup, file);
     const fields = Object.keys(found) as (keyof FileInfo)[];

@@ -1,5 +1,5 @@
 /** Sorted streams of entries, and their merge. They come in chunks, to save a promise per key. */
-import { EMPTY_KEY, equalBytes, escaped, type Key, prefixEnd } from "../../base/bytes.ts";
+import { EMPTY_KEY, escaped, type Key, prefixEnd } from "../../base/bytes.ts";
 import type { KeyRange } from "../../base/range.ts";
 import { likelyTupleText } from "../../base/tuple-text.ts";
 import type { Totals } from "./ports.ts";
@@ -15,31 +15,14 @@ export interface Entry {
 /** Keys ascend strictly, and no chunk is empty. */
 export type Entries = AsyncGenerator<readonly Entry[], void, undefined>;
 
-/** Ascending, and not empty. */
-export type Batch = readonly Entry[];
-
-/** The entries before `end` and the others. An empty end is no bound. */
-export function cutBatches(
-  batches: readonly Batch[],
-  end: Key,
-): [readonly Batch[], readonly Batch[]] {
-  const at = end === "" ? -1 : batches.findIndex((batch) => batch.at(-1)!.key >= end);
-  if (at < 0) return [batches, []];
-  const batch = batches[at]!;
-  const cut = batch.findIndex(({ key }) => key >= end);
-  const before = cut === 0 ? [] : [batch.slice(0, cut)];
-  return [
-    [...batches.slice(0, at), ...before],
-    [batch.slice(cut), ...batches.slice(at + 1)],
-  ];
+/** The entry of each key from the first of `streams` that has it. `streams` is not empty. */
+export function newestOf(streams: readonly Entries[]): Entries {
+  if (streams.length === 1) return streams[0]!;
+  const half = streams.length >> 1;
+  return merge(newestOf(streams.slice(0, half)), newestOf(streams.slice(half)));
 }
 
-/** A full outer join by key. It yields what `select` returns. */
-export async function* join(
-  left: Entries,
-  right: Entries,
-  select: (left: Entry | undefined, right: Entry | undefined) => Entry | undefined,
-): Entries {
+async function* merge(left: Entries, right: Entries): Entries {
   let lefts: readonly Entry[] | undefined = [];
   let rights: readonly Entry[] | undefined = [];
   for (let i = 0, j = 0; ;) {
@@ -56,8 +39,7 @@ export async function* join(
       }
       if (a !== undefined) i += 1;
       if (b !== undefined) j += 1;
-      const selected = select(a, b);
-      if (selected !== undefined) chunk.push(selected);
+      chunk.push((a ?? b)!);
     }
     if (chunk.length > 0) yield chunk;
   }
@@ -67,25 +49,6 @@ export async function nextChunk(entries: Entries): Promise<readonly Entry[] | un
   const next = await entries.next();
   return next.done === true ? undefined : next.value;
 }
-
-/** The puts and deletes that turn `base` into `current`. */
-export const changesBetween = (base: Entries, current: Entries): Entries =>
-  join(base, current, (old, now) => {
-    if (now === undefined) return old && { key: old.key, value: undefined, expiresAt: 0 };
-    return isSame(old, now) ? undefined : now;
-  });
-
-export const withChanges = (base: Entries, changes: Entries): Entries =>
-  join(base, changes, (old, change) => {
-    if (change === undefined) return old;
-    return change.value === undefined ? undefined : change;
-  });
-
-export const isSame = (a: Entry | undefined, b: Entry | undefined): boolean =>
-  a?.value !== undefined &&
-  b?.value !== undefined &&
-  a.expiresAt === b.expiresAt &&
-  equalBytes(a.value, b.value);
 
 export async function* counted(entries: Entries, totals: Totals): Entries {
   for await (const chunk of entries) {

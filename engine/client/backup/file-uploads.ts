@@ -1,7 +1,7 @@
 /**
  * Restores ranges from whole data files, which the stores turn into tables
  * (docs/design/026-ingestion.md). A store reads a file itself if it can. Otherwise the file
- * passes through the command, which does not decode it. So does one that later backups change.
+ * passes through the command, which does not decode it. So does one that the command has built.
  */
 import { hex, type Key } from "../../base/bytes.ts";
 import { allows, levelOfTag } from "../../base/features.ts";
@@ -13,22 +13,27 @@ import { GetAllStoresRequest } from "../../protocol/gen/pdpb.ts";
 import type { EntryCounts } from "../../storage/backup-file/format.ts";
 import { type Located, REPEATABLE, type Sent } from "../cluster.ts";
 import { MessageTooLarge } from "../reply-size.ts";
-import { chainFiles } from "./chain-files.ts";
+import type { ChainFiles } from "./chain-files.ts";
 import { type Chain, filesIn, openFile, type Stored } from "./chain.ts";
 import type { ClusterData } from "./cluster-data.ts";
 import type { FileInfo } from "./data-file.ts";
 import { withoutPrefix, withPrefix } from "./entries.ts";
 import { callPd } from "./pd-calls.ts";
+import { backoffOf } from "./ports.ts";
 
 const UPLOAD_ATTEMPTS = 3;
+/** A busy store may ingest an upload this slowly. Sending it again would only add to its work. */
+const LEAST_BYTES_PER_MS = 200;
 /** Half of the least limit that a store has for a message. */
 export const MAX_UPLOADED_FILE_BYTES: number = 32 << 20;
 /** Less than this fraction of an upload is not worth a flush. */
 const LEAST_FRACTION = 1 / 24;
 
+type Method = "KvImport" | "RawBatchPut";
+
 /** A range in the backup's keys. */
 export interface Section extends KeyRange {
-  /** False if the command must send rows. */
+  /** False if the command must send batches. */
   readonly takesFiles: boolean;
 }
 
@@ -80,11 +85,12 @@ export class FileUploads {
     chain: Chain,
     prefix: Key,
   ): Promise<FileUploads | undefined> {
-    if (data.isRaw || data.run.sizes.uploadBytes === 0) return undefined;
+    if (data.cf !== "" || data.run.sizes.uploadBytes === 0) return undefined;
     const { stores } = await callPd(data.cluster, data.backoff(), "GetAllStores", (header) =>
       GetAllStoresRequest.make({ header, excludeTombstoneStores: true }),
     );
-    const areNew = stores.every(({ gitHash }) => allows(levelOfTag(gitHash), "file_restores"));
+    const feature = data.isRaw ? "raw_file_restores" : "file_restores";
+    const areNew = stores.every(({ gitHash }) => allows(levelOfTag(gitHash), feature));
     return areNew ? new FileUploads(data, chain, prefix, stores) : undefined;
   }
 
@@ -94,7 +100,7 @@ export class FileUploads {
     this.#chain = chain;
     this.#prefix = prefix;
     this.#checkers = stores;
-    const location = data.run.locate?.(this.#full.directory);
+    const location = data.isRaw ? undefined : data.run.locate?.(this.#full.directory);
     if (typeof location === "string") this.ways.problem = location;
     else this.#location = location;
   }
@@ -156,6 +162,7 @@ export class FileUploads {
    */
   async upload(
     section: KeyRange,
+    filesFor: (target: KeyRange) => ChainFiles,
     commitTs: Timestamp,
     onWritten: (rows: kvrpcpb.RestoredRows) => void,
   ): Promise<readonly KeyRange[]> {
@@ -165,7 +172,7 @@ export class FileUploads {
     for (let start: Key | undefined = whole.start, attempts = 1; start !== undefined; attempts++) {
       const located: Located = await data.cluster.locate(data.backoff(), start);
       const range: KeyRange = within({ start, end: whole.end }, located);
-      const written = await this.#uploadTo(located, range, commitTs);
+      const written = await this.#uploadTo(located, range, filesFor(range), commitTs);
       if (typeof written !== "string") onWritten(written);
       else if (attempts < UPLOAD_ATTEMPTS) continue;
       else {
@@ -182,12 +189,12 @@ export class FileUploads {
   async #uploadTo(
     located: Located,
     target: KeyRange,
+    files: ChainFiles,
     commitVersion: Timestamp,
   ): Promise<kvrpcpb.RestoredRows | string> {
-    const { cluster, run } = this.#data;
+    const { cluster, run, isRaw } = this.#data;
     const taken = { read: 0, sent: 0, merged: 0 };
     const own = withoutPrefix(this.#prefix, target);
-    const files = chainFiles(run, this.#chain, own);
     const range = kvrpcpb.KeyRange.make({ startKey: target.start, endKey: target.end });
     const digit = (): string => Math.floor(16 * cluster.ports.random.next()).toString(16);
     const uuid = Array.from({ length: 16 }, digit).join("");
@@ -195,33 +202,45 @@ export class FileUploads {
     let restored = kvrpcpb.RestoredRows.make();
     try {
       for (let next = await files.next(), offset = 0; next.done !== true; offset++) {
-        const part = next.value;
+        const current = next.value;
         next = await files.next();
         const upload = { uuid, offset, last: next.done === true };
-        const dataBytes = part.type === "merged" ? part.dataBytes : dataSizeOf(part.info);
+        const dataBytes = current.type === "built" ? current.dataBytes : dataSizeOf(current.info);
         const sizes = { startLength: own.start.length, dataBytes };
         uploadBytes += dataBytes;
-        const [backoff, options] = this.#data.patienceFor(upload.last ? uploadBytes : 0);
+        // The reply to the last file waits for the ingestion.
+        const extraMs = upload.last
+          ? 1000 * Math.floor(uploadBytes / LEAST_BYTES_PER_MS / 1000)
+          : 0;
+        const backoff = backoffOf({ ...run, timeoutMs: run.timeoutMs + extraMs }, cluster);
+        const timeoutMs = REPEATABLE.timeoutMs + extraMs;
+        const options = { ...REPEATABLE, timeoutMs, isFenced: isRaw };
         let { storeId } = located.route.peer;
-        const send = (data: Partial<kvrpcpb.UploadedFile>): Promise<Sent<"KvImport">> =>
-          cluster.sendTo(backoff, located, options, (context) => {
+        const send = (data: Partial<kvrpcpb.UploadedFile>): Promise<Sent<Method>> =>
+          cluster.sendTo<Method>(backoff, located, options, (context) => {
             storeId = context.peer?.storeId ?? storeId;
             const file = kvrpcpb.UploadedFile.make({ ...sizes, ...data });
-            const fields = { context, commitVersion, upload, range, file };
-            return { method: "KvImport", request: kvrpcpb.ImportRequest.make(fields) };
+            const fields = { context, upload, range, file };
+            if (isRaw)
+              return { method: "RawBatchPut", request: kvrpcpb.RawBatchPutRequest.make(fields) };
+            const request = kvrpcpb.ImportRequest.make({ ...fields, commitVersion });
+            return { method: "KvImport", request };
           });
         const mayRead = this.#location !== undefined && !this.#unable.has(storeId);
         let sent =
-          mayRead && part.type === "unchanged"
-            ? await send({ source: this.#sourceOf(part.info) })
+          mayRead && current.type === "unchanged"
+            ? await send({ source: this.#sourceOf(current.info) })
             : undefined;
-        const unread = sent?.type === "reply" ? sent.response.unread : "";
+        const unread =
+          sent?.type === "reply" && "unread" in sent.response ? sent.response.unread : "";
         if (unread !== "") this.#noteUnable(storeId, unread);
         if (sent !== undefined && unread === "") taken.read += 1;
         else {
           const { bytes: content } =
-            part.type === "merged" ? part : await openFile(this.#full, part.info, run.digest);
-          taken[part.type === "merged" ? "merged" : "sent"] += 1;
+            current.type === "built"
+              ? current
+              : await openFile(this.#full, current.info, run.digest);
+          taken[current.type === "built" && current.isMerged ? "merged" : "sent"] += 1;
           sent = await send({ content });
         }
         if (sent.type === "moved") return "the region has changed";

@@ -81,7 +81,7 @@ export async function followBackup(run: Run, request: FollowRequest): Promise<vo
   }
   const last = await lastSegment(backup, run.digest);
   hold.resumeAt(last.to);
-  run.onPhase({ phase: "following", parts: 0, partsDone: 0, keys: 0, bytes: 0 });
+  run.onPhase({ phase: "following", total: 0, done: 0, keys: 0, bytes: 0 });
   await new Follower(data, backup, request, hold, last, now).run();
 }
 

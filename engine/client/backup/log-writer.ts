@@ -61,8 +61,8 @@ export class LogWriter {
   /** Stores the keys of a gap, for the next segment to list. */
   async writeCapture(entries: Entries, range: KeyRange): Promise<FileInfo[]> {
     const files: FileInfo[] = [];
-    await cutIntoFiles(entries, range, this.#run.sizes.fileBytes, async (writer, part) => {
-      files.push(await this.#writeFile(writer, part));
+    await cutIntoFiles(entries, range, this.#run.sizes.fileBytes, async (writer, covered) => {
+      files.push(await this.#writeFile(writer, covered));
     });
     return files;
   }

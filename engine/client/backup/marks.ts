@@ -23,11 +23,11 @@ export async function leaveMark(job: BackupJob, mark: bigint): Promise<void> {
   const { data, plan, bases } = job;
   const { run } = data;
   const file = DataFileRequest.make({ mark, baseMark: bases[0]?.mark ?? 0n });
-  const parts = await data.byRegion([plan]);
+  const ranges = await data.byRegion([plan]);
   const state = { hasFailed: false };
-  await forEachConcurrently(run, run.concurrency, parts.values(), async (part) => {
+  await forEachConcurrently(run, run.concurrency, ranges.values(), async (range) => {
     try {
-      if (!state.hasFailed && !(await markRange(job, part, file))) state.hasFailed = true;
+      if (!state.hasFailed && !(await markRange(job, range, file))) state.hasFailed = true;
     } catch (error) {
       if (!(error instanceof ClientError) || error.reason === "cancelled") throw error;
       state.hasFailed = true;

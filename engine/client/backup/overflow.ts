@@ -10,7 +10,7 @@ import type { FeedCommit } from "../feed/consumer.ts";
 import { cutIntoFiles } from "./backup.ts";
 import { readBackup, type Stored } from "./chain.ts";
 import { dataFileName, type FileInfo } from "./data-file.ts";
-import { type Entries, join } from "./entries.ts";
+import { type Entries, newestOf } from "./entries.ts";
 import { keysOfTimes, timestampKey } from "./log-segment.ts";
 import { bestEffort } from "./pd-calls.ts";
 import { checkRunning } from "./phase.ts";
@@ -59,14 +59,14 @@ export class Overflow {
       await this.#merge(due.slice(0, Math.min(MERGED_RUNS, due.length - MERGED_RUNS + 1)));
       due = this.#runs.filter(isDue);
     }
-    yield* unionOf([entriesOf(commits), ...this.#read(this.#runs.filter(isDue), range)]);
+    yield* newestOf([entriesOf(commits), ...this.#read(this.#runs.filter(isDue), range)]);
     await this.#drop(this.#runs.filter(({ end }) => end <= range.end));
   }
 
   /** The result goes last, so that runs of like size are merged. */
   async #merge(runs: readonly Stored[]): Promise<void> {
     const range = hullOf(runs);
-    this.#runs = [...this.#runs, await this.#write(unionOf(this.#read(runs, range)), range)];
+    this.#runs = [...this.#runs, await this.#write(newestOf(this.#read(runs, range)), range)];
     await this.#drop(runs);
   }
 
@@ -77,9 +77,9 @@ export class Overflow {
   async #write(entries: Entries, range: KeyRange): Promise<Stored> {
     const [run, directory] = [this.#run, this.#directory];
     const files: FileInfo[] = [];
-    await cutIntoFiles(entries, range, run.sizes.fileBytes, async (writer, part) => {
+    await cutIntoFiles(entries, range, run.sizes.fileBytes, async (writer, covered) => {
       checkRunning(run);
-      const { info, bytes } = writer.finish(this.#nextName(), this.#backup.id, part, run.digest);
+      const { info, bytes } = writer.finish(this.#nextName(), this.#backup.id, covered, run.digest);
       await directory.write(info.name, bytes);
       files.push(info);
     });
@@ -96,13 +96,6 @@ export class Overflow {
   async #remove(names: readonly string[]): Promise<void> {
     for (const name of names) await bestEffort(() => this.#directory.remove(name));
   }
-}
-
-/** `streams` is not empty. */
-function unionOf(streams: readonly Entries[]): Entries {
-  if (streams.length === 1) return streams[0]!;
-  const half = streams.length >> 1;
-  return join(unionOf(streams.slice(0, half)), unionOf(streams.slice(half)), (a, b) => a ?? b);
 }
 
 async function* entriesOf(commits: readonly FeedCommit[]): Entries {

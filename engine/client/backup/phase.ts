@@ -1,18 +1,18 @@
-/** Runs the parts of one phase on a bounded number of workers. */
+/** Handles the files or key ranges of one phase on a bounded number of workers. */
 import { ClientError } from "../errors.ts";
 import type { Progress, Run } from "./ports.ts";
 
-export async function runPhase<Part>(
+export async function runPhase<Item>(
   run: Run,
   phase: Progress["phase"],
-  parts: readonly Part[],
-  work: (part: Part, progress: Progress) => Promise<void>,
+  items: readonly Item[],
+  work: (item: Item, progress: Progress) => Promise<void>,
 ): Promise<Progress> {
-  const progress: Progress = { phase, parts: parts.length, partsDone: 0, keys: 0, bytes: 0 };
+  const progress: Progress = { phase, total: items.length, done: 0, keys: 0, bytes: 0 };
   run.onPhase(progress);
-  await forEachConcurrently(run, run.concurrency, parts.values(), async (part) => {
-    await work(part, progress);
-    progress.partsDone += 1;
+  await forEachConcurrently(run, run.concurrency, items.values(), async (item) => {
+    await work(item, progress);
+    progress.done += 1;
   });
   return progress;
 }

@@ -2,13 +2,15 @@
  * Reads a backup as of a time in its log. The log is in commit order and a restore needs key
  * order, so the changes are sorted into temporary incremental backups on top of the snapshot.
  */
-import { inRange, type Key } from "../../base/bytes.ts";
+import { EMPTY_KEY, inRange, type Key } from "../../base/bytes.ts";
 import { EVERYWHERE, hullOf, isEmptyRange, type KeyRange, within } from "../../base/range.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
 import { cutIntoFiles } from "./backup.ts";
-import { type Chain, checkFiles, readBackup, readChain, type Stored } from "./chain.ts";
+import { chainCursors } from "./chain-files.ts";
+import { type Chain, checkFiles, readBackup, type Stored } from "./chain.ts";
+import { asChange, joinFiles } from "./comparison.ts";
 import { dataFileName, type FileInfo } from "./data-file.ts";
-import { changesBetween, type Entries, type Entry, join, sizeOf } from "./entries.ts";
+import { type Entries, type Entry, newestOf, sizeOf } from "./entries.ts";
 import {
   captureOf,
   changesOf,
@@ -140,14 +142,14 @@ export async function checkLog(run: Run, backup: Stored, log: LogExtent): Promis
 async function* segmentsOf(
   run: Run,
   backup: Stored,
-  { segments: parts }: LogExtent,
+  { segments: total }: LogExtent,
 ): AsyncGenerator<ReadSegment, void, undefined> {
-  const progress: Progress = { phase: "reading the log", parts, partsDone: 0, keys: 0, bytes: 0 };
+  const progress: Progress = { phase: "reading the log", total, done: 0, keys: 0, bytes: 0 };
   run.onPhase(progress);
   const ahead = run.concurrency * SEGMENTS_AHEAD_PER_WORKER;
-  for await (const segment of readLog(backup, parts, ahead, run.digest)) {
+  for await (const segment of readLog(backup, total, ahead, run.digest)) {
     checkRunning(run);
-    progress.partsDone += 1;
+    progress.done += 1;
     progress.keys += segment.changes.length;
     progress.bytes += segment.bytes;
     yield segment;
@@ -197,13 +199,13 @@ class ChangeSorter {
   async replace(gaps: readonly Gap[]): Promise<void> {
     if (gaps.length === 0) return;
     await this.spill();
-    const [{ digest }, { range }, chain] = [this.#run, this.#request, this.chain()];
+    const [run, { range }, chain] = [this.#run, this.#request, this.chain()];
     const snapshot = this.#request.chain[0];
     async function* differences(): Entries {
       for (const gap of gaps) {
-        const part = within(gap, range);
-        const captured = readBackup(captureOf(snapshot, gap), part, digest);
-        yield* changesBetween(readChain(chain, part, digest), captured);
+        const wanted = within(gap, range);
+        const captured = chainCursors(run, [captureOf(snapshot, gap)], wanted);
+        yield* joinFiles(chainCursors(run, chain, wanted), captured, EMPTY_KEY, asChange);
       }
     }
     await this.#addRun(differences(), 0);
@@ -213,10 +215,10 @@ class ChangeSorter {
     const { digest, sizes } = this.#run;
     const { chain, range, scratch: directory } = this.#request;
     const files: FileInfo[] = [];
-    await cutIntoFiles(entries, range, sizes.fileBytes, async (writer, part) => {
+    await cutIntoFiles(entries, range, sizes.fileBytes, async (writer, covered) => {
       checkRunning(this.#run);
       const name = dataFileName((this.#files += 1));
-      const { info, bytes } = writer.finish(name, chain[0].id, part, digest);
+      const { info, bytes } = writer.finish(name, chain[0].id, covered, digest);
       await directory.write(name, bytes);
       files.push(info);
     });
@@ -224,9 +226,7 @@ class ChangeSorter {
     this.#runs.unshift({ level, backup });
     if (this.#runs[RUNS_PER_LEVEL - 1]?.level !== level) return;
     const merged = this.#runs.splice(0, RUNS_PER_LEVEL).map((one) => one.backup);
-    const newest = merged
-      .map((one) => readBackup(one, range, digest))
-      .reduce((newer, older) => join(newer, older, (change, old) => change ?? old));
+    const newest = newestOf(merged.map((one) => readBackup(one, range, digest)));
     await this.#addRun(newest, level + 1);
     for (const { name } of merged.flatMap((one) => one.files)) await directory.remove(name);
   }

@@ -43,8 +43,8 @@ export interface Progress extends Totals {
     | "restoring"
     | "verifying";
   /** Files or key ranges. */
-  readonly parts: number;
-  partsDone: number;
+  readonly total: number;
+  done: number;
 }
 
 /** One run of a command. */
@@ -64,7 +64,7 @@ export interface Run {
   readonly onPhase: (progress: Readonly<Progress>) => void;
 }
 
-/** The part of a run that calls to the cluster need. */
+/** What calls to the cluster need of a run. */
 export type Calling = Pick<Run, "connect" | "stop" | "timeoutMs">;
 
 export interface Sizes {

@@ -1,6 +1,7 @@
 /**
  * Restores a chain of backups (docs/operate/backup.md). All checks come before the first write. A
  * restore keeps no record of its progress: a resumed one writes the keys that the target lacks.
+ * It uploads data files, and sends the entries of those that the stores do not take in batches.
  * With `replace`, it commits the differences between the target and the backup in transactions.
  */
 import type { Key } from "../../base/bytes.ts";
@@ -8,14 +9,14 @@ import { EVERYWHERE, hullOf, isEmptyRange, type KeyRange, within } from "../../b
 import { physicalOf, type Timestamp } from "../../base/timestamp.ts";
 import { NEEDS_LEVEL } from "../../mvcc/expiry.ts";
 import { TxnClient } from "../txn-client.ts";
-import { type Chain, checkFiles, filesIn, readRestored } from "./chain.ts";
+import { type ChainFiles, chainFiles, entriesIn } from "./chain-files.ts";
+import { type Chain, checkFiles, filesIn } from "./chain.ts";
 import { ClusterData } from "./cluster-data.ts";
 import { type Compared, differences } from "./comparison.ts";
+import { buildFiles } from "./data-file.ts";
 import {
-  type Batch,
   count,
   type Entries,
-  isSame,
   nextChunk,
   quoted,
   sizeOf,
@@ -33,10 +34,6 @@ import { commitEntries } from "./transactions.ts";
 import { verifyRanges } from "./verify.ts";
 
 const BATCH_KEYS = 1024;
-/** A part of an upload is so many batches large: it is appended to a file, not to the log. */
-const PART_BATCHES = 4;
-/** Bounds the memory of an upload of small pairs. */
-const UPLOAD_KEYS = 128 * BATCH_KEYS;
 /** For each range that is being restored. */
 const UPLOADS_IN_FLIGHT = 2;
 const BATCHES_IN_FLIGHT = 8;
@@ -79,7 +76,7 @@ export interface RestoreResult extends Totals {
 }
 
 /** A range of the target that becomes one region. */
-interface Part extends KeyRange {
+interface TargetRegion extends KeyRange {
   state: "empty" | "partial" | "complete";
 }
 
@@ -95,10 +92,9 @@ class Restore {
   readonly #data: ClusterData;
   /** In the backup's keys. */
   readonly #range: KeyRange;
-  readonly #parts: readonly Part[];
-  #files: FileUploads | undefined;
+  readonly #regions: readonly TargetRegion[];
+  #uploads: FileUploads | undefined;
   #expired = 0;
-  #uploads = false;
   #hasNewStores = false;
 
   constructor(run: Run, request: RestoreRequest) {
@@ -110,7 +106,7 @@ class Restore {
     this.#range = within(request.range ?? EVERYWHERE, backup);
     if (request.replace === true && this.#data.isRaw) refuse("--replace needs transactional data");
     if (isEmptyRange(this.#range)) refuse("the key range lies outside that of the backup");
-    this.#parts = divide(request.chain, this.#range, run.sizes.regionBytes).map((range) => ({
+    this.#regions = divide(request.chain, this.#range, run.sizes.regionBytes).map((range) => ({
       ...withPrefix(prefix, range),
       state: "empty",
     }));
@@ -130,18 +126,18 @@ class Restore {
         `API version mismatch: the backup is of API V${chain[0].apiVersion}, but the target uses API V${apiVersion}${fitsKeyspace ? ": name a keyspace with --keyspace" : ""}`,
       );
     }
-    checkKeyspace(info, { ...chain[0], ...hullOf(this.#parts), keyspace });
+    checkKeyspace(info, { ...chain[0], ...hullOf(this.#regions), keyspace });
     if (!isUpgraded) refuse("a restore needs feature level 2: upgrade all nodes");
     if (chain.some((backup) => filesIn(backup, this.#range).some(({ expiring }) => expiring > 0))) {
-      if (data.isRaw) await requireTtl(data, this.#parts[0]!.start);
+      if (data.isRaw) await requireTtl(data, this.#regions[0]!.start);
       else if (!info.hasExpiry) refuse(`cannot restore this backup: ${NEEDS_LEVEL}`);
     }
     const { replace = false, addPrefix } = this.#request;
-    if (!replace) this.#files = await FileUploads.open(data, chain, addPrefix);
-    await checkFiles(run, chain, this.#range, this.#files?.isIntact);
+    if (!replace) this.#uploads = await FileUploads.open(data, chain, addPrefix);
+    await checkFiles(run, chain, this.#range, this.#uploads?.isIntact);
     if (replace) return { keys: 0, bytes: 0 };
-    return runPhase(run, "checking target", this.#parts, (part, progress) =>
-      this.#checkPart(part, progress),
+    return runPhase(run, "checking target", this.#regions, (region, progress) =>
+      this.#checkRegion(region, progress),
     );
   }
 
@@ -164,21 +160,20 @@ class Restore {
       : timestampAbove(run, data.cluster, chain[0].timestamp, move));
     const work = async (): Promise<Omit<RestoreResult, "present">> => {
       if (this.#request.replace === true) return this.#replace(commitTs);
-      const parts = this.#parts.filter(({ state }) => state !== "complete");
-      const borders = parts.slice(1).map(({ start }) => start);
+      const regions = this.#regions.filter(({ state }) => state !== "complete");
+      const borders = regions.slice(1).map(({ start }) => start);
       const info = await clusterInfo(run, data.cluster);
-      this.#uploads = info.ingestsTables && run.sizes.uploadBytes > 0 && chain[0].cf === "default";
       await splitAndScatter(data, borders, info);
       const ranges = this.#uploads ? info.stores : Math.ceil(info.stores / STORES_PER_RANGE);
       const concurrency = Math.min(run.concurrency, ranges);
       const { keys, bytes } = await runPhase(
         { ...run, concurrency },
         "restoring",
-        parts,
-        (part, progress) => this.#writePart(part, commitTs, progress),
+        regions,
+        (region, progress) => this.#writeRegion(region, commitTs, progress),
       );
-      if (this.#files !== undefined) this.#request.onWays?.(this.#files.ways);
-      if (verify) await verifyRanges(this.#comparedAt(await data.now()), this.#parts);
+      if (this.#uploads !== undefined) this.#request.onWays?.(this.#uploads.ways);
+      if (verify) await verifyRanges(this.#comparedAt(await data.now()), this.#regions);
       return { keys, bytes, expired: this.#expired, commitTs };
     };
     if (data.isRaw) return work();
@@ -193,10 +188,10 @@ class Restore {
     const nowMs = physicalOf(commitTs);
     const compared = this.#comparedAt(commitTs);
     let deleted = 0;
-    const replacePart = async (part: Part, progress: Progress): Promise<void> => {
-      const changes = differences(compared, part, { keys: 0, bytes: 0 }, (saved, found) => {
+    const replaceRegion = async (region: TargetRegion, progress: Progress): Promise<void> => {
+      const changes = differences(compared, region, { keys: 0, bytes: 0 }, (saved, found) => {
         const isLive = saved !== undefined && (saved.expiresAt === 0 || saved.expiresAt > nowMs);
-        if (isLive) return isSame(saved, found) ? undefined : saved;
+        if (isLive) return saved;
         if (saved !== undefined) this.#expired += 1;
         return found && { key: found.key, value: undefined, expiresAt: 0 };
       });
@@ -207,83 +202,71 @@ class Restore {
         deleted += batch.length - puts.length;
       }
     };
-    const { keys, bytes } = await runPhase(run, "restoring", this.#parts, replacePart);
-    if (this.#request.verify) await verifyRanges(this.#comparedAt(await data.now()), this.#parts);
+    const { keys, bytes } = await runPhase(run, "restoring", this.#regions, replaceRegion);
+    if (this.#request.verify) await verifyRanges(this.#comparedAt(await data.now()), this.#regions);
     return { keys, bytes, deleted, expired: this.#expired, commitTs };
   }
 
-  async #checkPart(part: Part, progress: Progress): Promise<void> {
+  async #checkRegion(region: TargetRegion, progress: Progress): Promise<void> {
     const data = this.#data;
     const now = await data.now();
-    if (!data.isRaw) await requireNoLocks(data, part, now);
-    const first = (await nextChunk(data.scan(part, now)))?.[0];
+    if (!data.isRaw) await requireNoLocks(data, region, now);
+    const first = (await nextChunk(data.scan(region, now)))?.[0];
     if (first === undefined) return;
     if (!this.#request.resume) {
       const advice = `--resume continues an interrupted restore${data.isRaw ? "" : "; --replace overwrites a range"}`;
       refuse(`the target is not empty: it holds key ${quoted(first.key)} (${advice})`);
     }
-    part.state = "complete";
-    const missing = this.#missing(part, now, progress);
-    while ((await nextChunk(missing)) !== undefined) part.state = "partial";
+    region.state = "complete";
+    const missing = this.#missing(region, now, progress);
+    while ((await nextChunk(missing)) !== undefined) region.state = "partial";
   }
 
-  async #writePart(part: Part, commitTs: Timestamp, progress: Progress): Promise<void> {
-    const write = (entries: Entries): Promise<void> => this.#writeRows(entries, commitTs, progress);
-    if (part.state !== "empty") return write(this.#missing(part, commitTs));
-    const files = this.#files;
-    if (files === undefined) return write(this.#read(part));
-    const { addPrefix: prefix } = this.#request;
-    const sections = files.sections(withoutPrefix(prefix, part));
-    await forEachConcurrently(this.#run, UPLOADS_IN_FLIGHT, sections, async (section) => {
-      if (!section.takesFiles) return write(this.#read(withPrefix(prefix, section)));
-      const left = await files.upload(section, commitTs, ({ puts, dataBytes, expired }) => {
-        progress.keys += puts;
-        progress.bytes += dataBytes + puts * prefix.length;
-        this.#expired += expired;
+  async #writeRegion(region: TargetRegion, commitTs: Timestamp, progress: Progress): Promise<void> {
+    const [run, uploads, { chain, addPrefix: prefix }] = [this.#run, this.#uploads, this.#request];
+    const filesFor = (range: KeyRange): ChainFiles => {
+      const own = withoutPrefix(prefix, range);
+      if (region.state === "empty") return chainFiles(run, chain, own);
+      return buildFiles(this.#missing(range, commitTs), prefix, own, run.sizes.fileBytes);
+    };
+    const sendBatches = (range: KeyRange): Promise<void> => {
+      const entries = entriesIn(run, chain, withoutPrefix(prefix, range), filesFor(range), prefix);
+      return this.#sendBatches(entries, commitTs, progress);
+    };
+    if (uploads === undefined) return sendBatches(region);
+    const sections = uploads.sections(withoutPrefix(prefix, region));
+    await forEachConcurrently(run, UPLOADS_IN_FLIGHT, sections, async (section) => {
+      if (!section.takesFiles) return sendBatches(withPrefix(prefix, section));
+      const left = await uploads.upload(section, filesFor, commitTs, (written) => {
+        progress.keys += written.puts;
+        progress.bytes += written.dataBytes + written.puts * prefix.length;
+        this.#expired += written.expired;
       });
-      for (const range of left) await write(this.#read(range));
+      for (const range of left) await sendBatches(range);
     });
   }
 
-  async #writeRows(entries: Entries, commitTs: Timestamp, progress: Progress): Promise<void> {
+  /** Expired values are written too: only the stores decide what is visible. */
+  #sendBatches(entries: Entries, commitTs: Timestamp, progress: Progress): Promise<void> {
     const [run, data] = [this.#run, this.#data];
-    const batches = batchesOf(entries, run.sizes.batchBytes * (this.#uploads ? PART_BATCHES : 1));
+    const batches = batchesOf(entries, run.sizes.batchBytes);
     const now = physicalOf(commitTs) / (data.isRaw ? 1000 : 1);
-    const note = (batch: Batch): void => {
+    return forEachConcurrently(run, BATCHES_IN_FLIGHT, batches, async (batch) => {
+      await data.ingest(batch, commitTs);
       count(batch, progress);
-      for (const { expiresAt } of batch) {
+      for (const { expiresAt } of batch)
         if (expiresAt !== 0 && expiresAt <= now) this.#expired += 1;
-      }
-    };
-    // Expired values are written too: only the stores decide what is visible.
-    if (!this.#uploads) {
-      return forEachConcurrently(run, BATCHES_IN_FLIGHT, batches, async (batch) => {
-        await data.ingest(batch, commitTs);
-        note(batch);
-      });
-    }
-    const uploads = uploadsOf(batches, run.sizes.uploadBytes);
-    await forEachConcurrently(run, UPLOADS_IN_FLIGHT, uploads, async (upload) => {
-      for (const batch of await data.upload(upload, commitTs)) await data.ingest(batch, commitTs);
-      upload.forEach(note);
     });
   }
 
   /** The entries that the target lacks. Refuses a target with anything that is not the backup's. */
-  #missing(part: Part, at: Timestamp, present: Totals = { keys: 0, bytes: 0 }): Entries {
-    return differences(this.#comparedAt(at), part, present, (saved, found) => {
+  #missing(range: KeyRange, at: Timestamp, present: Totals = { keys: 0, bytes: 0 }): Entries {
+    return differences(this.#comparedAt(at), range, present, (saved, found) => {
       if (found === undefined) return saved;
-      if (isSame(saved, found)) return undefined;
       return refuse(
         `cannot resume: key ${quoted(found.key)} of the target is not from this backup`,
       );
     });
-  }
-
-  /** The entries for a range of the target. */
-  #read(target: KeyRange): Entries {
-    const { chain, addPrefix } = this.#request;
-    return readRestored(chain, addPrefix, target, this.#run.digest);
   }
 
   #comparedAt(timestamp: Timestamp): Compared {
@@ -292,12 +275,12 @@ class Restore {
   }
 }
 
-/** Cuts `range` at file borders into ranges of about `partBytes`. */
-function divide(chain: Chain, range: KeyRange, partBytes: number): KeyRange[] {
+/** Cuts `range` at file borders into ranges of about `regionBytes`. */
+function divide(chain: Chain, range: KeyRange, regionBytes: number): KeyRange[] {
   const starts: Key[] = [range.start];
   let bytes = 0;
   for (const file of chain.flatMap((backup) => filesIn(backup, range)).sort(byStart)) {
-    if (bytes >= partBytes && file.start > starts.at(-1)!) {
+    if (bytes >= regionBytes && file.start > starts.at(-1)!) {
       starts.push(file.start);
       bytes = 0;
     }
@@ -317,17 +300,4 @@ async function* batchesOf(entries: Entries, maxBytes: number): Entries {
       yield chunk.slice(start, end);
     }
   }
-}
-
-async function* uploadsOf(batches: Entries, maxBytes: number): AsyncGenerator<readonly Batch[]> {
-  let upload: Batch[] = [];
-  let totals: Totals = { keys: 0, bytes: 0 };
-  for await (const batch of batches) {
-    upload.push(batch);
-    count(batch, totals);
-    if (totals.bytes < maxBytes && totals.keys < UPLOAD_KEYS) continue;
-    yield upload;
-    [upload, totals] = [[], { keys: 0, bytes: 0 }];
-  }
-  if (upload.length > 0) yield upload;
 }

@@ -26,7 +26,7 @@ export interface Ways {
   sent: number;
   /** Why the first of those was sent. */
   problem: string | undefined;
-  /** Key ranges that were read row by row. */
+  /** Key ranges that were read row by row, or compared with the base. */
   scanned: number;
 }
 
@@ -93,7 +93,7 @@ export class StoreFiles {
     return dataFileName((this.#number += 1));
   }
 
-  /** Saves `range`, and calls `scan` for its parts of which the stores make no files. */
+  /** Saves `range`, and calls `scan` for the ranges of which the stores make no files. */
   async save(
     range: KeyRange,
     totals: Totals,

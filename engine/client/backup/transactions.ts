@@ -11,17 +11,17 @@ import type { Entry } from "./entries.ts";
 
 /**
  * Commits the entries, or those of them that `select` returns, and returns their number. After a
- * conflict, `select` is called again for smaller parts.
+ * conflict, `select` is called again for smaller batches.
  */
 export const commitEntries = <T extends Entry>(
   client: TxnClient,
   options: RetryOptions,
   entries: readonly T[],
-  select?: (transaction: Transaction, part: readonly T[]) => Promise<readonly Entry[]>,
+  select?: (transaction: Transaction, batch: readonly T[]) => Promise<readonly Entry[]>,
 ): Promise<number> =>
-  commitInParts(entries, options, async (part, retry) => {
+  commitInParts(entries, options, async (batch, retry) => {
     const { transaction, count } = await client.transaction(async (t) => {
-      const selected = select === undefined ? part : await select(t, part);
+      const selected = select === undefined ? batch : await select(t, batch);
       for (const { key, value, expiresAt } of selected) {
         if (value === undefined) await t.delete(keyToBytes(key));
         else await Transaction.putUntil(t, key, value, expiresAt);

@@ -191,8 +191,9 @@ export class RangeCursor extends DataFileCursor {
     file: Uint8Array,
     { start, end }: KeyRange,
     onMalformed: (cursor: DataFileCursor) => never,
+    keepsEntries: boolean = false,
   ) {
-    super(file);
+    super(file, keepsEntries);
     this.#lower = keyToBytes(start);
     this.#upper = end === "" || end === this.range.end ? undefined : keyToBytes(end);
     this.#onMalformed = onMalformed;

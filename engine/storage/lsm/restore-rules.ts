@@ -5,7 +5,10 @@ import type { KeyRange } from "../../base/range.ts";
 /** Which entries of data files become which versions. The range is in keys with the prefix. */
 export interface RestoreRules extends KeyRange {
   readonly prefix: Key;
+  /** Raw pairs have no versions. For them it only decides which count as expired. */
   readonly commitTs: bigint;
+  /** Set for raw data: how the store keeps its keys and values. */
+  readonly raw?: { readonly encodesKeys: boolean; readonly ttlEnabled: boolean };
   /** An estimate of the size of the keys and values. */
   readonly dataBytes: number;
   /** Of an encoded key, and of a value with two such keys. */

@@ -1,13 +1,14 @@
 /**
  * The `build` job for an upload of a backup's data files (docs/design/026-ingestion.md). Their
- * entries become committed versions in one pass, without a string or an object for each.
+ * entries become committed versions or raw pairs in one pass, without a string for each.
  */
 import { writeSafeU64 } from "../../base/big-endian.ts";
-import { hasPrefix, type Key, keyToBytes } from "../../base/bytes.ts";
+import { EMPTY_BYTES, hasPrefix, type Key, keyToBytes } from "../../base/bytes.ts";
 import { descendingSuffix, encodeMemcomparable } from "../../base/memcomparable.ts";
 import { PHYSICAL_COUNT, physicalOf, type Timestamp } from "../../base/timestamp.ts";
 import { SHORT_VALUE_BYTES } from "../../mvcc/record/fields.ts";
 import { encodeWrite, rollbackWrite } from "../../mvcc/record/write.ts";
+import { encodeValue } from "../../raw/value.ts";
 import { copyBytes } from "../../storage/backup-file/format.ts";
 import { DataFileCursor } from "../../storage/backup-file/reader.ts";
 import type { DiskOperation, DiskReader } from "../../storage/disk.ts";
@@ -57,7 +58,7 @@ export function* restoreTables(
   return { ok: true, result: { tables, writtenBytes, readBytes: job.bytes, restored } };
 }
 
-/** Writes the records that `import/frames.ts` makes of mutations. */
+/** Writes the records that `import/frames.ts` makes of mutations, or `import/raw.ts` of pairs. */
 class Versions {
   readonly restored = { puts: 0, dataBytes: 0, expiring: 0, expired: 0 };
   problem: string | undefined = undefined;
@@ -89,8 +90,8 @@ class Versions {
     const head = encodeWrite({ ...rollbackWrite(commitTs, false), type: "put" });
     this.#record.set(head);
     this.#fieldsAt = head.length;
-    this.#entry = new Version(prefix, commitTs);
-    this.#previous = new Version(prefix, commitTs);
+    this.#entry = new Version(rules);
+    this.#previous = new Version(rules);
   }
 
   /** True if a slice is complete; false at the end of the file or of the range, or at a problem. */
@@ -108,7 +109,7 @@ class Versions {
   }
 
   #addPut(cursor: DataFileCursor): string | undefined {
-    const { bytes, keyStart, keyEnd, valueStart, valueEnd, expiresAt } = cursor;
+    const { bytes, keyStart, keyEnd, valueStart, valueEnd } = cursor;
     const { restored } = this;
     const length = valueEnd - valueStart;
     const entry = this.#previous;
@@ -119,6 +120,26 @@ class Versions {
     if (restored.puts > 0 && compareKeys(this.#previous, entry) >= 0) return "keys do not ascend";
     if (keyBytes > this.#rules.maxKeyBytes || length + 2 * keyBytes > this.#rules.maxPairBytes)
       return "a key or a value is too large";
+    restored.puts += 1;
+    restored.dataBytes += keyEnd - keyStart + length;
+    const { raw } = this.#rules;
+    return raw === undefined ? this.#addVersion(cursor) : this.#addRaw(cursor, raw.ttlEnabled);
+  }
+
+  /** Raw values do not count as `expiring`, which tells the store that versions expire. */
+  #addRaw(cursor: DataFileCursor, ttlEnabled: boolean): string | undefined {
+    const { bytes, valueStart, valueEnd, expiresAt } = cursor;
+    if (expiresAt !== 0 && !ttlEnabled) return "a value with an expiry needs storage.enable-ttl";
+    const value = encodeValue(bytes.subarray(valueStart, valueEnd), expiresAt, ttlEnabled);
+    this.#values.add(this.#entry.setValue(value, undefined, value.length));
+    if (expiresAt !== 0 && expiresAt * 1000 <= this.#nowMs) this.restored.expired += 1;
+    return undefined;
+  }
+
+  #addVersion({ bytes, valueStart, valueEnd, expiresAt }: DataFileCursor): string | undefined {
+    const { restored } = this;
+    const entry = this.#entry;
+    const length = valueEnd - valueStart;
     if (expiresAt >= PHYSICAL_COUNT) return "an expiry is too large";
     const record = this.#record;
     let at = this.#fieldsAt;
@@ -137,29 +158,33 @@ class Versions {
       if (expiresAt <= this.#nowMs) restored.expired += 1;
     }
     this.#writes.add(entry.setValue(record, this.#recordWords, at));
-    restored.puts += 1;
-    restored.dataBytes += keyEnd - keyStart + length;
     return undefined;
   }
 }
 
-/** An entry whose key is a fixed prefix and a key of the backup, encoded, and a fixed timestamp. */
+/** An entry whose key is the stored form of a fixed prefix and a key of the backup. */
 class Version extends EntryBytes {
   readonly #prefixBytes: number;
   /** The size of the encoded prefix without its padding, which stays in the buffer. */
   readonly #headBytes: number;
   readonly #suffix: Uint8Array;
+  readonly #isEncoded: boolean;
 
-  constructor(prefix: Key, commitTs: Timestamp) {
+  constructor({ prefix, commitTs, raw }: RestoreRules) {
     super();
     this.#prefixBytes = prefix.length;
     this.#headBytes = prefix.length + Math.floor(prefix.length / GROUP);
-    this.#suffix = keyToBytes(descendingSuffix(commitTs));
-    this.setKey(encodeMemcomparable(prefix));
+    this.#suffix = raw ? EMPTY_BYTES : keyToBytes(descendingSuffix(commitTs as Timestamp));
+    this.#isEncoded = raw?.encodesKeys ?? true;
+    this.setKey(this.#isEncoded ? encodeMemcomparable(prefix) : prefix);
   }
 
   /** Returns the size of the encoded key without its timestamp. */
   encodeKey(bytes: Uint8Array, start: number, end: number): number {
+    if (!this.#isEncoded) {
+      this.reserveKeys(this.#prefixBytes + end - start, this.#prefixBytes);
+      return (this.keyEnd = copyBytes(bytes, start, end, this.keys, this.#prefixBytes));
+    }
     const size = (GROUP + 1) * (((this.#prefixBytes + end - start) >> 3) + 1);
     this.reserveKeys(size + this.#suffix.length, this.#headBytes);
     const { keys } = this;

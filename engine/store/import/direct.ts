@@ -1,4 +1,4 @@
-/** `KvImport` from a client: one batch that is written at once, or one part of an upload. */
+/** `KvImport` from a client: one batch that is written at once, or one chunk of an upload. */
 import { Key } from "../../base/bytes.ts";
 import type { Ticket } from "../../base/ids.ts";
 import { refuseCall } from "../../mvcc/calls.ts";
@@ -34,18 +34,18 @@ export function onImportCall(turn: ImportTurn, ticket: Ticket, request: ImportRe
     return answerError(turn, ticket, call, error);
   }
   const detail = ingestionProblem(turn) ?? problemOf(turn, request) ?? fileProblem(turn, request);
-  const { context, upload: part, mutations, commitVersion: commitTs } = request;
+  const { context, upload: chunk, mutations, commitVersion: commitTs } = request;
   if (detail !== undefined) {
     reply(turn, ticket, refuseCall(call.method, { type: "invalid_request", detail }));
   } else if (request.file !== undefined) {
-    const caller = { ticket, method: call.method, context: context!, isLast: part!.last };
-    const job = continueUpload(turn, caller, part!, 1, true);
+    const caller = { ticket, method: call.method, context: context!, isLast: chunk!.last };
+    const job = continueUpload(turn, caller, chunk!, 1, true);
     if (job !== undefined) appendFile(turn, job, request, request.file);
-  } else if (part === undefined || isLimitedToLog(turn)) {
+  } else if (chunk === undefined || isLimitedToLog(turn)) {
     submitWrite(turn, { type: "transactional", ticket, call }, deadlineOf(turn, context));
   } else {
-    const caller = { ticket, method: call.method, context: context!, isLast: part.last };
-    const job = continueUpload(turn, caller, part, mutations.length);
+    const caller = { ticket, method: call.method, context: context!, isLast: chunk.last };
+    const job = continueUpload(turn, caller, chunk, mutations.length);
     const versions = mutations.map(({ op, key, value, expiresAtMs }): UploadedVersion => {
       return { key, value: op === Op.Del ? undefined : value, commitTs, expiresAtMs };
     });
@@ -53,7 +53,7 @@ export function onImportCall(turn: ImportTurn, ticket: Ticket, request: ImportRe
   }
 }
 
-/** Returns the job that appends a part of so many pairs, or answers the call. */
+/** Returns the job that appends a chunk of so many pairs, or answers the call. */
 export function continueUpload(
   turn: ImportTurn,
   caller: Caller,
@@ -67,7 +67,7 @@ export function continueUpload(
   };
   if (!/^[ -~]{16}$/.test(text))
     return reject(`an upload's uuid has ${UUID_BYTES} ASCII characters`);
-  if (pairs === 0) return reject("a part of an upload has at least one pair");
+  if (pairs === 0) return reject("a chunk of an upload has at least one pair");
   const uuid = Key(text);
   const { regionId, regionEpoch } = caller.context;
   const isRaw = caller.method === "RawBatchPut";
@@ -75,8 +75,8 @@ export function continueUpload(
   const meta = SSTMeta.make({ uuid, regionId, regionEpoch });
   const upload = offset === 0 ? { ...emptyUpload(turn, meta), isRaw } : earlier[0];
   const isFull = turn.imports.jobs.length >= MAX_JOBS || !hasRoomForUpload(turn);
-  const hasSameParts = offset === 0 || (upload?.restore !== undefined) === isFile;
-  const continues = upload?.pairs === offset && upload.isRaw === isRaw && hasSameParts;
+  const isSameKind = offset === 0 || (upload?.restore !== undefined) === isFile;
+  const continues = upload?.pairs === offset && upload.isRaw === isRaw && isSameKind;
   if (offset === 0 || isFull || !continues) discard(turn, earlier);
   if (isFull) return reject("too many uploads are in progress");
   if (!continues) return reject(`upload ${text} does not continue at pair ${offset}`);

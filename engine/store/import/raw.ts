@@ -1,10 +1,14 @@
 /**
- * `RawBatchPut` as a part of an upload. Raw pairs have no versions, so nothing conflicts with their
+ * `RawBatchPut` as a chunk of an upload. Raw pairs have no versions, so nothing conflicts with their
  * tables. If they cannot be ingested the call fails, and the client sends plain batches.
  */
 import { hex } from "../../base/bytes.ts";
+import { allows } from "../../base/features.ts";
 import type { Ticket } from "../../base/ids.ts";
+import { composeTimestamp } from "../../base/timestamp.ts";
+import type { RawBatchPutRequest, UploadedFile } from "../../protocol/gen/kvrpcpb.ts";
 import { INVALID_ARGUMENT } from "../../protocol/status.ts";
+import { wireKey } from "../../raw/keys.ts";
 import { commandsOf, type RawWrite } from "../../raw/request.ts";
 import { encodeValue } from "../../raw/value.ts";
 import { reply } from "../../region/turn.ts";
@@ -12,8 +16,10 @@ import { encodeSections, type StagedRecord } from "../../storage/lsm/jobs/stagin
 import { admit } from "../admission/checks.ts";
 import { isRawInside } from "../admission/keys.ts";
 import { continueUpload } from "./direct.ts";
-import { abort } from "./jobs.ts";
+import { appendFile, contentProblem } from "./files.ts";
+import { abort, answerCaller } from "./jobs.ts";
 import { isLimitedToLog } from "./old-levels.ts";
+import type { Caller } from "./state.ts";
 import type { ImportTurn } from "./turn.ts";
 import { appendBytes } from "./write.ts";
 
@@ -23,8 +29,8 @@ export function takeRawUpload(
   ticket: Ticket,
   call: Extract<RawWrite, { readonly method: "RawBatchPut" }>,
 ): boolean {
-  const { context, upload: part, cf, pairs } = call.request;
-  if (part === undefined || cf !== "" || isLimitedToLog(turn)) return false;
+  const { context, upload: chunk, cf, pairs } = call.request;
+  if (chunk === undefined || cf !== "" || isLimitedToLog(turn)) return false;
   const replica = admit(turn, ticket, call, context, true);
   if (replica === undefined || !isRawInside(turn, replica, ticket, call)) return true;
   const { raw, maxKeyBytes, maxEntryBytes } = turn.regionConfig;
@@ -33,8 +39,12 @@ export function takeRawUpload(
     reply(turn, ticket, translated.reply);
     return true;
   }
-  const caller = { ticket, method: call.method, context: context!, isLast: part.last };
-  const job = continueUpload(turn, caller, part, pairs.length);
+  const caller = { ticket, method: call.method, context: context!, isLast: chunk.last };
+  if (call.request.file !== undefined) {
+    takeRawFile(turn, caller, call.request, call.request.file);
+    return true;
+  }
+  const job = continueUpload(turn, caller, chunk, pairs.length);
   if (job === undefined) return true;
   const records: StagedRecord[] = [];
   for (const command of translated.commands) {
@@ -59,4 +69,23 @@ export function takeRawUpload(
     encodeSections([{ cf: "default", records }], upload.bytes),
   ]);
   return true;
+}
+
+function takeRawFile(
+  turn: ImportTurn,
+  caller: Caller,
+  { range: stored, upload, pairs }: RawBatchPutRequest,
+  file: UploadedFile,
+): void {
+  if (!allows(turn.level, "raw_file_restores"))
+    return answerCaller(turn, caller, "a raw data file needs feature level 7: upgrade all nodes");
+  if (stored === undefined || pairs.length > 0)
+    return answerCaller(turn, caller, "a raw data file needs a range, and no pairs");
+  const { raw } = turn.regionConfig;
+  const range = { startKey: wireKey(raw, stored.startKey), endKey: wireKey(raw, stored.endKey) };
+  const problem = contentProblem(file, range);
+  if (problem !== undefined) return answerCaller(turn, caller, problem);
+  const job = continueUpload(turn, caller, upload!, 1, true);
+  const commitVersion = composeTimestamp(Math.max(0, Math.floor(turn.now.wallMs)), 0);
+  if (job !== undefined) appendFile(turn, job, { range, commitVersion }, file);
 }

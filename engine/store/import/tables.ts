@@ -118,11 +118,14 @@ function withRestored(
   tables: readonly TableMeta[],
   restored: RestoredCounts,
 ): IngestJob | undefined {
-  const first = tables.find(({ cf }) => cf === "write");
+  const { isRaw } = job.uploads[0]!;
+  const first = tables.find(({ cf }) => cf === (isRaw ? "default" : "write"));
   if (first === undefined) return undefined;
-  const [low, high] = [keyOfVersion(first.smallest), keyOfVersion(tables.at(-1)!.largest)];
+  const stored = [first.smallest, tables.at(-1)!.largest] as const;
+  const [low, high] = isRaw ? stored : [keyOfVersion(stored[0]), keyOfVersion(stored[1])];
   if (!containsKey(region, low) || !containsKey(region, high)) return undefined;
-  const upload: Upload = { ...job.uploads[0]!, keys: [decodeKey(low)!, decodeKey(high)!] };
+  const keys = isRaw ? stored : ([decodeKey(low)!, decodeKey(high)!] as const);
+  const upload: Upload = { ...job.uploads[0]!, keys };
   return { ...job, uploads: [upload], caller: { ...job.caller!, restored } };
 }
 

@@ -1,10 +1,17 @@
 /** Backup directories in memory, whose writes take time and can fail. */
 import type { Key } from "../../../engine/base/bytes.ts";
 import type { KeyRange } from "../../../engine/base/range.ts";
-import { type Chain, readChain } from "../../../engine/client/backup/chain.ts";
+import { entriesIn } from "../../../engine/client/backup/chain-files.ts";
+import type { Entries } from "../../../engine/client/backup/entries.ts";
+import type { Chain, Stored } from "../../../engine/client/backup/chain.ts";
 import { writeU32 } from "../../../engine/base/big-endian.ts";
 import { crc32 } from "../../../engine/base/checksum.ts";
-import { type Digest, DIGEST_BYTES, type Directory } from "../../../engine/client/backup/ports.ts";
+import {
+  DEFAULT_SIZES,
+  type Digest,
+  DIGEST_BYTES,
+  type Directory,
+} from "../../../engine/client/backup/ports.ts";
 import { joined } from "../../../engine/storage/backup-file/format.ts";
 import { ensure } from "../../base/collections.ts";
 import { unlessExpired } from "../../checkers/expiry.ts";
@@ -45,6 +52,10 @@ export class Volume {
     };
   }
 }
+
+/** The keys of `range` as a restore reads them. */
+export const readChain = (chain: readonly Stored[], range: KeyRange, digest: Digest): Entries =>
+  entriesIn({ digest, sizes: DEFAULT_SIZES }, chain, range);
 
 /** Without those that have expired at `ts`. */
 export async function valuesIn(

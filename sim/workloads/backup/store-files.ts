@@ -3,7 +3,7 @@
  * transport, where they see the same requests and replies. Some stores lack the directory; a write
  * may fail, be late or lose its reply. Reads and writes hang during the fault `hung_storage`.
  */
-import { EMPTY_BYTES, inRange, Key, keyFromBytes, keyToBytes } from "../../../engine/base/bytes.ts";
+import { EMPTY_BYTES, Key, keyFromBytes, keyToBytes } from "../../../engine/base/bytes.ts";
 import { DataFileSaver } from "../../../engine/br/data-files.ts";
 import { BrError } from "../../../engine/br/ports.ts";
 import { DataFileLoader } from "../../../engine/br/stored-files.ts";
@@ -11,19 +11,21 @@ import type { Directory } from "../../../engine/client/backup/ports.ts";
 import type { StoreLocation } from "../../../engine/client/backup/store-files.ts";
 import type { Ports } from "../../../engine/client/ports.ts";
 import { StorageBackend } from "../../../engine/protocol/gen/brpb.ts";
-import { BackupLocation, Mutation } from "../../../engine/protocol/gen/kvrpcpb.ts";
+import { BackupLocation } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../../engine/protocol/services.ts";
 import { FAILED_PRECONDITION, UNAVAILABLE } from "../../../engine/protocol/status.ts";
 import { type Content, joined } from "../../../engine/storage/backup-file/format.ts";
-import { DataFileCursor } from "../../../engine/storage/backup-file/reader.ts";
 import { below, pick, type Random } from "../../base/random.ts";
-import { noteCall, transactionAuthors } from "../../checkers/authors.ts";
+import { noteCall, transactionAuthors, uploadedPuts } from "../../checkers/authors.ts";
 import { expectAnswer } from "../../checkers/hung-storage.ts";
 import { HUNG_MS, isStorageHung } from "../../cluster/backup-storage.ts";
 import type { World } from "../../kernel/world.ts";
 import { crcDigest, type Volume } from "./directory.ts";
 
 const SOME_READS = 6;
+
+/** Which stores can reach the directory of a backup. */
+export type Sharing = "all" | "some" | "none";
 
 type Tikv = Ports["transport"]["tikv"];
 
@@ -36,7 +38,7 @@ export function withStoreReads(
   tikv: Tikv,
   { clock }: Ports,
   volume: Volume,
-  sharing: "all" | "some" | "none",
+  sharing: Sharing,
 ): Tikv {
   let reads = 0;
   const loaderAt = (address: string): DataFileLoader =>
@@ -70,15 +72,7 @@ export function withStoreReads(
 /** Tells the checkers which versions the file of a call stands for. */
 export function noteDataFile(world: World, { method, request }: TikvCall): void {
   if (method !== "KvImport" || request.file === undefined) return;
-  const { startKey, endKey } = request.range!;
-  const prefix = startKey.slice(0, startKey.length - request.file.startLength);
-  const mutations: Mutation[] = [];
-  for (const cursor = new DataFileCursor(request.file.content); cursor.next();) {
-    const key = (prefix + cursor.key) as Key;
-    const value = cursor.bytes.slice(cursor.valueStart, cursor.valueEnd);
-    if (inRange(key, startKey, endKey))
-      mutations.push(Mutation.make({ key, value, expiresAtMs: cursor.expiresAt }));
-  }
+  const mutations = uploadedPuts(request);
   noteCall(transactionAuthors(world), "restore", { method, request: { ...request, mutations } });
 }
 
