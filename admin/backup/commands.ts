@@ -36,6 +36,7 @@ import {
   leftOutOf,
   notInBackup,
   notRestored,
+  outdatedFiles,
 } from "../../runtime/backup/warnings.ts";
 import { withTargetDatabase } from "../../runtime/embedded/restore.ts";
 import { type HostOptions, withRun } from "./host.ts";
@@ -129,8 +130,9 @@ export async function backup(path: string, flags: BackupFlags): Promise<void> {
         const state = await clusterState(run, connection, plan);
         for (const what of await saveClusterFile(run, plan, state)) warn(notInBackup(what));
       };
+      const onOutdated = (count: number): void => warn(outdatedFiles(count));
       const own = { flushInterval: FLUSH_INTERVAL_MS, ...flags };
-      return directory.whileLocked(() => follow(run, { ...request, onPlanned }, own));
+      return directory.whileLocked(() => follow(run, { ...request, onPlanned, onOutdated }, own));
     });
   }
   const [chain, file, log] = await withRun(connection, options, async (run) => {

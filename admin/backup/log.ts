@@ -23,13 +23,20 @@ export interface FollowFlags {
 const MIN_REPORT_INTERVAL_MS = 1000;
 const MAX_REPORT_INTERVAL_MS = 10_000;
 const CLOCK_SKEW_MS = 5000;
+const UNMARKED =
+  "the cluster has not recorded the log's mark, which needs feature level 7 and an administrator. Until it does, a start of this command compares all data with the log, and only a start notices data directories that were put back";
 
 const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`;
 
 /** Follows until the run is stopped. The lag is reported by a timer, so also during a stall. */
-export async function follow(run: Run, request: BackupRequest, flags: FollowFlags): Promise<void> {
+export async function follow(
+  run: Run,
+  request: BackupRequest & { readonly mark: bigint },
+  flags: FollowFlags,
+): Promise<void> {
   let latest: { readonly status: LogStatus; readonly atMs: number } | undefined;
   let wasAhead = false;
+  let wasUnmarked = false;
   const current = (): LogReport | undefined =>
     latest && {
       ...latest.status,
@@ -69,6 +76,10 @@ export async function follow(run: Run, request: BackupRequest, flags: FollowFlag
         wasAhead ||= warnings.length > 0;
       },
       onGap: (gap) => warn(`${describeGap(gap)}, until they have been read again`),
+      onUnmarked() {
+        if (!wasUnmarked) warn(UNMARKED);
+        wasUnmarked = true;
+      },
       onRetry: (problem) => warn(`${problem}; trying again`),
     });
   } finally {

@@ -1,5 +1,5 @@
 /**
- * `backup.Backup/backup`: saves those parts of the requested ranges that this store leads. It reads
+ * `backup.Backup/backup`: saves the requested ranges, as far as this store leads them. It reads
  * them by ordinary scans, page by page. BR asks again for whatever no response has covered.
  */
 import { EMPTY_KEY, type Key, keyAfter } from "../base/bytes.ts";

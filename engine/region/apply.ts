@@ -10,7 +10,7 @@ import type { Entry } from "../raft/types.ts";
 import { DONE, evaluate, type RawCommand, type RawResult, type RawTarget } from "../raw/command.ts";
 import type { ReadResult, ReadView } from "../storage/table/cache.ts";
 import type { Entry as TableEntry } from "../storage/table/types.ts";
-import { applyBackupMark, dropOutdatedMarks } from "./backup-marks.ts";
+import { applyBackupMark, dropOutdatedMarks, takesMark } from "./backup-marks.ts";
 import { readEntry, type RawEntry, type WriteEntry, type RegionEntry } from "./command.ts";
 import { epochOf } from "./descriptor.ts";
 import { applyFlashback } from "./flashback.ts";
@@ -83,8 +83,11 @@ function applyEntry(turn: Turn, replica: Replica, entry: Entry): Replica | undef
       if (operations !== undefined) next = dropOutdatedMarks(next, operations);
     } else if (command.type === "backup_mark") {
       const isCurrent = command.version === epochOf(next.region).version;
-      outcome = isCurrent ? { type: "marked" } : { type: "void", currentRegions: [next.region] };
-      if (isCurrent) next = applyBackupMark(next, command);
+      const isMarked = isCurrent && takesMark(next.region, command);
+      outcome = isCurrent
+        ? { type: "marked", isMarked }
+        : { type: "void", currentRegions: [next.region] };
+      if (isMarked) next = applyBackupMark(next, command);
     } else if (command.type === "gap_timestamp") {
       next = applyGapTimestamp(next, command);
       outcome = { type: "write" };

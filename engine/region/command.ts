@@ -90,6 +90,8 @@ export interface BackupMarkEntry {
   readonly ts: bigint;
   /** 0 if the backup has no base with a mark. */
   readonly baseId: bigint;
+  /** Set for the mark of a log: the least timestamp that the mark `baseId` must have. */
+  readonly logFrom: bigint | undefined;
 }
 
 export interface SplitEntry {
@@ -178,7 +180,8 @@ export function encodeEntry(entry: RegionEntry, wire: Wire): Uint8Array {
   if (entry.type === "gap_timestamp") return wire.encode([GAP_TIMESTAMP, entry.index, entry.ts]);
   if (entry.type === "forget_writes") return wire.encode([FORGET_WRITES, entry.untilUs]);
   if (entry.type === "backup_mark") {
-    return wire.encode([BACKUP_MARK, entry.version, entry.id, entry.ts, entry.baseId]);
+    const { version, id, ts, baseId, logFrom = null } = entry;
+    return wire.encode([BACKUP_MARK, version, id, ts, baseId, logFrom]);
   }
   if (entry.type === "ingest") {
     return wire.encode([INGEST, entry.version, entry.id, entry.start, entry.end]);
@@ -280,13 +283,14 @@ function readTupleEntry(value: unknown): RegionEntry {
     return { type: "forget_writes", untilUs: expectCount(untilUs, "time") };
   }
   if (kind === BACKUP_MARK) {
-    const [, version, id, ts, baseId] = expectTuple(value, 5, "backup mark");
+    const [, version, id, ts, baseId, logFrom] = expectTuple(value, 6, "backup mark");
     return {
       type: "backup_mark",
       version: expectCount(version, "version"),
       id: expectTimestamp(id, "mark"),
       ts: expectTimestamp(ts, "timestamp"),
       baseId: expectTimestamp(baseId, "mark of the base"),
+      logFrom: logFrom === null ? undefined : expectTimestamp(logFrom, "end of the log"),
     };
   }
   if (kind !== SPLIT) return malformed("entry: unknown kind");

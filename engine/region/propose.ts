@@ -215,7 +215,7 @@ export type Outcome =
       readonly forgotten?: readonly number[];
     }
   | { readonly type: "write" }
-  | { readonly type: "marked" }
+  | { readonly type: "marked"; readonly isMarked: boolean }
   | { readonly type: "split"; readonly regions: readonly Region[] }
   | { readonly type: "void"; readonly currentRegions: readonly Region[] };
 
@@ -271,7 +271,7 @@ function answerCaller(
 ): TikvReply {
   if (caller.method === "KvScan") {
     assert(outcome.type === "marked", "a scan proposes only the mark of a backup");
-    return { method: "KvScan", response: ScanResponse.make() };
+    return { method: "KvScan", response: ScanResponse.make({ isMarked: outcome.isMarked }) };
   }
   if (caller.method === "SplitRegion") {
     assert(outcome.type === "split", "a split's outcome is regions");

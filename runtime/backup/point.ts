@@ -29,6 +29,8 @@ const CAUSES: Readonly<Record<Gap["cause"], string>> = {
   ingestion: "an import",
   range_deletion: "a range deletion",
   expired: "garbage collection past the end of the log",
+  history:
+    "data that does not continue the log, as when a copy of the data directories is put back",
 };
 
 export const describeGap = ({ start, end, cause, after }: Omit<Gap, "files">): string =>

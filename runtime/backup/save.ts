@@ -8,6 +8,7 @@ import type { BackupRequest } from "../../engine/client/backup/plan.ts";
 import type { Run } from "../../engine/client/backup/ports.ts";
 import { type ClusterFile, writeClusterFile } from "./cluster-file.ts";
 import type { BackupDirectory } from "./directory.ts";
+import { outdatedFiles } from "./warnings.ts";
 
 export interface SaveRequest extends Omit<BackupRequest, "onPlanned"> {
   readonly directory: BackupDirectory;
@@ -25,7 +26,8 @@ export function saveBackup(run: Run, request: SaveRequest): Promise<Chain> {
     const wasComplete = (await directory.list()).includes(MANIFEST);
     const onPlanned = async (plan: Stored): Promise<void> =>
       void (await saveClusterFile(run, plan, await stateOf(plan)));
-    const chain = await takeBackup(run, { ...request, onPlanned });
+    const onOutdated = (count: number): void => warn(outdatedFiles(count));
+    const chain = await takeBackup(run, { ...request, onPlanned, onOutdated });
     if (wasComplete)
       warn(`${directory.path} already held a complete backup; nothing new was saved`);
     return chain;

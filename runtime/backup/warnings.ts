@@ -14,6 +14,9 @@ const UNITS = [
 export const notInBackup = (what: string): string => `not in the backup: ${what}`;
 export const notRestored = (what: string): string => `not restored: ${what}`;
 
+export const outdatedFiles = (count: number): string =>
+  `the cluster differs from ${count} of the interrupted backup's files, whose keys are read again`;
+
 export const leftOutOf = (file: ClusterFile | undefined): readonly string[] =>
   file?.leftOut ?? [
     `resource groups, placement rules, region labels and keys of another kind, if there were any (${CLUSTER_FILE} is missing, as in a backup of release 0.2.0)`,

@@ -66,7 +66,9 @@ export async function backUpLog(user: User, random: Random): Promise<void> {
   const writes = [200, 400, 600].map((ms) =>
     host.sleep(ms, undefined).then(() => put(user, random).catch(ignore)),
   );
-  await followBackup(following, { ...request, ...listeners }).finally(() => Promise.all(writes));
+  await followBackup(following, { ...request, ...listeners, mark: markOf(user.world) }).finally(
+    () => Promise.all(writes),
+  );
   const run = runOf(user, volume, random);
   const chain = await openChain(directory, [], crcDigest);
   const log = await logExtent(run, chain[0]);

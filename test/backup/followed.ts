@@ -12,6 +12,7 @@ import { Cluster } from "../../engine/client/cluster.ts";
 import type { Ports } from "../../engine/client/ports.ts";
 import { Ending } from "../../engine/client/signals.ts";
 import type { TxnClient } from "../../engine/client/txn-client.ts";
+import { isBackupMark } from "../../engine/protocol/request-source.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
 import type { CheckName } from "../../sim/checkers/verdict.ts";
 import { readChain, Volume } from "../../sim/workloads/backup/directory.ts";
@@ -33,6 +34,7 @@ export class Followed {
   readonly txn: TxnClient;
   readonly cluster: Cluster;
   readonly backoff: Backoff;
+  #marks = 0n;
   gcTtlSeconds = 600;
   /** Called before the backup scans keys. */
   beforeScan: (() => Promise<void>) | undefined;
@@ -48,7 +50,7 @@ export class Followed {
   run(): Run {
     const { ports } = this.cluster;
     const tikv: Ports["transport"]["tikv"] = async (address, call, options) => {
-      if (call.method === "KvScan") await this.beforeScan?.();
+      if (call.method === "KvScan" && !isBackupMark(call)) await this.beforeScan?.();
       return ports.transport.tikv(address, this.edit(call), options);
     };
     const own = { ...ports, transport: { ...ports.transport, tikv } };
@@ -77,6 +79,7 @@ export class Followed {
       directory: this.volume.directory("b"),
       bases: [],
       verify: false,
+      mark: (this.#marks += 100n),
       flushIntervalMs: 0,
       onStatus({ timestamp, gaps }) {
         working ??= workOnce();

@@ -18,6 +18,7 @@ import { failure, FakeS3 } from "../objects/fake-s3.ts";
 import { messageOf } from "./fixtures.ts";
 import { prefixed, Site } from "./site.ts";
 import { readChain } from "../../sim/workloads/backup/directory.ts";
+import { replaceOneFile } from "../../sim/workloads/backup/other-history.ts";
 
 const test = suite("backup: files by the stores");
 const root = realpathSync(mkdtempSync(join(tmpdir(), "rutile-store-files-")));
@@ -176,13 +177,19 @@ test("an incremental backup lists the changes, unless a range deletion hides som
   assert.equal([sum(second, "puts"), sum(second, "deletes"), after.scanned], [0, 2, 1]);
 });
 
-test("a resumed backup leaves a mark only if it is verified", async () => {
+test("a resumed backup replaces the files of another history, and leaves a mark", async () => {
   await site.write(rows("m/"));
-  for (const verify of [false, true]) {
-    await site.interruptedBackup(`base-${verify}`, { range: prefixed("m/") });
-    const [[base]] = await backUp(`base-${verify}`, { resume: true, verify });
-    const [, ways] = await backUp(`next-${verify}`, { bases: [base.directory] });
-    assert.is(ways.scanned, verify ? 0 : 1);
+  let bases: BackupRequest["bases"] = [];
+  for (const path of ["resumed full", "resumed incremental"]) {
+    await site.write(rows("m/").map((row) => row + path));
+    await site.interruptedBackup(path, { range: prefixed("m/"), bases });
+    replaceOneFile(site.volume.files(path), sha256);
+    const outdated: number[] = [];
+    const onOutdated = (count: number): void => void outdated.push(count);
+    const [[base]] = await backUp(path, { resume: true, verify: false, onOutdated });
+    bases = [base.directory];
+    const [, ways] = await backUp(`after ${path}`, { bases });
+    assert.equal([outdated, ways.scanned], [[1], 0]);
   }
 });
 

@@ -180,6 +180,34 @@ export const BACKUP_BUGS: readonly PlantedBug[] = [
     scenarios: ["backups"],
   },
   {
+    id: "B25",
+    name: "a log backup continues a log from another history",
+    source: "release 0.6.0",
+    tier: 2,
+    edits: [
+      {
+        file: "engine/client/backup/follow.ts",
+        find: "(isProved = false)",
+        replace: "(isProved = true)",
+      },
+    ],
+    scenarios: ["log-backups"],
+  },
+  {
+    id: "B26",
+    name: "a resumed backup keeps files from another history",
+    source: "release 0.6.0",
+    tier: 2,
+    edits: [
+      {
+        file: "engine/client/backup/backup.ts",
+        find: "outdated.add(file);",
+        replace: "outdated.delete(file);",
+      },
+    ],
+    scenarios: ["backups"],
+  },
+  {
     id: "B30",
     name: "a restore uploads whole files that an incremental backup has changed",
     source: "design note 026",

@@ -36,6 +36,8 @@ export const UNIT_TESTS: ReadonlyMap<string, readonly [file: string, title: stri
   ["B21", ["backup/store-files", "unless a range deletion hides some"]],
   ["B23", ["store/backup-files", "lists no changes without the base's mark"]],
   ["B24", ["store/backup-files", "each call ends after bounded work"]],
+  ["B25", ["backup/follow-history", "with marks has a gap only after an undone commit"]],
+  ["B26", ["backup/store-files", "replaces the files of another history"]],
   ["B22", ["backup/store-files", "removes a file that a store has written twice"]],
   ["G20", ["store/large-batches", "exactly the locks of open transactions exist"]],
   ["G04", ["store/bulk", "GC reads a table that has two versions of a key"]],

@@ -46,6 +46,13 @@ class Stores extends MergeCluster {
     this.call(node, { method: "KvScan", request });
   }
 
+  markLog(key: string, mark: bigint, version: bigint, baseMark = 0n, baseVersion = 0n): void {
+    const { node, replica } = this.leaderAt(key);
+    const file = kv.DataFileRequest.make({ mark, isLog: true, baseMark, baseVersion });
+    const request = kv.ScanRequest.make({ context: contextOf(replica), version, file });
+    this.call(node, { method: "KvScan", request });
+  }
+
   marksAt(key: string): readonly bigint[] {
     return this.leaderAt(key).replica.region.backupMarks.map(({ id }) => id);
   }
@@ -85,6 +92,21 @@ test("a region keeps its newest marks, and that of their common base", () => {
   const ids = Array.from({ length: MAX_MARKS + 3 }, (_, i) => BigInt(i + 1));
   for (const id of ids) stores.mark("a", id, 1n);
   assert.equal(stores.marksAt("a"), [1n, ...ids.slice(1 - MAX_MARKS)]);
+});
+
+test("the mark of a log outlasts merges, late calls and old commits, and needs its base", () => {
+  const stores = new Stores();
+  stores.markLog("a", 101n, at(9));
+  stores.markLog("a", 101n, at(7));
+  stores.markLog("z", 102n, at(10));
+  stores.write("b", 5, kv.Op.Put);
+  for (let id = 1n; id <= MAX_MARKS + 1; id++) stores.mark("a", id);
+  stores.orderMerge("a", "z");
+  stores.untilMerged();
+  stores.markLog("a", 103n, at(11), 101n, at(9));
+  stores.markLog("a", 104n, at(12), 101n, at(10));
+  stores.markLog("a", 105n, at(13), 100n, at(1));
+  assert.equal(stores.marksAt("a"), [101n, 102n, 103n]);
 });
 
 test("a snapshot tells a follower of a delete that it has never seen", () => {

@@ -9,7 +9,7 @@ import { ClientError } from "../errors.ts";
 import { type Chain, checkFiles } from "./chain.ts";
 import { asChange, type Compared, differences } from "./comparison.ts";
 import { DataFileWriter, type FileInfo } from "./data-file.ts";
-import { counted, type Entries } from "./entries.ts";
+import { counted, type Entries, nextChunk } from "./entries.ts";
 import { byStart, encodeManifest, gapsOf, MANIFEST, PLAN } from "./manifest.ts";
 import { leaveMark, takesMarks } from "./marks.ts";
 import { GcBarrier } from "./pd-calls.ts";
@@ -17,7 +17,7 @@ import { runPhase } from "./phase.ts";
 import { type BackupJob, type BackupRequest, planBackup, recoverFiles } from "./plan.ts";
 import { BackupError, damaged, type Run } from "./ports.ts";
 import { StoreFiles } from "./store-files.ts";
-import { verifyRanges } from "./verify.ts";
+import { mismatches, verifyRanges } from "./verify.ts";
 
 /** What to do when GC has passed the timestamp. */
 const ADVICE: Readonly<Record<BackupJob["state"], string>> = {
@@ -43,13 +43,12 @@ export async function takeBackup(run: Run, request: BackupRequest): Promise<Chai
     }
     isResumable = true;
     await request.onPlanned?.(plan);
-    const earlier = job.state === "new" ? [] : await recoverFiles(run, plan);
+    const earlier = job.state === "new" ? [] : await reusableFiles(run, job, request);
     const { files, stray } = await writeMissingFiles(run, job, request, earlier);
     chain = [{ ...plan, files }, ...bases];
     if (request.verify) await verify(run, job, chain);
     const { mark } = request;
-    // The files of an earlier run may be from another history.
-    if (mark !== undefined && takesMarks(job) && (earlier.length === 0 || request.verify)) {
+    if (mark !== undefined && takesMarks(job)) {
       await leaveMark(job, mark);
       chain = [{ ...plan, files, mark }, ...bases];
     }
@@ -78,6 +77,25 @@ export async function takeBackup(run: Run, request: BackupRequest): Promise<Chai
   return chain;
 }
 
+/** The files of earlier runs may be from another history. Those that differ are made again. */
+async function reusableFiles(
+  run: Run,
+  job: BackupJob,
+  request: BackupRequest,
+): Promise<FileInfo[]> {
+  const { plan, bases } = job;
+  const files = await recoverFiles(run, plan);
+  if (gapsOf(plan, files) === undefined)
+    damaged(plan.directory, "*.data", "exceed the backup's range");
+  const outdated = new Set<FileInfo>();
+  await runPhase(run, "verifying", files, async (file, progress) => {
+    const compared = comparedWith(job, [{ ...plan, files: [file] }, ...bases]);
+    if ((await nextChunk(mismatches(compared, file, progress))) !== undefined) outdated.add(file);
+  });
+  if (outdated.size > 0) request.onOutdated?.(outdated.size);
+  return files.filter((file) => !outdated.has(file));
+}
+
 async function writeMissingFiles(
   run: Run,
   job: BackupJob,
@@ -87,7 +105,7 @@ async function writeMissingFiles(
   const { plan, data, bases } = job;
   const { directory } = plan;
   const files = [...earlier];
-  const gaps = gapsOf(plan, files) ?? damaged(directory, "*.data", "exceed the backup's range");
+  const gaps = gapsOf(plan, files)!;
   const stores = await StoreFiles.open(run, job, request.location, files);
   const save = async (writer: DataFileWriter, range: KeyRange): Promise<void> => {
     const { info, bytes } = writer.finish(stores.nextName(), plan.id, range, run.digest);

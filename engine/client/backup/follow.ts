@@ -8,17 +8,20 @@
  */
 import { hullOf, isEmptyRange, type KeyRange, within } from "../../base/range.ts";
 import { physicalOf, type Timestamp } from "../../base/timestamp.ts";
+import { Backoff } from "../backoff.ts";
 import { ClientError } from "../errors.ts";
 import { awaitChangeFeed } from "../feed/availability.ts";
 import { type FeedCommit, followChanges, isTemporary } from "../feed/consumer.ts";
 import { takeBackup } from "./backup.ts";
-import type { Stored } from "./chain.ts";
+import { openChain, type Stored } from "./chain.ts";
 import { ChainCheck } from "./chain-check.ts";
 import type { ClusterData } from "./cluster-data.ts";
+import { divergedRanges } from "./log-comparison.ts";
 import { LogHold } from "./log-hold.ts";
+import { LogMark } from "./log-mark.ts";
 import { commitTsOf, type Gap, lastSegment, type Segment, timestampKeyOf } from "./log-segment.ts";
 import { LogWriter } from "./log-writer.ts";
-import { byStart } from "./manifest.ts";
+import { byStart, gapsOf } from "./manifest.ts";
 import { Overflow } from "./overflow.ts";
 import { clusterInfo } from "./pd-calls.ts";
 import { checkRunning, isCancellation } from "./phase.ts";
@@ -28,12 +31,15 @@ import { BackupError, refuse, type Run } from "./ports.ts";
 /** More are joined into one. */
 const MAX_GAPS = 1024;
 const RETRY_MS = 1000;
+/** A run that is stopped waits this long for the mark of its last segment. */
+const LAST_MARK_MS = 1000;
 /** The chain is checked once in a flush interval or in this time, and less often as it grows. */
 const CHECK_MS = 10_000;
 const CHECK_MS_PER_FILE = 10;
 const MAX_CHECK_MS = 3_600_000;
 
 export interface FollowRequest extends Omit<BackupRequest, "resume"> {
+  readonly mark: bigint;
   readonly flushIntervalMs: number;
   /** Called at the start of the log, and after each segment. */
   readonly onStatus: (status: LogStatus) => void;
@@ -41,6 +47,8 @@ export interface FollowRequest extends Omit<BackupRequest, "resume"> {
   readonly onGap: (gap: Gap) => void;
   /** Called when the cluster did not answer in time, or is in a flashback. The run goes on. */
   readonly onRetry: (problem: string) => void;
+  /** Called before each segment that has no mark to prove the log's history. */
+  readonly onUnmarked?: () => void;
 }
 
 export interface LogStatus {
@@ -81,8 +89,7 @@ export async function followBackup(run: Run, request: FollowRequest): Promise<vo
   }
   const last = await lastSegment(backup, run.digest);
   hold.resumeAt(last.to);
-  run.onPhase({ phase: "following", total: 0, done: 0, keys: 0, bytes: 0 });
-  await new Follower(data, backup, request, hold, last, now).run();
+  await new Follower(data, backup, request, hold, last, now).run(state === "complete");
 }
 
 class Follower {
@@ -93,6 +100,7 @@ class Follower {
   readonly #log: LogWriter;
   readonly #overflow: Overflow;
   readonly #chain: ChainCheck;
+  readonly #mark: LogMark;
   #storedAtMs = -Infinity;
   #checkAtMs = Infinity;
   /** Of a check that ran in the background. */
@@ -121,18 +129,26 @@ class Follower {
     this.#log = new LogWriter(data.run, backup, last, startedAt);
     this.#overflow = new Overflow(data.run, backup, startedAt);
     this.#chain = new ChainCheck(data.run, backup, request.bases, last);
+    this.#mark = new LogMark(data.cluster, backup.start, request.mark, last);
     this.#position = last.to;
     this.#gaps = last.gaps.map(reported);
   }
 
-  async run(): Promise<void> {
+  /** `isResumed` unless this run has taken or finished the snapshot. */
+  async run(isResumed: boolean): Promise<void> {
     await this.#checkChain();
     await this.#overflow.clear();
+    let hasBegun = false;
+    const work = async (): Promise<void> => {
+      if (!hasBegun) await this.#begin(isResumed);
+      hasBegun = true;
+      await this.#follow();
+    };
     for (let hasExpired = false; ;) {
       try {
         if (hasExpired) await this.#skipToNow();
         hasExpired = false;
-        await this.#hold.during(() => this.#follow());
+        await this.#hold.during(work);
       } catch (error) {
         if (isCancellation(error)) break;
         if (!(error instanceof ClientError || error instanceof BackupError)) throw error;
@@ -143,6 +159,54 @@ class Follower {
     }
     if (this.#failure !== undefined) throw this.#failure.error;
     if (this.#position > this.#log.last.to && this.#adding === undefined) await this.#flush();
+  }
+
+  /** Proves that the cluster continues the stored log, or else compares them and records gaps. */
+  async #begin(isResumed: boolean): Promise<void> {
+    const [data, backup, { last }] = [this.#data, this.#backup, this.#log];
+    const retrying = this.#retrying.bind(this);
+    let isProved = last.mark !== undefined;
+    await retrying(() => this.#mark.advance(data.backoff(), last.to, () => (isProved = false)));
+    if (isResumed && !isProved) {
+      const chain = await openChain(backup.directory, this.#request.bases, data.run.digest);
+      const ranges = gapsOf(backup, this.#gaps)!;
+      const { directory: scratch, nextName } = this.#overflow;
+      const comparison = { data, chain, last, ranges, scratch, nextName, retrying };
+      try {
+        for await (const range of divergedRanges(comparison)) this.#addGap(range, "history");
+      } finally {
+        await this.#overflow.clear();
+      }
+    }
+    data.run.onPhase({ phase: "following", total: 0, done: 0, keys: 0, bytes: 0 });
+  }
+
+  /** The mark for the next segment. If the last one is gone, any change since may be undone. */
+  async #advanceMark(): Promise<bigint | undefined> {
+    const onMissing = (): void => this.#addGap(this.#backup, "history", this.#log.last.to);
+    const advance = (backoff: Backoff) => this.#mark.advance(backoff, this.#position, onMissing);
+    try {
+      await this.#retrying(() => advance(this.#data.backoff())).catch((error: unknown) => {
+        if (!isCancellation(error)) throw error;
+        return advance(new Backoff(this.#data.cluster.ports, LAST_MARK_MS, undefined));
+      });
+      return this.#mark.id;
+    } catch (error) {
+      // The last changes of a cluster that has failed are still stored.
+      if (error instanceof ClientError && this.#data.run.stop.aborted) return undefined;
+      throw error;
+    }
+  }
+
+  async #retrying<T>(work: () => Promise<T>): Promise<T> {
+    for (;;) {
+      try {
+        return await work();
+      } catch (error) {
+        if (!(error instanceof ClientError && isTemporary(error))) throw error;
+        await this.#retry(error);
+      }
+    }
   }
 
   async #retry({ reason, message }: ClientError): Promise<void> {
@@ -238,8 +302,8 @@ class Follower {
     this.#gaps = this.#gaps.map((gap) => ({ ...gap, waitsFor: gap.waitsFor ?? now }));
   }
 
-  #addGap(range: KeyRange, cause: Gap["cause"]): void {
-    const gap = { ...within(range, this.#backup), cause, after: this.#position, files: [] };
+  #addGap(range: KeyRange, cause: Gap["cause"], since = this.#position): void {
+    const gap = { ...within(range, this.#backup), cause, after: since, files: [] };
     if (isEmptyRange(gap)) return;
     const isFull = this.#gaps.length >= MAX_GAPS;
     const isJoined = (other: Gap): boolean => isFull || !isEmptyRange(within(other, gap));
@@ -258,7 +322,9 @@ class Follower {
   }
 
   async #flush(): Promise<void> {
-    await this.#log.writeSegment(this.#position, this.#gaps);
+    const mark = await this.#advanceMark();
+    if (mark === undefined) this.#request.onUnmarked?.();
+    await this.#log.writeSegment(this.#position, this.#gaps, mark);
     this.#storedAtMs = this.#nowMs();
     this.#gaps = this.#gaps.map((gap) => ({ ...gap, files: [] }));
     this.#chain.add(this.#log.last);

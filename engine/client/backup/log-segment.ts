@@ -24,8 +24,8 @@ const DESCRIPTION_KEY = "\xff".repeat(TIMESTAMP_BYTES) as Key;
 
 /** Keys that have changed in a way that the change feed does not carry. */
 export interface Gap extends KeyRange {
-  /** `expired`: GC had passed the end of the log. */
-  readonly cause: "ingestion" | "range_deletion" | "expired";
+  /** `expired`: GC had passed the end of the log. `history`: the cluster does not continue it. */
+  readonly cause: "ingestion" | "range_deletion" | "expired" | "history";
   /** The range is inexact from after this time up to the end of each segment that lists the gap. */
   readonly after: Timestamp;
   /** All keys of the range at the end of the segment, if they were read for it. */
@@ -44,6 +44,8 @@ export interface Segment {
   readonly parts: readonly FileInfo[];
   /** No segment between this number and its own lists files. 0 if no earlier one does. */
   readonly lastWithFiles: number;
+  /** The id of a mark that the cluster has recorded at `to` (`log-mark.ts`). */
+  readonly mark?: bigint | undefined;
 }
 
 export interface ReadSegment extends Segment {
@@ -87,12 +89,14 @@ export async function writeSegment(
     to: String(to),
     gaps: gaps.map((gap) => ({
       ...hexRange(gap),
-      cause: gap.cause,
+      // Releases up to 0.6.0 would take another cause for damage.
+      ...(gap.cause === "history" ? { cause: "expired", history: true } : { cause: gap.cause }),
       after: String(gap.after),
       files: gap.files.map(describeFile),
     })),
     parts: parts.length > 0 || hasExpiry ? parts.map(describeFile) : undefined,
     lastWithFiles: lastWithFiles === number - 1 ? undefined : lastWithFiles,
+    mark: segment.mark?.toString(),
   };
   changes.add({ key: DESCRIPTION_KEY, value: utf8(JSON.stringify(description)), expiresAt: 0 });
   const { info, bytes } = changes.finish(segmentName(number), backup.id, EVERYWHERE, digest);
@@ -110,10 +114,10 @@ export async function lastSegmentNumber(backup: Stored): Promise<number> {
 /** Without its changes. For an empty log it has number 0, and ends at the snapshot. */
 export async function lastSegment(backup: Stored, digest: Digest): Promise<Segment> {
   const [number, at] = [await lastSegmentNumber(backup), backup.timestamp];
-  const empty = { from: at, to: at, gaps: [], parts: [], lastWithFiles: 0 };
-  const { from, to, gaps, parts, lastWithFiles } =
+  const empty = { from: at, to: at, gaps: [], parts: [], lastWithFiles: 0, mark: backup.mark };
+  const { from, to, gaps, parts, lastWithFiles, mark } =
     number === 0 ? empty : await readSegment(backup, number, digest);
-  return { number, from, to, gaps, parts, lastWithFiles };
+  return { number, from, to, gaps, parts, lastWithFiles, mark };
 }
 
 export async function readSegment(
@@ -150,7 +154,8 @@ export async function readSegment(
   const lastWithFiles = fields.has("lastWithFiles")
     ? fields.number("lastWithFiles", number - 1)
     : number - 1;
-  return { number, from, to, gaps, parts, lastWithFiles, changes, bytes: bytes.length };
+  const mark = fields.has("mark") ? fields.u64("mark") : undefined;
+  return { number, from, to, gaps, parts, lastWithFiles, mark, changes, bytes: bytes.length };
 }
 
 /** The changes of a segment and of its parts whose keys lie below `end`. */
@@ -222,7 +227,9 @@ const listedFileOf = (fields: Fields): FileInfo => fileOf(fields, LISTED_FILE);
 const gapOf = (fields: Fields): Gap => ({
   start: fields.key("start"),
   end: fields.key("end"),
-  cause: fields.text("cause", /^(ingestion|range_deletion|expired)$/) as Gap["cause"],
+  cause: fields.has("history")
+    ? "history"
+    : (fields.text("cause", /^(ingestion|range_deletion|expired)$/) as Gap["cause"]),
   after: Timestamp(fields.u64("after")),
   files: fields.list("files").map(listedFileOf),
 });

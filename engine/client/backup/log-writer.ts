@@ -68,13 +68,14 @@ export class LogWriter {
   }
 
   /** All commits up to `to` have been added, and no others. */
-  async writeSegment(to: Timestamp, gaps: readonly Gap[]): Promise<void> {
+  async writeSegment(to: Timestamp, gaps: readonly Gap[], mark: bigint | undefined): Promise<void> {
     const { last, totals } = this;
     const segment: Segment = {
       number: last.number + 1,
       from: last.to,
       to,
       gaps,
+      mark,
       parts: this.#parts,
       lastWithFiles: filesOf(last).length > 0 ? last.number : last.lastWithFiles,
     };

@@ -25,8 +25,8 @@ const CHUNK_ENTRIES = 1024;
 export class Overflow {
   readonly #run: Run;
   readonly #backup: Stored;
-  readonly #directory: Directory;
-  readonly #nextName: () => string;
+  readonly directory: Directory;
+  readonly nextName: () => string;
   /** They may overlap, and repeat changes. */
   #runs: readonly Stored[] = [];
 
@@ -35,14 +35,14 @@ export class Overflow {
     let files = 0;
     this.#run = run;
     this.#backup = backup;
-    this.#directory = backup.directory.folder(FOLDER);
-    this.#nextName = () => `${startedAt}-${dataFileName((files += 1))}`;
+    this.directory = backup.directory.folder(FOLDER);
+    this.nextName = () => `${startedAt}-${dataFileName((files += 1))}`;
   }
 
   /** Also removes what an earlier run has left. */
   async clear(): Promise<void> {
     this.#runs = [];
-    await this.#remove(await this.#directory.list());
+    await this.#remove(await this.directory.list());
   }
 
   /** `commits` is not empty. */
@@ -75,11 +75,11 @@ export class Overflow {
   }
 
   async #write(entries: Entries, range: KeyRange): Promise<Stored> {
-    const [run, directory] = [this.#run, this.#directory];
+    const [run, directory] = [this.#run, this.directory];
     const files: FileInfo[] = [];
     await cutIntoFiles(entries, range, run.sizes.fileBytes, async (writer, covered) => {
       checkRunning(run);
-      const { info, bytes } = writer.finish(this.#nextName(), this.#backup.id, covered, run.digest);
+      const { info, bytes } = writer.finish(this.nextName(), this.#backup.id, covered, run.digest);
       await directory.write(info.name, bytes);
       files.push(info);
     });
@@ -94,7 +94,7 @@ export class Overflow {
 
   /** A storage that forbids removals must not stop the log. */
   async #remove(names: readonly string[]): Promise<void> {
-    for (const name of names) await bestEffort(() => this.#directory.remove(name));
+    for (const name of names) await bestEffort(() => this.directory.remove(name));
   }
 }
 

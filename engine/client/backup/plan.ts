@@ -28,6 +28,8 @@ export interface BackupRequest {
   readonly location?: StoreLocation | string | undefined;
   /** Tells how this run has made its data files. */
   readonly onWays?: ((ways: Ways) => void) | undefined;
+  /** Tells how many files of earlier runs differ from the cluster, if any do. */
+  readonly onOutdated?: (files: number) => void;
   /** Lets the host add files. Every run calls it between the plan and the data files. */
   readonly onPlanned?: (plan: Stored) => Promise<void>;
   /** Called before the manifest is written, while the barrier still holds back GC. */

@@ -23,6 +23,7 @@ import {
   timestampKey,
   userKeyOf,
 } from "./log-segment.ts";
+import { bestEffort } from "./pd-calls.ts";
 import { checkRunning } from "./phase.ts";
 import { BackupError, type Directory, type Progress, type Run } from "./ports.ts";
 
@@ -54,8 +55,10 @@ export interface PointRequest {
   readonly timestamp: Timestamp;
   /** Only these keys of the result may be read. */
   readonly range: KeyRange;
-  /** Empty. It holds the sorted changes for as long as the result is used. */
+  /** It holds the sorted changes for as long as the result is used. */
   readonly scratch: Directory;
+  /** Names those files, if `scratch` may hold others. */
+  readonly nextName?: () => string;
 }
 
 /** In the times after `after` up to `to`, keys of the range may be inexact. */
@@ -217,7 +220,7 @@ class ChangeSorter {
     const files: FileInfo[] = [];
     await cutIntoFiles(entries, range, sizes.fileBytes, async (writer, covered) => {
       checkRunning(this.#run);
-      const name = dataFileName((this.#files += 1));
+      const name = this.#request.nextName?.() ?? dataFileName((this.#files += 1));
       const { info, bytes } = writer.finish(name, chain[0].id, covered, digest);
       await directory.write(name, bytes);
       files.push(info);
@@ -228,7 +231,8 @@ class ChangeSorter {
     const merged = this.#runs.splice(0, RUNS_PER_LEVEL).map((one) => one.backup);
     const newest = newestOf(merged.map((one) => readBackup(one, range, digest)));
     await this.#addRun(newest, level + 1);
-    for (const { name } of merged.flatMap((one) => one.files)) await directory.remove(name);
+    for (const { name } of merged.flatMap((one) => one.files))
+      await bestEffort(() => directory.remove(name));
   }
 }
 

@@ -19,7 +19,7 @@ import {
   type MergeState,
   mergingFrom,
 } from "./state.ts";
-import { commonMarks } from "../backup-marks.ts";
+import { mergedMarks } from "../backup-marks.ts";
 import { mergedCollectedTs } from "../collected.ts";
 import { inheritGaps } from "../feed-gaps.ts";
 import type { LogIndex } from "../../base/ids.ts";
@@ -116,7 +116,7 @@ function union(target: Region, source: Region, index: LogIndex): Region {
     ...target,
     startKey: left.startKey,
     endKey: right.endKey,
-    backupMarks: commonMarks(target, source),
+    backupMarks: mergedMarks(target, source),
     feedGaps: inheritGaps(target.feedGaps, source.feedGaps, index),
     regionEpoch: RegionEpoch.make({
       confVer,

@@ -35,7 +35,7 @@ export interface Upload {
   /** The offset in the file up to which it has been ingested. */
   readonly ingested: number;
   readonly isRaw: boolean;
-  /** Set if its parts are data files. It then has no `keys` until its tables are built. */
+  /** Set if its chunks are data files. It then has no `keys` until its tables are built. */
   readonly restore?: RestoreRules;
   /** Its first and last user key; of raw pairs, the stored key. */
   readonly keys: readonly [first: Key, last: Key] | undefined;
@@ -64,7 +64,7 @@ export interface Caller {
   readonly method: "KvImport" | "RawBatchPut";
   readonly ticket: Ticket;
   readonly context: Context;
-  /** The call has the last part of its upload. */
+  /** The call has the last chunk of its upload. */
   readonly isLast: boolean;
   /** What the tables of its data files hold. */
   readonly restored?: RestoredCounts;

@@ -17,7 +17,8 @@ export function onBackupMark(turn: ReadsTurn, ticket: Ticket, request: ScanReque
   if (replica === undefined) return;
   if (allows(turn.level, "backup_marks")) {
     const { version } = epochOf(replica.region);
-    const mark = { version, id: file!.mark, ts, baseId: file!.baseMark };
+    const logFrom = file!.isLog ? file!.baseVersion : undefined;
+    const mark = { version, id: file!.mark, ts, baseId: file!.baseMark, logFrom };
     const data = encodeEntry({ type: "backup_mark", ...mark }, turn.wire);
     propose(turn, replica, [{ data, callers: [{ ticket, method: "KvScan", commands: 0 }] }]);
   } else {

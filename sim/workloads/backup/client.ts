@@ -22,7 +22,7 @@ import { asynchronous } from "../async-client.ts";
 import type { Counts, WorkloadDefinition } from "../definition.ts";
 import { PATIENCE, TIMEOUT } from "../library.ts";
 import { crcDigest, valuesIn, Volume } from "./directory.ts";
-import { foreignBase } from "./foreign-base.ts";
+import { foreignBase, replaceOneFile } from "./other-history.ts";
 import { type Interruption, markOf, rethrowUnlessExplained, simulatedRun } from "./host.ts";
 import { keyspaceBackupClient } from "./keyspace-client.ts";
 import {
@@ -47,7 +47,7 @@ const KINDS = [
 type Kind = (typeof KINDS)[number][1];
 
 const MAX_BASES = 6;
-/** One in so many incremental backups gets a base from another history. */
+/** One in so many bases, and one in so many interrupted backups, is from another history. */
 const FOREIGN_EVERY = 3;
 
 /** Called again after each interruption. */
@@ -80,6 +80,7 @@ const backupClient = asynchronous<BackupParams>(async (scenario, ports, operate)
 class BackupOperator extends Operator {
   readonly #volume = new Volume();
   readonly #context: BackupContext;
+  #resumed = 0;
   #latest: Chain | undefined;
   #interruption: Interruption | undefined;
 
@@ -119,6 +120,8 @@ class BackupOperator extends Operator {
     const request = { directory, range, bases: base === undefined ? [] : [base[0].directory] };
     return async (random, resume) => {
       if (!files.has(MANIFEST) && below(random, 4) === 0) truncateOne(files, random);
+      if (resume && !files.has(MANIFEST) && this.#resumed++ % FOREIGN_EVERY === 0)
+        replaceOneFile(files);
       const verify = below(random, 4) === 0;
       try {
         const run = this.#run(

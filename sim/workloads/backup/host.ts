@@ -48,8 +48,10 @@ export interface Conditions {
   readonly sizes: Sizes;
 }
 
-/** The virtual time never repeats, so it can stand for the random id of a mark. */
-export const markOf = ({ timeUs }: World): bigint => BigInt(Math.floor(timeUs) + 1);
+const marksOf: PerRun<{ count: bigint }> = perRun(() => ({ count: 0n }));
+
+/** Stands for the random id of a mark. It leaves room for the next ids, which a log uses. */
+export const markOf = (world: World): bigint => (marksOf(world).count += 1n) << 16n;
 
 /** `random` is the stream of the client's operation, and `host` the one that all runs share. */
 export const drawConditions = (random: Random, host: Random): Conditions => ({

@@ -21,7 +21,7 @@ import { asyncClient } from "../async-client.ts";
 import type { ClientContext } from "../definition.ts";
 import { KEYSPACES } from "../keyspaces/workload.ts";
 import { crcDigest, valuesIn, Volume } from "./directory.ts";
-import { rethrowUnlessExplained, simulatedRun } from "./host.ts";
+import { markOf, rethrowUnlessExplained, simulatedRun } from "./host.ts";
 import { Operator } from "./operator.ts";
 
 const THINK_US = 1_000_000;
@@ -52,8 +52,11 @@ export function keyspaceBackupClient(
       volume.afterWrite = (file) => steps.onFileStored(file);
       const newRun = (): Run =>
         simulatedRun(world, steps.observe(ports), volume, random, TTL_SECONDS, interruption);
-      const take = kind === "backup: full" ? takeSnapshot : takeLog;
-      const [chain, timestamp] = (await take(newRun, source, directory)) ?? [];
+      const taking =
+        kind === "backup: full"
+          ? takeSnapshot(newRun, source, directory)
+          : takeLog(newRun, source, directory, markOf(world));
+      const [chain, timestamp] = (await taking) ?? [];
       if (chain === undefined || timestamp === undefined) return "refused";
       const [what, contents] = [`a backup of keyspace ${source}`, { ...COMPARED, timestamp }];
       operator.record(what, contents, await valuesIn(chain, COMPARED), source);
@@ -91,7 +94,12 @@ async function takeSnapshot(
   return [await takeBackup(run, request), timestamp];
 }
 
-async function takeLog(newRun: () => Run, keyspace: string, directory: Directory): Promise<Taken> {
+async function takeLog(
+  newRun: () => Run,
+  keyspace: string,
+  directory: Directory,
+  mark: bigint,
+): Promise<Taken> {
   const run = newRun();
   const { clock } = dataOf(run, keyspace).cluster.ports;
   await readNow(run, keyspace);
@@ -102,6 +110,7 @@ async function takeLog(newRun: () => Run, keyspace: string, directory: Directory
     keyspace,
     bases: [],
     verify: false,
+    mark,
     flushIntervalMs: 500,
     onStatus: () => void (hasBegun = true),
     onGap: () => undefined,

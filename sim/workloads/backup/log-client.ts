@@ -19,10 +19,11 @@ import { RESTORED_PREFIX } from "../../checkers/backups.ts";
 import { LogBackupSteps } from "../../checkers/client/log-backup-steps.ts";
 import { countOutcome } from "../../checkers/history.ts";
 import { clientState } from "../../cluster/client-state.ts";
+import { unavailableOf } from "../../cluster/unavailable.ts";
 import { asynchronous } from "../async-client.ts";
 import type { Counts, WorkloadDefinition } from "../definition.ts";
 import { crcDigest, valuesIn, Volume } from "./directory.ts";
-import { type Interruption, rethrowUnlessExplained, simulatedRun } from "./host.ts";
+import { type Interruption, markOf, rethrowUnlessExplained, simulatedRun } from "./host.ts";
 import { keyspaceBackupClient } from "./keyspace-client.ts";
 import {
   type BackupContext,
@@ -34,11 +35,14 @@ import {
   transactionalPrefixes,
 } from "./operator.ts";
 import { isOutdated } from "../old-releases.ts";
+import { addUndoneCommit } from "./other-history.ts";
 import { OwnKeys } from "./own-keys.ts";
 
 const THINK_US = 300_000;
 
 const POINTS_PER_RUN = 4;
+/** After one in so many runs, the end of the log is from another history. */
+const UNDONE_EVERY = 3;
 
 export const LOG_BACKUPS: WorkloadDefinition<Counts<"logBackups"> & BackupParams> = {
   count: ({ logBackups = 0 }) => logBackups,
@@ -71,6 +75,8 @@ class FollowedBackup extends Operator {
   readonly #hasClockFaults: boolean;
   /** Undefined if the backup is of the keys of other clients. */
   readonly #own: OwnKeys | undefined;
+  /** The times of commits that only the log has. A restore to one gives the other history. */
+  readonly #undone = new Set<bigint | undefined>();
   #protectedUntilUs = 0;
 
   constructor(scenario: BackupContext, ports: Ports, number: number | "final", random: Random) {
@@ -98,6 +104,8 @@ class FollowedBackup extends Operator {
     if (this.#volume.files("backup").has(MANIFEST)) {
       await this.count("log backup: check", this.#check(random, String(number), "none"));
     }
+    if (number % UNDONE_EVERY === 1)
+      this.#undone.add(await addUndoneCommit(this.#volume, "backup"));
     // The barrier may expire meanwhile.
     if (this.#ttlSeconds === SHORT_TTL_SECONDS && clientState(this.world).clientsActive) {
       await this.ports.clock.sleep(pick(random, [0, 3000]), undefined);
@@ -137,6 +145,7 @@ class FollowedBackup extends Operator {
       range: { start: this.#prefix, end: prefixEnd(this.#prefix) },
       bases: [],
       verify: false,
+      mark: markOf(world),
       flushIntervalMs: pick(random, [0, 500, 1500]),
       onStatus: ({ timestamp, bytes, gaps, lagMs }) => {
         onStored?.(timestamp);
@@ -147,6 +156,11 @@ class FollowedBackup extends Operator {
       },
       onGap: ({ cause }) => {
         countOutcome(world, this.name, `log backup: gap by ${cause}`, "ok");
+        // Imports and range deletions also change earlier snapshots, which a comparison may read.
+        const mayDiffer =
+          this.#undone.size > 0 || this.hasOwnKeys || unavailableOf(world).lost.length > 0;
+        if (cause === "history" && !mayDiffer)
+          this.fail("the log takes its own history for another");
         if (cause === "expired" && world.timeUs < protectedUntilUs) {
           this.fail("GC has passed the barrier of the log");
         }
@@ -175,7 +189,7 @@ class FollowedBackup extends Operator {
       const isListed = inexact.some(({ after, to }) => after < timestamp && timestamp <= to);
       if (isListed !== point.gaps.length > 0) this.fail(`the gaps at ${timestamp} are misreported`);
       countOutcome(this.world, this.name, "log backup: point", isListed ? "refused" : "ok");
-      if (isListed) continue;
+      if (isListed || this.#undone.has(timestamp)) continue;
       const isRestored = i === 0 && below(random, 3) === 0;
       const values = await (isRestored
         ? this.#restore(run, point.chain, id)

@@ -62,7 +62,7 @@ export async function backUp(
   return { errors };
 }
 
-/** Undefined if a part of `done` was covered already, by an earlier or later leader. */
+/** Undefined if any key of `done` was covered already, by an earlier or later leader. */
 function without(ranges: readonly KeyRange[], done: KeyRange): readonly KeyRange[] | undefined {
   const around = ranges.find((one) => one.startKey <= done.startKey && done.endKey <= one.endKey);
   if (around === undefined) return undefined;

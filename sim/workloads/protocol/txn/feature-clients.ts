@@ -21,7 +21,7 @@ import { clientKeyspace } from "../../../cluster/keyspaces.ts";
 import { LogBackupSteps } from "../../../checkers/client/log-backup-steps.ts";
 import { endpointsOf } from "../../../kernel/endpoints.ts";
 import { crcDigest, valuesIn, Volume } from "../../backup/directory.ts";
-import { simulatedRun } from "../../backup/host.ts";
+import { markOf, simulatedRun } from "../../backup/host.ts";
 import { applyFiles, backUp } from "../../br/backup.ts";
 import { storageAt } from "../../br/restore.ts";
 import { StoreServices } from "../../br/services.ts";
@@ -99,6 +99,7 @@ export class FeatureClients {
         range: whole,
         bases: [],
         verify: false,
+        mark: markOf(world),
         flushIntervalMs: round.oneOf([0, 1000]),
         onStatus: ({ timestamp }) => void (position = timestamp),
         onGap: () => undefined,
