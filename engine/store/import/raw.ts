@@ -1,5 +1,5 @@
 /**
- * `RawBatchPut` as a chunk of an upload. Raw pairs have no versions, so nothing conflicts with their
+ * `RawBatchPut` as a chunk of an upload. Raw pairs lack versions, so nothing conflicts with their
  * tables. If they cannot be ingested the call fails, and the client sends plain batches.
  */
 import { hex } from "../../base/bytes.ts";
